@@ -57,6 +57,9 @@ func TestTopics(t *testing.T) {
 				t.Errorf("%s: a line is wider than a terminal: %s", name, line)
 			}
 		}
+		if strings.Contains(out.String(), "<!--") || strings.Contains(string(manualPage(name)), "<!--") {
+			t.Errorf("%s shows a comment; write each on a line of its own", name)
+		}
 		if text := string(manualPage(name)); !strings.Contains(text, ".TH clusterd-"+name+" 7") {
 			t.Errorf("the page for man has no title:\n%s", text)
 		}

@@ -92,15 +92,19 @@ func Show(w io.Writer, name string) (found bool, err error) {
 	return true, err
 }
 
+// page is a page's text without its comments; empty: there is none of that name.
 func page(name string) string {
 	text, err := pages.ReadFile("pages/" + name + ".md")
 	if err != nil {
 		return ""
 	}
-	return string(text)
+	return comments.ReplaceAllString(string(text), "")
 }
 
 var (
+	// comments are for the test that types a page's commands. A browser doesn't show them either.
+	comments = regexp.MustCompile(`(?m)(^<!--.*-->\n)+\n?`)
+
 	link  = regexp.MustCompile(`\[([^]]+)\]\(([^)]+)\)`)
 	table = regexp.MustCompile(`(?m)(^\|.*\n)+`)
 	own   = regexp.MustCompile(`^([a-z-]+)\.md(#.*)?$`)
