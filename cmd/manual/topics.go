@@ -17,7 +17,9 @@ var pages embed.FS
 
 // topics are the pages, in the order in which somebody new needs them.
 var topics = []string{
-	"first-cluster", "moving", "units", "quadlet", "keys", "containers", "flags", "directories", "updates", "naming", "data", "fencing",
+	"first-cluster", "moving", "units", "quadlet", "keys",
+	"containers", "flags", "container-units", "images", "mounts", "networks", "health", "isolation",
+	"directories", "updates", "naming", "data", "fencing",
 	"machines", "systems", "upgrade", "failures", "night", "access", "security", "registry", "figures", "code",
 }
 
@@ -30,8 +32,10 @@ func TopicFor(word string) string {
 		return "moving"
 	case "podman":
 		return "quadlet"
-	case "nsrun", "images":
+	case "nsrun":
 		return "containers"
+	case "network", "ports", "pods":
+		return "networks"
 	case "apply", "files", "secret", "secrets":
 		return "directories"
 	case "rollback":
