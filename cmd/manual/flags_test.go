@@ -12,7 +12,27 @@ import (
 
 const flagsBegin = `# Every flag of nsrun run
 
-For people who have a ` + "`docker run` or `podman run`" + ` line, and want to know what becomes of it. ` + "`clusterctl convert -- docker run …`" + ` writes it as a unit; [containers](containers.md) says how they run.
+For people who have a ` + "`docker run` or `podman run`" + ` line, and want to know what becomes of it. [Containers](containers.md) says how they run.
+
+To see your line as a unit:
+
+    $ clusterctl convert -- docker run --name web --restart always -m 64m -p 8080:80 busybox httpd -f
+    …
+    [Container]
+    Image=busybox
+    ContainerName=web
+    Exec=httpd -f
+    PublishPort=8080:80
+    [Service]
+    Restart=always
+    RestartSec=5
+    MemoryMax=64M
+
+For a flag that is not supported, the error says what to write instead:
+
+    $ clusterctl convert -- docker run --privileged busybox || echo exit code $?
+    clusterctl: convert: --privileged: there are no privileged containers; name what it needs: --cap-add, --device, --volume, --userns=host
+    exit code 2
 `
 
 const flagsEnd = `
