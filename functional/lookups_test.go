@@ -192,30 +192,11 @@ func (l lookups) flood() {
 	}
 }
 
-// manual runs the commands of the page on names exactly as written there. Its load
-// balancer is the bookshop's.
+// manual: the load balancer on the page on names is the bookshop's, which tests run.
 func (l lookups) manual() {
 	text, err := os.ReadFile("../cmd/manual/pages/naming.md")
 	if err != nil {
 		l.Fatal(err)
-	}
-	l.ctl("destroy", "api@*.service")
-	l.write(l.from, "/root/api@.container", page)
-	l.write(l.from, "/root/postgres.container", strings.ReplaceAll(strings.Replace(page, "8090", "5432", 1), "Conflicts=api@*.service", "Name=db"))
-	ran := 0
-	for line := range strings.Lines(string(text)) {
-		command, ok := strings.CutPrefix(line, "$ ")
-		if !ok {
-			continue
-		}
-		ran++
-		l.eventually(command, soon, func() (string, bool) {
-			out, code := l.on(l.from, "bash", "-c", "cd /root; "+command)
-			return out, code == 0
-		})
-	}
-	if ran < 5 {
-		l.Errorf("the page has %d commands", ran)
 	}
 	balancer, err := os.ReadFile("testdata/bookshop/haproxy.cfg")
 	if err != nil {
@@ -228,8 +209,6 @@ func (l lookups) manual() {
 			l.Errorf("the bookshop's load balancer has no line %s", line)
 		}
 	}
-	l.ctl("destroy", "api@3.service", "postgres.service")
-	l.lead("api@1.service", "api@2.service")
 }
 
 // restarts: neither the name server's nor clusterd's loses a question.

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,11 +17,65 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestManual types what the manual's pages show, page by page, on machines that have the
-// programs and nothing else. What is printed has to look as it does on the page.
+// notTyped are the pages whose commands TestManual doesn't type, and where they are tested.
+var notTyped = map[string]string{
+	"figures": "its commands are benchmarks; TestPagesNameWhatExists in cmd/manual looks for them",
+	"code":    "its commands are make targets; TestPagesNameWhatExists in cmd/manual looks for them",
+	"upgrade": "it needs packages of two releases; TestD14_UpgradeStopsNothing installs them",
+}
+
+// inTheLab are the pages that have the reader boot a lab. They wait for machines to die, so
+// they are typed beside the others.
+var inTheLab = []string{"failures", "fencing"}
+
+// TestManual types what the manual's pages show, page by page. What is printed has to look as
+// it does on the page. A page is typed unless notTyped names it, and must have a command:
+//
+//   - An indented line that begins with "$ " is typed on the reader's computer, and one that
+//     begins with "m1# " on that machine. The indented lines after it are what it prints.
+//   - In a fenced block, a line "# name.ext" begins a file.
+//   - A line "<!-- $ command -->" is typed, too, but no reader sees it. It does what the page
+//     says in words, such as cutting the power.
 func TestManual(t *testing.T) {
 	t.Parallel()
-	c := ownCluster(t, lab.Options{Name: "manual", Machines: 3, Bare: true})
+	t.Run("installed", func(t *testing.T) {
+		t.Parallel()
+		c := installedMachines(t)
+		if !t.Run("first-cluster", func(t *testing.T) { newReader(t, c.lab).makeCluster() }) {
+			t.Fatal("without a cluster there is no use in the other pages")
+		}
+		// The page on data comes last: it loses the cluster, and restores it on m4.
+		c.typePages(append(pagesBut(t, append([]string{"first-cluster", "data"}, inTheLab...)), "data"))
+	})
+	t.Run("lab", func(t *testing.T) {
+		t.Parallel()
+		ownCluster(t, lab.Options{Name: "manual-lab"}).typePages(inTheLab)
+	})
+}
+
+const pagesDir = "../cmd/manual/pages/"
+
+// pagesBut lists the pages that are to be typed, without some.
+func pagesBut(t *testing.T, without []string) []string {
+	files, err := os.ReadDir(pagesDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var pages []string
+	for _, f := range files {
+		pages = append(pages, strings.TrimSuffix(f.Name(), ".md"))
+	}
+	for page := range notTyped {
+		if !slices.Contains(pages, page) {
+			t.Errorf("there is no page %s; take it out of notTyped", page)
+		}
+	}
+	return slices.DeleteFunc(pages, func(page string) bool { return notTyped[page] != "" || slices.Contains(without, page) })
+}
+
+// installedMachines boots four machines that have the programs and nothing else.
+func installedMachines(t *testing.T) *cluster {
+	c := ownCluster(t, lab.Options{Name: "manual", Machines: 4, Bare: true})
 	stage := t.TempDir()
 	if out, err := exec.CommandContext(t.Context(), "make", "-s", "-C", "..", "install-clusterd", "DESTDIR="+stage).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -33,33 +88,50 @@ func TestManual(t *testing.T) {
 		c.clean(m)
 		c.pipe(m, programs, "tar -x --no-same-owner -C / && systemctl daemon-reload")
 	}
-	reader := &reader{dir: t.TempDir()}
-	for _, page := range []string{"first-cluster", "access", "units", "quadlet", "keys", "directories", "updates", "machines", "moving", "security", "registry"} {
-		well := t.Run(page, func(t *testing.T) { reader.read(newCluster(t, c.lab), page) })
-		if !well && page == "first-cluster" {
-			t.Fatal("without a cluster there is no use in the other pages")
-		}
-		if page == "first-cluster" {
-			c.firstBootSaysNothingUntrue()
-		}
-		c.try("destroy", "*")
-	}
+	return c
 }
 
-// firstBootSaysNothingUntrue reads what clusterd said on machines that have just made a cluster.
-func (c *cluster) firstBootSaysNothingUntrue() {
-	for _, m := range c.running() {
-		said := c.journal(m, "clusterd")
-		if !strings.Contains(said, "machine registered") || strings.Contains(said, "was removed") || strings.Contains(said, "no quorum") {
-			c.Errorf("want %s registered, and no word of a removal or a lost quorum:\n%s", m, said)
-		}
+// typePages types each page in a test of its own, and destroys the units that it leaves.
+func (c *cluster) typePages(pages []string) {
+	for _, page := range pages {
+		c.TB.(*testing.T).Run(page, func(t *testing.T) {
+			r := newReader(t, c.lab)
+			if page == "systems" && r.systemd("m1") != "252" {
+				t.Skip("needs systemd 252: the page shows what that refuses")
+			}
+			r.do(r.steps(page))
+		})
+		c.try("destroy", "*")
 	}
 }
 
 // reader does what a page says.
 type reader struct {
-	dir     string // where the files of the pages are, on the reader's computer
+	*cluster
+	dir     string // where the files of the page are, on the reader's computer
 	printed string // by the last command
+}
+
+func newReader(t *testing.T, l *lab.Lab) *reader {
+	return &reader{cluster: newCluster(t, l), dir: t.TempDir()}
+}
+
+// makeCluster types the first page. Before the power is cut there, it reads what clusterd has
+// said: the first boot must say nothing untrue.
+func (r *reader) makeCluster() {
+	steps := r.steps("first-cluster")
+	cut := slices.IndexFunc(steps, func(s shown) bool { return strings.Contains(s.command, "lab kill") })
+	if cut < 0 {
+		r.Fatal("the page cuts no power")
+	}
+	r.do(steps[:cut])
+	for _, m := range []string{"m1", "m2", "m3"} {
+		said := r.journal(m, "clusterd")
+		if !strings.Contains(said, "machine registered") || strings.Contains(said, "was removed") || strings.Contains(said, "no quorum") {
+			r.Errorf("want %s registered, and no word of a removal or a lost quorum:\n%s", m, said)
+		}
+	}
+	r.do(steps[cut:])
 }
 
 // shown is a file that a page shows, or a command and what it prints.
@@ -72,20 +144,26 @@ type shown struct {
 
 var (
 	prompt   = regexp.MustCompile(`^(m\d# |\$ )(.+)$`)
+	hidden   = regexp.MustCompile(`^<!-- \$ (.+) -->$`)
 	fileName = regexp.MustCompile(`^# ([\w@./-]+\.\w+)$`)
 	// looks are commands whose answer may come a moment later.
-	looks = regexp.MustCompile(`^clusterctl (list-|status|journal|events|history|doctor|names)`)
-	// varies is what differs from one cluster to the next: ids, numbers, the month.
-	varies = regexp.MustCompile(`\b[0-9a-f]{8}\b|\d+|\bMay\b|…`)
+	looks = regexp.MustCompile(`^clusterctl (list-|status|journal|events|history|doctor|names|volume list)|^nsrun (ps|logs)|^curl |\bwget -qO- http`)
+	// varies is what differs from one cluster to the next: ids, numbers, the month. Exit codes don't.
+	varies = regexp.MustCompile(`exit code \d+|\b[0-9a-f]{8,}\b|\d+|\bMay\b|…`)
 	blanks = regexp.MustCompile(`\s+`)
 )
 
 // steps are the files and commands of a page, in their order.
-func steps(page string) []shown {
+func (r *reader) steps(page string) []shown {
+	r.Helper()
+	text, err := os.ReadFile(pagesDir + page + ".md")
+	if err != nil {
+		r.Fatal(err)
+	}
 	var all []shown
 	open := false // whether the last step goes on
 	fenced := false
-	for l := range strings.Lines(page) {
+	for l := range strings.Lines(string(text)) {
 		l = strings.TrimSuffix(l, "\n")
 		code, indented := strings.CutPrefix(l, "    ")
 		name, command := fileName.FindStringSubmatch(l), prompt.FindStringSubmatch(code)
@@ -96,6 +174,8 @@ func steps(page string) []shown {
 			all, open = append(all, shown{file: name[1]}), true
 		case fenced && open:
 			all[len(all)-1].text += l + "\n"
+		case hidden.MatchString(l):
+			all, open = append(all, shown{command: hidden.FindStringSubmatch(l)[1]}), false
 		case indented && command != nil:
 			all, open = append(all, shown{machine: strings.TrimRight(command[1], "$# "), command: command[2]}), true
 		case indented && open:
@@ -104,37 +184,31 @@ func steps(page string) []shown {
 			open = false
 		}
 	}
+	if !slices.ContainsFunc(all, func(s shown) bool { return s.command != "" }) {
+		r.Fatalf("%s has no commands; give it a task, or name it in notTyped with the test that covers it", page)
+	}
 	return all
 }
 
-// read does all steps of a page.
-func (r *reader) read(c *cluster, page string) {
-	c.Helper()
-	text, err := os.ReadFile("../cmd/manual/pages/" + page + ".md")
-	if err != nil {
-		c.Fatal(err)
-	}
-	typed := 0
-	for _, s := range steps(string(text)) {
+// do writes the files and types the commands.
+func (r *reader) do(steps []shown) {
+	r.Helper()
+	for _, s := range steps {
 		if s.command != "" {
-			typed++
-			r.follow(c, s)
+			r.follow(s)
 			continue
 		}
 		path := filepath.Join(r.dir, s.file)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(s.text), 0o644)); err != nil {
-			c.Fatal(err)
+			r.Fatal(err)
 		}
-		c.pipe("m1", []byte(s.text), "cat >/root/"+filepath.Base(s.file))
-	}
-	if typed == 0 {
-		c.Errorf("%s has no commands", page)
+		r.pipe("m1", []byte(s.text), "cat >/root/"+filepath.Base(s.file))
 	}
 }
 
 // follow types a command, and compares what it prints with the page.
-func (r *reader) follow(c *cluster, s shown) {
-	c.Helper()
+func (r *reader) follow(s shown) {
+	r.Helper()
 	for _, word := range strings.Fields(s.command) { // what the reader copies from the last answer
 		if begin, ok := strings.CutSuffix(word, "…"); ok {
 			kind, _, _ := strings.Cut(begin, "+")
@@ -147,42 +221,70 @@ func (r *reader) follow(c *cluster, s shown) {
 	}
 	begun := time.Now()
 	for {
-		code, out := r.types(c, s)
+		code, out := r.types(s)
 		missing := lacking(out, s.shows)
+		if code == 3 && strings.HasPrefix(s.command, "clusterctl status ") {
+			code = 0 // as with systemctl: the unit is not active
+		}
 		if code == 0 && missing == "" {
 			r.printed = out
 			return
 		}
-		if !looks.MatchString(s.command) || time.Since(begun) > soon {
-			c.Fatalf("%s$ %s: exit code %d, and it doesn't show %q:\n%s", s.machine, s.command, code, missing, out)
+		if !looks.MatchString(s.command) || time.Since(begun) > failover {
+			r.Fatalf("%s$ %s: exit code %d, and it doesn't show %q:\n%s", s.machine, s.command, code, missing, out)
 		}
-		pause(c, 200*time.Millisecond)
+		pause(r.cluster, 200*time.Millisecond)
 	}
 }
 
-func (r *reader) types(c *cluster, s shown) (code int, out string) {
-	c.Helper()
+func (r *reader) types(s shown) (code int, out string) {
+	r.Helper()
 	switch {
 	case s.machine != "":
-		out, code = c.on(s.machine, "bash", "-c", "cd /root; "+s.command+" 2>&1")
+		out, code = r.on(s.machine, "bash", "-c", "cd /root; "+s.command+" 2>&1")
 	case strings.Contains(strings.Join(s.shows, "\n"), "[y/N]"):
-		code, out = c.shell(r.dir, fmt.Sprintf("echo y | script -qec %q /dev/null", s.command))
+		code, out = r.shell(r.dir, fmt.Sprintf("echo y | script -qec %q /dev/null", s.command))
 	default:
-		code, out = c.shell(r.dir, s.command)
+		code, out = r.shell(r.dir, s.command)
 	}
 	return code, out
 }
 
-// lacking is the first line of a page that wasn't printed.
+// lacking is the first line of a page that wasn't printed. Each needs a printed line of its own,
+// in any order.
 func lacking(printed string, shows []string) string {
-	printed = blanks.ReplaceAllString(printed, " ")
+	var lines []string
+	for line := range strings.Lines(printed) {
+		lines = append(lines, strings.TrimSpace(blanks.ReplaceAllString(line, " ")))
+	}
 	for _, show := range shows {
 		want := regexp.QuoteMeta(strings.TrimSpace(blanks.ReplaceAllString(show, " ")))
-		if !regexp.MustCompile(varies.ReplaceAllString(want, `.*?`)).MatchString(printed) {
+		if want == "…" {
+			continue
+		}
+		if strings.HasSuffix(show, "[y/N]") {
+			want += "…" // what follows the answer is on the question's line
+		}
+		i := slices.IndexFunc(lines, regexp.MustCompile("^"+varies.ReplaceAllStringFunc(want, anyLike)+"$").MatchString)
+		if i < 0 {
 			return show
 		}
+		lines = slices.Delete(lines, i, i+1)
 	}
 	return ""
+}
+
+// anyLike is the pattern for what may be printed in place of something that varies.
+func anyLike(text string) string {
+	switch {
+	case strings.HasPrefix(text, "exit code"):
+		return text
+	case text == "…":
+		return `.*`
+	case text == "May":
+		return `\w+`
+	}
+	return `[0-9a-f]+`
 }
 
 // TestExamplesOfNsrun runs what nsrun's help shows as examples, on a machine that has the
