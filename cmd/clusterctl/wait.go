@@ -355,7 +355,7 @@ func (w *waiter) waiting() string {
 		}
 		what := w.last[g.name].waiting
 		if what == "" {
-			what = "an answer"
+			what = "no answer yet"
 		}
 		text += fmt.Sprintf("%s (%s)", g.name, what)
 		named++
@@ -387,7 +387,7 @@ func (w *waiter) show(now time.Time) {
 			continue
 		}
 		o := w.last[g.name]
-		line := fmt.Sprintf("%s: %s", g.name, cmp.Or(o.waiting, "an answer"))
+		line := fmt.Sprintf("%s: %s", g.name, cmp.Or(o.waiting, "no answer yet"))
 		if since := w.stood[g.name]; !since.IsZero() {
 			line = fmt.Sprintf("%s (%ds)", line, int(now.Sub(since).Seconds()))
 		}
