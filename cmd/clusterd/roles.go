@@ -262,8 +262,23 @@ func (d *daemon) startMember(ctx context.Context, own *registry.Member) (*etcd.M
 	}
 	config := d.memberConfig(d.id, own.GetInitialCluster(), d.log)
 	config.Dying = d.memberDies
-	return etcd.StartMember(ctx, config)
+	first := !etcd.Initialised(config.Dir)
+	member, err := etcd.StartMember(ctx, config)
+	if err == nil && first {
+		// A new member knows no leader for a moment, and calls would fail as if the
+		// majority was lost. One with data may really have lost it, and must not wait.
+		select {
+		case <-member.Ready():
+		case <-member.Done():
+		case <-ctx.Done():
+		case <-time.After(firstElectionMax):
+		}
+	}
+	return member, err
 }
+
+// firstElectionMax is how long a new member is given to find a leader before it is used.
+const firstElectionMax = 3 * time.Second
 
 // memberConfig says how this machine's etcd member runs.
 func (c Config) memberConfig(id *identity, initialCluster string, log *slog.Logger) etcd.MemberConfig {
