@@ -36,6 +36,7 @@ type presence struct {
 	condition  atomic.Pointer[Condition] // nil: nothing is wrong
 	registered func()                    // called when the registry did not know the machine, and does now
 	lease      registry.LeaseID          // 0: none, or gone
+	logged     registry.LeaseID          // the last lease with which the log says "registered"
 	doubt      doubt
 	fence      *fencing // nil: this machine has no fenced units
 }
@@ -162,7 +163,10 @@ func (p *presence) beat(ctx context.Context, present *bool) error {
 		return err
 	}
 	*present = true
-	p.log.Info("machine registered", "machine", p.id, "address", p.machine.Address)
+	if p.logged != p.lease { // the records are also written when a fact has changed
+		p.logged = p.lease
+		p.log.Info("machine registered", "machine", p.id, "address", p.machine.Address)
+	}
 	return nil
 }
 
