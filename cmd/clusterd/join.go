@@ -43,14 +43,12 @@ A machine with a new disk takes its old place with --replace.`,
 		if err != nil {
 			return usageError{fmt.Errorf("join: %w", err)}
 		}
-		if replace {
+		ask := func() error {
 			fmt.Fprintf(stdout, "If a silent machine has this machine's id, or else the name %s, it will be removed from the cluster.\n"+
 				"Its volumes are then given up: their units start with empty ones. Its metadata, cordon and drain hold for this one.\n", hostname())
-			if err := agreed(cmd.Context(), stdout, yes); err != nil {
-				return fmt.Errorf("join: %w", err)
-			}
+			return agreed(cmd.Context(), stdout, yes)
 		}
-		id, joined, err := joinCluster(cmd.Context(), c.Config, token, replace, time.Now())
+		id, joined, err := joinCluster(cmd.Context(), c.Config, token, replace, ask)
 		if err != nil {
 			return fmt.Errorf("join: %w", withoutVerb(err))
 		}
@@ -81,8 +79,8 @@ func withoutVerb(err error) error {
 }
 
 // joinCluster does everything that can fail beforehand first, then spends the
-// token, and writes the identity last.
-func joinCluster(ctx context.Context, c Config, token pki.Token, replace bool, now time.Time) (*identity, api.Joined, error) {
+// token, and writes the identity last. With replace it asks once the checks have passed.
+func joinCluster(ctx context.Context, c Config, token pki.Token, replace bool, ask func() error) (*identity, api.Joined, error) {
 	former := isCopy(c.DataDir) || wasRemoved(ctx, c.DataDir) // its identity is of no use any more
 	id, err := newMember(c, former)
 	if err != nil {
@@ -90,6 +88,11 @@ func joinCluster(ctx context.Context, c Config, token pki.Token, replace bool, n
 	}
 	if former && (&daemon{Config: c}).alone() != nil {
 		return nil, api.Joined{}, errors.New("clusterd is still leaving the former cluster here; try again in a while: systemctl status clusterd tells more")
+	}
+	if replace {
+		if err := ask(); err != nil {
+			return nil, api.Joined{}, err
+		}
 	}
 	key, err := pki.NewKey()
 	if err != nil {
@@ -105,7 +108,7 @@ func joinCluster(ctx context.Context, c Config, token pki.Token, replace bool, n
 			return nil, api.Joined{}, err // before the token is gone
 		}
 	}
-	joined, err := askToJoin(ctx, token, key, api.JoinRequest{Machine: id.Machine, Hostname: hostname(), Address: id.Address, Replace: replace}, now)
+	joined, err := askToJoin(ctx, token, key, api.JoinRequest{Machine: id.Machine, Hostname: hostname(), Address: id.Address, Replace: replace}, time.Now())
 	if err != nil {
 		return nil, joined, err
 	}
