@@ -44,7 +44,7 @@ type Record struct {
 }
 
 // Details is what is kept of a container's plan for later questions, and for what
-// joins it later: see [MakeExec].
+// joins it later: see runtime.MakeExec.
 type Details struct {
 	Env      []string
 	User     string
