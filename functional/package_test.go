@@ -131,7 +131,8 @@ func pack(t *testing.T, programs, version string) string {
 	return filepath.Join(dir, "clusterd_"+version+"_amd64.deb")
 }
 
-// clean takes from a machine what the lab brought, and makes it know the host's packages.
+// clean takes from a machine what the lab brought, and makes it know the host's packages,
+// except ours.
 func (c *cluster) clean(machine string) {
 	c.Helper()
 	known, err := exec.CommandContext(c.Context(), "tar", "-C", filepath.Join("/", *system), "-c", "var/lib/dpkg").Output()
@@ -139,6 +140,7 @@ func (c *cluster) clean(machine string) {
 		c.Fatal(err)
 	}
 	c.pipe(machine, known, `tar -x -C / && rm -f /usr/bin/clusterd /usr/bin/clusterctl /usr/bin/nsrun* /etc/systemd/system/clusterd* /run/systemd/system/clusterd* &&
+		sed -Ei '/^Package: (clusterd|nsrun-docker)$/,/^$/d' /var/lib/dpkg/status && rm -f /var/lib/dpkg/info/clusterd.* /var/lib/dpkg/info/nsrun-docker.* &&
 		systemctl daemon-reload && ! command -v clusterd`)
 }
 

@@ -85,6 +85,9 @@ func (p places) buildLayer(bin string) error {
 			return err
 		}
 	}
+	if err := hideInstalled(l, "/"); err != nil {
+		return fmt.Errorf("hide the host's own clusterd: %w", err)
+	}
 	return nil
 }
 
