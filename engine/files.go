@@ -49,9 +49,10 @@ func askedBy(u placement.Unit) asks { return asks{u.Options, u.Needs, u.Ports, u
 // could go back to.
 type sources string
 
-const noFile = "-"
-
-func (s sources) all() []string { return strings.Fields(string(s)) }
+const (
+	noFile   = "-"
+	fewFiles = 8 // lists up to this length stay on the stack
+)
 
 // asked is the file that the wishes were read from.
 func (s sources) asked() unit.Hash {
@@ -63,7 +64,7 @@ func (s sources) asked() unit.Hash {
 }
 
 func newSources(asked unit.Hash, files []unit.Hash) sources {
-	all := make([]string, 1, 1+len(files))
+	all := make([]string, 1, fewFiles)
 	if all[0] = string(asked); asked == "" {
 		all[0] = noFile
 	}
@@ -75,9 +76,8 @@ func newSources(asked unit.Hash, files []unit.Hash) sources {
 	return sources(strings.Join(all, " "))
 }
 
-// files lists what a unit uses, or could go back to.
-func (u *unitEntry) files() []unit.Hash {
-	var files []unit.Hash
+// appendFiles appends what a unit uses, or could go back to.
+func (u *unitEntry) appendFiles(files []unit.Hash) []unit.Hash {
 	add := func(h string) {
 		if h != "" {
 			files = append(files, unit.Hash(h))
@@ -107,8 +107,8 @@ func (x *index) file(h unit.Hash) *fileEntry {
 
 // refer counts a unit's files, by 1 or -1.
 func (x *index) refer(s sources, by int) {
-	for _, text := range s.all() {
-		if text != noFile {
+	for text := range strings.SplitSeq(string(s), " ") {
+		if text != noFile && text != "" {
 			h := unit.Hash(text)
 			f := x.file(h)
 			f.refs += by

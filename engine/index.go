@@ -74,6 +74,9 @@ type index struct {
 	unreadable map[string]registry.Revision // records that were already logged as unreadable
 	parsed     parsed                       // the last file that was parsed
 	same       beside.Alike                 // the last question to alike
+
+	units       unitDecoder
+	assignments assignmentDecoder
 }
 
 // identity is the cluster the registry belongs to.

@@ -19,7 +19,7 @@ func (x *index) learn(rec registry.Record, now time.Time) {
 	switch kind + "/" {
 	case registry.AssignmentsPrefix:
 		if m, name, ok := registry.CutMachineUnit(rest); ok {
-			a := assignment{read[registry.Assignment](x, rec), rec.Created, rec.Modified}
+			a := x.readAssignment(rec)
 			x.cluster.Put(x.machine(m).id, name, placement.Place{Since: a.created, Leaving: a.leaving()})
 		}
 	case registry.ObservedPrefix:
@@ -34,7 +34,9 @@ func (x *index) learn(rec registry.Record, now time.Time) {
 }
 
 func (x *index) learnUnit(name unit.Name, rec registry.Record) {
-	u := &unitEntry{name: name, rec: read[registry.Unit](x, rec), modified: rec.Modified}
+	said, err := x.units.decode(rec)
+	x.passOver(rec, err)
+	u := &unitEntry{name: name, rec: said, modified: rec.Modified}
 	places, known := x.cluster.Standing(name) // known: it changed while the list was being delivered
 	if x.dirty[name] || known || u.wanted() != (places == 1) || !u.wanted() && (places > 0 || u.rec.GetTarget() != registry.Target_INACTIVE) {
 		x.dirty[name] = true

@@ -56,7 +56,7 @@ func (x *index) recall(name unit.Name) *unitEntry {
 	if u := x.recalled[name]; u != nil {
 		return u
 	}
-	return x.complete(readOwn(x.records, name))
+	return x.complete(readOwn(x.records, name, &x.units))
 }
 
 // recallAll calls f with what recall returns for each of some units, in their order.
@@ -66,10 +66,11 @@ func (x *index) recallAll(names []unit.Name, f func(*unitEntry)) {
 	ahead := make(chan []own, 1)
 	go func(of records) {
 		defer close(ahead)
+		var units unitDecoder
 		for part := range slices.Chunk(names, some) {
 			read := make([]own, len(part))
 			for i, name := range part {
-				read[i] = readOwn(of, name)
+				read[i] = readOwn(of, name, &units)
 			}
 			ahead <- read
 		}
@@ -89,11 +90,11 @@ type own struct {
 	err  error           // why it isn't readable
 }
 
-func readOwn(of records, name unit.Name) own {
+func readOwn(of records, name unit.Name, units *unitDecoder) own {
 	o := own{name: name}
 	if rec, ok := of.Get(registry.UnitKey(name)); ok {
 		o.rec = rec
-		o.unit, o.err = registry.Decode[registry.Unit](rec)
+		o.unit, o.err = units.decode(rec)
 	}
 	return o
 }
@@ -110,7 +111,7 @@ func (x *index) complete(o own) *unitEntry {
 	}
 	for _, id := range x.whereabouts(name) {
 		if rec, ok := x.records.Get(registry.AssignmentKey(id, name)); ok {
-			u.assigned.set(id, assignment{read[registry.Assignment](x, rec), rec.Created, rec.Modified})
+			u.assigned.set(id, x.readAssignment(rec))
 		}
 		if rec, ok := x.records.Get(registry.ObservedKey(id, name)); ok {
 			u.observed.set(id, observation{read[registry.Observed](x, rec), rec.Modified})
@@ -130,6 +131,12 @@ func (x *index) whereabouts(name unit.Name) []registry.MachineID {
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
+}
+
+func (x *index) readAssignment(rec registry.Record) assignment {
+	a, err := x.assignments.decode(rec)
+	x.passOver(rec, err)
+	return assignment{a, rec.Created, rec.Modified}
 }
 
 // read decodes a record; nil when it is unreadable, which is logged once and

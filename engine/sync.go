@@ -134,7 +134,7 @@ func (x *index) markConcerned(u *unitEntry, was []place, lighter bool) {
 // understand turns a unit's records into what placement has to know. What can't
 // be read leaves things as they were.
 func (x *index) understand(u *unitEntry, before placement.Unit) placement.Unit {
-	asked, files := sources(before.Source).asked(), u.files()
+	asked, files := sources(before.Source).asked(), u.appendFiles(make([]unit.Hash, 0, fewFiles))
 	if !slices.Contains(files, asked) {
 		asked = "" // its wishes were read from a file that it no longer needs
 	}

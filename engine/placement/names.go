@@ -11,75 +11,80 @@ import (
 // pointers, since the members have the names. A map would take three times the
 // memory, at a million units. Each pointer is stored with a part of the name's
 // hash, so that other units that are met on the way need not be fetched from
-// memory: that is what takes the time.
+// memory, not even when the table grows: that is what takes the time.
 type names struct {
-	seed  maphash.Seed
-	slots []*member // a power of two, at most three quarters used
-	tags  []uint8
-	n     int
+	seed   maphash.Seed
+	slots  []*member // a power of two, at most three quarters used
+	hashes []uint32
+	n      int
 }
 
 func newNames() names {
-	return names{seed: maphash.MakeSeed(), slots: make([]*member, 16), tags: make([]uint8, 16)}
+	return names{seed: maphash.MakeSeed(), slots: make([]*member, 16), hashes: make([]uint32, 16)}
 }
 
-// at is the slot of a name, or the empty one where it would be, and its tag.
-func (t *names) at(name unit.Name) (int, uint8) {
-	i, tag := t.start(name)
-	for {
-		if u := t.slots[i]; u == nil || t.tags[i] == tag && u.name == name {
-			return i, tag
+// hash is never 0, which marks an empty slot.
+func (t *names) hash(name unit.Name) uint32 {
+	return uint32(maphash.String(t.seed, string(name))) | 1<<31
+}
+
+// at is the slot of a name, or the empty one where it would be.
+func (t *names) at(name unit.Name) (slot int, found bool) {
+	h, mask := t.hash(name), len(t.slots)-1
+	for i := int(h) & mask; ; i = (i + 1) & mask {
+		if t.hashes[i] == 0 || t.hashes[i] == h && t.slots[i].name == name {
+			return i, t.hashes[i] != 0
 		}
-		i = (i + 1) & (len(t.slots) - 1)
 	}
 }
 
-func (t *names) start(name unit.Name) (int, uint8) {
-	h := maphash.String(t.seed, string(name))
-	return int(h) & (len(t.slots) - 1), uint8(h >> 56)
-}
-
 func (t *names) get(name unit.Name) *member {
-	i, _ := t.at(name)
-	return t.slots[i]
+	if i, found := t.at(name); found {
+		return t.slots[i]
+	}
+	return nil
 }
 
 // add adds a unit whose name is not in the table.
 func (t *names) add(u *member) {
 	if 4*(t.n+1) > 3*len(t.slots) {
-		old := t.slots
-		t.slots, t.tags = make([]*member, 2*len(old)), make([]uint8, 2*len(old))
-		for _, v := range old {
+		slots, hashes := t.slots, t.hashes
+		t.slots, t.hashes = make([]*member, 2*len(slots)), make([]uint32, 2*len(slots))
+		for i, v := range slots {
 			if v != nil {
-				t.set(v)
+				t.set(v, hashes[i])
 			}
 		}
 	}
-	t.set(u)
+	t.set(u, t.hash(u.name))
 	t.n++
 }
 
-func (t *names) set(u *member) {
-	i, tag := t.at(u.name)
-	t.slots[i], t.tags[i] = u, tag
+func (t *names) set(u *member, h uint32) {
+	mask := len(t.slots) - 1
+	i := int(h) & mask
+	for t.hashes[i] != 0 {
+		i = (i + 1) & mask
+	}
+	t.slots[i], t.hashes[i] = u, h
 }
 
 // remove takes a name out, and moves up the entries that were further from
 // their start because it was there.
 func (t *names) remove(name unit.Name) {
-	i, _ := t.at(name)
-	if t.slots[i] == nil {
+	i, found := t.at(name)
+	if !found {
 		return
 	}
 	t.n--
 	mask := len(t.slots) - 1
-	for next := (i + 1) & mask; t.slots[next] != nil; next = (next + 1) & mask {
-		if start, _ := t.start(t.slots[next].name); (next-start)&mask >= (next-i)&mask {
-			t.slots[i], t.tags[i] = t.slots[next], t.tags[next]
+	for next := (i + 1) & mask; t.hashes[next] != 0; next = (next + 1) & mask {
+		if start := int(t.hashes[next]) & mask; (next-start)&mask >= (next-i)&mask {
+			t.slots[i], t.hashes[i] = t.slots[next], t.hashes[next]
 			i = next
 		}
 	}
-	t.slots[i] = nil
+	t.slots[i], t.hashes[i] = nil, 0
 }
 
 // all yields the units, in no order.
