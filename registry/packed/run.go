@@ -1,6 +1,9 @@
 package packed
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math/bits"
+)
 
 // A run is read from its beginning, so it should be short. But its first record
 // can't share anything with a neighbour, so it should be long.
@@ -70,6 +73,11 @@ func (p *packer) end() {
 
 func commonPrefix(a, b []byte) int {
 	n := 0
+	for ; n+8 <= min(len(a), len(b)); n += 8 {
+		if differ := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); differ != 0 {
+			return n + bits.TrailingZeros64(differ)/8
+		}
+	}
 	for n < len(a) && n < len(b) && a[n] == b[n] {
 		n++
 	}
@@ -118,8 +126,12 @@ func (r run) read(n int, key string) Entry {
 		e.Modified += s.varint()
 		e.Lease = s.varint()
 		head, tail := s.uvarint(), s.uvarint()
+		middle := s.take(s.uvarint())
+		if head == len(value) && middle == "" { // the same value again
+			continue
+		}
 		spare = append(spare[:0], value[:head]...)
-		spare = append(spare, s.take(s.uvarint())...)
+		spare = append(spare, middle...)
 		spare = append(spare, value[len(value)-tail:]...)
 		value, spare = spare, value
 	}
