@@ -188,11 +188,12 @@ func (c *control) file(text string) unit.Hash {
 	return h
 }
 
-// unitOf writes that load@N.service is to run.
+// unitOf writes that load@N.service is to run. One command has started a hundred of them.
 func unitOf(n int, file unit.Hash) registry.Op {
+	started := 1_800_000_000_000 + int64(n/100)
 	return registry.Op{Key: registry.UnitKey(nameOf(n)), Value: registry.Encode(&registry.Unit{
-		File: string(file), Target: registry.Target_LAUNCHED, Generation: 1, Who: "root", ChangedUnixMs: 1,
-		History: []*registry.UnitVersion{{File: string(file), SubmittedUnixMs: 1, Who: "root"}},
+		File: string(file), Target: registry.Target_LAUNCHED, Generation: 1, Who: "root", ChangedUnixMs: started,
+		History: []*registry.UnitVersion{{File: string(file), SubmittedUnixMs: started, Who: "root"}},
 	})}
 }
 

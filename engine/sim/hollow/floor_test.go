@@ -92,7 +92,6 @@ func serveBare(in io.Reader, out io.Writer) error {
 	}
 	fmt.Fprintf(out, "%q\n", config.ListenClientUrls[0].Host)
 	written := newStamps(0)
-	value := strings.Repeat("v", 80) // about as long as an assignment
 	for {
 		var w order
 		if err := readJSON(lines, &w); err != nil {
@@ -106,7 +105,7 @@ func serveBare(in io.Reader, out io.Writer) error {
 				var ops []clientv3.Op
 				for n := at; n < min(at+batch, w.To); n++ {
 					written.now(n)
-					ops = append(ops, clientv3.OpPut(prefixOf(n/w.Each%w.Watchers)+strconv.Itoa(n), value))
+					ops = append(ops, w.put(n))
 				}
 				guard := clientv3.Compare(clientv3.CreateRevision("/floor-leader"), "=", leader.Header.Revision)
 				_, err := client.Txn(context.Background()).If(guard).Then(ops...).Commit()
@@ -134,8 +133,17 @@ func bareConfig(dir string) (*embed.Config, error) {
 	return config, nil
 }
 
-// order is some keys to write, with a given number in a row for the same watcher.
+// order is some keys to write, with a given number in a row for the same watcher. Without
+// watchers they stand for units that are submitted.
 type order struct{ From, To, Each, Watchers int }
+
+// put writes a value that is about as long as an assignment, or as a unit's record.
+func (o order) put(n int) clientv3.Op {
+	if o.Watchers == 0 {
+		return clientv3.OpPut("/floor-units/"+string(nameOf(n)), strings.Repeat("v", 170))
+	}
+	return clientv3.OpPut(prefixOf(n/o.Each%o.Watchers)+strconv.Itoa(n), strings.Repeat("v", 80))
+}
 
 // bare is an etcd with nothing of ours and its watchers, in processes of their own.
 type bare struct {
@@ -173,6 +181,19 @@ func (b *bare) deliver(from, to, each int) time.Duration {
 	b.written = append(b.written, now...)
 	waitFor(b, "told by the bare etcd", to, time.Minute, func() int { return int(ask[[2]int64](b.watching, "count")[0]) })
 	return time.Duration(ask[[2]int64](b.watching, "last")[0] - slices.Min(now))
+}
+
+// million is how long it takes to write a record for each of some units, and then to deliver
+// another to one of the watchers. Nothing is decided or checked, and each watcher is woken once.
+func million(tb testing.TB, watchers, units int) time.Duration {
+	tb.Helper()
+	b := newBare(tb, watchers, units)
+	defer b.end()
+	line, err := json.Marshal(order{To: units})
+	check(b, err)
+	begun := time.Now()
+	ask[[]int64](b.server, string(line))
+	return time.Since(begun) + b.deliver(0, units, max(1, units/watchers))
 }
 
 // latency is how long each key took from before its transaction until it was told.

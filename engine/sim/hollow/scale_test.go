@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"testing"
@@ -237,13 +238,14 @@ func slope(x, y []float64) float64 {
 
 // BenchmarkScaleMillion places a million units on 10,000 machines and hands
 // them over, the submission included; once with the machines reporting back what
-// they have. In the end nothing happens for a while, and another engine takes
-// over from nothing.
+// they have. The floor is a bare etcd. In the end nothing happens for a while, and
+// another engine takes over from nothing.
 func BenchmarkScaleMillion(b *testing.B) {
 	machines, units := machinesMax(), unitsMax()
-	t := newTable("machines\tunits\treports\tsubmitted\tdelivered\treported\tCPU control\tCPU machines\tRSS control\tRSS machines")
+	t := newTable("machines\tunits\treports\tsubmitted\tdelivered\tbare etcd\tratio\treported\tCPU control\tCPU machines\tRSS control\tRSS machines")
 	for _, mute := range []bool{true, false} {
 		b.Run(fmt.Sprintf("reports=%v", !mute), func(b *testing.B) {
+			floor := million(b, machines, units)
 			c := newControl(b, units+takeovers)
 			conf := config(machines, units+takeovers)
 			conf.Mute = mute
@@ -262,7 +264,8 @@ func BenchmarkScaleMillion(b *testing.B) {
 				reported = time.Since(begun).Round(time.Second / 10).String()
 			}
 			ownNow, itsNow := ownUsage(), ask[usage](ch, "usage")
-			t.row("%d\t%d\t%v\t%.1fs\t%.1fs\t%s\t%.0fs\t%.0fs\t%d MiB\t%d MiB", machines, units, !mute, submitted.Seconds(), delivered.Seconds(), reported,
+			t.row("%d\t%d\t%v\t%.1fs\t%.1fs\t%.1fs\t%.2f\t%s\t%.0fs\t%.0fs\t%d MiB\t%d MiB", machines, units, !mute, submitted.Seconds(), delivered.Seconds(),
+				floor.Seconds(), delivered.Seconds()/floor.Seconds(), reported,
 				(ownNow.CPU - own.CPU).Seconds(), (itsNow.CPU - its.CPU).Seconds(), ownNow.RSS>>20, itsNow.RSS>>20)
 			b.ReportMetric(delivered.Seconds(), "s-delivered")
 			if mute {
@@ -296,10 +299,12 @@ func (c *control) takeover(b *testing.B, ch *child, units int) (resign func()) {
 		if resign != nil {
 			resign()
 		}
+		runtime.GC() // or one side of a round may pay for collecting what came before
 		begun := time.Now()
 		c.list()
 		floor := time.Since(begun)
 		c.write(c.wanted(units+i, units+i+1)...)
+		runtime.GC()
 		begun = time.Now()
 		resign = c.lead()
 		took := c.told(ch, units+i+1).Sub(begun)
