@@ -21,7 +21,7 @@ import (
 var notTyped = map[string]string{
 	"figures": "its commands are benchmarks; TestPagesNameWhatExists in cmd/manual looks for them",
 	"code":    "its commands are make targets; TestPagesNameWhatExists in cmd/manual looks for them",
-	"upgrade": "it needs packages of two releases; TestD14_UpgradeStopsNothing installs them",
+	"upgrade": "it needs packages of two releases; TestPackages types it",
 }
 
 // inTheLab are the pages that have the reader boot a lab. They wait for machines to die, so
