@@ -11,9 +11,10 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Explain asks an engine about a unit: as it is, or, with a file, as it would be.
+// Explain asks an engine about a unit: as it is, or, with a file and the version of
+// systemd that it needs, as it would be.
 // Without an engine there is no answer.
-func Explain(ctx context.Context, eng *engine.Engine, name unit.Name, src []byte) (api.Explanation, error) {
+func Explain(ctx context.Context, eng *engine.Engine, name unit.Name, src []byte, systemd int) (api.Explanation, error) {
 	if err := decides(eng, "explain "+string(name)); err != nil {
 		return api.Explanation{}, err
 	}
@@ -27,7 +28,7 @@ func Explain(ctx context.Context, eng *engine.Engine, name unit.Name, src []byte
 		}
 		return explanation(e), err
 	}
-	would, err := engine.Prospective(name, src)
+	would, err := engine.Prospective(name, src, systemd)
 	if err != nil {
 		return api.Explanation{}, &api.Problem{Status: http.StatusBadRequest, Exit: api.ExitUsage, Message: "explain: " + err.Error(), Err: err}
 	}

@@ -19,7 +19,7 @@ func TestExplanationOfAFile(t *testing.T) {
 	c := placement.New()
 	c.SetMachine(placement.Machine{ID: "m1", Hostname: "m1", Cordoned: true})
 	c.SetMachine(placement.Machine{ID: "m2", Hostname: "m2", Metadata: map[string]string{"disk": "hdd"}})
-	would, err := engine.Prospective("new@3.service", []byte("[Service]\nExecStart=/bin/true\n[X-Cluster]\nMachineMetadata=disk=ssd\nConflicts=new@%i.socket\n"))
+	would, err := engine.Prospective("new@3.service", []byte("[Service]\nExecStart=/bin/true\n[X-Cluster]\nMachineMetadata=disk=ssd\nConflicts=new@%i.socket\n"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestExplanationByAFrozenEngine(t *testing.T) {
 	eng := running(t, mem.New(mem.Options{}))
 	want := "explain a.service: units stay as they are, for the engine decides nothing: the registry has no cluster record; restore it from a backup"
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
-		_, err := Explain(t.Context(), eng, "a.service", nil)
+		_, err := Explain(t.Context(), eng, "a.service", nil, 0)
 		if err != nil && err.Error() == want {
 			return
 		}
@@ -74,7 +74,7 @@ func TestExplanationByAFrozenEngine(t *testing.T) {
 }
 
 func TestExplanationOfABadFile(t *testing.T) {
-	if _, err := engine.Prospective("new.service", []byte("[X-Cluster]\nMachineID=m1\nMachineOf=\n[Service\n")); err == nil {
+	if _, err := engine.Prospective("new.service", []byte("[X-Cluster]\nMachineID=m1\nMachineOf=\n[Service\n"), 0); err == nil {
 		t.Error("no error")
 	}
 }

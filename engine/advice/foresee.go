@@ -22,10 +22,9 @@ func Foresee(ctx context.Context, eng *engine.Engine, f api.Foreseen) (api.Prosp
 	would := make([]placement.Unit, len(f.Add))
 	for i, add := range f.Add { // done first, because the engine decides nothing while it is looked at
 		var err error
-		if would[i], err = engine.Prospective(add.Name, add.File); err != nil {
+		if would[i], err = engine.Prospective(add.Name, add.File, add.Systemd); err != nil {
 			return api.Prospect{}, &api.Problem{Status: http.StatusBadRequest, Exit: api.ExitUsage, Message: "simulate: " + err.Error(), Err: err}
 		}
-		would[i].Systemd = add.Systemd
 	}
 	var o placement.Outcome
 	done := false

@@ -95,7 +95,9 @@ func (p *past) explain(r *http.Request) ([]any, error) {
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 		return nil, err
 	}
-	e, err := p.draw().Explain(in, func(file []byte) (api.Explanation, error) { return Explain(r.Context(), p.engine, in.Unit, file) })
+	e, err := p.draw().Explain(in, func(file []byte, systemd int) (api.Explanation, error) {
+		return Explain(r.Context(), p.engine, in.Unit, file, systemd)
+	})
 	return []any{e}, err
 }
 

@@ -4,27 +4,31 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
 // Explain says why a unit is where it is, or where it would be. It asks an engine for the
 // reasons. It passes nil for a unit that is to run with the file that the cluster has, and
-// a file otherwise.
-func (p *Picture) Explain(in api.ExplainRequest, ask func(file []byte) (api.Explanation, error)) (e api.Explanation, err error) {
+// otherwise a file and the oldest systemd that supports it.
+func (p *Picture) Explain(in api.ExplainRequest, ask func(file []byte, systemd int) (api.Explanation, error)) (e api.Explanation, err error) {
 	if full, err := unit.ParseName(string(in.Unit)); err != nil || full != in.Unit {
 		return e, api.BadRequest("explain: unit name %q is not a full one, such as web.service", in.Unit)
 	}
 	if in.Unit.IsTemplate() {
 		return e, api.BadRequest("explain: %s is a template; name an instance, such as %s", in.Unit, in.Unit.InstanceOf("1"))
 	}
-	wanted := false
+	systemd := 0
 	if len(in.File) == 0 {
-		if in.File, wanted, err = p.fileToExplain(in.Unit); err != nil {
+		if in.File, systemd, err = p.fileToExplain(in.Unit); err != nil {
 			return e, err
 		}
+	} else if f, err := unit.Parse(string(in.Unit), in.File); err == nil { // else the engine says what is wrong
+		systemd = container.Needs(in.Unit, f)
 	}
-	if e, err = ask(in.File); err != nil {
+	if e, err = ask(in.File, systemd); err != nil {
 		return e, err
 	}
+	wanted := in.File == nil
 	e.Wanted = wanted
 	if waits := p.pending(in.Unit); wanted && !e.Pending && waits != nil {
 		e.Waits = waits.Text
@@ -44,23 +48,23 @@ func (p *Picture) ailments(name unit.Name) (list []api.Ailment) {
 	return list
 }
 
-// fileToExplain returns the file of a unit that is not to run now. It returns
-// none for a unit that is to run, because the engine knows that file.
-func (p *Picture) fileToExplain(name unit.Name) (src []byte, wanted bool, err error) {
+// fileToExplain returns the file of a unit that is not to run now, and the systemd that it
+// needs. It returns no file for a unit that is to run, because the engine knows that file.
+func (p *Picture) fileToExplain(name unit.Name) (src []byte, systemd int, err error) {
 	rec, ok := p.View.Get(registry.UnitKey(name))
 	if !ok {
-		return nil, false, api.NoSuchUnit.Errorf("explain: no unit %s; submit it first, or give its file: clusterctl explain ./%s", name, name)
+		return nil, 0, api.NoSuchUnit.Errorf("explain: no unit %s; submit it first, or give its file: clusterctl explain ./%s", name, name)
 	}
 	u, err := registry.Decode[registry.Unit](rec)
 	if err != nil {
-		return nil, false, api.Conflict("explain %s: %v", name, err)
+		return nil, 0, api.Conflict("explain %s: %v", name, err)
 	}
 	if u.Target == registry.Target_LOADED || u.Target == registry.Target_LAUNCHED {
-		return nil, true, nil
+		return nil, 0, nil
 	}
 	file, ok := p.View.Get(registry.FileKey(unit.Hash(u.File)))
 	if !ok {
-		return nil, false, api.Conflict("explain %s: its file %s is not in the registry; submit it again", name, unit.Hash(u.File).Short())
+		return nil, 0, api.Conflict("explain %s: its file %s is not in the registry; submit it again", name, unit.Hash(u.File).Short())
 	}
-	return file.Value, false, nil
+	return file.Value, int(u.NeedsSystemd), nil
 }

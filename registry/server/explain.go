@@ -24,7 +24,9 @@ func (s *Server) explain(c *Control, w http.ResponseWriter, r *http.Request) err
 			return err
 		}
 	}
-	e, err := c.picture(view, s.Now()).Explain(in, func(src []byte) (api.Explanation, error) { return c.Explain(ctx, in.Unit, src) })
+	e, err := c.picture(view, s.Now()).Explain(in, func(src []byte, systemd int) (api.Explanation, error) {
+		return c.Explain(ctx, in.Unit, src, systemd)
+	})
 	if err != nil {
 		return err
 	}
