@@ -199,7 +199,7 @@ func (c *oracle) keepOrMove(u *omember, id registry.MachineID) Decision {
 		reason = c.name(id) + " is being drained"
 	case hold == misfits && m.registered:
 		p := c.expel(u, m)[0]
-		reason, keeps = c.name(id)+" "+p.detail, KeepsOld(p.rule)
+		reason, keeps = p.about(c.name(id)), KeepsOld(p.rule)
 	}
 	to, refused := c.choose(u, m)
 	if to == nil {

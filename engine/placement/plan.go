@@ -344,7 +344,7 @@ func (c *Cluster) keepOrMove(u *member, here []*machine) verdict {
 		reason = c.name(m) + " is being drained"
 	case hold == misfits && m.registered:
 		p := c.expel(u, m)[0]
-		reason, keeps = c.name(m)+" "+p.detail, KeepsOld(p.rule)
+		reason, keeps = p.about(c.name(m)), KeepsOld(p.rule)
 	}
 	to, refused := c.choose(u, m)
 	if to == nil {

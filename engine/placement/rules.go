@@ -102,6 +102,18 @@ func (c *Cluster) expelBy(k *checks, u *member, m *machine) []problem {
 	return k.found
 }
 
+// about makes a sentence of a problem that expel has found. Most details say what the machine
+// is or has; others have a subject already.
+func (p problem) about(machine string) string {
+	switch p.rule {
+	case RuleData, RuleMachineOf:
+		return p.detail
+	case RulePorts:
+		return p.detail + " on " + machine
+	}
+	return machine + " " + p.detail
+}
+
 func (c *Cluster) machineID(k *checks, u *member, m *machine, stays bool) bool {
 	pin := u.class.options.MachineID
 	switch {
