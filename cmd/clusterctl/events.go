@@ -96,6 +96,9 @@ const eventField = "CLUSTERD_" // begins the names of all fields of ours
 // changeDetails is what follows the message itself: key=value, the value quoted or not.
 var changeDetails = regexp.MustCompile(` ([a-z_]+)=("(?:[^"\\]|\\.)*"|\S*)`)
 
+// machineIDs finds what may be the id of a machine.
+var machineIDs = regexp.MustCompile(`\b[0-9a-f]{32}\b`)
+
 // eventOf reads an entry.
 func eventOf(e api.JournalEntry) event {
 	fields := entryFields{JournalEntry: e}
@@ -125,8 +128,10 @@ func eventOf(e api.JournalEntry) event {
 		case "change":
 			out.What += ", " + strings.Trim(d[2], `"`)
 		case "machine":
-			if out.Unit != "" {
+			if out.Unit != "" && out.What == "move asked for" {
 				out.What += " to " + out.Machine
+			} else if out.Unit != "" {
+				out.What += " on " + out.Machine
 			}
 		default:
 			out.What += ", " + d[1] + " " + strings.Trim(d[2], `"`)
@@ -302,6 +307,7 @@ func (a *eventsAbout) sentence(e event) (subject, text string) {
 		for _, kind := range []string{"unit ", "machine "} {
 			text = strings.TrimPrefix(text, kind)
 		}
+		text = machineIDs.ReplaceAllStringFunc(text, func(id string) string { return cmp.Or(a.hosts[id], id) })
 		if e.Machine != "" {
 			text = strings.ReplaceAll(text, e.Machine, e.Hostname)
 		}

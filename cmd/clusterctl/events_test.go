@@ -21,6 +21,12 @@ func TestEventsInWords(t *testing.T) {
 			"web changed, to be loaded; by anna: too loud"},
 		{`"CLUSTERD_EVENT":"change","CLUSTERD_MACHINE":"m2","CLUSTERD_WHO":"anna","MESSAGE":"machine settings changed machine=m2 change=\"drain, cordon\" who=anna event=change"`,
 			"m2 settings changed, drain, cordon; by anna"},
+		{`"CLUSTERD_EVENT":"change","CLUSTERD_UNIT":"db.service","CLUSTERD_MACHINE":"` + string(m1) + `","CLUSTERD_WHO":"anna","MESSAGE":"program run machine=` + string(m1) + ` command=psql unit=db.service"`,
+			"db program run on m1, command psql; by anna"},
+		{`"CLUSTERD_EVENT":"change","CLUSTERD_UNIT":"db.service","CLUSTERD_MACHINE":"m2","CLUSTERD_WHO":"anna","MESSAGE":"move asked for unit=db.service machine=m2"`,
+			"db move asked for to m2; by anna"},
+		{`"CLUSTERD_EVENT":"change","CLUSTERD_MACHINE":"` + string(m1) + `","CLUSTERD_WHO":"anna","MESSAGE":"volume copied volume=notes machine=` + string(m1) + ` to=` + string(m2) + `"`,
+			"m1 volume copied, volume notes, to m2; by anna"},
 	} {
 		e, err := api.ParseJournalEntry([]byte(`{"__REALTIME_TIMESTAMP":"1",` + c.entry + `}`))
 		if err != nil {
