@@ -127,7 +127,7 @@ func (r *reader) makeCluster() {
 	r.do(steps[:cut])
 	for _, m := range []string{"m1", "m2", "m3"} {
 		said := r.journal(m, "clusterd")
-		if !strings.Contains(said, "machine registered") || strings.Contains(said, "was removed") || strings.Contains(said, "no quorum") {
+		if !strings.Contains(said, "machine registered") || strings.Contains(said, "was removed") || strings.Contains(said, "no quorum") || strings.Contains(said, "majority") {
 			r.Errorf("want %s registered, and no word of a removal or a lost quorum:\n%s", m, said)
 		}
 	}
