@@ -4,7 +4,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/container"
 )
 
 // Explain says why a unit is where it is, or where it would be. It asks an engine for the
@@ -22,8 +21,8 @@ func (p *Picture) Explain(in api.ExplainRequest, ask func(file []byte, systemd i
 		if in.File, systemd, err = p.fileToExplain(in.Unit); err != nil {
 			return e, err
 		}
-	} else if f, err := unit.Parse(string(in.Unit), in.File); err == nil { // else the engine says what is wrong
-		systemd = container.Needs(in.Unit, f)
+	} else {
+		systemd = p.systemdFor(in.Unit, in.File)
 	}
 	if e, err = ask(in.File, systemd); err != nil {
 		return e, err
@@ -35,6 +34,17 @@ func (p *Picture) Explain(in api.ExplainRequest, ask func(file []byte, systemd i
 	}
 	e.Unhealthy = p.ailments(in.Unit)
 	return e, nil
+}
+
+// systemdFor is the oldest systemd that a unit would be placed on with a file, as simulate has
+// it. A file with a setting that no known systemd has is explained as with --allow-unknown.
+func (p *Picture) systemdFor(name unit.Name, src []byte) int {
+	hash := unit.HashOf(src)
+	would, err := p.planUnit(api.Addition{Unit: name, File: hash}, map[unit.Hash][]byte{hash: src})
+	if err != nil || would.Systemd > unit.Newest { // the engine says what is wrong with a file
+		return 0
+	}
+	return would.Systemd
 }
 
 // ailments returns the reasons why a unit is unhealthy where it runs.
