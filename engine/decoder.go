@@ -22,7 +22,7 @@ type (
 	assignmentDecoder = decoder[registry.Assignment, *registry.Assignment]
 )
 
-// decode returns what registry.Decode does.
+// decode returns what registry.Decode does. It keeps rec.Value, which must not change.
 func (d *decoder[T, P]) decode(rec registry.Record) (m P, err error) {
 	if d.last == nil || !bytes.Equal(d.value, rec.Value) {
 		d.value = rec.Value
