@@ -299,6 +299,7 @@ func (c *control) takeover(b *testing.B, ch *child, units int) (resign func()) {
 		if resign != nil {
 			resign()
 		}
+		c.list()     // so that neither side waits for the disk
 		runtime.GC() // or one side of a round may pay for collecting what came before
 		begun := time.Now()
 		c.list()
