@@ -47,7 +47,8 @@ func TestPackages(t *testing.T) {
 	}
 	c.ctl(append([]string{"start"}, files...)...)
 	was := c.runs(names)
-	(&reader{}).read(c, "upgrade") // m1, as the manual has it
+	r := newReader(t, c.lab)
+	r.do(r.steps("upgrade")) // m1, as the manual has it
 	order := c.running()
 	for i, version := range []string{filepath.Base(now), "then", filepath.Base(now)} {
 		if i == 2 { // the second upgrade goes the other way round
