@@ -110,6 +110,11 @@ type reader struct {
 	*cluster
 	dir     string // where the files of the page are, on the reader's computer
 	printed string // by the last command
+	// pinned are the machines whose place in the page is not left to chance: a unit prefers
+	// them, or their power was cut.
+	pinned []string
+	// The highest fencing token so far. Where the page's rises, the printed one must.
+	tokenShown, tokenPrinted int
 }
 
 func newReader(t *testing.T, l *lab.Lab) *reader {
@@ -148,9 +153,7 @@ var (
 	fileName = regexp.MustCompile(`^# ([\w@./-]+\.\w+)$`)
 	// looks are commands whose answer may come a moment later.
 	looks = regexp.MustCompile(`^clusterctl (list-|status|journal|events|history|doctor|names|volume list)|^nsrun (ps|logs)|^curl |\bwget -qO- http`)
-	// varies is what differs from one cluster to the next: ids, numbers, the month. Exit codes don't.
-	varies = regexp.MustCompile(`exit code \d+|\b[0-9a-f]{8,}\b|\d+|\bMay\b|…`)
-	blanks = regexp.MustCompile(`\s+`)
+	pins  = regexp.MustCompile(`(?:hostname=|lab kill )(m\d)`)
 )
 
 // steps are the files and commands of a page, in their order.
@@ -194,6 +197,9 @@ func (r *reader) steps(page string) []shown {
 func (r *reader) do(steps []shown) {
 	r.Helper()
 	for _, s := range steps {
+		for _, pin := range pins.FindAllStringSubmatch(s.text+s.command, -1) {
+			r.pinned = append(r.pinned, pin[1])
+		}
 		if s.command != "" {
 			r.follow(s)
 			continue
@@ -222,12 +228,17 @@ func (r *reader) follow(s shown) {
 	begun := time.Now()
 	for {
 		code, out := r.types(s)
-		missing := lacking(out, s.shows)
+		missing := lacking(out, s, r.pinned)
+		tokenShown, tokenPrinted := highestToken(strings.Join(s.shows, "\n")), highestToken(out)
+		if missing == "" && tokenShown > r.tokenShown && tokenPrinted <= r.tokenPrinted {
+			missing = fmt.Sprintf("a token above %d", r.tokenPrinted)
+		}
 		if code == 3 && strings.HasPrefix(s.command, "clusterctl status ") {
 			code = 0 // as with systemctl: the unit is not active
 		}
 		if code == 0 && missing == "" {
 			r.printed = out
+			r.tokenShown, r.tokenPrinted = max(r.tokenShown, tokenShown), max(r.tokenPrinted, tokenPrinted)
 			return
 		}
 		if !looks.MatchString(s.command) || time.Since(begun) > failover {
@@ -248,43 +259,6 @@ func (r *reader) types(s shown) (code int, out string) {
 		code, out = r.shell(r.dir, s.command)
 	}
 	return code, out
-}
-
-// lacking is the first line of a page that wasn't printed. Each needs a printed line of its own,
-// in any order.
-func lacking(printed string, shows []string) string {
-	var lines []string
-	for line := range strings.Lines(printed) {
-		lines = append(lines, strings.TrimSpace(blanks.ReplaceAllString(line, " ")))
-	}
-	for _, show := range shows {
-		want := regexp.QuoteMeta(strings.TrimSpace(blanks.ReplaceAllString(show, " ")))
-		if want == "…" {
-			continue
-		}
-		if strings.HasSuffix(show, "[y/N]") {
-			want += "…" // what follows the answer is on the question's line
-		}
-		i := slices.IndexFunc(lines, regexp.MustCompile("^"+varies.ReplaceAllStringFunc(want, anyLike)+"$").MatchString)
-		if i < 0 {
-			return show
-		}
-		lines = slices.Delete(lines, i, i+1)
-	}
-	return ""
-}
-
-// anyLike is the pattern for what may be printed in place of something that varies.
-func anyLike(text string) string {
-	switch {
-	case strings.HasPrefix(text, "exit code"):
-		return text
-	case text == "…":
-		return `.*`
-	case text == "May":
-		return `\w+`
-	}
-	return `[0-9a-f]+`
 }
 
 // TestExamplesOfNsrun runs what nsrun's help shows as examples, on a machine that has the

@@ -27,7 +27,7 @@ Retry=3
 ` + "```" + `
 
     $ clusterctl verify job.container
-    clusterctl: warning: job.container:5: Retry= is left out; …
+    clusterctl: warning: job.container:4: Retry= is left out; …
 
 Other sections than these, such as ` + "`[Unit]`, `[Service]` and `[Install]`, are systemd's: every setting that systemd knows is taken. `[X-Cluster]` is in [units](units.md#where-a-unit-runs)." + `
 `
