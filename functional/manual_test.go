@@ -250,14 +250,14 @@ func (r *reader) follow(s shown) {
 
 func (r *reader) types(s shown) (code int, out string) {
 	r.Helper()
-	switch {
-	case s.machine != "":
-		out, code = r.on(s.machine, "bash", "-c", "cd /root; "+s.command+" 2>&1")
-	case strings.Contains(strings.Join(s.shows, "\n"), "[y/N]"):
-		code, out = r.shell(r.dir, fmt.Sprintf("echo y | script -qec %q /dev/null", s.command))
-	default:
-		code, out = r.shell(r.dir, s.command)
+	line := s.command
+	if strings.Contains(strings.Join(s.shows, "\n"), "[y/N]") {
+		line = fmt.Sprintf("echo y | script -qec %q /dev/null", line)
 	}
+	if s.machine == "" {
+		return r.shell(r.dir, line)
+	}
+	out, code = r.on(s.machine, "bash", "-c", "cd /root; "+line+" 2>&1")
 	return code, out
 }
 
