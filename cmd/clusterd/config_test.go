@@ -181,6 +181,33 @@ func TestEveryHelpHasAnExample(t *testing.T) {
 	}
 }
 
+// TestExamplesParse: each call of clusterd in an example has a command, flags and arguments that
+// exist. Running them takes machines, so functional tests do that.
+func TestExamplesParse(t *testing.T) {
+	top := rootCommand(io.Discard, io.Discard)
+	for _, c := range append(top.Commands(), top) {
+		for line := range strings.Lines(c.Example) {
+			line, _, _ = strings.Cut(line, "#")
+			for call := range strings.SplitSeq(line, "&&") {
+				words := strings.Fields(call)
+				if len(words) == 0 || words[0] != "clusterd" {
+					continue
+				}
+				called, args, err := rootCommand(io.Discard, io.Discard).Find(words[1:])
+				if err == nil {
+					err = called.ParseFlags(args)
+				}
+				if err == nil {
+					err = called.ValidateArgs(called.Flags().Args())
+				}
+				if err != nil {
+					t.Errorf("help of %s: %s: %v", c.CommandPath(), strings.Join(words, " "), err)
+				}
+			}
+		}
+	}
+}
+
 func writeFiles(t *testing.T, files map[string]string) (configPath string) {
 	t.Helper()
 	dir := t.TempDir()
