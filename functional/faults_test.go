@@ -68,7 +68,7 @@ func (c *cluster) back() {
 	want := len(c.running())
 	c.eventually("all machines are alive again", time.Minute, func() (string, bool) {
 		r := c.try("list-machines", "--no-legend", "--fields", "hostname,state")
-		return r.String(), r.code == 0 && strings.Count(r.stdout, " alive\n") >= want
+		return r.String(), r.code == 0 && strings.Count(strings.ReplaceAll(r.stdout, " (cordoned)", ""), " alive\n") >= want
 	})
 }
 

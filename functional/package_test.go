@@ -2,21 +2,24 @@ package functional
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestPackages installs the package for Debian on machines that have nothing of ours, makes
+// TestPackages installs the packages for Debian on machines that have nothing of ours, makes
 // a cluster of them, and upgrades and downgrades that while units run.
 func TestPackages(t *testing.T) {
 	t.Parallel()
-	now, then := pack(t, bin, "0.2.0"), pack(t, released, "0.1.0")
+	now, then, docker := pack(t, bin, "0.2.0"), pack(t, released, "0.1.0"), packDocker(t)
 	c := ownCluster(t, lab.Options{Name: "package", Machines: 3, Bare: true})
 	for _, m := range c.running() {
 		c.clean(m)
@@ -28,7 +31,9 @@ func TestPackages(t *testing.T) {
 		if state, _ := c.on(m, "systemctl", "is-active", "clusterd"); strings.TrimSpace(state) != "inactive" {
 			t.Errorf("%s: installing made clusterd %s", m, state)
 		}
+		c.installDocker(m, docker)
 	}
+	c.refusesDockersOwn("m1")
 
 	c.must("m1", "sh", "-c", "clusterd init && systemctl enable --now clusterd")
 	for _, m := range []string{"m2", "m3"} {
@@ -41,44 +46,163 @@ func TestPackages(t *testing.T) {
 		c.must(m, "sh", "-c", "clusterd join "+token+" && systemctl enable --now clusterd")
 	}
 	names := []string{"p1.service", "p2.service", "p3.service"}
-	files := make([]string, len(names))
-	for i, name := range names {
-		files[i] = c.file(name, "[Service]\nExecStart=/bin/sleep infinity\n")
+	for _, name := range names {
+		c.ctl("start", c.file(name, sleeper("")))
 	}
-	c.ctl(append([]string{"start"}, files...)...)
-	was := c.runs(names)
-	r := newReader(t, c.lab)
-	r.do(r.steps("upgrade")) // m1, as the manual has it
+	names = append(names, c.classicUnit("hello-then"))
+	stored := c.storeAllKinds()
+	c.eventually("all are control machines, on which commands may be typed", soon, func() (string, bool) {
+		seen := c.ctl("list-machines", "--no-legend", "--fields", "member")
+		return seen, strings.Count(seen, "true") == 3
+	})
+	was, wasStored := c.runs(names), stored()
 	order := c.running()
 	for i, version := range []string{filepath.Base(now), "then", filepath.Base(now)} {
 		if i == 2 { // the second upgrade goes the other way round
 			slices.Reverse(order)
 		}
-		for _, m := range order {
-			c.must(m, "dpkg", "--install", "/root/"+version)
-			c.back()
+		for j, m := range order {
+			c.whileTyping(order[(j+1)%len(order)], func() {
+				if i == 0 && m == "m1" { // as the manual has it
+					r := newReader(t, c.lab)
+					r.do(r.steps("upgrade"))
+				} else {
+					c.must(m, "dpkg", "--install", "/root/"+version)
+				}
+				c.back()
+			})
 		}
 		if is := c.runs(names); is != was {
 			t.Errorf("after the change to %s\n%s\nbefore\n%s", version, is, was)
 		}
+		if is := stored(); is != wasStored {
+			t.Errorf("stored after the change to %s\n%s\nbefore\n%s", version, is, wasStored)
+		}
 	}
+	c.ctl("machine", "uncordon", "m2")
+	c.classicUnit("hello-now")
+	c.removePackages(now, names, was)
+}
 
-	if said := c.must("m3", "dpkg", "--remove", "clusterd"); !strings.Contains(said, "go on until somebody stops them") {
-		t.Errorf("removed, and said only\n%s", said)
+// removePackages removes and purges them on m3, while units run as they did.
+func (c *cluster) removePackages(now string, names []string, was string) {
+	if said := c.must("m3", "dpkg", "--remove", "nsrun-docker", "clusterd"); !strings.Contains(said, "go on until somebody stops them") {
+		c.Errorf("removed, and said only\n%s", said)
 	}
 	c.must("m3", "getent", "ahosts", "localhost")
 	if is := strings.ReplaceAll(c.runs(names), " machine away", ""); is != was {
-		t.Errorf("after clusterd was removed from a machine\n%s\nbefore\n%s", is, was)
+		c.Errorf("after clusterd was removed from a machine\n%s\nbefore\n%s", is, was)
 	}
 	c.must("m3", "env", "DEBIAN_FRONTEND=noninteractive", "dpkg", "--purge", "clusterd")
 	c.must("m3", "test", "-e", "/var/lib/clusterd/identity.json")
 	if said := c.must("m3", "dpkg", "--install", "/root/"+filepath.Base(now)); !strings.Contains(said, "clusterd is off") {
-		t.Errorf("installed again, and said only\n%s", said)
+		c.Errorf("installed again, and said only\n%s", said)
 	}
 	said := c.must("m3", "sh", "-c", "echo yes | DEBIAN_FRONTEND=teletype script -qec 'dpkg --purge clusterd' /dev/null")
 	if _, code := c.on("m3", "test", "-e", "/var/lib/clusterd"); code == 0 || !strings.Contains(said, "[yes/no]") {
-		t.Errorf("want a question at the purge, and no data after a yes:\n%s", said)
+		c.Errorf("want a question at the purge, and no data after a yes:\n%s", said)
 	}
+}
+
+// installDocker replaces what the lab has put in docker's place with the package.
+func (c *cluster) installDocker(machine, file string) {
+	c.Helper()
+	c.bring(machine, "docker", file)
+	c.must(machine, "sh", "-c", `cd /usr/lib/systemd/system && rm /usr/bin/docker docker.* podman.* && systemctl daemon-reload &&
+		! command -v docker && ! systemctl cat docker.service && dpkg --install /root/docker`)
+}
+
+// refusesDockersOwn tries to install empty packages that have the names of docker's own.
+func (c *cluster) refusesDockersOwn(machine string) {
+	c.Helper()
+	for _, name := range []string{"docker.io", "docker-ce"} {
+		control := "Package: " + name + "\nVersion: 1\nArchitecture: all\nMaintainer: nobody\nDescription: empty\n"
+		c.pipe(machine, []byte(control), "cd /root && install -d -m 755 theirs/DEBIAN && cat >theirs/DEBIAN/control && dpkg-deb --build theirs theirs.pkg")
+		if said, code := c.on(machine, "dpkg", "--install", "/root/theirs.pkg"); code == 0 || !strings.Contains(said, "nsrun-docker conflicts with "+name) {
+			c.Errorf("want %s refused for a conflict; exit code %d:\n%s", name, code, said)
+		}
+	}
+}
+
+// classicUnit runs the busybox unit that was written for docker on all machines, under
+// another name, and returns the unit's name.
+func (c *cluster) classicUnit(name string) string {
+	c.Helper()
+	text, err := os.ReadFile("testdata/fordocker.service")
+	if err != nil {
+		c.Fatal(err)
+	}
+	unit := name + ".service"
+	c.ctl("start", c.file(unit, strings.ReplaceAll(string(text), "busybox2", name)+"[X-Cluster]\nGlobal=yes\n"))
+	for _, m := range c.running() {
+		c.says(m, unit, "Hello World")
+	}
+	return unit
+}
+
+// storeAllKinds stores what the released version can: units in each state, a template and its
+// instances, metadata, and a cordon. The function that it returns
+// reads all that, by the released clusterctl, so that it is always printed in the same way.
+func (c *cluster) storeAllKinds() (stored func() string) {
+	c.Helper()
+	old := c.with(released, "m1")
+	old.ctl("submit", c.file("kept-known.service", "# a comment\n"+sleeper("")), c.file("kept@.service", sleeper("Environment=I=%i\n")))
+	old.ctl("load", c.file("kept-loaded.service", sleeper("[X-Cluster]\nMachineID=m3\n")))
+	old.ctl("scale", "kept@", "2")
+	old.ctl("machine", "set", "m1", "rack=7")
+	old.ctl("machine", "cordon", "m2")
+	return func() string {
+		c.Helper()
+		return old.ctl("list-unit-files", "--full", "--fields", "unit,hash,dstate,target,global", "kept*", "p?.service", "hello-*") +
+			old.ctl("cat", "kept-known", "kept-loaded", "kept@.service", "kept@2", "p1", "hello-then") +
+			old.ctl("list-machines", "--full", "--fields", "machine,hostname,ip,metadata,state")
+	}
+}
+
+// whileTyping submits and lists units on a machine for as long as do runs. Each command works or
+// exits with 7. Afterwards they work again, and no unit whose submit has worked is lost.
+func (c *cluster) whileTyping(machine string, do func()) {
+	c.Helper()
+	var submitted []string
+	unanswered := 0
+	round := func() (said string, worked bool) {
+		name := fmt.Sprintf("typed-%d.service", time.Now().UnixNano())
+		for i, line := range []string{"cat >/tmp/" + name + " && clusterctl submit /tmp/" + name, "clusterctl list-units"} {
+			var out bytes.Buffer
+			code, err := c.lab.Shell(c.Context(), machine, []string{"sh", "-c", line}, strings.NewReader(sleeper("")), &out, &out)
+			if err != nil || code != 0 && code != 7 {
+				c.Errorf("on %s: %s: want exit code 0 or 7, got %d, %v: %s", machine, line, code, err, &out)
+			}
+			if err != nil || code != 0 {
+				unanswered++
+				return out.String(), false
+			}
+			if i == 0 {
+				submitted = append(submitted, name)
+			}
+		}
+		return "", true
+	}
+	func() {
+		var typist sync.WaitGroup
+		done := make(chan struct{})
+		defer typist.Wait() // also when do ends the test
+		defer close(done)
+		typist.Go(func() {
+			for !c.Failed() {
+				round()
+				select {
+				case <-done:
+					return
+				case <-time.After(200 * time.Millisecond):
+				}
+			}
+		})
+		do()
+	}()
+	c.eventually("commands work again on "+machine, soon, round)
+	c.Logf("on %s: %d units submitted, %d commands without an answer", machine, len(submitted), unanswered)
+	c.must(machine, append([]string{"clusterctl", "destroy"}, submitted...)...) // it fails if one is unknown
 }
 
 // TestInstallElsewhere: units call the programs where PREFIX= put them. A place that units
@@ -114,22 +238,34 @@ func pack(t *testing.T, programs, version string) string {
 	if err := os.MkdirAll(to, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	run := func(name string, args ...string) {
-		t.Helper()
-		if out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput(); err != nil {
-			t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-		}
-	}
 	if programs == bin {
-		run("make", "-s", "-C", "..", "install-clusterd", "DESTDIR="+stage)
+		runHere(t, "make", "-s", "-C", "..", "install-clusterd", "DESTDIR="+stage)
 	} else { // its own make install takes what is in bin/
 		for _, program := range []string{"clusterd", "clusterctl", "nsrun", "nsrun-full", "nsrun-image", "nsrun-network"} {
-			run("install", "-t", to, filepath.Join(programs, program))
+			runHere(t, "install", "-t", to, filepath.Join(programs, program))
 		}
-		run("install", "-D", "-m", "644", "-t", filepath.Join(stage, "usr/lib/systemd/system"), filepath.Join(programs, "clusterd.service"))
+		runHere(t, "install", "-D", "-m", "644", "-t", filepath.Join(stage, "usr/lib/systemd/system"), filepath.Join(programs, "clusterd.service"))
 	}
-	run("make", "-s", "-C", "..", "pack", "PACKAGE=clusterd", "ARCH=amd64", "FORMATS=deb", "PACKAGE_VERSION="+version, "STAGE="+stage, "TO="+dir)
+	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=clusterd", "ARCH=amd64", "FORMATS=deb", "PACKAGE_VERSION="+version, "STAGE="+stage, "TO="+dir)
 	return filepath.Join(dir, "clusterd_"+version+"_amd64.deb")
+}
+
+// packDocker makes the package nsrun-docker, and returns its file.
+func packDocker(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	stage := filepath.Join(dir, "stage")
+	runHere(t, "make", "-s", "-C", "..", "install-docker", "DESTDIR="+stage)
+	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=nsrun-docker", "ARCH=all", "FORMATS=deb", "PACKAGE_VERSION=0.2.0", "STAGE="+stage, "TO="+dir)
+	return filepath.Join(dir, "nsrun-docker_0.2.0_all.deb")
+}
+
+// runHere runs a command on the host; it must succeed.
+func runHere(t *testing.T, name string, args ...string) {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput(); err != nil {
+		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
+	}
 }
 
 // clean takes from a machine what the lab brought, and makes it know the host's packages,
