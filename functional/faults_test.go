@@ -185,9 +185,20 @@ END`)
 // unreadableRegistry spoils etcd's files on every machine and restarts
 // clusterd over them; then the files come back.
 func (c *cluster) unreadableRegistry() {
+	const met = "works without its etcd member"
+	before := map[string]int{}
+	for _, m := range c.running() {
+		before[m] = strings.Count(c.journal(m, "clusterd"), met)
+	}
 	c.everywhere("sh", "-c", `systemctl stop clusterd && cp -a /var/lib/clusterd/etcd /var/lib/clusterd/etcd.kept &&
 		find /var/lib/clusterd/etcd -type f -size +0 -exec sh -c 'head -c 65536 /dev/urandom | dd of="$1" conv=notrunc 2>/dev/null' x {} \;
 		systemctl start --no-block clusterd`)
+	for _, m := range c.running() {
+		c.eventually("clusterd on "+m+" has met the spoiled files", soon, func() (string, bool) {
+			said := c.journal(m, "clusterd")
+			return said, strings.Count(said, met) > before[m]
+		})
+	}
 	pause(c, leaseTime)
 	c.everywhere("sh", "-c", `systemctl stop clusterd; rm -rf /var/lib/clusterd/etcd && mv /var/lib/clusterd/etcd.kept /var/lib/clusterd/etcd &&
 		systemctl reset-failed clusterd; systemctl start clusterd`)
