@@ -30,8 +30,18 @@ func TestB04_PublishedPort(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "network", Machines: 2, Bare: true})
 	c.needsProgram("wget")
-	const asks = "wget -q -T 2 -t 1 -O - http://%s/ || echo nothing"
-	ask := func(machine, at string) string { return c.must(machine, "sh", "-c", fmt.Sprintf(asks, at)) }
+	const asks = "LC_ALL=C wget -T 10 -t 1 -O - http://%s/ 2>/run/said || grep -o refused /run/said || cat /run/said"
+	// gets asks again after a timeout, which is neither a page nor a refusal.
+	gets := func(when, machine, at, want string) {
+		t.Helper()
+		c.eventually(fmt.Sprintf("%s: %s asks %s and gets %q", when, machine, at, want), soon, func() (string, bool) {
+			seen := c.must(machine, "sh", "-c", fmt.Sprintf(asks, at))
+			if seen == "hello" && want != seen {
+				t.Fatalf("%s: %s gets the page at %s", when, machine, at)
+			}
+			return seen, seen == want
+		})
+	}
 	address := strings.Fields(c.must("m1", "hostname", "-I"))[0]
 	c.must("m1", "nsrun", "pull", "-q", "busybox")
 	c.must("m1", "nsrun", "run", "--rm", "busybox", "true") // the directories are there from then on
@@ -41,13 +51,10 @@ func TestB04_PublishedPort(t *testing.T) {
 	served := func(when string) {
 		t.Helper()
 		for _, at := range []string{"127.0.0.1:8080", "127.0.0.1:8081", address + ":8080"} {
-			c.eventually(when+": the page at "+at, soon, func() (string, bool) { seen := ask("m1", at); return seen, seen == "hello" })
+			gets(when, "m1", at, "hello")
 		}
-		for at, want := range map[string]string{address + ":8080": "hello", address + ":8081": "nothing"} {
-			if seen := ask("m2", at); seen != want {
-				t.Errorf("%s: another machine asks %s and gets %q, want %q", when, at, seen, want)
-			}
-		}
+		gets(when, "m2", address+":8080", "hello")
+		gets(when, "m2", address+":8081", "refused")
 		if seen := c.must("m1", "nsrun", "run", "--rm", "busybox", "wget", "-q", "-O", "-", "http://"+address+":8080/"); seen != "hello" {
 			t.Errorf("%s: another container gets %q", when, seen)
 		}
@@ -73,9 +80,7 @@ func TestB04_PublishedPort(t *testing.T) {
 		return now + "\nbefore there was\n" + before, now == before
 	})
 	for _, machine := range []string{"m1", "m2"} {
-		if seen := ask(machine, address+":8080"); seen != "nothing" {
-			t.Errorf("%s gets %q when the unit is stopped", machine, seen)
-		}
+		gets("stopped", machine, address+":8080", "refused")
 	}
 }
 
