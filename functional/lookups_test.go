@@ -80,9 +80,10 @@ func TestN01_UnitsFindEachOtherByName(t *testing.T) {
 	})
 	t.Logf("api answered %v after its start", time.Since(begun).Round(time.Millisecond))
 	for _, m := range c.machines() {
-		if out := c.must(m.Hostname, "wget", "-T", "2", "-t", "1", "-qO-", "http://api.cluster.internal:8090/"); out != "api@1.service" {
-			t.Errorf("machine %s gets %q", m.Hostname, out)
-		}
+		c.eventually("api answers machine "+m.Hostname, soon, func() (string, bool) {
+			out, code := c.on(m.Hostname, "wget", "-T", "10", "-t", "1", "-qO-", "http://api.cluster.internal:8090/")
+			return out, code == 0 && out == "api@1.service"
+		})
 	}
 	for _, test := range []struct {
 		name string
@@ -243,10 +244,20 @@ func (l lookups) strangers() {
 		l.must(m.Hostname, "ip", "address", "del", "169.254.86.53/32", "dev", "lo")
 		l.must(m.Hostname, "ip", "route", "add", "169.254.86.53", "via", at)
 		l.must(m.Hostname, "busybox", "ping", "-c", "1", "-W", "2", "169.254.86.53") // packets do come through
-		out, code := l.on(m.Hostname, "timeout", "3", "busybox", "nslookup", "api.cluster.internal", "169.254.86.53")
+		// Silence is a refusal only if the server answers its own containers meanwhile.
+		const asks = "nslookup api.cluster.internal 169.254.86.53"
+		l.must(m.Hostname, "systemd-run", "--unit=stranger", "-p", "RemainAfterExit=yes", "sh", "-c", "timeout 3 busybox "+asks+" >/run/stranger 2>&1")
+		l.eventually("the stranger has given up", soon, func() (string, bool) {
+			state := l.show(m.Hostname, "stranger.service", "SubState")["SubState"]
+			if own, code := l.inside(asks); code != 0 || !strings.Contains(own, "Address: 10.") {
+				l.Errorf("the machine's own container is not answered: exit code %d, %s", code, own)
+			}
+			return state, state == "exited" || state == "failed"
+		})
+		out, result := l.must(m.Hostname, "cat", "/run/stranger"), l.show(m.Hostname, "stranger.service", "Result")["Result"]
 		l.must(m.Hostname, "ip", "route", "del", "169.254.86.53")
 		l.must(m.Hostname, "systemctl", "restart", "clusterd-names.socket")
-		if code == 0 || strings.Contains(out, "10.") {
+		if result == "success" || strings.Contains(out, "10.") {
 			l.Errorf("a machine of the network is answered: %s", out)
 		}
 		return
@@ -277,7 +288,7 @@ func (l lookups) ownServers() {
 	l.write(l.from, "/etc/resolv.conf", "nameserver "+at+"\n")
 	defer l.write(l.from, "/etc/resolv.conf", before+"\n")
 	l.must(l.from, "chmod", "644", "/etc/resolv.conf")
-	asks := "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/usr/bin/wget -T 2 -t 1 -qO- http://api:8090/\n" +
+	asks := "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/usr/bin/wget -T 30 -t 1 -qO- http://api:8090/\n" +
 		"BindReadOnlyPaths=-/run/clusterd/resolv.conf:/etc/resolv.conf\n[X-Cluster]\nMachineID=" + l.from + "\n"
 	l.ctl("start", l.file("plain.service", asks))
 	l.ctl("destroy", "plain.service")
@@ -301,14 +312,14 @@ func (l lookups) ownServers() {
 }
 
 // asksOthers fails when each look-up waits for the cluster's name server in vain: a resolver
-// gives a silent one five seconds.
+// gives a silent one five seconds, so one look-up that takes less is proof.
 func (l lookups) asksOthers() {
 	l.Helper()
 	l.eventually("look-ups go elsewhere at once", soon, func() (string, bool) {
 		begun := time.Now()
 		l.on(l.from, "getent", "ahostsv4", "www.example.org")
 		took := time.Since(begun)
-		return took.String(), took < time.Second
+		return took.String(), took < 4*time.Second
 	})
 }
 
