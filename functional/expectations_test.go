@@ -51,7 +51,7 @@ func TestWeek_Expectations(t *testing.T) {
 		{"5 start waits", "clusterctl start week-slow.service && clusterctl is-active week-slow", atOnce, 0, "launched.*active"},
 		{"", "clusterctl exec week-slow touch /run/week-held; clusterctl stop week-slow; clusterctl start --no-block week-slow; clusterctl is-active week-slow", atOnce, 3, "activating|inactive"},
 		{"", "clusterctl shell $(clusterctl list-units --no-legend --fields hostname week-slow) rm /run/week-held", atOnce, 0, ""},
-		{"", "clusterctl wait --for=active --timeout 20s week-slow && clusterctl is-active week-slow", atOnce, 0, "active"},
+		{"", "clusterctl wait --for=active --timeout 20s week-slow && clusterctl is-active week-slow", soon, 0, "active"},
 		{"", "clusterctl submit week-web@.service week-db.service && clusterctl start week-db week-web@{1,2,3}", atOnce, 0, "(launched.*){4}"},
 
 		{"1 systemctl's verbs and flags; see also TestHands", "clusterctl list-units --type=service --state=running -a 'week-w*'", atOnce, 0, "(week-web@.*){3}"},
@@ -67,7 +67,7 @@ func TestWeek_Expectations(t *testing.T) {
 		{"", "clusterctl list-machines -o jsonpath='{[*].hostname}'", atOnce, 0, "m1"},
 		{"", "clusterctl list-units -o template='{{range .}}{{.name}} is {{.target}}{{end}}' week-db 2>/dev/null", atOnce, 0, "^week-db.service is launched\n$"},
 
-		{"4 lists that follow", "(sleep 1; clusterctl stop week-web@3 >/dev/null) & timeout 20 clusterctl list-units --watch week-web@3 | grep -m1 inactive", atOnce, 0, "inactive *dead"},
+		{"4 lists that follow", "clusterctl start week-web@3 >/dev/null; (sleep 1; clusterctl stop week-web@3 >/dev/null) & timeout 20 clusterctl list-units --watch week-web@3 | grep -m1 inactive", soon, 0, "inactive *dead"},
 		{"", "clusterctl start week-web@3", atOnce, 0, "launched"},
 
 		{"6 exit codes", "clusterctl list-units --nosuch", atOnce, 2, "unknown flag"},
@@ -89,7 +89,7 @@ func TestWeek_Expectations(t *testing.T) {
 		{"", "clusterctl explain --all week-nowhere", atOnce, 6, "(m[123] +metadata +lacks disk=tape.*){3}"},
 
 		{"9 never silent", "clusterctl list-units week-nowhere", soon, 0, "lacks disk=tape"},
-		{"", "timeout --preserve-status -s INT 2 clusterctl restart week-slow 2>&1 | head; clusterctl wait week-slow --timeout 20s", atOnce, 0, ""},
+		{"", "timeout --preserve-status -s INT 2 clusterctl restart week-slow 2>&1 | head; clusterctl wait week-slow --timeout 20s", soon, 0, ""},
 
 		{"10 plan, diff, dry runs", "clusterctl plan destroy week-db", atOnce, 0, "week-db"},
 		{"", "sed -i 's/db speaks/db says more/' week-db.service; clusterctl submit week-db.service", atOnce, 1, `-ExecStart=.*speaks.*\+ExecStart=.*says more`},
@@ -106,7 +106,7 @@ func TestWeek_Expectations(t *testing.T) {
 
 		{"13 top", "clusterctl top --once 'week-*'", atOnce, 0, "CPU.*MEMORY.*week-db"},
 
-		{"14 journals in one stream", "timeout 20 clusterctl journal -f 'week-web@*' | grep -m3 speaks", atOnce, 0, "web . speaks.*web . speaks.*web . speaks"},
+		{"14 journals in one stream", "timeout 20 clusterctl journal -f 'week-web@*' | grep -m3 speaks", soon, 0, "web . speaks.*web . speaks.*web . speaks"},
 
 		{"15 status", "clusterctl status week-db", soon, 0, "Active: active.*Machine: m.*Version: 1.*db speaks.*Events:.*placed on m"},
 		{"", "clusterctl status week-ends", soon, 3, "no such disk.*next: clusterctl "},

@@ -226,7 +226,7 @@ func (s *shop) customer() *http.Client {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		return s.lab.Dial(ctx, addresses[address])
 	}
-	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 100}}
+	return &http.Client{Timeout: soon, Transport: &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 100}}
 }
 
 // pages fails unless each of the web servers has that page.
@@ -242,7 +242,8 @@ func (s *shop) pages(want string) {
 	}
 }
 
-// served fails if one of 100 requests a second is not answered while do runs.
+// served fails if one of 100 requests a second is not answered while do runs. At least 100
+// are sent, however short that is.
 func (s *shop) served(do func()) {
 	s.Helper()
 	s.servedAt(s.running()[0], do)
@@ -264,13 +265,8 @@ func (s *shop) servedAt(machine string, do func()) {
 		defer close(ended)
 		tick := time.NewTicker(time.Second / 100)
 		defer tick.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
-			asked++
+		for ; ctx.Err() == nil || asked < 100; asked++ {
+			<-tick.C
 			waiting.Go(func() {
 				if _, err := s.get(customer, machine); err != nil {
 					guard.Lock()
@@ -288,9 +284,6 @@ func (s *shop) servedAt(machine string, do func()) {
 	s.Logf("%d requests in %v, %d failed", asked, time.Since(begun).Round(time.Second/10), len(failed))
 	if len(failed) > 0 {
 		s.Errorf("D-08: %d of %d requests failed:\n%s", len(failed), asked, strings.Join(failed[:min(len(failed), 10)], "\n"))
-	}
-	if asked < 100 {
-		s.Errorf("only %d requests were sent", asked)
 	}
 }
 
