@@ -21,7 +21,6 @@ var varying = []struct{ shown, printed string }{
 	{`\b\d+ records`, `\d+ records`},
 	{`token is \d+`, `token is \d+`},
 	{`this is api \d`, `this is api \d`},
-	{`\(m1, m2, m3\)`, `\(m\d, m\d, m\d\)`}, // control machines are listed in no fixed order
 	{`\bm\d\b`, `m\d`},
 	{`\b10\.0\.0\.\d\b`, `10\.77\.0\.1\d`},
 }

@@ -92,6 +92,7 @@ func machineNames(machines []api.Machine, ok func(api.Machine) bool) string {
 			names = append(names, called(m))
 		}
 	}
+	slices.Sort(names)
 	return strings.Join(names, ", ")
 }
 
