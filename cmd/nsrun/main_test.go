@@ -6,21 +6,18 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	goruntime "runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
-	"golang.org/x/sys/unix"
 )
 
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) != "nsrun" && filepath.Base(os.Args[0]) != "docker" {
-		if err := ownNetwork(); err != nil {
-			fmt.Fprintf(os.Stderr, "make a network for the tests: %v\n", err)
+		if err := ownMachine(); err != nil {
+			fmt.Fprintf(os.Stderr, "make namespaces for the tests: %v\n", err)
 			os.Exit(1)
 		}
 	}
@@ -28,23 +25,6 @@ func TestMain(m *testing.M) {
 		return func() { os.Exit(run(append([]string{name}, os.Args[1:]...), os.Stdout, os.Stderr)) }
 	}
 	testscript.Main(m, map[string]func(){"nsrun": main("nsrun"), "docker": main("docker"), "without": without})
-}
-
-// ownNetwork runs the tests in a network namespace of their own: containers
-// change their machine's, and this machine's must not be.
-func ownNetwork() error {
-	const mark = "NSRUN_TEST_NETWORK"
-	if os.Geteuid() != 0 || os.Getenv(mark) != "" {
-		return nil
-	}
-	goruntime.LockOSThread()
-	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		return err
-	}
-	if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
-	}
-	return syscall.Exec("/proc/self/exe", os.Args, append(os.Environ(), mark+"=own"))
 }
 
 // needRoot fails a test that makes namespaces: CI is root, and a test that is

@@ -184,6 +184,9 @@ func traps(t *testing.T, pid int) bool {
 
 func reap(t *testing.T, pid int) unix.WaitStatus {
 	t.Helper()
+	if pid <= 0 { // kill would take that for a whole group of processes
+		t.Fatalf("%d is not a process", pid)
+	}
 	if !within(20*time.Second, func() bool { return ended(pid) }) {
 		unix.Kill(pid, unix.SIGKILL)
 		t.Fatalf("process %d still runs after 20s", pid)
