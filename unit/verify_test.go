@@ -53,6 +53,8 @@ var strict = map[string]string{
 	"ConditionFirstBoot=maybe\n": "the condition fails on every machine",
 	"ConditionACPower=on ":       "the condition fails on every machine",
 	"[Swap]\nPriority=5\n":       "its manual page has What= as mandatory",
+	"/usr/bin/docker run":        "its arguments mean nothing to systemd",
+	"/usr/bin/nsrun run":         "its arguments mean nothing to systemd",
 	"\nAfter=\n":                 "systemd keeps what it was to take back without a word",
 }
 
@@ -61,6 +63,8 @@ func TestBadFilesAreBadToSystemd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// systemd-analyze misses a program that isn't installed, which says nothing about the file.
+	anywhere := strings.NewReplacer("/usr/bin/docker", "/bin/true", "/usr/bin/podman", "/bin/true", "/usr/bin/nsrun", "/bin/true")
 	for _, path := range archives {
 		if filepath.Base(path) == "cluster.txtar" {
 			continue
@@ -72,7 +76,7 @@ func TestBadFilesAreBadToSystemd(t *testing.T) {
 					ours = why
 				}
 			}
-			if said, _ := verify(t, b.name, b.src); (said == "") != (ours != "") {
+			if said, _ := verify(t, b.name, anywhere.Replace(b.src)); (said == "") != (ours != "") {
 				t.Errorf("%s: systemd-analyze says %s to\n%s%s", path, said, b.src, ours)
 			}
 		}
