@@ -236,7 +236,8 @@ func TestFleet_WhenThingsBreak(t *testing.T) {
 		{"", "clusterctl lab kill $(cat was)", atOnce, 0, ""},
 		{"", "! on hello | cmp -s - was && clusterctl is-active fleet-hello && [ $(on hello) = $(on pair) ]", failover, 0, "active"},
 		{"it is back, and nothing runs twice", "clusterctl lab start $(cat was) && clusterctl wait fleet-hello && on hello | wc -l", atOnce, 0, `1\n$`},
-		{"of units that conflict only the lost one moves, once there is a place", `wish alone@ 'Conflicts=fleet-alone@*.service'; clusterctl submit fleet-alone@.service; clusterctl start fleet-alone@{1..4} && clusterctl list-units --no-legend --fields unit,hostname 'fleet-alone@*' 2>/dev/null >places; clusterctl lab kill m3`, atOnce, 0, "launched"},
+		{"", "clusterctl list-machines --no-legend --fields state | grep -cx alive", soon, 0, `4\n$`}, // the next units need all four
+		{"of units that conflict only the lost one moves, once there is a place", `wish alone@ 'Conflicts=fleet-alone@*.service'; clusterctl submit fleet-alone@.service; clusterctl start fleet-alone@{1..4} && clusterctl list-units --no-legend --fields unit,hostname 'fleet-alone@*' 2>/dev/null >places && clusterctl lab kill m3`, atOnce, 0, "launched"},
 		{"", "clusterctl list-units --state=pending", failover, 0, "fleet-alone@.*runs the conflicting"},
 		{"", "clusterctl lab start m3; clusterctl wait --timeout 30s 'fleet-alone@*' && clusterctl list-units --no-legend --fields unit,hostname 'fleet-alone@*' 2>/dev/null | cmp - places", atOnce, 0, ""},
 		{"a machine shuts down: its units go elsewhere", "clusterctl destroy 'fleet-alone@*'; on hello >was; clusterctl lab shell $(cat was) -- systemctl poweroff; echo", atOnce, 0, ""},
