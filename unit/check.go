@@ -142,7 +142,23 @@ func someoneElses(section string) bool {
 	return strings.HasPrefix(section, "X-") || isQuadletSection(section)
 }
 
+// meantForCluster is the name that a section of somebody else's was probably meant to have:
+// it is nearly one of the cluster's, and has one of their keys. Nobody would read it.
+func (c *checker) meantForCluster(section string) string {
+	best := nearest.Word(section, slices.Values([]string{clusterSection, fleetSection}))
+	longer := len(section) > len(best)+2 // such as X-FleetMonitor, which is not a typo
+	if best == "" || best == section || longer || !slices.ContainsFunc(c.file.assignments, func(a assignment) bool {
+		return a.section == section && slices.Contains(optionKeys, canonical(a.key))
+	}) {
+		return ""
+	}
+	return best
+}
+
 func (c *checker) section(h header) {
+	if best := c.meantForCluster(h.name); best != "" && someoneElses(h.name) {
+		c.ignored(h.line, fmt.Sprintf("the cluster doesn't read [%s]", excerpt(h.name)), "write ["+best+"]")
+	}
 	if c.knows(h.name) || someoneElses(h.name) {
 		return
 	}
