@@ -189,6 +189,9 @@ func verdict(printed string, files []looked, allowUnknown, alone bool) (said []f
 			if alone && elsewhere(what) || strings.Contains(what, "unknown escape sequence") {
 				break // unit.File's Check reports bad escapes, without repeating a whole script
 			}
+			if at == 1 && beginsWithMarkedComment(f.runs.Text) {
+				break
+			}
 			text := fmt.Sprintf("%s: %s", f.unit, what)
 			if at > 0 {
 				text = fmt.Sprintf("%s:%d: %s", f.unit, f.runs.Line(at), what)
@@ -202,6 +205,12 @@ func verdict(printed string, files []looked, allowUnknown, alone bool) (said []f
 		}
 	}
 	return said, told
+}
+
+// beginsWithMarkedComment says whether a comment follows a byte order mark. systemd looks for
+// comments before it takes the mark off, so it complains of the line, and then rightly skips it.
+func beginsWithMarkedComment(text []byte) bool {
+	return bytes.HasPrefix(text, []byte("\ufeff#")) || bytes.HasPrefix(text, []byte("\ufeff;"))
 }
 
 // about reads a line that systemd-analyze printed about the file: what it says,

@@ -74,6 +74,8 @@ func TestVerify(t *testing.T) {
 	}{
 		{"web.service", "[Service]\nExecStart=/bin/sh -c 'sleep 1'\n", 0, ""},
 		{"web@.service", "[Service]\nExecStart=/bin/echo %i\n", 0, ""},
+		{"web.service", "\ufeff# saved on Windows\r\n[Service]\r\nExecStart=/bin/sh\r\n", 0, ""},
+		{"web.service", "\ufeff; a=b\n[Service]\nExecStart=/bin/sh\nNice=100\n", 1, "web.service:4: Nice priority out of range"},
 		{"a:b.service", "[Service]\nExecStart=/bin/sh\nNice=100\n", 1, "a:b.service:3: Nice priority out of range"},
 		{"a:b.service", "[Service]\nExecStart=/bin/sh\n", 0, ""},
 		{"web.service", "[Service]\nExecStart=/bin/sh\nNice=100\n", 1, "web.service:3: Nice priority out of range"},
