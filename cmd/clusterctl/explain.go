@@ -41,7 +41,7 @@ that the unit fits nowhere.`,
 			return err
 		}
 		defer client.Close()
-		questions, err := explainRequests(cmd, client, args)
+		questions, err := p.explainRequests(cmd, client, args)
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ that the unit fits nowhere.`,
 
 // explainRequests turns arguments into questions: paths are files that may not
 // be submitted yet, all else is what the cluster knows.
-func explainRequests(cmd *cobra.Command, client *api.Client, args []string) ([]api.ExplainRequest, error) {
+func (p *program) explainRequests(cmd *cobra.Command, client *api.Client, args []string) ([]api.ExplainRequest, error) {
 	var questions []api.ExplainRequest
 	for _, arg := range args {
 		if strings.Contains(arg, "/") {
@@ -76,6 +76,9 @@ func explainRequests(cmd *cobra.Command, client *api.Client, args []string) ([]a
 			}
 			if err := unit.Errors(problemsOf(d, true)); err != nil { // it would never be placed
 				return nil, failure(api.ExitUsage, "%v", err)
+			}
+			if err := unit.Errors(problemsOf(d, false)); err != nil && !isForNewer(cmd.Context(), client, d) {
+				p.note("clusterctl: note: start takes this file only with --allow-unknown:\n%v", err)
 			}
 			if d.name.IsTemplate() {
 				return nil, usageError("explain %s: a template runs nowhere; name an instance, such as ./%s", d.name, d.name.InstanceOf("1"))
