@@ -86,6 +86,7 @@ func TestPackages(t *testing.T) {
 
 // removePackages removes and purges them on m3, while units run as they did.
 func (c *cluster) removePackages(now string, names []string, was string) {
+	c.must("m3", "systemd-run", "--quiet", "--unit=stays", "--service-type=notify", "--property=NotifyAccess=exec", "nsrun", "run", "--name=stays", "busybox", "sleep", "100000")
 	if said := c.must("m3", "dpkg", "--remove", "nsrun-docker", "clusterd"); !strings.Contains(said, "go on until somebody stops them") {
 		c.Errorf("removed, and said only\n%s", said)
 	}
@@ -101,6 +102,9 @@ func (c *cluster) removePackages(now string, names []string, was string) {
 	said := c.must("m3", "sh", "-c", "echo yes | DEBIAN_FRONTEND=teletype script -qec 'dpkg --purge clusterd' /dev/null")
 	if _, code := c.on("m3", "test", "-e", "/var/lib/clusterd"); code == 0 || !strings.Contains(said, "[yes/no]") {
 		c.Errorf("want a question at the purge, and no data after a yes:\n%s", said)
+	}
+	if _, code := c.on("m3", "sh", "-c", "ls /proc/$(systemctl show --value -p MainPID stays)/root/bin | grep -qx sleep"); code != 0 || !strings.Contains(said, "stays") {
+		c.Errorf("want a container that runs to keep its files, and to be named:\n%s", said)
 	}
 }
 

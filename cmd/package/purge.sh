@@ -8,6 +8,15 @@ case "$1" in remove | purge) [ ! -e /usr/share/debconf/confmodule ] || . /usr/sh
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 [ "$1" = purge ] || exit 0
 data="/var/lib/clusterd /var/lib/clusterd-files /var/lib/nsrun"
+# Containers outlive the package, and need their files. The second word of a record is the process.
+running=
+for record in /run/nsrun/live/*; do
+	[ -f "$record" ] && read -r _ pid _ <"$record" && [ -n "$pid" ] && [ -d "/proc/$pid" ] && running="$running ${record##*/}"
+done
+if [ -n "$running" ]; then
+	data=/var/lib/clusterd
+	echo "clusterd: containers still run:$running. Their files stay; stop them, then delete /var/lib/nsrun and /var/lib/clusterd-files" >&2
+fi
 found=
 for dir in $data; do [ ! -e "$dir" ] || found="$found $dir"; done
 answer=false
