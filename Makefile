@@ -151,6 +151,8 @@ WITH_PLAIN_TESTS := ./engine ./engine/sim ./cmd/clusterctl ./cmd/nsrun-image
 RACED = $(filter-out $(shell $(GO) list $(PLAIN_PACKAGES)),$(shell $(GO) list $(UNIT)))
 # More at once than there are cores, since many wait for a time-out or a lease.
 UNIT_FLAGS := -vet=off -timeout 20m -p 3 -parallel 6
+# Tests of setuid programs and extended attributes need a disk, and /tmp may be a tmpfs.
+test-unit: export TMPDIR ?= $(if $(filter tmpfs,$(shell stat -f -c %T /tmp)),/var/tmp,/tmp)
 test-unit: export GORACE := atexit_sleep_ms=0
 test-unit: ## unit tests, most of them with the race detector (root)
 	@CGO_ENABLED=1 functional/tests.sh raced '$(RACED)' $(UNIT_FLAGS) -race -skip '$(PLAIN_TESTS)'

@@ -7,6 +7,10 @@
 //	inspect key NAME           look for a key in the session's keyring
 //	inspect call N [ARG…]      one system call, in this process
 //	inspect call32 N [ARG…]    one of i386's, which a 64-bit program can make, too
+//
+// Go's runtime would keep the cgroup's files open, which look like ones that were left to it.
+//
+//go:debug containermaxprocs=0
 package main
 
 import (
