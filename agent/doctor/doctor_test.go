@@ -3,6 +3,8 @@ package doctor
 import (
 	"context"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -29,8 +31,8 @@ func TestJudgements(t *testing.T) {
 		{"a disk that became read-only", writable([]string{"/usr", "/etc", "/var/lib"}), Bad, "/var/lib"},
 		{"no subordinate ids", ids(false, 28000), Good, "no /etc/subuid"},
 		{"users have all ids", ids(true, 0), Doubt, "all ids"},
-		{"NixOS's programs", programs(func(p string) bool { return p != "/bin/true" }, false)[0], Doubt, "no /bin/true"},
-		{"nsrun in /opt", programs(func(p string) bool { return p != "/usr/bin/nsrun" }, true)[0], Bad, "no /usr/bin/nsrun"},
+		{"NixOS's programs", programs(func(p string) bool { return p != "/bin/true" }, "", false)[0], Doubt, "no /bin/true"},
+		{"nsrun in /opt", programs(func(p string) bool { return p != "/usr/bin/nsrun" }, "/opt/bin/nsrun", true)[0], Bad, "no /usr/bin/nsrun"},
 		{"units in the store", readsUnits([]string{unitDir, "/nix/store/x/lib/systemd/system"}), Good, "in /nix/store/x/lib/systemd/system, too"},
 		{"a systemd that doesn't read ours", readsUnits([]string{"/etc/systemd/system"}), Bad, "doesn't read"},
 		{"room enough", room("/var", 0.79), Good, "/var: 79% used"},
@@ -46,6 +48,25 @@ func TestJudgements(t *testing.T) {
 	} {
 		if tt.found.Grade != tt.grade || !strings.Contains(tt.found.Is, tt.is) || (tt.grade != Good) != (tt.found.Fix != "") {
 			t.Errorf("%s: got %+v, want %s, %q, and a way out if it isn't good", tt.name, tt.found, tt.grade, tt.is)
+		}
+	}
+}
+
+func TestFixForMissingNsrun(t *testing.T) {
+	with, without := t.TempDir(), t.TempDir()
+	if err := os.WriteFile(filepath.Join(with, "nsrun"), nil, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	link := "link it: ln -s '" + with + "/nsrun' /usr/bin/nsrun"
+	for _, tt := range []struct{ name, beside, path, want string }{
+		{"beside the program, and not in PATH", with, without, link},
+		{"in PATH only", without, with, link},
+		{"nowhere", without, without, "install nsrun"},
+	} {
+		t.Setenv("PATH", tt.path)
+		nsrun := findNsrun(filepath.Join(tt.beside, "clusterctl"))
+		if fix := programs(func(string) bool { return false }, nsrun, false)[0].Fix; !strings.HasPrefix(fix, tt.want) {
+			t.Errorf("%s: got %q, want %q", tt.name, fix, tt.want)
 		}
 	}
 }

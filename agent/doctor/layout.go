@@ -28,9 +28,10 @@ func layout(ctx context.Context) []Finding {
 		_, err := exec.LookPath(program)
 		return err == nil
 	}
+	self, _ := os.Executable() // without it, PATH is still searched
 	return slices.Concat(
 		[]Finding{writable(readOnly), ids(exists("/etc/subuid"), shelf.ReadDelegated().Left())},
-		programs(has, slices.Contains(readOnly, "/usr")), unitPath(ctx), generators(), selinux())
+		programs(has, findNsrun(self), slices.Contains(readOnly, "/usr")), unitPath(ctx), generators(), selinux())
 }
 
 // writable judges which directories are read-only.
@@ -73,13 +74,27 @@ var called = []struct{ program, what string }{
 	{"systemd-run", "pulling images, and clusterctl exec"},
 }
 
-// programs judges whether all programs that are called are there.
-func programs(has func(program string) bool, usrReadOnly bool) []Finding {
+// findNsrun returns the whole path of the nsrun beside a program, or else in PATH; empty: none.
+func findNsrun(program string) string {
+	for _, name := range []string{filepath.Join(filepath.Dir(program), "nsrun"), "nsrun"} {
+		if path, err := exec.LookPath(name); err == nil && filepath.IsAbs(path) {
+			return path
+		}
+	}
+	return ""
+}
+
+// programs judges whether all programs that are called are there. nsrun is where that
+// program was found; empty: nowhere.
+func programs(has func(program string) bool, nsrun string, usrReadOnly bool) []Finding {
 	var found []Finding
 	if !has(container.Program) {
-		f := Finding{About: "programs", Grade: Bad, Is: "no " + container.Program + ", which units with containers name", Fix: "link it: ln -s $(command -v nsrun) " + container.Program}
-		if usrReadOnly {
+		f := Finding{About: "programs", Grade: Bad, Is: "no " + container.Program + ", which units with containers name", Fix: "install nsrun, which comes with clusterd: clusterctl help install"}
+		switch {
+		case usrReadOnly:
 			f.Fix = "/usr is read-only, so install clusterd as a system extension: clusterctl help systems"
+		case nsrun != "":
+			f.Fix = "link it: ln -s '" + strings.ReplaceAll(nsrun, "'", `'\''`) + "' " + container.Program
 		}
 		found = append(found, f)
 	}
