@@ -222,3 +222,12 @@ func writeFiles(t *testing.T, files map[string]string) (configPath string) {
 	}
 	return filepath.Join(dir, "clusterd.conf")
 }
+
+func TestHelpLeadsToTheExampleFile(t *testing.T) {
+	for arg, want := range map[string]string{"--help": "clusterd example", "example": "[Clusterd]"} {
+		var out strings.Builder
+		if code := run([]string{arg}, &out, &out); code != 0 || !strings.Contains(out.String(), want) {
+			t.Errorf("clusterd %s: want %q, got exit code %d:\n%s", arg, want, code, &out)
+		}
+	}
+}

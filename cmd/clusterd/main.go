@@ -85,7 +85,8 @@ which systemd starts (clusterd.service). Stopping it stops no unit.
 Every setting can be given in ` + defaultConfigPath + ` (section [Clusterd], and in
 drop-ins clusterd.conf.d/*.conf), in the environment (DataDir= is
 CLUSTERD_DATA_DIR) and on the command line. The command line wins over the
-environment, and the environment over the files.`,
+environment, and the environment over the files. No file is needed;
+clusterd example prints one with all settings.`,
 		Example: `  clusterd init                    # make a cluster, on its first machine
   clusterctl token create          # there: a token that lets one machine in
   clusterd join TOKEN              # on the next machine
