@@ -20,7 +20,7 @@ var topics = []string{
 	"first-cluster", "moving", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "mounts", "networks", "health", "isolation",
 	"directories", "updates", "naming", "data", "fencing",
-	"machines", "systems", "upgrade", "failures", "night", "access", "security", "registry", "figures", "code",
+	"machines", "systems", "packages", "upgrade", "failures", "night", "access", "security", "registry", "figures", "code",
 }
 
 // TopicFor returns the topic that covers a word which is not a topic's name; empty: none.
@@ -28,6 +28,8 @@ func TopicFor(word string) string {
 	switch word {
 	case "install":
 		return "first-cluster"
+	case "package", "deb", "rpm", "uninstall", "purge":
+		return "packages"
 	case "fleet", "docker", "compose", "nomad", "kubernetes":
 		return "moving"
 	case "podman":
