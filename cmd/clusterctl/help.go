@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,14 +24,14 @@ func newHelp() *cobra.Command {
 
 // showHelp prints the help of a command or, where no command has the name, a topic.
 func showHelp(help *cobra.Command, args []string) error {
-	word := strings.ToLower(strings.Join(args, "-"))
+	word := strings.TrimPrefix(strings.ToLower(strings.Join(args, "-")), "clusterd-") // as man calls the pages
 	topic := manual.TopicFor(word)
 	cmd, rest, err := help.Root().Find(args)
 	if len(args) > 0 && (err != nil || cmd == help.Root()) {
 		if found, err := manual.Show(help.OutOrStdout(), cmp.Or(topic, word)); found {
 			return err
 		}
-		return fmt.Errorf("%w\nfor the topics of the manual see clusterctl help help", unknownCommand(help.Root(), args))
+		return fmt.Errorf("%w\nfor the topics of the manual see clusterctl help help", unknownTopic(help.Root(), word, args))
 	}
 	if len(rest) > 0 && cmd.HasSubCommands() {
 		return unknownCommand(cmd, rest)
@@ -42,6 +43,16 @@ func showHelp(help *cobra.Command, args []string) error {
 	}
 	_, err = fmt.Fprintf(help.OutOrStdout(), "\nIn the manual: clusterctl help %s\n", topic)
 	return err
+}
+
+// unknownTopic says which topic or command was probably meant by args, which spell word.
+func unknownTopic(root *cobra.Command, word string, args []string) error {
+	meant := slices.DeleteFunc(manual.Names(), func(name string) bool { return word == "" || !mistyped(word, name) })
+	if len(meant) == 0 {
+		return unknownCommand(root, args)
+	}
+	meant = append(meant, similarCommands(root, word)...)
+	return usageError("no command or topic %q; did you mean %s?", strings.Join(args, " "), strings.Join(meant, " or "))
 }
 
 // completeHelp offers the commands below those that were typed and, as first word, the topics.

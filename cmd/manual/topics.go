@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/cpuguy83/go-md2man/v2/md2man"
@@ -36,7 +37,7 @@ func TopicFor(word string) string {
 		return "quadlet"
 	case "nsrun":
 		return "containers"
-	case "network", "ports", "pods":
+	case "network", "ports", "pods", "firewall", "firewalls":
 		return "networks"
 	case "apply", "files", "secret", "secrets":
 		return "directories"
@@ -48,11 +49,16 @@ func TopicFor(word string) string {
 		return "data"
 	case "machine":
 		return "machines"
+	case "prometheus", "metrics", "monitoring":
+		return "night"
 	case "etcd":
 		return "registry"
 	}
 	return ""
 }
+
+// Names returns the names of all topics.
+func Names() []string { return slices.Clone(topics) }
 
 // Completions returns the topics that begin with a text, each with its title after a tab.
 func Completions(begun string) []string {
