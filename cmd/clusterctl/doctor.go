@@ -2,9 +2,11 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -199,23 +201,27 @@ func checkOne(ctx context.Context, client *api.Client, m api.Machine, reach []st
 	return found
 }
 
-// otherVersions says which machines have a different clusterd version from most others.
+// otherVersions names the machines whose version of clusterd is not that of more than half
+// of all, and says which versions there are. It doesn't judge which is newer: a version may
+// be the name of a commit.
 func otherVersions(machines []api.Machine) []checkup {
 	by := map[string]int{}
-	most := ""
 	for _, m := range machines {
-		if by[m.Software]++; by[m.Software] > by[most] {
-			most = m.Software
-		}
+		by[m.Software]++
+	}
+	if len(by) == 1 {
+		return []checkup{{"all", doctor.Finding{About: "version", Grade: doctor.Good, Is: "clusterd " + machines[0].Software}}}
+	}
+	var counts []string
+	for _, version := range slices.Sorted(maps.Keys(by)) {
+		counts = append(counts, fmt.Sprintf("%d with %s", by[version], cmp.Or(version, "unknown")))
 	}
 	var found []checkup
 	for _, m := range machines {
-		if m.Software != most {
-			found = append(found, checkup{called(m), doctor.Finding{About: "version", Grade: doctor.Doubt, Is: fmt.Sprintf("clusterd %s, most machines have %s", m.Software, most), Fix: "upgrade the older ones"}})
+		if 2*by[m.Software] <= len(machines) {
+			is := fmt.Sprintf("clusterd %s; machines: %s", cmp.Or(m.Software, "unknown"), strings.Join(counts, ", "))
+			found = append(found, checkup{called(m), doctor.Finding{About: "version", Grade: doctor.Doubt, Is: is, Fix: "bring all machines to one version: clusterctl help upgrade"}})
 		}
-	}
-	if len(found) == 0 && len(machines) > 0 {
-		found = []checkup{{"all", doctor.Finding{About: "version", Grade: doctor.Good, Is: "clusterd " + most}}}
 	}
 	return found
 }

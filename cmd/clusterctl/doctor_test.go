@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
@@ -39,6 +40,29 @@ func TestMachinesTryAFewOthers(t *testing.T) {
 			if tried[m.API] < want || m.Gate != "" && tried[m.Gate] < want {
 				t.Errorf("of %d, %s is tried by %d, want at least %d", count, m.API, tried[m.API], want)
 			}
+		}
+	}
+}
+
+func TestOtherVersions(t *testing.T) {
+	for _, tt := range []struct{ name, versions, want string }{
+		{"no machines", "", ""},
+		{"all the same", "v1 v1", "all: clusterd v1"},
+		{"one is ahead", "v1 v2 v1", "m2: clusterd v2; machines: 2 with v1, 1 with v2"},
+		{"no version is that of most", "v2 v1 v3", "m1: clusterd v2; machines: 1 with v1, 1 with v2, 1 with v3\n" +
+			"m2: clusterd v1; machines: 1 with v1, 1 with v2, 1 with v3\n" +
+			"m3: clusterd v3; machines: 1 with v1, 1 with v2, 1 with v3"},
+	} {
+		var machines []api.Machine
+		for i, version := range strings.Fields(tt.versions) {
+			machines = append(machines, api.Machine{Hostname: fmt.Sprintf("m%d", i+1), Software: version})
+		}
+		var lines []string
+		for _, c := range otherVersions(machines) {
+			lines = append(lines, c.Machine+": "+c.Is)
+		}
+		if got := strings.Join(lines, "\n"); got != tt.want {
+			t.Errorf("%s: got\n%s\nwant\n%s", tt.name, got, tt.want)
 		}
 	}
 }
