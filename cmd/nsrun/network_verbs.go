@@ -340,6 +340,9 @@ func (a *app) removeNetwork(name string) error {
 	}
 	defer unlock()
 	n, err := a.definitions().Find(name)
+	if errors.Is(err, network.ErrNoNetwork) { // without Find's advice to make it
+		return fmt.Errorf("network %s: %w; see those that there are: nsrun network ls", name, network.ErrNoNetwork)
+	}
 	if err != nil {
 		return err
 	}
