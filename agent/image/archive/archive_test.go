@@ -480,7 +480,8 @@ func TestB09_HostileArchives(t *testing.T) {
 		{"tag that is a digest", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "app:1", "app@"+id.String(), 1)), "is not a tag"},
 		{"cut off", with()[:len(with())-4096], "ended early"},
 		{"nothing", tarOf(t, "x", "y"), "not an image archive"},
-		{"no archive", []byte(strings.Repeat("not a tar file ", 100)), "read archive"},
+		{"no archive", []byte(strings.Repeat("not a tar file ", 100)), "not an image archive"},
+		{"a text shorter than a header", []byte("[Service]\n"), "not an image archive"},
 		{"empty list", tarOf(t, "manifest.json", "[]"), "no image in it"},
 	} {
 		l, store := newLoader(t, "")

@@ -81,6 +81,9 @@ func openTar(file *os.File) (files, error) {
 		if err == io.EOF {
 			break
 		}
+		if n == 0 && (errors.Is(err, tar.ErrHeader) || errors.Is(err, io.ErrUnexpectedEOF)) {
+			return nil, errors.New("not an image archive: it is not a tar file; nsrun save and docker save write one")
+		}
 		if err != nil {
 			return nil, fmt.Errorf("read archive: %w", err)
 		}
