@@ -264,6 +264,11 @@ func (m volumeMove) run(ctx context.Context, name, machine, from string, stop bo
 	if err != nil && ctx.Err() != nil {
 		return interruptedMove(name, machine, stopped)
 	}
+	if err != nil && !stop {
+		if running, _ := m.running(ctx, v); len(running) > 0 { // only for the advice
+			return fmt.Errorf("%w; or add --stop, which stops the units and starts them again on %s", err, called(to))
+		}
+	}
 	if len(stopped) == 0 {
 		return err
 	}
@@ -283,6 +288,15 @@ func interruptedMove(name, machine string, stopped []unit.Name) error {
 
 // stop stops the units that run with a volume, and returns them.
 func (m volumeMove) stop(ctx context.Context, v api.Volume) ([]unit.Name, error) {
+	running, err := m.running(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	return running, m.change(ctx, "stop", "loaded", running)
+}
+
+// running returns the units that run with a volume.
+func (m volumeMove) running(ctx context.Context, v api.Volume) ([]unit.Name, error) {
 	var running []unit.Name
 	for _, name := range v.Units {
 		u, err := m.client.Unit(ctx, name)
@@ -294,7 +308,7 @@ func (m volumeMove) stop(ctx context.Context, v api.Volume) ([]unit.Name, error)
 			running = append(running, name)
 		}
 	}
-	return running, m.change(ctx, "stop", "loaded", running)
+	return running, nil
 }
 
 func (m volumeMove) change(ctx context.Context, verb, target string, units []unit.Name) error {
