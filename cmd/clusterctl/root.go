@@ -19,7 +19,8 @@ Exit codes: 0 done, 1 failed, 2 wrong flag, argument or unit file, 3 unit not ac
 8 there would be changes, 9 the version before is back, 124 waited too long, 130 interrupted.
 
 What to do step by step: clusterctl help first-cluster. Other topics: clusterctl help help.
-To have a shell complete commands, and names of units and machines: source <(clusterctl completion bash)`
+To have a shell complete commands, and names of units and machines: source <(clusterctl completion bash)
+In bash that needs the package bash-completion.`
 
 // newRoot builds the command tree.
 func newRoot(p *program) *cobra.Command {
@@ -61,6 +62,7 @@ func newRoot(p *program) *cobra.Command {
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {
+			c.Long += "\nIn bash, completion needs the package bash-completion."
 			c.Example = "  source <(clusterctl completion bash)"
 		}
 	}

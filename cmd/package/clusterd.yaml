@@ -13,6 +13,7 @@ description: |
   dies. Units may run containers, without a daemon: nsrun starts them.
 depends: [systemd]
 recommends: [ca-certificates]
+suggests: [bash-completion]
 contents:
   - src: ${STAGE}
     dst: /
