@@ -233,6 +233,18 @@ func TestInstallElsewhere(t *testing.T) {
 	}
 }
 
+// TestDockersLink: the link in the package has the mode that links have.
+func TestDockersLink(t *testing.T) {
+	t.Parallel()
+	out, err := exec.CommandContext(t.Context(), "dpkg-deb", "--contents", packDocker(t)).CombinedOutput()
+	isLink := func(line string) bool {
+		return strings.HasPrefix(line, "lrwxrwxrwx") && strings.HasSuffix(line, "/usr/bin/docker -> nsrun")
+	}
+	if err != nil || !slices.ContainsFunc(strings.Split(string(out), "\n"), isLink) {
+		t.Errorf("want /usr/bin/docker as lrwxrwxrwx, got %v:\n%s", err, out)
+	}
+}
+
 // pack makes a package of the programs in a directory, and returns its file.
 func pack(t *testing.T, programs, version string) string {
 	t.Helper()

@@ -13,7 +13,12 @@ description: |
 depends: [clusterd]
 conflicts: [docker.io, docker-ce, docker-ce-cli, docker-engine, moby-engine, podman-docker]
 contents:
-  - src: ${STAGE}
-    dst: /
+  - src: ${STAGE}/usr/lib
+    dst: /usr/lib
     type: tree
     expand: true
+  # Not as part of the tree: nfpm gives a link in a tree the mode 0.
+  - src: nsrun
+    dst: /usr/bin/docker
+    type: symlink
+    file_info: {mode: 0777}
