@@ -22,7 +22,7 @@ func newBackup(p *program) *cobra.Command {
 		Short: "Save the cluster to an encrypted file, to restore it from",
 		Long: `Save everything that is needed to make the cluster again: units with their files and
 history, secrets, machines, and the keys of its certificates. clusterd restore FILE does
-that. Data in volumes is not part of the backup.
+that. Data in volumes is not part of the backup. A FILE that is there is overwritten.
 
 The file is encrypted in the format of age: with a passphrase, or for public keys, so that
 a timer needs no secret. A public key is age1..., ssh-ed25519 ... or ssh-rsa ..., or a file
@@ -51,9 +51,14 @@ with such lines.`,
 			}
 			name = "/dev/stdout"
 		}
+		before, err := os.Stat(name)
+		replaces := err == nil && args[0] != "-" && before.Mode().IsRegular()
 		c, err := p.backUp(cmd.Context(), name, recipients)
 		if err != nil {
 			return fmt.Errorf("backup %s: %w", args[0], err)
+		}
+		if replaces {
+			p.note("clusterctl: note: %s was there already, and is overwritten", name)
 		}
 		p.note("Cluster %s saved in %s, with %d records; to restore it: clusterd restore", c.ID, args[0], len(c.Records))
 		return nil
