@@ -208,7 +208,8 @@ func (m *machine) eventually(what string, done func() bool) {
 
 // get asks for the page from the machine itself.
 func get(address string) string {
-	c, err := net.DialTimeout("tcp", address, 2*time.Second)
+	// One address after the other: only this thread is in the machine's network.
+	c, err := (&net.Dialer{Timeout: 2 * time.Second, FallbackDelay: -1}).Dial("tcp", address)
 	if err != nil {
 		return err.Error()
 	}
