@@ -40,6 +40,7 @@ var onPurpose = map[string]string{
 	"PrivateMounts= has no value":      "older ones ignore it",
 	"ProtectHostname= has no value":    "older ones ignore it",
 	"two blanks in a row":              "older ones find a path between them",
+	"the cluster doesn't read":         "systemd skips all sections that begin with X-",
 	"from a web page":                  "systemd takes each sign as it stands",
 	"the prefix | came with":           "older ones take it for the program's name: every start fails",
 }
