@@ -312,7 +312,7 @@ func testNetworkVerbs(m *machine) {
 		m.Errorf("prune leaves a unit's network, and removes others: %d, %s", code, out)
 	}
 	says("shop", 0, "network", "rm", "shop")
-	says("no such network", 1, "network", "rm", "shop")
+	says("nsrun network ls", 1, "network", "rm", "shop")
 	says("--ip-range ADDRESS/BITS", 0, "network", "create", "--help")
 }
 
