@@ -125,8 +125,11 @@ demo: deps build ## boot three machines here, run a unit on them, cut the power 
 lab-down: ## take the machines of the demo down (root)
 	@bin/clusterctl lab down
 
+# lint takes the processor time that unit tests leave while they wait.
 test: PACKAGES += debootstrap musl-tools fish zsh
-test: deps build lint test-unit test-functional test-quick-images ## run all tests but the slow sets: test-simulated, test-images, test-systems (root)
+test: deps build ## run all tests but the slow sets: test-simulated, test-images, test-systems (root)
+	@nice -n 19 $(MAKE) --no-print-directory lint & lint=$$!; $(MAKE) --no-print-directory test-unit; unit=$$?; wait $$lint && exit $$unit
+	@$(MAKE) --no-print-directory test-functional test-quick-images
 	@functional/tests.sh twice
 
 check: lint lint-arches test-unit test-simulated fuzz ## everything that boots no machine, and some fuzzing
