@@ -39,8 +39,9 @@ func newWire(t *testing.T, to string) *wire {
 			if err != nil {
 				return
 			}
-			behind, err := net.Dial("tcp", w.end())
-			if err != nil || !w.take(front, behind) {
+			to := w.end()
+			behind, err := net.Dial("tcp", to)
+			if err != nil || !w.take(to, front, behind) {
 				front.Close()
 				continue
 			}
@@ -70,15 +71,17 @@ func (w *wire) lead(to string) {
 	w.to = to
 }
 
-func (w *wire) take(conns ...net.Conn) bool {
+// take keeps connections, unless the wire is cut, or was led elsewhere while they were made.
+func (w *wire) take(to string, conns ...net.Conn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	good := !w.cut && to == w.to
 	for _, c := range conns {
-		if w.open[c] = true; w.cut {
+		if w.open[c] = true; !good {
 			c.Close()
 		}
 	}
-	return !w.cut
+	return good
 }
 
 // set cuts the wire, or mends it.
