@@ -21,7 +21,7 @@ var topics = []string{
 	"first-cluster", "moving", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "mounts", "networks", "health", "isolation",
 	"directories", "updates", "naming", "data", "fencing",
-	"machines", "systems", "packages", "upgrade", "failures", "night", "access", "security", "registry", "figures", "code",
+	"machines", "systems", "packages", "upgrade", "failures", "night", "access", "security", "registry", "limits", "figures", "code",
 }
 
 // TopicFor returns the topic that covers a word which is not a topic's name; empty: none.

@@ -1,0 +1,133 @@
+package manual
+
+import (
+	"go/ast"
+	"go/constant"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// limitSources names, for a row of the page on limits, the constants that enforce it, each as
+// "PACKAGE.NAME". A row whose limit is not a constant of this module has none.
+var limitSources = map[string][]string{
+	"a unit's name":                  {"unit.NameMax"},
+	"a unit file":                    {"unit.FileMax"},
+	"instances of a template":        {"unit.instancesMax", "cmd/clusterctl.scaleMax"},
+	"`MinAvailable=`":                {"unit.availableMax"},
+	"words of one `[X-Cluster]` key": {"unit.wordsMax"},
+	"`Priority=`":                    {"unit.priorityMax"},
+	"versions kept of a unit":        {"registry.VersionsMax"},
+	"errors reported for one file":   {"unit.errorsMax"},
+
+	"one file beside a unit":              {"unit/beside.SizeMax"},
+	"all files beside a unit":             {"unit/beside.TotalMax"},
+	"files and directories beside a unit": {"unit/beside.CountMax"},
+	"a secret":                            {"registry/secret.SizeMax"},
+	"a secret's name":                     {"unit.secretNameMax"},
+
+	"units changed by one command":                          {"registry/picture.ChangesMax"},
+	"names that braces expand to":                           {"cmd/clusterctl.bracesMax"},
+	"the reason given with `-m`":                            {"registry/api.ReasonMax"},
+	"machines searched for the journal of a destroyed unit": {"registry/server.journalsMost"},
+	"the body of a request":                                 {"registry/api.BodyMax"},
+	"the body of a request without a certificate":           {"registry/server.strangerBodyMax"},
+	"names in one lookup of the API":                        {"registry/server.namesMax"},
+	"entries in one page of fleet's API":                    {"registry/fleetv1.PageMost"},
+
+	"metadata keys of a machine":           {"registry/picture.metadataMax"},
+	"a metadata key":                       {"registry/picture.metadataKeyMax"},
+	"a metadata value":                     {"registry/picture.metadataValueMax"},
+	"the registry":                         {"registry/etcd.DefaultQuotaBytes"},
+	"an operator's certificate":            {"cmd/clusterd.daysMax"},
+	"certificates listed for one operator": {"registry/server.certificatesMax"},
+
+	"a container's name":                         {"unit/container.nameMax"},
+	"a container's host name":                    {"agent/runtime.hostnameMax", "unit/container.bytesMax"},
+	"published ports of a container":             {"agent/network.portsMax"},
+	"volumes of a container":                     {"agent/runtime.fdsMax"},
+	"groups of a container's user":               {"agent/runtime.groupsMax"},
+	"a seccomp profile":                          {"agent/runtime.profileMax"},
+	"instructions of a compiled seccomp profile": {"agent/runtime/seccomp.instructionsMax"},
+	"output kept of a health check":              {"unit/health.OutputMost"},
+	"callers of a forwarded UDP port":            {"agent/network/proxy.callersMax"},
+
+	"an image's repository name":           {"unit/run.repositoryBytesMax"},
+	"an image's tag":                       {"unit/run.tagBytesMax"},
+	"layers of an image":                   {"agent/image.LayersMax"},
+	"an image's manifest or configuration": {"agent/image.DocumentBytesMax"},
+	"a path in a layer":                    {"agent/image/unpack.pathBytesMax"},
+	"depth of directories in a layer":      {"agent/image/unpack.depthMax", "agent/runtime/shelf.fillDepthMax"},
+	"an extended attribute in a layer":     {"agent/image.valueBytesMax"},
+	"the zstd window of a layer":           {"agent/image/unpack.windowBytesMax"},
+	"user and group ids in a layer":        {"agent/image/unpack.idMax"},
+	"entries of an image archive":          {"agent/image/archive.entriesMax"},
+	"images pulled at once on a machine":   {"agent/systemd.pullsMax"},
+
+	"DNS queries of one container in a second":                 {"agent/names.questionsMax"},
+	"DNS queries of one container that wait for other servers": {"agent/names.passedMax"},
+	"DNS connections of one container":                         {"agent/names.connectionsMax"},
+	"names that a machine follows":                             {"agent/names.namesMax"},
+	"ports in the SRV records of a unit":                       {"registry/picture.portsMax"},
+}
+
+// TestLimitsAreTheConstants compares the figures of the page on limits with the source code.
+// Most of the constants are not exported, so it reads their declarations.
+func TestLimitsAreTheConstants(t *testing.T) {
+	shown := map[string]string{}
+	for line := range strings.Lines(page("limits")) {
+		if strings.HasPrefix(line, "| ") {
+			row := cells(strings.TrimSpace(line))
+			shown[row[0]] = row[1]
+		}
+	}
+	for what, sources := range limitSources {
+		for _, source := range sources {
+			dir, name, _ := strings.Cut(source, ".")
+			if got, want := figure(shown[what]), declared(t, dir, name); got != want {
+				t.Errorf("%s: the page says %q, but %s is %d", what, shown[what], source, want)
+			}
+		}
+	}
+}
+
+// figure is the number that a text such as "1,000" or "8 MiB" stands for; 0 if there is none.
+func figure(text string) int64 {
+	digits, unit, _ := strings.Cut(strings.ReplaceAll(text, ",", ""), " ")
+	n, _ := strconv.ParseInt(digits, 10, 64)
+	return n << map[string]int{"KiB": 10, "MiB": 20, "GiB": 30}[unit]
+}
+
+// declared is the value of an integer constant that is written with literals only.
+func declared(t *testing.T, dir, name string) int64 {
+	files, err := filepath.Glob(filepath.Join(top, dir, "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range files {
+		text := read(t, path)
+		if strings.HasSuffix(path, "_test.go") || !strings.Contains(text, name) {
+			continue
+		}
+		parsed, err := parser.ParseFile(token.NewFileSet(), path, text, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(parsed) {
+			if spec, ok := node.(*ast.ValueSpec); ok && spec.Names[0].Name == name && len(spec.Values) == 1 {
+				value, err := types.Eval(token.NewFileSet(), nil, token.NoPos, types.ExprString(spec.Values[0]))
+				if err != nil {
+					t.Fatalf("%s in %s: %v", name, path, err)
+				}
+				n, _ := constant.Int64Val(value.Value)
+				return n
+			}
+		}
+	}
+	t.Fatalf("%s has no constant %s", dir, name)
+	return 0
+}
