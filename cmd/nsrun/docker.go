@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/unit/envfile"
 )
 
 func (o *runOptions) ulimit(v string) error {
@@ -75,7 +76,7 @@ func (o *runOptions) labelFile(file string) error {
 	if err != nil {
 		return err
 	}
-	entries, err := parseEnvFile(string(data))
+	entries, err := envfile.Docker(string(data))
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}

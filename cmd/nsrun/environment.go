@@ -1,13 +1,12 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/unit/charset"
+	"github.com/clusterd/clusterd/unit/envfile"
 )
 
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -63,7 +62,7 @@ func givenEnv(env, files, flags []string) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--env-file: %w", err)
 		}
-		entries, err := parseEnvFile(string(data))
+		entries, err := envfile.Docker(string(data))
 		if err != nil {
 			return nil, usageError{fmt.Errorf("--env-file=%s: %w", file, err)}
 		}
@@ -88,29 +87,6 @@ func ours(name string) bool {
 		return true
 	}
 	return strings.HasPrefix(name, "LISTEN_") || strings.HasPrefix(name, "WATCHDOG_") || strings.HasPrefix(name, "NSRUN_")
-}
-
-// parseEnvFile reads docker's format: NAME=value or NAME on each line, the value taken
-// literally, including quotes; a line whose first character is # is a comment.
-func parseEnvFile(text string) ([]string, error) {
-	if charset.IsUTF16([]byte(text)) {
-		return nil, errors.New("it is written in UTF-16; save it as UTF-8")
-	}
-	var entries []string
-	text = strings.TrimPrefix(text, "\ufeff") // a byte order mark, not part of the first name
-	for i, line := range strings.Split(text, "\n") {
-		line = strings.TrimRight(line, "\r")
-		line = strings.TrimLeft(line, " \t")
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		name, _, _ := strings.Cut(line, "=")
-		if name == "" || strings.ContainsAny(name, " \t\r\x00") || strings.ContainsRune(line, 0) {
-			return nil, fmt.Errorf("line %d: %q is not a name of a variable", i+1, name)
-		}
-		entries = append(entries, line)
-	}
-	return entries, nil
 }
 
 func has(env []string, name string) bool {

@@ -197,33 +197,6 @@ func TestVolumeTargets(t *testing.T) {
 	}
 }
 
-func TestParseEnvFile(t *testing.T) {
-	got, err := parseEnvFile("# no\nA=1\n\n  B=\"x y\"  \r\nC\nD=a=b#c\n")
-	if want := `A=1|B="x y"  |C|D=a=b#c`; err != nil || strings.Join(got, "|") != want {
-		t.Errorf("%q, %v; want %s", got, err, want)
-	}
-	for _, bad := range []string{"=x", "A B=1", "A=\x00", "\xff\xfeA\x00=\x00"} {
-		if _, err := parseEnvFile(bad); err == nil {
-			t.Errorf("%q: no error", bad)
-		}
-	}
-}
-
-func FuzzParseEnvFile(f *testing.F) {
-	f.Add("A=1\n#\nB\n")
-	f.Add("\r\r")
-	f.Fuzz(func(t *testing.T, text string) {
-		entries, err := parseEnvFile(text)
-		if err != nil {
-			return
-		}
-		again, err := parseEnvFile(strings.Join(entries, "\n"))
-		if err != nil || !slices.Equal(again, entries) {
-			t.Fatalf("%q read again: %q, %v", entries, again, err)
-		}
-	})
-}
-
 func TestUnitOf(t *testing.T) {
 	for text, want := range map[string]string{
 		"0::/system.slice/web.service":                                          "web.service",

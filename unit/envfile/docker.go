@@ -1,0 +1,72 @@
+package envfile
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/clusterd/clusterd/unit/charset"
+)
+
+// Error is a place in a file that is not read as its author means it.
+type Error struct {
+	Line      int // from 1; 0 is the file as a whole
+	What, Fix string
+	Warning   bool // the author may mean it so
+}
+
+func (e *Error) Error() string {
+	if e.Line == 0 {
+		return e.What + "; " + e.Fix
+	}
+	return fmt.Sprintf("line %d: %s; %s", e.Line, e.What, e.Fix)
+}
+
+const byteOrderMark = "\ufeff"
+
+func inUTF16() Error { return Error{What: "it is written in UTF-16", Fix: "save it as UTF-8"} }
+
+// badName describes a name that no variable can have. It never repeats a value, which
+// may be a password.
+func badName(line int, name string) Error {
+	e := Error{Line: line, What: fmt.Sprintf("%.40q is not a name of a variable", name), Fix: "write NAME=value"}
+	switch words := strings.Fields(name); {
+	case len(words) > 1 && (words[0] == "export" || words[0] == "set"):
+		e.Fix = "take out " + words[0] + ": no shell reads this file"
+	case strings.HasPrefix(name, byteOrderMark):
+		e.Fix = "save the file as UTF-8 without a byte order mark"
+	case len(words) == 1 && words[0] != name:
+		e.Fix = "write NAME=value, without a blank before the ="
+	}
+	return e
+}
+
+// Docker reads docker's format: NAME=value or NAME on each line, the value taken
+// literally, including quotes; a line whose first character is # is a comment. The error
+// is the first *Error.
+func Docker(text string) ([]string, error) {
+	var entries []string
+	if errs := scanDocker(text, func(_ int, entry string) { entries = append(entries, entry) }); len(errs) > 0 {
+		return nil, &errs[0]
+	}
+	return entries, nil
+}
+
+// scanDocker calls visit for each variable, and returns the lines that can't be read.
+func scanDocker(text string, visit func(line int, entry string)) (errs []Error) {
+	if charset.IsUTF16([]byte(text)) {
+		return []Error{inUTF16()}
+	}
+	for i, line := range strings.Split(strings.TrimPrefix(text, byteOrderMark), "\n") {
+		line = strings.TrimLeft(strings.TrimRight(line, "\r"), " \t")
+		switch name, _, _ := strings.Cut(line, "="); {
+		case line == "" || line[0] == '#':
+		case strings.ContainsRune(line, 0):
+			errs = append(errs, Error{Line: i + 1, What: "a NUL byte", Fix: "give a text file in UTF-8"})
+		case name == "" || strings.ContainsAny(name, " \t\r"):
+			errs = append(errs, badName(i+1, name))
+		default:
+			visit(i+1, line)
+		}
+	}
+	return errs
+}
