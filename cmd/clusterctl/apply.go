@@ -117,6 +117,7 @@ func (p *program) reconcile(ctx context.Context, client *api.Client, set string,
 	if err != nil {
 		return nil, request, err
 	}
+	p.warnOfFiles(files)
 	files = withInstances(files)
 	names := make([]unit.Name, len(files))
 	for i, d := range files {

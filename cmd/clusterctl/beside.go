@@ -139,6 +139,19 @@ func (d deployment) withStay(problems []unit.Problem) []unit.Problem {
 	return problems
 }
 
+// warnOfFiles prints the warnings that the API can't give, since it sees no local files.
+func (p *program) warnOfFiles(all []deployment) {
+	said := map[string]bool{}
+	for _, d := range all {
+		for _, w := range d.warnings {
+			if text := w.Error(); !said[text] {
+				said[text] = true
+				p.note("clusterctl: warning: %s", text)
+			}
+		}
+	}
+}
+
 // send adds the unit's text, and what comes with it, to what a request brings.
 func (d deployment) send(files map[unit.Hash][]byte) {
 	files[unit.HashOf(d.local)] = d.local

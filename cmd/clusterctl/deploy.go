@@ -31,6 +31,8 @@ type deployment struct {
 	// contents are the contents of the files that come with local; stay is what can't come along.
 	contents map[unit.Hash][]byte
 	stay     []unit.Problem
+	// warnings are about what only clusterctl sees: the files from which local was made.
+	warnings []unit.Problem
 	// inDirectory says that the user named the file's directory: units that another
 	// unit starts are then not started.
 	inDirectory bool
@@ -140,6 +142,7 @@ func (p *program) deploy(ctx context.Context, client *api.Client, verb, target s
 	if err != nil {
 		return request, nil, nil, err
 	}
+	p.warnOfFiles(deployments)
 	var asked []unit.Name
 	for _, d := range deployments {
 		names = append(names, d.name)
