@@ -134,7 +134,7 @@ func TestImports(t *testing.T) {
 		t.Fatalf("go list: %v\n%s", err, out)
 	}
 	allowed := strings.Fields(`golang.org/x/sys/unix
-		github.com/clusterd/clusterd/agent/network github.com/clusterd/clusterd/unit/publish github.com/clusterd/clusterd/unit/run github.com/clusterd/clusterd/unit/nearest github.com/clusterd/clusterd/unit/charset github.com/clusterd/clusterd/unit/pasted
+		github.com/clusterd/clusterd/agent/network github.com/clusterd/clusterd/unit/publish github.com/clusterd/clusterd/unit/run github.com/clusterd/clusterd/unit/nearest github.com/clusterd/clusterd/unit/charset github.com/clusterd/clusterd/unit/envfile github.com/clusterd/clusterd/unit/pasted
 		github.com/clusterd/clusterd/agent/image github.com/clusterd/clusterd/agent/runtime github.com/clusterd/clusterd/agent/checks github.com/clusterd/clusterd/agent/checks/keeper github.com/clusterd/clusterd/agent/checks/watch github.com/clusterd/clusterd/unit/health
 		github.com/clusterd/clusterd/agent/runtime/seccomp github.com/clusterd/clusterd/agent/sheet
 		github.com/clusterd/clusterd/agent/runtime/startlimit github.com/clusterd/clusterd/agent/runtime/table
