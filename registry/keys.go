@@ -37,6 +37,7 @@ const (
 	TokensPrefix      = "tokens/"
 	VolumesPrefix     = "volumes/"
 	SecretsPrefix     = "secrets/"
+	LossesPrefix      = "losses/"
 )
 
 func MemberKey(m MachineID) string   { return MembersPrefix + string(m) }
@@ -55,6 +56,7 @@ func TokenKey(sha256hex string) string {
 }
 func VolumesOf(m MachineID) string              { return VolumesPrefix + string(m) + "/" }
 func VolumeKey(m MachineID, name string) string { return VolumesOf(m) + name }
+func LossKey(m MachineID) string                { return LossesPrefix + string(m) }
 func SecretKey(name string) string              { return SecretsPrefix + name }
 func SealedKey(name string, revision uint64) string {
 	return fmt.Sprintf("%s/%d", SecretKey(name), revision)

@@ -6,7 +6,7 @@ import "slices"
 // part has to hold all kinds.
 func (r Range) Cut() []Range {
 	kinds := []string{
-		AlivePrefix, AssignmentsPrefix, ClusterPrefix, FilesPrefix, MachinesPrefix, ObservedPrefix,
+		AlivePrefix, AssignmentsPrefix, ClusterPrefix, FilesPrefix, LossesPrefix, MachinesPrefix, ObservedPrefix,
 		PendingPrefix, SecretsPrefix, SettingsPrefix, TokensPrefix, UnitsPrefix, VolumesPrefix,
 	}
 	return r.cutAt(slices.Values(kinds))

@@ -1110,6 +1110,7 @@ type Settings struct {
 	Metadata        map[string]string      `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	MetadataRemoved []string               `protobuf:"bytes,5,rep,name=metadata_removed,json=metadataRemoved,proto3" json:"metadata_removed,omitempty"`
 	Control         Choice                 `protobuf:"varint,6,opt,name=control,proto3,enum=clusterd.registry.Choice" json:"control,omitempty"`
+	Acknowledged    map[string]int64       `protobuf:"bytes,7,rep,name=acknowledged,proto3" json:"acknowledged,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // its volumes and directories that need no more attention, with their began_empty_unix_ms
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1184,6 +1185,13 @@ func (x *Settings) GetControl() Choice {
 		return x.Control
 	}
 	return Choice_CHOICE_UNSPECIFIED
+}
+
+func (x *Settings) GetAcknowledged() map[string]int64 {
+	if x != nil {
+		return x.Acknowledged
+	}
+	return nil
 }
 
 // Away is kept under settings/<machine>/away, written by the machine itself
@@ -1787,15 +1795,17 @@ func (x *Observed) GetNextTriggerUnixUs() int64 {
 	return 0
 }
 
-// Volume is kept under volumes/<machine>/<name>, written by the machine that has it.
+// Volume is kept under volumes/<machine>/<name>, written by the machine that has it. A name
+// that begins with a slash is a directory of the machine that units write to.
 type Volume struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Units         []string               `protobuf:"bytes,2,rep,name=units,proto3" json:"units,omitempty"`                                // that used it, the latest first, bounded
-	SizeBytes     uint64                 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`      // when it was last looked at
-	UsedUnixMs    int64                  `protobuf:"varint,4,opt,name=used_unix_ms,json=usedUnixMs,proto3" json:"used_unix_ms,omitempty"` // when a unit last began to use it
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Version          uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Units            []string               `protobuf:"bytes,2,rep,name=units,proto3" json:"units,omitempty"`                                                    // that used it, the latest first, bounded
+	SizeBytes        uint64                 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`                          // when it was last looked at
+	UsedUnixMs       int64                  `protobuf:"varint,4,opt,name=used_unix_ms,json=usedUnixMs,proto3" json:"used_unix_ms,omitempty"`                     // when a unit last began to use it
+	BeganEmptyUnixMs int64                  `protobuf:"varint,5,opt,name=began_empty_unix_ms,json=beganEmptyUnixMs,proto3" json:"began_empty_unix_ms,omitempty"` // when a unit found it missing or empty; 0: none did, or that is not known
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Volume) Reset() {
@@ -1856,6 +1866,152 @@ func (x *Volume) GetUsedUnixMs() int64 {
 	return 0
 }
 
+func (x *Volume) GetBeganEmptyUnixMs() int64 {
+	if x != nil {
+		return x.BeganEmptyUnixMs
+	}
+	return 0
+}
+
+// Loss is kept under losses/<machine>: the data that was given up when the machine was
+// removed. An entry stays until an operator acknowledges it.
+type Loss struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Volumes       []*LostVolume          `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Loss) Reset() {
+	*x = Loss{}
+	mi := &file_registry_record_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Loss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Loss) ProtoMessage() {}
+
+func (x *Loss) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Loss.ProtoReflect.Descriptor instead.
+func (*Loss) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Loss) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Loss) GetVolumes() []*LostVolume {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+// LostVolume is a volume or a directory of a machine that was removed.
+type LostVolume struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Units         []string               `protobuf:"bytes,2,rep,name=units,proto3" json:"units,omitempty"` // whose newest data it held
+	SizeBytes     uint64                 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	Hostname      string                 `protobuf:"bytes,4,opt,name=hostname,proto3" json:"hostname,omitempty"` // of the machine
+	RemovedUnixMs int64                  `protobuf:"varint,5,opt,name=removed_unix_ms,json=removedUnixMs,proto3" json:"removed_unix_ms,omitempty"`
+	UsedUnixMs    int64                  `protobuf:"varint,6,opt,name=used_unix_ms,json=usedUnixMs,proto3" json:"used_unix_ms,omitempty"` // as the volume's
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LostVolume) Reset() {
+	*x = LostVolume{}
+	mi := &file_registry_record_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LostVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LostVolume) ProtoMessage() {}
+
+func (x *LostVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LostVolume.ProtoReflect.Descriptor instead.
+func (*LostVolume) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *LostVolume) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LostVolume) GetUnits() []string {
+	if x != nil {
+		return x.Units
+	}
+	return nil
+}
+
+func (x *LostVolume) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *LostVolume) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
+}
+
+func (x *LostVolume) GetRemovedUnixMs() int64 {
+	if x != nil {
+		return x.RemovedUnixMs
+	}
+	return 0
+}
+
+func (x *LostVolume) GetUsedUnixMs() int64 {
+	if x != nil {
+		return x.UsedUnixMs
+	}
+	return 0
+}
+
 // Secret is kept under secrets/<name>. What it says is kept for each revision under
 // secrets/<name>/<revision>, sealed.
 type Secret struct {
@@ -1871,7 +2027,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1883,7 +2039,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1896,7 +2052,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{15}
+	return file_registry_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Secret) GetVersion() uint32 {
@@ -1945,7 +2101,7 @@ type Sealed struct {
 
 func (x *Sealed) Reset() {
 	*x = Sealed{}
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2113,7 @@ func (x *Sealed) String() string {
 func (*Sealed) ProtoMessage() {}
 
 func (x *Sealed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2126,7 @@ func (x *Sealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealed.ProtoReflect.Descriptor instead.
 func (*Sealed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{16}
+	return file_registry_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Sealed) GetVersion() uint32 {
@@ -2000,7 +2156,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2168,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2181,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{17}
+	return file_registry_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Pending) GetVersion() uint32 {
@@ -2069,7 +2225,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2081,7 +2237,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2250,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{18}
+	return file_registry_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Refusal) GetRule() string {
@@ -2140,7 +2296,7 @@ type Leader struct {
 
 func (x *Leader) Reset() {
 	*x = Leader{}
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2308,7 @@ func (x *Leader) String() string {
 func (*Leader) ProtoMessage() {}
 
 func (x *Leader) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2321,7 @@ func (x *Leader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leader.ProtoReflect.Descriptor instead.
 func (*Leader) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{19}
+	return file_registry_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Leader) GetVersion() uint32 {
@@ -2224,7 +2380,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2236,7 +2392,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2249,7 +2405,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{20}
+	return file_registry_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Token) GetVersion() uint32 {
@@ -2296,7 +2452,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2464,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2477,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{21}
+	return file_registry_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Operator) GetVersion() uint32 {
@@ -2372,7 +2528,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2384,7 +2540,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2397,7 +2553,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{22}
+	return file_registry_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -2557,17 +2713,21 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"C\n" +
 	"\x05Alive\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\tR\vincarnation\"\xb6\x02\n" +
+	"\vincarnation\x18\x02 \x01(\tR\vincarnation\"\xca\x03\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
 	"\x06cordon\x18\x02 \x01(\bR\x06cordon\x12\x14\n" +
 	"\x05drain\x18\x03 \x01(\bR\x05drain\x12E\n" +
 	"\bmetadata\x18\x04 \x03(\v2).clusterd.registry.Settings.MetadataEntryR\bmetadata\x12)\n" +
 	"\x10metadata_removed\x18\x05 \x03(\tR\x0fmetadataRemoved\x123\n" +
-	"\acontrol\x18\x06 \x01(\x0e2\x19.clusterd.registry.ChoiceR\acontrol\x1a;\n" +
+	"\acontrol\x18\x06 \x01(\x0e2\x19.clusterd.registry.ChoiceR\acontrol\x12Q\n" +
+	"\facknowledged\x18\a \x03(\v2-.clusterd.registry.Settings.AcknowledgedEntryR\facknowledged\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa5\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
+	"\x11AcknowledgedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa5\x01\n" +
 	"\x04Away\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\"\n" +
 	"\rsince_unix_ms\x18\x02 \x01(\x03R\vsinceUnixMs\x12\x1a\n" +
@@ -2642,13 +2802,27 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x14next_trigger_unix_us\x18\x15 \x01(\x03R\x11nextTriggerUnixUs\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"y\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x01\n" +
 	"\x06Volume\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\tR\x05units\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12 \n" +
 	"\fused_unix_ms\x18\x04 \x01(\x03R\n" +
+	"usedUnixMs\x12-\n" +
+	"\x13began_empty_unix_ms\x18\x05 \x01(\x03R\x10beganEmptyUnixMs\"Y\n" +
+	"\x04Loss\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x127\n" +
+	"\avolumes\x18\x02 \x03(\v2\x1d.clusterd.registry.LostVolumeR\avolumes\"\xbb\x01\n" +
+	"\n" +
+	"LostVolume\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05units\x18\x02 \x03(\tR\x05units\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x1a\n" +
+	"\bhostname\x18\x04 \x01(\tR\bhostname\x12&\n" +
+	"\x0fremoved_unix_ms\x18\x05 \x01(\x03R\rremovedUnixMs\x12 \n" +
+	"\fused_unix_ms\x18\x06 \x01(\x03R\n" +
 	"usedUnixMs\"\x8c\x01\n" +
 	"\x06Secret\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
@@ -2727,7 +2901,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(Choice)(0),                 // 1: clusterd.registry.Choice
@@ -2747,51 +2921,56 @@ var file_registry_record_proto_goTypes = []any{
 	(*Assignment)(nil),          // 15: clusterd.registry.Assignment
 	(*Observed)(nil),            // 16: clusterd.registry.Observed
 	(*Volume)(nil),              // 17: clusterd.registry.Volume
-	(*Secret)(nil),              // 18: clusterd.registry.Secret
-	(*Sealed)(nil),              // 19: clusterd.registry.Sealed
-	(*Pending)(nil),             // 20: clusterd.registry.Pending
-	(*Refusal)(nil),             // 21: clusterd.registry.Refusal
-	(*Leader)(nil),              // 22: clusterd.registry.Leader
-	(*Token)(nil),               // 23: clusterd.registry.Token
-	(*Operator)(nil),            // 24: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 25: clusterd.registry.OperatorCertificate
-	nil,                         // 26: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 27: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 28: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 29: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 30: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 31: clusterd.registry.Machine.FactsEntry
-	nil,                         // 32: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 33: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 34: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 35: clusterd.registry.Observed.ImagesEntry
+	(*Loss)(nil),                // 18: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 19: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 20: clusterd.registry.Secret
+	(*Sealed)(nil),              // 21: clusterd.registry.Sealed
+	(*Pending)(nil),             // 22: clusterd.registry.Pending
+	(*Refusal)(nil),             // 23: clusterd.registry.Refusal
+	(*Leader)(nil),              // 24: clusterd.registry.Leader
+	(*Token)(nil),               // 25: clusterd.registry.Token
+	(*Operator)(nil),            // 26: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 27: clusterd.registry.OperatorCertificate
+	nil,                         // 28: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 29: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 30: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 31: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 32: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 33: clusterd.registry.Machine.FactsEntry
+	nil,                         // 34: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 35: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 36: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 37: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 38: clusterd.registry.Observed.ImagesEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
 	8,  // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
 	7,  // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	26, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	27, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	28, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	29, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
 	6,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
 	8,  // 6: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
-	28, // 7: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	29, // 8: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	30, // 9: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	31, // 10: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	32, // 11: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	30, // 7: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	31, // 8: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	32, // 9: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	33, // 10: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	34, // 11: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
 	1,  // 12: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	2,  // 13: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
-	0,  // 14: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	33, // 15: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	34, // 16: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
-	35, // 17: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	21, // 18: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	25, // 19: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	35, // 13: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	2,  // 14: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
+	0,  // 15: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
+	36, // 16: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	37, // 17: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	38, // 18: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	19, // 19: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	23, // 20: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	27, // 21: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -2805,7 +2984,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   33,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
