@@ -389,6 +389,7 @@ type Unit struct {
 	Finished          uint64                 `protobuf:"varint,19,opt,name=finished,proto3" json:"finished,omitempty"`                                                                         // the generation for which this job has done its work; it isn't run for that again
 	LastTriggerUnixUs int64                  `protobuf:"varint,20,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                          // of a timer, on whichever machine it was
 	Failure           string                 `protobuf:"bytes,21,opt,name=failure,proto3" json:"failure,omitempty"`                                                                            // why the run of this job that is finished was in vain; empty: it wasn't
+	Timer             *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                // of a timer, as it was when it last left a machine
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -570,6 +571,99 @@ func (x *Unit) GetFailure() string {
 	return ""
 }
 
+func (x *Unit) GetTimer() *TimerState {
+	if x != nil {
+		return x.Timer
+	}
+	return nil
+}
+
+// TimerState is what a timer needs to continue on another machine, or after a reboot.
+// Its times only rise, so that two states merge; 0 is never, or not known.
+type TimerState struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Generation      uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`                                    // that it has been running for, since since_unix_us
+	SinceUnixUs     int64                  `protobuf:"varint,2,opt,name=since_unix_us,json=sinceUnixUs,proto3" json:"since_unix_us,omitempty"`             // when an operator started it
+	CoveredUnixUs   int64                  `protobuf:"varint,3,opt,name=covered_unix_us,json=coveredUnixUs,proto3" json:"covered_unix_us,omitempty"`       // all that its calendars had due until then was started, or skipped
+	TriggeredUnixUs int64                  `protobuf:"varint,4,opt,name=triggered_unix_us,json=triggeredUnixUs,proto3" json:"triggered_unix_us,omitempty"` // when it last elapsed
+	StartedUnixUs   int64                  `protobuf:"varint,5,opt,name=started_unix_us,json=startedUnixUs,proto3" json:"started_unix_us,omitempty"`       // when its service last started, for whichever reason
+	EndedUnixUs     int64                  `protobuf:"varint,6,opt,name=ended_unix_us,json=endedUnixUs,proto3" json:"ended_unix_us,omitempty"`             // when its service last ended by itself; before triggered_unix_us: that run is unfinished
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *TimerState) Reset() {
+	*x = TimerState{}
+	mi := &file_registry_record_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TimerState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TimerState) ProtoMessage() {}
+
+func (x *TimerState) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TimerState.ProtoReflect.Descriptor instead.
+func (*TimerState) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *TimerState) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *TimerState) GetSinceUnixUs() int64 {
+	if x != nil {
+		return x.SinceUnixUs
+	}
+	return 0
+}
+
+func (x *TimerState) GetCoveredUnixUs() int64 {
+	if x != nil {
+		return x.CoveredUnixUs
+	}
+	return 0
+}
+
+func (x *TimerState) GetTriggeredUnixUs() int64 {
+	if x != nil {
+		return x.TriggeredUnixUs
+	}
+	return 0
+}
+
+func (x *TimerState) GetStartedUnixUs() int64 {
+	if x != nil {
+		return x.StartedUnixUs
+	}
+	return 0
+}
+
+func (x *TimerState) GetEndedUnixUs() int64 {
+	if x != nil {
+		return x.EndedUnixUs
+	}
+	return 0
+}
+
 // Rollout is a change that waits for its turn, or is watched until it has settled,
 // or that was taken back. The next change of the unit ends it.
 type Rollout struct {
@@ -585,7 +679,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_registry_record_proto_msgTypes[3]
+	mi := &file_registry_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +691,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[3]
+	mi := &file_registry_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +704,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{3}
+	return file_registry_record_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Rollout) GetGeneration() uint64 {
@@ -662,7 +756,7 @@ type Wish struct {
 
 func (x *Wish) Reset() {
 	*x = Wish{}
-	mi := &file_registry_record_proto_msgTypes[4]
+	mi := &file_registry_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +768,7 @@ func (x *Wish) String() string {
 func (*Wish) ProtoMessage() {}
 
 func (x *Wish) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[4]
+	mi := &file_registry_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +781,7 @@ func (x *Wish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wish.ProtoReflect.Descriptor instead.
 func (*Wish) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{4}
+	return file_registry_record_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Wish) GetMachine() string {
@@ -730,7 +824,7 @@ type UnitVersion struct {
 
 func (x *UnitVersion) Reset() {
 	*x = UnitVersion{}
-	mi := &file_registry_record_proto_msgTypes[5]
+	mi := &file_registry_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +836,7 @@ func (x *UnitVersion) String() string {
 func (*UnitVersion) ProtoMessage() {}
 
 func (x *UnitVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[5]
+	mi := &file_registry_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +849,7 @@ func (x *UnitVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitVersion.ProtoReflect.Descriptor instead.
 func (*UnitVersion) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{5}
+	return file_registry_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UnitVersion) GetFile() string {
@@ -866,7 +960,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_registry_record_proto_msgTypes[6]
+	mi := &file_registry_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -878,7 +972,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[6]
+	mi := &file_registry_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -891,7 +985,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{6}
+	return file_registry_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Machine) GetVersion() uint32 {
@@ -1059,7 +1153,7 @@ type Alive struct {
 
 func (x *Alive) Reset() {
 	*x = Alive{}
-	mi := &file_registry_record_proto_msgTypes[7]
+	mi := &file_registry_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1071,7 +1165,7 @@ func (x *Alive) String() string {
 func (*Alive) ProtoMessage() {}
 
 func (x *Alive) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[7]
+	mi := &file_registry_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1084,7 +1178,7 @@ func (x *Alive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alive.ProtoReflect.Descriptor instead.
 func (*Alive) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{7}
+	return file_registry_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Alive) GetVersion() uint32 {
@@ -1117,7 +1211,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_registry_record_proto_msgTypes[8]
+	mi := &file_registry_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1129,7 +1223,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[8]
+	mi := &file_registry_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1142,7 +1236,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{8}
+	return file_registry_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Settings) GetVersion() uint32 {
@@ -1210,7 +1304,7 @@ type Away struct {
 
 func (x *Away) Reset() {
 	*x = Away{}
-	mi := &file_registry_record_proto_msgTypes[9]
+	mi := &file_registry_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1222,7 +1316,7 @@ func (x *Away) String() string {
 func (*Away) ProtoMessage() {}
 
 func (x *Away) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[9]
+	mi := &file_registry_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1235,7 +1329,7 @@ func (x *Away) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Away.ProtoReflect.Descriptor instead.
 func (*Away) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{9}
+	return file_registry_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Away) GetVersion() uint32 {
@@ -1295,7 +1389,7 @@ type Reboot struct {
 
 func (x *Reboot) Reset() {
 	*x = Reboot{}
-	mi := &file_registry_record_proto_msgTypes[10]
+	mi := &file_registry_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1401,7 @@ func (x *Reboot) String() string {
 func (*Reboot) ProtoMessage() {}
 
 func (x *Reboot) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[10]
+	mi := &file_registry_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1414,7 @@ func (x *Reboot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reboot.ProtoReflect.Descriptor instead.
 func (*Reboot) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{10}
+	return file_registry_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Reboot) GetVersion() uint32 {
@@ -1407,7 +1501,7 @@ type Removed struct {
 
 func (x *Removed) Reset() {
 	*x = Removed{}
-	mi := &file_registry_record_proto_msgTypes[11]
+	mi := &file_registry_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1513,7 @@ func (x *Removed) String() string {
 func (*Removed) ProtoMessage() {}
 
 func (x *Removed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[11]
+	mi := &file_registry_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1526,7 @@ func (x *Removed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removed.ProtoReflect.Descriptor instead.
 func (*Removed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{11}
+	return file_registry_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Removed) GetVersion() uint32 {
@@ -1471,13 +1565,15 @@ type Assignment struct {
 	Secrets           map[string]uint64      `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as the unit's
 	ReloadGeneration  uint64                 `protobuf:"varint,11,opt,name=reload_generation,json=reloadGeneration,proto3" json:"reload_generation,omitempty"`                                 // the generation whose change a reload is enough for, if the unit runs; 0 none
 	LastTriggerUnixUs int64                  `protobuf:"varint,12,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                          // of a timer, where it was before
+	Timer             *TimerState            `protobuf:"bytes,13,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                // as the unit's, when the timer was started here
+	TimerMoves        bool                   `protobuf:"varint,14,opt,name=timer_moves,json=timerMoves,proto3" json:"timer_moves,omitempty"`                                                   // with GONE: the timer goes on elsewhere, so its run under way ends here
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_registry_record_proto_msgTypes[12]
+	mi := &file_registry_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1585,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[12]
+	mi := &file_registry_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1598,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{12}
+	return file_registry_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Assignment) GetVersion() uint32 {
@@ -1589,6 +1685,20 @@ func (x *Assignment) GetLastTriggerUnixUs() int64 {
 	return 0
 }
 
+func (x *Assignment) GetTimer() *TimerState {
+	if x != nil {
+		return x.Timer
+	}
+	return nil
+}
+
+func (x *Assignment) GetTimerMoves() bool {
+	if x != nil {
+		return x.TimerMoves
+	}
+	return false
+}
+
 // Observed is kept under observed/<machine>/<unit>, written by the machine
 // when it changes.
 type Observed struct {
@@ -1614,13 +1724,14 @@ type Observed struct {
 	Images            map[string]string      `protobuf:"bytes,19,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the digests that its images have here, by their names in the file
 	LastTriggerUnixUs int64                  `protobuf:"varint,20,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                       // of a timer: systemd's LastTriggerUSec
 	NextTriggerUnixUs int64                  `protobuf:"varint,21,opt,name=next_trigger_unix_us,json=nextTriggerUnixUs,proto3" json:"next_trigger_unix_us,omitempty"`                       // of a timer: when it elapses next
+	Timer             *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                             // absent from an older machine, and for a timer that is on each machine
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Observed) Reset() {
 	*x = Observed{}
-	mi := &file_registry_record_proto_msgTypes[13]
+	mi := &file_registry_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1632,7 +1743,7 @@ func (x *Observed) String() string {
 func (*Observed) ProtoMessage() {}
 
 func (x *Observed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[13]
+	mi := &file_registry_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1645,7 +1756,7 @@ func (x *Observed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Observed.ProtoReflect.Descriptor instead.
 func (*Observed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{13}
+	return file_registry_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Observed) GetVersion() uint32 {
@@ -1795,6 +1906,13 @@ func (x *Observed) GetNextTriggerUnixUs() int64 {
 	return 0
 }
 
+func (x *Observed) GetTimer() *TimerState {
+	if x != nil {
+		return x.Timer
+	}
+	return nil
+}
+
 // Volume is kept under volumes/<machine>/<name>, written by the machine that has it. A name
 // that begins with a slash is a directory of the machine that units write to.
 type Volume struct {
@@ -1810,7 +1928,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_registry_record_proto_msgTypes[14]
+	mi := &file_registry_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +1940,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[14]
+	mi := &file_registry_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +1953,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{14}
+	return file_registry_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Volume) GetVersion() uint32 {
@@ -1885,7 +2003,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1897,7 +2015,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1910,7 +2028,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{15}
+	return file_registry_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Loss) GetVersion() uint32 {
@@ -1942,7 +2060,7 @@ type LostVolume struct {
 
 func (x *LostVolume) Reset() {
 	*x = LostVolume{}
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2072,7 @@ func (x *LostVolume) String() string {
 func (*LostVolume) ProtoMessage() {}
 
 func (x *LostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2085,7 @@ func (x *LostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostVolume.ProtoReflect.Descriptor instead.
 func (*LostVolume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{16}
+	return file_registry_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LostVolume) GetName() string {
@@ -2027,7 +2145,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2157,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2170,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{17}
+	return file_registry_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Secret) GetVersion() uint32 {
@@ -2101,7 +2219,7 @@ type Sealed struct {
 
 func (x *Sealed) Reset() {
 	*x = Sealed{}
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2113,7 +2231,7 @@ func (x *Sealed) String() string {
 func (*Sealed) ProtoMessage() {}
 
 func (x *Sealed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2126,7 +2244,7 @@ func (x *Sealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealed.ProtoReflect.Descriptor instead.
 func (*Sealed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{18}
+	return file_registry_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Sealed) GetVersion() uint32 {
@@ -2156,7 +2274,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2286,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2299,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{19}
+	return file_registry_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Pending) GetVersion() uint32 {
@@ -2225,7 +2343,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2237,7 +2355,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2250,7 +2368,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{20}
+	return file_registry_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Refusal) GetRule() string {
@@ -2296,7 +2414,7 @@ type Leader struct {
 
 func (x *Leader) Reset() {
 	*x = Leader{}
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2426,7 @@ func (x *Leader) String() string {
 func (*Leader) ProtoMessage() {}
 
 func (x *Leader) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2439,7 @@ func (x *Leader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leader.ProtoReflect.Descriptor instead.
 func (*Leader) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{21}
+	return file_registry_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Leader) GetVersion() uint32 {
@@ -2380,7 +2498,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2392,7 +2510,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2405,7 +2523,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{22}
+	return file_registry_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Token) GetVersion() uint32 {
@@ -2452,7 +2570,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2582,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2595,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{23}
+	return file_registry_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Operator) GetVersion() uint32 {
@@ -2528,7 +2646,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2658,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2671,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{24}
+	return file_registry_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -2610,7 +2728,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bpromoted\x18\x05 \x01(\bR\bpromoted\x12\x10\n" +
 	"\x03api\x18\x06 \x01(\tR\x03api\x12\x12\n" +
 	"\x04gate\x18\a \x01(\tR\x04gate\x12\x16\n" +
-	"\x06gossip\x18\b \x01(\tR\x06gossip\"\x8f\a\n" +
+	"\x06gossip\x18\b \x01(\tR\x06gossip\"\xc4\a\n" +
 	"\x04Unit\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x121\n" +
@@ -2636,13 +2754,24 @@ const file_registry_record_proto_rawDesc = "" +
 	"\arollout\x18\x12 \x01(\v2\x1a.clusterd.registry.RolloutR\arollout\x12\x1a\n" +
 	"\bfinished\x18\x13 \x01(\x04R\bfinished\x12/\n" +
 	"\x14last_trigger_unix_us\x18\x14 \x01(\x03R\x11lastTriggerUnixUs\x12\x18\n" +
-	"\afailure\x18\x15 \x01(\tR\afailure\x1a9\n" +
+	"\afailure\x18\x15 \x01(\tR\afailure\x123\n" +
+	"\x05timer\x18\x16 \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb0\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf0\x01\n" +
+	"\n" +
+	"TimerState\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x04R\n" +
+	"generation\x12\"\n" +
+	"\rsince_unix_us\x18\x02 \x01(\x03R\vsinceUnixUs\x12&\n" +
+	"\x0fcovered_unix_us\x18\x03 \x01(\x03R\rcoveredUnixUs\x12*\n" +
+	"\x11triggered_unix_us\x18\x04 \x01(\x03R\x0ftriggeredUnixUs\x12&\n" +
+	"\x0fstarted_unix_us\x18\x05 \x01(\x03R\rstartedUnixUs\x12\"\n" +
+	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\"\xb0\x01\n" +
 	"\aRollout\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -2749,7 +2878,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aRemoved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
-	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xf8\x04\n" +
+	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xce\x05\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -2767,13 +2896,16 @@ const file_registry_record_proto_rawDesc = "" +
 	"\asecrets\x18\n" +
 	" \x03(\v2*.clusterd.registry.Assignment.SecretsEntryR\asecrets\x12+\n" +
 	"\x11reload_generation\x18\v \x01(\x04R\x10reloadGeneration\x12/\n" +
-	"\x14last_trigger_unix_us\x18\f \x01(\x03R\x11lastTriggerUnixUs\x1a9\n" +
+	"\x14last_trigger_unix_us\x18\f \x01(\x03R\x11lastTriggerUnixUs\x123\n" +
+	"\x05timer\x18\r \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x12\x1f\n" +
+	"\vtimer_moves\x18\x0e \x01(\bR\n" +
+	"timerMoves\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xde\x05\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x93\x06\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -2799,7 +2931,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\brestarts\x18\x12 \x01(\rR\brestarts\x12?\n" +
 	"\x06images\x18\x13 \x03(\v2'.clusterd.registry.Observed.ImagesEntryR\x06images\x12/\n" +
 	"\x14last_trigger_unix_us\x18\x14 \x01(\x03R\x11lastTriggerUnixUs\x12/\n" +
-	"\x14next_trigger_unix_us\x18\x15 \x01(\x03R\x11nextTriggerUnixUs\x1a9\n" +
+	"\x14next_trigger_unix_us\x18\x15 \x01(\x03R\x11nextTriggerUnixUs\x123\n" +
+	"\x05timer\x18\x16 \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x01\n" +
@@ -2901,7 +3034,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(Choice)(0),                 // 1: clusterd.registry.Choice
@@ -2909,68 +3042,72 @@ var file_registry_record_proto_goTypes = []any{
 	(*Cluster)(nil),             // 3: clusterd.registry.Cluster
 	(*Member)(nil),              // 4: clusterd.registry.Member
 	(*Unit)(nil),                // 5: clusterd.registry.Unit
-	(*Rollout)(nil),             // 6: clusterd.registry.Rollout
-	(*Wish)(nil),                // 7: clusterd.registry.Wish
-	(*UnitVersion)(nil),         // 8: clusterd.registry.UnitVersion
-	(*Machine)(nil),             // 9: clusterd.registry.Machine
-	(*Alive)(nil),               // 10: clusterd.registry.Alive
-	(*Settings)(nil),            // 11: clusterd.registry.Settings
-	(*Away)(nil),                // 12: clusterd.registry.Away
-	(*Reboot)(nil),              // 13: clusterd.registry.Reboot
-	(*Removed)(nil),             // 14: clusterd.registry.Removed
-	(*Assignment)(nil),          // 15: clusterd.registry.Assignment
-	(*Observed)(nil),            // 16: clusterd.registry.Observed
-	(*Volume)(nil),              // 17: clusterd.registry.Volume
-	(*Loss)(nil),                // 18: clusterd.registry.Loss
-	(*LostVolume)(nil),          // 19: clusterd.registry.LostVolume
-	(*Secret)(nil),              // 20: clusterd.registry.Secret
-	(*Sealed)(nil),              // 21: clusterd.registry.Sealed
-	(*Pending)(nil),             // 22: clusterd.registry.Pending
-	(*Refusal)(nil),             // 23: clusterd.registry.Refusal
-	(*Leader)(nil),              // 24: clusterd.registry.Leader
-	(*Token)(nil),               // 25: clusterd.registry.Token
-	(*Operator)(nil),            // 26: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 27: clusterd.registry.OperatorCertificate
-	nil,                         // 28: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 29: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 30: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 31: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 32: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 33: clusterd.registry.Machine.FactsEntry
-	nil,                         // 34: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 35: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 36: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 37: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 38: clusterd.registry.Observed.ImagesEntry
+	(*TimerState)(nil),          // 6: clusterd.registry.TimerState
+	(*Rollout)(nil),             // 7: clusterd.registry.Rollout
+	(*Wish)(nil),                // 8: clusterd.registry.Wish
+	(*UnitVersion)(nil),         // 9: clusterd.registry.UnitVersion
+	(*Machine)(nil),             // 10: clusterd.registry.Machine
+	(*Alive)(nil),               // 11: clusterd.registry.Alive
+	(*Settings)(nil),            // 12: clusterd.registry.Settings
+	(*Away)(nil),                // 13: clusterd.registry.Away
+	(*Reboot)(nil),              // 14: clusterd.registry.Reboot
+	(*Removed)(nil),             // 15: clusterd.registry.Removed
+	(*Assignment)(nil),          // 16: clusterd.registry.Assignment
+	(*Observed)(nil),            // 17: clusterd.registry.Observed
+	(*Volume)(nil),              // 18: clusterd.registry.Volume
+	(*Loss)(nil),                // 19: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 20: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 21: clusterd.registry.Secret
+	(*Sealed)(nil),              // 22: clusterd.registry.Sealed
+	(*Pending)(nil),             // 23: clusterd.registry.Pending
+	(*Refusal)(nil),             // 24: clusterd.registry.Refusal
+	(*Leader)(nil),              // 25: clusterd.registry.Leader
+	(*Token)(nil),               // 26: clusterd.registry.Token
+	(*Operator)(nil),            // 27: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 28: clusterd.registry.OperatorCertificate
+	nil,                         // 29: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 30: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 31: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 32: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 33: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 34: clusterd.registry.Machine.FactsEntry
+	nil,                         // 35: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 36: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 37: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 38: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 39: clusterd.registry.Observed.ImagesEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
-	8,  // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
-	7,  // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	28, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	29, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
-	6,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
-	8,  // 6: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
-	30, // 7: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	31, // 8: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	32, // 9: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	33, // 10: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	34, // 11: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
-	1,  // 12: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	35, // 13: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
-	2,  // 14: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
-	0,  // 15: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	36, // 16: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	37, // 17: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
-	38, // 18: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	19, // 19: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	23, // 20: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	27, // 21: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	9,  // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
+	8,  // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
+	29, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	30, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	7,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
+	6,  // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
+	9,  // 7: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
+	31, // 8: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	32, // 9: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	33, // 10: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	34, // 11: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	35, // 12: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	1,  // 13: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
+	36, // 14: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	2,  // 15: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
+	0,  // 16: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
+	37, // 17: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	38, // 18: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	6,  // 19: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
+	39, // 20: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	6,  // 21: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
+	20, // 22: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	24, // 23: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	28, // 24: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -2984,7 +3121,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
