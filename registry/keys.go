@@ -26,6 +26,7 @@ const (
 	ClusterPrefix     = "cluster/"
 	MembersPrefix     = "cluster/members/"
 	OperatorsPrefix   = "cluster/operators/"
+	FormerPrefix      = "cluster/former/"
 	FilesPrefix       = "files/"
 	UnitsPrefix       = "units/"
 	MachinesPrefix    = "machines/"
@@ -69,6 +70,9 @@ func ObservedOf(m MachineID) string { return ObservedPrefix + string(m) + "/" }
 func ObservedKey(m MachineID, u unit.Name) string {
 	return ObservedOf(m) + string(u)
 }
+
+// FormerKey holds a copy of the record under [RemovedKey] where every machine can read it.
+func FormerKey(m MachineID) string { return FormerPrefix + string(m) }
 
 // CutMachineUnit splits the part of an assignment's or observation's key that
 // follows its prefix ("<machine>/<unit>").

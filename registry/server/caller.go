@@ -42,6 +42,11 @@ func (c caller) String() string {
 	return fmt.Sprintf("%s with role %s", c.id.Name, c.id.Role)
 }
 
+// isMachine says whether the caller has shown the certificate of a machine of the cluster.
+func (c caller) isMachine() bool {
+	return c.err == nil && (c.id.Role == pki.Machine || c.id.Role == pki.Control)
+}
+
 // connection finds out once who is at its other end.
 type connection struct {
 	net.Conn

@@ -266,7 +266,7 @@ func (c *Control) findToken(ctx context.Context, secret string, now time.Time) (
 func (c *Control) spendToken(ctx context.Context, token registry.Record, m registry.MachineID) error {
 	_, err := c.write(ctx,
 		[]registry.Guard{{Key: token.Key, Modified: token.Modified}, {Key: registry.MachineKey(m)}, {Key: registry.MemberKey(m)}},
-		[]registry.Op{{Delete: registry.Single(token.Key)}, {Delete: registry.Single(registry.RemovedKey(m))}})
+		[]registry.Op{{Delete: registry.Single(token.Key)}, {Delete: registry.Single(registry.RemovedKey(m))}, {Delete: registry.Single(registry.FormerKey(m))}})
 	if errors.Is(err, registry.ErrGuard) {
 		return badToken()
 	}
@@ -278,7 +278,7 @@ func (c *Control) spendToken(ctx context.Context, token registry.Record, m regis
 func (c *Control) removed(ctx context.Context, m registry.MachineID) error {
 	_, found, err := c.read(ctx, registry.RemovedKey(m))
 	if err == nil && found {
-		err = api.Refused("machine %s was removed from the cluster; join it again: clusterd join TOKEN", m)
+		err = removedError(m)
 	}
 	return err
 }

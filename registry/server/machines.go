@@ -130,6 +130,7 @@ func planRemoval(p *picture.Picture, text string, force bool, mark registry.Op) 
 		guards: []registry.Guard{{Key: rec.Key, Modified: rec.Modified}, {Key: registry.LeaderKey, Modified: leader.Modified}},
 		ops: []registry.Op{
 			mark,
+			{Key: registry.FormerKey(m), Value: mark.Value, Lease: mark.Lease},
 			{Delete: registry.Single(registry.MachineKey(m))},
 			{Delete: registry.Single(registry.SettingsKey(m))},
 			{Delete: registry.Single(registry.AwayKey(m))},

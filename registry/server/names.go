@@ -278,6 +278,8 @@ func (s *Server) names(c *Control, w http.ResponseWriter, r *http.Request) error
 		return api.BadRequest("names: a name has 1 to %d characters", nameMax)
 	case request.Follow && len(request.Names) == 0 && request.Machine == "":
 		return api.BadRequest("follow names: none is given")
+	case (len(request.Names) == 0 || request.Machine != "") && !c.MachinesRead && callerOf(r.Context()).isMachine():
+		return api.Refused("list names: with MachinesRead=no a machine may only ask for names that it knows: clusterctl names NAME")
 	}
 	view, age, err := c.recentView(r.Context())
 	if err != nil {
@@ -322,7 +324,7 @@ func (s *Server) names(c *Control, w http.ResponseWriter, r *http.Request) error
 		}
 		select {
 		case <-ctx.Done():
-			out.end(0, nil)
+			out.end(0, lostRights(ctx))
 			return nil
 		case <-f.wake:
 			late = false

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -22,26 +23,35 @@ type Peers interface {
 type PeerClients struct {
 	credentials *pki.Credentials
 	mu          sync.Mutex
-	clients     map[registry.MachineID]peerClient
+	clients     map[registry.MachineID]*peerClient
+	swept       time.Time // when unused clients were last dropped
 }
+
+// peerIdle is how long a client is kept after its last use, so that none stays for a
+// machine that has left the cluster.
+const peerIdle = 10 * time.Minute
 
 type peerClient struct {
 	hostPort string
 	client   *api.Client
+	used     time.Time
 }
 
 // NewPeers makes clients that show the given credentials, and that talk to
 // nobody but the machine they are for.
 func NewPeers(credentials *pki.Credentials) *PeerClients {
-	return &PeerClients{credentials: credentials, clients: map[registry.MachineID]peerClient{}}
+	return &PeerClients{credentials: credentials, clients: map[registry.MachineID]*peerClient{}}
 }
 
 // Client implements Peers.
 func (p *PeerClients) Client(m registry.MachineID, hostPort string) (*api.Client, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	now := time.Now()
+	p.dropUnused(now)
 	if have, ok := p.clients[m]; ok {
 		if have.hostPort == hostPort {
+			have.used = now
 			return have.client, nil
 		}
 		have.client.Close()
@@ -54,8 +64,23 @@ func (p *PeerClients) Client(m registry.MachineID, hostPort string) (*api.Client
 	if err != nil {
 		return nil, err
 	}
-	p.clients[m] = peerClient{hostPort, client}
+	p.clients[m] = &peerClient{hostPort, client, now}
 	return client, nil
+}
+
+// dropUnused forgets the clients that were not asked for lately. Their calls in progress
+// go on. p.mu is held.
+func (p *PeerClients) dropUnused(now time.Time) {
+	if now.Sub(p.swept) < peerIdle {
+		return
+	}
+	p.swept = now
+	for m, c := range p.clients {
+		if now.Sub(c.used) >= peerIdle {
+			c.client.Close()
+			delete(p.clients, m)
+		}
+	}
 }
 
 // Close ends all idle connections.

@@ -27,17 +27,19 @@ const (
 	noteWait = time.Second
 )
 
-// rights knows whose certificates were revoked, and which calls people are making.
+// rights knows whose certificates were revoked, which machines were removed, and which
+// calls are being made with a certificate.
 type rights struct {
 	mu      sync.Mutex
 	revoked pki.Revoked
-	calls   map[*personsCall]bool
+	removed pki.Revoked // by machine id, see registry.FormerKey
+	calls   map[*openCall]bool
 	noted   map[string]time.Time // when listing a certificate was last tried, by serial
 }
 
 // rememberRevoked loads what this machine knew when it last stopped.
 func (s *Server) rememberRevoked() error {
-	s.rights = rights{revoked: pki.Revoked{}, calls: map[*personsCall]bool{}, noted: map[string]time.Time{}}
+	s.rights = rights{revoked: pki.Revoked{}, calls: map[*openCall]bool{}, noted: map[string]time.Time{}}
 	if s.Keep.Path == "" {
 		return nil
 	}
@@ -46,58 +48,62 @@ func (s *Server) rememberRevoked() error {
 	return err
 }
 
-// personsCall is a call that isn't answered yet.
-type personsCall struct {
+// openCall is a call that isn't answered yet.
+type openCall struct {
 	who    caller
 	conn   net.Conn
 	cancel context.CancelCauseFunc
-	expiry *time.Timer
+	expiry *time.Timer // nil for a machine's own call
 	cut    *time.Timer // nil unless the caller has lost all rights
 }
 
 // cutOff ends a call. A streaming call says why. A call that is waiting for its caller
 // does not end that way, so its connection is closed.
-func (c *personsCall) cutOff(why error) {
+func (c *openCall) cutOff(why error) {
 	c.cancel(why)
 	if c.cut == nil && c.conn != nil {
 		c.cut = time.AfterFunc(cutOffWait, func() { c.conn.Close() })
 	}
 }
 
-// begin starts a person's call, unless that person's rights have ended. The request it
-// returns ends when they do; call done after the call. A machine that reads does so for a
-// person, its root user.
+// begin starts a call, unless its caller's certificate was revoked or has expired. The
+// request it returns ends when the caller's rights do; call done after the call. A machine
+// that reads does so for a person, its root user. Its other calls end only with its removal.
 func (s *Server) begin(r *http.Request, who caller, looks bool) (_ *http.Request, done func(), err error) {
-	if who.cert == nil || !who.id.Role.IsPerson() && !looks {
+	personal := who.id.Role.IsPerson() || looks
+	if who.cert == nil || !personal && !who.isMachine() {
 		return r, func() {}, nil
 	}
 	g := &s.rights
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.revoked.Has(who.id.Name, who.cert) {
-		return r, nil, revokedError(who)
-	}
 	left := who.cert.NotAfter.Sub(s.Now())
-	if left <= 0 {
+	switch {
+	case personal && g.revoked.Has(who.id.Name, who.cert):
+		return r, nil, revokedError(who)
+	case personal && left <= 0:
 		return r, nil, expiredError(who)
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
-	call := &personsCall{who: who, conn: connOf(ctx), cancel: cancel}
-	call.expiry = time.AfterFunc(left, func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		if g.calls[call] {
-			call.cutOff(expiredError(who))
-		}
-	})
+	call := &openCall{who: who, conn: connOf(ctx), cancel: cancel}
+	if personal {
+		call.expiry = time.AfterFunc(left, func() {
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			if g.calls[call] {
+				call.cutOff(expiredError(who))
+			}
+		})
+	}
 	g.calls[call] = true
 	return r.WithContext(ctx), func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		delete(g.calls, call)
-		call.expiry.Stop()
-		if call.cut != nil {
-			call.cut.Stop()
+		for _, timer := range []*time.Timer{call.expiry, call.cut} {
+			if timer != nil {
+				timer.Stop()
+			}
 		}
 		cancel(nil)
 	}, nil
@@ -131,7 +137,7 @@ func cutShort(ctx context.Context) error {
 
 // LearnOperators reads whose certificates were revoked from the registry, or from a
 // part of it that has the operators, and ends their calls. A machine never forgets a
-// revocation, whatever happens to the registry.
+// revocation, whatever happens to the registry. It also learns which machines were removed.
 func (s *Server) LearnOperators(view registry.View) {
 	known := pki.Revoked{}
 	for rec := range view.Range(registry.Prefix(registry.OperatorsPrefix)) {
@@ -145,6 +151,7 @@ func (s *Server) LearnOperators(view registry.View) {
 		}
 	}
 	s.learnRevoked(known)
+	s.learnRemoved(view)
 }
 
 func (s *Server) learnRevoked(known pki.Revoked) {
@@ -161,7 +168,7 @@ func (s *Server) learnRevoked(known pki.Revoked) {
 		return
 	}
 	for call := range g.calls {
-		if g.revoked.Has(call.who.id.Name, call.who.cert) {
+		if call.expiry != nil && g.revoked.Has(call.who.id.Name, call.who.cert) {
 			call.cutOff(revokedError(call.who))
 		}
 	}
@@ -173,20 +180,6 @@ func (s *Server) learnRevoked(known pki.Revoked) {
 	}
 }
 
-// endRemoved ends the read calls of machines that were removed from the cluster.
-func (s *Server) endRemoved(view registry.View) {
-	s.rights.mu.Lock()
-	defer s.rights.mu.Unlock()
-	for call := range s.rights.calls {
-		if call.who.id.Role.IsPerson() {
-			continue
-		}
-		if _, removed := view.Get(registry.RemovedKey(registry.MachineID(call.who.id.Name))); removed {
-			call.cutOff(api.Refused("refused: this machine was removed from the cluster"))
-		}
-	}
-}
-
 // followOperators learns who is revoked until ctx ends. If the registry lacks a
 // revocation that this machine knows, because it was restored from a backup, it is
 // written again.
@@ -195,7 +188,6 @@ func (s *Server) followOperators(ctx context.Context, c *Control) {
 		changed := c.Copy.Changed()
 		view := c.Copy.View()
 		s.LearnOperators(view)
-		s.endRemoved(view)
 		var again <-chan time.Time
 		if view.Revision() > 0 && !s.remind(ctx, c, view) {
 			again = time.After(rightsAgain)

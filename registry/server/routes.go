@@ -36,11 +36,13 @@ type route struct {
 
 // table is all that the API can do, and who may do it:
 //
-//   - viewers read everything except secrets, and may not even see their names;
+//   - viewers read everything except the values of secrets. They can't list secrets, but
+//     find their names in unit files, events and snapshots;
 //   - operators change units, with their secrets and volumes, and what machines take on;
 //   - admins decide who belongs to the cluster, machines and people, and take backups,
 //     which hold all its keys;
-//   - machines read what viewers read, where Control.MachinesRead says so.
+//   - machines read what viewers read, where Control.MachinesRead says so. A machine that
+//     was removed may do nothing, whatever a route allows: see [Server.refuseRemoved].
 func table() []route {
 	viewer := pki.People()
 	operator := []pki.Role{pki.Operator, pki.Admin}
@@ -170,7 +172,11 @@ func (s *Server) dispatch(routes []route, path string, w http.ResponseWriter, r 
 		return
 	}
 	defer done()
-	if err := authorise(route, who); err != nil && !looks {
+	// After begin, so that a removal in between still ends the call.
+	if err = s.refuseRemoved(r.Context(), who); err == nil && !looks {
+		err = authorise(route, who)
+	}
+	if err != nil {
 		s.fail(w, r, err)
 		return
 	}
@@ -221,18 +227,13 @@ func (s *Server) serveRoute(route route, who caller, w http.ResponseWriter, r *h
 // right to change anything: units run as root, so one bad machine would soon have all.
 func (s *Server) mayRead(r route, who caller) bool {
 	c := s.control.Load()
-	isMachine := who.err == nil && (who.id.Role == pki.Machine || who.id.Role == pki.Control)
-	if !isMachine || r.control == nil || !slices.Contains(r.allow, pki.Viewer) {
+	if !who.isMachine() || r.control == nil || !slices.Contains(r.allow, pki.Viewer) {
 		return false
 	}
 	if c == nil { // it is only told to ask elsewhere; a refusal would end its search
 		return r.here == nil && !who.local
 	}
-	if !c.MachinesRead {
-		return false
-	}
-	_, removed := c.Copy.Get(registry.RemovedKey(registry.MachineID(who.id.Name)))
-	return !removed
+	return c.MachinesRead
 }
 
 // authorise is nil when the caller may make the call.

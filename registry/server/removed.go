@@ -1,0 +1,64 @@
+package server
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+)
+
+func removedError(m registry.MachineID) error {
+	return api.Refused("refused: machine %s was removed from the cluster; join it again: clusterd join TOKEN", m)
+}
+
+// refuseRemoved is the check, before every route, that the caller is not a machine which was
+// removed from the cluster and still holds its certificate.
+func (s *Server) refuseRemoved(ctx context.Context, who caller) error {
+	if !who.isMachine() {
+		return nil
+	}
+	m := registry.MachineID(who.id.Name)
+	if c := s.control.Load(); c != nil {
+		if _, marked := c.Copy.Get(registry.RemovedKey(m)); !marked {
+			return nil
+		}
+		return c.removed(ctx, m) // the copy may not know yet that it has joined again
+	}
+	s.rights.mu.Lock()
+	defer s.rights.mu.Unlock()
+	if s.rights.removed.Has(who.id.Name, who.cert) {
+		return removedError(m)
+	}
+	return nil
+}
+
+// learnRemoved reads which machines were removed, and ends their calls. The view of an
+// ordinary machine has only the copies under registry.FormerKey. An older control machine
+// doesn't delete these when a machine joins again, so they count only for certificates
+// from before the removal.
+func (s *Server) learnRemoved(view registry.View) {
+	removed := pki.Revoked{}
+	for rec := range view.Range(registry.Prefix(registry.FormerPrefix)) {
+		mark, err := registry.Decode[registry.Removed](rec)
+		if err != nil {
+			s.Log.Error("the record of a removed machine can't be read", "error", err)
+			continue
+		}
+		removed[strings.TrimPrefix(rec.Key, registry.FormerPrefix)] = time.UnixMilli(mark.GetRemovedUnixMs())
+	}
+	s.rights.mu.Lock()
+	defer s.rights.mu.Unlock()
+	s.rights.removed = removed
+	for call := range s.rights.calls {
+		if !call.who.isMachine() {
+			continue
+		}
+		m := registry.MachineID(call.who.id.Name)
+		if _, marked := view.Get(registry.RemovedKey(m)); marked || removed.Has(call.who.id.Name, call.who.cert) {
+			call.cutOff(removedError(m))
+		}
+	}
+}

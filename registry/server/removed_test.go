@@ -1,0 +1,106 @@
+package server
+
+import (
+	"context"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+)
+
+// removeB takes machine B out of the cluster, and waits until the copy knows.
+func (r *rig) removeB() {
+	r.t.Helper()
+	if _, err := r.client.RemoveMachine(r.ctx, machineB, true); err != nil {
+		r.t.Fatal(err)
+	}
+	if err := r.copy.Fresh(r.ctx); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
+	r := newRig(t)
+	r.machinesRead(true)
+	r.machine(machineB, "beta", "127.0.0.1:1")
+	held := []*pki.Credentials{r.credentials(pki.Machine, string(machineB)), r.credentials(pki.Control, string(machineB))}
+	r.removeB()
+
+	ctx, cancel := context.WithCancel(r.ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	ordinary, _, ordinaryAt := serve(t, ctx, &running, Config{Cluster: testCluster, Machine: machineC, Credentials: r.credentials(pki.Machine, string(machineC))})
+	ordinary.LearnOperators(r.copy.View())
+
+	parameter := regexp.MustCompile(`\{[^}]*\}`)
+	for path, routes := range paths() {
+		for _, route := range routes {
+			for kind, at := range map[string]string{"a control machine": r.tcp, "an ordinary machine": ordinaryAt} {
+				for _, credentials := range held {
+					status, e := rawCall(t, credentials.ClientTLS(pki.Machine, pki.Control), route.method, "https://"+at+parameter.ReplaceAllString(path, "none.service"))
+					if status != http.StatusForbidden || !strings.Contains(e.Message, "was removed from the cluster") {
+						t.Errorf("%s %s with role %s at %s: %d %s", route.method, path, credentials.Identity().Role, kind, status, e.Message)
+					}
+				}
+			}
+		}
+	}
+
+	// An older control machine that lets it in again leaves the copy of the mark behind.
+	r.put(registry.FormerKey(machineB), &registry.Removed{RemovedUnixMs: time.Now().Add(-time.Minute).UnixMilli()})
+	r.write(registry.Op{Delete: registry.Single(registry.RemovedKey(machineB))})
+	if err := r.copy.Fresh(r.ctx); err != nil {
+		t.Fatal(err)
+	}
+	ordinary.LearnOperators(r.copy.View())
+	r.server.LearnOperators(r.copy.View())
+	for _, at := range []string{r.tcp, ordinaryAt} {
+		if _, err := r.dial("https://"+at, r.credentials(pki.Machine, string(machineB)).ClientTLS(pki.Machine, pki.Control)).Version(r.ctx); err != nil {
+			t.Errorf("after it has joined again: %v", err)
+		}
+	}
+}
+
+// With MachinesRead=no a machine only looks up names that it knows, until it is removed.
+func TestNamesForMachinesThatMayNotRead(t *testing.T) {
+	r := newRig(t)
+	r.machine(machineB, "beta", "127.0.0.1:1")
+	r.mustSubmit(web, api.TargetLaunched, "web.service")
+	onB := r.as(pki.Machine, string(machineB))
+	for _, list := range []api.NamesRequest{{}, {Machine: machineA, Names: []string{"127.0.0.1"}}} {
+		var last error
+		for _, last = range onB.Names(r.ctx, list) {
+		}
+		if api.ExitCode(last) != api.ExitRefused {
+			t.Errorf("%+v: %v", list, last)
+		}
+	}
+	until := follow(t, onB, "web")
+	until("web [web.service : it is on no machine]")
+	r.removeB()
+	until(removedError(machineB).Error())
+}
+
+func TestClientsOfMachinesThatLeftAreDropped(t *testing.T) {
+	credentials := newRig(t).credentials(pki.Control, string(machineA))
+	synctest.Test(t, func(t *testing.T) {
+		peers := NewPeers(credentials)
+		for _, m := range []registry.MachineID{machineB, machineC, machineC, machineC} {
+			if _, err := peers.Client(m, "127.0.0.1:1"); err != nil {
+				t.Fatal(err)
+			}
+			<-time.After(peerIdle * 3 / 4)
+		}
+		if len(peers.clients) != 1 || peers.clients[machineC] == nil {
+			t.Errorf("clients are kept for %v", peers.clients)
+		}
+	})
+}
