@@ -326,6 +326,7 @@ func (r *reporter) batch() ([]unit.Name, []registry.Op) {
 	defer r.mu.Unlock()
 	var names []unit.Name
 	var ops []registry.Op
+	size := 0
 	r.sending = map[unit.Name]bool{}
 	for _, u := range slices.Sorted(maps.Keys(r.waiting)) {
 		value := r.waiting[u]
@@ -335,7 +336,7 @@ func (r *reporter) batch() ([]unit.Name, []registry.Op) {
 		} else if ok && r.holdBack(u, old, value) {
 			continue
 		}
-		if len(ops) == registry.OpsMin {
+		if size += len(value); len(ops) == registry.OpsMin || len(ops) > 0 && size > registry.BatchBytes {
 			break
 		}
 		names = append(names, u)

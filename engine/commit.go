@@ -75,19 +75,24 @@ func batches(changes []change, opsMax int) [][]change {
 	sorted := byMachine(changes)
 	var out [][]change
 	var now []change
-	guards, ops, machines := 1, 0, 0 // the leader's guard is in each
+	guards, ops, size, machines := 1, 0, 0, 0 // the leader's guard is in each
 	spread := max(spreadMin, len(changes)/partsMin)
 	for i, c := range sorted {
 		if i == 0 || c.machine != sorted[i-1].machine {
 			machines++
 		}
-		if len(now) > 0 && (guards+len(c.guards) > opsMax || ops+len(c.ops) > opsMax || machines > spread) {
+		bytes := registry.SizeOf(c.ops...)
+		for _, g := range c.guards {
+			bytes += len(g.Key)
+		}
+		if len(now) > 0 && (guards+len(c.guards) > opsMax || ops+len(c.ops) > opsMax || size+bytes > registry.BatchBytes || machines > spread) {
 			out = append(out, now)
-			now, guards, ops, machines = nil, 1, 0, 1
+			now, guards, ops, size, machines = nil, 1, 0, 0, 1
 		}
 		now = append(now, c)
 		guards += len(c.guards)
 		ops += len(c.ops)
+		size += bytes
 	}
 	if len(now) > 0 {
 		out = append(out, now)
