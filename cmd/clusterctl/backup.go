@@ -6,14 +6,19 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
+	"syscall"
 
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/smallfile"
 )
 
 func newBackup(p *program) *cobra.Command {
@@ -26,9 +31,14 @@ that. Data in volumes is not part of the backup. A FILE that is there is overwri
 
 The file is encrypted in the format of age: with a passphrase, or for public keys, so that
 a timer needs no secret. A public key is age1..., ssh-ed25519 ... or ssh-rsa ..., or a file
-with such lines.`,
+with such lines.
+
+With --check, FILE is read instead: the program clusterd restores it into a scratch directory
+in TMPDIR, and deletes that again. This needs no cluster and no root, and is safe on a control
+machine. Name the private key with --key, unless the backup has a passphrase.`,
 		Example: `  clusterctl backup /backup/monday
   clusterctl backup --to-key ./backup.pub ./monday
+  clusterctl backup --check --key ./backup.key ./monday
   clusterctl backup --to-key "$(cat ~/.ssh/id_ed25519.pub)" - | ssh safe "cat > monday"`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -39,7 +49,14 @@ with such lines.`,
 	}
 	keys := cmd.Flags().StringArray("to-key", nil, "a public key that can open the file, or a file with several")
 	phrase := cmd.Flags().String("passphrase-file", "", "a file whose first line is the passphrase (default: asked for)")
+	check := cmd.Flags().Bool("check", false, "prove that FILE restores, in a scratch directory; --key then names its private key")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case *check && len(*keys) > 0:
+			return usageError("backup: --to-key is for taking a backup; with --check, name the private key: --key FILE")
+		case *check:
+			return checkBackup(args[0], p.connection.Key, *phrase)
+		}
 		recipients, err := p.recipients(cmd.Context(), *keys, *phrase)
 		if err != nil {
 			return err
@@ -64,6 +81,27 @@ with such lines.`,
 		return nil
 	}
 	return cmd
+}
+
+// checkBackup replaces this process with clusterd, which has etcd's server in it. So signals
+// reach the program that has to delete the scratch directory.
+func checkBackup(file, key, phraseFile string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("backup --check: %w", err)
+	}
+	clusterd, err := exec.LookPath(filepath.Join(filepath.Dir(self), "clusterd"))
+	if err != nil {
+		clusterd, err = exec.LookPath("clusterd")
+	}
+	if err != nil {
+		return fmt.Errorf("backup --check: it needs the program clusterd, which is neither in %s nor in PATH; install clusterd here (it need not run), or check the file on a machine of the cluster", filepath.Dir(self))
+	}
+	if file == "-" {
+		file = "/dev/stdin"
+	}
+	err = syscall.Exec(clusterd, []string{"clusterd", "restore", "--check", "--key=" + key, "--passphrase-file=" + phraseFile, "--", file}, os.Environ())
+	return fmt.Errorf("backup --check: run %s: %w", clusterd, err)
 }
 
 // recipients are those that can open the file.
@@ -99,15 +137,11 @@ func (p *program) passphrase(ctx context.Context, file string) (string, error) {
 		text, err := p.typeSecret(ctx, "Passphrase: ")
 		return string(text), err
 	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return "", usageError("backup: --passphrase-file=%s: %v", file, cause(err))
+	phrase, err := prompt.FirstLine(ctx, file)
+	if err != nil && ctx.Err() == nil {
+		err = usageError("backup: --passphrase-file=%s: %v", file, cause(err))
 	}
-	line, _, _ := strings.Cut(string(text), "\n")
-	if line = strings.TrimSuffix(line, "\r"); line == "" {
-		return "", usageError("backup: --passphrase-file=%s: its first line is empty", file)
-	}
-	return line, nil
+	return phrase, err
 }
 
 // readRecipients reads a public key, or a file with one in each line.
@@ -115,7 +149,10 @@ func readRecipients(text string) ([]age.Recipient, error) {
 	if one, err := recipient(text); err == nil {
 		return []age.Recipient{one}, nil
 	}
-	content, err := os.ReadFile(text)
+	content, err := smallfile.Read(text)
+	if _, missing := os.Stat(text); err != nil && missing == nil {
+		return nil, cause(err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("it is neither a public key (age1..., ssh-ed25519 ..., ssh-rsa ...) nor a file with some")
 	}

@@ -13,9 +13,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
-	"golang.org/x/term"
 
+	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -135,46 +134,15 @@ func (p *program) readSecret(ctx context.Context, name, file string) ([]byte, er
 }
 
 // typeSecret asks for a secret twice; the input is hidden.
-func (p *program) typeSecret(ctx context.Context, prompt string) ([]byte, error) {
-	terminal := int(os.Stdin.Fd())
-	before, err := unix.IoctlGetTermios(terminal, unix.TCGETS)
-	if err != nil {
-		return nil, err
-	}
-	silent := *before
-	silent.Lflag &^= unix.ECHO // before the prompt, because some users type at once
-	if err := unix.IoctlSetTermios(terminal, unix.TCSETS, &silent); err != nil {
-		return nil, err
-	}
-	defer func() { _ = unix.IoctlSetTermios(terminal, unix.TCSETS, before) }()
-	ask := func(prompt string) ([]byte, error) {
-		fmt.Fprint(p.stderr, prompt)
-		type answer struct {
-			text []byte
-			err  error
-		}
-		typed := make(chan answer, 1)
-		go func() { // ends with the program: a read from a terminal can't be interrupted
-			text, err := term.ReadPassword(terminal)
-			typed <- answer{text, err}
-		}()
-		select {
-		case <-ctx.Done():
-			fmt.Fprintln(p.stderr)
-			return nil, ctx.Err()
-		case a := <-typed:
-			fmt.Fprintln(p.stderr)
-			return a.text, a.err
-		}
-	}
-	text, err := ask(prompt)
+func (p *program) typeSecret(ctx context.Context, question string) ([]byte, error) {
+	text, err := prompt.Hidden(ctx, p.stderr, question)
 	if err != nil {
 		return nil, err
 	}
 	if len(text) == 0 {
 		return nil, usageError("nothing was typed")
 	}
-	again, err := ask("Once more: ")
+	again, err := prompt.Hidden(ctx, p.stderr, "Once more: ")
 	if err == nil && !bytes.Equal(text, again) {
 		err = usageError("the two inputs differ; nothing is changed")
 	}

@@ -116,7 +116,7 @@ clusterd example prints one with all settings.`,
 	root.CompletionOptions.DisableDefaultCmd = true
 	o.register(root.PersistentFlags())
 	root.Flags().BoolVar(&o.check, "check-config", false, "print the settings in force with where each came from, and exit")
-	root.AddCommand(initCommand(&o, stdout), joinCommand(&o, stdout), operatorCommand(&o, stdout, stderr), restoreCommand(&o, stdout), recoverCommand(&o, stdout), findCommand(&o, stdout), namesCommand(&o, stderr), versionCommand(stdout), volumeCommand(stdout),
+	root.AddCommand(initCommand(&o, stdout), joinCommand(&o, stdout), operatorCommand(&o, stdout, stderr), restoreCommand(&o, stdout, stderr), recoverCommand(&o, stdout), findCommand(&o, stdout), namesCommand(&o, stderr), versionCommand(stdout), volumeCommand(stdout),
 		exampleCommand(stdout), manual.Command())
 	return root
 }

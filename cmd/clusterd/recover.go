@@ -59,6 +59,9 @@ func stopped(c Config) (*identity, error) {
 	return id, err
 }
 
+var errLearner = errors.New("this machine was still becoming a control machine (an etcd learner), so it can't go on alone; nothing is changed; " +
+	"do it on another control machine, or begin again with a backup: clusterd restore FILE")
+
 // recoverable says who this machine is, if it can go on alone.
 func recoverable(ctx context.Context, c Config) (*identity, error) {
 	id, err := stopped(c)
@@ -70,6 +73,10 @@ func recoverable(ctx context.Context, c Config) (*identity, error) {
 		return nil, errors.New("the registry is in an outside etcd; its administrators have to recover it")
 	case !etcd.Initialised(etcdDir(c.DataDir)) || !pkiDir(c.DataDir).Has(pki.CAKey):
 		return nil, errors.New("this machine is not a control machine, so it has no registry; do it on one, or begin again with a backup: clusterd restore FILE")
+	}
+	// A log that can't be read is left to etcd, which repairs some and names what is wrong with others.
+	if voter, err := etcd.IsVoter(etcdDir(c.DataDir)); err == nil && !voter {
+		return nil, errLearner
 	}
 	// Its address may differ from the one by which the others knew it.
 	return id, c.settleAddress(ctx, id, slog.New(slog.DiscardHandler))
@@ -87,7 +94,9 @@ Do it on one machine only, and not while most of the others can come back by the
 		return err
 	}
 	var epoch uint64
-	err = withMember(ctx, c, id, true, func(store *etcd.Store) error {
+	member := c.memberConfig(id, "", nil)
+	member.Alone = true
+	err = withMember(ctx, member, id.KeyPrefix, func(store *etcd.Store) error {
 		epoch, err = raiseEpoch(ctx, store, id.Machine)
 		return err
 	})
@@ -141,8 +150,7 @@ func raiseEpoch(ctx context.Context, store registry.Store, own registry.MachineI
 	}
 	cluster.Epoch = registry.NextEpoch(cluster.Epoch, time.Now())
 	ops = append(ops, registry.Op{Key: registry.ClusterKey, Value: registry.Encode(cluster)})
-	_, err = store.Commit(ctx, nil, ops)
-	return cluster.Epoch, err
+	return cluster.Epoch, commitAll(ctx, store, ops)
 }
 
 // agreed asks on a terminal; elsewhere --yes is required.

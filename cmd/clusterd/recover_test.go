@@ -1,11 +1,18 @@
 package main
 
 import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/membership"
+	"github.com/clusterd/clusterd/registry/storetest"
 )
 
 // A lost machine's lease may last for a while yet; a unit that is started then must not
@@ -40,5 +47,55 @@ func TestR04_NoMachineIsAliveBeforeItSaysSo(t *testing.T) {
 		if kept[key] != want {
 			t.Errorf("%s is there: %t, want %t", key, kept[key], want)
 		}
+	}
+}
+
+func TestRecoverWithManyReboots(t *testing.T) {
+	store := mem.New(mem.Options{})
+	ops := []registry.Op{{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: "test", Epoch: 1})}}
+	for i := range 2 * store.OpsMax() {
+		ops = append(ops, registry.Op{Key: registry.RebootKey(registry.MachineID(strconv.Itoa(i)))})
+	}
+	must(t, commitAll(t.Context(), store, ops))
+	_, err := raiseEpoch(t.Context(), store, "own")
+	must(t, err)
+	if left, err := store.Range(t.Context(), registry.Prefix(registry.SettingsPrefix)); err != nil || len(left.Records) > 0 {
+		t.Errorf("%d reboots are left, %v", len(left.Records), err)
+	}
+}
+
+func TestRecoverIsRefusedOnALearner(t *testing.T) {
+	first, _ := newControl(t)
+	c := defaults()
+	c.DataDir, c.RunDir, c.PeerPort = t.TempDir(), t.TempDir(), storetest.FreePort()
+	id := &identity{Cluster: "test", Machine: "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb", Address: "127.0.0.1", KeyPrefix: "/clusterd/"}
+	ca, err := first.pki.Authority()
+	must(t, err)
+	peerCA, err := first.pki.PeerAuthority()
+	must(t, err)
+	must(t, errors.Join(writeControl(pkiDir(c.DataDir), id, ca, peerCA, nil, time.Now()), writeIdentity(c.DataDir, id)))
+	own, members := membership.PeerURL(hostPort(id.Address, c.PeerPort)), first.room.Member.Client()
+	added, err := members.MemberAddAsLearner(t.Context(), []string{own})
+	must(t, err)
+	initial := fmt.Sprintf("%s=%s,%s=%s", id.Machine, own, first.id.Machine, membership.PeerURL(hostPort(id.Address, first.PeerPort)))
+	whileUp := func(do func(*etcd.Store) error) {
+		t.Helper()
+		must(t, withMember(t.Context(), c.memberConfig(id, initial, nil), id.KeyPrefix, do))
+	}
+
+	whileUp(func(*etcd.Store) error { return nil })
+	if err := recoverCluster(t.Context(), c, io.Discard, true); !errors.Is(err, errLearner) {
+		t.Fatalf("on a learner: %v", err)
+	}
+	whileUp(func(store *etcd.Store) (err error) {
+		for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); {
+			if _, err = members.MemberPromote(t.Context(), added.Member.ID); err == nil {
+				return commitAll(t.Context(), store, []registry.Op{{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: "test"})}})
+			}
+		}
+		return err
+	})
+	if err := recoverCluster(t.Context(), c, io.Discard, true); err != nil {
+		t.Errorf("once it is promoted: %v", err)
 	}
 }

@@ -8,11 +8,8 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
-	"filippo.io/age"
-	"filippo.io/age/agessh"
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/registry"
@@ -21,9 +18,9 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
-func restoreCommand(o *options, stdout io.Writer) *cobra.Command {
-	var key, phrase string
-	var yes bool
+func restoreCommand(o *options, stdout, stderr io.Writer) *cobra.Command {
+	key := backupKey{stderr: stderr}
+	var yes, check bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "restore a lost cluster on this machine, from a backup",
@@ -34,24 +31,34 @@ backup saved in FILE. This machine must be in no cluster. Other machines that ar
 it by themselves, and become control machines as before.
 
 No unit stops. Units that run and are not in the backup continue; clusterctl adopt adds
-them to the cluster again.`,
+them to the cluster again.
+
+With --check it restores into a scratch directory in TMPDIR and deletes that again. This
+works on any machine, without root, and changes nothing.`,
 		Example: `  clusterd restore --key /root/backup.key /mnt/monday && systemctl enable --now clusterd
   clusterd restore --passphrase-file /root/phrase /mnt/monday`,
 		Args: usage(cobra.ExactArgs(1)),
 	}
-	cmd.Flags().StringVar(&key, "key", "", "the private key that opens it: an age key file, or an ssh key")
-	cmd.Flags().StringVar(&phrase, "passphrase-file", "", "a file whose first line is the passphrase")
+	cmd.Flags().StringVar(&key.keyFile, "key", "", "the private key that opens it: an age key file, or an ssh key")
+	cmd.Flags().StringVar(&key.phraseFile, "passphrase-file", "", "a file whose first line is the passphrase of the key, or else of the backup (default: asked for)")
+	cmd.Flags().BoolVar(&check, "check", false, "only prove that it restores, in a scratch directory")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if check {
+			saved, err := key.open(cmd.Context(), args[0])
+			if err == nil {
+				err = checkRestore(cmd.Context(), saved, stdout, stderr)
+			}
+			if err != nil {
+				return fmt.Errorf("check backup %s: %w", args[0], err)
+			}
+			return nil
+		}
 		c, err := o.load(cmd.Flags())
 		if err != nil {
 			return usageError{err}
 		}
-		identities, err := readIdentities(key, phrase)
-		if err != nil {
-			return usageError{fmt.Errorf("restore: %w", err)}
-		}
-		saved, err := openBackup(args[0], identities)
+		saved, err := key.open(cmd.Context(), args[0])
 		if err != nil {
 			return fmt.Errorf("restore %s: %w", args[0], err)
 		}
@@ -64,63 +71,37 @@ them to the cluster again.`,
 		if err := agreed(cmd.Context(), stdout, yes); err != nil {
 			return fmt.Errorf("restore: %w", err)
 		}
-		if err := restore(cmd.Context(), c.Config, id, saved, time.Now()); err != nil {
+		if err := restore(cmd.Context(), c.DataDir, c.memberConfig(id, "", nil), id, saved, time.Now()); err != nil {
 			return fmt.Errorf("restore: %w", err)
 		}
 		fmt.Fprintf(stdout, "cluster %s is restored here\n  start it:             systemctl enable --now clusterd\n  its other machines:   find this one by themselves, if they are up; nothing is to be done there\n  what isn't in it:     clusterctl list-units names it as unclaimed; clusterctl adopt keeps it\n  destroyed since:      starts again, and so may what was stopped; destroy or stop it again\n  people revoked since: have their rights again until a machine that remembers becomes a control machine; to be sure: clusterctl operator revoke NAME\n", saved.ID)
 		noteMissingUnits(stdout, unitPath)
+		noteQuota(stderr, c.Config, saved)
 		return nil
 	}
 	return cmd
 }
 
-// readIdentities reads what opens a backup.
-func readIdentities(keyFile, phraseFile string) ([]age.Identity, error) {
-	switch {
-	case (keyFile == "") == (phraseFile == ""):
-		return nil, errors.New("name what opens the backup: --key FILE, or --passphrase-file FILE")
-	case phraseFile != "":
-		text, err := os.ReadFile(phraseFile)
-		if err != nil {
-			return nil, err
-		}
-		line, _, _ := strings.Cut(string(text), "\n")
-		phrase, err := age.NewScryptIdentity(strings.TrimSuffix(line, "\r"))
-		if err != nil {
-			return nil, fmt.Errorf("--passphrase-file=%s: %w", phraseFile, err)
-		}
-		return []age.Identity{phrase}, nil
+// roomMiB is a generous estimate of the room that a backup's records take in etcd.
+func roomMiB(saved backup.Cluster) int {
+	const overhead = 100 // of a record
+	var size int64
+	for _, rec := range saved.Records {
+		size += int64(len(rec.Key) + len(rec.Value) + overhead)
 	}
-	text, err := os.ReadFile(keyFile)
-	if err != nil {
-		return nil, err
-	}
-	if strings.Contains(string(text), "PRIVATE KEY-----") {
-		one, err := agessh.ParseIdentity(text)
-		if err != nil {
-			return nil, fmt.Errorf("--key=%s: %w", keyFile, err)
-		}
-		return []age.Identity{one}, nil
-	}
-	all, err := age.ParseIdentities(strings.NewReader(string(text)))
-	if err != nil {
-		return nil, fmt.Errorf("--key=%s: %w", keyFile, err)
-	}
-	return all, nil
+	return int(2*size>>20) + 1
 }
 
-func openBackup(name string, identities []age.Identity) (backup.Cluster, error) {
-	file, err := os.Open(name)
-	if err != nil {
-		return backup.Cluster{}, err
+// noteQuota says when the restored cluster needs a larger etcd than c allows.
+func noteQuota(w io.Writer, c Config, saved backup.Cluster) {
+	if need := roomMiB(saved); need > c.EtcdQuotaMiB {
+		fmt.Fprintf(w, "clusterd: note: EtcdQuotaMiB=%d is too little for this cluster; set it to %d or more before clusterd starts\n", c.EtcdQuotaMiB, need)
 	}
-	defer file.Close()
-	return backup.Open(file, identities...)
 }
 
 // restore writes the identity last: until then this machine is in no cluster, and restore
-// can be begun again.
-func restore(ctx context.Context, c Config, id *identity, saved backup.Cluster, now time.Time) error {
+// can be begun again. member is the etcd member of dataDir.
+func restore(ctx context.Context, dataDir string, member etcd.MemberConfig, id *identity, saved backup.Cluster, now time.Time) error {
 	ca, err := pki.ParseAuthority(saved.Keys.CA, saved.Keys.CAKey)
 	if err != nil {
 		return err
@@ -130,7 +111,7 @@ func restore(ctx context.Context, c Config, id *identity, saved backup.Cluster, 
 		return err
 	}
 	id.Cluster, id.KeyPrefix, id.Bootstrap = saved.ID, saved.Keys.KeyPrefix, true
-	if err := writeControl(pkiDir(c.DataDir), id, ca, peerCA, saved.Keys.GossipKey, now); err != nil {
+	if err := writeControl(pkiDir(dataDir), id, ca, peerCA, saved.Keys.GossipKey, now); err != nil {
 		return err
 	}
 	ops, cluster, err := saved.Restored(now)
@@ -138,31 +119,34 @@ func restore(ctx context.Context, c Config, id *identity, saved backup.Cluster, 
 		return err
 	}
 	id.Members, id.Epoch, id.Gossip = int(cluster.GetMembersWanted()), cluster.GetEpoch(), gossipers(slices.Values(saved.Records), func(registry.MachineID) bool { return true })
-	if err := os.RemoveAll(etcdDir(c.DataDir)); err != nil { // of a restore that was cut off
+	if err := os.RemoveAll(member.Dir); err != nil { // of a restore that was cut off
 		return err
 	}
-	err = withMember(ctx, c, id, false, func(store *etcd.Store) error {
-		for part := range slices.Chunk(ops, registry.OpsMin) {
-			if _, err := store.Commit(ctx, nil, part); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	// The lost cluster may have had a larger quota than this machine is set up for.
+	member.Token, member.QuotaBytes = id.Cluster, member.QuotaBytes+2*int64(roomMiB(saved))<<20
+	err = withMember(ctx, member, id.KeyPrefix, func(store *etcd.Store) error { return commitAll(ctx, store, ops) })
 	if err != nil {
 		return err
 	}
-	return writeIdentity(c.DataDir, id)
+	return writeIdentity(dataDir, id)
+}
+
+// commitAll writes ops in their order, in as many transactions as they need.
+func commitAll(ctx context.Context, store registry.Store, ops []registry.Op) error {
+	for batch := range registry.Batches(ops) {
+		if _, err := store.Commit(ctx, nil, batch); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // memberStart bounds how long this machine's etcd member may take to be ready alone.
 const memberStart = time.Minute
 
-// withMember runs this machine's etcd member while do works on its records. alone says
-// that it is to be the only one from now on.
-func withMember(ctx context.Context, c Config, id *identity, alone bool, do func(*etcd.Store) error) error {
-	config := c.memberConfig(id, "", slog.New(slog.DiscardHandler))
-	config.Alone = alone
+// withMember runs an etcd member, without a log, while do works on its records.
+func withMember(ctx context.Context, config etcd.MemberConfig, keyPrefix string, do func(*etcd.Store) error) error {
+	config.Log = slog.New(slog.DiscardHandler)
 	member, err := etcd.StartMember(ctx, config)
 	if err != nil {
 		return err
@@ -171,7 +155,7 @@ func withMember(ctx context.Context, c Config, id *identity, alone bool, do func
 	defer ready.Stop()
 	select {
 	case <-member.Ready():
-		err = do(etcd.NewStore(member.Connection(), id.KeyPrefix))
+		err = do(etcd.NewStore(member.Connection(), keyPrefix))
 	case <-ready.C:
 		err = fmt.Errorf("its etcd member is not ready after %v", memberStart)
 	case <-ctx.Done():
@@ -180,7 +164,12 @@ func withMember(ctx context.Context, c Config, id *identity, alone bool, do func
 	over := time.After(time.Second) // see registry.NextEpoch
 	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
-	err = errors.Join(err, member.Stop(stopping))
-	<-over
-	return err
+	if err = errors.Join(err, member.Stop(stopping)); err != nil {
+		return err
+	}
+	select {
+	case <-over:
+	case <-ctx.Done():
+	}
+	return nil
 }

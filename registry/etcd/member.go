@@ -31,7 +31,8 @@ type MemberConfig struct {
 	Machine registry.MachineID // also the member's name
 	Dir     string             // its data; made with mode 0700
 	// Listen and Advertise are the host:port it listens at for its peers, and the one
-	// they reach it at. Hosts are IP addresses.
+	// they reach it at. Hosts are IP addresses. Without Listen it opens no port, and
+	// can have no peers.
 	Listen, Advertise string
 	// CertFile and KeyFile hold the certificate for both sides of peers' connections,
 	// CAFile the authority of all peers' certificates and of nothing else.
@@ -130,6 +131,9 @@ func (c MemberConfig) embedded() (*embed.Config, error) {
 	config := embed.NewConfig()
 	config.Name, config.Dir = string(c.Machine), c.Dir
 	config.ListenPeerUrls, config.AdvertisePeerUrls = []url.URL{*listen}, []url.URL{*advertise}
+	if c.Listen == "" {
+		config.ListenPeerUrls = nil
+	}
 	config.ListenClientUrls, config.AdvertiseClientUrls = nil, nil
 	config.PeerTLSInfo = transport.TLSInfo{
 		CertFile:       c.CertFile,

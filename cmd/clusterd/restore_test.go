@@ -1,0 +1,142 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"filippo.io/age/agessh"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/storetest"
+)
+
+// backupOf is the backup of a cluster with a stored file of each size.
+func backupOf(t *testing.T, sizes ...int) backup.Cluster {
+	t.Helper()
+	ca, err := pki.NewAuthority("test", "cluster", time.Now())
+	must(t, err)
+	key, err := ca.KeyPEM()
+	must(t, err)
+	c := backup.Cluster{Keys: backup.Keys{CA: ca.CertificatePEM(), CAKey: key, PeerCA: ca.CertificatePEM(), PeerCAKey: key, KeyPrefix: etcd.DefaultPrefix}}
+	c.ID, c.Records = "test", []registry.Record{{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: "test"})}}
+	for i, size := range sizes {
+		value := make([]byte, size)
+		rand.Read(value)
+		c.Records = append(c.Records, registry.Record{Key: fmt.Sprintf("%s%06d", registry.FilesPrefix, i), Value: value})
+	}
+	return c
+}
+
+// restored restores a backup with the smallest quota, and returns the records that a member
+// then finds in that data directory.
+func restored(t *testing.T, saved backup.Cluster) map[string][]byte {
+	t.Helper()
+	c := defaults()
+	c.DataDir, c.PeerPort, c.EtcdQuotaMiB = t.TempDir(), storetest.FreePort(), 16
+	id := &identity{Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}
+	must(t, restore(t.Context(), c.DataDir, c.memberConfig(id, "", nil), id, saved, time.Now()))
+	records := map[string][]byte{}
+	c.EtcdQuotaMiB += roomMiB(saved)
+	must(t, withMember(t.Context(), c.memberConfig(id, "", nil), id.KeyPrefix, func(store *etcd.Store) error {
+		found, err := store.Range(t.Context(), registry.Everything())
+		for _, rec := range found.Records {
+			records[rec.Key] = rec.Value
+		}
+		return err
+	}))
+	return records
+}
+
+func TestRestoreRecordsOfAnySize(t *testing.T) {
+	saved := backupOf(t, slices.Concat(slices.Repeat([]int{14_000}, 300), slices.Repeat([]int{450_000}, 40), []int{1 << 20, 1 << 20, 1})...)
+	got := restored(t, saved)
+	for _, rec := range saved.Records[1:] {
+		if !bytes.Equal(got[rec.Key], rec.Value) {
+			t.Errorf("%s has %d bytes, and had %d", rec.Key, len(got[rec.Key]), len(rec.Value))
+		}
+	}
+	var said strings.Builder
+	if noteQuota(&said, Config{EtcdQuotaMiB: 16}, saved); !strings.Contains(said.String(), "EtcdQuotaMiB=16 is too little") {
+		t.Errorf("of the quota it says %q", &said)
+	}
+}
+
+// sealedFiles writes a backup, the ssh key that opens it, and that key's passphrase.
+func sealedFiles(t *testing.T, saved backup.Cluster) {
+	t.Helper()
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	private, err := ssh.MarshalPrivateKeyWithPassphrase(key, "", []byte("correct horse"))
+	must(t, err)
+	public, err := ssh.NewPublicKey(key.Public())
+	must(t, err)
+	to, err := agessh.NewEd25519Recipient(public)
+	must(t, err)
+	var plain, sealed bytes.Buffer
+	must(t, backup.Write(&plain, saved.Keys, saved.Header, slices.Values(saved.Records)))
+	_, err = backup.Seal(&sealed, &plain, to)
+	must(t, err)
+	for name, content := range map[string][]byte{
+		"backup": sealed.Bytes(), "half": sealed.Bytes()[:sealed.Len()/2], "key": pem.EncodeToMemory(private), "phrase": []byte("correct horse\r\n"), "wrong": []byte("horse"),
+	} {
+		must(t, os.WriteFile(name, content, 0o600))
+	}
+}
+
+func nothingIn(t *testing.T, dir, after string) {
+	t.Helper()
+	if left, err := filepath.Glob(filepath.Join(dir, "*")); err != nil || len(left) > 0 {
+		t.Errorf("%s: %v is left, %v", after, left, err)
+	}
+}
+
+func TestCheckRestoresIntoAScratchDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	sealedFiles(t, backupOf(t, 450_000, 450_000, 450_000, 450_000))
+	scratch := t.TempDir()
+	t.Setenv("TMPDIR", scratch)
+	for _, c := range []struct {
+		args string
+		code int
+		want string
+	}{
+		{"--key key --passphrase-file phrase backup", 0, "The backup restores: cluster test"},
+		{"--key key --passphrase-file phrase half", 1, "check backup half: "},
+		{"--key key --passphrase-file phrase /dev/zero", 1, "not a backup"},
+		{"--key key --passphrase-file wrong backup", 2, "--key=key: the passphrase is not the key's"},
+		{"--passphrase-file phrase backup", 1, "doesn't open it"},
+	} {
+		var out strings.Builder
+		if code := run(strings.Fields("restore --check "+c.args), &out, &out); code != c.code || !strings.Contains(out.String(), c.want) {
+			t.Errorf("%s: exit %d, want %d and %q in: %s", c.args, code, c.code, c.want, &out)
+		}
+		nothingIn(t, scratch, c.args)
+	}
+
+	// This one decrypts and parses; only a real restore finds out that etcd refuses it.
+	if err := checkRestore(t.Context(), backupOf(t, 2<<20), io.Discard, io.Discard); !errors.Is(err, registry.ErrInvalid) {
+		t.Errorf("a record that no etcd takes: %v", err)
+	}
+	nothingIn(t, scratch, "a failure")
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := checkRestore(interrupted, backupOf(t), io.Discard, io.Discard); !errors.Is(err, context.Canceled) {
+		t.Errorf("interrupted: %v", err)
+	}
+	nothingIn(t, scratch, "an interrupt")
+}

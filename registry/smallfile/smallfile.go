@@ -1,0 +1,32 @@
+// Package smallfile reads files that are meant to be small: configuration, certificates,
+// keys and passphrases. A wrong path, such as a device or a disk image, is refused instead
+// of filling the memory.
+package smallfile
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// SizeMax is how many bytes such a file may have.
+const SizeMax = 1 << 20
+
+// Read is os.ReadFile for a file or pipe of at most SizeMax bytes. Its errors are of type
+// *fs.PathError.
+func Read(name string) ([]byte, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	content, err := io.ReadAll(io.LimitReader(file, SizeMax+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(content) > SizeMax {
+		return nil, &fs.PathError{Op: "read", Path: name, Err: fmt.Errorf("it is larger than %d MiB, the limit for configuration, key and passphrase files", SizeMax>>20)}
+	}
+	return content, nil
+}
