@@ -77,23 +77,32 @@ func (e *SyntaxError) Error() string {
 // would ignore such lines with a warning in its journal, which is easily missed.
 // The File keeps src, which must not be changed afterwards.
 func Parse(name string, src []byte) (*File, error) {
-	p := parser{file: &File{name: name, src: src}}
-	if len(src) > FileMax {
-		p.fail(0, fmt.Sprintf("the file has %d bytes, more than the %d a unit may have", len(src), FileMax), "keep large data in a file of its own on the machines")
-		return nil, errors.Join(p.errs...)
-	}
-	if charset.IsUTF16(src) {
-		p.fail(0, "the file is written in UTF-16", "save it as UTF-8")
-		return nil, errors.Join(p.errs...)
-	}
-	if nul := bytes.IndexByte(src, 0); nul >= 0 {
-		p.fail(1+lineEnds(src[:nul]), "a NUL byte", "give a text file in UTF-8")
-		return nil, errors.Join(p.errs...)
-	}
-	p.lines(strings.TrimPrefix(string(src), "\ufeff"))
+	p := parse(name, src)
 	if len(p.errs) == 0 && len(p.file.headers) == 0 {
 		p.fail(0, "the file has no section; systemd takes such a file for a masked unit", "put a header such as [Service] and settings into it")
 	}
+	return p.result()
+}
+
+func parse(name string, src []byte) parser {
+	p := parser{file: &File{name: name, src: src}}
+	if len(src) > FileMax {
+		p.fail(0, fmt.Sprintf("the file has %d bytes, more than the %d a unit may have", len(src), FileMax), "keep large data in a file of its own on the machines")
+		return p
+	}
+	if charset.IsUTF16(src) {
+		p.fail(0, "the file is written in UTF-16", "save it as UTF-8")
+		return p
+	}
+	if nul := bytes.IndexByte(src, 0); nul >= 0 {
+		p.fail(1+lineEnds(src[:nul]), "a NUL byte", "give a text file in UTF-8")
+		return p
+	}
+	p.lines(strings.TrimPrefix(string(src), "\ufeff"))
+	return p
+}
+
+func (p *parser) result() (*File, error) {
 	if len(p.errs) > 0 {
 		return nil, errors.Join(p.errs...)
 	}

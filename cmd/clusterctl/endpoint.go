@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/smallfile"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -154,15 +155,16 @@ func (p *program) readConfig(c *connection) error {
 			files = []string{filepath.Join(dir, "clusterctl", "config"), systemConfig}
 		}
 	}
+	emptied := map[string]bool{}
 	for _, file := range files {
-		text, err := os.ReadFile(file)
+		text, err := smallfile.Read(file)
 		if errors.Is(err, fs.ErrNotExist) && named == "" {
 			continue
 		}
 		if err != nil {
 			return usageError("read configuration: %v; name another with --config", err)
 		}
-		if err := mergeConfig(c, file, text); err != nil {
+		if err := mergeConfig(c, emptied, file, text); err != nil {
 			return failure(api.ExitUsage, "read configuration: %v", err)
 		}
 	}
@@ -181,25 +183,29 @@ func (p *program) configHome() string {
 
 // mergeConfig fills the empty fields of c from a file's text, in the form of
 // systemd's own configuration: Endpoint=, Cert=, Key=, CA= and Name= in [Cluster].
-func mergeConfig(c *connection, file string, text []byte) error {
-	f, err := unit.Parse(file, text)
+// An empty assignment takes a setting back. emptied collects these, so that the files
+// read later, which have less precedence, don't fill them.
+func mergeConfig(c *connection, emptied map[string]bool, file string, text []byte) error {
+	f, err := unit.ParseConfig(file, "Cluster", text)
 	if err != nil {
 		return err
 	}
-	fields := c.fields()
-	another := c.Endpoint != "" // an endpoint other than the file's, so the file's name doesn't apply
-	for _, section := range f.Sections() {
-		for _, key := range f.Keys(section) {
-			field, known := fields[key]
-			v, set := f.Last(section, key)
-			switch {
-			case section != "Cluster" || !known:
-				line := v.Line
-				return fmt.Errorf("%s:%d: [%s] %s= is unknown; [Cluster] takes %s", file, line, section, key, settingsOf(fields))
-			case key == "Name" && another:
-			case set && *field == "":
-				*field = v.Text
-			}
+	fields, said := c.fields(), map[string]string{}
+	f.Each(func(section, key string, v unit.Value) {
+		if _, known := fields[key]; err == nil && (section != "Cluster" || !known) {
+			err = fmt.Errorf("%s:%d: [%s] %s= is unknown; [Cluster] takes %s", file, v.Line, section, key, settingsOf(fields))
+		}
+		said[key] = v.Text
+	})
+	if err != nil {
+		return err
+	}
+	if c.Endpoint != "" || emptied["Endpoint"] { // an endpoint other than the file's, so the file's name doesn't apply
+		delete(said, "Name")
+	}
+	for key, value := range said {
+		if *fields[key] == "" && !emptied[key] {
+			*fields[key], emptied[key] = value, value == ""
 		}
 	}
 	return nil

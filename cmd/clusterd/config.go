@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/smallfile"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -84,7 +85,7 @@ func loadConfig(path string, mustExist bool, environ []string) (*sourced, error)
 	var errs []error
 	dropIns, _ := filepath.Glob(path + ".d/*.conf") // sorted; the pattern is valid
 	for i, file := range append([]string{path}, dropIns...) {
-		src, err := os.ReadFile(file)
+		src, err := smallfile.Read(file)
 		if i == 0 && !mustExist && errors.Is(err, os.ErrNotExist) {
 			continue
 		}
@@ -125,46 +126,40 @@ func (c Config) check() error {
 }
 
 func (c *sourced) readFile(path string, src []byte) (errs []error) {
-	if isBlank(src) {
-		return nil // as a package installs it, with everything commented out
-	}
-	file, err := unit.Parse(path, src)
+	file, err := unit.ParseConfig(path, "Clusterd", src)
 	if err != nil {
 		return []error{err}
 	}
 	known := settings()
-	for _, section := range file.Sections() {
-		for _, key := range file.Keys(section) {
-			for _, v := range file.Values(section, key) {
-				where := fmt.Sprintf("%s:%d", path, v.Line)
-				full := key
-				if section == "Reboot" {
-					full = section + key // When= there is RebootWhen= in [Clusterd]
-				}
-				i := slices.IndexFunc(known, func(s setting) bool { return s.key == full })
-				switch {
-				case section != "Clusterd" && section != "Reboot":
-					errs = append(errs, fmt.Errorf("%s: section [%s] is unknown; settings go in [Clusterd], and those for reboots may also go in [Reboot]", where, section))
-				case i < 0:
-					errs = append(errs, fmt.Errorf("%s: %s= is unknown; clusterd --help lists the settings", where, key))
-				default:
-					if err := c.set(known[i], v.Text, where); err != nil {
-						errs = append(errs, err)
-					}
-				}
-			}
+	file.Each(func(section, key string, v unit.Value) {
+		where := fmt.Sprintf("%s:%d", path, v.Line)
+		full := key
+		if section == "Reboot" {
+			full = section + key // When= there is RebootWhen= in [Clusterd]
 		}
-	}
+		var err error
+		switch i := slices.IndexFunc(known, func(s setting) bool { return s.key == full }); {
+		case section != "Clusterd" && section != "Reboot":
+			err = fmt.Errorf("%s: section [%s] is unknown; settings go in [Clusterd], and those for reboots may also go in [Reboot]", where, section)
+		case i < 0:
+			err = fmt.Errorf("%s: %s= is unknown; clusterd --help lists the settings", where, key)
+		case v.Text == "":
+			err = c.reset(known[i], where)
+		default:
+			err = c.set(known[i], v.Text, where)
+		}
+		if err != nil {
+			errs = append(errs, err)
+		}
+	})
 	return errs
 }
 
-func isBlank(src []byte) bool {
-	for line := range strings.Lines(string(src)) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' && line[0] != ';' {
-			return false
-		}
-	}
-	return true
+// reset gives a setting its default again, as an empty assignment does in systemd.
+func (c *sourced) reset(s setting, where string) error {
+	base := defaults()
+	defer delete(c.from, s.key)
+	return c.override(s, s.get(&base), where)
 }
 
 func (c *sourced) readEnvironment(environ []string) (errs []error) {

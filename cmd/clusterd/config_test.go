@@ -7,8 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
 )
 
 func TestConfigPrecedence(t *testing.T) {
@@ -116,6 +118,9 @@ func values(config string) string {
 func TestConfigErrors(t *testing.T) {
 	for _, c := range []struct{ name, file, want string }{
 		{"an unknown key is named with its line", "[Clusterd]\nApiPort=1\n", "clusterd.conf:2: ApiPort= is unknown"},
+		{"an unknown key without a value", "[Clusterd]\nSocketGrup=\n", "clusterd.conf:2: SocketGrup= is unknown"},
+		{"a setting without a section", "APIPort=1\n", "put a header such as [Clusterd]"},
+		{"an endless duration", "[Clusterd]\nAwayLimit=infinity\n", `AwayLimit=: "infinity" is too long`},
 		{"an unknown section is named", "[Cluster]\nAPIPort=1\n", "clusterd.conf:2: section [Cluster] is unknown"},
 		{"a port out of range", "[Clusterd]\nAPIPort=70000\n", `APIPort=: "70000" is not a port`},
 		{"a number of members that can't be", "[Clusterd]\nMembers=2\n", `Members=: "2" is not 1, 3 or 5`},
@@ -228,6 +233,55 @@ func TestHelpLeadsToTheExampleFile(t *testing.T) {
 		var out strings.Builder
 		if code := run([]string{arg}, &out, &out); code != 0 || !strings.Contains(out.String(), want) {
 			t.Errorf("clusterd %s: want %q, got exit code %d:\n%s", arg, want, code, &out)
+		}
+	}
+}
+
+// The files are read as systemd reads its own.
+func TestConfigAsSystemdReadsIt(t *testing.T) {
+	for _, c := range []struct{ name, file, dropIn, want string }{
+		{"an empty assignment resets a text", "[Clusterd]\nSocketGroup=root\n", "[Clusterd]\nSocketGroup=\n", "# default\nSocketGroup="},
+		{"an empty assignment resets a list", "[Clusterd]\nMetadata=a=1\n", "[Clusterd]\nMetadata=\nMetadata=b=2\n", "Metadata=b=2"},
+		{"an empty assignment resets a number", "[Clusterd]\nAPIPort=1\n", "[Clusterd]\nAPIPort=\n", "APIPort=7421"},
+		{"an empty assignment in the other section", "[Clusterd]\nRebootWhen=needed\n[Reboot]\nWhen=\n", "", "RebootWhen="},
+		{"lines that end in CR", "# ours\r[Clusterd]\rMachinesRead=no\r", "", "MachinesRead=no"},
+		{"a byte order mark before comments", "\ufeff# nothing yet\n", "\ufeff", "MachinesRead=yes"},
+		{"minutes", "[Clusterd]\nAwayLimit=15 min\n", "", "AwayLimit=15m0s"},
+		{"two units of time", "[Clusterd]\nAwayLimit=1h 30min\n", "", "AwayLimit=1h30m0s"},
+		{"days", "[Clusterd]\nAwayLimit=1d\n", "", "AwayLimit=24h0m0s"},
+		{"a number is seconds", "[Clusterd]\nEtcdElection=5\n", "", "EtcdElection=5s"},
+	} {
+		var out bytes.Buffer
+		path := writeFiles(t, map[string]string{"clusterd.conf": c.file, "clusterd.conf.d/own.conf": c.dropIn})
+		if code := run([]string{"--config", path, "--check-config"}, &out, &out); code != 0 || !strings.Contains(out.String(), "\n"+c.want+"\n") {
+			t.Errorf("%s: want %q; exit %d:\n%s", c.name, c.want, code, &out)
+		}
+	}
+}
+
+func TestEverySettingCanBeReset(t *testing.T) {
+	file := "[Clusterd]\n"
+	for _, s := range settings() {
+		file += s.key + "=\n"
+	}
+	c, err := loadConfig(writeFiles(t, map[string]string{"clusterd.conf": file}), true, nil)
+	must(t, err)
+	if want := (&sourced{Config: defaults()}).String(); c.String() != want {
+		t.Errorf("got\n%s\nwant\n%s", c, want)
+	}
+}
+
+func TestEndlessFilesAreRefused(t *testing.T) {
+	ca := pkiDir(t.TempDir())
+	must(t, writeAuthorities(ca, &identity{Cluster: "test", Machine: "a"}, time.Now()))
+	const outside = "--check-config --control=yes --etcd-endpoints=127.0.0.1:1 --etcd-key=/dev/zero --etcd-cert=/dev/zero --etcd-ca="
+	for _, args := range []string{
+		"--check-config --config /dev/zero", outside + "/dev/zero", outside + ca.File(pki.CACertificate),
+		"restore --key /dev/zero file", "restore --passphrase-file /dev/zero file",
+	} {
+		var out bytes.Buffer
+		if code := run(strings.Fields(args), &out, &out); code != api.ExitUsage || !strings.Contains(out.String(), "/dev/zero: it is larger than 1 MiB") {
+			t.Errorf("clusterd %s: exit %d: %s", args, code, &out)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/smallfile"
 )
 
 // outside is the role of a control machine over an etcd cluster that others run.
@@ -64,7 +65,7 @@ func (d *daemon) dialOutside(ctx context.Context) (*etcd.Connection, error) {
 // etcdAccess reads the files that the configuration names for an outside etcd.
 func (c Config) etcdAccess(now time.Time) (etcd.Access, error) {
 	access := etcd.Access{TLS: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()}, User: c.EtcdUser}
-	ca, err := os.ReadFile(c.EtcdCA)
+	ca, err := smallfile.Read(c.EtcdCA)
 	if err != nil {
 		return access, fmt.Errorf("read EtcdCA=: %w", err)
 	}
@@ -72,7 +73,7 @@ func (c Config) etcdAccess(now time.Time) (etcd.Access, error) {
 		return access, fmt.Errorf("read EtcdCA=: %s holds no certificate in PEM form", c.EtcdCA)
 	}
 	if c.EtcdCert != "" {
-		own, err := tls.LoadX509KeyPair(c.EtcdCert, c.EtcdKey)
+		own, err := c.etcdKeyPair()
 		if err != nil {
 			return access, fmt.Errorf("read EtcdCert= and EtcdKey=: %w", err)
 		}
@@ -91,7 +92,7 @@ func (c Config) etcdAccess(now time.Time) (etcd.Access, error) {
 	if file.Mode().Perm()&0o077 != 0 {
 		return access, fmt.Errorf("read EtcdPasswordFile=: others may read %s (mode %04o); chmod 0600 it", c.EtcdPassword, file.Mode().Perm())
 	}
-	password, err := os.ReadFile(c.EtcdPassword)
+	password, err := smallfile.Read(c.EtcdPassword)
 	if err != nil {
 		return access, fmt.Errorf("read EtcdPasswordFile=: %w", err)
 	}
@@ -101,6 +102,18 @@ func (c Config) etcdAccess(now time.Time) (etcd.Access, error) {
 	return access, nil
 }
 
+func (c Config) etcdKeyPair() (tls.Certificate, error) {
+	cert, err := smallfile.Read(c.EtcdCert)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := smallfile.Read(c.EtcdKey)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
 // etcdCertificate reads the certificate again for each connection, since it may have
 // been renewed. While that can't be read, as between two writes, the last one is
 // used.
@@ -108,7 +121,7 @@ func (c Config) etcdCertificate(own *tls.Certificate) func(*tls.CertificateReque
 	var last atomic.Pointer[tls.Certificate]
 	last.Store(own)
 	return func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		if now, err := tls.LoadX509KeyPair(c.EtcdCert, c.EtcdKey); err == nil {
+		if now, err := c.etcdKeyPair(); err == nil {
 			last.Store(&now)
 		}
 		return last.Load(), nil

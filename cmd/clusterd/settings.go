@@ -117,7 +117,7 @@ func settings() []setting {
 		{
 			key: "EtcdElection", help: "how long members of the embedded etcd wait for a silent leader, 500ms to 50s: ten times the slowest way between control machines, or more; the same on all of them",
 			set: func(c *Config, v string) (err error) {
-				if c.EtcdElection, err = time.ParseDuration(v); err != nil || c.EtcdElection < 500*time.Millisecond || c.EtcdElection > 50*time.Second {
+				if c.EtcdElection, err = parseDuration(v); err != nil || c.EtcdElection < 500*time.Millisecond || c.EtcdElection > 50*time.Second {
 					return fmt.Errorf("%q is not a duration from 500ms to 50s", v)
 				}
 				return nil
@@ -234,9 +234,9 @@ func duration(key, help string, least time.Duration, field func(*Config) *time.D
 	return setting{
 		key: key, help: help,
 		set: func(c *Config, v string) error {
-			d, err := time.ParseDuration(v)
+			d, err := parseDuration(v)
 			if err != nil {
-				return fmt.Errorf("%q is not a duration; write 5s or 15m", v)
+				return err
 			}
 			if d < least {
 				return fmt.Errorf("%s is too short; the least is %s", d, least)
@@ -246,6 +246,22 @@ func duration(key, help string, least time.Duration, field func(*Config) *time.D
 		},
 		get: func(c *Config) string { return field(c).String() },
 	}
+}
+
+// parseDuration reads a duration as Go writes it, or a time span of systemd's.
+func parseDuration(v string) (time.Duration, error) {
+	if d, err := time.ParseDuration(v); err == nil {
+		return d, nil
+	}
+	const longest = 100 * 365 * 24 * time.Hour // so that sums of them don't overflow
+	d, ok := unit.ParseSpan(v, time.Second)
+	switch {
+	case !ok:
+		return 0, fmt.Errorf("%q is not a duration; write 5s, 15min or 1h 30min", v)
+	case d > longest:
+		return 0, fmt.Errorf("%q is too long; write a duration below 100y", v)
+	}
+	return d, nil
 }
 
 func keyPrefix(v string) error {

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/clusterd/clusterd/registry/smallfile"
 )
 
 // Dir is the directory of a machine's certificates and keys, usually
@@ -143,7 +145,7 @@ func (d Dir) Machine() (*Credentials, error) {
 func ReadCredentials(caFile, certFile, keyFile string) (*Credentials, error) {
 	var texts [3][]byte
 	for i, name := range []string{caFile, certFile, keyFile} {
-		data, err := os.ReadFile(name)
+		data, err := smallfile.Read(name)
 		if err != nil {
 			return nil, fmt.Errorf("read credentials: %w", err)
 		}
