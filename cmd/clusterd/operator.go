@@ -33,10 +33,11 @@ revoke NAME. The journal names NAME for each change. Only a control machine can 
 
   viewer    reads everything but secrets, and changes nothing
   operator  also changes units, with secrets and volumes, and cordons and drains machines
-  admin     also decides which machines and people belong to the cluster, and takes backups
+  admin     also decides which machines and people belong to the cluster, and takes backups;
+            this is the role without --role
 
 A unit may run any program as any user. So an operator is as good as root on the machines.`,
-		Example: `  clusterd operator ada
+		Example: `  clusterd operator ada --role operator
   clusterd operator prometheus --role viewer --days 90`,
 		Args: usage(cobra.ExactArgs(1)),
 	}
@@ -64,6 +65,10 @@ A unit may run any program as any user. So an operator is as good as root on the
 		}
 		if err := list.add(cmd.Context(), cert); err != nil {
 			fmt.Fprintf(stderr, "clusterd: note: clusterctl operator list shows it once it is used: %v\n", err)
+		}
+		if !cmd.Flags().Changed("role") {
+			fmt.Fprintf(stderr, "clusterd: note: %[1]s is an admin, the default: %[1]s may do everything, also take backups with all keys and secrets. "+
+				"For fewer rights: clusterctl operator revoke %[1]s, and make another certificate with --role viewer or --role operator\n", want.name)
 		}
 		apis := id.APIs
 		if len(apis) == 0 { // before clusterd has run here

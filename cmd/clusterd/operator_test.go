@@ -38,3 +38,17 @@ func TestOperatorsCertificate(t *testing.T) {
 		}
 	}
 }
+
+func TestOperatorSaysThatAdminIsTheDefault(t *testing.T) {
+	data, id := t.TempDir(), &identity{Cluster: "test", Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}
+	must(t, writeAuthorities(pkiDir(data), id, time.Now()))
+	must(t, writeIdentity(data, id))
+	t.Chdir(t.TempDir())
+	for args, noted := range map[string]bool{"ada": true, "bob --role admin": false} {
+		var stdout, stderr strings.Builder
+		code := run(append([]string{"operator", "--data-dir", data, "--run-dir", data}, strings.Fields(args)...), &stdout, &stderr)
+		if code != 0 || strings.Contains(stderr.String(), "is an admin, the default") != noted {
+			t.Errorf("operator %s: exit %d: %s", args, code, &stderr)
+		}
+	}
+}
