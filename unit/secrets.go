@@ -61,6 +61,9 @@ func (f *File) Secrets(n Name) []Secret {
 				add(Secret{Name: name, Credential: name, File: s.Target, Variable: s.Variable, Line: v.Line})
 				for i := range found { // loaded for the command, too
 					found[i].Optional = found[i].Optional && found[i].Credential != name
+					if found[i].Credential == name && found[i].Variable == "" {
+						found[i].Variable = s.Variable
+					}
 				}
 			}
 		}

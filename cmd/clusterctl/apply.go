@@ -1,8 +1,8 @@
 package main
 
 import (
+	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -72,7 +72,7 @@ systemctl cat writes them.`,
 			return err
 		}
 		request.Why = *why
-		if done, err := p.agreed(cmd.Context(), steps, *yes, *dry); done || err != nil {
+		if done, err := p.agreed(cmd.Context(), client, steps, request, *yes, *dry); done || err != nil {
 			return err
 		}
 		return p.carryOut(cmd.Context(), client, steps, request, wait)
@@ -118,7 +118,9 @@ func (p *program) reconcile(ctx context.Context, client *api.Client, set string,
 		return nil, request, err
 	}
 	p.warnOfFiles(files)
-	files = withInstances(files)
+	if files, err = withInstances(files); err != nil {
+		return nil, request, err
+	}
 	names := make([]unit.Name, len(files))
 	for i, d := range files {
 		names[i] = d.name
@@ -131,6 +133,7 @@ func (p *program) reconcile(ctx context.Context, client *api.Client, set string,
 	if err != nil {
 		return nil, request, fmt.Errorf("apply: %w", err)
 	}
+	given := namesIn(files)
 	files = append(files, follow...)
 	var members []api.Unit
 	if set != "" {
@@ -139,7 +142,7 @@ func (p *program) reconcile(ctx context.Context, client *api.Client, set string,
 			return nil, request, fmt.Errorf("apply: %w", err)
 		}
 		if members = list.Units; !named {
-			if err := checkNamesake(set, names, members); err != nil {
+			if err := checkNamesake(set, given, members); err != nil {
 				return nil, request, err
 			}
 		}
@@ -152,8 +155,8 @@ func (p *program) reconcile(ctx context.Context, client *api.Client, set string,
 	if err != nil {
 		return nil, request, err
 	}
-	addUnset(ctx, client, steps, files)
-	if err = p.complete(ctx, client, steps, &request, files, known, texts); err == nil {
+	addUnset(ctx, client, steps)
+	if err = p.complete(ctx, client, steps, &request, known, texts); err == nil {
 		sayMoves(ctx, client, steps, request.Files)
 	}
 	return steps, request, err
@@ -164,7 +167,7 @@ func textsOf(ctx context.Context, client *api.Client, files []deployment, known 
 	texts := map[unit.Hash][]byte{}
 	for _, d := range files {
 		u := known[d.name]
-		if _, read := texts[u.Hash]; read || !u.Known || u.Target == "gone" || u.Hash == "" || u.Hash == unit.HashOf(d.local) {
+		if _, read := texts[u.Hash]; read || !u.Known || u.Target == "gone" || u.Hash == "" || u.Hash == d.hash() {
 			continue
 		}
 		text, err := client.File(ctx, u.Hash)
@@ -179,19 +182,18 @@ func textsOf(ctx context.Context, client *api.Client, files []deployment, known 
 // complete adds the steps' changes to the request, and adds to the steps how the
 // texts differ. That is shown once for instances of a template that change in the
 // same way.
-func (p *program) complete(ctx context.Context, client *api.Client, steps []applyStep, request *api.Apply, files []deployment, known map[unit.Name]api.Unit, texts map[unit.Hash][]byte) error {
-	var errs []error
-	report := func(err error) {
-		if err != nil && !slices.ContainsFunc(errs, func(e error) bool { return e.Error() == err.Error() }) {
-			errs = append(errs, err)
-		}
-	}
+func (p *program) complete(ctx context.Context, client *api.Client, steps []applyStep, request *api.Apply, known map[unit.Name]api.Unit, texts map[unit.Hash][]byte) error {
+	var errs distinctErrors
+	checked := map[*parsedText]bool{}
 	shown := map[[2]unit.Hash]bool{}
 	for i, s := range steps {
-		if s.change.File != "" {
-			d := files[slices.IndexFunc(files, func(d deployment) bool { return d.name == s.name })]
-			report(check(d, request.AllowUnknown))
-			d.send(request.Files)
+		if d := s.from; s.change.File != "" {
+			// A template and its first instance stand for the others. The cluster checks each.
+			if !checked[d.text] {
+				checked[d.text] = !d.name.IsTemplate()
+				errs.add(check(*d, request.AllowUnknown))
+				d.send(request.Files)
+			}
 			pair := [2]unit.Hash{known[s.name].Hash, s.change.File}
 			if s.what == "changed" && !shown[pair] {
 				shown[pair] = true
@@ -202,7 +204,7 @@ func (p *program) complete(ctx context.Context, client *api.Client, steps []appl
 			request.Changes = append(request.Changes, s.change)
 		}
 	}
-	return errors.Join(errs...)
+	return errs.joined()
 }
 
 // filesToApply reads the files, each unit's once. stdin is the name of the one on
@@ -213,6 +215,7 @@ func (p *program) filesToApply(args []string, stdin string) ([]deployment, error
 		return nil, err
 	}
 	var files []deployment
+	madeBy := map[unit.Name]string{}
 	for _, path := range paths {
 		var found []deployment
 		if path.arg == "-" {
@@ -228,11 +231,10 @@ func (p *program) filesToApply(args []string, stdin string) ([]deployment, error
 			return nil, err
 		}
 		for _, d := range found {
-			for _, other := range files {
-				if other.name == d.name {
-					return nil, usageError("apply: %s and %s both make %s; keep one of them", other.file, d.file, d.name)
-				}
+			if other, twice := madeBy[d.name]; twice {
+				return nil, usageError("apply: %s and %s both make %s; keep one of them", other, d.file, d.name)
 			}
+			madeBy[d.name], d.text = d.file, &parsedText{d.hash(), d.parsed()}
 			files = append(files, d)
 		}
 	}
@@ -241,7 +243,35 @@ func (p *program) filesToApply(args []string, stdin string) ([]deployment, error
 
 // agreed shows what would be done, and reports whether the command is done: there is
 // nothing to do, or the user doesn't want it done.
-func (p *program) agreed(ctx context.Context, steps []applyStep, yes, dry bool) (done bool, err error) {
+func (p *program) agreed(ctx context.Context, client *api.Client, steps []applyStep, request api.Apply, yes, dry bool) (done bool, err error) {
+	switch changes := p.showSteps(steps); {
+	case !changes:
+		return dry, nil // the result of an earlier start may still be to come
+	case yes && !dry:
+		return false, nil
+	case !dry && !isTerminal(os.Stdin):
+		return false, usageError("apply: there is nobody to ask; see what it would do with --dry-run, then write --yes")
+	}
+	result, err := p.dryRun(ctx, client, "apply", request) // nobody is asked to agree to what would be refused
+	if err != nil {
+		return true, err
+	}
+	if dry {
+		p.noteUnplanned(result)
+		return true, exitStatus(api.ExitChanges)
+	}
+	return false, p.agree(ctx, "apply", "Do that?")
+}
+
+// noteUnplanned prints the cluster's notes, except those that the plan has shown already.
+func (p *program) noteUnplanned(applied api.Applied) {
+	applied.Notes = slices.DeleteFunc(applied.Notes, func(n string) bool { return strings.Contains(n, ": it restarts along with ") })
+	p.noteApplied(applied, nil)
+}
+
+// showSteps prints the plan, and reports whether it changes anything.
+func (p *program) showSteps(steps []applyStep) (changes bool) {
+	out := bufio.NewWriter(p.stdout)
 	counts := map[string]int{}
 	for _, s := range steps {
 		if s.what == "" {
@@ -257,27 +287,15 @@ func (p *program) agreed(ctx context.Context, steps []applyStep, yes, dry bool) 
 		} else {
 			counts[s.what]++
 		}
-		fmt.Fprintln(p.stdout, line)
+		fmt.Fprintln(out, line)
 		if s.detail != "" {
-			fmt.Fprintf(p.stdout, "  %s\n", strings.ReplaceAll(strings.TrimSuffix(s.detail, "\n"), "\n", "\n  "))
+			fmt.Fprintf(out, "  %s\n", strings.ReplaceAll(strings.TrimSuffix(s.detail, "\n"), "\n", "\n  "))
 		}
 	}
-	fmt.Fprintln(p.stdout, totals(counts))
+	fmt.Fprintln(out, totals(counts))
+	_ = out.Flush() // as with every other line that is printed, a closed pipe ends the program
 	p.warnUnset(steps)
-	switch {
-	case counts[""] == len(steps):
-		return dry, nil // the result of an earlier start may still be to come
-	case dry:
-		return true, exitStatus(api.ExitChanges)
-	case yes:
-		return false, nil
-	case !isTerminal(os.Stdin):
-		return false, usageError("apply: there is nobody to ask; see what it would do with --dry-run, then write --yes")
-	}
-	if err := p.agree(ctx, "apply", "Do that?"); err != nil {
-		return true, err
-	}
-	return false, nil
+	return counts[""] != len(steps)
 }
 
 // warnUnset says, once for all instances of a template, which secrets aren't set.
@@ -312,8 +330,7 @@ func (p *program) carryOut(ctx context.Context, client *api.Client, steps []appl
 		if applied, err = client.Apply(ctx, request); err != nil {
 			return fmt.Errorf("apply: %w", unknownThere(ctx, client, cutOff(ctx, client, request, err)))
 		}
-		applied.Notes = slices.DeleteFunc(applied.Notes, func(n string) bool { return strings.Contains(n, ": it restarts along with ") }) // the plan said so
-		p.noteApplied(applied, nil)
+		p.noteUnplanned(applied)
 	}
 	var goals []goal
 	for _, s := range steps {

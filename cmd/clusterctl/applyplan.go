@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -15,10 +16,11 @@ import (
 // applyStep is what becomes of one unit. One that is as it should be has no change.
 type applyStep struct {
 	name   unit.Name
-	what   string   // new, changed, started, removed, taken in, restarts; empty: as it is
-	why    string   // in a word or two
-	detail string   // lines that differ
-	lacks  []string // secrets that it names and nobody has set, in a sentence each
+	from   *deployment // nil for a unit that is removed
+	what   string      // new, changed, started, removed, taken in, restarts; empty: as it is
+	why    string      // in a word or two
+	detail string      // lines that differ
+	lacks  []string    // secrets that it names and nobody has set, in a sentence each
 	change api.Change
 	alike  bool // both texts mean the same to machines
 	// awaited is the generation of an earlier start whose result isn't there yet; 0: there is none.
@@ -29,22 +31,21 @@ type applyStep struct {
 // files, in their order, then for units that are no longer among them. texts are
 // the current texts of changed units. It looks at nothing else.
 func planSet(set string, files []deployment, known map[unit.Name]api.Unit, texts map[unit.Hash][]byte, members []api.Unit) ([]applyStep, error) {
+	if err := checkOwners(set, files, known); err != nil {
+		return nil, err
+	}
 	by := startedByOthers(files)
-	var steps []applyStep
-	var errs []error
+	steps := make([]applyStep, 0, len(files))
 	var same beside.Alike
-	stays := map[unit.Name]bool{}
-	for _, d := range files {
+	stays := make(map[unit.Name]bool, len(files))
+	for i := range files {
+		d := &files[i]
 		stays[d.name] = true
 		u := known[d.name]
 		if u.Target == "gone" || !u.Known {
 			u = api.Unit{}
 		}
-		if u.Set != "" && u.Set != set && set != "" {
-			errs = append(errs, failure(api.ExitFailed, "apply %s: it belongs to the set %s; take it out there, or destroy it first: clusterctl destroy %s", d.name, u.Set, d.name))
-			continue
-		}
-		alike := same.Same(u.Hash, unit.HashOf(d.local), func(h unit.Hash) []byte {
+		alike := same.Same(u.Hash, d.hash(), func(h unit.Hash) []byte {
 			if h == u.Hash {
 				return texts[h]
 			}
@@ -57,61 +58,93 @@ func planSet(set string, files []deployment, known map[unit.Name]api.Unit, texts
 		_, byOther := by[d.name]
 		steps = append(steps, planUnit(set, d, u, alike, !byOther && !d.name.IsTemplate() && !d.options().Submitted))
 	}
+	removed := map[unit.Name]bool{}
 	for _, u := range members {
 		if !stays[u.Name] {
 			steps = append(steps, applyStep{name: u.Name, what: "removed", change: api.Change{Name: u.Name, Target: "gone"}})
-			errs = append(errs, checkRemoval(u.Name, files))
+			removed[u.Name] = true
 		}
 	}
-	sayRestarts(steps, files, known)
-	return steps, errors.Join(errs...)
+	sayRestarts(steps, known)
+	return steps, checkRemovals(removed, files)
 }
 
-// checkRemoval refuses to remove a unit that one of the files requires: most often that
-// unit's file was only renamed.
-func checkRemoval(name unit.Name, files []deployment) error {
+// checkOwners refuses files whose units belong to other sets, with one error for each set.
+func checkOwners(set string, files []deployment, known map[unit.Name]api.Unit) error {
+	owned := map[string][]unit.Name{}
 	for _, d := range files {
-		l, err := container.Load(d.name, d.local)
-		if err == nil && !d.options().Submitted && slices.Contains(l.File.Required(d.name), name) {
-			return usageError("%s: it needs %s, which has no file here any more; keep that, or name another unit", d.file, name)
+		if u := known[d.name]; u.Known && u.Target != "gone" && u.Set != "" && u.Set != set && set != "" {
+			owned[u.Set] = append(owned[u.Set], d.name)
 		}
 	}
-	return nil
+	var errs []error
+	for _, owner := range slices.Sorted(maps.Keys(owned)) {
+		names, what := owned[owner], "it belongs"
+		if len(names) > 1 {
+			what = "it and " + counted(len(names)-1, "other unit", "other units") + " belong"
+		}
+		errs = append(errs, failure(api.ExitFailed, "apply %s: %s to the set %s, and nothing was changed; "+
+			"for a second copy, give the units other names; if these are all the files of that set: --set %[3]s", names[0], what, owner))
+	}
+	return errors.Join(errs...)
+}
+
+// checkRemovals refuses to remove a unit that one of the files requires: most often that
+// unit's file was only renamed.
+func checkRemovals(removed map[unit.Name]bool, files []deployment) error {
+	if len(removed) == 0 {
+		return nil
+	}
+	var errs []error
+	reported := map[unit.Name]bool{}
+	for _, d := range files {
+		l, err := container.Load(d.name, d.local)
+		if err != nil || d.options().Submitted {
+			continue
+		}
+		for _, name := range l.File.Required(d.name) {
+			if removed[name] && !reported[name] {
+				reported[name] = true
+				errs = append(errs, usageError("%s: it needs %s, which has no file here any more; keep that, or name another unit", d.file, name))
+			}
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // sayRestarts says which running units restart: those that get a new text, and those
 // that require one of them.
-func sayRestarts(steps []applyStep, files []deployment, known map[unit.Name]api.Unit) {
-	restarts := map[unit.Name]bool{}
+func sayRestarts(steps []applyStep, known map[unit.Name]api.Unit) {
+	running := func(s applyStep) bool { return known[s.name].Target == "launched" && runs(known[s.name]) }
+	var restarting []unit.Name
 	for i, s := range steps {
-		if u := known[s.name]; s.what != "changed" || u.Target != "launched" || !runs(u) {
+		switch {
+		case s.what != "changed" || !running(s):
+		case s.alike:
+			steps[i].why = notRestarted
+		default:
+			steps[i].why, restarting = "restarts", append(restarting, s.name)
+		}
+	}
+	if len(restarting) == 0 {
+		return
+	}
+	dependants := map[unit.Name][]*applyStep{}
+	for i, s := range steps {
+		if s.what != "" || !running(s) {
 			continue
 		}
-		if restarts[s.name] = !s.alike; s.alike {
-			steps[i].why = notRestarted
-		} else {
-			steps[i].why = "restarts"
-		}
-	}
-	with := map[unit.Name][]unit.Name{}
-	for _, d := range files {
-		if l, err := container.Load(d.name, d.local); err == nil {
-			with[d.name] = l.File.StopsWith(d.name)
-		}
-	}
-	for found := true; found; {
-		found = false
-		for i, s := range steps {
-			on := known[s.name]
-			if s.what != "" || on.Target != "launched" || !runs(on) {
-				continue
+		if l, err := container.Load(s.name, s.from.local); err == nil {
+			for _, other := range l.File.StopsWith(s.name) {
+				dependants[other] = append(dependants[other], &steps[i])
 			}
-			for _, other := range with[s.name] {
-				if restarts[other] && together(on, known[other]) {
-					steps[i].what, steps[i].why = "restarts", "with "+string(other)
-					restarts[s.name], found = true, true
-					break
-				}
+		}
+	}
+	for i := 0; i < len(restarting); i++ { // the list grows
+		other := restarting[i]
+		for _, s := range dependants[other] {
+			if s.what == "" && together(known[s.name], known[other]) {
+				s.what, s.why, restarting = "restarts", "with "+string(other), append(restarting, s.name)
 			}
 		}
 	}
@@ -123,7 +156,7 @@ const notRestarted = "not restarted"
 // sayMoves says which units must move although their new text means the same to
 // machines, because it asks for another machine.
 func sayMoves(ctx context.Context, client *api.Client, steps []applyStep, files map[unit.Hash][]byte) {
-	scenario := api.Scenario{Files: files}
+	var scenario api.Scenario
 	at := map[unit.Name]int{}
 	for i, s := range steps {
 		if s.why == notRestarted {
@@ -134,6 +167,7 @@ func sayMoves(ctx context.Context, client *api.Client, steps []applyStep, files 
 	if len(at) == 0 {
 		return
 	}
+	scenario.Files = textsIn(files, scenario.Add)
 	prospect, err := client.Simulate(ctx, scenario)
 	if err != nil {
 		for _, i := range at {
@@ -148,27 +182,71 @@ func sayMoves(ctx context.Context, client *api.Client, steps []applyStep, files 
 	}
 }
 
+// textsIn returns the unit files that a simulation needs. The files beside them would only make
+// the request large.
+func textsIn(files map[unit.Hash][]byte, added []api.Addition) map[unit.Hash][]byte {
+	texts := map[unit.Hash][]byte{}
+	for _, add := range added {
+		if text, sent := files[add.File]; sent {
+			texts[add.File] = text
+		}
+	}
+	return texts
+}
+
 // together says whether two units share a machine.
 func together(a, b api.Unit) bool {
 	return slices.ContainsFunc(a.States, func(s api.UnitState) bool { return b.On(s.Machine) != nil })
 }
 
 // withInstances adds the instances that a template says are to run.
-func withInstances(files []deployment) []deployment {
-	all := slices.Clone(files)
+func withInstances(files []deployment) ([]deployment, error) {
+	instances := 0
+	for _, d := range files {
+		if d.name.IsTemplate() {
+			instances += d.options().Instances
+		}
+	}
+	if instances > scaleMax {
+		return nil, usageError("apply: the templates have %d instances together, and one apply takes at most %d; split them into several sets", instances, scaleMax)
+	}
+	own := namesIn(files)
+	all := slices.Grow(slices.Clone(files), instances)
 	for _, d := range files {
 		if !d.name.IsTemplate() {
 			continue
 		}
 		for n := range d.options().Instances {
 			instance := d
-			instance.name = d.name.InstanceOf(strconv.Itoa(n + 1))
-			if !slices.ContainsFunc(files, func(own deployment) bool { return own.name == instance.name }) {
+			if instance.name = d.name.InstanceOf(strconv.Itoa(n + 1)); !own[instance.name] {
 				all = append(all, instance)
 			}
 		}
 	}
-	return all
+	return all, nil
+}
+
+// namesIn returns the names of the files' units.
+func namesIn(files []deployment) map[unit.Name]bool {
+	names := make(map[unit.Name]bool, len(files))
+	for _, d := range files {
+		names[d.name] = true
+	}
+	return names
+}
+
+// parsedText is what a template's instances share, so that it is computed once.
+type parsedText struct {
+	hash unit.Hash
+	file *unit.File
+}
+
+// hash is the hash of the unit's text.
+func (d deployment) hash() unit.Hash {
+	if d.text != nil {
+		return d.text.hash
+	}
+	return unit.HashOf(d.local)
 }
 
 // options are what the file asks of the cluster. Errors in them are reported when the
@@ -181,6 +259,9 @@ func (d deployment) options() unit.Options {
 // parsed is the unit's text; empty if it has an error, which is reported when it is
 // checked.
 func (d deployment) parsed() *unit.File {
+	if d.text != nil {
+		return d.text.file
+	}
 	if f, err := unit.Parse(string(d.name), d.local); err == nil {
 		return f
 	}
@@ -189,9 +270,9 @@ func (d deployment) parsed() *unit.File {
 
 // planUnit says what happens to one unit. u is the unit as it is now, or zero if there is
 // none. alike says that its text and the file's mean the same to machines.
-func planUnit(set string, d deployment, u api.Unit, alike, starts bool) applyStep {
-	hash := unit.HashOf(d.local)
-	s := applyStep{name: d.name, alike: alike, change: api.Change{Name: d.name, Set: set}}
+func planUnit(set string, d *deployment, u api.Unit, alike, starts bool) applyStep {
+	hash := d.hash()
+	s := applyStep{name: d.name, from: d, alike: alike, change: api.Change{Name: d.name, Set: set}}
 	started := u.Target == "launched"
 	if starts && started {
 		now := goal{verb: "start", name: u.Name, generation: u.Generation}.judge(u)
@@ -234,8 +315,8 @@ func isDown(u api.Unit) bool {
 
 // checkNamesake refuses a directory that would replace all of a set: most likely that
 // came from another directory of the same name, such as ./deploy of another project.
-func checkNamesake(set string, names []unit.Name, members []api.Unit) error {
-	if len(members) == 0 || slices.ContainsFunc(members, func(u api.Unit) bool { return slices.Contains(names, u.Name) }) {
+func checkNamesake(set string, names map[unit.Name]bool, members []api.Unit) error {
+	if len(members) == 0 || slices.ContainsFunc(members, func(u api.Unit) bool { return names[u.Name] }) {
 		return nil
 	}
 	return failure(api.ExitRefused, "apply: the set %s has %s and none of these units, so it seems to be another directory's; name a set for this one: --set NAME; to replace that one: --set %s",

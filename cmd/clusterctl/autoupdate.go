@@ -59,7 +59,9 @@ Each night, by a unit of the cluster, on the control machine m1:
 			return err
 		}
 		pending := slices.ContainsFunc(rows, func(r updateRow) bool { return r.Updated == updatePending })
-		if pending && !*dry {
+		if pending && *dry {
+			err = p.showDryRun(cmd.Context(), client, "auto-update", updateRequest(rows))
+		} else if pending {
 			err = p.update(cmd.Context(), client, rows, wait)
 		}
 		for _, r := range rows {
@@ -143,8 +145,8 @@ func (p *program) updatable(ctx context.Context, client *api.Client, args []stri
 	return rows, nil
 }
 
-// update gives units their new images, and says in the rows how that went.
-func (p *program) update(ctx context.Context, client *api.Client, rows []updateRow, wait *waitFlags) error {
+// updateRequest returns the changes that give units their new images.
+func updateRequest(rows []updateRow) api.Apply {
 	request := api.Apply{Why: "auto-update"}
 	for _, r := range rows {
 		if r.Updated != updatePending {
@@ -156,7 +158,12 @@ func (p *program) update(ctx context.Context, client *api.Client, rows []updateR
 		}
 		request.Changes = append(request.Changes, change)
 	}
-	applied, err := client.Apply(ctx, request)
+	return request
+}
+
+// update gives units their new images, and says in the rows how that went.
+func (p *program) update(ctx context.Context, client *api.Client, rows []updateRow, wait *waitFlags) error {
+	applied, err := client.Apply(ctx, updateRequest(rows))
 	if err != nil {
 		return fmt.Errorf("auto-update: %w", err)
 	}

@@ -84,10 +84,10 @@ func followers(ctx context.Context, client *api.Client, set string, files []depl
 		return nil, err
 	}
 	var all []deployment
+	named := namesIn(files)
 	for _, u := range list.Units {
 		of, _ := u.Name.Template()
-		named := slices.ContainsFunc(files, func(d deployment) bool { return d.name == u.Name })
-		if named || !u.Known || u.Target == "gone" || set != "" && u.Set != "" || !u.Behind && u.Hash != known[of].Hash {
+		if named[u.Name] || !u.Known || u.Target == "gone" || set != "" && u.Set != "" || !u.Behind && u.Hash != known[of].Hash {
 			continue
 		}
 		d := templates[of]

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -140,7 +141,7 @@ Flags before the image are docker's. What follows the image belongs to the comma
 	flags := cmd.Flags()
 	flags.SetInterspersed(false)
 	name := flags.String("name", "", "what the unit is called; .service may be left out")
-	dry := flags.Bool("dry-run", false, "print the unit and do nothing")
+	dry := flags.Bool("dry-run", false, "print the unit, have the cluster check it, and change nothing")
 	replace := flags.Bool("replace", false, "let it take the place of the unit of this name")
 	allow := addAllowUnknown(cmd)
 	why := addWhy(cmd)
@@ -157,30 +158,55 @@ Flags before the image are docker's. What follows the image belongs to the comma
 			return err
 		}
 		fmt.Fprint(p.stdout, text)
-		if *dry {
-			p.notes(notes) // else they come back from the API
-			return nil
-		}
 		if err := wait.check("run"); err != nil {
 			return err
+		}
+		hash := unit.HashOf([]byte(text))
+		request := api.Apply{Why: *why, AllowUnknown: *allow, Files: map[unit.Hash][]byte{hash: []byte(text)}, Changes: []api.Change{{Name: n, File: hash, Replace: *replace, Target: "launched"}}}
+		if *dry {
+			p.notes(notes) // else they come back from the API
+			return p.dryRunContainer(cmd.Context(), request)
 		}
 		client, err := p.client()
 		if err != nil {
 			return err
 		}
 		defer client.Close()
-		hash := unit.HashOf([]byte(text))
-		found, err := lookup(cmd.Context(), client, []unit.Name{n})
-		if err != nil {
-			return fmt.Errorf("run: %w", err)
+		if err := checkNameFree(cmd.Context(), client, request.Changes[0]); err != nil {
+			return err
 		}
-		if u, ok := found[n]; ok && u.Known && u.Target != "gone" && u.Hash != hash && !*replace {
-			return failure(api.ExitFailed, "run %s: a unit of this name exists; choose another name, or replace it with --replace; to look at it: clusterctl cat %s", n, n)
-		}
-		request := api.Apply{Why: *why, AllowUnknown: *allow, Files: map[unit.Hash][]byte{hash: []byte(text)}, Changes: []api.Change{{Name: n, File: hash, Replace: *replace, Target: "launched"}}}
 		return p.apply(cmd.Context(), client, "start", request, []unit.Name{n}, nil, wait)
 	}
 	return cmd
+}
+
+// checkNameFree refuses a change of run that would replace a unit without --replace.
+func checkNameFree(ctx context.Context, client *api.Client, change api.Change) error {
+	found, err := lookup(ctx, client, []unit.Name{change.Name})
+	if err != nil {
+		return fmt.Errorf("run: %w", err)
+	}
+	if u := found[change.Name]; u.Known && u.Target != "gone" && u.Hash != change.File && !change.Replace {
+		return failure(api.ExitFailed, "run %s: a unit of this name exists; choose another name, or replace it with --replace; to look at it: clusterctl cat %[1]s", change.Name)
+	}
+	return nil
+}
+
+// dryRunContainer makes the cluster's checks of what run would send. The unit is also printed
+// to be saved as a file, so a cluster that can't be asked is no error.
+func (p *program) dryRunContainer(ctx context.Context, request api.Apply) error {
+	client, err := p.client()
+	if err == nil {
+		defer client.Close()
+		if err = checkNameFree(ctx, client, request.Changes[0]); err == nil {
+			_, err = p.dryRun(ctx, client, "run", request)
+		}
+	}
+	if exit := api.ExitCode(err); exit == api.ExitNoAnswer || exit == api.ExitRefused {
+		p.note("clusterctl: note: no cluster has checked the unit: %v", err)
+		return nil
+	}
+	return err
 }
 
 // newUnit makes the unit that run is asked for.

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -38,6 +37,8 @@ type deployment struct {
 	inDirectory bool
 	// follows says that it is an instance which only takes its template's text.
 	follows bool
+	// text is local, parsed; nil where nobody has done that yet.
+	text *parsedText
 }
 
 func newSubmit(p *program) *cobra.Command {
@@ -155,16 +156,13 @@ func (p *program) deploy(ctx context.Context, client *api.Client, verb, target s
 	if err != nil {
 		return request, nil, nil, fmt.Errorf("%s: %w", verb, err)
 	}
-	var errs []error
+	var errs distinctErrors
 	files = map[unit.Name]string{}
 	by := startedByOthers(deployments)
 	for i, d := range deployments {
 		change, err := p.change(ctx, client, verb, d, found, flags)
 		if err != nil {
-			// Instances of one template have the same things wrong with them.
-			if !slices.ContainsFunc(errs, func(e error) bool { return e.Error() == err.Error() }) {
-				errs = append(errs, err)
-			}
+			errs.add(err)
 			continue
 		}
 		if change.File != "" {
@@ -181,7 +179,7 @@ func (p *program) deploy(ctx context.Context, client *api.Client, verb, target s
 		}
 		request.Changes = append(request.Changes, change)
 	}
-	return request, names, files, errors.Join(errs...)
+	return request, names, files, errs.joined()
 }
 
 // deployments reads arguments and the local files they mean.

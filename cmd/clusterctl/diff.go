@@ -2,33 +2,21 @@ package main
 
 import "strings"
 
-// diffMax is how many lines a difference shows.
-const diffMax = 40
-
-// diff shows the lines in which two texts differ, from the first such line to
-// the last.
+// diff shows every line that was removed from a text or added to it, without context.
 func diff(old, new string) string {
-	a, b := strings.SplitAfter(old, "\n"), strings.SplitAfter(new, "\n")
-	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
-		a, b = a[1:], b[1:]
+	// Carriage returns are shown where they may be the only difference between two lines.
+	lineEnd := "\n"
+	if usesCRLF(old) != usesCRLF(new) || strings.ReplaceAll(old, "\r\n", "\n") == strings.ReplaceAll(new, "\r\n", "\n") {
+		lineEnd = `\r` + "\n"
 	}
-	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
-	}
+	_, hunks, _ := strings.Cut(unified("old", []byte(old), "new", []byte(new)), "\n@@")
 	var out strings.Builder
-	show := func(mark string, lines []string) {
-		for i, line := range lines {
-			if line == "" {
-				continue
-			}
-			if i == diffMax {
-				out.WriteString(mark + "...\n")
-				return
-			}
-			out.WriteString(mark + strings.TrimRight(line, "\r\n") + "\n")
+	for line := range strings.Lines(hunks) {
+		if line[0] == '-' || line[0] == '+' {
+			out.WriteString(strings.Replace(line, "\r\n", lineEnd, 1))
 		}
 	}
-	show("-", a)
-	show("+", b)
 	return out.String()
 }
+
+func usesCRLF(text string) bool { return strings.Contains(text, "\r\n") }

@@ -35,14 +35,14 @@ stays in force until clusterctl machine restore.` + machineLong,
 	dry := addDryRun(cmd)
 	guard := p.addGuard(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *deadline < 0 {
+			return usageError("machine drain: --deadline %v is negative; give a time such as 10m", *deadline)
+		}
 		if *dry {
 			yes := true
 			return p.foresee(cmd, args, func(machines []api.Machine) api.Scenario {
 				return withSettings(machines, api.SettingsChange{Drain: &yes})
 			})
-		}
-		if *deadline < 0 {
-			return usageError("machine drain: --deadline %v is negative; give a time such as 10m", *deadline)
 		}
 		client, err := p.client()
 		if err != nil {

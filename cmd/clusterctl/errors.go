@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -32,3 +33,22 @@ ID in brackets; answers of the API have it as error.id. IDs stay as they are.`,
 		},
 	}
 }
+
+// distinctErrors collects errors, each text once: instances of one template have the same
+// things wrong with them.
+type distinctErrors struct {
+	seen map[string]bool
+	all  []error
+}
+
+func (d *distinctErrors) add(err error) {
+	if err == nil || d.seen[err.Error()] {
+		return
+	}
+	if d.seen == nil {
+		d.seen = map[string]bool{}
+	}
+	d.seen[err.Error()], d.all = true, append(d.all, err)
+}
+
+func (d *distinctErrors) joined() error { return errors.Join(d.all...) }

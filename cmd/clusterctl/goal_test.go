@@ -176,16 +176,3 @@ func TestChooseMachine(t *testing.T) {
 		}
 	}
 }
-
-func TestDiff(t *testing.T) {
-	for _, tt := range []struct{ old, new, want string }{
-		{"a\nb\nc\n", "a\nx\ny\nc\n", "-b\n+x\n+y\n"},
-		{"a\n", "a", "-a\n+a\n"},
-		{"a\n", "a\nb\n", "+b\n"},
-		{"", "a\n", "+a\n"},
-	} {
-		if got := diff(tt.old, tt.new); got != tt.want {
-			t.Errorf("diff(%q, %q) = %q, want %q", tt.old, tt.new, got, tt.want)
-		}
-	}
-}

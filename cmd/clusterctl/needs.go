@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/picture"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -59,23 +60,15 @@ func (n needs) unset(d deployment) (said []string) {
 }
 
 // secrets are the names of those that the unit wants.
-func (d deployment) secrets() (names []string) {
-	if l, err := container.Load(d.name, d.local); err == nil {
-		for _, s := range l.File.Secrets(d.name) {
-			names = append(names, s.Name)
-		}
-	}
-	return names
-}
+func (d deployment) secrets() []string { return picture.SecretsIn(d.name, d.local) }
 
 // addUnset adds to each step that creates or changes a unit the secrets that the
 // unit names but that aren't set. The cluster is asked only if the units name any
 // secrets.
-func addUnset(ctx context.Context, client *api.Client, steps []applyStep, files []deployment) {
+func addUnset(ctx context.Context, client *api.Client, steps []applyStep) {
 	var has *needs
 	for i, s := range steps {
-		at := slices.IndexFunc(files, func(d deployment) bool { return d.name == s.name })
-		if s.what == "" || at < 0 || len(files[at].secrets()) == 0 {
+		if s.what == "" || s.from == nil || len(s.from.secrets()) == 0 {
 			continue
 		}
 		if has == nil {
@@ -85,6 +78,6 @@ func addUnset(ctx context.Context, client *api.Client, steps []applyStep, files 
 			}
 			has = &n
 		}
-		steps[i].lacks = has.unset(files[at])
+		steps[i].lacks = has.unset(*s.from)
 	}
 }

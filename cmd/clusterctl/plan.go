@@ -53,11 +53,14 @@ func (p *program) plan(ctx context.Context, client *api.Client, verb string, req
 	if len(names) == 0 {
 		return nil
 	}
+	if err := p.showDryRun(ctx, client, verb, request); err != nil {
+		return err
+	}
 	found, err := lookup(ctx, client, names)
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
 	}
-	scenario := api.Scenario{Files: request.Files}
+	var scenario api.Scenario
 	var newest registry.Revision
 	for _, c := range request.Changes {
 		u := found[c.Name]
@@ -89,6 +92,7 @@ func (p *program) plan(ctx context.Context, client *api.Client, verb string, req
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
 	}
+	scenario.Files = textsIn(request.Files, scenario.Add)
 	prospect, err := client.Simulate(ctx, scenario)
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)

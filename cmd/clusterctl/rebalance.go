@@ -86,8 +86,15 @@ func balanced(ctx context.Context, client *api.Client) ([]shift, error) {
 		return nil, failure(api.ExitNoAnswer, "the registry does not answer, and nothing was changed; a majority of the control machines must be up")
 	}
 	var failed error
-	steps := balance(units.Units, machines.Machines, func(u unit.Name) (fits []registry.MachineID) {
-		e, err := client.Explain(ctx, api.ExplainRequest{Unit: u})
+	steps := balance(units.Units, machines.Machines, func(u unit.Name, after []shift) (fits []registry.MachineID) {
+		if failed != nil {
+			return nil
+		}
+		ask := api.ExplainRequest{Unit: u}
+		for _, s := range after {
+			ask.After = append(ask.After, api.Move{Unit: s.unit, To: []registry.MachineID{s.to.ID}})
+		}
+		e, err := client.Explain(ctx, ask)
 		if err != nil {
 			failed = err
 		}
@@ -111,8 +118,8 @@ type shift struct {
 }
 
 // balance plans which units move until no machine that takes units has two more than
-// another, as far as they fit there. It calls fits once for each unit.
-func balance(units []api.Unit, machines []api.Machine, fits func(unit.Name) []registry.MachineID) (steps []shift) {
+// another, as far as they fit there. fits says where a unit could go after some steps.
+func balance(units []api.Unit, machines []api.Machine, fits func(u unit.Name, after []shift) []registry.MachineID) (steps []shift) {
 	open := map[registry.MachineID]api.Machine{}
 	has := map[registry.MachineID][]unit.Name{}
 	load := map[registry.MachineID]int{}
@@ -131,17 +138,24 @@ func balance(units []api.Unit, machines []api.Machine, fits func(unit.Name) []re
 			}
 		}
 	}
-	known := map[unit.Name][]registry.MachineID{}
+	type answer struct {
+		machines []registry.MachineID
+		steps    int // that were planned when it was given
+	}
+	known := map[unit.Name]answer{}
+	takes := func(m registry.MachineID, u unit.Name) bool {
+		// An earlier yes is asked again, because the steps since may have taken the place. An
+		// earlier no stands, or each step would ask about every unit.
+		if a, asked := known[u]; !asked || a.steps < len(steps) && slices.Contains(a.machines, m) {
+			known[u] = answer{fits(u, steps), len(steps)}
+		}
+		return slices.Contains(known[u].machines, m)
+	}
 	for {
 		ids := slices.SortedFunc(maps.Keys(open), func(a, b registry.MachineID) int {
 			return cmp.Or(load[a]-load[b], cmp.Compare(a, b))
 		})
-		step, ok := nextShift(ids, has, load, func(u unit.Name) []registry.MachineID {
-			if _, asked := known[u]; !asked {
-				known[u] = fits(u)
-			}
-			return known[u]
-		})
+		step, ok := nextShift(ids, has, load, takes)
 		if !ok {
 			return steps
 		}
@@ -155,14 +169,14 @@ func balance(units []api.Unit, machines []api.Machine, fits func(unit.Name) []re
 
 // nextShift finds a unit to move from a machine with the most units to one with the
 // fewest. The machines are sorted by their number of units.
-func nextShift(ids []registry.MachineID, has map[registry.MachineID][]unit.Name, load map[registry.MachineID]int, fits func(unit.Name) []registry.MachineID) (shift, bool) {
+func nextShift(ids []registry.MachineID, has map[registry.MachineID][]unit.Name, load map[registry.MachineID]int, takes func(registry.MachineID, unit.Name) bool) (shift, bool) {
 	for _, from := range slices.Backward(ids) {
 		for _, to := range ids {
 			if load[from]-load[to] < 2 {
 				break
 			}
 			for _, u := range has[from] {
-				if slices.Contains(fits(u), to) {
+				if takes(to, u) {
 					return shift{u, api.Machine{ID: from}, api.Machine{ID: to}}, true
 				}
 			}

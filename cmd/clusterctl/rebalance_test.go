@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,7 +28,7 @@ func TestBalance(t *testing.T) {
 			}
 			machines := []api.Machine{{ID: "1", State: api.StateAlive}, {ID: "2", State: api.StateAlive}, {ID: "3", State: api.StateAlive}, {ID: "4", State: api.StateAlive, Drain: true}}
 			var got []string
-			for _, s := range balance(units, machines, func(u unit.Name) []registry.MachineID {
+			for _, s := range balance(units, machines, func(u unit.Name, _ []shift) []registry.MachineID {
 				for word := range strings.FieldsSeq(row.fits) {
 					if name, on, _ := strings.Cut(word, "="); name == string(u) {
 						var ids []registry.MachineID
@@ -45,5 +46,27 @@ func TestBalance(t *testing.T) {
 				t.Errorf("got %q, want %q", text, row.want)
 			}
 		})
+	}
+}
+
+func TestBalanceKeepsConflictingUnitsApart(t *testing.T) {
+	var units []api.Unit
+	for word := range strings.FieldsSeq("web1:1 a:1 b:1 web2:2 c:2 d:2") {
+		name, on, _ := strings.Cut(word, ":")
+		units = append(units, api.Unit{Name: unit.Name(name), States: []api.UnitState{{Machine: registry.MachineID(on), Assigned: api.TargetLaunched}}})
+	}
+	machines := []api.Machine{{ID: "1", State: api.StateAlive}, {ID: "2", State: api.StateAlive}, {ID: "3", State: api.StateAlive}}
+	isWeb := func(u unit.Name) bool { return strings.HasPrefix(string(u), "web") }
+	var got []string
+	for _, s := range balance(units, machines, func(u unit.Name, after []shift) []registry.MachineID {
+		if isWeb(u) && slices.ContainsFunc(after, func(s shift) bool { return isWeb(s.unit) }) {
+			return nil
+		}
+		return []registry.MachineID{"3"}
+	}) {
+		got = append(got, fmt.Sprintf("%s %s>%s", s.unit, s.from.ID, s.to.ID))
+	}
+	if text, want := strings.Join(got, "; "), "web2 2>3; a 1>3"; text != want {
+		t.Errorf("got %q, want %q", text, want)
 	}
 }

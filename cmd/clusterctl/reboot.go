@@ -45,12 +45,21 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + machineLong
 			return err
 		}
 		defer client.Close()
-		if w.cancel {
+		if w.cancel && *dry {
+			return p.planCancel(cmd.Context(), client)
+		} else if w.cancel {
 			return p.cancelReboots(cmd.Context(), client)
 		}
 		machines, err := p.toReboot(cmd.Context(), client, w, args)
 		if err != nil || len(machines) == 0 {
 			return err
+		}
+		var request api.RebootRequest
+		for _, m := range machines {
+			request.Machines = append(request.Machines, m.ID)
+		}
+		if err := client.DryRunReboot(cmd.Context(), request); err != nil && api.IDOf(err) != api.OlderClusterd {
+			return fmt.Errorf("machine %w", err)
 		}
 		if err := p.planReboots(cmd.Context(), client, machines); err != nil || *dry {
 			return err
@@ -59,10 +68,6 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + machineLong
 			if err := p.agree(cmd.Context(), "machine reboot", "Do that?"); err != nil {
 				return err
 			}
-		}
-		var request api.RebootRequest
-		for _, m := range machines {
-			request.Machines = append(request.Machines, m.ID)
 		}
 		if err := client.Reboot(cmd.Context(), request); err != nil {
 			return fmt.Errorf("machine %w", err)
@@ -89,6 +94,21 @@ func (w which) check(cmd *cobra.Command, args []string) error {
 	case ways > 1:
 		return usageError("%sgive either machines, --all, --needed or --cancel", within(cmd))
 	}
+	return nil
+}
+
+// planCancel says which reboots --cancel would cancel.
+func (p *program) planCancel(ctx context.Context, client *api.Client) error {
+	list, err := client.MachinesUncounted(ctx)
+	if err != nil {
+		return fmt.Errorf("machine reboot: %w", err)
+	}
+	for _, m := range list.Machines {
+		if r := m.Reboot; r != nil && (r.Phase == api.RebootWaiting || r.Phase == api.RebootLeaving || r.Failed != "") {
+			fmt.Fprintf(p.stdout, "The reboot of %s would be cancelled\n", called(m))
+		}
+	}
+	fmt.Fprintln(p.stdout, "No more machines would be rebooted")
 	return nil
 }
 

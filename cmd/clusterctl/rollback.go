@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -52,10 +53,10 @@ changed as with start --replace.
 		if err != nil || len(request.Changes) == 0 {
 			return err
 		}
-		if *dry {
-			return exitStatus(api.ExitChanges)
-		}
 		request.Why = *why
+		if *dry {
+			return cmp.Or(p.showDryRun(cmd.Context(), client, "rollback", request), error(exitStatus(api.ExitChanges)))
+		}
 		return p.rollBack(cmd.Context(), client, request, texts, wait)
 	}
 	return cmd

@@ -158,15 +158,6 @@ func (p *program) scale(ctx context.Context, client *api.Client, s *scaling, to 
 		fmt.Fprintf(p.stdout, "Unit %s has %s already\n", s.template.Name, counted(to, "instance", "instances"))
 		return nil
 	}
-	if dry {
-		for _, name := range start {
-			fmt.Fprintf(p.stdout, "Unit %s would be started\n", name)
-		}
-		for _, name := range destroy {
-			fmt.Fprintf(p.stdout, "Unit %s would be destroyed\n", name)
-		}
-		return nil
-	}
 	request := api.Apply{Why: why}
 	var goals []goal
 	for _, name := range start {
@@ -176,6 +167,9 @@ func (p *program) scale(ctx context.Context, client *api.Client, s *scaling, to 
 	for _, name := range destroy {
 		request.Changes = append(request.Changes, api.Change{Name: name, Target: "gone"})
 		goals = append(goals, goal{verb: "destroy", name: name})
+	}
+	if dry {
+		return p.planScale(ctx, client, "scale "+string(s.template.Name), request, start, destroy)
 	}
 	applied, err := client.Apply(ctx, request)
 	if err != nil {
@@ -192,6 +186,31 @@ func (p *program) scale(ctx context.Context, client *api.Client, s *scaling, to 
 		return nil
 	}
 	return p.wait(ctx, client, "scale", goals, wait.timeout)
+}
+
+// planScale says what scaling would do, and which new instances would find no machine.
+func (p *program) planScale(ctx context.Context, client *api.Client, verb string, request api.Apply, start, destroy []unit.Name) error {
+	if err := p.showDryRun(ctx, client, verb, request); err != nil {
+		return err
+	}
+	scenario := api.Scenario{Remove: destroy}
+	for _, name := range start {
+		fmt.Fprintf(p.stdout, "Unit %s would be started\n", name)
+		scenario.Add = append(scenario.Add, api.Addition{Unit: name})
+	}
+	for _, name := range destroy {
+		fmt.Fprintf(p.stdout, "Unit %s would be destroyed\n", name)
+	}
+	if len(start) == 0 {
+		return nil
+	}
+	prospect, err := client.Simulate(ctx, scenario)
+	if err != nil {
+		p.note("clusterctl: note: it is not known whether the instances would find machines: %v", err)
+		return nil
+	}
+	p.printProspect(api.Prospect{Pending: prospect.Pending}, nil, "")
+	return newTrouble(prospect, start...)
 }
 
 // note says what scaling leaves as it is.

@@ -86,7 +86,7 @@ func (p *program) secretSet(ctx context.Context, client *api.Client, name string
 	var goals []goal
 	var names []string
 	for _, u := range set.Units {
-		if u.Target == "launched" {
+		if u.Target == "launched" && !u.Finished { // a finished job doesn't run again for a secret
 			goals = append(goals, goal{verb: "restart", name: u.Name, generation: u.Generation})
 			names = append(names, string(u.Name))
 		}
@@ -127,10 +127,43 @@ func (p *program) readSecret(ctx context.Context, name, file string) ([]byte, er
 		return nil, usageError("it is empty; a secret has at least 1 byte")
 	case len(text) > api.SecretMax:
 		return nil, usageError("it is larger than %d KiB; put large data into a volume", api.SecretMax>>10)
-	case bytes.IndexByte(text, '\n') == len(text)-1:
-		p.note("clusterctl: note: the end of the line is part of the secret; to leave it out: printf '%%s' TEXT, or head -c -1 FILE")
+	}
+	for _, note := range secretNotes(text) {
+		p.note("clusterctl: note: %s", note)
 	}
 	return text, nil
+}
+
+// secretNotes names what an editor or a shell has probably added to a secret. The secret is
+// stored as it is in any case.
+func secretNotes(text []byte) (notes []string) {
+	switch {
+	case isUTF16(text):
+		return []string{"the secret seems to be in UTF-16, and is stored so; most programs expect UTF-8: iconv -f UTF-16 -t UTF-8 FILE"}
+	case bytes.HasPrefix(text, []byte("\ufeff")):
+		notes = append(notes, "the byte order mark at its beginning is part of the secret; to leave it out: tail -c +4 FILE")
+	}
+	if bytes.IndexByte(text, '\n') == len(text)-1 {
+		end := len(text) - len(bytes.TrimSuffix(text[:len(text)-1], []byte("\r")))
+		notes = append(notes, fmt.Sprintf("the end of the line is part of the secret; to leave it out: printf '%%s' TEXT, or head -c -%d FILE", end))
+	}
+	return notes
+}
+
+// isUTF16 recognizes UTF-16 by its byte order mark, or by a zero in every second byte.
+func isUTF16(text []byte) bool {
+	if len(text)%2 != 0 || len(text) < 4 {
+		return false
+	}
+	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) {
+		return true
+	}
+	for i := 0; i < len(text); i += 2 {
+		if (text[i] == 0) == (text[i+1] == 0) || (text[i] == 0) != (text[0] == 0) {
+			return false
+		}
+	}
+	return true
 }
 
 // typeSecret asks for a secret twice; the input is hidden.

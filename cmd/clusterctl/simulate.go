@@ -244,8 +244,9 @@ func (p *program) printProspect(prospect api.Prospect, machines []api.Machine, o
 // newTrouble exits with ExitUnplaced if a unit would be misplaced that is not
 // misplaced now, or that is new.
 func newTrouble(prospect api.Prospect, asked ...unit.Name) error {
+	asked = slices.Sorted(slices.Values(asked))
 	for _, u := range prospect.Pending {
-		if !u.Before || slices.Contains(asked, u.Unit) {
+		if _, isAsked := slices.BinarySearch(asked, u.Unit); !u.Before || isAsked {
 			return exitStatus(api.ExitUnplaced)
 		}
 	}

@@ -30,7 +30,7 @@ var limitSources = map[string][]string{
 	"a secret":                            {"registry/secret.SizeMax"},
 	"a secret's name":                     {"unit.secretNameMax"},
 
-	"units changed by one command":                          {"registry/picture.ChangesMax"},
+	"units changed by one command":                          {"registry/api.ChangesMax"},
 	"names that braces expand to":                           {"cmd/clusterctl.bracesMax"},
 	"the reason given with `-m`":                            {"registry/api.ReasonMax"},
 	"machines searched for the journal of a destroyed unit": {"registry/server.journalsMost"},

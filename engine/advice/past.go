@@ -39,7 +39,9 @@ func (p *past) calls() http.Handler {
 		"POST /explain": p.explain, "POST /simulate": p.simulate, "POST /names": p.names, "POST /watch": p.watch,
 		"GET /": absent, "POST /journal": absent, "POST /verify": absent, "POST /units/{unit}/look": absent,
 		"POST /units/{unit}/exec": absent, "POST /machines/{machine}/exec": absent,
-		"/": unchanging,
+		// Nothing is changed in a saved cluster, so there is no change to check.
+		"POST /dry-run/": func(*http.Request) ([]any, error) { return []any{api.DryRun{}}, nil },
+		"/":              unchanging,
 	}
 	for path, shown := range picture.Answers() {
 		calls["GET "+path] = func(r *http.Request) ([]any, error) {
@@ -96,7 +98,7 @@ func (p *past) explain(r *http.Request) ([]any, error) {
 		return nil, err
 	}
 	e, err := p.draw().Explain(in, func(file []byte, systemd int) (api.Explanation, error) {
-		return Explain(r.Context(), p.engine, in.Unit, file, systemd)
+		return Explain(r.Context(), p.engine, in.Unit, file, systemd, in.After...)
 	})
 	return []any{e}, err
 }

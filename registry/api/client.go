@@ -2,11 +2,9 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
-	"fmt"
 	"io"
 	"iter"
 	"net/http"
@@ -116,17 +114,6 @@ func (c *Client) Machines(ctx context.Context) (Machines, error) {
 // than all the rest.
 func (c *Client) MachinesUncounted(ctx context.Context) (Machines, error) {
 	return call[Machines](ctx, c, http.MethodGet, "/machines?count=no", nil)
-}
-
-// Apply changes units. The changes of one call are validated together and done
-// in as few transactions as fit.
-func (c *Client) Apply(ctx context.Context, a Apply) (Applied, error) {
-	path := "/apply"
-	since, _ := ctx.Value(sinceKey{}).(registry.Revision)
-	if since = cmp.Or(since, a.Since); since != 0 {
-		path += fmt.Sprintf("/%d", since) // which an older server refuses
-	}
-	return call[Applied](ctx, c, http.MethodPost, path, a)
 }
 
 // Watch yields the units as they are, one each and in the order of names, then

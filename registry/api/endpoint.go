@@ -123,6 +123,9 @@ func (c *Client) ask(ctx context.Context, method, path, protocol string, in any)
 			return nil, BadRequest("write %s: %v", path, err)
 		}
 	}
+	if len(body) > BodyMax {
+		return nil, TooLarge(PathPrefix+path, BodyMax)
+	}
 	begun, told := time.Now(), c.Starting == nil
 	for {
 		res, starting, err := c.askEach(ctx, method, path, protocol, body)
@@ -140,6 +143,12 @@ func (c *Client) ask(ctx context.Context, method, path, protocol string, in any)
 		case <-time.After(startAgain):
 		}
 	}
+}
+
+// TooLarge is the error for a request whose body has more than limit bytes.
+func TooLarge(path string, limit int64) error {
+	return &Problem{Status: http.StatusRequestEntityTooLarge, Exit: ExitUsage,
+		Message: fmt.Sprintf("%s: the request is larger than %d KiB; send it in parts", path, limit>>10)}
 }
 
 // startAgain is how soon a control machine that is starting is asked again.

@@ -36,6 +36,12 @@ func (c *Client) Reboot(ctx context.Context, r RebootRequest) error {
 	return err
 }
 
+// DryRunReboot makes all the checks of Reboot, returns the same errors, and changes nothing.
+func (c *Client) DryRunReboot(ctx context.Context, r RebootRequest) error {
+	_, err := call[struct{}](ctx, c, http.MethodPost, "/dry-run/reboots", r)
+	return err
+}
+
 // CancelReboots cancels all reboots, except that of a machine that was already told to reboot.
 func (c *Client) CancelReboots(ctx context.Context) error {
 	_, err := call[struct{}](ctx, c, http.MethodDelete, "/reboots", nil)

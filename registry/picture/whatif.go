@@ -10,7 +10,7 @@ import (
 )
 
 // ChangesMax is how many units one call may change, or simulate changing.
-const ChangesMax = 100_000
+const ChangesMax = api.ChangesMax
 
 // Foresee says how machines would be, by the rules that a real change has.
 func (p *Picture) Foresee(scenario api.Scenario) (api.Foreseen, error) {

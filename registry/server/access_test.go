@@ -120,6 +120,9 @@ func TestR06_AuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
 		"GET /snapshot":                 "viewer operator admin",
 		"POST /explain":                 "viewer operator admin",
 		"POST /simulate":                "viewer operator admin",
+		"POST /dry-run/apply":           "viewer operator admin",
+		"POST /dry-run/apply/{since}":   "viewer operator admin",
+		"POST /dry-run/reboots":         "viewer operator admin",
 		"POST /verify":                  "viewer operator admin",
 		"POST /watch":                   "viewer operator admin",
 		"POST /journal":                 "viewer operator admin",
@@ -167,6 +170,7 @@ func TestR06_AuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
 	}
 	reads := map[string]bool{ // though they are not a GET; renewing a certificate gives its owner nothing new
 		"POST /local/verify": true, "POST /local/newest-image": true, "POST /explain": true, "POST /simulate": true,
+		"POST /dry-run/apply": true, "POST /dry-run/apply/{since}": true, "POST /dry-run/reboots": true,
 		"POST /verify": true, "POST /units/{unit}/look": true, "POST /watch": true, "POST /journal": true, "POST /local/journal": true, "POST /names": true, "POST /renew": true,
 	}
 	for _, m := range []registry.MachineID{machineA, machineB} { // otherwise it is refused for another reason

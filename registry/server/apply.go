@@ -31,6 +31,9 @@ type checked struct {
 	notes      []string
 	restarts   map[unit.Name]int // how many instances of a template are to be restarted; see restartsSeveral
 	same       beside.Alike      // the last question to alike
+
+	secretSizes  secretSizes
+	hidesSecrets bool // the caller may learn nothing about secrets, so their sizes are not checked
 }
 
 // checkApply refuses what is wrong regardless of what the registry holds.
@@ -46,7 +49,7 @@ func checkApply(a api.Apply) (*checked, error) {
 			return nil, api.BadRequest("apply: file %s has the hash %s; send it again", hash.Short(), unit.HashOf(src).Short())
 		}
 	}
-	c := &checked{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{}}
+	c := &checked{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{}, secretSizes: secretSizes{}}
 	seen := map[unit.Name]bool{}
 	for _, change := range a.Changes {
 		if err := c.checkChange(change); err != nil {
@@ -176,7 +179,8 @@ func (c *checked) planChange(p *picture.Picture, change api.Change, known trace,
 		next.RestartGeneration = next.Generation
 	}
 	alike := c.alike(view, old.GetFile(), next.File)
-	if staysFinished(old, change, alike && next.File != old.GetFile()) {
+	// A job that has done its work isn't run again for new secrets either.
+	if staysFinished(old, change, alike && next.File != old.GetFile()) || change.NewSecrets && registry.IsFinished(old) {
 		next.Finished = next.Generation
 	}
 	next.Who, next.Why, next.ChangedUnixMs = who, c.Why, now.UnixMilli()
@@ -187,7 +191,7 @@ func (c *checked) planChange(p *picture.Picture, change api.Change, known trace,
 		next.Rollout = nil // nothing of it runs
 	}
 	s.record, s.result = next, next
-	return s, nil
+	return s, c.checkSecrets(view, change, old, next)
 }
 
 // keep leaves the unit as it is, except for the set that it belongs to, which does not count

@@ -118,16 +118,11 @@ func (s *Server) apply(ctx context.Context, c *Control, a api.Apply, who string)
 		if err != nil {
 			return nil, &commitError{len(results), len(a.Changes), err}
 		}
+		var steps []step
 		if try == 0 {
-			if err := s.check(ctx, c, want, view); err != nil {
-				return nil, err
-			}
-		}
-		rest := *want
-		rest.Changes = slices.DeleteFunc(slices.Clone(want.Changes), func(change api.Change) bool { return results[change.Name] != nil })
-		steps, err := rest.plan(view, who, s.Now())
-		if err == nil {
-			err = c.directory.claim(c.picture(view, s.Now()), want, steps)
+			steps, err = s.prepare(ctx, c, want, view, who)
+		} else {
+			steps, err = s.planRest(c, want, view, who, results)
 		}
 		if err != nil && len(results) > 0 { // somebody else changed one meanwhile
 			return nil, fmt.Errorf("%w; %d of %d units were changed before that", err, len(results), len(a.Changes))
@@ -136,12 +131,11 @@ func (s *Server) apply(ctx context.Context, c *Control, a api.Apply, who string)
 			return nil, err
 		}
 		if try == 0 {
-			want.noteAlong(c.picture(view, s.Now()), steps)
 			if err := c.store(ctx, want.contents(view, c.Store.OpsMax())); err != nil {
 				return nil, &commitError{0, len(a.Changes), err}
 			}
 		}
-		committed, err := c.commit(ctx, rest.batches(view, steps, c.Store.OpsMax()), results)
+		committed, err := c.commit(ctx, want.batches(view, steps, c.Store.OpsMax()), results)
 		revision = max(revision, committed)
 		if err == nil {
 			for _, s := range steps {
@@ -154,6 +148,30 @@ func (s *Server) apply(ctx context.Context, c *Control, a api.Apply, who string)
 		}
 	}
 	return c.applied(ctx, want, results, revision, s.Now()), nil
+}
+
+// prepare makes every check of the changes, and plans them. It is all that a dry run does, so
+// a new check belongs here.
+func (s *Server) prepare(ctx context.Context, c *Control, want *checked, view registry.View, who string) ([]step, error) {
+	if err := s.check(ctx, c, want, view); err != nil {
+		return nil, err
+	}
+	steps, err := s.planRest(c, want, view, who, nil)
+	if err == nil {
+		want.noteAlong(c.picture(view, s.Now()), steps)
+	}
+	return steps, err
+}
+
+// planRest plans the changes of the units that are not among done.
+func (s *Server) planRest(c *Control, want *checked, view registry.View, who string, done map[unit.Name]*registry.Unit) ([]step, error) {
+	rest := *want
+	rest.Changes = slices.DeleteFunc(slices.Clone(want.Changes), func(change api.Change) bool { return done[change.Name] != nil })
+	steps, err := rest.plan(view, who, s.Now())
+	if err != nil {
+		return nil, err
+	}
+	return steps, c.directory.claim(c.picture(view, s.Now()), want, steps)
 }
 
 // commit writes the batches one after the other and notes what is done.

@@ -34,7 +34,7 @@ type Control struct {
 	Notice func() string
 	// Explain says why a unit is where it is, or would be with the file src, which needs
 	// that version of systemd; a src of nil means as it is now. Nil: there is no engine to ask.
-	Explain func(ctx context.Context, name unit.Name, src []byte, systemd int) (api.Explanation, error)
+	Explain func(ctx context.Context, name unit.Name, src []byte, systemd int, after ...api.Move) (api.Explanation, error)
 	// Suspected says whether gossip can't reach a machine; nil: it always can.
 	Suspected func(registry.MachineID) bool
 	// Boot is the boot that a machine is in, empty if gossip doesn't know; nil: it never does.

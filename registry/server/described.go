@@ -92,6 +92,10 @@ func peoplesCalls() map[string]openapi.Call {
 		"DELETE /reboots":                       {About: "Forget the reboots that haven't begun"},
 		"POST /machines/{machine}/exec":         {About: "Run a program on a machine; the connection changes to " + api.ExecProtocol, Takes: api.Exec{}, Statuses: upgrade},
 
+		"POST /dry-run/apply":         {About: "Make all checks of POST /apply, and change nothing", Takes: api.Apply{}, Gives: api.DryRun{}},
+		"POST /dry-run/apply/{since}": {About: "The same for POST /apply/{since}", Takes: api.Apply{}, Gives: api.DryRun{}},
+		"POST /dry-run/reboots":       {About: "Make all checks of POST /reboots, and change nothing", Takes: api.RebootRequest{}},
+
 		"POST /explain":  {About: "What keeps a unit off each machine", Takes: api.ExplainRequest{}, Gives: api.Explanation{}},
 		"POST /simulate": {About: "Which units would move", Takes: api.Scenario{}, Gives: api.Prospect{}},
 		"POST /verify":   {About: "What a machine's systemd says of unit files", Takes: api.VerifyRequest{}, Type: textType},

@@ -25,7 +25,7 @@ func (s *Server) explain(c *Control, w http.ResponseWriter, r *http.Request) err
 		}
 	}
 	e, err := c.picture(view, s.Now()).Explain(in, func(src []byte, systemd int) (api.Explanation, error) {
-		return c.Explain(ctx, in.Unit, src, systemd)
+		return c.Explain(ctx, in.Unit, src, systemd, in.After...)
 	})
 	if err != nil {
 		return err

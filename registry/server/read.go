@@ -50,17 +50,23 @@ func (s *Server) getFile(c *Control, w http.ResponseWriter, r *http.Request) err
 	return nil
 }
 
-func (s *Server) postApply(c *Control, w http.ResponseWriter, r *http.Request) error {
+// readApply takes a call's body, and the revision in its path if there is one.
+func readApply(r *http.Request) (api.Apply, error) {
 	a, err := read[api.Apply](r)
-	if err != nil {
-		return err
-	}
-	if since := r.PathValue("since"); since != "" {
+	if since := r.PathValue("since"); since != "" && err == nil {
 		n, err := strconv.ParseUint(since, 10, 63)
 		if err != nil || n == 0 {
-			return api.BadRequest("apply: %s is not a revision", since)
+			return a, api.BadRequest("apply: %s is not a revision", since)
 		}
 		a.Since = registry.Revision(n)
+	}
+	return a, err
+}
+
+func (s *Server) postApply(c *Control, w http.ResponseWriter, r *http.Request) error {
+	a, err := readApply(r)
+	if err != nil {
+		return err
 	}
 	applied, err := s.applyFor(r, c, a)
 	if err != nil {

@@ -14,13 +14,19 @@ import (
 // rebootsMost is how many machines are written together.
 const rebootsMost = registry.OpsMin / 3
 
-func (s *Server) orderReboots(c *Control, w http.ResponseWriter, r *http.Request) error {
+// readReboots takes a call's body.
+func readReboots(r *http.Request) (api.RebootRequest, error) {
 	request, err := read[api.RebootRequest](r)
+	if err == nil && len(request.Machines) == 0 {
+		err = api.BadRequest("reboot: no machine is named")
+	}
+	return request, err
+}
+
+func (s *Server) orderReboots(c *Control, w http.ResponseWriter, r *http.Request) error {
+	request, err := readReboots(r)
 	if err != nil {
 		return err
-	}
-	if len(request.Machines) == 0 {
-		return api.BadRequest("reboot: no machine is named")
 	}
 	order := registry.Reboot{Who: callerOf(r.Context()).id.Name, OrderedUnixMs: s.Now().UnixMilli()}
 	for part := range slices.Chunk(request.Machines, rebootsMost) {

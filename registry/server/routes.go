@@ -1,10 +1,12 @@
 package server
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -92,6 +94,9 @@ func table() []route {
 		{method: http.MethodDelete, path: "/reboots", allow: operator, does: "machines' reboots cancelled", control: (*Server).cancelReboots},
 		{method: http.MethodPost, path: "/apply", allow: operator, does: "unit changed", control: (*Server).postApply},
 		{method: http.MethodPost, path: "/apply/{since}", allow: operator, does: "unit changed", control: (*Server).postApply},
+		{method: http.MethodPost, path: "/dry-run/apply", allow: viewer, control: (*Server).dryRunApply},
+		{method: http.MethodPost, path: "/dry-run/apply/{since}", allow: viewer, control: (*Server).dryRunApply},
+		{method: http.MethodPost, path: "/dry-run/reboots", allow: viewer, control: (*Server).dryRunReboots},
 		{method: http.MethodGet, path: "/snapshot", allow: viewer, control: (*Server).snapshot},
 		{method: http.MethodGet, path: "/backup", allow: admin, does: "backup sent", control: (*Server).backup},
 		{method: http.MethodPost, path: "/simulate", allow: viewer, control: (*Server).simulate},
@@ -183,6 +188,10 @@ func (s *Server) dispatch(routes []route, path string, w http.ResponseWriter, r 
 	limit := int64(api.BodyMax)
 	if who.id.Role == stranger {
 		limit = strangerBodyMax
+	}
+	if r.ContentLength > limit {
+		s.fail(w, r, api.TooLarge(r.URL.Path, limit))
+		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, limit)
 	if err = s.serveRoute(route, who, w, r); err == nil {
@@ -276,16 +285,37 @@ func answer(w http.ResponseWriter, value any) error {
 // read takes a call's body as In.
 func read[In any](r *http.Request) (In, error) {
 	var in In
-	err := json.NewDecoder(r.Body).Decode(&in)
+	body, err := wholeBody(r)
+	if err == nil {
+		err = json.NewDecoder(body).Decode(&in)
+	}
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		return in, &api.Problem{Status: http.StatusRequestEntityTooLarge, Exit: api.ExitUsage,
-			Message: fmt.Sprintf("%s: the request is larger than %d KiB; send it in parts", r.URL.Path, large.Limit>>10)}
+		return in, api.TooLarge(r.URL.Path, large.Limit)
 	case errors.Is(err, io.EOF):
 		return in, api.BadRequest("%s: the request has no body", r.URL.Path)
 	case err != nil:
 		return in, api.BadRequest("%s: the request's body is not understood: %v", r.URL.Path, err)
 	}
 	return in, nil
+}
+
+// wholeBody returns a request's body once it is known to be within its limit. A body of unknown
+// length is collected in pieces first: a decoder would hold several copies of it until the
+// limit is reached.
+func wholeBody(r *http.Request) (io.Reader, error) {
+	if r.ContentLength >= 0 {
+		return r.Body, nil
+	}
+	var pieces net.Buffers
+	for {
+		piece := bytes.NewBuffer(make([]byte, 0, 64<<10))
+		_, err := io.CopyN(piece, r.Body, int64(piece.Cap()-bytes.MinRead))
+		if pieces = append(pieces, piece.Bytes()); errors.Is(err, io.EOF) {
+			return &pieces, nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
 }

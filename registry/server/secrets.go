@@ -28,10 +28,6 @@ func (c *checked) resolveSecrets(view registry.View, change api.Change, old, nex
 		rec, set := view.Get(registry.SecretKey(name))
 		s.guards = append(s.guards, registry.Guard{Key: registry.SecretKey(name), Modified: rec.Modified})
 		if !set { // the machine may have a secret of its own by that name
-			note := fmt.Sprintf("%s names the secret %s, which is not set; unless its machine has it in /etc/credstore: clusterctl secret set %s", change.Name, name, name)
-			if !slices.Contains(c.notes, note) {
-				c.notes = append(c.notes, note)
-			}
 			continue
 		}
 		r, err := registry.Decode[registry.Secret](rec)
@@ -44,9 +40,6 @@ func (c *checked) resolveSecrets(view registry.View, change api.Change, old, nex
 		if next.Secrets[name] = r.GetRevision(); old.GetSecrets()[name] == 0 || old.GetTarget() == registry.Target_GONE {
 			s.touch = append(s.touch, rec) // a removal that looked before this unit named it fails
 		}
-	}
-	if change.NewSecrets && old.GetFinished() > 0 && old.GetFinished() == old.GetGeneration() {
-		next.Finished = old.GetGeneration() + 1 // a job that has done its work isn't run again for this
 	}
 	return nil
 }
@@ -117,6 +110,9 @@ func planSecret(p *picture.Picture, box *secret.Box, name string, text []byte, w
 		if present, err := openSecret(p.View, box, name, old.GetRevision()); err == nil && bytes.Equal(present, text) {
 			return api.SecretSet{Revision: old.GetRevision()}, guards, nil, nil
 		}
+	}
+	if err := checkUsers(p, name, len(text)); err != nil {
+		return set, nil, nil, err
 	}
 	next := &registry.Secret{Revision: old.GetRevision() + 1, ChangedUnixMs: p.Now.UnixMilli(), Who: who}
 	needed := neededRevisions(p, name)

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// dryRun has the cluster make the checks that it would make of a request, and returns the
+// notes and the error that the request would get.
+func (p *program) dryRun(ctx context.Context, client *api.Client, verb string, request api.Apply) (api.Applied, error) {
+	if len(request.Changes) == 0 {
+		return api.Applied{}, nil
+	}
+	result, err := client.DryRunApply(ctx, request)
+	if err != nil && api.IDOf(err) == api.OlderClusterd {
+		p.note("clusterctl: note: the control machines have an older clusterd, which can't make all checks in a dry run")
+		err = verifyFiles(ctx, client, request)
+	}
+	if err != nil {
+		return api.Applied{}, fmt.Errorf("%s: %w", verb, unknownThere(ctx, client, err))
+	}
+	return api.Applied{Notes: result.Notes}, nil
+}
+
+// showDryRun is dryRun for a command that prints the notes as they are.
+func (p *program) showDryRun(ctx context.Context, client *api.Client, verb string, request api.Apply) error {
+	result, err := p.dryRun(ctx, client, verb, request)
+	p.noteApplied(result, nil)
+	return err
+}
+
+// verifyFiles has a machine's systemd check the unit files of a request. That is as much of
+// a dry run as an older clusterd offers.
+func verifyFiles(ctx context.Context, client *api.Client, request api.Apply) error {
+	ask := api.VerifyRequest{AllowUnknown: request.AllowUnknown, Alone: true}
+	asked := map[unit.Hash]bool{} // instances of a template have one file
+	for _, change := range request.Changes {
+		if text, sent := request.Files[change.File]; sent && !asked[change.File] {
+			asked[change.File] = true
+			ask.Files = append(ask.Files, api.VerifyFile{Name: change.Name, File: text})
+		}
+	}
+	if len(ask.Files) == 0 {
+		return nil
+	}
+	var said bytes.Buffer
+	exit, err := client.Verify(ctx, ask, &said)
+	if err == nil && exit != 0 {
+		return usageError("%s", strings.TrimSpace(said.String()))
+	}
+	if api.ExitCode(err) == api.ExitNoAnswer {
+		return nil // the real command doesn't wait for a machine's systemd either
+	}
+	return err
+}

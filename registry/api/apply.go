@@ -1,0 +1,148 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/beside"
+)
+
+// ChangesMax is how many units one request may change.
+const ChangesMax = 100_000
+
+// partBytes is the size of the parts of an Apply that is too large for one request. It is
+// well below BodyMax, because a control machine holds several copies of a request in memory.
+const partBytes = 16 << 20
+
+// DryRun is the answer to an Apply that passed all checks and was not carried out.
+type DryRun struct {
+	Notes []string `json:"notes,omitempty"` // as in Applied
+}
+
+// Apply changes units. The changes of one call are validated together and done
+// in as few transactions as fit. What is too large for one request is sent in parts,
+// after each part has passed a dry run.
+func (c *Client) Apply(ctx context.Context, a Apply) (Applied, error) {
+	parts := a.parts(BodyMax, partBytes)
+	if len(parts) == 1 {
+		return call[Applied](ctx, c, http.MethodPost, "/apply"+a.condition(ctx), a)
+	}
+	if _, err := c.DryRunApply(ctx, a); err != nil && IDOf(err) != OlderClusterd {
+		return Applied{}, err
+	}
+	var all Applied
+	units := make(map[unit.Name]Unit, len(a.Changes))
+	for _, part := range parts {
+		applied, err := call[Applied](ctx, c, http.MethodPost, "/apply"+a.condition(ctx), part)
+		if err != nil && len(units) > 0 {
+			err = fmt.Errorf("%w; %d of %d units were changed by earlier requests", err, len(units), len(a.Changes))
+		}
+		if err != nil {
+			return Applied{}, err
+		}
+		for _, u := range applied.Units {
+			units[u.Name] = u
+		}
+		all.Revision, all.Notes = max(all.Revision, applied.Revision), append(all.Notes, applied.Notes...)
+	}
+	for _, change := range a.Changes {
+		all.Units = append(all.Units, units[change.Name])
+	}
+	return all, nil
+}
+
+// DryRunApply makes all the checks of Apply, returns the same errors, and changes nothing.
+func (c *Client) DryRunApply(ctx context.Context, a Apply) (DryRun, error) {
+	var all DryRun
+	for _, part := range a.parts(BodyMax, partBytes) {
+		result, err := call[DryRun](ctx, c, http.MethodPost, "/dry-run/apply"+a.condition(ctx), part)
+		if err != nil {
+			return DryRun{}, err
+		}
+		all.Notes = append(all.Notes, result.Notes...)
+	}
+	return all, nil
+}
+
+// condition is the end of the path of a call that has a revision as its condition. It is in
+// the path so that an older server refuses the call.
+func (a Apply) condition(ctx context.Context) string {
+	since, _ := ctx.Value(sinceKey{}).(registry.Revision)
+	if since = cmp.Or(since, a.Since); since != 0 {
+		return fmt.Sprintf("/%d", since)
+	}
+	return ""
+}
+
+// parts returns a alone if it fits into a request of wholeBytes, and otherwise splits it into
+// requests of about partBytes. Changes without a file come first, because they may refer to
+// a template as it was before. Changes with the same file stay together as far as they fit,
+// so that the instances of a template are updated as one group.
+func (a Apply) parts(wholeBytes, partBytes int) []Apply {
+	total := len(a.Why) * 6
+	for _, text := range a.Files {
+		total += fileBytes(text)
+	}
+	for _, change := range a.Changes {
+		total += change.bytes()
+	}
+	if total <= wholeBytes && len(a.Changes) <= ChangesMax || len(a.Changes) == 0 {
+		return []Apply{a}
+	}
+	var parts []Apply
+	size := 0
+	for _, change := range byFile(a.Changes) {
+		if len(parts) == 0 || a.startsPart(parts[len(parts)-1], change, size, wholeBytes, partBytes) {
+			parts = append(parts, Apply{Files: map[unit.Hash][]byte{}, Why: a.Why, AllowUnknown: a.AllowUnknown})
+			size = 0
+		}
+		part := &parts[len(parts)-1]
+		part.Changes = append(part.Changes, change)
+		size += change.bytes() + a.copyFiles(change.File, part.Files)
+	}
+	return parts
+}
+
+// startsPart reports whether a change goes into a new part, after one that has size bytes.
+func (Apply) startsPart(last Apply, change Change, size, wholeBytes, partBytes int) bool {
+	otherFile := last.Changes[len(last.Changes)-1].File != change.File
+	return len(last.Changes) == ChangesMax || size+change.bytes() > wholeBytes || otherFile && size >= partBytes
+}
+
+// copyFiles adds a unit's text and the files beside it to a part, and returns how many bytes
+// that adds.
+func (a Apply) copyFiles(text unit.Hash, to map[unit.Hash][]byte) (size int) {
+	if _, copied := to[text]; copied {
+		return 0
+	}
+	for _, hash := range append(beside.Stored(a.Files[text]), text) {
+		content, sent := a.Files[hash]
+		if _, copied := to[hash]; sent && !copied {
+			to[hash] = content
+			size += fileBytes(content)
+		}
+	}
+	return size
+}
+
+// byFile groups changes by their file, in the order in which the files first appear.
+func byFile(changes []Change) []Change {
+	rank := map[unit.Hash]int{"": 0}
+	for _, change := range changes {
+		if _, known := rank[change.File]; !known {
+			rank[change.File] = len(rank)
+		}
+	}
+	return slices.SortedStableFunc(slices.Values(changes), func(a, b Change) int { return rank[a.File] - rank[b.File] })
+}
+
+// fileBytes is an upper bound of a file's size in a request: its hash, and its content in base64.
+func fileBytes(content []byte) int { return 100 + (len(content)+2)/3*4 }
+
+// bytes is a generous estimate of a change's size in a request.
+func (c Change) bytes() int { return 200 + 2*len(c.Name) + 2*len(c.Set) + 500*len(c.Images) }

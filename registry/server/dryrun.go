@@ -1,0 +1,48 @@
+package server
+
+import (
+	"net/http"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+)
+
+// dryRunApply answers as postApply would, up to the first write.
+func (s *Server) dryRunApply(c *Control, w http.ResponseWriter, r *http.Request) error {
+	a, err := readApply(r)
+	if err != nil {
+		return err
+	}
+	want, err := checkApply(a)
+	if err != nil {
+		return err
+	}
+	caller := callerOf(r.Context()).id
+	want.hidesSecrets = caller.Role != pki.Operator && caller.Role != pki.Admin
+	view, err := c.freshView(r.Context())
+	if err != nil {
+		return &commitError{0, len(a.Changes), err}
+	}
+	if _, err := s.prepare(r.Context(), c, want, view, caller.Name); err != nil {
+		return err
+	}
+	return answer(w, api.DryRun{Notes: want.notes})
+}
+
+// dryRunReboots answers as orderReboots would, up to the first write.
+func (s *Server) dryRunReboots(c *Control, w http.ResponseWriter, r *http.Request) error {
+	request, err := readReboots(r)
+	if err != nil {
+		return err
+	}
+	view, err := c.freshView(r.Context())
+	if err != nil {
+		return err
+	}
+	if _, _, err := planReboots(c.picture(view, s.Now()), request.Machines, &registry.Reboot{}); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -1,0 +1,103 @@
+package server
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/beside"
+)
+
+// launching is the request that starts one unit with a text.
+func launching(name unit.Name, text string) api.Apply {
+	hash := unit.HashOf([]byte(text))
+	return api.Apply{Files: map[unit.Hash][]byte{hash: []byte(text)}, Changes: []api.Change{{Name: name, File: hash, Target: api.TargetLaunched}}}
+}
+
+func TestDryRunAnswersAsApplyAndChangesNothing(t *testing.T) {
+	r := newRig(t)
+	const text = "[Service]\nExecStart=/bin/true\n"
+	r.mustSubmit(text, "", "old.service")
+	for name, a := range map[string]api.Apply{
+		"a new unit with a note": launching("new.service", text+"[Install]\nAlias=other.service\n"),
+		"an unknown key":         launching("bad.service", text+"Nonsense=1\n"),
+		"another text":           launching("old.service", text+"Nice=1\n"),
+		"an unknown unit":        {Changes: []api.Change{{Name: "none.service", Target: api.TargetGone}}},
+		"a unit that changed":    {Changes: []api.Change{{Name: "old.service", Target: api.TargetGone}}, Since: 1},
+		"a version not kept":     {Changes: []api.Change{{Name: "old.service", Existing: true, Version: 7}}},
+	} {
+		before := r.list()
+		dry, dryErr := r.as(pki.Viewer, "vera").DryRunApply(r.ctx, a)
+		if after := r.list(); after != before {
+			t.Errorf("%s: the dry run changed\n%s\nto\n%s", name, before, after)
+		}
+		applied, err := r.client.Apply(r.ctx, a)
+		got, want := fmt.Sprint(dry.Notes, api.ExitCode(dryErr), dryErr), fmt.Sprint(applied.Notes, api.ExitCode(err), err)
+		if got != want || err == nil && len(applied.Notes) == 0 {
+			t.Errorf("%s: the dry run says %s, and apply says %s", name, got, want)
+		}
+	}
+}
+
+// largeApply starts units that each have 7 MiB of files beside them.
+func largeApply(units int) api.Apply {
+	a := api.Apply{Files: map[unit.Hash][]byte{}}
+	for u := range units {
+		var files []beside.File
+		for f := range 14 {
+			content := bytes.Repeat([]byte{byte(u), byte(f)}, beside.SizeMax/2)
+			a.Files[unit.HashOf(content)] = content
+			files = append(files, beside.File{Path: fmt.Sprintf("f%02d", f), Mode: 0o644, Hash: unit.HashOf(content)})
+		}
+		text := beside.Append([]byte("[Service]\nExecStart=/bin/true\n"), files)
+		a.Files[unit.HashOf(text)] = text
+		a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("u%d.service", u)), File: unit.HashOf(text)})
+	}
+	return a
+}
+
+func TestApplyLargerThanARequest(t *testing.T) {
+	r := newRig(t)
+	a := largeApply(7)
+	good := a.Changes[6]
+	a.Changes[6].Name = "u6@.service" // in the last part
+	a.Changes[6].Target = api.TargetLaunched
+	if _, err := r.client.Apply(r.ctx, a); api.ExitCode(err) != api.ExitUsage || r.list() != "" {
+		t.Fatalf("want all refused for one bad change, got %v and\n%s", err, r.list())
+	}
+	a.Changes[6] = good
+	applied, err := r.client.Apply(r.ctx, a)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, change := range a.Changes {
+		if u := applied.Units[i]; u.Name != change.Name || u.Hash != change.File {
+			t.Errorf("unit %d is %s with %s, want %s with %s", i, u.Name, u.Hash, change.Name, change.File)
+		}
+	}
+	for hash := range a.Files {
+		if _, stored := r.copy.Get(registry.FileKey(hash)); !stored {
+			t.Errorf("file %s is not stored", hash.Short())
+		}
+	}
+}
+
+func TestBodyOfUnknownLength(t *testing.T) {
+	why := strings.Repeat("x", 200<<10)
+	for limit, wantExit := range map[int64]int{1 << 20: 0, 100 << 10: api.ExitUsage} {
+		request := httptest.NewRequest(http.MethodPost, "/apply", io.MultiReader(strings.NewReader(`{"why":"`+why+`"}`)))
+		request.Body = http.MaxBytesReader(nil, request.Body, limit)
+		a, err := read[api.Apply](request)
+		if api.ExitCode(err) != wantExit || err == nil && a.Why != why {
+			t.Errorf("with a limit of %d: read %d bytes, %v", limit, len(a.Why), err)
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package server
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/secret"
+)
+
+func (r *rig) setSecretOf(name string, size int) error {
+	_, err := r.client.SetSecret(r.ctx, name, api.SecretText{Text: bytes.Repeat([]byte("x"), size)})
+	return err
+}
+
+func wantRefusal(t *testing.T, err error, want string) {
+	t.Helper()
+	if want == "" && err != nil || want != "" && (api.ExitCode(err) != api.ExitUsage || !strings.Contains(err.Error(), want)) {
+		t.Fatalf("got %v, want %q", err, want)
+	}
+}
+
+func TestSecretsOfAUnitFitSystemdsLimit(t *testing.T) {
+	r := newRig(t)
+	const text = "[Service]\nExecStart=/bin/true\nLoadCredential=a\nLoadCredential=b\nLoadCredential=c\n"
+	for _, name := range []string{"a", "b", "c"} {
+		wantRefusal(t, r.setSecretOf(name, 400_000), "")
+	}
+	_, err := r.client.Apply(r.ctx, launching("web.service", text))
+	wantRefusal(t, err, "web.service: its secrets have 1200003 bytes together")
+	_, err = r.client.DryRunApply(r.ctx, launching("web.service", text))
+	wantRefusal(t, err, "a has 390 KiB")
+	_, err = r.as(pki.Viewer, "vera").DryRunApply(r.ctx, launching("web.service", text))
+	wantRefusal(t, err, "") // a viewer learns nothing about secrets
+
+	room := secret.TotalMax - 800_003
+	wantRefusal(t, r.setSecretOf("c", room), "")
+	r.mustSubmit(text, api.TargetLaunched, "web.service")
+	wantRefusal(t, r.setSecretOf("c", room+1), "web.service: its secrets have 1048577 bytes together")
+	if got := r.unit("web.service").GetSecrets()["c"]; got != 2 {
+		t.Errorf("the unit has revision %d after the refusal, want 2", got)
+	}
+
+	// An earlier release took such a unit. It can be stopped, but not started.
+	u := r.unit("web.service")
+	u.Secrets["c"] = 1
+	r.put(registry.UnitKey("web.service"), u)
+	for _, row := range []struct{ target, want string }{{api.TargetLoaded, ""}, {api.TargetLaunched, "together"}, {api.TargetGone, ""}} {
+		_, err = r.client.Apply(r.ctx, api.Apply{Changes: []api.Change{{Name: "web.service", Target: row.target}}})
+		wantRefusal(t, err, row.want)
+	}
+}
+
+func TestSecretVariableFitsTheKernelsLimit(t *testing.T) {
+	for _, lines := range []string{"Secret=pw,type=env,target=PW\n", "Secret=pw\nSecret=pw,type=env,target=PW\n"} {
+		r := newRig(t)
+		text, room := "[Container]\nImage=busybox\n"+lines, secret.VariableMax-len("PW=\x00")
+		wantRefusal(t, r.setSecretOf("pw", room+1), "")
+		_, err := r.client.Apply(r.ctx, launching("web.service", text))
+		wantRefusal(t, err, "the kernel takes at most 131068 for the variable PW")
+		wantRefusal(t, r.setSecretOf("pw", room), "")
+		r.mustSubmit(text, api.TargetLaunched, "web.service")
+		wantRefusal(t, r.setSecretOf("pw", room+1), "without type=env")
+	}
+}
