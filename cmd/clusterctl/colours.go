@@ -22,5 +22,5 @@ func (c colours) in(colour, text string) string {
 	if !c || colour == "" || text == "" {
 		return text
 	}
-	return colour + text + plain
+	return own(colour) + text + own(plain)
 }

@@ -31,6 +31,7 @@ func cutOff(ctx context.Context, client *api.Client, request api.Apply, err erro
 	limit := restartedMax
 	if interrupted {
 		limit = interruptedMax
+		allowCleanup(ctx)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()

@@ -92,7 +92,7 @@ func (p *program) editText(ctx context.Context, name unit.Name, text []byte) (fi
 		return file, nil, usageError("there is no editor; name one in EDITOR")
 	}
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", editor+` "$1"`, "sh", file) // it may have flags
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, p.stdout, p.stderr
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, unescaped(p.stdout), unescaped(p.stderr)
 	if err := cmd.Run(); err != nil {
 		return file, nil, fmt.Errorf("%s: %w; nothing was changed", editor, err)
 	}

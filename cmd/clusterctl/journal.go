@@ -197,7 +197,7 @@ func (p *program) whileRead(ctx context.Context, ask func(context.Context, *api.
 
 // whenLeft calls do once nobody reads standard output any more.
 func (p *program) whenLeft(do func()) {
-	out, ok := p.stdout.(*os.File)
+	out, ok := unescaped(p.stdout).(*os.File)
 	if !ok {
 		return
 	}

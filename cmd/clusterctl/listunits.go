@@ -286,5 +286,5 @@ func (p *program) redraw(text string) {
 		more := len(lines) - height + 2
 		lines = append(lines[:height-2], fmt.Sprintf("and %d more", more))
 	}
-	fmt.Fprint(p.stdout, "\x1b[H"+strings.Join(lines, "\x1b[K\n")+"\x1b[K\n\x1b[J")
+	fmt.Fprint(p.stdout, own("\x1b[H")+strings.Join(lines, own("\x1b[K\n"))+own("\x1b[K\n\x1b[J"))
 }

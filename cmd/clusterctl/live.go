@@ -21,8 +21,8 @@ type live struct {
 
 func (p *program) live() *live {
 	l := &live{out: p.stderr}
-	if file, ok := p.stderr.(*os.File); ok && p.getenv("TERM") != "dumb" && isTerminal(file) {
-		l.file = file
+	if p.getenv("TERM") != "dumb" {
+		l.file = terminalOf(p.stderr)
 	}
 	return l
 }
@@ -34,7 +34,7 @@ func terminalOf(w io.Writer) *os.File {
 	if s, ok := w.(*screen); ok {
 		w = s.of
 	}
-	if file, ok := w.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+	if file, ok := unescaped(w).(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		return file
 	}
 	return nil
@@ -79,6 +79,6 @@ func (l *live) clear() {
 	if l.drawn > 1 {
 		up = fmt.Sprintf("\x1b[%dA", l.drawn-1)
 	}
-	fmt.Fprint(l.out, "\r"+up+"\x1b[J")
+	fmt.Fprint(l.file, "\r"+up+"\x1b[J")
 	l.shown = ""
 }

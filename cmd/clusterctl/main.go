@@ -1,14 +1,11 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -19,21 +16,30 @@ func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
 // run executes one command line and returns the exit code.
 func run(args []string, stdout, stderr io.Writer) int {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := interruptible(stderr)
 	defer stop()
-	p := &program{args: args, stdout: stdout, stderr: stderr, getenv: os.Getenv}
+	results, messages := &escaper{to: stdout}, &escaper{to: stderr}
+	defer results.flush()
+	defer messages.flush()
+	p := &program{args: args, stdout: results, stderr: messages, getenv: os.Getenv}
 	defer p.closeSaved()
 	root := newRoot(p)
 	root.SetArgs(args)
 	root.SetOut(stdout)
-	root.SetErr(stderr)
+	root.SetErr(messages)
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+		p.bypassEscapers(cmd)
+		if isOneOf(cmd, cleaningUp) {
+			allowCleanup(ctx)
+		}
+	}
 	err := root.ExecuteContext(ctx)
 	var exit exitStatus
 	var told *api.Problem
 	switch {
 	case err == nil, errors.As(err, &exit):
 	case ctx.Err() != nil && !errors.As(err, &told):
-		fmt.Fprintln(stderr, "clusterctl: interrupted")
+		fmt.Fprintln(messages, "clusterctl: interrupted")
 		return api.ExitCanceled
 	default:
 		who := "clusterctl"
@@ -41,7 +47,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 			who += " (" + string(api.IDOf(err)) + ")"
 		}
 		for line := range strings.SplitSeq(err.Error(), "\n") {
-			fmt.Fprintf(stderr, "%s: %s\n", who, line)
+			fmt.Fprintf(messages, "%s: %s\n", who, line)
 		}
 	}
 	return exitCode(err)
