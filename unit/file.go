@@ -84,6 +84,15 @@ func Parse(name string, src []byte) (*File, error) {
 	return p.result()
 }
 
+// CheckDropIn returns the syntax errors of a drop-in. Unlike a unit file, it may be empty.
+func CheckDropIn(name string, src []byte) []Problem {
+	var problems []Problem
+	for _, e := range syntaxErrors(errors.Join(parse(name, src).errs...)) {
+		problems = append(problems, Problem{SyntaxError: *e})
+	}
+	return problems
+}
+
 func parse(name string, src []byte) parser {
 	p := parser{file: &File{name: name, src: src}}
 	if len(src) > FileMax {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/beside"
@@ -43,10 +44,13 @@ func (d *deployment) withFiles() error {
 		if _, err := fs.Stat(c.root, n.Path); n.Optional && errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
+		c.leftOut = nil
 		if err := c.add(n.Path); err != nil {
 			what, fix, _ := strings.Cut(err.Error(), "; ")
 			d.stay = append(d.stay, unit.Problem{SyntaxError: unit.SyntaxError{Line: n.Line, What: what, Fix: fix}})
+			continue
 		}
+		d.checkTravelling(c, n)
 	}
 	files := make([]beside.File, 0, len(c.files))
 	for _, f := range c.files {
@@ -66,10 +70,11 @@ type collection struct {
 	files    map[string]beside.File
 	contents map[unit.Hash][]byte
 	total    int64
+	leftOut  []string // files of version control and of editors, below the path that was added last
 }
 
-// add reads a file, or a directory with all that is in it. Links are followed: a machine
-// gets what they lead to.
+// add reads a file, or a directory with all that is in it but the files of version control
+// and editors. Links are followed: a machine gets what they lead to.
 func (c *collection) add(name string) error {
 	if _, known := c.files[name]; known {
 		return nil
@@ -96,7 +101,9 @@ func (c *collection) add(name string) error {
 			return c.unreadable(name, err)
 		}
 		for _, e := range entries {
-			if err := c.add(path.Join(name, e.Name())); err != nil {
+			if entry := path.Join(name, e.Name()); unitdir.IsToolFile(e.Name()) {
+				c.leftOut = append(c.leftOut, "./"+entry)
+			} else if err := c.add(entry); err != nil {
 				return err
 			}
 		}

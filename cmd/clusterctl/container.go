@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -19,12 +20,7 @@ import (
 
 // unitOfFile is the unit that a file of that name makes: web.container makes
 // web.service.
-func unitOfFile(base string) (unit.Name, error) {
-	if name, ok := container.ServiceName(base); ok {
-		return name, nil
-	}
-	return unit.ParseName(base)
-}
+func unitOfFile(base string) (unit.Name, error) { return unitdir.UnitOf(base) }
 
 // filesOf are the names of the files that may hold a unit, in order of
 // preference; arg is what the user called it.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -25,13 +26,14 @@ type deployment struct {
 	stdin bool   // it came from standard input
 	local []byte // the unit's local file, or its template's; nil when there is none
 	file  string // its path
-	// sources are the files that local was assembled from, if it was assembled.
-	sources []source
+	// origin tells which lines of local are from drop-ins.
+	origin unitdir.Origin
 	// contents are the contents of the files that come with local; stay is what can't come along.
 	contents map[unit.Hash][]byte
 	stay     []unit.Problem
-	// warnings are about what only clusterctl sees: the files from which local was made.
-	warnings []unit.Problem
+	// flaws and warnings are about what only clusterctl sees: the files that local was made
+	// from, and those that come with it. Each names its own file.
+	flaws, warnings []unit.Problem
 	// inDirectory says that the user named the file's directory: units that another
 	// unit starts are then not started.
 	inDirectory bool
@@ -254,14 +256,7 @@ func readDeployment(verb, arg string) (deployment, error) {
 	d.name = name
 	for _, candidate := range filesOf(name, filepath.Base(arg)) {
 		d.file = filepath.Join(d.dir, candidate)
-		d.local, err = readUnitFile(d.file)
-		if err == nil {
-			err = d.dropIns()
-		}
-		if err == nil {
-			err = d.withFiles()
-		}
-		if err == nil {
+		if err = d.read(); err == nil {
 			return d, nil
 		}
 		if !errors.Is(err, fs.ErrNotExist) && (d.path || !directoryClosed()) {
@@ -292,26 +287,6 @@ func (d deployment) lookedFor() string {
 	return " as " + filepath.Join(d.dir, string(d.name))
 }
 
-// readUnitFile reads a file of bounded size. A directory of that name is not
-// meant.
-func readUnitFile(path string) ([]byte, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is not a regular file; give the path of a unit file", path)
-	}
-	if info.Size() > unit.FileMax {
-		return nil, fmt.Errorf("%s has %d bytes; a unit file has at most %d", path, info.Size(), unit.FileMax)
-	}
-	text, err := os.ReadFile(path)
-	if text == nil && err == nil {
-		text = []byte{}
-	}
-	return text, err
-}
-
 // change decides what is asked for one unit: its registry file, its local
 // file, the template the registry has, the local template, whichever is first.
 func (p *program) change(ctx context.Context, client *api.Client, verb string, d deployment, found map[unit.Name]api.Unit, flags deployFlags) (api.Change, error) {
@@ -320,7 +295,7 @@ func (p *program) change(ctx context.Context, client *api.Client, verb string, d
 	inRegistry = inRegistry && current.Known && current.Target != "gone"
 	source := current
 	takes := !inRegistry || current.Behind && !flags.replace && !runs(current) // it takes its template's newest text
-	if template, ok := d.name.Template(); ok && takes && !isFileOf(d.file, d.name) {
+	if template, ok := d.name.Template(); ok && takes && !isFileOf(d.file, d.name) && !d.origin.Differs {
 		source = found[template] // the local file is a template's, and the registry may have its own
 	}
 	fromTemplate := !inRegistry && source.Known && source.Target != "gone"

@@ -1,17 +1,21 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/beside"
 )
 
 // argument names a unit or its file.
@@ -21,45 +25,63 @@ type argument struct {
 	inDirectory bool
 }
 
-// inDirectories replaces each directory by its unit files. The shell's expansion of
-// shop/* may include other files, which are skipped.
+// inDirectories replaces each directory by its unit files, and names the files that it
+// skips. The shell's expansion of shop/* may include other files, which are skipped, too.
 func (p *program) inDirectories(verb string, args []string) ([]argument, error) {
-	var all []argument
-	var passed []string
+	var given, paths, passed []string
 	several := len(args) > 1
 	for _, arg := range args {
 		info, err := os.Stat(arg)
 		// A word without a slash may be a unit's name, where the verb takes those.
 		isPath := strings.Contains(arg, "/") || verb == "verify" || verb == "apply" || arg == "." || arg == ".." ||
-			several && strings.Contains(arg, ".") && !isUnitFile(arg) // such as README.md from a shell's *
+			several && strings.Contains(arg, ".") && !unitdir.IsUnitFile(arg) // such as README.md from a shell's *
 		switch {
 		case isPath && errors.Is(err, fs.ErrPermission):
 			return nil, usageError("%s %s: you may not read it; go to another directory, or try sudo", verb, arg)
-		case err != nil || !isPath:
-			all = append(all, argument{arg: arg})
-		case info.IsDir() && several && strings.HasSuffix(strings.TrimRight(arg, "/"), ".d"): // drop-ins go with their unit
-		case info.IsDir():
-			files, odd, err := unitFiles(arg)
-			if err != nil {
-				return nil, usageError("%s %s: %v", verb, arg, err)
-			}
-			passed = append(passed, odd...)
-			for _, file := range files {
-				all = append(all, argument{file, true})
-			}
-		case several && !isUnitFile(filepath.Base(arg)):
+		case err != nil, !isPath && (info.IsDir() || !unitdir.IsUnitFile(arg)):
+		case !info.IsDir() && several && !unitdir.IsUnitFile(filepath.Base(arg)):
 			passed = append(passed, arg)
+			continue
 		default:
-			all = append(all, argument{arg: arg})
+			paths = append(paths, arg)
 		}
+		given = append(given, arg)
 	}
-	if len(all) == 0 && len(passed) > 0 {
+	if len(given) == 0 {
 		return nil, usageError("%s: none of these is a unit file: %s", verb, strings.Join(passed, ", "))
 	}
-	if len(passed) > 0 {
-		p.note("clusterctl: note: skipped, since these are not names of units: %s", strings.Join(passed, ", "))
+	listing, err := unitdir.List(paths, verb == "apply" || verb == "verify") // only these read Instances=
+	p.noteSkipped(listing, passed)
+	if err != nil {
+		return nil, usageError("%s %v", verb, err)
+	}
+	var all []argument
+	for _, arg := range given {
+		files, isDirectory := listing.Files[arg]
+		if !isDirectory {
+			all = append(all, argument{arg: arg})
+		}
+		for _, file := range files {
+			all = append(all, argument{file, true})
+		}
+	}
+	if len(all) == 0 {
+		return nil, usageError("%s: none of these is a unit file: %s", verb, strings.Join(args, ", "))
 	}
 	return all, nil
+}
+
+// noteSkipped names the files that are not read; passed are the arguments among them.
+func (p *program) noteSkipped(listing unitdir.Listing, passed []string) {
+	skipped := map[string][]string{}
+	maps.Copy(skipped, listing.Skipped)
+	if len(passed) > 0 {
+		skipped[unitdir.NotUnitNames] = append(passed, skipped[unitdir.NotUnitNames]...)
+	}
+	for _, why := range slices.Sorted(maps.Keys(skipped)) {
+		p.note("clusterctl: note: skipped, since %s: %s", why, strings.Join(skipped[why], ", "))
+	}
+	p.notes(listing.Notes)
 }
 
 // unitsOfPaths replaces paths of unit files, and of directories with unit files, by
@@ -71,13 +93,15 @@ func unitsOfPaths(verb string, args []string) ([]string, error) {
 		info, err := os.Stat(arg)
 		isDirectory := err == nil && info.IsDir()
 		switch {
-		case !strings.Contains(arg, "/"), !isDirectory && !isUnitFile(filepath.Base(arg)):
+		case !strings.Contains(arg, "/"), !isDirectory && !unitdir.IsUnitFile(filepath.Base(arg)):
 			all = append(all, arg) // a name, good or bad
 			continue
 		case isDirectory:
-			if files, _, err = unitFiles(arg); err != nil {
-				return nil, usageError("%s %s: %v", verb, arg, err)
+			listing, err := unitdir.List([]string{arg}, false)
+			if err != nil {
+				return nil, usageError("%s %v", verb, err)
 			}
+			files = listing.Files[arg]
 		}
 		for _, file := range files {
 			name, err := unitOfFile(filepath.Base(file))
@@ -92,43 +116,6 @@ func unitsOfPaths(verb string, args []string) ([]string, error) {
 	return all, nil
 }
 
-// unitFiles returns the paths of the unit files in a directory and below it, except in
-// directories that are hidden or hold drop-ins. The odd files have a unit's suffix but an
-// invalid name: their author may expect them to run.
-func unitFiles(dir string) (files, odd []string, err error) {
-	root := dir + "/" // follows a link
-	err = filepath.WalkDir(root, func(file string, e fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case e.IsDir():
-			if file != root && (strings.HasPrefix(e.Name(), ".") || strings.HasSuffix(e.Name(), ".d")) {
-				return fs.SkipDir
-			}
-		case isUnitFile(e.Name()):
-			files = append(files, file)
-		case !strings.HasPrefix(e.Name(), ".") && isUnitFile("unit"+filepath.Ext(e.Name())):
-			odd = append(odd, file)
-		}
-		return nil
-	})
-	switch {
-	case err != nil || len(files) > 0:
-	case len(odd) > 0:
-		err = fmt.Errorf("%s can't be the name of a unit; a name has only the letters a to z and A to Z, digits, and : - _ . @", odd[0])
-	default:
-		err = errors.New("there is no unit file in this directory; names end in .service, .container or another type of unit")
-	}
-	return files, odd, err
-}
-
-// isUnitFile says whether a file's name is that of a unit, with its type, or of
-// podman's Quadlet.
-func isUnitFile(base string) bool {
-	name, err := unit.ParseName(base)
-	return !strings.HasPrefix(base, ".") && (err == nil && string(name) == base || container.IsQuadlet(base))
-}
-
 // absence says how a path leads to no file.
 func absence(path string) string {
 	if to, err := os.Readlink(path); err == nil {
@@ -140,7 +127,7 @@ func absence(path string) string {
 // oddlyCalled says that a file exists but does not have a valid name for a unit file.
 func oddlyCalled(path string) bool {
 	info, err := os.Stat(path)
-	return err == nil && !info.IsDir() && !isUnitFile(filepath.Base(path))
+	return err == nil && !info.IsDir() && !unitdir.IsUnitFile(filepath.Base(path))
 }
 
 // startedByOthers are the units among these that a timer, socket or path among them
@@ -162,85 +149,63 @@ func startedByOthers(all []deployment) map[unit.Name]unit.Name {
 	return by
 }
 
-// source is one of the files that a unit's text was assembled from.
-type source struct {
-	file  string
-	first int // its first line in the text
-}
-
-// dropIns adds the drop-ins from the directories next to a Quadlet file, as podman
-// does: web.container has web.container.d/*.conf, and an instance also has its
-// template's. If files have the same name, the one in the most specific directory is
-// used.
-func (d *deployment) dropIns() error {
-	base := filepath.Base(d.file)
-	if !container.IsQuadlet(base) {
-		return nil
+// read reads the unit's file with its drop-ins, and the files that travel with it.
+func (d *deployment) read() (err error) {
+	if d.local, d.origin, err = unitdir.Read(d.file, d.name); err != nil {
+		return err
 	}
-	if asked := filepath.Base(d.arg); container.IsQuadlet(asked) {
-		base = asked // the instance; the file may be its template's
+	if err := d.withFiles(); err != nil {
+		return err
 	}
-	files := map[string]string{}
-	for _, dir := range dropInDirectories(base) {
-		found, err := os.ReadDir(filepath.Join(filepath.Dir(d.file), dir))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
+	_, travelling := beside.Cut(d.local)
+	for _, file := range d.origin.Ignored {
+		if !slices.ContainsFunc(travelling, func(f beside.File) bool {
+			return strings.HasPrefix(filepath.Join(d.dir, f.Path)+"/", file+"/")
+		}) {
+			d.warn(unit.SyntaxError{File: file, What: "it is not read", Fix: "a drop-in is a file UNIT.d/NAME.conf, with .conf in lower case and no dot before NAME"})
 		}
-		if err != nil {
-			return err
-		}
-		for _, e := range found {
-			if strings.HasSuffix(e.Name(), ".conf") && !strings.HasPrefix(e.Name(), ".") {
-				files[e.Name()] = filepath.Join(filepath.Dir(d.file), dir, e.Name())
-			}
-		}
-	}
-	names := make([]string, 0, len(files))
-	for name := range files {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	d.sources = []source{{d.file, 1}}
-	for _, name := range names {
-		text, err := readUnitFile(files[name])
-		if err != nil {
-			return err
-		}
-		relative, _ := filepath.Rel(filepath.Dir(d.file), files[name])
-		d.local = fmt.Appendf(bytes.TrimRight(d.local, "\n"), "\n\n# %s\n", relative)
-		d.sources = append(d.sources, source{files[name], bytes.Count(d.local, []byte("\n")) + 1})
-		d.local = append(d.local, bytes.TrimPrefix(text, []byte("\ufeff"))...)
-	}
-	if len(d.local) > unit.FileMax {
-		return fmt.Errorf("with its drop-ins it has %d bytes; a unit file has at most %d", len(d.local), unit.FileMax)
 	}
 	return nil
 }
 
-// dropInDirectories are the names of the directories that may hold drop-ins for a
-// file, the least specific first.
-func dropInDirectories(base string) []string {
-	suffix := filepath.Ext(base)
-	stem := strings.TrimSuffix(base, suffix)
-	dirs := []string{suffix[1:] + ".d"}
-	for i, c := range stem {
-		if c == '-' && i < len(stem)-1 {
-			dirs = append(dirs, stem[:i+1]+suffix+".d")
-		}
-	}
-	if prefix, instance, ok := strings.Cut(stem, "@"); ok && instance != "" {
-		dirs = append(dirs, prefix+"@"+suffix+".d")
-	}
-	return append(dirs, base+".d")
+func (d *deployment) warn(e unit.SyntaxError) {
+	d.warnings = append(d.warnings, unit.Problem{SyntaxError: e, Warning: true})
 }
 
 // at says which file a line of the unit's text comes from, and its line number there.
 func (d deployment) at(line int) (file string, there int) {
-	file, there = d.file, line
-	for _, s := range d.sources {
-		if line >= s.first {
-			file, there = s.file, line-s.first+1
+	file, there = d.origin.At(line)
+	return cmp.Or(file, d.file), there
+}
+
+// locate turns a problem in the unit's text into one in the file that the line comes from.
+func (d deployment) locate(e unit.SyntaxError) unit.SyntaxError {
+	e.File, e.Line = d.at(e.Line)
+	e.What = lineReference.ReplaceAllStringFunc(e.What, func(reference string) string {
+		n, _ := strconv.Atoi(strings.TrimPrefix(reference, "line "))
+		file, there := d.at(n)
+		switch {
+		case file != e.File:
+			return fmt.Sprintf("line %d of %s", there, file)
+		case there != n:
+			return fmt.Sprintf("line %d", there)
 		}
+		return reference
+	})
+	return e
+}
+
+// lineReference is how a problem names a line other than its own.
+var lineReference = regexp.MustCompile(`\bline [0-9]+\b`)
+
+// locateMessage is locate for what the cluster says after a unit's name and a colon: the
+// line, if there is one, and the problem.
+func (d deployment) locateMessage(message string) string {
+	number, rest, _ := strings.Cut(message, ":")
+	line, err := strconv.Atoi(number)
+	if err != nil {
+		return d.file + ":" + message
 	}
-	return file, there
+	e := d.locate(unit.SyntaxError{Line: line, What: rest})
+	return fmt.Sprintf("%s:%d:%s", e.File, e.Line, e.What)
 }

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"bufio"
+	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -9,7 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/charset"
 )
 
 func addName(cmd *cobra.Command) *string {
@@ -24,67 +29,153 @@ func checkName(verb, name string, args []string) error {
 	if !slices.Contains(args, "-") {
 		return usageError("%s: --name names the file on standard input, which isn't read; add -", verb)
 	}
-	if strings.Contains(name, "/") || strings.Contains(name, ".") && !isUnitFile(name) {
+	if strings.Contains(name, "/") || strings.Contains(name, ".") && !unitdir.IsUnitFile(name) {
 		return usageError("%s: --name=%s is not the name of a unit file; write one such as web.service or web.container", verb, name)
 	}
 	return nil
 }
 
+// How much standard input may bring, besides unit.FileMax for each unit.
+const (
+	streamBytesMax = 48 << 20
+	streamUnitsMax = 50_000
+)
+
 // readStream takes apart what systemctl cat writes: each file after a line with its
 // name, drop-ins after the unit they belong to. With a name it is one file.
 func readStream(verb, name string, from io.Reader) ([]deployment, error) {
-	text, err := io.ReadAll(io.LimitReader(from, 1<<28))
-	if err != nil {
-		return nil, fmt.Errorf("%s -: %w", verb, err)
-	}
-	var all []deployment
-	if name != "" && len(text) > 0 {
-		all, err = appendFile(all, verb, name)
-		if err != nil {
-			return nil, err
-		}
-		all[0].local, text = text, nil
-	}
-	for line := range strings.Lines(string(text)) {
-		file, isName := strings.CutPrefix(strings.TrimRight(line, "\r\n"), "# ")
-		if base := filepath.Base(file); isName && isUnitFile(base) && !strings.Contains(file, " ") {
-			if all, err = appendFile(all, verb, base); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		if len(all) == 0 {
-			if strings.TrimSpace(line) == "" {
-				continue
-			}
-			return nil, usageError("%s -: the file has no name; give it one: --name web.service, or write a line such as # web.service before each file", verb)
-		}
-		last := &all[len(all)-1]
-		last.local = append(last.local, line...)
-	}
-	for i := range all {
-		all[i].local = []byte(strings.TrimRight(string(all[i].local), "\n") + "\n") // a blank line ends each but the last
-		if len(all[i].local) > unit.FileMax {
-			return nil, usageError("%s -: %s has %d bytes; a unit file has at most %d", verb, all[i].name, len(all[i].local), unit.FileMax)
-		}
-		if err := all[i].withFiles(); err != nil { // relative to the current directory
-			return nil, usageError("%s -: %s: %v", verb, all[i].name, err)
+	s := stream{named: name != ""}
+	err := s.read(name, from)
+	for i := 0; i < len(s.units) && err == nil; i++ {
+		if err = s.units[i].withFiles(); err != nil { // relative to the current directory
+			err = fmt.Errorf("%s: %w", s.units[i].name, err)
 		}
 	}
-	if len(all) == 0 {
-		return nil, usageError("%s -: standard input is empty", verb)
-	}
-	return all, nil
-}
-
-// appendFile begins the next file of standard input.
-func appendFile(all []deployment, verb, base string) ([]deployment, error) {
-	name, err := unitOfFile(base)
 	if err != nil {
 		return nil, usageError("%s -: %v", verb, err)
 	}
-	if !isUnitFile(base) {
+	return s.units, nil
+}
+
+// stream is standard input as far as it is read.
+type stream struct {
+	named   bool // by --name
+	units   []deployment
+	text    []byte // of the last unit
+	dropIns []streamDropIn
+}
+
+// streamDropIn is a drop-in in the text of the last unit.
+type streamDropIn struct {
+	file       string
+	name, from int // the offsets of the line with its name, and of its text
+}
+
+func (s *stream) read(name string, from io.Reader) error {
+	if s.named {
+		if err := s.begin(name); err != nil {
+			return err
+		}
+	}
+	const limit = unit.FileMax + len("\r\n") // a blank line follows each file but the last
+	lines := bufio.NewReaderSize(from, limit+1)
+	for total := 0; ; {
+		line, readErr := lines.ReadSlice('\n')
+		if err := s.line(line); err != nil {
+			return err
+		}
+		switch total += len(line); {
+		case len(s.text) > limit:
+			return s.tooLarge()
+		case total > streamBytesMax:
+			return fmt.Errorf("standard input has more than %d MiB; give the units in a directory", streamBytesMax>>20)
+		case errors.Is(readErr, io.EOF) && (total == 0 || len(s.units) == 0):
+			return errors.New("standard input is empty")
+		case errors.Is(readErr, io.EOF):
+			return s.finish()
+		case readErr != nil:
+			return readErr
+		}
+	}
+}
+
+func (s *stream) tooLarge() error {
+	what := "standard input"
+	if len(s.units) > 0 {
+		what = string(s.units[len(s.units)-1].name)
+	}
+	return fmt.Errorf("%s has more than the %d bytes that a unit file may have", what, unit.FileMax)
+}
+
+// line takes one line, with its end.
+func (s *stream) line(line []byte) error {
+	plain := bytes.TrimPrefix(line, []byte("\ufeff"))
+	file, isName := bytes.CutPrefix(bytes.TrimRight(plain, " \t\r\n"), []byte("# "))
+	if isName && !bytes.ContainsRune(file, ' ') {
+		switch file := string(file); {
+		case !s.named && unitdir.IsUnitFile(filepath.Base(file)):
+			return s.begin(filepath.Base(file))
+		case len(s.units) > 0 && strings.HasSuffix(file, ".conf") && unitdir.IsDropInDirectory(filepath.Base(filepath.Dir(file))):
+			if len(s.text) > 0 { // otherwise it is a comment in the unit's first line
+				s.dropIns = append(s.dropIns, streamDropIn{file, len(s.text), len(s.text) + len(plain)})
+				line = plain
+			}
+		}
+	}
+	if n := len(s.dropIns); n > 0 && s.dropIns[n-1].from == len(s.text) {
+		line = plain
+	}
+	switch {
+	case len(s.units) > 0 || len(bytes.TrimSpace(plain)) == 0:
+		s.text = append(s.text, line...)
+		return nil
+	case charset.IsUTF16(line):
+		return errors.New("standard input is written in UTF-16; save it as UTF-8")
+	}
+	return errors.New("the file has no name; give it one: --name web.service, or write a line such as # web.service before each file")
+}
+
+// begin begins the next unit.
+func (s *stream) begin(base string) error {
+	if err := s.finish(); err != nil {
+		return err
+	}
+	if len(s.units) == streamUnitsMax {
+		return fmt.Errorf("standard input has more than %d units; give them in a directory", streamUnitsMax)
+	}
+	name, err := unitOfFile(base)
+	if err != nil {
+		return err
+	}
+	if !unitdir.IsUnitFile(base) {
 		base = string(name) // --name web
 	}
-	return append(all, deployment{name: name, arg: base, file: base, path: true, stdin: true, local: []byte{}}), nil
+	s.units = append(s.units, deployment{name: name, arg: base, file: base, path: true, stdin: true})
+	s.text, s.dropIns = s.text[:0], nil
+	return nil
+}
+
+// finish gives the last unit its text, and checks its drop-ins as files of their own.
+func (s *stream) finish() error {
+	if len(s.units) == 0 {
+		return nil
+	}
+	d := &s.units[len(s.units)-1]
+	if d.local = slices.Concat(bytes.TrimRight(s.text, "\n"), []byte("\n")); len(d.local) > unit.FileMax {
+		return s.tooLarge()
+	}
+	counted, line := 0, 1
+	for i, in := range s.dropIns {
+		end := len(s.text)
+		if i+1 < len(s.dropIns) {
+			end = s.dropIns[i+1].name
+		}
+		line, counted = line+unitdir.LineEnds(s.text[counted:in.from]), in.from
+		d.origin.AddDropIn(in.file, line, s.text[in.from:end])
+		dir := filepath.Base(filepath.Dir(in.file))
+		if unit.Name(strings.TrimSuffix(dir, ".d")).Type() == d.name.Type() && !slices.Contains(slices.Concat(unitdir.DropInDirectories(d.file, d.name)...), dir) {
+			d.warn(unit.SyntaxError{File: in.file, What: "it is taken for a drop-in of " + string(d.name) + ", which it follows", Fix: "put each drop-in after its own unit"})
+		}
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -44,6 +45,9 @@ func isForNewer(ctx context.Context, client *api.Client, d deployment) bool {
 }
 
 func problemsFor(d deployment, o unit.CheckOptions) []unit.Problem {
+	if len(d.origin.Broken) > 0 {
+		return d.origin.Broken // the joined text means something else than its files
+	}
 	var problems []unit.Problem
 	f, err := unit.Parse(string(d.name), d.local)
 	if err != nil {
@@ -52,9 +56,9 @@ func problemsFor(d deployment, o unit.CheckOptions) []unit.Problem {
 		problems = d.withStay(container.Check(d.checkedAs(f), f, o))
 	}
 	for i, problem := range problems {
-		problems[i].File, problems[i].Line = d.at(problem.Line)
+		problems[i].SyntaxError = d.locate(problem.SyntaxError)
 	}
-	return problems
+	return slices.Concat(problems, d.flaws, d.warnings)
 }
 
 // checkedAs is the name that tells what kind of unit a file is.
@@ -151,11 +155,12 @@ With -, files come from standard input, as with submit.`,
 			return err
 		}
 		results := make([]*verified, len(files))
+		first := map[string]string{} // files, by their directory and unit
 		for i, d := range files {
 			results[i] = verifyAlone(d, *allow)
-			before := slices.IndexFunc(files, func(other deployment) bool { return other.name == d.name })
-			if filepath.Dir(files[before].file) == filepath.Dir(d.file) && files[before].file != d.file {
-				results[i].add(finding{Text: fmt.Sprintf("%s: %s makes %s, too; keep one of them", d.file, files[before].file, d.name)})
+			place := filepath.Join(filepath.Dir(d.file), string(d.name))
+			if first[place] = cmp.Or(first[place], d.file); first[place] != d.file {
+				results[i].add(finding{Text: fmt.Sprintf("%s: %s makes %s, too; keep one of them", d.file, first[place], d.name)})
 			}
 		}
 		if !*offline {
@@ -217,6 +222,9 @@ func (p *program) filesToVerify(args []string, stdin string) ([]deployment, erro
 // verifyAlone makes our own checks.
 func verifyAlone(d deployment, allowUnknown bool) *verified {
 	v := &verified{File: d.file, Unit: d.name, OK: true}
+	if d.origin.Differs {
+		v.File = d.arg // its file is the template's, which has a result of its own
+	}
 	for _, problem := range problemsOf(d, allowUnknown) {
 		v.add(finding{problem.Error(), problem.Warning})
 	}
@@ -262,7 +270,7 @@ func verifyThere(ctx context.Context, client *api.Client, request api.VerifyRequ
 			rest, ok := strings.CutPrefix(text, string(name)+":")
 			if ok || len(at) == 1 {
 				if ok {
-					text = files[i].file + ":" + rest
+					text = files[i].locateMessage(rest)
 				}
 				results[i].add(finding{text, warning})
 				break
@@ -281,17 +289,21 @@ func verifyThere(ctx context.Context, client *api.Client, request api.VerifyRequ
 // showVerified prints the results, errors and warnings to stderr.
 func (p *program) showVerified(results []*verified, asJSON bool) error {
 	bad := false
+	said := map[finding]bool{}
 	for _, v := range results {
 		bad = bad || !v.OK
 		if asJSON {
 			continue
 		}
 		for _, f := range v.Findings {
-			if f.Warning {
+			switch {
+			case said[f]: // of a drop-in or another file that units share
+			case f.Warning:
 				p.note("clusterctl: warning: %s", f.Text)
-			} else {
-				p.note("clusterctl: %s", f.Text)
+			default:
+				fmt.Fprintf(p.stderr, "clusterctl: %s\n", f.Text)
 			}
+			said[f] = true
 		}
 		if v.OK {
 			fmt.Fprintf(p.stdout, "%s: ok\n", v.File)

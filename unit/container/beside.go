@@ -3,6 +3,7 @@ package container
 import (
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
@@ -18,6 +19,32 @@ type Named struct {
 	Path     string // from the directory of the unit file
 	Line     int
 	Optional bool // it need not be there
+	Use      Use
+	// User is whom the container runs as, if the file says so; for [Mounted] only.
+	User string
+}
+
+// Use says who reads a file on the machine.
+type Use int
+
+// The uses of a file.
+const (
+	Credential         Use = iota // systemd hands it to the unit
+	Mounted                       // the container's own user reads it
+	DockerEnvironment             // nsrun reads variables from it
+	SystemdEnvironment            // systemd does
+	SeccompProfile                // nsrun reads it as JSON
+)
+
+// useOf is the use of the files that a key of a Quadlet file names.
+func useOf(key string) Use {
+	switch key {
+	case "EnvironmentFile":
+		return DockerEnvironment
+	case "SeccompProfile":
+		return SeccompProfile
+	}
+	return Mounted
 }
 
 // Beside returns the files next to a unit file that it names. The client that submits the file
@@ -31,32 +58,65 @@ func Beside(name unit.Name, f *unit.File) []Named {
 		return nil
 	}
 	r.keys()
+	user := ""
+	for _, f := range r.flags {
+		if given, ok := strings.CutPrefix(f.text, "--user="); ok {
+			user = given
+		}
+	}
+	for i := range r.beside {
+		if r.beside[i].Use == Mounted {
+			r.beside[i].User = user
+		}
+	}
 	return r.beside
+}
+
+// expandPath replaces the specifiers in the path of a file beside the unit file. Only those
+// that follow from the unit's name are known when the file is sent; for any other, it returns
+// what is wrong and the fix.
+func expandPath(name unit.Name, file string) (expanded, what, fix string) {
+	expanded, err := name.Expand(file)
+	if err != nil {
+		return "", "lies beside the unit file, and " + err.Error(), "name the file, or write the whole path on the machine"
+	}
+	if name.IsTemplate() {
+		if other, _ := name.InstanceOf("other").Expand(file); other != expanded {
+			return "", "lies beside the unit file and depends on the instance, but all instances get the template's files", "name each instance's file in a drop-in of that instance, or write the whole path on the machine"
+		}
+	}
+	return expanded, "", ""
 }
 
 // onMachine is where a machine has what a value names: a path that doesn't begin with
 // a slash is relative to the directory of the unit's file.
 func (r *renderer) onMachine(v unit.Value, key, file string) (string, bool) {
-	if strings.HasPrefix(file, "/") || variable(file) && file[0] != '.' {
+	// Without a dot in front, a specifier or a variable may still make it an absolute path, the
+	// name of a volume, or a path that the machine has.
+	open := variable(file) && file[0] != '.'
+	if strings.HasPrefix(file, "/") || open && (useOf(key) == Mounted || variable(file[:1])) {
 		return file, true
 	}
-	clean := path.Clean(file)
+	expanded, what, fix := expandPath(r.unit, file)
+	clean := path.Clean(expanded)
 	switch {
-	case variable(file):
-		r.fail(v.Line, key+"="+clip(file)+" lies beside the unit file, and what stands for % or $ is known on a machine only", "name the file, or write the whole path on the machine")
-		return "", false
+	case what != "":
+	case strings.Contains(file, "$"):
+		what, fix = "lies beside the unit file, and what stands for $ is known on a machine only", "name the file, or write the whole path on the machine"
 	case file == "" || !fs.ValidPath(clean):
-		r.fail(v.Line, key+"="+clip(file)+" is not in the directory of the unit file", "put it there, or write the whole path on the machine")
-		return "", false
-	}
-	r.beside = append(r.beside, Named{Path: clean, Line: v.Line})
-	_, files := beside.Cut(r.f.Bytes())
-	for _, f := range files {
-		if f.Path == clean {
-			return path.Join(beside.DirOf(r.f.Hash()), clean), true
+		what, fix = "is not in the directory of the unit file", "put it there, or write the whole path on the machine"
+	default:
+		r.beside = append(r.beside, Named{Path: clean, Line: v.Line, Optional: open, Use: useOf(key)})
+		if _, files := beside.Cut(r.f.Bytes()); slices.ContainsFunc(files, func(f beside.File) bool { return f.Path == clean }) {
+			return literal(path.Join(beside.DirOf(r.f.Hash()), clean)), true
 		}
+		what, fix = "did not come along with the unit file", "submit it with clusterctl from a directory that has both, or write the whole path on the machine"
 	}
-	r.fail(v.Line, key+"="+clip(file)+" did not come along with the unit file", "submit it with clusterctl from a directory that has both, or write the whole path on the machine")
+	if open {
+		r.note(v.Line, key+"="+clip(file)+" is read on the machine, from the service's working directory", "put the file beside the unit file and begin its path with ./, or write the whole path on the machine")
+		return file, true
+	}
+	r.fail(v.Line, key+"="+clip(file)+" "+what, fix)
 	return "", false
 }
 

@@ -66,7 +66,8 @@ func place(name unit.Name, f *unit.File) *placing {
 // take looks at one path; it begins at a place of the line's value.
 func (p *placing) take(l line, value string, at int) {
 	file := value[at:]
-	clean := path.Clean(file)
+	expanded, what, fix := expandPath(p.name, file)
+	clean := path.Clean(expanded)
 	setting := l.key() + "=" + clip(value)
 	fail := func(what, fix string) {
 		p.wrong = append(p.wrong, unit.SyntaxError{File: string(p.name), Line: l.first, What: setting + " " + what, Fix: fix})
@@ -75,17 +76,21 @@ func (p *placing) take(l line, value string, at int) {
 	start := bytes.IndexByte(raw, '=') + 1
 	dot := bytes.Index(raw[start:], []byte(value))
 	switch {
-	case strings.Contains(file, "%"):
-		fail("lies beside the unit file, and what stands for % is known on a machine only", "name the file, or write the whole path on the machine")
+	case what != "":
+		fail(what, fix)
 	case l.key() == "EnvironmentFile" && strings.ContainsAny(file, "*?["):
 		fail("names files beside the unit file by a pattern", "name each in a line of its own")
 	case !fs.ValidPath(clean):
 		fail("is not in the directory of the unit file", "put it there, or write the whole path on the machine")
-	case file != "./"+clean || l.first != l.last || dot < 0:
+	case expanded != "./"+clean || l.first != l.last || dot < 0:
 		fail("is not written plainly", "write ./"+clean+", on one line")
 	default:
 		optional := strings.HasPrefix(value, "-")
-		p.named = append(p.named, Named{clean, l.first, optional})
+		named := Named{Path: clean, Line: l.first, Optional: optional}
+		if l.key() == "EnvironmentFile" {
+			named.Use = SystemdEnvironment
+		}
+		p.named = append(p.named, named)
 		i := slices.IndexFunc(p.came, func(f beside.File) bool { return f.Path == clean })
 		switch {
 		case i < 0 && !optional:

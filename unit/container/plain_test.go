@@ -56,7 +56,7 @@ func TestFilesThatCantComeWithAPlainUnit(t *testing.T) {
 		"EnvironmentFile=./none.env":         "did not come along with the unit file",
 		"EnvironmentFile=../app.env":         "is not in the directory of the unit file",
 		"EnvironmentFile=./a/../../app.env":  "is not in the directory of the unit file",
-		"LoadCredential=a:./%i.env":          "what stands for % is known on a machine only",
+		"LoadCredential=a:./%H.env":          "%H is known on the unit's machine only",
 		"EnvironmentFile=./*.env":            "by a pattern",
 		"EnvironmentFile=./a//app.env":       "write ./a/app.env, on one line",
 		"EnvironmentFile=./conf":             "is a directory",
