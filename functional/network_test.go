@@ -24,8 +24,8 @@ RestartSec=100ms
 `
 
 // TestB04_PublishedPort: a published port answers on the machine, from
-// another one and from other containers, after restarts and kills as well; when
-// the unit is stopped nothing is left.
+// another one and from other containers, after restarts, kills and firewall reloads as well;
+// when the unit is stopped nothing is left.
 func TestB04_PublishedPort(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "network", Machines: 2, Bare: true})
@@ -45,6 +45,10 @@ func TestB04_PublishedPort(t *testing.T) {
 	address := strings.Fields(c.must("m1", "hostname", "-I"))[0]
 	c.must("m1", "nsrun", "pull", "-q", "busybox")
 	c.must("m1", "nsrun", "run", "--rm", "busybox", "true") // the directories are there from then on
+	c.eventually("the firewall's watcher ends", soon, func() (string, bool) {
+		state := c.show("m1", "nsrun-firewall.service", "ActiveState")["ActiveState"]
+		return state, state == "inactive"
+	})
 	before := c.network("m1")
 	c.must("m1", "sh", "-c", "cat > /run/systemd/system/web.service <<'END'\n"+publishing+"END\nsystemctl start web.service")
 	c.handedOver("m1", "web.service")
@@ -62,6 +66,16 @@ func TestB04_PublishedPort(t *testing.T) {
 	served("started")
 	if out := c.must("m1", "nsrun", "port", "web"); out != "80/tcp -> 0.0.0.0:8080\n80/tcp -> [::]:8080\n80/tcp -> 127.0.0.1:8081" {
 		t.Errorf("port: %s", out)
+	}
+	for _, reload := range []string{
+		"nft flush ruleset",
+		"systemctl kill -s KILL nsrun-firewall; nft flush ruleset",
+		// As after an upgrade from a release without the watcher.
+		"systemctl stop nsrun-firewall.path nsrun-firewall; rm /run/systemd/system/nsrun-firewall.*; nft flush ruleset;" +
+			"clusterctl doctor --here | grep -q 'table ip nsrun is missing' && nsrun-network setup --run /run/nsrun",
+	} {
+		c.must("m1", "sh", "-c", reload)
+		gets(reload, "m2", address+":8080", "hello")
 	}
 	c.must("m1", "systemctl", "restart", "web.service")
 	served("restarted")
@@ -87,5 +101,5 @@ func TestB04_PublishedPort(t *testing.T) {
 // network is what a machine has of links, rules, and records of containers.
 func (c *cluster) network(machine string) string {
 	c.Helper()
-	return c.must(machine, "sh", "-c", "ip -o link; nft list ruleset; cat /proc/sys/net/ipv4/ip_forward; find /run/nsrun ! -name output.sock; ls /var/lib/nsrun/containers")
+	return c.must(machine, "sh", "-c", "ip -o link; ip rule; nft list ruleset; systemctl is-active nsrun-firewall.service; cat /proc/sys/net/ipv4/ip_forward; find /run/nsrun ! -name output.sock; ls /var/lib/nsrun/containers")
 }

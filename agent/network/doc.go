@@ -79,11 +79,16 @@
 //	iptables -I FORWARD -i nsrun0 -j ACCEPT
 //	iptables -I FORWARD -o nsrun0 -j ACCEPT
 //
-// Flushing all rules (nft flush ruleset, a restart of nftables.service) cuts
-// published ports off until a container starts, or until nsrun-network reconcile
-// --run /run/nsrun is run, which is for such a unit's ExecStartPost=. A unit with
-// PrivateNetwork=yes has a bridge of its own that ends with its nsrun: give it
-// Network=none.
+// A unit with PrivateNetwork=yes has a bridge of its own that ends with its nsrun:
+// give it Network=none.
+//
+// # Firewall reloads
+//
+// A reload (nft flush ruleset, a restart of nftables.service) removes our table and
+// leaves the links forwarding. So packets are routed from and to the bridges only if
+// the table has marked them, see [Policy], and nsrun-network watch puts the table
+// back. Without systemd nothing watches: the bridges stay closed until a container
+// starts, or nsrun-network repair is run.
 //
 // On the machine's own bridge a container has IPv4 only, and knows no other by name,
 // as on docker's default bridge: --link puts another one's address of that

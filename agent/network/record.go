@@ -271,9 +271,18 @@ func (d *Dir) Drop(id string) error {
 	return nil
 }
 
+// Root is the directory that holds the records of all network namespaces.
+func (d *Dir) Root() string { return d.root }
+
+// StateFile is the path of the file that holds the state. It exists for as long as
+// anything of ours is in the kernel.
+func (d *Dir) StateFile() string { return filepath.Join(d.own, stateFile) }
+
+const stateFile = "bridge"
+
 // State returns what was done for the bridge; false: nothing.
 func (d *Dir) State() (s State, ok bool, err error) {
-	data, err := os.ReadFile(filepath.Join(d.own, "bridge"))
+	data, err := os.ReadFile(d.StateFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return State{}, false, nil
 	}
@@ -327,7 +336,7 @@ func (d *Dir) PutState(s State) error {
 	if err := os.MkdirAll(d.own, 0o700); err != nil {
 		return fmt.Errorf("write the bridge's state: %w", err)
 	}
-	return d.write("bridge", s.encode())
+	return d.write(stateFile, s.encode())
 }
 
 // proxied is a file that is there while a port is published for IPv6 callers,

@@ -135,6 +135,8 @@ const (
 	Established  Match = "ct state established,related"
 	Published    Match = "ct status dnat"
 	IsRouter     Match = "meta protocol @router"
+	Unmarked     Match = "meta mark 0"
+	Marked       Match = "meta mark 0x56000000"
 
 	Accept     Verdict = "accept"
 	Drop       Verdict = "drop"
@@ -145,6 +147,8 @@ const (
 	AskByCopy  Verdict = `dup to ip daddr device "` + Ask + `" drop`
 	FromAsker  Verdict = "ip saddr set 169.254.86.2"
 	NoteRouter Verdict = "update @router { meta protocol } drop"
+	SetMark    Verdict = "meta mark set 0x56000000"
+	ClearMark  Verdict = "meta mark set 0"
 )
 
 // From holds for packets that come in by a link, To for those that leave by it,
@@ -159,8 +163,8 @@ func NotSender(p Prefix) Match { return Match("ip saddr != " + p.String()) }
 
 func rule(do Verdict, matches ...Match) Rule { return Rule{matches, do} }
 
-// bridges are the machine's own and those of named networks.
-func (r Ruleset) bridges() []Named {
+// Bridges are the machine's own and those of named networks.
+func (r Ruleset) Bridges() []Named {
 	return append([]Named{State{Subnet: r.Subnet}.Own()}, r.Nets...)
 }
 
@@ -174,7 +178,7 @@ func (r Ruleset) passing() (rules []Rule) {
 		}
 	}
 	var out []Rule
-	for _, n := range r.bridges() {
+	for _, n := range r.Bridges() {
 		if !n.Internal {
 			rules = append(rules,
 				rule(Accept, From(n.Link), To(n.Link)),
@@ -191,7 +195,7 @@ func (r Ruleset) passing() (rules []Rule) {
 // guards come before anything is translated: the bridges let packets with
 // loopback's addresses pass (route_localnet), which only the machine itself may use.
 func (r Ruleset) guards() (rules []Rule) {
-	for _, n := range r.bridges() {
+	for _, n := range r.Bridges() {
 		rules = append(rules, rule(Drop, From(n.Link), ToLoopback), rule(Drop, From(n.Link), NotSender(n.Subnet)))
 	}
 	return rules
@@ -201,7 +205,7 @@ func (r Ruleset) guards() (rules []Rule) {
 // of each bridge: an answer must come back this way, and not by the bridge straight
 // from one container to the other.
 func (r Ruleset) leaving() (rules []Rule) {
-	for _, n := range r.bridges() {
+	for _, n := range r.Bridges() {
 		if !n.Internal {
 			rules = append(rules,
 				rule(Masquerade, NotTo(n.Link), Sender(n.Subnet)),
@@ -234,7 +238,7 @@ func (r Ruleset) Chains() []Chain {
 	case DropOthers:
 		forward = append(forward, rule(Drop))
 	}
-	return append([]Chain{
+	return slices.Concat([]Chain{
 		{"early", "filter", "prerouting", -300, r.guards()},
 		// A packet for 127.0.0.1 that comes by a cable is invalid; if translated, it
 		// would reach what is published on 127.0.0.1.
@@ -252,7 +256,7 @@ func (r Ruleset) Chains() []Chain {
 		}},
 		{"leaving", "nat", "postrouting", 100, r.leaving()},
 		{"passing", "filter", "forward", 0, forward},
-	}, asking...)
+	}, asking, r.marking())
 }
 
 // String is the ruleset as nft(8) reads it. Package bridge makes the same of it by

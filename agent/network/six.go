@@ -50,14 +50,19 @@ func (n Named) Address6(a Address) string {
 	return fmt.Sprintf("%s%x", base, place)
 }
 
-// ServesIPv6 says whether there can be a process that copies for IPv6 callers, see
-// package proxy: systemd runs, in the network that we are in, and that has IPv6.
-func ServesIPv6() bool {
+// UnderSystemd says whether systemd runs, in the network namespace that we are in.
+func UnderSystemd() bool {
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return false
 	}
 	var own, first unix.Stat_t
-	if unix.Stat("/proc/thread-self/ns/net", &own) != nil || unix.Stat("/proc/1/ns/net", &first) != nil || own.Ino != first.Ino {
+	return unix.Stat("/proc/thread-self/ns/net", &own) == nil && unix.Stat("/proc/1/ns/net", &first) == nil && own.Ino == first.Ino
+}
+
+// ServesIPv6 says whether there can be a process that copies for IPv6 callers, see
+// package proxy: systemd can run it, and the machine has IPv6.
+func ServesIPv6() bool {
+	if !UnderSystemd() {
 		return false
 	}
 	addresses, err := os.ReadFile("/proc/thread-self/net/if_inet6")
@@ -71,11 +76,12 @@ func NotSender6(subnet string) Match { return Match("ip6 saddr != " + subnet) }
 // Chains6 are those of the table for IPv6, none where no network has that. Published
 // ports aren't in it: a process copies for their callers.
 func (r Ruleset) Chains6() []Chain {
-	var within, in, out, leaving []Rule
+	var within, in, out, leaving, marking []Rule
 	for _, n := range r.Nets {
 		if n.Subnet6 == "" {
 			continue
 		}
+		marking = append(marking, rule(SetMark, Unmarked, From(n.Link)), rule(SetMark, Unmarked, Match("ip6 daddr "+n.Subnet6)))
 		within = append(within, rule(Accept, From(n.Link), To(n.Link)))
 		if n.Internal {
 			within = append(within, rule(Drop, From(n.Link)), rule(Drop, To(n.Link)))
@@ -89,7 +95,7 @@ func (r Ruleset) Chains6() []Chain {
 		return nil
 	}
 	passing := slices.Concat(within, in, out)
-	return []Chain{{"leaving", "nat", "postrouting", 100, leaving}, {"passing", "filter", "forward", 0, passing}}
+	return append(markForwarded(marking), Chain{"leaving", "nat", "postrouting", 100, leaving}, Chain{"passing", "filter", "forward", 0, passing})
 }
 
 // String6 is the table for IPv6 as nft(8) reads it.

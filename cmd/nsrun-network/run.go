@@ -37,6 +37,15 @@ const help = `nsrun-network connects containers to a bridge of this machine. nsr
   nsrun-network proxy --run DIR
           answer callers by IPv6 at published ports until there are none; systemd
           runs it, as nsrun-proxy.service
+  nsrun-network repair --run DIR
+          restore the rules that a firewall reload has removed or changed
+  nsrun-network watch --run DIR
+          repair after each change to the firewall, until the bridge is gone;
+          systemd runs it, as nsrun-firewall.service
+  nsrun-network setup --run DIR
+          start that service again after an upgrade, if there is a bridge
+  nsrun-network verify --run DIR
+          print what is missing of the rules in the kernel, if anything
   nsrun-network routes --run DIR
           print where the machine has routes to, one a line
   nsrun-network check
@@ -52,9 +61,6 @@ Exit codes: 0 done, 1 failed, 69 this machine can't have bridges, 125 wrong flag
 
   nsrun-network reconcile --run /run/nsrun
 `
-
-// setUpProxy is the verb that registers the proxy with systemd.
-const setUpProxy = "setup-proxy"
 
 // Exit codes.
 const (
@@ -195,6 +201,9 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 		return o.up(d, stdout, stderr)
 	case "reconcile":
 		return bridge.Reconcile(d, runtime.Alive)
+	case "repair":
+		_, err := bridge.Repair(d, runtime.Alive)
+		return err
 	case "rules":
 		return o.rules(d, stdout)
 	case "routes":
@@ -205,8 +214,16 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 		return err
 	case "proxy":
 		return proxy.Run(d, runtime.Alive, stderr)
-	case setUpProxy:
-		return proxy.SetUp(d, o.run)
+	case "watch":
+		return bridge.Watch(d, runtime.Alive, stderr)
+	case "setup":
+		return bridge.WatchService(d, o.run).Renew()
+	case "verify":
+		problem, err := bridge.Verify(d, runtime.Alive)
+		if problem != "" {
+			fmt.Fprintln(stdout, problem)
+		}
+		return err
 	}
 	return fmt.Errorf("no such verb; %w", errUsage)
 }
@@ -254,10 +271,22 @@ func (o *options) up(d *network.Dir, stdout, stderr io.Writer) error {
 		fmt.Fprintf(stderr, "nsrun-network: up: warning: network %s is internal: no port is published\n", r.Ends[0].Name)
 	}
 	fmt.Fprintln(stdout, r.Address, gateway)
-	// Callers by IPv4 are served whether this works or not.
 	unix.CloseOnExec(w.Netns)
-	_ = proxy.Want(d, o.run, r, setUpProxy, "--run="+o.run)
+	o.register(d, r, stderr)
 	return nil
+}
+
+// register has systemd run the services that a container needs. It runs without them, too.
+func (o *options) register(d *network.Dir, r network.Record, stderr io.Writer) {
+	if !network.UnderSystemd() {
+		return
+	}
+	if err := bridge.WatchService(d, o.run).Register(); err != nil {
+		fmt.Fprintf(stderr, "nsrun-network: up: warning: nothing restores the containers' rules after a firewall reload: %v\n", err)
+	}
+	if err := proxy.Want(d, o.run, r); err != nil {
+		fmt.Fprintf(stderr, "nsrun-network: up: warning: callers by IPv6 are refused: %v\n", err)
+	}
 }
 
 func (o *options) rules(d *network.Dir, stdout io.Writer) error {

@@ -244,6 +244,7 @@ func (m *machine) state() string {
 	}
 	forward := m.must("sh", "-c", "grep -s . /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv4/conf/*/forwarding; true")
 	return m.must("ip", "-o", "link") + m.must("ip", "-4", "route", "show", "table", "all") + m.must("nft", "list", "ruleset") + forward +
+		m.must("ip", "-4", "rule") + m.must("ip", "-6", "rule") +
 		m.must("sh", "-c", fmt.Sprintf("cd %s/network && find . -path './%d*'; cd %s/run && find .", network.RunDir, ns.Ino, m.dir))
 }
 

@@ -7,6 +7,8 @@ if [ -d /run/systemd/system ]; then
 	for unit in nsrun-output.service clusterd-names.service clusterd.service; do
 		! systemctl --quiet is-active "$unit" || systemctl restart "$unit" || echo "clusterd: $unit doesn't start again; see: journalctl -u $unit" >&2
 	done
+	# nsrun-firewall.service, also for containers that an earlier release started without it.
+	nsrun-network setup --run /run/nsrun || true
 fi
 if ! [ -e /var/lib/clusterd/identity.json ]; then
 	echo "clusterd: not in a cluster yet. A new one: clusterd init. One that is there: clusterd join TOKEN. Then: systemctl enable --now clusterd"

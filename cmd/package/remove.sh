@@ -9,3 +9,5 @@ if systemctl --quiet is-active clusterd.service; then
 	echo "clusterd: nsrun is removed, too: a container that ends can't start again here."
 fi
 systemctl --quiet disable --now clusterd.service clusterd-names.socket clusterd-names.service 2>/dev/null || true
+systemctl --quiet stop nsrun-firewall.path nsrun-firewall.service 2>/dev/null || true
+rm -f /run/systemd/system/nsrun-firewall.*

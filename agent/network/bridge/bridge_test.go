@@ -63,7 +63,7 @@ func TestRulesForIPv6(t *testing.T) {
 	list := func() string { return nft(t, "", "list", "table", "ip6", network.Table) }
 	want := list()
 	nft(t, "", "flush", "ruleset")
-	if err := apply6(r); err != nil {
+	if err := apply6(r, false); err != nil {
 		t.Fatal(err)
 	}
 	if got := sealChain.ReplaceAllString(list(), ""); strings.ReplaceAll(got, "\n", "") != strings.ReplaceAll(want, "\n", "") {

@@ -64,6 +64,16 @@ func routed(s network.State) (network.State, error) {
 	return s, nil
 }
 
+// recordRouters is routed, and stores what has changed: somebody may have set a link,
+// or net.ipv4.ip_forward to 0. The lock is held.
+func recordRouters(d *network.Dir, before network.State) (network.State, error) {
+	s, err := routed(before)
+	if err == nil && (s.Marked != before.Marked || !slices.Equal(s.Routers, before.Routers)) {
+		err = d.PutState(s)
+	}
+	return s, err
+}
+
 // Rules returns the rules that this machine needs for live containers.
 func Rules(s network.State, live []network.Record) (network.Ruleset, error) {
 	router, err := isRouter()
@@ -75,7 +85,7 @@ func Rules(s network.State, live []network.Record) (network.Ruleset, error) {
 
 // passOn makes each link forward packets. Before that it installs rules that limit
 // forwarding to live containers.
-func (k *kernel) passOn(s network.State, live []network.Record) error {
+func (k *kernel) passOn(s network.State, live []network.Record, again bool) error {
 	all, err := links()
 	if err != nil {
 		return err
@@ -85,7 +95,7 @@ func (k *kernel) passOn(s network.State, live []network.Record) error {
 		return fmt.Errorf("make the link %s: %w", network.Ask, err)
 	}
 	// Links that are closed again: the machine is not a router any more.
-	again := made || len(all[closed]) > 0
+	again = again || made || len(all[closed]) > 0
 	err = apply(network.Rules(s, network.AskForOthers, live), ask, again)
 	if err != nil && errors.Is(unavailable(err), ErrUnavailable) {
 		err = apply(network.Rules(s, network.DropOthers, live), 0, again)

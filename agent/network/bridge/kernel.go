@@ -123,19 +123,32 @@ func (k *kernel) install(s network.State, live, dead []network.Record, fresh net
 			return err
 		}
 	}
+	if err := k.installRules(s, live, false); err != nil {
+		return err
+	}
+	return k.forget(dead, fresh)
+}
+
+// installRules installs the table for IPv4, and then the routing policy that relies on
+// its marks. again is as for apply.
+func (k *kernel) installRules(s network.State, live []network.Record, again bool) error {
 	router, err := isRouter()
 	if err != nil {
 		return err
 	}
+	rules := network.Rules(s, s.Routed(), live)
 	if router {
-		err = apply(network.Rules(s, s.Routed(), live), 0, false)
+		err = apply(rules, 0, again)
 	} else {
-		err = k.passOn(s, live)
+		err = k.passOn(s, live, again)
 	}
 	if err != nil {
 		return fmt.Errorf("put rules into the table %s: %w", network.Table, unavailable(err))
 	}
-	return k.forget(dead, fresh)
+	if err := checkReversePaths(rules); err != nil {
+		return err
+	}
+	return k.setPolicies(unix.AF_INET, rules.Policies())
 }
 
 // installed says whether anything of ours is in the kernel: the bridge, which is
@@ -383,9 +396,12 @@ func (k *kernel) dismantle(s network.State, dead []network.Record) error {
 		}
 	}
 	if s.Six {
-		if err := removeSix(); err != nil {
+		if err := k.removeSix(); err != nil {
 			return err
 		}
+	}
+	if err := k.setPolicies(unix.AF_INET, nil); err != nil {
+		return err
 	}
 	if err := remove(); err != nil {
 		return fmt.Errorf("remove the table %s: %w", network.Table, err)

@@ -18,11 +18,13 @@ import (
 )
 
 // seal is the name of an empty chain by which a table says which ruleset it is:
-// as long as it is there nothing has to be done, and nobody flushed the table.
-func seal(r network.Ruleset) string {
-	sum := sha256.Sum256([]byte(r.String()))
-	return fmt.Sprintf("seal-%x", sum[:8])
+// a start that finds it has nothing to do. text is the table as nft(8) reads it.
+func seal(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return fmt.Sprintf("%s%x", sealPrefix, sum[:8])
 }
+
+const sealPrefix = "seal-"
 
 func table() *nftables.Table {
 	return &nftables.Table{Name: network.Table, Family: nftables.TableFamilyIPv4}
@@ -45,7 +47,7 @@ func apply(r network.Ruleset, ask int, again bool) error {
 	}
 	defer c.CloseLasting()
 	t := table()
-	name := seal(r)
+	name := seal(r.String())
 	if _, err := os.Stat(network.NamesFile); err == nil {
 		_ = admitNames(c) // what others keep there must not make a start fail
 	}
@@ -188,10 +190,12 @@ const (
 	word1 = 9
 )
 
-// Offsets in an IPv4 header.
+// Offsets in the headers of IPv4 and IPv6.
 const (
-	source      = 12
-	destination = 16
+	source       = 12
+	destination  = 16
+	source6      = 8
+	destination6 = 24
 )
 
 func match(m network.Match, o objects) []expr.Any {
@@ -210,6 +214,10 @@ func match(m network.Match, o objects) []expr.Any {
 	case network.Published:
 		const ipsDstNAT = 1 << 5 // IPS_DST_NAT
 		return tracked(expr.CtKeySTATUS, ipsDstNAT)
+	case network.Unmarked:
+		return hasMark(0)
+	case network.Marked:
+		return hasMark(network.Mark)
 	case network.IsRouter:
 		return []expr.Any{
 			&expr.Meta{Key: expr.MetaKeyPROTOCOL, Register: reg},
@@ -229,7 +237,7 @@ func match(m network.Match, o objects) []expr.Any {
 		return link(expr.MetaKeyOIFNAME, op, value)
 	case "ip6":
 		if p, err := netip.ParsePrefix(value); err == nil {
-			return within6(op, p)
+			return within6(map[string]uint32{"saddr": source6, "daddr": destination6}[words[1]], op, p)
 		}
 	case "ip":
 		offset := map[string]uint32{"saddr": source, "daddr": destination}[words[1]]
@@ -270,6 +278,20 @@ func tracked(key expr.CtKey, bits uint32) []expr.Any {
 	}
 }
 
+func hasMark(mark uint32) []expr.Any {
+	return []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyMARK, Register: reg},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: binaryutil.NativeEndian.PutUint32(mark)},
+	}
+}
+
+func setMark(mark uint32) []expr.Any {
+	return []expr.Any{
+		&expr.Immediate{Register: reg, Data: binaryutil.NativeEndian.PutUint32(mark)},
+		&expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: reg},
+	}
+}
+
 func verdict(v network.Verdict, o objects) []expr.Any {
 	switch v {
 	case network.Accept:
@@ -280,6 +302,10 @@ func verdict(v network.Verdict, o objects) []expr.Any {
 		return []expr.Any{&expr.Verdict{Kind: expr.VerdictReturn}}
 	case network.Masquerade:
 		return []expr.Any{&expr.Masq{}}
+	case network.SetMark:
+		return setMark(network.Mark)
+	case network.ClearMark:
+		return setMark(0)
 	case network.ToTarget:
 		return translate(o.ports, word0, nil)
 	case network.ToTargetAt:

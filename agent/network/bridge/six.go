@@ -1,7 +1,6 @@
 package bridge
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -25,15 +24,15 @@ func hasIPv6() bool {
 }
 
 // settleSix brings the IPv6 setup up to date: the table, while a
-// network needs it, and forwarding.
-func (k *kernel) settleSix(d *network.Dir, s network.State, live []network.Record) error {
+// network needs it, and forwarding. again is as for apply.
+func (k *kernel) settleSix(d *network.Dir, s network.State, live []network.Record, again bool) error {
 	rules := network.Rules(s, network.LeaveOthers, live)
 	wanted := rules.Chains6() != nil && hasIPv6()
 	switch {
 	case !wanted && !s.Six:
 		return nil
 	case !wanted:
-		if err := removeSix(); err != nil {
+		if err := k.removeSix(); err != nil {
 			return err
 		}
 		s.Six = false
@@ -44,8 +43,11 @@ func (k *kernel) settleSix(d *network.Dir, s network.State, live []network.Recor
 			return err
 		}
 	}
-	if err := apply6(rules); err != nil {
+	if err := apply6(rules, again); err != nil {
 		return fmt.Errorf("put rules for IPv6 into the table %s: %w", network.Table, unavailable(err))
+	}
+	if err := k.setPolicies(unix.AF_INET6, rules.Policies6()); err != nil {
+		return err
 	}
 	if !slices.ContainsFunc(rules.Nets, func(n network.Named) bool { return n.Subnet6 != "" && !n.Internal }) {
 		return nil
@@ -74,8 +76,11 @@ func routeSix() error {
 	return set(forwarding6, "1")
 }
 
-// removeSix removes the table for IPv6.
-func removeSix() error {
+// removeSix removes the table and the routing policy for IPv6.
+func (k *kernel) removeSix() error {
+	if err := k.setPolicies(unix.AF_INET6, nil); err != nil {
+		return err
+	}
 	c, err := nftables.New()
 	if err != nil {
 		return err
@@ -113,16 +118,15 @@ func table6() *nftables.Table {
 }
 
 // apply6 is apply for the table of IPv6.
-func apply6(r network.Ruleset) error {
+func apply6(r network.Ruleset, again bool) error {
 	c, err := nftables.New(nftables.AsLasting())
 	if err != nil {
 		return err
 	}
 	defer c.CloseLasting()
 	t := table6()
-	sum := sha256.Sum256([]byte(r.String6()))
-	name := fmt.Sprintf("seal-%x", sum[:8])
-	if found, err := c.ListChain(t, name); err == nil && found != nil {
+	name := seal(r.String6())
+	if found, err := c.ListChain(t, name); err == nil && found != nil && !again {
 		return nil
 	}
 	c.AddTable(t)
@@ -137,9 +141,9 @@ func apply6(r network.Ruleset) error {
 	return nil
 }
 
-// within6 is within for the sender's IPv6 address.
-func within6(op expr.CmpOp, p netip.Prefix) []expr.Any {
-	const offset, size = 8, 16
+// within6 is within for IPv6.
+func within6(offset uint32, op expr.CmpOp, p netip.Prefix) []expr.Any {
+	const size = 16
 	mask := make([]byte, size)
 	for i := range p.Bits() {
 		mask[i/8] |= 0x80 >> (i % 8)

@@ -247,19 +247,13 @@ func (k *kernel) settle(d *network.Dir, live, dead []network.Record, fresh netwo
 		}
 		return d.Clear()
 	}
-	before := s
-	if s, err = routed(s); err != nil {
+	if s, err = recordRouters(d, s); err != nil {
 		return err
-	}
-	if s.Marked != before.Marked || !slices.Equal(s.Routers, before.Routers) { // somebody has set a link, or net.ipv4.ip_forward to 0
-		if err := d.PutState(s); err != nil {
-			return err
-		}
 	}
 	if err := k.install(s, live, dead, fresh); err != nil {
 		return err
 	}
-	if err := errors.Join(k.settleSix(d, s, live), k.dropBridges(d, s, live)); err != nil {
+	if err := errors.Join(k.settleSix(d, s, live, false), k.dropBridges(d, s, live)); err != nil {
 		return err
 	}
 	tellHosts(live)

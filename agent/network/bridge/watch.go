@@ -1,0 +1,192 @@
+package bridge
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/network/service"
+)
+
+// After a downgrade the program doesn't know the verb, and ends with 125. The units retire
+// then, and take the routing policy along, since that release marks no packets.
+const watchSettings = `RestartSec=200ms
+RestartPreventExitStatus=125
+ExecStopPost=-+sh -c '[ "$$EXIT_STATUS" = 125 ] || exit 0; rm /run/systemd/system/%N.known; systemctl --no-block stop %N.path; \
+  for v in 4 6; do for p in 86 87 88 89; do while ip -$$v rule del priority $$p protocol kernel 2>/dev/null; do :; done; done; done'
+OOMScoreAdjust=-900
+CapabilityBoundingSet=CAP_NET_ADMIN
+NoNewPrivileges=yes
+RestrictAddressFamilies=AF_NETLINK AF_UNIX
+ProtectSystem=full
+ProtectHome=read-only
+`
+
+// WatchService runs [Watch] whenever there is a bridge. run is the directory that d was opened with.
+func WatchService(d *network.Dir, run string) service.Service {
+	return service.Service{
+		Name: "nsrun-firewall", Description: "Containers' rules after a firewall reload",
+		While: d.StateFile(), Arguments: "watch --run=" + run, Settings: watchSettings,
+	}
+}
+
+const (
+	// watchPause is the least time between two checks: each container's start changes the
+	// rules, and waits for the lock that a check holds.
+	watchPause = 200 * time.Millisecond
+	watchRetry = time.Second // after a check that failed
+)
+
+// Watch restores the rules whenever the kernel reports a change to nftables or to the
+// routing policy, until the bridge is gone. It keeps no state, so another run can take
+// over at any moment.
+func Watch(d *network.Dir, alive Alive, log io.Writer) error {
+	events, err := subscribe(d)
+	defer func() {
+		for _, e := range events {
+			unix.Close(int(e.Fd))
+		}
+	}()
+	failure := ""
+	for err == nil {
+		if gone, err := retire(d); gone || err != nil {
+			return err
+		}
+		timeout := -1
+		switch problem, err := Repair(d, alive); {
+		case err != nil:
+			if timeout = int(watchRetry.Milliseconds()); err.Error() != failure {
+				failure = err.Error()
+				fmt.Fprintf(log, "nsrun-network: watch: restore the rules: %v; retrying\n", err)
+			}
+		case problem != "":
+			failure = ""
+			fmt.Fprintf(log, "nsrun-network: watch: %s; restored\n", problem)
+		}
+		time.Sleep(watchPause)
+		err = awaitEvents(events, timeout)
+	}
+	return fmt.Errorf("listen for changes to the firewall: %w", err)
+}
+
+// retire says whether the bridge is gone, and then removes the routing policy. That is
+// left over after a downgrade: the earlier release would neither remove it nor mark packets.
+func retire(d *network.Dir) (gone bool, err error) {
+	absent := func() bool { _, err := os.Stat(d.StateFile()); return errors.Is(err, fs.ErrNotExist) }
+	if !absent() {
+		return false, nil
+	}
+	unlock, err := d.Lock()
+	if err != nil {
+		return false, err
+	}
+	defer unlock()
+	if !absent() {
+		return false, nil
+	}
+	k, err := open()
+	if err != nil {
+		return false, err
+	}
+	defer k.close()
+	return true, errors.Join(k.setPolicies(unix.AF_INET, nil), k.setPolicies(unix.AF_INET6, nil))
+}
+
+// subscribe returns descriptors that become readable when nftables or the routing policy
+// change, or when the state's file is removed. The caller closes them, after an error too.
+func subscribe(d *network.Dir) (events []unix.PollFd, err error) {
+	group := func(n uint32) uint32 { return 1 << (n - 1) }
+	for protocol, groups := range map[int]uint32{
+		unix.NETLINK_NETFILTER: group(unix.NFNLGRP_NFTABLES),
+		unix.NETLINK_ROUTE:     group(unix.RTNLGRP_IPV4_RULE) | group(unix.RTNLGRP_IPV6_RULE),
+	} {
+		fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
+		if err != nil {
+			return events, err
+		}
+		events = append(events, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN})
+		if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: groups}); err != nil {
+			return events, err
+		}
+	}
+	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
+	if err != nil {
+		return events, err
+	}
+	events = append(events, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN})
+	// The parent outlasts the namespace's own directory, which goes with the last container.
+	if _, err = unix.InotifyAddWatch(fd, d.Root(), unix.IN_DELETE); errors.Is(err, unix.ENOENT) {
+		return events, nil
+	}
+	return events, err
+}
+
+// awaitEvents waits for an event and discards all that have come: what has changed is
+// found by looking, so it does not matter if some were lost (ENOBUFS).
+func awaitEvents(events []unix.PollFd, timeoutMs int) error {
+	if _, err := unix.Poll(events, timeoutMs); err != nil && !errors.Is(err, unix.EINTR) {
+		return err
+	}
+	buffer := make([]byte, 4096)
+	for _, e := range events {
+		for {
+			_, err := unix.Read(int(e.Fd), buffer)
+			if errors.Is(err, unix.EAGAIN) {
+				break
+			}
+			if err != nil && !errors.Is(err, unix.ENOBUFS) && !errors.Is(err, unix.EINTR) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Repair brings the rules up to date, and says what it found damaged. Unlike [Reconcile]
+// it checks each chain, and leaves records and bridges alone.
+func Repair(d *network.Dir, alive Alive) (problem string, err error) {
+	err = withState(d, alive, func(k *kernel, s network.State, live []network.Record) (err error) {
+		if s, err = recordRouters(d, s); err != nil {
+			return err
+		}
+		if problem, err = k.damage(s, live); err != nil {
+			return err
+		}
+		damaged := problem != ""
+		if err := errors.Join(k.installRules(s, live, damaged), k.settleSix(d, s, live, damaged)); err != nil {
+			return err
+		}
+		readmit(network.Rules(s, network.LeaveOthers, live))
+		if !damaged {
+			return nil
+		}
+		// A UDP flow that began meanwhile is tracked as one for the machine itself, and would stay so.
+		var all network.Record
+		for _, r := range live {
+			all.Ports = append(all.Ports, r.Ports...)
+		}
+		return k.forget(nil, all)
+	})
+	return problem, err
+}
+
+// readmit puts our rules back into the chains of iptables(8), whose reloads leave our own
+// tables alone. As at a start, what others keep there must not make this fail.
+func readmit(r network.Ruleset) {
+	c, err := nftables.New(nftables.AsLasting())
+	if err != nil {
+		return
+	}
+	defer c.CloseLasting()
+	_ = admitBridges(c, nftables.TableFamilyIPv4, r.Nets)
+	if r.Chains6() != nil {
+		_ = admitBridges(c, nftables.TableFamilyIPv6, r.Nets)
+	}
+}
