@@ -63,8 +63,9 @@
 //	RequireDigest=yes   pull and run only what is named with its digest
 //	Archives=yes|no     whether files and layouts may bring images; yes unless there is an Allow=
 //
-// A pattern is HOST or HOST/NAME, in a name's normal form: busybox is
-// docker.io/library/busybox. * stands for anything but a slash, ** for anything. What counts
+// A pattern is HOST or HOST/NAME, without tag or digest. Pattern and name are normalized
+// alike: capitals don't count, and docker.io/busybox is index.docker.io/library/busybox. A pattern
+// that no name can match is refused. * stands for anything but a slash, ** for anything. What counts
 // is the name, not the mirror it is fetched from. The policy applies to pull, run, tag
 // and the names that an archive gives its images. A run is checked even when the image
 // is here already. A tag is checked for both its names, so that a forbidden image can't

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/sheet"
-
-	"github.com/clusterd/clusterd/unit/run"
 )
 
 // PolicyFile is where this machine's rules for images are.
@@ -36,7 +34,8 @@ type Policy struct {
 
 // rule is one Allow= or Block=.
 type rule struct {
-	pattern string
+	text    string // as it is written
+	pattern pattern
 	line    int
 }
 
@@ -83,13 +82,14 @@ func ParsePolicy(file string, data []byte) (*Policy, error) {
 func (p *Policy) set(key, value string, line int) (err error) {
 	switch key {
 	case "Allow", "Block":
-		if err := checkPattern(value); err != nil {
+		matching, err := parsePattern(value)
+		if err != nil {
 			return fmt.Errorf("%s=%s: %w", key, value, err)
 		}
 		if key == "Allow" {
-			p.allow = append(p.allow, rule{value, line})
+			p.allow = append(p.allow, rule{value, matching, line})
 		} else {
-			p.block = append(p.block, rule{value, line})
+			p.block = append(p.block, rule{value, matching, line})
 		}
 	case "RequireDigest":
 		p.requireLine = line
@@ -161,12 +161,12 @@ func ParseAge(s string) (time.Duration, error) {
 func (p *Policy) Check(ref Reference) error {
 	name := ref.Registry + "/" + ref.Repository
 	for _, r := range p.block {
-		if matches(r.pattern, name) {
-			return fmt.Errorf("%w: %s:%d: Block=%s", ErrRefused, p.file, r.line, r.pattern)
+		if r.pattern.matches(ref) {
+			return fmt.Errorf("%w: %s:%d: Block=%s", ErrRefused, p.file, r.line, r.text)
 		}
 	}
 	for _, r := range p.allow {
-		if matches(r.pattern, name) {
+		if r.pattern.matches(ref) {
 			return nil
 		}
 	}
@@ -212,54 +212,4 @@ func (p *Policy) CheckArchive() error {
 		return fmt.Errorf("%w: %s:%d: Allow= names registries, and a file vouches for none; to let files in put Archives=yes there", ErrRefused, p.file, p.allow[0].line)
 	}
 	return nil
-}
-
-// checkPattern accepts HOST, or HOST/PART/…, where * stands for any characters
-// of a part and ** for any at all.
-func checkPattern(pattern string) error {
-	for _, c := range []byte(pattern) {
-		if !run.IsTag("x"+string(rune(c))) && !strings.ContainsRune("*/:[]", rune(c)) {
-			return fmt.Errorf("%q is in no image's name; write HOST or HOST/NAME, with * or **", c)
-		}
-	}
-	host, name, cut := strings.Cut(pattern, "/")
-	if cut && name == "" || host == "" {
-		return errors.New("write HOST or HOST/NAME, with * or **")
-	}
-	if !strings.ContainsAny(host, ".:*") && host != "localhost" {
-		return fmt.Errorf("%s is not a registry; docker's is docker.io, and busybox docker.io/library/busybox", host)
-	}
-	return nil
-}
-
-// matches says whether name, HOST/REPOSITORY, fits the pattern. A pattern
-// without a slash is a whole registry.
-func matches(pattern, name string) bool {
-	if !strings.Contains(pattern, "/") {
-		pattern += "/**"
-	}
-	return glob(pattern, name)
-}
-
-// glob matches * against anything but a slash and ** against anything.
-func glob(pattern, s string) bool {
-	star := strings.IndexByte(pattern, '*')
-	if star < 0 {
-		return pattern == s
-	}
-	if !strings.HasPrefix(s, pattern[:star]) {
-		return false
-	}
-	rest, deep := strings.CutPrefix(pattern[star:], "**")
-	if !deep {
-		rest = pattern[star+1:]
-	}
-	for s = s[star:]; ; s = s[1:] {
-		if glob(rest, s) {
-			return true
-		}
-		if s == "" || !deep && s[0] == '/' {
-			return false
-		}
-	}
 }

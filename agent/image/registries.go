@@ -97,6 +97,7 @@ func (r *Registries) section(line string) (*registry, error) {
 	if !run.IsHost(host) {
 		return nil, fmt.Errorf("%q is not a host name", host)
 	}
+	host = sectionOf(host)
 	if r.hosts[host] != nil {
 		return nil, fmt.Errorf("second section for %s; put its keys together", host)
 	}
@@ -164,7 +165,7 @@ func (r *Registries) File() string {
 func (r *Registries) Sources(ref Reference) []Source {
 	own := place{host: ref.Registry}
 	var places []place
-	if g := r.hosts[ref.Registry]; g != nil {
+	if g := r.hosts[sectionOf(ref.Registry)]; g != nil {
 		places = slices.Clone(g.mirrors)
 		if g.location != (place{}) {
 			own = g.location
@@ -183,11 +184,16 @@ func (r *Registries) Sources(ref Reference) []Source {
 
 // Trust returns how host, as written in a URL, is authenticated.
 func (r *Registries) Trust(host string) Trust {
-	if host == "index.docker.io" {
-		host = defaultRegistry
-	}
-	if g := r.hosts[host]; g != nil {
+	if g := r.hosts[sectionOf(host)]; g != nil {
 		return Trust{CAFile: g.caFile, Insecure: g.insecure}
 	}
 	return Trust{Insecure: Secure}
+}
+
+// sectionOf is the name of the section that holds for a host, however that is written.
+func sectionOf(host string) string {
+	if host = strings.ToLower(host); host == "index.docker.io" {
+		return defaultRegistry
+	}
+	return host
 }

@@ -105,3 +105,15 @@ func FuzzParseRegistries(f *testing.F) {
 		}
 	})
 }
+
+func TestSectionHoldsHoweverItIsWritten(t *testing.T) {
+	for _, host := range []string{"Docker.io", "index.docker.io"} {
+		r, err := ParseRegistries("r", []byte("[Registry "+host+"]\nLocation=mirror.example\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := r.Sources(Reference{Registry: "docker.io", Repository: "library/busybox"}); len(got) != 1 || got[0].Host != "mirror.example" {
+			t.Errorf("[Registry %s]: busybox comes from %v", host, got)
+		}
+	}
+}
