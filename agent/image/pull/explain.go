@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"golang.org/x/sys/unix"
@@ -71,7 +72,11 @@ func explainAnswer(err error, answer *transport.Error, src image.Source) error {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return fmt.Errorf("%s: %w, or there is no such image; log in: nsrun login %s", src, ErrUnauthorized, src.Host)
 	case http.StatusTooManyRequests:
-		return fmt.Errorf("%s: asked too often; wait, or log in: nsrun login %s", src.Host, src.Host)
+		wait := "wait"
+		if asked := retryAfter(err); asked > 0 {
+			wait += " " + asked.Round(time.Second).String()
+		}
+		return fmt.Errorf("%s: asked too often; %s, or log in: nsrun login %s", src.Host, wait, src.Host)
 	}
 	return fmt.Errorf("%s: %w", src, err)
 }

@@ -182,12 +182,12 @@ func (f *fetch) again(err error) error {
 	if errors.Is(err, unpack.ErrShort) && f.failed >= shortsMax {
 		return err
 	}
-	if f.failed >= attemptsMax {
+	if f.failed >= attemptsMax || retryAfter(err) > retryAfterMax {
 		return fmt.Errorf("%w; given up after %d attempts at byte %d of %d", err, f.failed, f.at, f.blob.Size)
 	}
 	f.p.cfg.Watch(image.Status{Layer: f.blob.Digest, Phase: image.Retrying, Done: f.at, Total: f.blob.Size})
 	f.p.say("layer %s: %v; going on from %s", f.blob.Digest.Short(), inner(err), Size(f.at))
-	return backOff(f.ctx, f.failed)
+	return backOff(f.ctx, f.failed, err)
 }
 
 // transferError is a failure to get a blob's bytes, not a fault in those bytes.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
@@ -13,9 +14,10 @@ import (
 )
 
 const (
-	attemptsMax  = 5 // in a row, each bringing almost nothing
-	backOffFirst = 100 * time.Millisecond
-	backOffMax   = 5 * time.Second
+	attemptsMax   = 5 // in a row, each bringing almost nothing
+	backOffFirst  = 100 * time.Millisecond
+	backOffMax    = 5 * time.Second
+	retryAfterMax = time.Minute // a registry that asks for a longer pause isn't asked again
 )
 
 // patiently asks a registry for something small, and asks again after growing
@@ -26,7 +28,7 @@ func patiently(ctx context.Context, ask func() error) error {
 		if err == nil || failed == attemptsMax || !momentary(err) {
 			return err
 		}
-		if err := backOff(ctx, failed); err != nil {
+		if err := backOff(ctx, failed, err); err != nil {
 			return err
 		}
 	}
@@ -37,7 +39,7 @@ func patiently(ctx context.Context, ask func() error) error {
 func momentary(err error) bool {
 	var answer *transport.Error
 	if errors.As(err, &answer) {
-		return overloaded(answer.StatusCode)
+		return overloaded(answer.StatusCode) && retryAfter(err) <= retryAfterMax
 	}
 	return errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
@@ -53,11 +55,49 @@ func overloaded(status int) bool {
 	return status >= http.StatusInternalServerError
 }
 
-// backOff waits after that many failures in a row.
-func backOff(ctx context.Context, failed int) error {
+// retryAfterKey is the key of an answer's Retry-After in the context of its request. The
+// library's errors keep the request, and drop the answer's header.
+type retryAfterKey struct{}
+
+// noteRetryAfter makes an answer's Retry-After known to [retryAfter].
+func noteRetryAfter(resp *http.Response, now time.Time) {
+	if wait := parseRetryAfter(resp.Header, now); wait > 0 && resp.Request != nil {
+		resp.Request = resp.Request.WithContext(context.WithValue(resp.Request.Context(), retryAfterKey{}, wait))
+	}
+}
+
+// parseRetryAfter reads seconds or a date (RFC 9110, 10.2.3); zero for anything else. A date is
+// compared with the registry's own clock, if the answer has that.
+func parseRetryAfter(h http.Header, now time.Time) time.Duration {
+	value := h.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
+		return time.Duration(seconds) * time.Second
+	}
+	until, err := http.ParseTime(value)
+	if err != nil {
+		return 0
+	}
+	if sent, err := http.ParseTime(h.Get("Date")); err == nil {
+		now = sent
+	}
+	return max(0, until.Sub(now))
+}
+
+// retryAfter is how long the registry that gave this error wants to be left alone.
+func retryAfter(err error) time.Duration {
+	var answer *transport.Error
+	if !errors.As(err, &answer) || answer.Request == nil {
+		return 0
+	}
+	wait, _ := answer.Request.Context().Value(retryAfterKey{}).(time.Duration)
+	return wait
+}
+
+// backOff waits after that many failures in a row, the last of which is err.
+func backOff(ctx context.Context, failed int, err error) error {
 	wait := min(backOffFirst<<(failed-1), backOffMax)
 	wait = wait/2 + rand.N(wait/2) // so that clients don't all retry at once
-	timer := time.NewTimer(wait)
+	timer := time.NewTimer(retryAfter(err) + wait)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

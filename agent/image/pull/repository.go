@@ -74,7 +74,7 @@ func (r *repository) digest(ctx context.Context, tag string) (d image.Digest, er
 		if !asked {
 			asked = true
 			var answer *transport.Error
-			if d, err = r.askDigest(ctx, tag); d != "" || err != nil && (momentary(err) || !errors.As(err, &answer)) {
+			if d, err = r.askDigest(ctx, tag); d != "" || err != nil && (!errors.As(err, &answer) || overloaded(answer.StatusCode)) {
 				return err
 			}
 		}

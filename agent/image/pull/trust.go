@@ -47,7 +47,11 @@ func (h *hosts) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return roundTrip(t, req, h.stall)
+	resp, err := roundTrip(t, req, h.stall)
+	if err == nil {
+		noteRetryAfter(resp, time.Now())
+	}
+	return resp, err
 }
 
 func (h *hosts) transport(trust image.Trust) (*http.Transport, error) {
