@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit/publish"
 )
 
 // Port is a port, or a range of them, that a unit needs for itself on its machine.
@@ -81,27 +83,30 @@ func sortPorts(ports []Port) {
 	})
 }
 
-// parsePublish reads the value of a -p: [address:]port[-port]:port[-port][/protocol].
-// It is false where no port of the machine is named.
+// parsePublish returns the ports of the machine that the value of a -p always takes. It is false
+// where nsrun chooses a free one, from a range or from all, and where it refuses the value.
 func parsePublish(s string) (p Port, protocol string, ok bool) {
-	s, protocol, _ = strings.Cut(s, "/")
-	s, _, ok = cutLast(s, ":")
-	if !ok {
+	given, err := publish.Parse(withoutInnerVariable(s))
+	if err != nil || !given.Fixed() {
 		return Port{}, "", false
 	}
-	if address, row, has := cutLast(s, ":"); has {
-		addr, err := netip.ParseAddr(strings.Trim(address, "[]"))
-		if err != nil {
-			return Port{}, "", false
-		}
-		p.Address, s = addr.String(), row
+	if addr, err := netip.ParseAddr(given.Address); err == nil {
+		p.Address = addr.Unmap().String() // one way to write each
 	}
-	first, last, row := strings.Cut(s, "-")
-	if !row {
-		last = first
+	p.Number, p.Last = given.First, given.Last
+	return p, given.Protocol, true
+}
+
+// withoutInnerVariable puts the machine's ports in place of a variable for the container's:
+// 8080:${PORT} takes port 8080, whatever the variable says.
+func withoutInnerVariable(s string) string {
+	outside, inside, ok := cutLast(s, ":")
+	if !ok || !strings.Contains(inside, "$") {
+		return s
 	}
-	from, bad := strconv.ParseUint(first, 10, 16)
-	to, worse := strconv.ParseUint(last, 10, 16)
-	p.Number, p.Last = uint16(from), uint16(to)
-	return p, cmp.Or(strings.ToLower(protocol), "tcp"), bad == nil && worse == nil && from <= to
+	s = outside + ":" + outside[strings.LastIndexByte(outside, ':')+1:]
+	if _, protocol, ok := strings.Cut(inside, "/"); ok {
+		s += "/" + protocol
+	}
+	return s
 }

@@ -131,7 +131,7 @@ func Assign(name string, wanted []publish.Port, first, last uint16, free func(Fo
 			switch {
 			case from == 0:
 				from, to = first, last
-			case p.Inside != p.InsideLast || from == to:
+			case p.Fixed():
 				from += uint16(inside) - p.Inside
 				to = from
 			}

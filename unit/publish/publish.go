@@ -1,6 +1,6 @@
 // Package publish reads how docker writes ports: the values of --publish and
-// --expose. nsrun reads them at a container's start and package unit/container
-// in a unit's file, in the same way. It imports almost nothing, to keep nsrun
+// --expose. nsrun reads them at a container's start and packages unit and
+// unit/container in a unit's file, in the same way. It imports almost nothing, to keep nsrun
 // fast, and looks at no machine.
 package publish
 
@@ -19,6 +19,10 @@ type Port struct {
 	Inside, InsideLast uint16 // of the container
 	Protocol           string // tcp, udp or sctp
 }
+
+// Fixed says whether p takes all of First to Last. Otherwise it takes one free port for
+// each of the container's: one of these, or any if First is zero.
+func (p Port) Fixed() bool { return p.First != 0 && p.Last-p.First == p.InsideLast-p.Inside }
 
 // errForm says how it is written.
 var errForm = errors.New("write PORT, PORT:PORT or ADDRESS:PORT:PORT, with /udp after it if needed")
