@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -35,6 +36,7 @@ type Joined struct {
 	Limits     []ownLimit // those of the container's first process
 	OOMScore   string     // likewise
 	Outlets    Outlets    // what our standard output and error need to be opened by name in there
+	SecretEnv  []string   // NAME=value of its secret variables
 }
 
 // ownLimit is one of a process's limits.
@@ -74,7 +76,7 @@ func MakeExec(spec ExecSpec, j Joined) (*ExecPlan, error) {
 		return nil, fmt.Errorf("--user=%s: without root the container has one id, %s's; leave --user out", spec.User, orRoot(j.Details.User))
 	}
 	p := &ExecPlan{Spec: spec, Joined: j, Caps: capSet(j.Details.Caps)}
-	for _, entry := range j.Details.Env {
+	for _, entry := range slices.Concat(j.Details.Env, j.SecretEnv) {
 		if name, value, _ := strings.Cut(entry, "="); !firstOnly(name) {
 			p.Env = SetEnv(p.Env, name, value)
 		}

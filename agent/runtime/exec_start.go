@@ -23,6 +23,8 @@ import (
 // mean another process while this is open.
 type Target struct {
 	Joined
+	Warnings []string // what a process that joins it will lack
+
 	live  *shelf.Live
 	pidfd int
 	root  int // its root directory, as its first process has it
@@ -93,6 +95,7 @@ func (t *Target) look() error {
 	if err != nil {
 		return err
 	}
+	t.lookUpSecrets(proc)
 	t.OOMScore = strings.TrimSpace(string(score))
 	if t.Root && t.Unit != "" { // otherwise it is in its nsrun's cgroup, and ours is just as good
 		if err := t.lookAtCgroups(proc); err != nil {

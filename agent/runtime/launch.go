@@ -91,6 +91,7 @@ func (d *Dir) Run(p *Plan) (code int, err error) {
 		delegate{}.takeBack(l.ids)
 	}
 	runtime.KeepAlive(l.table)
+	l.explainExit(code)
 	return code, d.ended(p.Spec, code)
 }
 

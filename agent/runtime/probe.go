@@ -56,7 +56,7 @@ func (t *Target) Probe(argv []string, limit time.Duration, keep int) (code int, 
 	text := &beginning{most: keep}
 	if joined.pidfd < 0 { // it couldn't be run, and has said why
 		text.drain(pipe[0])
-		return joined.code, string(text.kept), nil
+		return joined.code, string(text.kept) + t.LineEndHint(plan, joined.code), nil
 	}
 	read := make(chan struct{})
 	go func() {
@@ -67,7 +67,7 @@ func (t *Target) Probe(argv []string, limit time.Duration, keep int) (code int, 
 	_ = printed.SetReadDeadline(time.Now())
 	<-read
 	text.drain(pipe[0]) // what it printed last; a process it has left behind may hold the pipe open
-	return code, string(text.kept), err
+	return code, string(text.kept) + t.LineEndHint(plan, code), err
 }
 
 // within waits for the program's end, by force if need be.

@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -59,4 +60,29 @@ func (s Spec) environment() []string {
 		env = SetEnv(env, name, value)
 	}
 	return env
+}
+
+// lookUpSecrets finds the values of the container's secret variables for a process that joins it.
+// They are stored nowhere, so each is read from its file again. A unit's credentials may be
+// hidden from other units, but not from process 1. If the file is gone, the first process may
+// still have the variable; that is the last resort, since some programs overwrite theirs.
+func (t *Target) lookUpSecrets(proc string) {
+	for _, entry := range t.Details.SecretFiles {
+		name, file, _ := strings.Cut(entry, "=")
+		data, err := os.ReadFile(file)
+		if err != nil {
+			data, err = os.ReadFile("/proc/1/root" + file)
+		}
+		value, found := string(data), err == nil && !slices.Contains(data, 0)
+		if !found {
+			environ, _ := os.ReadFile(proc + "/environ")
+			first := strings.Split(string(environ), "\x00")
+			value, found = env(first, name), hasEnv(first, name)
+		}
+		if found {
+			t.SecretEnv = append(t.SecretEnv, name+"="+value)
+		} else {
+			t.Warnings = append(t.Warnings, fmt.Sprintf("the secret variable %s is not set: %s can't be read any more", name, file))
+		}
+	}
 }

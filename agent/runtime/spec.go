@@ -38,23 +38,24 @@ type Spec struct {
 	Labels   []string // NAME=value, kept with the container
 	Aliases  []string // what units call it, such as shop.pod
 
-	ReadOnly  bool     // the root, not its volumes
-	Network   string   // NetworkNone when empty
-	Bridge    Bridge   // with NetworkBridge
-	Expose    []string // ports it says that it has, for the record
-	HostIDs   bool     // no user namespace: root inside is root outside
-	OwnIDs    bool     // a range of its own, whatever its volumes need
-	CapAdd    []string // names with or without CAP_; ALL
-	CapDrop   []string
-	Volumes   []Volume
-	Tmpfs     []Tmpfs
-	Devices   []Device
-	Secrets   []Secret
-	SecretEnv []string // like Env, but kept nowhere
-	ShmBytes  uint64   // room in /dev/shm; zero means 64 MiB
-	Sysctls   []Sysctl // of the container's own namespaces
-	Names     Names
-	Zone      string // contents of /etc/localtime; empty leaves the image's
+	ReadOnly    bool     // the root, not its volumes
+	Network     string   // NetworkNone when empty
+	Bridge      Bridge   // with NetworkBridge
+	Expose      []string // ports it says that it has, for the record
+	HostIDs     bool     // no user namespace: root inside is root outside
+	OwnIDs      bool     // a range of its own, whatever its volumes need
+	CapAdd      []string // names with or without CAP_; ALL
+	CapDrop     []string
+	Volumes     []Volume
+	Tmpfs       []Tmpfs
+	Devices     []Device
+	Secrets     []Secret
+	SecretEnv   []string // like Env, but kept nowhere
+	SecretFiles []string // VARIABLE=FILE for each of SecretEnv, for the processes that join later
+	ShmBytes    uint64   // room in /dev/shm; zero means 64 MiB
+	Sysctls     []Sysctl // of the container's own namespaces
+	Names       Names
+	Zone        string // contents of /etc/localtime; empty leaves the image's
 
 	Security
 	NoNewPrivileges bool     // asked for; what holds in the end is Security's NewPrivileges

@@ -36,7 +36,7 @@ type (
 func (p *Plan) details() shelf.Details {
 	s := p.Spec
 	return shelf.Details{
-		Env: s.Env, User: s.User, WorkDir: s.WorkDir, Hostname: s.Hostname, CapAdd: s.CapAdd, CapDrop: s.CapDrop,
+		Env: s.Env, SecretFiles: s.SecretFiles, User: s.User, WorkDir: s.WorkDir, Hostname: s.Hostname, CapAdd: s.CapAdd, CapDrop: s.CapDrop,
 		Tmpfs: s.Tmpfs, ReadOnly: s.ReadOnly, HostIDs: s.HostIDs, Init: s.Init,
 		Groups: s.Groups, Caps: uint64(p.Caps),
 	}

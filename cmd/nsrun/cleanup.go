@@ -30,7 +30,23 @@ func (a *app) cleanup(args []string) error {
 			fmt.Fprintf(a.stderr, "%s: cleanup: note: %s was stopped in good order, but will be called failed: systemctl reset-failed: %v\n", a.name, unit, err)
 		}
 	}
+	if code == runtime.ExitNotFound {
+		a.explainNotFound(unit)
+	}
 	return errors.Join(a.cleanPods(unit), a.dir.CleanUp(unit, code))
+}
+
+// explainNotFound says what nsrun run would have said about the exit code, had it stayed.
+func (a *app) explainNotFound(unit string) {
+	all, _ := a.dir.List()
+	for _, c := range all {
+		if c.Unit != unit || c.Live != nil || !c.Ended.IsZero() {
+			continue
+		}
+		if hint := runtime.LineEndHint(c.Record, runtime.ExitNotFound); hint != "" {
+			fmt.Fprintf(a.stderr, "%s: run %s: %s\n", a.name, c.Name, hint)
+		}
+	}
 }
 
 // stoppedInOrder says whether a unit that systemd calls failed has only ended as it

@@ -77,7 +77,13 @@ func (a *app) execIn(name string, o *execOptions) error {
 		fmt.Fprint(a.stdout, plan)
 		return nil
 	}
+	for _, warning := range target.Warnings {
+		fmt.Fprintf(a.stderr, "%s: exec %s: warning: %s\n", a.name, target.Name, warning)
+	}
 	code, err := target.Exec(plan)
+	if hint := target.LineEndHint(plan, code); hint != "" {
+		fmt.Fprintf(a.stderr, "%s: exec %s: %s\n", a.name, target.Name, hint)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", target.Name, err)
 	}

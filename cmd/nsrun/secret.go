@@ -20,14 +20,14 @@ func secretFlags(o *runOptions) []flag {
 // systemd.exec(5) describes for LoadCredential=. Only root reads them.
 var credentialStores = []string{"/etc/credstore", "/run/credstore"}
 
-// readSecrets reads what --secret names. Nothing of it is kept with the container.
+// readSecrets reads what --secret names. No value is kept with the container.
 func (o *runOptions) readSecrets() error {
 	for _, arg := range o.secrets {
 		s, err := docker.Reader{}.Secret(arg)
 		if err != nil {
 			return usageError{fmt.Errorf("--secret=%s: %w", arg, err)}
 		}
-		data, err := readSecret(s.Name)
+		data, file, err := readSecret(s.Name)
 		if err != nil {
 			return fmt.Errorf("--secret=%s: %w", arg, err)
 		}
@@ -39,6 +39,7 @@ func (o *runOptions) readSecrets() error {
 			return fmt.Errorf("--secret=%s: it has a zero byte, which no variable can have; leave type=env out", arg)
 		}
 		o.spec.SecretEnv = runtime.SetEnv(o.spec.SecretEnv, s.Variable, data)
+		o.spec.SecretFiles = runtime.SetEnv(o.spec.SecretFiles, s.Variable, file)
 	}
 	return nil
 }
@@ -47,8 +48,9 @@ func (o *runOptions) readSecrets() error {
 // among the unit's credentials, too, unless systemd is too old to have credentials.
 const unitSecrets = "/run/clusterd/secrets"
 
-// readSecret looks in the unit's own credentials, then in the machine's.
-func readSecret(name string) (string, error) {
+// readSecret looks in the unit's own credentials, then in the machine's. It returns the
+// value and the absolute path of its file.
+func readSecret(name string) (value, file string, err error) {
 	dirs := credentialStores
 	if unit := ownUnit(); unit != "" && os.Geteuid() == 0 {
 		dirs = append([]string{filepath.Join(unitSecrets, unit)}, dirs...)
@@ -59,11 +61,12 @@ func readSecret(name string) (string, error) {
 	for _, dir := range dirs {
 		data, err := os.ReadFile(filepath.Join(dir, name))
 		if err == nil {
-			return string(data), nil
+			file, err = filepath.Abs(filepath.Join(dir, name))
+			return string(data), file, err
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
-			return "", err
+			return "", "", err
 		}
 	}
-	return "", fmt.Errorf("no such secret; put it into %s, or have the unit load it: LoadCredential=%s:/PATH", filepath.Join(credentialStores[0], name), name)
+	return "", "", fmt.Errorf("no such secret; put it into %s, or have the unit load it: LoadCredential=%s:/PATH", filepath.Join(credentialStores[0], name), name)
 }

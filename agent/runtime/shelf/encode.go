@@ -49,6 +49,7 @@ func (r *Record) encode() []byte {
 
 func (d *Details) encode(w *sheet.Writer) {
 	w.Put("env", d.Env...)
+	w.Put("secretfiles", d.SecretFiles...)
 	w.Text("user", d.User)
 	w.Text("workdir", d.WorkDir)
 	w.Text("hostname", d.Hostname)
@@ -143,6 +144,8 @@ func (d *Details) decode(l sheet.Line) (err error) {
 	switch l.Name {
 	case "env":
 		d.Env = l.Values
+	case "secretfiles":
+		d.SecretFiles = l.Values
 	case "user":
 		d.User = l.Text()
 	case "workdir":

@@ -46,18 +46,19 @@ type Record struct {
 // Details is what is kept of a container's plan for later questions, and for what
 // joins it later: see runtime.MakeExec.
 type Details struct {
-	Env      []string
-	User     string
-	WorkDir  string
-	Hostname string
-	CapAdd   []string
-	CapDrop  []string
-	Tmpfs    []Tmpfs
-	ReadOnly bool
-	HostIDs  bool
-	Init     bool
-	Groups   []string
-	Caps     uint64 // bit n for capability n
+	Env         []string
+	SecretFiles []string // VARIABLE=FILE: where the values of secret variables were read
+	User        string
+	WorkDir     string
+	Hostname    string
+	CapAdd      []string
+	CapDrop     []string
+	Tmpfs       []Tmpfs
+	ReadOnly    bool
+	HostIDs     bool
+	Init        bool
+	Groups      []string
+	Caps        uint64 // bit n for capability n
 }
 
 // Volume binds a directory or file of the machine into the container.
