@@ -47,6 +47,9 @@ func nameColumns(full bool) []column[namedPlace] {
 			if p.LeftOut != "" {
 				return "no: " + p.LeftOut
 			}
+			if p.Unpublished {
+				return "yes, but it publishes no port"
+			}
 			return "yes"
 		}},
 	}
@@ -60,13 +63,16 @@ func newNames(p *program) *cobra.Command {
 
 api is the name of api.service and of all instances api@…; 2.api is one instance. Programs
 on every machine find it as api.cluster.internal, and containers also as api. The addresses
-are those of the machines where it runs well; ANSWERED says why one is left out.`,
+are those of the machines where it runs well; ANSWERED says why one is left out.
+
+Case doesn't matter. A unit with a dot in its name, such as shop.api.service, has a name
+only if Name= in [X-Cluster] gives it one.`,
 		Example: "  clusterctl names\n  clusterctl names api",
 	}
 	flags := addTableFlags(cmd, nameColumns, "name", "unit", "machine", "address", "ports", "answered")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		for i := range args {
-			args[i], _, _ = strings.Cut(args[i], ".") // as in api.cluster.internal and api.service
+			args[i], _, _ = strings.Cut(strings.ToLower(args[i]), ".") // as in api.cluster.internal and api.service
 		}
 		client, err := p.client()
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -27,7 +28,18 @@ type NamesRequest struct {
 type NamedUnits struct {
 	Name   string  `json:"name"`
 	Places []Place `json:"places,omitempty"`
+	// Aliases answers a name from [NetworkName]: the container names, aliases and host names
+	// that units declare on the network, running or not, sorted. A name that its unit has in
+	// the whole cluster, too, is not among them.
+	Aliases []string `json:"aliases,omitempty"`
 }
+
+// NetworkPrefix begins the names that [NetworkName] returns. No unit has such a name.
+const NetworkPrefix = "network:"
+
+// NetworkName is the name to ask for to get the aliases on a container network, which is
+// given as in Network=. Older control machines report none.
+func NetworkName(network string) string { return NetworkPrefix + strings.ToLower(network) }
 
 // Place is a unit on one machine, as seen by clients that look it up by name.
 type Place struct {
@@ -38,6 +50,9 @@ type Place struct {
 	Ports    []NamedPort        `json:"ports,omitempty"`
 	// LeftOut says why the name doesn't lead there now; empty: it does.
 	LeftOut string `json:"leftOut,omitempty"`
+	// Unpublished says that the unit is a container without a published port, so that
+	// nothing reaches it at Address.
+	Unpublished bool `json:"unpublished,omitempty"`
 }
 
 // NamedPort is a port of its machine at which a unit can be reached.

@@ -10,25 +10,28 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
 // Named are the places that a name leads to, given the units that have the name and the
 // machines where they were seen.
-func (p *Picture) Named(units map[unit.Name][]registry.MachineID) []api.Place {
+func (p *Picture) Named(called string, units map[unit.Name][]registry.MachineID) []api.Place {
 	var places []api.Place
 	var doubtful []int
-	led := false
+	led, owner := false, ""
+	for name := range units {
+		owner = max(owner, spelling(name, called))
+	}
 	for _, name := range slices.Sorted(maps.Keys(units)) {
-		ports, before := p.portsOf(name), len(places)
+		before := len(places)
 		for _, m := range units[name] {
-			assigned, _ := p.View.Get(registry.AssignmentKey(m, name))
-			observed, _ := p.View.Get(registry.ObservedKey(m, name))
-			s, ok := p.unitState(m, assigned, observed)
+			place, ok := p.place(name, m)
 			if !ok {
 				continue
 			}
-			place := api.Place{Unit: name, Machine: m, Hostname: s.Hostname, Address: s.Address, Ports: ports}
-			place.LeftOut = p.notReady(s)
+			if spelling(name, called) != owner {
+				place.LeftOut = "the name belongs to " + owner + "; set Name="
+			}
 			if place.LeftOut == "" {
 				if place.LeftOut = p.doubt(m); place.LeftOut != "" {
 					doubtful = append(doubtful, len(places))
@@ -39,7 +42,8 @@ func (p *Picture) Named(units map[unit.Name][]registry.MachineID) []api.Place {
 			places = append(places, place)
 		}
 		if _, known := p.View.Get(registry.UnitKey(name)); known && len(places) == before {
-			places = append(places, api.Place{Unit: name, Ports: ports, LeftOut: "it is on no machine"})
+			about := p.aboutCopy(name, "", registry.Record{})
+			places = append(places, api.Place{Unit: name, Ports: portsAt("", about.ports), LeftOut: "it is on no machine"})
 		}
 	}
 	if !led { // a place that may be gone is better than none
@@ -50,6 +54,61 @@ func (p *Picture) Named(units map[unit.Name][]registry.MachineID) []api.Place {
 		}
 	}
 	return places
+}
+
+// spelling is how a unit writes a name that it has. Of units whose names differ only in case,
+// the greatest spelling has the name, which is the one in lower case if there is one.
+func spelling(name unit.Name, called string) string {
+	if strings.EqualFold(name.Prefix(), called) {
+		return name.Prefix()
+	}
+	return called // by Name=
+}
+
+// place describes a service's copy on a machine; false: there is none. The ports of its
+// socket unit count as its own.
+func (p *Picture) place(name unit.Name, m registry.MachineID) (api.Place, bool) {
+	s, about, ok := p.copyOn(name, m)
+	if !ok {
+		return api.Place{}, false
+	}
+	place := api.Place{Unit: name, Machine: m, Hostname: s.Hostname, Address: s.Address, LeftOut: p.notReady(s)}
+	ports := about.ports
+	if socket, listens, ok := p.copyOn(unit.Name(strings.TrimSuffix(string(name), "service")+"socket"), m); ok && len(listens.ports) > 0 {
+		ports, place.Unpublished = slices.Concat(ports, listens.ports), false
+		if s.Active == "inactive" && p.notReady(socket) == "" {
+			place.LeftOut = "" // the first connection starts it
+		}
+	}
+	place.Ports = portsAt(s.Address, ports)
+	return place, true
+}
+
+// copyOn returns the state of a unit's copy on a machine, and what its file there says.
+func (p *Picture) copyOn(name unit.Name, m registry.MachineID) (api.UnitState, About, bool) {
+	assigned, _ := p.View.Get(registry.AssignmentKey(m, name))
+	observed, _ := p.View.Get(registry.ObservedKey(m, name))
+	s, ok := p.unitState(m, assigned, observed)
+	if !ok {
+		return s, About{}, false
+	}
+	return s, p.aboutCopy(name, s.Hash, assigned), true
+}
+
+// aboutCopy is what the file of a unit's copy says. During an update that is not the unit's
+// newest file: it is the one that the machine has loaded, or else the one assigned to it.
+func (p *Picture) aboutCopy(name unit.Name, loaded unit.Hash, assigned registry.Record) About {
+	file := loaded
+	if _, there := p.View.Get(registry.FileKey(file)); !there {
+		a, _ := registry.Decode[registry.Assignment](assigned) // without a record there is no file
+		file = unit.Hash(a.GetFile())
+	}
+	if file == "" {
+		rec, _ := p.View.Get(registry.UnitKey(name))
+		u, _ := registry.Decode[registry.Unit](rec)
+		file = unit.Hash(u.GetFile())
+	}
+	return p.Files.About(p.View, file, name)
 }
 
 // outOfTouch reports whether most machines are silent. Then they are probably running and
@@ -102,16 +161,14 @@ func (p *Picture) doubt(m registry.MachineID) string {
 	return ""
 }
 
-// portsOf are the ports at which a unit can be reached on its machine.
-func (p *Picture) portsOf(name unit.Name) (ports []api.NamedPort) {
-	rec, _ := p.View.Get(registry.UnitKey(name))
-	u, err := registry.Decode[registry.Unit](rec)
-	if err != nil {
-		return nil
-	}
-	for _, port := range p.Files.About(p.View, unit.Hash(u.GetFile()), name).ports {
-		for n := port.Number; n <= port.Last && len(ports) < portsMax; n++ {
-			ports = append(ports, api.NamedPort{Number: n, Protocol: port.Protocol})
+// portsAt are the ports that answer at a machine's address; empty: it isn't known.
+func portsAt(address string, all []unit.Port) (ports []api.NamedPort) {
+	for _, port := range all {
+		if port.Address != "" && address != "" && port.Address != address {
+			continue
+		}
+		for n := int(port.Number); n <= int(port.Last) && len(ports) < portsMax; n++ {
+			ports = append(ports, api.NamedPort{Number: uint16(n), Protocol: port.Protocol})
 		}
 	}
 	return ports
@@ -120,7 +177,8 @@ func (p *Picture) portsOf(name unit.Name) (ports []api.NamedPort) {
 // portsMax limits how many ports of a range are reported.
 const portsMax = 64
 
-// WithName returns the units that have this name because of their file names.
+// WithName returns the units that have this name because of their file names, except
+// those with capitals, whose keys sort elsewhere.
 func (p *Picture) WithName(name string) (units []unit.Name) {
 	for _, some := range []string{name + ".service", name + "@"} {
 		for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix + some)) {
@@ -175,6 +233,19 @@ func FurtherName(name unit.Name, text []byte) string {
 	return o.Name
 }
 
+// NetworkNames is unit.File.NetworkNames of a unit's text. Most texts name no network, and
+// aren't parsed.
+func NetworkNames(name unit.Name, text []byte) map[string][]string {
+	if name.IsTemplate() || !bytes.Contains(text, []byte("Network")) && !bytes.Contains(text, []byte("--net")) {
+		return nil
+	}
+	loaded, err := container.Load(name, text)
+	if err != nil {
+		return nil // such a unit doesn't run
+	}
+	return loaded.File.NetworkNames(name)
+}
+
 // Lead says where each of these names leads. With no names it does so for all names
 // that units have.
 func (p *Picture) Lead(names []string) (all []api.NamedUnits) {
@@ -189,7 +260,10 @@ func (p *Picture) Lead(names []string) (all []api.NamedUnits) {
 	units := map[string]map[unit.Name][]registry.MachineID{}
 	for name, u := range p.StoredUnits() {
 		text, _ := p.View.Get(registry.FileKey(unit.Hash(u.GetFile())))
-		own, _ := name.Called()
+		own, ok := name.Called()
+		if !ok {
+			own = ""
+		}
 		for _, called := range []string{own, FurtherName(name, text.Value)} {
 			if called == "" || name.IsTemplate() {
 				continue
@@ -205,7 +279,7 @@ func (p *Picture) Lead(names []string) (all []api.NamedUnits) {
 	}
 	for _, name := range names {
 		name = strings.ToLower(name)
-		all = append(all, api.NamedUnits{Name: name, Places: p.Named(units[name])})
+		all = append(all, api.NamedUnits{Name: name, Places: p.Named(name, units[name])})
 	}
 	return all
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// further are the names that units have by Name= in their files, besides those of the files.
+// further is an index of names that can't be found by the keys of their units.
 type further struct {
 	of map[unit.Name]string
 	by map[string]map[unit.Name]bool
@@ -20,13 +20,8 @@ func newFurther() further {
 	return further{of: map[unit.Name]string{}, by: map[string]map[unit.Name]bool{}}
 }
 
-// note records a change of a unit's record.
-func (f further) note(name unit.Name, e registry.Event, view registry.View) {
-	called := ""
-	if u, err := registry.Decode[registry.Unit](e.Record); err == nil && !e.Deleted && u.GetTarget() != registry.Target_GONE {
-		file, _ := view.Get(registry.FileKey(unit.Hash(u.GetFile())))
-		called = picture.FurtherName(name, file.Value)
-	}
+// set records a unit's name; empty: it has none.
+func (f further) set(name unit.Name, called string) {
 	before := f.of[name]
 	if called == before {
 		return
@@ -57,11 +52,10 @@ func (d *directory) on(units []unit.Name) (names []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, u := range units {
-		called, _ := u.Called()
-		names = append(names, called, d.further.of[u])
+		names = append(names, d.namesOf(u)...)
 	}
 	slices.Sort(names)
-	names = slices.DeleteFunc(slices.Compact(names), func(n string) bool { return n == "" })
+	names = slices.Compact(names)
 	return names[:min(len(names), onMachineMax)]
 }
 
@@ -71,8 +65,8 @@ func (d *directory) claim(p *picture.Picture, c *checked, steps []step) error {
 	defer d.mu.Unlock()
 	claimed := map[string]unit.Name{} // by these changes
 	for _, s := range steps {
-		own, ok := s.name.Called()
-		if s.record == nil || s.record.GetTarget() == registry.Target_GONE || !ok {
+		own, _ := s.name.Called() // it needs no DNS name of its own to take another's by Name=
+		if s.record == nil || s.record.GetTarget() == registry.Target_GONE || s.name.Type() != "service" {
 			continue
 		}
 		wanted := []string{own}

@@ -36,7 +36,9 @@ type directory struct {
 	mu       sync.Mutex
 	names    map[string]*named
 	machines map[registry.MachineID]*namedMachine
-	further  further
+	further  further // by Name=
+	capital  further // of files whose names have capitals
+	aliases  aliases
 	seen     seen
 	judged   time.Time // when all these machines were looked at last
 }
@@ -53,8 +55,8 @@ type named struct {
 
 // namedMachine is a machine where units with such names were seen.
 type namedMachine struct {
-	names map[*named]bool
-	state string // as these names last saw it; empty: not computed yet
+	names map[*named]int // how many units of each
+	state string         // as these names last saw it; empty: not computed yet
 }
 
 // follower is one call.
@@ -65,7 +67,8 @@ type follower struct {
 }
 
 func newDirectory() directory {
-	return directory{names: map[string]*named{}, machines: map[registry.MachineID]*namedMachine{}, further: newFurther(), seen: newSeen()}
+	return directory{names: map[string]*named{}, machines: map[registry.MachineID]*namedMachine{},
+		further: newFurther(), capital: newFurther(), aliases: newAliases(), seen: newSeen()}
 }
 
 func newFollower() *follower {
@@ -80,24 +83,13 @@ func (d *directory) take(news registry.Changes, view registry.View) {
 		prefix, rest, _ := strings.Cut(e.Key, "/")
 		switch prefix + "/" {
 		case registry.UnitsPrefix:
-			name := unit.Name(rest)
-			before := d.further.of[name]
-			d.further.note(name, e, view)
-			d.unit(name)
-			if n := d.names[before]; n != nil && d.further.of[name] != before {
-				units := n.units
-				d.leaveMachines(n)
-				delete(units, name)
-				for other, on := range units {
-					d.add(n, other, on...)
-				}
-				n.changed()
-			}
+			d.index(unit.Name(rest), e, view)
+			d.unit(unit.Name(rest), view)
 		case registry.AssignmentsPrefix, registry.ObservedPrefix:
 			m, name, _ := registry.CutMachineUnit(rest)
 			d.seen.note(name, m, e.Deleted, view)
 			if len(d.names) > 0 {
-				d.unit(name, m)
+				d.unit(name, view)
 			}
 		case registry.AlivePrefix, registry.MachinesPrefix, registry.SettingsPrefix:
 			m, _, _ := strings.Cut(rest, "/")
@@ -108,44 +100,87 @@ func (d *directory) take(news registry.Changes, view registry.View) {
 	}
 }
 
-// unit notes a change of a unit, on a machine if one is named.
-func (d *directory) unit(name unit.Name, on ...registry.MachineID) {
-	called, _ := name.Called()
-	for _, called := range []string{called, d.further.of[name]} {
-		if n := d.names[called]; n != nil && !name.IsTemplate() {
-			d.add(n, name, on...)
+// index notes the names that a unit's changed record gives it.
+func (d *directory) index(name unit.Name, e registry.Event, view registry.View) {
+	var file registry.Record
+	if u, err := registry.Decode[registry.Unit](e.Record); err == nil && !e.Deleted && u.GetTarget() != registry.Target_GONE {
+		file, _ = view.Get(registry.FileKey(unit.Hash(u.GetFile())))
+	}
+	before := d.further.of[name]
+	d.further.set(name, picture.FurtherName(name, file.Value))
+	if n := d.names[before]; n != nil && d.further.of[name] != before {
+		d.untrack(n, name)
+		n.changed()
+	}
+	if called, ok := name.Called(); ok && called != name.Prefix() {
+		if e.Deleted {
+			called = ""
+		}
+		d.capital.set(name, called)
+	}
+	for _, network := range d.aliases.set(name, file, d.namesOf(name)) {
+		if n := d.names[api.NetworkName(network)]; n != nil {
 			n.changed()
 		}
 	}
 }
 
-// add notes that a unit has a name, and was seen on machines.
-func (d *directory) add(n *named, name unit.Name, on ...registry.MachineID) {
-	seen := n.units[name]
-	for _, m := range on {
-		if !slices.Contains(seen, m) {
-			seen = append(seen, m)
-			if d.machines[m] == nil {
-				d.machines[m] = &namedMachine{names: map[*named]bool{}}
-			}
-			d.machines[m].names[n] = true
-		}
+// namesOf are the names that a unit has in the whole cluster.
+func (d *directory) namesOf(name unit.Name) (names []string) {
+	if called, ok := name.Called(); ok {
+		names = append(names, called)
 	}
-	n.units[name] = seen
+	if called := d.further.of[name]; called != "" {
+		names = append(names, called)
+	}
+	return names
 }
 
-// leaveMachines forgets where the units of a name were seen, and which they are.
-func (d *directory) leaveMachines(n *named) {
-	for _, on := range n.units {
-		for _, m := range on {
-			if h := d.machines[m]; h != nil {
-				if delete(h.names, n); len(h.names) == 0 {
-					delete(d.machines, m)
-				}
-			}
+// unit notes a change of a unit, or of its copy on a machine.
+func (d *directory) unit(name unit.Name, view registry.View) {
+	if stem, ok := strings.CutSuffix(string(name), ".socket"); ok {
+		name = unit.Name(stem + ".service") // which is reached at the socket's ports
+	}
+	for _, called := range d.namesOf(name) {
+		if n := d.names[called]; n != nil {
+			d.track(n, name, view)
+			n.changed()
 		}
 	}
-	n.units = map[unit.Name][]registry.MachineID{}
+}
+
+// track notes on which machines a unit with a name has records now. A unit of which nothing
+// is left is forgotten.
+func (d *directory) track(n *named, name unit.Name, view registry.View) {
+	on := d.seen.on(name)
+	if len(on) > 0 && slices.Equal(on, n.units[name]) {
+		return
+	}
+	d.untrack(n, name)
+	if _, known := view.Get(registry.UnitKey(name)); name.IsTemplate() || !known && len(on) == 0 {
+		return
+	}
+	n.units[name] = on
+	for _, m := range on {
+		if d.machines[m] == nil {
+			d.machines[m] = &namedMachine{names: map[*named]int{}}
+		}
+		d.machines[m].names[n]++
+	}
+}
+
+// untrack undoes track.
+func (d *directory) untrack(n *named, name unit.Name) {
+	for _, m := range n.units[name] {
+		h := d.machines[m]
+		if h.names[n]--; h.names[n] == 0 {
+			delete(h.names, n)
+		}
+		if len(h.names) == 0 {
+			delete(d.machines, m)
+		}
+	}
+	delete(n.units, name)
 }
 
 func (n *named) changed() {
@@ -187,10 +222,8 @@ func (d *directory) follow(f *follower, names []string, see func() *picture.Pict
 	}
 	p := see()
 	for _, n := range unknown {
-		for _, name := range append(p.WithName(n.name), d.further.units(n.name)...) {
-			if !name.IsTemplate() {
-				d.add(n, name, d.seen.on(name)...)
-			}
+		for _, name := range slices.Concat(p.WithName(n.name), d.capital.units(n.name), d.further.units(n.name)) {
+			d.track(n, name, p.View)
 		}
 	}
 }
@@ -202,7 +235,9 @@ func (d *directory) leave(f *follower) {
 	for n := range f.told {
 		if delete(n.followers, f); len(n.followers) == 0 {
 			delete(d.names, n.name)
-			d.leaveMachines(n)
+			for name := range n.units {
+				d.untrack(n, name)
+			}
 		}
 	}
 }
@@ -258,7 +293,11 @@ func (d *directory) find(n *named, p *picture.Picture) {
 			d.machines[m].note(p.Machine(m).State)
 		}
 	}
-	line, _ := json.Marshal(api.NamedUnits{Name: n.name, Places: p.Named(n.units)}) // it always has a JSON form
+	found := api.NamedUnits{Name: n.name, Places: p.Named(n.name, n.units)}
+	if network, ok := strings.CutPrefix(n.name, api.NetworkPrefix); ok {
+		found.Aliases = d.aliases.on(network)
+	}
+	line, _ := json.Marshal(found) // it always has a JSON form
 	if line = append(line, '\n'); !bytes.Equal(line, n.line) {
 		n.line = line
 		n.version++

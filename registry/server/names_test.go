@@ -19,7 +19,7 @@ const apiUnit = "[Container]\nImage=api\nPublishPort=8090:80\n"
 
 func told(n api.NamedUnits) string {
 	var b strings.Builder
-	b.WriteString(n.Name)
+	b.WriteString(strings.Join(append([]string{n.Name}, n.Aliases...), " "))
 	for _, at := range n.Places {
 		fmt.Fprintf(&b, " [%s %s", at.Unit, at.Hostname)
 		for _, p := range at.Ports {
@@ -238,4 +238,104 @@ func TestN05_NamesHaveTheirOwnSocket(t *testing.T) {
 			t.Errorf("at %s are %q, want %q", address, got, want)
 		}
 	}
+}
+
+// first is what a name leads to for somebody who has not followed it.
+func (r *rig) first(name string) string {
+	r.t.Helper()
+	var found api.NamedUnits
+	for n, err := range r.client.Names(r.ctx, api.NamesRequest{Names: []string{name}}) {
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		found = n
+	}
+	return told(found)
+}
+
+// running has a unit run on machine A with a text, which is assigned to it there.
+func (r *rig) running(name unit.Name, text string) {
+	file := string(unit.HashOf([]byte(text)))
+	r.put(registry.AssignmentKey(machineA, name), &registry.Assignment{Target: registry.Target_LAUNCHED, File: file})
+	r.put(registry.ObservedKey(machineA, name), &registry.Observed{Active: "active", File: file, Incarnation: "boot-" + string(machineA)})
+}
+
+func TestNamesDescribeTheRunningCopy(t *testing.T) {
+	r := newRig(t)
+	const newer = "[Container]\nImage=api\nPublishPort=65535:80\nPublishPort=127.0.0.2:9000:90\n"
+	r.mustSubmit(apiUnit, api.TargetLaunched, "other.service") // keeps the older file
+	r.mustSubmit(newer, api.TargetLaunched, "api.service")
+	r.running("api.service", apiUnit)
+	until := follow(t, r.client, "api")
+	until("api [api.service alpha 8090/tcp]")
+	r.put(registry.AssignmentKey(machineA, "api.service"), &registry.Assignment{Target: registry.Target_LAUNCHED, File: string(unit.HashOf([]byte(newer)))})
+	if got := r.first("api"); got != "api [api.service alpha 8090/tcp]" {
+		t.Errorf("before the machine has restarted it: %s", got)
+	}
+	r.running("api.service", newer)
+	until("api [api.service alpha 65535/tcp]")
+}
+
+func TestNamesWithCapitals(t *testing.T) {
+	r := newRig(t)
+	r.mustSubmit(web, api.TargetLaunched, "My_App.service", "Web@A.service")
+	r.running("My_App.service", web)
+	for name, want := range map[string]string{"my_app": "my_app [My_App.service alpha]", "WEB": "web [Web@A.service : it is on no machine]"} {
+		if got := r.first(name); got != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+	r.mustSubmit(web, api.TargetLaunched, "my_app.service")
+	if got, want := r.first("my_app"), "my_app [My_App.service alpha: the name belongs to my_app; set Name=] [my_app.service : it is on no machine]"; got != want {
+		t.Errorf("two spellings: %s, want %s", got, want)
+	}
+	if _, err := r.submit(web+"[X-Cluster]\nName=my_app\n", api.TargetLaunched, "shop.api.service"); err == nil {
+		t.Error("a unit without a name of its own takes another's")
+	}
+}
+
+// A timer is not its service, and a socket only adds its ports.
+func TestNamesOfSocketsAndTimers(t *testing.T) {
+	r := newRig(t)
+	const timer, socket = "[Timer]\nOnCalendar=daily\n", "[Socket]\nListenStream=7000\n"
+	until := follow(t, r.client, "web")
+	r.mustSubmit(web, api.TargetLoaded, "web.service")
+	r.mustSubmit(timer, api.TargetLaunched, "web.timer")
+	r.running("web.timer", timer)
+	r.assign(machineA, "web.service", registry.Target_LOADED)
+	r.observe(machineA, "web.service", "inactive", "dead")
+	until("web [web.service alpha: it is inactive]")
+	r.mustSubmit(socket, api.TargetLaunched, "web.socket")
+	r.running("web.socket", socket)
+	until("web [web.service alpha 7000/tcp]")
+}
+
+func TestFollowedNameForgetsWhatIsGone(t *testing.T) {
+	r := newRig(t)
+	until := follow(t, r.client, "api")
+	r.mustSubmit(apiUnit, api.TargetLaunched, "api@1.service")
+	r.running("api@1.service", apiUnit)
+	until("api [api@1.service alpha 8090/tcp]")
+	for _, key := range []string{registry.UnitKey("api@1.service"), registry.AssignmentKey(machineA, "api@1.service"), registry.ObservedKey(machineA, "api@1.service")} {
+		r.write(registry.Op{Delete: registry.Single(key)})
+	}
+	until("api")
+	d := &r.control.directory
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if units := d.names["api"].units; len(units)+len(d.machines) > 0 {
+		t.Errorf("still tracked: %v on %d machines", units, len(d.machines))
+	}
+}
+
+// Aliases are known from the moment their unit is submitted.
+func TestAliasesOfANetwork(t *testing.T) {
+	r := newRig(t)
+	until := follow(t, r.client, api.NetworkName("Stg"))
+	until("network:stg")
+	r.mustSubmit("[Container]\nImage=redis\nNetwork=Stg\nNetworkAlias=cache\n", "", "stg-cache.service")
+	r.mustSubmit("[Container]\nImage=db\nNetwork=Stg\nContainerName=db\n", "", "db.service")
+	until("network:stg cache systemd-stg-cache")
+	r.write(registry.Op{Delete: registry.Single(registry.UnitKey("stg-cache.service"))})
+	until("network:stg")
 }
