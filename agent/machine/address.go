@@ -13,6 +13,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/vishvananda/netlink"
+
+	"github.com/clusterd/clusterd/agent/network/dump"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -77,11 +81,16 @@ type located struct {
 // own returns all of this machine's addresses, those that last first.
 func own(root string) []located {
 	var all []located
-	interfaces, _ := net.Interfaces() // what is missing is reported later
-	for _, i := range interfaces {
-		list, _ := i.Addrs()
-		for _, a := range list {
-			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+	links, addresses, _ := dump.Interfaces() // what is missing is reported later
+	slices.SortFunc(links, func(a, b netlink.Link) int { return a.Attrs().Index - b.Attrs().Index })
+	for _, link := range links {
+		i := link.Attrs()
+		for _, a := range addresses {
+			if a.LinkIndex != i.Index {
+				continue
+			}
+			mask := cmp.Or(a.Peer, a.IPNet).Mask // on a point-to-point link it is given with the peer
+			if prefix, err := netip.ParsePrefix((&net.IPNet{IP: a.IP, Mask: mask}).String()); err == nil {
 				all = append(all, located{on: i.Name, prefix: prefix, apart: i.Flags&net.FlagUp == 0 || i.Flags&net.FlagLoopback != 0})
 			}
 		}
