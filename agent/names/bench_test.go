@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/clusterd/clusterd/registry/api"
 )
 
 // BenchmarkAnswer asks for a name that is known already, here and of dnsmasq, one question
@@ -41,7 +43,7 @@ func BenchmarkAnswer(b *testing.B) {
 			b.Fatal(err)
 		}
 		book := NewBook(nil, slog.New(slog.DiscardHandler))
-		book.names["api"] = &page{known: true, places: apiPlaces[:1]}
+		book.names["api"] = &page{known: true, found: api.NamedUnits{Places: apiPlaces[:1]}}
 		s := NewServer(Config{Zone: "cluster.internal.", Book: book, Callers: NewCallers(netip.Addr.IsLoopback), Log: book.log})
 		ctx, cancel := context.WithCancel(b.Context())
 		ended := make(chan error)

@@ -49,11 +49,13 @@ type Book struct {
 
 // page is what is known of one name.
 type page struct {
-	told   chan struct{} // closed by the first news of it
-	known  bool
-	places []api.Place
-	asked  time.Time
+	told  chan struct{} // closed by the first news of it
+	known bool
+	found api.NamedUnits
+	asked time.Time
 }
+
+func (p *page) empty() bool { return len(p.found.Places)+len(p.found.Aliases) == 0 }
 
 // NewBook makes an empty book. Run fills it with what is asked for.
 func NewBook(source Source, log *slog.Logger) *Book {
@@ -63,32 +65,32 @@ func NewBook(source Source, log *slog.Logger) *Book {
 // Look returns where a name leads, nowhere if no unit has it. A name that wasn't asked
 // for lately needs a call to a control machine, and Look waits for that until ctx ends.
 // It doesn't wait if the control machine has just been lost, unless told to.
-func (b *Book) Look(ctx context.Context, name string, patient bool) ([]api.Place, error) {
+func (b *Book) Look(ctx context.Context, name string, patient bool) (api.NamedUnits, error) {
 	b.mu.Lock()
 	p := b.names[name]
 	if p == nil {
 		b.makeRoom()
-		p = &page{told: make(chan struct{})}
+		p = &page{told: make(chan struct{}), found: api.NamedUnits{Name: name}}
 		b.names[name] = p
 		b.wake()
 	}
 	p.asked = time.Now()
-	known, places, lost := p.known, p.places, b.lost
+	known, found, lost := p.known, p.found, b.lost
 	b.mu.Unlock()
 	switch {
 	case known:
-		return places, nil
+		return found, nil
 	case lost && !patient:
-		return nil, errAway
+		return api.NamedUnits{}, errAway
 	}
 	select {
 	case <-p.told:
 	case <-ctx.Done():
-		return nil, errAway
+		return api.NamedUnits{}, errAway
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return p.places, nil
+	return p.found, nil
 }
 
 func (b *Book) wake() {
@@ -107,8 +109,7 @@ func (b *Book) makeRoom() {
 	var worst string
 	for name, p := range b.names {
 		w := b.names[worst]
-		if w == nil || len(p.places) == 0 && len(w.places) > 0 ||
-			(len(p.places) == 0) == (len(w.places) == 0) && p.asked.Before(w.asked) {
+		if w == nil || p.empty() && !w.empty() || p.empty() == w.empty() && p.asked.Before(w.asked) {
 			worst = name
 		}
 	}
@@ -173,11 +174,12 @@ func wait(ctx context.Context, d time.Duration) bool {
 }
 
 // forget drops names that nobody has asked for lately, and says whether there were some.
+// While no control machine answers all are kept: they could not be learned again.
 func (b *Book) forget(now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := len(b.names)
-	maps.DeleteFunc(b.names, func(_ string, p *page) bool { return now.Sub(p.asked) > forgetAfter })
+	maps.DeleteFunc(b.names, func(_ string, p *page) bool { return !b.lost && now.Sub(p.asked) > forgetAfter })
 	return len(b.names) < before
 }
 
@@ -208,7 +210,7 @@ func (b *Book) take(ctx context.Context, names []string, caughtUp func()) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if err != nil && api.ExitCode(err) != api.ExitNoAnswer { // the control machine is from a release without names
+	if err != nil && api.IDOf(err) == api.OlderClusterd { // a release without names: no unit has one
 		for _, name := range names {
 			if p := b.names[name]; p != nil && !p.known {
 				p.known = true
@@ -236,7 +238,7 @@ func (b *Book) note(n api.NamedUnits) {
 	if p == nil {
 		return // forgotten meanwhile
 	}
-	if p.places = n.Places; !p.known {
+	if p.found = n; !p.known {
 		p.known = true
 		close(p.told)
 	}

@@ -29,6 +29,9 @@ const (
 	// remembered that one of them may ask.
 	callersMax = 4096
 	insideFor  = 5 * time.Second
+	// outsideFor is how long a refusal is remembered. It may come from a failed listing, so it
+	// must be over when a resolver asks again.
+	outsideFor = 500 * time.Millisecond
 )
 
 type caller struct {
@@ -55,7 +58,7 @@ func (c *Callers) find(address netip.Addr) *caller {
 		from = &caller{questions: rate.NewLimiter(questionsMax, questionsMax/10)}
 		c.known[address] = from
 	}
-	if now.Sub(from.looked) > insideFor {
+	if age := now.Sub(from.looked); age > insideFor || !from.inside && age > outsideFor {
 		from.inside, from.looked = c.inside(address), now
 	}
 	if !from.inside {

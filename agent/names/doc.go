@@ -7,6 +7,9 @@
 // behind the DNS, and passes every other question on to the machine's own name servers,
 // and its answer back.
 //
+// A name of ours leads nowhere else while its unit is down: not through the machine's search
+// domains, and not from an alias on a container network to the cluster's unit of that name.
+//
 // The DNS itself is the work of github.com/miekg/dns. Which units a name has, and which of
 // them are healthy, is decided at the control machine, see
 // [github.com/clusterd/clusterd/registry/picture.Picture.Named].

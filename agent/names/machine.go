@@ -16,6 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/network/dump"
 )
 
 // Where the server is reached. Programs of the machine use Near, which is always there: a
@@ -84,7 +85,18 @@ func home() (netlink.Link, error) {
 
 // tellResolved makes systemd-resolved ask us for the cluster's names, and for nothing else.
 func (z Zone) tellResolved() error {
-	for _, args := range [][]string{{"dns", resolvedLink, Far.String()}, {"domain", resolvedLink, "~" + string(z)}, {"default-route", resolvedLink, "no"}} {
+	domains := []string{"domain", resolvedLink, "~" + string(z)}
+	for _, search := range (&others{file: "/etc/resolv.conf"}).searchList() {
+		if appended, ok := z.appended(search); ok {
+			domains = append(domains, "~"+appended)
+		}
+	}
+	for _, args := range [][]string{
+		// A link takes these from resolved.conf unless it has its own, and our server has neither.
+		{"dnsovertls", resolvedLink, "no"}, {"dnssec", resolvedLink, "no"},
+		{"llmnr", resolvedLink, "no"}, {"mdns", resolvedLink, "no"},
+		{"dns", resolvedLink, Far.String()}, domains, {"default-route", resolvedLink, "no"},
+	} {
 		if out, err := exec.Command("resolvectl", args...).CombinedOutput(); err != nil {
 			return fmt.Errorf("tell systemd-resolved of the domain %s: resolvectl %s: %w: %s", z, args[0], err, strings.TrimSpace(string(out)))
 		}
@@ -118,18 +130,14 @@ func Inside(a netip.Addr) bool {
 	if a.IsLoopback() {
 		return true
 	}
-	links, err := netlink.LinkList()
-	if err != nil {
-		return false
-	}
-	bridges := map[int]bool{} // that containers are on
+	links, addresses, _ := dump.Interfaces() // an address that was found counts, whatever else is missing
+	bridges := map[int]bool{}                // that containers are on
 	for _, l := range links {
 		if strings.HasPrefix(l.Attrs().Name, network.CablePrefix) {
 			bridges[l.Attrs().MasterIndex] = true
 		}
 	}
-	addresses, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
-	return err == nil && slices.ContainsFunc(addresses, func(has netlink.Addr) bool {
+	return slices.ContainsFunc(addresses, func(has netlink.Addr) bool {
 		return has.IP.Equal(a.AsSlice()) || bridges[has.LinkIndex] && has.Contains(a.AsSlice())
 	})
 }

@@ -23,6 +23,7 @@ type others struct {
 	mu      sync.Mutex
 	read    time.Time // the file's time when it was read
 	servers []string
+	search  []string // in lower case, with the last dot
 }
 
 const (
@@ -30,6 +31,8 @@ const (
 	nextAfter = time.Second
 	// othersMax is how long an answer may take; resolvers wait five seconds.
 	othersMax = 4900 * time.Millisecond
+	// domainsMax bounds how many search domains are remembered.
+	domainsMax = 64
 )
 
 // errAlone says that the machine has no name servers of its own.
@@ -56,7 +59,23 @@ func (o *others) list() ([]string, error) {
 			o.servers = append(o.servers, net.JoinHostPort(server, o.port))
 		}
 	}
+	// Containers keep the list that the file had at their start, so earlier domains stay.
+	search := slices.Clone(o.search)
+	for _, domain := range config.Search {
+		if domain = dns.CanonicalName(domain); domain != "." && !slices.Contains(search, domain) {
+			search = append(search, domain)
+		}
+	}
+	o.search = search[max(0, len(search)-domainsMax):]
 	return o.servers, nil
+}
+
+// searchList returns the machine's search domains, those it had earlier too.
+func (o *others) searchList() []string {
+	_, _ = o.list() // without the file there are no new ones
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.search
 }
 
 // ask passes a question on and returns the answer as it came, except for its id.

@@ -55,7 +55,7 @@ func (b *Book) leadTo(address string) (names []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for name, p := range b.names {
-		if leads(p.places, address) {
+		if leads(p.found.Places, address) {
 			names = append(names, name)
 		}
 	}

@@ -34,7 +34,7 @@ func (b *Book) Open(file string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, n := range saved[:min(len(saved), namesMax)] {
-		b.names[n.Name] = &page{told: told, known: true, places: n.Places, asked: time.Now()}
+		b.names[n.Name] = &page{told: told, known: true, found: n, asked: time.Now()}
 	}
 	b.wake()
 	return nil
@@ -57,9 +57,9 @@ func (b *Book) save(file string) error {
 	b.dirty = false
 	known := []api.NamedUnits{}
 	if dirty {
-		for name, p := range b.names {
+		for _, p := range b.names {
 			if p.known {
-				known = append(known, api.NamedUnits{Name: name, Places: p.places})
+				known = append(known, p.found)
 			}
 		}
 	}

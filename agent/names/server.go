@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"time"
@@ -19,6 +18,8 @@ type Config struct {
 	Book *Book
 	// Resolv is the file with the machine's own name servers, /etc/resolv.conf.
 	Resolv string
+	// Attached is the file with the networks of containers, see network.Dir.AttachedFile.
+	Attached string
 	// Callers says who may ask.
 	Callers *Callers
 	Log     *slog.Logger
@@ -27,12 +28,14 @@ type Config struct {
 // Server answers questions for names.
 type Server struct {
 	Config
-	others others
+	others   others
+	attached attached
+	searches searches
 }
 
 // NewServer makes a server that is reached at these addresses.
 func NewServer(c Config, at ...netip.Addr) *Server {
-	return &Server{Config: c, others: others{file: c.Resolv, ours: at, port: "53"}}
+	return &Server{Config: c, others: others{file: c.Resolv, ours: at, port: "53"}, attached: attached{file: c.Attached}}
 }
 
 const (
@@ -90,7 +93,8 @@ func (s *Server) Serve(ctx context.Context, packets []*net.UDPConn, streams []ne
 // reply answers a question, or lets the machine's own servers answer it.
 func (s *Server) reply(ctx context.Context, w dns.ResponseWriter, r *dns.Msg) {
 	if r.Opcode == dns.OpcodeQuery && r.Question[0].Qclass == dns.ClassINET {
-		if m := s.own(ctx, r); m != nil {
+		from, _ := netip.ParseAddrPort(w.RemoteAddr().String()) // UDP and TCP have no other form
+		if m := s.own(ctx, r, from.Addr().Unmap()); m != nil {
 			m.Compress = true
 			m.Truncate(int(sizeFor(w.RemoteAddr().Network(), r)))
 			s.write(w.WriteMsg(m))
@@ -134,60 +138,4 @@ func sizeFor(network string, r *dns.Msg) uint16 {
 		return max(opt.UDPSize(), dns.MinMsgSize)
 	}
 	return dns.MinMsgSize
-}
-
-// own returns the answer to a question about the cluster's names; nil: it isn't one.
-func (s *Server) own(ctx context.Context, r *dns.Msg) *dns.Msg {
-	m := new(dns.Msg).SetReply(r)
-	m.Authoritative, m.RecursionAvailable = true, true
-	if opt := r.IsEdns0(); opt != nil {
-		m.SetEdns0(dns.DefaultMsgSize, opt.Do())
-	}
-	asked := r.Question[0]
-	if asked.Qtype == dns.TypePTR {
-		if address, ok := reversed(asked.Name); ok {
-			inner, cancel := context.WithTimeout(ctx, guessMax)
-			defer cancel()
-			for _, name := range s.Book.At(inner, address) {
-				m.Answer = append(m.Answer, &dns.PTR{Hdr: header(asked.Name, dns.TypePTR), Ptr: name + "." + string(s.Zone)})
-			}
-		}
-		if len(m.Answer) == 0 {
-			return nil
-		}
-		return m
-	}
-	q, ours := s.Zone.read(asked.Name)
-	if !ours {
-		return nil
-	}
-	if q.name != "" {
-		most := guessMax
-		if q.inZone {
-			most = lookMax
-		}
-		inner, cancel := context.WithTimeout(ctx, most)
-		defer cancel()
-		places, err := s.Book.Look(inner, q.name, q.inZone)
-		places = q.choose(places)
-		switch {
-		case len(places) == 0 && !q.inZone:
-			return nil
-		case errors.Is(err, errAway):
-			m.Rcode = dns.RcodeServerFailure
-			return m
-		case len(places) == 0:
-			m.Rcode = dns.RcodeNameError
-		default:
-			// Programs take the first, so the order is shuffled.
-			rand.Shuffle(len(places), func(i, j int) { places[i], places[j] = places[j], places[i] })
-			var extra []dns.RR
-			m.Answer, extra = s.Zone.answer(asked, q, places)
-			m.Extra = append(m.Extra, extra...)
-		}
-	}
-	if len(m.Answer) == 0 {
-		m.Ns = []dns.RR{s.Zone.authority()}
-	}
-	return m
 }

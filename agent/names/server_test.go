@@ -26,7 +26,8 @@ type directory struct {
 	mu      sync.Mutex
 	places  map[string][]api.Place
 	away    bool
-	old     bool // it knows nothing of names
+	fault   error // with which it answers
+	aliases map[string][]string
 	changed chan struct{}
 	asked   []int // how many names each call asked for
 }
@@ -46,14 +47,14 @@ func (d *directory) Names(ctx context.Context, r api.NamesRequest) iter.Seq2[api
 		d.mu.Unlock()
 		for {
 			d.mu.Lock()
-			away, old, changed := d.away, d.old, d.changed
+			away, fault, changed := d.away, d.fault, d.changed
 			var news []api.NamedUnits
 			for _, n := range r.Names {
-				news = append(news, api.NamedUnits{Name: n, Places: d.places[n]})
+				news = append(news, api.NamedUnits{Name: n, Places: d.places[n], Aliases: d.aliases[n]})
 			}
 			d.mu.Unlock()
-			if old {
-				yield(api.NamedUnits{}, &api.Problem{Exit: api.ExitUnknown})
+			if fault != nil {
+				yield(api.NamedUnits{}, fault)
 				return
 			}
 			if away {
@@ -97,6 +98,7 @@ type rig struct {
 	address   string
 	book      *Book
 	resolv    string // the file that says whom else to ask
+	attached  string // the file with the networks of containers
 }
 
 func newRig(t *testing.T) *rig {
@@ -104,7 +106,8 @@ func newRig(t *testing.T) *rig {
 	log := slog.New(slog.DiscardHandler)
 	r.book = NewBook(r.directory, log)
 	r.resolv = filepath.Join(t.TempDir(), "resolv.conf")
-	if err := os.WriteFile(r.resolv, []byte("nameserver "+Near.String()+"\nnameserver 127.0.0.9\n"), 0o644); err != nil {
+	r.attached = filepath.Join(t.TempDir(), "networks")
+	if err := os.WriteFile(r.resolv, []byte("nameserver "+Near.String()+"\nnameserver 127.0.0.9\nsearch Corp.Example\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -113,7 +116,7 @@ func newRig(t *testing.T) *rig {
 	running.Go(func() { r.book.Run(ctx) })
 	packets, stream := listenAt(t, "127.0.0.1")
 	r.address = stream.Addr().String()
-	s := NewServer(Config{Zone: "cluster.internal.", Book: r.book, Resolv: r.resolv, Callers: NewCallers(netip.Addr.IsLoopback), Log: log}, Near, Far)
+	s := NewServer(Config{Zone: "cluster.internal.", Book: r.book, Resolv: r.resolv, Attached: r.attached, Callers: NewCallers(netip.Addr.IsLoopback), Log: log}, Near, Far)
 	s.others.port = r.others(ctx, &running)
 	running.Go(func() {
 		if err := s.Serve(ctx, []*net.UDPConn{packets}, []net.Listener{stream}); err != nil {
@@ -139,7 +142,7 @@ func listenAt(t *testing.T, address string) (*net.UDPConn, net.Listener) {
 }
 
 // others serves what the machine's own name server has: example.org, with an answer that
-// no packet holds, and a service of the domain "com" that is called api, too.
+// no packet holds, and one address for db and for every name below corp.example.
 func (r *rig) others(ctx context.Context, running *sync.WaitGroup) (port string) {
 	packets, stream := listenAt(r.t, "127.0.0.9")
 	handler := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
@@ -152,6 +155,9 @@ func (r *rig) others(ctx context.Context, running *sync.WaitGroup) (port string)
 			if m.Rcode == dns.RcodeSuccess {
 				m.Answer = append(m.Answer, &dns.A{Hdr: header("example.org.", dns.TypeA), A: net.IPv4(192, 0, 2, byte(i))})
 			}
+		}
+		if name := q.Question[0].Name; name == "db." || strings.HasSuffix(name, ".corp.example.") {
+			m.Rcode, m.Answer = dns.RcodeSuccess, address(name, stranger, dns.TypeA)
 		}
 		m.Truncate(int(sizeFor(w.RemoteAddr().Network(), q)))
 		if err := w.WriteMsg(m); err != nil {
@@ -260,7 +266,7 @@ func TestN03_EachPlaceIsFirstAtTimes(t *testing.T) {
 // A control machine that was not upgraded yet doesn't block the lookup of other names.
 func TestN05_OldControlMachines(t *testing.T) {
 	r := newRig(t)
-	r.directory.change(func() { r.directory.old = true })
+	r.directory.change(func() { r.directory.fault = api.OlderClusterd.Errorf("no such path") })
 	if m := r.ask("udp", "api.cluster.internal.", dns.TypeA); m.Rcode != dns.RcodeNameError {
 		t.Errorf("a name of the cluster: %s", dns.RcodeToString[m.Rcode])
 	}

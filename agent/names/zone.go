@@ -7,6 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -19,6 +20,8 @@ type question struct {
 	one      string // one of them; empty: all
 	protocol string // whose ports are asked for; empty: any
 	inZone   bool   // nobody else has an answer
+	short    string // all that was asked for, without the cluster's domain and the last dot
+	searched bool   // the domain was added by the resolver of a container on a named network
 }
 
 // read takes a question apart. One for a name without the domain may be meant for others.
@@ -29,6 +32,10 @@ func (z Zone) read(asked string) (q question, ours bool) {
 		asked = asked[:len(asked)-len(z)]
 	}
 	labels := strings.FieldsFunc(asked, func(r rune) bool { return r == '.' })
+	if last := len(labels) - 1; q.inZone && last > 0 && labels[last] == network.SearchLabel {
+		q.searched, labels = true, labels[:last]
+	}
+	q.short = strings.Join(labels, ".")
 	for len(labels) > 1 && labels[0][0] == '_' { // _http._tcp.api
 		q.protocol, labels = labels[0][1:], labels[1:]
 	}
@@ -105,6 +112,24 @@ func header(name string, qtype uint16) dns.RR_Header {
 // authority is the record that comes with "there is none".
 func (z Zone) authority() dns.RR {
 	return &dns.SOA{Hdr: header(string(z), dns.TypeSOA), Ns: string(z), Mbox: "hostmaster." + string(z), Serial: 1, Refresh: 1, Retry: 1, Expire: 1}
+}
+
+// apex returns the records of the domain itself. It is its own name server, as in RFC 6303,
+// and its address lets anybody test that look-ups arrive here.
+func (z Zone) apex(asked dns.Question) []dns.RR {
+	switch asked.Qtype {
+	case dns.TypeSOA:
+		return []dns.RR{z.authority()}
+	case dns.TypeNS:
+		return []dns.RR{&dns.NS{Hdr: header(string(z), dns.TypeNS), Ns: string(z)}}
+	}
+	return address(asked.Name, Far.String(), asked.Qtype)
+}
+
+// appended is the domain in which a resolver looks for full names of the cluster after it has
+// appended a search domain. It is false for a zone of one label: lan.example.com may well exist.
+func (z Zone) appended(search string) (string, bool) {
+	return string(z) + search, dns.CountLabel(string(z)) > 1
 }
 
 // reversed is the address that a name such as 5.0.0.10.in-addr.arpa. asks for.

@@ -188,7 +188,7 @@ func etcContents(s Spec) map[string]string {
 	for _, line := range s.Names.Hosts {
 		hosts += line + "\n"
 	}
-	return map[string]string{"hosts": hosts, "hostname": s.Hostname + "\n", "resolv.conf": s.Names.resolv(resolvFor(s.Network)), localtime: s.Zone}
+	return map[string]string{"hosts": hosts, "hostname": s.Hostname + "\n", "resolv.conf": resolvOf(s), localtime: s.Zone}
 }
 
 // ask says whether n asks for something that a file of shelf.EtcFiles has to tell.

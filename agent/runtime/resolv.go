@@ -8,6 +8,39 @@ import (
 	"github.com/clusterd/clusterd/agent/sheet"
 )
 
+// resolvOf is the resolv.conf of a container.
+func resolvOf(s Spec) string {
+	text := s.Names.resolv(resolvFor(s.Network))
+	if s.Network != NetworkBridge || len(s.Bridge.Joins) == 0 || len(s.Names.Servers) > 0 {
+		return text
+	}
+	cluster, _ := sheet.ReadFile(network.NamesFile) // without it there is no cluster's name server
+	return markSearch(text, string(cluster))
+}
+
+// markSearch puts network.SearchLabel before the cluster's domain in the search list of a
+// resolv.conf, if that has the domain.
+func markSearch(resolv, cluster string) string {
+	_, domain, ok := strings.Cut(cluster, "\nsearch ")
+	if !ok {
+		return resolv
+	}
+	domain = strings.TrimSpace(domain)
+	var text strings.Builder
+	for line := range strings.Lines(resolv) {
+		if f := strings.Fields(line); len(f) > 1 && f[0] == "search" {
+			for i := range f {
+				if strings.EqualFold(strings.TrimSuffix(f[i], "."), domain) {
+					f[i] = network.SearchLabel + "." + domain
+				}
+			}
+			line = strings.Join(f, " ") + "\n"
+		}
+		text.WriteString(line)
+	}
+	return text.String()
+}
+
 // resolvFor is the resolv.conf of containers on a network that ask for nothing else.
 func resolvFor(kind string) string {
 	read := func(file string) string {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/agent/names"
+	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -74,6 +75,10 @@ func serveNames(ctx context.Context, file string, log *slog.Logger) error {
 		return err
 	}
 	defer client.Close()
+	networks, err := network.Open(network.RunDir)
+	if err != nil {
+		return err
+	}
 	book := names.NewBook(client, log)
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -88,7 +93,8 @@ func serveNames(ctx context.Context, file string, log *slog.Logger) error {
 	}
 	running.Go(func() { book.Run(ctx) })
 	server := names.NewServer(names.Config{
-		Zone: zone, Book: book, Resolv: "/etc/resolv.conf", Callers: names.NewCallers(names.Inside), Log: log,
+		Zone: zone, Book: book, Resolv: "/etc/resolv.conf", Attached: networks.AttachedFile(),
+		Callers: names.NewCallers(names.Inside), Log: log,
 	}, names.Near, names.Far)
 	return server.Serve(ctx, packets, streams)
 }

@@ -1,0 +1,58 @@
+package network
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// SearchLabel, before the cluster's domain, is the search domain of containers on named
+// networks. By it the cluster's name server tells a short name, which may be an alias on the
+// network, from the same name written in full.
+const SearchLabel = "via-search"
+
+// AttachedFile is where the cluster's name server, which can't read the records, finds the
+// networks of the containers in this network namespace. Each line has an address of a
+// container, and then all names of all its networks.
+func (d *Dir) AttachedFile() string {
+	return filepath.Join(filepath.Dir(NamesFile), "networks."+filepath.Base(d.own))
+}
+
+// attached is the text of AttachedFile.
+func attached(s State, live []Record) string {
+	var text strings.Builder
+	for _, r := range live {
+		var names []string
+		for _, e := range r.Ends {
+			if n, ok := s.Net(e.Network); ok && e.Network != "" {
+				names = slices.Concat(names, []string{n.Name}, n.Aliases)
+			}
+		}
+		for _, e := range r.Ends {
+			text.WriteString(e.Address.String() + " " + strings.Join(names, " ") + "\n")
+		}
+	}
+	return text.String()
+}
+
+// PutAttached brings AttachedFile up to date, on a machine of a cluster. The lock is held.
+func (d *Dir) PutAttached(s State, live []Record) error {
+	file, text := d.AttachedFile(), attached(s, live)
+	if old, _ := os.ReadFile(file); string(old) == text { // no file is no container
+		return nil
+	}
+	err := os.WriteFile(file+".new", []byte(text), 0o644)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = os.Chmod(file+".new", 0o644) // whatever the unit's UMask= is
+	}
+	if err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
+}
