@@ -1,11 +1,13 @@
 package main
 
 import (
+	"net"
 	"os"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/agent/network"
 )
@@ -15,6 +17,7 @@ func TestFirewallReload(t *testing.T) {
 	onMachines(t, []machineTest{
 		{"without the table nothing unpublished is reached", testClosedWithoutTable},
 		{"the watcher restores the rules", testWatch},
+		{"a UDP flow that began without the table reaches its port", testFlowAfterReload},
 		{"marks and filters of others are kept", testOthersMarks},
 	})
 }
@@ -155,6 +158,29 @@ func testWatch(m *machine) {
 	if err := <-ended; err != nil {
 		m.Errorf("the watcher ends with %v", err)
 	}
+}
+
+func testFlowAfterReload(m *machine) {
+	m.starts("dns", "udpecho & "+web(80), "-p", "8080:80", "-p", "5353:53/udp", "-v", m.bin+"/udpecho:/bin/udpecho:ro")
+	m.served("127.0.0.1:8080")
+	// The new firewall tracks connections, and so remembers the flow as one for the machine itself.
+	m.must("nft", "flush ruleset; add table inet fw; add chain inet fw in { type filter hook input priority 0; }; add rule inet fw in ct state established accept")
+	flow, err := net.Dial("udp4", machineAddress+":5353")
+	if err != nil {
+		m.Fatal(err)
+	}
+	defer flow.Close()
+	answered := func() bool {
+		flow.SetDeadline(time.Now().Add(200 * time.Millisecond))
+		flow.Write([]byte("x"))
+		_, err := flow.Read(make([]byte, 1))
+		return err == nil
+	}
+	if answered() {
+		m.Fatal("the port answers without the table")
+	}
+	m.networkVerb("repair")
+	m.eventually("the flow is answered", answered)
 }
 
 // testOthersMarks: a VPN routes containers' packets by a mark of its own, and a firewall
