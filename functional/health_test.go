@@ -10,11 +10,14 @@ import (
 func TestHealth(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "health.service"
+	c.setSecret("health-path", "/tmp/well") // the check and the reload need a secret variable
 	machine := c.onOneMachine(name, `[Container]
 Image=busybox
 Exec=sh -c "sleep 2; touch /tmp/well; exec sleep infinity"
 Tmpfs=/tmp
-HealthCmd=ls /tmp/well
+Secret=health-path,type=env,target=WELL
+HealthCmd=ls $${WELL:?}
+ReloadCmd=sh -c 'ls "$$WELL"'
 HealthInterval=1s
 HealthRetries=2
 HealthStartPeriod=30s
@@ -39,6 +42,8 @@ RestartSec=0
 	if !strings.Contains(status, `Status: "healthy"`) {
 		t.Errorf("status doesn't say that it is healthy:\n%s", status)
 	}
+
+	c.must(machine, "systemctl", "reload", name)
 
 	before := c.show(machine, name, "MainPID")["MainPID"]
 	c.must(machine, "systemctl", "restart", "nsrun-health")
