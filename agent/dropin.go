@@ -52,6 +52,10 @@ func DropIn(name unit.Name, f *unit.File, isNsrun func(program string) bool) (dr
 		if kind != "oneshot" { // systemd doesn't restart one
 			lines = append(lines, leftToSystemd(f, args)...)
 		}
+		// As with docker and podman. By default systemd stops the unit when any process is killed.
+		if _, ok := f.Last("Service", "OOMPolicy"); !ok {
+			set("OOMPolicy", "continue")
+		}
 		if len(f.Values("Service", "ExecStop")) == 0 {
 			set("ExecStop", "-"+program+" stop --unit %n")
 		}

@@ -20,7 +20,7 @@ func TestOldLimitsHoldOnNewSystemds(t *testing.T) {
 		{"shop.slice", "[Slice]\nMemoryLimit=1G\n", "257", ""},
 		{"shop.slice", "[Slice]\nMemoryLimit=1G\n", "262", dropInNote + "[Slice]\nMemoryMax=1G\n"},
 		{"web.timer", "[Timer]\nOnBootSec=1\n", "262", ""},
-		{"flags.service", flags, "262", dropInHead + "MemoryMax=2G\nEnvironment=NSRUN_SYSTEMD_DOES=1\nExecStopPost=-nsrun cleanup --unit %n\nCPUWeight=50\n"},
+		{"flags.service", flags, "262", dropInHead + "MemoryMax=2G\nEnvironment=NSRUN_SYSTEMD_DOES=1\nOOMPolicy=continue\nExecStopPost=-nsrun cleanup --unit %n\nCPUWeight=50\n"},
 	} {
 		f, err := unit.Parse(tt.name, []byte(tt.src))
 		if err != nil {

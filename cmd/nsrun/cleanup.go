@@ -33,7 +33,7 @@ func (a *app) cleanup(args []string) error {
 	if code == runtime.ExitNotFound {
 		a.explainNotFound(unit)
 	}
-	return errors.Join(a.cleanPods(unit), a.dir.CleanUp(unit, code))
+	return errors.Join(a.cleanPods(unit), a.dir.CleanUp(unit, code, a.noteKills(unit, code)))
 }
 
 // explainNotFound says what nsrun run would have said about the exit code, had it stayed.

@@ -149,7 +149,7 @@ func describeContainer(dir *runtime.Dir, c *runtime.Container) object {
 			{"Running", c.Running()},
 			{"Paused", false},
 			{"Restarting", false},
-			{"OOMKilled", outOfMemory(c)},
+			{"OOMKilled", c.OOMKilled || outOfMemory(c)},
 			{"Dead", false},
 			{"Pid", pid},
 			{"ExitCode", c.Code},

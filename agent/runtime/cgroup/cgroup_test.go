@@ -22,3 +22,17 @@ func TestApart(t *testing.T) {
 		}
 	}
 }
+
+func TestOOMFile(t *testing.T) {
+	for groups, want := range map[string]string{
+		"0::/system.slice/io.service\n":                                    Root + "/system.slice/io.service/memory.events",
+		"0::/system.slice/_io.service/init.scope\n":                        Root + "/system.slice/_io.service/memory.events",
+		"4:memory:/system.slice/io.service\n0::/system.slice/io.service\n": Root + "/memory/system.slice/io.service/memory.oom_control",
+		"4:memory:/system.slice\n0::/system.slice/io.service\n":            "",
+		"0::/system.slice/audio.service\n":                                 "",
+	} {
+		if got := oomFile(groups, "io.service"); got != want {
+			t.Errorf("%q: got %q, want %q", groups, got, want)
+		}
+	}
+}

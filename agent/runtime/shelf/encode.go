@@ -44,6 +44,7 @@ func (r *Record) encode() []byte {
 	encodeCheck(&w, r.Health)
 	w.Time("ended", r.Ended)
 	w.Int("code", int64(r.Code))
+	w.Flag("oomkilled", r.OOMKilled)
 	return w.Bytes()
 }
 
@@ -130,6 +131,8 @@ func decodeRecord(data []byte) (r Record, err error) {
 			var n int64
 			n, err = l.Int()
 			r.Code = int(n)
+		case "oomkilled":
+			r.OOMKilled = true
 		case "healthtest", "healthstartup", "healthfailure", "healthnumbers":
 			err = decodeCheck(&r.Health, l)
 		default:

@@ -41,6 +41,8 @@ type Record struct {
 
 	Ended time.Time // zero: it has not ended, or nobody saw it
 	Code  int       // as nsrun run gives it back; valid with Ended
+
+	OOMKilled bool // it ended because the kernel killed a process for lack of memory
 }
 
 // Details is what is kept of a container's plan for later questions, and for what

@@ -51,7 +51,7 @@ func (d *Dir) remove(name string, volumes bool, wanted func(*Container) bool) er
 func (d *Dir) End(s Record, code int) error {
 	mine := func(c *Container) bool { return c.ID == s.ID }
 	if !s.Remove {
-		return d.note(s.Name, mine, code)
+		return d.note(s.Name, mine, code, false)
 	}
 	if err := d.remove(s.Name, false, mine); err != nil {
 		if errors.Is(err, ErrUnknown) {
@@ -63,7 +63,7 @@ func (d *Dir) End(s Record, code int) error {
 }
 
 // note writes a container's end into its record.
-func (d *Dir) note(name string, mine func(*Container) bool, code int) error {
+func (d *Dir) note(name string, mine func(*Container) bool, code int, oomKilled bool) error {
 	unlock, err := d.Lock()
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (d *Dir) note(name string, mine func(*Container) bool, code int) error {
 	if err != nil || !mine(c) || c.Live != nil {
 		return nil
 	}
-	c.Ended, c.Code = time.Now().UTC(), code
+	c.Ended, c.Code, c.OOMKilled = time.Now().UTC(), code, oomKilled
 	return writeFile(filepath.Join(d.Container(name), "record"), c.Record.encode())
 }
 
@@ -98,7 +98,8 @@ func (d *Dir) Reap() error {
 // CleanUp puts a unit's containers in order after it has stopped: those that
 // were to be removed are removed, and the end of the others is noted. code is the
 // unit's exit code as nsrun run would give it back; negative is unknown.
-func (d *Dir) CleanUp(unit string, code int) error {
+// oomKilled says that the kernel killed it for lack of memory.
+func (d *Dir) CleanUp(unit string, code int, oomKilled bool) error {
 	all, err := d.List()
 	if err != nil {
 		return err
@@ -113,7 +114,7 @@ func (d *Dir) CleanUp(unit string, code int) error {
 		case c.Remove:
 			e = d.remove(c.Name, false, mine)
 		case c.Ended.IsZero() && code >= 0:
-			e = d.note(c.Name, mine, code)
+			e = d.note(c.Name, mine, code, oomKilled)
 		}
 		if e != nil && !errors.Is(e, ErrUnknown) {
 			err = errors.Join(err, e)
