@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/schedule"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -26,7 +27,7 @@ type Config struct {
 	// when it differs from what the registry has.
 	ID      registry.MachineID
 	Machine *registry.Machine
-	// Incarnation is the boot id.
+	// Incarnation names this boot; see [Incarnation].
 	Incarnation string
 	// ClusterID is the cluster this machine joined. Empty takes the registry's, as
 	// long as RunDir knows no other.
@@ -81,6 +82,7 @@ type Config struct {
 type Agent struct {
 	Config
 	ledger    *ledger
+	schedules *schedule.Tracker
 	reporter  *reporter
 	presence  *presence
 	volumes   *volumeKeeper // nil without Config.Volumes
@@ -126,7 +128,7 @@ type managed struct {
 	gone      bool
 	worked    *atomic.Bool // whether its run for the generation that is to be gone had ended well by then; nil: it hadn't
 	toldOf    uint64       // the generation that was last reported
-	triggered int64        // when it last elapsed, if it is a timer, as the registry has it
+	triggered int64        // when it last elapsed, if it is a timer on each machine
 	resumed   bool         // an earlier agent began its start, and did not see its end
 	recheck   bool         // a look at a name that is taken is due
 	working   bool
@@ -162,13 +164,17 @@ func New(c Config) (*Agent, error) {
 	if c.KeepAlive == 0 {
 		c.KeepAlive = 1500 * time.Millisecond
 	}
-	l, err := openLedger(filepath.Join(c.RunDir, "units"))
+	l, err := openLedger(ledgerDir(c.RunDir))
+	if err != nil {
+		return nil, err
+	}
+	schedules, err := schedule.Open(timersDir(c.RunDir), c.Log)
 	if err != nil {
 		return nil, err
 	}
 	a := &Agent{
-		Config:   c,
-		ledger:   l,
+		Config: c,
+		ledger: l, schedules: schedules,
 		reporter: newReporter(c.Store, c.ID, c.Log),
 		volumes:  newVolumeKeeper(c),
 		presence: &presence{
@@ -199,6 +205,9 @@ func New(c Config) (*Agent, error) {
 		if err := l.restored(); err != nil {
 			a.Log.Error("units may go back to what the registry says of them", "error", err)
 		}
+	}
+	for _, u := range schedules.Timers() {
+		a.units[u] = &managed{}
 	}
 	for u, e := range l.entries {
 		a.units[u] = &managed{resumed: e.Begun > e.Done}
@@ -242,10 +251,10 @@ func (a *Agent) Run(ctx context.Context) error {
 			stop(err)
 			return
 		}
-		ended := a.reporter.endedBefore(ctx, a.Incarnation)
+		past := a.reporter.beforeBoot(ctx, a.Incarnation)
 		a.tell(ctx, func() {
-			maps.DeleteFunc(ended, func(u unit.Name, _ run) bool { return a.units[u] == nil || a.units[u].want == nil })
-			a.verified, a.ended = true, ended
+			a.recall(past)
+			a.verified = true
 			a.admit(ctx)
 		})
 		if a.ledger.outlived() {
@@ -483,6 +492,9 @@ func (a *Agent) assign(e registry.Event) {
 	a.dirty[u] = true
 	m.broken, m.retry = "", 0
 	if e.Deleted {
+		if m.gone {
+			a.schedules.Forget(u)
+		}
 		m.want, m.gone = nil, false
 		delete(a.ended, u) // a new unit of that name counts from 1 again
 		return
@@ -496,9 +508,10 @@ func (a *Agent) assign(e registry.Event) {
 	want := Desired{
 		File: unit.Hash(r.File), Target: r.Target, Generation: r.Generation, Restart: r.RestartGeneration,
 		AllowUnknown: r.AllowUnknown, VerifiedBy: r.VerifiedBy,
-		Secrets: revisionsOf(r.Secrets), Reload: r.ReloadGeneration, Triggered: r.LastTriggerUnixUs,
+		Secrets: revisionsOf(r.Secrets), Reload: r.ReloadGeneration, TimerMoves: r.TimerMoves,
 		Images: digestList(r.Images),
 	}
+	a.trackTimer(u, r)
 	if m.want == nil || !m.want.same(want) {
 		m.gone, m.reason, m.tried, m.worked = false, "", 0, nil
 	}
@@ -533,11 +546,13 @@ func (a *Agent) observeAll(ctx context.Context) {
 func (a *Agent) watchManager(ctx context.Context) {
 	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
 		err := a.Manager.Watch(ctx, func(u unit.Name, s Status) {
+			a.noteShutdown(ctx, u, s)
 			a.tell(ctx, func() {
 				if m := a.units[u]; m != nil && m.state.Status != s {
 					a.saw(u, m, s)
 					m.state.Status = s
 					a.publish(u, m)
+					a.publishTimers(u)
 				}
 			})
 		})

@@ -38,22 +38,6 @@ func (m *managed) goesByItself(u unit.Name) bool {
 	return u.Type() == "timer" || m.want != nil && m.want.Target == registry.Target_LOADED
 }
 
-// triggers adds to a timer's report when it last elapsed, here or where it was
-// before, and when it does next.
-func (m *managed) triggers(u unit.Name, o *registry.Observed) {
-	if u.Type() != "timer" {
-		return
-	}
-	m.triggered = max(m.triggered, micros(m.state.LastTrigger))
-	if m.want != nil {
-		m.triggered = max(m.triggered, m.want.Triggered)
-	}
-	o.LastTriggerUnixUs = m.triggered
-	if running(o.Active) {
-		o.NextTriggerUnixUs = micros(m.state.NextTrigger)
-	}
-}
-
 // keepCalm says whether a unit goes by itself.
 func (r *reporter) keepCalm(u unit.Name, calm bool) {
 	r.mu.Lock()
@@ -70,7 +54,7 @@ func (r *reporter) keepCalm(u unit.Name, calm bool) {
 func (r *reporter) holdBack(u unit.Name, written, now []byte) bool {
 	w := r.calm[u]
 	rest := calmFor - time.Since(w.since)
-	if w.n < calmWrites || r.leaving || rest <= 0 || !bytes.Equal(settledState(written), settledState(now)) {
+	if w.n < calmWrites || r.leaving || rest <= 0 || !bytes.Equal(settledState(written), settledState(now)) || endsRareRun(written, now) {
 		return false
 	}
 	if !r.later {
@@ -85,6 +69,20 @@ func (r *reporter) holdBack(u unit.Name, written, now []byte) bool {
 	return true
 }
 
+// endsRareRun says that a report has the end of a timer's run, and the next is not soon. Were
+// that held back and the machine lost, the run would be repeated. A timer that elapses more
+// often has one due anyway by the time it is elsewhere.
+func endsRareRun(written, now []byte) bool {
+	was, unread := registry.Decode[registry.Observed](registry.Record{Value: written})
+	o, err := registry.Decode[registry.Observed](registry.Record{Value: now})
+	if unread != nil || err != nil || o.Timer == nil || o.Timer.Unfinished() {
+		return false
+	}
+	news := was.Timer.Unfinished() || was.Timer.GetTriggeredUnixUs() != o.Timer.TriggeredUnixUs
+	soon := o.NextTriggerUnixUs != 0 && o.NextTriggerUnixUs-o.Timer.TriggeredUnixUs < (calmFor/calmWrites).Microseconds()
+	return news && !soon
+}
+
 // settledState is an observation without what each run of a unit changes.
 func settledState(value []byte) []byte {
 	o, err := registry.Decode[registry.Observed](registry.Record{Value: value})
@@ -92,6 +90,7 @@ func settledState(value []byte) []byte {
 		return value
 	}
 	o.SinceUnixUs, o.MainStartUnixUs, o.MainPid, o.LastTriggerUnixUs, o.NextTriggerUnixUs = 0, 0, 0, 0, 0
+	o.Timer = nil
 	if slices.Contains([]string{"waiting", "running"}, o.Sub) {
 		o.Sub = ""
 	}

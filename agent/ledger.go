@@ -68,6 +68,8 @@ type line struct {
 
 const ledgerSlack = 64 << 10 // bytes of lines out of date that are always kept
 
+func ledgerDir(runDir string) string { return filepath.Join(runDir, "units") }
+
 // openLedger reads what is there. If a line was cut short, nothing was done yet:
 // what it announces comes after it.
 func openLedger(dir string) (*ledger, error) {
@@ -131,6 +133,18 @@ func (l *ledger) restored() error {
 		}
 	}
 	return nil
+}
+
+// rebooted keeps of each unit only what a soft reboot leaves: that its file is ours, and, since
+// a unit can be made to survive one, its last restart and its images.
+func (l *ledger) rebooted() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for u, e := range l.entries {
+		l.entries[u] = entry{Unit: u, File: e.File, Restarted: e.Restarted, Images: e.Images, ImagesOf: e.ImagesOf}
+	}
+	clear(l.worked)
+	return l.renew()
 }
 
 // outlived says whether a unit has outlived a restore of the registry.

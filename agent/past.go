@@ -14,9 +14,9 @@ type run struct {
 	file       unit.Hash
 }
 
-// endedBefore reads which units had ended well before this machine was rebooted, as it told
-// the cluster then: its ledger knows nothing of that. The engine may not have seen it yet.
-func (r *reporter) endedBefore(ctx context.Context, incarnation string) map[unit.Name]run {
+// beforeBoot reads what this machine told the cluster of its units before it was rebooted:
+// its ledger knows nothing of that. The engine may not have seen it yet.
+func (r *reporter) beforeBoot(ctx context.Context, incarnation string) map[unit.Name]*registry.Observed {
 	for pause := retryFirst; r.read(ctx) != nil; pause = min(2*pause, retryMax) {
 		if !wait(ctx, pause) {
 			return nil
@@ -24,14 +24,29 @@ func (r *reporter) endedBefore(ctx context.Context, incarnation string) map[unit
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	ended := map[unit.Name]run{}
+	past := map[unit.Name]*registry.Observed{}
 	for u, value := range r.written {
 		o, err := registry.Decode[registry.Observed](registry.Record{Key: registry.ObservedKey(r.machine, u), Value: value})
-		if err == nil && o.Incarnation != incarnation && !o.Gone && o.Active == "inactive" && o.Reason == "" && (o.Result == "" || o.Result == "success") {
-			ended[u] = run{o.Generation, unit.Hash(o.File)}
+		if err == nil && o.Incarnation != incarnation {
+			past[u] = o
 		}
 	}
-	return ended
+	return past
+}
+
+// recall keeps from before the boot, of the units that are still assigned here, which had
+// ended well and where the timers stood.
+func (a *Agent) recall(past map[unit.Name]*registry.Observed) {
+	a.ended = map[unit.Name]run{}
+	for u, o := range past {
+		if m := a.units[u]; m == nil || m.want == nil {
+			continue
+		}
+		a.schedules.Rebooted(u, o)
+		if !o.Gone && o.Active == "inactive" && o.Reason == "" && (o.Result == "" || o.Result == "success") {
+			a.ended[u] = run{o.Generation, unit.Hash(o.File)}
+		}
+	}
 }
 
 // wantedNow is what is wanted for a unit here: a job that had its run before a reboot

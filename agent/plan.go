@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/clusterd/clusterd/agent/schedule"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -33,9 +34,8 @@ type Desired struct {
 	Secrets Revisions
 	// Reload is the generation that brought nothing new but Secrets; 0 none.
 	Reload uint64
-	// Triggered is when a timer last elapsed on the machine that it comes from, in
-	// microseconds of Unix time; 0: it hasn't, or isn't a timer.
-	Triggered int64
+	// TimerMoves says, with GONE, that the unit is a timer that goes on elsewhere.
+	TimerMoves bool
 	// Images has the digests that the unit's images are to have, as digestList writes
 	// them; empty while they are not known. A change of them alone needs no step: they
 	// count from the next start.
@@ -139,7 +139,12 @@ type Action struct {
 	// Begun, if set, is called once the service manager has accepted a Start or
 	// Restart; its result comes later.
 	Begun func()
-	// Along, if set, is called by a Stop that a Start follows, with the running
+	// Schedule, if set, says for the Start or Restart of a timer where it continues.
+	Schedule *schedule.Start
+	// Interrupts, if set, is called with true by a Stop that finds the unit running or about
+	// to, before it stops it; and afterwards with false if that run had ended by itself after all.
+	Interrupts func(bool)
+	// Along, if set, is called by a Stop with the running
 	// units that it takes along: those that require the unit, or are part of it.
 	// Nothing was stopped yet then, and nothing is after an error.
 	Along func([]unit.Name) error

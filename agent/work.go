@@ -161,6 +161,7 @@ func (a *Agent) forgotten(u unit.Name, m *managed) bool {
 		}
 	}
 	delete(a.units, u)
+	a.schedules.Forget(u)
 	a.reporter.set(u, nil, false)
 	return true
 }
@@ -200,6 +201,7 @@ func (a *Agent) plan(u unit.Name, m *managed) []Action {
 	}
 	if want.Target == registry.Target_GONE {
 		a.noteWorked(u, m, steps)
+		steps = a.withInterruptions(u, m, steps)
 	}
 	here, err := load(u, m.source, m.want.Images) // what it is now, for steps that leave it so
 	if err != nil {
@@ -240,6 +242,7 @@ func (a *Agent) plan(u unit.Name, m *managed) []Action {
 			return nil
 		}
 	}
+	a.resumeTimer(u, m, steps, here.file)
 	a.withVolumes(u, steps, here)
 	withFence(steps, here.file)
 	return withVerify(withLook(a.withPull(withSecrets(steps), here), here), written)
@@ -289,7 +292,7 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 			o.Reloads = a.reloads(u, l.file)
 			dropIn, _ := a.dropIn(u, l.file)
 			dropIn = a.credentials(dropIn, u, l.file, m.want.Secrets)
-			dropIn = a.bind(dropIn, u, l.file, m.placed)
+			dropIn = withSchedule(a.bind(dropIn, u, l.file, m.placed), a.timerStart(u, *m.want, l.file))
 			text := l.text
 			if o.Reloads && m.want.Reload == m.want.Generation && m.want.Images != "" && !bytes.Equal(text, m.state.File) {
 				// Its image was not known yet when it started. For a reload that is as good.
@@ -329,12 +332,12 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		// A start is waited for until its end; what happens on the way to it can
 		// wait; otherwise the end would wait for its own turn.
 		done := m.want == nil || o.Generation == m.want.Generation
-		m.triggers(u, o)
+		runEnded := a.reportTimer(u, m, o)
 		repeats := m.goesByItself(u) && o.Generation == m.toldOf
 		m.toldOf = o.Generation
 		a.reporter.keepCalm(u, m.goesByItself(u))
-		a.reporter.set(u, o, done && !m.working && !repeats)
-		if e.Begun == o.Generation && o.Active == "inactive" && o.Reason == "" {
+		a.reporter.set(u, o, runEnded || done && !m.working && !repeats)
+		if runEnded || e.Begun == o.Generation && o.Active == "inactive" && o.Reason == "" {
 			signal(a.reporter.ended)
 		}
 	}
@@ -382,6 +385,9 @@ func (a *Agent) begin(ctx context.Context, m *managed, steps []Action, gate *gat
 	work, cancel := context.WithCancel(ctx)
 	m.working, m.cancel, m.planned = true, cancel, *m.want
 	m.resumed = m.resumed && m.want.Target == registry.Target_GONE
+	for _, s := range steps {
+		a.schedules.Starting(u, s.Schedule)
+	}
 	a.workers.Go(func() {
 		defer cancel()
 		reason, err := a.carryOut(work, u, steps, gate)

@@ -1,42 +1,67 @@
 package engine
 
 import (
+	"fmt"
+	"time"
+
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
 )
 
 // isTimer reports whether a unit is a timer. Like a job, a timer leaves its
-// machine before it goes to another: it never elapses on both, and it takes along
-// the time when it last elapsed.
+// machine before it goes to another: it never elapses on both, and it takes its
+// state along.
 func (u *unitEntry) isTimer() bool { return u.name.Type() == "timer" }
 
-// keepTrigger writes into a timer's record when it last elapsed on a machine that it is
-// leaving: that machine's report is deleted when it leaves.
+// noteInterrupted is the note of a change that keeps a timer's run as unfinished.
+const noteInterrupted = "timer's run interrupted"
+
+// keepTrigger writes into a timer's record where it stood on a machine that it has left:
+// that machine's report is deleted then.
 func (x *index) keepTrigger(u *unitEntry) change {
 	c := change{unit: u.name, note: "timer's last run kept"}
 	if !u.isTimer() || u.rec == nil {
 		return c
 	}
-	last := u.rec.LastTriggerUnixUs
+	next := proto.CloneOf(u.rec)
 	for id, o := range u.observed.all() {
-		a, assigned := u.assigned.get(id)
-		if !assigned || a.leaving() || x.machine(id).known.State == placement.Lost {
-			last = max(last, o.GetLastTriggerUnixUs())
+		if o.Observed == nil || !x.hasLeft(u, id) {
+			continue
+		}
+		next.LastTriggerUnixUs = max(next.LastTriggerUnixUs, o.LastTriggerUnixUs)
+		if o.Timer == nil {
+			continue
+		}
+		before := next.Timer.GetTriggeredUnixUs()
+		next.Timer = registry.MergeTimers(next.Timer, o.Timer)
+		if at := next.Timer.TriggeredUnixUs; at > before && next.Timer.Unfinished() && u.rec.Target == registry.Target_LAUNCHED {
+			c.note, c.machine = noteInterrupted, id
+			c.reason = fmt.Sprintf("its run of %s did not finish; it runs again", time.UnixMicro(at).UTC().Format("2006-01-02 15:04:05 MST"))
 		}
 	}
-	if last > u.rec.LastTriggerUnixUs {
-		next := proto.CloneOf(u.rec)
-		next.LastTriggerUnixUs = last
+	if !proto.Equal(next, u.rec) {
 		c.put(registry.UnitKey(u.name), next, u.modified)
 	}
 	return c
 }
 
+// hasLeft says whether a machine's report of a timer is its last one, and still counts. A
+// machine that returns after the timer was started elsewhere has nothing to add: what elapsed
+// there meanwhile started nothing.
+func (x *index) hasLeft(u *unitEntry, id registry.MachineID) bool {
+	for other, a := range u.assigned.all() {
+		if other != id && a.GetTarget() == registry.Target_LAUNCHED {
+			return false
+		}
+	}
+	_, assigned := u.assigned.get(id)
+	return !assigned || u.observed.at(id).Gone || !x.mayRun(id, x.cluster.Unit(u.name).Options.Fencing)
+}
+
 // triggerFor is when a timer last elapsed before it came to a machine.
 func (u *unitEntry) triggerFor(id registry.MachineID) int64 {
-	if a := u.assigned.at(id); a.Assignment != nil && !a.leaving() {
+	if a := u.assigned.at(id); a.GetTarget() == registry.Target_LAUNCHED {
 		return a.LastTriggerUnixUs
 	}
 	return u.rec.LastTriggerUnixUs

@@ -41,11 +41,11 @@ func TestD13_NoTimerOnTwoMachines(t *testing.T) {
 		story(t, says{"m1": Dead},
 			step{given: "machine m1 fences\n machine m2\n machine m3\n" + pair}, step{given: "dies m1"},
 			step{after: 2 * time.Second, want: `put pending/a.service m1 is dead, and may still run a unit that it goes with
-				put units/a.timer elapsed at 7`},
-			step{after: 2 * time.Second, want: "put pending/a.timer m1 is dead; it starts elsewhere as soon as it has surely ended there"},
+				put pending/a.timer m1 is dead; it starts elsewhere as soon as it has surely ended there`},
 			step{after: 14 * time.Second},
 			step{after: 15 * time.Second, want: `put assignments/m2/a.service loaded g1 + delete assignments/m1/a.service + delete pending/a.service
-				` + moved + " + delete pending/a.timer"})
+				put units/a.timer elapsed at 7`},
+			step{after: 15 * time.Second, want: moved + " + delete pending/a.timer"})
 	})
 	t.Run("an older clusterd can't stop it, and nobody waits for that", func(t *testing.T) {
 		story(t, says{"m1": Dead},

@@ -3,6 +3,7 @@ package fence
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -74,6 +75,23 @@ while :; do
 done
 `
 
+// holdDropIn is the drop-in by which timersScript blocks a unit, below controlDir.
+const holdDropIn = "50-cluster-lease.conf"
+
+func controlDir(unitDir string) string { return filepath.Clean(unitDir) + ".control" }
+
+// Clear removes what a switch has left in dir, and lets go the units that it held back, as a
+// boot does. Its services must not run.
+func Clear(dir, unitDir string) error {
+	held, _ := realDisk{}.Names(filepath.Join(dir, "held-back")) // most often there is none
+	for _, u := range held {
+		if err := (realDisk{}).Remove(filepath.Join(controlDir(unitDir), u+".d", holdDropIn)); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(dir)
+}
+
 // KeepTimer makes a timer start its unit only while the machine may run what is fenced.
 func (s *Switch) KeepTimer(timer, starts unit.Name) error {
 	path, text := s.timer(timer), string(starts)+"\n"
@@ -97,12 +115,17 @@ func (s *Switch) ForgetTimer(timer unit.Name) error {
 // Timers are those that KeepTimer keeps.
 func (s *Switch) Timers() ([]unit.Name, error) { return s.namesIn(s.path("timers")) }
 
+// HoldsBack says whether a unit can't start because its timer is kept from starting it.
+func (s *Switch) HoldsBack(u unit.Name) bool {
+	return s.has(filepath.Join(s.path("held-back"), string(u)))
+}
+
 // AwaitRelease waits while a unit can't start because its timer is kept from starting it. When
 // the machine is back, that takes a moment more. After a lease's time it returns ErrNoLease.
 func (s *Switch) AwaitRelease(ctx context.Context, u unit.Name) error {
 	const pause = 100 * time.Millisecond
 	for range s.lease / pause {
-		if !s.has(filepath.Join(s.path("held-back"), string(u))) {
+		if !s.HoldsBack(u) {
 			return nil // most often there is none
 		}
 		select {

@@ -13,7 +13,7 @@ func (s *Switch) files(unitDir string) map[string]string {
 		filepath.Join(unitDir, Service):       fmt.Sprintf(switchUnit, s.path("held"), s.path("watch"), s.lease/time.Second),
 		filepath.Join(unitDir, killer):        fmt.Sprintf(killerUnit, s.path("kill")),
 		filepath.Join(unitDir, TimersService): fmt.Sprintf(timersUnit, s.path("timers-watch")),
-		s.path("timers-watch"):                fmt.Sprintf(timersScript, s.dir, filepath.Clean(unitDir)+".control", "50-cluster-lease.conf", s.lease/hundredth),
+		s.path("timers-watch"):                fmt.Sprintf(timersScript, s.dir, controlDir(unitDir), holdDropIn, s.lease/hundredth),
 		s.path("held"):                        fmt.Sprintf(heldScript, s.path("until")),
 		s.path("watch"):                       fmt.Sprintf(watchScript, s.path("held"), s.lease/hundredth, s.path("ended")),
 		s.path("kill"):                        fmt.Sprintf(killScript, s.dir, endMax*s.lease/hundredth, Service),

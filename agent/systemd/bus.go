@@ -164,7 +164,7 @@ func (b *bus) await(ctx context.Context, done <-chan string) (result string, err
 // enqueue makes a job. Its end may be reported before the call that made it is
 // answered here, so ends are kept while a call is under way. Once it was made, its
 // answer is awaited even if ctx ends: otherwise nobody would know that the unit will start.
-func (b *bus) enqueue(ctx context.Context, method, unit string) (<-chan string, error) {
+func (b *bus) enqueue(ctx context.Context, method, unit, mode string) (<-chan string, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -175,7 +175,7 @@ func (b *bus) enqueue(ctx context.Context, method, unit string) (<-chan string, 
 	b.calling++
 	b.mu.Unlock()
 	var path dbus.ObjectPath
-	err := b.call(made, method, unit, "replace").Store(&path)
+	err := b.call(made, method, unit, mode).Store(&path)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	done := make(chan string, 1)

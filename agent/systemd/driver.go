@@ -202,21 +202,25 @@ func (d *Driver) Do(ctx context.Context, s agent.Action) error {
 }
 
 // job makes a job and waits for its result. The number of jobs being waited for is
-// not bounded, since some hang; the number being made at once is. begun is called
-// once it is made; nil is left out.
-func (d *Driver) job(ctx context.Context, b *bus, method string, u unit.Name, begun func()) (string, error) {
+// not bounded, since some hang; the number being made at once is. A start's Begun is
+// called once it is made.
+func (d *Driver) job(ctx context.Context, b *bus, method string, s agent.Action) (string, error) {
+	u, mode := s.Unit, "replace"
+	if s.Schedule != nil && s.Schedule.Alone {
+		mode = "ignore-requirements"
+	}
 	select {
 	case d.calls <- struct{}{}:
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
-	done, err := b.enqueue(ctx, method, string(u))
+	done, err := b.enqueue(ctx, method, string(u), mode)
 	<-d.calls
 	if err != nil {
 		return "", err
 	}
-	if begun != nil {
-		begun()
+	if s.Begun != nil {
+		s.Begun()
 	}
 	result, err := b.await(ctx, done)
 	if method != "StopUnit" {
@@ -244,13 +248,20 @@ func (d *Driver) stop(ctx context.Context, b *bus, s agent.Action) error {
 			return err
 		}
 	}
+	starting, err := b.noteInterruption(ctx, s)
+	if err != nil {
+		return fmt.Errorf("stop %s: %w", u, err)
+	}
 	before := d.activeOf(u)
-	result, err := d.job(ctx, b, "StopUnit", u, nil)
+	result, err := d.job(ctx, b, "StopUnit", s)
 	for try := 1; result == "canceled" && try < stopTries; try++ {
-		result, err = d.job(ctx, b, "StopUnit", u, nil)
+		result, err = d.job(ctx, b, "StopUnit", s)
 	}
 	if ended := d.endedWell(ctx, b, s, before); ended {
 		s.Ended()
+	}
+	if starting && d.saidLast(ctx, u) == saidStarted { // it was done between the look and the stop
+		s.Interrupts(false)
 	}
 	switch {
 	case isNoSuchUnit(err):
@@ -290,14 +301,14 @@ func (d *Driver) start(ctx context.Context, b *bus, method string, s agent.Actio
 	if path := d.taken(u); path != "" && method == "RestartUnit" { // it would stop ours for another
 		return &agent.Failure{Unit: u, Why: fmt.Sprintf("the machine has a unit of that name, %s; rename one of them", path)}
 	}
-	if s.Desired.Triggered != 0 && u.Type() == "timer" {
-		if err := d.stamp(u, time.UnixMicro(s.Desired.Triggered)); err != nil {
-			d.log.Warn("timer starts as if it had never elapsed", "unit", u, "error", err)
+	if s.Schedule != nil && !s.Schedule.Stamp.IsZero() {
+		if err := stamp(u, s.Schedule.Stamp); err != nil {
+			d.log.Warn("timer starts as if it had never elapsed, and may miss a run", "unit", u, "error", err)
 		}
 	}
-	result, err := d.job(ctx, b, method, u, s.Begun)
+	result, err := d.job(ctx, b, method, s)
 	if isNoSuchUnit(err) && d.showAgain(missing(err)) {
-		result, err = d.job(ctx, b, method, u, s.Begun)
+		result, err = d.job(ctx, b, method, s)
 	}
 	switch {
 	case errorName(err) == "org.freedesktop.systemd1.BadUnitSetting":
@@ -330,7 +341,7 @@ func (d *Driver) showAgain(u unit.Name) bool {
 
 // reloadUnit restarts a unit that can't reload.
 func (d *Driver) reloadUnit(ctx context.Context, b *bus, s agent.Action) error {
-	switch result, err := d.job(ctx, b, "ReloadUnit", s.Unit, nil); {
+	switch result, err := d.job(ctx, b, "ReloadUnit", agent.Action{Unit: s.Unit}); {
 	case err != nil && !answered(err):
 		return fmt.Errorf("reload %s: %w", s.Unit, err)
 	case result == "done":

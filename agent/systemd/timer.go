@@ -1,6 +1,8 @@
 package systemd
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -14,7 +16,10 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-const timerIface = "org.freedesktop.systemd1.Timer"
+const (
+	timerIface = "org.freedesktop.systemd1.Timer"
+	jobIface   = "org.freedesktop.systemd1.Job"
+)
 
 // stampDir is where systemd keeps when timers with Persistent=yes last elapsed.
 const stampDir = "/var/lib/systemd/timers"
@@ -54,33 +59,44 @@ func applyNext(s *agent.Status, properties map[string]dbus.Variant) {
 	}
 }
 
-// stamp lets a timer that comes from another machine know when it last elapsed there, so
-// that systemd makes up for what was missed since, and for nothing else.
-func (d *Driver) stamp(u unit.Name, last time.Time) error {
-	src, err := os.ReadFile(d.path(u))
-	if err != nil {
-		return nil // then it doesn't start either
-	}
-	f, err := unit.Parse(string(u), src)
-	if err != nil || !f.IsPersistent() {
-		return nil
-	}
+// stamp sets the time that systemd takes, as it starts a timer with Persistent=yes, for when
+// that last elapsed.
+func stamp(u unit.Name, last time.Time) error {
 	path := filepath.Join(stampDir, "stamp-"+string(u))
-	if there, err := os.Stat(path); err == nil && !there.ModTime().Before(last) {
-		return nil
-	}
-	if err := os.MkdirAll(stampDir, 0o755); err != nil {
-		return fmt.Errorf("keep the last run of %s: %w", u, err)
-	}
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o644)
+	err := errors.Join(os.MkdirAll(stampDir, 0o755), os.WriteFile(path, nil, 0o644), os.Chtimes(path, last, last))
 	if err != nil {
-		return fmt.Errorf("keep the last run of %s: %w", u, err)
-	}
-	if err := file.Close(); err != nil {
-		return fmt.Errorf("keep the last run of %s: %w", u, err)
-	}
-	if err := os.Chtimes(path, last, last); err != nil {
 		return fmt.Errorf("keep the last run of %s: %w", u, err)
 	}
 	return nil
+}
+
+// noteInterruption tells a stop that wants to know whether it is about to cut a run short. It
+// returns whether the unit is still starting, as a job is until it has done its work.
+func (b *bus) noteInterruption(ctx context.Context, stop agent.Action) (starting bool, err error) {
+	if stop.Interrupts == nil {
+		return false, nil
+	}
+	var active string
+	var job struct {
+		ID   uint32
+		Path dbus.ObjectPath
+	}
+	path := unitPath(stop.Unit)
+	// The job first: a start that waits for its turn may begin meanwhile.
+	err = errors.Join(b.property(ctx, path, unitIface, "Job", &job), b.property(ctx, path, unitIface, "ActiveState", &active))
+	switch {
+	case isGone(err):
+		return false, nil
+	case err != nil:
+		return false, err
+	case active == "deactivating": // it cleans up after its run, or somebody else has noted this
+	case active == "inactive", active == "failed":
+		var kind string // an error: that job is over
+		if job.ID != 0 && b.property(ctx, job.Path, jobIface, "JobType", &kind) == nil && kind == "start" {
+			stop.Interrupts(true)
+		}
+	default:
+		stop.Interrupts(true)
+	}
+	return active == "activating", nil
 }
