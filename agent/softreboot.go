@@ -1,0 +1,66 @@
+package agent
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/clusterd/clusterd/agent/fence"
+)
+
+// softBoot is what RunDir has of the starts of user space. systemctl soft-reboot stops all
+// units, but the kernel with its boot id stays, and so does /run.
+type softBoot struct {
+	Userspace string `json:"userspace"` // names the start that the other files of RunDir belong to
+	Reboots   int    `json:"reboots"`   // soft ones that were noticed since the kernel was booted
+}
+
+// Incarnation returns the Config.Incarnation of a machine whose kernel has this boot id, and
+// whose user space has this name for its present start; empty: that is not known. After a soft
+// reboot it first takes from runDir what a boot would have taken. No agent may run meanwhile.
+//
+// The first name that it sees is no reboot: an upgrade from software that kept none isn't one.
+func Incarnation(runDir, unitDir, bootID, userspace string) (string, error) {
+	path := filepath.Join(runDir, "boot")
+	var b softBoot
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &b)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", fmt.Errorf("read %s: %w; remove that file", path, err)
+	}
+	if userspace != "" && userspace != b.Userspace {
+		if b.Userspace != "" {
+			if err := forgetBoot(runDir, unitDir); err != nil {
+				return "", fmt.Errorf("begin anew after a soft reboot: %w", err)
+			}
+			b.Reboots++
+		}
+		b.Userspace = userspace
+		text, err := json.Marshal(b)
+		if err = errors.Join(err, os.MkdirAll(runDir, 0o755), replaceFile(path, text)); err != nil {
+			return "", fmt.Errorf("note this boot: %w", err)
+		}
+	}
+	if b.Reboots == 0 {
+		return bootID, nil
+	}
+	return fmt.Sprintf("%s-soft%d", bootID, b.Reboots), nil
+}
+
+// forgetBoot removes what holds for one boot only. It can be repeated after a crash.
+func forgetBoot(runDir, unitDir string) error {
+	l, err := openLedger(ledgerDir(runDir))
+	if err != nil {
+		return err
+	}
+	err = errors.Join(l.rebooted(), fence.Clear(FenceDir(runDir), unitDir))
+	for _, path := range []string{leasePath(runDir), timersDir(runDir), filepath.Join(runDir, "cluster"), filepath.Join(runDir, "awaited")} {
+		err = errors.Join(err, os.RemoveAll(path))
+	}
+	return errors.Join(err, l.file.Close())
+}
