@@ -85,7 +85,7 @@ const thawedMax = time.Second
 func TestC07_NeverTwoCopies(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "c07", Machines: 4, Config: quickLeases})
-	c.ctl("submit", c.file("db@.service", fencedService))
+	c.ctl("submit", c.file("db@.service", fencedService+"[Service]\nUser=nobody\n"))
 	args := []string{"start"}
 	for i := range 30 {
 		args = append(args, fmt.Sprintf("db@%d", i+1))
@@ -102,6 +102,11 @@ func TestC07_NeverTwoCopies(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
 		t.Logf("machines %s: %v", name, sums[name])
+	}
+	for _, m := range c.running() {
+		if said := c.journal(m, "clusterd"); strings.Contains(said, "kill process") {
+			t.Errorf("clusterd on %s can't kill the units of another user:\n%s", m, said)
+		}
 	}
 	c.returnsWithTheCluster("db@1.service")
 }
