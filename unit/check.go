@@ -252,6 +252,10 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		}
 		return
 	}
+	if c.file.fromQuadlet() { // such a file runs as it is with podman, and the key is no known mistake
+		c.warn(a.Line, what+", and systemd ignores it", "take it out, or begin its name with X-")
+		return
+	}
 	c.unknown(a.Line, what, "take it out, or begin its name with X- to have systemd skip it")
 }
 

@@ -66,10 +66,14 @@ type SyntaxError struct {
 }
 
 func (e *SyntaxError) Error() string {
-	if e.Line == 0 {
-		return fmt.Sprintf("%s: %s; %s", e.File, e.What, e.Fix)
+	text := e.What
+	if e.Fix != "" {
+		text += "; " + e.Fix
 	}
-	return fmt.Sprintf("%s:%d: %s; %s", e.File, e.Line, e.What, e.Fix)
+	if e.Line == 0 {
+		return fmt.Sprintf("%s: %s", e.File, text)
+	}
+	return fmt.Sprintf("%s:%d: %s", e.File, e.Line, text)
 }
 
 // Parse reads a unit file as systemd.syntax(7) defines it. The name is used in

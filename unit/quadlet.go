@@ -52,3 +52,11 @@ func isQuadletSection(section string) bool {
 
 // isQuadlet says whether a file is one that package container makes a unit of.
 func (f *File) isQuadlet() bool { return slices.ContainsFunc(f.Sections(), isQuadletSection) }
+
+// fromQuadlet says whether a file is a Quadlet file, or the unit that one has become.
+func (f *File) fromQuadlet() bool {
+	return slices.ContainsFunc(f.headers, func(h header) bool { return isQuadletSection(strings.TrimPrefix(h.name, "X-")) })
+}
+
+// NamesUnits says whether a key of [Unit] takes a list of units, as After= and OnFailure= do.
+func NamesUnits(key string) bool { return isDependency(key) && !strings.HasSuffix(key, "MountsFor") }

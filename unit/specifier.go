@@ -122,26 +122,38 @@ func expands(s setting) bool {
 // specifiers looks for those that systemd doesn't have: it ignores the value,
 // or refuses the unit.
 func (c *checker) specifiers(s setting, a assignment) {
-	all := "nNpPiIjJ" + machineSpecifiers
+	all := allSpecifiers
 	where := ""
 	switch s.kind {
 	case "units", "unit", "slice":
 		all, where = "aAbBgGHijlmMnNopquUvwW", " in the name of a unit"
 	}
-	for i := 0; i+1 < len(a.Text); i++ {
-		if a.Text[i] != '%' {
+	if letter, found := specifierNotAmong(all, a.Text); found {
+		fix := fmt.Sprintf("write %%%%%c for a percent sign", letter)
+		if where != "" {
+			fix = "use %n, %N, %p, %i or %j"
+		}
+		c.fail(a.Line, fmt.Sprintf("%s=: systemd has no specifier %%%c%s", a.key, letter, where), fix)
+	}
+}
+
+const allSpecifiers = "nNpPiIjJ" + machineSpecifiers
+
+// UnknownSpecifier returns the letter of the first specifier in a text that systemd doesn't have.
+func UnknownSpecifier(text string) (letter byte, found bool) {
+	return specifierNotAmong(allSpecifiers, text)
+}
+
+func specifierNotAmong(known, text string) (letter byte, found bool) {
+	for i := 0; i+1 < len(text); i++ {
+		if text[i] != '%' {
 			continue
 		}
-		i++
-		if letter := a.Text[i]; plainByte(letter) && strings.IndexByte(all, letter) < 0 {
-			fix := fmt.Sprintf("write %%%%%c for a percent sign", letter)
-			if where != "" {
-				fix = "use %n, %N, %p, %i or %j"
-			}
-			c.fail(a.Line, fmt.Sprintf("%s=: systemd has no specifier %%%c%s", a.key, letter, where), fix)
-			return
+		if i++; plainByte(text[i]) && strings.IndexByte(known, text[i]) < 0 {
+			return text[i], true
 		}
 	}
+	return 0, false
 }
 
 // expand replaces specifiers as systemd does, which leaves unknown ones as they

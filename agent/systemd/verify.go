@@ -197,7 +197,10 @@ func verdict(printed string, files []looked, allowUnknown, alone bool) (said []f
 				text = fmt.Sprintf("%s:%d: %s", f.unit, f.runs.Line(at), what)
 			}
 			text = strings.ReplaceAll(strings.ReplaceAll(text, f.path, string(f.unit)), f.as, string(f.unit))
-			found := finding{text, harmless(strings.ReplaceAll(what, f.as, ""), allowUnknown) || f.instanceDecides(at) || allowUnknown && f.tooNew(at)}
+			if strings.HasSuffix(what, "Invalid slot") { // ENOSLOT is systemd's word for an unknown specifier
+				text += "; this systemd doesn't know a specifier there: for a percent sign write %%, as in date +%%F"
+			}
+			found := finding{text, harmless(strings.ReplaceAll(what, f.as, ""), allowUnknown || f.mayBeUnknown(at, what)) || f.instanceDecides(at) || allowUnknown && f.tooNew(at)}
 			if !slices.Contains(said, found) {
 				said = append(said, found)
 			}
@@ -230,6 +233,14 @@ func (f looked) about(line string) (at int, what string, ok bool) {
 		return 0, strings.TrimSpace(rest), true
 	}
 	return 0, line, strings.Contains(line, f.path) || strings.HasPrefix(line, "Unit "+f.as+" ")
+}
+
+// mayBeUnknown says whether systemd complains of an unknown key of which the unit's own check
+// only warns, as it does in a Quadlet file.
+func (f looked) mayBeUnknown(at int, what string) bool {
+	return f.runs.File != nil && strings.HasPrefix(what, "Unknown ") && slices.ContainsFunc(f.runs.File.Check(f.unit, unit.CheckOptions{}), func(p unit.Problem) bool {
+		return p.Line == at && p.Warning && strings.Contains(p.What, "has no setting")
+	})
 }
 
 // tooNew says whether a line has a value that came with some version of systemd, and

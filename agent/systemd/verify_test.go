@@ -31,6 +31,8 @@ func TestVerdict(t *testing.T) {
 			"warning: web.service:4: Unknown key name 'Foo' in section 'Unit', ignoring.", false},
 		{"a bad value, which isn't allowed", "web.service", "DIR/web.service:7: Nice priority out of range, ignoring: 100\n", true,
 			"web.service:7: Nice priority out of range, ignoring: 100", true},
+		{"a percent sign that is no specifier", "web.service", "DIR/web.service:2: Failed to resolve unit specifiers in +%F: Invalid slot\n", false,
+			"web.service:2: Failed to resolve unit specifiers in +%F: Invalid slot; this systemd doesn't know a specifier there: for a percent sign write %%, as in date +%%F", true},
 		{"a prefix that systemd 258 did away with", "web.service", "DIR/web.service:4: The !! modifier for ExecStart= lines is no longer supported and is now ignored.\n", false,
 			"warning: web.service:4: The !! modifier for ExecStart= lines is no longer supported and is now ignored.", false},
 		{"a program and a unit that this machine hasn't", "web.service",
@@ -111,6 +113,20 @@ func TestVerifyAllowsNewerValues(t *testing.T) {
 
 func request(name unit.Name, src string) api.VerifyRequest {
 	return api.VerifyRequest{Files: []api.VerifyFile{{Name: name, File: []byte(src)}}}
+}
+
+func TestUnknownKeyInQuadletFileIsHarmless(t *testing.T) {
+	for key, harmless := range map[string]bool{"MemoryReservation": true, "Restrat": false} {
+		runs, err := container.Load("web.service", []byte("[Container]\nImage=busybox\n[Service]\n"+key+"=1\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		printed := "/tmp/v/web.service:4: Unknown key '" + key + "' in section [Service], ignoring.\n"
+		said, _ := verdict(printed, []looked{{"web.service", "web.service", "/tmp/v/web.service", runs}}, false, true)
+		if len(said) != 1 || said[0].harmless != harmless {
+			t.Errorf("%s: %v", key, said)
+		}
+	}
 }
 
 func TestFirstBytes(t *testing.T) {

@@ -84,8 +84,9 @@ func appendRendered(problems []unit.Problem, name unit.Name, r *Rendered, o unit
 	}
 	o.Generated = true
 	own := len(r.Lines) - strings.Count(string(r.Text[bytes.LastIndex(r.Text, []byte(standsAfter)):]), "\n")
+	problems = append(problems, r.unknownSpecifiers...)
 	for _, p := range text.Check(name, o) {
-		if p.Line > own && strings.HasPrefix(p.What, "ExecStart") {
+		if p.Line > own && (strings.HasPrefix(p.What, "ExecStart") || strings.HasPrefix(p.What, "ExecReload=: systemd has no specifier")) {
 			continue // the keys that it comes from were judged
 		}
 		if p.Line > 0 && p.Line <= len(r.Lines) {
@@ -101,6 +102,23 @@ func appendRendered(problems []unit.Problem, name unit.Name, r *Rendered, o unit
 		said := func(q unit.Problem) bool { return q.Line == p.Line && q.What == p.What }
 		if !slices.ContainsFunc(problems, said) {
 			problems = append(problems, p)
+		}
+	}
+	return problems
+}
+
+// unknownSpecifiers finds percent signs that systemd would refuse in the commands, such as
+// that of date +%F, and names the user's line.
+func (r *renderer) unknownSpecifiers() (problems []unit.Problem) {
+	for _, c := range r.commands {
+		for _, p := range append([]part{c.first}, c.rest...) {
+			letter, found := unit.UnknownSpecifier(p.text)
+			if !found || slices.ContainsFunc(problems, func(said unit.Problem) bool { return said.Line == p.line }) {
+				continue
+			}
+			problems = append(problems, unit.Problem{SyntaxError: unit.SyntaxError{
+				File: r.file, Line: p.line, What: "systemd has no specifier %" + string(letter), Fix: "write %%" + string(letter) + " for a percent sign",
+			}})
 		}
 	}
 	return problems

@@ -47,7 +47,7 @@ func TestCheck(t *testing.T) {
 		{"what is wrong around a container, once, and in it", "[Container]\nImage=a\nPorts=80\n[Service]\nNice=100\nFoo=bar\n",
 			"web.service:3: [Container] has no key Ports=; did you mean PublishPort=?\n" +
 				"web.service:5: Nice=100 is out of range, or not a number\n" +
-				"web.service:6: [Service] has no setting Foo="},
+				"warning: web.service:6: [Service] has no setting Foo="},
 		{"said of the user's lines once, though the rendered text has them, too", "[Container]\nImage=a\nNetwork=none\n[Service]\nNice=100\n[X-Cluster]\nGlobl=yes\n",
 			"web.service:5: Nice=100 is out of range, or not a number\n" +
 				"web.service:7: [X-Cluster] has no setting Globl=; use Global="},

@@ -1,7 +1,6 @@
 package container
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
@@ -130,10 +129,6 @@ func nameRune(c rune) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.ContainsRune("_.-", c)
 }
 
-// dependencies are the settings of [Unit] in which Quadlet files may name each other
-// by their files.
-var dependencies = []string{"Wants", "Requires", "Requisite", "BindsTo", "PartOf", "Upholds", "Conflicts", "Before", "After"}
-
 // translated is a setting of the user's as systemd takes it; false when it is
 // unchanged. Names of Quadlet files become those of units, and docker's word for a
 // restart becomes systemd's.
@@ -142,7 +137,7 @@ func (l line) translated() (setting string, ok bool) {
 	switch key := l.key(); {
 	case l.section == "Service" && key == "Restart" && strings.Trim(value, blank) == "unless-stopped":
 		return "Restart=always", true
-	case l.section == "Unit" && slices.Contains(dependencies, key):
+	case l.section == "Unit" && unit.NamesUnits(key):
 		words := strings.Fields(value)
 		for i, w := range words {
 			if service, isFile := serviceOf(w); isFile {

@@ -156,7 +156,11 @@ func (r *renderer) podmanArgs(key string, values []unit.Value) {
 		c.pass = func(f *run.Flag, g run.Given) { r.flags = append(r.flags, part{flagText(f, g.Value), v.Line}) }
 		var args []string
 		r.words(key, []unit.Value{v}, func(_ unit.Value, w string) { args = append(args, w) })
-		if rest := c.parse(args); len(rest) > 0 {
+		if r.Section == "Pod" {
+			args = r.podArgs(v, key, args)
+		}
+		// After a flag that is refused, the rest may be its value.
+		if rest := c.parse(args); len(rest) > 0 && len(c.errs) == 0 {
 			r.fail(v.Line, key+"="+clip(rest[0])+" is not a flag", "write it as --flag=value")
 			continue
 		}

@@ -71,7 +71,7 @@ func keys() map[string]key {
 		"SeccompProfile":       {do: (*renderer).seccompProfile},
 		"Mask":                 {do: (*renderer).mask},
 		"Unmask":               {do: (*renderer).unmask},
-		"SecurityLabelDisable": only("yes", "SELinux labels are not used; leave it out"),
+		"SecurityLabelDisable": {do: (*renderer).labelDisable, here: "`no` is left out: SELinux labels are not used"},
 		"User":                 {do: (*renderer).user},
 		"Group":                {do: (*renderer).group},
 		"GroupAdd":             {do: (*renderer).groupAdd},

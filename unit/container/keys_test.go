@@ -61,7 +61,7 @@ func TestServedKeys(t *testing.T) {
 		{keys: "ShmSize=0", err: "ShmSize=0: \"0\" is not a size; write for example 64m"},
 		{keys: "AddDevice=/dev/net/tun -/dev/kvm:/dev/kvm:rw\nAddDevice=/dev/fuse:/dev/x", want: "--device=/dev/net/tun --device=-/dev/kvm:/dev/kvm:rw --device=/dev/fuse:/dev/x"},
 		{keys: "AddDevice=/dev/sda:r", err: "AddDevice=/dev/sda:r: access r: it is rw always; to allow less put DeviceAllow=/dev/sda r into the unit"},
-		{keys: "AddDevice=vendor.com/class=all", err: "AddDevice=vendor.com/class=all: it is not a device; write its path, as in /dev/net/tun"},
+		{keys: "AddDevice=vendor.com/class=all", err: "AddDevice=vendor.com/class=all: it is a name of the Container Device Interface"},
 		{keys: "AddDevice=/dev/a:/dev/b:/dev/c:rw", err: "AddDevice=/dev/a:/dev/b:/dev/c:rw: it is not a device"},
 
 		// Network and names.

@@ -84,3 +84,50 @@ func (r *renderer) podNeeds(pod unit.Value) {
 		}
 	}
 }
+
+// podArgs serves the flags that only podman pod create has, and returns the other words.
+func (r *renderer) podArgs(v unit.Value, key string, args []string) (rest []string) {
+	const noProgram = "a pod has no image and no program here"
+	leftOut := map[string]string{
+		"--infra-name":           "the pod's own container has the pod's name; to share its network write Pod=" + r.fileName(r.unit),
+		"--infra-image":          noProgram,
+		"--infra-command":        noProgram,
+		"--infra-conmon-pidfile": "systemd knows the pod's process",
+		"--exit-policy":          "a pod runs until its unit is stopped",
+		"--share-parent":         "each container is in its own unit's cgroup",
+	}
+	for i := 0; i < len(args); i++ {
+		flag, value, given := strings.Cut(args[i], "=")
+		if leftOut[flag] == "" && flag != "--share" && flag != "--infra" {
+			rest = append(rest, args[i])
+			continue
+		}
+		if !given && flag != "--share-parent" && flag != "--infra" {
+			if i++; i == len(args) {
+				r.fail(v.Line, key+"=: "+flag+": its value is missing", "write it after the flag")
+				break
+			}
+			value = args[i]
+		}
+		switch {
+		case flag == "--infra" && isOff(value), flag == "--share" && !sharesDefault(value):
+			r.fail(v.Line, key+"=: "+flag+"="+clip(value)+": the containers of a pod always share ipc, net and uts, and nothing else", "take it out, or write containers without Pod=")
+		case leftOut[flag] != "":
+			r.note(v.Line, key+"=: "+flag+" is left out", leftOut[flag])
+		}
+	}
+	return rest
+}
+
+// sharesDefault says whether a value of --share asks for the namespaces that every pod shares.
+// With a + in front it adds to them.
+func sharesDefault(list string) bool {
+	standard := []string{"ipc", "net", "uts"}
+	list, adds := strings.CutPrefix(list, "+")
+	asked := strings.Split(list, ",")
+	if adds {
+		asked = append(asked, standard...)
+	}
+	slices.Sort(asked)
+	return slices.Equal(slices.Compact(asked), standard)
+}

@@ -55,7 +55,8 @@ type Rendered struct {
 	// "name:line: what; fix".
 	Notes []string
 
-	notes []unit.SyntaxError // the same, for Check
+	notes             []unit.SyntaxError // the same, for Check
+	unknownSpecifiers []unit.Problem     // for Check only: a stored unit is rendered in any case
 }
 
 // Render returns the service that a unit with a [Container] section stands for, or
@@ -292,7 +293,7 @@ func (r *renderer) set(v unit.Value, from, key, value string) {
 
 // assemble puts the text together.
 func (r *renderer) assemble() *Rendered {
-	out := &Rendered{Images: r.images, Refresh: r.refresh, Bound: r.binds, notes: r.notes}
+	out := &Rendered{Images: r.images, Refresh: r.refresh, Bound: r.binds, notes: r.notes, unknownSpecifiers: r.unknownSpecifiers()}
 	for _, n := range r.notes {
 		out.Notes = append(out.Notes, n.Error())
 	}

@@ -3,6 +3,7 @@ package container
 import (
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
@@ -58,11 +59,21 @@ func leftOut(fix string) key {
 	}}
 }
 
-// text is a key whose last value becomes a flag's value.
-func text(flag string) key {
-	return key{do: func(r *renderer, _ string, values []unit.Value) {
+// volumeOwner is a key for the user or group that a new volume belongs to. Each has two keys;
+// as with podman, the one given as first wins.
+func volumeOwner(flag, first string) key {
+	return key{do: func(r *renderer, name string, values []unit.Value) {
 		v := values[len(values)-1]
-		r.flag(v.Line, flag, bare(v.Text))
+		text := bare(v.Text)
+		winner, given := r.f.Last(r.Section, first)
+		switch _, err := strconv.ParseUint(text, 10, 31); {
+		case name != first && given:
+			r.note(v.Line, name+"= is left out: "+first+"= in line "+strconv.Itoa(winner.Line)+" says it", "keep one of them")
+		case name == first && err != nil && !variable(text):
+			r.fail(v.Line, name+"="+clip(text)+" is not a number", "write the id that the container's program has, such as 1000")
+		default:
+			r.flag(v.Line, flag, text)
+		}
 	}}
 }
 
@@ -89,8 +100,10 @@ func volumeKeys() map[string]key {
 		"Device":               {do: (*renderer).volumeOption},
 		"Type":                 {do: (*renderer).volumeOption},
 		"Options":              {do: (*renderer).volumeOption},
-		"User":                 text("uid"),
-		"Group":                text("gid"),
+		"User":                 volumeOwner("uid", "UID"),
+		"Group":                volumeOwner("gid", "GID"),
+		"UID":                  volumeOwner("uid", "UID"),
+		"GID":                  volumeOwner("gid", "GID"),
 		"Image":                {why: "that is for Driver=image; volumes are directories of the machine, and filled from the image of the container that uses them first"},
 		"PodmanArgs":           {do: (*renderer).plainArgs},
 		"GlobalArgs":           {do: (*renderer).globalArgs},

@@ -1,11 +1,13 @@
 package container
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/run"
 )
 
 // What keys about security do with their values.
@@ -46,9 +48,9 @@ func (r *renderer) userNS(key string, values []unit.Value) {
 func (r *renderer) secret(key string, values []unit.Value) {
 	for _, v := range values {
 		text := bare(v.Text)
-		name, options, _ := strings.Cut(text, ",")
+		name, options := run.CutSecretName(text)
 		if !variable(name) && !containerName(name) {
-			r.fail(v.Line, key+"="+clip(name)+" is not the name of a secret", "write NAME, or NAME,type=env,target=VARIABLE")
+			r.fail(v.Line, key+"="+clip(cmp.Or(name, text))+" is not the name of a secret", "write NAME, or NAME,type=env,target=VARIABLE")
 			continue
 		}
 		if option := unknownOption(options, " type target uid gid mode "); option != "" {
@@ -56,6 +58,13 @@ func (r *renderer) secret(key string, values []unit.Value) {
 			continue
 		}
 		r.flag(v.Line, "secret", text)
+	}
+}
+
+// labelDisable takes both values: no is podman's default, which people spell out.
+func (r *renderer) labelDisable(key string, values []unit.Value) {
+	if v := values[len(values)-1]; !variable(v.Text) && !r.boolean(key, values) {
+		r.note(v.Line, key+"="+clip(v.Text)+" is left out", "SELinux labels are not used")
 	}
 }
 

@@ -31,6 +31,8 @@ func (r Reader) Device(s string) (Device, error) {
 	switch {
 	case r.open(s):
 		return d, nil
+	case !strings.HasPrefix(rest, "/") && strings.Contains(rest, "/") && strings.Contains(rest, "="): // vendor.com/class=name
+		return d, errors.New("it is a name of the Container Device Interface, and " + devices)
 	case len(part) > 3 || !strings.HasPrefix(d.Source, "/dev/") || d.Target == "":
 		return d, errors.New("it is not a device; write its path, as in /dev/net/tun, or /dev/A:/dev/B; - in front if it need not be there")
 	case access != "" && access != "rw" && access != "rwm":

@@ -37,7 +37,7 @@ const SystemdDoes = "NSRUN_SYSTEMD_DOES"
 const (
 	cpu      = set + "CPUQuota= or CPUWeight=" + inUnit
 	ownArch  = "the machine's own is taken; leave it out"
-	devices  = "name the devices instead: --device /dev/nvidia0 --device /dev/nvidiactl …, and bind the driver's libraries with --volume"
+	devices  = "no CDI file is read and no vendor's hook is run; name each device with --device or AddDevice= (/dev/dri, or /dev/nvidia0, /dev/nvidiactl and /dev/nvidia-uvm), and bind the driver's libraries with --volume or Volume="
 	ownIDs   = "each container has a range of ids of its own; leave it out, or write --userns=host"
 	terminal = "a unit has no terminal"
 	journal  = "its output goes to the journal"

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -20,13 +21,13 @@ type Secret struct {
 // secretsDir is where secrets are as files.
 const secretsDir = "/run/secrets"
 
-// Secret reads a value of --secret, in podman's format: NAME[,type=mount|env][,target=…]
+// Secret reads a value of --secret, in podman's format: [source=]NAME[,type=mount|env][,target=…]
 // [,uid=…][,gid=…][,mode=…].
 func (r Reader) Secret(s string) (Secret, error) {
 	if r.open(s) {
 		return Secret{}, nil
 	}
-	name, options, _ := strings.Cut(s, ",")
+	name, options := CutSecretName(s)
 	found := Secret{Name: name, Mode: 0o444}
 	if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/=:") {
 		return found, errors.New("it does not begin with the name of a secret; write for example db-password,target=/etc/app/password")
@@ -70,6 +71,21 @@ func (r Reader) Secret(s string) (Secret, error) {
 		return found, nil
 	}
 	return found, fmt.Errorf("type=%s: there are mount and env", kind)
+}
+
+// CutSecretName takes a value of --secret apart. The name stands first, or anywhere after
+// source=; it is empty if there is none.
+func CutSecretName(s string) (name, options string) {
+	words := strings.Split(s, ",")
+	at := slices.IndexFunc(words, func(w string) bool { return strings.HasPrefix(w, "source=") })
+	if !strings.Contains(words[0], "=") {
+		at = 0
+	}
+	if at < 0 {
+		return "", s
+	}
+	name = strings.TrimPrefix(words[at], "source=")
+	return name, strings.Join(slices.Delete(words, at, at+1), ",")
 }
 
 func number(s string, base int) (uint32, error) {

@@ -1,0 +1,68 @@
+package container
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/beside"
+)
+
+// TestFilesThatPodmanTakes: what systemd gets for files that podman's generator accepts, and
+// what their authors are told.
+func TestFilesThatPodmanTakes(t *testing.T) {
+	const box = "[Container]\nImage=busybox\n"
+	came := []beside.File{{Path: "a.service.d/env", Mode: 0o644, Hash: unit.HashOf(nil)}}
+	for _, tt := range []struct{ file, text, gets, told string }{
+		{"a.container", box + "SecurityLabelDisable=false", "", "warning: a.container:3: SecurityLabelDisable=false is left out"},
+		{"a.container", box + "Secret=type=env,source=pw,target=PW", "--secret=type=env,source=pw,target=PW", ""},
+		{"a.container", box + "Secret=type=env", "", "a.container:3: Secret=type=env is not the name of a secret"},
+		{"a.container", box + "Secret=one,source=two", "", "a.container:3: Secret=: source=two is not an option"},
+		{"a.container", box + "PodmanArgs=--gpus all", "", "a.container:3: PodmanArgs=: --gpus: no CDI file is read and no vendor's hook is run; name each device"},
+		{"a.container", box + "AddDevice=nvidia.com/gpu=all", "", "a.container:3: AddDevice=nvidia.com/gpu=all: it is a name of the Container Device Interface"},
+		{"a.container", box + "PodmanArgs=--cpu-rt-period 1", "", "a.container:3: PodmanArgs=: --cpu-rt-period: systemd does that"},
+		{"a.container", box + "PodmanArgs=--frob x", "", "a.container:3: PodmanArgs=: --frob: no flag of podman run's"},
+		{"a.container", box + "[Service]\nMemoryReservation=1G", "", "warning: a.container:4: [Service] has no setting MemoryReservation=, and systemd ignores it"},
+		{"a.container", box + "[Service]\nRestrat=always", "", "a.container:4: [Service] has no setting Restrat=; write Restart="},
+		{"a.container", box + "Exec=date +%F", "", "a.container:3: systemd has no specifier %F; write %%F for a percent sign"},
+		{"a.container", box + "ReloadCmd=date +%F", "", "a.container:3: systemd has no specifier %F; write %%F"},
+		{"a.container", box + "Exec=date +%%F", "+%%F", ""},
+		{"a.container", box + "EnvironmentFile=./%n.d/env", "/a.service.d/env \\", ""},
+		{"a.container", box + "EnvironmentFile=a.service.d/%ienv", "/a.service.d/env \\", ""},
+		{"a.container", box + "EnvironmentFile=conf/%H.env", "--env-file=conf/%H.env", "warning: a.container:3: EnvironmentFile=conf/%H.env is read on the machine"},
+		{"a@.container", box + "EnvironmentFile=./%i.env", "", "a@.container:3: EnvironmentFile=./%i.env lies beside the unit file and depends on the instance"},
+		{"a.container", box + "[Unit]\nPropagatesStopTo=x.container y.pod", "\nPropagatesStopTo=x.service y-pod.service\n", ""},
+		{"a.container", box + "[Unit]\nOnFailure=tell@%N.container", "\nOnFailure=tell@%N.service\n", ""},
+		{"a.volume", "[Volume]\n[Unit]\nOnSuccess=x.container", "\nOnSuccess=x.service\n", ""},
+		{"a.volume", "[Volume]\nUID=12\nGID=34", "--uid=12 \\\n    --gid=34", ""},
+		{"a.volume", "[Volume]\nUID=12\nUser=34", "--uid=12 \\\n    systemd-a", "warning: a.volume:3: User= is left out"},
+		{"a.volume", "[Volume]\nUID=www", "", "a.volume:2: UID=www is not a number"},
+		{"a.pod", "[Pod]\nPodmanArgs=--infra-name a-infra --dns 10.0.0.1", "--dns=10.0.0.1", "warning: a.pod:2: PodmanArgs=: --infra-name is left out"},
+		{"a.pod", "[Pod]\nPodmanArgs=--share=net,uts,ipc --infra", "run --infra", ""},
+		{"a.pod", "[Pod]\nPodmanArgs=--share +pid", "", "a.pod:2: PodmanArgs=: --share=+pid: the containers of a pod always share"},
+	} {
+		name, _ := ServiceName(tt.file)
+		src := beside.Append([]byte(tt.text+"\n"), came)
+		f, err := unit.Parse(tt.file, src)
+		if err != nil {
+			t.Fatal(err)
+		}
+		problems := Check(unit.Name(tt.file), f, unit.CheckOptions{})
+		if len(problems) != min(1, len(tt.told)) || tt.told != "" && (!strings.HasPrefix(problems[0].String(), tt.told) || strings.HasSuffix(problems[0].String(), "; ")) {
+			t.Errorf("%q: told %q, want %q", tt.text, problems, tt.told)
+		}
+		if unit.Errors(problems) != nil {
+			continue
+		}
+		l, err := Load(name, src)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, added, _ := strings.Cut(string(l.Text), standsAfter); !strings.Contains(added, tt.gets) {
+			t.Errorf("%q: systemd gets %s; want %q in it", tt.text, added, tt.gets)
+		}
+		if back, ok := Source(l.Text); !ok || string(back) != string(src) {
+			t.Errorf("%q comes back as %q", tt.text, back)
+		}
+	}
+}
