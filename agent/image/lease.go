@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -76,9 +77,43 @@ func (s *Store) holdName(path string, img *Image) bool {
 	return false
 }
 
-// Release ends what Hold began, and notes on the image that it was in use until
-// now. A holder that holds nothing is not an error.
+// HoldMounted is Hold for the images that a container mounts besides its own. Their holders are
+// HOLDER.1, HOLDER.2 and so on.
+func (s *Store) HoldMounted(ctx context.Context, holder string, images []*Image) error {
+	for i, img := range images {
+		if err := s.Hold(ctx, mountHolder(holder, i+1), img); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func mountHolder(holder string, n int) string { return holder + "." + strconv.Itoa(n) }
+
+// Release ends what Hold and HoldMounted began, and notes on the images that they were in use
+// until now. A holder that holds nothing is not an error.
 func (s *Store) Release(holder string) error {
+	n := 0
+	for s.holds(mountHolder(holder, n+1)) {
+		n++
+	}
+	for ; n > 0; n-- { // backwards, so that the numbers have no gap if this is interrupted
+		if err := s.release(mountHolder(holder, n)); err != nil {
+			return err
+		}
+	}
+	return s.release(holder)
+}
+
+func (s *Store) holds(holder string) bool {
+	path, err := s.leasePath(holder)
+	if err == nil {
+		_, err = os.Lstat(path)
+	}
+	return err == nil
+}
+
+func (s *Store) release(holder string) error {
 	path, err := s.leasePath(holder)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 )
 
 // ErrInUse says that a container still needs an image.
@@ -127,7 +128,8 @@ func (s *Store) checkUnused(refs []Reference) error {
 		}
 		for holder, l := range held {
 			if l.Config == rec.Config {
-				return fmt.Errorf("%w by container %s; remove that first: nsrun rm %s", ErrInUse, holder, holder)
+				id, _, _ := strings.Cut(holder, ".") // ID.1 holds an image that the container mounts
+				return fmt.Errorf("%w by container %s; remove that first: nsrun rm %s", ErrInUse, id, id)
 			}
 		}
 	}

@@ -60,7 +60,7 @@ func check(s *Spec, host Host) error {
 	if err := errors.Join(checkShared(s, host), checkLimits(s), s.checkSecurity()); err != nil {
 		return err
 	}
-	if err := checkMounts(s); err != nil {
+	if err := errors.Join(checkMounts(s), checkImageMounts(s, host)); err != nil {
 		return err
 	}
 	if err := s.checkLines(); err != nil {

@@ -93,6 +93,7 @@ func (s *Spec) againstMachinesIDs(caps capSet) (all []string) {
 		{s.IPC == IPCHost, "--ipc=host"},         // the machine root's memory
 		{s.Notify != "", "--sdnotify=container"}, // systemd trusts root's word on which process is the unit's
 		{devices, "the volume of devices"},
+		{slices.ContainsFunc(s.Devices, Device.restricted), "a device with r or w alone"}, // see makeNodes
 	} {
 		if strong.there {
 			all = append(all, strong.what)

@@ -161,7 +161,7 @@ func (l *launch) claim() error {
 	if err := l.dir.MakeVolumes(s.Volumes); err != nil {
 		return errors.Join(err, l.undo())
 	}
-	if overlay && s.Image != "" {
+	if overlay && s.Image != "" || len(s.Images) > 0 {
 		if err := l.dir.HoldImage(s.ID); err != nil {
 			return errors.Join(err, l.undo())
 		}
@@ -276,6 +276,8 @@ func (l *launch) do(step Step) error {
 		}
 		l.fds[step.Name] = fd
 		return err
+	case mountImage:
+		return l.mountImage(step)
 	case makeNodes:
 		fd, err := step.do(l.ids)
 		l.fds["nodes"] = fd

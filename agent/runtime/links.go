@@ -23,6 +23,9 @@ func (s *Spec) FollowLinks() {
 	for _, t := range s.Tmpfs {
 		targets = append(targets, path.Clean(t.Target))
 	}
+	for _, m := range s.Images {
+		targets = append(targets, path.Clean(m.Target))
+	}
 	for _, d := range s.Devices {
 		if !strings.HasPrefix(path.Clean(d.Target), "/dev/") {
 			targets = append(targets, path.Clean(d.Target))

@@ -211,7 +211,14 @@ func PrepareDevices(devices []Device, hostIDs bool) ([]Device, error) {
 			return nil, fmt.Errorf("device %s: is the machine's whole memory, or all its ports, and so the machine; name the one device that the program is for", d.Source)
 		}
 		d.Source, d.dir = real, info.IsDir()
-		if !hostIDs && !usable(real, info) {
+		switch {
+		case d.restricted() && !Root():
+			return nil, fmt.Errorf("device %s: only root can limit the access to it; start the container as root, or write rw", d.Source)
+		case d.NoRead && hostIDs:
+			return nil, fmt.Errorf("device %s: without a user namespace root reads every device it has; write rw, or leave out --network=host and --userns=host", d.Source)
+		case d.restricted():
+			d.own = true
+		case !hostIDs && !usable(real, info):
 			d.own = Root()
 			if !d.own && !d.dir {
 				return nil, fmt.Errorf("device %s: only its owner and group may use it (%s), and in a user namespace a container is neither; start the container as root",

@@ -20,8 +20,16 @@ import (
 // container's: what belongs to the machine's root and group 44 belongs to the
 // container's root and group
 // 44. Only the machine's root can make one.
+//
+// A device that the container may only read, or only write, has a node of its own, too. Its mode
+// says what is allowed, and it belongs to an id that the container doesn't have, so that no
+// capability overrides the mode. A container without a user namespace has all ids. It gets the
+// nodes on a mount that doesn't map their owner: the kernel lets nobody write to those.
 type (
-	makeNodes struct{ Devices []Device }
+	makeNodes struct {
+		Devices []Device
+		HostIDs bool
+	}
 	takeNodes struct{ Devices []Device }
 )
 
@@ -67,16 +75,40 @@ func (s makeNodes) do(ids uint32) (fd int, err error) {
 		if !d.own {
 			continue
 		}
-		if err := copyNodes(fd, strconv.Itoa(i), d.Source, ids); err != nil {
+		if err := d.copyNodes(fd, strconv.Itoa(i), d.Source, ids); err != nil {
 			unix.Close(fd)
 			return -1, fmt.Errorf("device %s: make a node of the container's own: %w", d.Source, err)
+		}
+	}
+	if s.HostIDs {
+		if err := unmapOwner(fd); err != nil {
+			unix.Close(fd)
+			return -1, fmt.Errorf("make a device read-only without a user namespace: %w; that needs Linux 6.3: leave out :r, or --network=host and --userns=host", err)
 		}
 	}
 	return fd, nil
 }
 
+// strangerID is in no container's range, and is not mapped by a container's map either.
+const strangerID = shelf.IDsPerContainer
+
+// restricted says whether the container may not both read and write the device.
+func (d Device) restricted() bool { return d.NoRead || d.NoWrite }
+
+// unmapOwner gives a mount a map of ids without strangerID. It is read-only as well, or root
+// could give the nodes another owner.
+func unmapOwner(mount int) error {
+	userns, err := mappedUsers()
+	if err != nil {
+		return err
+	}
+	defer unix.Close(userns)
+	attr := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP | unix.MOUNT_ATTR_RDONLY, Userns_fd: uint64(userns)}
+	return unix.MountSetattr(mount, "", unix.AT_EMPTY_PATH, &attr)
+}
+
 // copyNodes makes a node, or a directory with those that are in source, as name below at.
-func copyNodes(at int, name, source string, ids uint32) error {
+func (d Device) copyNodes(at int, name, source string, ids uint32) error {
 	info, err := os.Lstat(source)
 	if err != nil {
 		return err
@@ -92,7 +124,7 @@ func copyNodes(at int, name, source string, ids uint32) error {
 			return err
 		}
 		for _, e := range entries {
-			err := copyNodes(at, name+"/"+e.Name(), filepath.Join(source, e.Name()), ids)
+			err := d.copyNodes(at, name+"/"+e.Name(), filepath.Join(source, e.Name()), ids)
 			if err != nil && !errors.Is(err, os.ErrNotExist) { // unplugged meanwhile
 				return err
 			}
@@ -110,10 +142,20 @@ func copyNodes(at int, name, source string, ids uint32) error {
 			return err
 		}
 	}
-	if err := unix.Fchownat(at, name, int(inRange(st.Uid, ids)), int(inRange(st.Gid, ids)), unix.AT_SYMLINK_NOFOLLOW); err != nil {
+	uid, gid, mode := inRange(st.Uid, ids), inRange(st.Gid, ids), st.Mode&0o777
+	if d.restricted() && !info.IsDir() {
+		uid, gid, mode = strangerID, strangerID, 0o666
+		if d.NoRead {
+			mode &^= 0o444
+		}
+		if d.NoWrite {
+			mode &^= 0o222
+		}
+	}
+	if err := unix.Fchownat(at, name, int(uid), int(gid), unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return err
 	}
-	return unix.Fchmodat(at, name, st.Mode&0o777, 0) // whatever the umask is
+	return unix.Fchmodat(at, name, mode, 0) // whatever the umask is
 }
 
 // inRange maps an id into a container's range, and an id outside the range to its root.

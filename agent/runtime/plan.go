@@ -140,7 +140,10 @@ func (p *Plan) parentSteps(host Host) {
 			add(volumeTree(i, v, p.mapped()))
 		}
 		if s.ownNodes() {
-			add(makeNodes{s.Devices})
+			add(makeNodes{s.Devices, s.HostIDs})
+		}
+		for i, m := range s.Images {
+			add(mountImage{Index: i, Mount: m, Mapped: p.mapped(), ByPath: host.LayersByPath})
 		}
 		if s.Notify != "" { // it belongs to user nobody in there; everybody may write to it, read-only or not
 			add(makeTree{Name: "notify", Source: s.Notify, ReadOnly: true, Resolved: true})
@@ -241,6 +244,8 @@ func (p *Plan) received() []string {
 			names = append(names, "root")
 		case makeTree:
 			names = append(names, s.Name)
+		case mountImage:
+			names = append(names, imageName(s.Index))
 		case makeNodes:
 			names = append(names, "nodes")
 		case makeHosts:
@@ -290,6 +295,7 @@ func (p *Plan) childSteps(host Host) {
 	if s.ownNodes() {
 		add(takeNodes{s.Devices})
 	}
+	add(s.subPathSteps()...)
 	// Mounts that the image's links may redirect go first, while there is nothing to
 	// redirect them to: a volume can't come to cover a part of /proc or /sys.
 	inDev := p.attachUser(host, add)
@@ -479,6 +485,9 @@ func (p *Plan) attachUser(host Host, add func(...Step)) (inDev []Step) {
 	}
 	for i, v := range s.Volumes {
 		mounts = append(mounts, attach{Name: volumeName(i), Target: s.place(v.Target), File: v.File, Flag: v.Flag()})
+	}
+	for i, m := range s.Images {
+		mounts = append(mounts, attach{Name: imageName(i), Target: s.place(m.Target), Flag: m.Flag()})
 	}
 	for i, d := range s.Devices {
 		mounts = append(mounts, attach{Name: deviceName(i), Target: s.place(d.Target), File: !d.dir, Flag: "--device=" + d.Source + ":" + d.Target})

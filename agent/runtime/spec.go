@@ -47,6 +47,7 @@ type Spec struct {
 	CapAdd      []string // names with or without CAP_; ALL
 	CapDrop     []string
 	Volumes     []Volume
+	Images      []ImageMount
 	Tmpfs       []Tmpfs
 	Devices     []Device
 	Secrets     []Secret
@@ -97,9 +98,10 @@ const NotifySocket = "/dev/notify"
 
 // Device is a device node of the machine, or a directory below /dev that holds nodes.
 type Device struct {
-	Source   string // absolute
-	Target   string // absolute
-	Optional bool   // leave it out where the machine doesn't have it
+	Source          string // absolute
+	Target          string // absolute
+	Optional        bool   // leave it out where the machine doesn't have it
+	NoRead, NoWrite bool
 
 	dir, own bool // PrepareDevices finds out: is a directory; needs nodes of the container's own
 }

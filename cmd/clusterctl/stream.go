@@ -38,7 +38,7 @@ func checkName(verb, name string, args []string) error {
 // How much standard input may bring, besides unit.FileMax for each unit.
 const (
 	streamBytesMax = 48 << 20
-	streamUnitsMax = 50_000
+	streamUnitsMax = 20_000
 )
 
 // readStream takes apart what systemctl cat writes: each file after a line with its

@@ -32,7 +32,7 @@ func TestEndlessStandardInputIsRefusedEarly(t *testing.T) {
 		{"zero bytes", "web.service", "", "\x00", "web.service has more than the 1048576 bytes", early},
 		{"lines", "", "# web.service\n", "Nice=1\n", "web.service has more than the 1048576 bytes", early},
 		{"blank lines", "", "", "\n", "standard input has more than the 1048576 bytes", early},
-		{"names", "", "", "# web.service\n", "more than 50000 units", early},
+		{"names", "", "", "# web.service\n", "more than 20000 units", early},
 		{"units", "", "", "# web.service\n" + strings.Repeat("x", 1<<19) + "\n", "more than 48 MiB", streamBytesMax + early},
 	} {
 		from := &endless{text: tt.repeated}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -150,7 +151,7 @@ func (o *runOptions) covers(target string) bool {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(o.spec.Images, func(m runtime.ImageMount) bool { return m.Target == target })
 }
 
 // writeID writes the container's id to a file that isn't there yet, as docker

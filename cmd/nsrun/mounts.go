@@ -108,7 +108,7 @@ func (o *runOptions) asked() error {
 		if err != nil {
 			return fmt.Errorf("--device=%s: %w", arg, err)
 		}
-		s.Devices = append(s.Devices, runtime.Device{Source: d.Source, Target: d.Target, Optional: d.Optional})
+		s.Devices = append(s.Devices, runtime.Device{Source: d.Source, Target: d.Target, Optional: d.Optional, NoRead: d.NoRead, NoWrite: d.NoWrite})
 	}
 	return nil
 }
@@ -118,6 +118,13 @@ func (o *runOptions) asked() error {
 func (o *runOptions) addVolume(v docker.Volume) error {
 	if v.There {
 		return nil
+	}
+	if v.Image != "" {
+		o.spec.Images = append(o.spec.Images, runtime.ImageMount{Image: v.Image, SubPath: v.SubPath, Target: v.Target, ReadOnly: v.ReadOnly, NoExec: v.NoExec})
+		return nil
+	}
+	if err := docker.CheckShared(o.spec.CapAdd); v.Shared && err != nil {
+		return err
 	}
 	if strings.HasPrefix(v.Source, ".") {
 		abs, err := filepath.Abs(v.Source)

@@ -68,6 +68,10 @@ func (a *app) start(o *runOptions, img *image.Image, command []string) (code int
 	if err := o.complete(a.dir, img, command); err != nil {
 		return 0, err
 	}
+	mounted, err := a.mountedImages(o)
+	if err != nil {
+		return 0, err
+	}
 	for _, note := range o.notes {
 		fmt.Fprintf(a.stderr, "%s: run: note: %s\n", a.name, note)
 	}
@@ -92,9 +96,7 @@ func (a *app) start(o *runOptions, img *image.Image, command []string) (code int
 		fmt.Fprint(a.stdout, plan)
 		return 0, nil
 	}
-	if img != nil {
-		a.dir.UseLeases(leases{a.store, img})
-	}
+	a.dir.UseLeases(mountLeases{leases{a.store, img}, mounted})
 	if o.spec.Network == runtime.NetworkBridge {
 		a.dir.UseNetwork(&connector{networks: string(a.definitions())})
 	}

@@ -38,6 +38,7 @@ func (r *renderer) volume(key string, values []unit.Value) {
 			r.refuse(v, key, err)
 			continue
 		}
+		r.shared(v, key, volume)
 		if volume.Source != "" {
 			var ok bool
 			given := text
@@ -145,8 +146,54 @@ func (r *renderer) mount(key string, values []unit.Value) {
 		if volume.Exists {
 			r.bind(volume.Source)
 		}
+		if volume.Image != "" {
+			word = r.mountedImage(v, key, word)
+		}
+		r.shared(v, key, volume)
 		r.flag(v.Line, "mount", word)
 	})
+}
+
+// mountedImage treats the image of a Mount= like that of Image=: it is pulled before the start,
+// and a version of the unit keeps its digest.
+func (r *renderer) mountedImage(v unit.Value, key, word string) string {
+	options := strings.Split(word, ",")
+	for i, option := range options {
+		name, image, _ := strings.Cut(option, "=")
+		if name != "source" && name != "src" {
+			continue
+		}
+		ref, known := expand(image, r.unit)
+		switch {
+		case strings.HasSuffix(image, ".build"):
+			k, _ := kindOfName(image)
+			r.fail(v.Line, key+"="+clip(word)+": images are not built on machines", k.why)
+		case strings.HasSuffix(image, ".image"):
+			r.need(v.Line, image)
+		case known && r.digests[ref] != "":
+			options[i] = name + "=" + ref + "@" + r.digests[ref]
+			r.mounted = append(r.mounted, ref+"@"+r.digests[ref])
+		case known:
+			r.mounted = append(r.mounted, ref)
+		}
+	}
+	return strings.Join(options, ",")
+}
+
+// shared says what becomes of shared propagation.
+func (r *renderer) shared(v unit.Value, key string, volume run.Volume) {
+	if !volume.Shared {
+		return
+	}
+	var added []string
+	for _, capabilities := range r.f.Values(r.Section, "AddCapability") {
+		added = append(added, strings.Fields(bare(capabilities.Text))...)
+	}
+	if err := run.CheckShared(added); err != nil {
+		r.refuse(v, key, err)
+		return
+	}
+	r.note(v.Line, key+"=: shared is taken as rslave: the container sees what the machine mounts, and the machine never sees what a container mounts", "write rslave")
 }
 
 func (r *renderer) device(key string, values []unit.Value) {

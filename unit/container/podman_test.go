@@ -34,6 +34,8 @@ func TestFilesThatPodmanTakes(t *testing.T) {
 		{"a.container", box + "[Unit]\nPropagatesStopTo=x.container y.pod", "\nPropagatesStopTo=x.service y-pod.service\n", ""},
 		{"a.container", box + "[Unit]\nOnFailure=tell@%N.container", "\nOnFailure=tell@%N.service\n", ""},
 		{"a.volume", "[Volume]\n[Unit]\nOnSuccess=x.container", "\nOnSuccess=x.service\n", ""},
+		{"a.container", box + "Mount=type=image,source=data.image,destination=/d", "Requires=data-image.service", ""},
+		{"a.pod", "[Pod]\nVolume=/srv/m:/m:z,shared", "bind-propagation=rslave", "warning: a.pod:2: Volume=: shared is taken as rslave"},
 		{"a.volume", "[Volume]\nUID=12\nGID=34", "--uid=12 \\\n    --gid=34", ""},
 		{"a.volume", "[Volume]\nUID=12\nUser=34", "--uid=12 \\\n    systemd-a", "warning: a.volume:3: User= is left out"},
 		{"a.volume", "[Volume]\nUID=www", "", "a.volume:2: UID=www is not a number"},
@@ -64,5 +66,18 @@ func TestFilesThatPodmanTakes(t *testing.T) {
 		if back, ok := Source(l.Text); !ok || string(back) != string(src) {
 			t.Errorf("%q comes back as %q", tt.text, back)
 		}
+	}
+}
+
+func TestMountedImagesArePulledAndPinned(t *testing.T) {
+	src := []byte("[Container]\nMount=type=image,src=data:%i,dst=/d\nImage=busybox\nMount=type=image,src=busybox,dst=/b\n")
+	l, err := Load("a@1.service", src)
+	if err != nil || strings.Join(l.Images, " ") != "busybox data:1" {
+		t.Fatalf("%+v, %v", l, err)
+	}
+	digest := "sha256:" + strings.Repeat("1", 64)
+	l, err = LoadPinned("a@1.service", src, map[string]string{"data:1": digest})
+	if err != nil || l.Images[1] != "data:1@"+digest || !strings.Contains(string(l.Text), "--mount=type=image,src=data:1@"+digest+",dst=/d") {
+		t.Errorf("%s, %v", l.Text, err)
 	}
 }

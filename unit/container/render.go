@@ -125,6 +125,7 @@ type renderer struct {
 	commands []command
 	reload   reload
 	images   []string
+	mounted  []string          // the images of Mount=
 	digests  map[string]string // that images are to have, by their names; see LoadPinned
 	refresh  bool
 	beside   []Named  // what comes along

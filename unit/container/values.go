@@ -286,6 +286,11 @@ func (r *renderer) together() {
 	if _, ok := r.f.Last(r.Section, "Image"); !ok || r.pinned {
 		r.refresh = false
 	}
+	for _, image := range r.mounted {
+		if !slices.Contains(r.images, image) {
+			r.images = append(r.images, image)
+		}
+	}
 	if v, ok := r.f.Last(r.Section, "Pull"); ok && bare(v.Text) == "never" {
 		r.images = nil
 	}

@@ -16,6 +16,10 @@ func tooLong(line int, name string) Error {
 	return Error{Line: line, What: fmt.Sprintf("the variable %.40q has more than the %d KiB that Linux passes to a program", name, VariableMax>>10), Fix: "give the program a file instead"}
 }
 
+func commentInValue(line int, name string) Error {
+	return Error{Line: line, What: "the # and what follows it are part of the value of " + name, Fix: "put a comment on a line of its own", Warning: true}
+}
+
 // CheckDocker returns what [Docker] would refuse or misread, and what would keep the program
 // from starting.
 func CheckDocker(text string) []Error {
@@ -24,7 +28,7 @@ func CheckDocker(text string) []Error {
 	}
 	var found []Error
 	refused := scanDocker(text, func(line int, entry string) {
-		switch name, _, _ := strings.Cut(entry, "="); {
+		switch name, value, _ := strings.Cut(entry, "="); {
 		case len(entry) >= VariableMax:
 			found = append(found, tooLong(line, name))
 		case !utf8.ValidString(entry):
@@ -33,6 +37,12 @@ func CheckDocker(text string) []Error {
 			e := badName(line, name)
 			e.Warning = true // the program gets it
 			found = append(found, e)
+		case len(value) > 1 && (value[0] == '"' || value[0] == '\'') && value[len(value)-1] == value[0]:
+			found = append(found, Error{Line: line, What: "the quotes are part of the value of " + name + ", as with podman and docker", Fix: "take them out, unless the program expects them", Warning: true})
+		case strings.Contains(value, " # "):
+			found = append(found, commentInValue(line, name))
+		case strings.TrimRight(value, " \t") != value:
+			found = append(found, Error{Line: line, What: "the blanks at the end of the line are part of the value of " + name, Fix: "take them out", Warning: true})
 		}
 	})
 	return append(refused, found...)
@@ -61,6 +71,8 @@ func CheckSystemd(text string) []Error {
 			found = append(found, Error{Line: v.line, What: "a quote in the value of " + v.name + " is never closed, so the rest of the file would belong to it", Fix: "close it"})
 		case len(v.name)+len("=")+len(v.value) >= VariableMax:
 			found = append(found, tooLong(v.line, v.name))
+		case v.commented:
+			found = append(found, commentInValue(v.line, v.name))
 		}
 	})
 	return found

@@ -8,9 +8,12 @@ import (
 
 func TestCheck(t *testing.T) {
 	for _, tt := range []struct{ name, text, docker, systemd string }{
-		{"a good file", "# a\r\nA=1\r\n\r\n B=\"x y\"\r\n", "", ""},
+		{"a good file", "# a\r\nA=1\r\n\r\n B=x y\r\n", "", ""},
+		{"a value in quotes", `A="x y"`, "warning 1: take them out", ""},
 		{"a shell's export", "A=1\nexport B=2", "error 2: take out export", "error 2: take out export"},
 		{"blanks around the =", "A = 1", "error 1: write NAME=value, without a blank", ""},
+		{"a comment after a value", "A=1 # one", "warning 1: put a comment", "warning 1: put a comment"},
+		{"blanks after a value", "A=1 ", "warning 1: take them out", ""},
 		{"a name alone", "A", "", "warning 1"},
 		{"a name with a dot", "a.b=1", "", "error 1"},
 		{"a name in quotes", `"A"=1`, "warning 1", "error 1"},

@@ -20,6 +20,7 @@ type variable struct {
 	name, value string
 	assigned    bool // there is an =
 	unclosed    bool // a quote in the value is never closed
+	commented   bool // the value has what looks like a comment, outside quotes
 }
 
 func scanSystemd(text string, visit func(variable)) {
@@ -61,6 +62,7 @@ func (v *variable) readValue(text string) (rest string) {
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		blank := c == ' ' || c == '\t'
+		v.commented = v.commented || quote == 0 && strings.HasPrefix(text[i:], " # ")
 		switch {
 		case c == '\\' && quote != '\'' && i+1 < len(text):
 			i++

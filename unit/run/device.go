@@ -8,9 +8,10 @@ import (
 
 // Device is a device of the machine, or a directory of them.
 type Device struct {
-	Source   string
-	Target   string
-	Optional bool // it is left out where the machine doesn't have it
+	Source          string
+	Target          string
+	Optional        bool // it is left out where the machine doesn't have it
+	NoRead, NoWrite bool
 }
 
 // Device reads a value of --device: FROM[:TO[:rwm]], with podman's - in front of a
@@ -35,8 +36,11 @@ func (r Reader) Device(s string) (Device, error) {
 		return d, errors.New("it is a name of the Container Device Interface, and " + devices)
 	case len(part) > 3 || !strings.HasPrefix(d.Source, "/dev/") || d.Target == "":
 		return d, errors.New("it is not a device; write its path, as in /dev/net/tun, or /dev/A:/dev/B; - in front if it need not be there")
-	case access != "" && access != "rw" && access != "rwm":
-		return d, fmt.Errorf("access %s: it is rw always; to allow less put DeviceAllow=%s %s into the unit", access, d.Source, access)
+	case access == "":
+	case strings.Trim(access, "rwm") != "":
+		return d, fmt.Errorf("access %s is not known; write r, w or rw", access)
+	default: // m allows mknod(2) of a node that is there already
+		d.NoRead, d.NoWrite = !strings.Contains(access, "r"), !strings.Contains(access, "w")
 	}
 	switch name := OwnDevice(d.Target); {
 	case name != "" && d.Target == d.Source:

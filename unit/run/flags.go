@@ -86,13 +86,13 @@ var Flags = [...]Flag{
 
 	// Its file systems.
 	{Name: "volume", Short: 'v', Value: "FROM:TO[:ro]", About: "bind a directory or file of the machine, or a named volume", Check: checkVolume, Key: "Volume"},
-	{Name: "mount", Value: "type=…,…", About: "the same: bind, volume or tmpfs, with source=, target=, readonly", Check: checkMount, Key: "Mount"},
+	{Name: "mount", Value: "type=…,…", About: "the same: bind, volume, image or tmpfs, with source=, target=, readonly", Check: checkMount, Key: "Mount"},
 	{Name: "volumes-from", Value: "NAME[:ro]", About: "all volumes of another container"},
 	{Name: "tmpfs", Value: "DIR[:OPTIONS]", About: "an empty directory in memory (size=, mode=, exec)", Check: checkTmpfs, Key: "Tmpfs"},
 	{Name: "read-only", About: "make the root read-only", Key: "ReadOnly"},
 	{Name: "read-only-tmpfs", About: "with --read-only: have /run, /tmp and /var/tmp in memory", Key: "ReadOnlyTmpfs"},
 	{Name: "shm-size", Value: "SIZE", About: "room in /dev/shm (default 64m)", Check: checkSize, Key: "ShmSize"},
-	{Name: "device", Value: "FROM[:TO]", About: "a device of the machine; -FROM if it is there", Check: checkDevice, Key: "AddDevice"},
+	{Name: "device", Value: "FROM[:TO][:r]", About: "a device of the machine; r: for reading only; -FROM if it is there", Check: checkDevice, Key: "AddDevice"},
 	{Name: "device-cgroup-rule", Value: "RULE", Why: "name the device: --device; the unit's DeviceAllow= says what else it may use"},
 	{Name: "gpus", Value: "GPUS", Why: devices},
 	{Name: "storage-opt", Value: "OPTION", Why: "all of a container is on one file system; bind a bigger one with --volume"},

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Mount reads a value of --mount, docker's long way to write a volume or a tmpfs;
-// the result that applies has a Target. What it binds must be there, unlike with --volume.
+// Mount reads a value of --mount, docker's long way to write a volume, an image or a
+// tmpfs; the result that applies has a Target. What it binds must be there, unlike with --volume.
 func (r Reader) Mount(s string) (Volume, Tmpfs, error) {
 	m := mounting{Reader: r, kind: "volume"} // docker's default
 	if r.open(s) && !strings.Contains(s, ",") {
@@ -33,6 +33,7 @@ type mounting struct {
 	kind, source string
 	tmpfs        []string // options that only a tmpfs has
 	exec         bool
+	writable     bool // it was asked for: an image is read-only otherwise
 }
 
 func (m *mounting) option(option string) error {
@@ -48,6 +49,8 @@ func (m *mounting) option(option string) error {
 		m.source = value
 	case "target", "destination", "dst":
 		m.Target = value
+	case "subpath", "image-subpath":
+		m.SubPath = value
 	case "tmpfs-size", "size":
 		return m.size(value)
 	case "tmpfs-mode", "mode":
@@ -87,9 +90,9 @@ func (m *mounting) size(value string) error {
 func (m *mounting) toggle(option, key string, on bool) error {
 	switch key {
 	case "readonly", "ro":
-		m.ReadOnly = on
-	case "rw":
-		m.ReadOnly = !on
+		m.ReadOnly, m.writable = on, !on
+	case "rw", "readwrite":
+		m.ReadOnly, m.writable = !on, on
 	case "noexec", "exec":
 		m.exec = on == (key == "exec")
 		m.NoExec = !m.exec
@@ -124,6 +127,8 @@ func (m *mounting) finish() (Volume, Tmpfs, error) {
 	switch {
 	case m.Target == "":
 		return fail("it does not say where in the container; write target=/DIR")
+	case m.SubPath != "" && m.kind != "image":
+		return fail("option subpath goes with type=image only; mount the whole, or bind the directory by its path")
 	case m.kind == "tmpfs" && m.source != "":
 		return fail("a tmpfs comes from nowhere; take source= out")
 	case m.kind == "tmpfs":
@@ -134,10 +139,13 @@ func (m *mounting) finish() (Volume, Tmpfs, error) {
 			m.tmpfs = append(m.tmpfs, "exec")
 		}
 		return Volume{}, Tmpfs{Target: m.Target, Options: strings.Join(m.tmpfs, ",")}, m.checkTarget(m.Target)
-	case m.kind != "bind" && m.kind != "volume":
-		return fail("type %s is not supported; there are bind, volume and tmpfs", m.kind)
+	case m.kind != "bind" && m.kind != "volume" && m.kind != "image":
+		return fail("type %s is not supported; there are bind, volume, image and tmpfs", m.kind)
 	case len(m.tmpfs) > 0:
 		return fail("%s goes with type=tmpfs only; take it out", m.tmpfs[0])
+	case m.kind == "image":
+		err := m.image()
+		return m.Volume, Tmpfs{}, err
 	case m.kind == "bind" && !path.IsAbs(m.source) && !m.open(m.source):
 		return fail("a bind comes from a path that begins with a slash; write source=/PATH")
 	case m.kind == "volume" && m.source != "" && !IsName(m.source) && !m.open(m.source):
@@ -152,4 +160,19 @@ func (m *mounting) finish() (Volume, Tmpfs, error) {
 		m.Name = m.source
 	}
 	return m.Volume, Tmpfs{}, m.checkBound(m.Volume)
+}
+
+// image finishes a mount of an image.
+func (m *mounting) image() error {
+	switch {
+	case m.source == "":
+		return errors.New("it does not say which image; write source=IMAGE")
+	case m.Own || m.Slave:
+		return errors.New("an image has no owner to change and no mounts below it; take U and bind-propagation out")
+	}
+	m.Volume.Image, m.ReadOnly = m.source, !m.writable
+	if err := m.Reader.Image(m.source); err != nil {
+		return fmt.Errorf("source=%s: %w", m.source, err)
+	}
+	return m.checkTarget(m.Target)
 }

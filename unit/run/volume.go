@@ -8,15 +8,19 @@ import (
 )
 
 // Volume is what the container gets to see of the machine's files. It has a Source
-// or a Name; a volume without either is new, and the container's own.
+// or a Name, or is an Image; a volume without any of them is new, and the container's own.
 type Volume struct {
 	Source string // a path of the machine, as it was written: it may begin with a dot
 	Name   string // of a volume that is kept
 	Target string // where it is in the container
 
+	Image   string // whose files the container sees; what it writes there is lost with the container
+	SubPath string // the directory of Image that it sees; empty: all of it
+
 	ReadOnly bool
 	NoExec   bool
 	Slave    bool // what the machine mounts below it later appears in the container, too
+	Shared   bool // asked for with Slave; see [CheckShared]
 	Own      bool // everything in it is given to the container's user
 	NoCopy   bool // a volume that is empty is not filled with what the image has there
 	Exists   bool // Source must be there; otherwise a directory is made
@@ -98,11 +102,11 @@ func (r Reader) volumeOption(v *Volume, option string) error {
 func propagation(v *Volume, option string) error {
 	switch option {
 	case "private", "rprivate":
-		v.Slave = false
+		v.Slave, v.Shared = false, false
 	case "slave", "rslave":
-		v.Slave = true
+		v.Slave, v.Shared = true, false
 	case "shared", "rshared":
-		return fmt.Errorf("option %s: a container mounts nothing on the machine; write rslave, if it is to see what the machine mounts", option)
+		v.Slave, v.Shared = true, true
 	case "O":
 		return errors.New("option O: no layer is put over volumes; copy the directory, or bind it read-only: ro")
 	case "dev":
@@ -111,6 +115,18 @@ func propagation(v *Volume, option string) error {
 		return errors.New("option suid: nothing gains privileges by a file of the machine; leave it out")
 	default:
 		return fmt.Errorf("option %q is not known; there are ro, rw, noexec, nocopy, rslave and U", option)
+	}
+	return nil
+}
+
+// CheckShared says whether a container with these added capabilities can have a volume with shared
+// propagation. Mounts pass only from the machine to a container. For a container that can't mount
+// anything, that is all that shared means.
+func CheckShared(capAdd []string) error {
+	for _, name := range capAdd {
+		if name = strings.TrimPrefix(strings.ToUpper(name), "CAP_"); name == "SYS_ADMIN" || name == "ALL" {
+			return errors.New("option shared: what a container mounts with SYS_ADMIN never appears on the machine; mount it there with a .mount unit or a plain service, and write rslave")
+		}
 	}
 	return nil
 }

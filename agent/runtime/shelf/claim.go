@@ -151,7 +151,7 @@ func (d *Dir) discard(name string, c *Container, volumes bool) (moved bool, err 
 			return false, fmt.Errorf("remove container %s: %w", name, err)
 		}
 	}
-	if c != nil && d.leases != nil && c.Image != "" {
+	if c != nil && d.leases != nil {
 		if err := d.leases.Release(c.ID); err != nil {
 			return false, fmt.Errorf("remove container %s: %w", name, err)
 		}

@@ -1,6 +1,7 @@
 package shelf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -77,7 +78,7 @@ func (f filler) fillVolume(root int, target, volume, scratch string) error {
 		unix.Close(from)
 		return err
 	}
-	if err := f.dir(from, to, 0); err != nil {
+	if err := cmp.Or(f.dir(from, to, 0), keepOwner(volume, scratch)); err != nil {
 		return errors.Join(err, os.RemoveAll(scratch))
 	}
 	if err = f.volumes.place(scratch, volume); errors.Is(err, unix.ENOTEMPTY) || errors.Is(err, unix.EEXIST) {
@@ -86,6 +87,26 @@ func (f filler) fillVolume(root int, target, volume, scratch string) error {
 		return nil
 	}
 	return errors.Join(err, os.RemoveAll(scratch))
+}
+
+// keepOwner gives the copy the user and group that the volume was made for, where it has any
+// other than ours: they count for more than the image's.
+func keepOwner(volume, scratch string) error {
+	var st unix.Stat_t
+	if err := unix.Stat(volume, &st); err != nil {
+		return err
+	}
+	uid, gid := -1, -1
+	if int(st.Uid) != os.Geteuid() {
+		uid = int(st.Uid)
+	}
+	if int(st.Gid) != os.Getegid() {
+		gid = int(st.Gid)
+	}
+	if uid < 0 && gid < 0 {
+		return nil
+	}
+	return os.Lchown(scratch, uid, gid)
 }
 
 // placer makes a copy the content of a volume, for the container with an id. The

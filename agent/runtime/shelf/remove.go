@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -178,6 +179,7 @@ func (d *Dir) sweepLeases() error {
 		return err
 	}
 	for _, holder := range holders {
+		holder, _, _ = strings.Cut(holder, ".") // ID.1 holds an image that the container mounts
 		there := slices.ContainsFunc(all, func(c *Container) bool { return c.ID == holder })
 		if !there && len(holder) == IDLength { // others may hold images under other names
 			err = errors.Join(err, d.leases.Release(holder))

@@ -104,7 +104,21 @@ func (d *Dir) keepUsed(dir string) bool {
 // killed start has left there makes it count as used.
 func unused(dir string) bool {
 	empty, err := isEmpty(dir + "/upper")
-	return err == nil && empty && unix.Access(dir+"/"+fillName, unix.F_OK) == unix.ENOENT
+	return err == nil && empty && unix.Access(dir+"/"+fillName, unix.F_OK) == unix.ENOENT && unix.Access(dir+"/"+imagesName, unix.F_OK) == unix.ENOENT
+}
+
+// imagesName is where a container's directory has the writable layers of the images it mounts.
+const imagesName = "images"
+
+// MakeImageLayer makes the directory for the writable layer of a container's nth mounted
+// image, and an empty directory to be its lowest layer.
+func (d *Dir) MakeImageLayer(name string, n int) (own, empty string, err error) {
+	own = filepath.Join(d.Container(name), imagesName, strconv.Itoa(n))
+	empty = filepath.Join(own, "empty")
+	if err := os.MkdirAll(empty, 0o755); err != nil {
+		return "", "", err
+	}
+	return own, empty, makeParts(own)
 }
 
 // Stock makes sure that the next start finds a spare directory. It does most of that
