@@ -38,10 +38,13 @@ func TestJudgements(t *testing.T) {
 		{"room enough", room("/var", 0.79), Good, "/var: 79% used"},
 		{"a disk that fills", room("/var", 0.8), Doubt, "80%"},
 		{"a full one", room("/var", 0.999), Bad, "100%"},
-		{"a new certificate", lasts(now.Add(-day), now.Add(364*day), now), Good, "2027-04-30"},
-		{"one that wasn't renewed", lasts(now.Add(-300*day), now.Add(65*day), now), Doubt, "2026-07-05"},
-		{"one that ended", lasts(now.Add(-365*day), now, now), Bad, "ended"},
-		{"a clock that was reset", lasts(now, now.Add(365*day), now.Add(-day)), Bad, "good only from"},
+		{"a new certificate", lasts(now.Add(-day), now.Add(364*day), now, false), Good, "2027-04-30"},
+		{"one that wasn't renewed", lasts(now.Add(-300*day), now.Add(65*day), now, false), Doubt, "2026-07-05"},
+		{"one that ended", lasts(now.Add(-365*day), now, now, false), Bad, "ended"},
+		{"a clock that was reset", lasts(now, now.Add(365*day), now.Add(-day), false), Bad, "good only from"},
+		{"a new authority", authorityLasts(now, now.Add(7000*day), now), Good, "2045"},
+		{"one in its last year", authorityLasts(now.Add(-7000*day), now.Add(300*day), now), Doubt, "2027"},
+		{"one made by a clock that was ahead", authorityLasts(now.Add(day), now.Add(7000*day), now), Bad, "good only from"},
 		{"clocks that agree", Clocks(now.Add(time.Second), now, now.Add(2*time.Second)), Good, "the same"},
 		{"clocks a minute apart", Clocks(now.Add(-time.Minute), now, now), Doubt, "1m0s apart"},
 		{"clocks a day apart", Clocks(now.Add(day), now, now), Bad, "24h0m0s apart"},
@@ -131,6 +134,22 @@ func TestLabels(t *testing.T) {
 		}
 		if got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestStockKernelRaisesNoDoubt(t *testing.T) {
+	found := tried("TRIED OUT  WORKS\nasking before execve (AT_EXECVE_CHECK)  no  later\nlayers by descriptor  no  by path\n", true)
+	if len(found) != 2 || found[0].Grade != Good || found[1].Grade != Good || found[0].Fix+found[1].Fix != "" {
+		t.Errorf("got %+v", found)
+	}
+}
+
+func TestOnlyOrdinaryMachinesNeedAToken(t *testing.T) {
+	now := time.Now()
+	for _, control := range []bool{false, true} {
+		if fix := lasts(now.Add(-time.Hour), now, now, control).Fix; strings.Contains(fix, "clusterd join TOKEN") == control {
+			t.Errorf("a control machine: %t; the fix is %q", control, fix)
 		}
 	}
 }

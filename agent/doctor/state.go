@@ -2,13 +2,10 @@ package doctor
 
 import (
 	"context"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -57,10 +54,13 @@ func disks(context.Context) []Finding {
 	return found
 }
 
+// FreeImages is the advice for a full disk. Images of old releases have names, so it takes --all.
+const FreeImages = "nsrun prune --all removes the images that no container uses"
+
 func room(dir string, used float64) Finding {
 	f := Finding{About: "disk", Grade: Good, Is: fmt.Sprintf("%s: %.0f%% used", dir, used*100)}
 	if used >= 0.8 {
-		f.Grade, f.Fix = Doubt, "make room: nsrun system prune removes images that nothing needs"
+		f.Grade, f.Fix = Doubt, "make room: "+FreeImages
 	}
 	if used >= 0.95 {
 		f.Grade = Bad
@@ -68,40 +68,60 @@ func room(dir string, used float64) Finding {
 	return f
 }
 
-func certificate() Finding {
-	file := pki.Dir{Path: filepath.Join(dataDir, "pki")}.File(pki.MachineCertificate)
-	text, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return Finding{About: "cluster", Grade: Doubt, Is: "this machine is in none", Fix: "clusterd init makes one, clusterd join TOKEN goes into one"}
+func certificates(context.Context) []Finding {
+	return certificatesIn(pki.Dir{Path: filepath.Join(dataDir, "pki")}, time.Now())
+}
+
+func certificatesIn(dir pki.Dir, now time.Time) []Finding {
+	cert, err := dir.Certificate(pki.MachineCertificate)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return []Finding{{About: "cluster", Grade: Doubt, Is: "this machine is in none", Fix: "clusterd init makes one, clusterd join TOKEN goes into one"}}
+	case errors.Is(err, fs.ErrPermission):
+		return []Finding{{About: "certificate", Grade: Doubt, Is: err.Error(), Fix: "look as root"}}
+	case err != nil:
+		return []Finding{damaged(dir.File(pki.MachineCertificate), err)}
 	}
+	authority, err := dir.Certificate(pki.CACertificate)
 	if err != nil {
-		return Finding{About: "certificate", Grade: Doubt, Is: err.Error(), Fix: "look as root"}
+		return []Finding{damaged(dir.File(pki.CACertificate), err)}
 	}
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return damaged(file, errors.New("no certificate in it"))
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return damaged(file, err)
-	}
-	return lasts(cert.NotBefore, cert.NotAfter, time.Now())
+	return []Finding{lasts(cert.NotBefore, cert.NotAfter, now, dir.Has(pki.CAKey)), authorityLasts(authority.NotBefore, authority.NotAfter, now)}
 }
 
 func damaged(file string, err error) Finding {
-	return Finding{About: "certificate", Grade: Bad, Is: fmt.Sprintf("%s: %v", file, err), Fix: "let the machine join again: clusterd join TOKEN"}
+	return Finding{About: "certificate", Grade: Bad, Is: fmt.Sprintf("%s: %v", file, err),
+		Fix: "put a copy of the file back; or stop clusterd, delete " + dataDir + " and run clusterd join --replace TOKEN, which gives up this machine's volumes"}
 }
 
-// lasts judges a certificate by its times. clusterd renews it when a third is left.
-func lasts(from, to, now time.Time) Finding {
+// lasts judges a machine's certificate by its times. clusterd renews it when a third is left.
+// A control machine can do that at any time; others need a token once it has expired.
+func lasts(from, to, now time.Time, control bool) Finding {
+	const renews = "set this machine's clock if it is wrong; otherwise clusterd renews it while it runs: systemctl start clusterd, and see journalctl -u clusterd"
 	f := Finding{About: "certificate", Grade: Good, Is: "good until " + to.UTC().Format(time.DateOnly)}
 	switch left := to.Sub(now); {
 	case now.Before(from):
-		f.Grade, f.Is, f.Fix = Bad, "good only from "+from.UTC().Format(time.RFC3339)+" on", "set this machine's clock"
+		f.Grade, f.Is, f.Fix = Bad, "good only from "+from.UTC().Format(time.RFC3339)+" on", renews
 	case left <= 0:
-		f.Grade, f.Is, f.Fix = Bad, "ended on "+to.UTC().Format(time.DateOnly), "let the machine join again: clusterd join TOKEN"
+		f.Grade, f.Is, f.Fix = Bad, "ended on "+to.UTC().Format(time.DateOnly), renews
+		if !control {
+			f.Fix = "if this machine's clock is right, " + pki.RenewWithToken
+		}
 	case left < to.Sub(from)/4:
 		f.Grade, f.Fix = Doubt, "it should have been renewed; see journalctl -u clusterd"
+	}
+	return f
+}
+
+// authorityLasts judges the cluster's authority, which nothing renews.
+func authorityLasts(from, to, now time.Time) Finding {
+	const anew = "set this machine's clock if it is wrong; otherwise move the units to a new cluster: clusterctl help certificates"
+	f := Finding{About: "authority", Grade: Good, Is: "good until " + to.UTC().Format(time.DateOnly)}
+	switch {
+	case now.Before(from) || now.After(to):
+		f.Grade, f.Is, f.Fix = Bad, "good only from "+from.UTC().Format(time.DateOnly)+" to "+to.UTC().Format(time.DateOnly), anew
+	case to.Sub(now) < pki.Validity:
+		f.Grade, f.Fix = Doubt, anew
 	}
 	return f
 }

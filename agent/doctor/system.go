@@ -52,6 +52,10 @@ func containers(ctx context.Context) []Finding {
 	return tried(string(out), os.Geteuid() == 0)
 }
 
+// optional names the kernel features without which containers work as well. The stock kernels
+// of many systems lack them, and an operator need do nothing about it.
+var optional = []string{"close_range", "AT_EXECVE_CHECK", "layers by descriptor"}
+
 // tried reads the table of nsrun info: what was tried out, whether it works, and what is
 // done where it doesn't. Users other than root may do less than clusterd, which is root.
 func tried(table string, root bool) []Finding {
@@ -67,6 +71,8 @@ func tried(table string, root bool) []Finding {
 			f.Is += "; instead: " + strings.TrimSpace(cells[2])
 		}
 		switch {
+		case slices.ContainsFunc(optional, func(name string) bool { return strings.Contains(cells[0], name) }):
+			f.Grade = Good
 		case !root:
 			f.Fix = "look again as root, as clusterd does: sudo"
 		case f.Is == "no journal" || strings.HasPrefix(f.Is, "no journal;"):

@@ -17,7 +17,7 @@ func newToken(p *program) *cobra.Command {
 	})
 	create := &cobra.Command{
 		Use:     "create",
-		Short:   "Print a token that lets one machine join, once",
+		Short:   "Print a token that lets one machine join, or renew its expired certificate",
 		Example: "  clusterctl token create",
 		Args:    withArgs(cobra.NoArgs),
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/doctor"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -101,7 +102,7 @@ func machineTrouble(m api.Machine) (trouble, bool) {
 	case m.Member && m.Choice == api.Unwilling:
 		t.what, t.next = "it has Control=no, and is still a control machine", "add a machine that can take its place: clusterctl token create"
 	case m.DiskPercent != 0:
-		t.what, t.next = sickNote(m), "make room there; nsrun system prune removes images that nothing needs"
+		t.what, t.next = sickNote(m), "make room there; "+doctor.FreeImages
 	case m.State == api.StateAlive && m.Why == "" && !m.Damaged:
 		return trouble{}, false
 	}

@@ -149,7 +149,7 @@ func serveAt(ctx context.Context, c Config, id *identity, log *slog.Logger, leve
 	if err = d.checkIdentity(ctx); err == nil {
 		apis.Go(func() { d.gossip.Run(rest) })
 		apis.Go(func() { d.tellAddress(ctx) })
-		apis.Go(func() { d.keepCertificates(rest) })
+		apis.Go(func() { d.keepCertificates(rest, func() { stop(nil) }) })
 		err = d.roles(ctx)
 	}
 	if !errors.Is(err, registry.ErrRemoved) && !errors.Is(err, agent.ErrDuplicate) && !moved(ctx) {

@@ -98,6 +98,10 @@ func ownAddress(address string) error {
 
 // initCluster writes the identity last: with it the machine is a member.
 func initCluster(c Config, now time.Time) (*identity, error) {
+	const firstYear = 2025 // no clusterd is older
+	if now.Year() < firstYear {
+		return nil, fmt.Errorf("this machine's clock says %s, and the cluster's authority would expire too early; set the clock first: timedatectl set-ntp true", now.Format(time.DateOnly))
+	}
 	id, err := newMember(c, false)
 	if err != nil {
 		return nil, err

@@ -28,7 +28,10 @@ A machine that was removed from its cluster joins again in the same way, and so 
 clone once it has a machine id of its own. If it had data of etcd, that is kept in the
 data directory as etcd.removed.
 
-A machine with a new disk takes its old place with --replace.`,
+A machine with a new disk takes its old place with --replace.
+
+On a machine whose certificate has expired, because it was off for months, join renews
+the certificate. The machine keeps its identity, units and volumes.`,
 		Example: "  clusterd join TOKEN && systemctl enable --now clusterd",
 		Args:    usage(cobra.ExactArgs(1)),
 	}
@@ -42,6 +45,18 @@ A machine with a new disk takes its old place with --replace.`,
 		token, err := pki.ParseToken(args[0])
 		if err != nil {
 			return usageError{fmt.Errorf("join: %w", err)}
+		}
+		if id := outOfTime(c.DataDir, token, time.Now()); id != nil {
+			joined, err := renewWithToken(cmd.Context(), c.DataDir, id, token)
+			if err != nil {
+				return fmt.Errorf("join: %w", withoutVerb(err))
+			}
+			done := "joined cluster %s again as %s, with a new certificate\n"
+			if joined.Renewed {
+				done = "certificate renewed; this machine stays in cluster %s as %s, with its units and volumes\n"
+			}
+			fmt.Fprintf(stdout, done+"  if clusterd is off: systemctl enable --now clusterd\n", id.Cluster, id.Machine.Short())
+			return nil
 		}
 		ask := func() error {
 			fmt.Fprintf(stdout, "If a silent machine has this machine's id, or else the name %s, it will be removed from the cluster.\n"+

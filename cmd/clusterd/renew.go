@@ -1,42 +1,66 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"crypto/ecdsa"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
-// renewEach is how often this machine's certificates are looked at.
-const renewEach = time.Hour
+const (
+	// checkEach is how often this machine's certificates are looked at. It is short because a
+	// clock that is set can put them out of date at any moment.
+	checkEach = 5 * time.Second
+	// retryMin and retryMax bound the pause before a certificate is asked for again. The first
+	// tries often fail: a new address is only certified once the registry knows of it.
+	retryMin, retryMax = time.Second, time.Hour
+	// retryInvalidMax is the longest pause while the machine is cut off by its certificate.
+	retryInvalidMax = time.Minute
+)
 
-// renewSoon is how soon a new certificate is first asked for when the present one names an
-// old address: control machines issue the new one once the machine has told the registry.
-const renewSoon = time.Second
-
-// keepCertificates renews this machine's certificates in time, until ctx ends.
-// Those that use them take the new ones by themselves.
-func (d *daemon) keepCertificates(ctx context.Context) {
-	for soon := renewSoon; ; soon = min(2*soon, renewEach) {
-		if err := d.renewCertificates(ctx, time.Now()); err != nil && ctx.Err() == nil {
-			d.log.Warn("certificate not renewed; it is tried again", "valid until", d.credentials.Certificate().NotAfter, "error", err)
+// keepCertificates renews this machine's certificates in time, until ctx ends. Those that use
+// them take the new ones by themselves. It calls startOver when clusterd join has replaced an
+// invalid certificate, and with it the addresses of the control machines.
+func (d *daemon) keepCertificates(ctx context.Context, startOver func()) {
+	var tried time.Time
+	for pause := time.Duration(0); ; {
+		if !pki.ValidAt(d.credentials.Certificate(), time.Now()) {
+			if d.joinedAgain() {
+				d.log.Info("this machine has a new certificate: clusterd starts over")
+				startOver()
+				return
+			}
+			pause = min(pause, retryInvalidMax)
 		}
-		pause := renewEach
-		if !d.namesAddress(d.credentials.Certificate()) {
-			pause = soon
+		if time.Since(tried) >= pause {
+			err := d.renewCertificates(ctx, time.Now())
+			if err != nil && ctx.Err() == nil {
+				d.log.Warn("certificate not renewed; it is tried again", "valid until", d.credentials.Certificate().NotAfter, "error", err)
+			}
+			tried, pause = time.Now(), min(max(2*pause, retryMin), retryMax)
+			if err == nil && !d.due(d.credentials.Certificate(), tried) {
+				pause = 0
+			}
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(min(cmp.Or(pause, checkEach), checkEach)):
 		}
 	}
+}
+
+// due says whether one of this machine's certificates is to be renewed.
+func (d *daemon) due(cert *x509.Certificate, now time.Time) bool {
+	return pki.Due(cert, now) || !d.namesAddress(cert)
 }
 
 // namesAddress says that a certificate is good for this machine's address. Our own clients
@@ -50,10 +74,13 @@ func (d *daemon) namesAddress(cert *x509.Certificate) bool {
 // machine.
 func (d *daemon) renewCertificates(ctx context.Context, now time.Time) error {
 	control := d.credentials.Identity().Role == pki.Control && d.pki.Has(pki.CAKey)
-	if cert := d.credentials.Certificate(); now.After(pki.RenewAt(cert)) || !d.namesAddress(cert) {
+	if cert := d.credentials.Certificate(); d.due(cert, now) {
 		renew := d.askForRenewal
-		if control {
+		switch {
+		case control:
 			renew = d.renewOwn
+		case !pki.ValidAt(cert, now):
+			renew = d.renewOutOfTime
 		}
 		if err := renew(ctx, now); err != nil {
 			return err
@@ -82,15 +109,11 @@ func (d *daemon) renewOwn(_ context.Context, now time.Time) error {
 // renewPeer issues the certificate of this machine's etcd member again when it is due, or
 // names an address that this machine no longer has. etcd reads it at each connection.
 func (d *daemon) renewPeer(now time.Time) error {
-	certPEM, err := d.pki.Read(pki.PeerCertificate)
+	cert, err := d.pki.Certificate(pki.PeerCertificate)
 	if err != nil {
 		return err
 	}
-	cert, err := pki.ParseCertificate(certPEM)
-	if err != nil {
-		return err
-	}
-	if !now.After(pki.RenewAt(cert)) && d.namesAddress(cert) {
+	if !d.due(cert, now) {
 		return nil
 	}
 	authority, err := d.pki.PeerAuthority()
@@ -110,7 +133,7 @@ func (d *daemon) issueAgain(authority *pki.Authority, old *x509.Certificate, key
 	if err != nil {
 		return nil, err
 	}
-	key, err := d.readKey(keyFile)
+	key, err := d.pki.Key(keyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +146,7 @@ func (d *daemon) issueAgain(authority *pki.Authority, old *x509.Certificate, key
 
 // askForRenewal gets this machine's certificate again from a control machine.
 func (d *daemon) askForRenewal(ctx context.Context, _ time.Time) error {
-	key, err := d.readKey(pki.MachineKey)
+	key, err := d.pki.Key(pki.MachineKey)
 	if err != nil {
 		return err
 	}
@@ -148,13 +171,24 @@ func (d *daemon) askForRenewal(ctx context.Context, _ time.Time) error {
 // controlAnswerMax is how long a control machine's API may take to answer.
 const controlAnswerMax = 10 * time.Second
 
+// controlAPIs are the host:port of control machines' APIs, at least one.
+func (d *daemon) controlAPIs() ([]string, error) {
+	if apis := d.apis(); len(apis) > 0 {
+		return apis, nil
+	}
+	if d.credentials.Identity().Role == pki.Control { // in the first seconds of a cluster it has not registered yet
+		return []string{hostPort(d.id.Address, d.APIPort)}, nil
+	}
+	return nil, fmt.Errorf("%w: no control machine is known yet", registry.ErrNoAnswer)
+}
+
 // controlClient calls the API of whichever control machine answers.
 func (d *daemon) controlClient() (*api.Client, error) {
-	var endpoints string
-	for _, e := range d.apis() {
-		endpoints += "https://" + e + ","
+	apis, err := d.controlAPIs()
+	if err != nil {
+		return nil, err
 	}
-	return api.Dial(endpoints, d.credentials.ClientTLS(pki.Control))
+	return api.Dial("https://"+strings.Join(apis, ",https://"), d.credentials.ClientTLS(pki.Control))
 }
 
 // useCertificate keeps a new certificate for this machine's key, if it is fit
@@ -175,14 +209,6 @@ func (d *daemon) useCertificate(ca, cert []byte) error {
 		return err
 	}
 	return d.credentials.Replace(ca, cert, keyPEM)
-}
-
-func (d *daemon) readKey(file string) (*ecdsa.PrivateKey, error) {
-	keyPEM, err := d.pki.Read(file)
-	if err != nil {
-		return nil, err
-	}
-	return pki.ParseKey(keyPEM)
 }
 
 // fetchControlCredentials asks a control machine for the authorities' keys and

@@ -135,3 +135,31 @@ func TestOtherMachinesAskForRenewal(t *testing.T) {
 		t.Errorf("valid until %v", until)
 	}
 }
+
+func TestControlMachineHealsItsCertificates(t *testing.T) {
+	for name, off := range map[string]time.Duration{"its clock was ahead": 300 * 24 * time.Hour, "it was off": -400 * 24 * time.Hour} {
+		d := newRenewer(t, time.Now().Add(off)) // the authority is made by that clock, too
+		must(t, d.renewCertificates(t.Context(), time.Now()))
+		if _, err := d.credentials.Verify(d.credentials.Certificate()); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if peer, err := d.pki.Certificate(pki.PeerCertificate); err != nil || !pki.ValidAt(peer, time.Now()) {
+			t.Errorf("%s: its etcd member's certificate is not valid, %v", name, err)
+		}
+	}
+}
+
+func TestInitRefusesAClockThatWasNeverSet(t *testing.T) {
+	if _, err := initCluster(Config{DataDir: t.TempDir()}, time.Unix(60, 0)); err == nil || !strings.Contains(err.Error(), "set the clock first") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// Until it has registered, the first machine of a cluster knows no control machine.
+func TestFirstMachineAsksItself(t *testing.T) {
+	d := newRenewer(t, time.Now())
+	d.APIPort = 7421
+	if apis, err := d.controlAPIs(); err != nil || strings.Join(apis, " ") != "127.0.0.1:7421" {
+		t.Errorf("got %v, %v", apis, err)
+	}
+}

@@ -46,6 +46,8 @@ var limitSources = map[string][]string{
 	"an operator's certificate":            {"cmd/clusterd.daysMax"},
 	"certificates listed for one operator": {"registry/server.certificatesMax"},
 
+	"a configuration, certificate, key or passphrase file": {"registry/smallfile.SizeMax"},
+
 	"a container's name":                         {"unit/container.nameMax"},
 	"a container's host name":                    {"agent/runtime.hostnameMax", "unit/container.bytesMax"},
 	"published ports of a container":             {"agent/network.portsMax"},

@@ -21,7 +21,7 @@ var topics = []string{
 	"first-cluster", "moving", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "mounts", "networks", "health", "isolation",
 	"directories", "updates", "naming", "data", "fencing",
-	"machines", "systems", "packages", "upgrade", "failures", "night", "access", "security", "registry", "limits", "figures", "code",
+	"machines", "systems", "packages", "upgrade", "failures", "night", "access", "certificates", "security", "registry", "limits", "figures", "code",
 }
 
 // TopicFor returns the topic that covers a word which is not a topic's name; empty: none.
@@ -51,6 +51,8 @@ func TopicFor(word string) string {
 		return "machines"
 	case "prometheus", "metrics", "monitoring":
 		return "night"
+	case "certificate", "tls", "pki":
+		return "certificates"
 	case "etcd":
 		return "registry"
 	}

@@ -67,6 +67,9 @@ type JoinRequest struct {
 	CSR      []byte             `json:"csr"`     // PEM
 	// Replace first removes the silent machine that has this id, or else this host name.
 	Replace bool `json:"replace,omitempty"`
+	// Certificate, in PEM, is the machine's present one, for the key of CSR, if that has expired or
+	// is not yet valid. The machine then keeps its place. Only an expired one needs Secret.
+	Certificate []byte `json:"certificate,omitempty"`
 }
 
 // OwnIdentity is how a clone becomes a machine of its own. The reboot is for journald, which
@@ -86,6 +89,8 @@ type Joined struct {
 	// Replaced was removed for this machine. Namesake has its host name, is silent, and stays.
 	Replaced registry.MachineID `json:"replaced,omitempty"`
 	Namesake registry.MachineID `json:"namesake,omitempty"`
+	// Renewed says that the machine was in the cluster, and only its certificate is new.
+	Renewed bool `json:"renewed,omitempty"`
 }
 
 // RenewRequest asks for a certificate for the caller's own identity, with a key

@@ -47,7 +47,7 @@ func NewAuthority(cluster, purpose string, now time.Time) (*Authority, error) {
 	template := &x509.Certificate{
 		SerialNumber:          serial,
 		Subject:               pkix.Name{Organization: []string{cluster}, CommonName: "clusterd " + purpose + " authority"},
-		NotBefore:             now.Add(-backdate),
+		NotBefore:             time.Unix(0, 0), // nothing renews it, so a clock that is ahead must not matter
 		NotAfter:              now.Add(authorityValidity),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
@@ -169,6 +169,20 @@ func IssuedAt(cert *x509.Certificate) time.Time { return cert.NotBefore.Add(back
 func RenewAt(cert *x509.Certificate) time.Time {
 	return cert.NotBefore.Add(cert.NotAfter.Sub(cert.NotBefore) / 3 * 2)
 }
+
+// ValidAt says whether a certificate has begun, and has not expired.
+func ValidAt(cert *x509.Certificate, now time.Time) bool {
+	return !now.Before(cert.NotBefore) && !now.After(cert.NotAfter)
+}
+
+// Due says whether a certificate is to be renewed: it is past RenewAt, or it was issued by
+// a clock that was ahead and is not valid yet.
+func Due(cert *x509.Certificate, now time.Time) bool {
+	return now.After(RenewAt(cert)) || !ValidAt(cert, now)
+}
+
+// RenewWithToken is the advice for an ordinary machine whose certificate has expired.
+const RenewWithToken = "renew it with a token, which keeps the machine's units and volumes: clusterctl token create on a control machine, then clusterd join TOKEN on this one"
 
 // Pin is the SHA-256 of a certificate in hex, by which a join token names the
 // cluster's authority.

@@ -1,6 +1,8 @@
 package pki
 
 import (
+	"crypto/ecdsa"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -44,6 +46,24 @@ func (d Dir) Read(name string) ([]byte, error) {
 		return nil, fmt.Errorf("read credentials: %w", err)
 	}
 	return data, nil
+}
+
+// Certificate reads one of its certificates.
+func (d Dir) Certificate(name string) (*x509.Certificate, error) {
+	text, err := d.Read(name)
+	if err != nil {
+		return nil, err
+	}
+	return ParseCertificate(text)
+}
+
+// Key reads one of its private keys.
+func (d Dir) Key(name string) (*ecdsa.PrivateKey, error) {
+	text, err := d.Read(name)
+	if err != nil {
+		return nil, err
+	}
+	return ParseKey(text)
 }
 
 // Write puts a file in place whole or not at all, with mode 0600.

@@ -132,6 +132,11 @@ func (s *Server) join(c *Control, w http.ResponseWriter, r *http.Request) error 
 	if c.Authority == nil {
 		return api.Conflict("join: this machine doesn't hold the cluster's authority; ask another control machine")
 	}
+	if len(request.Certificate) > 0 {
+		if renewed, err := s.renewByJoin(c, w, r, request, key); renewed || err != nil {
+			return err
+		}
+	}
 	// This comes first, so that a caller without a token learns nothing about the cluster.
 	token, err := c.findToken(r.Context(), request.Secret, s.Now())
 	if err != nil {

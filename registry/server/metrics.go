@@ -10,7 +10,6 @@ import (
 type metrics struct {
 	requests *prometheus.CounterVec
 	problems *prometheus.CounterVec
-	handler  http.Handler
 }
 
 func newMetrics(s *Server) (*metrics, error) {
@@ -22,11 +21,6 @@ func newMetrics(s *Server) (*metrics, error) {
 			Name: "clusterd_api_problems_total", Help: "Calls of the API answered with an error, by HTTP status.",
 		}, []string{"status"}),
 	}
-	all := prometheus.Gatherers{s.Metrics}
-	if s.Gather != nil {
-		all = append(all, s.Gather)
-	}
-	m.handler = promhttp.HandlerFor(all, promhttp.HandlerOpts{})
 	control := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "clusterd_control", Help: "1 on a control machine.",
 	}, func() float64 {
@@ -60,6 +54,14 @@ func newMetrics(s *Server) (*metrics, error) {
 }
 
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) error {
-	s.metrics.handler.ServeHTTP(w, r)
+	expiry := prometheus.NewRegistry()
+	if err := expiry.Register(expiryMetrics{s, callerOf(r.Context()).cert}); err != nil {
+		return err
+	}
+	all := prometheus.Gatherers{s.Metrics, expiry}
+	if s.Gather != nil {
+		all = append(all, s.Gather)
+	}
+	promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	return nil
 }

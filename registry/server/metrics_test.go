@@ -1,12 +1,18 @@
 package server
 
 import (
+	"fmt"
+	"io"
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/pki"
 )
 
 func TestMetricsOfOthersAreServed(t *testing.T) {
@@ -26,5 +32,41 @@ func TestMetricsOfOthersAreServed(t *testing.T) {
 		if !strings.Contains(w.Body.String(), "\n"+line+"\n") {
 			t.Errorf("want %q among the metrics, got:\n%s", line, w.Body)
 		}
+	}
+}
+
+func TestMetricsSayWhenCertificatesExpire(t *testing.T) {
+	r := newRig(t)
+	certificates := []*registry.OperatorCertificate{{IssuedUnixMs: 2000, ExpiresUnixMs: 7000}, {IssuedUnixMs: 1000, ExpiresUnixMs: 9000}}
+	r.put(registry.OperatorKey("ada"), &registry.Operator{Certificates: certificates})
+	r.put(registry.OperatorKey("bob"), &registry.Operator{Certificates: certificates, RevokedUnixMs: 1500})
+	r.put(registry.OperatorKey("eve"), &registry.Operator{Certificates: certificates, RevokedUnixMs: 2500})
+	if _, err := r.control.freshView(r.ctx); err != nil {
+		t.Fatal(err)
+	}
+	viewer := r.credentials(pki.Viewer, "prometheus")
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: viewer.ClientTLS(), DisableKeepAlives: true}}
+	answer, err := client.Get("https://" + r.tcp + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for series, want := range map[string]int64{
+		`clusterd_certificate_expiry_timestamp_seconds{certificate="machine"}`:   r.server.Credentials.Certificate().NotAfter.Unix(),
+		`clusterd_certificate_expiry_timestamp_seconds{certificate="authority"}`: r.authority.Certificate.NotAfter.Unix(),
+		`clusterd_certificate_expiry_timestamp_seconds{certificate="client"}`:    viewer.Certificate().NotAfter.Unix(),
+		`clusterd_operator_certificate_expiry_timestamp_seconds{operator="ada"}`: 9,
+		`clusterd_operator_certificate_expiry_timestamp_seconds{operator="bob"}`: 7,
+	} {
+		if line := fmt.Sprintf("\n%s %g\n", series, float64(want)); !strings.Contains(string(body), line) {
+			t.Errorf("want %q in:\n%s", line, body)
+		}
+	}
+	if strings.Contains(string(body), `"eve"`) {
+		t.Error("a revoked operator is reported")
 	}
 }

@@ -34,3 +34,35 @@ tests:
             exp_annotations:
               summary: No control machine leads; units run on, but nothing is placed or moved
               next: clusterctl list-machines
+
+  - name: certificates are named before they expire; the test's clock begins at 0
+    interval: 1m
+    input_series:
+      - {series: 'clusterd_certificate_expiry_timestamp_seconds{certificate="machine",instance="m1"}', values: 10368000x10} # 120 days
+      - {series: 'clusterd_certificate_expiry_timestamp_seconds{certificate="machine",instance="m2"}', values: 864000x10}
+      - {series: 'clusterd_certificate_expiry_timestamp_seconds{certificate="authority",instance="m1"}', values: 10368000x10}
+      - {series: 'clusterd_certificate_expiry_timestamp_seconds{certificate="client",instance="m1"}', values: 864000x10}
+      - {series: 'clusterd_operator_certificate_expiry_timestamp_seconds{operator="ada",instance="m1"}', values: 864000x10}
+      - {series: 'clusterd_operator_certificate_expiry_timestamp_seconds{operator="later",instance="m1"}', values: 10368000x10}
+      - {series: 'clusterd_operator_certificate_expiry_timestamp_seconds{operator="gone",instance="m1"}', values: 1x10}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: MachineCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, certificate: machine, instance: m2}
+            exp_annotations: {summary: "The machine certificate of m2 was not renewed, and expires in 10 days", next: clusterctl doctor}
+      - eval_time: 6m
+        alertname: AuthorityExpires
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "The cluster's authority expires in 120 days, and all certificates with it", next: clusterctl help certificates}
+      - eval_time: 6m
+        alertname: PrometheusCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: The certificate with which Prometheus reads the cluster expires in 10 days, next: clusterd operator prometheus --role viewer}
+      - eval_time: 6m
+        alertname: OperatorCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: info, operator: ada}
+            exp_annotations: {summary: The certificate of operator ada expires in 10 days, next: clusterctl operator list}

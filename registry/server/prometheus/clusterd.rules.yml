@@ -80,3 +80,38 @@ groups:
         annotations:
           summary: The registry's etcd has {{ $value | humanizePercentage }} of its room in use
           next: raise EtcdQuotaMiB= and restart clusterd on the control machines
+
+      # clusterd renews these when 121 days are left.
+      - alert: MachineCertificateExpires
+        expr: (clusterd_certificate_expiry_timestamp_seconds{certificate=~"machine|etcd-peer"} - time()) / 86400 < 90
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} was not renewed, and expires in {{ $value | printf "%.0f" }} days
+          next: clusterctl doctor
+
+      - alert: AuthorityExpires
+        expr: (min(clusterd_certificate_expiry_timestamp_seconds{certificate="authority"}) - time()) / 86400 < 365
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster's authority expires in {{ $value | printf "%.0f" }} days, and all certificates with it
+          next: clusterctl help certificates
+
+      # The certificate that Prometheus really uses: a newer one may not have been installed.
+      - alert: PrometheusCertificateExpires
+        expr: (min(clusterd_certificate_expiry_timestamp_seconds{certificate="client"}) - time()) / 86400 < 21
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate with which Prometheus reads the cluster expires in {{ $value | printf "%.0f" }} days
+          next: clusterd operator prometheus --role viewer
+
+      # It ends with the certificate: some are meant to run out.
+      - alert: OperatorCertificateExpires
+        expr: (max by (operator) (clusterd_operator_certificate_expiry_timestamp_seconds) - time()) / 86400 > 0 < 14
+        for: 5m
+        labels: {severity: info}
+        annotations:
+          summary: The certificate of operator {{ $labels.operator }} expires in {{ $value | printf "%.0f" }} days
+          next: clusterctl operator list
