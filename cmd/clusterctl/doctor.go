@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -77,13 +78,17 @@ something is bad.`,
 				return err
 			}
 		}
-		return p.tellCheckups(flags, found, *all)
+		if flags.output == "table" && !flags.full && !cmd.Flags().Changed("fields") {
+			return p.tellCheckups(flags, found, *all, widthOf(p.stdout))
+		}
+		return p.tellCheckups(flags, found, *all, 0)
 	}
 	return cmd
 }
 
-// tellCheckups prints what isn't good, or all, and fails if something is bad.
-func (p *program) tellCheckups(flags *tableFlags, found []checkup, all bool) error {
+// tellCheckups prints what isn't good, or all, and fails if something is bad. Unless width
+// is 0, lines are wrapped to it.
+func (p *program) tellCheckups(flags *tableFlags, found []checkup, all bool, width int) error {
 	bad := 0
 	shown := []checkup{}
 	for _, c := range found {
@@ -98,13 +103,58 @@ func (p *program) tellCheckups(flags *tableFlags, found []checkup, all bool) err
 		_, err := fmt.Fprintf(p.stdout, "All is well: %d checks passed. To see them: --all\n", len(found))
 		return err
 	}
-	if err := printList(p.stdout, flags, checkupColumns, shown, shown); err != nil {
+	rows := shown
+	if width > 0 {
+		flags.fields, flags.full = []string{"machine", "grade", "about", "is"}, true
+		rows = wrapCheckups(shown, width)
+	}
+	if err := printList(p.stdout, flags, checkupColumns, rows, shown); err != nil {
 		return err
 	}
 	if bad > 0 {
 		return failure(api.ExitFailed, "doctor: %d of %d checks failed", bad, len(found))
 	}
 	return nil
+}
+
+// wrapCheckups lays findings out for a terminal: the last column has the finding and below it the
+// fix, both wrapped, since a fix that is cut off is of no use.
+func wrapCheckups(found []checkup, width int) []checkup {
+	const widthMin = 20
+	machine, about := len("MACHINE"), len("ABOUT")
+	for _, c := range found {
+		machine, about = max(machine, len(c.Machine)), max(about, len(c.About))
+	}
+	width = max(width-machine-len("GRADE")-about-3*gap, widthMin)
+	var rows []checkup
+	for _, c := range found {
+		lines := wrapWords(c.Is, width)
+		if c.Fix != "" {
+			lines = append(lines, wrapWords("fix: "+c.Fix, width)...)
+		}
+		for _, line := range lines {
+			rows = append(rows, checkup{c.Machine, doctor.Finding{About: c.About, Grade: c.Grade, Is: line}})
+			c.Machine, c.About, c.Grade = " ", " ", " " // an empty cell would be printed as a dash
+		}
+	}
+	return rows
+}
+
+// wrapWords breaks a text at blanks into lines of at most width characters. A longer word, such
+// as a path, stays whole.
+func wrapWords(text string, width int) []string {
+	lines := []string{""}
+	for _, word := range strings.Fields(text) {
+		switch last := &lines[len(lines)-1]; {
+		case *last == "":
+			*last = word
+		case utf8.RuneCountInString(*last+" "+word) <= width:
+			*last += " " + word
+		default:
+			lines = append(lines, word)
+		}
+	}
+	return lines
 }
 
 // checkAll asks machines to check themselves, and compares them.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/agent/doctor"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -64,5 +65,23 @@ func TestOtherVersions(t *testing.T) {
 		if got := strings.Join(lines, "\n"); got != tt.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", tt.name, got, tt.want)
 		}
+	}
+}
+
+func TestFindingsFitATerminal(t *testing.T) {
+	var out strings.Builder
+	found := []checkup{{"m3", doctor.Finding{About: "network", Grade: doctor.Doubt, Is: "10.77.0.12:7422 doesn't answer: i/o timeout",
+		Fix: "let machines reach each other at TCP 7421 to 7424 and UDP 7424"}}}
+	if err := (&program{stdout: &out}).tellCheckups(&tableFlags{output: "table"}, found, false, 60); err != nil {
+		t.Fatal(err)
+	}
+	const want = `MACHINE  GRADE  ABOUT    IS
+m3       doubt  network  10.77.0.12:7422 doesn't answer: i/o
+                         timeout
+                         fix: let machines reach each other
+                         at TCP 7421 to 7424 and UDP 7424
+`
+	if out.String() != want {
+		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 }
