@@ -37,17 +37,18 @@ build: ## build the programs into bin/
 	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/nsrun-full ./cmd/nsrun
 	@$(GO) build -ldflags '$(LDFLAGS)' -tags lean -o $(BIN)/nsrun ./cmd/nsrun
 
-# What clusters out there run: the newest release before this commit, the first of which has
-# no tag. Tests let it work beside what was built of today.
-RELEASED := $(or $(shell git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null),fdf655c87a8e31f112cd681e5ebf000724ec21dd)
-released: bin/released ## build the released version into bin/released, for tests of upgrades
-bin/released:
-	@git cat-file -e '$(RELEASED)^{commit}' 2>/dev/null || git fetch -q --depth 1 origin $(RELEASED) || { \
-	  echo "make: commit $(RELEASED) is neither in this clone nor at its origin; a whole clone has it: git fetch --unshallow" >&2; exit 1; }
-	@mkdir -p bin; new=$$(mktemp -d bin/new.XXXXXX); trap 'rm -rf $$new' EXIT; set -e -o pipefail; \
-	git archive $(RELEASED) | tar x -C $$new; \
+# What clusters out there run: the first release, and the latest one before this commit. The
+# first two have no tag. Tests let them work beside what was built of today.
+RELEASE_first := fdf655c87a8e31f112cd681e5ebf000724ec21dd
+RELEASE_latest := $(or $(shell git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null),f1e9da58062f60b7d9699d343edbc40c03307eaf)
+released: bin/released/first bin/released/latest ## build the first and the latest release into bin/released, for tests of upgrades
+bin/released/%:
+	@git cat-file -e '$(RELEASE_$*)^{commit}' 2>/dev/null || git fetch -q --depth 1 origin $(RELEASE_$*) || { \
+	  echo "make: commit $(RELEASE_$*) is neither in this clone nor at its origin; a whole clone has it: git fetch --unshallow" >&2; exit 1; }
+	@mkdir -p $(@D); new=$$(mktemp -d bin/new.XXXXXX); trap 'rm -rf $$new' EXIT; set -e -o pipefail; \
+	git archive $(RELEASE_$*) | tar x -C $$new; \
 	$(MAKE) -s -C $$new build VERSION=released; \
-	cp $$new/cmd/clusterd/clusterd.service $$new/bin/; \
+	find $$new/cmd/clusterd \( -name '*.service' -o -name '*.socket' \) -exec cp -t $$new/bin {} +; \
 	mv $$new/bin $@
 
 # A test needs two programs of the package, which would start a server if it was installed.
@@ -65,8 +66,8 @@ bin/fleetctl: functional/testdata/fleetctl/go.mod
 # Into the system itself, or below DESTDIR for a package. What stands in for docker
 # comes only where there is none.
 install: UNITS = $(DESTDIR)$(PREFIX)/lib/systemd/system
-install: $(if $(wildcard $(BIN)/clusterd),,build) install-clusterd install-docker ## install what was built, or build it first: programs, units for systemd, manual pages, completions (root; DESTDIR=, PREFIX=)
-	@[ -n '$(DESTDIR)' ] || ! [ -d /run/systemd/system ] || systemctl daemon-reload
+install: $(if $(wildcard $(BIN)/clusterd),,build) install-clusterd install-docker ## install what was built, or build it first: programs, units for systemd, manual pages, completions; restart our services (root; DESTDIR=, PREFIX=)
+	@[ -n '$(DESTDIR)' ] || PATH='$(PREFIX)/bin':$$PATH cmd/package/installed.sh
 
 # Units name nsrun as /usr/bin/nsrun, so that any machine can run them.
 install-clusterd: UNITS = $(DESTDIR)$(PREFIX)/lib/systemd/system
@@ -86,7 +87,8 @@ install-docker:
 	@for of in docker podman; do \
 	  program='$(DESTDIR)$(PREFIX)/bin/'$$of; \
 	  to=$$(readlink "$$program"); \
-	  if [ -e "$$program" ] && [ "$${to##*/}" != nsrun ] || [ -e "$${program}d" ]; then \
+	  if [ -e "$$program" ] && [ "$${to##*/}" != nsrun ] || [ -e "$${program}d" ] || \
+	    { [ -e '$(DESTDIR)/usr/bin/'$$of ] && ! [ '$(DESTDIR)/usr/bin/'$$of -ef '$(DESTDIR)/usr/bin/nsrun' ] && [ '$(PREFIX)' != /usr ]; }; then \
 	    echo "$$of is installed here, and stays as it is"; continue; fi; \
 	  for unit in cmd/nsrun/systemd/$$of.*; do \
 	    has='$(UNITS)/'$${unit##*/}; \

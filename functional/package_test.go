@@ -16,16 +16,18 @@ import (
 )
 
 // TestPackages installs the packages for Debian on machines that have nothing of ours, makes
-// a cluster of them, and upgrades and downgrades that while units run.
+// a cluster of them, and upgrades that from the first release, takes it back to both releases, and
+// upgrades it again, while units run.
 func TestPackages(t *testing.T) {
 	t.Parallel()
-	now, then, docker := pack(t, bin, "0.2.0"), pack(t, released, "0.1.0"), packDocker(t)
+	now, first, latest, docker := pack(t, bin, "0.2.0"), pack(t, firstRelease, "0.1.0"), pack(t, latestRelease, "0.1.1"), packDocker(t)
 	c := ownCluster(t, lab.Options{Name: "package", Machines: 3, Bare: true})
 	for _, m := range c.running() {
 		c.clean(m)
 		c.bring(m, filepath.Base(now), now)
-		c.bring(m, "then", then)
-		if said := c.must(m, "dpkg", "--install", "/root/then"); !strings.Contains(said, "not in a cluster yet") {
+		c.bring(m, "first", first)
+		c.bring(m, "latest", latest)
+		if said := c.must(m, "dpkg", "--install", "/root/first"); !strings.Contains(said, "not in a cluster yet") {
 			t.Errorf("%s: installed, and said only\n%s", m, said)
 		}
 		if state, _ := c.on(m, "systemctl", "is-active", "clusterd"); strings.TrimSpace(state) != "inactive" {
@@ -34,11 +36,12 @@ func TestPackages(t *testing.T) {
 		c.installDocker(m, docker)
 	}
 	c.refusesDockersOwn("m1")
+	c.keepsPodmansUnits("m1")
 
 	c.must("m1", "sh", "-c", "clusterd init && systemctl enable --now clusterd")
 	for _, m := range []string{"m2", "m3"} {
 		var token string
-		c.eventually("a token is made", soon, func() (string, bool) { // the released version doesn't wait for the registry
+		c.eventually("a token is made", soon, func() (string, bool) { // the first release doesn't wait for the registry
 			said, code := c.on("m1", "sh", "-c", "clusterctl token create 2>/dev/null")
 			token = said
 			return said, code == 0
@@ -57,19 +60,26 @@ func TestPackages(t *testing.T) {
 	})
 	was, wasStored := c.runs(names), stored()
 	order := c.running()
-	for i, version := range []string{filepath.Base(now), "then", filepath.Base(now)} {
+	for i, version := range []string{filepath.Base(now), "latest", filepath.Base(now)} {
 		if i == 2 { // the second upgrade goes the other way round
 			slices.Reverse(order)
+			c.startHelpers("m3")
 		}
 		for j, m := range order {
 			c.whileTyping(order[(j+1)%len(order)], func() {
-				if i == 0 && m == "m1" { // as the manual has it
+				switch {
+				case i == 0 && m == "m1": // as the manual has it
 					r := newReader(t, c.lab)
 					r.do(r.steps("upgrade"))
-				} else {
+				case i == 1 && m == "m1":
+					c.must(m, "dpkg", "--install", "/root/first")
+				default:
 					c.must(m, "dpkg", "--install", "/root/"+version)
 				}
 				c.back()
+				if version == filepath.Base(now) {
+					c.runsNewPrograms(m)
+				}
 			})
 		}
 		if is := c.runs(names); is != was {
@@ -79,9 +89,68 @@ func TestPackages(t *testing.T) {
 			t.Errorf("stored after the change to %s\n%s\nbefore\n%s", version, is, wasStored)
 		}
 	}
+	c.must("m3", "systemctl", "is-active", "helped")
+	c.must("m3", "systemctl", "stop", "helped")
+	c.obeysPolicy("m3", filepath.Base(now))
 	c.ctl("machine", "uncordon", "m2")
 	c.classicUnit("hello-now")
 	c.removePackages(now, names, was)
+}
+
+// startHelpers starts a container that needs the services for output, health checks and IPv6.
+func (c *cluster) startHelpers(machine string) {
+	c.Helper()
+	c.must(machine, "systemd-run", "--quiet", "--unit=helped", "--service-type=notify", "--property=NotifyAccess=exec",
+		"nsrun", "run", "--rm", "--init", "--health-cmd=true", "--publish=8734:80", "busybox", "sleep", "100000")
+	c.eventually("the helper services run", soon, func() (string, bool) {
+		seen, _ := c.on(machine, "systemctl", "is-active", "nsrun-output", "nsrun-health", "nsrun-proxy")
+		return seen, slices.Equal(strings.Fields(seen), []string{"active", "active", "active"})
+	})
+}
+
+// runsNewPrograms fails if any service of ours runs a program that was replaced.
+func (c *cluster) runsNewPrograms(machine string) {
+	c.Helper()
+	programs := c.must(machine, "sh", "-c", `for pid in $(systemctl show --value -p MainPID 'nsrun-*.service' 'clusterd*.service'); do readlink /proc/$pid/exe; done; true`)
+	if strings.Contains(programs, "(deleted)") || !strings.Contains(programs, "/usr/bin/clusterd") {
+		c.Errorf("after the upgrade, services on %s run:\n%s", machine, programs)
+	}
+}
+
+// restartPolicy may forbid packages to restart services. Machines inherit it from a host that is
+// a container image.
+const restartPolicy = "/usr/sbin/policy-rc.d"
+
+// obeysPolicy installs a package where restarts are forbidden.
+func (c *cluster) obeysPolicy(machine, file string) {
+	c.Helper()
+	c.pipe(machine, []byte("#!/bin/sh\nexit 101\n"), "install /dev/stdin "+restartPolicy)
+	defer c.must(machine, "rm", restartPolicy)
+	was := c.identity(machine, "clusterd.service")
+	said := c.must(machine, "dpkg", "--install", "/root/"+file)
+	if is := c.identity(machine, "clusterd.service"); is != was || !strings.Contains(said, "policy-rc.d forbids restarting clusterd.service") {
+		c.Errorf("clusterd was %s and is %s; dpkg said:\n%s", was, is, said)
+	}
+}
+
+// keepsPodmansUnits installs a package with podman's service, where Debian 12 has it. That is
+// the one in force, whichever package comes first; without it, the stand-in is back.
+func (c *cluster) keepsPodmansUnits(machine string) {
+	c.Helper()
+	c.pipe(machine, []byte("Package: podman\nVersion: 1\nArchitecture: all\nMaintainer: nobody\nDescription: a unit\n"),
+		`cd /root && install -d -m 755 podman/DEBIAN podman/lib/systemd/system && cat >podman/DEBIAN/control &&
+		printf '[Service]\nExecStart=/usr/bin/podman\n' >podman/lib/systemd/system/podman.service && dpkg-deb --build podman podman.pkg`)
+	for _, step := range []struct{ command, program string }{
+		{"dpkg --install /root/podman.pkg && systemctl daemon-reload", "/usr/bin/podman"},
+		{"dpkg --remove nsrun-docker", "/usr/bin/podman"},
+		{"dpkg --install /root/docker", "/usr/bin/podman"},
+		{"dpkg --purge podman && systemctl daemon-reload && systemctl start podman.service", "/bin/true"},
+	} {
+		c.must(machine, "sh", "-c", step.command)
+		if unit := c.must(machine, "systemctl", "cat", "podman.service"); !strings.Contains(unit, "ExecStart="+step.program) {
+			c.Errorf("after %s, want %s in:\n%s", step.command, step.program, unit)
+		}
+	}
 }
 
 // removePackages removes and purges them on m3, while units run as they did.
@@ -119,7 +188,7 @@ func (c *cluster) installDocker(machine, file string) {
 // refusesDockersOwn tries to install empty packages that have the names of docker's own.
 func (c *cluster) refusesDockersOwn(machine string) {
 	c.Helper()
-	for _, name := range []string{"docker.io", "docker-ce"} {
+	for _, name := range []string{"docker.io", "docker-cli", "docker-ce"} {
 		control := "Package: " + name + "\nVersion: 1\nArchitecture: all\nMaintainer: nobody\nDescription: empty\n"
 		c.pipe(machine, []byte(control), "cd /root && install -d -m 755 theirs/DEBIAN && cat >theirs/DEBIAN/control && dpkg-deb --build theirs theirs.pkg")
 		if said, code := c.on(machine, "dpkg", "--install", "/root/theirs.pkg"); code == 0 || !strings.Contains(said, "nsrun-docker conflicts with "+name) {
@@ -144,12 +213,12 @@ func (c *cluster) classicUnit(name string) string {
 	return unit
 }
 
-// storeAllKinds stores what the released version can: units in each state, a template and its
+// storeAllKinds stores what the first release can: units in each state, a template and its
 // instances, metadata, and a cordon. The function that it returns
 // reads all that, by the released clusterctl, so that it is always printed in the same way.
 func (c *cluster) storeAllKinds() (stored func() string) {
 	c.Helper()
-	old := c.with(released, "m1")
+	old := c.with(firstRelease, "m1")
 	old.ctl("submit", c.file("kept-known.service", "# a comment\n"+sleeper("")), c.file("kept@.service", sleeper("Environment=I=%i\n")))
 	old.ctl("load", c.file("kept-loaded.service", sleeper("[X-Cluster]\nMachineID=m3\n")))
 	old.ctl("scale", "kept@", "2")
@@ -257,10 +326,17 @@ func pack(t *testing.T, programs, version string) string {
 	if programs == bin {
 		runHere(t, "make", "-s", "-C", "..", "install-clusterd", "DESTDIR="+stage)
 	} else { // its own make install takes what is in bin/
-		for _, program := range []string{"clusterd", "clusterctl", "nsrun", "nsrun-full", "nsrun-image", "nsrun-network"} {
-			runHere(t, "install", "-t", to, filepath.Join(programs, program))
+		files, err := os.ReadDir(programs)
+		if err != nil {
+			t.Fatalf("%v; build the released versions: make released", err)
 		}
-		runHere(t, "install", "-D", "-m", "644", "-t", filepath.Join(stage, "usr/lib/systemd/system"), filepath.Join(programs, "clusterd.service"))
+		for _, file := range files {
+			if from := filepath.Join(programs, file.Name()); filepath.Ext(from) == "" {
+				runHere(t, "install", "-t", to, from)
+			} else {
+				runHere(t, "install", "-D", "-m", "644", "-t", filepath.Join(stage, "usr/lib/systemd/system"), from)
+			}
+		}
 	}
 	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=clusterd", "ARCH=amd64", "FORMATS=deb", "PACKAGE_VERSION="+version, "STAGE="+stage, "TO="+dir)
 	return filepath.Join(dir, "clusterd_"+version+"_amd64.deb")
@@ -292,8 +368,8 @@ func (c *cluster) clean(machine string) {
 	if err != nil {
 		c.Fatal(err)
 	}
-	c.pipe(machine, known, `tar -x -C / && rm -f /usr/bin/clusterd /usr/bin/clusterctl /usr/bin/nsrun* /etc/systemd/system/clusterd* /run/systemd/system/clusterd* &&
-		sed -Ei '/^Package: (clusterd|nsrun-docker)$/,/^$/d' /var/lib/dpkg/status && rm -f /var/lib/dpkg/info/clusterd.* /var/lib/dpkg/info/nsrun-docker.* &&
+	c.pipe(machine, known, `tar -x -C / && rm -f `+restartPolicy+` /usr/bin/clusterd /usr/bin/clusterctl /usr/bin/nsrun* /etc/systemd/system/clusterd* /run/systemd/system/clusterd* &&
+		sed -Ei '/^Package: (clusterd|nsrun-docker|podman)$/,/^$/d' /var/lib/dpkg/status && rm -f /var/lib/dpkg/info/podman.* /var/lib/dpkg/info/clusterd.* /var/lib/dpkg/info/nsrun-docker.* &&
 		systemctl daemon-reload && ! command -v clusterd`)
 }
 

@@ -15,33 +15,41 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// released has the programs that clusters out there run; see the Makefile.
-const released = "../bin/released"
+// The programs that clusters out there run; see the Makefile.
+const (
+	firstRelease  = "../bin/released/first"
+	latestRelease = "../bin/released/latest"
+)
 
-// TestD14_UpgradeStopsNothing and the next test upgrade a cluster of the released version machine
-// by machine, in either order, while units of all kinds run. No unit is started
+// TestD14_UpgradeStopsNothing and the next test upgrade a cluster machine by machine, each from
+// another release and in another order, while units of all kinds run. No unit is started
 // again or lost; and half upgraded, the old and the new clusterctl do what the
 // old one did in the old cluster.
-func TestD14_UpgradeStopsNothing(t *testing.T) { releasedCluster(t, "d14fi").upgradeAll(true) }
-
-func TestD14_UpgradeStopsNothingControlMachinesLast(t *testing.T) {
-	releasedCluster(t, "d14la").upgradeAll(false)
+func TestD14_UpgradeStopsNothing(t *testing.T) {
+	releasedCluster(t, "d14fi", firstRelease).upgradeAll(firstRelease, true)
 }
 
-func releasedCluster(t *testing.T, name string) *cluster {
+func TestD14_UpgradeStopsNothingControlMachinesLast(t *testing.T) {
+	releasedCluster(t, "d14la", latestRelease).upgradeAll(latestRelease, false)
+}
+
+func releasedCluster(t *testing.T, name, release string) *cluster {
 	t.Helper()
 	t.Parallel()
-	if _, err := os.Stat(filepath.Join(released, "clusterd")); err != nil {
-		t.Fatalf("%v; build the released version, which takes this repository's history: make released", err)
+	if _, err := os.Stat(filepath.Join(release, "clusterd")); err != nil {
+		t.Fatalf("%v; build the released versions, which takes this repository's history: make released", err)
 	}
-	return ownCluster(t, lab.Options{Name: name, Machines: 4, Bin: released})
+	return ownCluster(t, lab.Options{Name: name, Machines: 4, Bin: release})
 }
 
 // upgradeAll upgrades control machines and the others in either order. Half way,
 // old scripts are tested.
-func (c *cluster) upgradeAll(controlFirst bool) {
+func (c *cluster) upgradeAll(released string, controlFirst bool) {
 	before := c.with(released, "m1").converse()
 	names := c.oldUnits()
+	if released == latestRelease {
+		names = append(names, c.with(released, "m1").unitWithData())
+	}
 	was := c.runs(names)
 	control, leader, err := c.members("m1")
 	if err != nil || leader == "" {
@@ -49,6 +57,10 @@ func (c *cluster) upgradeAll(controlFirst bool) {
 	}
 	plain := slices.DeleteFunc(c.running(), func(m string) bool { return slices.Contains(control, m) })
 	stillWorks := c.oldCertificate(control[0])
+	if released == firstRelease {
+		c.with("", leader).refused(1, []string{"upgrade the control machines"}, "secret", "list")
+		c.with("", leader).ctl("journal", "--lines=3", "d14-plain")
+	}
 	// The leader last, so that an old engine leads new agents for as long as can be.
 	control = append(slices.DeleteFunc(control, func(m string) bool { return m == leader }), leader)
 	order, half := slices.Concat(plain, control), control[1]
@@ -69,14 +81,11 @@ func (c *cluster) upgradeAll(controlFirst bool) {
 			talk := fmt.Sprintf("%s/clusterctl at %s, upgraded up to %s of %v", program, at, half, order)
 			sameAnswers(c, talk, before, c.with(program, at).converse())
 		}
-		if controlFirst {
+		if released == firstRelease {
 			c.newThings(leader, plain[0])
-		} else {
-			c.with("", leader).refused(1, []string{"upgrade the control machines"}, "secret", "list")
-			c.with("", leader).ctl("journal", "--lines=3", "d14-plain")
 		}
 	}
-	if controlFirst { // what the last machine was too old for
+	if released == firstRelease { // what the last machine was too old for
 		c.ctl("start", "d14-new@"+plain[0])
 	}
 	c.steadily("all is as it was", 5*time.Second, c.decides, func() (string, bool) {
@@ -86,6 +95,12 @@ func (c *cluster) upgradeAll(controlFirst bool) {
 	stillWorks()
 	c.ctl("restart", "d14-plain", "d14-docker", "d14-box", "d14@1")
 	c.active("d14-plain.service", "d14-docker.service", "d14-box.service", "d14@1.service")
+	if released == latestRelease {
+		c.ctl("restart", "d14-data")
+		if got := c.ctl("exec", "d14-data", "cat", "/data/log"); got != "two word\ntwo word\n" {
+			c.Errorf("its volume has %q; want a line of each start, with its file and its secret", got)
+		}
+	}
 	c.ctl("destroy", "d14*")
 	c.eventually("nothing is left of them on any machine", soon, func() (string, bool) {
 		var left string
@@ -117,7 +132,7 @@ func (c *cluster) oldCertificate(machine string) (stillWorks func()) {
 	}
 }
 
-// newThings starts what the released version didn't have: on an upgraded machine it
+// newThings starts what the first release didn't have: on an upgraded machine it
 // runs, and on one that isn't upgraded the error gives that as the reason.
 func (c *cluster) newThings(upgraded, old string) {
 	c.Helper()
@@ -146,8 +161,8 @@ MachineMetadata=hostname=%i
 	c.ctl("destroy", "d14-says")
 }
 
-// upgrade does on a machine what the manual says: make install, and clusterd is
-// started again.
+// upgrade does on a machine what the manual says: make install, which ends with the
+// package's script.
 func (c *cluster) upgrade(machine string) {
 	c.Helper()
 	to, err := filepath.Abs(filepath.Join(c.lab.Dir(machine), "tmp/new"))
@@ -158,14 +173,16 @@ func (c *cluster) upgrade(machine string) {
 		c.Fatalf("make install: %v: %s", err, out)
 	}
 	// The lab has clusterd's unit below /etc, which goes before /usr.
+	c.bring(machine, "installed.sh", "../cmd/package/installed.sh")
 	c.must(machine, "sh", "-c", `cd /var/tmp/new && rm /etc/systemd/system/clusterd.service &&
 		cp -a --remove-destination . / && rm -r /var/tmp/new &&
 		ln -s /usr/lib/systemd/system/clusterd.service /etc/systemd/system/ &&
-		systemctl daemon-reload && systemctl restart clusterd`)
+		rm -f `+restartPolicy+` && sh /root/installed.sh`)
 	c.back()
+	c.runsNewPrograms(machine)
 }
 
-// oldUnits starts a unit of each kind that the released version knew.
+// oldUnits starts a unit of each kind that the first release knew.
 func (c *cluster) oldUnits() (names []string) {
 	c.Helper()
 	once := func(file string) string { return "ExecStart=/bin/sh -c 'echo ran >>/var/tmp/" + file + "'\n" }
@@ -193,6 +210,30 @@ ExecStop=/usr/bin/docker stop -t 1 d14
 		c.Fatalf("want 11 units; seen:\n%s", summary(c.units("d14*")))
 	}
 	return names
+}
+
+// unitWithData starts what came after the first release: a container in its second version, with
+// a file, a secret and a health check. Each start adds a line to its volume.
+func (c *cluster) unitWithData() string {
+	c.Helper()
+	c.setSecret("d14-data", "word")
+	for _, version := range []struct{ conf, log string }{{"one", "/dev/null"}, {"two", "/data/log"}} {
+		dir := c.dir(map[string]string{"conf": version.conf + " ", "d14-data.container": `[Container]
+Image=busybox
+Volume=./conf:/etc/conf:ro
+Volume=d14-data:/data
+Secret=d14-data
+Exec=sh -c '{ cat /etc/conf /run/secrets/d14-data; echo; } >>` + version.log + `; touch /up; exec sleep infinity'
+HealthCmd=test -e /up
+HealthInterval=1s
+Notify=healthy
+StopTimeout=1
+[X-Cluster]
+UpdateSettle=0
+`})
+		c.ctl("start", "--replace", filepath.Join(dir, "d14-data.container"))
+	}
+	return "d14-data.service"
 }
 
 // runs tells which run of each unit there is, where: what list-units says, and

@@ -1,11 +1,21 @@
 #!/bin/sh
-# After clusterd was installed or upgraded. What didn't run isn't started. What runs takes
-# the new programs, and units run on meanwhile.
+# After clusterd was installed or upgraded, by a package or by make install. What didn't run
+# isn't started. What runs takes the new programs, and units run on meanwhile.
 set -e
+# policy-rc.d, where there is one, may forbid a restart (Debian Policy 9.3.3).
+may_restart() {
+	[ -x /usr/sbin/policy-rc.d ] || return 0
+	/usr/sbin/policy-rc.d "$1" restart || [ $? != 101 ]
+}
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
-	for unit in nsrun-output.service clusterd-names.service clusterd.service; do
-		! systemctl --quiet is-active "$unit" || systemctl restart "$unit" || echo "clusterd: $unit doesn't start again; see: journalctl -u $unit" >&2
+	for unit in nsrun-output.service nsrun-health.service nsrun-proxy.service clusterd-names.service clusterd.service; do
+		systemctl --quiet is-active "$unit" || continue
+		if may_restart "$unit"; then
+			systemctl restart "$unit" || echo "clusterd: $unit doesn't start again; see: journalctl -u $unit" >&2
+		else
+			echo "clusterd: policy-rc.d forbids restarting $unit, so it runs the old program; to change that: systemctl restart $unit" >&2
+		fi
 	done
 	# nsrun-firewall.service, also for containers that an earlier release started without it.
 	nsrun-network setup --run /run/nsrun || true

@@ -11,14 +11,21 @@ description: |
   /usr/bin/docker is nsrun, and units that require docker.service or
   podman.service find one that does nothing. No daemon runs.
 depends: [clusterd]
-conflicts: [docker.io, docker-ce, docker-ce-cli, docker-engine, moby-engine, podman-docker]
+conflicts: [docker.io, docker-cli, docker-ce, docker-ce-cli, docker-engine, moby-engine, moby-cli, podman-docker]
 contents:
-  - src: ${STAGE}/usr/lib
-    dst: /usr/lib
-    type: tree
+  - src: ${STAGE}/usr/lib/systemd/system/docker.*
+    dst: /usr/lib/systemd/system/
     expand: true
-  # Not as part of the tree: nfpm gives a link in a tree the mode 0.
+  - src: ${STAGE}/usr/lib/systemd/system/podman.*
+    dst: /usr/lib/nsrun/
+    expand: true
+  - src: cmd/package/podman-generator.sh
+    dst: /usr/lib/systemd/system-generators/nsrun-podman
+    file_info: {mode: 0755}
   - src: nsrun
     dst: /usr/bin/docker
     type: symlink
     file_info: {mode: 0777}
+scripts:
+  postinstall: cmd/package/reload.sh
+  postremove: cmd/package/reload.sh

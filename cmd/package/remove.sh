@@ -3,6 +3,12 @@
 set -e
 case "$1" in remove | 0) ;; *) exit 0 ;; esac
 [ -d /run/systemd/system ] || exit 0
+# policy-rc.d, where there is one, may forbid the stop (Debian Policy 9.3.3).
+if [ -x /usr/sbin/policy-rc.d ] && { /usr/sbin/policy-rc.d clusterd.service stop; [ $? = 101 ]; }; then
+	! systemctl --quiet is-active clusterd.service || echo "clusterd: policy-rc.d forbids stopping clusterd.service; to stop it: systemctl stop clusterd" >&2
+	systemctl --quiet disable clusterd.service clusterd-names.socket clusterd-names.service 2>/dev/null || true
+	exit 0
+fi
 if systemctl --quiet is-active clusterd.service; then
 	echo "clusterd: stopped. The units that run here go on until somebody stops them (systemctl stop UNIT) or the machine reboots."
 	echo "clusterd: after AwayLimit=, 15 minutes by default, the cluster starts them elsewhere, too. Units with Fencing=lease end here before that."
