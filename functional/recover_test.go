@@ -83,7 +83,13 @@ func (c *cluster) restoredFromBackup(text, fresh, plain string) {
 		t.Fatal(err)
 	}
 	c.setSecret("restored", "as it was")
+	for i := range 4 { // together more than etcd takes in one request
+		c.setSecret(fmt.Sprint("large", i), strings.Repeat("x", 450_000))
+	}
 	c.ctl("backup", "--passphrase-file", phrase, saved)
+	c.bring(fresh, "checked", saved)
+	c.must(fresh, "sh", "-c", `mkdir /root/scratch && echo correct horse |
+		TMPDIR=/root/scratch clusterctl backup --check --passphrase-file /dev/stdin /root/checked && rmdir /root/scratch`)
 	c.ctl("start", c.file("new.service", fmt.Sprintf(text, plain, 1000)))
 	c.ctl("start", "--replace", c.file("old-b.service", fmt.Sprintf(text, plain, 2000)))
 	where := c.active("new.service", "old-b.service")

@@ -18,11 +18,13 @@ import (
 
 	"filippo.io/age/agessh"
 	"golang.org/x/crypto/ssh"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/storetest"
 )
 
@@ -139,4 +141,56 @@ func TestCheckRestoresIntoAScratchDirectory(t *testing.T) {
 		t.Errorf("interrupted: %v", err)
 	}
 	nothingIn(t, scratch, "an interrupt")
+}
+
+// TestBackupOfAReleaseRestoresWhole: see testdata/README.md.
+func TestBackupOfAReleaseRestoresWhole(t *testing.T) {
+	saved, err := backupKey{keyFile: "testdata/backup.key"}.open(t.Context(), "testdata/f1e9da58.backup")
+	must(t, err)
+	got := restored(t, saved)
+	var machine registry.MachineID
+	for _, rec := range saved.Records {
+		if id, is := strings.CutPrefix(rec.Key, registry.MachinesPrefix); is {
+			machine = registry.MachineID(id)
+		}
+		kind, _, _ := strings.Cut(rec.Key, "/")
+		lasting := slices.Contains([]string{"files", "units", "machines", "secrets", "settings", "volumes"}, kind) || strings.HasPrefix(rec.Key, registry.OperatorsPrefix)
+		if lasting && !bytes.Equal(got[rec.Key], rec.Value) {
+			t.Errorf("%s is not as it was", rec.Key)
+		}
+	}
+	read := func(key string, into proto.Message) {
+		t.Helper()
+		must(t, proto.Unmarshal(got[key], into))
+	}
+	var notes, timer registry.Unit
+	var volume registry.Volume
+	var ada, bob registry.Operator
+	var settings registry.Settings
+	var sealed registry.Sealed
+	read(registry.UnitKey("notes.service"), &notes)
+	read(registry.UnitKey("report.timer"), &timer)
+	read(registry.VolumeKey(machine, "notes"), &volume)
+	read(registry.OperatorKey("ada"), &ada)
+	read(registry.OperatorKey("bob"), &bob)
+	read(registry.SettingsKey(machine), &settings)
+	read(registry.SealedKey("password", notes.Secrets["password"]), &sealed)
+	ca, err := pki.ParseAuthority(saved.Keys.CA, saved.Keys.CAKey)
+	must(t, err)
+	key, err := ca.Derive(secret.Purpose, secret.KeySize)
+	must(t, err)
+	box, err := secret.NewBox(key)
+	must(t, err)
+	password, err := box.Open("password", notes.Secrets["password"], sealed.Text)
+	must(t, err)
+	var versions []string
+	for _, v := range notes.History {
+		versions = append(versions, v.Why)
+	}
+	is := fmt.Sprintf("notes: version %d of %q, password %s, volume of %v; timer: %s; ada: %s; bob revoked: %t; machine: %v",
+		notes.Number, versions, password, volume.Units, timer.Target, ada.Certificates[0].Role, bob.RevokedUnixMs != 0, settings.Metadata)
+	const want = `notes: version 3 of ["secret password changed" "second version" "first version"], password second, volume of [notes.service]; timer: LAUNCHED; ada: viewer; bob revoked: true; machine: map[rack:7]`
+	if is != want {
+		t.Errorf("got  %s\nwant %s", is, want)
+	}
 }
