@@ -108,13 +108,13 @@ func (c *cluster) startHelpers(machine string) {
 	})
 }
 
-// runsNewPrograms fails if any service of ours runs a program that was replaced.
+// runsNewPrograms waits until no service of ours runs a program that was replaced.
 func (c *cluster) runsNewPrograms(machine string) {
 	c.Helper()
-	programs := c.must(machine, "sh", "-c", `for pid in $(systemctl show --value -p MainPID 'nsrun-*.service' 'clusterd*.service'); do readlink /proc/$pid/exe; done; true`)
-	if strings.Contains(programs, "(deleted)") || !strings.Contains(programs, "/usr/bin/clusterd") {
-		c.Errorf("after the upgrade, services on %s run:\n%s", machine, programs)
-	}
+	c.eventually("services on "+machine+" run the new programs", soon, func() (string, bool) {
+		programs := c.must(machine, "sh", "-c", `for pid in $(systemctl show --value -p MainPID 'nsrun-*.service' 'clusterd*.service'); do readlink /proc/$pid/exe; done; true`)
+		return programs, !strings.Contains(programs, "(deleted)") && strings.Contains(programs, "/usr/bin/clusterd")
+	})
 }
 
 // restartPolicy may forbid packages to restart services. Machines inherit it from a host that is

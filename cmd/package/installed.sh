@@ -18,7 +18,11 @@ if [ -d /run/systemd/system ]; then
 		fi
 	done
 	# nsrun-firewall.service, also for containers that an earlier release started without it.
-	nsrun-network setup --run /run/nsrun || true
+	if may_restart nsrun-firewall.service; then
+		nsrun-network setup --run /run/nsrun || true
+	elif [ -d /run/nsrun ]; then
+		echo "clusterd: policy-rc.d forbids restarting nsrun-firewall.service; to do it: nsrun-network setup --run /run/nsrun" >&2
+	fi
 fi
 if ! [ -e /var/lib/clusterd/identity.json ]; then
 	echo "clusterd: not in a cluster yet. A new one: clusterd init. One that is there: clusterd join TOKEN. Then: systemctl enable --now clusterd"
