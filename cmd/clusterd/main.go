@@ -39,6 +39,10 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if err == nil {
 		return 0
 	}
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		fmt.Fprintln(stderr, "clusterd: interrupted")
+		return api.ExitCanceled
+	}
 	fmt.Fprintf(stderr, "clusterd: %v\n", err)
 	return exitCode(err)
 }
