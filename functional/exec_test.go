@@ -73,3 +73,39 @@ func TestB03_ExecIsTheUnits(t *testing.T) {
 		t.Errorf("exec into what is gone: exit %d, %s; want 1", code, out)
 	}
 }
+
+// argumentsArriveAsTyped is a part of TestHands.
+func (c *cluster) argumentsArriveAsTyped() {
+	const odd = "caf\xe9 \\n $HOME %n"
+	on := c.active("hands-box*")["hands-box.service"].Hostname
+	for _, where := range [][]string{{"exec", "hands-box"}, {"exec", "hands-plain"}, {"shell", on}} {
+		if got := c.ctl(append(where, "printf", "%s", odd)...); got != odd {
+			c.Errorf("%v got %q", where, got)
+		}
+	}
+	local := c.file("latin1", "text")
+	c.ctl("cp", local, "hands-box:/tmp/caf\xe9")
+	if got := c.ctl("exec", "-e", "F=caf\xe9", "-w", "/tmp", "hands-box", "sh", "-c", `cat "$F"`); got != "text" {
+		c.Errorf("the unit has %q", got)
+	}
+	if got := c.ctl("cp", "hands-box:/tmp/caf\xe9", "/dev/fd/1"); got != "text" {
+		c.Errorf("cp gave back %q", got)
+	}
+	c.ctl("start", c.file("-hands.service", sleeper("")))
+	c.ctl("exec", "--", "-hands.service", "true")
+	c.ctl("destroy", "--", "-hands.service")
+}
+
+// copiesReplaceOnlyPlainFiles is a part of TestHands.
+func (c *cluster) copiesReplaceOnlyPlainFiles() {
+	const hosts = "192.0.2.1 far\n"
+	local := c.file("hosts", hosts)
+	c.ctl("exec", "hands-box", "ln", "-s", "behind", "/tmp/link")
+	for _, target := range []string{"/etc/hosts", "/dev/null", "/tmp/link"} { // the first is mounted
+		c.ctl("cp", local, "hands-box:"+target)
+	}
+	if got := c.ctl("exec", "hands-box", "cat", "/etc/hosts", "/dev/null", "/tmp/behind"); got != hosts+hosts {
+		c.Errorf("the unit has %q", got)
+	}
+	c.refused(1, []string{"which cp does not replace"}, "cp", c.TempDir(), "hands-box:/tmp/link")
+}

@@ -19,6 +19,8 @@ func TestHands(t *testing.T) {
 	t.Run("ExecOnATerminal", func(t *testing.T) { newCluster(t, c.lab).execOnATerminal() })
 	t.Run("ExecEndsWithClusterctl", func(t *testing.T) { newCluster(t, c.lab).execEndsWithClusterctl() })
 	t.Run("CopiesKeepModes", func(t *testing.T) { newCluster(t, c.lab).copiesKeepModes() })
+	t.Run("CopiesReplaceOnlyPlainFiles", func(t *testing.T) { newCluster(t, c.lab).copiesReplaceOnlyPlainFiles() })
+	t.Run("ArgumentsArriveAsTyped", func(t *testing.T) { newCluster(t, c.lab).argumentsArriveAsTyped() })
 	t.Run("PatternsAreAskedAbout", func(t *testing.T) { newCluster(t, c.lab).patternsAreAskedAbout() })
 	t.Run("Rebalance", func(t *testing.T) { newCluster(t, c.lab).rebalances() })
 	t.Run("TopCounts", func(t *testing.T) { newCluster(t, c.lab).topCounts() })

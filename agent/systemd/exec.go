@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -53,7 +55,7 @@ func (d *Driver) Exec(ctx context.Context, u unit.Name, e api.Exec, s *api.Sessi
 		}
 	}
 	cmd.Args = append(cmd.Args, serviceArgs(service, u, e)...)
-	for _, arg := range d.inside(u, e) {
+	for _, arg := range fitForDBus(d.inside(u, e)) {
 		cmd.Args = append(cmd.Args, strings.ReplaceAll(arg, "$", "$$")) // otherwise systemd expands variables
 	}
 	if err := cmd.Start(); err != nil {
@@ -117,7 +119,32 @@ func (d *Driver) inside(u unit.Name, e api.Exec) []string {
 	for _, entry := range e.Env {
 		args = append(args, "--env="+entry)
 	}
-	return append(append(args, string(u)), e.Argv...)
+	return append(append(args, "--", string(u)), e.Argv...)
+}
+
+// unescaping runs its arguments once printf has expanded their escapes. The x keeps line ends.
+const unescaping = `for arg do shift; arg=$(printf %bx "$arg"); set -- "$@" "${arg%x}"; done; exec "$@"`
+
+// fitForDBus returns a command that does the same as argv, in strings that D-Bus carries: it
+// refuses what is not UTF-8, and systemd refuses Unicode's noncharacters too.
+func fitForDBus(argv []string) []string {
+	unfit := func(r rune) bool { return r == utf8.RuneError || unicode.Is(unicode.Noncharacter_Code_Point, r) }
+	if !strings.ContainsFunc(strings.Join(argv, " "), unfit) {
+		return argv
+	}
+	escaped := []string{"/bin/sh", "-c", unescaping, "sh"}
+	for _, arg := range argv {
+		var text []byte
+		for _, b := range []byte(arg) {
+			if b == '\\' || b >= utf8.RuneSelf {
+				text = fmt.Appendf(text, `\0%03o`, b)
+			} else {
+				text = append(text, b)
+			}
+		}
+		escaped = append(escaped, string(text))
+	}
+	return escaped
 }
 
 // endService stops a service that nobody waits for any longer.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -23,6 +24,9 @@ func newCp(p *program) *cobra.Command {
 side as UNIT:PATH, as the unit sees it, and the other side as a path here. If the target
 is a directory that exists, the copy goes into it. DIRECTORY/. means what is in the
 directory. With - the copy is a tar archive on standard output or input.
+
+A target that is a device or a pipe, such as /dev/stdout, is written to. So is a link or a
+mounted file in the unit. Any other target that is not a plain file is refused.
 
 Files that come into a unit belong to its root. The unit needs a tar program.`,
 		Example: `  clusterctl cp web:/etc/nginx.conf .
@@ -97,14 +101,29 @@ func (c *copying) run(ctx context.Context, in io.Reader, out io.Writer, argv ...
 	return capture(ctx, s, in, out)
 }
 
+// test runs the unit's test program.
+func (c *copying) test(ctx context.Context, expression ...string) (bool, error) {
+	exit, _, err := c.run(ctx, nil, io.Discard, append([]string{"test"}, expression...)...)
+	return exit == 0, err
+}
+
+func (c *copying) skipped(file string) {
+	fmt.Fprintf(c.p.stderr, "clusterctl: warning: %q is left out: it is a device, a pipe or a socket\n", file)
+}
+
 // tar runs the unit's tar to pack or unpack.
 func (c *copying) tar(ctx context.Context, in io.Reader, out io.Writer, args ...string) error {
-	exit, said, err := c.run(ctx, in, out, append([]string{"tar"}, args...)...)
+	return c.tool(ctx, in, out, "tar", args...)
+}
+
+// tool runs a program of the unit's that has to succeed.
+func (c *copying) tool(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error {
+	exit, said, err := c.run(ctx, in, out, append([]string{program}, args...)...)
 	switch {
 	case err != nil:
 		return err
 	case exit == 127:
-		return failure(api.ExitFailed, "%s has no tar program, which packs and unpacks there", c.at)
+		return failure(api.ExitFailed, "%s has no %s program, which cp runs there", c.at, program)
 	case exit != 0:
 		return failure(api.ExitFailed, "%s", said)
 	}
@@ -128,7 +147,7 @@ func (c *copying) out(ctx context.Context, from, to string) error {
 		write.CloseWithError(err)
 		packed <- err
 	}()
-	err = unpack(read, name, as)
+	err = unpack(read, name, as, c.skipped)
 	read.CloseWithError(err)
 	if there := <-packed; there != nil && !errors.Is(there, err) { // otherwise the failure is local
 		return there
@@ -150,11 +169,10 @@ func landing(to, name string) (string, error) {
 
 // in copies from a local path into the unit.
 func (c *copying) in(ctx context.Context, from, to string) error {
-	exit, _, err := c.run(ctx, nil, io.Discard, "test", "-d", to)
+	isDir, err := c.test(ctx, "-d", to)
 	if err != nil {
 		return err
 	}
-	isDir := exit == 0
 	if !isDir && strings.HasSuffix(to, "/.") {
 		return usageError("%s is not a directory in the unit", strings.TrimSuffix(to, "."))
 	}
@@ -164,7 +182,8 @@ func (c *copying) in(ctx context.Context, from, to string) error {
 		}
 		return c.tar(ctx, os.Stdin, io.Discard, "-xpf", "-", "-C", to)
 	}
-	if _, err := os.Lstat(from); err != nil {
+	info, err := os.Lstat(from)
+	if err != nil {
 		return usageError("%v", err)
 	}
 	whole, err := filepath.Abs(from) // .. has a name, too
@@ -178,14 +197,53 @@ func (c *copying) in(ctx context.Context, from, to string) error {
 	case !isDir:
 		into, name = path.Split(to)
 	}
+	target := path.Join(into, name)
+	special, err := c.test(ctx, "-L", target, "-o", "-e", target, "-a", "!", "-f", target, "-a", "!", "-d", target)
+	switch {
+	case err != nil:
+		return err
+	case special && name != ".":
+		return c.writeInPlace(ctx, from, info, target)
+	}
+	err = c.send(ctx, from, name, into)
+	if api.ExitCode(err) == api.ExitFailed && info.Mode().IsRegular() && ctx.Err() == nil {
+		if there, _ := c.test(ctx, "-f", target); there { // tar can't replace a file that is mounted
+			return c.writeInPlace(ctx, from, info, target)
+		}
+	}
+	return err
+}
+
+// writeInPlace writes a local file's content to a target in the unit that is not to be replaced.
+// The target keeps its owner and mode.
+func (c *copying) writeInPlace(ctx context.Context, from string, info fs.FileInfo, target string) error {
+	if link, err := os.Readlink(from); err == nil {
+		var is strings.Builder
+		if c.tool(ctx, nil, &is, "readlink", target) == nil && is.String() == link+"\n" {
+			return nil // it was copied before
+		}
+	}
+	if !info.Mode().IsRegular() {
+		return notReplaced(target, "a link, a device or a pipe")
+	}
+	f, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return c.tool(ctx, f, io.Discard, "dd", "bs=65536", "of="+target)
+}
+
+// send unpacks a local file or directory in a directory of the unit, under a name.
+func (c *copying) send(ctx context.Context, from, name, into string) error {
 	read, write := io.Pipe()
 	packed := make(chan error, 1)
 	go func() {
-		err := pack(write, from, name)
+		err := pack(write, from, name, c.skipped)
 		write.CloseWithError(err)
 		packed <- err
 	}()
-	err = c.tar(ctx, read, io.Discard, "-xpf", "-", "-C", into)
+	err := c.tar(ctx, read, io.Discard, "-xpf", "-", "-C", into)
 	read.Close()
 	if here := <-packed; here != nil && !errors.Is(here, io.ErrClosedPipe) {
 		return here

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -126,7 +127,7 @@ func eventOf(e api.JournalEntry) event {
 		case "target":
 			out.What += ", to be " + d[2]
 		case "change":
-			out.What += ", " + strings.Trim(d[2], `"`)
+			out.What += ", " + unquoted(d[2])
 		case "machine":
 			if out.Unit != "" && out.What == "move asked for" {
 				out.What += " to " + out.Machine
@@ -134,10 +135,18 @@ func eventOf(e api.JournalEntry) event {
 				out.What += " on " + out.Machine
 			}
 		default:
-			out.What += ", " + d[1] + " " + strings.Trim(d[2], `"`)
+			out.What += ", " + d[1] + " " + unquoted(d[2])
 		}
 	}
 	return out
+}
+
+// unquoted returns a detail's value as it was before the log quoted it.
+func unquoted(value string) string {
+	if text, err := strconv.Unquote(value); err == nil && value[0] == '"' {
+		return text
+	}
+	return value
 }
 
 // readEvents passes on events as they come. Each control machine reports a machine's

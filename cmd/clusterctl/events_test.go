@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,8 @@ func TestEventsInWords(t *testing.T) {
 			"m2 settings changed, drain, cordon; by anna"},
 		{`"CLUSTERD_EVENT":"change","CLUSTERD_UNIT":"db.service","CLUSTERD_MACHINE":"` + string(m1) + `","CLUSTERD_WHO":"anna","MESSAGE":"program run machine=` + string(m1) + ` command=psql unit=db.service"`,
 			"db program run on m1, command psql; by anna"},
+		{`"CLUSTERD_EVENT":"change","CLUSTERD_MACHINE":"m2","CLUSTERD_WHO":"anna","MESSAGE":` + strconv.Quote("program run command="+strconv.Quote(`sh -c 'tr "\0" a'`)),
+			`m2 program run, command sh -c 'tr "\0" a'; by anna`},
 		{`"CLUSTERD_EVENT":"change","CLUSTERD_UNIT":"db.service","CLUSTERD_MACHINE":"m2","CLUSTERD_WHO":"anna","MESSAGE":"move asked for unit=db.service machine=m2"`,
 			"db move asked for to m2; by anna"},
 		{`"CLUSTERD_EVENT":"change","CLUSTERD_MACHINE":"` + string(m1) + `","CLUSTERD_WHO":"anna","MESSAGE":"volume copied volume=notes machine=` + string(m1) + ` to=` + string(m2) + `"`,

@@ -52,6 +52,9 @@ port.`,
 		if err != nil {
 			return err
 		}
+		if err := client.MayExecOn(cmd.Context(), at.machine); err != nil {
+			return fmt.Errorf("port-forward %s: %w", at, err)
+		}
 		return p.forward(cmd.Context(), client, at, ports)
 	}
 	return cmd
@@ -117,12 +120,12 @@ func lead(ctx context.Context, client *api.Client, at target, port uint16, conn 
 	if err != nil {
 		return err
 	}
-	pid := u.On(at.machine).MainPID
-	if pid == 0 {
+	state := u.On(at.machine)
+	if state == nil || state.MainPID == 0 {
 		return errors.New("it isn't running")
 	}
 	s, err := client.ExecOn(ctx, at.machine, api.Exec{Stdin: true,
-		Argv: []string{"nsenter", "--net", "--target", fmt.Sprint(pid), "--", "clusterctl", dialPort, fmt.Sprint(port)}})
+		Argv: []string{"nsenter", "--net", "--target", fmt.Sprint(state.MainPID), "--", "clusterctl", dialPort, fmt.Sprint(port)}})
 	if err != nil {
 		return err
 	}

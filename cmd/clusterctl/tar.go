@@ -11,12 +11,13 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // pack writes a file, or a directory with all that is in it, as a tar archive in which it is
 // called name. Everything in the archive belongs to root. With the name . it holds the
-// directory's contents.
-func pack(w io.Writer, from, name string) error {
+// directory's contents. Sockets are left out, and passed to skipped.
+func pack(w io.Writer, from, name string, skipped func(file string)) error {
 	archive := tar.NewWriter(w)
 	err := filepath.WalkDir(from, func(file string, _ fs.DirEntry, err error) error {
 		if err != nil {
@@ -36,7 +37,8 @@ func pack(w io.Writer, from, name string) error {
 				return err
 			}
 		case info.Mode()&fs.ModeSocket != 0:
-			return nil // it is useless without its program
+			skipped(file) // it is useless without its program
+			return nil
 		}
 		header, err := tar.FileInfoHeader(info, link)
 		if err != nil {
@@ -72,9 +74,10 @@ func packFile(archive io.Writer, file string, bytes int64) error {
 
 // unpack writes a tar archive to a local file or directory. Everything in the archive must be
 // called name or be below it. The archive can't reach anything else, which matters because
-// the program that packs it is the unit's own.
-func unpack(r io.Reader, name, as string) error {
-	u := &unpacking{archive: tar.NewReader(r), name: path.Clean("/" + name), as: filepath.Base(as), modes: map[string]fs.FileMode{}}
+// the program that packs it is the unit's own. Devices and pipes in it are left out, and passed
+// to skipped.
+func unpack(r io.Reader, name, as string, skipped func(file string)) error {
+	u := &unpacking{archive: tar.NewReader(r), name: path.Clean("/" + name), as: filepath.Base(as), modes: map[string]fs.FileMode{}, skipped: skipped}
 	parent := filepath.Dir(as)
 	if name == "." {
 		if err := os.MkdirAll(as, 0o755); err != nil {
@@ -108,6 +111,7 @@ type unpacking struct {
 	name    string                 // of the archive's top, with a slash before it
 	as      string                 // its local name
 	modes   map[string]fs.FileMode // of directories, applied once they are filled
+	skipped func(string)
 }
 
 // next unpacks one file; io.EOF: there is none.
@@ -159,9 +163,26 @@ func (u *unpacking) unpack(header *tar.Header, file string) error {
 		}
 		return u.root.Mkdir(file, 0o700)
 	}
-	delete(u.modes, file) // a link may come there, whose target is not ours to change
-	if err := u.root.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	top := file == u.as
+	if !slices.Contains([]byte{tar.TypeReg, tar.TypeSymlink, tar.TypeLink}, header.Typeflag) {
+		if top {
+			return fmt.Errorf("it is %s, which is not copied; to read from it: clusterctl exec UNIT cat PATH", kindOf(header.FileInfo().Mode()))
+		}
+		u.skipped(header.Name)
+		return nil
+	}
+	switch old, err := u.root.Lstat(file); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
 		return err
+	case old.Mode().IsRegular() || old.Mode()&fs.ModeSymlink != 0 && header.Typeflag == tar.TypeSymlink && (!top || u.leadsTo(file, header.Linkname)):
+		if err := u.root.Remove(file); err != nil {
+			return err
+		}
+	case top && header.Typeflag == tar.TypeReg && mayWriteTo(u.root.Name(), old.Mode()):
+		return writeTo(filepath.Join(u.root.Name(), file), u.archive)
+	default:
+		return notReplaced(filepath.Join(u.root.Name(), file), kindOf(old.Mode()))
 	}
 	switch header.Typeflag {
 	case tar.TypeReg:
@@ -173,12 +194,59 @@ func (u *unpacking) unpack(header *tar.Header, file string) error {
 		return errors.Join(err, f.Chmod(mode), f.Close(), u.root.Chtimes(file, header.ModTime, header.ModTime))
 	case tar.TypeSymlink:
 		return u.root.Symlink(header.Linkname, file)
-	case tar.TypeLink:
-		to, err := u.place(header.Linkname)
-		if err != nil {
-			return err
-		}
-		return u.root.Link(to, file)
 	}
-	return nil // devices and pipes are of no use here
+	to, err := u.place(header.Linkname)
+	if err != nil {
+		return err
+	}
+	return u.root.Link(to, file)
+}
+
+func (u *unpacking) leadsTo(link, target string) bool {
+	is, err := u.root.Readlink(link)
+	return err == nil && is == target
+}
+
+// mayWriteTo says whether a copy is written to a target in dir that is no plain file. Links are
+// followed only if they are the system's, such as /dev/stdout: an earlier copy may have made
+// another one, to let the unit write anywhere.
+func mayWriteTo(dir string, mode fs.FileMode) bool {
+	if mode&fs.ModeSymlink != 0 {
+		dir, _ = filepath.Abs(dir)
+		return dir == "/dev" || dir == "/dev/fd" || strings.HasPrefix(dir, "/proc/")
+	}
+	return mode&(fs.ModeDevice|fs.ModeNamedPipe) != 0
+}
+
+// writeTo writes to a device or pipe. It appends if that turns out to be a plain file, as
+// /dev/stdout may be: the shell has emptied it, or was told not to.
+func writeTo(file string, content io.Reader) error {
+	how := os.O_WRONLY
+	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+		how |= os.O_APPEND
+	}
+	f, err := os.OpenFile(file, how, 0)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, content)
+	return errors.Join(err, f.Close())
+}
+
+func notReplaced(file, kind string) error {
+	return fmt.Errorf("%q is %s, which cp does not replace; remove it first, or name another target", file, kind)
+}
+
+func kindOf(mode fs.FileMode) string {
+	switch {
+	case mode.IsDir():
+		return "a directory"
+	case mode&fs.ModeSymlink != 0:
+		return "a symbolic link"
+	case mode&fs.ModeDevice != 0:
+		return "a device"
+	case mode&fs.ModeNamedPipe != 0:
+		return "a pipe"
+	}
+	return "a special file"
 }

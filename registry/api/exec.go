@@ -24,6 +24,8 @@ type Exec struct {
 	Stdin   bool     `json:"stdin,omitempty"` // it is given input; otherwise that is empty
 	TTY     bool     `json:"tty,omitempty"`   // on a terminal of its own
 	Size    TTYSize  `json:"size,omitzero"`   // of that terminal
+
+	Bytes *ExecBytes `json:"bytes,omitempty"` // takes the place of Argv, Env, User and WorkDir
 }
 
 // TTYSize is how large a terminal is, in characters.
@@ -167,6 +169,19 @@ func (c *Client) ExecOn(ctx context.Context, m registry.MachineID, e Exec) (*Ses
 	return c.session(ctx, machinePath(m)+"/exec", e)
 }
 
+// MayExecOn returns the error that ExecOn would give for lack of rights or of an answer. It runs
+// nothing: servers check the caller's role first, and then refuse a program without a name.
+func (c *Client) MayExecOn(ctx context.Context, m registry.MachineID) error {
+	s, err := c.ExecOn(ctx, m, Exec{Argv: []string{""}})
+	switch {
+	case err == nil:
+		return s.Close()
+	case ExitCode(err) == ExitUsage:
+		return nil
+	}
+	return err
+}
+
 // LocalExec is Exec for the machine the client is connected to, or with an empty name ExecOn.
 func (c *Client) LocalExec(ctx context.Context, name unit.Name, e Exec) (*Session, error) {
 	path := "/local/exec"
@@ -178,9 +193,10 @@ func (c *Client) LocalExec(ctx context.Context, name unit.Name, e Exec) (*Sessio
 
 // session makes a call that goes on as a session, which ends with ctx.
 func (c *Client) session(ctx context.Context, path string, e Exec) (*Session, error) {
+	e = e.encoded()
 	res, err := c.ask(ctx, http.MethodPost, path, ExecProtocol, e)
 	if err != nil {
-		return nil, err
+		return nil, e.explain(err)
 	}
 	conn, ok := res.Body.(io.ReadWriteCloser)
 	if !ok || res.StatusCode != http.StatusSwitchingProtocols {

@@ -3,7 +3,10 @@ package server
 import (
 	"fmt"
 	"net/http"
+	"regexp"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -13,13 +16,13 @@ import (
 // readExec takes the body of a call to run a program.
 func readExec(r *http.Request) (api.Exec, error) {
 	e, err := read[api.Exec](r)
-	switch {
+	switch e = e.Decoded(); {
 	case err != nil:
 		return e, err
 	case r.Header.Get("Upgrade") != api.ExecProtocol:
 		return e, api.BadRequest("%s: the connection has to change to %s", r.URL.Path, api.ExecProtocol)
 	case len(e.Argv) > 0 && e.Argv[0] == "":
-		return e, api.BadRequest("the program has an empty name")
+		return e, api.BadRequest(api.EmptyProgram)
 	}
 	return e, nil
 }
@@ -75,7 +78,7 @@ func (s *Server) machineExec(c *Control, w http.ResponseWriter, r *http.Request)
 
 // execAt runs a program on a machine, and tells the journal before it does.
 func (s *Server) execAt(c *Control, w http.ResponseWriter, r *http.Request, m registry.MachineID, name unit.Name, e api.Exec) error {
-	about := []any{"machine", m, "command", strings.Join(e.Argv, " ")}
+	about := []any{"machine", m, "command", commandLine(e.Argv)}
 	if name != "" {
 		about = append(about, "unit", name)
 	}
@@ -100,6 +103,26 @@ func (s *Server) execAt(c *Control, w http.ResponseWriter, r *http.Request, m re
 	}
 	here.Join(there)
 	return nil
+}
+
+// plainWord matches what a shell takes as it is.
+var plainWord = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
+
+// commandLine writes arguments as they would be typed into bash, in printable characters.
+func commandLine(argv []string) string {
+	words := make([]string, len(argv))
+	for i, arg := range argv {
+		switch {
+		case plainWord.MatchString(arg):
+			words[i] = arg
+		case utf8.ValidString(arg) && !strings.ContainsFunc(arg, func(r rune) bool { return !strconv.IsPrint(r) }):
+			words[i] = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+		default:
+			quoted := strconv.Quote(arg)
+			words[i] = "$'" + strings.ReplaceAll(quoted[1:len(quoted)-1], "'", `\'`) + "'"
+		}
+	}
+	return strings.Join(words, " ")
 }
 
 // runHere runs a program on this machine.

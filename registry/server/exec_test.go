@@ -85,6 +85,14 @@ func TestProgramsRunOnTheUnitsMachine(t *testing.T) {
 	run(func() (*api.Session, error) { return ann.Exec(r.ctx, "there.service", "", cat) }, `cat in "there.service" on B`)
 	run(func() (*api.Session, error) { return ann.Exec(r.ctx, "both.service", "beta", cat) }, `cat in "both.service" on B`)
 	run(func() (*api.Session, error) { return ann.ExecOn(r.ctx, "beta", cat) }, `cat in "" on B`)
+	latin1 := api.Exec{Argv: []string{"caf\xe9"}, Stdin: true}
+	run(func() (*api.Session, error) { return ann.Exec(r.ctx, "there.service", "", latin1) }, "caf\xe9 in \"there.service\" on B")
+	if err := ann.MayExecOn(r.ctx, machineB); err != nil {
+		t.Errorf("an operator may not: %v", err)
+	}
+	if err := r.as(pki.Viewer, "vera").MayExecOn(r.ctx, machineB); api.ExitCode(err) != api.ExitRefused {
+		t.Errorf("a viewer may: %v", err)
+	}
 	if log := r.log.String(); !strings.Contains(log, `msg="program run" machine=bbbb`) || !strings.Contains(log, `command=cat unit=there.service who=ann role=operator`) {
 		t.Errorf("the journal doesn't say who ran what:\n%s", log)
 	}
@@ -98,6 +106,13 @@ func TestProgramsRunOnTheUnitsMachine(t *testing.T) {
 	}
 	if _, err := r.as(pki.Viewer, "vera").Exec(r.ctx, "here.service", "", cat); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a viewer: %v", err)
+	}
+}
+
+func TestCommandsAreLoggedAsTheyWouldBeTyped(t *testing.T) {
+	const want = `sh -c 'tr "\0" a' '' 'it'\''s' café $'caf\xe9' $'\x1b[2J\'\n'`
+	if got := commandLine([]string{"sh", "-c", `tr "\0" a`, "", "it's", "café", "caf\xe9", "\x1b[2J'\n"}); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
 
