@@ -71,7 +71,9 @@ func (a *Agent) do(ctx context.Context, u unit.Name, s Action, reason string) er
 		}
 		if s.Verb == Start || s.Verb == Restart {
 			s.Begun = func() { a.begun(e, s.Desired) }
-			a.volumes.starts(ctx, u, s.Volumes)
+			if err := a.volumes.starts(ctx, u, s.Volumes); err != nil {
+				return err
+			}
 		}
 		if s.Cuts { // otherwise the next clusterd would think that a job had done its work
 			e.Cut = true
@@ -86,6 +88,7 @@ func (a *Agent) do(ctx context.Context, u unit.Name, s Action, reason string) er
 		if err := a.ledger.put(e); err != nil {
 			return err
 		}
+		a.volumes.loads(u, s.Volumes)
 	case Look:
 		return look(s)
 	case Pull:

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -33,7 +34,6 @@ type Volume struct {
 }
 
 const (
-	volumeUsersMax = 8                // units that are kept for one volume
 	makesVolume    = 10 * time.Minute // how long a start may take until its volumes are there
 	sizeAfterStart = time.Minute      // when a volume's size is looked at
 	sizeShare      = 1000             // and again after this many times as long as that took,
@@ -57,6 +57,7 @@ type volumeKeeper struct {
 	written map[string][]byte           // what the registry has
 	coming  map[string]time.Time        // volumes that a start makes, since when
 	measure map[string]time.Time        // when their sizes are to be looked at
+	named   map[string]bool             // directories that units have named since clusterd started
 	refused bool                        // by an older control machine; that was logged
 }
 
@@ -66,29 +67,37 @@ func newVolumeKeeper(c Config) *volumeKeeper {
 	}
 	return &volumeKeeper{
 		store: c.Store, machine: c.ID, here: c.Volumes, log: c.Log, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
-		coming: map[string]time.Time{}, measure: map[string]time.Time{},
+		coming: map[string]time.Time{}, measure: map[string]time.Time{}, named: map[string]bool{},
 	}
 }
 
-// volumesOf are the volumes that a unit has by its file on this machine, where nsrun keeps them.
+// volumesOf are the volumes that a unit has by its file on this machine, where nsrun keeps them,
+// and the directories whose data it would miss on another machine.
 func volumesOf(u unit.Name, f *unit.File, isNsrun func(string) bool) []string {
-	var names []string
-	for _, name := range f.Volumes(u) {
-		if full, err := u.Expand(name); err == nil {
-			names = append(names, full)
+	names := f.Volumes(u)
+	if len(names) > 0 && !runsNsrun(f, isNsrun) {
+		names = nil
+	}
+	if directories := f.Directories(u); len(directories) > 0 {
+		if o, err := f.Options(u); err == nil && !o.Global && !o.Fresh {
+			names = append(names, directories...)
 		}
 	}
-	if len(names) == 0 {
-		return nil
+	for i, name := range names {
+		names[i], _ = u.Expand(name) // it was tried before
 	}
+	return names
+}
+
+func runsNsrun(f *unit.File, isNsrun func(string) bool) bool {
 	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
 		for _, v := range f.Values("Service", key) {
 			if _, verb, _ := nsrunVerb(v.Text, isNsrun); verb != "" {
-				return names
+				return true
 			}
 		}
 	}
-	return nil
+	return false
 }
 
 // withVolumes adds to a unit's steps which volumes it has.
@@ -108,29 +117,15 @@ func (a *Agent) tellVolumes() {
 	if a.volumes == nil {
 		return
 	}
+	list, _ := a.volumes.here.List() // if their disk is not mounted, the registry's records stay
+	unmade := func(name string) bool {
+		return !unit.IsDirectory(name) && !slices.ContainsFunc(list, func(v Volume) bool { return v.Name == name })
+	}
 	for _, u := range slices.Sorted(maps.Keys(a.units)) {
 		m := a.units[u]
 		if l, err := load(u, m.source, ""); m.source != nil && err == nil {
-			a.volumes.note(u, volumesOf(u, l.file, a.IsNsrun), time.Time{})
+			a.volumes.note(u, slices.DeleteFunc(volumesOf(u, l.file, a.IsNsrun), unmade), time.Time{})
 		}
-	}
-}
-
-// starts reports the volumes that a unit is about to use. A registry that doesn't answer
-// delays the start by a moment, and is told later.
-func (k *volumeKeeper) starts(ctx context.Context, u unit.Name, names []string) {
-	if k == nil || len(names) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	err := k.read(ctx)
-	k.note(u, names, time.Now())
-	if err == nil {
-		err = k.flush(ctx)
-	}
-	if err != nil {
-		k.log.Debug("volumes not told before the start", "unit", u, "error", err)
 	}
 }
 
@@ -139,7 +134,9 @@ func (k *volumeKeeper) note(u unit.Name, names []string, used time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, name := range names {
-		if !used.IsZero() {
+		if unit.IsDirectory(name) { // they aren't measured: one may be a whole file server
+			k.named[name] = true
+		} else if !used.IsZero() {
 			k.coming[name], k.measure[name] = used, used.Add(sizeAfterStart)
 		}
 		if k.known == nil {
@@ -158,7 +155,9 @@ func (k *volumeKeeper) stopped(names []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, name := range names {
-		k.measure[name] = time.Now()
+		if !unit.IsDirectory(name) {
+			k.measure[name] = time.Now()
+		}
 	}
 	signal(k.wake)
 }
@@ -182,7 +181,7 @@ func withUser(v *registry.Volume, u unit.Name, used time.Time) *registry.Volume 
 	} else {
 		units = append(units, string(u))
 	}
-	v.Units = units[:min(len(units), volumeUsersMax)]
+	v.Units = units[:min(len(units), registry.VolumeUsersMax)]
 	return v
 }
 
@@ -262,6 +261,7 @@ func (k *volumeKeeper) read(ctx context.Context) error {
 			for _, u := range now.Units {
 				was = withUser(was, unit.Name(u), time.UnixMilli(now.UsedUnixMs))
 			}
+			was.BeganEmptyUnixMs = cmp.Or(was.BeganEmptyUnixMs, now.BeganEmptyUnixMs)
 		}
 		k.known[name] = was
 	}
@@ -296,6 +296,9 @@ func (k *volumeKeeper) look() {
 		}
 	}
 	for name := range k.known {
+		if unit.IsDirectory(name) {
+			here[name] = k.named[name] || !isEmpty(name)
+		}
 		if since, coming := k.coming[name]; !here[name] && (!coming || time.Since(since) > makesVolume) {
 			delete(k.known, name)
 			delete(k.coming, name)

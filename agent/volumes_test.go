@@ -89,8 +89,8 @@ func (f *forgetful) Commit(ctx context.Context, guards []registry.Guard, ops []r
 func TestD11_VolumesAreToldOnce(t *testing.T) {
 	store := &forgetful{Store: mem.New(mem.Options{})}
 	store.keeper = newVolumeKeeper(Config{Store: store, ID: me, Volumes: &fakeVolumes{}, Log: slog.New(slog.DiscardHandler)})
-	store.keeper.starts(t.Context(), "db.service", []string{"pgdata", "logs"})
-	if store.commits != 1 {
+	store.keeper.note("db.service", []string{"pgdata", "logs"}, time.Now())
+	if err := store.keeper.flush(t.Context()); err != nil || store.commits != 1 {
 		t.Errorf("two volumes took %d commits", store.commits)
 	}
 }

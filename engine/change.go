@@ -65,7 +65,7 @@ func (x *index) changesOf(u *unitEntry, d placement.Decision) []change {
 	d, returns := x.beforeReturn(u, d)
 	if u.rec != nil && x.trouble[u.name] == "" && !returns {
 		main := change{note: "unit decided", reason: d.Reason}
-		waits := x.awaitsEnd(u, d) || x.unheardFor(u) != "" || x.staysAsChanged(u, d) != ""
+		waits := d.Unplaceable || x.awaitsEnd(u, d) || x.awaitsPredecessor(u, d) || x.unheardFor(u) != "" || x.staysAsChanged(u, d) != ""
 		for _, id := range d.On {
 			if waits {
 				break
@@ -221,6 +221,9 @@ func (x *index) takeOff(u *unitEntry, id registry.MachineID, c *change) {
 		c.note, c.leaves = "unit moved", id
 	}
 	wanted := x.wanted(u)
+	if wanted && m.registered() {
+		x.guardUnmadeVolumes(u, id, c)
+	}
 	switch {
 	case !m.registered():
 		c.delete(registry.AssignmentKey(id, u.name), has.modified)
@@ -369,7 +372,9 @@ func (x *index) pendingOf(u *unitEntry, d placement.Decision) *registry.Pending 
 	unfit := func(r placement.Refusal) bool {
 		return placement.KeepsOld(r.Rule) && slices.Contains(r.Machines, d.On[0]) || r.Rule == placement.RuleData
 	}
-	if len(d.On) == 1 && !slices.ContainsFunc(d.Refusals, unfit) { // a unit that is unfit there stays as it is
+	if d.Unplaceable {
+		p.Text = "it goes on with its previous version: " + p.Text
+	} else if len(d.On) == 1 && !slices.ContainsFunc(d.Refusals, unfit) { // a unit that is unfit there stays as it is
 		p.Text = fmt.Sprintf("it should leave %s, but %s", x.machine(d.On[0]).name(), p.Text)
 	}
 	p.Refusals = refusals(d.Refusals)

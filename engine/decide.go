@@ -139,6 +139,9 @@ func (x *index) decidePart(names []unit.Name, written map[unit.Name]bool) []chan
 		}
 		setMember(x.unplaced, d.Unit, (len(d.On) == 0 || len(d.Refusals) > 0) && x.cluster.Wanted(d.Unit))
 		x.keep(d)
+		if x.noteObstacle(d) {
+			continue
+		}
 		if instances := x.instantiate(d.Unit, made); len(instances) > 0 {
 			changes = append(changes, instances...)
 			x.dirty[d.Unit] = true // it is placed with them

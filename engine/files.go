@@ -33,7 +33,7 @@ type asks struct {
 	ports   []unit.Port
 	// requires are the units that it requires on its machine.
 	requires []unit.Name
-	volumes  []string // whose data it needs
+	volumes  []string // and directories, whose data it needs
 }
 
 // tell adds to what placement knows of a unit what its file asks.
@@ -246,7 +246,7 @@ func namesInstance(f *unit.File, name unit.Name) bool {
 	}
 	instance, _ := name.Instance()
 	return !slices.Equal(f.Required(name), f.Required(template.InstanceOf("another:instance"))) ||
-		slices.ContainsFunc(f.Volumes(name), func(volume string) bool { return strings.Contains(volume, instance) })
+		slices.ContainsFunc(append(f.Volumes(name), f.Directories(name)...), func(volume string) bool { return strings.Contains(volume, instance) })
 }
 
 // asks is what the file asks for a unit.
@@ -262,7 +262,7 @@ func (p parsed) asks(name unit.Name) (asks, error) {
 	if err != nil {
 		return asks{}, err
 	}
-	return asks{options, needs, p.runs.Ports(name), p.runs.Required(name), p.runs.Volumes(name)}, nil
+	return asks{options, needs, p.runs.Ports(name), p.runs.Required(name), append(p.runs.Volumes(name), p.runs.Directories(name)...)}, nil
 }
 
 // collectFiles deletes the files nobody has used for a while. The delay is for

@@ -177,6 +177,7 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 	}
 	to.Sure, _ = sure(m, now)
 	to.Fences = m.promise.Within > 0
+	to.HidesVolumes = !to.Fences // both came with the same release
 	if m.rec == nil || m.unreadable {
 		to.Metadata, to.Memory, to.CPU, to.Tasks = m.known.Metadata, m.known.Memory, m.known.CPU, m.known.Tasks
 	}

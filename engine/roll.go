@@ -25,6 +25,8 @@ type roll struct {
 	may   map[copyOf]bool // the copies that may take the new version, as last decided
 	// letBe are the units whose change came under an older leader, with its generation.
 	letBe map[unit.Name]uint64
+	// obstacles are the units whose turn it is, and whose new version no machine takes.
+	obstacles map[unit.Name]obstacle
 }
 
 // copyOf is a unit on a machine.
@@ -82,7 +84,7 @@ func (x *index) noteRollout(u *unitEntry) {
 		return
 	}
 	if r == nil {
-		r = &roll{units: map[unit.Name]bool{}, seen: map[copyOf]sight{}, may: map[copyOf]bool{}, letBe: map[unit.Name]uint64{}}
+		r = &roll{units: map[unit.Name]bool{}, seen: map[copyOf]sight{}, may: map[copyOf]bool{}, letBe: map[unit.Name]uint64{}, obstacles: map[unit.Name]obstacle{}}
 		x.rolls[family] = r
 	}
 	r.news = true
@@ -114,6 +116,7 @@ func (x *index) noteOlderLeader() {
 func (r *roll) forget() {
 	r.due = time.Time{}
 	clear(r.seen)
+	clear(r.obstacles)
 	clear(r.may)
 }
 
@@ -127,8 +130,8 @@ func (x *index) nextRoll() time.Time {
 }
 
 // rollOn looks at the rollouts that have changed or are due. It returns the units
-// that may take their new version now, and what has to be written about the
-// others.
+// that may take their new version now, or no longer may, and what has to be written
+// about the others.
 func (x *index) rollOn(now time.Time) (may []unit.Name, changes []change) {
 	for _, family := range sortedKeys(x.rolls) {
 		r := x.rolls[family]
@@ -136,6 +139,9 @@ func (x *index) rollOn(now time.Time) (may []unit.Name, changes []change) {
 			continue
 		}
 		r.news, r.due = false, time.Time{}
+		for c := range r.may { // if it has lost its turn, its old version counts again
+			may = append(may, c.unit)
+		}
 		clear(r.may)
 		taken := 0 // how many healthy copies were taken
 		for _, g := range x.groupsOf(r, now) {
@@ -143,6 +149,8 @@ func (x *index) rollOn(now time.Time) (may []unit.Name, changes []change) {
 			next := rollout.Next(g.Group, now)
 			if g.verdict != nil {
 				next = *g.verdict
+			} else if g.unplaceable != "" {
+				next = rollout.Step{Why: g.unplaceable}
 			}
 			r.due = earlier(r.due, next.At)
 			switch {
@@ -175,6 +183,8 @@ type group struct {
 	units  []*unitEntry
 	// verdict is what was found already, when not all records could be written at once.
 	verdict *rollout.Step
+	// unplaceable says which unit finds no machine with the new version, and why.
+	unplaceable string
 }
 
 // groupsOf are the groups of a family. Most have one.
@@ -195,7 +205,9 @@ func (x *index) groupsOf(r *roll, now time.Time) []*group {
 		} else if to == forward && r.letBe[name] == u.rec.Generation {
 			g.verdict = &rollout.Step{Done: true}
 		}
+		r.judgeObstacle(g, u, now)
 		g.units = append(g.units, u)
+		copies := len(g.Copies)
 		for id, a := range u.assigned.all() {
 			if a.Assignment == nil || a.leaving() {
 				continue
@@ -208,6 +220,13 @@ func (x *index) groupsOf(r *roll, now time.Time) []*group {
 			}
 			seen[at] = sight{c.State, a.Generation, c.Since}
 			g.Copies, g.copies = append(g.Copies, c), append(g.copies, at)
+		}
+		if len(g.Copies) == copies && !u.finished() { // it is missing, which MinAvailable= must know
+			c := rollout.Copy{Name: string(name), New: true, State: rollout.Changing}
+			if u.pended != 0 && len(u.assigned) == 0 {
+				c.State = rollout.Unplaced
+			}
+			g.Copies, g.copies = append(g.Copies, c), append(g.copies, copyOf{unit: name})
 		}
 	}
 	r.seen = seen
@@ -254,21 +273,24 @@ func (x *index) look(u *unitEntry, id registry.MachineID, a assignment, g *group
 		c.Name += " on " + x.machine(id).name()
 	}
 	m, o := x.machines[id], u.observed.at(id)
+	c.Untouched = c.New && !g.Back && a.File != u.rec.File && registry.SameExtras(u.rec.Rollout.GetBefore(), u.rec) &&
+		x.alike(u.rec.Rollout.GetBefore().GetFile(), u.rec.File) // see textFor
+	watched := c.New && !c.Untouched
 	switch {
-	case !c.New && m != nil && m.known.State == placement.Lost && u.pended != 0:
+	case !c.New && m != nil && m.known.State == placement.Lost && len(u.pending.GetRefusals()) > 0:
 		c.State = rollout.Unplaced
 	case m == nil || m.known.State != placement.Ready:
 		c.State = rollout.Away
-	case c.New && x.counts(id, o) && o.File == a.File && o.Active == "activating" && o.Health == "unhealthy":
+	case watched && x.counts(id, o) && o.File == a.File && o.Active == "activating" && o.Health == "unhealthy":
 		// Its start waits for a healthy container. The report may still be about the previous one.
 		c.State, c.Why = rollout.Failing, unhealthy(o.Observed)
 	case !x.counts(id, o) || o.Generation < a.Generation:
 		c.State = rollout.Changing
-	case !c.New && serves(o.Observed):
+	case !watched && serves(o.Observed):
 		c.State = rollout.Well
-	case !c.New && o.Active == "inactive" && x.endingOf(u.name, a.File) != never:
+	case !watched && o.Active == "inactive" && x.endingOf(u.name, a.File) != never:
 		c.State = rollout.Finished
-	case !c.New:
+	case !watched:
 		c.State = rollout.Changing
 	default:
 		c.State, c.Why = x.judgeCopy(u, a, o.Observed)
@@ -404,6 +426,9 @@ func (x *index) takeBack(u *unitEntry, next *registry.Unit, why string, now time
 	}
 	if x.isJob(u) { // whatever has run isn't run again
 		next.Finished, next.Failure = next.Generation, ""
+		if !u.rec.Rollout.SucceededBefore {
+			next.Failure = "no version has succeeded; the last: " + strings.TrimPrefix(why, string(u.name)+": ")
+		}
 	}
 	next.Rollout = &registry.Rollout{Generation: u.rec.Generation, Failed: why, Number: failed}
 }
@@ -453,8 +478,14 @@ func (x *index) before(u *unitEntry) *registry.Assignment {
 // its new version asks of machines doesn't count.
 func (x *index) fileNow(u *unitEntry, before placement.Unit) unit.Hash {
 	if u.rec.GetRollout() != nil && phaseOf(u) != settled && !before.Options.Global {
-		if a := x.before(u); a != nil && x.files[unit.Hash(a.File)] != nil && x.files[unit.Hash(a.File)].modified != 0 {
-			return unit.Hash(a.File)
+		if a := x.before(u); a != nil {
+			file := a.File
+			if last := u.rec.Rollout.Before.GetFile(); last != "" && x.alike(file, last) {
+				file = last // its machine may have kept an even older text; see textFor
+			}
+			if f := x.files[unit.Hash(file)]; f != nil && f.modified != 0 {
+				return unit.Hash(file)
+			}
 		}
 	}
 	return unit.Hash(u.rec.GetFile())

@@ -123,6 +123,11 @@ func (x *index) markConcerned(u *unitEntry, was []place, lighter bool) {
 		if !there || lighter {
 			x.wake(p.id)
 		}
+		if !there && !x.cluster.Wanted(u.name) {
+			for _, name := range x.cluster.Successors(u.name, p.id) {
+				x.dirty[name] = true
+			}
+		}
 	}
 	if !same {
 		for _, f := range x.cluster.Followers(u.name) {
@@ -140,6 +145,7 @@ func (x *index) understand(u *unitEntry, before placement.Unit) placement.Unit {
 	}
 	to := placement.Unit{Name: u.name, Source: string(newSources(asked, files))}
 	askedBy(before).tell(&to)
+	to.Destroyed = u.modified == 0 || u.rec.GetTarget() == registry.Target_GONE
 	delete(x.trouble, u.name)
 	switch {
 	case u.rec == nil && u.modified != 0:
@@ -173,11 +179,12 @@ func (x *index) understand(u *unitEntry, before placement.Unit) placement.Unit {
 	to.Systemd, to.Unfit = int(u.rec.NeedsSystemd), x.unfitNow(u)
 	for _, a := range u.assigned.all() {
 		// A machine that was told of the change may go on with its text: see textFor.
-		if a.Assignment != nil && a.Target != registry.Target_GONE && a.File != string(file) && a.Generation < u.rec.Generation {
+		if a.Assignment != nil && a.Target != registry.Target_GONE && string(file) == u.rec.File && a.File != u.rec.File && a.Generation < u.rec.Generation {
 			to.Changed = true
 		}
+		to.Stopped = to.Stopped || a.GetTarget() == registry.Target_LOADED
 	}
-	to.Running = x.runningUnclaimed(u)
+	to.Running, to.Updating = x.runningUnclaimed(u), x.updating(u, file, to.Changed)
 	return to
 }
 
@@ -188,11 +195,18 @@ func serves(o *registry.Observed) bool {
 	return up && (o.Health == "" || o.Health == "healthy")
 }
 
-// active says whether a unit does what it should where it is placed.
+// active says whether a unit does what it should where it is placed. On a machine that is away
+// or silent that isn't known, so MinAvailable= must not count on it.
 func (x *index) active(u *unitEntry) bool {
-	return x.someWhere(u, func(a *registry.Assignment, o *registry.Observed) bool {
-		return a.Target == registry.Target_LAUNCHED && serves(o)
-	})
+	for id := range u.assigned.all() {
+		if x.holdsOn(u, id, func(a *registry.Assignment, o *registry.Observed) bool {
+			return a.Target == registry.Target_LAUNCHED && serves(o)
+		}) &&
+			x.machines[id].known.State == placement.Ready {
+			return true
+		}
+	}
+	return false
 }
 
 // reached says whether units that come after this one may go ahead: it is

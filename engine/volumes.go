@@ -38,3 +38,22 @@ func (x *index) applyVolume(rest string, e registry.Event) {
 		}
 	}
 }
+
+// awaitsPredecessor says that a unit is not to be started yet, because the unit whose data it
+// inherits has not stopped.
+func (x *index) awaitsPredecessor(u *unitEntry, d placement.Decision) bool {
+	return len(d.On) == 1 && u.rec.Target == registry.Target_LAUNCHED && u.assigned.at(d.On[0]).GetTarget() != registry.Target_LAUNCHED &&
+		x.cluster.AwaitsPredecessor(u.name, d.On[0])
+}
+
+// guardUnmadeVolumes lets a unit leave a machine only if that has not made its volumes meanwhile.
+// The machine in turn reports a new volume only while it has the assignment, and before the unit
+// starts. So either the unit never wrote there, or placement knows of the data.
+func (x *index) guardUnmadeVolumes(u *unitEntry, id registry.MachineID, c *change) {
+	for _, name := range x.cluster.UnmadeVolumes(u.name, id) {
+		key := registry.VolumeKey(id, name)
+		if _, there := x.records.Get(key); !there { // one that is there can't be read
+			c.guard(key, 0)
+		}
+	}
+}

@@ -25,6 +25,7 @@ import (
 //	reboot m1 waiting
 //	away m1 | shutdown m1 | confirmed m1
 //	unit web.service launched [g3] [needs:254] [wish:m2] [was:Priority=1] [file=TEXT] [Requires=db.service] [Conflicts=db.service] [Global=yes] ...
+//	volume m1 pgdata [db.service] ...
 //	assigned m1 web.service launched [g3] [old]
 //	observed m1 web.service active [g3] [unclaimed] [gone] [past] [old] [health=...] [reason=...] [restarts=1]
 type world struct {
@@ -109,6 +110,8 @@ func (w *world) say(text string) {
 			w.assigned(registry.MachineID(words[1]), unit.Name(words[2]), words[3], words[4:])
 		case "observed":
 			w.observed(registry.MachineID(words[1]), unit.Name(words[2]), words[3], words[4:])
+		case "volume":
+			w.put(registry.VolumeKey(registry.MachineID(words[1]), words[2]), &registry.Volume{Units: words[3:]})
 		case "garbage":
 			w.commit(registry.Op{Key: words[1], Value: []byte("\xff\xfenot a record")})
 		default:
@@ -170,6 +173,8 @@ func (w *world) file(options []string) unit.Hash {
 		switch key, _, _ := strings.Cut(option, "="); key {
 		case "Requires":
 			section = "[Unit]\n"
+		case "Volume":
+			section, option = "[Service]\n", "ExecStartPre=nsrun volume create "+strings.TrimPrefix(option, "Volume=")
 		case "Type", "RemainAfterExit", "Restart", "Nice":
 			section = "[Service]\n"
 		}

@@ -38,3 +38,6 @@ func MemberDown(m *Machine, member *Member) bool {
 	}
 	return !member.GetPromoted() || m.GetMemberFault() != ""
 }
+
+// VolumeUsersMax is how many units a volume's record names.
+const VolumeUsersMax = 8

@@ -667,14 +667,15 @@ func (x *TimerState) GetEndedUnixUs() int64 {
 // Rollout is a change that waits for its turn, or is watched until it has settled,
 // or that was taken back. The next change of the unit ends it.
 type Rollout struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Generation    uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`               // of the change
-	Before        *UnitVersion           `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`                        // what to go back to
-	Failed        string                 `protobuf:"bytes,3,opt,name=failed,proto3" json:"failed,omitempty"`                        // why it was taken back; empty: it wasn't
-	Number        uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`                       // of the version that failed
-	LastLines     string                 `protobuf:"bytes,5,opt,name=last_lines,json=lastLines,proto3" json:"last_lines,omitempty"` // what the unit said last, when it failed
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Generation      uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`                                  // of the change
+	Before          *UnitVersion           `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`                                           // what to go back to
+	Failed          string                 `protobuf:"bytes,3,opt,name=failed,proto3" json:"failed,omitempty"`                                           // why it was taken back; empty: it wasn't
+	Number          uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`                                          // of the version that failed
+	LastLines       string                 `protobuf:"bytes,5,opt,name=last_lines,json=lastLines,proto3" json:"last_lines,omitempty"`                    // what the unit said last, when it failed
+	SucceededBefore bool                   `protobuf:"varint,6,opt,name=succeeded_before,json=succeededBefore,proto3" json:"succeeded_before,omitempty"` // it is a job that had done its work with the version before
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Rollout) Reset() {
@@ -740,6 +741,13 @@ func (x *Rollout) GetLastLines() string {
 		return x.LastLines
 	}
 	return ""
+}
+
+func (x *Rollout) GetSucceededBefore() bool {
+	if x != nil {
+		return x.SucceededBefore
+	}
+	return false
 }
 
 // Wish is that a unit be on another machine, once. The engine takes it away in
@@ -2771,7 +2779,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0fcovered_unix_us\x18\x03 \x01(\x03R\rcoveredUnixUs\x12*\n" +
 	"\x11triggered_unix_us\x18\x04 \x01(\x03R\x0ftriggeredUnixUs\x12&\n" +
 	"\x0fstarted_unix_us\x18\x05 \x01(\x03R\rstartedUnixUs\x12\"\n" +
-	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\"\xb0\x01\n" +
+	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\"\xdb\x01\n" +
 	"\aRollout\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -2780,7 +2788,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x06failed\x18\x03 \x01(\tR\x06failed\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x1d\n" +
 	"\n" +
-	"last_lines\x18\x05 \x01(\tR\tlastLines\"N\n" +
+	"last_lines\x18\x05 \x01(\tR\tlastLines\x12)\n" +
+	"\x10succeeded_before\x18\x06 \x01(\bR\x0fsucceededBefore\"N\n" +
 	"\x04Wish\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12\x1a\n" +

@@ -41,3 +41,11 @@ func (f *File) onMachine() []string {
 	}
 	return lines
 }
+
+// SameMachines says that options keep a running unit on the same machines as other does. Whether it
+// is global is not compared.
+func (o *Options) SameMachines(other *Options) bool {
+	sameRequirement := func(a, b Requirement) bool { return a.String() == b.String() }
+	return o.MachineID == other.MachineID && slices.EqualFunc(o.Requirements, other.Requirements, sameRequirement) &&
+		slices.Equal(o.MachineOf, other.MachineOf) && slices.Equal(o.Conflicts, other.Conflicts)
+}

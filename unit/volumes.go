@@ -76,3 +76,15 @@ func createdVolume(command string) []string {
 func MakesVolume(n Name) bool {
 	return n.Type() == "service" && strings.HasSuffix(n.Prefix(), "-volume")
 }
+
+// SharesVolume says whether a volume's name, as from [File.Volumes], means the same data to this
+// unit as to all others that name it. It doesn't for a global unit, for one with Data=fresh, and
+// for an instance of a template unless the instance is part of the name: those keep a volume of
+// that name on each machine.
+func (o *Options) SharesVolume(n Name, volume string) bool {
+	if o.Global || o.Fresh || IsDirectory(volume) {
+		return false
+	}
+	_, instance := n.Template()
+	return !instance || strings.Contains(volume, "%i") || strings.Contains(volume, "%I")
+}

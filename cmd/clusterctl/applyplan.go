@@ -154,13 +154,17 @@ func sayRestarts(steps []applyStep, known map[unit.Name]api.Unit) {
 const notRestarted = "not restarted"
 
 // sayMoves says which units must move although their new text means the same to
-// machines, because it asks for another machine.
+// machines, because it asks for another machine, and which new texts no machine takes.
 func sayMoves(ctx context.Context, client *api.Client, steps []applyStep, files map[unit.Hash][]byte) {
 	var scenario api.Scenario
 	at := map[unit.Name]int{}
+	tried := map[unit.Hash]bool{} // of instances that restart, one stands for all
 	for i, s := range steps {
-		if s.why == notRestarted {
-			at[s.name] = i
+		if s.from == nil {
+			scenario.Remove = append(scenario.Remove, s.name)
+		}
+		if s.why == notRestarted || s.why == "restarts" && !tried[s.change.File] {
+			at[s.name], tried[s.change.File] = i, true
 			scenario.Add = append(scenario.Add, api.Addition{Unit: s.name, File: s.change.File})
 		}
 	}
@@ -171,13 +175,20 @@ func sayMoves(ctx context.Context, client *api.Client, steps []applyStep, files 
 	prospect, err := client.Simulate(ctx, scenario)
 	if err != nil {
 		for _, i := range at {
-			steps[i].why = "not restarted, unless it has to move"
+			if steps[i].why == notRestarted {
+				steps[i].why = "not restarted, unless it has to move"
+			}
 		}
 		return
 	}
 	for _, m := range prospect.Moves {
-		if i, ok := at[m.Unit]; ok {
+		if i, ok := at[m.Unit]; ok && steps[i].why == notRestarted {
 			steps[i].why = "moves"
+		}
+	}
+	for _, u := range prospect.Pending {
+		if i, ok := at[u.Unit]; ok && !u.Before {
+			steps[i].why = "fails, and the present version stays: " + u.Text
 		}
 	}
 }

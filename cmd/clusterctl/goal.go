@@ -156,6 +156,9 @@ func (g goal) judgeRaise(u api.Unit) outcome {
 	}
 	var places []string
 	for _, s := range on {
+		if u.Pending != nil && u.Rollout == nil && u.Pending.Generation >= g.generation && s.Generation < g.generation && s.Hash != u.Hash && len(u.Pending.Refusals) > 0 {
+			return g.judgePending(u) // it goes on with its old text, because no machine takes the new one
+		}
 		if refusal(s) != "" && s.Done >= g.generation && u.Pending != nil {
 			return g.judgePending(u) // it stays there because there is no better place
 		}

@@ -144,11 +144,17 @@ func (w *waiter) sayTakenBack(ctx context.Context, client *api.Client) []error {
 				ran = s.notRun == "" || s.notRun != cause
 			}
 		}
+		unplaced := strings.HasPrefix(cause, registry.ReasonNoMachine)
+		if unplaced {
+			where, ran = "", false
+		}
 		text := fmt.Sprintf("%s %s: version %d failed%s: %s; the version before is back", first.command(), failed, first.back.Number, where, cause)
 		if len(others) > 0 {
 			text += ", also of " + someOf(others)
 		}
-		text += "; see clusterctl journal " + failed
+		if !unplaced {
+			text += "; see clusterctl journal " + failed
+		}
 		var lines []string
 		if ran { // otherwise the journal only has entries of other versions
 			lines = journalOf(ctx, client, unit.Name(failed), machine, until)
@@ -159,6 +165,8 @@ func (w *waiter) sayTakenBack(ctx context.Context, client *api.Client) []error {
 		exit := api.ExitFailed
 		if first.applied {
 			exit = api.ExitWentBack
+		} else if unplaced {
+			exit = api.ExitUnplaced
 		}
 		errs = append(append(errs, failure(exit, "%s", text)), back.errs...)
 	}

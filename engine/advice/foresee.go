@@ -66,10 +66,10 @@ const (
 // known stays the same, except for what its file says.
 func unitAs(c *placement.Cluster, add api.ForeseenUnit, would placement.Unit) placement.Unit {
 	if is := c.Unit(add.Name); is.Wanted {
-		is.Options, is.Needs, is.Ports, is.Requires = would.Options, would.Needs, would.Ports, would.Requires
+		is.Options, is.Needs, is.Ports, is.Requires, is.Volumes = would.Options, would.Needs, would.Ports, would.Requires, would.Volumes
 		is.Systemd, is.Drawn, is.Launched = would.Systemd, false, true
 		if add.Changed {
-			is.Changed, is.Unfit = true, nil
+			is.Changed, is.Updating, is.Unfit = true, is.Active, nil
 		}
 		return is
 	}
@@ -78,7 +78,7 @@ func unitAs(c *placement.Cluster, add api.ForeseenUnit, would placement.Unit) pl
 
 // scenario says in placement's words how machines would differ from what they are.
 func scenario(c *placement.Cluster, f api.Foreseen) placement.Scenario {
-	s := placement.Scenario{Lose: f.Lose, Remove: f.Remove}
+	s := placement.Scenario{Lose: f.Lose, Forget: f.RemoveMachines, Remove: f.Remove}
 	for _, to := range f.Machines {
 		is, ok := c.Machine(to.Machine)
 		if !ok {

@@ -32,7 +32,8 @@ func (c *Cluster) awaits(u *member) string {
 		name := unit.Name(text)
 		first := c.units.get(name)
 		switch {
-		case first != nil && (first.reached || slices.Contains(c.group, first)):
+		case first != nil && first.reached:
+		case slices.Contains(c.group, first) && slices.Contains(c.connected(u, false), first): // systemd orders them
 		case first == nil || !first.known:
 			if !lost {
 				return fmt.Sprintf("it comes after %s, which the cluster doesn't know: clusterctl start %s", name, name)

@@ -26,18 +26,26 @@ type Unit struct {
 	// Requires are the units that it requires on its machine, as from
 	// unit.File.Required. Those that are wanted go with it.
 	Requires []unit.Name
-	// Volumes are the names of the volumes whose data it needs, as from unit.File.Volumes.
+	// Volumes are the names of the volumes whose data it needs, as from unit.File.Volumes, and
+	// its directories, as from unit.File.Directories.
 	Volumes []string
+	// Destroyed says that it is on its way out of the cluster: other units may inherit its data.
+	Destroyed bool
 	// Unfit is what systemds of these versions reject in it.
 	Unfit map[string]string
 	// Changed says that its file is newer than its assignment. In a conflict
 	// between two units that are placed, the changed one yields.
 	Changed bool
+	// Updating says that it runs another version than the one described here. If no machine
+	// takes this one, it stays where it is: see Decision.Unplaceable.
+	Updating bool
 	// Running are the machines that run it without an assignment, best first.
 	Running []registry.MachineID
 	// Launched says that it is to run, and Active that it is seen to, where it is
 	// placed. MinAvailable= counts them.
 	Launched, Active bool
+	// Stopped says that its machine has it, and was not yet told to run it.
+	Stopped bool
 	// Reached says that it is active, or has done its work: units that come after
 	// it may go ahead.
 	Reached bool
@@ -99,18 +107,21 @@ type Cluster struct {
 // member is a unit with its places. There are a million of them, so fields that
 // few need are kept apart.
 type member struct {
-	name    unit.Name
-	class   *class
-	family  *family
-	kin     int32 // its index among the family's members
-	decided int32 // the pass of Plan that decided it
-	place   spot  // the only place that most units have; unset if it has no machine
-	known   bool  // SetUnit was called for it
-	wanted  bool
-	changed bool
-	waits   bool // it is parked
-	drawn   bool // see Unit
-	reached bool // see Unit
+	name     unit.Name
+	class    *class
+	family   *family
+	kin      int32 // its index among the family's members
+	decided  int32 // the pass of Plan that decided it
+	place    spot  // the only place that most units have; unset if it has no machine
+	known    bool  // SetUnit was called for it
+	wanted   bool
+	changed  bool
+	waits    bool // it is parked
+	drawn    bool // see Unit
+	reached  bool // see Unit
+	stopped  bool // see Unit
+	updating bool // see Unit
+	owns     bool // it is known, and not destroyed
 
 	launched, active bool // see Unit
 	more             *extras
@@ -263,9 +274,10 @@ func (c *Cluster) SetUnit(to Unit) {
 	if !u.known {
 		u.known = true
 		c.introduce(u)
-		c.acquaint(u.name, true)
 	}
-	u.wanted, u.drawn, u.changed, u.reached = to.Wanted, to.Drawn, to.Changed, to.Reached
+	c.setOwner(u, !to.Destroyed)
+	u.wanted, u.drawn, u.changed, u.reached, u.stopped = to.Wanted, to.Drawn, to.Changed, to.Reached, to.Stopped
+	u.updating = to.Updating
 	u.serve(to.Launched, to.Active)
 	if u.more != nil || len(to.Unfit) > 0 || len(to.Running) > 0 || to.Wish != "" {
 		e := u.extra()
@@ -305,8 +317,10 @@ func (c *Cluster) reclass(u *member, k *class) {
 	}
 	waits := u.waits
 	c.park(u, false)
+	c.setSharer(u, false)
 	c.release(u.class)
 	u.class = k
+	c.setSharer(u, true)
 	c.park(u, waits)
 	for _, t := range k.requires {
 		c.bind(u, t, 1)
@@ -338,9 +352,8 @@ func setMember(set map[*member]bool, u *member, in bool) {
 // DropUnit forgets a unit; its places stay until they are taken away.
 func (c *Cluster) DropUnit(name unit.Name) {
 	if u := c.units.get(name); u != nil {
-		c.SetUnit(Unit{Name: name})
+		c.SetUnit(Unit{Name: name, Destroyed: true})
 		u.known = false
-		c.acquaint(name, false)
 		c.leave(u)
 	}
 }

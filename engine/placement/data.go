@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,186 +13,108 @@ import (
 // RuleData keeps a unit off machines that haven't got the data of its volumes.
 const RuleData = "data"
 
-// Volume is what placement knows of a named volume on a machine.
-type Volume struct {
-	Name  string
-	Users []unit.Name // that had it
-	Bytes uint64      // 0: not known
-	Used  int64       // when a unit last began to use it; only compared
+const reasonData = "its data is there"
+
+// A unit stays with its named volumes, unless it has Data=fresh. It only prefers the machine that
+// has its directories: they may be on a shared file system, or be the same on all machines.
+
+// dataSite is where a unit's named volumes are.
+type dataSite struct {
+	copies   [][]*volume // for each volume that exists, as from Cluster.copies
+	machines []*machine  // that have a copy of each, the best first
 }
 
-// volume is a Volume on its machine.
-type volume struct {
-	Volume
-	on    registry.MachineID
-	known int // how many of its users the cluster knows
-}
-
-// A unit stays with its data, and this is where the data is found. A volume belongs to a
-// unit if the unit had it; of several, the one used last. Otherwise the unit gets a
-// volume left by a unit that the cluster no longer knows. Other units' volumes of that
-// name don't count.
-type volumes struct {
-	on    map[string]map[registry.MachineID]*volume // by name
-	users map[unit.Name]map[*volume]bool
-	idle  map[string]map[*volume]bool // by name, those of which no user is known
-}
-
-func newVolumes() volumes {
-	return volumes{map[string]map[registry.MachineID]*volume{}, map[unit.Name]map[*volume]bool{}, map[string]map[*volume]bool{}}
-}
-
-// SetVolume says what is known of a machine's volume.
-func (c *Cluster) SetVolume(id registry.MachineID, to Volume) {
-	c.DropVolume(id, to.Name)
-	v := &volume{Volume: to, on: id}
-	put(c.volumes.on, to.Name, id, v)
-	for _, name := range to.Users {
-		put(c.volumes.users, name, v, true)
-		if u := c.units.get(name); u != nil && u.known {
-			v.known++
-		}
+// site finds a unit's named volumes.
+func (c *Cluster) site(u *member) dataSite {
+	var site dataSite
+	if len(u.class.volumes) == 0 || len(c.volumes.on) == 0 {
+		return site
 	}
-	if v.known == 0 {
-		put(c.volumes.idle, to.Name, v, true)
-	}
-}
-
-// DropVolume says that a machine hasn't got a volume.
-func (c *Cluster) DropVolume(id registry.MachineID, name string) {
-	v := c.volumes.on[name][id]
-	if v == nil {
-		return
-	}
-	drop(c.volumes.on, name, id)
-	drop(c.volumes.idle, name, v)
-	for _, user := range v.Users {
-		drop(c.volumes.users, user, v)
-	}
-}
-
-func put[K, L comparable, V any](to map[K]map[L]V, key K, at L, v V) {
-	if to[key] == nil {
-		to[key] = map[L]V{}
-	}
-	to[key][at] = v
-}
-
-func drop[K, L comparable, V any](from map[K]map[L]V, key K, at L) {
-	if delete(from[key], at); len(from[key]) == 0 {
-		delete(from, key)
-	}
-}
-
-// acquaint notes that a unit is known now, or no longer.
-func (c *Cluster) acquaint(name unit.Name, known bool) {
-	for v := range c.volumes.users[name] {
-		if known {
-			v.known++
-		} else {
-			v.known--
-		}
-		if v.known == 0 {
-			put(c.volumes.idle, v.Name, v, true)
-		} else {
-			drop(c.volumes.idle, v.Name, v)
-		}
-	}
-}
-
-// VolumeUsers returns the units that a change of volumes of that name concerns: those that
-// had one, and those that wait and want one.
-func (c *Cluster) VolumeUsers(name string) []unit.Name {
-	var found []unit.Name
-	for _, v := range c.volumes.on[name] {
-		found = append(found, v.Users...)
-	}
-	for k, waiting := range c.parked {
-		if len(k.volumes) == 0 {
+	for name, shared := range u.volumes() {
+		if unit.IsDirectory(name) {
 			continue
 		}
-		for u := range waiting {
-			if slices.Contains(u.volumes(), name) {
-				found = append(found, u.name)
+		if copies := c.copies(u, name, shared); len(copies) > 0 {
+			site.copies = append(site.copies, copies)
+		}
+	}
+	if len(site.copies) == 0 {
+		return site
+	}
+	for _, v := range site.copies[0] {
+		if !slices.ContainsFunc(site.copies[1:], func(copies []*volume) bool { return copyOn(copies, v.on) == nil }) {
+			site.machines = append(site.machines, c.machines[v.on])
+		}
+	}
+	return site
+}
+
+func copyOn(copies []*volume, id registry.MachineID) *volume {
+	if i := slices.IndexFunc(copies, func(v *volume) bool { return v.on == id }); i >= 0 {
+		return copies[i]
+	}
+	return nil
+}
+
+// describeSite says where data is, to the machines that haven't got it.
+func (c *Cluster) describeSite(site dataSite) string {
+	var names []string
+	if len(site.machines) == 0 {
+		first := site.copies[0][0]
+		apart := first
+		for _, copies := range site.copies {
+			names = append(names, copies[0].Name+" on "+c.name(c.machines[copies[0].on]))
+			if apart == first && copyOn(copies, first.on) == nil {
+				apart = copies[0]
 			}
 		}
+		return fmt.Sprintf("its data is on several machines: %s; bring it together: clusterctl volume move %s %s",
+			strings.Join(names, ", "), apart.Name, c.name(c.machines[first.on]))
 	}
-	slices.Sort(found)
-	return slices.Compact(found)
+	home, size := site.machines[0], uint64(0)
+	for _, copies := range site.copies {
+		v := copyOn(copies, home.ID)
+		names, size = append(names, v.Name), size+v.Bytes
+	}
+	if size > 0 {
+		names = append(names, bytesText(size, true))
+	}
+	return "its data (" + strings.Join(names, ", ") + ") is on " + c.name(home)
 }
 
-// volumes returns the names of a unit's volumes.
-func (u *member) volumes() []string {
-	if u.class.options.Global { // each machine has its own
-		return nil
-	}
-	names := u.class.volumes
-	for i, name := range names {
-		if !strings.Contains(name, "%") {
-			continue
-		}
-		if i == 0 {
-			names = slices.Clone(names)
-		}
-		names[i], _ = u.name.Expand(name) // it was tried before
-	}
-	return names
-}
-
-// data returns where a unit's volumes are, for those that exist.
-func (c *Cluster) data(u *member) []*volume {
+// directories returns where a unit's directories are, for those that exist.
+func (c *Cluster) directories(u *member) []*volume {
 	if len(u.class.volumes) == 0 || len(c.volumes.on) == 0 {
 		return nil
 	}
 	var found []*volume
-	for _, name := range u.volumes() {
-		v := c.latest(name, c.volumes.users[u.name])
-		if v == nil {
-			v = c.latest(name, c.volumes.idle[name])
-		}
-		if v != nil {
-			found = append(found, v)
+	for name := range u.volumes() {
+		if unit.IsDirectory(name) {
+			found = append(found, c.copies(u, name, false)...)
 		}
 	}
 	return found
 }
 
-// latest returns the volume of a name that was used last; nil when there is none. A machine
-// that was removed took its volumes with it.
-func (c *Cluster) latest(name string, among map[*volume]bool) *volume {
-	var best *volume
-	for v := range among {
-		m := c.machines[v.on]
-		if v.Name == name && m != nil && m.registered && (best == nil || v.Used > best.Used || v.Used == best.Used && v.on < best.on) {
-			best = v
-		}
+// dataMachines returns the machines that a unit prefers for its data, the best first.
+func (c *Cluster) dataMachines(u *member) []*machine {
+	machines := c.site(u).machines
+	for _, v := range c.directories(u) {
+		machines = append(machines, c.machines[v.on])
 	}
-	return best
+	return machines
 }
 
-// home returns the machine that has a unit's data. It is nil if there is no data yet,
-// which is not a problem, or if the data is on several machines.
-func (c *Cluster) home(u *member) (*machine, *problem) {
-	data := c.data(u)
-	if len(data) == 0 {
-		return nil, nil
+// leftDirectories is what to add to the reason for which a unit goes to a machine that has not
+// had its directories; empty if it has, or if there are none.
+func (c *Cluster) leftDirectories(u *member, to *machine) string {
+	var text string
+	for _, v := range c.directories(u) {
+		if v.on != to.ID {
+			text += fmt.Sprintf("; %s%s on %s", registry.ReasonLeavesData, v.Name, c.name(c.machines[v.on]))
+		}
 	}
-	names, places, size := make([]string, 0, len(data)), make([]string, 0, len(data)), uint64(0)
-	for _, v := range data {
-		names = append(names, v.Name)
-		places = append(places, v.Name+" on "+c.name(c.machines[v.on]))
-		size += v.Bytes
-	}
-	if i := slices.IndexFunc(data, func(v *volume) bool { return v.on != data[0].on }); i > 0 {
-		return nil, &problem{RuleData, fmt.Sprintf("its data is on several machines: %s; bring it together: clusterctl volume move %s %s",
-			strings.Join(places, ", "), data[i].Name, c.name(c.machines[data[0].on]))}
-	}
-	what := strings.Join(names, ", ")
-	if size > 0 {
-		what += ", " + bytesText(size, true)
-	}
-	m := c.machines[data[0].on]
-	return m, &problem{RuleData, "its data (" + what + ") is on " + c.name(m)}
+	return text
 }
 
 // startsEmpty says whether a unit may do without its data: by its own Data=fresh, or by
@@ -201,50 +124,67 @@ func (c *Cluster) startsEmpty(u *member) bool {
 	return u.class.options.Fresh || len(c.ties) > 0 && slices.ContainsFunc(c.requiring(u, nil), func(by *member) bool { return by.class.options.Fresh })
 }
 
-// bound is home for a unit that can't do without its data.
-func (c *Cluster) bound(u *member) (*machine, *problem) {
-	if len(u.class.volumes) == 0 || len(c.volumes.on) == 0 || c.startsEmpty(u) {
-		return nil, nil
-	}
-	return c.home(u)
+// bound is site for a unit that can't do without its data; false if it may go anywhere.
+func (c *Cluster) bound(u *member) (dataSite, bool) {
+	site := c.site(u)
+	return site, len(site.copies) > 0 && !c.startsEmpty(u)
 }
 
 // hasData says whether u's data is on m, if there is any.
 func (c *Cluster) hasData(k *checks, u *member, m *machine) bool {
-	home, p := c.bound(u)
-	return p == nil || home == m || k.add(p.rule, p.detail)
+	site, bound := c.bound(u)
+	return !bound || slices.Contains(site.machines, m) || k.add(RuleData, c.describeSite(site))
 }
 
-// keepsData is hasData for a machine that u is on. A unit that is to run there has its data
-// there, or soon will: it isn't stopped because of an older copy.
+// keepsData is hasData for a machine that u is on. A unit that runs there has its data there: it
+// isn't stopped because of another copy. Only a new version that names a volume which the
+// machine hasn't got has to go.
 func (c *Cluster) keepsData(k *checks, u *member, m *machine) bool {
-	runs := func(u *member) bool { return (u.launched || u.active) && !unit.MakesVolume(u.name) }
-	return runs(u) || len(c.ties) > 0 && slices.ContainsFunc(c.requiring(u, nil), runs) || c.hasData(k, u, m)
+	site, bound := c.bound(u)
+	if !bound || m.HidesVolumes {
+		return true
+	}
+	complete := !slices.ContainsFunc(site.copies, func(copies []*volume) bool { return c.volumes.on[copies[0].Name][m.ID] == nil })
+	runs := func(u *member) bool {
+		if u.name.Type() == "timer" && !complete { // its next run would make an empty volume
+			return false
+		}
+		return (u.launched && !u.stopped || u.active) && !unit.MakesVolume(u.name)
+	}
+	if (complete || !u.changed) && (runs(u) || len(c.ties) > 0 && slices.ContainsFunc(c.requiring(u, nil), runs)) {
+		return true
+	}
+	return c.hasData(k, u, m)
 }
 
 // toData limits the search to where the unit's data is. It returns false if no machine
 // qualifies.
 func (s *search) toData(u *member) bool {
-	home, p := s.c.bound(u)
-	if home != nil {
-		s.within(&set{few: []int32{home.slot}, n: 1})
+	site, bound := s.c.bound(u)
+	if !bound {
+		return true
 	}
-	return p == nil || home != nil
+	var homes set
+	for _, m := range site.machines {
+		homes.add(m.slot)
+	}
+	s.within(&homes)
+	return homes.n > 0
 }
 
 // data adds the refusal of machines that don't have the unit's data.
 func (r *refusals) data() {
-	home, p := r.c.bound(r.u)
-	if p == nil {
+	site, bound := r.c.bound(r.u)
+	if !bound {
 		return
 	}
 	others := r.ready.clone()
-	if home != nil {
-		others.remove(home.slot)
-		r.home = home.ID
+	for _, m := range site.machines {
+		others.remove(m.slot)
+		r.home = cmp.Or(r.home, m.ID)
 	}
-	r.volume = r.c.data(r.u)[0].Name
-	r.add(p.rule, p.detail, &others)
+	r.volume = site.copies[0][0].Name
+	r.add(RuleData, r.c.describeSite(site), &others)
 }
 
 // explainData puts refusals in words when one of them is that the data is elsewhere.

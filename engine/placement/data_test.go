@@ -124,15 +124,6 @@ func TestD11_StaysWithItsData(t *testing.T) {
 			want: "pg.service on m2",
 		},
 		{
-			name: "other units' volumes are theirs",
-			given: `machine m1
-				machine m2
-				unit db.service on m2 has data
-				unit shop.service has data
-				volume data on m2 of db.service`,
-			want: "shop.service on m1",
-		},
-		{
 			name: "each instance of a template has its own",
 			given: `machine m1
 				machine m2 lost
@@ -208,7 +199,7 @@ func TestD11_StaysWithItsData(t *testing.T) {
 }
 
 // TestVolumesFound compares the index of volumes with a look at all of them, whatever
-// comes and goes in whatever order.
+// comes and goes in whatever order. With Data=fresh, other units' volumes don't count.
 func TestVolumesFound(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 3))
@@ -232,7 +223,7 @@ func TestVolumesFound(t *testing.T) {
 				c.DropVolume(id, volume)
 				delete(has, string(id)+" "+volume)
 			case 3:
-				c.SetUnit(Unit{Name: u, Wanted: true, Volumes: []string{"v0", "v1"}})
+				c.SetUnit(Unit{Name: u, Wanted: true, Volumes: []string{"v0", "v1"}, Options: unit.Options{Fresh: true}})
 				known[u] = true
 			case 4:
 				c.DropUnit(u)
@@ -241,8 +232,8 @@ func TestVolumesFound(t *testing.T) {
 			for u := range known {
 				want := lookThrough(has, known, u)
 				var got []string
-				for _, v := range c.data(c.units.get(u)) {
-					got = append(got, string(v.on)+" "+v.Name)
+				for _, copies := range c.site(c.units.get(u)).copies {
+					got = append(got, string(copies[0].on)+" "+copies[0].Name)
 				}
 				if strings.Join(got, ", ") != strings.Join(want, ", ") {
 					t.Fatalf("seed %d, step %d: the data of %s is on %v, the index says %v", seed, step, u, want, got)

@@ -11,6 +11,8 @@
 // the smaller id. What fits where it is never moves. Units with a higher Priority= are decided
 // first; no unit is evicted because of it.
 //
+// A unit goes where its named volumes are; see data.go.
+//
 // Units that need each other on their machine, for example by Requires=, are a
 // group: one machine is chosen for all, and they leave it together. One that runs
 // isn't moved for the others' sake. See ties.go and unite.go.

@@ -29,13 +29,15 @@ type Machine struct {
 	Help     string       // what would make it Ready; empty: bringing it back
 	Sure     unit.Fencing // of a Lost one: up to this kind, units have surely ended there
 	Fences   bool         // it ends units with Fencing=lease by itself
-	Cordoned bool         // takes no new units
-	Drained  bool         // takes no new units, and those it has move if they can
-	Passing  bool         // will soon be drained: units that come to it would move again
-	Systemd  string       // the version of its systemd; empty: not known
-	Memory   uint64       // bytes; 0: not known, and then not counted
-	CPU      uint64       // thousandths; the same
-	Tasks    uint64       // the same
+	// HidesVolumes says that its clusterd is too old to report volumes: it may have any.
+	HidesVolumes bool
+	Cordoned     bool   // takes no new units
+	Drained      bool   // takes no new units, and those it has move if they can
+	Passing      bool   // will soon be drained: units that come to it would move again
+	Systemd      string // the version of its systemd; empty: not known
+	Memory       uint64 // bytes; 0: not known, and then not counted
+	CPU          uint64 // thousandths; the same
+	Tasks        uint64 // the same
 }
 
 // machine is a machine with what is on it. One that has units but isn't
@@ -125,13 +127,18 @@ func (c *Cluster) DropMachine(id registry.MachineID) {
 	if m == nil || !m.registered {
 		return
 	}
-	c.note(m, false)
+	c.unregister(m)
 	c.untake(m)
+	c.forget(m)
+}
+
+// unregister is the part of DropMachine that SetMachine undoes.
+func (c *Cluster) unregister(m *machine) {
+	c.note(m, false)
 	m.registered = false
-	m.Machine = unregistered(id)
+	m.Machine = unregistered(m.ID)
 	c.resize(m)
 	c.room++
-	c.forget(m)
 }
 
 // forget drops a machine that nothing is known of any more.

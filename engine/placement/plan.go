@@ -19,6 +19,9 @@ type Decision struct {
 	Reason string
 	// Refusals say why it is nowhere, or why it can't move as it should.
 	Refusals []Refusal
+	// Unplaceable says that no machine takes its new version, and that it stays On its machines
+	// with the version that it has.
+	Unplaceable bool
 }
 
 // Plan decides where units are to be, and takes them as placed there. Units
@@ -193,11 +196,15 @@ func (p *planning) begin(u *member) {
 // was on p.before.
 func (p *planning) conclude(u *member, v verdict) {
 	c := p.cluster
+	v, kept := c.keepVersion(u, v)
+	if v.reason != "" && len(v.on) == 1 {
+		v.reason += c.leftDirectories(u, v.on[0])
+	}
 	c.take(u, v)
 	c.park(u, u.wanted && (len(v.on) == 0 || len(v.refusals) > 0 || v.on[0].Drained || // a unit adopted on a drained machine has to move
 		u.class.options.Global && len(v.on) < c.registered.n))
 	p.decisions = append(p.decisions, Decision{
-		Unit: u.name, On: p.list(v.on), Off: p.list(v.off), Reason: v.reason, Refusals: v.refusals,
+		Unit: u.name, On: p.list(v.on), Off: p.list(v.off), Reason: v.reason, Refusals: v.refusals, Unplaceable: kept,
 	})
 	if !slices.Equal(p.before, v.on) {
 		for _, name := range c.Followers(u.name) {
@@ -389,8 +396,10 @@ func (c *Cluster) fresh(u *member) verdict {
 	if last != nil {
 		return verdict{on: c.just(last), reason: "it was there last"}
 	}
-	if home, _ := c.home(u); home != nil && len(c.refuse(u, home, true)) == 0 {
-		return verdict{on: c.just(home), reason: "its data is there"}
+	for _, home := range c.dataMachines(u) {
+		if len(c.refuse(u, home, true)) == 0 {
+			return verdict{on: c.just(home), reason: reasonData}
+		}
 	}
 	if to, victim := c.takeOver(u, nil); to != nil {
 		return verdict{on: c.just(to), reason: "it takes the place of " + string(victim.name)}

@@ -54,6 +54,8 @@ func machineOf(t testing.TB, id string, words []string) Machine {
 			m.Cordoned = true
 		case w == "drained":
 			m.Drained = true
+		case w == "old":
+			m.HidesVolumes = true
 		case w == "held":
 			m.State, m.Why = Held, "is silent"
 		case w == "lost":
@@ -120,13 +122,15 @@ func addUnit(t testing.TB, c *Cluster, since registry.Revision, name string, wor
 			u.Options.MinAvailable.Count = int(number(t, arg))
 		case "wish":
 			u.Wish = registry.MachineID(arg)
-		case "global", "changed", "unwanted", "up", "ended", "fresh":
+		case "global", "changed", "unwanted", "up", "ended", "fresh", "destroyed", "starting", "new":
+			u.Destroyed, u.Stopped = u.Destroyed || words[0] == "destroyed", u.Stopped || words[0] == "starting"
+			u.Launched = u.Launched || words[0] == "starting" || words[0] == "new"
 			u.Options.Fresh = u.Options.Fresh || words[0] == "fresh"
 			u.Launched, u.Active = u.Launched || words[0] == "up", u.Active || words[0] == "up"
 			u.Reached = u.Reached || words[0] == "ended"
 			u.Options.Global = u.Options.Global || words[0] == "global"
 			u.Changed = u.Changed || words[0] == "changed"
-			u.Wanted = u.Wanted && words[0] != "unwanted"
+			u.Wanted = u.Wanted && words[0] != "unwanted" && words[0] != "destroyed"
 			words = words[1:]
 			continue
 		default:

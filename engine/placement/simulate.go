@@ -14,6 +14,7 @@ import (
 // Scenario is what might happen.
 type Scenario struct {
 	Lose   []registry.MachineID // their units move, and they are not there
+	Forget []registry.MachineID // they are removed from the cluster, and their volumes with them
 	Cordon []registry.MachineID // they take no new units
 	Drain  []registry.MachineID // they take none, and those they have move if they can
 	Change []Change             // of machines only: SetMetadata, RemoveMetadata, Uncordon, EndDrain and their like
@@ -262,6 +263,12 @@ func (t *trial) happen(s Scenario, todo map[unit.Name]bool) {
 	change(s.Drain, func(m *Machine) { m.Drained = true })
 	for _, ch := range s.Change {
 		change([]registry.MachineID{ch.Machine}, func(m *Machine) { *m = ch.machine(*m) })
+	}
+	change(s.Forget, func(*Machine) {})
+	for _, id := range s.Forget {
+		if _, remembered := t.machines[id]; remembered {
+			c.unregister(c.machines[id])
+		}
 	}
 	set := func(u Unit, wanted bool) {
 		t.touch(c.unit(u.Name))

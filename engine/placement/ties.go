@@ -157,11 +157,26 @@ func (c *Cluster) Group(name unit.Name) []unit.Name {
 
 // groupOf returns the members of a unit's group, by name; nil when it is alone.
 func (c *Cluster) groupOf(u *member) []*member {
-	if len(c.ties) == 0 || !u.joins() {
+	if len(c.ties) == 0 && len(u.class.volumes) == 0 {
 		return nil
 	}
+	return c.connected(u, true)
+}
+
+// connected returns the units that are tied to u by what they require and, if byVolume is set,
+// by volumes that they are about to make; nil when there are none.
+func (c *Cluster) connected(u *member, byVolume bool) []*member {
+	if !u.joins() {
+		return nil
+	}
+	tied := func(u *member, to []*member) []*member {
+		if byVolume && len(u.class.volumes) > 0 {
+			to = c.coFounders(u, to)
+		}
+		return c.companions(u, to)
+	}
 	var few [8]*member
-	next := c.companions(u, few[:0])
+	next := tied(u, few[:0])
 	if !slices.ContainsFunc(next, func(other *member) bool { return other != u && other.joins() }) {
 		return nil
 	}
@@ -175,7 +190,7 @@ func (c *Cluster) groupOf(u *member) []*member {
 		}
 		seen[other] = true
 		group = append(group, other)
-		next = c.companions(other, next)
+		next = tied(other, next)
 	}
 	slices.SortFunc(group, byName)
 	return group

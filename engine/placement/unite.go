@@ -41,6 +41,13 @@ func (c *Cluster) unite() []verdict {
 		}
 	}
 	fresh := !slices.ContainsFunc(homes, func(h home) bool { return h.placed > 0 })
+	for _, u := range c.group {
+		for _, home := range c.dataMachines(u) {
+			if fresh && c.takesAll(home) == nil {
+				return c.holdBack(c.gather(home, reasonData))
+			}
+		}
+	}
 	if to, victim := c.takeOverAll(fresh); to != nil {
 		return c.holdBack(c.gather(to, "it takes the place of "+string(victim.name)))
 	}

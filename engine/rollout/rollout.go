@@ -30,11 +30,14 @@ const Patience = 3 * time.Second
 
 // Copy is one of those that get the new version.
 type Copy struct {
-	Name  string
-	New   bool // it was told to take the new version
-	State State
-	Since time.Time // since when that is so, as far as is known
-	Why   string    // why it is Failing or Failed
+	Name string
+	New  bool // it was told to take the new version
+	// Untouched says that the new version changes nothing for it: it has not moved, and was not
+	// restarted. It isn't watched, and its State is judged as for the old version.
+	Untouched bool
+	State     State
+	Since     time.Time // since when that is so, as far as is known
+	Why       string    // why it is Failing or Failed
 }
 
 func (c Copy) fine() bool { return c.State == Well || c.State == Finished }
@@ -71,6 +74,7 @@ type Step struct {
 // count is how far the copies of a group are.
 type count struct {
 	old, settled, fresh int // without the new version; well with it for long enough, or not yet
+	proven              int // of the settled ones, those that the new version has changed
 	present, steady     int // on machines that answer; those of them that can be relied upon
 }
 
@@ -87,7 +91,7 @@ func Next(g Group, now time.Time) Step {
 		if c.New && !g.Back && (c.State == Failed || c.State == Failing && over) {
 			return Step{Failed: i, Why: fmt.Sprintf("%s: %s", c.Name, c.Why)}
 		}
-		if c.New && !over && (c.State == Well || c.State == Failing && !g.Back) && (s.At.IsZero() || until.Before(s.At)) {
+		if c.New && !c.Untouched && !over && (c.State == Well || c.State == Failing && !g.Back) && (s.At.IsZero() || until.Before(s.At)) {
 			s.At = until
 		}
 		n.add(c, over)
@@ -105,19 +109,22 @@ func (g Group) settle() time.Duration {
 }
 
 func (n *count) add(c Copy, over bool) {
-	settled := c.New && (c.State == Well && over || c.State == Finished)
+	settled := c.New && (c.State == Well && over || c.State == Finished || c.Untouched)
 	switch {
 	case !c.New:
 		n.old++
 	case settled:
 		n.settled++
+		if !c.Untouched {
+			n.proven++
+		}
 	case c.there():
 		n.fresh++
 	}
 	if c.there() {
 		n.present++
 	}
-	if settled || !c.New && c.fine() {
+	if c.fine() && (settled || !c.New) {
 		n.steady++
 	}
 }
@@ -138,7 +145,7 @@ func (g Group) take(n count) []int {
 		}
 	}
 	spare := n.steady + g.Others.Well - g.need(n)
-	if n.settled == 0 && !g.Back {
+	if n.proven == 0 && !g.Back {
 		spare = min(spare, 1-first)
 	}
 	for i, c := range g.Copies {

@@ -34,6 +34,7 @@ type machine struct {
 	leaving *clusterd // was told to stop, and has not stopped yet
 	dir     string    // its /run
 	disk    *disk     // what else is there
+	volumes volumes
 	lost    time.Time // when it last ended, or the registry thought so
 
 	// The rest is for TestMachinesChange.
@@ -103,6 +104,9 @@ func (m *machine) start() {
 		Store: l, Manager: m.systemd, ID: m.id, Machine: m.record(),
 		Incarnation: m.incarnation(), ClusterID: "c1", RunDir: m.dir, Log: m.logOf(m.name),
 		KeepAlive: m.by(1500 * time.Millisecond), LeaseTTL: machineLease, Fence: m.newSwitch(), End: m.systemd.killNow,
+	}
+	if m.hasData {
+		config.Volumes, config.IsNsrun = &m.volumes, func(string) bool { return true }
 	}
 	if m.years != nil {
 		config.Reboot, config.Stopping = l.reboot, func(context.Context) bool { return c.stopping.Load() }

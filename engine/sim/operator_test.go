@@ -17,6 +17,9 @@ var kinds = map[string]string{
 	"web": "[Service]\nExecStart=/bin/serve\n",
 	"job": "[Service]\nType=oneshot\nExecStart=/bin/work\n",
 	"one": "[Service]\nExecStart=/bin/serve\n[X-Cluster]\nFencing=lease\n",
+
+	dataKind:     dataText,
+	instanceKind: instanceText,
 }
 
 // kindOf is what kind a unit is of.

@@ -77,6 +77,9 @@ func (w *world) check(c registry.Changes) {
 	for _, u := range slices.Sorted(maps.Keys(touched)) {
 		w.checkPlaces(u, w.placesOf(before, u), w.placesOf(w.latest, u))
 	}
+	if w.healthy != nil {
+		w.checkAvailable(before)
+	}
 }
 
 func (w *world) checkAlive(id registry.MachineID, gone bool) {
@@ -237,7 +240,7 @@ func (w *world) staysOn(u unit.Name, m *machine) string {
 	switch asked := max(time.Since(w.book.drained[m.id]), 0); {
 	case !w.book.drained[m.id].IsZero() && asked < slack, time.Since(w.book.wished[u]) < time.Minute:
 		return ""
-	case w.wasRemoved(m.id), m.leavesToReboot():
+	case w.wasRemoved(m.id), m.leavesToReboot(), w.followsVolume(u, m):
 		return ""
 	case !silent:
 		return "which is well"

@@ -276,6 +276,7 @@ func (s *systemd) begin(u unit.Name, r *running) {
 		return
 	}
 	s.onlyCopy(u)
+	s.opensVolume(u, r)
 	s.machine.actsFor("start " + string(u))
 	s.machine.pids++
 	r.pid = s.machine.pids

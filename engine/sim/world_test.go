@@ -43,7 +43,9 @@ type world struct {
 
 	root     string // a directory for this world's files
 	book     book
-	years    *years // nil: machines don't change
+	years    *years                  // nil: machines don't change
+	hasData  bool                    // machines have volumes
+	healthy  map[unit.Name]time.Time // when instances last were; nil: there are none
 	machines []*machine
 	dead     *machine                   // it doesn't come back; nil: all do
 	told     int                        // how much of past the rules have seen

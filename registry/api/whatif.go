@@ -15,6 +15,10 @@ type Scenario struct {
 	Remove []unit.Name `json:"remove,omitempty"`
 	// Lose are machines that are lost.
 	Lose []registry.MachineID `json:"lose,omitempty"`
+	// RemoveMachines are machines that are removed, with their volumes. What Client.RemoveMachine
+	// would refuse is an error; Force is as there.
+	RemoveMachines []registry.MachineID `json:"removeMachines,omitempty"`
+	Force          bool                 `json:"force,omitempty"`
 	// Settings are changes of machines' settings.
 	Settings map[registry.MachineID]SettingsChange `json:"settings,omitempty"`
 }
@@ -31,6 +35,10 @@ type Prospect struct {
 	Moves []Move `json:"moves,omitempty"` // by unit
 	// Pending are the affected units that would not be where they should be, sorted by unit.
 	Pending []WouldDefer `json:"pending,omitempty"`
+	// Removed are the machines of Scenario.RemoveMachines. An older clusterd ignores those, and leaves this empty.
+	Removed []registry.MachineID `json:"removed,omitempty"`
+	// Lost is the data that units would miss without these machines.
+	Lost []DataProblem `json:"lost,omitempty"`
 }
 
 // Move is a unit's change of place. From is empty if the unit was on no
@@ -58,6 +66,8 @@ type Foreseen struct {
 	Machines []ForeseenMachine
 	Add      []ForeseenUnit
 	Remove   []unit.Name
+	// RemoveMachines are as in the Scenario.
+	RemoveMachines []registry.MachineID
 }
 
 // ForeseenUnit is a unit that would run with this file.

@@ -9,7 +9,7 @@ import (
 
 // rollout says how a unit's change from old to next gets to its machines; nil means all
 // at once. A running unit that gets a new version may be rolled back, and instances that
-// change together change one after the other. An older leader changes all at once,
+// change together change one after the other. So do those that may have to move. An older leader changes all at once,
 // whatever is written here. No rollout is written for it, so that a newer leader, maybe
 // days later, does not judge that change by what has happened to the unit since. alike
 // says that both texts mean the same to machines.
@@ -17,13 +17,13 @@ func (c *checked) rollout(p *picture.Picture, change api.Change, old, next *regi
 	if !p.Settles || old.GetTarget() != registry.Target_LAUNCHED || next.GetTarget() != registry.Target_LAUNCHED || old.GetFile() == "" {
 		return nil
 	}
-	before := registry.Present(old)
+	before, succeeded := registry.Present(old), registry.IsFinished(old) && old.Failure == ""
 	if picture.UnderWay(old) {
-		before = old.Rollout.Before // the versions since then have not settled yet
-	} else if alike && registry.SameExtras(old, next) && !(change.Restart && c.restartsSeveral(p.View, change.Name, next)) {
+		before, succeeded = old.Rollout.Before, old.Rollout.SucceededBefore // the versions since then have not settled yet
+	} else if alike && registry.SameExtras(old, next) && !c.mayMove(p.View, change.Name, old, next) && !(change.Restart && c.restartsSeveral(p.View, change.Name, next)) {
 		return nil
 	}
-	return &registry.Rollout{Generation: next.Generation, Before: before}
+	return &registry.Rollout{Generation: next.Generation, Before: before, SucceededBefore: succeeded}
 }
 
 // restartsSeveral says that a restart is one of several that belong together:
@@ -40,10 +40,24 @@ func (c *checked) restartsSeveral(view registry.View, name unit.Name, next *regi
 		}
 		return c.restarts[template] > 1
 	}
-	f, err := unit.Parse(string(name), c.text(view, unit.Hash(next.GetFile())))
-	if err != nil {
+	return c.options(view, name, next).Global
+}
+
+// mayMove says that a unit's new text asks for other machines than the old one.
+func (c *checked) mayMove(view registry.View, name unit.Name, old, next *registry.Unit) bool {
+	if old.File == next.File {
 		return false
 	}
-	options, err := f.Options(name)
-	return err == nil && options.Global
+	before, after := c.options(view, name, old), c.options(view, name, next)
+	return before.Global == after.Global && !before.SameMachines(&after)
+}
+
+// options are those of a unit's file; none if it can't be read.
+func (c *checked) options(view registry.View, name unit.Name, u *registry.Unit) unit.Options {
+	f, err := unit.Parse(string(name), c.text(view, unit.Hash(u.GetFile())))
+	if err != nil {
+		return unit.Options{}
+	}
+	options, _ := f.Options(name)
+	return options
 }

@@ -2,6 +2,7 @@ package mutants
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -23,8 +24,17 @@ type mutant struct {
 	file     string // from the top of the source
 	old, new string // text of it, which is there once
 	seed     uint64 // that catches it
-	changes  bool   // the seed is one of TestMachinesChange
+	tale     tale   // that the seed is one of; zero: TestCluster
 }
+
+// tale is a test of the simulation, with the flag that says how many seeds it runs.
+type tale struct{ test, count string }
+
+var (
+	changes = tale{"^TestMachinesChange$", "-changes"}
+	data    = tale{"^TestUnitsKeepTheirData$", "-data"}
+	updates = tale{"^TestUpdatesKeepInstances$", "-updates"}
+)
 
 // TestMutantsAreCaught does nothing unless it is asked to: the author of a change to a line that is
 // mutated here need not know about this list.
@@ -86,11 +96,8 @@ var verdict = regexp.MustCompile(`seed (\d+) breaks a rule: (.*)`)
 
 // caught runs seeds, and returns the first broken rule; empty: none was.
 func (m mutant) caught(t *testing.T, program string, first, seeds uint64) string {
-	test, count := "^TestCluster$", "-seeds"
-	if m.changes {
-		test, count = "^TestMachinesChange$", "-changes"
-	}
-	cmd := exec.Command(program, "-test.run", test, "-test.timeout", "5m", "-first", fmt.Sprint(first), count, fmt.Sprint(seeds))
+	tale := cmp.Or(m.tale, tale{"^TestCluster$", "-seeds"})
+	cmd := exec.Command(program, "-test.run", tale.test, "-test.timeout", "5m", "-first", fmt.Sprint(first), tale.count, fmt.Sprint(seeds))
 	out, err := cmd.CombinedOutput()
 	if err == nil {
 		return ""

@@ -1,0 +1,96 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/mem"
+)
+
+// keeperWith returns a keeper whose machine has an assignment of db.service.
+func keeperWith(t *testing.T, store registry.Store, target registry.Target) *volumeKeeper {
+	t.Helper()
+	op := registry.Op{Key: registry.AssignmentKey(me, "db.service"), Value: registry.Encode(&registry.Assignment{Target: target})}
+	if _, err := store.Commit(t.Context(), nil, []registry.Op{op}); err != nil {
+		t.Fatal(err)
+	}
+	return newVolumeKeeper(Config{Store: store, ID: me, Volumes: &fakeVolumes{}, Log: slog.New(slog.DiscardHandler)})
+}
+
+func volumeRecord(t *testing.T, store registry.Store, name string) *registry.Volume {
+	t.Helper()
+	snapshot, err := store.Range(t.Context(), registry.Single(registry.VolumeKey(me, name)))
+	if err != nil || len(snapshot.Records) == 0 {
+		return nil
+	}
+	v, _ := registry.Decode[registry.Volume](snapshot.Records[0])
+	return v
+}
+
+// failing is a registry whose commits fail while err is set.
+type failing struct {
+	registry.Store
+	err error
+}
+
+func (f *failing) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+	if f.err != nil {
+		return 0, f.err
+	}
+	return f.Store.Commit(ctx, guards, ops)
+}
+
+func TestNewVolumeIsReportedBeforeTheStart(t *testing.T) {
+	store := &failing{Store: mem.New(mem.Options{})}
+	k := keeperWith(t, store, registry.Target_LAUNCHED)
+	starts := func(volume string, answer error) error {
+		store.err = answer
+		return k.starts(t.Context(), "db.service", []string{volume})
+	}
+	if err := starts("pgdata", registry.ErrNoAnswer); !errors.Is(err, registry.ErrNoAnswer) {
+		t.Errorf("a first start without a registry: %v", err)
+	}
+	if err := starts("pgdata", nil); err != nil || volumeRecord(t, store, "pgdata").GetBeganEmptyUnixMs() == 0 {
+		t.Errorf("a first start: %v, with the record %v", err, volumeRecord(t, store, "pgdata"))
+	}
+	if err := starts("pgdata", registry.ErrNoAnswer); err != nil {
+		t.Errorf("a later start without a registry: %v", err)
+	}
+	if err := starts("other", registry.ErrRefused); err != nil {
+		t.Errorf("a first start with control machines that know no volumes: %v", err)
+	}
+}
+
+func TestUnitThatHasMovedMakesNoVolume(t *testing.T) {
+	store := mem.New(mem.Options{})
+	err := keeperWith(t, store, registry.Target_GONE).starts(t.Context(), "db.service", []string{"pgdata"})
+	if v := volumeRecord(t, store, "pgdata"); !errors.Is(err, errReassigned) || v != nil {
+		t.Errorf("got %v, and the record %v", err, v)
+	}
+}
+
+func TestEmptyDirectoriesAreReported(t *testing.T) {
+	root, store := t.TempDir(), mem.New(mem.Options{})
+	for _, dir := range []string{"empty", "formatted/lost+found", "full/x"} {
+		if err := os.MkdirAll(filepath.Join(root, dir), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	k := keeperWith(t, store, registry.Target_LOADED)
+	for name, empty := range map[string]bool{"missing": true, "empty": true, "formatted": true, "full": false} {
+		path := filepath.Join(root, name)
+		k.loads("db.service", []string{path})
+		k.look()
+		if err := k.flush(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if v := volumeRecord(t, store, path); len(v.GetUnits()) != 1 || (v.BeganEmptyUnixMs != 0) != empty {
+			t.Errorf("%s is reported as %v", name, v)
+		}
+	}
+}

@@ -1,0 +1,327 @@
+package placement
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Volume is what placement knows of a named volume on a machine, or of a directory there that
+// units write to; see unit.IsDirectory.
+type Volume struct {
+	Name  string
+	Users []unit.Name // that had it
+	Bytes uint64      // 0: not known
+	Used  int64       // when a unit last began to use it; only compared
+}
+
+// volume is a Volume on its machine.
+type volume struct {
+	Volume
+	on     registry.MachineID
+	owners int // how many of its users the cluster has, without those being destroyed
+}
+
+// volumes is the index of where data is, and who needs it.
+type volumes struct {
+	on        map[string]map[registry.MachineID]*volume // by name
+	users     map[unit.Name]map[*volume]bool
+	abandoned map[string]map[*volume]bool // by name, those without an owner
+	sharers   map[string]map[*member]bool // by name; see unit.Options.SharesVolume
+}
+
+func newVolumes() volumes {
+	return volumes{
+		on: map[string]map[registry.MachineID]*volume{}, users: map[unit.Name]map[*volume]bool{},
+		abandoned: map[string]map[*volume]bool{}, sharers: map[string]map[*member]bool{},
+	}
+}
+
+// SetVolume says what is known of a machine's volume.
+func (c *Cluster) SetVolume(id registry.MachineID, to Volume) {
+	c.DropVolume(id, to.Name)
+	v := &volume{Volume: to, on: id}
+	put(c.volumes.on, to.Name, id, v)
+	for _, name := range to.Users {
+		put(c.volumes.users, name, v, true)
+		if u := c.units.get(name); u != nil && u.owns {
+			v.owners++
+		}
+	}
+	if v.owners == 0 {
+		put(c.volumes.abandoned, to.Name, v, true)
+	}
+}
+
+// DropVolume says that a machine hasn't got a volume.
+func (c *Cluster) DropVolume(id registry.MachineID, name string) {
+	v := c.volumes.on[name][id]
+	if v == nil {
+		return
+	}
+	drop(c.volumes.on, name, id)
+	drop(c.volumes.abandoned, name, v)
+	for _, user := range v.Users {
+		drop(c.volumes.users, user, v)
+	}
+}
+
+func put[K, L comparable, V any](to map[K]map[L]V, key K, at L, v V) {
+	if to[key] == nil {
+		to[key] = map[L]V{}
+	}
+	to[key][at] = v
+}
+
+func drop[K, L comparable, V any](from map[K]map[L]V, key K, at L) {
+	if delete(from[key], at); len(from[key]) == 0 {
+		delete(from, key)
+	}
+}
+
+// setOwner notes whether a unit owns the volumes that it has used.
+func (c *Cluster) setOwner(u *member, owns bool) {
+	if u.owns == owns {
+		return
+	}
+	u.owns = owns
+	for v := range c.volumes.users[u.name] {
+		if owns {
+			v.owners++
+		} else {
+			v.owners--
+		}
+		if v.owners == 0 {
+			put(c.volumes.abandoned, v.Name, v, true)
+		} else {
+			drop(c.volumes.abandoned, v.Name, v)
+		}
+	}
+}
+
+// setSharer adds a unit to the sharers of the volumes that its class names, or takes it out.
+func (c *Cluster) setSharer(u *member, in bool) {
+	for name, shared := range u.volumes() {
+		switch {
+		case shared && in:
+			put(c.volumes.sharers, name, u, true)
+		case shared:
+			drop(c.volumes.sharers, name, u)
+		}
+	}
+}
+
+// volumes yields the names of a unit's volumes and directories, and whether it shares each.
+func (u *member) volumes() iter.Seq2[string, bool] {
+	return func(yield func(string, bool) bool) {
+		if u.class.options.Global { // each machine has its own
+			return
+		}
+		for _, written := range u.class.volumes {
+			name, _ := u.name.Expand(written) // it was tried before
+			if !yield(name, u.class.options.SharesVolume(u.name, written)) {
+				return
+			}
+		}
+	}
+}
+
+// VolumeUsers returns the units that a change of volumes of that name concerns: those that
+// had one, those that share it, and those that wait and want one.
+func (c *Cluster) VolumeUsers(name string) []unit.Name {
+	if unit.IsDirectory(name) { // it keeps no unit off a machine
+		return nil
+	}
+	var found []unit.Name
+	for _, v := range c.volumes.on[name] {
+		found = append(found, v.Users...)
+	}
+	for u := range c.volumes.sharers[name] {
+		found = append(found, u.name)
+	}
+	for k, waiting := range c.parked {
+		if len(k.volumes) == 0 {
+			continue
+		}
+		for u := range waiting {
+			for needed := range u.volumes() {
+				if needed == name {
+					found = append(found, u.name)
+				}
+			}
+		}
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
+}
+
+// copies returns the volumes of a name that hold a unit's data, the best first. Usually
+// there is one at most:
+//   - the one that the unit used last, if it has used any;
+//   - else, if it shares the name, the one that others use. There are several if those keep one on
+//     each machine, or if there are duplicates;
+//   - else one that a destroyed unit left.
+func (c *Cluster) copies(u *member, name string, shared bool) []*volume {
+	if own := c.latest(name, maps.Keys(c.volumes.users[u.name])); own != nil {
+		return []*volume{own}
+	}
+	if shared && !c.startsEmpty(u) {
+		return c.current(name)
+	}
+	if left := c.inherited(u, name); left != nil {
+		return []*volume{left}
+	}
+	return nil
+}
+
+// current returns the volumes of a name that no newer one has replaced. One whose unit is being
+// destroyed comes first: that is a rename.
+func (c *Cluster) current(name string) []*volume {
+	var found []*volume
+	for _, v := range c.volumes.on[name] {
+		if c.exists(v) && !c.replaced(v) {
+			found = append(found, v)
+		}
+	}
+	passing := func(v *volume) byte {
+		return flag(slices.ContainsFunc(v.Users, func(user unit.Name) bool {
+			u := c.units.get(user)
+			return u != nil && u.known && !u.owns
+		}))
+	}
+	slices.SortFunc(found, func(a, b *volume) int { return cmp.Or(cmp.Compare(passing(b), passing(a)), byUse(a, b)) })
+	return found
+}
+
+// replaced says that all units which had a volume have since used another of its name.
+func (c *Cluster) replaced(v *volume) bool {
+	return len(v.Users) > 0 && !slices.ContainsFunc(v.Users, func(user unit.Name) bool {
+		u := c.units.get(user)
+		return u != nil && u.class.options.Global || c.latest(v.Name, maps.Keys(c.volumes.users[user])) == v
+	})
+}
+
+// inherited returns the volume of a name that a destroyed unit left for u; nil when there is
+// none. An instance of a template looks for that of the same instance first. It takes no other
+// instance's directory, which would draw all new instances to one machine.
+func (c *Cluster) inherited(u *member, name string) *volume {
+	left := c.volumes.abandoned[name]
+	instance, ok := u.name.Instance()
+	if !ok || len(left) == 0 {
+		return c.latest(name, maps.Keys(left))
+	}
+	same := func(user unit.Name) bool { of, _ := user.Instance(); return of == instance }
+	own := c.latest(name, func(yield func(*volume) bool) {
+		for v := range left {
+			if slices.ContainsFunc(v.Users, same) && !yield(v) {
+				return
+			}
+		}
+	})
+	if own != nil || unit.IsDirectory(name) {
+		return own
+	}
+	return c.latest(name, maps.Keys(left))
+}
+
+// latest returns the volume of a name that was used last; nil when there is none.
+func (c *Cluster) latest(name string, among iter.Seq[*volume]) *volume {
+	var best *volume
+	for v := range among {
+		if v.Name == name && c.exists(v) && (best == nil || byUse(v, best) < 0) {
+			best = v
+		}
+	}
+	return best
+}
+
+// byUse puts the volume that was used last first.
+func byUse(a, b *volume) int { return cmp.Or(cmp.Compare(b.Used, a.Used), cmp.Compare(a.on, b.on)) }
+
+// exists is false for a volume of a removed machine, which took its volumes with it.
+func (c *Cluster) exists(v *volume) bool {
+	m := c.machines[v.on]
+	return m != nil && m.registered
+}
+
+// coFounders appends the units that share a volume with u which no machine has yet. They are
+// placed as a group, or each would make a volume of its own. Units that are on several machines
+// already are left there: those machines don't report volumes.
+func (c *Cluster) coFounders(u *member, to []*member) []*member {
+	for name, shared := range u.volumes() {
+		sharers := c.volumes.sharers[name]
+		if !shared || len(sharers) < 2 || c.latest(name, maps.Values(c.volumes.on[name])) != nil || scattered(sharers) {
+			continue
+		}
+		to = slices.AppendSeq(to, maps.Keys(sharers))
+	}
+	return to
+}
+
+// scattered says whether units are on several machines with the files that they have now.
+func scattered(units map[*member]bool) bool {
+	var first *machine
+	for u := range units {
+		for s := range u.spots() {
+			if s.leaving || u.changed || !u.wanted || !s.m.registered {
+				continue
+			}
+			if first = cmp.Or(first, s.m); first != s.m {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// UnmadeVolumes returns the named volumes of a unit that a machine has not reported.
+func (c *Cluster) UnmadeVolumes(name unit.Name, id registry.MachineID) []string {
+	var unmade []string
+	if u := c.units.get(name); u != nil && len(u.class.volumes) > 0 && !c.startsEmpty(u) {
+		for volume := range u.volumes() {
+			if !unit.IsDirectory(volume) && c.volumes.on[volume][id] == nil {
+				unmade = append(unmade, volume)
+			}
+		}
+	}
+	return unmade
+}
+
+// AwaitsPredecessor says that a unit which is being destroyed still has some of this unit's data
+// open on a machine. After a rename, two databases would write to one directory.
+func (c *Cluster) AwaitsPredecessor(name unit.Name, id registry.MachineID) bool {
+	u, m := c.units.get(name), c.machines[id]
+	if u == nil || m == nil {
+		return false
+	}
+	leaves := func(user unit.Name) bool {
+		other := c.units.get(user)
+		return other != nil && other != u && !other.owns && other.on(m) != nil
+	}
+	for volume := range u.volumes() {
+		if v := c.volumes.on[volume][id]; v != nil && slices.ContainsFunc(v.Users, leaves) {
+			return true
+		}
+	}
+	return false
+}
+
+// Successors returns the units that may have waited for this one to leave a machine; see
+// [Cluster.AwaitsPredecessor].
+func (c *Cluster) Successors(name unit.Name, id registry.MachineID) []unit.Name {
+	m := c.machines[id]
+	if m == nil || len(c.volumes.users[name]) == 0 {
+		return nil
+	}
+	var found []unit.Name
+	for _, u := range m.units {
+		if u.wanted && !u.active && len(u.class.volumes) > 0 {
+			found = append(found, u.name)
+		}
+	}
+	return found
+}

@@ -1,0 +1,81 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/rollout"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// A new version that no machine takes must not stop the one that runs. The unit keeps its
+// assignment, and the rollout fails unless a machine takes the version soon.
+
+// roomPatience is how long a new version may wait for units that are still stopping on a
+// machine that would take it. systemd gives a stop 90 seconds by default.
+const roomPatience = 2 * time.Minute
+
+// obstacle is why a unit can't be placed with its new version.
+type obstacle struct {
+	why        string
+	generation uint64
+	patience   time.Duration
+	since      time.Time // zero until the rollout has seen it
+}
+
+// noteObstacle remembers whether a unit in a rollout was found unplaceable. It returns true if so:
+// then nothing is to be written about the unit. Without a rollout there is no version to go back
+// to, and the new one stays pending.
+func (x *index) noteObstacle(d placement.Decision) bool {
+	r := x.rolls[x.familyOf(d.Unit)]
+	if r == nil {
+		return false
+	}
+	u := x.recall(d.Unit)
+	if !d.Unplaceable || phaseOf(u) != forward {
+		delete(r.obstacles, u.name)
+		return false
+	}
+	now := obstacle{why: x.cluster.Explain(d.Refusals), generation: u.rec.Generation, patience: rollout.Patience}
+	if x.cluster.RoomIsComing(d.Refusals) {
+		now.patience = roomPatience
+	}
+	if was := r.obstacles[u.name]; was.generation == now.generation && was.patience == now.patience {
+		now.since = was.since
+	}
+	if r.obstacles[u.name] = now; now.since.IsZero() {
+		r.due = time.Unix(0, 0) // at once, for its time to begin
+	}
+	return true
+}
+
+// updating says that a unit is placed by a new file, and should go on as it is if no machine takes
+// that. changed says that its machines have not been told of the file.
+func (x *index) updating(u *unitEntry, file unit.Hash, changed bool) bool {
+	if before := u.rec.GetRollout().GetBefore().GetFile(); before != "" && phaseOf(u) == forward {
+		return before != u.rec.File && string(file) == u.rec.File
+	}
+	// One that is only loaded is active when systemd has started it for another.
+	return changed && x.someWhere(u, func(a *registry.Assignment, o *registry.Observed) bool {
+		return a.Target == max(u.rec.Target, registry.Target_LOADED) && serves(o)
+	})
+}
+
+// judgeObstacle fails a group whose unit has found no machine for too long.
+func (r *roll) judgeObstacle(g *group, u *unitEntry, now time.Time) {
+	o, blocked := r.obstacles[u.name]
+	if !blocked || o.generation != u.rec.Generation {
+		delete(r.obstacles, u.name)
+		return
+	}
+	if o.since.IsZero() {
+		o.since = now
+		r.obstacles[u.name] = o
+	}
+	if until := o.since.Add(o.patience); now.Before(until) {
+		r.due = earlier(r.due, until)
+	} else if g.verdict == nil {
+		g.unplaceable = string(u.name) + ": " + registry.ReasonNoMachine + o.why
+	}
+}

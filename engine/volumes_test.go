@@ -1,0 +1,42 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+func TestRenamedUnitStartsAfterTheOldOneHasStopped(t *testing.T) {
+	story(t, nil,
+		step{given: `machine m1 fences
+			machine m2 fences
+			unit db.service launched g1 Volume=books
+			assigned m2 db.service launched g1
+			observed m2 db.service active g1
+			volume m2 books db.service`},
+		step{given: `unit db.service gone g2 Volume=books
+			unit pg.service launched g1 Volume=books`, want: `put assignments/m2/db.service gone g2`},
+		step{after: time.Second},
+		step{after: 2 * time.Second, given: `observed m2 db.service inactive gone g2`, want: `delete assignments/m2/db.service + delete observed/m2/db.service`},
+		step{after: 2 * time.Second, want: `
+			delete units/db.service
+			put assignments/m2/pg.service launched g1`},
+	)
+}
+
+func TestUnitStaysWithAVolumeMadeDuringItsMove(t *testing.T) {
+	w := newWorld(t, `machine m1 fences drained
+		machine m2 fences
+		unit db.service launched g1 Volume=books
+		assigned m1 db.service launched g1`)
+	x := w.index(nil)
+	w.feed(x, start)
+	move := x.decided(start)[0]
+	w.say(`volume m1 books db.service`)
+	if _, err := w.store.Commit(context.Background(), move.guards, move.ops); !errors.Is(err, registry.ErrGuard) {
+		t.Errorf("%s: got %v, want a guard that fails", w.tell(move), err)
+	}
+}
