@@ -27,6 +27,13 @@ func (p *program) clusterStatus(ctx context.Context, client *api.Client) error {
 	}
 	p.heed(cmp.Or(list.Notice, units.Notice))
 	all := troubles(list.Machines, units.Units, time.Now())
+	for _, t := range new(dataProblems).troubles(ctx, client, "") {
+		if t.bad { // lost data comes first
+			all = slices.Insert(all, 0, t)
+		} else {
+			all = append(all, t)
+		}
+	}
 	if list.Stale > 0 {
 		all = slices.Insert(all, 0, trouble{about: "the registry", what: "it doesn't answer, so all here is of the past", bad: true,
 			next: "clusterctl doctor says what is wrong with the control machines; if most are lost for good: clusterd recover --help"})
@@ -44,7 +51,7 @@ func (p *program) clusterStatus(ctx context.Context, client *api.Client) error {
 		p.printNext(t)
 	}
 	if more := len(all) - troublesShown; more > 0 {
-		fmt.Fprintf(p.stdout, "\nand %d more: clusterctl list-units --state failed,pending,unhealthy,auto-restart; clusterctl list-machines\n", more)
+		fmt.Fprintf(p.stdout, "\nand %d more: clusterctl list-units --state failed,pending,unhealthy,auto-restart; clusterctl list-machines; clusterctl volume problems\n", more)
 	}
 	p.lastEvents(ctx)
 	return p.age(max(list.Stale, units.Stale))

@@ -39,10 +39,7 @@ stays in force until clusterctl machine restore.` + machineLong,
 			return usageError("machine drain: --deadline %v is negative; give a time such as 10m", *deadline)
 		}
 		if *dry {
-			yes := true
-			return p.foresee(cmd, args, func(machines []api.Machine) api.Scenario {
-				return withSettings(machines, api.SettingsChange{Drain: &yes})
-			})
+			return p.foresee(cmd, args, drained)
 		}
 		client, err := p.client()
 		if err != nil {
@@ -56,6 +53,7 @@ stays in force until clusterctl machine restore.` + machineLong,
 		if err := guard.machines(cmd.Context(), "drain", args, machines); err != nil {
 			return err
 		}
+		p.noteDataLeft(cmd.Context(), client, drained(machines))
 		if err := beginDrain(cmd.Context(), client, machines); err != nil {
 			return err
 		}

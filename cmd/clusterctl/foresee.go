@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,12 @@ func withSettings(machines []api.Machine, change api.SettingsChange) api.Scenari
 		s.Settings[m.ID] = change
 	}
 	return s
+}
+
+// drained is the scenario in which machines are drained.
+func drained(machines []api.Machine) api.Scenario {
+	yes := true
+	return withSettings(machines, api.SettingsChange{Drain: &yes})
 }
 
 // lost is the scenario in which machines are lost.
@@ -70,6 +77,24 @@ func (p *program) foresee(cmd *cobra.Command, args []string, scenario func([]api
 	return nil
 }
 
+// dataLeft is the end of a move's reason that says which directories stay behind; empty if none does.
+func dataLeft(m api.Move) string {
+	if i := strings.Index(m.Reason, "; "+registry.ReasonLeavesData); i >= 0 {
+		return m.Reason[i:]
+	}
+	return ""
+}
+
+// noteDataLeft warns of the units that move away from their directories in a scenario.
+func (p *program) noteDataLeft(ctx context.Context, client *api.Client, s api.Scenario) {
+	prospect, _ := client.Simulate(ctx, s) // status shows them afterwards in any case
+	for _, m := range prospect.Moves {
+		if left := dataLeft(m); left != "" {
+			p.note("clusterctl: warning: %s moves%s", m.Unit, left)
+		}
+	}
+}
+
 // another says what kind of place a unit would not find.
 func another(u api.WouldDefer) string {
 	if len(u.On) > 0 {
@@ -107,7 +132,7 @@ func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
 		case len(m.To) == 0:
 			nowhere[string(m.Unit)] = words(m.From)
 		case len(m.From) == 0:
-			lines = append(lines, fmt.Sprintf("Unit %s would be placed on %s", m.Unit, words(m.To)))
+			lines = append(lines, fmt.Sprintf("Unit %s would be placed on %s%s", m.Unit, words(m.To), dataLeft(m)))
 		case len(m.From) > 1 || len(m.To) > 1:
 			if off := without(m.From, m.To); len(off) > 0 {
 				lines = append(lines, fmt.Sprintf("Unit %s would leave %s", m.Unit, words(off)))
@@ -116,7 +141,7 @@ func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
 				lines = append(lines, fmt.Sprintf("Unit %s would come to %s", m.Unit, words(on)))
 			}
 		default:
-			lines = append(lines, fmt.Sprintf("Unit %s would move from %s to %s", m.Unit, words(m.From), words(m.To)))
+			lines = append(lines, fmt.Sprintf("Unit %s would move from %s to %s%s", m.Unit, words(m.From), words(m.To), dataLeft(m)))
 		}
 	}
 	for _, u := range prospect.Pending {

@@ -124,49 +124,6 @@ func newMachine(p *program) *cobra.Command {
 	return cmd
 }
 
-func newMachineRemove(p *program) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "remove MACHINE...",
-		Short: "Take machines that are gone for good out of the cluster",
-		Long: `Take machines that are gone for good out of the cluster.
-
-Their units move to other machines; those with named volumes start there with empty ones, as the data
-is lost to the cluster. A removed machine can come back with clusterd join TOKEN.
-Drain a machine that is alive first, and stop its clusterd; with --force it is removed all the same,
-and what runs there goes on running while it is started elsewhere. A control machine always takes
---force while it is alive: leave clusterd running there until it is removed, since etcd needs it.` + machineLong,
-		Example: "  clusterctl machine remove 113f16a7",
-		Args:    machineArgs,
-	}
-	force := cmd.Flags().Bool("force", false, "remove one that is alive, too")
-	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask before data is given up")
-	dry := addDryRun(cmd)
-	do := p.eachMachine(func(ctx context.Context, client *api.Client, m api.Machine) error {
-		had, err := client.MachineUnits(ctx, m.ID)
-		if err != nil {
-			return err
-		}
-		if err := p.agreeToLose(ctx, client, m, *yes); err != nil {
-			return err
-		}
-		gone, err := client.RemoveMachine(ctx, m.ID, *force)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(p.stdout, "Machine %s removed\n", called(m))
-		p.noteHomeless(had.Units, m)
-		if m.State == api.StateAlive || m.State == api.StateSuspect {
-			p.note("clusterctl: note: %s was %s: its units keep running until it is turned off, or joins again", called(m), m.State)
-		}
-		if gone.Leaving {
-			p.note("clusterctl: note: etcd may still need %s for a moment: turn it off when systemctl status clusterd there says that it should join again", called(m))
-		}
-		return nil
-	})
-	cmd.RunE = p.orForesee(dry, lost, do)
-	return cmd
-}
-
 func newMachineConfirmDead(p *program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "confirm-dead MACHINE...",

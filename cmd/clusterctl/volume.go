@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -29,7 +28,7 @@ func newVolume(p *program) *cobra.Command {
 		Long:    "List the named volumes of all machines, move and remove them." + volumeLong,
 		Example: "  clusterctl volume move pgdata m2 --stop",
 	})
-	cmd.AddCommand(newVolumeList(p), newVolumeMove(p), newVolumeRemove(p))
+	cmd.AddCommand(newVolumeList(p), newVolumeMove(p), newVolumeRemove(p), newVolumeProblems(p), newVolumeAcknowledge(p))
 	return cmd
 }
 
@@ -344,35 +343,4 @@ func (m volumeMove) copy(ctx context.Context, v api.Volume, to api.Machine) erro
 	}
 	fmt.Fprintf(m.p.stdout, "Volume %s moved to %s, %s copied%s\n", v.Name, called(to), size(uint64(arrived)), kept)
 	return nil
-}
-
-// agreeToLose says which data goes with a machine that is removed, and asks on a terminal.
-// Scripts go on: they were written before there was a question.
-func (p *program) agreeToLose(ctx context.Context, client *api.Client, m api.Machine, yes bool) error {
-	list, err := client.Volumes(ctx)
-	if err != nil {
-		return nil // an older control machine knows of no volumes
-	}
-	var lost []string
-	for _, v := range list.Volumes {
-		if v.Machine == m.ID && len(v.Units) > 0 {
-			text := v.Name + " of " + string(v.Units[0])
-			if v.Bytes > 0 {
-				text += ", " + size(v.Bytes)
-			}
-			lost = append(lost, text)
-		}
-	}
-	if len(lost) == 0 {
-		return nil
-	}
-	p.note("clusterctl: note: the data on %s is lost, and its units start elsewhere without it: %s", called(m), strings.Join(lost, "; "))
-	if yes || !isTerminal(os.Stdin) {
-		return nil
-	}
-	err = p.agree(ctx, "machine remove", "Remove "+called(m)+"?")
-	if api.ExitCode(err) == api.ExitFailed {
-		return failure(api.ExitFailed, "nothing is changed") // the caller names the machine
-	}
-	return err
 }

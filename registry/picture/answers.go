@@ -16,6 +16,7 @@ import (
 // r asks for, in the API's types.
 func Answers() map[string]func(p *Picture, r *http.Request) (any, error) {
 	return map[string]func(*Picture, *http.Request) (any, error){
+		"/data-problems":            (*Picture).listDataProblems,
 		"/machines":                 (*Picture).listMachines,
 		"/machines/{machine}/units": (*Picture).machineUnits,
 		"/operators":                (*Picture).listOperators,

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/datacheck"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/beside"
 	"github.com/clusterd/clusterd/unit/container"
@@ -28,7 +29,9 @@ type About struct {
 	makers      []unit.Name // the units of the .volume files whose volumes it uses
 	description string
 	Global      bool
-	fenced      bool // it must never run twice
+	fresh       bool                      // Data=fresh
+	data        map[string]datacheck.Need // its volumes and directories
+	fenced      bool                      // it must never run twice
 	broken      string
 	ports       []unit.Port
 	Secrets     []string    // the secrets that it names
@@ -86,6 +89,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		}
 		about.ports = runs.Ports(name)
 		o, err := f.Options(name)
+		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
 		about.fenced = o.Fencing >= unit.FencingLease
 		if about.Global = o.Global; err != nil {
 			about.broken = err.Error()

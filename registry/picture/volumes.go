@@ -18,7 +18,7 @@ func (p *Picture) Volumes(name string) []api.Volume {
 		id, volume, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.VolumesPrefix), "/")
 		v, err := registry.Decode[registry.Volume](rec)
 		info := p.Machine(registry.MachineID(id))
-		if err != nil || !info.known || name != "" && volume != name {
+		if err != nil || !info.known || unit.IsDirectory(volume) || name != "" && volume != name {
 			continue
 		}
 		one := api.Volume{Name: volume, Machine: registry.MachineID(id), Hostname: info.Record.GetHostname(), MachineIs: info.State, Bytes: v.GetSizeBytes(), Units: []unit.Name{}}

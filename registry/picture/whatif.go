@@ -14,7 +14,7 @@ const ChangesMax = api.ChangesMax
 
 // Foresee says how machines would be, by the rules that a real change has.
 func (p *Picture) Foresee(scenario api.Scenario) (api.Foreseen, error) {
-	f := api.Foreseen{Lose: scenario.Lose}
+	f := api.Foreseen{Lose: scenario.Lose, RemoveMachines: scenario.RemoveMachines}
 	for m, change := range scenario.Settings {
 		rec, ok := p.View.Get(registry.MachineKey(m))
 		if !ok {

@@ -104,9 +104,12 @@ func peoplesCalls() map[string]openapi.Call {
 		"GET /snapshot":  {About: "The cluster's state as a file", Type: "application/octet-stream"},
 		"GET /backup":    {About: "Everything needed to restore the cluster", Type: "application/octet-stream"},
 
-		"GET /secrets":                {About: "Secrets, without their texts", Gives: api.Secrets{}},
-		"PUT /secrets/{secret}":       {About: "Set a secret", Takes: api.SecretText{}, Gives: api.SecretSet{}},
-		"DELETE /secrets/{secret}":    {About: "Remove a secret"},
+		"GET /secrets":                    {About: "Secrets, without their texts", Gives: api.Secrets{}},
+		"PUT /secrets/{secret}":           {About: "Set a secret", Takes: api.SecretText{}, Gives: api.SecretSet{}},
+		"DELETE /secrets/{secret}":        {About: "Remove a secret"},
+		"GET /data-problems":              {About: "Lost data, directories that stayed behind, and duplicate volumes", Gives: api.DataProblems{}},
+		"POST /data-problems/acknowledge": {About: "Take problems off that list", Takes: api.DataAcknowledgement{}, Gives: api.DataProblems{}},
+
 		"GET /volumes":                {About: "Named volumes", Gives: api.Volumes{}},
 		"DELETE /volumes/{volume}":    {About: "Remove a volume", Query: one},
 		"POST /volumes/{volume}/move": {About: "Copy a volume to another machine, and tell how far that is", Takes: api.VolumeMove{}, Gives: api.VolumeProgress{}},

@@ -138,6 +138,8 @@ func planRemoval(p *picture.Picture, text string, force bool, mark registry.Op) 
 			{Delete: registry.Single(registry.AliveKey(m))},
 			{Delete: registry.Prefix(registry.VolumesOf(m))}, // what is in them is lost to the cluster
 		}}
+	guards, ops := p.PlanLoss(m)
+	plan.guards, plan.ops = append(plan.guards, guards...), append(plan.ops, ops...)
 	if led && p.Leader == m {
 		plan.ops = append(plan.ops, registry.Op{Delete: registry.Single(registry.LeaderKey)})
 	}

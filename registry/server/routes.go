@@ -110,6 +110,8 @@ func table() []route {
 		{method: http.MethodGet, path: "/secrets", allow: operator, control: shown("/secrets")},
 		{method: http.MethodPut, path: "/secrets/{secret}", allow: operator, does: "secret set", control: (*Server).setSecret},
 		{method: http.MethodDelete, path: "/secrets/{secret}", allow: operator, does: "secret removed", control: (*Server).removeSecret},
+		{method: http.MethodGet, path: "/data-problems", allow: viewer, control: shown("/data-problems")},
+		{method: http.MethodPost, path: "/data-problems/acknowledge", allow: operator, does: "data problem acknowledged", control: (*Server).acknowledgeData},
 		{method: http.MethodGet, path: "/volumes", allow: viewer, control: shown("/volumes")},
 		{method: http.MethodDelete, path: "/volumes/{volume}", allow: operator, does: "volume removed", control: (*Server).removeVolume},
 		{method: http.MethodPost, path: "/volumes/{volume}/move", allow: operator, does: "volume copied", control: (*Server).moveVolume},
