@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/network/dump"
 )
 
 // kernel is a connection to the kernel.
@@ -37,7 +38,9 @@ func (k *kernel) close() { k.links.Close() }
 // routes returns where the machine has routes to, except those of one of its links,
 // and the MTU of its outgoing link, zero if it has none.
 func (k *kernel) routes(but string) (taken []network.Prefix, mtu int, err error) {
-	routes, err := k.links.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+	routes, err := dump.Consistent(func() ([]netlink.Route, error) {
+		return k.links.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+	})
 	if err != nil {
 		return nil, 0, fmt.Errorf("list the machine's routes: %w", err)
 	}
@@ -380,7 +383,10 @@ func (k *kernel) forget(dead []network.Record, fresh network.Record) error {
 	if count, err := setting("netfilter/nf_conntrack_count"); len(filters) == 0 || err == nil && count == "0" {
 		return nil
 	}
-	if _, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, filters...); err != nil {
+	forget := func() (uint, error) {
+		return netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, filters...)
+	}
+	if _, err := dump.Consistent(forget); err != nil {
 		return fmt.Errorf("forget old connections: %w", err)
 	}
 	return nil

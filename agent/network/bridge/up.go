@@ -256,6 +256,7 @@ func (k *kernel) settle(d *network.Dir, live, dead []network.Record, fresh netwo
 	if err := errors.Join(k.settleSix(d, s, live, false), k.dropBridges(d, s, live)); err != nil {
 		return err
 	}
+	_ = d.PutAttached(s, live) // like /etc/hosts, it must not fail a start
 	tellHosts(live)
 	if err := d.PutProxied(live); err != nil {
 		return err

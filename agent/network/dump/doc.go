@@ -2,5 +2,5 @@
 //
 // The kernel sends links, addresses and routes in parts. If they change in between, which
 // they do whenever a container starts or ends, entries may be missing, and it sets
-// NLM_F_DUMP_INTR. Every such listing in this module goes through [Consistent].
+// NLM_F_DUMP_INTR. [Consistent] then lists again.
 package dump
