@@ -228,6 +228,11 @@ func verifyAlone(d deployment, allowUnknown bool) *verified {
 	for _, problem := range problemsOf(d, allowUnknown) {
 		v.add(finding{problem.Error(), problem.Warning})
 	}
+	if f, err := unit.Parse(string(d.name), d.local); err == nil {
+		if warning, nameless := f.Nameless(d.name); nameless {
+			v.add(finding{v.File + ": " + warning, true})
+		}
+	}
 	return v
 }
 
