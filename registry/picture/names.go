@@ -18,14 +18,14 @@ import (
 func (p *Picture) Named(called string, units map[unit.Name][]registry.MachineID) []api.Place {
 	var places []api.Place
 	var doubtful []int
-	led, owner := false, ""
+	led, owner, unpublished := false, "", map[unit.Hash]bool{}
 	for name := range units {
 		owner = max(owner, spelling(name, called))
 	}
 	for _, name := range slices.Sorted(maps.Keys(units)) {
 		before := len(places)
 		for _, m := range units[name] {
-			place, ok := p.place(name, m)
+			place, ok := p.place(name, m, unpublished)
 			if !ok {
 				continue
 			}
@@ -42,7 +42,7 @@ func (p *Picture) Named(called string, units map[unit.Name][]registry.MachineID)
 			places = append(places, place)
 		}
 		if _, known := p.View.Get(registry.UnitKey(name)); known && len(places) == before {
-			about := p.aboutCopy(name, "", registry.Record{})
+			about := p.Files.About(p.View, p.fileOfCopy(name, "", registry.Record{}), name)
 			places = append(places, api.Place{Unit: name, Ports: portsAt("", about.ports), LeftOut: "it is on no machine"})
 		}
 	}
@@ -66,49 +66,56 @@ func spelling(name unit.Name, called string) string {
 }
 
 // place describes a service's copy on a machine; false: there is none. The ports of its
-// socket unit count as its own.
-func (p *Picture) place(name unit.Name, m registry.MachineID) (api.Place, bool) {
-	s, about, ok := p.copyOn(name, m)
+// socket unit count as its own. unpublished saves parsing a file for each of its instances.
+func (p *Picture) place(name unit.Name, m registry.MachineID, unpublished map[unit.Hash]bool) (api.Place, bool) {
+	s, file, ok := p.copyOn(name, m)
 	if !ok {
 		return api.Place{}, false
 	}
 	place := api.Place{Unit: name, Machine: m, Hostname: s.Hostname, Address: s.Address, LeftOut: p.notReady(s)}
-	ports := about.ports
-	if socket, listens, ok := p.copyOn(unit.Name(strings.TrimSuffix(string(name), "service")+"socket"), m); ok && len(listens.ports) > 0 {
-		ports, place.Unpublished = slices.Concat(ports, listens.ports), false
-		if s.Active == "inactive" && p.notReady(socket) == "" {
+	ports := p.Files.About(p.View, file, name).ports
+	socket := unit.Name(strings.TrimSuffix(string(name), "service") + "socket")
+	if state, file, ok := p.copyOn(socket, m); ok {
+		listens := p.Files.About(p.View, file, socket).ports
+		ports = slices.Concat(ports, listens)
+		if len(listens) > 0 && s.Active == "inactive" && p.notReady(state) == "" {
 			place.LeftOut = "" // the first connection starts it
 		}
 	}
-	place.Ports = portsAt(s.Address, ports)
+	if place.Ports = portsAt(s.Address, ports); len(ports) == 0 {
+		if _, known := unpublished[file]; !known {
+			text, _ := p.View.Get(registry.FileKey(file))
+			loaded, err := container.Load(name, text.Value)
+			unpublished[file] = err == nil && loaded.File.Unpublished()
+		}
+		place.Unpublished = unpublished[file]
+	}
 	return place, true
 }
 
-// copyOn returns the state of a unit's copy on a machine, and what its file there says.
-func (p *Picture) copyOn(name unit.Name, m registry.MachineID) (api.UnitState, About, bool) {
+// copyOn returns the state of a unit's copy on a machine, and its file there.
+func (p *Picture) copyOn(name unit.Name, m registry.MachineID) (api.UnitState, unit.Hash, bool) {
 	assigned, _ := p.View.Get(registry.AssignmentKey(m, name))
 	observed, _ := p.View.Get(registry.ObservedKey(m, name))
 	s, ok := p.unitState(m, assigned, observed)
 	if !ok {
-		return s, About{}, false
+		return s, "", false
 	}
-	return s, p.aboutCopy(name, s.Hash, assigned), true
+	return s, p.fileOfCopy(name, s.Hash, assigned), true
 }
 
-// aboutCopy is what the file of a unit's copy says. During an update that is not the unit's
-// newest file: it is the one that the machine has loaded, or else the one assigned to it.
-func (p *Picture) aboutCopy(name unit.Name, loaded unit.Hash, assigned registry.Record) About {
-	file := loaded
-	if _, there := p.View.Get(registry.FileKey(file)); !there {
-		a, _ := registry.Decode[registry.Assignment](assigned) // without a record there is no file
-		file = unit.Hash(a.GetFile())
+// fileOfCopy is the file of a unit's copy. During an update that is not the unit's newest
+// file: it is the one that the machine has loaded, or else the one assigned to it.
+func (p *Picture) fileOfCopy(name unit.Name, loaded unit.Hash, assigned registry.Record) unit.Hash {
+	if _, there := p.View.Get(registry.FileKey(loaded)); there {
+		return loaded
 	}
-	if file == "" {
-		rec, _ := p.View.Get(registry.UnitKey(name))
-		u, _ := registry.Decode[registry.Unit](rec)
-		file = unit.Hash(u.GetFile())
+	if a, err := registry.Decode[registry.Assignment](assigned); err == nil && a.GetFile() != "" {
+		return unit.Hash(a.GetFile())
 	}
-	return p.Files.About(p.View, file, name)
+	rec, _ := p.View.Get(registry.UnitKey(name))
+	u, _ := registry.Decode[registry.Unit](rec) // without a record there is no file
+	return unit.Hash(u.GetFile())
 }
 
 // outOfTouch reports whether most machines are silent. Then they are probably running and
