@@ -113,7 +113,10 @@ ExecStart=/bin/sh -c 'sha256sum <$$CREDENTIALS_DIRECTORY/d06; exec sleep infinit
 			t.Errorf("clusterctl %s says what the secret does", strings.Join(args, " "))
 		}
 	}
-	if saved := c.snapshot(); bytes.Contains(saved, []byte(text)) || !bytes.Contains(saved, []byte("secrets/d06")) || bytes.Contains(saved, []byte("secrets/d06/")) {
+	// A key follows its length. The byte after it is a revision, and may look like a slash.
+	const key = "secrets/d06"
+	saved := string(c.snapshot())
+	if rest := strings.Replace(saved, string(rune(len(key)))+key, "", 1); strings.Contains(saved, text) || rest == saved || strings.Contains(rest, key+"/") {
 		t.Error("a snapshot has what the secret says, or nothing of it")
 	}
 	c.refused(5, []string{"d06.service names it"}, "secret", "rm", "d06")
