@@ -69,6 +69,11 @@ type Status struct {
 	Restarts          uint32    // how often it was started again by itself since its last start
 	// For a timer, when it last elapsed, and when it does next.
 	LastTrigger, NextTrigger time.Time
+	// OOMKills is how many of its processes the kernel has killed for lack of memory since its
+	// file was written, the latest at LastOOM. OutOfMemory says that this ended its last run.
+	OOMKills    uint32
+	LastOOM     time.Time
+	OutOfMemory bool
 }
 
 // Loaded says whether the service manager has the unit in memory.

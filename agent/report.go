@@ -77,6 +77,7 @@ func report(name unit.Name, v view, incarnation string) *registry.Observed {
 	}
 	o.Images = v.images
 	o.MainPid, o.Result, o.ExitStatus, o.Restarts = s.MainPID, s.Result, s.ExitStatus, s.Restarts
+	o.OomKills, o.LastOomUnixUs, o.OutOfMemory = s.OOMKills, micros(s.LastOOM), s.OutOfMemory
 	if running(s.Active) {
 		o.Health, o.HealthReason = v.health.Status, v.health.Why
 	}

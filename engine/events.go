@@ -49,6 +49,9 @@ func (x *index) tellStates(before records, arrived []registry.Changes, at time.T
 			last[e.Key] = now
 			delete(x.failing, rest)
 			restarts += restartsBetween(was, now)
+			if reason := killsBetween(was, now); reason != "" {
+				x.tellState(rest, registry.EventOOM, reason)
+			}
 			switch event, reason := becameOf(was, now); event {
 			case "":
 			case registry.EventFailed:
@@ -68,6 +71,24 @@ func restartsBetween(was, now *registry.Observed) uint64 {
 		return uint64(now.Restarts)
 	}
 	return uint64(now.Restarts - was.Restarts)
+}
+
+// killsBetween describes the processes that the kernel killed for lack of memory between two
+// reports; empty if there are none. Of many kills in quick succession only some are logged.
+func killsBetween(was, now *registry.Observed) string {
+	const always, quiet = 10, time.Minute
+	before := was.GetOomKills()
+	if was.GetIncarnation() != now.Incarnation || was.GetFile() != now.File {
+		before = 0
+	}
+	pause := time.Duration(now.LastOomUnixUs-was.GetLastOomUnixUs()) * time.Microsecond
+	switch {
+	case now.OomKills <= before, now.OomKills > always && pause < quiet && !worthTelling(before, now.OomKills):
+		return ""
+	case now.OomKills == 1:
+		return "the kernel killed a process"
+	}
+	return fmt.Sprintf("the kernel killed a process; %d so far", now.OomKills)
 }
 
 // failure is a failure that may be over at once: systemd reports a unit as failed before
@@ -155,6 +176,10 @@ func worthTelling(was, now uint32) bool {
 // endOf says how a unit's program ended.
 func endOf(o *registry.Observed) string {
 	switch {
+	case o.OutOfMemory && (o.Result == "" || o.Result == "success"): // it runs again
+		return "out of memory"
+	case o.OutOfMemory:
+		return o.Result + " (out of memory)"
 	case o.Result == "exit-code" && o.ExitStatus != 0:
 		return fmt.Sprintf("exit status %d", o.ExitStatus)
 	case o.Result == "" || o.Result == "success":

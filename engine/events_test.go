@@ -18,6 +18,8 @@ func TestBecameOf(t *testing.T) {
 		{"another boot", &registry.Observed{Active: "active", Incarnation: "1"}, &registry.Observed{Active: "active", Incarnation: "2"}, "started: "},
 		{"failed", &registry.Observed{Active: "active"}, &registry.Observed{Active: "failed", Result: "exit-code", ExitStatus: 3}, "failed: exit status 3"},
 		{"killed", &registry.Observed{Active: "active"}, &registry.Observed{Active: "failed", Result: "oom-kill"}, "failed: oom-kill"},
+		{"killed for memory", &registry.Observed{Active: "active"}, &registry.Observed{Active: "failed", Result: "signal", OutOfMemory: true}, "failed: signal (out of memory)"},
+		{"restarted after that", &registry.Observed{Active: "active"}, &registry.Observed{Active: "active", Result: "success", Restarts: 1, OutOfMemory: true}, "restarted: out of memory"},
 		{"refused", nil, &registry.Observed{Reason: registry.RefusalReason(registry.RuleNameTaken, "/etc/x")}, "failed: /etc/x"},
 		{"restarted", &registry.Observed{Active: "activating"}, &registry.Observed{Active: "active", Restarts: 1}, "restarted: it had ended"},
 		{"again", &registry.Observed{Restarts: 3}, &registry.Observed{Active: "active", Restarts: 4}, ": "},
@@ -32,5 +34,28 @@ func TestBecameOf(t *testing.T) {
 				t.Errorf("got %q, want %q", event+": "+reason, c.want)
 			}
 		})
+	}
+}
+
+func TestKillsBetween(t *testing.T) {
+	kills := func(n uint32, second int64) *registry.Observed {
+		return &registry.Observed{OomKills: n, LastOomUnixUs: second * 1e6}
+	}
+	for _, c := range []struct {
+		name     string
+		was, now *registry.Observed
+		want     string
+	}{
+		{"none", nil, kills(0, 0), ""},
+		{"the first", nil, kills(1, 1), "the kernel killed a process"},
+		{"counted again by another agent", kills(1, 1), kills(1, 500), ""},
+		{"the third", kills(2, 1), kills(3, 2), "the kernel killed a process; 3 so far"},
+		{"one of many", kills(30, 1), kills(31, 2), ""},
+		{"after a pause", kills(30, 1), kills(31, 100), "the kernel killed a process; 31 so far"},
+		{"in another boot", &registry.Observed{OomKills: 3, Incarnation: "1"}, kills(1, 1), "the kernel killed a process"},
+	} {
+		if got := killsBetween(c.was, c.now); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
 	}
 }

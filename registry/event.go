@@ -20,12 +20,13 @@ const (
 	EventFailed    = "failed"
 	EventRestarted = "restarted" // by itself
 	EventHealth    = "health"
-	EventMachine   = "machine" // state says how it is from then on
-	EventLeader    = "leader"  // a machine's engine leads
+	EventOOM       = "out-of-memory" // the kernel killed one of its processes
+	EventMachine   = "machine"       // state says how it is from then on
+	EventLeader    = "leader"        // a machine's engine leads
 )
 
 // Events are all kinds of events.
 func Events() []string {
 	return []string{EventChange, EventPlaced, EventMoved, EventTakenOff, EventPending, EventUpdated, EventSettled, EventTakenBack,
-		EventDestroyed, EventStarted, EventStopped, EventFailed, EventRestarted, EventHealth, EventMachine, EventLeader}
+		EventDestroyed, EventStarted, EventStopped, EventFailed, EventRestarted, EventHealth, EventOOM, EventMachine, EventLeader}
 }

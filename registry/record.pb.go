@@ -1733,6 +1733,9 @@ type Observed struct {
 	LastTriggerUnixUs int64                  `protobuf:"varint,20,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                       // of a timer: systemd's LastTriggerUSec
 	NextTriggerUnixUs int64                  `protobuf:"varint,21,opt,name=next_trigger_unix_us,json=nextTriggerUnixUs,proto3" json:"next_trigger_unix_us,omitempty"`                       // of a timer: when it elapses next
 	Timer             *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                             // absent from an older machine, and for a timer that is on each machine
+	OomKills          uint32                 `protobuf:"varint,23,opt,name=oom_kills,json=oomKills,proto3" json:"oom_kills,omitempty"`                                                      // processes that the kernel killed for lack of memory, since its file was written
+	LastOomUnixUs     int64                  `protobuf:"varint,24,opt,name=last_oom_unix_us,json=lastOomUnixUs,proto3" json:"last_oom_unix_us,omitempty"`                                   // when the latest of them was noticed
+	OutOfMemory       bool                   `protobuf:"varint,25,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`                                           // such a kill ended the last run that has ended
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1919,6 +1922,27 @@ func (x *Observed) GetTimer() *TimerState {
 		return x.Timer
 	}
 	return nil
+}
+
+func (x *Observed) GetOomKills() uint32 {
+	if x != nil {
+		return x.OomKills
+	}
+	return 0
+}
+
+func (x *Observed) GetLastOomUnixUs() int64 {
+	if x != nil {
+		return x.LastOomUnixUs
+	}
+	return 0
+}
+
+func (x *Observed) GetOutOfMemory() bool {
+	if x != nil {
+		return x.OutOfMemory
+	}
+	return false
 }
 
 // Volume is kept under volumes/<machine>/<name>, written by the machine that has it. A name
@@ -2914,7 +2938,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x93\x06\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xfd\x06\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -2941,7 +2965,10 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x06images\x18\x13 \x03(\v2'.clusterd.registry.Observed.ImagesEntryR\x06images\x12/\n" +
 	"\x14last_trigger_unix_us\x18\x14 \x01(\x03R\x11lastTriggerUnixUs\x12/\n" +
 	"\x14next_trigger_unix_us\x18\x15 \x01(\x03R\x11nextTriggerUnixUs\x123\n" +
-	"\x05timer\x18\x16 \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x1a9\n" +
+	"\x05timer\x18\x16 \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x12\x1b\n" +
+	"\toom_kills\x18\x17 \x01(\rR\boomKills\x12'\n" +
+	"\x10last_oom_unix_us\x18\x18 \x01(\x03R\rlastOomUnixUs\x12\"\n" +
+	"\rout_of_memory\x18\x19 \x01(\bR\voutOfMemory\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x01\n" +

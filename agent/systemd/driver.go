@@ -18,6 +18,7 @@ import (
 	godbus "github.com/godbus/dbus/v5"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/runtime/oom"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -75,6 +76,7 @@ var _ agent.Manager = (*Driver)(nil)
 // tracked is a unit whose signals are listened to.
 type tracked struct {
 	status  agent.Status
+	kills   oom.Count
 	signals uint64        // how many came
 	changed chan struct{} // closed and replaced with each
 }
@@ -174,9 +176,11 @@ func (d *Driver) Do(ctx context.Context, s agent.Action) error {
 	}
 	switch s.Verb {
 	case agent.Write:
+		d.forgetKills(s.Unit)
 		links := d.wantedLinks(s.Unit, s.WantedBy, s.RequiredBy)
 		return d.changeLinks(ctx, b, s.Unit, links, func(had []link) error { return d.write(s, had, links) })
 	case agent.Remove:
+		d.forgetKills(s.Unit)
 		return d.changeLinks(ctx, b, s.Unit, nil, func(had []link) error { return d.remove(s.Unit, had) })
 	case agent.Stop:
 		return d.stop(ctx, b, s)

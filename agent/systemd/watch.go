@@ -3,6 +3,7 @@ package systemd
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/godbus/dbus/v5"
@@ -42,7 +43,7 @@ func (d *Driver) Observe(ctx context.Context, units []unit.Name) (map[unit.Name]
 		s := d.files(u)
 		d.mu.Lock()
 		if t := d.tracked[u]; t != nil {
-			s.Status = t.status
+			s.Status = t.reported()
 		}
 		d.mu.Unlock()
 		states[u] = s
@@ -91,6 +92,7 @@ func (d *Driver) take(units []unit.Name, seen map[unit.Name]uint64, answer map[u
 			again = append(again, u)
 		case t.status != answer[u]:
 			t.status = answer[u]
+			t.countKills(u)
 			d.tell(u)
 		}
 	}
@@ -321,7 +323,10 @@ func (d *Driver) update(u unit.Name, change func(*agent.Status)) {
 	if t == nil {
 		return
 	}
-	change(&t.status)
+	before := t.status.Sub
+	if change(&t.status); t.status.Sub != before {
+		t.countKills(u)
+	}
 	t.signals++
 	t.wake()
 	d.tell(u)
@@ -357,6 +362,11 @@ func (d *Driver) changes(u unit.Name) <-chan struct{} {
 
 // Watch implements agent.Manager.
 func (d *Driver) Watch(ctx context.Context, changed func(unit.Name, agent.Status)) error {
+	var counting sync.WaitGroup
+	defer counting.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	counting.Go(func() { d.watchKills(ctx) })
 	var last *bus
 	for ctx.Err() == nil {
 		b, err := d.connected(ctx)
@@ -387,7 +397,7 @@ func (d *Driver) follow(ctx context.Context, b *bus, changed func(unit.Name, age
 		d.mu.Lock()
 		for u := range d.untold {
 			if t := d.tracked[u]; t != nil {
-				news[u] = t.status
+				news[u] = t.reported()
 			}
 		}
 		clear(d.untold)

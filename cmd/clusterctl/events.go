@@ -260,7 +260,7 @@ func (a *eventsAbout) line(e event) []byte {
 		return append(text, '\n')
 	}
 	subject, text := a.sentence(e)
-	colour := map[string]string{registry.EventFailed: red, registry.EventTakenBack: red, registry.EventPending: orange, registry.EventRestarted: orange}[e.Event]
+	colour := map[string]string{registry.EventFailed: red, registry.EventTakenBack: red, registry.EventPending: orange, registry.EventRestarted: orange, registry.EventOOM: orange}[e.Event]
 	if strings.HasPrefix(text, "is dead") || strings.HasPrefix(text, "unhealthy") {
 		colour = red
 	}
@@ -302,7 +302,7 @@ func fold(text string, first, width, indent int) string {
 var eventVerbs = map[string]string{
 	registry.EventPlaced: "placed on %s", registry.EventTakenOff: "taken off %s", registry.EventUpdated: "updated on %s",
 	registry.EventStarted: "started on %s", registry.EventStopped: "stopped on %s", registry.EventFailed: "failed on %s",
-	registry.EventRestarted: "restarted by itself on %s", registry.EventHealth: "on %s",
+	registry.EventRestarted: "restarted by itself on %s", registry.EventHealth: "on %s", registry.EventOOM: "out of memory on %s",
 	registry.EventSettled: "new version is well", registry.EventTakenBack: "new version taken back", registry.EventPending: "pending",
 	registry.EventDestroyed: "destroyed", registry.EventLeader: "leads the cluster",
 }
