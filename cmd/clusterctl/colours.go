@@ -1,5 +1,7 @@
 package main
 
+import "github.com/clusterd/clusterd/cmd/escape"
+
 // colours says whether to print in colour, which only terminals get. See
 // https://no-color.org.
 type colours bool
@@ -22,5 +24,5 @@ func (c colours) in(colour, text string) string {
 	if !c || colour == "" || text == "" {
 		return text
 	}
-	return own(colour) + text + own(plain)
+	return escape.Own(colour) + text + escape.Own(plain)
 }

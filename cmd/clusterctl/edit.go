@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/beside"
@@ -92,7 +93,7 @@ func (p *program) editText(ctx context.Context, name unit.Name, text []byte) (fi
 		return file, nil, usageError("there is no editor; name one in EDITOR")
 	}
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", editor+` "$1"`, "sh", file) // it may have flags
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, unescaped(p.stdout), unescaped(p.stderr)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, escape.Bypass(p.stdout), escape.Bypass(p.stderr)
 	if err := cmd.Run(); err != nil {
 		return file, nil, fmt.Errorf("%s: %w; nothing was changed", editor, err)
 	}

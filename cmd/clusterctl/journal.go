@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -197,7 +198,7 @@ func (p *program) whileRead(ctx context.Context, ask func(context.Context, *api.
 
 // whenLeft calls do once nobody reads standard output any more.
 func (p *program) whenLeft(do func()) {
-	out, ok := unescaped(p.stdout).(*os.File)
+	out, ok := escape.Bypass(p.stdout).(*os.File)
 	if !ok {
 		return
 	}

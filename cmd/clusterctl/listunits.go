@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -286,5 +287,5 @@ func (p *program) redraw(text string) {
 		more := len(lines) - height + 2
 		lines = append(lines[:height-2], fmt.Sprintf("and %d more", more))
 	}
-	fmt.Fprint(p.stdout, own("\x1b[H")+strings.Join(lines, own("\x1b[K\n"))+own("\x1b[K\n\x1b[J"))
+	fmt.Fprint(p.stdout, escape.Own("\x1b[H")+strings.Join(lines, escape.Own("\x1b[K\n"))+escape.Own("\x1b[K\n\x1b[J"))
 }

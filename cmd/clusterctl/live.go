@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"golang.org/x/term"
+
+	"github.com/clusterd/clusterd/cmd/escape"
 )
 
 // live is some lines on a terminal that are written again and again. Elsewhere it
@@ -34,7 +36,7 @@ func terminalOf(w io.Writer) *os.File {
 	if s, ok := w.(*screen); ok {
 		w = s.of
 	}
-	if file, ok := unescaped(w).(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+	if file, ok := escape.Bypass(w).(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		return file
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -18,9 +19,9 @@ func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 func run(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := interruptible(stderr)
 	defer stop()
-	results, messages := &escaper{to: stdout}, &escaper{to: stderr}
-	defer results.flush()
-	defer messages.flush()
+	results, messages := escape.To(stdout), escape.To(stderr)
+	defer results.Flush()
+	defer messages.Flush()
 	p := &program{args: args, stdout: results, stderr: messages, getenv: os.Getenv}
 	defer p.closeSaved()
 	root := newRoot(p)

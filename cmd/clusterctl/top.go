@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -107,8 +108,8 @@ it was started.`,
 
 // watchTop writes the screen again and again.
 func (p *program) watchTop(ctx context.Context, t *measuring, flags *tableFlags) error {
-	fmt.Fprint(p.stdout, own("\x1b[?1049h\x1b[?25l")) // another screen, without a cursor
-	defer fmt.Fprint(p.stdout, own("\x1b[?25h\x1b[?1049l"))
+	fmt.Fprint(p.stdout, escape.Own("\x1b[?1049h\x1b[?25l")) // another screen, without a cursor
+	defer fmt.Fprint(p.stdout, escape.Own("\x1b[?25h\x1b[?1049l"))
 	for pauseFor := topOnce; ; pauseFor = topEach {
 		err := t.measure(ctx, pauseFor)
 		if ctx.Err() != nil {
@@ -131,7 +132,7 @@ func (p *program) watchTop(ctx context.Context, t *measuring, flags *tableFlags)
 				return err
 			}
 		}
-		fmt.Fprint(p.stdout, own("\x1b[H")+screenful(text.String())+own("\x1b[J"))
+		fmt.Fprint(p.stdout, escape.Own("\x1b[H")+screenful(text.String())+escape.Own("\x1b[J"))
 	}
 }
 
@@ -149,7 +150,7 @@ func screenful(text string) string {
 		if runes := []rune(line); len(runes) > width {
 			line = string(runes[:width-1]) + "…"
 		}
-		lines[i] = line + own("\x1b[K")
+		lines[i] = line + escape.Own("\x1b[K")
 	}
 	return strings.Join(lines, "\r\n")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
+	"github.com/clusterd/clusterd/cmd/escape"
 )
 
 // load brings in the images of an archive.
@@ -91,7 +92,7 @@ func (t *tool) save(ctx context.Context, args []string) error {
 	if form != image.DockerArchive && form != image.OCIArchive {
 		return usageError{fmt.Errorf("save: --format=%s: there are %s and %s", *format, image.DockerArchive, image.OCIArchive)}
 	}
-	out, isFile := t.stdout.to.(*os.File)
+	out, isFile := escape.Bypass(t.stdout.to).(*os.File)
 	if *file == "" && isFile && term.IsTerminal(int(out.Fd())) {
 		return usageError{errors.New("save: an archive can't be written to a terminal: write it with -o FILE, or redirect it")}
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/cmd/release"
 )
 
@@ -42,7 +43,7 @@ type tool struct {
 
 // run is the program without its process. args begins with the program's name.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	printed := &results{to: stdout}
+	printed := &results{to: escape.OnTerminal(stdout)}
 	t := &tool{name: calledAs(args[0]), stdin: stdin, stdout: printed, stderr: stderr}
 	err := t.dispatch(ctx, args[1:])
 	if (err == nil || errors.Is(err, flag.ErrHelp)) && printed.err != nil {

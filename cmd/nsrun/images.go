@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/extend"
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/cmd/escape"
 )
 
 // image finds the image to run; one that isn't here is pulled, as docker does. What
@@ -126,7 +127,7 @@ func (a *app) pull(o *runOptions, quiet bool) (name string, err error) {
 	var out bytes.Buffer
 	cmd := exec.Command(program, append(args, o.spec.Image)...)
 	cmd.Args[0] = a.name
-	cmd.Stdout, cmd.Stderr = a.stderr, a.stderr
+	cmd.Stdout, cmd.Stderr = escape.Bypass(a.stderr), escape.Bypass(a.stderr)
 	if quiet || o.quiet {
 		cmd.Args = append(cmd.Args, "--quiet")
 		cmd.Stdout = &out

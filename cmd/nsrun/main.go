@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/unit/pasted"
 )
 
@@ -70,7 +71,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "nsrun: a container has only a link of the kernel's to the machine's nsrun as its program; give it a program of its own")
 		return runtime.ExitNotExecutable
 	}
-	a := &app{name: "nsrun", stdout: &results{to: stdout}, stderr: stderr}
+	a := &app{name: "nsrun", stdout: &results{to: escape.OnTerminal(stdout)}, stderr: escape.To(stderr)}
 	homeless := a.open()
 	if filepath.Base(args[0]) == "docker" {
 		a.name = "docker"

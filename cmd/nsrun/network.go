@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/unit/publish"
 )
 
@@ -334,7 +335,7 @@ func (a *app) tidyNetwork() {
 	program, e := sibling(networkProgram)
 	if err = errors.Join(err, e); err == nil {
 		tidy := exec.Command(program, "reconcile", "--run", network.RunDir)
-		tidy.Stderr = a.stderr
+		tidy.Stderr = escape.Bypass(a.stderr)
 		err = tidy.Run()
 	}
 	if err != nil {

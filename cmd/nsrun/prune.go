@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/cmd/escape"
 )
 
 // pruneOptions is what the flags of the prune verbs say.
@@ -235,7 +236,7 @@ func (a *app) pruneSystem(args []string) error {
 	fmt.Fprintf(a.stdout, "Containers and volumes: %s\nImages:\n", size(bytes))
 	cmd := exec.Command(program, images...)
 	cmd.Args[0] = a.name
-	cmd.Stdout, cmd.Stderr = a.stdout, a.stderr
+	cmd.Stdout, cmd.Stderr = a.stdout, escape.Bypass(a.stderr)
 	return errors.Join(err, cmd.Run())
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/cmd/release"
 )
 
@@ -277,6 +278,12 @@ func (a *app) logs(args []string) error {
 		query = append(query, "_SYSTEMD_INVOCATION_ID="+c.Invocation)
 	} else {
 		query = append(query, "--unit="+c.Unit)
+	}
+	if _, onTerminal := a.stdout.to.(*escape.Writer); onTerminal { // journalctl passes escape sequences on
+		journalctl := exec.Command(program, query[1:]...)
+		journalctl.Stdout, journalctl.Stderr = a.stdout, a.stderr
+		journalctl.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+		return journalctl.Run()
 	}
 	return fmt.Errorf("run %s: %w", program, syscall.Exec(program, query, os.Environ()))
 }

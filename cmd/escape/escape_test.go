@@ -1,4 +1,4 @@
-package main
+package escape
 
 import (
 	"encoding/json"
@@ -8,24 +8,25 @@ import (
 	"unicode/utf8"
 )
 
-// escaped sends a text through an escaper, in writes of a size.
+// escaped sends a text through a Writer, in writes of a size.
 func escaped(text string, size int) string {
 	var out strings.Builder
-	e := &escaper{to: &out}
+	e := To(&out)
 	for ; len(text) > size; text = text[size:] {
 		_, _ = e.Write([]byte(text[:size]))
 	}
 	_, _ = e.Write([]byte(text))
-	e.flush()
+	e.Flush()
 	return out.String()
 }
 
-func TestEscaper(t *testing.T) {
+func TestWriter(t *testing.T) {
+	const bold, plain = "\x1b[1m", "\x1b[0m"
 	for _, tt := range []struct{ name, text, want string }{
 		{"plain text passes", "● café\tb\r\n\ufffd\n", "● café\tb\r\n\ufffd\n"},
 		{"a window title", "\x1b]0;title\a", `\x1b]0;title\x07`},
-		{"a colour that clusterctl uses, too", bold + "x" + plain, `\x1b[1mx\x1b[0m`},
-		{"clusterctl's own colour around a user's", colours(true).in(red, "\x1b[2J"), red + `\x1b[2J` + plain},
+		{"a colour that the program uses, too", bold + "x" + plain, `\x1b[1mx\x1b[0m`},
+		{"the program's own colour around a user's", Own(bold) + "\x1b[2J" + Own(plain), bold + `\x1b[2J` + plain},
 		{"a line that overwrites itself", "bad\rgood\b\r", `bad\x0dgood\x08\x0d`},
 		{"C1 controls and DEL", "\u009b2J\x7f", `\u009b2J\u007f`},
 		{"C1 controls as single bytes", "\x9b2J\xff", `\x9b2J\xff`},
@@ -39,7 +40,7 @@ func TestEscaper(t *testing.T) {
 	}
 }
 
-func FuzzEscaper(f *testing.F) {
+func FuzzWriter(f *testing.F) {
 	f.Add("\x1b[2J\u009b\x7f\r\n\xff", 3)
 	f.Fuzz(func(t *testing.T, text string, size int) {
 		got := escaped(text, max(size, 1))
