@@ -25,7 +25,11 @@ func (d *Driver) Order(ctx context.Context, u unit.Name, o api.Order, w io.Write
 	if o.Whom != "" {
 		args = append(args, "--kill-who="+o.Whom) // newer versions accept this, too
 	}
-	exit, err = d.tool(ctx, w, "systemctl", append(args, "--", string(u))...)
+	args = append(args, "--", string(u))
+	for _, other := range o.Also {
+		args = append(args, string(other))
+	}
+	exit, err = d.tool(ctx, w, "systemctl", args...)
 	if err != nil && exit == 0 {
 		return 1, fmt.Errorf("%s %s: %w", o.Verb, u, err)
 	}

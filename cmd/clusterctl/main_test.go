@@ -69,6 +69,7 @@ func TestScripts(t *testing.T) {
 			"takeback": takeBack,
 			"push":     push,
 			"oldfleet": oldFleet,
+			"run":      runInstances,
 		},
 	})
 }
@@ -204,6 +205,9 @@ func (local) Order(_ context.Context, name unit.Name, o api.Order, w io.Writer) 
 		fmt.Fprintf(w, "CanReload=%s\n", map[bool]string{true: "yes", false: "no"}[name == "web.service"])
 	case o.Verb == "show":
 		fmt.Fprintf(w, "Id=%s\nMainPID=17\n", name)
+		for _, other := range o.Also {
+			fmt.Fprintf(w, "\nId=%s\nMainPID=17\n", other)
+		}
 	case o.Verb == "reload" && name != "web.service":
 		fmt.Fprintf(w, "Failed to reload %s: Job type reload is not applicable\n", name)
 		return 1, nil

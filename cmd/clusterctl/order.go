@@ -256,23 +256,37 @@ func (p *program) look(cmd *cobra.Command, args []string, machine string, o api.
 	if err != nil {
 		return err
 	}
+	var texts map[target]string
+	if o.Verb == "show" {
+		texts = showTogether(cmd.Context(), client, all, o)
+	}
 	for i, t := range all {
-		var said strings.Builder
-		exit, err := client.Order(cmd.Context(), t.Name, t.machine, o, &said)
-		if err == nil && exit != 0 {
-			err = failure(api.ExitFailed, "%s", strings.TrimSpace(said.String()))
-		}
-		if err != nil {
-			return fmt.Errorf("%s %s: %w", o.Verb, t, err)
-		}
-		if i > 0 {
-			fmt.Fprintln(p.stdout)
-		}
-		for line := range strings.Lines(said.String()) {
-			if _, err := io.WriteString(p.stdout, form(line)); err != nil {
-				return err
+		text, known := texts[t]
+		if !known {
+			if text, err = lookAt(cmd.Context(), client, t, o); err != nil {
+				return fmt.Errorf("%s %s: %w", o.Verb, t, err)
 			}
+		}
+		var out strings.Builder
+		if i > 0 {
+			out.WriteString("\n")
+		}
+		for line := range strings.Lines(text) {
+			out.WriteString(form(line))
+		}
+		if _, err := io.WriteString(p.stdout, out.String()); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// lookAt returns what systemctl says of one unit.
+func lookAt(ctx context.Context, client *api.Client, t target, o api.Order) (string, error) {
+	var said strings.Builder
+	exit, err := client.Order(ctx, t.Name, t.machine, o, &said)
+	if err == nil && exit != 0 {
+		err = failure(api.ExitFailed, "%s", strings.TrimSpace(said.String()))
+	}
+	return said.String(), err
 }

@@ -59,10 +59,7 @@ func newCat(p *program) *cobra.Command {
 // elsewhere is the status of a unit that no machine has reported.
 func elsewhere(u api.Unit) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "○ %s", u.Name)
-	if u.Description != "" {
-		fmt.Fprintf(&b, " - %s", u.Description)
-	}
+	b.WriteString("○ " + titleOf(u))
 	if slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Active == api.Unknown }) {
 		fmt.Fprintf(&b, "\n     Loaded: unknown (target %s)\n     Active: unknown (nothing is heard of its machine)\n", u.Target)
 	} else {

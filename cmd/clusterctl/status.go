@@ -24,6 +24,9 @@ const statusHelp = `Show the state of units and machines: what systemd says, the
 what to type next if something is wrong. Without an argument, show the whole cluster on
 one screen.
 
+If a pattern matches more than 30 units, only those with a problem get all of that, and
+the others just their state. --full and --lines show everything of every unit.
+
 The exit code is 3 if a unit is not active, or a machine can't be reached.`
 
 func newStatus(p *program) *cobra.Command {
@@ -38,7 +41,7 @@ func newStatus(p *program) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&machine, "machine", "", "units only on this machine: its id, the beginning of it, or its host name")
 	cmd.Flags().IntVarP(&lines, "lines", "n", 10, "how many of a unit's last lines to show")
-	full := cmd.Flags().BoolP("full", "l", false, "cut no line, not even on a terminal")
+	full := cmd.Flags().BoolP("full", "l", false, "cut no line, not even on a terminal, and shorten no unit")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if lines < 0 {
 			return usageError("status: --lines=%d: write 0 or more", lines)
@@ -103,13 +106,17 @@ func (s *statusOf) show(ctx context.Context, arg string) error {
 	if err != nil {
 		return err
 	}
-	for _, u := range units {
+	brief, shortened := s.chooseBrief(units)
+	for i, u := range units {
 		if !s.next(string(u.Name)) {
 			continue
 		}
-		if err := s.showUnit(ctx, u); err != nil {
+		if err := s.showUnit(ctx, u, brief[i]); err != nil {
 			return fmt.Errorf("status %s: %w", u.Name, err)
 		}
+	}
+	if shortened > 0 {
+		s.note("clusterctl: note: %s shown without details and logs; to see those, name a unit, or add --full", counted(shortened, "unit is", "units are"))
 	}
 	return nil
 }
@@ -128,15 +135,24 @@ func (s *statusOf) next(name string) bool {
 	return true
 }
 
-// showUnit shows one unit. One that is on no machine has no systemd to ask.
-func (s *statusOf) showUnit(ctx context.Context, u api.Unit) error {
+// showUnit shows one unit. One that is on no machine has no systemd to ask, and with
+// brief no machine is asked.
+func (s *statusOf) showUnit(ctx context.Context, u api.Unit, brief bool) error {
 	on := func(at api.UnitState) bool { return at.Reported && (s.machine == "" || at.Machine == s.machine) }
 	if u.Behind {
 		template, _ := u.Name.Template()
 		defer s.note("clusterctl: note: %s has an earlier text of %s; to give it the new one: clusterctl restart %s", u.Name, template, u.Name)
 	}
 	exit := api.ExitInactive
-	if slices.ContainsFunc(u.States, on) {
+	reported := slices.DeleteFunc(slices.Clone(u.States), func(at api.UnitState) bool { return !on(at) })
+	switch {
+	case len(reported) == 0:
+		fmt.Fprint(s.stdout, elsewhere(u))
+	case brief:
+		var text string
+		text, exit = fromRecords(u, reported)
+		s.print(u, text)
+	default:
 		var text bytes.Buffer
 		var err error
 		exit, err = s.client.Status(ctx, u.Name, s.machine, &text)
@@ -145,17 +161,17 @@ func (s *statusOf) showUnit(ctx context.Context, u api.Unit) error {
 		}
 		if api.ExitCode(err) == api.ExitNoAnswer && text.Len() == 0 {
 			fmt.Fprintf(s.stderr, "clusterctl: note: %v\n", err)
-			text.WriteString(lastHeard(u, u.States[slices.IndexFunc(u.States, on)]))
+			text.WriteString(lastHeard(u, reported[0]))
 			exit, err = api.ExitNoAnswer, nil
 		}
 		if s.print(u, text.String()); err != nil {
 			return err
 		}
-	} else {
-		fmt.Fprint(s.stdout, elsewhere(u))
 	}
 	s.exit = cmp.Or(s.exit, exit)
-	s.lastEvents(ctx, string(u.Name))
+	if !brief {
+		s.lastEvents(ctx, string(u.Name))
+	}
 	if t, ok := troubleOf(u, time.Now()); ok {
 		s.printNext(t)
 	}
@@ -165,11 +181,7 @@ func (s *statusOf) showUnit(ctx context.Context, u api.Unit) error {
 // lastHeard is what the cluster knows about a unit whose machine can't be asked, as
 // systemctl would say it.
 func lastHeard(u api.Unit, s api.UnitState) string {
-	name := string(u.Name)
-	if u.Description != "" {
-		name += " - " + u.Description
-	}
-	return fmt.Sprintf("● %s\n     Active: %s (%s) when %s was last heard\n", name, s.Active, s.Sub, calledOn(&s))
+	return fmt.Sprintf("● %s\n     Active: %s (%s) when %s was last heard\n", titleOf(u), s.Active, s.Sub, calledOn(&s))
 }
 
 // otherLines prints the requested number of journal lines after systemctl's output, in

@@ -64,6 +64,15 @@ func (c *Client) Close() {
 	}
 }
 
+// CallsAtOnce is how many calls are worth making side by side. Over ssh that is one, because each
+// further connection is a login, which may ask for a password.
+func (c *Client) CallsAtOnce() int {
+	if slices.ContainsFunc(c.endpoints, func(e endpoint) bool { return strings.HasPrefix(e.name, "ssh://") }) {
+		return 1
+	}
+	return 4
+}
+
 // Version returns the version of the clusterd that answers.
 func (c *Client) Version(ctx context.Context) (Version, error) {
 	return call[Version](ctx, c, http.MethodGet, "/version", nil)

@@ -17,7 +17,13 @@ type Order struct {
 	Properties []string `json:"properties,omitempty"` // of show; empty: all
 	Signal     string   `json:"signal,omitempty"`     // of kill; empty: SIGTERM
 	Whom       string   `json:"whom,omitempty"`       // of kill: main, control or all; empty: all
+	// Also are further units of the same machine for show, which prints an empty line before
+	// each. An older clusterd ignores them.
+	Also []unit.Name `json:"also,omitempty"`
 }
+
+// OrderUnitsMax is how many units one order may be about.
+const OrderUnitsMax = 100
 
 // Looks reports whether the order is read-only.
 func (o Order) Looks() bool { return o.Verb == "show" || o.Verb == "list-dependencies" }
@@ -26,6 +32,14 @@ func (o Order) Looks() bool { return o.Verb == "show" || o.Verb == "list-depende
 func (o Order) Check() error {
 	if !o.Looks() && !slices.Contains([]string{"kill", "reload", "reset-failed", "freeze", "thaw"}, o.Verb) {
 		return BadRequest("%q is not one of systemctl's verbs that can be passed on", o.Verb)
+	}
+	if len(o.Also) > 0 && o.Verb != "show" || len(o.Also) >= OrderUnitsMax {
+		return BadRequest("%s of %d units: only show takes several, and at most %d", o.Verb, len(o.Also)+1, OrderUnitsMax)
+	}
+	for _, name := range o.Also {
+		if full, err := unit.ParseName(string(name)); err != nil || full != name {
+			return BadRequest("%s: %q is not the full name of a unit", o.Verb, name)
+		}
 	}
 	return nil
 }

@@ -60,6 +60,11 @@ func unitOrder(looks bool) func(*Server, *Control, http.ResponseWriter, *http.Re
 		if err != nil {
 			return err
 		}
+		for _, other := range o.Also { // the machine's own units are not the caller's business
+			if _, there := c.Copy.Get(registry.ObservedKey(m, other)); !there {
+				return api.NotFound("%s %s: it is not on machine %s", o.Verb, other, m.Short())
+			}
+		}
 		if !looks {
 			about := []any{"unit", u, "machine", m, "verb", o.Verb}
 			if o.Signal != "" {
