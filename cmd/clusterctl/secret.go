@@ -221,7 +221,7 @@ func newSecretList(p *program) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("secret list: %w", err)
 		}
-		if err := printList(p.stdout, flags, secretColumns, list.Secrets, list.Secrets); err != nil {
+		if err := printList(p.stdout, flags.forTerminal(cmd, p.stdout, "", "who"), secretColumns, list.Secrets, list.Secrets); err != nil {
 			return err
 		}
 		return p.age(list.Stale)

@@ -127,10 +127,14 @@ func printNames[T any](w io.Writer, name column[T], rows []T) error {
 
 // sentences are the columns that a terminal cuts when lines are too long for it; names
 // and numbers are never cut.
-var sentences = []string{"sub", "health", "desc", "state", "why", "answered", "changed", "metadata"}
+var sentences = []string{"sub", "health", "desc", "state", "why", "answered", "changed", "metadata", "units", "used", "who"}
+
+// wrapping are the sentences whose cells go on in further lines before they are cut.
+var wrapping = []string{"sub", "health", "units", "used"}
 
 const (
 	sentenceMin = 12 // the fewest characters that are left of one
+	wrapMax     = 3  // lines of one cell
 	gap         = 2  // between columns
 )
 
@@ -165,22 +169,55 @@ func printTable[T any](w io.Writer, t *tableFlags, shown []column[T], rows []T) 
 	}
 	var text strings.Builder
 	for n, line := range lines {
-		var out strings.Builder
-		for i, cell := range line {
-			cell = cutTo(cell, widths[i])
-			out.WriteString(cell)
-			if i < len(line)-1 {
-				out.WriteString(strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)+gap))
-			}
-		}
 		colour := ""
 		if t.colour != nil && n >= legend {
 			colour = t.colour(n - legend)
 		}
-		fmt.Fprintln(&text, colours(colour != "").in(colour, out.String()))
+		for _, out := range rowLines(line, namesOf(shown), widths) {
+			fmt.Fprintln(&text, colours(colour != "").in(colour, out))
+		}
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// rowLines lays out the cells of one row. It has one line, unless a cell wraps.
+func rowLines(row, names []string, widths []int) (lines []string) {
+	row = slices.Clone(row)
+	for more := true; more; {
+		var out strings.Builder
+		more = false
+		for i, cell := range row {
+			row[i] = ""
+			if slices.Contains(wrapping, names[i]) && len(lines)+1 < wrapMax {
+				cell, row[i] = breakAt(cell, widths[i])
+				more = more || row[i] != ""
+			}
+			cell = cutTo(cell, widths[i])
+			out.WriteString(cell)
+			if i < len(row)-1 {
+				out.WriteString(strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)+gap))
+			}
+		}
+		if len(lines) == 0 {
+			lines = append(lines, out.String())
+		} else {
+			lines = append(lines, strings.TrimRight(out.String(), " "))
+		}
+	}
+	return lines
+}
+
+// breakAt splits a text so that its first part fits a width, after a space or a comma if it can.
+func breakAt(text string, width int) (first, rest string) {
+	if utf8.RuneCountInString(text) <= width {
+		return text, ""
+	}
+	first = string([]rune(text)[:width])
+	if i := strings.LastIndexAny(first, " ,"); i > 0 && text[len(first)] != ' ' {
+		first = first[:i+1]
+	}
+	return strings.TrimRight(first, " "), strings.TrimLeft(text[len(first):], " ")
 }
 
 // widthOf is how many characters a line of a terminal has; 0 if w is not a terminal.

@@ -63,3 +63,19 @@ func TestFitMoment(t *testing.T) {
 		}
 	}
 }
+
+func TestRowsWrapWithinTheirColumn(t *testing.T) {
+	for _, tt := range []struct{ name, cell, want string }{
+		{"sub", "running", "a  running       b"},
+		{"sub", "dead (finished)", "a  dead          b\n   (finished)"},
+		{"sub", "failed (exit-code, status 3)", "a  failed        b\n   (exit-code,\n   status 3)"},
+		{"units", "a.service,b.service,c.service,d.service", "a  a.service,    b\n   b.service,\n   c.service,d…"},
+		{"units", "a-very-long-name.service", "a  a-very-long-  b\n   name.service"},
+		{"desc", "a description is cut", "a  a descripti…  b"},
+	} {
+		got := strings.Join(rowLines([]string{"a", tt.cell, "b"}, []string{"unit", tt.name, "hash"}, []int{1, 12, 1}), "\n")
+		if got != tt.want {
+			t.Errorf("got\n%s\nwant\n%s", got, tt.want)
+		}
+	}
+}
