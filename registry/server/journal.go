@@ -33,11 +33,22 @@ const (
 	searchPatience  = time.Minute
 	searchSilence   = time.Second // before the reader is told what takes so long
 	partMin         = 20          // the fewest entries that a machine is asked for
-	// lastBytesMax limits the memory for the last lines, which arrive newest first.
-	lastBytesMax = 128 << 20
+	// lastBytesMax limits the memory for the last lines, which arrive newest first. If they
+	// are more, the journals are read a second time, forwards.
+	lastBytesMax = 8 << 20
+	// allLines is a number of lines from which on all are meant. journalctl takes no more.
+	allLines = 1 << 30
 )
 
 const jsonLines = "application/x-ndjson"
+
+// linesOrAll is a number of lines as journalctl takes it; -1 is all.
+func linesOrAll(n int) int {
+	if n >= allLines {
+		return -1
+	}
+	return n
+}
 
 // localEntries answers for this machine's journal.
 func (s *Server) localEntries(w http.ResponseWriter, r *http.Request) error {
@@ -88,6 +99,7 @@ func (s *Server) readJournals(c *Control, w http.ResponseWriter, r *http.Request
 	if len(request.Units) == 0 {
 		return api.BadRequest("journal: no unit given")
 	}
+	request.Lines = linesOrAll(request.Lines)
 	q := &journalQuery{server: s, control: c, JournalRequest: request, now: s.Now(), last: map[registry.MachineID]string{}, told: map[registry.MachineID]bool{}}
 	maps.Copy(q.last, request.After)
 	view, _, err := c.recentView(r.Context())
@@ -236,27 +248,61 @@ func (q *journalQuery) past(ctx context.Context, p *picture.Picture, places map[
 	if len(dead) > 0 {
 		q.note("the lines of dead machines are missing: %s", strings.Join(dead, ", "))
 	}
-	var newest [][]byte
-	size := 0
-	for e := range merged(journals, newestFirst) {
-		found = true
-		if newestFirst && len(newest) >= q.Lines {
-			break
-		} else if newestFirst {
-			newest = append(newest, e.JSON)
-			if size += len(e.JSON); size > lastBytesMax {
-				return true, api.BadRequest("journal: the last %d lines are too much to sort; ask for fewer, or for all with --lines=-1", q.Lines)
-			}
-		} else if q.send(e.JSON) != nil {
+	if newestFirst {
+		return q.sendLast(ctx, p, places, journals)
+	}
+	for e := range merged(journals, false) {
+		if found = true; q.send(e.JSON) != nil {
 			return true, nil // the reader left
 		}
 	}
-	err = q.ended(p, journals)
+	return found, q.ended(p, journals)
+}
+
+// sendLast sends the last lines of journals that are read newest first, in the order of time.
+func (q *journalQuery) sendLast(ctx context.Context, p *picture.Picture, places map[registry.MachineID][]string, journals []*journal) (found bool, err error) {
+	var newest [][]byte
+	oldest := map[registry.MachineID]api.JournalEntry{} // of those that are to be sent
+	count, size := 0, 0
+	for e := range merged(journals, true) {
+		if found = true; count == q.Lines {
+			break
+		}
+		count, size, oldest[e.Machine] = count+1, size+len(e.JSON), e
+		if size <= lastBytesMax {
+			newest = append(newest, e.JSON)
+		}
+	}
+	if err = q.ended(p, journals); err == nil && size > lastBytesMax {
+		return true, q.sendFrom(ctx, p, places, oldest, count)
+	}
+	if size > lastBytesMax {
+		return true, err
+	}
 	slices.Reverse(newest)
 	for some := range slices.Chunk(newest, 1000) {
 		_ = q.send(some...) // an error means that the reader left
 	}
 	return found, err
+}
+
+// sendFrom sends count lines, beginning with the given entry of each machine.
+func (q *journalQuery) sendFrom(ctx context.Context, p *picture.Picture, places map[registry.MachineID][]string, first map[registry.MachineID]api.JournalEntry, count int) error {
+	var journals []*journal
+	for _, m := range slices.Sorted(maps.Keys(first)) {
+		r := q.on(m, places[m])
+		r.Lines, r.Reverse, r.After = -1, false, map[registry.MachineID]string{m: first[m].Cursor}
+		j := open(ctx, m, q.server.journalOf(p, m), r, 0, 0)
+		defer j.close()
+		j.head, j.has = first[m], true
+		journals = append(journals, j)
+	}
+	for e := range merged(journals, false) {
+		if count--; q.send(e.JSON) != nil || count == 0 {
+			break
+		}
+	}
+	return q.ended(p, journals)
 }
 
 // ended notes how far each journal was read, and reports those that are missing. It returns

@@ -336,3 +336,26 @@ func BenchmarkJournals(b *testing.B) {
 		}
 	}
 }
+
+func TestLastLinesBeyondTheMemoryForThem(t *testing.T) {
+	r := newRig(t)
+	a, b := r.journals()
+	const lines, size = 200, lastBytesMax / 100
+	for n := range lines + 50 {
+		[]*fakeJournal{a, a, b}[n%3].add(fmt.Sprintf("%d web %d%s", 1000+n, n, strings.Repeat(".", size)))
+	}
+	for asked, want := range map[int]int{lines: lines, 1 << 40: lines + 50} {
+		var got []int
+		for e, err := range r.client.ReadJournal(r.ctx, api.JournalRequest{Units: []string{"web"}, Lines: asked}) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if second := int(e.Time.Unix()); second >= 1000 {
+				got = append(got, second-1000)
+			}
+		}
+		if len(got) != want || got[0] != lines+50-want || !slices.IsSorted(got) || len(slices.Compact(got)) != want {
+			t.Errorf("asked for %d lines, and got %v", asked, got)
+		}
+	}
+}

@@ -93,7 +93,7 @@ func journalOptions(r *http.Request) (api.JournalOptions, error) {
 		if err != nil {
 			return o, api.BadRequest("journal: lines=%s is not a number", text)
 		}
-		o.Lines = n
+		o.Lines = linesOrAll(n)
 	}
 	return o, nil
 }
