@@ -187,6 +187,8 @@ func differences(ctx context.Context, client *api.Client, old, text []byte, brou
 		switch {
 		case !known && f.Hash != "":
 			fmt.Fprintf(&out, "./%s is new\n", f.Path)
+		case !known && isEmptyDirectory(f, has):
+			fmt.Fprintf(&out, "./%s/ is new\n", f.Path)
 		case known && was.Hash != f.Hash:
 			fmt.Fprintf(&out, "./%s differs\n", f.Path)
 			a, err := client.File(ctx, was.Hash)
@@ -194,13 +196,16 @@ func differences(ctx context.Context, client *api.Client, old, text []byte, brou
 			if err == nil && len(a)+len(b) <= shownMax && utf8.Valid(a) && utf8.Valid(b) {
 				out.WriteString(diff(string(a), string(b)))
 			}
-		case known && was.Mode != f.Mode:
+		}
+		if known && was.Mode != f.Mode {
 			fmt.Fprintf(&out, "./%s has the mode %04o, not %04o\n", f.Path, f.Mode, was.Mode)
 		}
 	}
 	for _, f := range had {
 		if _, left := before[f.Path]; left && f.Hash != "" {
 			fmt.Fprintf(&out, "./%s is gone\n", f.Path)
+		} else if left && isEmptyDirectory(f, had) {
+			fmt.Fprintf(&out, "./%s/ is gone\n", f.Path)
 		}
 	}
 	return out.String()

@@ -1,6 +1,12 @@
 package main
 
-import "strings"
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/unit/beside"
+)
 
 // diff shows every line that was removed from a text or added to it, without context.
 func diff(old, new string) string {
@@ -20,3 +26,9 @@ func diff(old, new string) string {
 }
 
 func usesCRLF(text string) bool { return strings.Contains(text, "\r\n") }
+
+// isEmptyDirectory reports whether f is a directory with none of the files in it. A change of
+// other directories shows in their files.
+func isEmptyDirectory(f beside.File, files []beside.File) bool {
+	return f.Hash == "" && !slices.ContainsFunc(files, func(other beside.File) bool { return path.Dir(other.Path) == f.Path })
+}
