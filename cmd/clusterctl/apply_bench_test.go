@@ -12,7 +12,7 @@ import (
 )
 
 // BenchmarkApplyDryRun plans a change of Instances=, with the API over a registry in memory.
-// The time includes the cluster's checks of each instance.
+// The time includes the cluster's checks.
 func BenchmarkApplyDryRun(b *testing.B) {
 	for _, size := range []struct{ from, to int }{{200, 100}, {2000, 1000}, {20_000, 10_000}, {0, 10_000}, {0, 100_000}} {
 		b.Run(fmt.Sprintf("%d-to-%d", size.from, size.to), func(b *testing.B) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -55,6 +56,10 @@ const lookupBytes = 16 << 10
 // lookup asks for units by name; those nobody knows are left out.
 func lookup(ctx context.Context, client *api.Client, names []unit.Name) (map[unit.Name]api.Unit, error) {
 	found := map[unit.Name]api.Unit{}
+	names, err := lookUpInstances(ctx, client, names, found)
+	if err != nil {
+		return nil, err
+	}
 	for len(names) > 0 {
 		var globs []string
 		size := 0
@@ -72,6 +77,39 @@ func lookup(ctx context.Context, client *api.Client, names []unit.Name) (map[uni
 		}
 	}
 	return found, nil
+}
+
+// instancesByName is how many instances of one template lookup asks for by name. Each request
+// has the cluster go through all of its units, so for more a single pattern is faster.
+const instancesByName = 5000
+
+// lookUpInstances adds to found the instances of templates that have very many among the names,
+// and returns the other names.
+func lookUpInstances(ctx context.Context, client *api.Client, names []unit.Name, found map[unit.Name]api.Unit) (rest []unit.Name, err error) {
+	if len(names) <= instancesByName {
+		return names, nil
+	}
+	byTemplate := map[unit.Name][]unit.Name{}
+	for _, name := range names {
+		template, _ := name.Template()
+		byTemplate[template] = append(byTemplate[template], name)
+	}
+	for template, instances := range byTemplate {
+		if !template.IsTemplate() || len(instances) <= instancesByName {
+			rest = append(rest, instances...)
+			continue
+		}
+		list, err := client.Units(ctx, literal(template.InstanceOf("?*")))
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range instances { // the list is sorted
+			if i, ok := slices.BinarySearchFunc(list.Units, name, func(u api.Unit, name unit.Name) int { return cmp.Compare(u.Name, name) }); ok {
+				found[name] = list.Units[i]
+			}
+		}
+	}
+	return rest, nil
 }
 
 // known returns the units that arguments mean, in their order and each once. A

@@ -5,14 +5,12 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/envfile"
 )
 
 const (
 	// TotalMax is how many bytes systemd takes as credentials of one unit, their names included.
 	TotalMax = 1 << 20
-	// VariableMax is how many bytes the kernel takes as one environment variable: its name, the
-	// equals sign, its value and a final zero.
-	VariableMax = 128 << 10
 
 	sealedExtra = 12 + 16 // the nonce and the tag of AES-GCM
 )
@@ -30,7 +28,7 @@ func CheckSizes(uses []unit.Secret, size func(name string) int) error {
 		if n == 0 {
 			continue
 		}
-		if room := VariableMax - len(use.Variable) - len("=\x00"); use.Variable != "" && n > room {
+		if room := envfile.VariableMax - len(use.Variable) - len("=\x00"); use.Variable != "" && n > room {
 			return fmt.Errorf("the secret %s has %d bytes, and the kernel takes at most %d for the variable %s; use it as a file, without type=env",
 				use.Name, n, room, use.Variable)
 		}

@@ -32,6 +32,8 @@ type checked struct {
 	restarts   map[unit.Name]int // how many instances of a template are to be restarted; see restartsSeveral
 	same       beside.Alike      // the last question to alike
 
+	groups       map[checkGroup]*unit.File // parsed once for each group
+	perInstance  map[unit.Hash]bool        // see groupOf
 	secretSizes  secretSizes
 	hidesSecrets bool // the caller may learn nothing about secrets, so their sizes are not checked
 }
@@ -49,7 +51,8 @@ func checkApply(a api.Apply) (*checked, error) {
 			return nil, api.BadRequest("apply: file %s has the hash %s; send it again", hash.Short(), unit.HashOf(src).Short())
 		}
 	}
-	c := &checked{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{}, secretSizes: secretSizes{}}
+	c := &checked{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{},
+		groups: map[checkGroup]*unit.File{}, perInstance: map[unit.Hash]bool{}, secretSizes: secretSizes{}}
 	seen := map[unit.Name]bool{}
 	for _, change := range a.Changes {
 		if err := c.checkChange(change); err != nil {
@@ -85,9 +88,14 @@ func (c *checked) checkChange(change api.Change) error {
 	if change.File == "" || !ok {
 		return nil
 	}
+	group := c.groupOf(change)
+	if c.parsed[change.Name] = c.groups[group]; c.groups[group] != nil {
+		return nil
+	}
 	if c.parsed[change.Name], err = unit.Parse(string(change.Name), src); err != nil {
 		return api.BadRequest("%v", err)
 	}
+	c.groups[group] = c.parsed[change.Name]
 	return c.checkBeside(change.Name, src)
 }
 

@@ -35,11 +35,18 @@ func (c *checked) check(view registry.View, fleet fleet) error {
 			c.notes = append(c.notes, text)
 		}
 	}
+	done := map[checkGroup]bool{}
 	for _, change := range c.Changes {
 		f := c.parsed[change.Name]
 		if f == nil || isFileOf(view, change.Name, change.File) {
 			continue
 		}
+		c.fresh = append(c.fresh, change)
+		group := c.groupOf(change)
+		if done[group] {
+			continue
+		}
+		done[group] = true
 		problems := checkFile(change.Name, f, fleet, c.AllowUnknown)
 		if err := unit.Errors(problems); err != nil {
 			return api.BadRequest("%v", withWayOn(err, change.Name, f, fleet))
@@ -58,7 +65,6 @@ func (c *checked) check(view registry.View, fleet fleet) error {
 		if _, known := c.needs[change.File]; !known && !c.AllowUnknown {
 			c.needs[change.File] = container.Needs(change.Name, f)
 		}
-		c.fresh = append(c.fresh, change)
 	}
 	return nil
 }

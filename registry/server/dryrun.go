@@ -8,6 +8,9 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
+// operates reports whether the caller may change units.
+func (c caller) operates() bool { return c.id.Role == pki.Operator || c.id.Role == pki.Admin }
+
 // dryRunApply answers as postApply would, up to the first write.
 func (s *Server) dryRunApply(c *Control, w http.ResponseWriter, r *http.Request) error {
 	a, err := readApply(r)
@@ -18,13 +21,13 @@ func (s *Server) dryRunApply(c *Control, w http.ResponseWriter, r *http.Request)
 	if err != nil {
 		return err
 	}
-	caller := callerOf(r.Context()).id
-	want.hidesSecrets = caller.Role != pki.Operator && caller.Role != pki.Admin
+	who := callerOf(r.Context())
+	want.hidesSecrets = !who.operates()
 	view, err := c.freshView(r.Context())
 	if err != nil {
 		return &commitError{0, len(a.Changes), err}
 	}
-	if _, err := s.prepare(r.Context(), c, want, view, caller.Name); err != nil {
+	if _, err := s.prepare(r.Context(), c, want, view, who.id.Name); err != nil {
 		return err
 	}
 	return answer(w, api.DryRun{Notes: want.notes})

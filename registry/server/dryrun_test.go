@@ -101,3 +101,43 @@ func TestBodyOfUnknownLength(t *testing.T) {
 		}
 	}
 }
+
+func TestViewersSimulateFewerUnits(t *testing.T) {
+	r := newRig(t)
+	scenario := api.Scenario{Add: make([]api.Addition, viewerUnitsMax+1)}
+	_, err := r.as(pki.Viewer, "vera").Simulate(r.ctx, scenario)
+	wantRefusal(t, err, "a viewer may give at most 10000")
+	if _, err = r.as(pki.Operator, "otto").Simulate(r.ctx, scenario); err == nil || strings.Contains(err.Error(), "at most") {
+		t.Errorf("want an operator's simulation to get as far as the engine, got %v", err)
+	}
+}
+
+func TestShowOfSeveralUnitsTakesOnlyTheClusters(t *testing.T) {
+	r := newRig(t)
+	r.mustSubmit("[Service]\nExecStart=/bin/true\n", api.TargetLaunched, "a.service", "b.service")
+	for _, name := range []unit.Name{"a.service", "b.service"} {
+		r.assign(machineA, name, registry.Target_LAUNCHED)
+		r.observe(machineA, name, "active", "running")
+	}
+	for _, row := range []struct {
+		verb string
+		also unit.Name
+		exit int
+	}{{"show", "b.service", 0}, {"show", "ssh.service", api.ExitUnknown}, {"show", "*", api.ExitUsage}, {"kill", "b.service", api.ExitUsage}} {
+		_, err := r.client.Order(r.ctx, "a.service", machineA, api.Order{Verb: row.verb, Also: []unit.Name{row.also}}, io.Discard)
+		if api.ExitCode(err) != row.exit {
+			t.Errorf("%s with %s: got %v, want exit code %d", row.verb, row.also, err, row.exit)
+		}
+	}
+}
+
+func TestEachInstanceIsCheckedWhereItMatters(t *testing.T) {
+	r := newRig(t)
+	for line, want := range map[string]string{
+		"Replaces=web@6.service": "names the unit itself",
+		"Priority=%i%i%i%i":      "6666 is not a priority",
+	} {
+		_, err := r.submit("[Service]\nExecStart=/bin/true\n[X-Cluster]\n"+line+"\n", "", "web@0.service", "web@6.service")
+		wantRefusal(t, err, want)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
+	"github.com/clusterd/clusterd/unit/envfile"
 )
 
 func (r *rig) setSecretOf(name string, size int) error {
@@ -57,7 +58,7 @@ func TestSecretsOfAUnitFitSystemdsLimit(t *testing.T) {
 func TestSecretVariableFitsTheKernelsLimit(t *testing.T) {
 	for _, lines := range []string{"Secret=pw,type=env,target=PW\n", "Secret=pw\nSecret=pw,type=env,target=PW\n"} {
 		r := newRig(t)
-		text, room := "[Container]\nImage=busybox\n"+lines, secret.VariableMax-len("PW=\x00")
+		text, room := "[Container]\nImage=busybox\n"+lines, envfile.VariableMax-len("PW=\x00")
 		wantRefusal(t, r.setSecretOf("pw", room+1), "")
 		_, err := r.client.Apply(r.ctx, launching("web.service", text))
 		wantRefusal(t, err, "the kernel takes at most 131068 for the variable PW")

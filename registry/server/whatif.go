@@ -24,10 +24,17 @@ func (s *Server) snapshot(c *Control, w http.ResponseWriter, r *http.Request) er
 	return nil
 }
 
+// viewerUnitsMax is how many units a viewer may add or remove in one simulation. Each takes about
+// 6 KiB of the control machine's memory. Operators may simulate as many as they may change.
+const viewerUnitsMax = 10_000
+
 func (s *Server) simulate(c *Control, w http.ResponseWriter, r *http.Request) error {
 	scenario, err := read[api.Scenario](r)
 	if err != nil {
 		return err
+	}
+	if units := len(scenario.Add) + len(scenario.Remove); units > viewerUnitsMax && !callerOf(r.Context()).operates() {
+		return api.BadRequest("simulate: %d units at once; a viewer may give at most %d, an operator %d", units, viewerUnitsMax, api.ChangesMax)
 	}
 	if c.Foresee == nil {
 		return api.NoAnswer("simulate: this machine runs no engine to ask")
