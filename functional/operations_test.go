@@ -37,6 +37,7 @@ func TestOperations(t *testing.T) {
 	run("A26_MetadataOutlivesAReboot", (*cluster).metadataOutlivesAReboot)
 	run("D12_JobsRunOnce", (*cluster).jobsRunOnce)
 	run("D13_TimerTakesItsLastRunAlong", (*cluster).timerTakesItsLastRunAlong)
+	run("SoftRebootIsAReboot", (*cluster).softRebootIsAReboot)
 }
 
 // explainSaysWhatHelps: a unit that fits nowhere shows so, is explained by leader

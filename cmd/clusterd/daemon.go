@@ -110,7 +110,7 @@ const goodbye = 5 * time.Second
 
 // serveAt does all that a daemon does for as long as this machine has one address.
 func serveAt(ctx context.Context, c Config, id *identity, log *slog.Logger, level *slog.LevelVar, reload func() (*sourced, error)) error {
-	d, err := newDaemon(c, id, log)
+	d, err := newDaemon(ctx, c, id, log)
 	if err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (d *daemon) fail(stop context.CancelCauseFunc, what string, err error) {
 	}
 }
 
-func newDaemon(c Config, id *identity, log *slog.Logger) (*daemon, error) {
+func newDaemon(ctx context.Context, c Config, id *identity, log *slog.Logger) (*daemon, error) {
 	d := &daemon{Config: c, id: id, pki: pkiDir(c.DataDir), log: log, members: map[registry.MachineID]*registry.Member{}}
 	err := d.alone()
 	if err != nil {
@@ -208,7 +208,8 @@ func newDaemon(c Config, id *identity, log *slog.Logger) (*daemon, error) {
 	if d.credentials, err = d.pki.Machine(); err != nil {
 		return nil, err
 	}
-	if d.bootID, err = machine.BootID(""); err != nil {
+	d.driver = systemd.New(systemd.Config{Nsrun: d.NsrunPath, Log: log})
+	if d.bootID, err = d.incarnation(ctx); err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(d.RunDir, "cluster")); errors.Is(err, fs.ErrNotExist) {
@@ -217,7 +218,6 @@ func newDaemon(c Config, id *identity, log *slog.Logger) (*daemon, error) {
 	if d.gossip, err = d.newGossip(); err != nil {
 		return nil, err
 	}
-	d.driver = systemd.New(systemd.Config{Nsrun: d.NsrunPath, Log: log})
 	if d.volumes, err = volumes(); err != nil {
 		return nil, err
 	}
