@@ -175,9 +175,9 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 		Generation: u.rec.Generation, RestartGeneration: u.rec.RestartGeneration,
 		Global:       x.cluster.Unit(u.name).Options.Global,
 		AllowUnknown: u.rec.AllowUnknown, VerifiedBy: u.rec.VerifiedBy,
-		Secrets: u.rec.Secrets, LastTriggerUnixUs: u.triggerFor(id),
-		Images: registry.Pinned(u.rec),
+		Secrets: u.rec.Secrets, Images: registry.Pinned(u.rec),
 	}
+	u.carryTimer(id, want)
 	has := u.assigned.at(id)
 	want.ReloadGeneration = reloadFor(has.Assignment, want)
 	if before := x.waiting(u, id); before != nil {
@@ -253,6 +253,7 @@ func (x *index) textFor(u *unitEntry, id registry.MachineID) string {
 func (x *index) gone(u *unitEntry) *registry.Assignment {
 	return &registry.Assignment{
 		Version: registry.RecordVersion, File: u.rec.File, Target: registry.Target_GONE, Generation: u.rec.Generation,
+		TimerMoves: u.isTimer() && x.wanted(u),
 	}
 }
 

@@ -59,10 +59,10 @@ func (x *index) hasLeft(u *unitEntry, id registry.MachineID) bool {
 	return !assigned || u.observed.at(id).Gone || !x.mayRun(id, x.cluster.Unit(u.name).Options.Fencing)
 }
 
-// triggerFor is when a timer last elapsed before it came to a machine.
-func (u *unitEntry) triggerFor(id registry.MachineID) int64 {
+// carryTimer adds to an assignment where a timer stood before it was started on that machine.
+func (u *unitEntry) carryTimer(id registry.MachineID, to *registry.Assignment) {
+	to.LastTriggerUnixUs, to.Timer = u.rec.LastTriggerUnixUs, u.rec.Timer
 	if a := u.assigned.at(id); a.GetTarget() == registry.Target_LAUNCHED {
-		return a.LastTriggerUnixUs
+		to.LastTriggerUnixUs, to.Timer = a.LastTriggerUnixUs, a.Timer
 	}
-	return u.rec.LastTriggerUnixUs
 }

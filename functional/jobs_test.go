@@ -2,6 +2,7 @@ package functional
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -93,4 +94,70 @@ func (c *cluster) timerTakesItsLastRunAlong() {
 		n, lines := c.ranIn(noted)
 		return lines, n == 1
 	})
+}
+
+// timersContinue: a drain and a power cut lose no run of a timer, and repeat none.
+func (c *cluster) timersContinue() {
+	const notes = "/srv/ops-runs"
+	c.everywhere("rm", "-f", notes)
+	c.ctl("machine", "cordon", "m1", "m2")
+	// A run of a slow job ends only on the machine that the timers go to last.
+	const slow = "[ $$(hostname) = m1 ] || sleep 600;"
+	due := strings.TrimSpace(c.must("m3", "date", "-u", "-d", "+8 seconds", "+%F %T"))
+	start := []string{"start", c.file("ops-db.service", sleeper(""))}
+	submit := []string{"submit"}
+	for name, t := range map[string]struct{ timer, unit, work string }{
+		"cut":      {timer: "OnActiveSec=0", work: slow},
+		"along":    {timer: "OnActiveSec=0", work: slow, unit: "Requires=ops-db.service"},
+		"once":     {timer: "OnActiveSec=0\nOnStartupSec=0"},
+		"daily":    {timer: "OnBootSec=0\nOnUnitActiveSec=1d"},
+		"pulled":   {timer: "OnUnitActiveSec=1d\n[Unit]\nRequires=ops-pulled.service"},
+		"interval": {timer: "OnActiveSec=0\nOnUnitInactiveSec=8"},
+		"first":    {timer: "OnCalendar=" + due + " UTC\nPersistent=yes"},
+	} {
+		submit = append(submit, c.file("ops-"+name+".service", fmt.Sprintf("[Unit]\n%s\n[Service]\nType=oneshot\nExecStart=/bin/sh -c '%s echo %s >>%s; sync'\n", t.unit, t.work, name, notes)))
+		start = append(start, c.file("ops-"+name+".timer", "[Timer]\nAccuracySec=10ms\n"+t.timer+"\n"))
+	}
+	c.ctl(submit...)
+	c.ctl(start...)
+	runs := func(machines ...string) string {
+		var all []string
+		for _, m := range machines {
+			text, _ := c.on(m, "sh", "-c", "grep -sv interval "+notes)
+			all = append(all, strings.Fields(text)...)
+		}
+		slices.Sort(all)
+		return strings.Join(all, " ")
+	}
+	underWay := func(on string) {
+		c.eventually("the slow jobs run on "+on, soon, func() (string, bool) {
+			out := c.ctl("list-units", "ops-cut.timer", "ops-along.timer", "--fields", "hostname,sub", "--no-legend")
+			return out, strings.Join(strings.Fields(out), " ") == on+" running "+on+" running"
+		})
+	}
+	underWay("m3")
+	c.eventually("the quick jobs have run", soon, func() (string, bool) { return runs("m3"), strings.Contains(runs("m3"), "once") })
+	c.ctl("machine", "restore", "m2")
+	c.ctl("machine", "drain", "m3")
+	underWay("m2")
+	c.ctl("machine", "restore", "m1")
+	if err := c.lab.Kill("m2"); err != nil {
+		c.Fatal(err)
+	}
+	c.eventually("the interval goes on, and the slow jobs end", failover, func() (string, bool) {
+		text, _ := c.on("m1", "cat", notes)
+		return text, strings.Contains(text, "interval") && strings.Contains(text, "cut") && strings.Contains(text, "along")
+	})
+	if err := c.lab.Start(c.Context(), "m2"); err != nil {
+		c.Fatal(err)
+	}
+	c.ctl("machine", "restore", "m3")
+	c.back()
+	c.eventually("each has run once", soon, func() (string, bool) {
+		all := runs("m1", "m2", "m3")
+		return all, all == "along cut daily first once pulled"
+	})
+	if events := c.ctl("events", "ops-cut.timer"); !strings.Contains(events, "did not finish; it runs again") {
+		c.Errorf("no event tells of the run that was interrupted:\n%s", events)
+	}
 }

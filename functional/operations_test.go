@@ -37,6 +37,7 @@ func TestOperations(t *testing.T) {
 	run("A26_MetadataOutlivesAReboot", (*cluster).metadataOutlivesAReboot)
 	run("D12_JobsRunOnce", (*cluster).jobsRunOnce)
 	run("D13_TimerTakesItsLastRunAlong", (*cluster).timerTakesItsLastRunAlong)
+	run("D13_TimersContinue", (*cluster).timersContinue)
 	run("SoftRebootIsAReboot", (*cluster).softRebootIsAReboot)
 }
 

@@ -20,7 +20,7 @@ var pages embed.FS
 var topics = []string{
 	"first-cluster", "moving", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "mounts", "networks", "health", "isolation",
-	"directories", "updates", "naming", "data", "fencing",
+	"directories", "updates", "naming", "data", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "night", "access", "certificates", "security", "registry", "limits", "figures", "code",
 }
 
@@ -47,6 +47,8 @@ func TopicFor(word string) string {
 		return "naming"
 	case "volume", "volumes", "backup", "recovery":
 		return "data"
+	case "timer", "cron":
+		return "timers"
 	case "machine":
 		return "machines"
 	case "prometheus", "metrics", "monitoring":

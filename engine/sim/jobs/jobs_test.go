@@ -28,9 +28,42 @@ type cluster struct {
 	machines []*machine
 	resign   func()
 
-	mu        sync.Mutex
-	takes     map[unit.Name]time.Duration
-	runs, did map[unit.Name]int
+	mu    sync.Mutex
+	takes map[unit.Name]time.Duration
+	runs  map[unit.Name]int
+	did   map[unit.Name][]success
+}
+
+// success is a run that did its work.
+type success struct{ began, ended time.Time }
+
+// newCluster boots four machines, and has an engine lead.
+func newCluster(t *testing.T) *cluster {
+	c := &cluster{t: t, store: mem.New(mem.Options{}), log: slog.New(slog.DiscardHandler), takes: map[unit.Name]time.Duration{}, runs: map[unit.Name]int{}, did: map[unit.Name][]success{}}
+	c.put(registry.ClusterKey, registry.Encode(&registry.Cluster{Id: "c1", Epoch: 1}))
+	c.file = c.putFile("[Service]\nType=oneshot\nExecStart=/bin/work\n")
+	for i := range 4 {
+		m := &machine{cluster: c, id: registry.MachineID(fmt.Sprintf("m%d", i)), stamps: map[unit.Name]time.Time{}}
+		c.machines = append(c.machines, m)
+		m.powerOn()
+	}
+	c.lead()
+	return c
+}
+
+// close ends all machines and the leader.
+func (c *cluster) close() {
+	for _, m := range c.machines {
+		m.units.kill()
+		m.stop(errors.New("the test is over"))
+	}
+	c.resign()
+}
+
+func (c *cluster) putFile(text string) unit.Hash {
+	h := unit.HashOf([]byte(text))
+	c.put(registry.FileKey(h), []byte(text))
+	return h
 }
 
 func (c *cluster) put(key string, value []byte) {
@@ -47,10 +80,10 @@ func (c *cluster) began(u unit.Name) time.Duration {
 	return c.takes[u]
 }
 
-func (c *cluster) succeeded(u unit.Name) {
+func (c *cluster) succeeded(u unit.Name, began time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.did[u]++
+	c.did[u] = append(c.did[u], success{began, time.Now()})
 }
 
 // lead has another engine lead.
@@ -74,12 +107,12 @@ func (c *cluster) lead() {
 	c.resign = func() { cancel(); both.Wait() }
 }
 
-// start starts a new job that takes a while.
-func (c *cluster) start(u unit.Name, takes time.Duration) {
+// submit submits a new job that takes a while.
+func (c *cluster) submit(u unit.Name, target registry.Target, takes time.Duration) {
 	c.mu.Lock()
 	c.takes[u] = takes
 	c.mu.Unlock()
-	c.put(registry.UnitKey(u), registry.Encode(&registry.Unit{File: string(c.file), Target: registry.Target_LAUNCHED, Generation: 1}))
+	c.put(registry.UnitKey(u), registry.Encode(&registry.Unit{File: string(c.file), Target: target, Generation: 1}))
 }
 
 // TestD12_JobsSucceedOnce has jobs run while machines are drained, rebooted and cut off
@@ -87,22 +120,12 @@ func (c *cluster) start(u unit.Name, takes time.Duration) {
 func TestD12_JobsSucceedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rand.New(rand.NewPCG(12, 5))
-		c := &cluster{t: t, store: mem.New(mem.Options{}), log: slog.New(slog.DiscardHandler), takes: map[unit.Name]time.Duration{}, runs: map[unit.Name]int{}, did: map[unit.Name]int{}}
-		c.put(registry.ClusterKey, registry.Encode(&registry.Cluster{Id: "c1", Epoch: 1}))
-		text := []byte("[Service]\nType=oneshot\nExecStart=/bin/work\n")
-		c.file = unit.HashOf(text)
-		c.put(registry.FileKey(c.file), text)
-		for i := range 4 {
-			m := &machine{cluster: c, id: registry.MachineID(fmt.Sprintf("m%d", i))}
-			c.machines = append(c.machines, m)
-			m.powerOn()
-		}
-		c.lead()
+		c := newCluster(t)
 		events := map[string]int{}
 		for i := range cycles {
 			for j := range 5 {
 				// Half a millisecond more: nothing ends in the very moment of a power cut.
-				c.start(unit.Name(fmt.Sprintf("job%d-%d.service", i, j)), time.Duration(r.IntN(8000))*time.Millisecond+500*time.Microsecond)
+				c.submit(unit.Name(fmt.Sprintf("job%d-%d.service", i, j)), registry.Target_LAUNCHED, time.Duration(r.IntN(8000))*time.Millisecond+500*time.Microsecond)
 			}
 			time.Sleep(time.Duration(r.IntN(8000)) * time.Millisecond)
 			events[c.disturb(r, c.machines[r.IntN(len(c.machines))])]++
@@ -110,8 +133,8 @@ func TestD12_JobsSucceedOnce(t *testing.T) {
 		time.Sleep(time.Hour)
 		again := 0
 		for u := range c.takes {
-			if c.did[u] != 1 {
-				t.Errorf("%s succeeded %d times in %d runs", u, c.did[u], c.runs[u])
+			if len(c.did[u]) != 1 {
+				t.Errorf("%s succeeded %d times in %d runs", u, len(c.did[u]), c.runs[u])
 			}
 			again += c.runs[u] - 1
 		}
@@ -119,10 +142,7 @@ func TestD12_JobsSucceedOnce(t *testing.T) {
 		if again == 0 {
 			t.Error("no job was ever cut off")
 		}
-		for _, m := range c.machines {
-			m.stop(errors.New("the test is over"))
-		}
-		c.resign()
+		c.close()
 	})
 }
 

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ type machine struct {
 	units  *manager
 	cord   *cord
 	stop   func(cause error)
+	stamps map[unit.Name]time.Time // of timers, on its disk
 }
 
 // up starts clusterd.
@@ -31,6 +33,7 @@ func (m *machine) up() {
 	a, err := agent.New(agent.Config{
 		Store: m.cord, Manager: m.units, ID: m.id, Machine: &registry.Machine{Hostname: string(m.id), Address: "10.0.0.1"},
 		Incarnation: fmt.Sprintf("%s-boot%d", m.id, m.boot), ClusterID: "c1", RunDir: m.runDir, Log: m.log,
+		Stopping: m.units.isStopping,
 	})
 	if err != nil {
 		m.t.Fatal(err)
@@ -49,7 +52,7 @@ func (m *machine) up() {
 // powerOn boots the machine.
 func (m *machine) powerOn() {
 	m.boot++
-	m.runDir, m.units = m.t.TempDir(), newManager(m.cluster)
+	m.runDir, m.units = m.t.TempDir(), newManager(m.cluster, m.stamps)
 	m.up()
 }
 
@@ -58,6 +61,13 @@ func (m *machine) powerOff() {
 	m.cord.cutOff()
 	m.units.kill()
 	m.stop(agent.ErrHandover)
+}
+
+// shutDown ends the jobs first, and clusterd a moment later.
+func (m *machine) shutDown() {
+	m.units.kill()
+	time.Sleep(time.Second)
+	m.stop(errors.New("the machine shuts down"))
 }
 
 // cord is what connects a machine to the registry.
@@ -100,13 +110,19 @@ func (c *cord) Revoke(ctx context.Context, id registry.LeaseID) error {
 	return errors.Join(c.dead(), c.Store.Revoke(ctx, id))
 }
 
-// manager does with oneshots what systemd does.
+// manager does with oneshots and timers what systemd does.
 type manager struct {
 	*cluster
 	mu    sync.Mutex
 	files map[unit.Name][]byte
 	runs  map[unit.Name]*run
 	news  chan struct{}
+
+	dropIns  map[unit.Name][]byte
+	timers   map[unit.Name]*timer
+	stamps   map[unit.Name]time.Time
+	booted   time.Time
+	stopping bool
 }
 
 // run is one run of a job.
@@ -115,16 +131,25 @@ type run struct {
 	kill   *time.Timer
 	active string // activating, failed, or empty after a success
 	heard  bool   // somebody awaited its end
+
+	began, ended time.Time
 }
 
-func newManager(c *cluster) *manager {
-	return &manager{cluster: c, files: map[unit.Name][]byte{}, runs: map[unit.Name]*run{}, news: make(chan struct{}, 1)}
+func newManager(c *cluster, stamps map[unit.Name]time.Time) *manager {
+	return &manager{
+		cluster: c, files: map[unit.Name][]byte{}, runs: map[unit.Name]*run{}, news: make(chan struct{}, 1),
+		dropIns: map[unit.Name][]byte{}, timers: map[unit.Name]*timer{}, stamps: stamps, booted: time.Now(),
+	}
 }
 
 // end ends a run; it is called with the lock held.
 func (s *manager) end(r *run, active string) {
-	r.active = active
+	r.active, r.ended = active, time.Now()
 	close(r.over)
+	s.waitAgain()
+}
+
+func (s *manager) tell() {
 	select {
 	case s.news <- struct{}{}:
 	default:
@@ -134,6 +159,7 @@ func (s *manager) end(r *run, active string) {
 func (s *manager) kill() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.stopping = true
 	for _, r := range s.runs {
 		if r.active == "activating" && r.kill.Stop() {
 			s.end(r, "failed")
@@ -142,11 +168,15 @@ func (s *manager) kill() {
 }
 
 func (s *manager) status(u unit.Name) agent.Status {
-	r := s.runs[u]
-	if r == nil || r.active == "" {
-		return agent.Status{}
+	if t := s.timers[u]; t != nil {
+		return t.status
 	}
-	return agent.Status{Load: "loaded", Active: r.active}
+	switch r := s.runs[u]; {
+	case r == nil, r.active == "" && s.timers[timerOf(u)] == nil: // a timer keeps its service in memory
+		return agent.Status{}
+	default:
+		return agent.Status{Load: "loaded", Active: cmp.Or(r.active, "inactive"), MainStart: r.began, Since: latest(r.began, r.ended)}
+	}
 }
 
 func (s *manager) Observe(_ context.Context, units []unit.Name) (map[unit.Name]agent.State, error) {
@@ -154,7 +184,7 @@ func (s *manager) Observe(_ context.Context, units []unit.Name) (map[unit.Name]a
 	defer s.mu.Unlock()
 	states := map[unit.Name]agent.State{}
 	for _, u := range units {
-		states[u] = agent.State{Status: s.status(u), File: s.files[u]}
+		states[u] = agent.State{Status: s.status(u), File: s.files[u], DropIn: s.dropIns[u]}
 	}
 	return states, nil
 }
@@ -171,6 +201,9 @@ func (s *manager) Watch(ctx context.Context, changed func(unit.Name, agent.Statu
 		for u := range s.runs {
 			all[u] = s.status(u)
 		}
+		for u := range s.timers {
+			all[u] = s.status(u)
+		}
 		s.mu.Unlock()
 		for u, status := range maps.All(all) {
 			changed(u, status)
@@ -182,6 +215,9 @@ func (s *manager) Do(ctx context.Context, step agent.Action) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u := step.Unit
+	if u.Type() == "timer" {
+		return s.doTimer(step)
+	}
 	switch r := s.runs[u]; step.Verb {
 	case agent.Write:
 		s.files[u] = step.File
@@ -193,6 +229,9 @@ func (s *manager) Do(ctx context.Context, step agent.Action) error {
 		switch {
 		case r == nil:
 		case r.active == "activating" && r.kill.Stop():
+			if step.Interrupts != nil {
+				step.Interrupts(true)
+			}
 			s.end(r, "failed")
 		case r.active == "" && !r.heard && step.Ended != nil:
 			step.Ended()
@@ -217,11 +256,11 @@ func (s *manager) Do(ctx context.Context, step agent.Action) error {
 }
 
 func (s *manager) begin(u unit.Name) *run {
-	r := &run{over: make(chan struct{}), active: "activating"}
+	r := &run{over: make(chan struct{}), active: "activating", began: time.Now()}
 	r.kill = time.AfterFunc(s.began(u), func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.succeeded(u)
+		s.succeeded(u, r.began)
 		s.end(r, "")
 	})
 	s.runs[u] = r
