@@ -173,7 +173,7 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 	want := &registry.Assignment{
 		Version: registry.RecordVersion, File: x.textFor(u, id), Target: x.targetOn(u, id),
 		Generation: u.rec.Generation, RestartGeneration: u.rec.RestartGeneration,
-		Global:       x.cluster.Unit(u.name).Options.Global,
+		Global:       x.cluster.Unit(u.name).Options.Global || x.isLent(u),
 		AllowUnknown: u.rec.AllowUnknown, VerifiedBy: u.rec.VerifiedBy,
 		Secrets: u.rec.Secrets, Images: registry.Pinned(u.rec),
 	}

@@ -132,7 +132,7 @@ func (x *index) decidePart(names []unit.Name, written map[unit.Name]bool) []chan
 	}
 	var changes []change
 	made := map[unit.Name]bool{}
-	for _, d := range x.cluster.Plan(decidable) {
+	for _, d := range x.withHandlers(x.cluster.Plan(decidable)) {
 		if written[d.Unit] {
 			x.dirty[d.Unit] = true
 			continue

@@ -75,6 +75,7 @@ type index struct {
 	parsed     parsed                       // the last file that was parsed
 	same       beside.Alike                 // the last question to alike
 
+	handlers    handlers
 	units       unitDecoder
 	assignments assignmentDecoder
 }

@@ -49,6 +49,7 @@ func (x *index) learnUnit(name unit.Name, rec registry.Record) {
 	}
 	x.refer(sources(is.Source), 1)
 	x.cluster.SetUnit(is)
+	x.noteHandlers(u)
 }
 
 // learnt is called once the whole first list has been learned.

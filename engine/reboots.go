@@ -196,6 +196,7 @@ func (x *index) lookAtLeaving(m *machineEntry, r *reboot.Machine) {
 	for name := range x.cluster.Units(m.id) {
 		switch {
 		case x.recall(name).finished(): // nothing of it runs, or will
+		case x.isLent(x.recall(name)): // it goes or stays with the units that name it
 		case x.globals[name], x.trouble[name] != "":
 			stay = append(stay, name)
 		case x.dirty[name] || !x.unplaced[name] || x.leaves(m.id, name):

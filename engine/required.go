@@ -121,35 +121,48 @@ func (x *index) forgetAbsent(id registry.MachineID, name unit.Name) {
 	}
 }
 
-// instantiate submits the instances that a unit requires and of which only the
-// template exists, as systemd would make them. made are the instances made in this
-// pass.
+// instantiate submits the instances that a unit requires or has as handlers, and of which only
+// the template exists, as systemd would make them. made are the instances made in this pass.
+// If it returns changes, the unit is to be decided once they are seen.
 func (x *index) instantiate(name unit.Name, made map[unit.Name]bool) []change {
+	if c := x.tendHandler(name); len(c.ops) > 0 {
+		return []change{c}
+	}
 	var changes []change
 	for _, required := range x.cluster.Unknown(name) {
-		template, ok := required.Template()
-		if !ok || made[required] {
-			continue
-		}
-		rec, there := x.records.Get(registry.UnitKey(template))
-		of := read[registry.Unit](x, rec)
-		if !there || of == nil || of.Target == registry.Target_GONE {
-			continue
-		}
-		made[required] = true
-		u := x.recall(name)
-		c := change{unit: required, note: "instance submitted", reason: string(name) + " requires it"}
-		c.guard(rec.Key, rec.Modified)
-		instance := &registry.Unit{
-			Version: registry.RecordVersion, Target: registry.Target_INACTIVE, Generation: 1,
-			Who: u.rec.GetWho(), Why: c.reason, ChangedUnixMs: u.rec.GetChangedUnixMs(),
-		}
-		registry.AddVersion(instance, &registry.UnitVersion{
-			File: of.File, Secrets: of.Secrets, AllowUnknown: of.AllowUnknown, VerifiedBy: of.VerifiedBy, NeedsSystemd: of.NeedsSystemd,
-			SubmittedUnixMs: instance.ChangedUnixMs, Who: instance.Who, Why: instance.Why,
-		})
-		c.put(registry.UnitKey(required), instance, 0)
-		changes = append(changes, c)
+		changes = append(changes, x.submitInstance(required, name, string(name)+" requires it", made)...)
 	}
-	return changes
+	return append(changes, x.makeHandlers(name, made)...)
+}
+
+// submitInstance submits an instance for the sake of another unit, if its template exists.
+func (x *index) submitInstance(name, user unit.Name, why string, made map[unit.Name]bool) []change {
+	template, ok := name.Template()
+	if !ok || made[name] {
+		return nil
+	}
+	rec, there := x.records.Get(registry.UnitKey(template))
+	of := read[registry.Unit](x, rec)
+	if !there || of == nil || of.Target == registry.Target_GONE {
+		return nil
+	}
+	made[name] = true
+	u := x.recall(user)
+	c := change{unit: name, note: "instance submitted", reason: why}
+	c.guard(rec.Key, rec.Modified)
+	instance := &registry.Unit{
+		Version: registry.RecordVersion, Target: registry.Target_INACTIVE, Generation: 1,
+		Who: u.rec.GetWho(), Why: why, ChangedUnixMs: u.rec.GetChangedUnixMs(),
+	}
+	takeText(instance, of)
+	c.put(registry.UnitKey(name), instance, 0)
+	return []change{c}
+}
+
+// takeText gives an instance its template's text as a new version.
+func takeText(instance, template *registry.Unit) {
+	registry.AddVersion(instance, &registry.UnitVersion{
+		File: template.File, Secrets: template.Secrets, AllowUnknown: template.AllowUnknown, VerifiedBy: template.VerifiedBy,
+		NeedsSystemd: template.NeedsSystemd, SubmittedUnixMs: instance.ChangedUnixMs, Who: instance.Who, Why: instance.Why,
+	})
 }

@@ -76,6 +76,7 @@ func (x *index) syncUnit(u *unitEntry) {
 		x.cluster.Put(id, name, placement.Place{Since: a.created, Leaving: a.leaving()})
 	}
 	x.draw(before, after)
+	x.noteHandlers(u)
 	if name.IsTemplate() {
 		for _, waiting := range x.cluster.AwaitingInstance(name) {
 			x.dirty[waiting] = true
@@ -130,6 +131,7 @@ func (x *index) markConcerned(u *unitEntry, was []place, lighter bool) {
 		}
 	}
 	if !same {
+		x.markHandlers(u.name)
 		for _, f := range x.cluster.Followers(u.name) {
 			x.dirty[f] = true
 		}

@@ -171,7 +171,7 @@ func (w *world) file(options []string) unit.Hash {
 	for _, option := range options {
 		section := "[X-Cluster]\n"
 		switch key, _, _ := strings.Cut(option, "="); key {
-		case "Requires":
+		case "Requires", "OnFailure", "OnSuccess":
 			section = "[Unit]\n"
 		case "Volume":
 			section, option = "[Service]\n", "ExecStartPre=nsrun volume create "+strings.TrimPrefix(option, "Volume=")

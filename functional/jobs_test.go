@@ -161,3 +161,42 @@ func (c *cluster) timersContinue() {
 		c.Errorf("no event tells of the run that was interrupted:\n%s", events)
 	}
 }
+
+// handlersComeAlong: OnFailure= and OnSuccess= find their units on each machine, also for a job
+// that ends at once.
+func (c *cluster) handlersComeAlong() {
+	const notes = "/srv/ops-handled"
+	handler := func(name, says string) string {
+		return c.file(name, "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo "+says+" >>"+notes+"'\n")
+	}
+	job := func(name, machine, program string) string {
+		return c.file(name, "[Unit]\nOnFailure=ops-notify@%n.service\nOnSuccess=ops-cheer.service\n[Service]\nType=oneshot\nExecStart="+program+
+			"\n[X-Cluster]\nMachineMetadata=hostname="+machine+"\n")
+	}
+	noted := func(machine, want string) {
+		c.Helper()
+		c.eventually(machine+" has noted "+want, soon, func() (string, bool) {
+			text, _ := c.on(machine, "cat", notes)
+			return text, strings.Join(strings.Fields(text), " ") == want
+		})
+	}
+	r := c.try("submit", job("ops-bad.service", "m1", "/bin/false"))
+	if r.code != 0 || !strings.Contains(r.stderr, "submit ops-notify@.service") || !strings.Contains(r.stderr, "submit ops-cheer.service") {
+		c.Errorf("handlers that nobody has are not named: %v", r)
+	}
+	c.ctl("submit", handler("ops-notify@.service", "failed:%i"), handler("ops-cheer.service", "done"))
+	c.try("start", "ops-bad.service")
+	c.ctl("start", job("ops-good.service", "m2", "/bin/true"), job("ops-fine.service", "m3", "/bin/true"))
+	noted("m1", "failed:ops-bad.service")
+	noted("m2", "done")
+	noted("m3", "done")
+
+	c.ctl("submit", "--replace", handler("ops-notify@.service", "again:%i"))
+	c.eventually("the instance has its template's new text", soon, func() (string, bool) {
+		text, _ := c.on("m1", "systemctl", "show", "-P", "ExecStart", "ops-notify@ops-bad.service.service")
+		return text, strings.Contains(text, "again")
+	})
+	c.try("start", "ops-bad.service")
+	noted("m1", "failed:ops-bad.service again:ops-bad.service")
+	c.ctl("machine", "drain", "--deadline", "30s", "m1") // the handlers stay with the finished job
+}

@@ -38,6 +38,7 @@ func TestOperations(t *testing.T) {
 	run("D12_JobsRunOnce", (*cluster).jobsRunOnce)
 	run("D13_TimerTakesItsLastRunAlong", (*cluster).timerTakesItsLastRunAlong)
 	run("D13_TimersContinue", (*cluster).timersContinue)
+	run("HandlersComeAlong", (*cluster).handlersComeAlong)
 	run("SoftRebootIsAReboot", (*cluster).softRebootIsAReboot)
 }
 

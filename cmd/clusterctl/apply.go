@@ -28,8 +28,9 @@ that --set gives. Units of another set are refused. So is a directory that share
 unit with the set of its name, unless --set names it. Single files destroy nothing,
 unless --set is given.
 
-A unit that a timer, socket or path among the files starts is left to that one.
-Templates are only submitted.
+A unit that a timer, socket or path among the files starts is left to that one, and so
+is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. Templates are only
+submitted.
 
 With -, files come from standard input, each after a line such as "# web.service", as
 systemctl cat writes them.`,

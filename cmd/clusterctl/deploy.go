@@ -83,7 +83,8 @@ in the cluster, then for a local template.
 
 Files may be podman's Quadlet files: web.container makes web.service, and pgdata.volume
 makes pgdata-volume.service. Of a directory all unit files are taken. A unit that a timer,
-socket or path among them starts is left to that one, and templates are only submitted.
+socket, path, OnFailure= or OnSuccess= among them starts is left to that one, and templates
+are only submitted.
 With -, files come from standard input, as with submit.`,
 		Example: `  clusterctl start ./busybox.service
   clusterctl start ./shop

@@ -131,18 +131,23 @@ func oddlyCalled(path string) bool {
 }
 
 // startedByOthers are the units among these that a timer, socket or path among them
-// starts.
+// starts, or that one of them names in OnFailure= or OnSuccess=. A handler with WantedBy= or
+// RequiredBy= is to run anyway.
 func startedByOthers(all []deployment) map[unit.Name]unit.Name {
-	by := map[unit.Name]unit.Name{}
+	by, handlers := map[unit.Name]unit.Name{}, map[unit.Name]unit.Name{}
 	for _, d := range all {
-		switch d.name.Type() {
-		case "timer", "socket", "path":
-		default:
-			continue
+		f := d.parsed()
+		if service, ok := f.Activated(d.name); ok {
+			by[service] = d.name
 		}
-		for _, other := range d.parsed().Dependencies(d.name) {
-			if other.Kind == unit.Triggers {
-				by[other.Unit] = d.name
+		for _, handler := range f.Handlers(d.name) {
+			handlers[handler.Unit] = d.name
+		}
+	}
+	for _, d := range all {
+		if user, ok := handlers[d.name]; ok {
+			if install := d.parsed().Install(d.name); len(install.WantedBy)+len(install.RequiredBy) == 0 {
+				by[d.name] = user
 			}
 		}
 	}

@@ -215,7 +215,8 @@ func (d *drain) left(ctx context.Context, client *api.Client) ([]unit.Name, erro
 			return nil, err
 		}
 		for _, u := range list.Units {
-			if s := u.On(id); lingers(s) || u.Finished && s.Active == "inactive" { // a finished job runs nothing; its data may keep it there
+			// A finished job runs nothing, and its data may keep it there.
+			if s := u.On(id); lingers(s) || s.Follows || u.Finished && (s.Active == "inactive" || s.Active == "failed") {
 				continue
 			}
 			if !u.Known || u.Global {

@@ -130,7 +130,7 @@ func balance(units []api.Unit, machines []api.Machine, fits func(u unit.Name, af
 	}
 	for _, u := range units {
 		for _, s := range u.States {
-			if s.Assigned != api.TargetLaunched && s.Assigned != api.TargetLoaded || u.Global {
+			if s.Assigned != api.TargetLaunched && s.Assigned != api.TargetLoaded || u.Global || s.Follows {
 				continue
 			}
 			if load[s.Machine]++; len(u.States) == 1 && u.Pending == nil && u.Wish == nil && u.Rollout == nil {

@@ -41,7 +41,7 @@ func readAssignment(s *api.UnitState, rec registry.Record) bool {
 		s.Assigned, s.Reason = "unreadable", err.Error()
 		return true
 	}
-	s.Assigned, s.Generation = TargetWords[a.GetTarget()], a.GetGeneration()
+	s.Assigned, s.Generation, s.Follows = TargetWords[a.GetTarget()], a.GetGeneration(), a.GetGlobal()
 	return true
 }
 

@@ -43,6 +43,9 @@ func (p *Picture) describe(name unit.Name, rec registry.Record, states []api.Uni
 	}
 	about := p.Files.About(p.View, u.Hash, name)
 	u.Description, u.Global, u.Broken = about.description, about.Global, about.broken
+	for i := range states { // an assignment is marked as global for either reason
+		states[i].Follows = states[i].Follows && !u.Global
+	}
 	if u.Target != api.TargetInactive && u.Target != api.TargetGone {
 		u.Pending = p.pending(name)
 	}

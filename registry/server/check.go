@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -28,7 +29,7 @@ func usable(name unit.Name, src []byte) error {
 // them, and notes what is worth knowing about the others: once for a file, however
 // many instances of a template have it.
 func (c *checked) check(view registry.View, fleet fleet) error {
-	noted := map[string]bool{}
+	noted, changes := map[string]bool{}, sync.OnceValue(c.changesByName)
 	note := func(file unit.Hash, what, text string) {
 		if key := string(file) + what; !noted[key] {
 			noted[key] = true
@@ -60,6 +61,11 @@ func (c *checked) check(view registry.View, fleet fleet) error {
 		for _, d := range f.Dependencies(change.Name) {
 			if d.Kind == unit.Triggers && d.Unit.IsTemplate() && !change.Name.IsTemplate() {
 				note(change.File, d.Kind, fmt.Sprintf("%s:%d: for each connection systemd starts an instance of %s; the cluster doesn't bring that template to the machine, so install it there, or set Accept=no", change.Name, d.Line, d.Unit))
+			}
+		}
+		for _, d := range f.Handlers(change.Name) {
+			if text := c.handlerNote(view, changes(), change.Name, d); text != "" {
+				note(change.File, fmt.Sprint(d.Line, d.Kind, d.Unit.Prefix()), text)
 			}
 		}
 		if _, known := c.needs[change.File]; !known && !c.AllowUnknown {
