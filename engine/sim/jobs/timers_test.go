@@ -107,6 +107,9 @@ func simulateTimers(t *testing.T, r *rand.Rand) {
 		rules[service] = kind.rule
 		c.startTimer(service, kind.lines, kind.byHand, time.Duration(r.IntN(40_000))*time.Millisecond+500*time.Microsecond)
 	}
+	// An operator's run that is interrupted is repeated as a job, and its timer still counts
+	// from the first attempt.
+	time.Sleep(time.Minute)
 	for time.Since(from) < periods*period {
 		time.Sleep(time.Duration(1000+r.IntN(40_000)) * time.Millisecond)
 		if m := c.machines[r.IntN(len(c.machines))]; r.IntN(6) > 0 {
