@@ -239,6 +239,10 @@ func (s *manager) Do(ctx context.Context, step agent.Action) error {
 	case agent.Start, agent.Restart:
 		if r == nil || r.active != "activating" {
 			r = s.begin(u)
+			if t := s.timers[timerOf(u)]; t != nil { // it counts from this run, too
+				t.elapse.Stop()
+				s.wait(timerOf(u), t)
+			}
 		}
 		step.Begun()
 		s.mu.Unlock()
