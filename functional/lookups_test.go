@@ -2,9 +2,11 @@ package functional
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,6 +93,7 @@ func TestN01_UnitsFindEachOtherByName(t *testing.T) {
 	}{
 		{"N03_Instances", lookups.instances},
 		{"N01_Resolvers", lookups.resolvers},
+		{"N09_Down", lookups.down},
 		{"N07_Flood", lookups.flood},
 		{"N01_TheManual", lookups.manual},
 		{"N05_Restarts", lookups.restarts},
@@ -272,9 +275,9 @@ func (l lookups) stopped() {
 	l.lead("api@1.service", "api@2.service")
 }
 
-// ownServers: a machine whose programs ask another server. It is asked by containers, too,
-// while ours is stopped, and a plain service gets at ours by a line in its file.
-func (l lookups) ownServers() {
+// upstream has the machine ask a server that gives every name the address 192.0.2.1, until
+// undo is called. more are further lines of its resolv.conf.
+func (l lookups) upstream(more string) (undo func()) {
 	var other, at string
 	for _, m := range l.machines() {
 		if m.Hostname != l.from {
@@ -283,11 +286,77 @@ func (l lookups) ownServers() {
 	}
 	l.build(other, "go", "go", "build", "-o", "OUT", "./testdata/resolver")
 	l.must(other, "systemd-run", "--unit=others", "/var/lib/resolver/go", "serve", at+":53", "192.0.2.1")
-	defer l.must(other, "systemctl", "stop", "others")
 	before := l.must(l.from, "cat", "/etc/resolv.conf")
-	l.write(l.from, "/etc/resolv.conf", "nameserver "+at+"\n")
-	defer l.write(l.from, "/etc/resolv.conf", before+"\n")
+	l.write(l.from, "/etc/resolv.conf", "nameserver "+at+"\n"+more)
 	l.must(l.from, "chmod", "644", "/etc/resolv.conf")
+	return func() {
+		l.write(l.from, "/etc/resolv.conf", before+"\n")
+		l.must(other, "systemctl", "stop", "others")
+	}
+}
+
+// down: neither the name of a stopped unit nor an alias leads to somebody else, whichever C
+// library asks.
+func (l lookups) down() {
+	defer l.upstream("nameserver 127.0.86.53\nsearch corp.example\n")()
+	l.build(l.from, "glibc", "gcc", "-static", "-o", "OUT", "testdata/musl/resolver.c")
+	container := "[X-Cluster]\nMachineID=" + l.from + "\n[Container]\nImage=busybox\nExec=sleep infinity\nStopSignal=KILL\nNetwork=stg.network\n"
+	dir := l.dir(map[string]string{
+		"db.service": sleeper(""), "stg.network": "[Network]\nSubnet=10.99.7.0/24\n",
+		"stg-web.container": container + "Volume=/var/lib/resolver:/resolver\n",
+		"stg-api.container": container + "NetworkAlias=api\nNetworkAlias=pay.example.org\nIP=10.99.7.9\n",
+	})
+	l.in(dir, "submit", "db.service", "stg.network", "stg-api.container")
+	l.in(dir, "start", "stg-web.container")
+	defer l.ctl("destroy", "db.service", "stg-web.service", "stg-network.service")
+	finds := func(when string, in []string, want map[string]string) {
+		l.Helper()
+		for _, resolver := range []string{"glibc", "musl", "go"} {
+			names := slices.Sorted(maps.Keys(want))
+			out := l.must(l.from, slices.Concat(in, []string{"/resolver/" + resolver, "look"}, names)...)
+			for i, line := range strings.Split(out, "\n") {
+				if got := strings.Join(ipv4.FindAllString(line, -1), " "); got != want[names[i]] {
+					l.Errorf("%s %s finds %s, want %q", when, resolver, line, want[names[i]])
+				}
+			}
+		}
+	}
+	l.eventually("the other name server answers", soon, func() (string, bool) {
+		seen := l.addresses(l.from, "wiki")
+		return seen, seen == "192.0.2.1"
+	})
+	// Our server is in the file, but behind one that answers everything.
+	if seen, _ := l.on(l.from, "clusterctl", "doctor"); !strings.Contains(seen, "programs get no answer for cluster.internal") {
+		l.Errorf("doctor doesn't notice that programs find no unit:\n%s", seen)
+	}
+	finds("on the bridge", []string{"nsrun", "run", "--rm", "-v", "/var/lib/resolver:/resolver", "busybox"},
+		map[string]string{"db": "", "db.cluster.internal": "", "wiki": "192.0.2.1"})
+	web := []string{"nsrun", "exec", "systemd-stg-web"}
+	full, _ := l.inside("nslookup api.cluster.internal | tail -n +3")
+	production := ipv4.FindAllString(full, -1)
+	slices.Sort(production)
+	down := map[string]string{"api": "", "pay.example.org": "", "systemd-stg-api": "", "db": "", "wiki": "192.0.2.1", "api.cluster.internal": strings.Join(production, " ")}
+	finds("before the alias has run", web, down)
+	l.ctl("start", "stg-api.service")
+	finds("while it runs", web, map[string]string{"api": "10.99.7.9", "pay.example.org": "10.99.7.9"})
+	if seen := l.ctl("names", "stg-api"); !strings.Contains(seen, "publishes no port") {
+		l.Errorf("names doesn't say that it can't be reached:\n%s", seen)
+	}
+	l.ctl("stop", "stg-api.service")
+	finds("after its stop", web, down)
+	l.ctl("destroy", "stg-api.service")
+	l.eventually("the name is the cluster's again", soon, func() (string, bool) {
+		seen := l.must(l.from, append(web, "/resolver/glibc", "look", "api")...)
+		return seen, seen == "api ["+down["api.cluster.internal"]+"]"
+	})
+}
+
+var ipv4 = regexp.MustCompile(`\d+\.\d+\.\d+\.\d+`)
+
+// ownServers: a machine whose programs ask another server. It is asked by containers, too,
+// while ours is stopped, and a plain service gets at ours by a line in its file.
+func (l lookups) ownServers() {
+	defer l.upstream("")()
 	asks := "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/usr/bin/wget -T 30 -t 1 -qO- http://api:8090/\n" +
 		"BindReadOnlyPaths=-/run/clusterd/resolv.conf:/etc/resolv.conf\n[X-Cluster]\nMachineID=" + l.from + "\n"
 	l.ctl("start", l.file("plain.service", asks))

@@ -158,14 +158,6 @@ func clock() Finding {
 	return Finding{About: "clock", Grade: Good, Is: "set by time servers"}
 }
 
-// names says whether programs of this machine find units by name.
-func names() Finding {
-	if Unasked() {
-		return Finding{About: "names", Grade: Doubt, Is: "programs outside of containers don't ask for units' names", Fix: "let /etc/resolv.conf begin with: nameserver " + network.NamesNear.String()}
-	}
-	return Finding{About: "names", Grade: Good, Is: "programs find units by name"}
-}
-
 // Unasked says whether this machine has the cluster's name server, and its programs ask others.
 func Unasked() bool {
 	if !exists(network.NamesFile) || exists(network.ResolvedFile) { // systemd-resolved was told about us

@@ -1,0 +1,52 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/network"
+)
+
+// lookUpMax is how long the look-up of a name may take.
+const lookUpMax = 3 * time.Second
+
+// names says whether programs of this machine find units by name. It looks up the cluster's
+// domain, to which the name server gives its own address.
+func names(ctx context.Context) []Finding {
+	f := Finding{About: "names", Grade: Doubt}
+	text, err := os.ReadFile(network.NamesFile)
+	_, domain, _ := strings.Cut(strings.TrimSpace(string(text)), "\nsearch ")
+	switch {
+	case err != nil && !exists(filepath.Join(filepath.Dir(network.NamesFile), "names.sock")):
+		return nil // clusterd, which starts the name server, doesn't run
+	case err != nil:
+		f.Is, f.Fix = "the name server is stopped", "systemctl start clusterd-names.socket"
+	case Unasked():
+		f.Is, f.Fix = "programs outside of containers don't ask for units' names", "let /etc/resolv.conf begin with: nameserver "+network.NamesNear.String()
+	case resolves(ctx, domain+"."):
+		f.Grade, f.Is = Good, "programs find units by name"
+	case exists(network.ResolvedFile):
+		f.Is, f.Fix = "programs get no answer for "+domain, "systemctl restart clusterd-names.socket; then see resolvectl status clusterd0, and whether /etc/resolv.conf leads to systemd-resolved"
+	default:
+		f.Is, f.Fix = "programs get no answer for "+domain, "see systemctl status clusterd-names.service, and let /etc/resolv.conf begin with: nameserver "+network.NamesNear.String()
+	}
+	return []Finding{f}
+}
+
+// resolves looks a name up as the C library does, which may not go by /etc/resolv.conf.
+func resolves(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookUpMax)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, "getent", "hosts", name).Output()
+	if errors.Is(err, exec.ErrNotFound) {
+		found, _ := net.DefaultResolver.LookupHost(ctx, name) // an error finds nothing
+		out = []byte(strings.Join(found, " "))
+	}
+	return strings.Contains(string(out), network.NamesFar.String())
+}
