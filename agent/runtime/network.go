@@ -121,8 +121,8 @@ type shared struct {
 }
 
 // ShareNetwork looks up the container that s.Network names as container:NAME, and
-// has s share its names, too: its host name, /etc/hosts and resolv.conf. For
-// other networks it does nothing.
+// has s share its names, too: /etc/hosts, resolv.conf, and the host name unless s has
+// one. For other networks it does nothing.
 func (d *Dir) ShareNetwork(s *Spec) error {
 	name, ok := strings.CutPrefix(s.Network, ofContainer)
 	if !ok {
@@ -155,7 +155,12 @@ func (d *Dir) ShareNetwork(s *Spec) error {
 	if file := d.hostsFile(c.Name); len(c.Networks) > 0 && unix.Access(file, unix.R_OK) == nil {
 		share.hosts = file
 	}
-	if host := strings.TrimSpace(share.files["hostname"]); OneWord(host) && len(host) <= hostnameMax {
+	if s.Hostname != "" {
+		share.files["hostname"] = s.Hostname + "\n"
+		if !slices.Contains(strings.Fields(share.files["hosts"]), s.Hostname) {
+			share.files["hosts"] = strings.TrimRight(share.files["hosts"], "\n") + "\n127.0.1.1\t" + s.Hostname + "\n"
+		}
+	} else if host := strings.TrimSpace(share.files["hostname"]); OneWord(host) && len(host) <= hostnameMax {
 		s.Hostname = host
 	}
 	s.shared, s.Network = share, ofContainer+c.Name

@@ -120,12 +120,12 @@ func (o *runOptions) checkNetwork() error {
 		}
 	}
 	if other, joined := strings.CutPrefix(s.Network, "container:"); joined {
-		named := s.Hostname != "" || len(o.hosts) > 0 || len(s.Names.Servers)+len(s.Names.Search)+len(s.Names.Options) > 0
+		named := len(o.hosts) > 0 || len(s.Names.Servers)+len(s.Names.Search)+len(s.Names.Options) > 0
 		switch {
 		case other == "":
 			return usageError{errors.New("--network=container: which one? write container:NAME")}
 		case named || len(n.expose) > 0:
-			return usageError{fmt.Errorf("--network=%s: host name, names and ports are %s's; take --hostname, --add-host, --dns and --expose out, and say them there", s.Network, other)}
+			return usageError{fmt.Errorf("--network=%s: names and ports are %s's; take --add-host, --dns and --expose out, and say them there", s.Network, other)}
 		}
 	}
 	if _, err := network.ParseAddress(b.Address); b.Address != "" && err != nil {

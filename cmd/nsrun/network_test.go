@@ -714,7 +714,7 @@ func testContainerNetwork(m *machine) {
 	for _, row := range []struct{ flags, want string }{
 		{"--network=container:none", "no such container"},
 		{"--network=container:web -p 80:80", "--publish: goes with --network=bridge only"},
-		{"--network=container:web --hostname x", "are web's; take --hostname"},
+		{"--network=container:web --dns 10.0.0.1", "are web's; take --add-host"},
 		{"--network=container:web --sysctl net.core.somaxconn=1", "belongs to the other"},
 	} {
 		out, code := m.nsrun(append(append([]string{"run", "--rm"}, strings.Fields(row.flags)...), "--rootfs", m.root, "true")...)

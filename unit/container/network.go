@@ -129,7 +129,7 @@ func (r *renderer) networkNeeds(network string) {
 	bad := []string{"IP", "IP6", "NetworkAlias"}
 	why, fix := "does not go with Network="+clip(network), "use Network=bridge, or leave Network= out"
 	if kind == "container" {
-		bad = strings.Fields("IP IP6 NetworkAlias HostName AddHost DNS DNSSearch DNSOption ExposeHostPort")
+		bad = strings.Fields("IP IP6 NetworkAlias AddHost DNS DNSSearch DNSOption ExposeHostPort")
 		why, fix = why+": names, addresses and ports are "+clip(other)+"'s", "say it there"
 	}
 	for _, key := range bad {

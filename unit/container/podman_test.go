@@ -34,6 +34,7 @@ func TestFilesThatPodmanTakes(t *testing.T) {
 		{"a.container", box + "[Unit]\nPropagatesStopTo=x.container y.pod", "\nPropagatesStopTo=x.service y-pod.service\n", ""},
 		{"a.container", box + "[Unit]\nOnFailure=tell@%N.container", "\nOnFailure=tell@%N.service\n", ""},
 		{"a.volume", "[Volume]\n[Unit]\nOnSuccess=x.container", "\nOnSuccess=x.service\n", ""},
+		{"a.container", box + "Network=container:vpn\nHostName=a", "--hostname=a", ""},
 		{"a.container", box + "Mount=type=image,source=data.image,destination=/d", "Requires=data-image.service", ""},
 		{"a.pod", "[Pod]\nVolume=/srv/m:/m:z,shared", "bind-propagation=rslave", "warning: a.pod:2: Volume=: shared is taken as rslave"},
 		{"a.volume", "[Volume]\nUID=12\nGID=34", "--uid=12 \\\n    --gid=34", ""},
