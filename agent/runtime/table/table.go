@@ -2,6 +2,10 @@ package table
 
 import (
 	"runtime"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -175,6 +179,10 @@ func (b *Builder) Call(what string, nr uintptr, args ...any) *Op {
 		default:
 			panic("argument of a kind the table has no room for: " + what)
 		}
+	}
+	// The child writes the message itself, maybe to a terminal, and it names paths from an image.
+	if strings.ContainsFunc(what, unicode.IsControl) || !utf8.ValidString(what) {
+		what = strings.Trim(strconv.Quote(what), `"`)
 	}
 	o.msgLen = uint64(len(what))
 	if b.carrier != nil {
