@@ -81,3 +81,46 @@ Exec=/bin/sh -c "echo started >>/data/rows; exec sleep infinity"
 	c.ctl("volume", "move", "pgdata", home, "--keep")
 	c.refused(1, []string{home + ": ", "clusterctl volume rm pgdata --machine " + to}, "volume", "move", "pgdata", home)
 }
+
+// TestVolumeMoveChecksFirst: a move that would fail stops nothing, and one that is made takes
+// all files along, runs no finished job again, and leaves nothing hidden.
+func TestVolumeMoveChecksFirst(t *testing.T) {
+	c := sharedLab.cluster(t)
+	const db, job, volumes = "mv-db.service", "mv-job.service", "/var/lib/nsrun/volumes/"
+	c.ctl("start", c.file("mv-db.container", "[Container]\nImage=busybox\nVolume=mv-a:/a\nVolume=mv-b:/b\nExec=sleep infinity\n[X-Cluster]\nMachineMetadata=hostname!=m3\nPrefer=hostname=m1\n"))
+	c.ctl("start", c.file("mv-job.container", "[Container]\nImage=busybox\nVolume=mv-a:/a\nExec=sh -c \"echo ran >>/a/runs\"\n[Service]\nType=oneshot\n[X-Cluster]\nPrefer=hostname=m1\n"))
+	defer func() {
+		c.ctl("destroy", db, job)
+		c.ctl("volume", "rm", "--yes", "mv-a")
+		c.ctl("volume", "rm", "--yes", "mv-b")
+	}()
+	c.eventually("the job has finished", soon, func() (string, bool) {
+		text := c.ctl("list-units", job)
+		return text, strings.Contains(text, "finished")
+	})
+	c.must("m1", "sh", "-c", "cd "+volumes+`mv-a && echo x >"$(printf 'caf\351')" && truncate -s 1000G disk && head -c 3000000 /dev/urandom >rows`)
+	before := c.identity("m1", db)
+
+	c.refused(6, []string{"clusterctl volume move mv-a mv-b m2 --stop"}, "volume", "move", "mv-a", "m2", "--stop")
+	c.refused(6, []string{db + " could not run after a move to m3", "hostname"}, "volume", "move", "mv-a", "mv-b", "m3", "--stop")
+	c.must("m2", "sh", "-c", "mkdir -p "+volumes+".coming.mv-a && mount -t tmpfs -o size=2m small "+volumes+".coming.mv-a")
+	c.refused(1, []string{"m2 has no room for mv-a"}, "volume", "move", "mv-a", "mv-b", "m2", "--stop")
+	c.must("m2", "umount", volumes+".coming.mv-a")
+	if plan := c.ctl("volume", "move", "mv-a", "mv-b", "m2", "--stop", "--dry-run"); !strings.Contains(plan, "Would stop "+db) || strings.Contains(plan, job) {
+		t.Errorf("the plan is\n%s", plan)
+	}
+	if now := c.identity("m1", db); now != before {
+		t.Errorf("%s was restarted for nothing: %s, and before %s", db, now, before)
+	}
+
+	c.ctl("volume", "move", "mv-a", "mv-b", "m2", "--stop")
+	if on := c.active(db)[db].Hostname; on != "m2" {
+		t.Errorf("%s is on %s", db, on)
+	}
+	if got := c.ctl("exec", db, "sh", "-c", "cat /a/runs /a/caf*; stat -c %s /a/disk"); got != "ran\nx\n1073741824000\n" {
+		t.Errorf("the volume has %q", got)
+	}
+	if list := c.ctl("volume", "list"); strings.Contains(list, ".coming.mv-") {
+		t.Errorf("a partial copy is left:\n%s", list)
+	}
+}

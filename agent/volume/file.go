@@ -1,17 +1,24 @@
 package volume
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
+	"hash"
 	"io"
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/registry/api"
 )
 
 // piece is a part of a file that isn't a hole.
 type piece struct{ at, length int64 }
+
+func (p piece) end() int64 { return p.at + p.length }
 
 func (p piece) MarshalJSON() ([]byte, error) { return json.Marshal([2]int64{p.at, p.length}) }
 
@@ -22,48 +29,134 @@ func (p *piece) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// pieces are the parts of a file that aren't holes. Where that can't be told, or there are
-// too many, the whole file is one piece.
-func pieces(f *os.File, size int64) []piece {
+// pieces returns the data between two offsets of a file. Where the file system can't tell
+// holes from data, all of it is one piece.
+func pieces(f *os.File, from, to int64) []piece {
 	var found []piece
-	for at := int64(0); at < size; {
-		start, err := unix.Seek(int(f.Fd()), at, unix.SEEK_DATA)
-		if err == unix.ENXIO { // the rest is a hole
-			return found
+	for from < to {
+		start, err := unix.Seek(int(f.Fd()), from, unix.SEEK_DATA)
+		if err == unix.ENXIO || err == nil && start >= to { // the rest is a hole
+			break
 		}
-		end := size
+		end := to
 		if err == nil {
 			end, err = unix.Seek(int(f.Fd()), start, unix.SEEK_HOLE)
 		}
-		if err != nil || len(found) == piecesMax {
-			return []piece{{0, size}}
+		if err != nil || end <= start {
+			return append(found, piece{from, to - from})
 		}
-		found = append(found, piece{start, min(end, size) - start})
-		at = end
+		found = append(found, piece{start, min(end, to) - start})
+		from = end
 	}
 	return found
 }
 
-// after returns the part of the pieces that is beyond a file's first bytes.
-func after(pieces []piece, first int64) []piece {
-	var rest []piece
-	for _, d := range pieces {
-		if end := d.at + d.length; end > first {
-			at := max(d.at, first)
-			rest = append(rest, piece{at, end - at})
-		}
+func dataBytes(data []piece) (total int64) {
+	for _, d := range data {
+		total += d.length
 	}
-	return rest
+	return total
 }
 
-// sumOf is the checksum of a file's content.
-func sumOf(ctx context.Context, f *os.File) ([]byte, error) {
-	sum := sha256.New()
-	_, err := io.Copy(sum, attended{ctx, f})
-	if err == nil {
-		_, err = f.Seek(0, io.SeekStart)
+const blockBytes = 4096
+
+var zeroBlock [blockBytes]byte
+
+func isZero(block []byte) bool { return bytes.Equal(block, zeroBlock[:len(block)]) }
+
+// checksum sums up a file's content, which is written to it in order.
+//
+// In the first format it is the SHA-256 of the content, so a hole costs as much as data.
+// Since the second it covers the blocks that aren't all zeros, each with its offset. That
+// makes it independent of where a file system puts holes, and holes cost nothing.
+type checksum struct {
+	hash  hash.Hash
+	plain bool   // the first format
+	at    int64  // how much of the file it covers
+	tail  []byte // the part of that after the last whole block
+}
+
+func newChecksum(format api.VolumeFormat) *checksum {
+	return &checksum{hash: sha256.New(), plain: format < api.VolumeFormat2}
+}
+
+func (c *checksum) Write(p []byte) (int, error) {
+	if c.plain {
+		c.at += int64(len(p))
+		return c.hash.Write(p)
 	}
-	return sum.Sum(nil), err
+	for rest := p; len(rest) > 0; {
+		block := rest[:min(len(rest), blockBytes-len(c.tail))]
+		rest, c.at = rest[len(block):], c.at+int64(len(block))
+		if len(block) < blockBytes {
+			c.tail = append(c.tail, block...)
+			block = c.tail
+		}
+		if len(block) == blockBytes {
+			if !isZero(block) {
+				c.hash.Write(binary.BigEndian.AppendUint64(nil, uint64(c.at)))
+				c.hash.Write(block)
+			}
+			c.tail = c.tail[:0]
+		}
+	}
+	return len(p), nil
+}
+
+// skipTo adds a hole that ends at an offset.
+func (c *checksum) skipTo(ctx context.Context, offset int64) error {
+	for c.at < offset && ctx.Err() == nil {
+		if !c.plain && len(c.tail) == 0 {
+			c.at = offset - offset%blockBytes
+		}
+		_, _ = c.Write(zeroBlock[:min(offset-c.at, int64(blockBytes-len(c.tail)))]) // it never fails
+	}
+	return ctx.Err()
+}
+
+// sum returns the checksum so far. More may be added afterwards.
+func (c *checksum) sum() []byte {
+	if c.plain {
+		return c.hash.Sum(nil)
+	}
+	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(c.hash.Sum(nil), uint64(c.at)), c.tail...))
+	return sum[:]
+}
+
+// copier copies pieces of files through one buffer.
+type copier struct {
+	format api.VolumeFormat
+	buffer []byte
+}
+
+func newCopier(format api.VolumeFormat) copier { return copier{format, make([]byte, 32*blockBytes)} }
+
+// copy passes a piece from one stream to another, and adds it to sum with the hole before it.
+func (c copier) copy(ctx context.Context, to io.Writer, from io.Reader, d piece, sum *checksum) error {
+	if err := sum.skipTo(ctx, d.at); err != nil {
+		return err
+	}
+	n, err := io.CopyBuffer(io.MultiWriter(to, sum), attended{ctx, io.LimitReader(from, d.length)}, c.buffer)
+	if err == nil && n < d.length {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+// read passes pieces of a file to a stream, and adds the file up to the offset end to sum.
+func (c copier) read(ctx context.Context, to io.Writer, f *os.File, data []piece, end int64, sum *checksum) error {
+	for _, d := range data {
+		if err := c.copy(ctx, to, io.NewSectionReader(f, d.at, d.length), d, sum); err != nil {
+			return err
+		}
+	}
+	return sum.skipTo(ctx, end)
+}
+
+// sumOf returns the checksum of a file's first bytes, and passes their data to a stream.
+func (c copier) sumOf(ctx context.Context, to io.Writer, f *os.File, bytes int64) (*checksum, error) {
+	sum := newChecksum(c.format)
+	return sum, c.read(ctx, to, f, pieces(f, 0, bytes), bytes, sum)
 }
 
 // attended is a reader that ends with its context.
@@ -79,10 +172,25 @@ func (a attended) Read(p []byte) (int, error) {
 	return a.from.Read(p)
 }
 
-// zeros is what is read from a hole.
-type zeros struct{}
+// sparseWriter writes to a part of a file that is a hole so far, and leaves out blocks of zeros.
+type sparseWriter struct {
+	to *os.File
+	at int64
+}
 
-func (zeros) Read(p []byte) (int, error) {
-	clear(p)
-	return len(p), nil
+func (w *sparseWriter) Write(p []byte) (int, error) {
+	start := 0 // of the data that is not written yet
+	for i := 0; i < len(p); {
+		end := min(len(p), i+blockBytes-int((w.at+int64(i))%blockBytes))
+		if isZero(p[i:end]) {
+			if _, err := w.to.WriteAt(p[start:i], w.at+int64(start)); err != nil {
+				return start, err
+			}
+			start = end
+		}
+		i = end
+	}
+	n, err := w.to.WriteAt(p[start:], w.at+int64(start))
+	w.at += int64(start + n)
+	return start + n, err
 }

@@ -2,11 +2,12 @@ package volume
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"runtime"
 	"slices"
+	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -19,10 +20,15 @@ import (
 type Store struct {
 	dir     *shelf.Dir
 	changed chan struct{}
+
+	mu        sync.Mutex
+	receiving map[string]int // by volume, how many calls of Take are under way
 }
 
 // New returns the Store of the volumes that are kept in dir.
-func New(dir *shelf.Dir) *Store { return &Store{dir, make(chan struct{}, 1)} }
+func New(dir *shelf.Dir) *Store {
+	return &Store{dir: dir, changed: make(chan struct{}, 1), receiving: map[string]int{}}
+}
 
 // Changed receives a value whenever this package has added or removed a volume.
 func (s *Store) Changed() <-chan struct{} { return s.changed }
@@ -34,7 +40,38 @@ func (s *Store) tell() {
 	}
 }
 
-// List returns the volumes that have a name of their own.
+// receive keeps a volume's partial copy off the list until done is called. When it appears
+// there again, its size is measured afresh.
+func (s *Store) receive(name string) (done func()) {
+	count := func(by int) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.receiving[name] += by; s.receiving[name] == 0 {
+			delete(s.receiving, name)
+		}
+		s.tell()
+	}
+	count(1)
+	return func() { count(-1) }
+}
+
+// abandoned lists the partial copies that no move is writing to, under their directories'
+// names. No unit can name such a volume, so no release places a unit by it.
+func (s *Store) abandoned() ([]agent.Volume, error) {
+	names, err := s.dir.PartialCopies()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var list []agent.Volume
+	for _, name := range names {
+		if s.receiving[name] == 0 {
+			list = append(list, agent.Volume{Name: shelf.PartialPrefix + name})
+		}
+	}
+	return list, err
+}
+
+// List returns the volumes that have a name of their own, and the partial copies of
+// interrupted moves.
 func (s *Store) List() ([]agent.Volume, error) {
 	if _, err := os.Stat(s.dir.Path("volumes")); err != nil {
 		return nil, fmt.Errorf("list volumes: %w", err)
@@ -43,7 +80,10 @@ func (s *Store) List() ([]agent.Volume, error) {
 	if err != nil {
 		return nil, err
 	}
-	var list []agent.Volume
+	list, err := s.abandoned()
+	if err != nil {
+		return nil, err
+	}
 	for _, v := range volumes {
 		if shelf.Anonymous(v.Name) {
 			continue
@@ -86,8 +126,13 @@ func (s *Store) users(name string) ([]*shelf.Container, error) {
 	}), nil
 }
 
-// Remove deletes a volume, and the stopped containers of units that had it.
+// Remove deletes a volume, and the stopped containers of units that had it, or a
+// partial copy.
 func (s *Store) Remove(name string) error {
+	defer s.tell()
+	if volume, partial := strings.CutPrefix(name, shelf.PartialPrefix); partial {
+		return ignore(s.dir.RemovePartial(volume), shelf.ErrNoVolume)
+	}
 	users, err := s.users(name)
 	if err != nil {
 		return err
@@ -95,18 +140,14 @@ func (s *Store) Remove(name string) error {
 	for _, c := range users {
 		switch {
 		case c.Live != nil:
-			return fmt.Errorf("volume %s: container %s runs with it; stop that first", name, c.Name)
+			return errInUse(name, c.Name)
 		case c.Unit != "":
 			if err := s.dir.Remove(c.Name); err != nil {
 				return err
 			}
 		}
 	}
-	if err := s.dir.RemoveVolume(name); err != nil && !errors.Is(err, shelf.ErrNoVolume) {
-		return err
-	}
-	s.tell()
-	return nil
+	return ignore(s.dir.RemoveVolume(name), shelf.ErrNoVolume)
 }
 
 // Size is how much is in a volume. It looks at each file, when nothing else wants the disk.

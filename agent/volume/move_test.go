@@ -1,17 +1,22 @@
 package volume
 
 import (
+	"archive/tar"
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -45,6 +50,7 @@ func fill(t *testing.T, dir string) {
 	check(os.Lchown(filepath.Join(dir, "symbolic"), 5, 6))
 	check(unix.Mkfifo(filepath.Join(dir, "fifo"), 0o620))
 	check(unix.Setxattr(filepath.Join(dir, "a-empty"), "trusted.note", []byte("a\x00b"), 0))
+	check(os.WriteFile(filepath.Join(dir, "new\nline %41"), []byte("odd"), 0o600))
 	holes, err := os.Create(filepath.Join(dir, "holes"))
 	check(err)
 	check(holes.Truncate(64 << 20))
@@ -61,47 +67,30 @@ func fill(t *testing.T, dir string) {
 func look(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
-	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if err != nil {
-			return err
+	err := walk(t.Context(), dir, func(e entry) error {
+		fmt.Fprintf(&b, "%q %o %d:%d links %d device %d %v", e.name, e.stat.Mode, e.stat.Uid, e.stat.Gid, e.stat.Nlink, e.stat.Rdev, e.stat.Mtim)
+		names, err := attributeNames(e.path)
+		for _, name := range slices.Sorted(slices.Values(names)) {
+			value := make([]byte, attributeMax)
+			n, _ := unix.Lgetxattr(e.path, name, value)
+			fmt.Fprintf(&b, " %q=%q", name, value[:max(n, 0)])
 		}
-		info, err := e.Info()
-		if err != nil {
-			return err
-		}
-		st := info.Sys().(*syscall.Stat_t)
-		name, _ := filepath.Rel(dir, path)
-		fmt.Fprintf(&b, "%s %v %d:%d links %d", name, info.Mode(), st.Uid, st.Gid, st.Nlink)
-		if info.Mode().IsRegular() {
-			text, err := os.ReadFile(path)
-			if err != nil {
-				return err
-			}
-			note := make([]byte, 100)
-			n, _ := unix.Getxattr(path, "trusted.note", note)
-			fmt.Fprintf(&b, " %d %x %q", len(text), checksum(text), note[:max(n, 0)])
-		}
-		if info.Mode()&fs.ModeSymlink != 0 {
-			to, _ := os.Readlink(path)
+		switch e.kind() {
+		case unix.S_IFREG:
+			text, readErr := os.ReadFile(e.path)
+			fmt.Fprintf(&b, " %d %x", len(text), crc32.ChecksumIEEE(text))
+			err = errors.Join(err, readErr)
+		case unix.S_IFLNK:
+			to, _ := os.Readlink(e.path)
 			fmt.Fprintf(&b, " to %q", to)
-		} else if info.Mode()&fs.ModeNamedPipe == 0 {
-			fmt.Fprintf(&b, " %v", info.ModTime().UnixNano())
 		}
 		b.WriteString("\n")
-		return nil
+		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return b.String()
-}
-
-func checksum(text []byte) uint64 {
-	h := uint64(14695981039346656037)
-	for _, c := range text {
-		h = (h ^ uint64(c)) * 1099511628211
-	}
-	return h
 }
 
 func machines(t *testing.T) (from, to *Store, fromDir, toDir string) {
@@ -124,9 +113,9 @@ func TestD11_CopyIsEqual(t *testing.T) {
 	sent, during := 0, time.Time{}
 	read := func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
 		during = time.Now()
-		return from.Send(ctx, "pgdata", have, writerFunc(func(p []byte) (int, error) { sent += len(p); return w.Write(p) }))
+		return from.Send(ctx, "pgdata", api.VolumeRead{Have: have, Format: api.VolumeFormat2}, writerFunc(func(p []byte) (int, error) { sent += len(p); return w.Write(p) }))
 	}
-	if err := to.Take(t.Context(), "pgdata", []string{"db.service"}, read, nothing); err != nil {
+	if err := to.Take(t.Context(), "pgdata", api.VolumeTake{Units: []string{"db.service"}}, api.VolumeFormat2, read, nothing); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := look(t, toDir), look(t, fromDir); got != want {
@@ -141,7 +130,7 @@ func TestD11_CopyIsEqual(t *testing.T) {
 	} else if !list[0].Used.Before(during) {
 		t.Errorf("the copy is as of %v: what a unit wrote there since %v would count for older", list[0].Used, during)
 	}
-	if err := to.Take(t.Context(), "pgdata", nil, read, nothing); err == nil || !strings.Contains(err.Error(), "isn't empty") {
+	if err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, read, nothing); err == nil || !strings.Contains(err.Error(), "isn't empty") {
 		t.Errorf("over one that is there: %v", err)
 	}
 }
@@ -151,14 +140,14 @@ func TestD11_CopyIsEqual(t *testing.T) {
 func TestD11_CopyGoesOn(t *testing.T) {
 	from, to, fromDir, toDir := machines(t)
 	var whole bytes.Buffer
-	if err := from.Send(t.Context(), "pgdata", nil, &whole); err != nil {
+	if err := from.Send(t.Context(), "pgdata", api.VolumeRead{Format: api.VolumeFormat2}, &whole); err != nil {
 		t.Fatal(err)
 	}
 	cut := errors.New("cut off")
 	for i := range 20 {
 		left := i * whole.Len() / 20
-		err := to.Take(t.Context(), "pgdata", nil, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
-			return from.Send(ctx, "pgdata", have, writerFunc(func(p []byte) (int, error) {
+		err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have, Format: api.VolumeFormat2}, writerFunc(func(p []byte) (int, error) {
 				if left -= len(p); left < 0 {
 					return 0, cut
 				}
@@ -181,8 +170,8 @@ func TestD11_CopyGoesOn(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(toDir); err != nil {
-		if err := to.Take(t.Context(), "pgdata", nil, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
-			return from.Send(ctx, "pgdata", have, w)
+		if err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have, Format: api.VolumeFormat2}, w)
 		}, nothing); err != nil {
 			t.Fatal(err)
 		}
@@ -202,8 +191,8 @@ func TestD11_CopyGoesOnWithinAFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	take := func(most int) (sent, told int, err error) {
-		err = to.Take(t.Context(), "pgdata", nil, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
-			return from.Send(ctx, "pgdata", have, writerFunc(func(p []byte) (int, error) {
+		err = to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have, Format: api.VolumeFormat2}, writerFunc(func(p []byte) (int, error) {
 				if sent+len(p) > most {
 					return 0, errors.New("cut off")
 				}
@@ -234,3 +223,280 @@ func TestD11_CopyGoesOnWithinAFile(t *testing.T) {
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+
+func must(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+var errCut = errors.New("cut off")
+
+// move copies pgdata as two machines do, with the list of files in JSON, and cuts the archive
+// off after most bytes. It returns how many were sent.
+func move(t *testing.T, from, to *Store, take api.VolumeTake, format api.VolumeFormat, most int) (sent int, err error) {
+	err = to.Take(t.Context(), "pgdata", take, format, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+		var read api.VolumeRead
+		text, _ := json.Marshal(api.VolumeRead{Have: have, Format: format})
+		if err := json.Unmarshal(text, &read); err != nil {
+			return err
+		}
+		return from.Send(ctx, "pgdata", read, writerFunc(func(p []byte) (int, error) {
+			n, err := w.Write(p[:min(len(p), most-sent)])
+			if sent += n; err == nil && n < len(p) {
+				err = errCut
+			}
+			return n, err
+		}))
+	}, nothing)
+	return sent, err
+}
+
+func mustMove(t *testing.T, from, to *Store, format api.VolumeFormat) (sent int) {
+	t.Helper()
+	sent, err := move(t, from, to, api.VolumeTake{}, format, math.MaxInt)
+	must(t, err)
+	return sent
+}
+
+func cutOff(t *testing.T, from, to *Store, format api.VolumeFormat, most int) {
+	t.Helper()
+	if _, err := move(t, from, to, api.VolumeTake{}, format, most); !errors.Is(err, errCut) {
+		t.Fatalf("it wasn't cut off: %v", err)
+	}
+}
+
+func sameFiles(t *testing.T, toDir, fromDir string) {
+	t.Helper()
+	if got, want := look(t, toDir), look(t, fromDir); got != want {
+		t.Errorf("the copy is\n%s\nnot\n%s", got, want)
+	}
+}
+
+func TestAnyNameAndTypeOfFileArrives(t *testing.T) {
+	from, to, fromDir, toDir := machines(t)
+	at := func(name string) string { return filepath.Join(fromDir, name) }
+	must(t, os.Mkdir(at("a\xff"), 0o755))
+	for _, name := range []string{"a\xff/caf\xe9", "a\xff/caf\xe8", "a\xff/caf\ufffd"} {
+		must(t, os.WriteFile(at(name), bytes.Repeat([]byte(name), 100_000), 0o600))
+	}
+	root, err := os.OpenRoot(fromDir)
+	must(t, err)
+	defer root.Close()
+	deep := strings.Repeat(strings.Repeat("d", 255)+"/", 20)
+	old := unix.NsecToTimespec(1e18)
+	must(t, root.MkdirAll(deep, 0o755), root.WriteFile(deep+"f", []byte("deep"), 0o600), root.Link(deep+"f", "z-deep"),
+		unix.Mknod(at("whiteout"), unix.S_IFCHR, 0), unix.Mknod(at("disk"), unix.S_IFBLK|0o600, int(unix.Mkdev(4000, 1_000_000))),
+		unix.Mknod(at("socket"), unix.S_IFSOCK|0o755, 0), os.Link(at("socket"), at("socket2")),
+		unix.Lsetxattr(at("symbolic"), "trusted.a=b\xff", []byte("x"), 0), unix.Lsetxattr(at("fifo"), "trusted.empty", nil, 0),
+		unix.UtimesNanoAt(unix.AT_FDCWD, at("symbolic"), []unix.Timespec{old, old}, unix.AT_SYMLINK_NOFOLLOW))
+	cutOff(t, from, to, api.VolumeFormat2, 2_000_000)
+	if sent := mustMove(t, from, to, api.VolumeFormat2); sent > 1_000_000 {
+		t.Errorf("%d bytes were sent again", sent)
+	}
+	sameFiles(t, toDir, fromDir)
+}
+
+// With a hole that is hashed as zeros, this test would take hours.
+func TestHolesCostNothing(t *testing.T) {
+	from, to, fromDir, toDir := machines(t)
+	const size = 1000 << 30
+	f, err := os.Create(filepath.Join(fromDir, "a-disk"))
+	must(t, err)
+	_, err = f.WriteAt(bytes.Repeat([]byte("data"), 1<<18), size/2+1)
+	must(t, err, f.Truncate(size), f.Close())
+	if found, err := from.Survey(t.Context(), "pgdata"); err != nil || found.DiskBytes > 2<<20 || found.NeedsFormat2 != `"a-disk" has very large holes` {
+		t.Errorf("the survey is %+v, %v", found, err)
+	}
+	cutOff(t, from, to, api.VolumeFormat2, 600_000) // within the data
+	cutOff(t, from, to, api.VolumeFormat2, 600_000) // after the file
+	mustMove(t, from, to, api.VolumeFormat2)
+	f, err = os.Open(filepath.Join(toDir, "a-disk"))
+	must(t, err)
+	defer f.Close()
+	data := make([]byte, 1<<20)
+	_, err = f.ReadAt(data, size/2+1)
+	if info, _ := f.Stat(); err != nil || info.Size() != size || bytes.Count(data, []byte("data")) != 1<<18 {
+		t.Errorf("the copy has %d bytes, and other data: %v", info.Size(), err)
+	}
+}
+
+func TestHashingAHoleEndsWithItsContext(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+	if err := newChecksum(api.VolumeFormat1).skipTo(ctx, 1<<50); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// File systems put holes in different places, and data arrives in pieces of any size.
+func TestChecksumIsOfTheContentAlone(t *testing.T) {
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		for _, format := range []api.VolumeFormat{api.VolumeFormat1, api.VolumeFormat2} {
+			var content []byte
+			parts := newChecksum(format)
+			for range 6 {
+				hole, data := make([]byte, random.IntN(3*blockBytes)), bytes.Repeat([]byte{byte(random.IntN(2))}, random.IntN(2*blockBytes))
+				must(t, parts.skipTo(t.Context(), int64(len(content)+len(hole))))
+				parts.Write(data)
+				content = slices.Concat(content, hole, data)
+			}
+			sumOf := func(content []byte) []byte {
+				whole := newChecksum(format)
+				whole.Write(content)
+				return whole.sum()
+			}
+			if !bytes.Equal(parts.sum(), sumOf(content)) || bytes.Equal(parts.sum(), sumOf(append(content, 0))) {
+				t.Fatalf("seed %d, format %d: the sum depends on the pieces, or not on the length", seed, format)
+			}
+			if content[random.IntN(len(content))]++; bytes.Equal(parts.sum(), sumOf(content)) {
+				t.Fatalf("seed %d, format %d: the sum misses a changed byte", seed, format)
+			}
+		}
+	}
+}
+
+func TestFileWithManyHolesStaysSparse(t *testing.T) {
+	for _, format := range []api.VolumeFormat{api.VolumeFormat1, api.VolumeFormat2} {
+		from, to, fromDir, toDir := machines(t)
+		onOwnDisk(t, from, "tmpfs", "") // a real disk may take long to discard so many extents
+		onOwnDisk(t, to, "tmpfs", "")
+		must(t, os.Mkdir(fromDir, 0o755))
+		f, err := os.Create(filepath.Join(fromDir, "image"))
+		must(t, err)
+		for i := range int64(piecesMax + 50) {
+			_, err := f.WriteAt([]byte("x"), i*2*blockBytes)
+			must(t, err)
+		}
+		must(t, f.Close())
+		want := shelf.DiskBytes(fromDir)
+		if sent, got := mustMove(t, from, to, format), shelf.DiskBytes(toDir); int64(sent) > want*11/10 || got > want*11/10 {
+			t.Errorf("format %d: of %d bytes, %d were sent and %d are used", format, want, sent, got)
+		}
+		sameFiles(t, toDir, fromDir)
+	}
+}
+
+// An older sender fills holes, and names its checksums in JSON, which mangles names.
+func TestArchiveOfAnOlderSender(t *testing.T) {
+	_, to, _, toDir := machines(t)
+	content := slices.Concat([]byte("a"), make([]byte, 1<<20), []byte("b"), make([]byte, 1<<20))
+	must(t, to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat1, func(_ context.Context, _ []api.VolumeFile, w io.Writer) error {
+		p := packer{tar: tar.NewWriter(w), sums: map[string][]byte{}}
+		_ = p.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "./"})
+		for i, name := range []string{"caf\xe8", "caf\xe9"} {
+			sum := sha256.Sum256(content[i:])
+			p.sums[name] = sum[:]
+			_ = p.tar.WriteHeader(&tar.Header{Format: tar.FormatPAX, Name: name, Size: int64(len(content) - i)}) // end fails then
+			_, _ = p.tar.Write(content[i:])
+		}
+		return p.end()
+	}, nothing))
+	got, err := os.ReadFile(filepath.Join(toDir, "caf\xe8"))
+	if used := shelf.DiskBytes(toDir); err != nil || !bytes.Equal(got, content) || used > 1<<18 {
+		t.Errorf("%d bytes arrived, and %d are used: %v", len(got), used, err)
+	}
+}
+
+func TestOlderReceiverIsSentNothingThatItWouldLose(t *testing.T) {
+	from, _, fromDir, _ := machines(t)
+	must(t, unix.Mknod(filepath.Join(fromDir, "whiteout"), unix.S_IFCHR, 0))
+	const want = `"whiteout": it is a device node`
+	if err := from.Send(t.Context(), "pgdata", api.VolumeRead{}, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
+func TestChangesBetweenAttemptsArrive(t *testing.T) {
+	from, to, fromDir, toDir := machines(t)
+	at := func(name string) string { return filepath.Join(fromDir, name) }
+	must(t, os.WriteFile(at("zz"), bytes.Repeat([]byte("z"), 1<<20), 0o600))
+	cutOff(t, from, to, api.VolumeFormat2, 1<<20)
+	rows, err := os.ReadFile(at("linked"))
+	must(t, err, os.Remove(at("linked")), os.WriteFile(at("linked"), rows, 0o600), unix.Setxattr(at("holes"), "trusted.new", nil, 0),
+		unix.Setxattr(filepath.Join(to.dir.PartialDir("pgdata"), "holes"), "trusted.gone", nil, 0))
+	mustMove(t, from, to, api.VolumeFormat2)
+	sameFiles(t, toDir, fromDir)
+}
+
+func TestPartialCopyIsListedAndRemoved(t *testing.T) {
+	from, to, _, _ := machines(t)
+	listed := func(want string) {
+		t.Helper()
+		list, err := to.List()
+		var names []string
+		for _, v := range list {
+			names = append(names, v.Name)
+		}
+		if got := strings.Join(names, " "); err != nil || got != want {
+			t.Errorf("the list is %q, %v; want %q", got, err, want)
+		}
+	}
+	cutOff(t, from, to, api.VolumeFormat2, 0)
+	listed("")
+	cutOff(t, from, to, api.VolumeFormat2, 100_000)
+	listed(".coming.pgdata")
+	if _, partial := (api.Volume{Name: shelf.PartialPrefix + "pgdata"}).PartialOf(); !partial {
+		t.Error("the API calls partial copies by another name")
+	}
+	_ = to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, func(context.Context, []api.VolumeFile, io.Writer) error {
+		listed("")
+		if err := to.Remove(".coming.pgdata"); !errors.Is(err, shelf.ErrReceiving) {
+			t.Errorf("removed during a move: %v", err)
+		}
+		return errCut
+	}, nothing)
+	must(t, to.Remove(".coming.pgdata"))
+	listed("")
+}
+
+// onOwnDisk mounts a file system where a store keeps its volumes.
+func onOwnDisk(t *testing.T, s *Store, kind, options string) {
+	dir := s.dir.Path("volumes")
+	must(t, os.MkdirAll(dir, 0o755), unix.Mount(kind, dir, kind, 0, options))
+	t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
+}
+
+func TestFullDiskIsNotLeftFull(t *testing.T) {
+	from, to, _, _ := machines(t)
+	onOwnDisk(t, to, "tmpfs", "size=200k")
+	found, err := from.Survey(t.Context(), "pgdata")
+	must(t, err)
+	if room, err := to.Room(t.Context(), "pgdata", nil); err != nil || room.FreeBytes != 196<<10 || found.DiskBytes < 300_000 {
+		t.Errorf("%+v, %v for %+v", room, err, found)
+	}
+	if _, err := move(t, from, to, api.VolumeTake{}, api.VolumeFormat2, math.MaxInt); !errors.Is(err, unix.ENOSPC) {
+		t.Errorf("got %v", err)
+	}
+	if left, err := os.ReadDir(to.dir.Path("volumes")); err != nil || len(left) > 0 {
+		t.Errorf("%v is left: %v", left, err)
+	}
+}
+
+func TestAttributesAreDroppedOnlyOnRequest(t *testing.T) {
+	from, to, _, _ := machines(t)
+	onOwnDisk(t, to, "ramfs", "")
+	found, err := from.Survey(t.Context(), "pgdata")
+	must(t, err)
+	if room, err := to.Room(t.Context(), "pgdata", []string{"trusted.*"}); err != nil || len(room.Unsupported) != 1 || found.Attributes["trusted.*"] != `"a-empty"` {
+		t.Errorf("%+v, %v for %+v", room, err, found)
+	}
+	const want = `"a-empty": its attribute "trusted.note" can't be kept here`
+	if _, err := move(t, from, to, api.VolumeTake{}, api.VolumeFormat2, math.MaxInt); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
+	}
+	_, err = move(t, from, to, api.VolumeTake{DropAttributes: true}, api.VolumeFormat2, math.MaxInt)
+	must(t, err)
+}
+
+func TestVolumeOnADiskOfItsOwnIsRemoved(t *testing.T) {
+	from, to, _, toDir := machines(t)
+	onOwnDisk(t, to, "tmpfs", "")
+	mustMove(t, from, to, api.VolumeFormat2)
+	must(t, to.Remove("pgdata"), to.Remove("pgdata"))
+	if _, err := os.Lstat(toDir); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("it is still there: %v", err)
+	}
+}

@@ -3,11 +3,13 @@ package volume
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,13 +23,49 @@ type Outside struct {
 	Program []string
 }
 
-// command is the program in a service that ends with its input or output.
-func (o Outside) command(ctx context.Context, args ...string) (*exec.Cmd, *bytes.Buffer) {
-	run := []string{"--quiet", "--collect", "--pipe", "--wait", "--service-type=exec", "--description=Volume " + strings.Join(args[:2], " "), "--nice=10", "--"}
-	cmd := exec.CommandContext(ctx, "systemd-run", append(append(run, o.Program...), args...)...)
+// command is the program in a service that ends with ctx.
+func (o Outside) command(ctx context.Context, verb, name string) (*exec.Cmd, *bytes.Buffer) {
+	service := "clusterd-volume-" + strings.ToLower(rand.Text()[:12]) + ".service"
+	run := []string{"--quiet", "--collect", "--pipe", "--wait", "--service-type=exec", "--unit=" + service,
+		"--description=Volume " + verb + " " + name, "--nice=10", "--property=TimeoutStopSec=5", "--"}
+	cmd := exec.CommandContext(ctx, "systemd-run", slices.Concat(run, o.Program, []string{verb, name})...)
 	said := &bytes.Buffer{}
 	cmd.Stderr, cmd.WaitDelay = said, 5*time.Second
+	cmd.Cancel = func() error { // the service outlives systemd-run
+		err := cmd.Process.Kill()
+		stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockWait)
+		defer cancel()
+		_ = exec.CommandContext(stopping, "systemctl", "stop", "--", service).Run() // it may have ended
+		return err
+	}
 	return cmd, said
+}
+
+// request is the first thing that the program reads.
+type request struct {
+	Read       api.VolumeRead `json:"read,omitzero"` // for take, only the format
+	Take       api.VolumeTake `json:"take,omitzero"`
+	Attributes []string       `json:"attributes,omitempty"`
+}
+
+// run runs the program to its end.
+func (o Outside) run(ctx context.Context, verb, name string, r request, out io.Writer) error {
+	in, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	cmd, said := o.command(ctx, verb, name)
+	cmd.Stdin, cmd.Stdout = bytes.NewReader(in), out
+	return why(cmd.Run(), said)
+}
+
+// ask runs the program, and returns its answer.
+func ask[Answer any](ctx context.Context, o Outside, verb, name string, r request) (answer Answer, err error) {
+	var out bytes.Buffer
+	if err = o.run(ctx, verb, name, r, &out); err == nil {
+		err = json.Unmarshal(out.Bytes(), &answer)
+	}
+	return answer, err
 }
 
 // why is the error of a program that ended, in its own words.
@@ -39,22 +77,31 @@ func why(err error, said *bytes.Buffer) error {
 	return err
 }
 
+// Survey is Store's. The daemon is not shown all attributes.
+func (o Outside) Survey(ctx context.Context, name string) (api.VolumeSurvey, error) {
+	return ask[api.VolumeSurvey](ctx, o, "survey", name, request{})
+}
+
+// Room is Store's.
+func (o Outside) Room(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error) {
+	return ask[api.VolumeRoom](ctx, o, "room", name, request{Attributes: attributes})
+}
+
 // Send is Store's.
-func (o Outside) Send(ctx context.Context, name string, have []api.VolumeFile, w io.Writer) error {
-	in, err := json.Marshal(have)
-	if err != nil {
-		return err
-	}
-	cmd, said := o.command(ctx, "send", name)
-	cmd.Stdin, cmd.Stdout = bytes.NewReader(in), w
-	return why(cmd.Run(), said)
+func (o Outside) Send(ctx context.Context, name string, read api.VolumeRead, w io.Writer) error {
+	return o.run(ctx, "send", name, request{Read: read}, w)
 }
 
 // Take is Store's. The program says what is here already, then how much came.
-func (o Outside) Take(ctx context.Context, name string, units []string, read func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error {
+func (o Outside) Take(ctx context.Context, name string, take api.VolumeTake, format api.VolumeFormat, fetch Fetch, progress func(bytes int64)) error {
+	first, err := json.Marshal(request{Take: take, Read: api.VolumeRead{Format: format}})
+	if err != nil {
+		return err
+	}
+	defer o.receive(name)()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	cmd, said := o.command(ctx, append([]string{"take", name}, units...)...)
+	cmd, said := o.command(ctx, "take", name)
 	to, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -66,6 +113,7 @@ func (o Outside) Take(ctx context.Context, name string, units []string, read fun
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+	_, _ = to.Write(first) // if it has ended, the next read shows that
 	lines := json.NewDecoder(out)
 	var have []api.VolumeFile
 	if lines.Decode(&have) != nil { // it ended, and says why
@@ -73,7 +121,7 @@ func (o Outside) Take(ctx context.Context, name string, units []string, read fun
 	}
 	sent := make(chan error, 1)
 	go func() {
-		err := read(ctx, have, to)
+		err := fetch(ctx, have, to)
 		to.Close()
 		sent <- err
 	}()
@@ -89,50 +137,56 @@ func (o Outside) Take(ctx context.Context, name string, units []string, read fun
 	if err := <-sent; err != nil && (ended == nil || strings.Contains(ended.Error(), io.ErrUnexpectedEOF.Error())) {
 		return err // the transfer was incomplete, for this reason
 	}
-	if ended == nil {
-		o.tell()
-	}
 	return ended
 }
 
 // Remove is Store's.
 func (o Outside) Remove(name string) error {
-	cmd, said := o.command(context.Background(), "rm", name)
-	err := why(cmd.Run(), said)
-	if err == nil {
-		o.tell()
-	}
-	return err
+	defer o.tell()
+	return o.run(context.Background(), "rm", name, request{}, io.Discard)
 }
 
-// Serve does what an Outside asks for by its program's arguments.
+// Serve does what an Outside asks for by its program's arguments and input.
 func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
-	switch {
-	case len(args) < 2:
-	case args[0] == "send":
-		var have []api.VolumeFile
-		if err := json.NewDecoder(in).Decode(&have); err != nil {
-			return err
-		}
-		return s.Send(ctx, args[1], have, out)
-	case args[0] == "take":
-		lines, more, last := json.NewEncoder(out), int64(0), time.Now()
-		err := s.Take(ctx, args[1], args[2:], func(_ context.Context, have []api.VolumeFile, w io.Writer) error {
-			if err := lines.Encode(append([]api.VolumeFile{}, have...)); err != nil {
-				return err
-			}
-			_, err := io.Copy(w, in)
-			return err
-		}, func(bytes int64) {
-			if more += bytes; time.Since(last) > 200*time.Millisecond {
-				_ = lines.Encode(more)
-				more, last = 0, time.Now()
-			}
-		})
-		_ = lines.Encode(more)
-		return err
-	case args[0] == "rm":
-		return s.Remove(args[1])
+	if len(args) != 2 {
+		return fmt.Errorf("volume: %q is not understood", args)
+	}
+	var r request
+	input := json.NewDecoder(in)
+	if err := input.Decode(&r); err != nil {
+		return fmt.Errorf("volume: read the request: %w", err)
+	}
+	switch name := args[1]; args[0] {
+	case "survey":
+		found, err := s.Survey(ctx, name)
+		return errors.Join(err, json.NewEncoder(out).Encode(found))
+	case "room":
+		room, err := s.Room(ctx, name, r.Attributes)
+		return errors.Join(err, json.NewEncoder(out).Encode(room))
+	case "send":
+		return s.Send(ctx, name, r.Read, out)
+	case "take":
+		return s.serveTake(ctx, name, r, io.MultiReader(input.Buffered(), in), json.NewEncoder(out))
+	case "rm":
+		return s.Remove(name)
 	}
 	return fmt.Errorf("volume: %q is not understood", args)
+}
+
+func (s *Store) serveTake(ctx context.Context, name string, r request, archive io.Reader, lines *json.Encoder) error {
+	more, last := int64(0), time.Now()
+	err := s.Take(ctx, name, r.Take, r.Read.Format, func(_ context.Context, have []api.VolumeFile, w io.Writer) error {
+		if err := lines.Encode(have); err != nil {
+			return err
+		}
+		_, err := io.Copy(w, archive)
+		return err
+	}, func(bytes int64) {
+		if more += bytes; time.Since(last) > 200*time.Millisecond {
+			_ = lines.Encode(more)
+			more, last = 0, time.Now()
+		}
+	})
+	_ = lines.Encode(more)
+	return err
 }

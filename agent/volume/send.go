@@ -3,20 +3,19 @@ package volume
 import (
 	"archive/tar"
 	"bufio"
+	"bytes"
 	"context"
-	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
-	"io/fs"
+	"net/url"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
@@ -24,30 +23,56 @@ import (
 )
 
 // A volume travels as a tar archive, with what tar doesn't know in records of our own. Its
-// last entry holds the checksum of the files' contents.
+// last entry holds the checksums of the files' contents.
 const (
-	sumsEntry  = "/sums"         // no file has such a name: names are relative
-	sameRecord = "CLUSTERD.same" // the receiver has this file's content
-	dataRecord = "CLUSTERD.data" // where in a file with holes its data is
-	sizeRecord = "CLUSTERD.size" // of a file with holes, or of which a part comes
-	keptRecord = "CLUSTERD.kept" // how many of the first bytes the receiver has
-	xattr      = "SCHILY.xattr." // GNU tar's and star's
-	piecesMax  = 10_000          // of a file with holes; one with more goes whole
+	sumsEntry    = "/sums"           // no file has such a name: names are relative
+	sameRecord   = "CLUSTERD.same"   // the receiver has this file's content
+	dataRecord   = "CLUSTERD.data"   // where in a file with holes its data is
+	sizeRecord   = "CLUSTERD.size"   // of a file with holes, or of which a part comes
+	keptRecord   = "CLUSTERD.kept"   // how many of the first bytes the receiver has
+	socketRecord = "CLUSTERD.socket" // the entry is a socket, though its type says pipe
+	xattr        = "SCHILY.xattr."   // GNU tar's and star's
+	xattrInHex   = "CLUSTERD.xattr." // for a name with "=", which a record's key can't have
+	piecesMax    = 10_000            // in one entry; a file with more has several entries
 )
+
+// keyOf is a file's name as it stands in JSON, which can't hold all bytes.
+func keyOf(format api.VolumeFormat, name string) string {
+	if format < api.VolumeFormat2 {
+		return string([]rune(name)) // as encoding/json mangles it
+	}
+	return url.PathEscape(name)
+}
+
+// beyondFormat1 says why a receiver of the first format can't take a file; empty: it can.
+func beyondFormat1(e entry, attributes []string) string {
+	switch {
+	case e.kind() == unix.S_IFCHR || e.kind() == unix.S_IFBLK:
+		return "is a device node"
+	case e.kind() == unix.S_IFREG && !utf8.ValidString(e.name):
+		return "has a name that is not UTF-8"
+	case len(e.name) > unix.PathMax-512: // it puts the path of the partial copy before it
+		return "has a very long path"
+	case len(attributes) > 0 && e.kind() != unix.S_IFREG && e.kind() != unix.S_IFDIR && !slices.Equal(attributes, []string{"security.selinux"}),
+		slices.ContainsFunc(attributes, func(name string) bool { return strings.Contains(name, "=") }):
+		return "has unusual extended attributes"
+	}
+	return ""
+}
 
 // Send writes a volume to w, except for what the receiver already has. No container may
 // run with it, nor be started before all is sent.
-func (s *Store) Send(ctx context.Context, name string, have []api.VolumeFile, w io.Writer) error {
+func (s *Store) Send(ctx context.Context, name string, read api.VolumeRead, w io.Writer) error {
 	began := time.Now()
 	if err := s.idle(name, time.Time{}); err != nil {
 		return err
 	}
 	buffer := bufio.NewWriterSize(w, 1<<18)
-	p := packer{ctx: ctx, dir: s.dir.VolumeDir(name), tar: tar.NewWriter(buffer), have: map[string]api.VolumeFile{}, links: map[uint64]string{}, sums: map[string][]byte{}}
-	for _, f := range have {
+	p := packer{copier: newCopier(read.Format), tar: tar.NewWriter(buffer), have: map[string]api.VolumeFile{}, links: hardLinks{}, sums: map[string][]byte{}}
+	for _, f := range read.Have {
 		p.have[f.Path] = f
 	}
-	err := filepath.WalkDir(p.dir, p.add)
+	err := walk(ctx, s.dir.VolumeDir(name), func(e entry) error { return p.add(ctx, e) })
 	if err == nil {
 		err = s.idle(name, began)
 	}
@@ -63,13 +88,21 @@ func (s *Store) Send(ctx context.Context, name string, have []api.VolumeFile, w 
 	return nil
 }
 
-// idle is nil while no container runs with a volume, and none was made since.
-func (s *Store) idle(name string, since time.Time) error {
-	if _, err := os.Lstat(s.dir.VolumeDir(name)); err != nil {
+// hasData is nil if a volume is on this machine, with its data.
+func (s *Store) hasData(name string) error {
+	if _, err := os.Stat(s.dir.VolumeDir(name)); err != nil {
 		return fmt.Errorf("volume %s: it is not on this machine", name)
 	}
 	if about, err := s.dir.AboutVolume(name); err != nil || len(about.Options) > 0 {
 		return errors.Join(err, fmt.Errorf("volume %s: it is a mount (%s), and has no data on this machine", name, strings.Join(about.Options, ", ")))
+	}
+	return nil
+}
+
+// idle is nil while no container runs with a volume, and none was made since.
+func (s *Store) idle(name string, since time.Time) error {
+	if err := s.hasData(name); err != nil {
+		return err
 	}
 	users, err := s.users(name)
 	if err != nil {
@@ -77,174 +110,138 @@ func (s *Store) idle(name string, since time.Time) error {
 	}
 	for _, c := range users {
 		if c.Live != nil || !since.IsZero() && c.Created.After(since) {
-			return fmt.Errorf("volume %s: container %s runs with it; stop that first", name, c.Name)
+			return errInUse(name, c.Name)
 		}
 	}
 	return nil
+}
+
+func errInUse(volume, container string) error {
+	return fmt.Errorf("volume %s: container %s runs with it; stop that first", volume, container)
 }
 
 // packer makes the archive.
 type packer struct {
-	ctx   context.Context
-	dir   string
+	copier
 	tar   *tar.Writer
-	have  map[string]api.VolumeFile
-	links map[uint64]string // files with several names, by inode
-	sums  map[string][]byte
+	have  map[string]api.VolumeFile // by keyOf
+	sums  map[string][]byte         // by keyOf
+	links hardLinks
 }
 
-func (p *packer) add(path string, e fs.DirEntry, err error) error {
-	if err != nil || p.ctx.Err() != nil {
-		return errors.Join(err, p.ctx.Err())
-	}
-	info, err := os.Lstat(path)
+func (p *packer) add(ctx context.Context, e entry) error {
+	attributes, err := attributeNames(e.path)
 	if err != nil {
 		return err
 	}
-	name, err := filepath.Rel(p.dir, path)
-	if err != nil {
-		return err
+	if p.format < api.VolumeFormat2 {
+		if why := beyondFormat1(e, attributes); why != "" {
+			return fmt.Errorf("it %s, which the older clusterd of the other machine can't take; upgrade that first", why)
+		}
+		if e.kind() == unix.S_IFSOCK { // the program that listens there makes it again
+			return nil
+		}
 	}
-	st := info.Sys().(*syscall.Stat_t)
 	h := &tar.Header{
-		Format: tar.FormatPAX, Name: name, Mode: int64(st.Mode & 0o7777), Uid: int(st.Uid), Gid: int(st.Gid), ModTime: info.ModTime(),
-		PAXRecords: map[string]string{},
+		Format: tar.FormatPAX, Name: e.name, Mode: int64(e.stat.Mode & 0o7777), Uid: int(e.stat.Uid), Gid: int(e.stat.Gid),
+		ModTime: time.Unix(e.stat.Mtim.Unix()), PAXRecords: map[string]string{},
 	}
-	if first := p.links[st.Ino]; first != "" && !info.IsDir() {
+	if first := p.links.first(e); first != "" {
 		h.Typeflag, h.Linkname = tar.TypeLink, first
 		return p.tar.WriteHeader(h)
 	}
-	if st.Nlink > 1 && !info.IsDir() {
-		p.links[st.Ino] = name
+	for _, name := range attributes {
+		n, err := unix.Lgetxattr(e.path, name, p.buffer[:attributeMax])
+		if err != nil {
+			return fmt.Errorf("read its attribute %q: %w", name, err)
+		}
+		key := xattr + name
+		if strings.Contains(name, "=") {
+			key = xattrInHex + hex.EncodeToString([]byte(name))
+		}
+		h.PAXRecords[key] = string(p.buffer[:n])
 	}
-	switch st.Mode & syscall.S_IFMT {
-	case syscall.S_IFDIR:
-		h.Typeflag = tar.TypeDir
-		h.Name += "/"
-	case syscall.S_IFLNK:
+	switch e.kind() {
+	case unix.S_IFREG:
+		h.Typeflag = tar.TypeReg
+		return p.file(ctx, e, h)
+	case unix.S_IFDIR:
+		h.Typeflag, h.Name = tar.TypeDir, h.Name+"/"
+	case unix.S_IFLNK:
 		h.Typeflag = tar.TypeSymlink
-		if h.Linkname, err = os.Readlink(path); err != nil {
+		if h.Linkname, err = os.Readlink(e.path); err != nil {
 			return err
 		}
-		return p.tar.WriteHeader(h)
-	case syscall.S_IFIFO:
+	case unix.S_IFIFO:
 		h.Typeflag = tar.TypeFifo
-	case syscall.S_IFREG:
-		h.Typeflag = tar.TypeReg
-	default: // a socket is made again by the program that listens there, and devices don't work in volumes
-		return nil
+	case unix.S_IFSOCK:
+		h.Typeflag, h.PAXRecords[socketRecord] = tar.TypeFifo, "yes"
+	case unix.S_IFCHR:
+		h.Typeflag = tar.TypeChar
+	case unix.S_IFBLK:
+		h.Typeflag = tar.TypeBlock
 	}
-	if err := attributes(path, h.PAXRecords); err != nil {
-		return err
-	}
-	if h.Typeflag != tar.TypeReg {
-		return p.tar.WriteHeader(h)
-	}
-	return p.file(path, h, info.Size(), st.Blocks*512 < info.Size())
+	h.Devmajor, h.Devminor = int64(unix.Major(uint64(e.stat.Rdev))), int64(unix.Minor(uint64(e.stat.Rdev)))
+	return p.tar.WriteHeader(h)
 }
 
-// attributes adds a file's extended attributes, ACLs and capabilities among them.
-func attributes(path string, to map[string]string) error {
-	size, err := unix.Llistxattr(path, nil)
-	if err != nil || size == 0 {
-		return ignore(err, unix.ENOTSUP)
-	}
-	names := make([]byte, size)
-	if size, err = unix.Llistxattr(path, names); err != nil {
-		return fmt.Errorf("%s: its attributes: %w", path, err)
-	}
-	for name := range strings.SplitSeq(strings.TrimRight(string(names[:size]), "\x00"), "\x00") {
-		value := make([]byte, 64<<10) // the most that Linux has
-		n, err := unix.Lgetxattr(path, name, value)
-		if err != nil {
-			return fmt.Errorf("%s: its attribute %s: %w", path, name, err)
-		}
-		to[xattr+name] = string(value[:n])
-	}
-	return nil
-}
-
-func ignore(err error, harmless ...error) error {
-	if slices.ContainsFunc(harmless, func(h error) bool { return errors.Is(err, h) }) {
-		return nil
-	}
-	return err
-}
-
-// file adds a regular file, without its content if the receiver has that.
-func (p *packer) file(path string, h *tar.Header, size int64, sparse bool) error {
-	f, err := os.Open(path)
+// file adds a regular file, without the content that the receiver has.
+func (p *packer) file(ctx context.Context, e entry, h *tar.Header) error {
+	f, err := e.open()
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if has, ok := p.have[h.Name]; ok && has.Size == size && has.Modified == h.ModTime.UnixNano() {
-		sum, err := sumOf(p.ctx, f)
-		if err != nil {
-			return err
-		}
-		if string(sum) == string(has.Sum) {
-			p.sums[h.Name], h.PAXRecords[sameRecord], h.PAXRecords[sizeRecord] = sum, "yes", fmt.Sprint(size)
-			return p.tar.WriteHeader(h)
-		}
-	}
-	data := []piece{{0, size}}
-	if sparse {
-		data = pieces(f, size)
-	}
-	sum, at, err := p.begun(f, h.Name, size)
+	key, size := keyOf(p.format, e.name), e.stat.Size
+	sum, err := p.begun(ctx, f, p.have[key], size)
 	if err != nil {
 		return err
 	}
-	if at > 0 {
-		data, h.PAXRecords[keptRecord] = after(data, at), fmt.Sprint(at)
+	if size > 0 && sum.at == size {
+		p.sums[key], h.PAXRecords[sameRecord], h.PAXRecords[sizeRecord] = sum.sum(), "yes", fmt.Sprint(size)
+		return p.tar.WriteHeader(h)
 	}
-	for _, d := range data {
-		h.Size += d.length
+	data := pieces(f, sum.at, size)
+	for ; len(data) > piecesMax; data = data[piecesMax:] {
+		if err := p.part(ctx, f, h, data[:piecesMax], data[piecesMax-1].end(), sum); err != nil {
+			return err
+		}
 	}
-	if h.Size != size {
+	err = p.part(ctx, f, h, data, size, sum)
+	p.sums[key] = sum.sum()
+	return err
+}
+
+// begun returns the checksum of the beginning of a file that the receiver has, which may be
+// none or all of it.
+func (p *packer) begun(ctx context.Context, f *os.File, has api.VolumeFile, size int64) (*checksum, error) {
+	if has.Size == size || has.Size < size && has.Extends {
+		if sum, err := p.sumOf(ctx, io.Discard, f, has.Size); err != nil || bytes.Equal(sum.sum(), has.Sum) {
+			return sum, err
+		}
+	}
+	return newChecksum(p.format), nil
+}
+
+// part writes one entry, which takes a file from where sum stands up to the offset end.
+func (p *packer) part(ctx context.Context, f *os.File, h *tar.Header, data []piece, end int64, sum *checksum) error {
+	if sum.at > 0 {
+		h.PAXRecords[keptRecord] = fmt.Sprint(sum.at)
+	}
+	if h.Size = dataBytes(data); h.Size != end {
 		text, err := json.Marshal(data)
 		if err != nil {
 			return err
 		}
-		h.PAXRecords[dataRecord], h.PAXRecords[sizeRecord] = string(text), fmt.Sprint(size)
+		h.PAXRecords[dataRecord], h.PAXRecords[sizeRecord] = string(text), fmt.Sprint(end)
 	}
 	if err := p.tar.WriteHeader(h); err != nil {
 		return err
 	}
-	for _, d := range data {
-		if _, err := io.CopyN(sum, zeros{}, d.at-at); err != nil {
-			return err
-		}
-		if _, err := io.Copy(io.MultiWriter(p.tar, sum), attended{p.ctx, io.NewSectionReader(f, d.at, d.length)}); err != nil {
-			return err
-		}
-		at = d.at + d.length
-	}
-	if _, err := io.CopyN(sum, zeros{}, size-at); err != nil {
-		return err
-	}
-	p.sums[h.Name] = sum.Sum(nil)
-	return nil
+	return p.read(ctx, p.tar, f, data, end, sum)
 }
 
-// begun returns how many of a file's first bytes the receiver has, and their checksum.
-func (p *packer) begun(f *os.File, name string, size int64) (hash.Hash, int64, error) {
-	has := p.have[name]
-	if !has.Extends || has.Size == 0 || has.Size > size {
-		return sha256.New(), 0, nil
-	}
-	sum := sha256.New()
-	if _, err := io.Copy(sum, attended{p.ctx, io.NewSectionReader(f, 0, has.Size)}); err != nil {
-		return nil, 0, err
-	}
-	if string(sum.Sum(nil)) != string(has.Sum) {
-		return sha256.New(), 0, nil
-	}
-	return sum, has.Size, nil
-}
-
-// end writes the checksum of the contents.
+// end writes the checksums of the contents.
 func (p *packer) end() error {
 	text, err := json.Marshal(p.sums)
 	if err != nil {

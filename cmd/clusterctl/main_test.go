@@ -20,6 +20,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/mem"
@@ -111,7 +112,8 @@ func newCluster() (*cluster, error) {
 	c := &cluster{dir: dir, socket: filepath.Join(dir, "s"), store: mem.New(mem.Options{})}
 	log := slog.New(slog.DiscardHandler)
 	mirror := registry.NewCopy(c.store, server.CopyRanges(), log)
-	served, err := server.New(server.Config{Version: "test", Cluster: "test", Machine: m1, Log: log, Local: local{}, Journal: local{}, Hands: local{}, Newest: c.ask})
+	served, err := server.New(server.Config{Version: "test", Cluster: "test", Machine: m1, Log: log, Local: local{}, Journal: local{}, Hands: local{}, Newest: c.ask,
+		Volumes: volume.New(c.volumes()), Peers: c})
 	if err != nil {
 		return nil, err
 	}
@@ -318,6 +320,7 @@ func assign(ts *testscript.TestScript, _ bool, args []string) {
 
 // hold VOLUME UNIT gives machine m1 a volume with the unit's data.
 func hold(ts *testscript.TestScript, _ bool, args []string) {
+	clusterOf(ts).makeVolume(ts, args[0])
 	clusterOf(ts).put(registry.VolumeKey(m1, args[0]), registry.Encode(&registry.Volume{Version: 1, Units: []string{args[1]}, SizeBytes: 3 << 30}))
 }
 

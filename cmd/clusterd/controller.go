@@ -153,6 +153,9 @@ func (c *controller) serveState(copied *registry.Copy) error {
 		Foresee: func(ctx context.Context, f api.Foreseen) (api.Prospect, error) {
 			return advice.Foresee(ctx, c.engine.Load(), f)
 		},
+		ForeseeMove: func(ctx context.Context, m api.ForeseenMove) (api.Prospect, error) {
+			return advice.ForeseeMove(ctx, c.engine.Load(), m)
+		},
 	})
 }
 

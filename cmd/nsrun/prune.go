@@ -162,12 +162,32 @@ func (a *app) pruneVolumes(args []string) error {
 	if o.all {
 		which = "all volumes that no container has and no unit made"
 	}
-	if err := a.sure(o, "This will remove "+which+", with what is in them."); err != nil {
+	if err := a.sure(o, "This will remove "+which+", with what is in them, and the partial copies of interrupted moves."); err != nil {
 		return err
 	}
 	bytes, err := a.removeVolumes(o.all, o.filters)
-	fmt.Fprintln(a.stdout, "Total reclaimed space:", size(bytes))
-	return err
+	more, partialErr := a.removePartialCopies(o)
+	fmt.Fprintln(a.stdout, "Total reclaimed space:", size(bytes+more))
+	return errors.Join(err, partialErr)
+}
+
+// removePartialCopies removes what interrupted moves of volumes have left. No filter selects them.
+func (a *app) removePartialCopies(o *pruneOptions) (bytes int64, err error) {
+	if len(o.filters) > 0 {
+		return 0, nil
+	}
+	names, err := a.dir.PartialCopies()
+	for _, name := range names {
+		own := shelf.DiskBytes(a.dir.PartialDir(name))
+		switch failed := a.dir.RemovePartial(name); {
+		case failed == nil:
+			fmt.Fprintf(a.stdout, "Deleted partial copy: %s%s\n", shelf.PartialPrefix, name)
+			bytes += own
+		case !errors.Is(failed, shelf.ErrReceiving):
+			err = errors.Join(err, failed)
+		}
+	}
+	return bytes, err
 }
 
 func (a *app) removeVolumes(all bool, filters []string) (bytes int64, err error) {
@@ -213,6 +233,7 @@ func (a *app) pruneSystem(args []string) error {
 	if o.all {
 		what = "This will remove:\n  - all stopped containers\n  - all networks that no container has\n  - all images that no container uses"
 	}
+	what += "\n  - all partial copies of interrupted volume moves"
 	if o.volumes {
 		what += "\n  - all volumes without a name that no container has, with what is in them"
 	}
@@ -220,7 +241,8 @@ func (a *app) pruneSystem(args []string) error {
 		return err
 	}
 	bytes, err := a.removeStopped(fits)
-	err = errors.Join(err, a.removeUnused(fits))
+	partial, partialErr := a.removePartialCopies(o)
+	bytes, err = bytes+partial, errors.Join(err, partialErr, a.removeUnused(fits))
 	if o.volumes {
 		more, volumesErr := a.removeVolumes(false, nil)
 		bytes, err = bytes+more, errors.Join(err, volumesErr)

@@ -1,12 +1,14 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -37,7 +39,70 @@ type VolumeMove struct {
 	Machine string `json:"machine"`
 	From    string `json:"from,omitempty"`
 	Keep    bool   `json:"keep,omitempty"` // leave the old copy where it is
+	// DropAttributes leaves out the extended attributes and ACLs that the machine can't keep.
+	// Otherwise they make the move fail.
+	DropAttributes bool `json:"dropAttributes,omitempty"`
 }
+
+// DropAttributesAdvice ends the error of a move that would lose extended attributes.
+const DropAttributesAdvice = "to move the volume without such attributes, add --drop-attributes"
+
+// VolumePlanRequest asks whether a move can succeed, and what it takes.
+type VolumePlanRequest struct {
+	VolumeMove
+	With []string `json:"with,omitempty"` // further volumes that go to the same machine
+	Stop bool     `json:"stop,omitempty"` // the caller will stop and start the units
+}
+
+// VolumePlan is what a move takes. The caller stops the units in Stop, moves each volume,
+// moves the units in Move, and starts those in Stop again.
+type VolumePlan struct {
+	Volumes []Volume    `json:"volumes"` // with their present sizes
+	Stop    []unit.Name `json:"stop,omitempty"`
+	Move    []unit.Name `json:"move,omitempty"` // with Data=fresh, so they don't follow by themselves
+	Notes   []string    `json:"notes,omitempty"`
+}
+
+// ForeseenMove is a move of volumes as a Control's ForeseeMove takes it.
+type ForeseenMove struct {
+	VolumePlan
+	To registry.MachineID
+}
+
+// VolumeSurvey is what a copy of a volume needs.
+type VolumeSurvey struct {
+	Bytes     int64 `json:"bytes"`     // of data, without holes
+	DiskBytes int64 `json:"diskBytes"` // the same in whole blocks, with directories
+	Files     int64 `json:"files"`
+	// Attributes are the kinds of extended attributes in it, such as user.*, each with the quoted
+	// name of a file that has one.
+	Attributes map[string]string `json:"attributes,omitempty"`
+	// NeedsFormat2 names a file for which VolumeFormat1 won't do, and says why.
+	NeedsFormat2 string `json:"needsFormat2,omitempty"`
+}
+
+// VolumeRoomRequest asks what a machine has for a copy of a volume.
+type VolumeRoomRequest struct {
+	Attributes []string `json:"attributes,omitempty"` // the kinds, as in VolumeSurvey
+}
+
+// VolumeRoom is what a machine has for a copy of a volume.
+type VolumeRoom struct {
+	FreeBytes    int64    `json:"freeBytes"`              // less a reserve; -1: the file system doesn't say
+	FreeFiles    int64    `json:"freeFiles"`              // -1: it has no limit
+	ArrivedBytes int64    `json:"arrivedBytes,omitempty"` // in the partial copy of an interrupted move
+	ArrivedFiles int64    `json:"arrivedFiles,omitempty"`
+	Unsupported  []string `json:"unsupported,omitempty"` // of the kinds of attributes that were asked about
+}
+
+// VolumeFormat is a version of the archive in which a volume travels between machines.
+type VolumeFormat int
+
+// The formats. Two machines use the newest that both know.
+const (
+	VolumeFormat1 VolumeFormat = iota // what a request without a format means
+	VolumeFormat2                     // any file name and type, and checksums that skip holes
+)
 
 // VolumeProgress is how far a copy is.
 type VolumeProgress struct {
@@ -48,7 +113,7 @@ type VolumeProgress struct {
 
 // VolumeFile is a file of a volume that arrived before a copy was interrupted.
 type VolumeFile struct {
-	Path     string `json:"path"`
+	Path     string `json:"path"` // since VolumeFormat2 escaped as in a URL, because it may be any bytes
 	Size     int64  `json:"size"`
 	Modified int64  `json:"modifiedUnixNs"`
 	Sum      []byte `json:"sha256"`
@@ -60,6 +125,8 @@ type VolumeTake struct {
 	From    registry.MachineID `json:"from"`
 	Address string             `json:"address"` // of its API
 	Units   []string           `json:"units"`   // that had it there
+
+	DropAttributes bool `json:"dropAttributes,omitempty"` // as in VolumeMove
 }
 
 // VolumeOffer lets a machine read a volume.
@@ -69,6 +136,13 @@ type VolumeOffer struct {
 
 // VolumeRead asks for a volume, except for the parts that the reader already has.
 type VolumeRead struct {
+	Have   []VolumeFile `json:"have"`
+	Format VolumeFormat `json:"format,omitempty"`
+}
+
+// VolumeHave is a part of VolumeRead.Have that is sent ahead: the whole may be too large for one
+// request. An empty one discards the parts so far.
+type VolumeHave struct {
 	Have []VolumeFile `json:"have"`
 }
 
@@ -80,6 +154,41 @@ func (c *Client) Volumes(ctx context.Context) (Volumes, error) {
 // RemoveVolume deletes a machine's volume, which is refused while a unit there has it.
 func (c *Client) RemoveVolume(ctx context.Context, name string, m registry.MachineID) error {
 	_, err := call[struct{}](ctx, c, http.MethodDelete, volumePath(name)+query("machine", string(m)), nil)
+	return err
+}
+
+// PlanVolumeMove checks a move, and returns what it takes. It changes nothing.
+func (c *Client) PlanVolumeMove(ctx context.Context, name string, r VolumePlanRequest) (VolumePlan, error) {
+	return callSlow[VolumePlan](ctx, c, volumePath(name)+"/plan", r)
+}
+
+// LocalSurveyVolume looks through a volume of the machine that the client is connected to.
+func (c *Client) LocalSurveyVolume(ctx context.Context, name string) (VolumeSurvey, error) {
+	return callSlow[VolumeSurvey](ctx, c, "/local"+volumePath(name)+"/survey", nil)
+}
+
+// LocalVolumeRoom says what the machine that the client is connected to has for a volume.
+func (c *Client) LocalVolumeRoom(ctx context.Context, name string, r VolumeRoomRequest) (VolumeRoom, error) {
+	return callSlow[VolumeRoom](ctx, c, "/local"+volumePath(name)+"/room", r)
+}
+
+// callSlow is call for an answer that may take minutes, and so comes as a stream.
+func callSlow[Out any](ctx context.Context, c *Client, path string, in any) (out Out, err error) {
+	res, err := c.do(ctx, http.MethodPost, path, in)
+	if err != nil {
+		return out, err
+	}
+	var text bytes.Buffer
+	if _, err := copyStream(ctx, res, &text); err != nil {
+		return out, err
+	}
+	err = json.Unmarshal(text.Bytes(), &out)
+	return out, err
+}
+
+// LocalHaveVolume tells the machine that has offered a volume what the caller has of it.
+func (c *Client) LocalHaveVolume(ctx context.Context, name string, have VolumeHave) error {
+	_, err := call[struct{}](ctx, c, http.MethodPost, "/local"+volumePath(name)+"/have", have)
 	return err
 }
 
@@ -140,6 +249,10 @@ func (c *Client) LocalRemoveVolume(ctx context.Context, name string) error {
 }
 
 func volumePath(name string) string { return "/volumes/" + url.PathEscape(name) }
+
+// PartialOf returns the name of the volume of which this is the partial copy, left by an
+// interrupted move; false if it is a volume.
+func (v Volume) PartialOf() (string, bool) { return strings.CutPrefix(v.Name, ".coming.") }
 
 // Called is what people call the machine that has the volume.
 func (v Volume) Called() string { return cmp.Or(v.Hostname, v.Machine.Short()) }

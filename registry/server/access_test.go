@@ -103,6 +103,10 @@ func TestR06_AuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
 		"POST /local/volumes/{volume}/offer": "operator admin control",
 		"POST /local/volumes/{volume}/read":  "control machine",
 		"POST /local/volumes/{volume}/take":  "operator admin control",
+		"POST /local/volumes/{volume}/room":  "operator admin control",
+		"POST /local/volumes/{volume}/have":  "control machine",
+
+		"POST /local/volumes/{volume}/survey": "operator admin control",
 
 		"GET /units":                    "viewer operator admin",
 		"GET /units/{unit}":             "viewer operator admin",
@@ -145,6 +149,7 @@ func TestR06_AuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
 		"POST /data-problems/acknowledge":       "operator admin",
 		"DELETE /volumes/{volume}":              "operator admin",
 		"POST /volumes/{volume}/move":           "operator admin",
+		"POST /volumes/{volume}/plan":           "operator admin",
 		"GET /secrets":                          "operator admin",
 		"PUT /secrets/{secret}":                 "operator admin",
 		"DELETE /secrets/{secret}":              "operator admin",
@@ -173,6 +178,7 @@ func TestR06_AuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
 	reads := map[string]bool{ // though they are not a GET; renewing a certificate gives its owner nothing new
 		"POST /local/verify": true, "POST /local/newest-image": true, "POST /explain": true, "POST /simulate": true,
 		"POST /dry-run/apply": true, "POST /dry-run/apply/{since}": true, "POST /dry-run/reboots": true,
+		"POST /volumes/{volume}/plan": true, "POST /local/volumes/{volume}/survey": true, "POST /local/volumes/{volume}/room": true,
 		"POST /verify": true, "POST /units/{unit}/look": true, "POST /watch": true, "POST /journal": true, "POST /local/journal": true, "POST /names": true, "POST /renew": true,
 	}
 	for _, m := range []registry.MachineID{machineA, machineB} { // otherwise it is refused for another reason

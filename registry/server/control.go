@@ -57,6 +57,8 @@ type Control struct {
 	// Foresee computes the result of a scenario by the engine's own rules; nil: not
 	// available.
 	Foresee func(ctx context.Context, f api.Foreseen) (api.Prospect, error)
+	// ForeseeMove does the same for a move of volumes; nil: placement is not checked.
+	ForeseeMove func(ctx context.Context, m api.ForeseenMove) (api.Prospect, error)
 
 	wait  time.Duration // how long a reader waits; 0 means freshWait, tests wait less
 	leave time.Duration // how long it takes at most until etcd has let a machine go; 0 means leaveWait

@@ -113,6 +113,7 @@ func peoplesCalls() map[string]openapi.Call {
 		"GET /volumes":                {About: "Named volumes", Gives: api.Volumes{}},
 		"DELETE /volumes/{volume}":    {About: "Remove a volume", Query: one},
 		"POST /volumes/{volume}/move": {About: "Copy a volume to another machine, and tell how far that is", Takes: api.VolumeMove{}, Gives: api.VolumeProgress{}},
+		"POST /volumes/{volume}/plan": {About: "Check a move, and say which units must stop", Takes: api.VolumePlanRequest{}, Gives: api.VolumePlan{}},
 
 		"POST /tokens":                 {About: "Make a token that lets a machine join", Takes: api.TokenRequest{}, Gives: api.TokenReply{}},
 		"GET /operators":               {About: "People and their certificates", Gives: api.Operators{}},
@@ -144,6 +145,10 @@ func machinesCalls() map[string]openapi.Call {
 		"POST /local/volumes/{volume}/offer": {About: "Let another machine read a volume", Takes: api.VolumeOffer{}},
 		"POST /local/volumes/{volume}/read":  {About: "For machines: a volume that was offered", Takes: api.VolumeRead{}, Type: "application/x-tar"},
 		"POST /local/volumes/{volume}/take":  {About: "Copy a volume from another machine, and tell how far that is", Takes: api.VolumeTake{}, Gives: api.VolumeProgress{}},
+
+		"POST /local/volumes/{volume}/survey": {About: "What a copy of this machine's volume needs", Gives: api.VolumeSurvey{}},
+		"POST /local/volumes/{volume}/room":   {About: "What this machine has for a copy of a volume", Takes: api.VolumeRoomRequest{}, Gives: api.VolumeRoom{}},
+		"POST /local/volumes/{volume}/have":   {About: "For machines: what they have of a volume that was offered", Takes: api.VolumeHave{}},
 	}
 }
 

@@ -68,6 +68,9 @@ func table() []route {
 		{method: http.MethodPost, path: "/local/newest-image", allow: with(operator, pki.Control), here: (*Server).localNewest},
 		{method: http.MethodDelete, path: "/local/volumes/{volume}", allow: with(operator, pki.Control), does: "volume removed here", here: (*Server).dropVolume},
 		{method: http.MethodPost, path: "/local/volumes/{volume}/offer", allow: with(operator, pki.Control), does: "volume offered to a machine", here: (*Server).offerVolume},
+		{method: http.MethodPost, path: "/local/volumes/{volume}/survey", allow: with(operator, pki.Control), here: (*Server).surveyVolume},
+		{method: http.MethodPost, path: "/local/volumes/{volume}/room", allow: with(operator, pki.Control), here: (*Server).volumeRoom},
+		{method: http.MethodPost, path: "/local/volumes/{volume}/have", allow: machines, here: (*Server).haveVolume},
 		{method: http.MethodPost, path: "/local/volumes/{volume}/read", allow: machines, here: (*Server).readVolume},
 		{method: http.MethodPost, path: "/local/volumes/{volume}/take", allow: with(operator, pki.Control), does: "volume taken from a machine", here: (*Server).takeVolume},
 
@@ -115,6 +118,7 @@ func table() []route {
 		{method: http.MethodGet, path: "/volumes", allow: viewer, control: shown("/volumes")},
 		{method: http.MethodDelete, path: "/volumes/{volume}", allow: operator, does: "volume removed", control: (*Server).removeVolume},
 		{method: http.MethodPost, path: "/volumes/{volume}/move", allow: operator, does: "volume copied", control: (*Server).moveVolume},
+		{method: http.MethodPost, path: "/volumes/{volume}/plan", allow: operator, control: (*Server).planVolumeMove},
 		{method: http.MethodPost, path: "/tokens", allow: admin, does: "join token made", control: (*Server).createToken},
 		{method: http.MethodGet, path: "/operators", allow: viewer, control: shown("/operators")},
 		{method: http.MethodPost, path: "/operators", allow: admin, does: "operator's certificate made", control: (*Server).noteOperator},

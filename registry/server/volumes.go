@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"sync"
 	"time"
@@ -17,83 +18,213 @@ import (
 
 // LocalVolumes is what the API needs of the volumes of the machine it runs on.
 type LocalVolumes interface {
+	// Survey says what a copy of a volume needs, and Room what this machine has for one.
+	Survey(ctx context.Context, name string) (api.VolumeSurvey, error)
+	Room(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error)
 	// Send writes a volume to w, except for the parts that the receiver already has.
-	Send(ctx context.Context, name string, have []api.VolumeFile, w io.Writer) error
-	// Take makes a volume of what read gets from another machine's Send.
-	Take(ctx context.Context, name string, units []string, read func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
+	Send(ctx context.Context, name string, read api.VolumeRead, w io.Writer) error
+	// Take makes a volume of what fetch gets from another machine's Send.
+	Take(ctx context.Context, name string, take api.VolumeTake, format api.VolumeFormat, fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
 	Remove(name string) error
 }
 
 // offers are the volumes that other machines may read, and until when they may begin.
 type offers struct {
 	mu   sync.Mutex
-	made map[string]offer // by the volume's name
+	made map[string]*offer // by the volume's name
 }
 
 type offer struct {
 	to    registry.MachineID
 	until time.Time
+	have  []api.VolumeFile // what the reader has sent ahead
 }
 
 const offerLasts = time.Minute
+
+// extend makes an offer, or makes it last longer.
+func (o *offers) extend(name string, to registry.MachineID, now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.made == nil {
+		o.made = map[string]*offer{}
+	}
+	if o.made[name] == nil || o.made[name].to != to {
+		o.made[name] = &offer{to: to}
+	}
+	o.made[name].until = now.Add(offerLasts)
+}
+
+// expire forgets the offers that have ended.
+func (o *offers) expire(now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	maps.DeleteFunc(o.made, func(_ string, made *offer) bool { return now.After(made.until) })
+}
+
+// use calls f with the offer of a volume to a caller, and ends the offer if last is set.
+func (o *offers) use(name string, who caller, now time.Time, last bool, f func(*offer)) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	made := o.made[name]
+	if made == nil || string(made.to) != who.id.Name || now.After(made.until) {
+		return api.Refused("volume %s: refused to %s: it was not offered to it; clusterctl volume move does that", name, who)
+	}
+	if f(made); last {
+		delete(o.made, name)
+	}
+	return nil
+}
 
 func (s *Server) offerVolume(w http.ResponseWriter, r *http.Request) error {
 	in, err := read[api.VolumeOffer](r)
 	if err != nil {
 		return err
 	}
-	s.offers.mu.Lock()
-	defer s.offers.mu.Unlock()
-	if s.offers.made == nil {
-		s.offers.made = map[string]offer{}
-	}
-	s.offers.made[r.PathValue("volume")] = offer{in.To, s.Now().Add(offerLasts)}
+	s.offers.extend(r.PathValue("volume"), in.To, s.Now())
+	time.AfterFunc(offerLasts+time.Second, func() { s.offers.expire(s.Now()) })
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// offered says whether a caller may read a volume, once.
-func (s *Server) offered(name, to string) bool {
-	s.offers.mu.Lock()
-	defer s.offers.mu.Unlock()
-	o, ok := s.offers.made[name]
-	if !ok || string(o.to) != to || s.Now().After(o.until) {
-		return false
+func (s *Server) haveVolume(w http.ResponseWriter, r *http.Request) error {
+	name, err := s.localVolume(r)
+	if err != nil {
+		return err
 	}
-	delete(s.offers.made, name)
-	return true
+	in, err := read[api.VolumeHave](r)
+	if err != nil {
+		return err
+	}
+	err = s.offers.use(name, callerOf(r.Context()), s.Now(), false, func(o *offer) {
+		if o.have = append(o.have, in.Have...); len(in.Have) == 0 {
+			o.have = nil
+		}
+	})
+	if err == nil {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return err
 }
 
 func (s *Server) readVolume(w http.ResponseWriter, r *http.Request) error {
 	name := r.PathValue("volume")
 	in, err := read[api.VolumeRead](r)
-	switch who := callerOf(r.Context()); {
+	switch {
 	case err != nil:
 		return err
 	case s.Volumes == nil:
 		return runsNothing()
-	case !s.offered(name, who.id.Name):
-		return api.Refused("volume %s: refused to %s: it was not offered to it; clusterctl volume move does that", name, who)
+	}
+	if err := s.offers.use(name, callerOf(r.Context()), s.Now(), true, func(o *offer) { in.Have = append(o.have, in.Have...) }); err != nil {
+		return err
 	}
 	ctx, cancel := streamContext(r)
 	defer cancel()
 	out := openStream(w, "application/x-tar")
-	out.end(0, s.Volumes.Send(ctx, name, in.Have, out))
+	out.end(0, s.Volumes.Send(ctx, name, in, out))
 	return nil
 }
 
+// localVolume is the name of a volume in the path of a local endpoint.
+func (s *Server) localVolume(r *http.Request) (string, error) {
+	switch name := r.PathValue("volume"); {
+	case s.Volumes == nil:
+		return "", runsNothing()
+	case !run.IsName(name):
+		return "", api.BadRequest("volume %q: that is not the name of a volume", name)
+	default:
+		return name, nil
+	}
+}
+
+// answerSlowly sends the header at once, and the value when it is there: clients don't wait
+// long for a header.
+func answerSlowly[Out any](w http.ResponseWriter, r *http.Request, get func(context.Context) (Out, error)) error {
+	ctx, cancel := streamContext(r)
+	defer cancel()
+	out := openStream(w, "application/json")
+	value, err := get(ctx)
+	if err == nil {
+		err = json.NewEncoder(out).Encode(value)
+	}
+	out.end(0, err)
+	return nil
+}
+
+func (s *Server) surveyVolume(w http.ResponseWriter, r *http.Request) error {
+	name, err := s.localVolume(r)
+	if err != nil {
+		return err
+	}
+	return answerSlowly(w, r, func(ctx context.Context) (api.VolumeSurvey, error) { return s.Volumes.Survey(ctx, name) })
+}
+
+func (s *Server) volumeRoom(w http.ResponseWriter, r *http.Request) error {
+	name, err := s.localVolume(r)
+	if err != nil {
+		return err
+	}
+	in, err := read[api.VolumeRoomRequest](r)
+	if err != nil {
+		return err
+	}
+	return answerSlowly(w, r, func(ctx context.Context) (api.VolumeRoom, error) { return s.Volumes.Room(ctx, name, in.Attributes) })
+}
+
+// agreeOnFormat finds the format in which a machine can send the volume that it has offered.
+func agreeOnFormat(ctx context.Context, from *api.Client, name string) (api.VolumeFormat, error) {
+	err := from.LocalHaveVolume(ctx, name, api.VolumeHave{})
+	if isOlder(err) {
+		return api.VolumeFormat1, nil
+	}
+	return api.VolumeFormat2, err
+}
+
+func isOlder(err error) bool { return err != nil && api.ProblemOf(err).ID == api.OlderClusterd }
+
+// fetchVolume reads a volume from the machine that has offered it. A sender of the first format
+// learns only of as many files as fit one request, and sends the others again.
+func fetchVolume(ctx context.Context, from *api.Client, name string, format api.VolumeFormat, have []api.VolumeFile, w io.Writer) error {
+	for format >= api.VolumeFormat2 && len(have) > 0 {
+		part := fitting(have, api.BodyMax/16)
+		if err := from.LocalHaveVolume(ctx, name, api.VolumeHave{Have: part}); err != nil {
+			return err
+		}
+		have = have[len(part):]
+	}
+	return from.LocalReadVolume(ctx, name, api.VolumeRead{Have: fitting(have, api.BodyMax-1024), Format: format}, w)
+}
+
+// fitting returns the first files of a list, as many as fit a number of bytes in JSON, and at
+// least one.
+func fitting(files []api.VolumeFile, bytes int) []api.VolumeFile {
+	for i, f := range files {
+		text, _ := json.Marshal(f) // it has only strings and numbers
+		if bytes -= len(text) + 1; bytes < 0 && i > 0 {
+			return files[:i]
+		}
+	}
+	return files
+}
+
 func (s *Server) takeVolume(w http.ResponseWriter, r *http.Request) error {
-	name := r.PathValue("volume")
 	in, err := read[api.VolumeTake](r)
+	if err != nil {
+		return err
+	}
+	name, err := s.localVolume(r)
 	switch {
 	case err != nil:
 		return err
-	case s.Volumes == nil || s.Peers == nil:
+	case s.Peers == nil:
 		return runsNothing()
-	case !run.IsName(name):
-		return api.BadRequest("volume %q: that is not the name of a volume", name)
 	}
 	from, err := s.Peers.Client(in.From, in.Address)
+	if err != nil {
+		return err
+	}
+	format, err := agreeOnFormat(r.Context(), from, name)
 	if err != nil {
 		return err
 	}
@@ -101,8 +232,8 @@ func (s *Server) takeVolume(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	out := openStream(w, "application/json")
 	told := reportProgress(out)
-	err = s.Volumes.Take(ctx, name, in.Units, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
-		return from.LocalReadVolume(ctx, name, api.VolumeRead{Have: have}, w)
+	err = s.Volumes.Take(ctx, name, in, format, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+		return fetchVolume(ctx, from, name, format, have, w)
 	}, told.add)
 	told.end()
 	if err == nil {
@@ -174,17 +305,6 @@ func (s *Server) dropVolume(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// withOtherCopy extends the error of a move if the target machine already has a volume
-// of that name: a move that was cut off at its very end leaves two copies.
-func withOtherCopy(p *picture.Picture, v api.Volume, to registry.MachineID, err error) error {
-	for _, other := range p.Volumes(v.Name) {
-		if other.Machine == to {
-			return api.Conflict("%s: %v; if that came from %s, remove the old copy: clusterctl volume rm %s --machine %s", other.Called(), err, v.Called(), v.Name, v.Called())
-		}
-	}
-	return err
-}
-
 func (s *Server) removeVolume(c *Control, w http.ResponseWriter, r *http.Request) error {
 	view, err := c.freshView(r.Context())
 	if err != nil {
@@ -235,69 +355,4 @@ func (c *Control) awaitVolume(ctx context.Context, key string, there bool) {
 			return
 		}
 	}
-}
-
-// moveVolume makes a machine fetch a volume from the one that has it, and removes it there
-// once all of it has arrived.
-func (s *Server) moveVolume(c *Control, w http.ResponseWriter, r *http.Request) error {
-	in, err := read[api.VolumeMove](r)
-	if err != nil {
-		return err
-	}
-	view, err := c.freshView(r.Context())
-	if err != nil {
-		return err
-	}
-	p := c.picture(view, s.Now())
-	to, err := p.Find(in.Machine)
-	if err != nil {
-		return err
-	}
-	v, err := p.FindVolume(r.PathValue("volume"), in.From, to)
-	if err == nil {
-		err = p.Idle(v)
-	}
-	switch info := p.Machine(to); {
-	case err != nil:
-		return err
-	case v.Machine == to:
-		return api.Conflict("volume %s is on %s already", v.Name, v.Called())
-	case !info.Reachable():
-		return api.Conflict("volume %s can't go to %s, which is %s", v.Name, in.Machine, info.State)
-	}
-	from, err := s.peer(p, v.Machine)
-	if err != nil {
-		return err
-	}
-	taker, err := s.peer(p, to)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := streamContext(r)
-	defer cancel()
-	if err := from.LocalOfferVolume(ctx, v.Name, api.VolumeOffer{To: to}); err != nil {
-		return fmt.Errorf("machine %s: %w", v.Called(), err)
-	}
-	take := api.VolumeTake{From: v.Machine, Address: p.Machine(v.Machine).Record.GetApi()}
-	for _, u := range v.Units {
-		take.Units = append(take.Units, string(u))
-	}
-	out := openStream(w, "application/json")
-	lines := json.NewEncoder(out)
-	err = taker.LocalTakeVolume(ctx, v.Name, take, func(now api.VolumeProgress) {
-		now.Of = int64(v.Bytes)
-		_ = lines.Encode(now)
-	})
-	if err == nil {
-		c.awaitVolume(ctx, registry.VolumeKey(to, v.Name), true)
-		tell(r.Context(), "volume", v.Name, "machine", v.Machine, "to", to)
-		if !in.Keep { // even if the client has just left: there must not be two copies
-			err = s.removeFrom(context.WithoutCancel(ctx), c, p, v)
-		}
-	} else {
-		tellNothing(r.Context())
-		err = withOtherCopy(p, v, to, err)
-	}
-	out.end(0, err)
-	return nil
 }

@@ -1,32 +1,183 @@
 package server
 
 import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // TestVolumeOffers: a volume is read by the machine that it was offered to, once, and soon.
 func TestVolumeOffers(t *testing.T) {
+	var made offers
 	now := time.Unix(1000, 0)
-	s := &Server{Config: Config{Now: func() time.Time { return now }}}
-	offerTo := func(m registry.MachineID) {
-		s.offers.made = map[string]offer{"pgdata": {m, now.Add(offerLasts)}}
+	reads := func(name string, m registry.MachineID) bool {
+		return made.use(name, caller{id: pki.Identity{Name: string(m)}}, now, true, func(*offer) {}) == nil
 	}
-	if s.offered("pgdata", string(machineB)) {
+	if reads("pgdata", machineB) {
 		t.Error("it was offered to nobody")
 	}
-	offerTo(machineB)
-	if s.offered("pgdata", string(machineA)) || s.offered("wal", string(machineB)) {
+	made.extend("pgdata", machineB, now)
+	if reads("pgdata", machineA) || reads("wal", machineB) {
 		t.Error("another machine may read it, or another volume is read")
 	}
-	if !s.offered("pgdata", string(machineB)) || s.offered("pgdata", string(machineB)) {
+	if !reads("pgdata", machineB) || reads("pgdata", machineB) {
 		t.Error("it is to be read once")
 	}
-	offerTo(machineB)
+	made.extend("pgdata", machineB, now)
 	now = now.Add(offerLasts + time.Second)
-	if s.offered("pgdata", string(machineB)) {
+	if reads("pgdata", machineB) {
 		t.Error("the offer has ended")
+	}
+	if made.expire(now); len(made.made) > 0 {
+		t.Error("an offer that has ended is kept")
+	}
+}
+
+// sizedVolumes is a machine on which each volume has 60 MiB, with room for 100 MiB. What it
+// sends is the number of files that the receiver has.
+type sizedVolumes struct{ LocalVolumes }
+
+func (sizedVolumes) Survey(context.Context, string) (api.VolumeSurvey, error) {
+	return api.VolumeSurvey{Bytes: 60 << 20, DiskBytes: 60 << 20}, nil
+}
+
+func (sizedVolumes) Room(context.Context, string, []string) (api.VolumeRoom, error) {
+	return api.VolumeRoom{FreeBytes: 100 << 20, FreeFiles: -1}, nil
+}
+
+func (sizedVolumes) Send(_ context.Context, _ string, read api.VolumeRead, w io.Writer) error {
+	_, err := fmt.Fprint(w, len(read.Have))
+	return err
+}
+
+// withVolumes starts a machine that has sizedVolumes, and returns the address of its API.
+func (r *rig) withVolumes(m registry.MachineID, hostname string) string {
+	var running sync.WaitGroup
+	ctx, cancel := context.WithCancel(r.ctx)
+	r.t.Cleanup(func() { cancel(); running.Wait() })
+	_, _, tcp := serve(r.t, ctx, &running, Config{Version: "test", Cluster: testCluster, Machine: m, Credentials: r.credentials(pki.Machine, string(m)), Volumes: sizedVolumes{}})
+	r.machine(m, hostname, tcp)
+	r.alive(m)
+	return tcp
+}
+
+func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
+	r := newRig(t)
+	from, err := r.server.Peers.Client(machineB, r.withVolumes(machineB, "beta"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	have, path := make([]api.VolumeFile, 1100), strings.Repeat("d", api.BodyMax/1024)
+	for i := range have {
+		have[i].Path = path
+	}
+	if err := from.LocalOfferVolume(r.ctx, "mail", api.VolumeOffer{To: machineA}); err != nil {
+		t.Fatal(err)
+	}
+	if err := from.LocalHaveVolume(r.ctx, "mail", api.VolumeHave{Have: have[:1]}); err != nil { // of an earlier attempt
+		t.Fatal(err)
+	}
+	var got strings.Builder
+	format, err := agreeOnFormat(r.ctx, from, "mail")
+	if err == nil {
+		err = fetchVolume(r.ctx, from, "mail", format, have, &got)
+	}
+	if err != nil || got.String() != "1100" {
+		t.Errorf("the sender knows of %s files: %v", &got, err)
+	}
+}
+
+func TestPlanOfAVolumeMove(t *testing.T) {
+	const job = "[Service]\nType=oneshot\n"
+	uses := func(volumes ...string) string {
+		return "[Container]\nImage=busybox\nVolume=" + strings.Join(volumes, ":/a\nVolume=") + ":/b\n"
+	}
+	type units = map[string]string // by name and state on beta: running, idle, finished, working, or elsewhere
+	for _, c := range []struct {
+		name, move string
+		units      units
+		after      api.Prospect // besides that all units on beta go to gamma
+		want       string
+	}{
+		{name: "all units that name the volume stop", move: "va", units: units{"db.service running": uses("va"), "dump.service running": uses("va"), "web.service elsewhere": web},
+			want: "stop [db.service dump.service] move [] []"},
+		{name: "a unit with its own copy elsewhere goes on", move: "va", units: units{"db.service elsewhere": uses("va")}, want: "stop [] move [] []"},
+		{name: "a finished job is left alone", move: "va", units: units{"migrate.service finished": uses("va") + job}, want: "stop [] move [] []"},
+		{name: "a job under way is not cut off", move: "va", units: units{"migrate.service running": uses("va") + job}, want: "exit 1: volume va: migrate.service is working with it on beta; wait"},
+		{name: "nor is one that a timer started", move: "va", units: units{"dump.service working": uses("va") + job}, want: "exit 1: volume va: dump.service is working"},
+		{name: "a timer starts nothing meanwhile", move: "va", units: units{"dump.service idle": uses("va") + job, "dump.timer running": "[Timer]\nOnCalendar=daily\n"},
+			want: "stop [dump.timer] move [] []"},
+		{name: "a unit that stops along is started again", move: "va", units: units{"db.service running": uses("va"), "web.service running": "[Unit]\nRequires=db.service\n" + web},
+			want: "stop [db.service web.service] move [] []"},
+		{name: "a unit with Data=fresh is moved", move: "va", units: units{"db.service running": uses("va") + "[X-Cluster]\nData=fresh\n"}, want: "stop [db.service] move [db.service] []"},
+		{name: "other volumes and those of their users", move: "va", units: units{"db.service running": uses("va", "vb"), "dump.service idle": uses("vb", "vc")},
+			want: "exit 6: db.service would be parted from its other volumes; move them together: clusterctl volume move va vb vc gamma --stop"},
+		{name: "other volumes of a stopped unit", move: "va", units: units{"db.service idle": uses("va", "vb")},
+			want: "stop [] move [] [db.service has other volumes, which stay behind; to move them too: clusterctl volume move vb gamma]"},
+		{name: "room for all volumes together", move: "va vb", units: units{"db.service running": uses("va", "vb")},
+			want: "exit 1: gamma has no room for va, vb: 120 MiB are needed, and 100 MiB are available"},
+		{name: "a unit that can't run there", move: "va", units: units{"db.service running": uses("va")},
+			after: api.Prospect{Pending: []api.WouldDefer{{Unit: "db.service", Before: true, Text: "gamma is cordoned"}}},
+			want:  "exit 6: db.service could not run after a move to gamma: gamma is cordoned"},
+		{name: "a stopped unit that can't", move: "va", units: units{"db.service idle": uses("va")},
+			after: api.Prospect{Pending: []api.WouldDefer{{Unit: "db.service", Text: "gamma is cordoned"}}},
+			want:  "stop [] move [] [db.service can't start after the move: gamma is cordoned]"},
+		{name: "a partial copy", move: ".coming.va", want: "exit 2: .coming.va is only a partial copy"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newRig(t)
+			r.withVolumes(machineB, "beta")
+			r.withVolumes(machineC, "gamma")
+			for _, name := range []string{"va", "vb", "vc", ".coming.va"} {
+				r.put(registry.VolumeKey(machineB, name), &registry.Volume{})
+			}
+			for key, src := range c.units {
+				name, state, _ := strings.Cut(key, " ")
+				r.has(unit.Name(name), state, src)
+				c.after.Moves = append(c.after.Moves, api.Move{Unit: unit.Name(name), To: []registry.MachineID{machineC}})
+			}
+			r.control.ForeseeMove = func(context.Context, api.ForeseenMove) (api.Prospect, error) { return c.after, nil }
+			names := strings.Fields(c.move)
+			plan, err := r.client.PlanVolumeMove(r.ctx, names[0], api.VolumePlanRequest{VolumeMove: api.VolumeMove{Machine: "gamma"}, With: names[1:], Stop: true})
+			got := fmt.Sprintf("stop %v move %v %v", plan.Stop, plan.Move, plan.Notes)
+			if err != nil {
+				got = fmt.Sprintf("exit %d: %v", api.ExitCode(err), err)
+			}
+			if !strings.HasPrefix(got, c.want) {
+				t.Errorf("got  %s\nwant %s", got, c.want)
+			}
+		})
+	}
+}
+
+// has stores a unit in one of the states of TestPlanOfAVolumeMove.
+func (r *rig) has(name unit.Name, state, src string) {
+	hash := unit.HashOf([]byte(src))
+	r.write(registry.Op{Key: registry.FileKey(hash), Value: []byte(src)})
+	r.put(registry.UnitKey(name), &registry.Unit{File: string(hash), Target: registry.Target_LAUNCHED, Generation: 1})
+	switch state {
+	case "running":
+		r.assign(machineB, name, registry.Target_LAUNCHED)
+		r.observe(machineB, name, "active", "running")
+	case "finished":
+		r.put(registry.UnitKey(name), &registry.Unit{File: string(hash), Target: registry.Target_LAUNCHED, Generation: 1, Finished: 1})
+		r.assign(machineB, name, registry.Target_LOADED)
+		r.observe(machineB, name, "inactive", "dead")
+	case "idle":
+		r.assign(machineB, name, registry.Target_LOADED)
+	case "working":
+		r.assign(machineB, name, registry.Target_LOADED)
+		r.observe(machineB, name, "activating", "start")
+	case "elsewhere":
+		r.assign(machineA, name, registry.Target_LAUNCHED)
 	}
 }

@@ -106,6 +106,11 @@ func (d *Dir) dropVolume(name string) error {
 		}
 	}
 	err := unix.Rename(d.volume(name), filepath.Join(d.data, "trash", "volume."+name+"."+NewID()[:12]))
+	if errors.Is(err, unix.EXDEV) { // volumes have a disk of their own
+		if _, err = os.Lstat(d.volume(name)); err == nil {
+			err = RemoveTree(d.volume(name))
+		}
+	}
 	if errors.Is(err, unix.ENOENT) {
 		return fmt.Errorf("%s: %w", name, ErrNoVolume)
 	}

@@ -1,0 +1,24 @@
+package doctor
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/agent/runtime/shelf"
+)
+
+func TestPartialCopiesAreFoundOnceTheirMoveHasEnded(t *testing.T) {
+	dir := shelf.New(t.TempDir(), t.TempDir())
+	if err := os.MkdirAll(dir.PartialDir("pgdata"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	lock, err := dir.LockPartial("pgdata")
+	if found := partialCopies(dir); err != nil || len(found) > 0 {
+		t.Fatalf("during the move: %v, %v", found, err)
+	}
+	lock.Close()
+	if found := partialCopies(dir); len(found) != 1 || !strings.HasSuffix(found[0].Fix, "volume rm .coming.pgdata") {
+		t.Errorf("after it: %v", found)
+	}
+}

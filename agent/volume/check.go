@@ -1,0 +1,139 @@
+package volume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// slowHoleBytes is the size from which a file's holes keep a unit stopped for a minute or so
+// in the first format, which hashes them as zeros.
+const slowHoleBytes = 16 << 30
+
+// Survey says what a copy of a volume needs of another machine. Units may still run with the
+// volume, but no container that was started by hand: a move can't stop that.
+func (s *Store) Survey(ctx context.Context, name string) (api.VolumeSurvey, error) {
+	if err := s.hasData(name); err != nil {
+		return api.VolumeSurvey{}, err
+	}
+	users, err := s.users(name)
+	if err != nil {
+		return api.VolumeSurvey{}, err
+	}
+	for _, c := range users {
+		if c.Live != nil && c.Unit == "" {
+			return api.VolumeSurvey{}, errInUse(name, c.Name)
+		}
+	}
+	found, err := survey(ctx, s.dir.VolumeDir(name))
+	if err != nil {
+		return found, fmt.Errorf("read volume %s: %w", name, err)
+	}
+	return found, nil
+}
+
+func survey(ctx context.Context, dir string) (api.VolumeSurvey, error) {
+	found, links := api.VolumeSurvey{Attributes: map[string]string{}}, hardLinks{}
+	err := walk(ctx, dir, func(e entry) error {
+		if links.first(e) != "" {
+			return nil
+		}
+		attributes, err := attributeNames(e.path)
+		if err != nil {
+			return ignore(err, fs.ErrNotExist)
+		}
+		for _, name := range attributes {
+			if kind := attributeKind(name); found.Attributes[kind] == "" {
+				found.Attributes[kind] = strconv.Quote(e.name)
+			}
+		}
+		data, err := dataIn(e)
+		if err != nil {
+			return ignore(err, fs.ErrNotExist)
+		}
+		found.Files++
+		found.Bytes += data
+		found.DiskBytes += (data + blockBytes - 1) / blockBytes * blockBytes
+		if e.kind() == unix.S_IFDIR {
+			found.DiskBytes += e.stat.Blocks * 512
+		}
+		why := beyondFormat1(e, attributes)
+		if e.stat.Size-data > slowHoleBytes {
+			why = "has very large holes"
+		}
+		if why != "" && found.NeedsFormat2 == "" {
+			found.NeedsFormat2 = fmt.Sprintf("%q %s", e.name, why)
+		}
+		return nil
+	})
+	return found, err
+}
+
+// dataIn returns how many bytes of a file are data. Its blocks don't tell: the file system
+// may compress them.
+func dataIn(e entry) (int64, error) {
+	if e.kind() != unix.S_IFREG {
+		return 0, nil
+	}
+	if e.stat.Blocks*512 >= e.stat.Size {
+		return e.stat.Size, nil
+	}
+	f, err := e.open()
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	return dataBytes(pieces(f, 0, e.stat.Size)), nil
+}
+
+// attributeKind returns a name that a file system supports exactly if it supports this one.
+func attributeKind(name string) string {
+	if space, _, _ := strings.Cut(name, "."); space == "user" || space == "trusted" || space == "security" {
+		return space + ".*"
+	}
+	return name
+}
+
+// reserveMax bounds the part of a disk that a move leaves free, which is 2% otherwise.
+const reserveMax = 256 << 20
+
+// Room says what this machine has for a copy of a volume, and which of the kinds of attributes
+// it can't keep. It is an error if the name is taken. Nothing is changed.
+func (s *Store) Room(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error) {
+	if err := s.dir.MayTakeVolume(name); err != nil {
+		return api.VolumeRoom{}, err
+	}
+	dir := s.dir.PartialDir(name)
+	arrived, err := survey(ctx, dir)
+	if err != nil {
+		return api.VolumeRoom{}, fmt.Errorf("read the partial copy of %s: %w", name, err)
+	}
+	var disk unix.Statfs_t
+	for err = unix.Statfs(dir, &disk); errors.Is(err, fs.ErrNotExist); err = unix.Statfs(dir, &disk) {
+		dir = filepath.Dir(dir)
+	}
+	if err != nil {
+		return api.VolumeRoom{}, fmt.Errorf("look at the disk of %s: %w", dir, err)
+	}
+	room := api.VolumeRoom{FreeBytes: -1, FreeFiles: -1, ArrivedBytes: arrived.DiskBytes, ArrivedFiles: arrived.Files}
+	if block := int64(disk.Frsize); disk.Blocks > 0 {
+		room.FreeBytes = max(0, int64(disk.Bavail)*block-min(int64(disk.Blocks)*block/50, reserveMax))
+	}
+	if disk.Files > 0 {
+		room.FreeFiles = int64(disk.Ffree)
+	}
+	for _, kind := range attributes {
+		if _, err := unix.Getxattr(dir, kind, nil); errors.Is(err, unix.ENOTSUP) {
+			room.Unsupported = append(room.Unsupported, kind)
+		}
+	}
+	return room, nil
+}

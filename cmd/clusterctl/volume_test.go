@@ -1,0 +1,30 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+func (c *cluster) volumes() *shelf.Dir {
+	return shelf.New(filepath.Join(c.dir, "data"), filepath.Join(c.dir, "run"))
+}
+
+// makeVolume makes an empty volume, and lets the one server answer for both machines. That is
+// enough for the checks before a move.
+func (c *cluster) makeVolume(ts *testscript.TestScript, name string) {
+	ts.Check(os.MkdirAll(c.volumes().VolumeDir(name), 0o755))
+	for host, m := range map[string]registry.MachineID{"m1": m1, "m2": m2} {
+		c.put(registry.MachineKey(m), registry.Encode(&registry.Machine{Version: 1, Hostname: host, Api: c.socket}))
+	}
+}
+
+// Client implements server.Peers.
+func (c *cluster) Client(_ registry.MachineID, socket string) (*api.Client, error) {
+	return api.Dial("unix://"+socket, nil)
+}

@@ -1,0 +1,244 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func newVolumeMove(p *program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "move NAME... MACHINE",
+		Short: "Move volumes to another machine, and the units that use them",
+		Long: `Move volumes to another machine, and the units that use them.
+
+The units must not run meanwhile; --stop stops them and starts them again there. Before
+anything stops, the move checks that the machine has room, that the units can run there,
+and that none of them has further volumes that would stay behind.
+
+The data goes from machine to machine. The old copy is removed once the new one was compared
+with it. If the command is interrupted, type it again: it continues where it was.` + volumeLong,
+		Example: "  clusterctl volume move pgdata m2 --stop\n  clusterctl volume move pgdata wal m2 --stop --dry-run",
+		Args:    withArgs(cobra.MinimumNArgs(2)),
+	}
+	m := volumeMove{p: p, wait: &waitFlags{}}
+	flags := cmd.Flags()
+	flags.BoolVar(&m.request.Stop, "stop", false, "stop the units that run with it, and start them again there")
+	flags.BoolVar(&m.request.Keep, "keep", false, "leave the old copy where it is")
+	flags.StringVar(&m.request.From, "from", "", "the machine that has it, where several do")
+	flags.BoolVar(&m.request.DropAttributes, "drop-attributes", false, "leave out the ACLs and extended attributes that the machine's disk can't keep")
+	flags.BoolVar(&m.dryRun, "dry-run", false, "make all checks and print the plan, but change nothing")
+	flags.DurationVar(&m.wait.timeout, "timeout", 5*time.Minute, "how long units may take to stop, and to start again")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if m.client, err = p.client(); err != nil {
+			return err
+		}
+		defer m.client.Close()
+		return m.run(cmd.Context(), args[:len(args)-1], args[len(args)-1])
+	}
+	return cmd
+}
+
+type volumeMove struct {
+	p       *program
+	client  *api.Client
+	wait    *waitFlags
+	request api.VolumePlanRequest
+	dryRun  bool
+	to      api.Machine
+}
+
+func (m *volumeMove) run(ctx context.Context, names []string, machine string) error {
+	plan, err := m.plan(ctx, names, machine)
+	if err != nil {
+		return err
+	}
+	for _, note := range plan.Notes {
+		fmt.Fprintf(m.p.stderr, "clusterctl: warning: %s\n", note)
+	}
+	if m.dryRun {
+		m.print(plan)
+		return nil
+	}
+	if err := m.change(ctx, "stop", api.TargetLoaded, plan.Stop); err != nil {
+		if ctx.Err() != nil {
+			return failure(api.ExitCanceled, "volume move: interrupted%s", m.toGoOn(plan.Volumes, plan.Stop))
+		}
+		return err
+	}
+	for i, v := range plan.Volumes {
+		switch err := m.copy(ctx, v); {
+		case err == nil:
+		case ctx.Err() != nil:
+			return failure(api.ExitCanceled, "volume move: interrupted%s", m.toGoOn(plan.Volumes[i:], plan.Stop))
+		case i > 0: // the data is on two machines, so the units can run on neither
+			return fmt.Errorf("%w; the move is unfinished%s", err, m.toGoOn(plan.Volumes[i:], plan.Stop))
+		default: // they run again where they were
+			return errors.Join(err, m.change(ctx, "start", api.TargetLaunched, plan.Stop))
+		}
+	}
+	if err := m.follow(ctx, plan); err != nil {
+		return err
+	}
+	return m.change(ctx, "start", api.TargetLaunched, plan.Stop)
+}
+
+// plan has the cluster check the move.
+func (m *volumeMove) plan(ctx context.Context, names []string, machine string) (plan api.VolumePlan, err error) {
+	if m.to, err = findMachine(ctx, m.client, "volume move", machine); err != nil {
+		return plan, err
+	}
+	m.request.Machine, m.request.With = string(m.to.ID), names[1:]
+	if m.request.From != "" {
+		had, err := findMachine(ctx, m.client, "volume move", m.request.From)
+		if err != nil {
+			return plan, err
+		}
+		m.request.From = string(had.ID)
+	}
+	plan, err = m.client.PlanVolumeMove(ctx, names[0], m.request)
+	if err != nil && api.ProblemOf(err).ID == api.OlderClusterd && !m.dryRun && len(names) == 1 {
+		return m.planUnchecked(ctx, names[0])
+	}
+	if err != nil {
+		return plan, fmt.Errorf("volume move: %w", err)
+	}
+	return plan, nil
+}
+
+// planUnchecked is the plan with control machines that are too old to make one.
+func (m *volumeMove) planUnchecked(ctx context.Context, name string) (plan api.VolumePlan, err error) {
+	v, err := m.p.findVolume(ctx, m.client, "volume move", name, m.request.From, string(m.to.ID))
+	if err != nil {
+		return plan, err
+	}
+	for _, state := range []string{v.MachineIs, m.to.State} {
+		if outOfReach(state) {
+			return plan, failure(api.ExitFailed, "volume move: %s can't go from %s to %s: one of them is %s; try again once it is back", name, v.Called(), called(m.to), state)
+		}
+	}
+	plan = api.VolumePlan{Volumes: []api.Volume{v}, Notes: []string{"the control machine has an older clusterd, which checks neither room nor placement before a move"}}
+	for _, name := range v.Units {
+		u, err := m.client.Unit(ctx, name)
+		if err != nil && api.ExitCode(err) != api.ExitUnknown {
+			return plan, fmt.Errorf("volume move: %w", err)
+		}
+		switch s := u.On(v.Machine); {
+		case !m.request.Stop || s == nil || s.Assigned != api.TargetLaunched || unit.MakesVolume(name):
+		case u.Finished:
+			return plan, failure(api.ExitFailed, "volume move: with an older control machine the finished job %s would run again; upgrade that, or first: clusterctl stop %[1]s", name)
+		default:
+			plan.Stop = append(plan.Stop, name)
+		}
+	}
+	return plan, nil
+}
+
+func (m *volumeMove) print(plan api.VolumePlan) {
+	for _, name := range plan.Stop {
+		fmt.Fprintf(m.p.stdout, "Would stop %s\n", name)
+	}
+	for _, v := range plan.Volumes {
+		fmt.Fprintf(m.p.stdout, "Would move volume %s from %s to %s, %s\n", v.Name, v.Called(), called(m.to), size(v.Bytes))
+	}
+	for _, name := range plan.Stop {
+		fmt.Fprintf(m.p.stdout, "Would start %s again\n", name)
+	}
+}
+
+// toGoOn ends the message of an unfinished move with the commands that finish it.
+func (m *volumeMove) toGoOn(left []api.Volume, stopped []unit.Name) string {
+	next := "clusterctl volume move"
+	for _, v := range left {
+		next += " " + v.Name
+	}
+	next += " " + called(m.to)
+	if m.request.From != "" {
+		next += " --from " + left[0].Called()
+	}
+	if m.request.Keep {
+		next += " --keep"
+	}
+	if m.request.DropAttributes {
+		next += " --drop-attributes"
+	}
+	if len(stopped) == 0 {
+		return "; to go on: " + next
+	}
+	names := strings.ReplaceAll(unitNames(stopped), ",", " ")
+	return fmt.Sprintf(", with %s stopped; to go on: %s && clusterctl start %s", names, next, names)
+}
+
+// follow moves the units that don't follow their volumes by themselves, and waits until they
+// have left: where they were, they would start with empty ones.
+func (m *volumeMove) follow(ctx context.Context, plan api.VolumePlan) error {
+	ctx, cancel := context.WithTimeout(ctx, m.wait.timeout)
+	defer cancel()
+	for _, name := range plan.Move {
+		asked, err := m.client.Move(ctx, name, m.to.ID)
+		if err == nil && slices.Contains(plan.Stop, name) {
+			err = m.awaitMove(ctx, asked)
+		}
+		if err != nil {
+			return fmt.Errorf("volume move: the data is on %s, but %s did not follow, and nothing was started: %w; see clusterctl explain %[2]s", called(m.to), name, err)
+		}
+	}
+	return nil
+}
+
+func (m *volumeMove) awaitMove(ctx context.Context, asked api.Unit) error {
+	for u, err := range m.client.Watch(ctx, asked.Name) {
+		switch {
+		case err != nil || u.On(m.to.ID) != nil:
+			return err
+		case u.Revision >= asked.Revision && u.Wish != nil && len(u.Wish.Declined) > 0:
+			return failure(api.ExitUnplaced, "%s", strings.Join(u.Wish.Declined, "; "))
+		}
+	}
+	return ctx.Err()
+}
+
+func (m *volumeMove) change(ctx context.Context, verb, target string, units []unit.Name) error {
+	request := api.Apply{Why: "its volume is moved"}
+	for _, name := range units {
+		request.Changes = append(request.Changes, api.Change{Name: name, Target: target, Existing: true})
+	}
+	return m.p.apply(ctx, m.client, verb, request, units, nil, m.wait)
+}
+
+func (m *volumeMove) copy(ctx context.Context, v api.Volume) error {
+	line := m.p.live()
+	began := time.Now()
+	arrived := int64(0)
+	move := m.request.VolumeMove
+	move.From = string(v.Machine)
+	err := m.client.MoveVolume(ctx, v.Name, move, func(now api.VolumeProgress) {
+		arrived = now.Bytes
+		text := fmt.Sprintf("%s: %s", v.Name, size(uint64(now.Bytes)))
+		if now.Of > 0 {
+			text += fmt.Sprintf(" of %s", size(uint64(max(now.Of, now.Bytes))))
+		}
+		if spent := time.Since(began).Seconds(); spent > 1 {
+			text += fmt.Sprintf(", %s/s", size(uint64(float64(now.Bytes)/spent)))
+		}
+		line.show(text)
+	})
+	line.clear()
+	if err != nil {
+		return fmt.Errorf("volume move: %w", err)
+	}
+	kept := ""
+	if move.Keep {
+		kept = "; the old copy stays on " + v.Called()
+	}
+	fmt.Fprintf(m.p.stdout, "Volume %s moved to %s, %s copied%s\n", v.Name, called(m.to), size(uint64(arrived)), kept)
+	return nil
+}

@@ -1,0 +1,235 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/volumemove"
+)
+
+// transfer is the copying of volumes to a machine.
+type transfer struct {
+	p       *picture.Picture
+	request api.VolumeMove
+	volumes []api.Volume
+	to      registry.MachineID
+	peer    func(registry.MachineID) (*api.Client, error)
+}
+
+// newTransfer finds the volumes and machines that a request means. Of several volumes, it
+// leaves out those that are at the target already, so that an interrupted move can be repeated.
+func (s *Server) newTransfer(ctx context.Context, c *Control, names []string, request api.VolumeMove) (*transfer, error) {
+	view, err := c.freshView(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := c.picture(view, s.Now())
+	t := &transfer{p: p, request: request, peer: func(m registry.MachineID) (*api.Client, error) { return s.peer(p, m) }}
+	if t.to, err = p.Find(request.Machine); err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if all := p.Volumes(name); len(names) > 1 && len(all) == 1 && all[0].Machine == t.to {
+			continue
+		}
+		v, err := p.FindVolume(name, request.From, t.to)
+		switch whole, partial := v.PartialOf(); {
+		case err != nil:
+			return nil, err
+		case partial:
+			return nil, api.BadRequest("%s is only a partial copy; to finish its move: clusterctl volume move %s %s", name, whole, v.Called())
+		case v.Machine == t.to:
+			return nil, api.Conflict("volume %s is on %s already", v.Name, v.Called())
+		}
+		for _, m := range []registry.MachineID{v.Machine, t.to} {
+			if info := p.Machine(m); !info.Reachable() {
+				return nil, api.Conflict("%s can't go from %s to %s: %s is %s; try again once it is back", name, v.Called(), t.target(), volumemove.Called(p, m), info.State)
+			}
+		}
+		t.volumes = append(t.volumes, v)
+	}
+	if len(t.volumes) == 0 {
+		return nil, api.Conflict("volumes %s are on %s already", strings.Join(names, ", "), t.target())
+	}
+	return t, nil
+}
+
+func (t *transfer) target() string { return volumemove.Called(t.p, t.to) }
+
+// check asks the machines whether the copies can succeed. It corrects the volumes' sizes, and
+// returns what the user should know.
+func (t *transfer) check(ctx context.Context) (notes []string, err error) {
+	taker, err := t.peer(t.to)
+	if err != nil {
+		return nil, err
+	}
+	var copies []volumemove.Copy
+	for i, v := range t.volumes {
+		from, err := t.peer(v.Machine)
+		if err != nil {
+			return nil, err
+		}
+		one := volumemove.Copy{Volume: v}
+		var ask api.VolumeRoomRequest
+		if survey, err := from.LocalSurveyVolume(ctx, v.Name); err == nil {
+			one.Survey, ask.Attributes, t.volumes[i].Bytes = &survey, slices.Sorted(maps.Keys(survey.Attributes)), uint64(survey.Bytes)
+		} else if !isOlder(err) {
+			return nil, fmt.Errorf("machine %s: %w", v.Called(), err)
+		}
+		if room, err := taker.LocalVolumeRoom(ctx, v.Name, ask); err == nil {
+			one.Room = &room
+		} else if !isOlder(err) {
+			return nil, t.targetError(v, err)
+		} else if other, has := t.otherCopy(v); has && other.Bytes > 0 {
+			return nil, t.targetError(v, fmt.Errorf("there is a volume %s already, and it isn't empty", v.Name))
+		}
+		copies = append(copies, one)
+	}
+	return volumemove.CheckCopies(copies, t.target(), t.request.DropAttributes)
+}
+
+// otherCopy returns the target's own volume of the same name.
+func (t *transfer) otherCopy(v api.Volume) (api.Volume, bool) {
+	for _, other := range t.p.Volumes(v.Name) {
+		if other.Machine == t.to {
+			return other, true
+		}
+	}
+	return api.Volume{}, false
+}
+
+// targetError names the target in its error. If that has a volume of the same name, it adds
+// advice: a move that was cut off at its very end leaves two copies.
+func (t *transfer) targetError(v api.Volume, err error) error {
+	if _, has := t.otherCopy(v); has {
+		return api.Conflict("%s: %v; if that came from %s, remove the old copy: clusterctl volume rm %s --machine %s", t.target(), err, v.Called(), v.Name, v.Called())
+	}
+	return fmt.Errorf("%s: %w", t.target(), err)
+}
+
+// copy makes the target fetch a volume.
+func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.VolumeProgress)) error {
+	from, err := t.peer(v.Machine)
+	if err != nil {
+		return err
+	}
+	taker, err := t.peer(t.to)
+	if err != nil {
+		return err
+	}
+	offer := api.VolumeOffer{To: t.to}
+	if err := from.LocalOfferVolume(ctx, v.Name, offer); err != nil {
+		return fmt.Errorf("machine %s: %w", v.Called(), err)
+	}
+	// The target reads its partial copy before it asks for the rest, which may take longer
+	// than an offer lasts.
+	waiting, begun := context.WithCancel(ctx)
+	var renewing sync.WaitGroup
+	defer renewing.Wait()
+	defer begun()
+	renewing.Go(func() {
+		for {
+			select {
+			case <-waiting.Done():
+				return
+			case <-time.After(offerLasts / 4):
+				_ = from.LocalOfferVolume(waiting, v.Name, offer) // if it ends, the target says so
+			}
+		}
+	})
+	take := api.VolumeTake{From: v.Machine, Address: t.p.Machine(v.Machine).Record.GetApi(), DropAttributes: t.request.DropAttributes}
+	for _, u := range v.Units {
+		take.Units = append(take.Units, string(u))
+	}
+	err = taker.LocalTakeVolume(ctx, v.Name, take, func(now api.VolumeProgress) {
+		if now.Bytes > 0 {
+			begun()
+		}
+		now.Of = int64(v.Bytes)
+		progress(now)
+	})
+	if err != nil {
+		return t.targetError(v, err)
+	}
+	return nil
+}
+
+// planVolumeMove makes all checks of a move, and says which units are to be stopped for it.
+func (s *Server) planVolumeMove(c *Control, w http.ResponseWriter, r *http.Request) error {
+	in, err := read[api.VolumePlanRequest](r)
+	if err != nil {
+		return err
+	}
+	names := slices.Compact(slices.Sorted(slices.Values(append(in.With, r.PathValue("volume")))))
+	t, err := s.newTransfer(r.Context(), c, names, in.VolumeMove)
+	if err != nil {
+		return err
+	}
+	units, err := volumemove.PlanUnits(t.p, t.volumes, t.to, in.Stop)
+	if err != nil {
+		return err
+	}
+	return answerSlowly(w, r, func(ctx context.Context) (api.VolumePlan, error) {
+		if c.ForeseeMove != nil {
+			prospect, err := c.ForeseeMove(ctx, api.ForeseenMove{VolumePlan: units.Plan, To: t.to})
+			if err == nil {
+				err = units.CheckPlacement(prospect)
+			}
+			if err != nil {
+				return api.VolumePlan{}, err
+			}
+		}
+		notes, err := t.check(ctx)
+		plan := units.Plan
+		plan.Volumes, plan.Notes = t.volumes, append(plan.Notes, notes...)
+		return plan, err
+	})
+}
+
+// moveVolume makes a machine fetch a volume from the one that has it, and removes it there
+// once all of it has arrived.
+func (s *Server) moveVolume(c *Control, w http.ResponseWriter, r *http.Request) error {
+	in, err := read[api.VolumeMove](r)
+	if err != nil {
+		return err
+	}
+	t, err := s.newTransfer(r.Context(), c, []string{r.PathValue("volume")}, in)
+	if err == nil {
+		err = volumemove.CheckIdle(t.p, t.volumes[0])
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := streamContext(r)
+	defer cancel()
+	out := openStream(w, "application/json")
+	lines := json.NewEncoder(out)
+	_, err = t.check(ctx) // the caller may have asked for no plan, and the volume may have grown
+	v := t.volumes[0]
+	if err == nil {
+		err = t.copy(ctx, v, func(now api.VolumeProgress) { _ = lines.Encode(now) })
+	}
+	if err != nil {
+		tellNothing(r.Context())
+		out.end(0, err)
+		return nil
+	}
+	ctx = context.WithoutCancel(ctx) // even if the client has just left: there must not be two copies
+	c.awaitVolume(ctx, registry.VolumeKey(t.to, v.Name), true)
+	tell(r.Context(), "volume", v.Name, "machine", v.Machine, "to", t.to)
+	if !in.Keep {
+		err = s.removeFrom(ctx, c, t.p, v)
+	}
+	out.end(0, err)
+	return nil
+}
