@@ -550,6 +550,7 @@ func (a *Agent) watchManager(ctx context.Context) {
 			a.tell(ctx, func() {
 				if m := a.units[u]; m != nil && m.state.Status != s {
 					a.saw(u, m, s)
+					a.noteForeignStart(u, m, s)
 					m.state.Status = s
 					a.publish(u, m)
 					a.publishTimers(u)

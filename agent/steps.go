@@ -162,6 +162,7 @@ func (a *Agent) leaveNothing(ctx context.Context, u unit.Name, s Action) error {
 	if err := a.tidySecrets(u, ""); err != nil {
 		return fmt.Errorf("remove its secrets: %w", err)
 	}
+	a.volumes.left(u)
 	a.presence.fence.forbid(u)
 	a.presence.fence.forgetTimer(u)
 	worked := uint64(0)

@@ -139,10 +139,38 @@ func (k *volumeKeeper) loads(u unit.Name, names []string) {
 		empty, now := isEmpty(name), time.Now()
 		k.note(u, []string{name}, now)
 		k.mu.Lock()
-		if v := k.known[name]; empty && v != nil && v.BeganEmptyUnixMs == 0 {
+		if v := k.known[name]; empty && v != nil {
 			v.BeganEmptyUnixMs = now.UnixMilli()
 		}
 		k.mu.Unlock()
+	}
+}
+
+// left notes that a unit is no longer on this machine. The record of a directory that it has left
+// empty is dropped: no data stays behind there.
+func (k *volumeKeeper) left(u unit.Name) {
+	if k == nil {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.named[u] != nil {
+		delete(k.named, u)
+		signal(k.wake)
+	}
+}
+
+// noteForeignStart reports the volumes of a unit that systemd starts for another, as for a timer.
+// The agent can't hold such a start back, so the report follows it.
+func (a *Agent) noteForeignStart(u unit.Name, m *managed, now Status) {
+	up := func(s Status) bool { return s.Active == "active" || s.Active == "activating" }
+	if a.volumes == nil || m.source == nil || m.want == nil || m.want.Target != registry.Target_LOADED || up(m.state.Status) || !up(now) {
+		return
+	}
+	if l, err := load(u, m.source, ""); err == nil {
+		if names := volumesOf(u, l.file, a.IsNsrun); len(names) > 0 {
+			a.volumes.note(u, names, time.Now())
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
@@ -92,5 +93,25 @@ func TestEmptyDirectoriesAreReported(t *testing.T) {
 		if v := volumeRecord(t, store, path); len(v.GetUnits()) != 1 || (v.BeganEmptyUnixMs != 0) != empty {
 			t.Errorf("%s is reported as %v", name, v)
 		}
+		k.left("db.service")
+		k.look()
+		if err := k.flush(t.Context()); err != nil || (volumeRecord(t, store, path) == nil) != empty {
+			t.Errorf("once its unit has left, %s is reported as %v, %v", name, volumeRecord(t, store, path), err)
+		}
 	}
+}
+
+func TestVolumeOfAServiceThatATimerStartsIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.volumes = &fakeVolumes{}
+		w.start()
+		w.assign("dump.service", "\nExecStart=nsrun run -v dumps:/data postgres", registry.Target_LOADED, 1)
+		w.settle()
+		w.want("before its first run", w.volumesTold(), "")
+		w.manager.set("dump.service", "activating", "start")
+		w.settle()
+		w.want("in it", w.volumesTold(), "dumps 0 of dump.service")
+		_ = w.stop()
+	})
 }

@@ -57,7 +57,7 @@ type volumeKeeper struct {
 	written map[string][]byte           // what the registry has
 	coming  map[string]time.Time        // volumes that a start makes, since when
 	measure map[string]time.Time        // when their sizes are to be looked at
-	named   map[string]bool             // directories that units have named since clusterd started
+	named   map[unit.Name][]string      // the directories of the units that are here
 	refused bool                        // by an older control machine; that was logged
 }
 
@@ -67,7 +67,7 @@ func newVolumeKeeper(c Config) *volumeKeeper {
 	}
 	return &volumeKeeper{
 		store: c.Store, machine: c.ID, here: c.Volumes, log: c.Log, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
-		coming: map[string]time.Time{}, measure: map[string]time.Time{}, named: map[string]bool{},
+		coming: map[string]time.Time{}, measure: map[string]time.Time{}, named: map[unit.Name][]string{},
 	}
 }
 
@@ -135,7 +135,9 @@ func (k *volumeKeeper) note(u unit.Name, names []string, used time.Time) {
 	defer k.mu.Unlock()
 	for _, name := range names {
 		if unit.IsDirectory(name) { // they aren't measured: one may be a whole file server
-			k.named[name] = true
+			if !slices.Contains(k.named[u], name) {
+				k.named[u] = append(k.named[u], name)
+			}
 		} else if !used.IsZero() {
 			k.coming[name], k.measure[name] = used, used.Add(sizeAfterStart)
 		}
@@ -274,7 +276,6 @@ func (k *volumeKeeper) look() {
 	list, err := k.here.List()
 	if err != nil {
 		k.log.Debug("volumes not listed", "error", err)
-		return
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -295,9 +296,16 @@ func (k *volumeKeeper) look() {
 			k.known[v.Name] = withUser(k.known[v.Name], u, v.Used)
 		}
 	}
+	for _, directories := range k.named {
+		for _, name := range directories {
+			here[name] = true
+		}
+	}
 	for name := range k.known {
-		if unit.IsDirectory(name) {
-			here[name] = k.named[name] || !isEmpty(name)
+		if unit.IsDirectory(name) && !here[name] {
+			here[name] = !isEmpty(name)
+		} else if err != nil {
+			continue
 		}
 		if since, coming := k.coming[name]; !here[name] && (!coming || time.Since(since) > makesVolume) {
 			delete(k.known, name)

@@ -424,7 +424,7 @@ func (x *index) takeBack(u *unitEntry, next *registry.Unit, why string, now time
 		registry.AddVersion(next, before)
 		next.History[1].Failed = why
 	}
-	if x.isJob(u) { // whatever has run isn't run again
+	if x.isJob(u) && !x.runsEarlierVersion(u, before) { // whatever has run isn't run again
 		next.Finished, next.Failure = next.Generation, ""
 		if !u.rec.Rollout.SucceededBefore {
 			next.Failure = "no version has succeeded; the last: " + strings.TrimPrefix(why, string(u.name)+": ")

@@ -56,9 +56,12 @@ func (x *index) updating(u *unitEntry, file unit.Hash, changed bool) bool {
 	if before := u.rec.GetRollout().GetBefore().GetFile(); before != "" && phaseOf(u) == forward {
 		return before != u.rec.File && string(file) == u.rec.File
 	}
-	// One that is only loaded is active when systemd has started it for another.
 	return changed && x.someWhere(u, func(a *registry.Assignment, o *registry.Observed) bool {
-		return a.Target == max(u.rec.Target, registry.Target_LOADED) && serves(o)
+		if a.Target != max(u.rec.Target, registry.Target_LOADED) {
+			return false // it is to be started or stopped
+		}
+		required, _ := x.cluster.IsRequired(u.name) // as a timer's service is, also between its runs
+		return required || serves(o)
 	})
 }
 
@@ -78,4 +81,15 @@ func (r *roll) judgeObstacle(g *group, u *unitEntry, now time.Time) {
 	} else if g.verdict == nil {
 		g.unplaceable = string(u.name) + ": " + registry.ReasonNoMachine + o.why
 	}
+}
+
+// runsEarlierVersion says that a job is still at work with the version before, because no machine
+// has taken the new one.
+func (x *index) runsEarlierVersion(u *unitEntry, before *registry.UnitVersion) bool {
+	for _, a := range u.assigned.all() {
+		if a.GetTarget() == registry.Target_LAUNCHED && a.Generation < u.rec.Generation && x.alike(a.File, before.File) {
+			return true
+		}
+	}
+	return false
 }

@@ -78,6 +78,32 @@ func TestVersionThatFitsNowhere(t *testing.T) {
 			step{after: time.Minute},
 		)
 	})
+	t.Run("nor a required job between its runs", func(t *testing.T) {
+		story(t, nil,
+			step{given: `machine m1
+				unit dump.service inactive g1 Type=oneshot
+				unit app.service launched g1 Requires=dump.service
+				assigned m1 dump.service loaded g1
+				assigned m1 app.service launched g1
+				observed m1 dump.service inactive g1
+				observed m1 app.service active g1`},
+			step{given: `unit dump.service inactive g2 Type=oneshot MachineMetadata=disk=nvme`, want: `
+				put pending/app.service it should leave m1, but no machine fits: lacks disk=nvme, for dump.service (m1)
+				put pending/dump.service it goes on with its previous version: no machine fits: lacks disk=nvme (m1)`},
+		)
+	})
+	t.Run("nor a job that is at work", func(t *testing.T) {
+		story(t, nil,
+			step{given: `machine m1
+				unit job.service launched g1 Type=oneshot
+				assigned m1 job.service launched g1
+				observed m1 job.service activating g1`},
+			step{given: `unit job.service launched g2 Type=oneshot Nice=2 MachineMetadata=disk=nvme was:Type=oneshot`},
+			step{},
+			step{after: 3 * time.Second, want: takenBack("job.service: it can't be placed: no machine fits: lacks disk=nvme (m1)", "job.service")},
+			step{after: 3 * time.Second, want: `put assignments/m1/job.service launched g3`},
+		)
+	})
 	t.Run("nor when nothing else about the instances changes", func(t *testing.T) {
 		story(t, nil,
 			step{given: strings.ReplaceAll(websOnThree, "Nice=1", "Priority=1")},

@@ -42,8 +42,7 @@ func (x *index) applyVolume(rest string, e registry.Event) {
 // awaitsPredecessor says that a unit is not to be started yet, because the unit whose data it
 // inherits has not stopped.
 func (x *index) awaitsPredecessor(u *unitEntry, d placement.Decision) bool {
-	return len(d.On) == 1 && u.rec.Target == registry.Target_LAUNCHED && u.assigned.at(d.On[0]).GetTarget() != registry.Target_LAUNCHED &&
-		x.cluster.AwaitsPredecessor(u.name, d.On[0])
+	return len(d.On) == 1 && u.rec.Target == registry.Target_LAUNCHED && x.cluster.AwaitsPredecessor(u.name, d.On[0])
 }
 
 // guardUnmadeVolumes lets a unit leave a machine only if that has not made its volumes meanwhile.

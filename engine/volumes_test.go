@@ -40,3 +40,24 @@ func TestUnitStaysWithAVolumeMadeDuringItsMove(t *testing.T) {
 		t.Errorf("%s: got %v, want a guard that fails", w.tell(move), err)
 	}
 }
+
+func TestRenamedUnitWaitsWithItsGroupForTheVolumeOfAFile(t *testing.T) {
+	story(t, nil,
+		step{given: `machine m1 fences
+			unit data-volume.service launched g1 Volume=books
+			unit db.service launched g1 Requires=data-volume.service
+			assigned m1 data-volume.service launched g1
+			assigned m1 db.service launched g1
+			observed m1 data-volume.service active g1
+			observed m1 db.service active g1
+			volume m1 books data-volume.service`},
+		step{given: `unit db.service gone g2 Requires=data-volume.service
+			unit pg.service launched g1 Requires=data-volume.service
+			unit app.service launched g1 Requires=pg.service`, want: `put assignments/m1/db.service gone g2`},
+		step{given: `observed m1 db.service inactive gone g2`, want: `delete assignments/m1/db.service + delete observed/m1/db.service`},
+		step{want: `
+			put assignments/m1/app.service launched g1
+			delete units/db.service
+			put assignments/m1/pg.service launched g1`},
+	)
+}

@@ -32,7 +32,7 @@ A problem stays until it is solved or acknowledged.`,
 				return err
 			}
 			defer client.Close()
-			list, err := client.DataProblems(cmd.Context())
+			list, err := client.DataProblems(cmd.Context(), "")
 			if err != nil {
 				return fmt.Errorf("volume problems: %w", err)
 			}
@@ -74,17 +74,24 @@ No data is changed, and no unit is started or stopped.`,
 	}
 }
 
-// dataProblems asks the cluster for its problems with data once.
+// dataProblems asks the cluster for its problems with data. It asks for those of one unit first,
+// and for all once a second unit is shown.
 type dataProblems struct {
-	asked bool
+	calls int
 	list  api.DataProblems
 }
 
 // troubles returns those of one unit, or all if it is empty.
 func (d *dataProblems) troubles(ctx context.Context, client *api.Client, of unit.Name) (all []trouble) {
-	if !d.asked {
-		d.list, _ = client.DataProblems(ctx) // an older control machine knows of none
-		d.asked = true
+	var err error
+	switch d.calls++; d.calls {
+	case 1:
+		d.list, err = client.DataProblems(ctx, of)
+	case 2:
+		d.list, err = client.DataProblems(ctx, "")
+	}
+	if err != nil && api.IDOf(err) != api.OlderClusterd { // which knows of none
+		all = append(all, trouble{about: "volumes", what: "their problems are not known: " + err.Error(), next: "clusterctl volume problems"})
 	}
 	for _, problem := range d.list.Problems {
 		if of == "" || slices.Contains(problem.Units, of) {

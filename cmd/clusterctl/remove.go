@@ -88,8 +88,11 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 	if err != nil {
 		return err
 	}
-	// A removal needs no engine, so it goes on without a plan. It makes the same checks itself.
-	prospect, _ := r.plan(ctx, client, m)
+	prospect, err := r.plan(ctx, client, m)
+	// A removal needs no engine, so errors of the simulation itself don't stop it.
+	if api.ExitCode(err) == api.ExitFailed && !strings.HasPrefix(err.Error(), "simulate:") && api.IDOf(err) != api.OlderClusterd {
+		return err
+	}
 	if err := r.agreeToLose(ctx, m, lostData(ctx, client, prospect, m)); err != nil {
 		return err
 	}
@@ -111,7 +114,7 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 // lostData lists the data that is given up with a machine; empty if no unit would miss any.
 func lostData(ctx context.Context, client *api.Client, prospect api.Prospect, m api.Machine) string {
 	lost := prospect.Lost
-	if len(prospect.Removed) == 0 { // without a plan, every volume that a unit has had counts
+	if len(prospect.Removed) == 0 { // without a plan, every volume counts
 		list, _ := client.Volumes(ctx) // the oldest control machines know of no volumes
 		for _, v := range list.Volumes {
 			lost = append(lost, api.DataProblem{Volume: v.Name, Units: v.Units, Bytes: v.Bytes, From: &api.MachineName{Machine: v.Machine}})
@@ -119,10 +122,13 @@ func lostData(ctx context.Context, client *api.Client, prospect api.Prospect, m 
 	}
 	var texts []string
 	for _, l := range lost {
-		if l.From.Machine != m.ID || len(l.Units) == 0 {
+		if l.From.Machine != m.ID {
 			continue
 		}
-		text := l.Volume + " of " + string(l.Units[0])
+		text := l.Volume
+		if len(l.Units) > 0 {
+			text += " of " + string(l.Units[0])
+		}
 		if l.Bytes > 0 {
 			text += ", " + size(l.Bytes)
 		}

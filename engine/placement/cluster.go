@@ -317,10 +317,9 @@ func (c *Cluster) reclass(u *member, k *class) {
 	}
 	waits := u.waits
 	c.park(u, false)
-	c.setSharer(u, false)
+	c.reshare(u, k)
 	c.release(u.class)
 	u.class = k
-	c.setSharer(u, true)
 	c.park(u, waits)
 	for _, t := range k.requires {
 		c.bind(u, t, 1)

@@ -31,7 +31,9 @@ type volumes struct {
 	on        map[string]map[registry.MachineID]*volume // by name
 	users     map[unit.Name]map[*volume]bool
 	abandoned map[string]map[*volume]bool // by name, those without an owner
-	sharers   map[string]map[*member]bool // by name; see unit.Options.SharesVolume
+	// sharers are by name; see unit.Options.SharesVolume. They are true if their previous file
+	// is known not to have named the volume.
+	sharers map[string]map[*member]bool
 }
 
 func newVolumes() volumes {
@@ -103,14 +105,19 @@ func (c *Cluster) setOwner(u *member, owns bool) {
 	}
 }
 
-// setSharer adds a unit to the sharers of the volumes that its class names, or takes it out.
-func (c *Cluster) setSharer(u *member, in bool) {
+// reshare moves a unit among the sharers of volumes, from those that its class names to those
+// that another does.
+func (c *Cluster) reshare(u *member, to *class) {
+	var had []string
 	for name, shared := range u.volumes() {
-		switch {
-		case shared && in:
-			put(c.volumes.sharers, name, u, true)
-		case shared:
+		if had = append(had, name); shared {
 			drop(c.volumes.sharers, name, u)
+		}
+	}
+	next := member{name: u.name, class: to}
+	for name, shared := range next.volumes() {
+		if shared {
+			put(c.volumes.sharers, name, u, u.class != c.blank && !slices.Contains(had, name))
 		}
 	}
 }
@@ -250,7 +257,7 @@ func (c *Cluster) exists(v *volume) bool {
 
 // coFounders appends the units that share a volume with u which no machine has yet. They are
 // placed as a group, or each would make a volume of its own. Units that are on several machines
-// already are left there: those machines don't report volumes.
+// already are left there: they have volumes that nobody reports, such as docker's.
 func (c *Cluster) coFounders(u *member, to []*member) []*member {
 	for name, shared := range u.volumes() {
 		sharers := c.volumes.sharers[name]
@@ -262,12 +269,13 @@ func (c *Cluster) coFounders(u *member, to []*member) []*member {
 	return to
 }
 
-// scattered says whether units are on several machines with the files that they have now.
+// scattered says whether sharers are on several machines. One that is only now getting the volume
+// doesn't count.
 func scattered(units map[*member]bool) bool {
 	var first *machine
-	for u := range units {
+	for u, newly := range units {
 		for s := range u.spots() {
-			if s.leaving || u.changed || !u.wanted || !s.m.registered {
+			if s.leaving || newly && u.changed || !u.wanted || !s.m.registered {
 				continue
 			}
 			if first = cmp.Or(first, s.m); first != s.m {
@@ -291,20 +299,23 @@ func (c *Cluster) UnmadeVolumes(name unit.Name, id registry.MachineID) []string 
 	return unmade
 }
 
-// AwaitsPredecessor says that a unit which is being destroyed still has some of this unit's data
-// open on a machine. After a rename, two databases would write to one directory.
+// AwaitsPredecessor says that a unit which is being destroyed still has data open on a machine
+// that this unit, or another of its group, is to use. After a rename, two databases would write to
+// one directory.
 func (c *Cluster) AwaitsPredecessor(name unit.Name, id registry.MachineID) bool {
 	u, m := c.units.get(name), c.machines[id]
-	if u == nil || m == nil {
+	if u == nil || m == nil || m.load == len(m.units) || len(c.volumes.on) == 0 { // nothing is leaving, or has data
 		return false
 	}
-	leaves := func(user unit.Name) bool {
-		other := c.units.get(user)
-		return other != nil && other != u && !other.owns && other.on(m) != nil
-	}
-	for volume := range u.volumes() {
-		if v := c.volumes.on[volume][id]; v != nil && slices.ContainsFunc(v.Users, leaves) {
+	leaves := func(other *member) bool { return other != nil && !other.owns && other.on(m) != nil }
+	for _, heir := range append(c.groupOf(u), u) {
+		if unit.MakesVolume(heir.name) && slices.ContainsFunc(c.requiring(heir, nil), leaves) {
 			return true
+		}
+		for volume := range heir.volumes() {
+			if v := c.volumes.on[volume][id]; v != nil && slices.ContainsFunc(v.Users, func(user unit.Name) bool { return leaves(c.units.get(user)) }) {
+				return true
+			}
 		}
 	}
 	return false
@@ -313,13 +324,13 @@ func (c *Cluster) AwaitsPredecessor(name unit.Name, id registry.MachineID) bool 
 // Successors returns the units that may have waited for this one to leave a machine; see
 // [Cluster.AwaitsPredecessor].
 func (c *Cluster) Successors(name unit.Name, id registry.MachineID) []unit.Name {
-	m := c.machines[id]
-	if m == nil || len(c.volumes.users[name]) == 0 {
+	gone, m := c.units.get(name), c.machines[id]
+	if m == nil || len(c.volumes.users[name]) == 0 && (gone == nil || len(gone.class.requires) == 0) {
 		return nil
 	}
 	var found []unit.Name
 	for _, u := range m.units {
-		if u.wanted && !u.active && len(u.class.volumes) > 0 {
+		if u.wanted && (len(u.class.volumes) > 0 || len(u.class.requires) > 0) {
 			found = append(found, u.name)
 		}
 	}

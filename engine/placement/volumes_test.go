@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // two has an empty machine, which any unit would choose, and a busy one.
@@ -82,10 +83,9 @@ func TestVolumeNameIsIdentity(t *testing.T) {
 			want: "dump.service on m2",
 		},
 		{
-			name: "also when an update gives it to two that run apart",
+			name: "but units that have volumes which nobody reports stay apart in an update",
 			given: two + `unit a.service on m1 up changed has books
-				unit b.service on m2 up changed has books`,
-			want: "b.service off m2, on m1",
+				unit b.service on m2 up has books`,
 		},
 		{
 			name: "After= still orders them",
@@ -224,5 +224,18 @@ func TestSimulatedRemovalGivesUpVolumes(t *testing.T) {
 	}
 	if got := tell(c, c.Plan(all(c))); got != waiting {
 		t.Errorf("after the simulation: %s\nbefore it: %s", got, waiting)
+	}
+}
+
+func TestUpdateThatGivesTwoUnitsANewVolumeUnitesThem(t *testing.T) {
+	c := cluster(t, two+`unit a.service on m1 up has logs-a
+		unit b.service on m2 up has logs-b`)
+	for _, name := range []unit.Name{"a.service", "b.service"} {
+		u := c.Unit(name)
+		u.Changed, u.Volumes = true, []string{"books"}
+		c.SetUnit(u)
+	}
+	if got, want := tell(c, c.Plan(all(c))), "b.service off m2, on m1"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

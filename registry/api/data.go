@@ -37,9 +37,10 @@ type DataAcknowledgement struct {
 	Volumes []string `json:"volumes"`
 }
 
-// DataProblems lists the problems with units' data that nobody has acknowledged.
-func (c *Client) DataProblems(ctx context.Context) (DataProblems, error) {
-	return call[DataProblems](ctx, c, http.MethodGet, "/data-problems", nil)
+// DataProblems lists the problems with units' data that nobody has acknowledged: those of one
+// unit, or all if that is empty.
+func (c *Client) DataProblems(ctx context.Context, of unit.Name) (DataProblems, error) {
+	return call[DataProblems](ctx, c, http.MethodGet, "/data-problems"+query("unit", string(of)), nil)
 }
 
 // AcknowledgeData takes problems off that list, and returns them. It changes no data.

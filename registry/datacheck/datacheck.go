@@ -117,8 +117,13 @@ func lost(l Loss, others []Copy) (api.DataProblem, bool) {
 
 // leftBehind finds the units that began with an empty directory though they had it on another machine.
 func leftBehind(copies []Copy) (found []api.DataProblem) {
+	// Only a copy that some unit has left can be a predecessor. There are few, also where
+	// thousands of machines have the directory.
+	left := slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool {
+		return !slices.ContainsFunc(c.Users, func(u User) bool { return !u.Here })
+	})
 	for _, c := range copies {
-		if from, units := predecessor(c, copies); len(units) > 0 && !c.Acknowledged {
+		if from, units := predecessor(c, left); len(units) > 0 && !c.Acknowledged {
 			found = append(found, api.DataProblem{Kind: api.DataLeftBehind, Volume: c.Name, Units: units, Empty: true,
 				On: []api.MachineName{c.Machine}, From: &from.Machine})
 		}
@@ -148,7 +153,12 @@ func predecessor(c Copy, copies []Copy) (Copy, []unit.Name) {
 func (c Copy) renamedTo(name unit.Name) bool {
 	instance, _ := name.Instance()
 	same := func(u User) bool { of, _ := u.Name.Instance(); return of == instance }
-	return slices.ContainsFunc(c.Users, same) && !slices.ContainsFunc(c.Users, func(u User) bool { return u.Needs != Former })
+	return slices.ContainsFunc(c.Users, same) && c.abandoned()
+}
+
+// abandoned says that no unit which had the copy still names it.
+func (c Copy) abandoned() bool {
+	return !slices.ContainsFunc(c.Users, func(u User) bool { return u.Needs != Former })
 }
 
 // duplicate finds out whether several machines have a volume that should exist once.
@@ -157,7 +167,7 @@ func duplicate(copies []Copy) (api.DataProblem, bool) {
 	shared, acknowledged := false, true
 	for _, c := range copies {
 		shares := slices.ContainsFunc(c.Users, func(u User) bool { return u.Needs == Sharing })
-		if !shares && slices.ContainsFunc(c.Users, func(u User) bool { return u.Needs != Former }) {
+		if !shares && !c.abandoned() {
 			continue // its units keep one on each machine
 		}
 		shared, acknowledged = shared || shares, acknowledged && c.Acknowledged
@@ -169,6 +179,7 @@ func duplicate(copies []Copy) (api.DataProblem, bool) {
 }
 
 // Lost returns the copies on a machine that units would miss without it, each with only those units.
+// The newest volume of a name also counts if its units are gone: one may return under another name.
 func Lost(copies []Copy, m registry.MachineID) []Copy {
 	var all []Copy
 	for _, g := range byName(copies) {
@@ -177,6 +188,10 @@ func Lost(copies []Copy, m registry.MachineID) []Copy {
 			continue
 		}
 		c := g[i]
+		if i == 0 && !unit.IsDirectory(c.Name) && c.abandoned() {
+			all = append(all, c)
+			continue
+		}
 		c.Users = slices.DeleteFunc(slices.Clone(c.Users), func(u User) bool {
 			// A directory that began empty does not replace this one.
 			replaces := func(newer Copy) bool {

@@ -91,6 +91,8 @@ func TestRemoval(t *testing.T) {
 		{"the machine is back with its data", db, "v m1 used:9 db=sharing,here", ""},
 		{"the data had been moved", db + "\nv m2 used:7 db=sharing,here", "v m2 used:7 db=sharing,here", ""},
 		{"only the instance that was there", "v m1 db@1=own,here\nv m2 used:1 db@2=own,here", "v m2 used:1 db@2=own,here", "lost v of [db@1] from m1"},
+		{"the unit was renamed while its machine was dead", "v m1 used:5 db=former", "v m2 used:9 empty:9 pg=sharing,here", "lost v of [pg] on m2 empty from m1"},
+		{"or destroyed for good", "v m1 used:5 db=former", "", ""},
 		{"a global unit misses nothing", "v m1 log=any,here", "", ""},
 		{"a directory that was left behind stays a problem", directory + "\n/d m2 used:7 empty:7 db=own,here", "/d m2 used:7 empty:7 db=own,here", "lost /d of [db] on m2 empty from m1"},
 		{"unless that was acknowledged", directory + "\n/d m2 used:7 empty:7 db=own,here acknowledged", "/d m2 used:7 empty:7 db=own,here acknowledged", ""},

@@ -16,16 +16,36 @@ import (
 // largest first. They have to fit one record.
 const LossesMax = 1000
 
-func (p *Picture) listDataProblems(*http.Request) (any, error) {
-	return api.DataProblems{Problems: append([]api.DataProblem{}, p.DataProblems()...)}, nil
+func (p *Picture) listDataProblems(r *http.Request) (any, error) {
+	list := api.DataProblems{Problems: []api.DataProblem{}}
+	of := unit.Name(r.URL.Query().Get("unit"))
+	if of == "" {
+		list.Problems = append(list.Problems, p.DataProblems()...)
+		return list, nil
+	}
+	if needs := p.needs(of); len(needs) > 0 {
+		for _, problem := range p.dataProblems(func(name string) bool { return needs[name] != datacheck.Former }) {
+			if slices.Contains(problem.Units, of) {
+				list.Problems = append(list.Problems, problem)
+			}
+		}
+	}
+	return list, nil
 }
 
+func anyName(string) bool { return true }
+
 // DataProblems are the volumes and directories that need attention.
-func (p *Picture) DataProblems() []api.DataProblem {
+func (p *Picture) DataProblems() []api.DataProblem { return p.dataProblems(anyName) }
+
+func (p *Picture) dataProblems(wanted func(name string) bool) []api.DataProblem {
 	var losses []datacheck.Loss
 	for rec := range p.View.Range(registry.Prefix(registry.LossesPrefix)) {
 		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.LossesPrefix))
 		for _, v := range p.loss(m).Volumes {
+			if !wanted(v.Name) {
+				continue
+			}
 			l := datacheck.Loss{Machine: m, Volume: v}
 			for _, name := range v.Units {
 				l.Users = append(l.Users, datacheck.User{Name: unit.Name(name), Needs: p.need(unit.Name(name), v.Name)})
@@ -33,7 +53,7 @@ func (p *Picture) DataProblems() []api.DataProblem {
 			losses = append(losses, l)
 		}
 	}
-	return datacheck.Problems(p.copies(), losses)
+	return datacheck.Problems(p.copies(wanted), losses)
 }
 
 // loss is what was given up with a machine. It is empty if the record is missing or unreadable.
@@ -46,13 +66,16 @@ func (p *Picture) loss(m registry.MachineID) *registry.Loss {
 }
 
 // copies are the volumes and directories of all machines.
-func (p *Picture) copies() []datacheck.Copy {
+func (p *Picture) copies(wanted func(name string) bool) []datacheck.Copy {
 	var all []datacheck.Copy
 	var on registry.MachineID
 	var named map[string][]unit.Name
 	var acknowledged map[string]int64
 	for rec := range p.View.Range(registry.Prefix(registry.VolumesPrefix)) {
 		id, name, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.VolumesPrefix), "/")
+		if !wanted(name) {
+			continue
+		}
 		v, err := registry.Decode[registry.Volume](rec)
 		info := p.Machine(registry.MachineID(id))
 		if err != nil || !info.known {
@@ -159,7 +182,7 @@ func dataIn(name unit.Name, f *unit.File, o *unit.Options) map[string]datacheck.
 // LostWith returns the data that units would miss if a machine were removed.
 func (p *Picture) LostWith(m registry.MachineID) []api.DataProblem {
 	var all []api.DataProblem
-	for _, c := range datacheck.Lost(p.copies(), m) {
+	for _, c := range datacheck.Lost(p.copies(anyName), m) {
 		lost := api.DataProblem{Kind: api.DataLost, Volume: c.Name, Bytes: c.Bytes, From: &c.Machine}
 		for _, u := range c.Users {
 			lost.Units = append(lost.Units, u.Name)

@@ -117,8 +117,8 @@ type removal struct {
 // planRemoval deletes a machine's own records and leaves mark in their place, which
 // keeps the machine from writing them again. Its assignments are deleted when the
 // engine sees the mark; if the leader is removed, another machine's engine does
-// that.
-func planRemoval(p *picture.Picture, text string, force bool, mark registry.Op) (*removal, error) {
+// that. A simulation passes the machines that would have been removed before.
+func planRemoval(p *picture.Picture, text string, force bool, mark registry.Op, before ...registry.MachineID) (*removal, error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func planRemoval(p *picture.Picture, text string, force bool, mark registry.Op) 
 		case !embedded:
 			plan.ops = append(plan.ops, registry.Op{Delete: registry.Single(rec.Key)})
 		case member.GetPromoted() || err != nil:
-			others, err := mayLeaveEtcd(p, m, called)
+			others, err := mayLeaveEtcd(p, called, append(slices.Clip(before), m))
 			if err != nil {
 				return nil, err
 			}
@@ -184,12 +184,12 @@ func planRemoval(p *picture.Picture, text string, force bool, mark registry.Op) 
 // without: the engine leader would never take it out, and turning it off would lose the
 // quorum. Otherwise it returns the guards for this answer: if two were removed at once,
 // each might count on the other.
-func mayLeaveEtcd(p *picture.Picture, m registry.MachineID, called string) ([]registry.Guard, error) {
+func mayLeaveEtcd(p *picture.Picture, called string, removed []registry.MachineID) ([]registry.Guard, error) {
 	var guards []registry.Guard
 	others, living := 0, 0
 	for rec := range p.View.Range(registry.Prefix(registry.MembersPrefix)) {
 		id := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MembersPrefix))
-		if member, err := registry.Decode[registry.Member](rec); id == m || err == nil && !member.GetPromoted() {
+		if member, err := registry.Decode[registry.Member](rec); slices.Contains(removed, id) || err == nil && !member.GetPromoted() {
 			continue
 		}
 		others++
