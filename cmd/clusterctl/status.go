@@ -92,6 +92,7 @@ type statusOf struct {
 	full    bool               // lines of what systemd says aren't cut
 	exit    int                // the first that isn't 0
 	shown   map[string]bool
+	data    dataProblems
 }
 
 // show shows what an argument means. What is not a unit may be a machine.
@@ -173,6 +174,9 @@ func (s *statusOf) showUnit(ctx context.Context, u api.Unit, brief bool) error {
 		s.lastEvents(ctx, string(u.Name))
 	}
 	if t, ok := troubleOf(u, time.Now()); ok {
+		s.printNext(t)
+	}
+	for _, t := range s.data.troubles(ctx, s.client, u.Name) {
 		s.printNext(t)
 	}
 	return nil

@@ -45,7 +45,15 @@ func (s *Server) simulate(c *Control, w http.ResponseWriter, r *http.Request) er
 	if err != nil {
 		return err
 	}
-	f, err := c.picture(view, s.Now()).Foresee(scenario)
+	p := c.picture(view, s.Now())
+	var lost []api.DataProblem
+	for i, m := range scenario.RemoveMachines {
+		if _, err := planRemoval(p, string(m), scenario.Force, registry.Op{}, scenario.RemoveMachines[:i]...); err != nil {
+			return err
+		}
+		lost = append(lost, p.LostWith(m)...)
+	}
+	f, err := p.Foresee(scenario)
 	if err != nil {
 		return err
 	}
@@ -53,5 +61,6 @@ func (s *Server) simulate(c *Control, w http.ResponseWriter, r *http.Request) er
 	if err != nil {
 		return err
 	}
+	prospect.Removed, prospect.Lost = scenario.RemoveMachines, lost
 	return answer(w, prospect)
 }

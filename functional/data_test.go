@@ -1,0 +1,84 @@
+package functional
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// TestDataIsNeverLeftInSilence follows a database through a rename, a second unit that names its
+// volume, a version that fits no machine, and the removal of its machine.
+func TestDataIsNeverLeftInSilence(t *testing.T) {
+	t.Parallel()
+	c := ownCluster(t, lab.Options{Name: "silence", Machines: 4})
+	dir := filepath.Join(t.TempDir(), "shop")
+	write := func(name, text string) {
+		t.Helper()
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const database = "[Container]\nImage=busybox\nVolume=books:/data\nExec=sh -c 'trap exit TERM; sleep infinity & wait'\n[X-Cluster]\nUpdateSettle=1\n"
+	const onM4 = "[X-Cluster]\nPrefer=hostname=m4\n"
+	write("db.container", database+onM4)
+	write("files.service", sleeper("StateDirectory=uploads\n")+onM4)
+	c.ctl("apply", "--yes", dir)
+	c.ctl("exec", "db", "sh", "-c", "echo order 1 >/data/rows")
+
+	if err := os.Remove(filepath.Join(dir, "db.container")); err != nil {
+		t.Fatal(err)
+	}
+	write("pg.container", database)
+	write("dump.container", database)
+	c.ctl("apply", "--yes", dir)
+	for _, name := range []string{"pg", "dump"} {
+		if got := c.ctl("exec", name, "cat", "/data/rows"); strings.TrimSpace(got) != "order 1" {
+			t.Errorf("%s sees the rows %q", name, got)
+		}
+	}
+
+	before := c.identity("m4", "pg.service")
+	write("pg.container", database+"MachineMetadata=disk=nvme\n")
+	c.refused(9, []string{"can't be placed", "lacks disk=nvme", "the version before is back"}, "apply", "--yes", dir)
+	if now := c.identity("m4", "pg.service"); now != before {
+		t.Errorf("a version that fits no machine has restarted pg: %s, before %s", now, before)
+	}
+
+	c.refused(1, []string{"m4 is alive"}, "machine", "remove", "--dry-run", "m4")
+	if err := c.lab.Kill("m4"); err != nil {
+		t.Fatal(err)
+	}
+	shows := func(words ...string) {
+		t.Helper()
+		c.eventually("status shows "+strings.Join(words, ", "), failover, func() (string, bool) {
+			text := c.try("status").stdout
+			for _, w := range words {
+				if !strings.Contains(text, w) {
+					return text, false
+				}
+			}
+			return text, true
+		})
+	}
+	shows("started with an empty /var/lib/uploads", "its data stayed on m4")
+	c.ctl("volume", "acknowledge", "/var/lib/uploads")
+	if plan := c.ctl("machine", "remove", "--dry-run", "m4"); !strings.Contains(plan, "would be lost") || !strings.Contains(plan, "Unit pg.service would move from m4") {
+		t.Errorf("the dry run says:\n%s", plan)
+	}
+	c.ctl("machine", "remove", "--yes", "m4")
+	if on := c.becomeActive("pg.service", "dump.service"); on["pg.service"].Machine != on["dump.service"].Machine {
+		t.Errorf("the units of one volume are on two machines: %v", on)
+	}
+	shows("started empty on", "volume books", "was lost when m4 was removed")
+	c.refused(4, []string{"nothing to acknowledge about other"}, "volume", "acknowledge", "other")
+	c.ctl("volume", "acknowledge", "books")
+	if left := c.ctl("volume", "problems"); left != "" {
+		t.Errorf("acknowledged problems are still listed:\n%s", left)
+	}
+}
