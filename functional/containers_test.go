@@ -213,3 +213,44 @@ func TestB03_TermFromElsewhereRestarts(t *testing.T) {
 	ready(2)
 	c.stopsCleanly(machine, name)
 }
+
+// TestB03_OutOfMemory: a container outlives a worker that the kernel kills, and the cluster
+// names memory as the cause of that, and of the end of its main process.
+func TestB03_OutOfMemory(t *testing.T) {
+	c := sharedLab.cluster(t)
+	c.needsController("memory")
+	const name = "b03-oom.service"
+	machine := c.onOneMachine(name, `[Container]
+Image=busybox
+Exec=sh -c "until test -e /tmp/grow; do sleep 0.1; done; exec tail /dev/zero"
+Tmpfs=/tmp
+Memory=32m
+HealthCmd=true
+HealthInterval=1s
+[Service]
+MemorySwapMax=0
+`)
+	shows := func(want string, args ...string) (seen string) {
+		t.Helper()
+		c.eventually(fmt.Sprintf("%s says %q", args[0], want), soon, func() (string, bool) {
+			seen, _ = c.on(machine, append([]string{"clusterctl"}, args...)...)
+			return seen, strings.Contains(seen, want)
+		})
+		return seen
+	}
+	shows(`Status: "healthy"`, "status", name)
+	before := c.show(machine, name, "MainPID", "ActiveState", "OOMPolicy")
+	if _, code := c.on(machine, "nsrun", "exec", "systemd-b03-oom", "tail", "/dev/zero"); code != 137 {
+		t.Fatalf("the worker ends with %d", code)
+	}
+	shows("OOM: out of memory: the kernel killed a process\n", "status", name)
+	shows("out of memory on "+machine, "events", name)
+	if now := c.show(machine, name, "MainPID", "ActiveState", "OOMPolicy"); fmt.Sprint(now) != fmt.Sprint(before) || now["OOMPolicy"] != "continue" {
+		t.Errorf("the unit was %v, and is %v", before, now)
+	}
+	c.on(machine, "nsrun", "exec", "systemd-b03-oom", "touch", "/tmp/grow") // it may be killed with the container
+	shows("(out of memory)", "events", name)
+	if seen := shows("which ended the last run", "status", name); strings.Contains(seen, `"healthy"`) {
+		t.Errorf("a failed unit is shown as healthy:\n%s", seen)
+	}
+}

@@ -214,6 +214,9 @@ func (s *statusOf) print(u api.Unit, text string) {
 				at = i
 			}
 		}
+		if state && staleHealth(line, u.States[at]) {
+			continue
+		}
 		if width > 0 && state && !s.full {
 			line = fitMoment(line, width)
 		}
@@ -275,6 +278,9 @@ func ofCluster(u api.Unit, s api.UnitState) string {
 	}
 	if s.Restarts > 0 {
 		line("Restarts", "%d, by itself", s.Restarts)
+	}
+	if text := outOfMemory(s); text != "" {
+		line("OOM", "%s", text)
 	}
 	if s.Health != "" {
 		line("Health", "%s", unitRow{State: &s}.health())

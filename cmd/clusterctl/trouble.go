@@ -77,6 +77,8 @@ const (
 // endedWith says how a unit's program ended last, if that is known.
 func endedWith(s api.UnitState) string {
 	switch {
+	case s.OutOfMemory:
+		return "out of memory"
 	case s.Result == "exit-code" && s.ExitStatus != 0:
 		return fmt.Sprintf("exit status %d", s.ExitStatus)
 	case s.Result == "success":

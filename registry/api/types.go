@@ -79,6 +79,10 @@ type UnitState struct {
 	HealthReason string `json:"healthReason,omitempty"` // what the check said that made it unhealthy
 	// Restarts is how often it was started again by itself since its last start.
 	Restarts uint32 `json:"restarts,omitempty"`
+	// OOMKills is how many processes of this version the kernel has killed there for lack of
+	// memory. OutOfMemory says that such a kill ended the last run that has ended.
+	OOMKills    uint32 `json:"oomKills,omitempty"`
+	OutOfMemory bool   `json:"outOfMemory,omitempty"`
 }
 
 // Unknown is the state of a unit on a machine that is not heard from: the unit may or may
