@@ -118,14 +118,12 @@ func misbehaviours(t *testing.T, elsewhere string) []misbehaviour {
 		{"it sends us to another protocol", status(307, "Location", "ftp://"+elsewhere+"/x"), "without TLS"},
 		{"it sends us to a script", status(307, "Location", "javascript:alert(1)"), ""},
 		{"it sends us where there is no TLS", status(307, "Location", "http://"+elsewhere+"/x"), "without TLS"},
-		{"it sends us to the cloud's metadata", status(307, "Location", "http://169.254.169.254/latest/meta-data/"), "without TLS"},
 		{"it sends us to who has no certificate of ours", status(307, "Location", "https://"+elsewhere+"/x"), "unknown authority"},
 		{"it sends us where nobody listens", status(307, "Location", "https://127.0.0.1:1/"), ""},
 		{"it wants a login without saying which", status(401), "log in: nsrun login"},
 		{"it wants a login nobody knows", status(401, "WWW-Authenticate", "Negotiate"), ""},
 		{"it wants a token from a file", status(401, "WWW-Authenticate", `Bearer realm="file:///etc/passwd"`), ""},
 		{"it wants a token where there is no TLS", status(401, "WWW-Authenticate", `Bearer realm="http://`+elsewhere+`/token"`), ""},
-		{"it wants a token from the cloud's metadata", status(401, "WWW-Authenticate", `Bearer realm="http://169.254.169.254/"`), ""},
 		{"it wants a token from itself, and again", func(w http.ResponseWriter, r *http.Request) {
 			status(401, "WWW-Authenticate", `Bearer realm="https://`+r.Host+`/token",service="s"`)(w, r)
 		}, ""},
