@@ -91,20 +91,10 @@ func (p *Picture) FindVolume(name, machine string, but registry.MachineID) (api.
 	return api.Volume{}, api.BadRequest("volume %s is on several machines: %s; say which one is meant", name, strings.Join(names, ", "))
 }
 
-// Idle returns nil if a volume can be reached and no running unit uses it.
-func (p *Picture) Idle(v api.Volume) error {
-	if info := p.Machine(v.Machine); !info.Reachable() { // a unit can't be stopped there either
+// Reachable returns an error if a volume's machine can't be asked.
+func (p *Picture) Reachable(v api.Volume) error {
+	if info := p.Machine(v.Machine); !info.Reachable() {
 		return api.Conflict("volume %s: it is on %s, which is %s; it can be reached once that is back", v.Name, v.Called(), info.State)
-	}
-	var busy []string
-	for _, name := range v.Units {
-		u, ok := p.Unit(name)
-		if s := u.On(v.Machine); ok && s != nil && !unit.MakesVolume(name) && (s.Assigned == api.TargetLaunched || s.Active == "active" || s.Active == "activating" || s.Active == "deactivating") {
-			busy = append(busy, string(name))
-		}
-	}
-	if len(busy) > 0 {
-		return api.Conflict("volume %s: %s runs with it on %s; stop that first: clusterctl stop %s", v.Name, strings.Join(busy, ", "), v.Called(), strings.Join(busy, " "))
 	}
 	return nil
 }

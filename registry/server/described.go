@@ -107,7 +107,7 @@ func peoplesCalls() map[string]openapi.Call {
 		"GET /secrets":                    {About: "Secrets, without their texts", Gives: api.Secrets{}},
 		"PUT /secrets/{secret}":           {About: "Set a secret", Takes: api.SecretText{}, Gives: api.SecretSet{}},
 		"DELETE /secrets/{secret}":        {About: "Remove a secret"},
-		"GET /data-problems":              {About: "Lost data, directories that stayed behind, and duplicate volumes", Gives: api.DataProblems{}},
+		"GET /data-problems":              {About: "Lost data, directories that stayed behind, and duplicate volumes", Query: []string{"unit"}, Gives: api.DataProblems{}},
 		"POST /data-problems/acknowledge": {About: "Take problems off that list", Takes: api.DataAcknowledgement{}, Gives: api.DataProblems{}},
 
 		"GET /volumes":                {About: "Named volumes", Gives: api.Volumes{}},

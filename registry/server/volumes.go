@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/volumemove"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -313,7 +314,10 @@ func (s *Server) removeVolume(c *Control, w http.ResponseWriter, r *http.Request
 	p := c.picture(view, s.Now())
 	v, err := p.FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
 	if err == nil {
-		err = p.Idle(v)
+		err = p.Reachable(v)
+	}
+	if err == nil {
+		err = volumemove.CheckIdle(p, v)
 	}
 	if err != nil {
 		return err
