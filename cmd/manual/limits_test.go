@@ -30,6 +30,10 @@ var limitSources = map[string][]string{
 	"a secret":                            {"registry/secret.SizeMax"},
 	"a secret's name":                     {"unit.secretNameMax"},
 
+	"units remembered for one volume":                    {"registry.VolumeUsersMax"},
+	"lost volumes remembered of a removed machine":       {"registry/picture.LossesMax"},
+	"searches for a unit that is down that it remembers": {"agent/names.searchesMax"},
+
 	"units changed by one request":                          {"registry/api.ChangesMax"},
 	"names that braces expand to":                           {"cmd/clusterctl.bracesMax"},
 	"the reason given with `-m`":                            {"registry/api.ReasonMax"},
