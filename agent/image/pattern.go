@@ -26,7 +26,7 @@ func parsePattern(text string) (pattern, error) {
 		}
 	}
 	host, name, hasName := strings.Cut(text, "/")
-	if err := checkHostPattern(host); err != nil {
+	if err := checkHostPattern(host, hasName); err != nil {
 		return "", err
 	}
 	host = canonicalHost(host)
@@ -42,16 +42,18 @@ func parsePattern(text string) (pattern, error) {
 	return pattern(host + "/" + name), run.CheckRepository(strings.ReplaceAll(name, "*", "0"))
 }
 
-func checkHostPattern(host string) error {
-	name, port, _ := strings.Cut(host, ":")
+// checkHostPattern refuses what is no registry. With no /NAME after it, HOST:PORT may be an
+// image's NAME:TAG instead, which is guessed from the port.
+func checkHostPattern(host string, hasName bool) error {
+	name, port, hasPort := strings.Cut(host, ":")
 	dotless := !strings.ContainsAny(name, ".*[") && name != "localhost"
+	likeTag := !hasName && len(port) < len("443") && port != "80" && port != "*" // such as postgres:16
 	switch {
 	case host == "":
 		return errors.New("write HOST or HOST/NAME, with * or **")
 	case strings.Contains(host, "**"): // it may reach into the name
 		return nil
-	case dotless && len(port) < len("443") && port != "80" && port != "*", // such as postgres:16
-		!run.IsHost(strings.ReplaceAll(host, "*", "0")):
+	case dotless && (!hasPort || likeTag), !run.IsHost(strings.ReplaceAll(host, "*", "0")):
 		return fmt.Errorf("%s is not a registry; docker's is docker.io, and busybox docker.io/library/busybox", host)
 	}
 	return nil
