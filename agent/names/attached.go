@@ -1,12 +1,19 @@
 package names
 
 import (
+	"context"
 	"io/fs"
 	"net/netip"
 	"os"
 	"strings"
 	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
 )
+
+// attachedEvery is how soon the aliases of a new container's networks are followed.
+const attachedEvery = time.Second
 
 // attached knows the named networks of this machine's containers, from the file that
 // network.Dir.AttachedFile describes.
@@ -19,15 +26,18 @@ type attached struct {
 }
 
 // networks returns all names of the networks of the container with an address.
-func (a *attached) networks(from netip.Addr) []string {
+func (a *attached) networks(from netip.Addr) []string { return a.all()[from] }
+
+// all returns the networks by address. The map is never changed afterwards.
+func (a *attached) all() map[netip.Addr][]string {
 	info, err := os.Stat(a.file)
 	if err != nil {
-		return nil // no container has been on a named network
+		return nil // no container is on a named network
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.read != nil && os.SameFile(info, a.read) && info.ModTime().Equal(a.read.ModTime()) {
-		return a.of[from]
+		return a.of
 	}
 	if text, err := os.ReadFile(a.file); err == nil {
 		a.read, a.of = info, map[netip.Addr][]string{}
@@ -38,5 +48,17 @@ func (a *attached) networks(from netip.Addr) []string {
 			}
 		}
 	}
-	return a.of[from]
+	return a.of
+}
+
+// follow has the book follow the aliases of all these networks until ctx ends. Every short
+// name of a container depends on them, so they must be known before an outage.
+func (a *attached) follow(ctx context.Context, book *Book) {
+	for more := true; more; more = wait(ctx, attachedEvery) {
+		for _, networks := range a.all() {
+			for _, network := range networks {
+				book.prefetch(api.NetworkName(network))
+			}
+		}
+	}
 }

@@ -44,18 +44,21 @@ type Book struct {
 	at    map[string]*nameplate
 	asked chan struct{} // there is a name that isn't followed
 	lost  bool          // the last try to follow ended, and nothing was received since
+	away  bool          // lost, and for lack of an answer, not by an error
 	dirty bool          // there is news that Save has not written
 }
 
 // page is what is known of one name.
 type page struct {
-	told  chan struct{} // closed by the first news of it
-	known bool
-	found api.NamedUnits
-	asked time.Time
+	told       chan struct{} // closed by the first news of it
+	known      bool
+	found      api.NamedUnits
+	asked      time.Time
+	prefetched bool // it is needed even if nothing is found
 }
 
-func (p *page) empty() bool { return len(p.found.Places)+len(p.found.Aliases) == 0 }
+// empty says whether little is lost with the page.
+func (p *page) empty() bool { return !p.prefetched && len(p.found.Places)+len(p.found.Aliases) == 0 }
 
 // NewBook makes an empty book. Run fills it with what is asked for.
 func NewBook(source Source, log *slog.Logger) *Book {
@@ -67,14 +70,7 @@ func NewBook(source Source, log *slog.Logger) *Book {
 // It doesn't wait if the control machine has just been lost, unless told to.
 func (b *Book) Look(ctx context.Context, name string, patient bool) (api.NamedUnits, error) {
 	b.mu.Lock()
-	p := b.names[name]
-	if p == nil {
-		b.makeRoom()
-		p = &page{told: make(chan struct{}), found: api.NamedUnits{Name: name}}
-		b.names[name] = p
-		b.wake()
-	}
-	p.asked = time.Now()
+	p := b.use(name)
 	known, found, lost := p.known, p.found, b.lost
 	b.mu.Unlock()
 	switch {
@@ -91,6 +87,33 @@ func (b *Book) Look(ctx context.Context, name string, patient bool) (api.NamedUn
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return p.found, nil
+}
+
+// prefetch follows a name as if it had been asked for, and doesn't wait.
+func (b *Book) prefetch(name string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.use(name).prefetched = true
+}
+
+// use returns a name's page, which is followed from now on. The lock is held.
+func (b *Book) use(name string) *page {
+	p := b.names[name]
+	if p == nil {
+		b.makeRoom()
+		p = &page{told: make(chan struct{}), found: api.NamedUnits{Name: name}}
+		b.names[name] = p
+		b.wake()
+	}
+	p.asked = time.Now()
+	return p
+}
+
+// isAway says that no control machine can be reached, as opposed to one that is slow or fails.
+func (b *Book) isAway() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.away
 }
 
 func (b *Book) wake() {
@@ -218,6 +241,7 @@ func (b *Book) take(ctx context.Context, names []string, caughtUp func()) {
 			}
 		}
 	}
+	b.away = err == nil || api.ExitCode(err) == api.ExitNoAnswer
 	if !b.lost {
 		if err == nil {
 			err = errors.New("it has stopped")
@@ -233,7 +257,7 @@ func (b *Book) note(n api.NamedUnits) {
 	if b.lost {
 		b.log.Info("a control machine tells where names lead again")
 	}
-	b.lost = false
+	b.lost, b.away = false, false
 	p := b.names[n.Name]
 	if p == nil {
 		return // forgotten meanwhile

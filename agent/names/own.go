@@ -126,6 +126,10 @@ func (s *Server) answerUnit(ctx context.Context, m *dns.Msg, q question, from ne
 	found, err := s.look(ctx, q.name, q)
 	places := q.choose(found.Places)
 	switch {
+	case err != nil && s.Book.isAway():
+		// The search goes on: the short names of outside hosts must work without the cluster.
+		m.Rcode = dns.RcodeServerFailure
+		return q.inZone
 	case err != nil && mustKnow(m, q):
 		m.Rcode = dns.RcodeServerFailure
 	case len(places) == 0 && !q.inZone:

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -128,4 +129,63 @@ func TestRefusalIsSoonForgotten(t *testing.T) {
 			t.Error("the second question is refused, too")
 		}
 	})
+}
+
+// awaitBook waits until something is true of the book, whose lock is held for the check.
+func (r *rig) awaitBook(what string, done func() bool) {
+	r.t.Helper()
+	for deadline := time.Now().Add(10 * time.Second); ; {
+		r.book.mu.Lock()
+		ok := done()
+		r.book.mu.Unlock()
+		if ok {
+			return
+		}
+		if time.Now().After(deadline) || !wait(r.t.Context(), 10*time.Millisecond) {
+			r.t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}
+
+func (r *rig) beginOutage() {
+	r.t.Helper()
+	r.directory.change(func() { r.directory.away = true })
+	r.awaitBook("the control machine is lost", func() bool { return r.book.lost })
+}
+
+func TestNetworksAreKnownBeforeAnOutage(t *testing.T) {
+	t.Parallel()
+	const both = "10.0.0.1, 10.0.0.2"
+	r := newRig(t)
+	r.directory.change(func() { r.directory.aliases = map[string][]string{"network:stg": {"db"}} })
+	r.expect("api.cluster.internal. A: " + both)
+	if err := os.WriteFile(r.attached, []byte("127.0.0.1 front stg\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	r.awaitBook("the networks are known", func() bool {
+		front, stg := r.book.names["network:front"], r.book.names["network:stg"]
+		return front != nil && front.known && stg != nil && stg.known
+	})
+	r.beginOutage()
+	for i := range namesMax { // made-up names don't push them out
+		_, _ = r.book.Look(t.Context(), "x"+strconv.Itoa(i), false)
+	}
+	r.expect(
+		"api.via-search.cluster.internal. A: "+both+", api.cluster.internal.", "api. A: "+both,
+		"db.via-search.cluster.internal. A: NOERROR", "db.corp.example. A: NOERROR",
+	)
+}
+
+func TestOutsideShortNamesWorkDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.directory.change(func() {
+		r.directory.places["old"] = []api.Place{{Unit: "old.service", Address: "10.0.0.1", LeftOut: "it is failed"}}
+	})
+	r.expect("old.cluster.internal. SRV: NOERROR")
+	r.beginOutage()
+	r.expect(
+		"nas.cluster.internal. A: SERVFAIL", "nas.corp.example. A: "+stranger, "db. A: "+stranger,
+		"old.cluster.internal. A: NOERROR", "old.corp.example. A: NOERROR",
+	)
 }

@@ -65,6 +65,10 @@ func (s *Server) Serve(ctx context.Context, packets []*net.UDPConn, streams []ne
 		servers, finish = append(servers, &dns.Server{Listener: s.Callers.listener(l)}), append(finish, func(<-chan struct{}) {})
 	}
 	all, ctx := errgroup.WithContext(ctx)
+	all.Go(func() error {
+		s.attached.follow(ctx, s.Book)
+		return nil
+	})
 	late, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastMax, cancel) })()
