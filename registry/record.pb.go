@@ -962,6 +962,7 @@ type Machine struct {
 	MemberLost        uint64                 `protobuf:"varint,20,opt,name=member_lost,json=memberLost,proto3" json:"member_lost,omitempty"`       // the etcd member whose data it can't use any more, and that is to be replaced; 0: none
 	DiskPercent       uint32                 `protobuf:"varint,21,opt,name=disk_percent,json=diskPercent,proto3" json:"disk_percent,omitempty"`    // how full the disk of its data is, in steps; 0: not full enough to be told
 	WasControl        bool                   `protobuf:"varint,22,opt,name=was_control,json=wasControl,proto3" json:"was_control,omitempty"`       // its journal has events from when it was a control machine
+	KeySha256         string                 `protobuf:"bytes,23,opt,name=key_sha256,json=keySha256,proto3" json:"key_sha256,omitempty"`           // of its public key, which outlasts renewals; empty from an older clusterd
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1148,6 +1149,13 @@ func (x *Machine) GetWasControl() bool {
 		return x.WasControl
 	}
 	return false
+}
+
+func (x *Machine) GetKeySha256() string {
+	if x != nil {
+		return x.KeySha256
+	}
+	return ""
 }
 
 // Alive is kept under alive/<machine>, on the machine's lease.
@@ -2837,7 +2845,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xe1\x06\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x80\a\n" +
 	"\aMachine\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
@@ -2865,7 +2873,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"memberLost\x12!\n" +
 	"\fdisk_percent\x18\x15 \x01(\rR\vdiskPercent\x12\x1f\n" +
 	"\vwas_control\x18\x16 \x01(\bR\n" +
-	"wasControl\x1a;\n" +
+	"wasControl\x12\x1d\n" +
+	"\n" +
+	"key_sha256\x18\x17 \x01(\tR\tkeySha256\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +

@@ -404,6 +404,7 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 		record.Gate = hostPort(d.id.Address, d.GatePort)
 	}
 	record.CertificateSha256 = pki.Pin(d.credentials.Certificate())
+	record.KeySha256 = pki.KeyPin(d.credentials.Certificate())
 	return record, nil
 }
 

@@ -28,6 +28,7 @@ const (
 	PeerKey            = "peer.key"
 	GossipKey          = "gossip.key"
 	RevokedNames       = "revoked.json" // see Revoked
+	RemovedMachines    = "removed.json" // the same, by machine id
 )
 
 // File is the path of one of its files.

@@ -18,7 +18,7 @@ func (r Revoked) Has(name string, cert *x509.Certificate) bool {
 	return ok && !IssuedAt(cert).After(until)
 }
 
-// revokedFile is the form of RevokedNames: what one cluster revoked does not apply to another.
+// revokedFile is the form of RevokedNames and RemovedMachines: what one cluster revoked does not apply to another.
 type revokedFile struct {
 	Cluster string  `json:"cluster"`
 	Revoked Revoked `json:"revoked"`
@@ -26,7 +26,16 @@ type revokedFile struct {
 
 // ReadRevoked reads what WriteRevoked kept for this cluster, if anything.
 func (d Dir) ReadRevoked(cluster string) (Revoked, error) {
-	text, err := d.Read(RevokedNames)
+	return d.readRevoked(RevokedNames, cluster)
+}
+
+// ReadRemoved reads what WriteRemoved kept for this cluster, if anything.
+func (d Dir) ReadRemoved(cluster string) (Revoked, error) {
+	return d.readRevoked(RemovedMachines, cluster)
+}
+
+func (d Dir) readRevoked(name, cluster string) (Revoked, error) {
+	text, err := d.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -35,7 +44,7 @@ func (d Dir) ReadRevoked(cluster string) (Revoked, error) {
 	}
 	var kept revokedFile
 	if err := json.Unmarshal(text, &kept); err != nil {
-		return nil, fmt.Errorf("read %s: %w", d.File(RevokedNames), err)
+		return nil, fmt.Errorf("read %s: %w", d.File(name), err)
 	}
 	if kept.Cluster != cluster {
 		return nil, nil
@@ -45,9 +54,18 @@ func (d Dir) ReadRevoked(cluster string) (Revoked, error) {
 
 // WriteRevoked keeps what is known, for a start at which the registry doesn't answer.
 func (d Dir) WriteRevoked(cluster string, revoked Revoked) error {
+	return d.writeRevoked(RevokedNames, cluster, revoked)
+}
+
+// WriteRemoved is WriteRevoked for the machines that were removed, by id.
+func (d Dir) WriteRemoved(cluster string, removed Revoked) error {
+	return d.writeRevoked(RemovedMachines, cluster, removed)
+}
+
+func (d Dir) writeRevoked(name, cluster string, revoked Revoked) error {
 	text, err := json.Marshal(revokedFile{Cluster: cluster, Revoked: revoked})
 	if err != nil {
 		return fmt.Errorf("write credentials: %w", err)
 	}
-	return d.Write(RevokedNames, text)
+	return d.Write(name, text)
 }

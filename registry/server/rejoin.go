@@ -30,8 +30,8 @@ func (s *Server) formerSelf(c *Control, request api.JoinRequest, key *ecdsa.Publ
 }
 
 // renewByJoin gives a registered machine a new certificate, and changes nothing else about it.
-// A certificate that is not yet valid needs no token, since waiting would make it valid. An
-// expired one does. It returns false, having done nothing, for a machine that has to join anew.
+// A certificate that is not yet valid needs no token, since waiting would make it valid. Any
+// other does. It returns false, having done nothing, for a machine that has to join anew.
 func (s *Server) renewByJoin(c *Control, w http.ResponseWriter, r *http.Request, request api.JoinRequest, key *ecdsa.PublicKey) (bool, error) {
 	ctx := r.Context()
 	who, err := s.formerSelf(c, request, key)
@@ -42,16 +42,24 @@ func (s *Server) renewByJoin(c *Control, w http.ResponseWriter, r *http.Request,
 	if err != nil {
 		return false, err
 	}
-	if _, registered := view.Get(registry.MachineKey(request.Machine)); !registered {
+	record, registered := view.Get(registry.MachineKey(request.Machine))
+	if _, removed := view.Get(registry.RemovedKey(request.Machine)); removed || !registered {
 		return false, nil
 	}
 	var token registry.Record
-	role := who.id.Role
-	if request.Secret != "" || s.Now().After(who.cert.NotAfter) {
+	role := pki.Machine // a token never makes a control machine
+	switch _, member := view.Get(registry.MemberKey(request.Machine)); {
+	case request.Secret != "":
 		if token, err = c.findToken(ctx, request.Secret, s.Now()); err != nil {
 			return false, err
 		}
-		role = pki.Machine // a token never makes a control machine
+	case !s.Now().Before(who.cert.NotBefore):
+		return false, api.Refused("join: by the control machine's clock the certificate of machine %s has begun, so it is not renewed without a token; compare the clocks: timedatectl", request.Machine)
+	case member:
+		role = who.id.Role
+	}
+	if err := checkCurrentKey(record, who); err != nil {
+		return false, err
 	}
 	reply := contacts(view, s.Machine)
 	reply.Cluster, reply.CA, reply.GossipKey = s.Cluster, c.Authority.CertificatePEM(), c.GossipKey
@@ -66,6 +74,19 @@ func (s *Server) renewByJoin(c *Control, w http.ResponseWriter, r *http.Request,
 	}
 	s.Log.Info("machine's certificate renewed outside its validity", "machine", request.Machine, "hostname", request.Hostname, "with token", token.Key != "")
 	return true, answer(w, reply)
+}
+
+// checkCurrentKey refuses a certificate from before its machine joined again with another key.
+// The record of an older clusterd doesn't name the key.
+func checkCurrentKey(record registry.Record, who caller) error {
+	machine, err := registry.Decode[registry.Machine](record)
+	if err != nil {
+		return err
+	}
+	if pin := machine.GetKeySha256(); pin != "" && pin != pki.KeyPin(who.cert) {
+		return api.Refused("join: machine %s has another key now, so this certificate is not renewed; if this is that machine, take the other out first: clusterctl machine remove %[1]s", who.id.Name)
+	}
+	return nil
 }
 
 func (c *Control) spendTokenOnRenewal(ctx context.Context, token registry.Record) error {

@@ -23,6 +23,9 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 		role             pki.Role           // empty: machine
 		name             registry.MachineID // in the certificate; empty: the machine's own
 		foreignAuthority bool
+		member           bool
+		stillRegistered  bool   // although it is removed
+		recordedKey      string // in the machine's record: own or other; empty: none
 	}
 	for _, c := range []struct {
 		name string
@@ -32,6 +35,13 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 		{"expired with a token", attempt{issued: expired, token: true}, "renewed"},
 		{"expired without a token", attempt{issued: expired}, "refused"},
 		{"not yet valid without a token", attempt{issued: ahead}, "renewed"},
+		{"valid without a token", attempt{}, "refused"},
+		{"of the machine's key", attempt{issued: ahead, recordedKey: "own"}, "renewed"},
+		{"of its former key without a token", attempt{issued: ahead, recordedKey: "other"}, "refused"},
+		{"of its former key with a token", attempt{issued: expired, token: true, recordedKey: "other"}, "refused"},
+		{"removed and still registered", attempt{issued: ahead, removed: true, stillRegistered: true}, "refused"},
+		{"a control machine's without a token", attempt{issued: ahead, role: pki.Control, member: true}, "renewed"},
+		{"a former control machine's without a token", attempt{issued: ahead, role: pki.Control}, "renewed"},
 		{"a former control machine's with a token", attempt{issued: expired, token: true, role: pki.Control}, "renewed"},
 		{"removed meanwhile with a token", attempt{issued: expired, token: true, removed: true}, "joined"},
 		{"removed meanwhile without a token", attempt{issued: ahead, removed: true}, "refused"},
@@ -44,8 +54,11 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 			r := newRig(t)
 			if c.removed {
 				r.put(registry.RemovedKey(machineB), &registry.Removed{})
-			} else {
-				r.machine(machineB, "beta", "")
+			}
+			role := pki.Machine
+			if c.member {
+				role = pki.Control
+				r.put(registry.MemberKey(machineB), &registry.Member{})
 			}
 			shown, csr := selfSigned(t)
 			key, authority := shown.Leaf.PublicKey, r.authority
@@ -59,6 +72,10 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 			old, err := authority.Issue(key, id, nil, time.Now().Add(c.issued))
 			if err != nil {
 				t.Fatal(err)
+			}
+			if !c.removed || c.stillRegistered {
+				pins := map[string]string{"own": pki.KeyPin(old), "other": pki.KeyPin(foreign.Certificate)}
+				r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Address: "127.0.0.1", KeySha256: pins[c.recordedKey]})
 			}
 			request := api.JoinRequest{Machine: machineB, Hostname: "beta", Address: "127.0.0.1", CSR: csr, Certificate: pki.EncodeCertificate(old)}
 			if c.token {
@@ -80,7 +97,7 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if is, err := r.server.Credentials.Verify(cert); err != nil || is.Role != pki.Machine || is.Name != string(machineB) {
+			if is, err := r.server.Credentials.Verify(cert); err != nil || is.Role != role || is.Name != string(machineB) {
 				t.Errorf("the new certificate is of %v, %v", is, err)
 			}
 			if _, err := client.Join(r.ctx, request); c.token && api.ExitCode(err) != api.ExitRefused {

@@ -1,7 +1,10 @@
 package server
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"maps"
 	"strings"
 	"time"
 
@@ -21,7 +24,7 @@ func (s *Server) refuseRemoved(ctx context.Context, who caller) error {
 		return nil
 	}
 	m := registry.MachineID(who.id.Name)
-	if c := s.control.Load(); c != nil {
+	if c := s.control.Load(); c != nil && c.Copy.Revision() > 0 {
 		if _, marked := c.Copy.Get(registry.RemovedKey(m)); !marked {
 			return nil
 		}
@@ -40,6 +43,9 @@ func (s *Server) refuseRemoved(ctx context.Context, who caller) error {
 // doesn't delete these when a machine joins again, so they count only for certificates
 // from before the removal.
 func (s *Server) learnRemoved(view registry.View) {
+	if view.Revision() == 0 {
+		return // not read yet: what was saved still holds
+	}
 	removed := pki.Revoked{}
 	for rec := range view.Range(registry.Prefix(registry.FormerPrefix)) {
 		mark, err := registry.Decode[registry.Removed](rec)
@@ -51,6 +57,11 @@ func (s *Server) learnRemoved(view registry.View) {
 	}
 	s.rights.mu.Lock()
 	defer s.rights.mu.Unlock()
+	if !maps.EqualFunc(removed, s.rights.removed, time.Time.Equal) && s.Keep.Path != "" {
+		if err := s.Keep.WriteRemoved(s.Cluster, removed); err != nil {
+			s.Log.Warn("the list of removed machines was not saved; after a restart without the registry they are not refused", "error", err)
+		}
+	}
 	s.rights.removed = removed
 	for call := range s.rights.calls {
 		if !call.who.isMachine() {
@@ -61,4 +72,27 @@ func (s *Server) learnRemoved(view registry.View) {
 			call.cutOff(removedError(m))
 		}
 	}
+}
+
+// copyRemovals writes the copies under registry.FormerKey that an older control machine left out
+// when it removed a machine. It returns whether none is left to write.
+func (s *Server) copyRemovals(ctx context.Context, c *Control, view registry.View) bool {
+	for mark := range view.Range(registry.Prefix(registry.SettingsPrefix)) {
+		m, _, _ := registry.CutMachineUnit(strings.TrimPrefix(mark.Key, registry.SettingsPrefix))
+		if mark.Key != registry.RemovedKey(m) {
+			continue
+		}
+		former, there := view.Get(registry.FormerKey(m))
+		if there && bytes.Equal(former.Value, mark.Value) {
+			continue
+		}
+		_, err := c.write(ctx,
+			[]registry.Guard{{Key: mark.Key, Modified: mark.Modified}, {Key: registry.FormerKey(m), Modified: former.Modified}},
+			[]registry.Op{{Key: registry.FormerKey(m), Value: mark.Value, Lease: mark.Lease}})
+		if err != nil && !errors.Is(err, registry.ErrGuard) { // a failed guard is a change, which brings us here again
+			s.Log.Warn("ordinary machines are not told yet that a machine was removed", "machine", m, "error", err)
+			return false
+		}
+	}
+	return true
 }

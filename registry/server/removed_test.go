@@ -55,8 +55,8 @@ func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
 	}
 
 	// An older control machine that lets it in again leaves the copy of the mark behind.
-	r.put(registry.FormerKey(machineB), &registry.Removed{RemovedUnixMs: time.Now().Add(-time.Minute).UnixMilli()})
-	r.write(registry.Op{Delete: registry.Single(registry.RemovedKey(machineB))})
+	left := registry.Encode(&registry.Removed{RemovedUnixMs: time.Now().Add(-time.Minute).UnixMilli()})
+	r.write(registry.Op{Key: registry.FormerKey(machineB), Value: left}, registry.Op{Delete: registry.Single(registry.RemovedKey(machineB))})
 	if err := r.copy.Fresh(r.ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -103,4 +103,44 @@ func TestClientsOfMachinesThatLeftAreDropped(t *testing.T) {
 			t.Errorf("clients are kept for %v", peers.clients)
 		}
 	})
+}
+
+// An ordinary machine learns of a removal by an older control machine, and still knows of it
+// after a restart without the registry.
+func TestOlderRemovalReachesOrdinaryMachines(t *testing.T) {
+	r := newRig(t)
+	held := r.credentials(pki.Machine, string(machineB))
+	lease, err := r.store.Grant(r.ctx, 0, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.write(registry.Op{Key: registry.RemovedKey(machineB), Lease: lease, Value: registry.Encode(&registry.Removed{RemovedUnixMs: time.Now().UnixMilli()})})
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithTimeout(r.ctx, 20*time.Second)
+	defer cancel()
+	for {
+		changed := r.copy.Changed()
+		if former, there := r.copy.Get(registry.FormerKey(machineB)); there {
+			if former.Lease != lease {
+				t.Errorf("the copy has lease %v, want %v", former.Lease, lease)
+			}
+			break
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			t.Fatal("the mark is not copied")
+		}
+	}
+	config := Config{Cluster: testCluster, Machine: machineC, Credentials: r.credentials(pki.Machine, string(machineC)), Keep: pki.Dir{Path: t.TempDir()}}
+	unread := registry.NewCopy(r.store, CopyRanges(), r.server.Log)
+	for _, view := range []registry.View{r.copy.View(), unread.View()} {
+		ordinary, _, at := serve(t, ctx, &running, config)
+		ordinary.LearnOperators(view)
+		_, err := r.dial("https://"+at, held.ClientTLS(pki.Machine, pki.Control)).Version(ctx)
+		if err == nil || !strings.Contains(err.Error(), "was removed from the cluster") {
+			t.Errorf("with the registry at revision %d: %v", view.Revision(), err)
+		}
+	}
 }

@@ -45,6 +45,9 @@ func (s *Server) rememberRevoked() error {
 	}
 	kept, err := s.Keep.ReadRevoked(s.Cluster)
 	maps.Copy(s.rights.revoked, kept)
+	if err == nil {
+		s.rights.removed, err = s.Keep.ReadRemoved(s.Cluster)
+	}
 	return err
 }
 
@@ -182,15 +185,17 @@ func (s *Server) learnRevoked(known pki.Revoked) {
 
 // followOperators learns who is revoked until ctx ends. If the registry lacks a
 // revocation that this machine knows, because it was restored from a backup, it is
-// written again.
+// written again. So are the records by which ordinary machines know of removals.
 func (s *Server) followOperators(ctx context.Context, c *Control) {
 	for {
 		changed := c.Copy.Changed()
 		view := c.Copy.View()
 		s.LearnOperators(view)
 		var again <-chan time.Time
-		if view.Revision() > 0 && !s.remind(ctx, c, view) {
-			again = time.After(rightsAgain)
+		if view.Revision() > 0 {
+			if reminded, copied := s.remind(ctx, c, view), s.copyRemovals(ctx, c, view); !reminded || !copied {
+				again = time.After(rightsAgain)
+			}
 		}
 		select {
 		case <-ctx.Done():
