@@ -160,6 +160,9 @@ func (c *cluster) removePackages(now string, names []string, was string) {
 		c.Errorf("removed, and said only\n%s", said)
 	}
 	c.must("m3", "getent", "ahosts", "localhost")
+	if rules := c.must("m3", "ip", "rule"); strings.Contains(rules, "blackhole") {
+		c.Errorf("the routing policy outlasts the package:\n%s", rules)
+	}
 	if is := strings.ReplaceAll(c.runs(names), " machine away", ""); is != was {
 		c.Errorf("after clusterd was removed from a machine\n%s\nbefore\n%s", is, was)
 	}

@@ -3,6 +3,15 @@
 set -e
 case "$1" in remove | 0) ;; *) exit 0 ;; esac
 [ -d /run/systemd/system ] || exit 0
+# The firewall's watcher loses its program. Its routing policy goes with it: an older
+# release marks no packets, so the rules would cut its containers off.
+systemctl --quiet stop nsrun-firewall.path nsrun-firewall.service 2>/dev/null || true
+rm -f /run/systemd/system/nsrun-firewall.*
+for family in -4 -6; do
+	for priority in 86 87 88 89; do
+		while ip "$family" rule del priority "$priority" protocol kernel 2>/dev/null; do :; done
+	done
+done
 # policy-rc.d, where there is one, may forbid the stop (Debian Policy 9.3.3).
 if [ -x /usr/sbin/policy-rc.d ] && { /usr/sbin/policy-rc.d clusterd.service stop; [ $? = 101 ]; }; then
 	! systemctl --quiet is-active clusterd.service || echo "clusterd: policy-rc.d forbids stopping clusterd.service; to stop it: systemctl stop clusterd" >&2
@@ -15,5 +24,3 @@ if systemctl --quiet is-active clusterd.service; then
 	echo "clusterd: nsrun is removed, too: a container that ends can't start again here."
 fi
 systemctl --quiet disable --now clusterd.service clusterd-names.socket clusterd-names.service 2>/dev/null || true
-systemctl --quiet stop nsrun-firewall.path nsrun-firewall.service 2>/dev/null || true
-rm -f /run/systemd/system/nsrun-firewall.*
