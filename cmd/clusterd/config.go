@@ -156,7 +156,11 @@ func (c *sourced) readFile(path string, src []byte) (errs []error) {
 }
 
 // reset gives a setting its default again, as an empty assignment does in systemd.
+// For the operator's files it means "no file": the default could grant rights.
 func (c *sourced) reset(s setting, where string) error {
+	if s.key == "OperatorCert" || s.key == "OperatorKey" {
+		return c.set(s, "", where)
+	}
 	base := defaults()
 	defer delete(c.from, s.key)
 	return c.override(s, s.get(&base), where)

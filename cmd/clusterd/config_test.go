@@ -244,6 +244,8 @@ func TestConfigAsSystemdReadsIt(t *testing.T) {
 		{"an empty assignment resets a list", "[Clusterd]\nMetadata=a=1\n", "[Clusterd]\nMetadata=\nMetadata=b=2\n", "Metadata=b=2"},
 		{"an empty assignment resets a number", "[Clusterd]\nAPIPort=1\n", "[Clusterd]\nAPIPort=\n", "APIPort=7421"},
 		{"an empty assignment in the other section", "[Clusterd]\nRebootWhen=needed\n[Reboot]\nWhen=\n", "", "RebootWhen="},
+		{"an empty OperatorCert= is no file", "[Clusterd]\nOperatorCert=\n", "", "OperatorCert="},
+		{"an empty OperatorKey= is no file", "[Clusterd]\nOperatorKey=/k\n", "[Clusterd]\nOperatorKey=\n", "OperatorKey="},
 		{"lines that end in CR", "# ours\r[Clusterd]\rMachinesRead=no\r", "", "MachinesRead=no"},
 		{"a byte order mark before comments", "\ufeff# nothing yet\n", "\ufeff", "MachinesRead=yes"},
 		{"minutes", "[Clusterd]\nAwayLimit=15 min\n", "", "AwayLimit=15m0s"},
@@ -262,7 +264,9 @@ func TestConfigAsSystemdReadsIt(t *testing.T) {
 func TestEverySettingCanBeReset(t *testing.T) {
 	file := "[Clusterd]\n"
 	for _, s := range settings() {
-		file += s.key + "=\n"
+		if !strings.HasPrefix(s.key, "Operator") {
+			file += s.key + "=\n"
+		}
 	}
 	c, err := loadConfig(writeFiles(t, map[string]string{"clusterd.conf": file}), true, nil)
 	must(t, err)
