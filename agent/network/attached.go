@@ -18,7 +18,7 @@ const SearchLabel = "via-search"
 // networks of the containers in this network namespace. Each line has an address of a
 // container, and then all names of all its networks.
 func (d *Dir) AttachedFile() string {
-	return filepath.Join(filepath.Dir(NamesFile), "networks."+filepath.Base(d.own))
+	return filepath.Join(d.names, "networks."+filepath.Base(d.own))
 }
 
 // attached is the text of AttachedFile.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -320,8 +321,15 @@ func TestRecordsOutliveTheirWriter(t *testing.T) {
 	if err := d.Drop("a1"); err != nil || !d.Stale(alive) {
 		t.Errorf("the state alone is not a work to do: %v", err)
 	}
+	d.names = t.TempDir()
+	if err := os.WriteFile(d.AttachedFile(), []byte("10.89.0.2 front\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	if err := d.Clear(); err != nil || d.Stale(alive) {
 		t.Errorf("cleared, and stale: %v", err)
+	}
+	if _, err := os.Stat(d.AttachedFile()); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the name server's file outlasts the last container: %v", err)
 	}
 }
 
@@ -335,4 +343,16 @@ func FuzzParseConfig(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Other firewalls never see the mark, wherever a packet goes after its route is found.
+func TestMarkIsClearedOnEveryPath(t *testing.T) {
+	chains := Ruleset{}.Chains()
+	for _, hook := range []string{"input", "forward", "output"} {
+		if !slices.ContainsFunc(chains, func(c Chain) bool {
+			return c.Hook == hook && c.Priority < 0 && len(c.Rules) == 1 && c.Rules[0].Do == ClearMark
+		}) {
+			t.Errorf("the mark is not cleared in %s", hook)
+		}
+	}
 }

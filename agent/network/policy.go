@@ -75,10 +75,11 @@ func (r Ruleset) marking() []Chain {
 }
 
 // markForwarded marks packets after other firewalls' prerouting chains, and clears the mark
-// before their forward chains.
+// before their input and forward chains.
 func markForwarded(rules []Rule) []Chain {
 	return []Chain{
 		{"marking", "filter", "prerouting", 10000, rules},
 		{"unmarking", "filter", "forward", -500, []Rule{rule(ClearMark, Marked)}},
+		{"unmarking-input", "filter", "input", -500, []Rule{rule(ClearMark, Marked)}},
 	}
 }

@@ -101,8 +101,9 @@ func (s State) Routed() Others {
 // Dir holds the records. Any number of processes may use it at once; a process
 // that changes something must hold the lock.
 type Dir struct {
-	root string // lock, NETNS/{bridge,live/ID,nets/ID}
-	own  string // of the network namespace we are in
+	root  string // lock, NETNS/{bridge,live/ID,nets/ID}
+	own   string // of the network namespace we are in
+	names string // the directory of the cluster's name server
 }
 
 // RunDir is nsrun's run directory, below which records are kept. It is the same
@@ -117,7 +118,7 @@ func Open(run string) (*Dir, error) {
 		return nil, fmt.Errorf("find our network namespace: %w", err)
 	}
 	root := filepath.Join(run, "network")
-	return &Dir{root: root, own: filepath.Join(root, strconv.FormatUint(st.Ino, 10))}, nil
+	return &Dir{root: root, own: filepath.Join(root, strconv.FormatUint(st.Ino, 10)), names: filepath.Dir(NamesFile)}, nil
 }
 
 // Lock takes the lock, having made the directories if need be; call the result
@@ -368,7 +369,10 @@ func (d *Dir) PutProxied(live []Record) error {
 func (d *Dir) Places() []string { return []string{d.own, filepath.Join(d.own, "live")} }
 
 // Clear removes everything of this network namespace. The lock is held.
-func (d *Dir) Clear() error { return os.RemoveAll(d.own) }
+func (d *Dir) Clear() error {
+	_ = os.Remove(d.AttachedFile()) // most machines have none, and it must not fail a stop
+	return os.RemoveAll(d.own)
+}
 
 func (d *Dir) write(name string, data []byte) error {
 	file := filepath.Join(d.own, name)

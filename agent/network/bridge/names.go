@@ -101,7 +101,7 @@ func inputs(c *nftables.Conn) (found []*nftables.Chain, err error) {
 			return nil, err
 		}
 		for _, chain := range all {
-			if chain.Type == nftables.ChainTypeFilter && chain.Hooknum != nil && *chain.Hooknum == *nftables.ChainHookInput && chain.Table.Name != "firewalld" {
+			if chain.Type == nftables.ChainTypeFilter && chain.Hooknum != nil && *chain.Hooknum == *nftables.ChainHookInput && chain.Table.Name != "firewalld" && chain.Table.Name != network.Table {
 				found = append(found, chain)
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/google/nftables"
+
+	"github.com/clusterd/clusterd/agent/network"
 )
 
 // TestN01_FirewallsLetNamesBeAsked: an administrator who keeps containers away from the machine leaves
@@ -71,5 +73,21 @@ func TestN01_FirewallsThatComeLater(t *testing.T) {
 	}
 	if left := nft(t, "", "list", "ruleset"); left != "" {
 		t.Errorf("this is left:\n%s", left)
+	}
+}
+
+// Our own table has an input chain, too, where one more rule would count as damage.
+func TestNamesRuleIsNotInOurTable(t *testing.T) {
+	ownNetwork(t)
+	nft(t, someRules(network.LeaveOthers).String(), "-f", "-")
+	c, err := nftables.New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := admitNames(c); err != nil {
+		t.Fatal(err)
+	}
+	if got := nft(t, "", "list", "table", "ip", network.Table); strings.Contains(got, ourNames) {
+		t.Errorf("our table was changed:\n%s", got)
 	}
 }

@@ -128,6 +128,8 @@ func hook(name string) *nftables.ChainHook {
 	switch name {
 	case "prerouting":
 		return nftables.ChainHookPrerouting
+	case "input":
+		return nftables.ChainHookInput
 	case "forward":
 		return nftables.ChainHookForward
 	case "output":
