@@ -49,6 +49,7 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 	names := c.oldUnits()
 	if released == latestRelease {
 		names = append(names, c.with(released, "m1").unitWithData())
+		names = append(names, c.with(released, "m1").duplicateVolume()...)
 	}
 	was := c.runs(names)
 	control, leader, err := c.members("m1")
@@ -100,6 +101,9 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 		if got := c.ctl("exec", "d14-data", "cat", "/data/log"); got != "two word\ntwo word\n" {
 			c.Errorf("its volume has %q; want a line of each start, with its file and its secret", got)
 		}
+		if got := c.try("status").stdout; !strings.Contains(got, "volume d14-twice exists on 2 machines") {
+			c.Errorf("status doesn't name the duplicate volume:\n%s", got)
+		}
 	}
 	c.ctl("destroy", "d14*")
 	c.eventually("nothing is left of them on any machine", soon, func() (string, bool) {
@@ -109,6 +113,17 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 		}
 		return left, left == ""
 	})
+}
+
+// duplicateVolume starts two units that name one volume on two machines, as the latest release
+// allows, and returns them.
+func (c *cluster) duplicateVolume() (names []string) {
+	c.Helper()
+	for _, m := range []string{"m2", "m4"} {
+		c.ctl("start", c.file("d14-"+m+".container", "[Container]\nImage=busybox\nVolume=d14-twice:/data\nExec=sleep infinity\nStopTimeout=1\n[X-Cluster]\nPrefer=hostname="+m+"\n"))
+		names = append(names, "d14-"+m+".service")
+	}
+	return names
 }
 
 // oldCertificate makes a control machine issue an operator's certificate. The function it
