@@ -16,6 +16,8 @@ func TestFilesThatPodmanTakes(t *testing.T) {
 	for _, tt := range []struct{ file, text, gets, told string }{
 		{"a.container", box + "SecurityLabelDisable=false", "", "warning: a.container:3: SecurityLabelDisable=false is left out"},
 		{"a.container", box + "Secret=type=env,source=pw,target=PW", "--secret=type=env,source=pw,target=PW", ""},
+		{"a.container", box + "Secret=a", "--secret=a", ""},
+		{"a.container", box + "Secret=_a", "--secret=_a", ""},
 		{"a.container", box + "Secret=type=env", "", "a.container:3: Secret=type=env is not the name of a secret"},
 		{"a.container", box + "Secret=one,source=two", "", "a.container:3: Secret=: source=two is not an option"},
 		{"a.container", box + "PodmanArgs=--gpus all", "", "a.container:3: PodmanArgs=: --gpus: no CDI file is read and no vendor's hook is run; name each device"},

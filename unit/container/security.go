@@ -49,7 +49,7 @@ func (r *renderer) secret(key string, values []unit.Value) {
 	for _, v := range values {
 		text := bare(v.Text)
 		name, options := run.CutSecretName(text)
-		if !variable(name) && !containerName(name) {
+		if !variable(name) && !unit.IsSecretName(name) {
 			r.fail(v.Line, key+"="+clip(cmp.Or(name, text))+" is not the name of a secret", "write NAME, or NAME,type=env,target=VARIABLE")
 			continue
 		}
