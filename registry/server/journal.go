@@ -263,17 +263,25 @@ func (q *journalQuery) past(ctx context.Context, p *picture.Picture, places map[
 func (q *journalQuery) sendLast(ctx context.Context, p *picture.Picture, places map[registry.MachineID][]string, journals []*journal) (found bool, err error) {
 	var newest [][]byte
 	oldest := map[registry.MachineID]api.JournalEntry{} // of those that are to be sent
+	counts := map[registry.MachineID]int{}
 	count, size := 0, 0
 	for e := range merged(journals, true) {
 		if found = true; count == q.Lines {
 			break
 		}
 		count, size, oldest[e.Machine] = count+1, size+len(e.JSON), e
+		counts[e.Machine]++
 		if size <= lastBytesMax {
 			newest = append(newest, e.JSON)
 		}
 	}
 	if err = q.ended(p, journals); err == nil && size > lastBytesMax {
+		for _, j := range journals {
+			if j.failed() { // the reader was told that its lines are missing
+				count -= counts[j.machine]
+				delete(oldest, j.machine)
+			}
+		}
 		return true, q.sendFrom(ctx, p, places, oldest, count)
 	}
 	if size > lastBytesMax {
@@ -292,7 +300,7 @@ func (q *journalQuery) sendFrom(ctx context.Context, p *picture.Picture, places 
 	for _, m := range slices.Sorted(maps.Keys(first)) {
 		r := q.on(m, places[m])
 		r.Lines, r.Reverse, r.After = -1, false, map[registry.MachineID]string{m: first[m].Cursor}
-		j := open(ctx, m, q.server.journalOf(p, m), r, 0, 0)
+		j := open(ctx, m, q.server.journalOf(p, m), r, 0, q.patience())
 		defer j.close()
 		j.head, j.has = first[m], true
 		journals = append(journals, j)
@@ -316,7 +324,7 @@ func (q *journalQuery) ended(p *picture.Picture, journals []*journal) error {
 		if j.last != "" {
 			q.last[j.machine] = j.last
 		}
-		if j.done && j.err != nil {
+		if j.failed() {
 			failed = append(failed, j)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -356,6 +357,52 @@ func TestLastLinesBeyondTheMemoryForThem(t *testing.T) {
 		}
 		if len(got) != want || got[0] != lines+50-want || !slices.IsSorted(got) || len(slices.Compact(got)) != want {
 			t.Errorf("asked for %d lines, and got %v", asked, got)
+		}
+	}
+}
+
+// fallingSilent answers when it is read backwards, ending with err, and never when it is read forwards.
+type fallingSilent struct {
+	*fakeJournal
+	err        error
+	askedAgain atomic.Bool
+}
+
+func (j *fallingSilent) Entries(ctx context.Context, r api.JournalRequest, w io.Writer) error {
+	if r.Reverse {
+		_ = j.fakeJournal.Entries(ctx, r, w)
+		return j.err
+	}
+	j.askedAgain.Store(true)
+	<-ctx.Done()
+	return nil
+}
+
+func TestSilentMachineDoesNotBlockTheSecondPass(t *testing.T) {
+	for _, firstPass := range []error{nil, io.ErrClosedPipe} {
+		r := newRig(t)
+		a, b := r.journals()
+		silent := &fallingSilent{fakeJournal: a, err: firstPass}
+		r.server.Journal = silent
+		for n := range 110 {
+			b.add(fmt.Sprintf("%d web %s<%d>", 1000+n, strings.Repeat(".", lastBytesMax/100), n))
+		}
+		got := strings.ReplaceAll(r.read(api.JournalRequest{Units: []string{"web"}, Lines: 1000}, -1), ".", "")
+		if !strings.Contains(got, "<109>") || strings.Count(got, "its lines are missing") != 1 || silent.askedAgain.Load() != (firstPass == nil) {
+			t.Errorf("first pass: %v; asked again: %v; got %s", firstPass, silent.askedAgain.Load(), got)
+		}
+	}
+}
+
+func TestEntryThatWaitsForTheMergeIsNotLate(t *testing.T) {
+	late := make(chan time.Time)
+	close(late)
+	for range 100 { // select chooses at random
+		j := &journal{entries: make(chan api.JournalEntry, 1), late: late, cancel: func() {}}
+		j.entries <- api.JournalEntry{}
+		close(j.entries)
+		if _, ok := j.peek(); !ok {
+			t.Fatal(j.err)
 		}
 	}
 }

@@ -126,15 +126,24 @@ func (j *journal) peek() (api.JournalEntry, bool) {
 	if j.has || j.done {
 		return j.head, j.has
 	}
+	var e api.JournalEntry
+	var ok bool
 	select {
-	case e, ok := <-j.entries:
-		j.head, j.has, j.done, j.late = e, ok, !ok, nil
+	case e, ok = <-j.entries:
 	case <-j.late:
-		j.close()
-		j.done, j.err = true, api.NoAnswer("it takes too long")
+		select {
+		case e, ok = <-j.entries: // the merge is late, not the machine
+		default:
+			j.close()
+			j.err = api.NoAnswer("it takes too long")
+		}
 	}
+	j.head, j.has, j.done, j.late = e, ok, !ok, nil
 	return j.head, j.has
 }
+
+// failed says whether reading has ended with an error.
+func (j *journal) failed() bool { return j.done && j.err != nil }
 
 // merged yields the entries of several journals in the order of time, or newest first if
 // they arrive that way. The entries of one machine stay in their order, whatever its
