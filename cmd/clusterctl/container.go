@@ -7,6 +7,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -137,7 +138,7 @@ Flags before the image are docker's. What follows the image belongs to the comma
 	flags := cmd.Flags()
 	flags.SetInterspersed(false)
 	name := flags.String("name", "", "what the unit is called; .service may be left out")
-	dry := flags.Bool("dry-run", false, "print the unit, have the cluster check it, and change nothing")
+	dry := flags.Bool("dry-run", false, "print the unit, warn if the cluster would refuse it, and change nothing")
 	replace := flags.Bool("replace", false, "let it take the place of the unit of this name")
 	allow := addAllowUnknown(cmd)
 	why := addWhy(cmd)
@@ -154,14 +155,14 @@ Flags before the image are docker's. What follows the image belongs to the comma
 			return err
 		}
 		fmt.Fprint(p.stdout, text)
-		if err := wait.check("run"); err != nil {
-			return err
-		}
 		hash := unit.HashOf([]byte(text))
 		request := api.Apply{Why: *why, AllowUnknown: *allow, Files: map[unit.Hash][]byte{hash: []byte(text)}, Changes: []api.Change{{Name: n, File: hash, Replace: *replace, Target: "launched"}}}
 		if *dry {
 			p.notes(notes) // else they come back from the API
-			return p.dryRunContainer(cmd.Context(), request)
+			return p.dryRunContainer(cmd.Context(), request, runCheckPatience)
+		}
+		if err := wait.check("run"); err != nil {
+			return err
 		}
 		client, err := p.client()
 		if err != nil {
@@ -188,21 +189,31 @@ func checkNameFree(ctx context.Context, client *api.Client, change api.Change) e
 	return nil
 }
 
+// runCheckPatience is how long run --dry-run waits for the cluster's checks.
+const runCheckPatience = 3 * time.Second
+
 // dryRunContainer makes the cluster's checks of what run would send. The unit is also printed
-// to be saved as a file, so a cluster that can't be asked is no error.
-func (p *program) dryRunContainer(ctx context.Context, request api.Apply) error {
+// to be saved as a file, so neither a refusal nor a cluster that can't be asked is an error.
+func (p *program) dryRunContainer(ctx context.Context, request api.Apply, patience time.Duration) error {
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	client, err := p.client()
-	if err == nil {
+	connected := err == nil
+	if connected {
 		defer client.Close()
-		if err = checkNameFree(ctx, client, request.Changes[0]); err == nil {
-			_, err = p.dryRun(ctx, client, "run", request)
+		if err = checkNameFree(limited, client, request.Changes[0]); err == nil {
+			_, err = p.dryRun(limited, client, "run", request)
 		}
 	}
-	if exit := api.ExitCode(err); exit == api.ExitNoAnswer || exit == api.ExitRefused {
+	switch exit := api.ExitCode(err); {
+	case err == nil, ctx.Err() != nil:
+		return err
+	case !connected, limited.Err() != nil, exit == api.ExitNoAnswer, exit == api.ExitRefused:
 		p.note("clusterctl: note: no cluster has checked the unit: %v", err)
-		return nil
+	default:
+		p.note("clusterctl: warning: the cluster would refuse the unit: %v", err)
 	}
-	return err
+	return nil
 }
 
 // newUnit makes the unit that run is asked for.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -19,7 +20,7 @@ func (p *program) dryRun(ctx context.Context, client *api.Client, verb string, r
 	result, err := client.DryRunApply(ctx, request)
 	if err != nil && api.IDOf(err) == api.OlderClusterd {
 		p.note("clusterctl: note: the control machines have an older clusterd, which can't make all checks in a dry run")
-		err = verifyFiles(ctx, client, request)
+		err = p.verifyFiles(ctx, client, request, verifyPatience)
 	}
 	if err != nil {
 		return api.Applied{}, fmt.Errorf("%s: %w", verb, unknownThere(ctx, client, err))
@@ -34,9 +35,13 @@ func (p *program) showDryRun(ctx context.Context, client *api.Client, verb strin
 	return err
 }
 
+// verifyPatience is how long a dry run waits for a machine's systemd.
+const verifyPatience = 20 * time.Second
+
 // verifyFiles has a machine's systemd check the unit files of a request. That is as much of
-// a dry run as an older clusterd offers.
-func verifyFiles(ctx context.Context, client *api.Client, request api.Apply) error {
+// a dry run as an older clusterd offers. Only a fault in the files is an error: the real
+// command doesn't depend on that machine.
+func (p *program) verifyFiles(ctx context.Context, client *api.Client, request api.Apply, patience time.Duration) error {
 	ask := api.VerifyRequest{AllowUnknown: request.AllowUnknown, Alone: true}
 	asked := map[unit.Hash]bool{} // instances of a template have one file
 	for _, change := range request.Changes {
@@ -49,12 +54,15 @@ func verifyFiles(ctx context.Context, client *api.Client, request api.Apply) err
 		return nil
 	}
 	var said bytes.Buffer
-	exit, err := client.Verify(ctx, ask, &said)
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	exit, err := client.Verify(limited, ask, &said)
 	if err == nil && exit != 0 {
 		return usageError("%s", strings.TrimSpace(said.String()))
 	}
-	if api.ExitCode(err) == api.ExitNoAnswer {
-		return nil // the real command doesn't wait for a machine's systemd either
+	if err == nil || ctx.Err() != nil || api.ExitCode(err) == api.ExitUsage {
+		return err
 	}
-	return err
+	p.note("clusterctl: note: no machine's systemd has checked the files: %v", err)
+	return nil
 }
