@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -114,11 +115,19 @@ func setName(given string, args []string) (string, error) {
 // reconcile compares files with the cluster. named says that the user named the set.
 func (p *program) reconcile(ctx context.Context, client *api.Client, set string, named bool, args []string, stdin string, allowUnknown bool) ([]applyStep, api.Apply, error) {
 	request := api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: allowUnknown}
-	files, err := p.filesToApply(args, stdin)
+	membersOf := sync.OnceValues(func() ([]api.Unit, error) { return membersOfSet(ctx, client, set) })
+	paths, listing, err := p.listDirectories("apply", args, func(name unit.Name) bool {
+		members, _ := membersOf() // the error is returned below
+		return slices.ContainsFunc(members, func(u api.Unit) bool { return u.Name == name && u.Target != "gone" })
+	})
 	if err != nil {
 		return nil, request, err
 	}
-	p.warnOfFiles(files)
+	files, err := filesToApply(paths, stdin)
+	if err != nil {
+		return nil, request, err
+	}
+	p.warnOfFiles(files, allowUnknown)
 	if files, err = withInstances(files); err != nil {
 		return nil, request, err
 	}
@@ -136,17 +145,12 @@ func (p *program) reconcile(ctx context.Context, client *api.Client, set string,
 	}
 	given := namesIn(files)
 	files = append(files, follow...)
-	var members []api.Unit
-	if set != "" {
-		list, err := client.UnitsOfSet(ctx, set)
-		if err != nil {
-			return nil, request, fmt.Errorf("apply: %w", err)
-		}
-		if members = list.Units; !named {
-			if err := checkNamesake(set, given, members); err != nil {
-				return nil, request, err
-			}
-		}
+	members, err := membersOf()
+	if err == nil && !named {
+		err = checkNamesake(set, given, members)
+	}
+	if err != nil {
+		return nil, request, err
 	}
 	texts, err := textsOf(ctx, client, files, known)
 	if err != nil {
@@ -156,11 +160,31 @@ func (p *program) reconcile(ctx context.Context, client *api.Client, set string,
 	if err != nil {
 		return nil, request, err
 	}
+	for _, s := range steps {
+		if s.what != "removed" {
+			continue
+		}
+		if err := listing.CheckRemoval(s.name); err != nil {
+			return nil, request, usageError("apply: nothing was changed: %v", err)
+		}
+	}
 	addUnset(ctx, client, steps)
 	if err = p.complete(ctx, client, steps, &request, known, texts); err == nil {
 		sayMoves(ctx, client, steps, request.Files)
 	}
 	return steps, request, err
+}
+
+// membersOfSet returns the units of a set; none if the set has no name.
+func membersOfSet(ctx context.Context, client *api.Client, set string) ([]api.Unit, error) {
+	if set == "" {
+		return nil, nil
+	}
+	list, err := client.UnitsOfSet(ctx, set)
+	if err != nil {
+		return nil, fmt.Errorf("apply: %w", err)
+	}
+	return list.Units, nil
 }
 
 // textsOf reads the texts of units that have a different text than their files.
@@ -210,15 +234,12 @@ func (p *program) complete(ctx context.Context, client *api.Client, steps []appl
 
 // filesToApply reads the files, each unit's once. stdin is the name of the one on
 // standard input, if it was given.
-func (p *program) filesToApply(args []string, stdin string) ([]deployment, error) {
-	paths, err := p.inDirectories("apply", args)
-	if err != nil {
-		return nil, err
-	}
+func filesToApply(paths []argument, stdin string) ([]deployment, error) {
 	var files []deployment
 	madeBy := map[unit.Name]string{}
 	for _, path := range paths {
 		var found []deployment
+		var err error
 		if path.arg == "-" {
 			found, err = readStream("apply", stdin, os.Stdin)
 		} else {

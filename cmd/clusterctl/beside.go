@@ -147,11 +147,11 @@ func (d deployment) withStay(problems []unit.Problem) []unit.Problem {
 }
 
 // warnOfFiles prints the warnings that the API can't give, since it sees no local files.
-func (p *program) warnOfFiles(all []deployment) {
+func (p *program) warnOfFiles(all []deployment, allowUnknown bool) {
 	said := map[string]bool{}
 	for _, d := range all {
-		for _, w := range d.warnings {
-			if text := w.Error(); !said[text] {
+		for _, w := range d.fileProblems(allowUnknown) {
+			if text := w.Error(); w.Warning && !said[text] {
 				said[text] = true
 				p.note("clusterctl: warning: %s", text)
 			}

@@ -34,6 +34,8 @@ type deployment struct {
 	// flaws and warnings are about what only clusterctl sees: the files that local was made
 	// from, and those that come with it. Each names its own file.
 	flaws, warnings []unit.Problem
+	// ignored are lines of env files that systemd ignores: errors, or warnings with --allow-unknown.
+	ignored []unit.SyntaxError
 	// inDirectory says that the user named the file's directory: units that another
 	// unit starts are then not started.
 	inDirectory bool
@@ -146,7 +148,7 @@ func (p *program) deploy(ctx context.Context, client *api.Client, verb, target s
 	if err != nil {
 		return request, nil, nil, err
 	}
-	p.warnOfFiles(deployments)
+	p.warnOfFiles(deployments, flags.allowUnknown)
 	var asked []unit.Name
 	for _, d := range deployments {
 		names = append(names, d.name)

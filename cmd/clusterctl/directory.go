@@ -28,6 +28,12 @@ type argument struct {
 // inDirectories replaces each directory by its unit files, and names the files that it
 // skips. The shell's expansion of shop/* may include other files, which are skipped, too.
 func (p *program) inDirectories(verb string, args []string) ([]argument, error) {
+	all, _, err := p.listDirectories(verb, args, nil)
+	return all, err
+}
+
+// listDirectories is inDirectories for the files of a set; see [unitdir.List] for member.
+func (p *program) listDirectories(verb string, args []string, member func(unit.Name) bool) (all []argument, listing unitdir.Listing, err error) {
 	var given, paths, passed []string
 	several := len(args) > 1
 	for _, arg := range args {
@@ -37,7 +43,7 @@ func (p *program) inDirectories(verb string, args []string) ([]argument, error) 
 			several && strings.Contains(arg, ".") && !unitdir.IsUnitFile(arg) // such as README.md from a shell's *
 		switch {
 		case isPath && errors.Is(err, fs.ErrPermission):
-			return nil, usageError("%s %s: you may not read it; go to another directory, or try sudo", verb, arg)
+			return nil, listing, usageError("%s %s: you may not read it; go to another directory, or try sudo", verb, arg)
 		case err != nil, !isPath && (info.IsDir() || !unitdir.IsUnitFile(arg)):
 		case !info.IsDir() && several && !unitdir.IsUnitFile(filepath.Base(arg)):
 			passed = append(passed, arg)
@@ -48,14 +54,13 @@ func (p *program) inDirectories(verb string, args []string) ([]argument, error) 
 		given = append(given, arg)
 	}
 	if len(given) == 0 {
-		return nil, usageError("%s: none of these is a unit file: %s", verb, strings.Join(passed, ", "))
+		return nil, listing, usageError("%s: none of these is a unit file: %s", verb, strings.Join(passed, ", "))
 	}
-	listing, err := unitdir.List(paths, verb == "apply" || verb == "verify") // only these read Instances=
+	listing, err = unitdir.List(paths, verb == "apply" || verb == "verify", member) // only these read Instances=
 	p.noteSkipped(listing, passed)
 	if err != nil {
-		return nil, usageError("%s %v", verb, err)
+		return nil, listing, usageError("%s %v", verb, err)
 	}
-	var all []argument
 	for _, arg := range given {
 		files, isDirectory := listing.Files[arg]
 		if !isDirectory {
@@ -66,9 +71,9 @@ func (p *program) inDirectories(verb string, args []string) ([]argument, error) 
 		}
 	}
 	if len(all) == 0 {
-		return nil, usageError("%s: none of these is a unit file: %s", verb, strings.Join(args, ", "))
+		return nil, listing, usageError("%s: none of these is a unit file: %s", verb, strings.Join(args, ", "))
 	}
-	return all, nil
+	return all, listing, nil
 }
 
 // noteSkipped names the files that are not read; passed are the arguments among them.
@@ -97,7 +102,7 @@ func unitsOfPaths(verb string, args []string) ([]string, error) {
 			all = append(all, arg) // a name, good or bad
 			continue
 		case isDirectory:
-			listing, err := unitdir.List([]string{arg}, false)
+			listing, err := unitdir.List([]string{arg}, false, nil)
 			if err != nil {
 				return nil, usageError("%s %v", verb, err)
 			}

@@ -51,10 +51,14 @@ const envErrorsMax = 20
 
 // report adds the problems of an env file.
 func (d *deployment) report(name string, found []envfile.Error) {
-	errs, warnings := 0, 0
+	errs, warnings, ignored := 0, 0, 0
 	for _, f := range found {
 		e := unit.SyntaxError{File: d.besidePath(name), Line: f.Line, What: f.What, Fix: f.Fix}
 		switch {
+		case f.Ignored:
+			if ignored++; ignored <= envErrorsMax {
+				d.ignored = append(d.ignored, e)
+			}
 		case f.Warning && warnings < envErrorsMax:
 			warnings++
 			d.warn(e)

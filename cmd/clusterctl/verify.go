@@ -21,7 +21,7 @@ import (
 )
 
 func addAllowUnknown(cmd *cobra.Command) *bool {
-	return cmd.Flags().Bool("allow-unknown", false, "take sections and keys that systemd doesn't know, and will ignore")
+	return cmd.Flags().Bool("allow-unknown", false, "take sections, keys and lines of env files that systemd will ignore")
 }
 
 // problemsOf checks a local file by itself; problems are reported with the
@@ -58,7 +58,21 @@ func problemsFor(d deployment, o unit.CheckOptions) []unit.Problem {
 	for i, problem := range problems {
 		problems[i].SyntaxError = d.locate(problem.SyntaxError)
 	}
-	return slices.Concat(problems, d.flaws, d.warnings)
+	return slices.Concat(problems, d.fileProblems(o.AllowUnknown))
+}
+
+// fileProblems are the problems that only clusterctl sees, since it has the local files.
+func (d deployment) fileProblems(allowUnknown bool) []unit.Problem {
+	problems := slices.Clone(d.flaws)
+	for _, e := range d.ignored {
+		if allowUnknown {
+			e.What += ", so systemd ignores the line"
+		} else {
+			e.Fix += " (--allow-unknown accepts the line)"
+		}
+		problems = append(problems, unit.Problem{SyntaxError: e, Warning: allowUnknown})
+	}
+	return append(problems, d.warnings...)
 }
 
 // checkedAs is the name that tells what kind of unit a file is.

@@ -65,10 +65,12 @@ func CheckSystemd(text string) []Error {
 			found = append(found, Error{Line: v.line, What: "the line has no =, and systemd ignores it", Fix: "write NAME=value, or begin a comment with #", Warning: true})
 		case !utf8.ValidString(v.name + v.value):
 			found = append(found, Error{Line: v.line, What: "the line is not UTF-8", Fix: "save the file in UTF-8"})
-		case !isShellName(v.name):
-			found = append(found, badName(v.line, v.name))
 		case v.unclosed:
 			found = append(found, Error{Line: v.line, What: "a quote in the value of " + v.name + " is never closed, so the rest of the file would belong to it", Fix: "close it"})
+		case !isShellName(v.name):
+			e := badName(v.line, v.name)
+			e.Ignored = true
+			found = append(found, e)
 		case len(v.name)+len("=")+len(v.value) >= VariableMax:
 			found = append(found, tooLong(v.line, v.name))
 		case v.commented:

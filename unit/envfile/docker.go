@@ -12,6 +12,7 @@ type Error struct {
 	Line      int // from 1; 0 is the file as a whole
 	What, Fix string
 	Warning   bool // the author may mean it so
+	Ignored   bool // the reader skips the line, and the program starts without the variable
 }
 
 func (e *Error) Error() string {

@@ -3,6 +3,7 @@ package unitdir
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +24,20 @@ type Listing struct {
 	Skipped map[string][]string
 	// Notes are about drop-ins that apply to fewer units than their author may expect.
 	Notes []string
+
+	dangling []string           // links that may have led to directories with units
+	unread   map[unit.Name]skip // links that mask or enable a unit
+}
+
+// CheckRemoval returns an error if a unit that is not listed may not have left the directory.
+func (l Listing) CheckRemoval(name unit.Name) error {
+	if s, ok := l.unread[name]; ok {
+		return fmt.Errorf("%s would be removed, but %s is still there, and is skipped, since %s; give the unit a file of its own, or delete that one to remove the unit", name, s.path, s.why)
+	}
+	if len(l.dangling) > 0 {
+		return fmt.Errorf("%s would be removed, but its file may be behind a link that can't be followed: %s; repair the link, or delete it", name, strings.Join(l.dangling, ", "))
+	}
+	return nil
 }
 
 // found is a unit file.
@@ -37,8 +52,9 @@ type found struct {
 // lister holds what all the paths of one command have in common.
 type lister struct {
 	units   []*found
-	taken   map[string]bool   // paths of the drop-in directories that belong to a unit
-	travels map[string]*found // real paths that travel with a unit
+	names   map[unit.Name]bool // of units
+	taken   map[string]bool    // paths of the drop-in directories that belong to a unit
+	travels map[string]*found  // real paths that travel with a unit
 }
 
 // List finds the unit files in and below the directories among paths. The other paths are unit
@@ -46,8 +62,11 @@ type lister struct {
 // has expanded a *. With instances, the list has the instances that Instances= asks for, if
 // they have drop-ins of their own. A directory without units is an error, unless it belongs to
 // a unit; the listing still tells what was skipped.
-func List(paths []string, instances bool) (Listing, error) {
-	l := lister{taken: map[string]bool{}, travels: map[string]*found{}}
+//
+// member, if not nil, says whether a unit was applied from these paths before. Its file is then
+// read even if it is an alias or travels with another unit.
+func List(paths []string, instances bool, member func(unit.Name) bool) (Listing, error) {
+	l := lister{names: map[unit.Name]bool{}, taken: map[string]bool{}, travels: map[string]*found{}}
 	var walks []*walk
 	for _, path := range paths {
 		w, err := l.add(path, len(paths) > 1)
@@ -63,9 +82,17 @@ func List(paths []string, instances bool) (Listing, error) {
 	}
 	l.readUnits()
 	for _, w := range walks {
-		l.addEnabled(w)
+		l.addMembers(w, member)
+	}
+	for _, u := range l.units {
+		l.names[u.name] = true // again, for the members
+	}
+	templates := l.templates()
+	owners := byInstanceDropIns(templates)
+	for _, w := range walks {
+		l.addEnabled(w, templates)
 		if instances {
-			l.addInstances(w)
+			l.addInstances(w, owners)
 		}
 	}
 	return l.listing(walks)
@@ -108,10 +135,26 @@ func (l *lister) readUnits() {
 		by := l.carrier(u)
 		if by != nil {
 			why := "these travel with " + by.path + " as its files"
-			u.from.skipped = append(u.from.skipped, skip{place{path: u.path}, why})
+			u.from.secondary = append(u.from.secondary, skip{u.place, why})
 		}
 		return by != nil
 	})
+	for _, u := range l.units {
+		l.names[u.name] = true
+	}
+}
+
+// addMembers reads the secondary files of members that have no other file, and skips the rest.
+func (l *lister) addMembers(w *walk, member func(unit.Name) bool) {
+	for _, s := range w.secondary {
+		if name, _ := UnitOf(filepath.Base(s.path)); member == nil || l.names[name] || !member(name) {
+			w.skipped = append(w.skipped, skip{place{path: s.path}, s.why})
+			continue
+		}
+		u := &found{place: s.place, file: s.path, from: w}
+		l.units = append(l.units, u)
+		l.read(u)
+	}
 }
 
 // read notes the drop-ins of a unit, and the files that travel with it.
@@ -171,9 +214,10 @@ func (l *lister) carrier(u *found) *found {
 // addInstance adds an instance of a template, unless it has a file.
 func (l *lister) addInstance(w *walk, template *found, instance string) {
 	name := template.name.InstanceOf(instance)
-	if slices.ContainsFunc(l.units, func(u *found) bool { return u.name == name }) {
+	if l.names[name] {
 		return
 	}
+	l.names[name] = true
 	at := place{instanceFile(template.path, instance), instanceFile(template.real, instance)}
 	u := &found{place: at, file: template.file, from: w}
 	l.units = append(l.units, u)
@@ -193,8 +237,7 @@ func (l *lister) templates() map[string]*found {
 
 // addEnabled adds the instances that systemctl enable has linked to a template. Their
 // links are all that tells of them.
-func (l *lister) addEnabled(w *walk) {
-	templates := l.templates()
+func (l *lister) addEnabled(w *walk, templates map[string]*found) {
 	for _, link := range w.enabling {
 		name, _ := UnitOf(filepath.Base(link.path))
 		of, _ := name.Template()
@@ -207,35 +250,41 @@ func (l *lister) addEnabled(w *walk) {
 	}
 }
 
+// byInstanceDropIns indexes templates by the paths of the drop-in directories of their instance 1,
+// which stands for all instances.
+func byInstanceDropIns(templates map[string]*found) map[string][]*found {
+	owners := map[string][]*found{}
+	for _, key := range slices.Sorted(maps.Keys(templates)) {
+		t := templates[key]
+		for _, base := range slices.Concat(DropInDirectories(filepath.Base(t.file), t.name.InstanceOf("1"))...) {
+			path := filepath.Join(filepath.Dir(t.path), base)
+			owners[path] = append(owners[path], t)
+		}
+	}
+	return owners
+}
+
 // addInstances adds the instances that Instances= asks for and that have drop-ins of their own.
-func (l *lister) addInstances(w *walk) {
-	templates := l.templates()
+// owners is the result of byInstanceDropIns.
+func (l *lister) addInstances(w *walk, owners map[string][]*found) {
 	for _, dir := range w.dropIns {
-		base := filepath.Base(dir.path)
+		parent, base := filepath.Split(filepath.Clean(dir.path))
 		instance, _ := unit.Name(strings.TrimSuffix(base, ".d")).Instance()
 		n, err := strconv.Atoi(instance)
 		if err != nil || n < 1 || strconv.Itoa(n) != instance {
 			continue
 		}
-		var owners []*found
-		for _, t := range templates {
-			names := slices.Concat(DropInDirectories(filepath.Base(t.file), t.name.InstanceOf(instance))...)
-			if filepath.Dir(t.path) != filepath.Dir(filepath.Clean(dir.path)) || !slices.Contains(names, base) {
-				continue
-			}
+		for _, t := range owners[filepath.Join(parent, strings.Replace(base, "@"+instance+".", "@1.", 1))] {
 			if o, _ := t.text.Options(t.name); n <= o.Instances { // errors are reported when the text is checked
-				owners = append(owners, t)
+				l.addInstance(w, t, instance)
 			}
-		}
-		slices.SortFunc(owners, func(a, b *found) int { return cmp.Compare(a.path, b.path) })
-		for _, t := range owners {
-			l.addInstance(w, t, instance)
 		}
 	}
 }
 
 func (l *lister) listing(walks []*walk) (Listing, error) {
-	listing := Listing{Files: map[string][]string{}, Skipped: map[string][]string{}}
+	listing := Listing{Files: map[string][]string{}, Skipped: map[string][]string{}, unread: map[unit.Name]skip{}}
+	outOfReach := l.outOfReach()
 	files := map[*walk][]string{}
 	for _, u := range l.units {
 		files[u.from] = append(files[u.from], u.path)
@@ -243,16 +292,26 @@ func (l *lister) listing(walks []*walk) (Listing, error) {
 	var err error
 	for _, w := range walks {
 		for _, dir := range w.dropIns {
-			if l.taken[filepath.Clean(dir.path)] {
-				listing.Notes = append(listing.Notes, l.outOfReach(dir)...)
-			} else {
+			if base := filepath.Base(dir.path); !l.taken[filepath.Clean(dir.path)] {
 				w.lookInto(dir, orphaned, true)
+			} else if others := outOfReach[base]; len(others) > 0 {
+				listing.Notes = append(listing.Notes, fmt.Sprintf("%s applies only to the units beside it, not to %s; to share it, put a link to it beside them",
+					dir.path, strings.Join(slices.Compact(others), ", ")))
+				delete(outOfReach, base) // one note for all directories of this name
 			}
 		}
 		for _, dir := range w.unread {
 			w.lookInto(dir.place, dir.why, false)
 		}
 		for _, s := range w.skipped {
+			switch s.why {
+			case leadsNowhere:
+				listing.dangling = append(listing.dangling, s.path)
+			case masked, enabling:
+				if name, err := UnitOf(filepath.Base(s.path)); err == nil {
+					listing.unread[name] = s
+				}
+			}
 			if l.travelsWith(s.real) == nil {
 				listing.Skipped[s.why] = append(listing.Skipped[s.why], s.path)
 			}
@@ -275,20 +334,24 @@ func (w *walk) whyEmpty() string {
 	return "there is no unit file in this directory; names end in .service, .container or another type of unit"
 }
 
-// outOfReach names the units that would take the drop-ins of a directory if they were beside it.
-func (l *lister) outOfReach(dir place) []string {
-	base, parent := filepath.Base(dir.path), filepath.Dir(filepath.Clean(dir.path))
-	var others []string
+// outOfReach maps the name of a drop-in directory to the units that would take its drop-ins,
+// but have no such directory beside them.
+func (l *lister) outOfReach() map[string][]string {
+	units := map[string][]string{}
+	if len(l.taken) == 0 {
+		return units
+	}
 	for _, u := range l.units {
-		if own := filepath.Dir(u.path); own != parent && !l.taken[filepath.Join(own, base)] &&
-			slices.Contains(slices.Concat(DropInDirectories(filepath.Base(u.file), u.name)...), base) {
-			others = append(others, u.path)
+		if u.name == "" {
+			continue // the error comes when it is read
+		}
+		for _, base := range slices.Concat(DropInDirectories(filepath.Base(u.file), u.name)...) {
+			if !l.taken[filepath.Join(filepath.Dir(u.path), base)] {
+				units[base] = append(units[base], u.path)
+			}
 		}
 	}
-	if len(others) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("%s applies only to the units beside it, not to %s; to share it, put a link to it beside them", dir.path, strings.Join(others, ", "))}
+	return units
 }
 
 // isAlias says whether a link is a second name of a unit, as systemctl enable makes them, and

@@ -108,7 +108,7 @@ func TestList(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			lay(t, tt.files...)
-			got, err := List([]string{"d"}, true)
+			got, err := List([]string{"d"}, true, nil)
 			if units := strings.Join(got.Files["d"], " "); err != nil || units != tt.units {
 				t.Errorf("units %s, %v; want %s", units, err, tt.units)
 			}
@@ -125,18 +125,18 @@ func TestList(t *testing.T) {
 
 func TestListOfWhatAShellExpanded(t *testing.T) {
 	lay(t, "os.container=[Container]\nImage=os\nVolume=./conf:/c:ro", "conf/a", "os.service.d/a.conf=", "gone.service.d/a.conf", "empty/a=")
-	got, err := List([]string{"conf", "gone.service.d", "os.container", "os.service.d"}, true)
+	got, err := List([]string{"conf", "gone.service.d", "os.container", "os.service.d"}, true, nil)
 	if want := "map[" + orphaned + ":[gone.service.d/a.conf]]"; err != nil || fmt.Sprint(got.Skipped) != want {
 		t.Errorf("%v, %v; want %s", got.Skipped, err, want)
 	}
-	if _, err := List([]string{"os.container", "empty"}, true); err == nil {
+	if _, err := List([]string{"os.container", "empty"}, true, nil); err == nil {
 		t.Error("a directory without units is no error")
 	}
 }
 
 func TestDropInsInAnotherDirectoryAreNamed(t *testing.T) {
 	lay(t, "d/a.service", "d/service.d/a.conf", "d/db/db.service", "d/web/web.service", "d/web/service.d->../service.d")
-	got, err := List([]string{"d"}, true)
+	got, err := List([]string{"d"}, true, nil)
 	if err != nil || len(got.Notes) == 0 || !strings.HasPrefix(got.Notes[0], "d/service.d applies only to the units beside it, not to d/db/db.service;") {
 		t.Errorf("%q, %v", got.Notes, err)
 	}
@@ -208,5 +208,27 @@ func TestReadRefusesWhatIsNoSmallFile(t *testing.T) {
 		if _, _, err := Read(file, unit.Name(file)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", file, err, want)
 		}
+	}
+}
+
+// Allocations stand for the work, since they don't depend on the machine's load.
+func TestListIsLinear(t *testing.T) {
+	work := func(n int) float64 {
+		var files, dirs []string
+		for i := range n {
+			dir, template := fmt.Sprintf("s%d", i), fmt.Sprintf("flat/t%d@", i)
+			dirs = append(dirs, dir)
+			files = append(files, dir+"/"+dir+"@.service", dir+"/service.d/a.conf", dir+"/"+dir+"@.service.d/b.conf",
+				template+".service="+service+"[X-Cluster]\nInstances=2", template+"2.service.d/a.conf")
+		}
+		lay(t, files...)
+		return testing.AllocsPerRun(1, func() {
+			if got, err := List(append(dirs, "flat"), true, nil); err != nil || len(got.Files["flat"]) != 2*n || len(got.Notes) != 1 {
+				t.Fatalf("%d units, %d notes, %v", len(got.Files["flat"]), len(got.Notes), err)
+			}
+		})
+	}
+	if few, many := work(25), work(200); many > 9*few {
+		t.Errorf("8 times the units take %.1f times the allocations", many/few)
 	}
 }

@@ -76,6 +76,8 @@ type walk struct {
 	dropIns  []place // directories of drop-ins
 	enabling []place // the entries of *.wants and the like
 	skipped  []skip
+	// secondary are aliases, and unit files that travel with another unit. See lister.addMembers.
+	secondary []skip
 }
 
 // all reads the root. Links come last, so that a directory that is reached in two ways is
@@ -144,7 +146,7 @@ func (w *walk) entry(at place, mode fs.FileMode) error {
 	case IsUnitFile(base) && isLink && isMasked(at.path):
 		why = masked
 	case IsUnitFile(base) && isLink && isAlias(at.path):
-		why = alias
+		w.secondary = append(w.secondary, skip{at, alias})
 	case IsUnitFile(base):
 		w.units = append(w.units, at)
 	case base[0] == '.' && namedLikeUnit(base[1:]):
