@@ -374,7 +374,7 @@ func (x *index) pendingOf(u *unitEntry, d placement.Decision) *registry.Pending 
 		return placement.KeepsOld(r.Rule) && slices.Contains(r.Machines, d.On[0]) || r.Rule == placement.RuleData
 	}
 	if d.Unplaceable {
-		p.Text = "it goes on with its previous version: " + p.Text
+		p.Text = registry.PendingKeepsVersion + p.Text
 	} else if len(d.On) == 1 && !slices.ContainsFunc(d.Refusals, unfit) { // a unit that is unfit there stays as it is
 		p.Text = fmt.Sprintf("it should leave %s, but %s", x.machine(d.On[0]).name(), p.Text)
 	}

@@ -67,7 +67,7 @@ func TestDataIsNeverLeftInSilence(t *testing.T) {
 		})
 	}
 	shows("started with an empty /var/lib/uploads", "its data stayed on m4")
-	c.ctl("volume", "acknowledge", "/var/lib/uploads")
+	c.ctl("volume", "acknowledge", "/var/lib/uploads/")
 	if plan := c.ctl("machine", "remove", "--dry-run", "m4"); !strings.Contains(plan, "would be lost") || !strings.Contains(plan, "Unit pg.service would move from m4") {
 		t.Errorf("the dry run says:\n%s", plan)
 	}

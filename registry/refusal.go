@@ -44,3 +44,7 @@ const ReasonLeavesData = "it leaves its data behind in "
 
 // ReasonNoMachine begins the reason for which a version is rolled back that no machine would take.
 const ReasonNoMachine = "it can't be placed: "
+
+// PendingKeepsVersion begins the text of a unit whose new version no machine takes, and that has no
+// rollout to end.
+const PendingKeepsVersion = "it goes on with its previous version: "

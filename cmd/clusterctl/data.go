@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -61,6 +62,9 @@ No data is changed, and no unit is started or stopped.`,
 				return err
 			}
 			defer client.Close()
+			for i, name := range args {
+				args[i] = path.Clean(name) // a shell completes a directory with a slash
+			}
 			done, err := client.AcknowledgeData(cmd.Context(), args)
 			if err != nil {
 				return fmt.Errorf("volume acknowledge: %w", err)

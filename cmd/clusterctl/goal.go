@@ -154,11 +154,11 @@ func (g goal) judgeRaise(u api.Unit) outcome {
 	if len(on) == 0 {
 		return g.judgePending(u)
 	}
+	if p := u.Pending; p != nil && p.Generation >= g.generation && strings.HasPrefix(p.Text, registry.PendingKeepsVersion) {
+		return g.failed(api.ExitUnplaced, "%s\nthe new version starts by itself once a machine fits; to give it up: clusterctl rollback %s", p.Text, g.name)
+	}
 	var places []string
 	for _, s := range on {
-		if u.Pending != nil && u.Rollout == nil && u.Pending.Generation >= g.generation && s.Generation < g.generation && s.Hash != u.Hash && len(u.Pending.Refusals) > 0 {
-			return g.judgePending(u) // it goes on with its old text, because no machine takes the new one
-		}
 		if refusal(s) != "" && s.Done >= g.generation && u.Pending != nil {
 			return g.judgePending(u) // it stays there because there is no better place
 		}

@@ -56,6 +56,9 @@ func TestGoal(t *testing.T) {
 	}{
 		{"not there yet", "start", api.Unit{Name: "web.service"}, "waiting for the change to arrive"},
 		{"an older generation", "start", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 2}, "waiting for the change to arrive"},
+		{"its new version fits nowhere", "start", api.Unit{Name: "web.service", Known: true, Target: "launched", Generation: 3,
+			States: []api.UnitState{state(m1, "launched", "active", "running", 2)}, Pending: &api.Pending{Text: registry.PendingKeepsVersion + "none fits", Generation: 3}},
+			"start web.service: it goes on with its previous version: none fits | the new version starts by itself once a machine fits; to give it up: clusterctl rollback web.service -> 6"},
 		{"not placed", "start", launched, "waiting for a machine to be chosen"},
 		{"A15 nothing fits", "start", pending(3), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to give it up: clusterctl unload web.service -> 6"},
 		{"nothing fitted before, which may be another matter now", "load", pending(2), "waiting for an engine to decide"},
