@@ -261,6 +261,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			a.tellFirst(ctx)
 		}
 		side.Go(func() { a.reporter.run(ctx) })
+		a.volumes.reportFirst(ctx)
 		close(kept)
 		if a.volumes != nil {
 			side.Go(func() { a.volumes.run(ctx) })

@@ -187,6 +187,21 @@ func withUser(v *registry.Volume, u unit.Name, used time.Time) *registry.Volume 
 	return v
 }
 
+// reportFirst reports the volumes before the machine counts as alive. After a restore, or an upgrade
+// from a release that reported none, the engine would otherwise take the machine to have none. If
+// it fails, run tries again.
+func (k *volumeKeeper) reportFirst(ctx context.Context) {
+	if k == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	defer cancel()
+	if k.read(ctx) == nil {
+		k.look()
+		_ = k.flush(ctx)
+	}
+}
+
 // run keeps the records until ctx ends.
 func (k *volumeKeeper) run(ctx context.Context) {
 	for pause := retryFirst; ctx.Err() == nil; {

@@ -36,6 +36,17 @@ func (x *index) unheardFor(u *unitEntry) string {
 			return fmt.Sprintf("%s %s, and may run it: the restored registry doesn't know; once that is off, confirm it: clusterctl machine confirm-dead %s", m.name(), m.known.Why, m.name())
 		}
 	}
+	if target == registry.Target_GONE || u.created > x.identity.restored {
+		return ""
+	}
+	// Its volume may have been made or moved since the backup, so only an operator can give it up.
+	missing := x.cluster.MissingVolume(u.name)
+	for _, id := range x.unheard {
+		if m := x.machines[id]; missing != "" && m.known.Sure < unit.FencingManual {
+			x.awaiting[u.name] = true
+			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; if that is lost for good, and the unit may start empty: clusterctl machine remove %s", m.name(), m.known.Why, missing, m.name())
+		}
+	}
 	return ""
 }
 

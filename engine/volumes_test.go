@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -60,4 +61,15 @@ func TestRenamedUnitWaitsWithItsGroupForTheVolumeOfAFile(t *testing.T) {
 			delete units/db.service
 			put assignments/m1/pg.service launched g1`},
 	)
+}
+
+// A volume may have been made or moved since the backup, on a machine that is slow to return.
+func TestRestoredUnitWaitsForAVolumeThatNobodyHasReported(t *testing.T) {
+	given := strings.Replace(backedUp, "launched", "launched Volume=books", 1)
+	wait := []step{
+		{given: given, want: `put pending/a.service m3 is silent, and may run it: the restored registry doesn't know; once that is off, confirm it: clusterctl machine confirm-dead m3`},
+		{after: time.Minute, want: `put pending/a.service m3 is dead, and may have its volume books: the restored registry doesn't know; if that is lost for good, and the unit may start empty: clusterctl machine remove m3`},
+	}
+	story(t, nil, append(wait, step{after: time.Hour, given: "volume m3 books a.service\nreturns m3 boot2", want: `put assignments/m3/a.service launched g1 + delete pending/a.service`})...)
+	story(t, nil, append(wait, step{after: time.Hour, given: "removed m3", want: `put assignments/m1/a.service launched g1 + delete pending/a.service`})...)
 }

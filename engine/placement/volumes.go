@@ -299,6 +299,23 @@ func (c *Cluster) UnmadeVolumes(name unit.Name, id registry.MachineID) []string 
 	return unmade
 }
 
+// MissingVolume returns a named volume that a unit or its group needs, and that no machine is known
+// to have; empty if there is none.
+func (c *Cluster) MissingVolume(name unit.Name) string {
+	u := c.units.get(name)
+	if u == nil {
+		return ""
+	}
+	for _, needy := range append(c.groupOf(u), u) {
+		for volume, shared := range needy.volumes() {
+			if !unit.IsDirectory(volume) && !c.startsEmpty(needy) && len(c.copies(needy, volume, shared)) == 0 {
+				return volume
+			}
+		}
+	}
+	return ""
+}
+
 // AwaitsPredecessor says that a unit which is being destroyed still has data open on a machine
 // that this unit, or another of its group, is to use. After a rename, two databases would write to
 // one directory.
