@@ -28,6 +28,9 @@ func (c *checker) units(s setting, a assignment) {
 			c.fail(a.Line, fmt.Sprintf("%s=: %s has a backslash, which systemd takes off", a.key, excerpt(text)), "name the service in the socket's Service= instead")
 		}
 		name, known := c.substitute(text)
+		if _, quadlet := serviceOfQuadlet(text); quadlet {
+			name, known = text, true // wrong on any machine, and the fix keeps the specifiers
+		}
 		if !known || c.name.IsTemplate() && instanced(text[strings.LastIndexByte(text, '.')+1:]) {
 			continue // it becomes a name on the machine, or gets its type from the instance
 		}

@@ -45,11 +45,18 @@ func isDependency(key string) bool {
 // expanded, and for a template the instance that systemd takes: the one of the
 // unit's own instance, or else of its prefix. What only the machine can tell,
 // and what is not a unit's name, is left out. The order is that of the file.
+// In a Quadlet file, the name of another one stands for the unit that it makes.
 func (f *File) Dependencies(n Name) []Dependency {
 	var all []Dependency
+	quadlet := f.isQuadlet()
 	for _, d := range dependencyKinds {
 		for _, v := range f.Values("Unit", d.key) {
 			for _, word := range strings.Fields(v.Text) {
+				if quadlet {
+					if service, ok := serviceOfQuadlet(word); ok {
+						word = service
+					}
+				}
 				if name, ok := n.named(word); ok {
 					all = append(all, Dependency{d.kind, n.fill(name), v.Line})
 				}
