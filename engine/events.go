@@ -22,7 +22,7 @@ var eventOf = map[string]string{
 	"assignment updated":       registry.EventUpdated,
 	"new version settled":      registry.EventSettled,
 	"new version taken back":   registry.EventTakenBack,
-	noteInterrupted:            registry.EventFailed,
+	noteInterrupted:            registry.EventInterrupted,
 	"unit destroyed":           registry.EventDestroyed,
 }
 

@@ -157,7 +157,7 @@ func (c *cluster) timersContinue() {
 		all := runs("m1", "m2", "m3")
 		return all, all == "along cut daily first once pulled"
 	})
-	if events := c.ctl("events", "ops-cut.timer"); !strings.Contains(events, "did not finish; it runs again") {
+	if events := c.ctl("events", "ops-cut.timer"); !strings.Contains(events, "ops-cut.timer interrupted on ") {
 		c.Errorf("no event tells of the run that was interrupted:\n%s", events)
 	}
 }

@@ -6,27 +6,28 @@ package registry
 const (
 	EventKey = "event"
 
-	EventChange    = "change"    // somebody asked for it: who, from and why say more
-	EventPlaced    = "placed"    // on a machine
-	EventMoved     = "moved"     // to a machine, from the one in leaves
-	EventTakenOff  = "taken-off" // off a machine
-	EventPending   = "pending"   // reason says why it is on none, or not as it should be
-	EventUpdated   = "updated"   // a machine was given its new version, or told to restart it
-	EventSettled   = "settled"   // the new version is healthy everywhere
-	EventTakenBack = "taken-back"
-	EventDestroyed = "destroyed"
-	EventStarted   = "started"
-	EventStopped   = "stopped"
-	EventFailed    = "failed"
-	EventRestarted = "restarted" // by itself
-	EventHealth    = "health"
-	EventOOM       = "out-of-memory" // the kernel killed one of its processes
-	EventMachine   = "machine"       // state says how it is from then on
-	EventLeader    = "leader"        // a machine's engine leads
+	EventChange      = "change"    // somebody asked for it: who, from and why say more
+	EventPlaced      = "placed"    // on a machine
+	EventMoved       = "moved"     // to a machine, from the one in leaves
+	EventTakenOff    = "taken-off" // off a machine
+	EventPending     = "pending"   // reason says why it is on none, or not as it should be
+	EventUpdated     = "updated"   // a machine was given its new version, or told to restart it
+	EventSettled     = "settled"   // the new version is healthy everywhere
+	EventTakenBack   = "taken-back"
+	EventDestroyed   = "destroyed"
+	EventStarted     = "started"
+	EventStopped     = "stopped"
+	EventFailed      = "failed"
+	EventRestarted   = "restarted" // by itself
+	EventHealth      = "health"
+	EventOOM         = "out-of-memory" // the kernel killed one of its processes
+	EventInterrupted = "interrupted"   // a timer left its machine during a run, which is repeated
+	EventMachine     = "machine"       // state says how it is from then on
+	EventLeader      = "leader"        // a machine's engine leads
 )
 
 // Events are all kinds of events.
 func Events() []string {
 	return []string{EventChange, EventPlaced, EventMoved, EventTakenOff, EventPending, EventUpdated, EventSettled, EventTakenBack,
-		EventDestroyed, EventStarted, EventStopped, EventFailed, EventRestarted, EventHealth, EventOOM, EventMachine, EventLeader}
+		EventDestroyed, EventStarted, EventStopped, EventFailed, EventRestarted, EventHealth, EventOOM, EventInterrupted, EventMachine, EventLeader}
 }

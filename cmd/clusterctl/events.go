@@ -304,7 +304,7 @@ var eventVerbs = map[string]string{
 	registry.EventStarted: "started on %s", registry.EventStopped: "stopped on %s", registry.EventFailed: "failed on %s",
 	registry.EventRestarted: "restarted by itself on %s", registry.EventHealth: "on %s", registry.EventOOM: "out of memory on %s",
 	registry.EventSettled: "new version is well", registry.EventTakenBack: "new version taken back", registry.EventPending: "pending",
-	registry.EventDestroyed: "destroyed", registry.EventLeader: "leads the cluster",
+	registry.EventDestroyed: "destroyed", registry.EventLeader: "leads the cluster", registry.EventInterrupted: "interrupted on %s",
 }
 
 // sentence is an event in words: its subject, and what happened to it.
