@@ -11,26 +11,27 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// What a timer does over and over is written a few times in calmFor, and then only once
-// that is over. So a timer each second costs little, and a night's run is known at once,
+// What a timer does over and over is written calmWrites times at once, and then once in
+// calmPause. So a timer each second costs little, and a night's run is known at once,
 // in case its machine dies.
 const (
 	calmFor    = time.Minute
 	calmWrites = 6
+	calmPause  = calmFor / calmWrites
 )
 
-// writes are how often a unit that goes by itself was written since a moment.
+// writes is a token bucket for the reports of a unit that goes by itself.
 type writes struct {
-	since time.Time
-	n     int
+	full time.Time // when it has calmWrites again
 }
 
+// add counts a write. One that could not wait for a token leaves no debt.
 func (w writes) add(now time.Time) writes {
-	if now.Sub(w.since) >= calmFor {
-		return writes{now, 1}
-	}
-	return writes{w.since, w.n + 1}
+	return writes{now.Add(min(max(w.full.Sub(now), 0)+calmPause, calmFor))}
 }
+
+// next is when there is a token.
+func (w writes) next() time.Time { return w.full.Add(calmPause - calmFor) }
 
 // goesByItself says that a unit's state changes without anybody waiting for that: it is a
 // timer, or others start it.
@@ -52,9 +53,8 @@ func (r *reporter) keepCalm(u unit.Name, calm bool) {
 // holdBack says that a unit only did what it always does since it was last written, and
 // that this was often enough for now.
 func (r *reporter) holdBack(u unit.Name, written, now []byte) bool {
-	w := r.calm[u]
-	rest := calmFor - time.Since(w.since)
-	if w.n < calmWrites || r.leaving || rest <= 0 || !bytes.Equal(settledState(written), settledState(now)) || endsRareRun(written, now) {
+	rest := time.Until(r.calm[u].next())
+	if r.leaving || rest <= 0 || !bytes.Equal(settledState(written), settledState(now)) || endsRareRun(written, now) {
 		return false
 	}
 	if !r.later {
@@ -79,7 +79,7 @@ func endsRareRun(written, now []byte) bool {
 		return false
 	}
 	news := was.Timer.Unfinished() || was.Timer.GetTriggeredUnixUs() != o.Timer.TriggeredUnixUs
-	soon := o.NextTriggerUnixUs != 0 && o.NextTriggerUnixUs-o.Timer.TriggeredUnixUs < (calmFor/calmWrites).Microseconds()
+	soon := o.NextTriggerUnixUs != 0 && o.NextTriggerUnixUs-o.Timer.TriggeredUnixUs < calmPause.Microseconds()
 	return news && !soon
 }
 

@@ -41,8 +41,12 @@ func TestD13_TimerEachSecondIsWrittenNowAndThen(t *testing.T) {
 		for range 600 {
 			last = elapse()
 			w.settle()
-			if _, rec := read(); rec.Modified != before {
+			o, rec := read()
+			if rec.Modified != before {
 				writes, before = writes+1, rec.Modified
+			}
+			if behind := last.Sub(time.UnixMicro(o.LastTriggerUnixUs)); behind > 10*time.Second {
+				t.Fatalf("the report is %v behind", behind)
 			}
 		}
 		if writes > 10*(calmWrites+1) {

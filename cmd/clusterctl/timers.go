@@ -92,7 +92,7 @@ func newListTimers(p *program) *cobra.Command {
 		Use:   "list-timers [PATTERN...]",
 		Short: "List the timers on machines, the next to elapse first",
 		Long: "Print a line for each timer and machine. A timer keeps its last run when it moves to another\n" +
-			"machine. If it elapses more than once a minute, LAST and NEXT may be a minute old.",
+			"machine. If it elapses several times a minute, LAST and NEXT may be 10 seconds old.",
 		Example: `  clusterctl list-timers
   clusterctl list-timers 'backup*' --fields next,unit,machine --no-legend`,
 	}
