@@ -57,7 +57,7 @@ func Read(r io.Reader) (Cluster, error) {
 	number, is := strings.CutPrefix(strings.TrimSuffix(first, "\n"), magic)
 	switch n, wrong := strconv.Atoi(number); {
 	case err != nil && !errors.Is(err, io.EOF):
-		return Cluster{}, err
+		return Cluster{}, saved.Damaged(err)
 	case !is || wrong != nil || n < 1:
 		return Cluster{}, errors.New("it is not a backup of a cluster; clusterctl backup FILE makes one")
 	case n > format:
@@ -65,11 +65,11 @@ func Read(r io.Reader) (Cluster, error) {
 	}
 	line, err := in.ReadBytes('\n')
 	if err != nil {
-		return Cluster{}, fmt.Errorf("its end is missing: %w", err)
+		return Cluster{}, saved.Damaged(err)
 	}
 	var c Cluster
 	if err := json.Unmarshal(line, &c.Keys); err != nil {
-		return Cluster{}, fmt.Errorf("it is damaged: %w", err)
+		return Cluster{}, saved.Damaged(err)
 	}
 	c.Cluster, err = saved.Read(in)
 	return c, err
@@ -99,9 +99,5 @@ func Open(r io.Reader, identities ...age.Identity) (Cluster, error) {
 	case err != nil:
 		return Cluster{}, fmt.Errorf("it is not a backup of a cluster, or damaged: %w", err)
 	}
-	c, err := Read(plain)
-	if err != nil {
-		return c, fmt.Errorf("%w; copy it again, or take another backup", err)
-	}
-	return c, nil
+	return Read(plain)
 }

@@ -49,13 +49,28 @@ func TestBackup(t *testing.T) {
 		want string
 	}{
 		"another key":  {file.Bytes(), other, "doesn't open it"},
-		"cut short":    {file.Bytes()[:file.Len()-1], key, ""},
-		"altered":      {append(slices.Clone(file.Bytes()[:file.Len()-1]), file.Bytes()[file.Len()-1]^1), key, ""},
+		"cut short":    {file.Bytes()[:file.Len()-1], key, "copy or save it again"},
+		"altered":      {append(slices.Clone(file.Bytes()[:file.Len()-1]), file.Bytes()[file.Len()-1]^1), key, "copy or save it again"},
 		"another file": {[]byte("[Service]\n"), key, "not a backup"},
 		"nothing":      {nil, key, "not a backup"},
 	} {
 		if _, err := Open(bytes.NewReader(test.file), test.by); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v, want %q in it", what, err, test.want)
+		}
+	}
+	// Wherever the content ends, the advice is there once.
+	for size := bytes.IndexByte(plain.Bytes(), '\n') + 1; size < plain.Len(); size++ {
+		var cut bytes.Buffer
+		w, err := age.Encrypt(&cut, key.Recipient())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = w.Write(plain.Bytes()[:size]) // Close has any error
+		if err := w.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Open(&cut, key); err == nil || strings.Count(err.Error(), ";") != 1 {
+			t.Fatalf("cut after %d bytes: %v", size, err)
 		}
 	}
 }

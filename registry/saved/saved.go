@@ -105,20 +105,21 @@ func Read(r io.Reader) (Cluster, error) {
 	_, _ = in.Discard(len(magic) + len(number) + 1) // it was seen
 	packed, err := gzip.NewReader(in)
 	if err != nil {
-		return Cluster{}, damaged(err)
+		return Cluster{}, Damaged(err)
 	}
 	body := reader{Reader: bufio.NewReaderSize(packed, 64<<10)}
 	c, err := body.cluster()
 	if err != nil {
-		return Cluster{}, damaged(err)
+		return Cluster{}, Damaged(err)
 	}
 	if _, err := body.ReadByte(); !errors.Is(err, io.EOF) { // the checksum comes last
-		return Cluster{}, damaged(err)
+		return Cluster{}, Damaged(err)
 	}
 	return c, nil
 }
 
-func damaged(err error) error {
+// Damaged describes an error in reading a file, and says what to do.
+func Damaged(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("its end is missing; copy or save it again")
 	}
