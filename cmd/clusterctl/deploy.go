@@ -269,6 +269,9 @@ func readDeployment(verb, arg string) (deployment, error) {
 	if d.path && oddlyCalled(arg) {
 		return d, usageError("%s %s: not the name of a unit file; such names end in .service, .container or another type of unit", verb, arg)
 	}
+	if _, err := os.Readlink(arg); d.path && err == nil {
+		return d, usageError("%s %s: %s; repair the link, or delete it", verb, arg, absence(arg))
+	}
 	if d.path {
 		return d, usageError("%s %s: %s%s; give the path of a unit file, or the unit's name, which has no /", verb, arg, absence(arg), d.lookedFor())
 	}
