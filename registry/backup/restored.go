@@ -11,8 +11,10 @@ import (
 // Restored returns the records that a restored cluster starts with, including the cluster's
 // own record. It leaves out what was only true at the time of the backup, such as where
 // units were: some have moved since, and would be stopped where they now run. Machines
-// report again what they have. The cluster's own record comes last, with a later epoch.
+// report again what they have; a timer's last run goes into its unit's record, as its machine
+// may be lost. The cluster's own record comes last, with a later epoch.
 func (c Cluster) Restored(now time.Time) (ops []registry.Op, cluster *registry.Cluster, err error) {
+	timers := timerReports(c.Records)
 	for _, rec := range c.Records {
 		switch {
 		case rec.Key == registry.ClusterKey:
@@ -23,7 +25,7 @@ func (c Cluster) Restored(now time.Time) (ops []registry.Op, cluster *registry.C
 		case rec.Key == registry.LeaderKey, ofAMoment(rec.Key), beingDestroyed(rec):
 			continue
 		}
-		ops = append(ops, registry.Op{Key: rec.Key, Value: rec.Value})
+		ops = append(ops, registry.Op{Key: rec.Key, Value: withLastRun(rec, timers[rec.Key])})
 	}
 	if cluster == nil {
 		return nil, nil, errors.New("the backup has no record of the cluster itself; take another one")
