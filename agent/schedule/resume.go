@@ -48,6 +48,10 @@ func Resume(t unit.Timer, was *registry.TimerState, generation uint64, rebooted 
 	start := Start{State: proto.CloneOf(s), Stamp: time.UnixMicro(min(s.CoveredUnixUs, now))}
 	next, recurs := nextByInterval(t, s, now)
 	if fresh && !recurs && !s.Unfinished() {
+		// With a stamp, systemd would skip an OnBootSec= that has passed.
+		if len(t.AfterStart) > 0 && len(t.AfterBoot) == 0 {
+			return withFixedTimes(start, t, now)
+		}
 		if !t.Persistent || !t.Calendar || was.GetCoveredUnixUs() == 0 {
 			start.Stamp = time.Time{}
 		}
@@ -65,6 +69,20 @@ func Resume(t unit.Timer, was *registry.TimerState, generation uint64, rebooted 
 		start.Stamp = overdue.Add(-time.Second)
 		times = slices.DeleteFunc(times, func(due int64) bool { return due <= now || recurs && due == next })
 		times = slices.Insert(times, 0, overdue.UnixMicro())
+	}
+	start.DropIn = dropIn(t, times)
+	return start
+}
+
+// withFixedTimes turns OnActiveSec= into absolute times for an operator's start. systemd would
+// count those spans again from each daemon-reload, which repeats a run or puts it off.
+func withFixedTimes(start Start, t unit.Timer, now int64) Start {
+	var times []int64
+	for _, span := range t.AfterStart {
+		times = append(times, now+span.Microseconds())
+	}
+	if slices.Min(times) == now { // only a time after the stamp elapses
+		start.Stamp = start.Stamp.Add(-time.Second)
 	}
 	start.DropIn = dropIn(t, times)
 	return start

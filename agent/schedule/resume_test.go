@@ -43,6 +43,10 @@ func TestResume(t *testing.T) {
 		want                string
 	}{
 		{name: "a first start is systemd's", lines: "OnCalendar=daily\nOnBootSec=1\nPersistent=yes", want: "as it is"},
+		{name: "but no span is left for a reload to count again", lines: "OnActiveSec=0\nOnUnitActiveSec=10h", want: "drop-in OnCalendar= OnUnitActiveSec=10h OnCalendar=12:00 stamp 11:59:59"},
+		{name: "or to put off", lines: "OnActiveSec=1h\nOnActiveSec=2h\nOnCalendar=daily", want: "drop-in OnCalendar= OnCalendar=daily OnCalendar=13:00 OnCalendar=14:00 stamp 12:00:00"},
+		{name: "nor after an operator's restart", lines: "OnActiveSec=0", was: ran, restarted: true, want: "drop-in OnCalendar= OnCalendar=12:00 stamp 11:59:59"},
+		{name: "only systemd knows when a first start's boot was", lines: "OnActiveSec=1h\nOnBootSec=1", want: "as it is"},
 		{name: "a persistent timer that never elapsed counts from its start", lines: "OnCalendar=daily\nPersistent=yes", was: waiting, want: "drop-in stamp 08:00:00"},
 		{name: "and otherwise from its last run", lines: "OnCalendar=daily\nPersistent=yes", was: ran, want: "drop-in stamp 09:00:00"},
 		{name: "also after an operator's stop", lines: "OnCalendar=daily\nPersistent=yes", was: ran, restarted: true, want: "stamp 09:00:00"},
