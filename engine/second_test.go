@@ -52,3 +52,18 @@ func TestASecondIndexForetellsTheSame(t *testing.T) {
 		t.Errorf("%d times it said something else", otherwise)
 	}
 }
+
+// TestASecondIndexKnowsThatAFinishedJobIsStopped: one that seems to run doesn't follow its volume.
+func TestASecondIndexKnowsThatAFinishedJobIsStopped(t *testing.T) {
+	w := newWorld(t, "")
+	x := w.index(nil)
+	w.say("machine m1\n unit a.service launched Type=oneshot\n assigned m1 a.service launched\n observed m1 a.service inactive")
+	settle(t, w, x, start, func() string { return "a job that has ended" })
+	second := x.second()
+	if err := second.fill(t.Context(), start); err != nil {
+		t.Fatal(err)
+	}
+	if first, copied := x.cluster.Unit("a.service").Stopped, second.cluster.Unit("a.service").Stopped; !first || !copied {
+		t.Errorf("stopped in the index: %v, and in its copy: %v", first, copied)
+	}
+}

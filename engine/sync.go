@@ -179,6 +179,7 @@ func (x *index) understand(u *unitEntry, before placement.Unit) placement.Unit {
 	file := x.fileNow(u, before)
 	to.Source = string(newSources(file, files))
 	to.Systemd, to.Unfit = int(u.rec.NeedsSystemd), x.unfitNow(u)
+	to.Stopped = u.finished() // also for learnUnit, which doesn't have the assignments
 	for _, a := range u.assigned.all() {
 		// A machine that was told of the change may go on with its text: see textFor.
 		if a.Assignment != nil && a.Target != registry.Target_GONE && string(file) == u.rec.File && a.File != u.rec.File && a.Generation < u.rec.Generation {
