@@ -79,7 +79,12 @@ Exec=/bin/sh -c "echo started >>/data/rows; exec sleep infinity"
 	}
 	c.ctl("stop", db)
 	c.ctl("volume", "move", "pgdata", home, "--keep")
-	c.refused(1, []string{home + ": ", "clusterctl volume rm pgdata --machine " + to}, "volume", "move", "pgdata", home)
+	for _, target := range []string{home, to} {
+		c.eventually("a move to "+target+" advises to remove the older copy", soon, func() (string, bool) {
+			r := c.try("volume", "move", "pgdata", target)
+			return r.String(), r.code == 1 && strings.Contains(r.stderr, "clusterctl volume rm pgdata --machine "+to)
+		})
+	}
 }
 
 // TestVolumeMoveChecksFirst: a move that would fail stops nothing, and one that is made takes
@@ -113,7 +118,9 @@ func TestVolumeMoveChecksFirst(t *testing.T) {
 		t.Errorf("%s was restarted for nothing: %s, and before %s", db, now, before)
 	}
 
-	c.ctl("volume", "move", "mv-a", "mv-b", "m2", "--stop")
+	if r := c.try("volume", "move", "mv-a", "mv-b", "m2", "--stop"); r.code != 0 || strings.Contains(r.stderr, "warning") {
+		t.Fatalf("the move: %v", r)
+	}
 	if on := c.active(db)[db].Hostname; on != "m2" {
 		t.Errorf("%s is on %s", db, on)
 	}
@@ -122,5 +129,16 @@ func TestVolumeMoveChecksFirst(t *testing.T) {
 	}
 	if list := c.ctl("volume", "list"); strings.Contains(list, ".coming.mv-") {
 		t.Errorf("a partial copy is left:\n%s", list)
+	}
+
+	// What an interrupted move back would leave: after one of the volumes, and after both.
+	for _, arrived := range [][]string{{"mv-b", "m1"}, {"mv-a", "mv-b", "m2"}} {
+		to := arrived[len(arrived)-1]
+		c.ctl("stop", db, "--message", "stopped to move volumes: mv-a mv-b")
+		c.ctl(append([]string{"volume", "move"}, arrived...)...)
+		c.ctl("volume", "move", "mv-a", "mv-b", to, "--stop")
+		if on := c.active(db)[db].Hostname; on != to {
+			t.Errorf("after the repeated move to %s, %s is on %s", to, db, on)
+		}
 	}
 }

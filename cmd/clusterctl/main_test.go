@@ -55,7 +55,7 @@ func TestScripts(t *testing.T) {
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"exits": exits,
-			"place": assign, "hold": hold, "lose": lose,
+			"place": assign, "hold": hold, "copy": holdCopy, "lose": lose,
 			"report":   report,
 			"pending":  pend,
 			"forget":   forget,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -114,16 +115,52 @@ func newVolumeList(p *program) *cobra.Command {
 	return cmd
 }
 
-// findVolume returns the volume that is meant, ignoring the machine passed as but.
-func (p *program) findVolume(ctx context.Context, client *api.Client, verb, name, machine, but string) (api.Volume, error) {
+// currentVolumes lists the volumes for a command that changes the named ones. The name of a
+// .volume file is an error that gives the name of its volume.
+func currentVolumes(ctx context.Context, client *api.Client, verb string, names []string) ([]api.Volume, error) {
 	list, err := client.Volumes(ctx)
 	if err != nil {
-		return api.Volume{}, fmt.Errorf("%s: %w", verb, err)
+		return nil, fmt.Errorf("%s: %w", verb, err)
 	}
 	if list.Stale > 0 {
-		return api.Volume{}, failure(api.ExitNoAnswer, "%s: the registry does not answer, and nothing was changed; a majority of the control machines must be up", verb)
+		return nil, failure(api.ExitNoAnswer, "%s: the registry does not answer, and nothing was changed; a majority of the control machines must be up", verb)
 	}
-	all := list.Volumes
+	for _, name := range names {
+		maker, isFile := unit.Quadlet{Section: "Volume", Ending: "-volume"}.Service(filepath.Base(name))
+		if !isFile || len(copiesOf(list.Volumes, name)) > 0 {
+			continue
+		}
+		var made []string
+		for _, v := range list.Volumes {
+			if slices.Contains(v.Units, unit.Name(maker)) {
+				made = append(made, v.Name)
+			}
+		}
+		if len(made) > 0 {
+			return nil, failure(api.ExitUnknown, "%s: %s is a unit file; give the name of its volume: %s", verb, name, strings.Join(slices.Compact(made), " or "))
+		}
+	}
+	return list.Volumes, nil
+}
+
+func copiesOf(all []api.Volume, name string) []api.Volume {
+	return slices.DeleteFunc(slices.Clone(all), func(v api.Volume) bool { return v.Name != name })
+}
+
+// olderCopy returns the copy that units would fall back to without v; false if there is none,
+// or if v is not the newest.
+func olderCopy(all []api.Volume, v api.Volume) (api.Volume, bool) {
+	others := slices.DeleteFunc(copiesOf(all, v.Name), func(other api.Volume) bool { return other.Machine == v.Machine })
+	if _, partial := v.PartialOf(); partial || len(others) == 0 {
+		return api.Volume{}, false
+	}
+	next := slices.MaxFunc(others, func(a, b api.Volume) int { return a.Used.Compare(b.Used) })
+	return next, !next.Used.After(v.Used)
+}
+
+// findVolume returns the volume that is meant, ignoring the machine passed as but, which is the
+// target of a move.
+func findVolume(all []api.Volume, verb, name, machine, but string) (api.Volume, error) {
 	found := slices.DeleteFunc(slices.Clone(all), func(v api.Volume) bool {
 		return v.Name != name || but != "" && string(v.Machine) == but || machine != "" && string(v.Machine) != machine
 	})
@@ -140,7 +177,11 @@ func (p *program) findVolume(ctx context.Context, client *api.Client, verb, name
 	for _, v := range found {
 		on = append(on, cmp.Or(v.Hostname, v.Machine.Short()))
 	}
-	return api.Volume{}, usageError("%s: %s is on several machines: %s; say which one is meant", verb, name, strings.Join(on, ", "))
+	flag := "--machine"
+	if but != "" {
+		flag = "--from"
+	}
+	return api.Volume{}, usageError("%s: %s is on several machines: %s; say which one is meant with %s MACHINE", verb, name, strings.Join(on, ", "), flag)
 }
 
 func newVolumeRemove(p *program) *cobra.Command {
@@ -168,11 +209,18 @@ func newVolumeRemove(p *program) *cobra.Command {
 			}
 			*machine = string(m.ID)
 		}
-		v, err := p.findVolume(ctx, client, "volume rm", args[0], *machine, "")
+		all, err := currentVolumes(ctx, client, "volume rm", args)
 		if err != nil {
 			return err
 		}
-		on := cmp.Or(v.Hostname, v.Machine.Short())
+		v, err := findVolume(all, "volume rm", args[0], *machine, "")
+		if err != nil {
+			return err
+		}
+		on := v.Called()
+		if older, ok := olderCopy(all, v); ok {
+			fmt.Fprintf(p.stderr, "clusterctl: warning: %s has the newest copy of %s; without it, units that follow this volume would start on the older copy on %s\n", on, v.Name, older.Called())
+		}
 		if !*yes {
 			what := v.Name + " on " + on
 			if v.Bytes > 0 {

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -22,6 +23,14 @@ func (c *cluster) makeVolume(ts *testscript.TestScript, name string) {
 	for host, m := range map[string]registry.MachineID{"m1": m1, "m2": m2} {
 		c.put(registry.MachineKey(m), registry.Encode(&registry.Machine{Version: 1, Hostname: host, Api: c.socket}))
 	}
+}
+
+// holdCopy is: copy VOLUME MACHINE MS gives m1 or m2 a volume that was last used at that time.
+func holdCopy(ts *testscript.TestScript, _ bool, args []string) {
+	used, err := strconv.ParseInt(args[2], 10, 64)
+	ts.Check(err)
+	m := map[string]registry.MachineID{"m1": m1, "m2": m2}[args[1]]
+	clusterOf(ts).put(registry.VolumeKey(m, args[0]), registry.Encode(&registry.Volume{Version: 1, UsedUnixMs: used}))
 }
 
 // Client implements server.Peers.

@@ -25,7 +25,8 @@ anything stops, the move checks that the machine has room, that the units can ru
 and that none of them has further volumes that would stay behind.
 
 The data goes from machine to machine. The old copy is removed once the new one was compared
-with it. If the command is interrupted, type it again: it continues where it was.` + volumeLong,
+with it. If the command is interrupted, type it again: it continues where it was, and with
+--stop it starts the units that it had stopped.` + volumeLong,
 		Example: "  clusterctl volume move pgdata m2 --stop\n  clusterctl volume move pgdata wal m2 --stop --dry-run",
 		Args:    withArgs(cobra.MinimumNArgs(2)),
 	}
@@ -54,20 +55,87 @@ type volumeMove struct {
 	request api.VolumePlanRequest
 	dryRun  bool
 	to      api.Machine
+	names   []string // of the volumes
 }
 
+// stoppedFor begins the reason that a move gives for stopping units; the names of its volumes
+// follow. A unit's record keeps the reason until its next change, so a repeated move finds the
+// units that it has to start, and not those that somebody has stopped since.
+const stoppedFor = "stopped to move volumes: "
+
 func (m *volumeMove) run(ctx context.Context, names []string, machine string) error {
-	plan, err := m.plan(ctx, names, machine)
+	m.names = names
+	all, err := currentVolumes(ctx, m.client, "volume move", names)
 	if err != nil {
 		return err
+	}
+	stopped, err := m.leftStopped(ctx)
+	if err != nil {
+		return err
+	}
+	if m.to, err = findMachine(ctx, m.client, "volume move", machine); err != nil {
+		return err
+	}
+	var plan api.VolumePlan
+	resumes := m.request.Stop && len(stopped) > 0
+	if !resumes || slices.ContainsFunc(names, func(name string) bool { return !m.arrived(all, name) }) {
+		plan, err = m.plan(ctx, all)
+	}
+	if resumes && err == nil {
+		m.resume(&plan, all, stopped)
+	} else {
+		for _, u := range stopped {
+			plan.Notes = append(plan.Notes, fmt.Sprintf("%s is still stopped by an earlier move; finish that with --stop, or afterwards: clusterctl start %[1]s", u.Name))
+		}
 	}
 	for _, note := range plan.Notes {
 		fmt.Fprintf(m.p.stderr, "clusterctl: warning: %s\n", note)
 	}
-	if m.dryRun {
+	switch {
+	case err != nil:
+		return err
+	case m.dryRun:
 		m.print(plan)
 		return nil
 	}
+	return m.carryOut(ctx, plan, resumes)
+}
+
+// leftStopped returns the units that an unfinished move of one of the volumes has stopped.
+func (m *volumeMove) leftStopped(ctx context.Context) ([]api.Unit, error) {
+	list, err := m.client.Units(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("volume move: %w", err)
+	}
+	return slices.DeleteFunc(list.Units, func(u api.Unit) bool {
+		volumes, marked := strings.CutPrefix(u.Why, stoppedFor)
+		return !marked || u.Target != api.TargetLoaded || !slices.ContainsFunc(strings.Fields(volumes), func(name string) bool { return slices.Contains(m.names, name) })
+	}), nil
+}
+
+// arrived says whether the move of a volume is complete.
+func (m *volumeMove) arrived(all []api.Volume, name string) bool {
+	copies := copiesOf(all, name)
+	return len(copies) == 1 && copies[0].Machine == m.to.ID
+}
+
+// resume adds the units that an earlier run has stopped to the plan. The plan knows nothing of
+// the volumes that have arrived, whose units stay behind if they have Data=fresh.
+func (m *volumeMove) resume(plan *api.VolumePlan, all []api.Volume, stopped []api.Unit) {
+	for _, u := range stopped {
+		if !slices.Contains(plan.Stop, u.Name) {
+			plan.Stop = append(plan.Stop, u.Name)
+		}
+		follows := slices.ContainsFunc(all, func(v api.Volume) bool {
+			return v.Machine == m.to.ID && slices.Contains(m.names, v.Name) && slices.Contains(v.Units, u.Name)
+		})
+		if follows && !u.Global && u.On(m.to.ID) == nil && !slices.Contains(plan.Move, u.Name) {
+			plan.Move = append(plan.Move, u.Name)
+		}
+	}
+}
+
+func (m *volumeMove) carryOut(ctx context.Context, plan api.VolumePlan, resumes bool) error {
 	if err := m.change(ctx, "stop", api.TargetLoaded, plan.Stop); err != nil {
 		if ctx.Err() != nil {
 			return failure(api.ExitCanceled, "volume move: interrupted%s", m.toGoOn(plan.Volumes, plan.Stop))
@@ -79,7 +147,7 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 		case err == nil:
 		case ctx.Err() != nil:
 			return failure(api.ExitCanceled, "volume move: interrupted%s", m.toGoOn(plan.Volumes[i:], plan.Stop))
-		case i > 0: // the data is on two machines, so the units can run on neither
+		case i > 0 || resumes: // the data may be on two machines, so the units can run on neither
 			return fmt.Errorf("%w; the move is unfinished%s", err, m.toGoOn(plan.Volumes[i:], plan.Stop))
 		default: // they run again where they were
 			return errors.Join(err, m.change(ctx, "start", api.TargetLaunched, plan.Stop))
@@ -92,10 +160,8 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 }
 
 // plan has the cluster check the move.
-func (m *volumeMove) plan(ctx context.Context, names []string, machine string) (plan api.VolumePlan, err error) {
-	if m.to, err = findMachine(ctx, m.client, "volume move", machine); err != nil {
-		return plan, err
-	}
+func (m *volumeMove) plan(ctx context.Context, all []api.Volume) (plan api.VolumePlan, err error) {
+	names := m.names
 	m.request.Machine, m.request.With = string(m.to.ID), names[1:]
 	if m.request.From != "" {
 		had, err := findMachine(ctx, m.client, "volume move", m.request.From)
@@ -106,7 +172,7 @@ func (m *volumeMove) plan(ctx context.Context, names []string, machine string) (
 	}
 	plan, err = m.client.PlanVolumeMove(ctx, names[0], m.request)
 	if err != nil && api.ProblemOf(err).ID == api.OlderClusterd && !m.dryRun && len(names) == 1 {
-		return m.planUnchecked(ctx, names[0])
+		return m.planUnchecked(ctx, all, names[0])
 	}
 	if err != nil {
 		return plan, fmt.Errorf("volume move: %w", err)
@@ -115,8 +181,8 @@ func (m *volumeMove) plan(ctx context.Context, names []string, machine string) (
 }
 
 // planUnchecked is the plan with control machines that are too old to make one.
-func (m *volumeMove) planUnchecked(ctx context.Context, name string) (plan api.VolumePlan, err error) {
-	v, err := m.p.findVolume(ctx, m.client, "volume move", name, m.request.From, string(m.to.ID))
+func (m *volumeMove) planUnchecked(ctx context.Context, all []api.Volume, name string) (plan api.VolumePlan, err error) {
+	v, err := findVolume(all, "volume move", name, m.request.From, string(m.to.ID))
 	if err != nil {
 		return plan, err
 	}
@@ -156,12 +222,15 @@ func (m *volumeMove) print(plan api.VolumePlan) {
 
 // toGoOn ends the message of an unfinished move with the commands that finish it.
 func (m *volumeMove) toGoOn(left []api.Volume, stopped []unit.Name) string {
-	next := "clusterctl volume move"
-	for _, v := range left {
-		next += " " + v.Name
+	names := m.names
+	if m.request.Keep && len(left) > 0 { // the others have two copies now, for which a move is refused
+		names = nil
+		for _, v := range left {
+			names = append(names, v.Name)
+		}
 	}
-	next += " " + called(m.to)
-	if m.request.From != "" {
+	next := "clusterctl volume move " + strings.Join(names, " ") + " " + called(m.to)
+	if m.request.From != "" && len(left) > 0 {
 		next += " --from " + left[0].Called()
 	}
 	if m.request.Keep {
@@ -173,8 +242,7 @@ func (m *volumeMove) toGoOn(left []api.Volume, stopped []unit.Name) string {
 	if len(stopped) == 0 {
 		return "; to go on: " + next
 	}
-	names := strings.ReplaceAll(unitNames(stopped), ",", " ")
-	return fmt.Sprintf(", with %s stopped; to go on: %s && clusterctl start %s", names, next, names)
+	return fmt.Sprintf(", with %s stopped; to go on: %s --stop", strings.ReplaceAll(unitNames(stopped), ",", " "), next)
 }
 
 // follow moves the units that don't follow their volumes by themselves, and waits until they
@@ -208,6 +276,9 @@ func (m *volumeMove) awaitMove(ctx context.Context, asked api.Unit) error {
 
 func (m *volumeMove) change(ctx context.Context, verb, target string, units []unit.Name) error {
 	request := api.Apply{Why: "its volume is moved"}
+	if target == api.TargetLoaded {
+		request.Why = stoppedFor + strings.Join(m.names, " ")
+	}
 	for _, name := range units {
 		request.Changes = append(request.Changes, api.Change{Name: name, Target: target, Existing: true})
 	}

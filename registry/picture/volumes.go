@@ -88,7 +88,11 @@ func (p *Picture) FindVolume(name, machine string, but registry.MachineID) (api.
 	for _, v := range others {
 		names = append(names, v.Called())
 	}
-	return api.Volume{}, api.BadRequest("volume %s is on several machines: %s; say which one is meant", name, strings.Join(names, ", "))
+	flag := "--machine"
+	if but != "" { // the target of a move
+		flag = "--from"
+	}
+	return api.Volume{}, api.BadRequest("volume %s is on several machines: %s; say which one is meant with %s MACHINE", name, strings.Join(names, ", "), flag)
 }
 
 // Reachable returns an error if a volume's machine can't be asked.

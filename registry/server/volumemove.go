@@ -109,10 +109,11 @@ func (t *transfer) otherCopy(v api.Volume) (api.Volume, bool) {
 }
 
 // targetError names the target in its error. If that has a volume of the same name, it adds
-// advice: a move that was cut off at its very end leaves two copies.
+// advice.
 func (t *transfer) targetError(v api.Volume, err error) error {
-	if _, has := t.otherCopy(v); has {
-		return api.Conflict("%s: %v; if that came from %s, remove the old copy: clusterctl volume rm %s --machine %s", t.target(), err, v.Called(), v.Name, v.Called())
+	if other, has := t.otherCopy(v); has {
+		inUse := func(v api.Volume) bool { return volumemove.CheckIdle(t.p, v) != nil }
+		return api.Conflict("%s: %v; %s", t.target(), err, volumemove.DuplicateAdvice(v, other, inUse))
 	}
 	return fmt.Errorf("%s: %w", t.target(), err)
 }
@@ -159,7 +160,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 		progress(now)
 	})
 	if err != nil {
-		return t.targetError(v, err)
+		return fmt.Errorf("%s: %w", t.target(), err)
 	}
 	return nil
 }

@@ -131,15 +131,18 @@ func TestPlanOfAVolumeMove(t *testing.T) {
 		{name: "a stopped unit that can't", move: "va", units: units{"db.service idle": uses("va")},
 			after: api.Prospect{Pending: []api.WouldDefer{{Unit: "db.service", Text: "gamma is cordoned"}}},
 			want:  "stop [] move [] [db.service can't start after the move: gamma is cordoned]"},
+		{name: "several copies", move: "twice", want: "exit 2: volume twice is on several machines: alpha, beta; say which one is meant with --from MACHINE"},
 		{name: "a partial copy", move: ".coming.va", want: "exit 2: .coming.va is only a partial copy"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t)
 			r.withVolumes(machineB, "beta")
 			r.withVolumes(machineC, "gamma")
-			for _, name := range []string{"va", "vb", "vc", ".coming.va"} {
+			for _, name := range []string{"va", "vb", "vc", ".coming.va", "twice"} {
 				r.put(registry.VolumeKey(machineB, name), &registry.Volume{})
 			}
+			r.machine(machineA, "alpha", "")
+			r.put(registry.VolumeKey(machineA, "twice"), &registry.Volume{})
 			for key, src := range c.units {
 				name, state, _ := strings.Cut(key, " ")
 				r.has(unit.Name(name), state, src)

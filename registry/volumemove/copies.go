@@ -51,3 +51,20 @@ func CheckCopies(copies []Copy, target string, dropAttributes bool) (notes []str
 	}
 	return notes, nil
 }
+
+// DuplicateAdvice says what to do when the target of a move has a copy of the volume already.
+// That may be an old one, left by --keep, or the new one, left by a move that was cut off at its
+// very end. The advice names a copy for removal only if that is idle, and the other is newer and
+// not empty.
+func DuplicateAdvice(source, target api.Volume, inUse func(api.Volume) bool) string {
+	replaces := func(a, b api.Volume) bool {
+		return a.Bytes > 0 && !b.Used.IsZero() && a.Used.After(b.Used) && !inUse(b)
+	}
+	switch {
+	case replaces(source, target):
+		return fmt.Sprintf("the copy on %s is the older one; if you don't need it, remove it and move again: clusterctl volume rm %s --machine %[1]s", target.Called(), target.Name)
+	case replaces(target, source):
+		return fmt.Sprintf("the copy on %s is the newer one; if an earlier move brought it there, only the older one is left to remove: clusterctl volume rm %s --machine %s", target.Called(), source.Name, source.Called())
+	}
+	return "either copy may have the newest data; look into both before you remove one; see clusterctl volume list"
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -31,6 +32,31 @@ func TestCheckCopies(t *testing.T) {
 		notes, err := CheckCopies([]Copy{{api.Volume{Name: "v", Hostname: "m1", Bytes: 200 << 20}, c.survey, c.room}}, "m2", c.drop)
 		if got := fmt.Sprint(notes, " ", err); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s:\ngot  %s\nwant %s", c.name, got, c.want)
+		}
+	}
+}
+
+func TestAdviceNeverRemovesTheNewestCopy(t *testing.T) {
+	early, late := time.Unix(1000, 0), time.Unix(2000, 0)
+	for _, c := range []struct {
+		name           string
+		source, target time.Time
+		targetBytes    uint64
+		inUse, remove  string
+	}{
+		{"back to a copy that was kept", late, early, 1, "source", "target"},
+		{"cut off before the source was removed", early, late, 1, "target", "source"},
+		{"the source began earlier, but is still written to", early, late, 1, "source", ""},
+		{"so is the target", late, early, 1, "target", ""},
+		{"the newer one is empty", early, late, 0, "", ""},
+		{"the same age", late, late, 1, "", ""},
+		{"an unknown age", time.Time{}, late, 1, "", ""},
+	} {
+		source := api.Volume{Name: "v", Hostname: "source", Used: c.source, Bytes: 1}
+		target := api.Volume{Name: "v", Hostname: "target", Used: c.target, Bytes: c.targetBytes}
+		advice := DuplicateAdvice(source, target, func(v api.Volume) bool { return v.Hostname == c.inUse })
+		if _, got, _ := strings.Cut(advice, "volume rm v --machine "); got != c.remove {
+			t.Errorf("%s: want the removal of %q, got: %s", c.name, c.remove, advice)
 		}
 	}
 }
