@@ -151,8 +151,8 @@ lint-arches: ## vet nsrun for other processors; that compiles the standard libra
 # mixes up the order of what happens at one moment, on which a simulated story depends.
 UNIT := ./engine/... ./registry/... ./agent/... ./cmd/... ./unit/... ./functional/faults
 PLAIN_PACKAGES := ./cmd/nsrun ./engine/placement ./registry/membership ./agent/runtime/seccomp ./unit/...
-PLAIN_TESTS := ^(TestScripts|TestR08_OneSeedOneStory|TestMachinesChange|TestD09_RolloutOutlivesItsLeaders|TestStandbysTakeOverAnywhere)$$
-WITH_PLAIN_TESTS := ./engine ./engine/sim ./cmd/clusterctl ./cmd/nsrun-image
+PLAIN_TESTS := ^(TestScripts|TestR08_OneSeedOneStory|TestMachinesChange|TestD09_RolloutOutlivesItsLeaders|TestStandbysTakeOverAnywhere|TestUnitsKeepTheirData|TestUpdatesKeepInstances|TestKeysWithAndWithoutPassphrase)$$
+WITH_PLAIN_TESTS := ./engine ./engine/sim ./registry/backup ./cmd/clusterctl ./cmd/nsrun-image
 RACED = $(filter-out $(shell $(GO) list $(PLAIN_PACKAGES)),$(shell $(GO) list $(UNIT)))
 # More at once than there are cores, since many wait for a time-out or a lease.
 UNIT_FLAGS := -vet=off -timeout 20m -p 3 -parallel 6
