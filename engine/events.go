@@ -26,11 +26,17 @@ var eventOf = map[string]string{
 	"unit destroyed":           registry.EventDestroyed,
 }
 
-// tellStates logs what happened to units on their machines, from the changes that arrived since the
-// view before. Only the leader does so; otherwise it would be logged several times. It returns how
-// often units restarted by themselves.
-func (x *index) tellStates(before records, arrived []registry.Changes, at time.Time) (restarts uint64) {
-	last := map[string]*registry.Observed{}
+// reports are what machines had reported before the changes that arrive next.
+type reports struct {
+	view  records
+	since map[string]*registry.Observed // what has arrived since that view, by key
+}
+
+// tellStates logs what happened to units on their machines, from the changes that arrived. Only the
+// leader does so; otherwise it would be logged several times. It returns how often units restarted
+// by themselves.
+func (x *index) tellStates(known *reports, arrived []registry.Changes, at time.Time) (restarts uint64) {
+	before, last := known.view, known.since
 	for _, c := range arrived {
 		for _, e := range c.Events {
 			rest, ok := strings.CutPrefix(e.Key, registry.ObservedPrefix)

@@ -12,12 +12,13 @@ import (
 // begins at once; while it leads, it decides. Nothing is decided before the
 // registry was listed completely.
 type loop struct {
-	engine *Engine
-	index  *index
-	inbox  inbox
-	seen   registry.Revision // what the index has been told up to
-	reigns chan leading
-	now    *leading // nil: another engine leads, or none
+	engine  *Engine
+	index   *index
+	inbox   inbox
+	seen    registry.Revision // what the index has been told up to
+	reports *reports          // nil unless the index's view is ahead of seen
+	reigns  chan leading
+	now     *leading // nil: another engine leads, or none
 }
 
 // leading is a reign, and how long it lasts.
@@ -151,14 +152,22 @@ func (l *loop) act(now time.Time) (next time.Time, deposed bool) {
 // can't be followed just now: then the index may be old.
 func (l *loop) takeIn(now time.Time) (failing bool) {
 	arrived, failing := l.inbox.take()
-	if before := l.index.records; len(arrived) > 0 {
-		l.index.see(l.engine.config.Copy.View())
+	if len(arrived) > 0 {
+		before, view := l.index.records, l.engine.config.Copy.View()
+		l.index.see(view)
 		if l.now != nil && l.index.listed {
-			l.engine.config.Metrics.restarts.Add(float64(l.index.tellStates(before, arrived, now)))
+			if l.reports == nil {
+				l.reports = &reports{before, map[string]*registry.Observed{}}
+			}
+			l.engine.config.Metrics.restarts.Add(float64(l.index.tellStates(l.reports, arrived, now)))
 		}
-	}
-	for _, c := range arrived {
-		l.hear(c, now)
+		for _, c := range arrived {
+			l.hear(c, now)
+		}
+		// A view may have changes that have not arrived yet. Compared with it, they would look like none.
+		if l.now == nil || l.seen >= view.Revision() {
+			l.reports = nil
+		}
 	}
 	if l.now != nil && l.seen >= l.now.await {
 		clear(l.now.own)
