@@ -138,7 +138,7 @@ func TestImports(t *testing.T) {
 		github.com/clusterd/clusterd/agent/image github.com/clusterd/clusterd/agent/runtime github.com/clusterd/clusterd/agent/checks github.com/clusterd/clusterd/agent/checks/keeper github.com/clusterd/clusterd/agent/checks/watch github.com/clusterd/clusterd/unit/health
 		github.com/clusterd/clusterd/agent/runtime/seccomp github.com/clusterd/clusterd/agent/sheet
 		github.com/clusterd/clusterd/agent/runtime/startlimit github.com/clusterd/clusterd/agent/runtime/table
-		github.com/clusterd/clusterd/agent/runtime/shelf github.com/clusterd/clusterd/agent/runtime/cgroup github.com/clusterd/clusterd/agent/runtime/oom github.com/clusterd/clusterd/agent/output github.com/clusterd/clusterd/agent/image/extend github.com/clusterd/clusterd/cmd/release github.com/clusterd/clusterd/cmd/nsrun`)
+		github.com/clusterd/clusterd/agent/runtime/shelf github.com/clusterd/clusterd/agent/runtime/cgroup github.com/clusterd/clusterd/agent/runtime/oom github.com/clusterd/clusterd/agent/output github.com/clusterd/clusterd/agent/image/extend github.com/clusterd/clusterd/cmd/escape github.com/clusterd/clusterd/cmd/release github.com/clusterd/clusterd/cmd/nsrun`)
 	for _, dep := range strings.Fields(string(out)) {
 		if !slices.Contains(allowed, dep) {
 			t.Errorf("nsrun imports %s: it would be initialised at every start of a container; leave it to nsrun-image", dep)

@@ -174,10 +174,18 @@ func status() map[string]string {
 func mounts() map[string]Mount {
 	all := map[string]Mount{}
 	data, _ := os.ReadFile("/proc/self/mountinfo")
-	for _, line := range strings.Split(strings.TrimSpace(string(data)), "\n") {
+	lines := strings.Split(strings.TrimSpace(string(data)), "\n")
+	covered := map[string]bool{} // by id and mount point: the order of the lines depends on the kernel
+	for _, line := range lines {
+		if f := strings.Fields(line); len(f) > 4 && f[0] != f[1] {
+			covered[f[1]+" "+f[4]] = true
+		}
+	}
+	for _, line := range lines {
 		left, right, _ := strings.Cut(line, " - ")
-		f := strings.Fields(left)
-		all[f[4]] = Mount{Type: strings.Fields(right)[0], Options: f[5], Root: f[3]}
+		if f := strings.Fields(left); !covered[f[0]+" "+f[4]] {
+			all[f[4]] = Mount{Type: strings.Fields(right)[0], Options: f[5], Root: f[3]}
+		}
 	}
 	return all
 }
