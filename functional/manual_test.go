@@ -293,7 +293,7 @@ func TestExamplesOfNsrun(t *testing.T) {
 }
 
 // elsewhere are commands whose examples need more than a cluster, and have tests of their own.
-const elsewhere = " import freeze thaw machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke "
+const elsewhere = " import freeze thaw machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke volume-acknowledge "
 
 // TestExamplesOfClusterctl runs at least one example from each command's help.
 func TestExamplesOfClusterctl(t *testing.T) {

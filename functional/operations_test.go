@@ -268,7 +268,7 @@ func (c *cluster) changedMetadataMoves() {
 		c.Errorf("it left m2 for %s, where it fits no better", on)
 	}
 	const says = "Unit ops-rack.service would move from m2 to m3\n"
-	for _, change := range [][]string{{"set", "m2", "rack=8"}, {"unset", "m2", "rack"}, {"reset", "m2", "rack"}, {"drain", "m2"}, {"remove", "m2"}} {
+	for _, change := range [][]string{{"set", "m2", "rack=8"}, {"unset", "m2", "rack"}, {"reset", "m2", "rack"}, {"drain", "m2"}, {"remove", "m2", "--force"}} {
 		if out := c.ctl(append(append([]string{"machine"}, change...), "--dry-run")...); out != says {
 			c.Errorf("machine %v --dry-run: got %q, want %q", change, out, says)
 		}
