@@ -155,6 +155,15 @@ func TestBackupOfAReleaseRestoresWhole(t *testing.T) {
 		}
 		kind, _, _ := strings.Cut(rec.Key, "/")
 		lasting := slices.Contains([]string{"files", "units", "machines", "secrets", "settings", "volumes"}, kind) || strings.HasPrefix(rec.Key, registry.OperatorsPrefix)
+		if rec.Key == registry.UnitKey("report.timer") { // it gains its last run, from its machine's report
+			var now registry.Unit
+			must(t, proto.Unmarshal(got[rec.Key], &now))
+			if now.LastTriggerUnixUs == 0 {
+				t.Errorf("%s has lost its last run", rec.Key)
+			}
+			now.LastTriggerUnixUs = 0
+			got[rec.Key] = registry.Encode(&now)
+		}
 		if lasting && !bytes.Equal(got[rec.Key], rec.Value) {
 			t.Errorf("%s is not as it was", rec.Key)
 		}
