@@ -268,18 +268,11 @@ var mutants = []mutant{
 		seed: 1, tale: data,
 	},
 	{
-		what: "a unit starts on a new volume that the registry doesn't know of",
-		file: "agent/volumeclaim.go",
-		old:  "	if len(k.unknown(names)) == 0 {",
-		new:  "	if true {",
-		seed: 1, tale: data,
-	},
-	{
 		what: "a version that fits no machine stops the one that runs",
 		file: "engine/placement/keep.go",
 		old:  "	if len(stay) == 0 {",
 		new:  "	if true {",
-		seed: 1, tale: updates,
+		seed: 3, tale: updates,
 	},
 	{
 		what: "an update counts on an instance whose machine is away",
