@@ -201,11 +201,11 @@ func serves(o *registry.Observed) bool {
 // active says whether a unit does what it should where it is placed. On a machine that is away
 // or silent that isn't known, so MinAvailable= must not count on it.
 func (x *index) active(u *unitEntry) bool {
+	runs := func(a *registry.Assignment, o *registry.Observed) bool {
+		return a.Target == registry.Target_LAUNCHED && serves(o)
+	}
 	for id := range u.assigned.all() {
-		if x.holdsOn(u, id, func(a *registry.Assignment, o *registry.Observed) bool {
-			return a.Target == registry.Target_LAUNCHED && serves(o)
-		}) &&
-			x.machines[id].known.State == placement.Ready {
+		if x.holdsOn(u, id, runs) && x.machines[id].known.State == placement.Ready {
 			return true
 		}
 	}
