@@ -51,24 +51,6 @@ func TestInterpreter(t *testing.T) {
 		os.Exit(0)
 	}
 
-	// What a table finds may change under it when the machine is busy, a descriptor
-	// of Go's runtime say. A true difference is there each time.
-	differ := differences(t, interpreterDir)
-	for try := 0; try < 2 && len(differ) > 0; try++ {
-		again := differences(t, interpreterDir)
-		for seed := range differ {
-			if again[seed] == "" {
-				delete(differ, seed)
-			}
-		}
-	}
-	for seed, what := range differ {
-		t.Errorf("seed %d:\n%s", seed, what)
-	}
-}
-
-// differences runs all tables both ways and returns what isn't the same, by seed.
-func differences(t *testing.T, interpreterDir string) map[int]string {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "text"), []byte("some text to read, and more of it"), 0o600); err != nil {
 		t.Fatal(err)
@@ -80,15 +62,13 @@ func differences(t *testing.T, interpreterDir string) map[int]string {
 	if err != nil || len(interpreted) != seeds {
 		t.Fatalf("the interpreter's process: %v\n%s", err, said)
 	}
-	differ := map[int]string{}
 	for seed, assembly := range outcomes(t, dir, func(b *Builder) (int, error) {
 		return b.Start(Clone{Flags: unix.CLONE_VM | unix.CLONE_VFORK, ExitSignal: uint64(unix.SIGCHLD)})
 	}) {
 		if interpreted[seed] != assembly {
-			differ[seed] = "assembly:    " + assembly + "\ninterpreter: " + interpreted[seed]
+			t.Errorf("seed %d:\nassembly:    %s\ninterpreter: %s", seed, assembly, interpreted[seed])
 		}
 	}
-	return differ
 }
 
 // outcomes has start run the table of each seed, and returns all that each leaves
@@ -237,8 +217,10 @@ func addRandomCall(b *Builder, r *rand.Rand, m *shared, dir, what string) {
 	}
 	o.Exit, o.Missing = uint64(r.IntN(100)), uint64(100+r.IntN(100))
 	if r.IntN(40) == 0 {
-		// The new process goes first, to its end, through the same calls.
-		fork := b.Fork(nil, "fork", unix.CLONE_VFORK)
+		// The new process goes first, to its end, through the same calls. It shares our
+		// descriptors: the kernel wakes us before it closes those of a process that ends, so
+		// a pipe of its own might be open or closed by the time we look.
+		fork := b.Fork(nil, "fork", unix.CLONE_VFORK|unix.CLONE_FILES)
 		fork.Flags, fork.Skip = Fork, uint64(r.IntN(4))
 	}
 }
