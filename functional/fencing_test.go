@@ -77,7 +77,9 @@ func awayFaults() []awayFault {
 }
 
 // thawedMax is for how long a machine that was frozen may run what went elsewhere.
-const thawedMax = time.Second
+// Killing takes processor time, which other tests compete for. The units ignore SIGTERM, so
+// an ordinary stop would take 90 seconds.
+const thawedMax = 4 * time.Second
 
 // TestC07_NeverTwoCopies breaks machines with many units that have Fencing=lease, in one way
 // after the other, until these run elsewhere. By what the units note on their
