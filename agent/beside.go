@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // What comes with a unit's text is kept in a directory for that text, which is complete
@@ -19,7 +19,7 @@ import (
 
 // layOut fetches what comes with a text and writes it below dir, unless it is there.
 func layOut(ctx context.Context, store registry.Records, dir string, text []byte) error {
-	_, files := beside.Cut(text)
+	_, files := bundle.Cut(text)
 	if len(files) == 0 {
 		return nil
 	}
@@ -54,7 +54,7 @@ func layOut(ctx context.Context, store registry.Records, dir string, text []byte
 }
 
 // writeBeside writes one file or directory; its parents need not be listed.
-func writeBeside(dir string, f beside.File, content []byte) error {
+func writeBeside(dir string, f bundle.File, content []byte) error {
 	to := filepath.Join(dir, filepath.FromSlash(f.Path))
 	if f.Hash == "" {
 		return errors.Join(os.MkdirAll(to, 0o755), os.Chmod(to, f.Mode))
@@ -64,7 +64,7 @@ func writeBeside(dir string, f beside.File, content []byte) error {
 
 // intact says whether all files are there as they came. The machine may have lost its
 // power just after they were written.
-func intact(dir string, files []beside.File) bool {
+func intact(dir string, files []bundle.File) bool {
 	for _, f := range files {
 		at := filepath.Join(dir, filepath.FromSlash(f.Path))
 		info, err := os.Lstat(at)

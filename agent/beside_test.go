@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // TestFilesOfAText: what comes with a text is there unchanged, or nothing is; what
@@ -16,7 +16,7 @@ import (
 func TestFilesOfAText(t *testing.T) {
 	store := mem.New(mem.Options{})
 	env := []byte("A=1\n")
-	text := beside.Append([]byte("[Container]\n"), []beside.File{
+	text := bundle.Append([]byte("[Container]\n"), []bundle.File{
 		{Path: "app.env", Mode: 0o600, Hash: unit.HashOf(env)},
 		{Path: "conf", Mode: 0o755},
 		{Path: "conf/app.env", Mode: 0o644, Hash: unit.HashOf(env)},

@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/packed"
+	"github.com/clusterd/clusterd/registry/packedmap"
 	"github.com/clusterd/clusterd/unit"
 )
 
 const benchFile = "[Service]\nExecStart=/bin/sleep infinity\n[X-Cluster]\nSpread=rack\n"
 
 // mirror is a registry of benchmarks: as in a registry.Copy, the records are packed.
-type mirror struct{ *packed.Map }
+type mirror struct{ *packedmap.Map }
 
 func (m mirror) Get(key string) (registry.Record, bool) {
 	e, ok := m.Map.Get(key)
@@ -35,9 +35,9 @@ func (m mirror) Range(r registry.Range) iter.Seq[registry.Record] {
 
 // tell writes records and passes them to an index.
 func (m mirror) tell(x *index, revision int64, ops ...registry.Op) {
-	changes := make([]packed.Change, len(ops))
+	changes := make([]packedmap.Change, len(ops))
 	for i, op := range ops {
-		changes[i].Entry = packed.Entry{Key: op.Key, Value: op.Value, Created: revision, Modified: revision}
+		changes[i].Entry = packedmap.Entry{Key: op.Key, Value: op.Value, Created: revision, Modified: revision}
 	}
 	m.Apply(changes)
 	x.see(m)
@@ -53,7 +53,7 @@ func (m mirror) tell(x *index, revision int64, ops ...registry.Op) {
 // benchIndex is an index of machines that knows of units of one template.
 func benchIndex(machines int) (*index, mirror) {
 	x := newIndex(slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelError})), Timing{}.withDefaults(), silent{})
-	m := mirror{packed.New()}
+	m := mirror{packedmap.New()}
 	put := func(key string, rec registry.Message) {
 		m.tell(x, 1, registry.Op{Key: key, Value: registry.Encode(rec)})
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // TestWhatComesWithATextStaysAsLong: files that come with a unit are kept for as
@@ -14,7 +14,7 @@ import (
 func TestWhatComesWithATextStaysAsLong(t *testing.T) {
 	w := newWorld(t, "machine m1")
 	env := []byte("A=1\n")
-	text := beside.Append([]byte("[Container]\nImage=a\nEnvironmentFile=app.env\n"), []beside.File{{Path: "app.env", Mode: 0o600, Hash: unit.HashOf(env)}})
+	text := bundle.Append([]byte("[Container]\nImage=a\nEnvironmentFile=app.env\n"), []bundle.File{{Path: "app.env", Mode: 0o600, Hash: unit.HashOf(env)}})
 	w.commit(registry.Op{Key: registry.FileKey(unit.HashOf(env)), Value: env})
 	w.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
 	w.put(registry.UnitKey("web.service"), &registry.Unit{File: string(unit.HashOf(text)), Target: registry.Target_LAUNCHED, Generation: 1})

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -136,7 +136,7 @@ func (x *index) useOf(h unit.Hash, f *fileEntry) {
 func (x *index) applyFile(h unit.Hash, e registry.Event) {
 	f := x.file(h)
 	f.modified, f.same, f.ends = modified(e), nil, unasked
-	x.referBeside(f, beside.Stored(e.Value))
+	x.referBeside(f, bundle.Stored(e.Value))
 	delete(x.unused, h) // written again: its time starts again
 	x.useOf(h, f)
 	for name := range x.lacking[h] {

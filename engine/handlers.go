@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -235,7 +235,7 @@ func (x *index) tendHandler(name unit.Name) change {
 	if !there {
 		return c
 	}
-	if of := read[registry.Unit](x, rec); picture.Behind(of, u.rec.File) {
+	if of := read[registry.Unit](x, rec); status.Behind(of, u.rec.File) {
 		next := proto.CloneOf(u.rec)
 		next.Generation++
 		next.Who, next.Why, next.ChangedUnixMs = of.Who, string(sortedKeys(users)[0])+namedAsHandler, of.ChangedUnixMs

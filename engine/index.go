@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // index is the registry as the engine sees it. Events are applied to it and
@@ -73,7 +73,7 @@ type index struct {
 	unfit      map[unit.Name]map[string]refusal
 	unreadable map[string]registry.Revision // records that were already logged as unreadable
 	parsed     parsed                       // the last file that was parsed
-	same       beside.Alike                 // the last question to alike
+	same       bundle.Alike                 // the last question to alike
 
 	handlers    handlers
 	units       unitDecoder

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -112,7 +112,7 @@ func (t Timing) judge(m *machineEntry, gossip Liveness, now time.Time) fate {
 	case m.living && m.unreadable:
 		return fate{state: placement.Held, why: "has settings that can't be read"}
 	}
-	v := picture.Patience{Grace: t.Grace, Settle: t.Settle, AwayLimit: t.AwayLimit}.Judge(picture.Sight{
+	v := status.Patience{Grace: t.Grace, Settle: t.Settle, AwayLimit: t.AwayLimit}.Judge(status.Sight{
 		Living: m.living, Away: m.away, AwayKnown: m.left, Missing: m.missing,
 		Drained: m.drained(), GivenUp: gossip == Dead,
 	}, now)
@@ -121,21 +121,21 @@ func (t Timing) judge(m *machineEntry, gossip Liveness, now time.Time) fate {
 		f.state = placement.Lost
 	}
 	switch v.Cause {
-	case picture.Present:
+	case status.Present:
 		return fate{}
-	case picture.Leaving, picture.Away:
+	case status.Leaving, status.Away:
 		f.why = "is away"
-	case picture.Silent:
+	case status.Silent:
 		f.why = "is silent"
-	case picture.AwayDrained:
+	case status.AwayDrained:
 		f.why = "is away, and drained"
-	case picture.AwayTooLong:
+	case status.AwayTooLong:
 		f.why = fmt.Sprintf("is away for more than %v", t.AwayLimit)
-	case picture.ShutDown:
+	case status.ShutDown:
 		f.why = "is shut down"
-	case picture.Confirmed:
+	case status.Confirmed:
 		f.why = "is dead, as " + m.away.ConfirmedBy + " confirmed"
-	case picture.Dead:
+	case status.Dead:
 		f.why = "is dead"
 	}
 	return f

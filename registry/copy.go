@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/packed"
+	"github.com/clusterd/clusterd/registry/packedmap"
 )
 
 // Copy mirrors ranges of the registry in memory, for callers that read a lot. It
@@ -20,7 +20,7 @@ type Copy struct {
 	told   []func(Changes) // see Tell
 
 	mu       sync.Mutex
-	records  *packed.Map
+	records  *packedmap.Map
 	revision []Revision // one for each range; 0 until it was listed
 	seen     time.Time  // when it was last known to be complete
 	err      error
@@ -33,7 +33,7 @@ func NewCopy(store Store, ranges []Range, log *slog.Logger) *Copy {
 		store:    store,
 		ranges:   ranges,
 		log:      log,
-		records:  packed.New(),
+		records:  packedmap.New(),
 		revision: make([]Revision, len(ranges)),
 		changed:  make(chan struct{}),
 	}
@@ -55,7 +55,7 @@ func (c *Copy) tell(news Changes) {
 func (c *Copy) Run(ctx context.Context) error {
 	return Follow(ctx, c.store, c.ranges, Following{
 		Snapshot: func(r Range, p Part) {
-			changes := make([]packed.Change, len(p.Records))
+			changes := make([]packedmap.Change, len(p.Records))
 			for i, rec := range p.Records {
 				changes[i].Entry = entry(rec)
 			}
@@ -73,9 +73,9 @@ func (c *Copy) Run(ctx context.Context) error {
 			}
 		},
 		Changes: func(r Range, news Changes) {
-			changes := make([]packed.Change, len(news.Events))
+			changes := make([]packedmap.Change, len(news.Events))
 			for i, e := range news.Events {
-				changes[i] = packed.Change{Entry: entry(e.Record), Delete: e.Deleted}
+				changes[i] = packedmap.Change{Entry: entry(e.Record), Delete: e.Deleted}
 			}
 			c.apply(r, changes, news.Revision)
 			c.tell(news)
@@ -100,15 +100,15 @@ func (c *Copy) Run(ctx context.Context) error {
 	}, c.log)
 }
 
-func entry(rec Record) packed.Entry {
-	return packed.Entry{Key: rec.Key, Value: rec.Value, Created: int64(rec.Created), Modified: int64(rec.Modified), Lease: int64(rec.Lease)}
+func entry(rec Record) packedmap.Entry {
+	return packedmap.Entry{Key: rec.Key, Value: rec.Value, Created: int64(rec.Created), Modified: int64(rec.Modified), Lease: int64(rec.Lease)}
 }
 
-func record(e packed.Entry) Record {
+func record(e packedmap.Entry) Record {
 	return Record{Key: e.Key, Value: e.Value, Created: Revision(e.Created), Modified: Revision(e.Modified), Lease: LeaseID(e.Lease)}
 }
 
-func (c *Copy) apply(r Range, changes []packed.Change, told Revision) {
+func (c *Copy) apply(r Range, changes []packedmap.Change, told Revision) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.records.Apply(changes)
@@ -211,7 +211,7 @@ func (c *Copy) Fresh(ctx context.Context) error {
 
 // View is a Copy at one moment.
 type View struct {
-	records  *packed.Map
+	records  *packedmap.Map
 	revision Revision
 }
 

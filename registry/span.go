@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"github.com/clusterd/clusterd/registry/packed"
+	"github.com/clusterd/clusterd/registry/packedmap"
 )
 
 // newsMax is how many changes are gathered before they are packed: packing them
@@ -21,13 +21,13 @@ type span struct {
 	compacts backoff // used while watches find their history lost and deliver nothing
 
 	theirs func(Range) iter.Seq2[string, Revision] // what the caller knows; nil: it is kept here
-	ours   *packed.Map
-	news   []packed.Change // not in ours yet
-	told   int             // records of the first list
+	ours   *packedmap.Map
+	news   []packedmap.Change // not in ours yet
+	told   int                // records of the first list
 }
 
 func newSpan(r Range, known func(Range) iter.Seq2[string, Revision]) *span {
-	return &span{Range: r, theirs: known, ours: packed.New(), endWatch: func() {}}
+	return &span{Range: r, theirs: known, ours: packedmap.New(), endWatch: func() {}}
 }
 
 // known goes through the delivered keys in a part of the span.
@@ -67,7 +67,7 @@ func (s *span) note(e Event) {
 	if s.theirs != nil {
 		return
 	}
-	s.news = append(s.news, packed.Change{Entry: packed.Entry{Key: e.Key, Modified: int64(e.Modified)}, Delete: e.Deleted})
+	s.news = append(s.news, packedmap.Change{Entry: packedmap.Entry{Key: e.Key, Modified: int64(e.Modified)}, Delete: e.Deleted})
 	if len(s.news) >= newsMax {
 		s.pack()
 	}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/nearest"
-	"github.com/clusterd/clusterd/unit/pasted"
+	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // Problem is one thing that Check finds.
@@ -145,7 +145,7 @@ func someoneElses(section string) bool {
 // meantForCluster is the name that a section of somebody else's was probably meant to have:
 // it is nearly one of the cluster's, and has one of their keys. Nobody would read it.
 func (c *checker) meantForCluster(section string) string {
-	best := nearest.Word(section, slices.Values([]string{clusterSection, fleetSection}))
+	best := suggest.Word(section, slices.Values([]string{clusterSection, fleetSection}))
 	longer := len(section) > len(best)+2 // such as X-FleetMonitor, which is not a typo
 	if best == "" || best == section || longer || !slices.ContainsFunc(c.file.assignments, func(a assignment) bool {
 		return a.section == section && slices.Contains(optionKeys, canonical(a.key))
@@ -168,7 +168,7 @@ func (c *checker) section(h header) {
 		return
 	}
 	fix := "use " + all + ", or begin the name with X- to have systemd skip it"
-	if best := nearest.Word(h.name, slices.Values(append(c.sections(), clusterSection, Quadlets[0].Section))); best != "" {
+	if best := suggest.Word(h.name, slices.Values(append(c.sections(), clusterSection, Quadlets[0].Section))); best != "" {
 		fix = "write [" + best + "]"
 	}
 	c.unknown(h.line, fmt.Sprintf("systemd has no section [%s]", excerpt(h.name)), fix)
@@ -182,7 +182,7 @@ func (c *checker) assignment(a assignment) {
 		return
 	}
 	s, elsewhere, ok := lookUp(a.section, a.key)
-	signs := pasted.Find(a.key, pasted.Plain)
+	signs := textcheck.Find(a.key, textcheck.Plain)
 	switch {
 	case len(signs) > 0:
 		c.unknown(a.Line, fmt.Sprintf("the name %q has %s from a web page", excerpt(a.key), signs[0].Name), "type the name again")
@@ -241,7 +241,7 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		}
 	}
 	for _, section := range append([]string{a.section}, c.sections()...) {
-		best := nearest.Word(a.key, slices.Values(keysOf(section, c.Systemd)))
+		best := suggest.Word(a.key, slices.Values(keysOf(section, c.Systemd)))
 		switch {
 		case best == "":
 			continue

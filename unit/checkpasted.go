@@ -4,27 +4,27 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clusterd/clusterd/unit/pasted"
+	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // useOf says what the value of a setting is for.
-func (s setting) useOf() pasted.Use {
+func (s setting) useOf() textcheck.Use {
 	switch s.kind {
 	case "exec":
-		return pasted.Command
+		return textcheck.Command
 	case "text", "any", "environ", "documentation", "path", "paths", "condpath", "envfile", "workdir", "dirs":
-		return pasted.Prose
+		return textcheck.Prose
 	}
-	return pasted.Plain
+	return textcheck.Plain
 }
 
 // pasted names the pasted characters in a value. The line's other problems, from a given
 // index on, result from them and are left out.
-func (c *checker) pasted(a assignment, use pasted.Use, from int) {
+func (c *checker) pasted(a assignment, use textcheck.Use, from int) {
 	if a.key == "Description" {
 		return
 	}
-	signs := pasted.Find(a.Text, use)
+	signs := textcheck.Find(a.Text, use)
 	if len(signs) == 0 {
 		return
 	}
@@ -41,9 +41,9 @@ var quadletCommands = []string{"Entrypoint", "Exec", "GlobalArgs", "HealthCmd", 
 
 // pastedQuadlet does it for sections that package container reads.
 func (c *checker) pastedQuadlet(a assignment) {
-	use := pasted.Prose
+	use := textcheck.Prose
 	if slices.Contains(quadletCommands, a.key) {
-		use = pasted.Command
+		use = textcheck.Command
 	}
 	c.pasted(a, use, len(c.problems))
 }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/nearest"
 	docker "github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // What a unit's commands say of containers, where they run nsrun, docker or podman.
@@ -162,7 +162,7 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 	rest := flagsOf(args, func(f *docker.Flag, g docker.Given) {
 		if f == nil {
 			fix := "take it out"
-			if best := nearest.Word(g.Name, docker.Names()); best != "" {
+			if best := suggest.Word(g.Name, docker.Names()); best != "" {
 				fix = "did you mean --" + best + "?"
 			}
 			complain(g.As + " is not a flag of run's; " + fix)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/clusterd/clusterd/unit/charset"
+	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // Hash is the SHA-256 of a unit file's bytes, in lower-case hex.
@@ -103,7 +103,7 @@ func parse(name string, src []byte) parser {
 		p.fail(0, fmt.Sprintf("the file has %d bytes, more than the %d a unit may have", len(src), FileMax), "keep large data in a file of its own on the machines")
 		return p
 	}
-	if charset.IsUTF16(src) {
+	if textcheck.IsUTF16(src) {
 		p.fail(0, "the file is written in UTF-16", "save it as UTF-8")
 		return p
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/unit/nearest"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // value checks one assignment by the kind that keys.txt gives its key.
@@ -139,7 +139,7 @@ func (s setting) judgeEnum(text string, version int) (what, fix string) {
 	for _, word := range wordsOf(s.words, version) {
 		words = append(words, strings.TrimRight(word, "*"))
 	}
-	if best := nearest.Word(text, slices.Values(words)); best != "" && len(text) > 2 {
+	if best := suggest.Word(text, slices.Values(words)); best != "" && len(text) > 2 {
 		if ok, _ := isOneOf(s.words, best, version); ok {
 			return "is not a value that systemd knows", "write " + best
 		}

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/nearest"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // set checks a list of words, each of which must be one that systemd knows.
@@ -43,7 +43,7 @@ func (s setting) instead(word string, version int) string {
 			return "write " + full
 		}
 	}
-	if best := nearest.Word(word, slices.Values(wordsOf(s.words, version))); best != "" {
+	if best := suggest.Word(word, slices.Values(wordsOf(s.words, version))); best != "" {
 		return "write " + best
 	}
 	switch s.kind {

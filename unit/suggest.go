@@ -4,13 +4,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/nearest"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // suggestOption names the setting of [X-Cluster] that key may have been meant
 // to be, or else all of them.
 func suggestOption(key string) string {
-	if best := nearest.Word(key, slices.Values(optionKeys)); best != "" {
+	if best := suggest.Word(key, slices.Values(optionKeys)); best != "" {
 		return best + "="
 	}
 	return strings.Join(optionKeys, "=, ") + "="
@@ -37,7 +37,7 @@ func suggestUnit(name, typ string) string {
 	const targets = " basic default getty graphical local-fs multi-user network network-online network-pre nss-lookup nss-user-lookup remote-fs rescue shutdown sockets sysinit time-sync timers "
 	stem, suffix, dotted := cutLast(name, ".")
 	if dotted {
-		if best := nearest.Word(suffix, slices.Values(types)); best != "" {
+		if best := suggest.Word(suffix, slices.Values(types)); best != "" {
 			return stem + "." + best
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -30,7 +30,7 @@ func layout(ctx context.Context) []Finding {
 	}
 	self, _ := os.Executable() // without it, PATH is still searched
 	return slices.Concat(
-		[]Finding{writable(readOnly), ids(exists("/etc/subuid"), shelf.ReadDelegated().Left())},
+		[]Finding{writable(readOnly), ids(exists("/etc/subuid"), store.ReadDelegated().Left())},
 		programs(has, findNsrun(self), slices.Contains(readOnly, "/usr")), unitPath(ctx), generators(), selinux())
 }
 
@@ -55,7 +55,7 @@ func ids(hasFile bool, left int) Finding {
 	switch {
 	case left == 0:
 		f.Grade, f.Is = Doubt, "/etc/subuid or /etc/subgid gives users all ids that containers have, so they can reach into containers"
-		f.Fix = fmt.Sprintf("leave some of the ids from %d to %d out there", shelf.IDsFirst, shelf.IDsLast-1)
+		f.Fix = fmt.Sprintf("leave some of the ids from %d to %d out there", store.IDsFirst, store.IDsLast-1)
 	case !hasFile:
 		f.Is = "no /etc/subuid, and containers need none"
 	}

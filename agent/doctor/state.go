@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/machine"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -52,7 +52,7 @@ func disks(context.Context) []Finding {
 		seen[disk.ID] = true
 		found = append(found, room(dir, disk.Used()))
 	}
-	return append(found, partialCopies(shelf.New("/var/lib/nsrun", "/run/nsrun"))...)
+	return append(found, partialCopies(store.New("/var/lib/nsrun", "/run/nsrun"))...)
 }
 
 // FreeImages is the advice for a full disk. Images of old releases have names, so it takes --all.

@@ -3,11 +3,11 @@ package doctor
 import (
 	"fmt"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // partialCopies finds what interrupted moves of volumes have left.
-func partialCopies(dir *shelf.Dir) (found []Finding) {
+func partialCopies(dir *store.Dir) (found []Finding) {
 	names, _ := dir.PartialCopies() // only root may look
 	for _, name := range names {
 		lock, err := dir.LockPartial(name)
@@ -17,7 +17,7 @@ func partialCopies(dir *shelf.Dir) (found []Finding) {
 		lock.Close()
 		found = append(found, Finding{
 			About: "volumes", Grade: Doubt, Is: fmt.Sprintf("an interrupted move has left a partial copy of %s", name),
-			Fix: fmt.Sprintf("repeat clusterctl volume move, or give it up: clusterctl volume rm %s%s", shelf.PartialPrefix, name),
+			Fix: fmt.Sprintf("repeat clusterctl volume move, or give it up: clusterctl volume rm %s%s", store.PartialPrefix, name),
 		})
 	}
 	return found

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 func TestPartialCopiesAreFoundOnceTheirMoveHasEnded(t *testing.T) {
-	dir := shelf.New(t.TempDir(), t.TempDir())
+	dir := store.New(t.TempDir(), t.TempDir())
 	if err := os.MkdirAll(dir.PartialDir("pgdata"), 0o700); err != nil {
 		t.Fatal(err)
 	}

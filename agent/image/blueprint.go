@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/unit/health"
 )
 
@@ -34,7 +34,7 @@ func (x *Session) putBlueprint(config Digest) error {
 		return fmt.Errorf("layer of directories: %w", err)
 	}
 	path, want := x.store.blueprintPath(config), print.encode()
-	if has, err := sheet.ReadFile(path); err == nil && string(has) == string(want) {
+	if has, err := kvfile.ReadFile(path); err == nil && string(has) == string(want) {
 		return nil
 	}
 	return x.store.writeFile(path, want)
@@ -42,7 +42,7 @@ func (x *Session) putBlueprint(config Digest) error {
 
 // blueprint returns what a configuration says.
 func (s *Store) blueprint(config Digest) (*Blueprint, error) {
-	data, err := sheet.ReadFile(s.blueprintPath(config))
+	data, err := kvfile.ReadFile(s.blueprintPath(config))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: what configuration %s says is missing", ErrDamaged, config)
 	}
@@ -67,7 +67,7 @@ func (s *Store) CheckBlueprint(img *Image) error {
 	if err != nil {
 		return fmt.Errorf("%w: configuration %s: %w", ErrDamaged, img.ConfigID, err)
 	}
-	has, err := sheet.ReadFile(s.blueprintPath(img.ConfigID))
+	has, err := kvfile.ReadFile(s.blueprintPath(img.ConfigID))
 	if err == nil && string(has) != string(print.encode()) {
 		print.Config.Healthcheck = health.Check{} // written by a release without health checks
 	}
@@ -78,7 +78,7 @@ func (s *Store) CheckBlueprint(img *Image) error {
 }
 
 func (b *Blueprint) encode() []byte {
-	var w sheet.Writer
+	var w kvfile.Writer
 	w.Time("created", b.Created)
 	w.Put("platform", b.Platform.OS, b.Platform.Architecture, b.Platform.Variant)
 	for _, id := range b.DiffIDs {
@@ -102,11 +102,11 @@ func (b *Blueprint) encode() []byte {
 
 func decodeBlueprint(data []byte) (*Blueprint, error) {
 	b := &Blueprint{}
-	err := sheet.Read(data, b.take)
+	err := kvfile.Read(data, b.take)
 	return b, err
 }
 
-func (b *Blueprint) take(l sheet.Line) (err error) {
+func (b *Blueprint) take(l kvfile.Line) (err error) {
 	c := &b.Config
 	switch l.Name {
 	case "created":

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/unit/health"
 )
 
@@ -41,7 +41,7 @@ func TestEveryFieldOfABlueprintIsKept(t *testing.T) {
 	}
 	broken := full.encode()
 	broken[20] ^= 4
-	if _, err := decodeBlueprint(broken); !errors.Is(err, sheet.ErrDamaged) {
+	if _, err := decodeBlueprint(broken); !errors.Is(err, kvfile.ErrDamaged) {
 		t.Errorf("%v, want it damaged", err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/unit/health"
 )
 
@@ -23,7 +23,7 @@ func imageCheck(c health.Check, shell []string) health.Check {
 	}
 }
 
-func encodeCheck(w *sheet.Writer, c health.Check) {
+func encodeCheck(w *kvfile.Writer, c health.Check) {
 	w.Put("healthtest", c.Test...)
 	if len(c.Test) == 0 {
 		return
@@ -35,7 +35,7 @@ func encodeCheck(w *sheet.Writer, c health.Check) {
 	w.Put("healthnumbers", numbers...)
 }
 
-func decodeCheckNumbers(c *health.Check, l sheet.Line) (err error) {
+func decodeCheckNumbers(c *health.Check, l kvfile.Line) (err error) {
 	if len(l.Values) < 5 {
 		return fmt.Errorf("%s: want five numbers", l.Name)
 	}

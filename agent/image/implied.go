@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // An archive may leave out the parent directories of its entries. They are created
@@ -29,7 +29,7 @@ func (f Fresh) PutImplied(dirs []string) error {
 	if len(dirs) == 0 {
 		return nil
 	}
-	var w sheet.Writer
+	var w kvfile.Writer
 	w.Put("implied", dirs...)
 	return os.WriteFile(f.implied(), w.Bytes(), 0o600)
 }
@@ -51,9 +51,9 @@ func (s *Store) stack(diffIDs []Digest) ([]stacked, error) {
 	var layers []stacked
 	for _, id := range diffIDs {
 		layer := stacked{dir: s.LayerDir(id)}
-		data, err := sheet.ReadFile(s.impliedPath(id))
+		data, err := kvfile.ReadFile(s.impliedPath(id))
 		if err == nil {
-			err = sheet.Read(data, func(l sheet.Line) error {
+			err = kvfile.Read(data, func(l kvfile.Line) error {
 				layer.implied = map[string]bool{}
 				for _, dir := range l.Values {
 					layer.implied[dir] = true

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -177,7 +177,7 @@ func (s *Store) leasePath(holder string) (string, error) {
 func readLease(path string) (l lease, err error) {
 	text, err := os.Readlink(path)
 	if errors.Is(err, unix.EINVAL) { // not a symbolic link
-		data, err := sheet.ReadFile(path)
+		data, err := kvfile.ReadFile(path)
 		if err != nil {
 			return l, err
 		}

@@ -18,7 +18,7 @@ const lockPoll = 50 * time.Millisecond
 // fileLock is an advisory lock on a file. It ends with the process that holds it.
 type fileLock struct {
 	path string
-	fd   int // not an os.File: see [sheet.ReadFile]
+	fd   int // not an os.File: see [kvfile.ReadFile]
 }
 
 // errLocked says that somebody else has the lock.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // PolicyFile is where this machine's rules for images are.
@@ -41,7 +41,7 @@ type rule struct {
 
 // LoadPolicy reads the file at path. One that isn't there allows everything.
 func LoadPolicy(path string) (*Policy, error) {
-	data, err := sheet.ReadFile(path)
+	data, err := kvfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &Policy{file: path}, nil
 	}

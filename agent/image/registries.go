@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -59,7 +59,7 @@ type Trust struct {
 
 // LoadRegistries reads the file at path. One that isn't there is empty.
 func LoadRegistries(path string) (*Registries, error) {
-	data, err := sheet.ReadFile(path)
+	data, err := kvfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &Registries{file: path}, nil
 	}

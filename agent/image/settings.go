@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/charset"
+	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // eachLine calls do for every line of a settings file that says something. An
 // error comes back with the line's place.
 func eachLine(file string, data []byte, do func(number int, line string) error) error {
-	if charset.IsUTF16(data) {
+	if textcheck.IsUTF16(data) {
 		return fmt.Errorf("%s: is written in UTF-16; save it as UTF-8", file)
 	}
 	data = bytes.TrimPrefix(data, []byte("\uFEFF")) // some editors put it in front of UTF-8

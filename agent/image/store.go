@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/unit/health"
 )
 
@@ -83,7 +83,7 @@ const pulledLine = "pulled"
 
 // encode writes what the reference stands for.
 func (r record) encode(ref Reference, pulled bool) []byte {
-	var w sheet.Writer
+	var w kvfile.Writer
 	w.Text("ref", ref.String())
 	w.Text("digest", string(r.Digest))
 	w.Text("manifest", string(r.Manifest))
@@ -103,12 +103,12 @@ func (s *Store) Pulled(ref string) Digest {
 	if r.Digest != "" {
 		return r.Digest
 	}
-	data, err := sheet.ReadFile(s.refPath(r))
+	data, err := kvfile.ReadFile(s.refPath(r))
 	if err != nil {
 		return ""
 	}
 	pulled := false
-	err = sheet.Read(data, func(l sheet.Line) error { pulled = pulled || l.Name == pulledLine; return nil })
+	err = kvfile.Read(data, func(l kvfile.Line) error { pulled = pulled || l.Name == pulledLine; return nil })
 	if _, rec, bad := decodeRef(data); err == nil && bad == nil && pulled {
 		return rec.Digest
 	}
@@ -116,7 +116,7 @@ func (s *Store) Pulled(ref string) Digest {
 }
 
 func decodeRef(data []byte) (ref string, r record, err error) {
-	err = sheet.Read(data, func(l sheet.Line) error {
+	err = kvfile.Read(data, func(l kvfile.Line) error {
 		switch l.Name {
 		case "ref":
 			ref = l.Text()
@@ -202,7 +202,7 @@ func (s *Store) refPath(ref Reference) string {
 
 func (s *Store) record(ref Reference) (rec record, written time.Time, err error) {
 	path := s.refPath(ref)
-	data, err := sheet.ReadFile(path)
+	data, err := kvfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return rec, written, ErrNoImage
 	}

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 func (r Record) encode() []byte {
-	var w sheet.Writer
+	var w kvfile.Writer
 	w.Text("id", r.ID)
 	w.Text("name", r.Name)
 	w.Int("pid", int64(r.PID))
@@ -31,7 +31,7 @@ func (r Record) encode() []byte {
 }
 
 func decodeRecord(data []byte) (r Record, err error) {
-	err = sheet.Read(data, func(l sheet.Line) (err error) {
+	err = kvfile.Read(data, func(l kvfile.Line) (err error) {
 		switch l.Name {
 		case "id":
 			r.ID = l.Text()
@@ -106,7 +106,7 @@ func decodeForward(v []string) (f Forward, err error) {
 }
 
 func (s State) encode() []byte {
-	var w sheet.Writer
+	var w kvfile.Writer
 	w.Text("subnet", s.Subnet.String())
 	w.Int("mtu", int64(s.MTU))
 	w.Flag("opened", s.Opened)
@@ -118,7 +118,7 @@ func (s State) encode() []byte {
 }
 
 func decodeState(data []byte) (s State, err error) {
-	err = sheet.Read(data, func(l sheet.Line) (err error) {
+	err = kvfile.Read(data, func(l kvfile.Line) (err error) {
 		switch l.Name {
 		case "subnet":
 			s.Subnet, err = ParsePrefix(l.Text())

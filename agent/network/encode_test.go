@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 func TestRecordsComeBack(t *testing.T) {
@@ -48,7 +48,7 @@ func TestRecordsComeBack(t *testing.T) {
 
 // TestStateOfTheFirstRelease: containers go on running while nsrun is replaced.
 func TestStateOfTheFirstRelease(t *testing.T) {
-	var w sheet.Writer
+	var w kvfile.Writer
 	w.Text("subnet", "10.86.0.0/16")
 	w.Int("mtu", 1500)
 	w.Flag("forward", true)

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // Named is a network that somebody made and gave a name. The machine's own bridge
@@ -142,7 +142,7 @@ func (n Named) write(dir, name string) error {
 }
 
 func readNamed(file string) (Named, error) {
-	data, err := sheet.ReadFile(file)
+	data, err := kvfile.ReadFile(file)
 	if err != nil {
 		return Named{}, err
 	}
@@ -150,7 +150,7 @@ func readNamed(file string) (Named, error) {
 }
 
 func (n Named) encode() []byte {
-	var w sheet.Writer
+	var w kvfile.Writer
 	w.Text("id", n.ID)
 	w.Text("name", n.Name)
 	w.Put("aliases", n.Aliases...)
@@ -169,7 +169,7 @@ func (n Named) encode() []byte {
 }
 
 func decodeNamed(data []byte) (n Named, err error) {
-	err = sheet.Read(data, func(l sheet.Line) (err error) {
+	err = kvfile.Read(data, func(l kvfile.Line) (err error) {
 		switch l.Name {
 		case "id":
 			n.ID = l.Text()

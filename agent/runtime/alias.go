@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -19,7 +19,7 @@ type mountLine struct {
 
 // readMounts returns the mounts this process sees, in the order they were made.
 func readMounts() ([]mountLine, error) {
-	data, err := sheet.ReadFile("/proc/self/mountinfo")
+	data, err := kvfile.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return nil, fmt.Errorf("read mounts: %w", err)
 	}

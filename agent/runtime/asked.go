@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
 // asked are the signals by which systemd asks a unit to stop, bit n-1 for signal
@@ -44,7 +44,7 @@ func (set asked) compile(b *builder, limit time.Duration) {
 	fd := &unix.PollFd{Fd: -1, Events: unix.POLLIN}
 	b.Keep(fd)
 	see := b.CallInto(&fd.Fd, what, unix.SYS_SIGNALFD4, -1, pin(b, &mask), 8, unix.SFD_CLOEXEC)
-	see.Flags = table.Ignore
+	see.Flags = rawcall.Ignore
 	look := b.Call(what, unix.SYS_PPOLL, pin(b, fd), 1, pin(b, &wait), 0, 0)
-	look.Flags, look.Exit, look.Missing = table.Zero|table.Quiet, 0, 0
+	look.Flags, look.Exit, look.Missing = rawcall.Zero|rawcall.Quiet, 0, 0
 }

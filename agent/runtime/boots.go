@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // boots says whether the container's program gets cgroups of its own to manage, as
@@ -54,7 +54,7 @@ func (delegate) takeBack(ids uint32) {
 	var below []string
 	filepath.WalkDir(group, func(dir string, e fs.DirEntry, err error) error {
 		var st unix.Stat_t
-		if err == nil && e.IsDir() && dir != group && unix.Lstat(dir, &st) == nil && st.Uid-ids < shelf.IDsPerContainer {
+		if err == nil && e.IsDir() && dir != group && unix.Lstat(dir, &st) == nil && st.Uid-ids < store.IDsPerContainer {
 			below = append(below, dir)
 		}
 		return nil

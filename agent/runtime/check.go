@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -20,7 +20,7 @@ func check(s *Spec, host Host) error {
 		s.WorkDir = "/"
 	}
 	switch {
-	case !shelf.ValidName(s.Name):
+	case !store.ValidName(s.Name):
 		return fmt.Errorf("name %q: letters, digits, _ . and - only, two at least, a letter or digit first", s.Name)
 	case len(s.Argv) == 0 || s.Argv[0] == "":
 		return errors.New("no command: the image names none; write one after the image")

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
 	"github.com/clusterd/clusterd/agent/runtime/startlimit"
-	"github.com/clusterd/clusterd/agent/runtime/table"
 )
 
 // childStep is a step the child carries out, as system calls.
@@ -21,7 +21,7 @@ type childStep interface {
 
 // inputs is what the child's table is compiled with besides the plan.
 type inputs struct {
-	files  map[string]string // of shelf.EtcFiles
+	files  map[string]string // of store.EtcFiles
 	env    []string          // the program's
 	notify int               // socket connected to systemd, or -1
 	filter *seccomp.Filter   // in place of the built-in one
@@ -71,13 +71,13 @@ func (s dieWithParent) compile(b *builder, in *inputs) {
 		// It may have died in between: its end of the gate is closed then.
 		fd := unix.PollFd{Fd: int32(in.gate), Events: unix.POLLRDHUP}
 		none := unix.Timespec{}
-		b.Call("look for the parent", unix.SYS_PPOLL, pin(b, &fd), 1, pin(b, &none), 0, 0).Flags = table.Zero | table.Quiet
+		b.Call("look for the parent", unix.SYS_PPOLL, pin(b, &fd), 1, pin(b, &none), 0, 0).Flags = rawcall.Zero | rawcall.Quiet
 	}
 }
 
 func (s awaitIDs) compile(b *builder, in *inputs) {
 	b.Call("close the far end of the gate", unix.SYS_CLOSE, in.far)
-	b.Call("wait until its ids are mapped", unix.SYS_READ, in.gate, b.Bytes(make([]byte, len(idsMapped))), len(idsMapped)).Flags = table.NonZero | table.Quiet
+	b.Call("wait until its ids are mapped", unix.SYS_READ, in.gate, b.Bytes(make([]byte, len(idsMapped))), len(idsMapped)).Flags = rawcall.NonZero | rawcall.Quiet
 }
 
 func (s gate) compile(b *builder, in *inputs) {
@@ -96,17 +96,17 @@ func (s gate) compile(b *builder, in *inputs) {
 	msg := &unix.Msghdr{Iov: letter, Iovlen: 1, Control: &control[0]}
 	msg.SetControllen(len(control))
 	b.Keep(control, letter, msg, in.mail)
-	wait := func() *table.Op {
+	wait := func() *rawcall.Op {
 		return b.Call("wait at the gate", unix.SYS_RECVMSG, in.gate, pin(b, msg), unix.MSG_CMSG_CLOEXEC)
 	}
 	if s.Asked != 0 {
 		o := wait()
-		o.Flags, o.Skip = table.NonZero|table.Ignore, askedOps+1
+		o.Flags, o.Skip = rawcall.NonZero|rawcall.Ignore, askedOps+1
 		// nsrun has ended. If it was asked to stop, we are asked too, at once or in a
 		// moment: systemd sends a unit's processes the signal one after the other.
 		s.Asked.compile(b, 100*time.Millisecond)
 	}
-	wait().Flags = table.NonZero | table.Quiet
+	wait().Flags = rawcall.NonZero | rawcall.Quiet
 }
 
 func (s becomeRoot) compile(b *builder, in *inputs) {
@@ -120,7 +120,7 @@ func (s becomeRoot) compile(b *builder, in *inputs) {
 func (s ownSession) compile(b *builder, in *inputs) {
 	b.Call("start a session", unix.SYS_SETSID)
 	// Without one of its own the container would share the machine's keys.
-	b.Call("start a keyring", unix.SYS_KEYCTL, unix.KEYCTL_JOIN_SESSION_KEYRING, 0).Flags = table.Ignore
+	b.Call("start a keyring", unix.SYS_KEYCTL, unix.KEYCTL_JOIN_SESSION_KEYRING, 0).Flags = rawcall.Ignore
 }
 
 func (s setHostname) compile(b *builder, in *inputs) {
@@ -194,7 +194,7 @@ func (s cloneTree) compile(b *builder, in *inputs) {
 	c := b.Cell(s.Name)
 	take := b.CallInto(c, "take "+from, unix.SYS_OPEN_TREE, unix.AT_FDCWD, from, flags)
 	if s.Optional {
-		take.Flags = table.Ignore
+		take.Flags = rawcall.Ignore
 	}
 	attr := uint64(unix.MOUNT_ATTR_NOSUID)
 	if s.Suid {
@@ -213,13 +213,13 @@ func (s cloneTree) compile(b *builder, in *inputs) {
 }
 
 // setAttr sets attributes of the mount in cell c.
-func (b *builder) setAttr(what string, c *int32, attr uint64, flags int) *table.Op {
+func (b *builder) setAttr(what string, c *int32, attr uint64, flags int) *rawcall.Op {
 	set := &unix.MountAttr{Attr_set: attr}
 	return b.Call(what, unix.SYS_MOUNT_SETATTR, c, "", unix.AT_EMPTY_PATH|flags, pin(b, set), unix.MOUNT_ATTR_SIZE_VER0)
 }
 
 // move attaches a mount to a place given by a directory's cell and a path below it.
-func (b *builder) move(what string, mount, dir *int32, to string) *table.Op {
+func (b *builder) move(what string, mount, dir *int32, to string) *rawcall.Op {
 	flags := unix.MOVE_MOUNT_F_EMPTY_PATH
 	if to == "" {
 		flags |= unix.MOVE_MOUNT_T_EMPTY_PATH
@@ -260,7 +260,7 @@ func (b *builder) directory(what, dir string, strict bool) *int32 {
 	parent, name := path.Split(dir)
 	up := b.directory(what, path.Clean(parent), strict)
 	// What counts is that it can be opened afterwards.
-	b.Call(what, unix.SYS_MKDIRAT, up, name, 0o755).Flags = table.Ignore
+	b.Call(what, unix.SYS_MKDIRAT, up, name, 0o755).Flags = rawcall.Ignore
 	return b.open(what, dir, unix.O_DIRECTORY, strict)
 }
 
@@ -276,7 +276,7 @@ func (s attach) compile(b *builder, in *inputs) {
 			b.Call(what, unix.SYS_MKDIRAT, base, s.Target, 0o755)
 		}
 		if last := b.move(what, mount, base, s.Target); s.Optional {
-			last.Flags = table.Ignore
+			last.Flags = rawcall.Ignore
 		}
 		return
 	}
@@ -293,18 +293,18 @@ func (s attach) compile(b *builder, in *inputs) {
 	default:
 		dir, name := path.Split(s.Target)
 		up := b.directory(what, path.Clean(dir), s.Strict)
-		b.Call(what, unix.SYS_MKNODAT, up, name, unix.S_IFREG|0o644, 0).Flags = table.Ignore
+		b.Call(what, unix.SYS_MKNODAT, up, name, unix.S_IFREG|0o644, 0).Flags = rawcall.Ignore
 		at = b.open(what, s.Target, flags, s.Strict)
 	}
 	if s.Optional {
-		b.Last().Flags = table.Ignore
+		b.Last().Flags = rawcall.Ignore
 	}
 	if s.File && s.Flag != "" {
 		what += ", where a file must be, too"
 	}
 	last := b.move(what, mount, at, "")
 	if s.Optional {
-		last.Flags = table.Ignore
+		last.Flags = rawcall.Ignore
 	}
 }
 
@@ -341,14 +341,14 @@ func (s devLinks) compile(b *builder, in *inputs) {
 func (s sysctl) compile(b *builder, in *inputs) {
 	// Through the descriptor of our own procfs: an image can't redirect that path. For our own
 	// settings, a kernel that lacks one (without IPv4, for example) is not a reason to stop.
-	c, flags := b.Cell("sysctl"), table.Flags(0)
+	c, flags := b.Cell("sysctl"), rawcall.Flags(0)
 	if s.Optional {
-		flags = table.Ignore
+		flags = rawcall.Ignore
 	}
 	b.CallInto(c, s.String(), unix.SYS_OPENAT, b.Cell("proc"), "sys/"+strings.ReplaceAll(s.Name, ".", "/"), unix.O_WRONLY|unix.O_CLOEXEC)
 	b.Last().Flags = flags
 	b.Call(s.String(), unix.SYS_WRITE, c, s.Value, len(s.Value)).Flags = flags
-	b.Call(s.String(), unix.SYS_CLOSE, c).Flags = table.Ignore
+	b.Call(s.String(), unix.SYS_CLOSE, c).Flags = rawcall.Ignore
 }
 
 // kernelPath splits a path below /proc or /sys into that file system's cell and
@@ -416,9 +416,9 @@ func (s dropBounding) compile(b *builder, in *inputs) {
 }
 
 // dropFlags tolerates a capability that came after Linux 5.4, no other.
-func dropFlags(n int) table.Flags {
+func dropFlags(n int) rawcall.Flags {
 	if n >= unix.CAP_PERFMON {
-		return table.Ignore
+		return rawcall.Ignore
 	}
 	return 0
 }
@@ -440,7 +440,7 @@ func (s keepCaps) compile(b *builder, in *inputs) {
 	b.Call("clear ambient capabilities", unix.SYS_PRCTL, unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0)
 	// Root keeps these; another user has none left and is refused, which is as it should be.
 	o := b.Call("set capabilities", unix.SYS_CAPSET, pin(b, header), pin(b, data))
-	o.Flags, o.Skip = table.Ignore, 1
+	o.Flags, o.Skip = rawcall.Ignore, 1
 	b.Call("clear capabilities", unix.SYS_CAPSET, pin(b, header), pin(b, none))
 }
 
@@ -463,7 +463,7 @@ func (s closeFiles) compile(b *builder, in *inputs) {
 	}
 	for _, fd := range in.given {
 		if fd >= s.From {
-			b.Call("close descriptors", unix.SYS_FCNTL, fd, unix.F_SETFD, unix.FD_CLOEXEC).Flags = table.Ignore // closed already
+			b.Call("close descriptors", unix.SYS_FCNTL, fd, unix.F_SETFD, unix.FD_CLOEXEC).Flags = rawcall.Ignore // closed already
 		}
 	}
 }

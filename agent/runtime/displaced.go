@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
 // Displaced reports whether this process is the first of a container and runs a
@@ -22,7 +22,7 @@ import (
 // A process that was run from a sealed copy (see [Seal]) to join a container is
 // not a danger, but it should not run there either.
 func Displaced() bool {
-	if file, sealed := table.Sealed(); sealed {
+	if file, sealed := rawcall.Sealed(); sealed {
 		return unix.Access(file, unix.F_OK) != nil
 	}
 	if os.Getpid() != 1 {

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
-	"github.com/clusterd/clusterd/agent/runtime/table"
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // deaf reports whether a signal does nothing to the first process of a
@@ -27,7 +27,7 @@ func deaf(pid int, sig unix.Signal) bool {
 // waitsForSignals reports whether a process is in sigwait or a similar call, as
 // an init is. For that time the kernel shows what it waits for as not blocked.
 func waitsForSignals(pid int) bool {
-	data, err := sheet.ReadFile("/proc/" + strconv.Itoa(pid) + "/syscall")
+	data, err := kvfile.ReadFile("/proc/" + strconv.Itoa(pid) + "/syscall")
 	number, _, _ := strings.Cut(string(data), " ")
 	return err == nil && number == strconv.Itoa(unix.SYS_RT_SIGTIMEDWAIT)
 }
@@ -49,7 +49,7 @@ func drops(pid int, sig unix.Signal) bool {
 // settled waits until the process is the container's program and no longer
 // nsrun setting it up, with signals blocked; at most 5 s.
 func settled(pid int) {
-	own, err := os.Stat(table.OwnFile())
+	own, err := os.Stat(rawcall.OwnFile())
 	if err != nil {
 		return
 	}
@@ -150,7 +150,7 @@ func (d *Dir) dies(name string) bool {
 // exiting reports whether a process is on its way out, or was killed.
 func exiting(pid int) bool {
 	const pfExiting = 0x4
-	if f, err := shelf.StatFields(pid); err == nil {
+	if f, err := store.StatFields(pid); err == nil {
 		if flags, err := strconv.ParseUint(f[6], 10, 64); err == nil && flags&pfExiting != 0 {
 			return true
 		}
@@ -289,11 +289,11 @@ func powerOffFrom(proc string, pidfd int) error {
 		b.Call("enter user namespace", unix.SYS_SETNS, pidfd, unix.CLONE_NEWUSER)
 	}
 	b.Call("power off", unix.SYS_REBOOT, uint64(unix.LINUX_REBOOT_MAGIC1), unix.LINUX_REBOOT_MAGIC2, unix.LINUX_REBOOT_CMD_POWER_OFF, 0)
-	pid, err := b.Start(table.Clone{ExitSignal: uint64(unix.SIGCHLD)})
+	pid, err := b.Start(rawcall.Clone{ExitSignal: uint64(unix.SIGCHLD)})
 	if err != nil {
 		return fmt.Errorf("clone: %w", err)
 	}
-	if status := table.Wait(pid); status.Exited() && status.ExitStatus() == ExitFailed {
+	if status := rawcall.Wait(pid); status.Exited() && status.ExitStatus() == ExitFailed {
 		return errors.New("power off: refused")
 	}
 	return nil

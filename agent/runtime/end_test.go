@@ -11,15 +11,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // TestDeaf: a program that waits for a signal, by a handler or by sigwait, is not deaf,
 // and neither is one that ignores it on purpose.
 func TestDeaf(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "init")
-	if err := os.WriteFile(file, table.InitFile(), 0o700); err != nil {
+	if err := os.WriteFile(file, rawcall.InitFile(), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for _, row := range []struct {
@@ -63,7 +63,7 @@ func claimed(t *testing.T) (d *Dir, live string) {
 	t.Helper()
 	dir := t.TempDir()
 	d = NewDir(filepath.Join(dir, "data"), filepath.Join(dir, "run"))
-	if _, _, err := d.Claim(Record{Name: "web", ID: shelf.NewID(), Created: time.Now()}, true, true); err != nil {
+	if _, _, err := d.Claim(Record{Name: "web", ID: store.NewID(), Created: time.Now()}, true, true); err != nil {
 		t.Fatal(err)
 	}
 	return d, filepath.Join(dir, "run/live/web")
@@ -82,7 +82,7 @@ func sleeper(t *testing.T) *exec.Cmd {
 func TestKillKillsNoStranger(t *testing.T) {
 	d, live := claimed(t)
 	cmd := sleeper(t)
-	another := shelf.Live{PID: cmd.Process.Pid, Start: 1}
+	another := store.Live{PID: cmd.Process.Pid, Start: 1}
 	if err := os.WriteFile(live, []byte(another.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}

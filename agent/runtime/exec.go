@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
 // ExecSpec says what to run in a container that runs, and how. [MakeExec] checks it.
@@ -149,7 +149,7 @@ func (p *ExecPlan) lockDown() []Step {
 
 // compile turns the steps after the clone into a carrier.
 func (p *ExecPlan) compile(in *inputs, mask uint64) *builder {
-	b := builderOf(table.Carrier("nsrun: exec "+p.Joined.Name+": ", mask))
+	b := builderOf(rawcall.Carrier("nsrun: exec "+p.Joined.Name+": ", mask))
 	for _, list := range [][]Step{p.Join, p.Child} {
 		for _, step := range list {
 			step.(childStep).compile(b, in)

@@ -12,11 +12,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
-	"github.com/clusterd/clusterd/agent/runtime/table"
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // Target is a running container, held on to: its process's id can't come to
@@ -25,7 +25,7 @@ type Target struct {
 	Joined
 	Warnings []string // what a process that joins it will lack
 
-	live  *shelf.Live
+	live  *store.Live
 	pidfd int
 	root  int // its root directory, as its first process has it
 
@@ -40,7 +40,7 @@ func (t *Target) Close() {
 }
 
 // Hold looks at a container that runs, to run something in it. Errors are
-// [shelf.ErrUnknown] and [ErrStopped] among others. The caller closes the target.
+// [store.ErrUnknown] and [ErrStopped] among others. The caller closes the target.
 func (d *Dir) Hold(name string) (*Target, error) {
 	c, err := d.Get(name)
 	if err != nil {
@@ -76,7 +76,7 @@ func (t *Target) look() error {
 	pid := strconv.Itoa(t.live.PID)
 	proc := "/proc/" + pid
 	settled(t.live.PID)
-	if same(proc+"/exe", table.OwnFile()) || t.Root && same(proc+"/root", "/") {
+	if same(proc+"/exe", rawcall.OwnFile()) || t.Root && same(proc+"/root", "/") {
 		return errors.New("is still being set up; try again in a moment")
 	}
 	t.Namespaces = []string{"mnt", "pid"}
@@ -91,7 +91,7 @@ func (t *Target) look() error {
 			t.Limits = append(t.Limits, l)
 		}
 	}
-	score, err := sheet.ReadFile(proc + "/oom_score_adj")
+	score, err := kvfile.ReadFile(proc + "/oom_score_adj")
 	if err != nil {
 		return err
 	}
@@ -109,11 +109,11 @@ func (t *Target) look() error {
 }
 
 func (t *Target) lookAtCgroups(proc string) error {
-	own, err := sheet.ReadFile("/proc/self/cgroup")
+	own, err := kvfile.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return fmt.Errorf("look at cgroups: %w", err)
 	}
-	its, err := sheet.ReadFile(proc + "/cgroup")
+	its, err := kvfile.ReadFile(proc + "/cgroup")
 	if err != nil {
 		return fmt.Errorf("look at cgroups: %w", err)
 	}
@@ -256,7 +256,7 @@ func (t *Target) cloneCarrier(p *ExecPlan, cgroup string, joined *process, m *ma
 			break
 		}
 	}
-	joined.code = exitOf(table.Wait(joiner))
+	joined.code = exitOf(rawcall.Wait(joiner))
 	if n != 4 || joined.code != 0 { // it has said why
 		return nil
 	}
@@ -300,7 +300,7 @@ func (t *Target) spawn(p *ExecPlan, carrier *builder, gate int, cgroup string, j
 		return 0, err
 	}
 	defer done()
-	clone := table.Clone{Flags: unix.CLONE_VM | unix.CLONE_VFORK, ExitSignal: uint64(unix.SIGCHLD)}
+	clone := rawcall.Clone{Flags: unix.CLONE_VM | unix.CLONE_VFORK, ExitSignal: uint64(unix.SIGCHLD)}
 	if cgroup != "" {
 		fd, err := unix.Open(cgroup, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 		if err != nil {

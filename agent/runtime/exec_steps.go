@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
 // The parent's steps of an exec. Target.start carries them out.
@@ -84,12 +84,12 @@ func (s takeLimits) compile(b *builder, in *inputs) {
 	if s.OOMScore != "" {
 		c := b.Cell("score")
 		b.CallInto(c, s.String(), unix.SYS_OPENAT, unix.AT_FDCWD, "/proc/self/oom_score_adj", unix.O_WRONLY|unix.O_CLOEXEC, 0)
-		b.Last().Flags = table.Ignore
-		b.Call(s.String(), unix.SYS_WRITE, c, s.OOMScore, len(s.OOMScore)).Flags = table.Ignore
+		b.Last().Flags = rawcall.Ignore
+		b.Call(s.String(), unix.SYS_WRITE, c, s.OOMScore, len(s.OOMScore)).Flags = rawcall.Ignore
 	}
 	for _, l := range s.Limits {
 		// Lowering one is always allowed, so what fails leaves us with a lower one.
-		b.Call(s.String(), unix.SYS_PRLIMIT64, 0, l.Resource, pin(b, &unix.Rlimit{Cur: l.Cur, Max: l.Max}), 0).Flags = table.Ignore
+		b.Call(s.String(), unix.SYS_PRLIMIT64, 0, l.Resource, pin(b, &unix.Rlimit{Cur: l.Cur, Max: l.Max}), 0).Flags = rawcall.Ignore
 	}
 }
 
@@ -106,12 +106,12 @@ func (openProc) compile(b *builder, in *inputs) {
 }
 
 func (ownKeys) compile(b *builder, in *inputs) {
-	b.Call("start a keyring", unix.SYS_KEYCTL, unix.KEYCTL_JOIN_SESSION_KEYRING, 0).Flags = table.Ignore
+	b.Call("start a keyring", unix.SYS_KEYCTL, unix.KEYCTL_JOIN_SESSION_KEYRING, 0).Flags = rawcall.Ignore
 }
 
 func (s keepGate) compile(b *builder, in *inputs) {
 	// EINVAL means that the gate has that number already.
-	b.Call(s.String(), unix.SYS_DUP3, in.far, in.gate, unix.O_CLOEXEC).Flags = table.Unknown
+	b.Call(s.String(), unix.SYS_DUP3, in.far, in.gate, unix.O_CLOEXEC).Flags = rawcall.Unknown
 	b.Call(s.String(), unix.SYS_FCNTL, in.gate, unix.F_SETFD, unix.FD_CLOEXEC)
 	b.Call(s.String(), unix.SYS_CLOSE_RANGE, in.gate+1, uint64(^uint32(0)), 0)
 }
@@ -127,7 +127,7 @@ func (s enterDir) compile(b *builder, in *inputs) {
 	at := b.open(s.String(), path.Join("/", s.Path)+"/.", unix.O_DIRECTORY, false)
 	last := b.Last()
 	last.Exit, last.Missing = ExitNotExecutable, ExitNotFound
-	b.Again(enterAttempts) // see shelf.OpenIn
+	b.Again(enterAttempts) // see store.OpenIn
 	b.Call(s.String(), unix.SYS_FCHDIR, at)
 	b.Call(s.String(), unix.SYS_CLOSE, at)
 	b.Call(s.String(), unix.SYS_CLOSE, b.Cell("/"))
@@ -136,7 +136,7 @@ func (s enterDir) compile(b *builder, in *inputs) {
 func (s forkInto) compile(b *builder, in *inputs) {
 	pid := b.Cell("pid")
 	fork := b.Fork(pid, "clone a process in the container", unix.CLONE_PARENT)
-	fork.Flags, fork.Skip = table.Fork, 2
+	fork.Flags, fork.Skip = rawcall.Fork, 2
 	b.Call("tell its id", unix.SYS_WRITE, in.gate, pin(b, pid), 4)
 	b.Call("exit", unix.SYS_EXIT_GROUP, 0)
 }

@@ -7,13 +7,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // TestMakeExec compares plans with what they should say, except for filter and limits.
 func TestMakeExec(t *testing.T) {
 	web := Joined{Record: Record{
-		Name: "web", Details: shelf.Details{Env: []string{"PATH=/bin", "A=1", "LISTEN_FDS=1", "WATCHDOG_USEC=5", "NOTIFY_SOCKET=/dev/notify"},
+		Name: "web", Details: store.Details{Env: []string{"PATH=/bin", "A=1", "LISTEN_FDS=1", "WATCHDOG_USEC=5", "NOTIFY_SOCKET=/dev/notify"},
 			WorkDir: "/srv", User: "app", Groups: []string{"www"}, Caps: 1<<unix.CAP_CHOWN | 1<<unix.CAP_KILL},
 	}, Root: true, Namespaces: []string{"mnt", "pid", "user"}}
 	for _, row := range []struct {

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // Feature is something that containers may need of the machine.
@@ -95,11 +95,11 @@ func clones(flags uint64, steps ...func(b *builder)) error {
 	}
 	b.Silence() // a failure here is a result, and needs no message
 	b.Call("end", unix.SYS_EXIT_GROUP, 0)
-	pid, err := b.Start(table.Clone{Flags: flags, ExitSignal: uint64(unix.SIGCHLD)})
+	pid, err := b.Start(rawcall.Clone{Flags: flags, ExitSignal: uint64(unix.SIGCHLD)})
 	if err != nil {
 		return err
 	}
-	if status := table.Wait(pid); !status.Exited() || status.ExitStatus() != 0 {
+	if status := rawcall.Wait(pid); !status.Exited() || status.ExitStatus() != 0 {
 		return errors.New("refused")
 	}
 	return nil
@@ -114,7 +114,7 @@ func (d *Dir) storeFeatures(h Host) []Feature {
 		for _, sub := range []string{"", "upper", "work", "low", "base"} {
 			err = errors.Join(err, os.Mkdir(filepath.Join(dir, sub), 0o755))
 		}
-		defer shelf.RemoveTree(dir)
+		defer store.RemoveTree(dir)
 	}
 	if err != nil {
 		return []Feature{{"store " + d.Path(), false, err.Error()}}
@@ -142,7 +142,7 @@ func (d *Dir) storeFeatures(h Host) []Feature {
 	unix.Close(fd)
 	runtime.LockOSThread() // create changes this thread's ids for a moment
 	defer runtime.UnlockOSThread()
-	fd, spent, err := overlay(makeOverlay{Layers: []string{dir + "/low"}, Mapped: true, ByPath: h.LayersByPath}, dir, dir+"/base", dir, userns, shelf.IDsFirst)
+	fd, spent, err := overlay(makeOverlay{Layers: []string{dir + "/low"}, Mapped: true, ByPath: h.LayersByPath}, dir, dir+"/base", dir, userns, store.IDsFirst)
 	for _, s := range append(spent, fd) {
 		unix.Close(s)
 	}

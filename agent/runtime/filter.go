@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // lockDown are the steps, the last before a program is looked for, by which a
@@ -25,7 +25,7 @@ import (
 func lockDown(s Security, caps capSet, user becomeUser) []Step {
 	drop := []Step{dropBounding{caps}, user, keepCaps{caps}}
 	filter := []Step{filterCalls{Caps: caps, Profile: s.Seccomp, First: s.NewPrivileges}}
-	if s.Seccomp == shelf.SeccompUnconfined {
+	if s.Seccomp == store.SeccompUnconfined {
 		filter = nil
 	}
 	if s.NewPrivileges {
@@ -148,7 +148,7 @@ func readProfile(file string) ([]byte, error) {
 	case !info.Mode().IsRegular() || info.Size() > profileMax:
 		return nil, fmt.Errorf("must be a file of at most %d bytes", profileMax)
 	}
-	return sheet.ReadFile(file)
+	return kvfile.ReadFile(file)
 }
 
 func (d *Dir) filterFile(name string) string { return d.Path("seccomp", name) }
@@ -156,10 +156,10 @@ func (d *Dir) filterFile(name string) string { return d.Path("seccomp", name) }
 // savedFilter returns the filter that a record names; nil is the built-in one,
 // or none if the record says so. Other processes of a container get their filter this way.
 func (d *Dir) savedFilter(name string) (*seccomp.Filter, error) {
-	if name == "" || name == shelf.SeccompUnconfined {
+	if name == "" || name == store.SeccompUnconfined {
 		return nil, nil
 	}
-	data, err := sheet.ReadFile(d.filterFile(name))
+	data, err := kvfile.ReadFile(d.filterFile(name))
 	if err != nil {
 		return nil, err
 	}

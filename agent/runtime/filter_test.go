@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 const denyMkdir = `{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["mkdirat"],"action":"SCMP_ACT_ERRNO","errnoRet":%d}]}`
@@ -131,7 +131,7 @@ func TestSecurity(t *testing.T) {
 		},
 		{
 			name: "no filter",
-			spec: func(s *Spec) { s.NoNewPrivileges, s.Seccomp = true, shelf.SeccompUnconfined },
+			spec: func(s *Spec) { s.NoNewPrivileges, s.Seccomp = true, store.SeccompUnconfined },
 			has:  []string{"no new privileges", "execve"}, hasNot: "system call filter",
 		},
 		{

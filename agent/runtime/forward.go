@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/table"
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
 // forwarded are the signals a container in a shell gets through us. What is
@@ -29,14 +29,14 @@ func PassOver() error {
 	if _, err := unix.IoctlGetTermios(0, unix.TCGETS); err != nil {
 		signals = append(signals, unix.SIGHUP)
 	}
-	return table.Catch(signals...)
+	return rawcall.Catch(signals...)
 }
 
 // catchSignals has the signals written to a pipe and returns its reading end.
 func catchSignals() (fd int, err error) {
-	fd, err = table.SignalPipe()
+	fd, err = rawcall.SignalPipe()
 	if err == nil {
-		err = table.Catch(forwarded...)
+		err = rawcall.Catch(forwarded...)
 	}
 	return fd, err
 }
@@ -104,7 +104,7 @@ func attend(pid, pidfd, signals int, term *terminal, out *channels, forward func
 			break
 		}
 	}
-	status := table.Wait(pid)
+	status := rawcall.Wait(pid)
 	term.drain()
 	out.drain()
 	if err := out.lost(); err != nil {
@@ -139,7 +139,7 @@ func EndLike(code int) {
 	if !mainOfUnit() {
 		return
 	}
-	if table.Standard(sig) == nil {
+	if rawcall.Standard(sig) == nil {
 		unix.Kill(os.Getpid(), sig)
 	}
 }
@@ -150,7 +150,7 @@ const settledIn = time.Second
 // dropCode gives back the memory that holds our own code, of which waiting for a
 // container needs only a few pages: the kernel loads those again on demand.
 func dropCode() {
-	maps, err := sheet.ReadFile("/proc/self/maps")
+	maps, err := kvfile.ReadFile("/proc/self/maps")
 	self, linkErr := os.Readlink("/proc/self/exe")
 	if err != nil || linkErr != nil {
 		return // this is optional

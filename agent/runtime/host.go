@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // maskedPaths are hidden: they tell about the machine, or control it. The last
@@ -80,7 +80,7 @@ func mainOfUnit() bool { return os.Getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(os
 // wholeIDs reports whether root here can map the ids that containers get: in a
 // user namespace of one id it can't, and has no more rights than any user.
 func wholeIDs() bool {
-	data, err := sheet.ReadFile("/proc/self/uid_map")
+	data, err := kvfile.ReadFile("/proc/self/uid_map")
 	if err != nil {
 		return false
 	}
@@ -91,7 +91,7 @@ func wholeIDs() bool {
 		}
 		start, _ := strconv.ParseUint(f[0], 10, 64)
 		count, _ := strconv.ParseUint(f[2], 10, 64)
-		if start <= shelf.IDsFirst && start+count >= shelf.IDsLast {
+		if start <= store.IDsFirst && start+count >= store.IDsLast {
 			return true
 		}
 	}
@@ -109,7 +109,7 @@ func boundingSet() (set capSet) {
 
 // statusLine returns one value of /proc/PID/status.
 func statusLine(pid, key string) (string, error) {
-	data, err := sheet.ReadFile("/proc/" + pid + "/status")
+	data, err := kvfile.ReadFile("/proc/" + pid + "/status")
 	if err != nil {
 		return "", err
 	}

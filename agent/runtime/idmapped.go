@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // A container has a range of ids of its own, and what it is given of the machine has its
@@ -161,15 +161,15 @@ func mappedUsers() (fd int, err error) {
 	b.Call("wait", unix.SYS_READ, gate[0], b.Bytes(make([]byte, 1)), 1)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	pid, err := b.Start(table.Clone{Flags: unix.CLONE_NEWUSER | unix.CLONE_VM, ExitSignal: uint64(unix.SIGCHLD)})
+	pid, err := b.Start(rawcall.Clone{Flags: unix.CLONE_NEWUSER | unix.CLONE_VM, ExitSignal: uint64(unix.SIGCHLD)})
 	if err != nil {
 		unix.Close(gate[1])
 		return -1, cloneError(err, []string{"user"})
 	}
-	l := &launch{pid: pid, ids: shelf.IDsFirst}
+	l := &launch{pid: pid, ids: store.IDsFirst}
 	err = l.mapIDs(mapIDs{Range: true})
 	unix.Close(gate[1])
-	table.Wait(pid)
+	rawcall.Wait(pid)
 	runtime.KeepAlive(b) // the process works in our memory
 	return l.userns, err
 }

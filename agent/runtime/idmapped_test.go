@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 func TestMountsAt(t *testing.T) {
@@ -79,13 +79,13 @@ func TestMachinesIDs(t *testing.T) {
 		{"it may do other things", func(s *Spec) { s.CapAdd = []string{"NET_ADMIN", "SYS_PTRACE"} }, fixed + " can't map ids"},
 		{"settings of the kernel's are open", func(s *Spec) { s.Unmasked = []string{"/proc/sys"} }, ""},
 		{"it manages cgroups", func(s *Spec) { s.Boots = true }, ""},
-		{"it may make any system call", func(s *Spec) { s.Security.Seccomp = shelf.SeccompUnconfined }, ""},
+		{"it may make any system call", func(s *Spec) { s.Security.Seccomp = store.SeccompUnconfined }, ""},
 		{"it has the machine's memory", func(s *Spec) { s.IPC = IPCHost }, ""},
 		{"it speaks to systemd", func(s *Spec) { s.Notify = "/run/systemd/notify" }, ""},
 		{"it has the machine's devices", func(s *Spec) { s.Volumes = []Volume{{Source: "/dev/bus", Target: "/dev/bus"}} }, ""},
-		{"the memory it shares is for ids of a range", func(s *Spec) { s.IPC, s.with = "container:a", &shared{name: "a", live: shelf.Live{IDs: 1 << 20}} }, ""},
+		{"the memory it shares is for ids of a range", func(s *Spec) { s.IPC, s.with = "container:a", &shared{name: "a", live: store.Live{IDs: 1 << 20}} }, ""},
 		{"the memory it shares is for all", func(s *Spec) {
-			s.IPC, s.with = "container:a", &shared{name: "a", live: shelf.Live{IDs: 1 << 20}, anyIDs: true}
+			s.IPC, s.with = "container:a", &shared{name: "a", live: store.Live{IDs: 1 << 20}, anyIDs: true}
 		}, fixed + " can't map ids"},
 		{"the other has them", func(s *Spec) { s.fixed, s.IPC, s.with = "", "container:a", &shared{name: "a", anyIDs: true} }, "container a has them, too"},
 		{"a pod's own process", func(s *Spec) { s.fixed, s.Hold = "", true }, "its containers' ids may be any"},

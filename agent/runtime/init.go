@@ -3,7 +3,7 @@ package runtime
 import (
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
 // makeInit makes the first process's program, a file in memory that nobody can change
@@ -22,12 +22,12 @@ func (s makeInit) compile(b *builder, in *inputs) {
 		sealable = unix.MFD_CLOEXEC | unix.MFD_ALLOW_SEALING
 		seals    = unix.F_SEAL_SEAL | unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_SEAL_WRITE
 	)
-	file, c := table.InitFile(), b.Cell("init")
+	file, c := rawcall.InitFile(), b.Cell("init")
 	if s.Hold {
-		file = table.HoldFile()
+		file = rawcall.HoldFile()
 	}
 	ask := b.CallInto(c, "make init", unix.SYS_MEMFD_CREATE, "init", sealable|unix.MFD_EXEC)
-	ask.Flags, ask.Skip = table.Ignore, 1 // before Linux 6.3 there is no such flag, and no need for it
+	ask.Flags, ask.Skip = rawcall.Ignore, 1 // before Linux 6.3 there is no such flag, and no need for it
 	b.CallInto(c, "make init", unix.SYS_MEMFD_CREATE, "init", sealable)
 	b.Call("write init", unix.SYS_WRITE, c, b.Bytes(file), len(file))
 	b.Call("seal init", unix.SYS_FCNTL, c, unix.F_ADD_SEALS, seals)
@@ -41,7 +41,7 @@ func (p *Plan) initName() string {
 	case !p.Spec.Init:
 		return ""
 	case p.HandOver:
-		return table.UnitInit
+		return rawcall.UnitInit
 	}
-	return table.Init
+	return rawcall.Init
 }

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
-	"github.com/clusterd/clusterd/agent/runtime/table"
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // What is different without root: there is one id, the caller's own, and only
@@ -33,7 +33,7 @@ func usersRefused(sys string) string {
 		{"user/max_user_namespaces", "0", "set it to 10000, say"},
 		{"kernel/apparmor_restrict_unprivileged_userns", "1", "set it to 0, or give nsrun an AppArmor profile that has userns"},
 	} {
-		if data, err := sheet.ReadFile(path.Join(sys, setting.file)); err == nil && strings.TrimSpace(string(data)) == setting.value {
+		if data, err := kvfile.ReadFile(path.Join(sys, setting.file)); err == nil && strings.TrimSpace(string(data)) == setting.value {
 			return fmt.Sprintf("%s=%s keeps ordinary users from user namespaces: %s, in /etc/sysctl.d, or run it as root",
 				strings.ReplaceAll(setting.file, "/", "."), setting.value, setting.fix)
 		}
@@ -138,7 +138,7 @@ func readLayers(layers []string, file string) ([]byte, error) {
 // readLayer reads a file in one layer; lower says that what is below it counts.
 func readLayer(root int, file string) (data []byte, lower bool, err error) {
 	for at := path.Dir(file); at != "/"; at = path.Dir(at) {
-		fd, err := shelf.OpenIn(root, at, unix.O_RDONLY|unix.O_DIRECTORY)
+		fd, err := store.OpenIn(root, at, unix.O_RDONLY|unix.O_DIRECTORY)
 		switch {
 		case errors.Is(err, unix.ENOENT):
 			continue // a whiteout would not be a directory
@@ -155,7 +155,7 @@ func readLayer(root int, file string) (data []byte, lower bool, err error) {
 			return data, false, err
 		}
 	}
-	fd, err := shelf.OpenIn(root, file, unix.O_PATH)
+	fd, err := store.OpenIn(root, file, unix.O_PATH)
 	if errors.Is(err, unix.ENOENT) {
 		return nil, true, nil
 	}
@@ -190,14 +190,14 @@ func powerOffInside(proc string, pidfd int) error {
 	b.Call("enter user namespace", unix.SYS_SETNS, owner, unix.CLONE_NEWUSER)
 	b.Call("enter pid namespace", unix.SYS_SETNS, pidfd, unix.CLONE_NEWPID)
 	fork := b.Fork(nil, "clone", unix.CLONE_VM|unix.CLONE_VFORK|uint64(unix.SIGCHLD))
-	fork.Flags, fork.Skip = table.Ignore|table.NonZero, 1 // zero: the child, which goes on with the next call
+	fork.Flags, fork.Skip = rawcall.Ignore|rawcall.NonZero, 1 // zero: the child, which goes on with the next call
 	b.Call("power off", unix.SYS_REBOOT, uint64(unix.LINUX_REBOOT_MAGIC1), unix.LINUX_REBOOT_MAGIC2, unix.LINUX_REBOOT_CMD_POWER_OFF, 0)
 	b.Call("exit", unix.SYS_EXIT_GROUP, 0)
-	pid, err := b.Start(table.Clone{ExitSignal: uint64(unix.SIGCHLD)})
+	pid, err := b.Start(rawcall.Clone{ExitSignal: uint64(unix.SIGCHLD)})
 	if err != nil {
 		return fmt.Errorf("clone: %w", err)
 	}
-	if status := table.Wait(pid); !status.Exited() || status.ExitStatus() != 0 {
+	if status := rawcall.Wait(pid); !status.Exited() || status.ExitStatus() != 0 {
 		return errors.New("power off: refused")
 	}
 	return nil

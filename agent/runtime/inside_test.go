@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 func TestUsersRefused(t *testing.T) {
@@ -36,7 +36,7 @@ func TestUsersRefused(t *testing.T) {
 // TestRefusedUserSaysWhy: where AppArmor lets an ordinary user make a user
 // namespace and then do nothing in it, the step that fails names the setting.
 func TestRefusedUserSaysWhy(t *testing.T) {
-	spec := Spec{Name: "web", RootFS: "/srv", Argv: []string{"true"}, ID: strings.Repeat("0", shelf.IDLength)}
+	spec := Spec{Name: "web", RootFS: "/srv", Argv: []string{"true"}, ID: strings.Repeat("0", store.IDLength)}
 	p, err := Make(spec, Host{UID: 1000, GID: 1000, UsersRefused: "kernel.x=1"})
 	if err != nil {
 		t.Fatal(err)

@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
-	"github.com/clusterd/clusterd/agent/runtime/table"
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // launch is a container being started. Fields are set as the steps are carried out.
@@ -103,7 +103,7 @@ func (d *Dir) ended(s Spec, code int) error {
 // end kills the container and returns its exit code.
 func (l *launch) end() int {
 	unix.PidfdSendSignal(l.pidfd, unix.SIGKILL, nil, 0)
-	table.Wait(l.pid)
+	rawcall.Wait(l.pid)
 	return ExitFailed
 }
 
@@ -111,7 +111,7 @@ func (l *launch) end() int {
 // closing a mount that nobody sees takes the kernel longer than making it.
 func (l *launch) tidy() {
 	if s := l.plan.Spec; s.Health.Exists() {
-		if err := l.dir.SetHealth(s.Name, &shelf.Health{ID: s.ID, Unit: s.Unit, State: s.Health.First()}); err != nil {
+		if err := l.dir.SetHealth(s.Name, &store.Health{ID: s.ID, Unit: s.Unit, State: s.Health.First()}); err != nil {
 			fmt.Fprintf(os.Stderr, "nsrun: run %s: warning: its health isn't checked: %v\n", s.Name, err)
 		}
 	}
@@ -151,7 +151,7 @@ func (l *launch) claim() error {
 	}
 	_, overlay := l.plan.overlay()
 	ids, replaced, err := l.dir.Claim(rec, overlay, l.plan.ranged())
-	if errors.Is(err, shelf.ErrConflict) && l.dir.dies(s.Name) {
+	if errors.Is(err, store.ErrConflict) && l.dir.dies(s.Name) {
 		ids, replaced, err = l.dir.Claim(rec, overlay, l.plan.ranged())
 	}
 	if err != nil {
@@ -178,7 +178,7 @@ func etcContents(s Spec) map[string]string {
 		return files
 	}
 	if s.Network == NetworkHost { // as in docker: it can reach the same names as the machine
-		if machine, err := sheet.ReadFile("/etc/hosts"); err == nil {
+		if machine, err := kvfile.ReadFile("/etc/hosts"); err == nil {
 			hosts = strings.TrimRight(string(machine), "\n") + "\n"
 		}
 	}
@@ -191,7 +191,7 @@ func etcContents(s Spec) map[string]string {
 	return map[string]string{"hosts": hosts, "hostname": s.Hostname + "\n", "resolv.conf": resolvOf(s), localtime: s.Zone}
 }
 
-// ask says whether n asks for something that a file of shelf.EtcFiles has to tell.
+// ask says whether n asks for something that a file of store.EtcFiles has to tell.
 func (n Names) ask(file string) bool {
 	return file == "hosts" && len(n.Hosts) > 0 || file == "resolv.conf" && len(n.Servers)+len(n.Search)+len(n.Options) > 0
 }
@@ -205,7 +205,7 @@ func (l *launch) undo() error {
 		l.connected() // the container goes, and its cable with it
 	}
 	if l.pid > 0 && !l.plan.HandOver {
-		table.Wait(l.pid)
+		rawcall.Wait(l.pid)
 	} else if l.pidfd >= 0 {
 		waitReadable(l.pidfd, barrierMax)
 	}
@@ -308,7 +308,7 @@ func (l *launch) do(step Step) error {
 
 func (l *launch) fill(step makeTree) error {
 	s := l.plan.Spec
-	c := shelf.Content{Name: s.Name, ID: s.ID, Root: l.fds["root"], Path: step.Fill}
+	c := store.Content{Name: s.Name, ID: s.ID, Root: l.fds["root"], Path: step.Fill}
 	if step.Mapped {
 		c.IDs = l.ids
 	}
@@ -353,7 +353,7 @@ func (l *launch) cloneChild(step cloneChild) error {
 	})
 	pidfd := new(int32)
 	l.table = b
-	clone := table.Clone{
+	clone := rawcall.Clone{
 		// Our memory and not a copy of it: that would cost a tenth of the whole start.
 		// The child is alone in its pid namespace, so nobody in there can look at it.
 		Flags:      unix.CLONE_PIDFD | unix.CLONE_VM,
@@ -397,27 +397,27 @@ const allIDs = "0 0 4294967295"
 
 // mapsAllIDs says whether a process's user namespace has such a map.
 func mapsAllIDs(pid int) bool {
-	data, err := sheet.ReadFile("/proc/" + strconv.Itoa(pid) + "/uid_map")
+	data, err := kvfile.ReadFile("/proc/" + strconv.Itoa(pid) + "/uid_map")
 	return err == nil && strings.Join(strings.Fields(string(data)), " ") == allIDs
 }
 
 func (l *launch) mapIDs(step mapIDs) error {
 	proc := "/proc/" + strconv.Itoa(l.pid)
-	uids := fmt.Sprintf("0 %d %d", l.ids, shelf.IDsPerContainer)
+	uids := fmt.Sprintf("0 %d %d", l.ids, store.IDsPerContainer)
 	if step.Same != "" {
 		uids = allIDs
 	}
 	gids := uids
 	if !step.Range {
 		uids, gids = fmt.Sprintf("0 %d 1", os.Geteuid()), fmt.Sprintf("0 %d 1", os.Getegid())
-		if err := sheet.WriteFile(proc+"/setgroups", []byte("deny"), 0); err != nil {
+		if err := kvfile.WriteFile(proc+"/setgroups", []byte("deny"), 0); err != nil {
 			return fmt.Errorf("map ids: %w", err)
 		}
 	}
-	if err := sheet.WriteFile(proc+"/uid_map", []byte(uids), 0); err != nil {
+	if err := kvfile.WriteFile(proc+"/uid_map", []byte(uids), 0); err != nil {
 		return fmt.Errorf("map ids: %w", err)
 	}
-	if err := sheet.WriteFile(proc+"/gid_map", []byte(gids), 0); err != nil {
+	if err := kvfile.WriteFile(proc+"/gid_map", []byte(gids), 0); err != nil {
 		return fmt.Errorf("map ids: %w", err)
 	}
 	fd, err := unix.Open(proc+"/ns/user", unix.O_RDONLY|unix.O_CLOEXEC, 0)

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // Ulimit is a limit on what one process may use, as setrlimit(2) defines it.
@@ -160,7 +160,7 @@ func (s setLimits) compile(b *builder, in *inputs) {
 // do writes the score of a process. Our own score changes too, as
 // long as we share our memory with it.
 func (s scoreOOM) do(pid int) error {
-	err := sheet.WriteFile("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", []byte(strconv.Itoa(s.Score)), 0)
+	err := kvfile.WriteFile("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", []byte(strconv.Itoa(s.Score)), 0)
 	switch {
 	case errors.Is(err, os.ErrPermission):
 		return fmt.Errorf("--oom-score-adj=%d: nsrun may not lower it here; have systemd do it: put OOMScoreAdjust= into the unit", s.Score)

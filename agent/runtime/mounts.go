@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -111,7 +111,7 @@ func fsName(file string) string {
 // readIn reads a file below root as the container sees it: no link in it leads
 // out. A file that isn't there is empty.
 func readIn(root int, file string) ([]byte, error) {
-	fd, err := shelf.OpenIn(root, file, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_NOCTTY)
+	fd, err := store.OpenIn(root, file, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_NOCTTY)
 	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR) {
 		return nil, nil
 	}

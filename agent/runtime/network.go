@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // Networks a container can have. Besides these there are container:NAME, the
@@ -74,7 +74,7 @@ func (d *Dir) UseNetwork(n Network) { d.network = n }
 
 // Alive says whether a process runs, known by its id and its start, in ticks
 // since boot.
-func Alive(pid int, start uint64) bool { return (&shelf.Live{PID: pid, Start: start}).Alive() }
+func Alive(pid int, start uint64) bool { return (&store.Live{PID: pid, Start: start}).Alive() }
 
 // joins says whether a network is one that is there already.
 func joins(network string) bool {
@@ -113,8 +113,8 @@ func checkNetwork(s *Spec, host Host) error {
 // shared is the container whose network another one shares.
 type shared struct {
 	name  string
-	live  shelf.Live
-	files map[string]string // its shelf.EtcFiles
+	live  store.Live
+	files map[string]string // its store.EtcFiles
 	hosts string            // the file that is its /etc/hosts, if others write into it
 
 	anyIDs bool // its memory is for containers of any ids
@@ -142,7 +142,7 @@ func (d *Dir) ShareNetwork(s *Spec) error {
 		return fmt.Errorf("--network=%s: look into %s: %w", s.Network, c.Name, err)
 	}
 	defer unix.Close(root)
-	for _, file := range shelf.EtcFiles {
+	for _, file := range store.EtcFiles {
 		text, err := readIn(root, "/etc/"+file)
 		if err != nil {
 			return fmt.Errorf("--network=%s: %w", s.Network, err)
@@ -260,7 +260,7 @@ func (l *launch) makeHosts() (err error) {
 		return err
 	}
 	file := l.dir.hostsFile(l.plan.Spec.Name)
-	err = sheet.WriteFile(file, []byte(etcContents(l.plan.Spec)["hosts"]), 0o644)
+	err = kvfile.WriteFile(file, []byte(etcContents(l.plan.Spec)["hosts"]), 0o644)
 	if err == nil {
 		err = os.Chown(file, int(l.ids), int(l.ids))
 	}
@@ -278,7 +278,7 @@ func (l *launch) connect() error {
 	if l.dir.network == nil {
 		return errors.New("--network=bridge: nobody is there to connect it")
 	}
-	start, _, err := shelf.StartTime(l.pid)
+	start, _, err := store.StartTime(l.pid)
 	if err != nil {
 		return fmt.Errorf("connect it to the bridge: its process is gone: %w", err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // A device that only its owner and group may use is of no use in a user namespace:
@@ -90,7 +90,7 @@ func (s makeNodes) do(ids uint32) (fd int, err error) {
 }
 
 // strangerID is in no container's range, and is not mapped by a container's map either.
-const strangerID = shelf.IDsPerContainer
+const strangerID = store.IDsPerContainer
 
 // restricted says whether the container may not both read and write the device.
 func (d Device) restricted() bool { return d.NoRead || d.NoWrite }
@@ -160,7 +160,7 @@ func (d Device) copyNodes(at int, name, source string, ids uint32) error {
 
 // inRange maps an id into a container's range, and an id outside the range to its root.
 func inRange(id, first uint32) uint32 {
-	if id >= shelf.IDsPerContainer {
+	if id >= store.IDsPerContainer {
 		id = 0
 	}
 	return first + id

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // Host is what a plan has to know about the machine. [LookAtHost] finds it out.
@@ -207,9 +207,9 @@ func volumeName(i int) string { return fmt.Sprintf("volume %d", i+1) }
 // etcFiles are those of this container.
 func (p *Plan) etcFiles() []string {
 	if p.Spec.Zone == "" {
-		return shelf.EtcFiles
+		return store.EtcFiles
 	}
-	return append(slices.Clone(shelf.EtcFiles), localtime)
+	return append(slices.Clone(store.EtcFiles), localtime)
 }
 
 // makeEtc writes them. On the bridge two lines of hosts are known only when the
@@ -510,7 +510,7 @@ func (p *Plan) attachUser(host Host, add func(...Step)) (inDev []Step) {
 		}
 		add(m)
 	}
-	for _, f := range shelf.EtcFiles {
+	for _, f := range store.EtcFiles {
 		if target := "/etc/" + f; !taken[target] {
 			// In a user's own directory nothing is created just for convenience.
 			comfort := plainRoot && !s.Names.ask(f) && !(f == "hosts" && len(s.Bridge.Aliases)+len(s.Bridge.Gateway)+len(s.Bridge.Joins) > 0)

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // A pod is a container without an image, whose only process holds the network, the
@@ -55,7 +55,7 @@ func (d *Dir) ShareMemory(s *Spec) error {
 func (d *Dir) HoldingRoot() (string, error) {
 	dir := d.Path("pod")
 	err := os.MkdirAll(filepath.Join(dir, "etc"), 0o755)
-	for _, file := range shelf.EtcFiles {
+	for _, file := range store.EtcFiles {
 		if err != nil {
 			break
 		}

@@ -9,15 +9,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
 // Seal must be called by a program that will run something in containers, before it
 // does anything else that matters: on some processors Seal starts the program once more.
-func Seal() error { return table.Seal() }
+func Seal() error { return rawcall.Seal() }
 
 // Executable returns the name of this program's file, whether it was sealed or not.
-func Executable() (string, error) { return table.Executable() }
+func Executable() (string, error) { return rawcall.Executable() }
 
 // ErrTimedOut says that a program was killed because its time was over.
 var ErrTimedOut = errors.New("timed out")
@@ -76,13 +76,13 @@ func (p *process) within(limit time.Duration) (code int, err error) {
 	end := os.NewFile(uintptr(p.pidfd), "process")
 	defer end.Close()
 	if ended(end, limit) {
-		return exitOf(table.Wait(p.pid)), nil
+		return exitOf(rawcall.Wait(p.pid)), nil
 	}
 	_ = unix.Kill(-p.pid, unix.SIGKILL) // it leads a session
 	if ended(end, killedMax) {
-		table.Wait(p.pid)
+		rawcall.Wait(p.pid)
 	} else { // it hangs in the kernel, for example on a disk that doesn't answer
-		go table.Wait(p.pid)
+		go rawcall.Wait(p.pid)
 	}
 	return ExitFailed, ErrTimedOut
 }

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
 // atExecveCheck asks execveat whether it would run a program, since Linux 6.14.
@@ -86,7 +86,7 @@ func (s program) run(b *builder, in *inputs, file string, argv, envp uint64) {
 	// A kernel that can't be asked answers EINVAL; the real call will tell.
 	if !s.Hold {
 		ask := b.Call("run "+file, unix.SYS_EXECVEAT, unix.AT_FDCWD, file, argv, envp, atExecveCheck)
-		ask.Flags, ask.Exit, ask.Missing = table.Unknown, ExitNotExecutable, ExitNotFound
+		ask.Flags, ask.Exit, ask.Missing = rawcall.Unknown, ExitNotExecutable, ExitNotFound
 	}
 	if s.Asked != 0 { // as late as possible; after the filter it might be refused
 		s.Asked.compile(b, 0)

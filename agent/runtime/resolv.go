@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/network"
-	"github.com/clusterd/clusterd/agent/sheet"
 )
 
 // resolvOf is the resolv.conf of a container.
@@ -14,7 +14,7 @@ func resolvOf(s Spec) string {
 	if s.Network != NetworkBridge || len(s.Bridge.Joins) == 0 || len(s.Names.Servers) > 0 {
 		return text
 	}
-	cluster, _ := sheet.ReadFile(network.NamesFile) // without it there is no cluster's name server
+	cluster, _ := kvfile.ReadFile(network.NamesFile) // without it there is no cluster's name server
 	return markSearch(text, string(cluster))
 }
 
@@ -44,7 +44,7 @@ func markSearch(resolv, cluster string) string {
 // resolvFor is the resolv.conf of containers on a network that ask for nothing else.
 func resolvFor(kind string) string {
 	read := func(file string) string {
-		text, err := sheet.ReadFile(file)
+		text, err := kvfile.ReadFile(file)
 		if err != nil {
 			return "" // a machine without one has no names to look up
 		}

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // ownProfile says whether the system call filter comes from a user's file.
-func ownProfile(s Security) bool { return s.Seccomp != "" && s.Seccomp != shelf.SeccompUnconfined }
+func ownProfile(s Security) bool { return s.Seccomp != "" && s.Seccomp != store.SeccompUnconfined }
 
 // unmaskAll leaves nothing hidden or read-only.
 const unmaskAll = "ALL"

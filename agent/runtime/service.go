@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // Service is a process of the machine, not of a container, next to which something is to run.
@@ -41,7 +41,7 @@ func LookAtService(pid int) (*Service, error) {
 	if err := s.readStatus(proc + "/status"); err != nil {
 		return nil, err
 	}
-	environ, err := sheet.ReadFile(proc + "/environ")
+	environ, err := kvfile.ReadFile(proc + "/environ")
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func LookAtService(pid int) (*Service, error) {
 }
 
 func (s *Service) readStatus(file string) error {
-	status, err := sheet.ReadFile(file)
+	status, err := kvfile.ReadFile(file)
 	if err != nil {
 		return err
 	}

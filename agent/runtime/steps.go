@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // The parent's steps. launch.do carries them out.
@@ -92,7 +92,7 @@ func (s mapIDs) String() string {
 		return "map all ids to themselves: " + s.Same
 	}
 	if s.Range {
-		return fmt.Sprintf("map ids 0 to %d to a range that is this container's alone", shelf.IDsPerContainer-1)
+		return fmt.Sprintf("map ids 0 to %d to a range that is this container's alone", store.IDsPerContainer-1)
 	}
 	return "map id 0 to the caller's own"
 }

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // Dir is where containers live, and what they are started with. Any number of
 // processes may use it at once.
 type Dir struct {
-	*shelf.Dir
+	*store.Dir
 	network  Network  // nil: there is no bridge
 	profiles Profiles // nil: there is the built-in one only
 
@@ -21,21 +21,21 @@ type Dir struct {
 
 // NewDir returns the containers kept under data, their live state under run.
 // Neither need exist yet.
-func NewDir(data, run string) *Dir { return &Dir{Dir: shelf.New(data, run)} }
+func NewDir(data, run string) *Dir { return &Dir{Dir: store.New(data, run)} }
 
 // Package shelf defines what is kept of a container. A Spec uses some of those types.
 type (
-	Container = shelf.Container
-	Record    = shelf.Record
-	Volume    = shelf.Volume
-	Tmpfs     = shelf.Tmpfs
-	Security  = shelf.Security
+	Container = store.Container
+	Record    = store.Record
+	Volume    = store.Volume
+	Tmpfs     = store.Tmpfs
+	Security  = store.Security
 )
 
 // details returns what is kept of p.
-func (p *Plan) details() shelf.Details {
+func (p *Plan) details() store.Details {
 	s := p.Spec
-	return shelf.Details{
+	return store.Details{
 		Env: s.Env, SecretFiles: s.SecretFiles, User: s.User, WorkDir: s.WorkDir, Hostname: s.Hostname, CapAdd: s.CapAdd, CapDrop: s.CapDrop,
 		Tmpfs: s.Tmpfs, ReadOnly: s.ReadOnly, HostIDs: s.HostIDs, Init: s.Init,
 		Groups: s.Groups, Caps: uint64(p.Caps),

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
 // terminal is a pseudo terminal of a container, together with our own. A nil one
@@ -240,7 +240,7 @@ func (s ownTerminal) compile(b *builder, in *inputs) {
 		b.Call("give the terminal to its user", unix.SYS_FCHOWN, slave, &in.mail.uid, -1)
 	}
 	// It is the first there. Something may be mounted on /dev/console by a flag.
-	b.Call("link /dev/console", unix.SYS_SYMLINKAT, "pts/0", b.Cell("dev"), "console").Flags = table.Ignore
+	b.Call("link /dev/console", unix.SYS_SYMLINKAT, "pts/0", b.Cell("dev"), "console").Flags = rawcall.Ignore
 	letter := &unix.Iovec{Base: new(byte), Len: 1}
 	msg := &unix.Msghdr{Iov: letter, Iovlen: 1, Control: &rights[0]}
 	msg.SetControllen(len(rights))

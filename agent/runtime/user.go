@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // userIDs is who a program runs as.
@@ -127,9 +127,9 @@ func (u *userIDs) join(names []string, group []byte) error {
 // mapped says whether a container's range has ids for all of u.
 func (u *userIDs) mapped(spec string) error {
 	for _, id := range append([]int32{u.uid, u.gid}, u.groups...) {
-		if id >= shelf.IDsPerContainer {
+		if id >= store.IDsPerContainer {
 			return fmt.Errorf("user %s: id %d: a container has ids 0 to %d; choose among those, or give up the user namespace: --userns=host",
-				orRoot(spec), id, shelf.IDsPerContainer-1)
+				orRoot(spec), id, store.IDsPerContainer-1)
 		}
 	}
 	return nil

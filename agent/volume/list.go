@@ -12,13 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // Store is the volumes of a machine. It implements agent.Volumes.
 type Store struct {
-	dir     *shelf.Dir
+	dir     *store.Dir
 	changed chan struct{}
 
 	mu        sync.Mutex
@@ -26,7 +26,7 @@ type Store struct {
 }
 
 // New returns the Store of the volumes that are kept in dir.
-func New(dir *shelf.Dir) *Store {
+func New(dir *store.Dir) *Store {
 	return &Store{dir: dir, changed: make(chan struct{}, 1), receiving: map[string]int{}}
 }
 
@@ -64,7 +64,7 @@ func (s *Store) abandoned() ([]agent.Volume, error) {
 	var list []agent.Volume
 	for _, name := range names {
 		if s.receiving[name] == 0 {
-			list = append(list, agent.Volume{Name: shelf.PartialPrefix + name})
+			list = append(list, agent.Volume{Name: store.PartialPrefix + name})
 		}
 	}
 	return list, err
@@ -85,7 +85,7 @@ func (s *Store) List() ([]agent.Volume, error) {
 		return nil, err
 	}
 	for _, v := range volumes {
-		if shelf.Anonymous(v.Name) {
+		if store.Anonymous(v.Name) {
 			continue
 		}
 		one := agent.Volume{Name: v.Name}
@@ -116,13 +116,13 @@ func (s *Store) List() ([]agent.Volume, error) {
 }
 
 // users are the containers that have a volume, running or not, the newest first.
-func (s *Store) users(name string) ([]*shelf.Container, error) {
+func (s *Store) users(name string) ([]*store.Container, error) {
 	all, err := s.dir.List()
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(all, func(c *shelf.Container) bool {
-		return !slices.ContainsFunc(c.Volumes, func(v shelf.Volume) bool { return v.Name == name })
+	return slices.DeleteFunc(all, func(c *store.Container) bool {
+		return !slices.ContainsFunc(c.Volumes, func(v store.Volume) bool { return v.Name == name })
 	}), nil
 }
 
@@ -130,8 +130,8 @@ func (s *Store) users(name string) ([]*shelf.Container, error) {
 // partial copy.
 func (s *Store) Remove(name string) error {
 	defer s.tell()
-	if volume, partial := strings.CutPrefix(name, shelf.PartialPrefix); partial {
-		return ignore(s.dir.RemovePartial(volume), shelf.ErrNoVolume)
+	if volume, partial := strings.CutPrefix(name, store.PartialPrefix); partial {
+		return ignore(s.dir.RemovePartial(volume), store.ErrNoVolume)
 	}
 	users, err := s.users(name)
 	if err != nil {
@@ -147,7 +147,7 @@ func (s *Store) Remove(name string) error {
 			}
 		}
 	}
-	return ignore(s.dir.RemoveVolume(name), shelf.ErrNoVolume)
+	return ignore(s.dir.RemoveVolume(name), store.ErrNoVolume)
 }
 
 // Size is how much is in a volume. It looks at each file, when nothing else wants the disk.
@@ -158,7 +158,7 @@ func (s *Store) Size(ctx context.Context, name string) (uint64, error) {
 		_ = unix.Setpriority(unix.PRIO_PROCESS, 0, 19)
 		const self, idle = 1, 3 << 13
 		_, _, _ = unix.Syscall(unix.SYS_IOPRIO_SET, self, 0, idle)
-		done <- uint64(shelf.DiskBytes(s.dir.VolumeDir(name)))
+		done <- uint64(store.DiskBytes(s.dir.VolumeDir(name)))
 	}()
 	select {
 	case size := <-done:

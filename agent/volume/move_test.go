@@ -22,7 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -98,8 +98,8 @@ func machines(t *testing.T) (from, to *Store, fromDir, toDir string) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root, for owners")
 	}
-	one, other := shelf.New(t.TempDir(), t.TempDir()), shelf.New(t.TempDir(), t.TempDir())
-	if err := one.CreateVolume("pgdata", shelf.About{}, 0, 0); err != nil {
+	one, other := store.New(t.TempDir(), t.TempDir()), store.New(t.TempDir(), t.TempDir())
+	if err := one.CreateVolume("pgdata", store.About{}, 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	fill(t, one.VolumeDir("pgdata"))
@@ -121,7 +121,7 @@ func TestD11_CopyIsEqual(t *testing.T) {
 	if got, want := look(t, toDir), look(t, fromDir); got != want {
 		t.Errorf("the copy is\n%s\nnot\n%s", got, want)
 	}
-	if size := shelf.DiskBytes(toDir); sent > 1<<20 || size > 1<<20 {
+	if size := store.DiskBytes(toDir); sent > 1<<20 || size > 1<<20 {
 		t.Errorf("%d bytes were sent and %d are used, of a file with 64 MiB of holes", sent, size)
 	}
 	list, err := to.List()
@@ -371,8 +371,8 @@ func TestFileWithManyHolesStaysSparse(t *testing.T) {
 			must(t, err)
 		}
 		must(t, f.Close())
-		want := shelf.DiskBytes(fromDir)
-		if sent, got := mustMove(t, from, to, format), shelf.DiskBytes(toDir); int64(sent) > want*11/10 || got > want*11/10 {
+		want := store.DiskBytes(fromDir)
+		if sent, got := mustMove(t, from, to, format), store.DiskBytes(toDir); int64(sent) > want*11/10 || got > want*11/10 {
 			t.Errorf("format %d: of %d bytes, %d were sent and %d are used", format, want, sent, got)
 		}
 		sameFiles(t, toDir, fromDir)
@@ -395,7 +395,7 @@ func TestArchiveOfAnOlderSender(t *testing.T) {
 		return p.end()
 	}, nothing))
 	got, err := os.ReadFile(filepath.Join(toDir, "caf\xe8"))
-	if used := shelf.DiskBytes(toDir); err != nil || !bytes.Equal(got, content) || used > 1<<18 {
+	if used := store.DiskBytes(toDir); err != nil || !bytes.Equal(got, content) || used > 1<<18 {
 		t.Errorf("%d bytes arrived, and %d are used: %v", len(got), used, err)
 	}
 }
@@ -438,12 +438,12 @@ func TestPartialCopyIsListedAndRemoved(t *testing.T) {
 	listed("")
 	cutOff(t, from, to, api.VolumeFormat2, 100_000)
 	listed(".coming.pgdata")
-	if _, partial := (api.Volume{Name: shelf.PartialPrefix + "pgdata"}).PartialOf(); !partial {
+	if _, partial := (api.Volume{Name: store.PartialPrefix + "pgdata"}).PartialOf(); !partial {
 		t.Error("the API calls partial copies by another name")
 	}
 	_ = to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, func(context.Context, []api.VolumeFile, io.Writer) error {
 		listed("")
-		if err := to.Remove(".coming.pgdata"); !errors.Is(err, shelf.ErrReceiving) {
+		if err := to.Remove(".coming.pgdata"); !errors.Is(err, store.ErrReceiving) {
 			t.Errorf("removed during a move: %v", err)
 		}
 		return errCut

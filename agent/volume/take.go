@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -43,7 +43,7 @@ func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, form
 	case err == nil:
 		return syncDir(filepath.Dir(dir)) // the other machine is about to delete its copy
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
-		return errors.Join(shelf.RemoveTree(dir), fmt.Errorf("take volume %s: %w; the partial copy was removed; make room, or choose another machine", name, err))
+		return errors.Join(store.RemoveTree(dir), fmt.Errorf("take volume %s: %w; the partial copy was removed; make room, or choose another machine", name, err))
 	}
 	_ = unix.Rmdir(dir) // this fails if anything has arrived
 	return fmt.Errorf("take volume %s: %w", name, err)
@@ -60,7 +60,7 @@ func (s *Store) lockPartial(ctx context.Context, name string) (*os.File, error) 
 			return nil, err
 		}
 		lock, err := s.dir.LockPartial(name)
-		if ignore(err, shelf.ErrReceiving, shelf.ErrNoVolume) != nil || err == nil || time.Since(began) > lockWait {
+		if ignore(err, store.ErrReceiving, store.ErrNoVolume) != nil || err == nil || time.Since(began) > lockWait {
 			return lock, err
 		}
 		select {

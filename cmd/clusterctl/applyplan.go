@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -36,7 +36,7 @@ func planSet(set string, files []deployment, known map[unit.Name]api.Unit, texts
 	}
 	by := startedByOthers(files)
 	steps := make([]applyStep, 0, len(files))
-	var same beside.Alike
+	var same bundle.Alike
 	stays := make(map[unit.Name]bool, len(files))
 	for i := range files {
 		d := &files[i]

@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -25,7 +25,7 @@ import (
 // EnvironmentFile=./app.env, and adds them to the text; see package beside. Files
 // that can't come along are remembered, and reported when the text is checked.
 func (d *deployment) withFiles() error {
-	d.local, _ = beside.Cut(d.local) // of a text that another program printed
+	d.local, _ = bundle.Cut(d.local) // of a text that another program printed
 	f, err := unit.Parse(string(d.name), d.local)
 	if err != nil {
 		return nil // reported when the text is checked
@@ -39,7 +39,7 @@ func (d *deployment) withFiles() error {
 		return err
 	}
 	defer root.Close()
-	c := &collection{root: root.FS(), files: map[string]beside.File{}, contents: map[unit.Hash][]byte{}}
+	c := &collection{root: root.FS(), files: map[string]bundle.File{}, contents: map[unit.Hash][]byte{}}
 	for _, n := range named {
 		if _, err := fs.Stat(c.root, n.Path); n.Optional && errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -52,12 +52,12 @@ func (d *deployment) withFiles() error {
 		}
 		d.checkTravelling(c, n)
 	}
-	files := make([]beside.File, 0, len(c.files))
+	files := make([]bundle.File, 0, len(c.files))
 	for _, f := range c.files {
 		files = append(files, f)
 	}
-	slices.SortFunc(files, func(a, b beside.File) int { return strings.Compare(a.Path, b.Path) })
-	d.local, d.contents = beside.Append(d.local, files), c.contents
+	slices.SortFunc(files, func(a, b bundle.File) int { return strings.Compare(a.Path, b.Path) })
+	d.local, d.contents = bundle.Append(d.local, files), c.contents
 	if len(d.local) > unit.FileMax {
 		return fmt.Errorf("with the names of its files it has %d bytes; a unit file has at most %d", len(d.local), unit.FileMax)
 	}
@@ -67,7 +67,7 @@ func (d *deployment) withFiles() error {
 // collection is what comes with one unit.
 type collection struct {
 	root     fs.FS // no link leads out of it
-	files    map[string]beside.File
+	files    map[string]bundle.File
 	contents map[unit.Hash][]byte
 	total    int64
 	leftOut  []string // files of version control and of editors, below the path that was added last
@@ -88,12 +88,12 @@ func (c *collection) add(name string) error {
 		return fmt.Errorf("./%s is not there; it comes with the unit: put it beside the unit file, or write the whole path of a file that the machines have", name)
 	case err != nil:
 		return c.unreadable(name, err)
-	case len(c.files) == beside.CountMax:
-		return fmt.Errorf("./%s: more than %d files and directories would come with the unit; put them into an image or a volume", name, beside.CountMax)
+	case len(c.files) == bundle.CountMax:
+		return fmt.Errorf("./%s: more than %d files and directories would come with the unit; put them into an image or a volume", name, bundle.CountMax)
 	}
 	// Write permission for others is left out: it differs from one checkout of a repository to
 	// the next, and nobody writes to these files.
-	f := beside.File{Path: name, Mode: info.Mode().Perm() &^ 0o022}
+	f := bundle.File{Path: name, Mode: info.Mode().Perm() &^ 0o022}
 	if info.IsDir() {
 		c.files[name] = f
 		entries, err := fs.ReadDir(c.root, name)
@@ -111,9 +111,9 @@ func (c *collection) add(name string) error {
 	}
 	if c.total += info.Size(); !info.Mode().IsRegular() {
 		return fmt.Errorf("./%s is neither a file nor a directory; only those come with a unit", name)
-	} else if info.Size() > beside.SizeMax || c.total > beside.TotalMax {
+	} else if info.Size() > bundle.SizeMax || c.total > bundle.TotalMax {
 		return fmt.Errorf("./%s has %d KiB: a file that comes with a unit may have %d KiB, all of them %d MiB; put it into an image or a volume",
-			name, (info.Size()+1023)>>10, beside.SizeMax>>10, beside.TotalMax>>20)
+			name, (info.Size()+1023)>>10, bundle.SizeMax>>10, bundle.TotalMax>>20)
 	}
 	content, err := fs.ReadFile(c.root, name)
 	if err != nil {
@@ -173,11 +173,11 @@ const shownMax = 16 << 10
 // of the files that come with it do. brought is what the newer one came with; the
 // cluster has the rest.
 func differences(ctx context.Context, client *api.Client, old, text []byte, brought map[unit.Hash][]byte) string {
-	old, had := beside.Cut(old)
-	text, has := beside.Cut(text)
+	old, had := bundle.Cut(old)
+	text, has := bundle.Cut(text)
 	var out strings.Builder
 	out.WriteString(diff(string(old), string(text)))
-	before := map[string]beside.File{}
+	before := map[string]bundle.File{}
 	for _, f := range had {
 		before[f.Path] = f
 	}

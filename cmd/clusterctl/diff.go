@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // diff shows every line that was removed from a text or added to it, without context.
@@ -29,6 +29,6 @@ func usesCRLF(text string) bool { return strings.Contains(text, "\r\n") }
 
 // isEmptyDirectory reports whether f is a directory with none of the files in it. A change of
 // other directories shows in their files.
-func isEmptyDirectory(f beside.File, files []beside.File) bool {
-	return f.Hash == "" && !slices.ContainsFunc(files, func(other beside.File) bool { return path.Dir(other.Path) == f.Path })
+func isEmptyDirectory(f bundle.File, files []bundle.File) bool {
+	return f.Hash == "" && !slices.ContainsFunc(files, func(other bundle.File) bool { return path.Dir(other.Path) == f.Path })
 }

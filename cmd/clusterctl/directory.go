@@ -15,7 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // argument names a unit or its file.
@@ -167,9 +167,9 @@ func (d *deployment) read() (err error) {
 	if err := d.withFiles(); err != nil {
 		return err
 	}
-	_, travelling := beside.Cut(d.local)
+	_, travelling := bundle.Cut(d.local)
 	for _, file := range d.origin.Ignored {
-		if !slices.ContainsFunc(travelling, func(f beside.File) bool {
+		if !slices.ContainsFunc(travelling, func(f bundle.File) bool {
 			return strings.HasPrefix(filepath.Join(d.dir, f.Path)+"/", file+"/")
 		}) {
 			d.warn(unit.SyntaxError{File: file, What: "it is not read", Fix: "a drop-in is a file UNIT.d/NAME.conf, with .conf in lower case and no dot before NAME"})

@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 func newEdit(p *program) *cobra.Command {
@@ -52,7 +52,7 @@ you apply, change it there, too.`,
 		if err != nil {
 			return fmt.Errorf("edit %s: %w", u.Name, err)
 		}
-		text, files := beside.Cut(whole)
+		text, files := bundle.Cut(whole)
 		file, edited, err := p.editText(cmd.Context(), u.Name, text)
 		if err != nil {
 			return fmt.Errorf("edit %s: %w", u.Name, err)
@@ -62,7 +62,7 @@ you apply, change it there, too.`,
 			fmt.Fprintf(p.stdout, "Unit %s unchanged\n", u.Name)
 			return nil
 		}
-		edited = beside.Append(edited, files) // which stay as they are
+		edited = bundle.Append(edited, files) // which stay as they are
 		if err := p.replaceText(cmd.Context(), client, u, edited, api.Apply{Why: *why, AllowUnknown: *allow}, wait); err != nil {
 			return fmt.Errorf("%w\nwhat you wrote is in %s", err, file)
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/nearest"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // isGlob says whether a unit argument is a pattern.
@@ -182,7 +182,7 @@ func similar(ctx context.Context, client *api.Client, name unit.Name) string {
 		return ""
 	}
 	of, instance := name.Template()
-	return nearest.Word(string(name), func(yield func(string) bool) {
+	return suggest.Word(string(name), func(yield func(string) bool) {
 		for _, u := range list.Units {
 			template, _ := u.Name.Template()
 			another := instance && template == of // web@4 isn't a typo of web@3

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -60,7 +60,7 @@ func (n needs) unset(d deployment) (said []string) {
 }
 
 // secrets are the names of those that the unit wants.
-func (d deployment) secrets() []string { return picture.SecretsIn(d.name, d.local) }
+func (d deployment) secrets() []string { return status.SecretsIn(d.name, d.local) }
 
 // addUnset adds to each step that creates or changes a unit the secrets that the
 // unit names but that aren't set. The cluster is asked only if the units name any

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 func newPlan(p *program) *cobra.Command {
@@ -72,7 +72,7 @@ func (p *program) plan(ctx context.Context, client *api.Client, verb string, req
 				return fmt.Errorf("%s %s: %w", verb, c.Name, err)
 			}
 			differs = differences(ctx, client, text, request.Files[c.File], request.Files)
-			restarts = restarts && !beside.SameOnMachine(text, request.Files[c.File])
+			restarts = restarts && !bundle.SameOnMachine(text, request.Files[c.File])
 		}
 		fmt.Fprint(p.stdout, planned(u, c, differs, restarts))
 		switch to := targetAfter(c, u); {

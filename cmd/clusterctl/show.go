@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 func newCat(p *program) *cobra.Command {
@@ -43,7 +43,7 @@ func newCat(p *program) *cobra.Command {
 						return err
 					}
 				} else {
-					text, _ = beside.Cut(text)
+					text, _ = bundle.Cut(text)
 				}
 				if _, err := p.stdout.Write(text); err != nil {
 					return fmt.Errorf("cat %s: %w", u.Name, err)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/saved"
+	"github.com/clusterd/clusterd/registry/snapshot"
 )
 
 func newSnapshot(p *program) *cobra.Command {
@@ -53,7 +53,7 @@ It can't bring a cluster back: for that there is clusterctl backup.`,
 }
 
 // save writes the cluster to a file.
-func (p *program) save(ctx context.Context, name string) (c saved.Cluster, err error) {
+func (p *program) save(ctx context.Context, name string) (c snapshot.Cluster, err error) {
 	client, err := p.client()
 	if err != nil {
 		return c, err
@@ -66,7 +66,7 @@ func (p *program) save(ctx context.Context, name string) (c saved.Cluster, err e
 		if _, err := file.Seek(0, 0); err != nil {
 			return err
 		}
-		c, err = saved.Read(file)
+		c, err = snapshot.Read(file)
 		return err
 	})
 }
@@ -187,13 +187,13 @@ func (p *program) openSaved(name string) (*api.Client, error) {
 	return client, nil
 }
 
-func readSaved(name string) (saved.Cluster, error) {
+func readSaved(name string) (snapshot.Cluster, error) {
 	file, err := os.Open(name)
 	if err != nil {
-		return saved.Cluster{}, cause(err)
+		return snapshot.Cluster{}, cause(err)
 	}
 	defer file.Close()
-	c, err := saved.Read(file)
+	c, err := snapshot.Read(file)
 	return c, cause(err)
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/charset"
+	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 func addName(cmd *cobra.Command) *string {
@@ -129,7 +129,7 @@ func (s *stream) line(line []byte) error {
 	case len(s.units) > 0 || len(bytes.TrimSpace(plain)) == 0:
 		s.text = append(s.text, line...)
 		return nil
-	case charset.IsUTF16(line):
+	case textcheck.IsUTF16(line):
 		return errors.New("standard input is written in UTF-16; save it as UTF-8")
 	}
 	return errors.New("the file has no name; give it one: --name web.service, or write a line such as # web.service before each file")

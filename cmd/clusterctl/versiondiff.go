@@ -14,7 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 func newDiff(p *program) *cobra.Command {
@@ -138,7 +138,7 @@ func both[V any](a, b map[string]V) []string {
 	return slices.Compact(keys)
 }
 
-func textOf(ctx context.Context, client *api.Client, v versionOf) ([]byte, []beside.File, error) {
+func textOf(ctx context.Context, client *api.Client, v versionOf) ([]byte, []bundle.File, error) {
 	if v.Lost {
 		return nil, nil, failure(api.ExitFailed, "%s: its text is no longer in the registry: an older clusterd deleted it", v.label())
 	}
@@ -146,12 +146,12 @@ func textOf(ctx context.Context, client *api.Client, v versionOf) ([]byte, []bes
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", v.label(), err)
 	}
-	text, files := beside.Cut(text)
+	text, files := bundle.Cut(text)
 	return text, files, nil
 }
 
 // compareFiles adds what differs in the files that come with two versions.
-func compareFiles(ctx context.Context, client *api.Client, out *strings.Builder, old versionOf, had []beside.File, new versionOf, has []beside.File) error {
+func compareFiles(ctx context.Context, client *api.Client, out *strings.Builder, old versionOf, had []bundle.File, new versionOf, has []bundle.File) error {
 	before, after := byPath(had), byPath(has)
 	for _, path := range both(before, after) {
 		a, b := before[path], after[path]
@@ -199,8 +199,8 @@ func compareFiles(ctx context.Context, client *api.Client, out *strings.Builder,
 	return nil
 }
 
-func byPath(files []beside.File) map[string]beside.File {
-	all := map[string]beside.File{}
+func byPath(files []bundle.File) map[string]bundle.File {
+	all := map[string]bundle.File{}
 	for _, f := range files {
 		all[f.Path] = f
 	}

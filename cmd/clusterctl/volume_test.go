@@ -7,13 +7,13 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-func (c *cluster) volumes() *shelf.Dir {
-	return shelf.New(filepath.Join(c.dir, "data"), filepath.Join(c.dir, "run"))
+func (c *cluster) volumes() *store.Dir {
+	return store.New(filepath.Join(c.dir, "data"), filepath.Join(c.dir, "run"))
 }
 
 // makeVolume makes an empty volume, and lets the one server answer for both machines. That is

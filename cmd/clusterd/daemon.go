@@ -21,9 +21,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/clusterd/clusterd/agent"
-	"github.com/clusterd/clusterd/agent/checks/watch"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/gossip"
+	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime"
@@ -36,7 +36,7 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // daemon is what stays the same while this machine's role in the cluster
@@ -349,7 +349,7 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 	}
 	a, err := agent.New(agent.Config{
 		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
-		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, BesideDir: beside.Dir,
+		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, BesideDir: bundle.Dir,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Pull: systemd.NewPuller(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
 		Checks: d.checks, Secrets: d.secretsOf, Nsrun: d.NsrunPath, Volumes: d.volumes, Fence: fenced, End: fence.KillNow,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: d.MachineLease * 3 / 10, Log: d.log,

@@ -24,14 +24,14 @@ var limitSources = map[string][]string{
 	"versions kept of a unit":        {"registry.VersionsMax"},
 	"errors reported for one file":   {"unit.errorsMax"},
 
-	"one file beside a unit":              {"unit/beside.SizeMax"},
-	"all files beside a unit":             {"unit/beside.TotalMax"},
-	"files and directories beside a unit": {"unit/beside.CountMax"},
+	"one file beside a unit":              {"unit/bundle.SizeMax"},
+	"all files beside a unit":             {"unit/bundle.TotalMax"},
+	"files and directories beside a unit": {"unit/bundle.CountMax"},
 	"a secret":                            {"registry/secret.SizeMax"},
 	"a secret's name":                     {"unit.secretNameMax"},
 
 	"units remembered for one volume":                    {"registry.VolumeUsersMax"},
-	"lost volumes remembered of a removed machine":       {"registry/picture.LossesMax"},
+	"lost volumes remembered of a removed machine":       {"registry/status.LossesMax"},
 	"searches for a unit that is down that it remembers": {"agent/names.searchesMax"},
 
 	"units changed by one request":                          {"registry/api.ChangesMax"},
@@ -55,9 +55,9 @@ var limitSources = map[string][]string{
 	"a set's name":                                     {"cmd/clusterctl.setMax"},
 	"names in the answer to a `PTR` query":             {"registry/server.onMachineMax"},
 
-	"metadata keys of a machine":           {"registry/picture.metadataMax"},
-	"a metadata key":                       {"registry/picture.metadataKeyMax"},
-	"a metadata value":                     {"registry/picture.metadataValueMax"},
+	"metadata keys of a machine":           {"registry/status.metadataMax"},
+	"a metadata key":                       {"registry/status.metadataKeyMax"},
+	"a metadata value":                     {"registry/status.metadataValueMax"},
 	"the registry":                         {"registry/etcd.DefaultQuotaBytes"},
 	"an operator's certificate":            {"cmd/clusterd.daysMax"},
 	"certificates listed for one operator": {"registry/server.certificatesMax"},
@@ -79,7 +79,7 @@ var limitSources = map[string][]string{
 	"layers of an image":                   {"agent/image.LayersMax"},
 	"an image's manifest or configuration": {"agent/image.DocumentBytesMax"},
 	"a path in a layer":                    {"agent/image/unpack.pathBytesMax"},
-	"depth of directories in a layer":      {"agent/image/unpack.depthMax", "agent/runtime/shelf.fillDepthMax"},
+	"depth of directories in a layer":      {"agent/image/unpack.depthMax", "agent/runtime/store.fillDepthMax"},
 	"an extended attribute in a layer":     {"agent/image.valueBytesMax"},
 	"the zstd window of a layer":           {"agent/image/unpack.windowBytesMax"},
 	"user and group ids in a layer":        {"agent/image/unpack.idMax"},
@@ -90,7 +90,7 @@ var limitSources = map[string][]string{
 	"DNS queries of one container that wait for other servers": {"agent/names.passedMax"},
 	"DNS connections of one container":                         {"agent/names.connectionsMax"},
 	"names that a machine follows":                             {"agent/names.namesMax"},
-	"ports in the SRV records of a unit":                       {"registry/picture.portsMax"},
+	"ports in the SRV records of a unit":                       {"registry/status.portsMax"},
 }
 
 // TestLimitsAreTheConstants compares the figures of the page on limits with the source code.

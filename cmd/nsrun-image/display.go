@@ -11,8 +11,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/agent/image/extend"
 	"github.com/clusterd/clusterd/agent/image/pull"
+	"github.com/clusterd/clusterd/agent/image/starttimeout"
 )
 
 const (
@@ -30,7 +30,7 @@ type display struct {
 	quiet  bool
 	width  int // of the terminal; 0: none
 	height int // 0: unknown
-	life   *extend.Life
+	life   *starttimeout.Life
 
 	mu    sync.Mutex
 	bars  []*bar
@@ -47,7 +47,7 @@ type bar struct {
 
 // display shows progress on standard error.
 func (t *tool) display(quiet bool) *display {
-	d := &display{out: t.stderr, quiet: quiet, byID: map[image.Digest]*bar{}, life: extend.New()}
+	d := &display{out: t.stderr, quiet: quiet, byID: map[image.Digest]*bar{}, life: starttimeout.New()}
 	d.life.Sign()
 	if file, ok := t.stderr.(*os.File); ok && !quiet && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(file.Fd())) {
 		d.width = 80

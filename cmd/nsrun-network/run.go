@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/bridge"
 	"github.com/clusterd/clusterd/agent/network/proxy"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/unit/publish"
 )
@@ -231,7 +231,7 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 func (o *options) up(d *network.Dir, stdout, stderr io.Writer) error {
 	w := o.wish
 	// The id names files.
-	if w.ID == "" || strings.Trim(w.ID, "0123456789abcdef") != "" || !shelf.ValidName(w.Name) || w.PID <= 0 {
+	if w.ID == "" || strings.Trim(w.ID, "0123456789abcdef") != "" || !store.ValidName(w.Name) || w.PID <= 0 {
 		return fmt.Errorf("write --id, --name, --pid and --start: %w", errUsage)
 	}
 	for _, p := range w.Publish {

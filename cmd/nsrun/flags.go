@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/unit/nearest"
 	docker "github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // flag is one option of a verb. Exactly one of set, text and why is given. For run,
@@ -104,7 +104,7 @@ func (f *flag) take(g docker.Given) error {
 // didYouMean names the entry of known that was probably meant by word, as a part
 // of a message; nothing when none is similar.
 func didYouMean(word, dashes string, known iter.Seq[string]) string {
-	if best := nearest.Word(word, known); best != "" {
+	if best := suggest.Word(word, known); best != "" {
 		return "; did you mean " + dashes + best + "?"
 	}
 	return ""

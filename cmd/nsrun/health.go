@@ -6,7 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/checks"
+	"github.com/clusterd/clusterd/agent/healthcheck"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/unit/health"
 	docker "github.com/clusterd/clusterd/unit/run"
@@ -57,7 +57,7 @@ func (a *app) haveChecked(s runtime.Spec) {
 	}
 	self, err := os.Executable()
 	if err == nil {
-		err = checks.SetUp(a.dir, self)
+		err = healthcheck.SetUp(a.dir, self)
 	}
 	if err != nil {
 		fmt.Fprintf(a.stderr, "%s: run %s: warning: nobody runs its health check: %v\n", a.name, s.Name, err)
@@ -75,5 +75,5 @@ func (a *app) awaitHealthy(s runtime.Spec) error {
 	if err != nil {
 		return err
 	}
-	return checks.Await(a.dir, c, os.Getenv("NOTIFY_SOCKET"), self)
+	return healthcheck.Await(a.dir, c, os.Getenv("NOTIFY_SOCKET"), self)
 }

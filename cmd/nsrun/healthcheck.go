@@ -1,7 +1,7 @@
 package main
 
 import (
-	"github.com/clusterd/clusterd/agent/checks"
+	"github.com/clusterd/clusterd/agent/healthcheck"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/unit/health"
 )
@@ -11,7 +11,7 @@ func healthOf(dir *runtime.Dir, c *runtime.Container) any {
 	if !c.Health.Exists() || !c.Running() {
 		return nil
 	}
-	h := checks.Of(dir, c)
+	h := healthcheck.Of(dir, c)
 	log := []object{}
 	for _, r := range h.Log {
 		log = append(log, object{{"Start", moment(r.Start)}, {"End", moment(r.End)}, {"ExitCode", r.Exit}, {"Output", r.Output}})
@@ -38,5 +38,5 @@ func (a *app) healthStatus(c *runtime.Container) string {
 	if !c.Health.Exists() || !c.Running() {
 		return noCheck
 	}
-	return string(checks.Of(a.dir, c).Status)
+	return string(healthcheck.Of(a.dir, c).Status)
 }

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/checks"
-	"github.com/clusterd/clusterd/agent/checks/keeper"
+	"github.com/clusterd/clusterd/agent/healthcheck"
+	"github.com/clusterd/clusterd/agent/healthcheck/keeper"
 	"github.com/clusterd/clusterd/agent/runtime"
 )
 
@@ -41,8 +41,8 @@ func (a *app) healthcheck(args []string) error {
 	case !c.Health.Exists():
 		return fmt.Errorf("%s: has no health check; run it with --health-cmd", c.Name)
 	}
-	h := checks.Of(a.dir, c)
-	act, err := checks.Once(context.Background(), a.dir, c, h)
+	h := healthcheck.Of(a.dir, c)
+	act, err := healthcheck.Once(context.Background(), a.dir, c, h)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (a *app) healthcheck(args []string) error {
 	fmt.Fprintf(a.stdout, "%s: %s\n", h.Status, why)
 	self, err := runtime.Executable()
 	if err == nil {
-		err = checks.Act(a.dir, c, act, self)
+		err = healthcheck.Act(a.dir, c, act, self)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %s it, as it is unhealthy: %w", c.Name, act, err)
@@ -64,7 +64,7 @@ func (a *app) healthcheck(args []string) error {
 // serveChecks is nsrun-health.service: it runs the checks of all containers. It ends when
 // an upgrade has put another program in this one's place, and systemd starts that.
 func (a *app) serveChecks() error {
-	unlock, err := checks.Lock(a.dir)
+	unlock, err := healthcheck.Lock(a.dir)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/agent/image/extend"
+	"github.com/clusterd/clusterd/agent/image/starttimeout"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/cmd/escape"
 )
@@ -132,7 +132,7 @@ func (a *app) pull(o *runOptions, quiet bool) (name string, err error) {
 		cmd.Args = append(cmd.Args, "--quiet")
 		cmd.Stdout = &out
 	}
-	err = extend.Run(cmd)
+	err = starttimeout.Run(cmd)
 	var failed *exec.ExitError
 	if errors.As(err, &failed) && failed.Exited() {
 		return "", exitError(runtime.ExitFailed) // it has said why

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 type inspectOptions struct{ format, kind string }
@@ -65,7 +65,7 @@ func (a *app) look(name, kind string) (any, error) {
 		if err == nil {
 			return describeContainer(a.dir, c), nil
 		}
-		if kind == "container" || !errors.Is(err, shelf.ErrUnknown) {
+		if kind == "container" || !errors.Is(err, store.ErrUnknown) {
 			return nil, err
 		}
 	}

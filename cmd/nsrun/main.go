@@ -15,9 +15,9 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/cmd/escape"
-	"github.com/clusterd/clusterd/unit/pasted"
+	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
@@ -127,15 +127,15 @@ func (a *app) open() (err error) {
 
 // pasted finds an argument with a character that was copied from a web page, when it is what
 // an error is about: the two look alike, so the error would be hard to understand.
-func (a *app) pasted(about string) (pasted.Sign, bool) {
+func (a *app) pasted(about string) (textcheck.Sign, bool) {
 	for _, arg := range a.args {
-		for _, sign := range pasted.Find(arg, pasted.Command) {
+		for _, sign := range textcheck.Find(arg, textcheck.Command) {
 			if strings.Contains(about, sign.Word) {
 				return sign, true
 			}
 		}
 	}
-	return pasted.Sign{}, false
+	return textcheck.Sign{}, false
 }
 
 // exitCode prints an error and turns it into docker's number for it.
@@ -164,7 +164,7 @@ func (a *app) exitCode(verb string, err error) int {
 	}
 	var usage usageError
 	switch {
-	case errors.Is(err, runtime.ErrNoTerminal), verb == "exec" && (errors.Is(err, shelf.ErrUnknown) || errors.Is(err, runtime.ErrStopped)):
+	case errors.Is(err, runtime.ErrNoTerminal), verb == "exec" && (errors.Is(err, store.ErrUnknown) || errors.Is(err, runtime.ErrStopped)):
 		return 1
 	case errors.As(err, &usage), verb == "run", verb == "exec":
 		return runtime.ExitFailed

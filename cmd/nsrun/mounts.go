@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 
@@ -30,7 +30,7 @@ func (o *runOptions) mounts(dir *runtime.Dir) error {
 			continue
 		}
 		if v.Name == "" {
-			v.Name, v.Made = shelf.NewID(), true
+			v.Name, v.Made = store.NewID(), true
 		}
 		var err error
 		if v.Name, err = dir.FindVolume(v.Name); err != nil {

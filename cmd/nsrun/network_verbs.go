@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 
@@ -95,7 +95,7 @@ func (a *app) createNetwork(args []string) error {
 		return err
 	case len(names) != 1:
 		return usageError{errors.New("write one name: network create NAME")}
-	case !shelf.ValidName(names[0]):
+	case !store.ValidName(names[0]):
 		return usageError{fmt.Errorf("%q: letters, digits, _ . and - only, two at least, a letter or digit first", names[0])}
 	case slices.Contains(kinds, names[0]):
 		return usageError{fmt.Errorf("%s: there is that already, and it is the machine's; choose another name", names[0])}
@@ -104,7 +104,7 @@ func (a *app) createNetwork(args []string) error {
 	case !runtime.Root():
 		return errors.New("networks need root; without root there are --network=none and --network=host")
 	}
-	n := network.Named{ID: shelf.NewID(), Name: names[0], Aliases: o.aliases, Internal: o.internal, Labels: o.labels, Options: o.options, Created: time.Now()}
+	n := network.Named{ID: store.NewID(), Name: names[0], Aliases: o.aliases, Internal: o.internal, Labels: o.labels, Options: o.options, Created: time.Now()}
 	n.Link = "nsr" + n.ID[:12]
 	d, err := network.Open(network.RunDir)
 	if err != nil {
@@ -278,7 +278,7 @@ func (o *networkCreate) details(n *network.Named) (err error) {
 	}
 	const linkMax = 15
 	if o.link != "" {
-		if n.Link = o.link; len(o.link) > linkMax || !shelf.ValidName(o.link) || strings.HasPrefix(o.link, "nr-") || strings.HasPrefix(o.link, "nsrun") {
+		if n.Link = o.link; len(o.link) > linkMax || !store.ValidName(o.link) || strings.HasPrefix(o.link, "nr-") || strings.HasPrefix(o.link, "nsrun") {
 			return usageError{fmt.Errorf("--interface-name=%s: write up to %d letters and digits, beginning with neither nsrun nor nr-", o.link, linkMax)}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 func podFlags(o *runOptions) []flag {
@@ -95,7 +95,7 @@ func (a *app) endWith(pod string, end func(name string) error) error {
 	var errs []error
 	for _, c := range all {
 		if c.Pod == pod && c.Unit == "" && c.Running() {
-			if err := end(c.Name); !errors.Is(err, shelf.ErrUnknown) {
+			if err := end(c.Name); !errors.Is(err, store.ErrUnknown) {
 				errs = append(errs, err)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/cmd/escape"
 )
 
@@ -83,7 +83,7 @@ func (a *app) removeStopped(fits func(*runtime.Container) bool) (bytes int64, er
 		case err == nil:
 			fmt.Fprintf(a.stdout, "%s%s\n", title, c.ID)
 			title, bytes = "", bytes+own
-		case !errors.Is(err, shelf.ErrUnknown): // somebody was faster
+		case !errors.Is(err, store.ErrUnknown): // somebody was faster
 			errs = append(errs, err)
 		}
 	}
@@ -178,12 +178,12 @@ func (a *app) removePartialCopies(o *pruneOptions) (bytes int64, err error) {
 	}
 	names, err := a.dir.PartialCopies()
 	for _, name := range names {
-		own := shelf.DiskBytes(a.dir.PartialDir(name))
+		own := store.DiskBytes(a.dir.PartialDir(name))
 		switch failed := a.dir.RemovePartial(name); {
 		case failed == nil:
-			fmt.Fprintf(a.stdout, "Deleted partial copy: %s%s\n", shelf.PartialPrefix, name)
+			fmt.Fprintf(a.stdout, "Deleted partial copy: %s%s\n", store.PartialPrefix, name)
 			bytes += own
-		case !errors.Is(failed, shelf.ErrReceiving):
+		case !errors.Is(failed, store.ErrReceiving):
 			err = errors.Join(err, failed)
 		}
 	}
@@ -202,10 +202,10 @@ func (a *app) removeVolumes(all bool, filters []string) (bytes int64, err error)
 		if err != nil {
 			return bytes, err
 		}
-		if !fits || len(v.Users)+len(v.Aliases) > 0 || !all && !shelf.Anonymous(v.Name) {
+		if !fits || len(v.Users)+len(v.Aliases) > 0 || !all && !store.Anonymous(v.Name) {
 			continue
 		}
-		own := shelf.DiskBytes(v.Dir)
+		own := store.DiskBytes(v.Dir)
 		if err := a.dir.RemoveVolume(v.Name); err != nil {
 			errs = append(errs, err)
 			continue

@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 func (a *app) run(args []string) error {
@@ -29,7 +29,7 @@ func (a *app) run(args []string) error {
 	if err := errors.Join(a.findNetworks(o), runtime.PassOver()); err != nil {
 		return err
 	}
-	o.spec.ID = shelf.NewID()
+	o.spec.ID = store.NewID()
 	if o.spec.Name == "" {
 		o.spec.Name = o.spec.ID[:12]
 	}

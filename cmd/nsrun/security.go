@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // securityOptions lists what --security-opt takes, for messages.
@@ -73,7 +73,7 @@ func seccompOpt(s *runtime.Spec, value string) (err error) {
 	switch value {
 	case "builtin":
 		s.Seccomp = ""
-	case shelf.SeccompUnconfined:
+	case store.SeccompUnconfined:
 		s.Seccomp = value
 	default:
 		s.Seccomp, err = filepath.Abs(value)

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/sheet"
 )
 
 // fromSystemd takes over what systemd tells us about ourselves, and passes on
@@ -57,7 +57,7 @@ func (o *runOptions) programPID() string {
 
 // ownUnit returns the systemd service this process runs in, by its cgroup.
 func ownUnit() string {
-	data, err := sheet.ReadFile("/proc/self/cgroup")
+	data, err := kvfile.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return ""
 	}

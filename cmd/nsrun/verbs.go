@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/cmd/release"
 )
@@ -91,10 +91,10 @@ func (a *app) stop(args []string) error {
 	}
 	return a.each(names, func(name string) error {
 		err := a.stopOne(name, stop)
-		if errors.Is(err, shelf.ErrUnknown) && bySystemd() {
+		if errors.Is(err, store.ErrUnknown) && bySystemd() {
 			return errNothing // an ExecStop= comes after a job's own end, too
 		}
-		if errors.Is(err, shelf.ErrUnknown) {
+		if errors.Is(err, store.ErrUnknown) {
 			// For example, it was removed when it ended: the goal is reached.
 			fmt.Fprintf(a.stderr, "%s: stop: %v: nothing to stop\n", a.name, err)
 			return nil
@@ -179,7 +179,7 @@ func (a *app) rm(args []string) error {
 	defer a.tidyNetwork()
 	return a.each(names, func(name string) error {
 		err := a.remove(name, force, volumes)
-		if files.ignore && errors.Is(err, shelf.ErrUnknown) {
+		if files.ignore && errors.Is(err, store.ErrUnknown) {
 			return errNothing
 		}
 		return err
@@ -206,21 +206,21 @@ func (a *app) remove(name string, force, volumes bool) error {
 	}
 	c, err := a.dir.Get(name)
 	switch {
-	case force && errors.Is(err, shelf.ErrUnknown):
+	case force && errors.Is(err, store.ErrUnknown):
 		return errNothing
-	case err != nil && !errors.Is(err, shelf.ErrUnknown):
+	case err != nil && !errors.Is(err, store.ErrUnknown):
 		return a.dir.Remove(name) // its record is damaged
 	case err != nil:
 		return err
 	case force && c.Live != nil:
-		if err := a.stopOne(c.Name, a.killNow); err != nil && !errors.Is(err, shelf.ErrUnknown) {
+		if err := a.stopOne(c.Name, a.killNow); err != nil && !errors.Is(err, store.ErrUnknown) {
 			if again, e := a.dir.Get(name); e == nil && again.Live != nil {
 				return err
 			}
 		}
 	}
 	err = remove(c.Name)
-	if force && errors.Is(err, shelf.ErrUnknown) {
+	if force && errors.Is(err, store.ErrUnknown) {
 		return nil // its own parent was faster: --rm
 	}
 	return err

@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/runtime/shelf"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // volume is docker volume create, ls, rm, inspect and prune.
@@ -39,7 +39,7 @@ func (a *app) volume(args []string) error {
 			if err == nil {
 				err = a.dir.RemoveVolume(real)
 			}
-			if force && errors.Is(err, shelf.ErrNoVolume) {
+			if force && errors.Is(err, store.ErrNoVolume) {
 				return errNothing
 			}
 			return err
@@ -62,7 +62,7 @@ func volumeRmFlags(force *bool) []flag {
 type volumeOptions struct {
 	name     string
 	ignore   bool
-	about    shelf.About
+	about    store.About
 	uid, gid int
 }
 
@@ -119,9 +119,9 @@ func (a *app) createVolume(args []string) error {
 	case len(names) == 1:
 		o.name = names[0]
 	case o.name == "":
-		o.name = shelf.NewID()
+		o.name = store.NewID()
 	}
-	if !shelf.ValidName(o.name) {
+	if !store.ValidName(o.name) {
 		return usageError{fmt.Errorf("%q: letters, digits, _ . and - only, two at least, a letter or digit first", o.name)}
 	}
 	o.about.Created = time.Now().UTC().Truncate(time.Second)
@@ -142,7 +142,7 @@ func volumeLsFlags(quiet *bool, filters *[]string) []flag {
 
 // volumeFits says whether a volume is among those that filters ask for. For one key any
 // value will do.
-func volumeFits(v shelf.NamedVolume, filters []string) (bool, error) {
+func volumeFits(v store.NamedVolume, filters []string) (bool, error) {
 	fits := map[string]bool{}
 	for _, f := range filters {
 		key, value, _ := strings.Cut(f, "=")
@@ -215,7 +215,7 @@ func (a *app) inspectVolumes(args []string) error {
 	var found []any
 	var errs []error
 	for _, name := range names {
-		err := fmt.Errorf("%s: %w", name, shelf.ErrNoVolume)
+		err := fmt.Errorf("%s: %w", name, store.ErrNoVolume)
 		for _, v := range all {
 			if v.Name == name || slices.Contains(v.Aliases, name) {
 				found, err = append(found, aboutVolume(v)), nil
@@ -227,7 +227,7 @@ func (a *app) inspectVolumes(args []string) error {
 }
 
 // aboutVolume is what inspect shows.
-func aboutVolume(v shelf.NamedVolume) map[string]any {
+func aboutVolume(v store.NamedVolume) map[string]any {
 	shown := map[string]any{
 		"Name": v.Name, "Driver": "local", "Mountpoint": v.Dir, "Scope": "local", "Labels": nil, "Options": nil,
 		"Aliases": v.Aliases, // not docker's

@@ -13,13 +13,13 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/mem"
-	"github.com/clusterd/clusterd/registry/picture"
-	"github.com/clusterd/clusterd/registry/saved"
+	"github.com/clusterd/clusterd/registry/snapshot"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 // Open returns a client that answers from a saved cluster, as it was then. It does so until
 // ctx ends; closed waits for the end.
-func Open(ctx context.Context, from saved.Cluster) (client *api.Client, closed func(), err error) {
+func Open(ctx context.Context, from snapshot.Cluster) (client *api.Client, closed func(), err error) {
 	log := slog.New(slog.DiscardHandler)
 	store := mem.New(mem.Options{First: from.Revision, Records: withLeader(from)})
 	copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, log)
@@ -34,7 +34,7 @@ func Open(ctx context.Context, from saved.Cluster) (client *api.Client, closed f
 	var running sync.WaitGroup
 	running.Go(func() { _ = copied.Run(ctx) })
 	running.Go(func() { _ = eng.Run(ctx) })
-	p := &past{Cluster: from, engine: eng, copy: copied, files: picture.NewFiles()}
+	p := &past{Cluster: from, engine: eng, copy: copied, files: status.NewFiles()}
 	return api.Within("the saved cluster", p.calls()), running.Wait, await(ctx, eng, copied)
 }
 
@@ -59,7 +59,7 @@ func await(ctx context.Context, eng *engine.Engine, copied *registry.Copy) error
 
 // withLeader returns a cluster's records with a leader among them: as long as
 // there is one, no engine stands for election.
-func withLeader(from saved.Cluster) []registry.Record {
+func withLeader(from snapshot.Cluster) []registry.Record {
 	leader := registry.Record{Key: registry.LeaderKey, Value: registry.Encode(&registry.Leader{Machine: "saved"}), Created: 1, Modified: 1}
 	return append(from.Records, leader)
 }

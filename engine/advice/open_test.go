@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/saved"
+	"github.com/clusterd/clusterd/registry/snapshot"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -16,7 +16,7 @@ import (
 func TestOpen(t *testing.T) {
 	src := []byte("[Service]\nExecStart=/bin/true\n[X-Cluster]\nConflicts=b.service\n")
 	hash := unit.HashOf(src)
-	c := saved.Cluster{Header: saved.Header{ID: "c1", Taken: time.Now().Add(-48 * time.Hour), Revision: 20, AwayLimit: time.Hour}}
+	c := snapshot.Cluster{Header: snapshot.Header{ID: "c1", Taken: time.Now().Add(-48 * time.Hour), Revision: 20, AwayLimit: time.Hour}}
 	put := func(key string, value registry.Message) {
 		at := registry.Revision(len(c.Records) + 2)
 		c.Records = append(c.Records, registry.Record{Key: key, Value: registry.Encode(value), Created: at, Modified: at})

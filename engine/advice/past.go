@@ -7,17 +7,17 @@ import (
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
-	"github.com/clusterd/clusterd/registry/saved"
+	"github.com/clusterd/clusterd/registry/snapshot"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // past answers the API's calls about a saved cluster.
 type past struct {
-	saved.Cluster
+	snapshot.Cluster
 	engine *engine.Engine
 	copy   *registry.Copy
-	files  *picture.Files
+	files  *status.Files
 }
 
 // says is what one call is told: values in JSON, and what went wrong before or after them.
@@ -43,7 +43,7 @@ func (p *past) calls() http.Handler {
 		"POST /dry-run/": func(*http.Request) ([]any, error) { return []any{api.DryRun{}}, nil },
 		"/":              unchanging,
 	}
-	for path, shown := range picture.Answers() {
+	for path, shown := range status.Answers() {
 		calls["GET "+path] = func(r *http.Request) ([]any, error) {
 			said, err := shown(p.draw(), r)
 			return []any{said}, err
@@ -71,11 +71,11 @@ func (s says) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // draw is the cluster as it was. A silent machine counts as dead.
-func (p *past) draw() *picture.Picture {
-	return picture.New(p.copy.View(), p.files, picture.Health{
-		Patience: picture.Patience{AwayLimit: p.AwayLimit},
-		Seen: func(_ registry.MachineID, living bool, _ registry.Revision) picture.Sight {
-			return picture.Sight{Living: living}
+func (p *past) draw() *status.Picture {
+	return status.New(p.copy.View(), p.files, status.Health{
+		Patience: status.Patience{AwayLimit: p.AwayLimit},
+		Seen: func(_ registry.MachineID, living bool, _ registry.Revision) status.Sight {
+			return status.Sight{Living: living}
 		},
 	}, p.Taken)
 }

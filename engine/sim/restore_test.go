@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/mem"
-	"github.com/clusterd/clusterd/registry/saved"
+	"github.com/clusterd/clusterd/registry/snapshot"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -23,7 +23,7 @@ func (w *world) backUp(age time.Duration) {
 	orders := maps.Clone(w.book.orders)
 	w.after(age, func() {
 		w.say("registry: lost, and restored from the backup")
-		w.restore(backup.Cluster{Cluster: saved.Cluster{Records: all.Records}}, orders)
+		w.restore(backup.Cluster{Cluster: snapshot.Cluster{Records: all.Records}}, orders)
 	})
 }
 

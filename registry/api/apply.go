@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // ChangesMax is how many units one request may change.
@@ -120,7 +120,7 @@ func (a Apply) copyFiles(text unit.Hash, to map[unit.Hash][]byte) (size int) {
 	if _, copied := to[text]; copied {
 		return 0
 	}
-	for _, hash := range append(beside.Stored(a.Files[text]), text) {
+	for _, hash := range append(bundle.Stored(a.Files[text]), text) {
 		content, sent := a.Files[hash]
 		if _, copied := to[hash]; sent && !copied {
 			to[hash] = content

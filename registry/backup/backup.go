@@ -13,7 +13,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/saved"
+	"github.com/clusterd/clusterd/registry/snapshot"
 )
 
 // Keys are what a cluster's control machines have besides its records.
@@ -28,7 +28,7 @@ type Keys struct {
 
 // Cluster is a cluster as it was.
 type Cluster struct {
-	saved.Cluster
+	snapshot.Cluster
 	Keys Keys
 }
 
@@ -39,7 +39,7 @@ const (
 )
 
 // Write writes a backup, not encrypted yet. The records are to be sorted by key.
-func Write(w io.Writer, keys Keys, h saved.Header, records iter.Seq[registry.Record]) error {
+func Write(w io.Writer, keys Keys, h snapshot.Header, records iter.Seq[registry.Record]) error {
 	text, err := json.Marshal(keys)
 	if err != nil {
 		return fmt.Errorf("back the cluster up: %w", err)
@@ -47,7 +47,7 @@ func Write(w io.Writer, keys Keys, h saved.Header, records iter.Seq[registry.Rec
 	if _, err := fmt.Fprintf(w, "%s%d\n%s\n", magic, format, text); err != nil {
 		return fmt.Errorf("back the cluster up: %w", err)
 	}
-	return saved.WriteAll(w, h, records)
+	return snapshot.WriteAll(w, h, records)
 }
 
 // Read reads what Write wrote.
@@ -57,7 +57,7 @@ func Read(r io.Reader) (Cluster, error) {
 	number, is := strings.CutPrefix(strings.TrimSuffix(first, "\n"), magic)
 	switch n, wrong := strconv.Atoi(number); {
 	case err != nil && !errors.Is(err, io.EOF):
-		return Cluster{}, saved.Damaged(err)
+		return Cluster{}, snapshot.Damaged(err)
 	case !is || wrong != nil || n < 1:
 		return Cluster{}, errors.New("it is not a backup of a cluster; clusterctl backup FILE makes one")
 	case n > format:
@@ -65,13 +65,13 @@ func Read(r io.Reader) (Cluster, error) {
 	}
 	line, err := in.ReadBytes('\n')
 	if err != nil {
-		return Cluster{}, saved.Damaged(err)
+		return Cluster{}, snapshot.Damaged(err)
 	}
 	var c Cluster
 	if err := json.Unmarshal(line, &c.Keys); err != nil {
-		return Cluster{}, saved.Damaged(err)
+		return Cluster{}, snapshot.Damaged(err)
 	}
-	c.Cluster, err = saved.Read(in)
+	c.Cluster, err = snapshot.Read(in)
 	return c, err
 }
 

@@ -11,14 +11,14 @@ import (
 	"filippo.io/age"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/saved"
+	"github.com/clusterd/clusterd/registry/snapshot"
 )
 
 func TestBackup(t *testing.T) {
 	records := []registry.Record{{Key: "cluster/id", Value: []byte("c")}, {Key: "secrets/db/1", Value: []byte("sealed")}, {Key: "tokens/x", Value: []byte("t")}}
 	keys := Keys{CAKey: []byte("very private"), KeyPrefix: "/clusterd/"}
 	var plain bytes.Buffer
-	if err := Write(&plain, keys, saved.Header{ID: "c1", Taken: time.Unix(1, 0)}, slices.Values(records)); err != nil {
+	if err := Write(&plain, keys, snapshot.Header{ID: "c1", Taken: time.Unix(1, 0)}, slices.Values(records)); err != nil {
 		t.Fatal(err)
 	}
 	key, err := age.GenerateX25519Identity()

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/saved"
+	"github.com/clusterd/clusterd/registry/snapshot"
 )
 
 func TestRestoreKeepsLastRunOfTimer(t *testing.T) {
@@ -41,7 +41,7 @@ func TestRestoreKeepsLastRunOfTimer(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			u := &registry.Unit{Version: version, Generation: 1, Target: registry.Target_LAUNCHED, Timer: c.kept, LastTriggerUnixUs: c.kept.GetTriggeredUnixUs()}
 			records := append(c.records, record(registry.ClusterKey, &registry.Cluster{Version: version}), record(registry.UnitKey(timer), u))
-			ops, _, err := Cluster{Cluster: saved.Cluster{Records: records}}.Restored(time.Now())
+			ops, _, err := Cluster{Cluster: snapshot.Cluster{Records: records}}.Restored(time.Now())
 			if err != nil || len(ops) != 2 {
 				t.Fatalf("got %v, %v; want the records of the unit and the cluster", ops, err)
 			}

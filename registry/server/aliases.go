@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -33,7 +33,7 @@ func (a aliases) set(name unit.Name, file registry.Record, own []string) (networ
 	if before.file == file.Key && file.Key != "" {
 		return nil
 	}
-	now := picture.NetworkNames(name, file.Value)
+	now := status.NetworkNames(name, file.Value)
 	for network, names := range now {
 		now[network] = slices.DeleteFunc(names, func(alias string) bool { return slices.Contains(own, alias) })
 	}

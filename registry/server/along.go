@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // noteAlong notes which running units stop or restart along with those that the steps
 // stop or restart: systemd does that on their machine, and nobody asked for it.
-func (c *checked) noteAlong(p *picture.Picture, steps []step) {
+func (c *checked) noteAlong(p *status.Picture, steps []step) {
 	type fate struct {
 		on       map[registry.MachineID]bool // where it runs
 		restarts bool
@@ -78,7 +78,7 @@ func (c *checked) noteAlong(p *picture.Picture, steps []step) {
 
 // addNeeds adds each launched unit on a machine that stops with other units, together with
 // those units. It skips the units in but.
-func addNeeds(p *picture.Picture, needs map[unit.Name][]unit.Name, m registry.MachineID, but map[unit.Name]bool) {
+func addNeeds(p *status.Picture, needs map[unit.Name][]unit.Name, m registry.MachineID, but map[unit.Name]bool) {
 	for rec := range p.View.Range(registry.Prefix(registry.ObservedOf(m))) {
 		name := unit.Name(strings.TrimPrefix(rec.Key, registry.ObservedOf(m)))
 		of, there := p.View.Get(registry.UnitKey(name))

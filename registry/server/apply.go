@@ -10,9 +10,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -30,7 +30,7 @@ type checked struct {
 	needs      map[unit.Hash]int        // the oldest systemd that supports a file
 	notes      []string
 	restarts   map[unit.Name]int // how many instances of a template are to be restarted; see restartsSeveral
-	same       beside.Alike      // the last question to alike
+	same       bundle.Alike      // the last question to alike
 
 	groups       map[checkGroup]*unit.File // parsed once for each group
 	perInstance  map[unit.Hash]bool        // see groupOf
@@ -43,8 +43,8 @@ func checkApply(a api.Apply) (*checked, error) {
 	if len(a.Changes) == 0 {
 		return nil, api.BadRequest("apply: no changes are given")
 	}
-	if len(a.Changes) > picture.ChangesMax {
-		return nil, api.BadRequest("apply: %d changes at once; give at most %d", len(a.Changes), picture.ChangesMax)
+	if len(a.Changes) > status.ChangesMax {
+		return nil, api.BadRequest("apply: %d changes at once; give at most %d", len(a.Changes), status.ChangesMax)
 	}
 	for hash, src := range a.Files {
 		if unit.HashOf(src) != hash {
@@ -77,7 +77,7 @@ func (c *checked) checkChange(change api.Change) error {
 	target := registry.Target_TARGET_UNSPECIFIED
 	if change.Target != "" {
 		var ok bool
-		if target, ok = picture.ParseTarget(change.Target); !ok {
+		if target, ok = status.ParseTarget(change.Target); !ok {
 			return api.BadRequest("%s: there is no target %q; use inactive, loaded, launched or gone", change.Name, change.Target)
 		}
 	}
@@ -122,7 +122,7 @@ func (c *checked) plan(view registry.View, who string, now time.Time) ([]step, e
 	}
 	known := traces(view, lost)
 	steps := make([]step, 0, len(c.Changes))
-	picture := picture.New(view, nil, picture.Health{}, now)
+	picture := status.New(view, nil, status.Health{}, now)
 	for _, change := range c.Changes {
 		s, err := c.planChange(picture, change, known[change.Name], who, now)
 		if err != nil {
@@ -133,7 +133,7 @@ func (c *checked) plan(view registry.View, who string, now time.Time) ([]step, e
 	return steps, nil
 }
 
-func (c *checked) planChange(p *picture.Picture, change api.Change, known trace, who string, now time.Time) (step, error) {
+func (c *checked) planChange(p *status.Picture, change api.Change, known trace, who string, now time.Time) (step, error) {
 	view := p.View
 	rec, present := view.Get(registry.UnitKey(change.Name))
 	s := step{name: change.Name, guards: []registry.Guard{{Key: registry.UnitKey(change.Name), Modified: rec.Modified}}}
@@ -232,12 +232,12 @@ func (c *checked) before(rec registry.Record, change api.Change) (*registry.Unit
 func targetOf(change api.Change, old *registry.Unit, fresh bool, known trace) (registry.Target, error) {
 	target := old.GetTarget()
 	if change.Target != "" {
-		target, _ = picture.ParseTarget(change.Target)
+		target, _ = status.ParseTarget(change.Target)
 	} else if fresh || target == registry.Target_TARGET_UNSPECIFIED {
 		target = max(known.target, registry.Target_INACTIVE)
 	}
 	if change.Restart && target != registry.Target_LAUNCHED {
-		return target, api.Conflict("restart %s: it is not to run (target %s); start it instead: clusterctl start %s", change.Name, picture.TargetWords[target], change.Name)
+		return target, api.Conflict("restart %s: it is not to run (target %s); start it instead: clusterctl start %s", change.Name, status.TargetWords[target], change.Name)
 	}
 	return target, nil
 }
@@ -287,13 +287,13 @@ func acceptedOf(u *registry.Unit) accepted {
 }
 
 // resolveFile says which file the unit has after the change.
-func (c *checked) resolveFile(p *picture.Picture, change api.Change, old *registry.Unit, known bool, s *step) (accepted, error) {
+func (c *checked) resolveFile(p *status.Picture, change api.Change, old *registry.Unit, known bool, s *step) (accepted, error) {
 	view, present := p.View, unit.Hash(old.GetFile())
 	switch {
 	case known && change.Target == api.TargetGone:
 		return acceptedOf(old), nil
 	case !known && change.Existing, !known && (change.Restart || change.Target == api.TargetGone):
-		return accepted{}, picture.UnknownUnit(change.Name)
+		return accepted{}, status.UnknownUnit(change.Name)
 	case known && change.File == present && c.AllowUnknown:
 		return accepted{hash: present, allowUnknown: true, verifiedBy: old.GetVerifiedBy()}, nil
 	case known && takesNewest(p, change, old):
@@ -313,18 +313,18 @@ func (c *checked) resolveFile(p *picture.Picture, change api.Change, old *regist
 func (c *checked) templatesFile(view registry.View, name unit.Name, s *step) (accepted, error) {
 	template, ok := name.Template()
 	if !ok {
-		return accepted{}, picture.UnknownUnit(name)
+		return accepted{}, status.UnknownUnit(name)
 	}
 	rec, ok := view.Get(registry.UnitKey(template))
 	if !ok {
-		return accepted{}, picture.UnknownUnit(name)
+		return accepted{}, status.UnknownUnit(name)
 	}
 	t, err := registry.Decode[registry.Unit](rec)
 	if err != nil {
 		return accepted{}, api.Conflict("%s: its template: %v; submit %s again", name, err, template)
 	}
 	if t.GetTarget() == registry.Target_GONE {
-		return accepted{}, picture.UnknownUnit(name)
+		return accepted{}, status.UnknownUnit(name)
 	}
 	if err := c.unchanged(template, rec, t); err != nil {
 		return accepted{}, err
@@ -397,7 +397,7 @@ func (c *Control) applied(ctx context.Context, want *checked, results map[unit.N
 	for i := range units {
 		// Use what was written here, in case the copy is behind or already ahead.
 		u, r := &units[i], results[names[i]]
-		u.Known, u.Hash, u.Target, u.Generation = true, unit.Hash(r.GetFile()), picture.TargetWords[r.GetTarget()], r.GetGeneration()
+		u.Known, u.Hash, u.Target, u.Generation = true, unit.Hash(r.GetFile()), status.TargetWords[r.GetTarget()], r.GetGeneration()
 	}
 	return &api.Applied{Units: units, Revision: max(revision, view.Revision()), Notes: want.notes}
 }

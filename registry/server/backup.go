@@ -6,7 +6,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/saved"
+	"github.com/clusterd/clusterd/registry/snapshot"
 )
 
 // backup sends a backup. A reader can tell from the data if it was cut short.
@@ -28,7 +28,7 @@ func (s *Server) backup(c *Control, w http.ResponseWriter, r *http.Request) erro
 	}
 	tell(r.Context(), "revision", view.Revision())
 	w.Header().Set("Content-Type", "application/octet-stream")
-	h := saved.Header{ID: s.Cluster, Taken: s.Now(), Revision: view.Revision(), Version: s.Version, AwayLimit: c.AwayLimit}
+	h := snapshot.Header{ID: s.Cluster, Taken: s.Now(), Revision: view.Revision(), Version: s.Version, AwayLimit: c.AwayLimit}
 	if err := backup.Write(w, keys, h, view.Range(registry.Everything())); err != nil {
 		s.Log.Warn("backup not sent", "error", err)
 	}

@@ -6,21 +6,21 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // checkBeside refuses a text that comes with more than is allowed, judging by what was sent.
 func (c *checked) checkBeside(name unit.Name, text []byte) error {
-	_, files := beside.Cut(text)
-	if len(files) > beside.CountMax {
-		return api.BadRequest("%s: %d files and directories come with it; %d may", name, len(files), beside.CountMax)
+	_, files := bundle.Cut(text)
+	if len(files) > bundle.CountMax {
+		return api.BadRequest("%s: %d files and directories come with it; %d may", name, len(files), bundle.CountMax)
 	}
 	total := 0
 	for _, f := range files {
 		size := len(c.Files[f.Hash])
-		if total += size; size > beside.SizeMax || total > beside.TotalMax {
+		if total += size; size > bundle.SizeMax || total > bundle.TotalMax {
 			return api.BadRequest("%s: %s: with it the unit has too much beside it; one file may have %d KiB, all %d MiB: put large data into an image or a volume",
-				name, f.Path, beside.SizeMax>>10, beside.TotalMax>>20)
+				name, f.Path, bundle.SizeMax>>10, bundle.TotalMax>>20)
 		}
 	}
 	return nil
@@ -28,7 +28,7 @@ func (c *checked) checkBeside(name unit.Name, text []byte) error {
 
 // missingBeside refuses a text whose files were not sent and are not in the registry.
 func (c *checked) missingBeside(view registry.View, name unit.Name, text []byte) error {
-	_, files := beside.Cut(text)
+	_, files := bundle.Cut(text)
 	for _, f := range files {
 		_, came := c.Files[f.Hash]
 		if _, stored := view.Get(registry.FileKey(f.Hash)); f.Hash != "" && !came && !stored {
@@ -68,7 +68,7 @@ func (c *checked) contents(view registry.View, opsMax int) [][]registry.Op {
 		}
 		put[change.File] = true
 		_, known := view.Get(registry.FileKey(change.File))
-		for _, h := range beside.Stored(c.Files[change.File]) {
+		for _, h := range bundle.Stored(c.Files[change.File]) {
 			content, came := c.Files[h]
 			if _, stored := view.Get(registry.FileKey(h)); !came || put[h] || known && stored {
 				continue

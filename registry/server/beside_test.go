@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // TestFilesComeWithAUnit: the files that come with a unit are stored before the unit,
@@ -16,14 +16,14 @@ import (
 func TestFilesComeWithAUnit(t *testing.T) {
 	r := newRig(t)
 	const own = "[Container]\nImage=a\nVolume=./conf:/conf:ro\n"
-	files := []beside.File{{Path: "conf", Mode: 0o755}}
+	files := []bundle.File{{Path: "conf", Mode: 0o755}}
 	request := api.Apply{Files: map[unit.Hash][]byte{}}
 	for i := range 15 {
-		content := bytes.Repeat([]byte{byte(i)}, beside.SizeMax)
-		files = append(files, beside.File{Path: "conf/" + string(rune('a'+i)), Mode: 0o644, Hash: unit.HashOf(content)})
+		content := bytes.Repeat([]byte{byte(i)}, bundle.SizeMax)
+		files = append(files, bundle.File{Path: "conf/" + string(rune('a'+i)), Mode: 0o644, Hash: unit.HashOf(content)})
 		request.Files[unit.HashOf(content)] = content
 	}
-	text := beside.Append([]byte(own), files)
+	text := bundle.Append([]byte(own), files)
 	hash := unit.HashOf(text)
 	request.Files[hash] = text
 	request.Changes = []api.Change{{Name: "web.service", File: hash}}
@@ -57,8 +57,8 @@ func TestFilesComeWithAUnit(t *testing.T) {
 
 func TestTooMuchBesideAUnit(t *testing.T) {
 	r := newRig(t)
-	content := make([]byte, beside.SizeMax+1)
-	text := beside.Append([]byte("[Container]\nImage=a\nEnvironmentFile=a\n"), []beside.File{{Path: "a", Mode: 0o644, Hash: unit.HashOf(content)}})
+	content := make([]byte, bundle.SizeMax+1)
+	text := bundle.Append([]byte("[Container]\nImage=a\nEnvironmentFile=a\n"), []bundle.File{{Path: "a", Mode: 0o644, Hash: unit.HashOf(content)}})
 	_, err := r.client.Apply(r.ctx, api.Apply{
 		Files:   map[unit.Hash][]byte{unit.HashOf(text): text, unit.HashOf(content): content},
 		Changes: []api.Change{{Name: "web.service", File: unit.HashOf(text)}},

@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/membership"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 // choose handles the request to make a machine a control machine, or to stop it being
@@ -27,7 +27,7 @@ func choose(choice registry.Choice) func(*Server, *Control, http.ResponseWriter,
 
 // planChoice writes the choice down, unless it can't come true as things are: it would then
 // come true some later day, to everybody's surprise.
-func planChoice(p *picture.Picture, text string, choice registry.Choice) ([]registry.Guard, []registry.Op, error) {
+func planChoice(p *status.Picture, text string, choice registry.Choice) ([]registry.Guard, []registry.Op, error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return nil, nil, err
@@ -53,7 +53,7 @@ func planChoice(p *picture.Picture, text string, choice registry.Choice) ([]regi
 	}
 	settings := &registry.Settings{}
 	if rec, ok := p.View.Get(registry.SettingsKey(m)); ok {
-		if settings, err = picture.ReadSettings(m, rec); err != nil {
+		if settings, err = status.ReadSettings(m, rec); err != nil {
 			return nil, nil, api.Conflict("%v", err)
 		}
 	}

@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 // clusterMetrics reports how many units and machines there are, by state. Every
@@ -38,19 +38,19 @@ func (m *clusterMetrics) Collect(to chan<- prometheus.Metric) {
 	if c == nil || c.Copy.Revision() == 0 {
 		return
 	}
-	counts := c.tally.Count(func() *picture.Picture { return c.picture(c.Copy.View(), m.server.Now()) })
+	counts := c.tally.Count(func() *status.Picture { return c.picture(c.Copy.View(), m.server.Now()) })
 	tell := func(d *prometheus.Desc, n int, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n), labels...)
 	}
-	for _, state := range picture.UnitStates() {
+	for _, state := range status.UnitStates() {
 		tell(m.units, counts.Units[state], state)
 	}
-	for _, state := range picture.MachineStates() {
+	for _, state := range status.MachineStates() {
 		tell(m.machines, counts.Machines[state], state)
 	}
-	tell(m.pending, counts.Pending[picture.HeldRule], picture.HeldRule)
+	tell(m.pending, counts.Pending[status.HeldRule], status.HeldRule)
 	for rule, n := range counts.Pending {
-		if rule != picture.HeldRule {
+		if rule != status.HeldRule {
 			tell(m.pending, n, rule)
 		}
 	}

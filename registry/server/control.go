@@ -10,8 +10,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -63,10 +63,10 @@ type Control struct {
 	wait  time.Duration // how long a reader waits; 0 means freshWait, tests wait less
 	leave time.Duration // how long it takes at most until etcd has let a machine go; 0 means leaveWait
 	beat  time.Duration // of watches; 0 means watchBeat
-	files *picture.Files
+	files *status.Files
 	// directory holds the state for clients that follow names.
 	directory directory
-	tally     *picture.Tally // for the metrics
+	tally     *status.Tally // for the metrics
 	mu        sync.Mutex
 	// sightings are of machines that are missing or away.
 	sightings map[registry.MachineID]sighting
@@ -99,15 +99,15 @@ func (c *Control) prepare() error {
 		return errors.New("serve the API as control machine: no registry given")
 	}
 	if c.DeadAfter == 0 {
-		c.DeadAfter = picture.DeadAfter
+		c.DeadAfter = status.DeadAfter
 	}
-	c.Settle = cmp.Or(c.Settle, picture.Settle)
+	c.Settle = cmp.Or(c.Settle, status.Settle)
 	if c.AwayLimit == 0 {
-		c.AwayLimit = picture.AwayLimit
+		c.AwayLimit = status.AwayLimit
 	}
-	c.files = picture.NewFiles()
+	c.files = status.NewFiles()
 	c.directory = newDirectory()
-	c.tally = picture.NewTally()
+	c.tally = status.NewTally()
 	c.Copy.Tell(func(news registry.Changes) {
 		c.directory.take(news, c.Copy.View())
 		c.tally.Note(news)
@@ -175,12 +175,12 @@ func (s *sighting) noteAway(mark registry.Revision, now time.Time, first bool) {
 	}
 }
 
-func (c *Control) health(now time.Time) picture.Health {
-	return picture.Health{
-		Patience:  picture.Patience{Grace: c.DeadAfter, Settle: c.Settle, AwayLimit: c.AwayLimit},
+func (c *Control) health(now time.Time) status.Health {
+	return status.Health{
+		Patience:  status.Patience{Grace: c.DeadAfter, Settle: c.Settle, AwayLimit: c.AwayLimit},
 		Suspected: c.Suspected,
 		Boot:      c.Boot,
-		Seen: func(m registry.MachineID, living bool, away registry.Revision) picture.Sight {
+		Seen: func(m registry.MachineID, living bool, away registry.Revision) status.Sight {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			s := c.sightings[m]
@@ -188,7 +188,7 @@ func (c *Control) health(now time.Time) picture.Health {
 				s.missing = now // this is new
 			}
 			c.sightings[m] = s
-			return picture.Sight{Living: living, Missing: s.missing, AwayKnown: s.awayKnown, GivenUp: c.Lost != nil && c.Lost(m)}
+			return status.Sight{Living: living, Missing: s.missing, AwayKnown: s.awayKnown, GivenUp: c.Lost != nil && c.Lost(m)}
 		},
 	}
 }
@@ -282,6 +282,6 @@ func (c *Control) notice() string {
 }
 
 // picture makes a picture from a view.
-func (c *Control) picture(view registry.View, now time.Time) *picture.Picture {
-	return picture.New(view, c.files, c.health(now), now)
+func (c *Control) picture(view registry.View, now time.Time) *status.Picture {
+	return status.New(view, c.files, c.health(now), now)
 }

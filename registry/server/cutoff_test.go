@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // cutOff is a registry that answers a given number of changes and then no more.
@@ -32,7 +32,7 @@ func TestD03_ApplyIsCutOff(t *testing.T) {
 		a := api.Apply{Files: map[unit.Hash][]byte{}, Why: fmt.Sprint("release ", n)}
 		for i := range 150 {
 			conf := fmt.Appendf(nil, "release=%d unit=%d\n", n, i)
-			text := beside.Append([]byte(web), []beside.File{{Path: "web.conf", Mode: 0o644, Hash: unit.HashOf(conf)}})
+			text := bundle.Append([]byte(web), []bundle.File{{Path: "web.conf", Mode: 0o644, Hash: unit.HashOf(conf)}})
 			a.Files[unit.HashOf(conf)], a.Files[unit.HashOf(text)] = conf, text
 			a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("web%03d.service", i)), File: unit.HashOf(text), Replace: true})
 		}
@@ -58,7 +58,7 @@ func TestD03_ApplyIsCutOff(t *testing.T) {
 				t.Fatal(err)
 			}
 			text := values[registry.FileKey(unit.Hash(u.File))]
-			for _, h := range beside.Stored(text) {
+			for _, h := range bundle.Stored(text) {
 				if values[registry.FileKey(h)] == nil {
 					t.Fatalf("%s has a text whose file isn't there", change.Name)
 				}

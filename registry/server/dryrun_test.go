@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // launching is the request that starts one unit with a text.
@@ -51,13 +51,13 @@ func TestDryRunAnswersAsApplyAndChangesNothing(t *testing.T) {
 func largeApply(units int) api.Apply {
 	a := api.Apply{Files: map[unit.Hash][]byte{}}
 	for u := range units {
-		var files []beside.File
+		var files []bundle.File
 		for f := range 14 {
-			content := bytes.Repeat([]byte{byte(u), byte(f)}, beside.SizeMax/2)
+			content := bytes.Repeat([]byte{byte(u), byte(f)}, bundle.SizeMax/2)
 			a.Files[unit.HashOf(content)] = content
-			files = append(files, beside.File{Path: fmt.Sprintf("f%02d", f), Mode: 0o644, Hash: unit.HashOf(content)})
+			files = append(files, bundle.File{Path: fmt.Sprintf("f%02d", f), Mode: 0o644, Hash: unit.HashOf(content)})
 		}
-		text := beside.Append([]byte("[Service]\nExecStart=/bin/true\n"), files)
+		text := bundle.Append([]byte("[Service]\nExecStart=/bin/true\n"), files)
 		a.Files[unit.HashOf(text)] = text
 		a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("u%d.service", u)), File: unit.HashOf(text)})
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/fleetv1"
-	"github.com/clusterd/clusterd/registry/picture"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -42,7 +42,7 @@ func (s *Server) fleetDiscovery(w http.ResponseWriter, _ *http.Request) error {
 
 // fleetPicture returns the cluster for a list. If the registry does not answer, the age
 // of the data is given in the usual HTTP way.
-func (s *Server) fleetPicture(c *Control, w http.ResponseWriter, r *http.Request) (*picture.Picture, error) {
+func (s *Server) fleetPicture(c *Control, w http.ResponseWriter, r *http.Request) (*status.Picture, error) {
 	view, stale, err := c.recentView(r.Context())
 	if err != nil {
 		return nil, err
@@ -154,7 +154,7 @@ func (s *Server) fleetUnit(c *Control, w http.ResponseWriter, r *http.Request) e
 }
 
 // fleetKnown is the unit that a call names.
-func (s *Server) fleetKnown(c *Control, w http.ResponseWriter, r *http.Request) (*picture.Picture, api.Unit, error) {
+func (s *Server) fleetKnown(c *Control, w http.ResponseWriter, r *http.Request) (*status.Picture, api.Unit, error) {
 	p, err := s.fleetPicture(c, w, r)
 	if err != nil {
 		return nil, api.Unit{}, err
@@ -162,7 +162,7 @@ func (s *Server) fleetKnown(c *Control, w http.ResponseWriter, r *http.Request) 
 	name := unit.Name(r.PathValue("unit"))
 	u, _ := p.Unit(name)
 	if !fleetv1.Has(u) {
-		return nil, u, picture.UnknownUnit(name)
+		return nil, u, status.UnknownUnit(name)
 	}
 	return p, u, nil
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -60,7 +60,7 @@ func (d *directory) on(units []unit.Name) (names []string) {
 }
 
 // claim refuses changes that would give the same name to units of two different files.
-func (d *directory) claim(p *picture.Picture, c *checked, steps []step) error {
+func (d *directory) claim(p *status.Picture, c *checked, steps []step) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	claimed := map[string]unit.Name{} // by these changes
@@ -70,7 +70,7 @@ func (d *directory) claim(p *picture.Picture, c *checked, steps []step) error {
 			continue
 		}
 		wanted := []string{own}
-		if further := picture.FurtherName(s.name, c.text(p.View, s.file)); further != "" && further != own {
+		if further := status.FurtherName(s.name, c.text(p.View, s.file)); further != "" && further != own {
 			wanted = append(wanted, further)
 		}
 		for _, called := range wanted {

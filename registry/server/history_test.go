@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // versions is a unit's history, a line for each version.
@@ -54,7 +54,7 @@ func (r *rig) replace(name unit.Name, text []byte, target, why string, contents 
 func TestD10_HistoryAndTheWayBack(t *testing.T) {
 	r := newRig(t)
 	with := func(text, content string) []byte {
-		return beside.Append([]byte(text), []beside.File{{Path: "web.conf", Mode: 0o644, Hash: unit.HashOf([]byte(content))}})
+		return bundle.Append([]byte(text), []bundle.File{{Path: "web.conf", Mode: 0o644, Hash: unit.HashOf([]byte(content))}})
 	}
 	other := strings.Replace(web, "Web", "Other", 1)
 	one, two, three := with(web, "a\n"), with(web, "b\n"), with(other, "b\n")

@@ -12,8 +12,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 func (s *Server) createToken(c *Control, w http.ResponseWriter, r *http.Request) error {
@@ -226,7 +226,7 @@ func checkJoin(request api.JoinRequest, who caller) (*ecdsa.PublicKey, error) {
 
 // mayJoin refuses an id that is another machine's: a machine that joined under it
 // would be taken for that machine, with all its rights.
-func mayJoin(p *picture.Picture, m registry.MachineID) error {
+func mayJoin(p *status.Picture, m registry.MachineID) error {
 	const own = "give this machine one of its own: " + api.OwnIdentity
 	info := p.Machine(m)
 	name, address := info.Record.GetHostname(), info.Record.GetAddress()

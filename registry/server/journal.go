@@ -17,7 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -137,7 +137,7 @@ func (s *Server) readJournals(c *Control, w http.ResponseWriter, r *http.Request
 
 // units are the names that were asked for, and the first of them that the registry
 // doesn't know. Patterns only match units that it knows.
-func (q *journalQuery) units(p *picture.Picture) (known []api.Unit, unknown []string, err error) {
+func (q *journalQuery) units(p *status.Picture) (known []api.Unit, unknown []string, err error) {
 	for _, text := range q.Units {
 		if isPattern(text) {
 			matching := p.Units([]string{text, text + ".service"})
@@ -163,7 +163,7 @@ func (q *journalQuery) units(p *picture.Picture) (known []api.Unit, unknown []st
 func isPattern(name string) bool { return strings.ContainsAny(name, `*?[`) }
 
 // among are the machines whose journals were asked for, and whether that leaves any out.
-func (q *journalQuery) among(p *picture.Picture) (machines []registry.MachineID, chosen bool, err error) {
+func (q *journalQuery) among(p *status.Picture) (machines []registry.MachineID, chosen bool, err error) {
 	for _, text := range q.Machines {
 		m, err := p.Find(text)
 		if err != nil {
@@ -191,7 +191,7 @@ func (q *journalQuery) among(p *picture.Picture) (machines []registry.MachineID,
 }
 
 // places are the machines to ask, each for which units.
-func (q *journalQuery) places(p *picture.Picture) (places map[registry.MachineID][]string, unknown string, err error) {
+func (q *journalQuery) places(p *status.Picture) (places map[registry.MachineID][]string, unknown string, err error) {
 	known, others, err := q.units(p)
 	if err != nil {
 		return nil, "", err
@@ -226,7 +226,7 @@ func (q *journalQuery) places(p *picture.Picture) (places map[registry.MachineID
 }
 
 // past sends what the journals have now, and says whether there was anything.
-func (q *journalQuery) past(ctx context.Context, p *picture.Picture, places map[registry.MachineID][]string) (found bool, err error) {
+func (q *journalQuery) past(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string) (found bool, err error) {
 	newestFirst := q.Lines >= 0 // read no more from each machine than is shown
 	var journals []*journal
 	var dead []string
@@ -260,7 +260,7 @@ func (q *journalQuery) past(ctx context.Context, p *picture.Picture, places map[
 }
 
 // sendLast sends the last lines of journals that are read newest first, in the order of time.
-func (q *journalQuery) sendLast(ctx context.Context, p *picture.Picture, places map[registry.MachineID][]string, journals []*journal) (found bool, err error) {
+func (q *journalQuery) sendLast(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string, journals []*journal) (found bool, err error) {
 	var newest [][]byte
 	oldest := map[registry.MachineID]api.JournalEntry{} // of those that are to be sent
 	counts := map[registry.MachineID]int{}
@@ -295,7 +295,7 @@ func (q *journalQuery) sendLast(ctx context.Context, p *picture.Picture, places 
 }
 
 // sendFrom sends count lines, beginning with the given entry of each machine.
-func (q *journalQuery) sendFrom(ctx context.Context, p *picture.Picture, places map[registry.MachineID][]string, first map[registry.MachineID]api.JournalEntry, count int) error {
+func (q *journalQuery) sendFrom(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string, first map[registry.MachineID]api.JournalEntry, count int) error {
 	var journals []*journal
 	for _, m := range slices.Sorted(maps.Keys(first)) {
 		r := q.on(m, places[m])
@@ -315,7 +315,7 @@ func (q *journalQuery) sendFrom(ctx context.Context, p *picture.Picture, places 
 
 // ended notes how far each journal was read, and reports those that are missing. It returns
 // an error if all are.
-func (q *journalQuery) ended(p *picture.Picture, journals []*journal) error {
+func (q *journalQuery) ended(p *status.Picture, journals []*journal) error {
 	var failed []*journal
 	for _, j := range journals {
 		if j.last == "" && j.has && q.Lines >= 0 {
@@ -343,7 +343,7 @@ func (q *journalQuery) ended(p *picture.Picture, journals []*journal) error {
 }
 
 // heardOf says whether any journal has a line of these units, from any time and of any kind.
-func (q *journalQuery) heardOf(ctx context.Context, p *picture.Picture, places map[registry.MachineID][]string) bool {
+func (q *journalQuery) heardOf(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string) bool {
 	if q.Since+q.Until+q.Priority+q.Grep+q.Boot == "" && len(q.Fields) == 0 {
 		return false // the query already asked that
 	}
@@ -362,7 +362,7 @@ func (q *journalQuery) heardOf(ctx context.Context, p *picture.Picture, places m
 }
 
 // missing tells the reader that a machine's entries are not shown.
-func (q *journalQuery) missing(p *picture.Picture, m registry.MachineID, why error) {
+func (q *journalQuery) missing(p *status.Picture, m registry.MachineID, why error) {
 	q.told[m] = true
 	if info := p.Machine(m); !info.Reachable() {
 		q.note("machine %s is %s and doesn't answer: its lines are missing", q.hostname(m), info.State)
@@ -448,7 +448,7 @@ func (q *journalQuery) hostname(m registry.MachineID) string {
 }
 
 // journalOf is how to read a machine's journal.
-func (s *Server) journalOf(p *picture.Picture, m registry.MachineID) LocalJournal {
+func (s *Server) journalOf(p *status.Picture, m registry.MachineID) LocalJournal {
 	if m == s.Machine && s.Journal != nil {
 		return s.Journal
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 const (
@@ -140,7 +140,7 @@ func (f *journalFollower) goAlong(ctx context.Context) error {
 
 // look begins to read on machines that a unit has moved to, and says whether there is
 // anything left to follow.
-func (f *journalFollower) look(ctx context.Context, p *picture.Picture, first bool) (there bool, err error) {
+func (f *journalFollower) look(ctx context.Context, p *status.Picture, first bool) (there bool, err error) {
 	known, unknown, err := f.units(p)
 	if err != nil {
 		return false, err

@@ -12,8 +12,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/fleetv1"
-	"github.com/clusterd/clusterd/registry/picture"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 // leaveWait is how long an answer waits for etcd to let a removed machine go.
@@ -30,7 +30,7 @@ func (s *Server) removeMachine(c *Control, w http.ResponseWriter, r *http.Reques
 }
 
 // remove takes a machine out of the cluster. amend, if not nil, adds to the transaction.
-func (s *Server) remove(ctx context.Context, c *Control, machine string, force bool, who string, amend func(*picture.Picture, *removal)) (*removal, error) {
+func (s *Server) remove(ctx context.Context, c *Control, machine string, force bool, who string, amend func(*status.Picture, *removal)) (*removal, error) {
 	limited, cancel := context.WithTimeout(ctx, writeWait)
 	defer cancel()
 	// The machine's certificate can't be taken from it, so it is remembered as
@@ -118,7 +118,7 @@ type removal struct {
 // keeps the machine from writing them again. Its assignments are deleted when the
 // engine sees the mark; if the leader is removed, another machine's engine does
 // that. A simulation passes the machines that would have been removed before.
-func planRemoval(p *picture.Picture, text string, force bool, mark registry.Op, before ...registry.MachineID) (*removal, error) {
+func planRemoval(p *status.Picture, text string, force bool, mark registry.Op, before ...registry.MachineID) (*removal, error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return nil, err
@@ -184,7 +184,7 @@ func planRemoval(p *picture.Picture, text string, force bool, mark registry.Op, 
 // without: the engine leader would never take it out, and turning it off would lose the
 // quorum. Otherwise it returns the guards for this answer: if two were removed at once,
 // each might count on the other.
-func mayLeaveEtcd(p *picture.Picture, called string, removed []registry.MachineID) ([]registry.Guard, error) {
+func mayLeaveEtcd(p *status.Picture, called string, removed []registry.MachineID) ([]registry.Guard, error) {
 	var guards []registry.Guard
 	others, living := 0, 0
 	for rec := range p.View.Range(registry.Prefix(registry.MembersPrefix)) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -107,7 +107,7 @@ func (d *directory) index(name unit.Name, e registry.Event, view registry.View) 
 		file, _ = view.Get(registry.FileKey(unit.Hash(u.GetFile())))
 	}
 	before := d.further.of[name]
-	d.further.set(name, picture.FurtherName(name, file.Value))
+	d.further.set(name, status.FurtherName(name, file.Value))
 	if n := d.names[before]; n != nil && d.further.of[name] != before {
 		d.untrack(n, name)
 		n.changed()
@@ -203,7 +203,7 @@ func (h *namedMachine) changed() {
 // follow subscribes f to these names. Only the first follower of a name causes a search
 // for its units. That search uses the picture from see, taken after changes of the name
 // are being tracked.
-func (d *directory) follow(f *follower, names []string, see func() *picture.Picture) {
+func (d *directory) follow(f *follower, names []string, see func() *status.Picture) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var unknown []*named
@@ -244,7 +244,7 @@ func (d *directory) leave(f *follower) {
 
 // news returns the lines about f's names that f has not been sent yet. With late set,
 // machines are checked as well.
-func (d *directory) news(f *follower, see func() *picture.Picture, late bool) (lines [][]byte) {
+func (d *directory) news(f *follower, see func() *status.Picture, late bool) (lines [][]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	see = sync.OnceValue(see) // most followers have no news, and need no picture
@@ -266,7 +266,7 @@ func (d *directory) news(f *follower, see func() *picture.Picture, late bool) (l
 
 // judge looks at the machines again, unless that was done a moment ago: news from gossip
 // and the passing of time do not show up as changes in the registry.
-func (d *directory) judge(see func() *picture.Picture) {
+func (d *directory) judge(see func() *status.Picture) {
 	if time.Since(d.judged) < api.WatchBeat/2 {
 		return
 	}
@@ -287,7 +287,7 @@ func (h *namedMachine) note(state string) {
 }
 
 // find finds out where a name leads.
-func (d *directory) find(n *named, p *picture.Picture) {
+func (d *directory) find(n *named, p *status.Picture) {
 	for _, on := range n.units {
 		for _, m := range on {
 			d.machines[m].note(p.Machine(m).State)
@@ -332,7 +332,7 @@ func (s *Server) names(c *Control, w http.ResponseWriter, r *http.Request) error
 		slices.Sort(request.Names)
 		request.Names = slices.Compact(request.Names)
 	}
-	see := func() *picture.Picture { return c.picture(c.Copy.View(), s.Now()) }
+	see := func() *status.Picture { return c.picture(c.Copy.View(), s.Now()) }
 	f := newFollower()
 	c.directory.follow(f, request.Names, see)
 	defer c.directory.leave(f)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"google.golang.org/protobuf/proto"
 )
@@ -34,21 +34,21 @@ func (s *Server) moveUnit(c *Control, w http.ResponseWriter, r *http.Request) er
 	return answer(w, moved)
 }
 
-func planMove(p *picture.Picture, name unit.Name, machine, who string) ([]registry.Guard, []registry.Op, error) {
+func planMove(p *status.Picture, name unit.Name, machine, who string) ([]registry.Guard, []registry.Op, error) {
 	to, err := p.Find(machine)
 	if err != nil {
 		return nil, nil, err
 	}
 	rec, present := p.View.Get(registry.UnitKey(name))
 	if !present {
-		return nil, nil, picture.UnknownUnit(name)
+		return nil, nil, status.UnknownUnit(name)
 	}
 	old, err := registry.Decode[registry.Unit](rec)
 	switch {
 	case err != nil:
 		return nil, nil, api.Conflict("move %s: %v; submit the unit again", name, err)
 	case old.GetTarget() == registry.Target_GONE:
-		return nil, nil, picture.UnknownUnit(name)
+		return nil, nil, status.UnknownUnit(name)
 	case name.IsTemplate():
 		return nil, nil, api.BadRequest("move %s: it is a template; name an instance, such as %s", name, name.InstanceOf("1"))
 	case old.GetTarget() == registry.Target_INACTIVE:
@@ -63,7 +63,7 @@ func planMove(p *picture.Picture, name unit.Name, machine, who string) ([]regist
 }
 
 // guard is the condition that a record is as it is in the picture.
-func guard(p *picture.Picture, key string) registry.Guard {
+func guard(p *status.Picture, key string) registry.Guard {
 	rec, _ := p.View.Get(key)
 	return registry.Guard{Key: key, Modified: rec.Modified}
 }
@@ -82,7 +82,7 @@ func (s *Server) confirmDead(c *Control, w http.ResponseWriter, r *http.Request)
 
 // planConfirm writes into a silent machine's away mark that it is dead. The
 // machine takes the mark back if it comes back.
-func planConfirm(p *picture.Picture, text, who string) ([]registry.Guard, []registry.Op, error) {
+func planConfirm(p *status.Picture, text, who string) ([]registry.Guard, []registry.Op, error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return nil, nil, err

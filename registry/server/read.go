@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -16,7 +16,7 @@ func (s *Server) version(w http.ResponseWriter, _ *http.Request) error {
 
 // shown answers with what a picture of the registry as it is now says.
 func shown(path string) func(*Server, *Control, http.ResponseWriter, *http.Request) error {
-	says := picture.Answers()[path]
+	says := status.Answers()[path]
 	return func(s *Server, c *Control, w http.ResponseWriter, r *http.Request) error {
 		view, stale, err := c.recentView(r.Context())
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 // rebootsMost is how many machines are written together.
@@ -46,7 +46,7 @@ func (s *Server) orderReboots(c *Control, w http.ResponseWriter, r *http.Request
 
 // planReboots writes down which machines are to be rebooted. A machine that is already
 // waiting keeps its turn.
-func planReboots(p *picture.Picture, machines []registry.MachineID, order *registry.Reboot) (guards []registry.Guard, ops []registry.Op, err error) {
+func planReboots(p *status.Picture, machines []registry.MachineID, order *registry.Reboot) (guards []registry.Guard, ops []registry.Op, err error) {
 	if p.Leader == "" {
 		return nil, nil, api.Conflict("reboot: no control machine leads the engine just now; try again in a moment")
 	}
@@ -93,7 +93,7 @@ func planReboots(p *picture.Picture, machines []registry.MachineID, order *regis
 
 // missingMachines are the ids of those that aren't there, and the names of the control
 // machines among them.
-func missingMachines(p *picture.Picture) (ids, controls []string) {
+func missingMachines(p *status.Picture) (ids, controls []string) {
 	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
 		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
 		info := p.Machine(m)

@@ -7,12 +7,12 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 // predecessor is the machine that a joining one may have been before it was set up again:
 // the one with its id, or else the only one with its host name. Empty: there is none.
-func predecessor(p *picture.Picture, request api.JoinRequest) registry.MachineID {
+func predecessor(p *status.Picture, request api.JoinRequest) registry.MachineID {
 	if _, registered := p.View.Get(registry.MachineKey(request.Machine)); registered {
 		return request.Machine
 	}
@@ -57,7 +57,7 @@ func (s *Server) makeWay(ctx context.Context, c *Control, request api.JoinReques
 		return "", api.Refused("join: this token has replaced a machine already; make a new one on a control machine: clusterctl token create")
 	}
 	token.Replaced = string(old)
-	_, err = s.remove(ctx, c, string(old), false, token.Who, func(p *picture.Picture, plan *removal) {
+	_, err = s.remove(ctx, c, string(old), false, token.Who, func(p *status.Picture, plan *removal) {
 		plan.guards = append(plan.guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})
 		plan.ops = append(plan.ops, registry.Op{Key: rec.Key, Lease: rec.Lease, Value: registry.Encode(token)})
 		said, _ := p.View.Get(registry.SettingsKey(old))

@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -13,12 +13,12 @@ import (
 // whatever is written here. No rollout is written for it, so that a newer leader, maybe
 // days later, does not judge that change by what has happened to the unit since. alike
 // says that both texts mean the same to machines.
-func (c *checked) rollout(p *picture.Picture, change api.Change, old, next *registry.Unit, alike bool) *registry.Rollout {
+func (c *checked) rollout(p *status.Picture, change api.Change, old, next *registry.Unit, alike bool) *registry.Rollout {
 	if !p.Settles || old.GetTarget() != registry.Target_LAUNCHED || next.GetTarget() != registry.Target_LAUNCHED || old.GetFile() == "" {
 		return nil
 	}
 	before, succeeded := registry.Present(old), registry.IsFinished(old) && old.Failure == ""
-	if picture.UnderWay(old) {
+	if status.UnderWay(old) {
 		before, succeeded = old.Rollout.Before, old.Rollout.SucceededBefore // the versions since then have not settled yet
 	} else if alike && registry.SameExtras(old, next) && !c.mayMove(p.View, change.Name, old, next) && !(change.Restart && c.restartsSeveral(p.View, change.Name, next)) {
 		return nil

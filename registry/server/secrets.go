@@ -11,8 +11,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
 	"github.com/clusterd/clusterd/registry/secret"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -24,7 +24,7 @@ func (c *checked) resolveSecrets(view registry.View, change api.Change, old, nex
 		return nil
 	}
 	next.Secrets = nil
-	for _, name := range picture.SecretsIn(change.Name, c.text(view, unit.Hash(next.File))) {
+	for _, name := range status.SecretsIn(change.Name, c.text(view, unit.Hash(next.File))) {
 		rec, set := view.Get(registry.SecretKey(name))
 		s.guards = append(s.guards, registry.Guard{Key: registry.SecretKey(name), Modified: rec.Modified})
 		if !set { // the machine may have a secret of its own by that name
@@ -100,7 +100,7 @@ func (s *Server) setSecret(c *Control, w http.ResponseWriter, r *http.Request) e
 
 // planSecret says what has to be written to give a secret the value text; nothing if
 // it already has it.
-func planSecret(p *picture.Picture, box *secret.Box, name string, text []byte, who string) (set api.SecretSet, guards []registry.Guard, ops []registry.Op, err error) {
+func planSecret(p *status.Picture, box *secret.Box, name string, text []byte, who string) (set api.SecretSet, guards []registry.Guard, ops []registry.Op, err error) {
 	guards = []registry.Guard{guard(p, registry.SecretKey(name))}
 	old := &registry.Secret{}
 	if rec, ok := p.View.Get(registry.SecretKey(name)); ok {
@@ -131,7 +131,7 @@ func planSecret(p *picture.Picture, box *secret.Box, name string, text []byte, w
 }
 
 // neededRevisions are those that some version of a unit has, to which it may go back.
-func neededRevisions(p *picture.Picture, name string) map[uint64]bool {
+func neededRevisions(p *status.Picture, name string) map[uint64]bool {
 	needed := map[uint64]bool{}
 	for _, u := range p.StoredUnits() {
 		needed[u.GetSecrets()[name]] = true

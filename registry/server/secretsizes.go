@@ -5,8 +5,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
 	"github.com/clusterd/clusterd/registry/secret"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -55,7 +55,7 @@ func (c *checked) checkSecrets(view registry.View, change api.Change, old, next 
 // checkUsers refuses a new value of a secret if a unit that names the secret could not start
 // with it. A value that is no larger than the present one always passes, so that secrets which
 // are too large together can be made smaller one by one.
-func checkUsers(p *picture.Picture, name string, size int) error {
+func checkUsers(p *status.Picture, name string, size int) error {
 	sizes := secretSizes{}
 	present := func(name string) int {
 		rec, _ := p.View.Get(registry.SecretKey(name))

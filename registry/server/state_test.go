@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -108,7 +108,7 @@ func TestC03_BrokenRecordsAreNamed(t *testing.T) {
 		t.Errorf("destroying it: %s", got)
 	}
 	r.write(registry.Op{Delete: registry.Prefix(registry.FilesPrefix)})
-	r.server.control.Load().files = picture.NewFiles()
+	r.server.control.Load().files = status.NewFiles()
 	u, err = r.client.Unit(r.ctx, "lost.service")
 	if err != nil || !strings.Contains(u.Broken, "is not in the registry; submit it again") {
 		t.Errorf("without its file: %+v, %v", u, err)
@@ -140,7 +140,7 @@ func TestMachines(t *testing.T) {
 	if got := r.machines(); got != "alpha alive, beta silent" {
 		t.Errorf("at first %s", got)
 	}
-	r.clock.move(picture.DeadAfter)
+	r.clock.move(status.DeadAfter)
 	if got := r.machines(); got != "alpha alive, beta dead" {
 		t.Errorf("later %s", got)
 	}
@@ -148,7 +148,7 @@ func TestMachines(t *testing.T) {
 	if got := r.machines(); got != "alpha alive, beta away" {
 		t.Errorf("with its away mark %s", got)
 	}
-	r.clock.move(picture.AwayLimit)
+	r.clock.move(status.AwayLimit)
 	if got := r.machines(); got != "alpha alive, beta dead" {
 		t.Errorf("away too long %s", got)
 	}
@@ -180,11 +180,11 @@ func TestA16_MachineIsAwayWhileItsLeaseLasts(t *testing.T) {
 
 func TestSuspectedMachine(t *testing.T) {
 	r := newRig(t)
-	p := picture.New(r.copy.View(), picture.NewFiles(), picture.Health{Suspected: func(registry.MachineID) bool { return true }}, r.clock.now())
+	p := status.New(r.copy.View(), status.NewFiles(), status.Health{Suspected: func(registry.MachineID) bool { return true }}, r.clock.now())
 	if _, err := r.client.Machines(r.ctx); err != nil { // so that the copy has A
 		t.Fatal(err)
 	}
-	p = picture.New(r.copy.View(), picture.NewFiles(), p.Health, r.clock.now())
+	p = status.New(r.copy.View(), status.NewFiles(), p.Health, r.clock.now())
 	if got := p.AllMachines(nil); len(got) != 1 || got[0].State != api.StateSuspect {
 		t.Errorf("got %+v", got)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -165,7 +165,7 @@ func (s *Server) places(c *Control, r *http.Request) (api.Unit, []place, error) 
 	p := c.picture(view, s.Now())
 	u, ok := p.Unit(name)
 	if !ok {
-		return u, nil, picture.UnknownUnit(name)
+		return u, nil, status.UnknownUnit(name)
 	}
 	var chosen registry.MachineID
 	if text := r.URL.Query().Get("machine"); text != "" {
@@ -213,7 +213,7 @@ func whereIs(u api.Unit) string {
 }
 
 // source is how to ask a machine about its units.
-func (s *Server) source(p *picture.Picture, m registry.MachineID) Local {
+func (s *Server) source(p *status.Picture, m registry.MachineID) Local {
 	if m == s.Machine && s.Local != nil {
 		return s.Local
 	}
@@ -225,7 +225,7 @@ func (s *Server) source(p *picture.Picture, m registry.MachineID) Local {
 }
 
 // peer is the clusterd of another machine.
-func (s *Server) peer(p *picture.Picture, m registry.MachineID) (*api.Client, error) {
+func (s *Server) peer(p *status.Picture, m registry.MachineID) (*api.Client, error) {
 	info := p.Machine(m)
 	switch {
 	case s.Peers == nil:

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -27,7 +27,7 @@ func traces(view registry.View, names map[unit.Name]bool) map[unit.Name]trace {
 		return found
 	}
 	if len(names) <= few {
-		for _, m := range picture.New(view, nil, picture.Health{}, time.Time{}).MachinesWithUnits() {
+		for _, m := range status.New(view, nil, status.Health{}, time.Time{}).MachinesWithUnits() {
 			for name := range names {
 				found[name] = found[name].with(view, m, name)
 			}

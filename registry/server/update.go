@@ -13,7 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/run"
@@ -88,7 +88,7 @@ func take(u *api.Update, found api.ImageAnswer, err error) {
 }
 
 // questions lists the launched units with AutoUpdate=, and what to ask for them.
-func (s *Server) questions(p *picture.Picture, globs []string) ([]api.Update, []*question) {
+func (s *Server) questions(p *status.Picture, globs []string) ([]api.Update, []*question) {
 	all := []api.Update{}
 	var questions []*question
 	open := map[string]*question{}
@@ -131,7 +131,7 @@ func (s *Server) questions(p *picture.Picture, globs []string) ([]api.Update, []
 
 // presentImage is the digest that an image of a unit's present version has. Until that is
 // noted, it is what the unit's machine says.
-func presentImage(p *picture.Picture, name unit.Name, on registry.MachineID, image string) string {
+func presentImage(p *status.Picture, name unit.Name, on registry.MachineID, image string) string {
 	rec, _ := p.View.Get(registry.UnitKey(name))
 	if u, err := registry.Decode[registry.Unit](rec); err == nil {
 		if digest := registry.Present(u).GetImages()[image]; digest != "" {
@@ -144,7 +144,7 @@ func presentImage(p *picture.Picture, name unit.Name, on registry.MachineID, ima
 }
 
 // asker asks the machine that a unit is on.
-func (s *Server) asker(p *picture.Picture, at api.UnitState, name unit.Name, file []byte) func(context.Context) (api.ImageAnswer, error) {
+func (s *Server) asker(p *status.Picture, at api.UnitState, name unit.Name, file []byte) func(context.Context) (api.ImageAnswer, error) {
 	if at.Machine == s.Machine && s.Newest != nil {
 		return func(ctx context.Context) (api.ImageAnswer, error) { return s.Newest(ctx, name, file) }
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -130,7 +130,7 @@ func verifyNotes(in api.VerifyRequest, parsed []*unit.File, fleet fleet) (string
 }
 
 // at is how to ask a machine; its errors name it.
-func (s *Server) at(p *picture.Picture, m registry.MachineID) Local {
+func (s *Server) at(p *status.Picture, m registry.MachineID) Local {
 	info := p.Machine(m)
 	here := place{UnitState: api.UnitState{Machine: m, Hostname: info.Record.GetHostname(), MachineIs: info.State}, from: s.source(p, m)}
 	return here.named()
@@ -161,7 +161,7 @@ const (
 // machine that the unit may be placed on: this machine, if possible. What
 // systemd would refuse or ignore is the error. If it can't be asked, that is
 // noted.
-func (c *checked) verify(ctx context.Context, s *Server, p *picture.Picture, fleet fleet) error {
+func (c *checked) verify(ctx context.Context, s *Server, p *status.Picture, fleet fleet) error {
 	request := api.VerifyRequest{AllowUnknown: c.AllowUnknown, Alone: true}
 	var parsed []*unit.File
 	asked := map[unit.Hash]bool{} // instances of a template have one file

@@ -13,13 +13,13 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volumemove"
 )
 
 // transfer is the copying of volumes to a machine.
 type transfer struct {
-	p       *picture.Picture
+	p       *status.Picture
 	request api.VolumeMove
 	volumes []api.Volume
 	to      registry.MachineID

@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volumemove"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -331,7 +331,7 @@ func (s *Server) removeVolume(c *Control, w http.ResponseWriter, r *http.Request
 }
 
 // removeFrom removes a volume from its machine, and waits until the cluster knows that.
-func (s *Server) removeFrom(ctx context.Context, c *Control, p *picture.Picture, v api.Volume) error {
+func (s *Server) removeFrom(ctx context.Context, c *Control, p *status.Picture, v api.Volume) error {
 	client, err := s.peer(p, v.Machine)
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/picture"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -80,7 +80,7 @@ func newWatched(names []unit.Name) *watched {
 }
 
 // news is a line for each unit that has changed since it was last sent.
-func (w *watched) news(p *picture.Picture) []byte {
+func (w *watched) news(p *status.Picture) []byte {
 	var out bytes.Buffer
 	machines := p.MachinesWithUnits()
 	base := newMark()
@@ -124,7 +124,7 @@ func (m mark) text(s string) mark {
 	return m.add(256)
 }
 
-func markUnit(p *picture.Picture, m mark, machines []registry.MachineID, name unit.Name) mark {
+func markUnit(p *status.Picture, m mark, machines []registry.MachineID, name unit.Name) mark {
 	add := func(key string) {
 		rec, _ := p.View.Get(key)
 		m = m.add(uint64(rec.Modified))

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/saved"
+	"github.com/clusterd/clusterd/registry/snapshot"
 )
 
 // snapshot sends the registry as it is now, as package saved writes it. A
@@ -17,8 +17,8 @@ func (s *Server) snapshot(c *Control, w http.ResponseWriter, r *http.Request) er
 		return err
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	h := saved.Header{ID: s.Cluster, Taken: s.Now(), Revision: view.Revision(), Version: s.Version, AwayLimit: c.AwayLimit}
-	if err := saved.Write(w, h, view.Range(registry.Everything())); err != nil {
+	h := snapshot.Header{ID: s.Cluster, Taken: s.Now(), Revision: view.Revision(), Version: s.Version, AwayLimit: c.AwayLimit}
+	if err := snapshot.Write(w, h, view.Range(registry.Everything())); err != nil {
 		s.Log.Debug("snapshot not sent", "error", err)
 	}
 	return nil

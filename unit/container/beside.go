@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -107,8 +107,8 @@ func (r *renderer) onMachine(v unit.Value, key, file string) (string, bool) {
 		what, fix = "is not in the directory of the unit file", "put it there, or write the whole path on the machine"
 	default:
 		r.beside = append(r.beside, Named{Path: clean, Line: v.Line, Optional: open, Use: useOf(key)})
-		if _, files := beside.Cut(r.f.Bytes()); slices.ContainsFunc(files, func(f beside.File) bool { return f.Path == clean }) {
-			return literal(path.Join(beside.DirOf(r.f.Hash()), clean)), true
+		if _, files := bundle.Cut(r.f.Bytes()); slices.ContainsFunc(files, func(f bundle.File) bool { return f.Path == clean }) {
+			return literal(path.Join(bundle.DirOf(r.f.Hash()), clean)), true
 		}
 		what, fix = "did not come along with the unit file", "submit it with clusterctl from a directory that has both, or write the whole path on the machine"
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/nearest"
 	"github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // flag writes into the unit what a flag asks for, according to the table of package run.
@@ -16,7 +16,7 @@ func (c *converter) flag(g run.Given) {
 	switch {
 	case f == nil:
 		fix := "take it out, and see podman-systemd.unit(5) for what [Container] has"
-		if best := nearest.Word(g.Name, run.Names()); best != "" {
+		if best := suggest.Word(g.Name, run.Names()); best != "" {
 			fix = "did you mean --" + best + "?"
 		}
 		c.refuse(g.As, "no flag of "+c.tool+" run's that is known here", fix)

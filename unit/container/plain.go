@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // A plain unit may name files that are next to it, too: EnvironmentFile=./app.env,
@@ -38,7 +38,7 @@ func pathIn(key, value string) int {
 type placing struct {
 	name  unit.Name
 	f     *unit.File
-	came  []beside.File
+	came  []bundle.File
 	named []Named
 	dots  []int // offsets of the dots that stand for a directory on the machine
 	wrong []unit.SyntaxError
@@ -49,7 +49,7 @@ func place(name unit.Name, f *unit.File) *placing {
 	if src := f.Bytes(); !bytes.Contains(src, []byte("./")) {
 		return p // most have none
 	}
-	_, p.came = beside.Cut(f.Bytes())
+	_, p.came = bundle.Cut(f.Bytes())
 	for _, l := range lines(f.Bytes()) {
 		if !slices.Contains(plainSections, l.section) {
 			continue
@@ -91,7 +91,7 @@ func (p *placing) take(l line, value string, at int) {
 			named.Use = SystemdEnvironment
 		}
 		p.named = append(p.named, named)
-		i := slices.IndexFunc(p.came, func(f beside.File) bool { return f.Path == clean })
+		i := slices.IndexFunc(p.came, func(f bundle.File) bool { return f.Path == clean })
 		switch {
 		case i < 0 && !optional:
 			fail("did not come along with the unit file", "submit it with clusterctl from a directory that has both, or write the whole path on the machine")
@@ -113,7 +113,7 @@ func (p *placing) text() []byte {
 	var out []byte
 	from := 0
 	for _, at := range p.dots {
-		out = append(append(out, src[from:at]...), beside.DirOf(p.f.Hash())...)
+		out = append(append(out, src[from:at]...), bundle.DirOf(p.f.Hash())...)
 		from = at + len(".")
 	}
 	return append(out, src[from:]...)
@@ -121,12 +121,12 @@ func (p *placing) text() []byte {
 
 // plainSource is the user's file that text was made from.
 func plainSource(text []byte) ([]byte, bool) {
-	at := bytes.Index(text, []byte(beside.Dir+"/"))
+	at := bytes.Index(text, []byte(bundle.Dir+"/"))
 	if at < 0 {
 		return nil, false
 	}
-	hash, _, _ := bytes.Cut(text[at+len(beside.Dir+"/"):], []byte("/"))
-	src := bytes.ReplaceAll(text, []byte(beside.DirOf(unit.Hash(hash))), []byte("."))
+	hash, _, _ := bytes.Cut(text[at+len(bundle.Dir+"/"):], []byte("/"))
+	src := bytes.ReplaceAll(text, []byte(bundle.DirOf(unit.Hash(hash))), []byte("."))
 	return src, string(unit.HashOf(src)) == string(hash)
 }
 

@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // TestPlainUnitsNameFilesBesideThem: systemd gets absolute paths, and the user's text can
 // be recovered from what it gets.
 func TestPlainUnitsNameFilesBesideThem(t *testing.T) {
-	came := []beside.File{
+	came := []bundle.File{
 		{Path: "app.env", Mode: 0o600, Hash: unit.HashOf([]byte("A=1\n"))},
 		{Path: "conf", Mode: 0o755},
 		{Path: "conf/a b", Mode: 0o644, Hash: unit.HashOf([]byte("b"))},
@@ -26,14 +26,14 @@ func TestPlainUnitsNameFilesBesideThem(t *testing.T) {
 		{"systemd's own store", "LoadCredential=app.conf", ""},
 		{"words of a command", "ExecStop=/bin/cat ./app.env", ""},
 	} {
-		src := string(beside.Append([]byte("[Service]\nExecStart=/bin/true\n"+test.line+"\n"), came))
+		src := string(bundle.Append([]byte("[Service]\nExecStart=/bin/true\n"+test.line+"\n"), came))
 		l, err := Load("web.service", []byte(src))
 		if err != nil {
 			t.Fatal(err)
 		}
 		want := src
 		if test.want != "" {
-			want = strings.Replace(src, test.line, strings.ReplaceAll(test.want, "DIR", beside.DirOf(unit.HashOf([]byte(src)))), 1)
+			want = strings.Replace(src, test.line, strings.ReplaceAll(test.want, "DIR", bundle.DirOf(unit.HashOf([]byte(src)))), 1)
 		}
 		if string(l.Text) != want {
 			t.Errorf("%s: systemd gets %s", test.name, l.Text)
@@ -63,7 +63,7 @@ func TestFilesThatCantComeWithAPlainUnit(t *testing.T) {
 		"EnvironmentFile=\\\n ./app.env":     "on one line",
 		"LoadCredential=app:./conf/../a.env": "write ./a.env",
 	} {
-		src := beside.Append([]byte("[Service]\nExecStart=/bin/true\n"+line+"\n"), []beside.File{{Path: "conf", Mode: 0o755}})
+		src := bundle.Append([]byte("[Service]\nExecStart=/bin/true\n"+line+"\n"), []bundle.File{{Path: "conf", Mode: 0o755}})
 		f, err := unit.Parse("web.service", src)
 		if err != nil {
 			t.Fatal(err)

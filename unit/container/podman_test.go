@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/beside"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // TestFilesThatPodmanTakes: what systemd gets for files that podman's generator accepts, and
 // what their authors are told.
 func TestFilesThatPodmanTakes(t *testing.T) {
 	const box = "[Container]\nImage=busybox\n"
-	came := []beside.File{{Path: "a.service.d/env", Mode: 0o644, Hash: unit.HashOf(nil)}}
+	came := []bundle.File{{Path: "a.service.d/env", Mode: 0o644, Hash: unit.HashOf(nil)}}
 	for _, tt := range []struct{ file, text, gets, told string }{
 		{"a.container", box + "SecurityLabelDisable=false", "", "warning: a.container:3: SecurityLabelDisable=false is left out"},
 		{"a.container", box + "Secret=type=env,source=pw,target=PW", "--secret=type=env,source=pw,target=PW", ""},
@@ -47,7 +47,7 @@ func TestFilesThatPodmanTakes(t *testing.T) {
 		{"a.pod", "[Pod]\nPodmanArgs=--share +pid", "", "a.pod:2: PodmanArgs=: --share=+pid: the containers of a pod always share"},
 	} {
 		name, _ := ServiceName(tt.file)
-		src := beside.Append([]byte(tt.text+"\n"), came)
+		src := bundle.Append([]byte(tt.text+"\n"), came)
 		f, err := unit.Parse(tt.file, src)
 		if err != nil {
 			t.Fatal(err)

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/nearest"
 	"github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // didYouMean is the fix for a key that doesn't exist.
 func didYouMean(section, name string, known map[string]key) string {
 	own := section + strings.ToUpper(name[:1]) + name[1:] // [Volume] has VolumeName=, and no Name=
-	best, other := nearest.Word(name, slices.Values(slices.Sorted(maps.Keys(known)))), elsewhere(name)
+	best, other := suggest.Word(name, slices.Values(slices.Sorted(maps.Keys(known)))), elsewhere(name)
 	switch {
 	case known[own].do != nil:
 		return "did you mean " + own + "=?"

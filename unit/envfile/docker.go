@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/charset"
+	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // Error is a place in a file that is not read as its author means it.
@@ -54,7 +54,7 @@ func Docker(text string) ([]string, error) {
 
 // scanDocker calls visit for each variable, and returns the lines that can't be read.
 func scanDocker(text string, visit func(line int, entry string)) (errs []Error) {
-	if charset.IsUTF16([]byte(text)) {
+	if textcheck.IsUTF16([]byte(text)) {
 		return []Error{inUTF16()}
 	}
 	for i, line := range strings.Split(strings.TrimPrefix(text, byteOrderMark), "\n") {

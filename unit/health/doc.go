@@ -5,5 +5,5 @@
 // [Check.Next] is docker's and podman's rule: a container is starting, healthy or
 // unhealthy by the results so far. [Check.Due] says when to look again.
 //
-// The package is pure. Package agent/checks runs what it says.
+// The package is pure. Package agent/healthcheck runs what it says.
 package health

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/runtime/table"
+	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
 // journald files a line under the unit of the process that wrote it, by that
@@ -30,12 +30,12 @@ func late(data []byte) (part []byte, pid int, release func(), err error) {
 	if end := bytes.IndexByte(data, '\n'); end > 0 {
 		data = data[:end]
 	}
-	b := table.New("nsrun-output: ")
+	b := rawcall.New("nsrun-output: ")
 	b.Call("end", unix.SYS_EXIT_GROUP, 0)
 	// It works in our memory, which must stay as it is until it has ended.
-	pid, err = b.Start(table.Clone{Flags: unix.CLONE_VM | unix.CLONE_VFORK, ExitSignal: uint64(unix.SIGCHLD)})
+	pid, err = b.Start(rawcall.Clone{Flags: unix.CLONE_VM | unix.CLONE_VFORK, ExitSignal: uint64(unix.SIGCHLD)})
 	if err != nil {
 		return nil, 0, nil, fmt.Errorf("clone a process: %w", err)
 	}
-	return data, pid, func() { table.Wait(pid) }, nil
+	return data, pid, func() { rawcall.Wait(pid) }, nil
 }

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // Root is where all of them are mounted.
@@ -58,7 +58,7 @@ func Apart(own, its, unified string) (v2 string, v1 []string) {
 
 // Unified returns the directory of a process's group of v2.
 func Unified(pid string) (string, error) {
-	own, err := sheet.ReadFile("/proc/" + pid + "/cgroup")
+	own, err := kvfile.ReadFile("/proc/" + pid + "/cgroup")
 	if err != nil {
 		return "", err
 	}

@@ -3,7 +3,7 @@ package cgroup
 import (
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // Layout says how a machine's cgroups are mounted.
@@ -19,12 +19,12 @@ const (
 
 // Here finds out the layout, and which group of v2 we are in; that may be empty.
 func Here() (layout Layout, group string) {
-	mounts, err := sheet.ReadFile("/proc/self/mountinfo")
+	mounts, err := kvfile.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return None, ""
 	}
 	layout = layoutOf(string(mounts))
-	own, err := sheet.ReadFile("/proc/self/cgroup")
+	own, err := kvfile.ReadFile("/proc/self/cgroup")
 	if err != nil || layout == None {
 		return layout, ""
 	}

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // Hierarchy is a tree of cgroup v1, with the group of it that a process is in.
@@ -46,7 +46,7 @@ func Hierarchies(own string) (list []Hierarchy) {
 // There are none unless memory or processors are limited: showing them takes time, and
 // what is shown would say that there is no limit.
 func Limits() []Hierarchy {
-	own, err := sheet.ReadFile("/proc/self/cgroup")
+	own, err := kvfile.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (h Hierarchy) limits() bool {
 		}
 		file, ok := Unlimited[c]
 		for dir := h.Dir; ok && len(dir) > len(top); dir = path.Dir(dir) {
-			if text, err := sheet.ReadFile(dir + "/" + file[0]); err == nil && string(text) != file[1] {
+			if text, err := kvfile.ReadFile(dir + "/" + file[0]); err == nil && string(text) != file[1] {
 				return true
 			}
 		}

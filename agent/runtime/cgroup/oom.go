@@ -5,18 +5,18 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // OOMKills returns how many processes of a unit's cgroup the kernel has killed for lack of
 // memory. pid is one of its processes, or "self". It is false if that isn't counted.
 func OOMKills(pid, unit string) (uint32, bool) {
-	groups, _ := sheet.ReadFile("/proc/" + pid + "/cgroup")
+	groups, _ := kvfile.ReadFile("/proc/" + pid + "/cgroup")
 	file := oomFile(string(groups), unit)
 	if file == "" {
 		return 0, false
 	}
-	text, _ := sheet.ReadFile(file)
+	text, _ := kvfile.ReadFile(file)
 	_, rest, _ := strings.Cut(string(text), "\noom_kill ")
 	number, _, _ := strings.Cut(rest, "\n")
 	kills, err := strconv.ParseUint(number, 10, 32)

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/sheet"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // Notes is a directory with a note for each unit that has had a process killed.
@@ -26,7 +26,7 @@ func (d Notes) file(unit string) string { return string(d) + "/" + unit }
 
 // Read returns a unit's note; zero if it has none.
 func (d Notes) Read(unit string) Note {
-	data, _ := sheet.ReadFile(d.file(unit))
+	data, _ := kvfile.ReadFile(d.file(unit))
 	kills, ended, _ := strings.Cut(strings.TrimSpace(string(data)), " ")
 	n, _ := strconv.ParseUint(kills, 10, 32)
 	return Note{Kills: uint32(n), EndedRun: ended == "true"}
@@ -43,7 +43,7 @@ func (d Notes) Add(unit string, run Note) error {
 		return nil
 	}
 	next := d.file("." + unit)
-	if err := sheet.WriteFile(next, []byte(strconv.FormatUint(uint64(run.Kills), 10)+" "+strconv.FormatBool(run.EndedRun)+"\n"), 0o644); err != nil {
+	if err := kvfile.WriteFile(next, []byte(strconv.FormatUint(uint64(run.Kills), 10)+" "+strconv.FormatBool(run.EndedRun)+"\n"), 0o644); err != nil {
 		return err
 	}
 	return os.Rename(next, d.file(unit))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/nearest"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // IsUnitFile says whether a file's name is that of a unit, with its type, or of
@@ -84,7 +84,7 @@ func writtenLikeUnit(path string) bool {
 	base := strings.ToLower(filepath.Base(path))
 	suffix := strings.TrimPrefix(filepath.Ext(base), ".")
 	common := slices.Values([]string{"service", "socket", "timer", "target", "mount", "container", "volume", "network", "conf"})
-	if suffix != "" && !strings.Contains(base, ".conf") && nearest.Word(suffix, common) == "" {
+	if suffix != "" && !strings.Contains(base, ".conf") && suggest.Word(suffix, common) == "" {
 		return false
 	}
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {

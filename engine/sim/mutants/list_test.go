@@ -31,21 +31,21 @@ var mutants = []mutant{
 	},
 	{
 		what: "a silent machine is given up at once",
-		file: "registry/picture/presence.go",
+		file: "registry/status/presence.go",
 		old:  "	until := s.Missing.Add(p.Grace)",
 		new:  "	until := s.Missing",
 		seed: 1,
 	},
 	{
 		what: "gossip alone has units moved",
-		file: "registry/picture/presence.go",
+		file: "registry/status/presence.go",
 		old:  "	case s.Living && s.Away == nil:",
 		new:  "	case s.Living && s.Away == nil && !s.GivenUp:",
 		seed: 131,
 	},
 	{
 		what: "the units of a machine whose clusterd was stopped move at once",
-		file: "registry/picture/presence.go",
+		file: "registry/status/presence.go",
 		old:  "Until: left.Add(p.AwayLimit)}",
 		new:  "Until: left}",
 		seed: 3,
@@ -199,7 +199,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "the units of a dead machine stay there",
-		file: "registry/picture/presence.go",
+		file: "registry/status/presence.go",
 		old:  "return v.Cause >= AwayDrained }",
 		new:  "return v.Cause >= AwayDrained && v.Cause != Dead }",
 		seed: 1,

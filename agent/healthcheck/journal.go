@@ -1,0 +1,46 @@
+package healthcheck
+
+import (
+	"fmt"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/unit/health"
+)
+
+// journalSocket takes entries in journald's own protocol:
+// https://systemd.io/JOURNAL_NATIVE_PROTOCOL
+const journalSocket = "/run/systemd/journal/socket"
+
+// Note writes into the journal of the container's unit how its health changed, and what
+// is done about it. A person who looks there to learn why a unit was killed finds it.
+func Note(c *runtime.Container, h *store.Health, act string) error {
+	priority, text := 4, c.Name+" is "+string(h.Status)
+	switch {
+	case h.Status == health.Healthy:
+		priority = 6
+	case h.Status == health.Starting:
+		text = c.Name + " is not healthy yet"
+	}
+	if done := map[string]string{health.Kill: "killed", health.Restart: "restarted", health.Stop: "stopped"}[act]; done != "" {
+		text += ", so it is " + done
+	}
+	if why := h.Why(); why != "" {
+		text += ": " + why
+	}
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	// journald trusts root to say which process an entry is about, and files it under that unit, too. On a
+	// busy machine it reads the entry when that process is gone, so the unit is named as well.
+	entry := fmt.Appendf(nil, "PRIORITY=%d\nSYSLOG_IDENTIFIER=nsrun\nOBJECT_PID=%d\nMESSAGE=%s\n", priority, c.Live.PID, strings.ReplaceAll(text, "\n", " "))
+	if c.Unit != "" {
+		entry = fmt.Appendf(entry, "OBJECT_SYSTEMD_UNIT=%s\n", c.Unit)
+	}
+	return unix.Sendto(fd, entry, unix.MSG_NOSIGNAL, &unix.SockaddrUnix{Name: journalSocket})
+}

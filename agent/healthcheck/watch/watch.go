@@ -1,0 +1,127 @@
+// Package watch follows the health of containers through the files that store.Dir
+// keeps of it, whichever process writes them.
+package watch
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/unit/health"
+)
+
+// Files calls look with the name of each container that has a file in dir, and again
+// when that changes or goes, until ctx ends or there is an error.
+func Files(ctx context.Context, dir string, look func(name string)) error {
+	events, err := newEvents(dir, unix.IN_MOVED_TO|unix.IN_DELETE)
+	if err != nil {
+		return fmt.Errorf("watch %s: %w", dir, err)
+	}
+	defer events.Close()
+	defer context.AfterFunc(ctx, func() { events.Close() })()
+	for names, all := []string(nil), true; ; {
+		if all {
+			entries, err := os.ReadDir(dir)
+			if err != nil {
+				return err
+			}
+			for _, e := range entries {
+				names = append(names, e.Name())
+			}
+		}
+		for _, name := range names {
+			if name[0] != '.' { // half written
+				look(name)
+			}
+		}
+		if names, all, err = events.next(); err != nil {
+			return err
+		}
+	}
+}
+
+// Report is the health of a unit's container.
+type Report struct {
+	Status health.Status
+	Why    string // what the check said that made it so, when it isn't healthy
+}
+
+// Units calls changed for each unit whose container has a check, and again when its
+// status changes; with an empty report when that container is gone. It returns when ctx
+// ends.
+func Units(ctx context.Context, dir *store.Dir, log *slog.Logger, changed func(unit string, r Report)) {
+	told := map[string]Report{} // by unit
+	units := map[string]string{}
+	look := func(name string) {
+		h, err := dir.HealthNews(name)
+		if err != nil || h.Unit != units[name] {
+			if u := units[name]; u != "" {
+				delete(units, name)
+				delete(told, u)
+				changed(u, Report{})
+			}
+		}
+		if err != nil || h.Unit == "" {
+			return
+		}
+		units[name] = h.Unit
+		if r := (Report{h.Status, h.Because}); told[h.Unit] != r {
+			told[h.Unit] = r
+			changed(h.Unit, r)
+		}
+	}
+	for ctx.Err() == nil {
+		err := appears(ctx, dir.HealthDir())
+		if err == nil {
+			err = Files(ctx, dir.HealthDir(), look)
+		}
+		if ctx.Err() == nil {
+			log.Debug("health of containers not followed", "error", err)
+			select {
+			case <-ctx.Done():
+			case <-time.After(time.Second):
+			}
+		}
+	}
+}
+
+// appears waits until a directory is there: the first container with a check makes it.
+func appears(ctx context.Context, dir string) error {
+	for {
+		above := filepath.Dir(dir)
+		for {
+			if _, err := os.Stat(above); err == nil || above == "/" {
+				break
+			}
+			above = filepath.Dir(above)
+		}
+		events, err := newEvents(above, unix.IN_CREATE|unix.IN_MOVED_TO)
+		if err != nil {
+			return err
+		}
+		stop := context.AfterFunc(ctx, func() { events.Close() })
+		for err == nil {
+			if _, e := os.Stat(dir); e == nil {
+				break
+			}
+			if next, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(dir, above), "/"), "/"); above != filepath.Dir(dir) {
+				if _, e := os.Stat(filepath.Join(above, next)); e == nil {
+					break // a directory nearer to it has appeared
+				}
+			}
+			_, _, err = events.next()
+		}
+		stop()
+		events.Close()
+		if _, e := os.Stat(dir); e == nil || err != nil {
+			return err
+		}
+	}
+}

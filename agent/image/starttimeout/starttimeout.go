@@ -1,0 +1,129 @@
+// Package starttimeout keeps systemd from ending a start whose image is still being fetched.
+//
+// systemd gives a start 90 seconds, or TimeoutStartSec=, unless the unit asks for more by
+// EXTEND_TIMEOUT_USEC= (sd_notify(3), since systemd 236). A pull asks for a few minutes
+// with each sign of life, so that it may take hours, and one that hangs still ends.
+//
+// systemd listens to the unit's main process, which is nsrun, not to the nsrun-image that
+// it started: that writes into a pipe, and nsrun passes it on. See [Life] and [Run].
+//
+// When systemd reads its units again, it forgets the extra time: see [onReload].
+package starttimeout
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	most  = 3 * time.Minute  // without a sign of life
+	every = 10 * time.Second // at most, systemd is told
+
+	socketVariable = "NOTIFY_SOCKET"
+	pipeVariable   = "NSRUN_LIFE_FD" // the pipe to the nsrun that systemd listens to
+	pipeFD         = 3               // the first of exec.Cmd.ExtraFiles
+)
+
+// Life passes on signs of life. A nil one does nothing; it may be used by several
+// goroutines at once.
+type Life struct {
+	tell func()
+
+	mu   sync.Mutex
+	last time.Time
+}
+
+// New returns a Life set up from the environment; nil means that nobody is waiting.
+func New() *Life {
+	if fd, err := strconv.Atoi(os.Getenv(pipeVariable)); err == nil && fd == pipeFD {
+		unix.CloseOnExec(fd)
+		return &Life{tell: func() { _, _ = unix.Write(fd, []byte{'.'}) }}
+	}
+	if socket := os.Getenv(socketVariable); socket != "" {
+		life, _ := direct(socket) // as long as the process lives
+		return life
+	}
+	return nil
+}
+
+// direct is a Life that tells systemd itself, until stop is called.
+func direct(socket string) (life *Life, stop func()) {
+	life = &Life{tell: func() { _ = send(socket) }} // if this fails, the start only times out sooner
+	return life, onReload(filepath.Dir(socket), life.again)
+}
+
+// Sign says that there was progress.
+func (l *Life) Sign() {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := time.Now(); l.last.IsZero() || now.Sub(l.last) >= every {
+		l.last = now
+		l.tell()
+	}
+}
+
+// again repeats the last sign, unless that was so long ago that the time is up.
+func (l *Life) again() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.last) < most {
+		l.tell()
+	}
+}
+
+// Run is cmd.Run for a program that has a [Life]: its signs reach systemd as this
+// process's own. cmd has no ExtraFiles.
+func Run(cmd *exec.Cmd) error {
+	socket := os.Getenv(socketVariable)
+	if socket == "" {
+		return cmd.Run()
+	}
+	signs, pipe, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	cmd.ExtraFiles = []*os.File{pipe}
+	cmd.Env = append(cmd.Environ(), socketVariable+"=", fmt.Sprintf("%s=%d", pipeVariable, pipeFD))
+	err = cmd.Start()
+	pipe.Close()
+	if err != nil {
+		signs.Close()
+		return err
+	}
+	life, stop := direct(socket)
+	defer stop()
+	var passing sync.WaitGroup
+	passing.Go(func() {
+		for buf := make([]byte, 16); ; {
+			if _, err := signs.Read(buf); err != nil {
+				return
+			}
+			life.Sign()
+		}
+	})
+	err = cmd.Wait()
+	passing.Wait() // the program's end closed the pipe
+	signs.Close()
+	return err
+}
+
+// send asks systemd for more time. It doesn't wait when systemd is busy: there is a next time.
+func send(socket string) error {
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	// x/sys writes the leading @ of an abstract address as the NUL it stands for.
+	return unix.Sendto(fd, fmt.Appendf(nil, "EXTEND_TIMEOUT_USEC=%d", most.Microseconds()), unix.MSG_NOSIGNAL|unix.MSG_DONTWAIT, &unix.SockaddrUnix{Name: socket})
+}

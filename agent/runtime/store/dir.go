@@ -1,0 +1,203 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/kvfile"
+)
+
+// ErrUnknown says that there is no container of that name.
+var ErrUnknown = errors.New("no such container")
+
+// ErrConflict says that a container's name is taken.
+var ErrConflict = errors.New("name is taken")
+
+// Dir is where containers live. Any number of processes may use it at once.
+type Dir struct {
+	data string // containers/NAME/{record,upper,work,…}, spare/, base/, trash/, volumes/, lock
+	run  string // live/NAME, ids/BASE; gone after a reboot, as the processes are
+
+	leases Leases // nil: images are not held
+}
+
+// Container is a record and, while it runs, its process.
+type Container struct {
+	Record
+	Live *Live // nil: it has ended
+}
+
+// Running reports whether the container's own first process is there.
+func (c *Container) Running() bool { return c.Live != nil && !c.Live.Setting }
+
+// New returns the containers kept under data, their live state under run.
+// Neither need exist yet.
+func New(data, run string) *Dir { return &Dir{data: data, run: run} }
+
+// Volume returns the directory of a named volume, made when it isn't there, and mounts
+// on it what its options say.
+func (d *Dir) Volume(name string) (string, error) {
+	dir := d.volume(name)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", fmt.Errorf("make volume %s: %w", name, err)
+	}
+	return dir, d.mountVolume(name)
+}
+
+// Images returns the directory of the image store.
+func (d *Dir) Images() string { return filepath.Join(d.data, "images") }
+
+// Path is a file or directory below the one where all is kept.
+func (d *Dir) Path(elem ...string) string {
+	return filepath.Join(append([]string{d.data}, elem...)...)
+}
+
+// Container is the directory of a container, which holds what it has written.
+func (d *Dir) Container(name string) string { return filepath.Join(d.data, "containers", name) }
+func (d *Dir) liveFile(name string) string  { return filepath.Join(d.run, "live", name) }
+
+// Lock takes the lock, having made the directories if need be; call the
+// result to unlock. What is done under it takes milliseconds; nothing waits for
+// a container there.
+func (d *Dir) Lock() (unlock func(), err error) {
+	const flags = unix.O_RDWR | unix.O_CREAT | unix.O_CLOEXEC
+	fd, err := unix.Open(filepath.Join(d.data, "lock"), flags, 0o600)
+	if unix.Access(d.run+"/ids", unix.F_OK) != nil || err != nil { // the last to be made; gone after a reboot
+		if err == nil {
+			unix.Close(fd)
+		}
+		if err := d.makeDirs(); err != nil {
+			return nil, err
+		}
+		fd, err = unix.Open(filepath.Join(d.data, "lock"), flags, 0o600)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open %s/lock: %w", d.data, err)
+	}
+	for {
+		if err = unix.Flock(fd, unix.LOCK_EX); err != unix.EINTR {
+			break
+		}
+	}
+	if err != nil {
+		unix.Close(fd)
+		return nil, fmt.Errorf("lock %s/lock: %w", d.data, err)
+	}
+	return func() { unix.Close(fd) }, nil
+}
+
+func (d *Dir) makeDirs() error {
+	for _, dir := range []string{d.data, d.run} {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+	}
+	for _, dir := range []string{d.data + "/containers", d.data + "/making", d.data + "/spare", d.data + "/trash", d.run + "/live", d.run + "/ids"} {
+		if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// Base is the lowest layer of every overlay, with the mount points each
+// container needs: an image that has them has its own.
+func (d *Dir) Base() string { return filepath.Join(d.data, "base") }
+
+// sign is the file by which programs know that they are in a container: docker's,
+// since those that look for podman's /run/.containerenv look for this one, too.
+func (d *Dir) sign() string { return filepath.Join(d.Base(), ".dockerenv") }
+
+// makeBase makes Base in one piece, or adds what one of an earlier release lacks.
+// The lock is held.
+func (d *Dir) makeBase() error {
+	if unix.Access(d.Base(), unix.F_OK) == nil {
+		return kvfile.WriteFile(d.sign(), nil, 0o644)
+	}
+	next := filepath.Join(d.data, "making", ".base") // no container has such a name
+	err := os.RemoveAll(next)
+	for _, dir := range []string{"", "dev", "etc", "proc", "sys"} {
+		err = errors.Join(err, os.Mkdir(filepath.Join(next, dir), 0o755))
+	}
+	for _, file := range EtcFiles {
+		err = errors.Join(err, kvfile.WriteFile(filepath.Join(next, "etc", file), nil, 0o644))
+	}
+	err = errors.Join(err, kvfile.WriteFile(filepath.Join(next, filepath.Base(d.sign())), nil, 0o644))
+	return errors.Join(err, unix.Chmod(next, 0o755), unix.Rename(next, d.Base()))
+}
+
+// Get finds a container by its name or by the beginning of its id.
+func (d *Dir) Get(name string) (*Container, error) {
+	if ValidName(name) {
+		if c, err := d.Read(name); err == nil || !errors.Is(err, fs.ErrNotExist) {
+			return c, err
+		}
+	}
+	var found []*Container
+	if len(name) >= 4 {
+		all, err := d.List()
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range all {
+			if strings.HasPrefix(c.ID, name) {
+				found = append(found, c)
+			}
+		}
+	}
+	switch len(found) {
+	case 0:
+		return nil, fmt.Errorf("%s: %w", name, ErrUnknown)
+	case 1:
+		return found[0], nil
+	}
+	return nil, fmt.Errorf("%s: %d containers have ids with that beginning; write more of it", name, len(found))
+}
+
+// List returns all containers, the newest first. One whose record can't be read
+// is left out: it was never finished.
+func (d *Dir) List() ([]*Container, error) {
+	entries, err := os.ReadDir(filepath.Join(d.data, "containers"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list containers: %w", err)
+	}
+	var all []*Container
+	for _, e := range entries {
+		if c, err := d.Read(e.Name()); err == nil {
+			all = append(all, c)
+		}
+	}
+	slices.SortFunc(all, func(a, b *Container) int {
+		return cmp.Or(b.Created.Compare(a.Created), strings.Compare(a.Name, b.Name))
+	})
+	return all, nil
+}
+
+func (d *Dir) Read(name string) (*Container, error) {
+	data, err := kvfile.ReadFile(filepath.Join(d.Container(name), "record"))
+	if err != nil {
+		return nil, err
+	}
+	c := &Container{}
+	if c.Record, err = decodeRecord(data); err != nil {
+		return nil, fmt.Errorf("read container %s: %w", name, err)
+	}
+	if live, err := d.Live(name); err == nil && live.Alive() {
+		c.Live = live
+	}
+	return c, nil
+}
+
+// EtcFiles are written again for each container and bound over the image's.
+var EtcFiles = []string{"hosts", "hostname", "resolv.conf"}

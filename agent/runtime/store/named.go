@@ -1,0 +1,247 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/kvfile"
+)
+
+// About is what was said of a named volume when it was made. One that a container
+// made implicitly has none.
+type About struct {
+	Aliases []string // what units call it, such as pgdata.volume
+	Labels  []string // NAME=value
+	Options []string // type=, device= and o=, as mount(8) takes them; none: a directory
+	Created time.Time
+	Units   []string // that had it on the machine from which it came
+}
+
+// aboutFile is next to the volume. No volume has such a name.
+func (d *Dir) aboutFile(name string) string { return d.volume(".about." + name) }
+
+// AboutVolume returns what is known of a volume besides its name.
+func (d *Dir) AboutVolume(name string) (a About, err error) {
+	data, err := kvfile.ReadFile(d.aboutFile(name))
+	if errors.Is(err, os.ErrNotExist) {
+		return a, nil
+	}
+	if err == nil {
+		err = kvfile.Read(data, func(l kvfile.Line) (err error) {
+			switch l.Name {
+			case "aliases":
+				a.Aliases = l.Values
+			case "labels":
+				a.Labels = l.Values
+			case "options":
+				a.Options = l.Values
+			case "units":
+				a.Units = l.Values
+			case "created":
+				a.Created, err = l.Time()
+			}
+			return err
+		})
+	}
+	if err != nil {
+		return a, fmt.Errorf("read about volume %s: %w", name, err)
+	}
+	return a, nil
+}
+
+func (d *Dir) writeAbout(name string, a About) error {
+	var w kvfile.Writer
+	w.Put("aliases", a.Aliases...)
+	w.Put("labels", a.Labels...)
+	w.Put("options", a.Options...)
+	w.Put("units", a.Units...)
+	w.Time("created", a.Created)
+	next := d.aboutFile(name) + ".new"
+	err := kvfile.WriteFile(next, w.Bytes(), 0o600)
+	if err == nil {
+		err = os.Rename(next, d.aboutFile(name))
+	}
+	if err != nil {
+		return fmt.Errorf("write about volume %s: %w", name, err)
+	}
+	return nil
+}
+
+// CreateVolume makes a volume whose directory belongs to uid and gid. One that is
+// there stays as it is, and gets a's aliases. Other volumes lose those aliases.
+func (d *Dir) CreateVolume(name string, a About, uid, gid int) error {
+	if err := d.noteVolume(name, a, uid, gid); err != nil {
+		return err
+	}
+	_, err := d.Volume(name) // without the lock: a server that doesn't answer holds up a mount for minutes
+	return err
+}
+
+// noteVolume is CreateVolume without the mounting.
+func (d *Dir) noteVolume(name string, a About, uid, gid int) error {
+	unlock, err := d.Lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if _, err := os.Lstat(d.volume(name)); err == nil {
+		had, err := d.AboutVolume(name)
+		if err != nil {
+			return err
+		}
+		for _, alias := range a.Aliases {
+			if !slices.Contains(had.Aliases, alias) {
+				had.Aliases = append(had.Aliases, alias)
+			}
+		}
+		a = had
+	} else if err := os.MkdirAll(d.volume(name), 0o755); err != nil {
+		return fmt.Errorf("make volume %s: %w", name, err)
+	} else if err := os.Chown(d.volume(name), uid, gid); err != nil {
+		return errors.Join(fmt.Errorf("make volume %s: %w", name, err), os.Remove(d.volume(name)))
+	}
+	if len(a.Aliases)+len(a.Labels)+len(a.Options) == 0 {
+		return nil
+	}
+	return errors.Join(d.takeAliases(name, a.Aliases), d.writeAbout(name, a))
+}
+
+// takeAliases takes them from all volumes but one.
+func (d *Dir) takeAliases(but string, aliases []string) error {
+	return d.eachAbout(func(name string, a About) error {
+		left := slices.DeleteFunc(slices.Clone(a.Aliases), func(s string) bool { return slices.Contains(aliases, s) })
+		if name == but || len(left) == len(a.Aliases) {
+			return nil
+		}
+		a.Aliases = left
+		return d.writeAbout(name, a)
+	})
+}
+
+func (d *Dir) eachAbout(do func(name string, a About) error) error {
+	files, err := filepath.Glob(d.aboutFile("*"))
+	for _, file := range files {
+		name := strings.TrimPrefix(filepath.Base(file), ".about.")
+		if strings.HasSuffix(name, ".new") {
+			continue // left by a process that was killed
+		}
+		a, readErr := d.AboutVolume(name)
+		if readErr == nil {
+			readErr = do(name, a)
+		}
+		err = errors.Join(err, readErr)
+	}
+	return err
+}
+
+// FindVolume returns the name of the volume that name stands for, which may be an
+// alias. What ends in .volume is the file of a unit, which is to make it: if it isn't
+// there the error is ErrNoVolume. Other names stand for themselves.
+func (d *Dir) FindVolume(name string) (string, error) {
+	file, isFile := strings.CutSuffix(name, ".volume")
+	if !isFile {
+		return name, nil
+	}
+	found := ""
+	err := d.eachAbout(func(volume string, a About) error {
+		if slices.Contains(a.Aliases, name) {
+			found = volume
+		}
+		return nil
+	})
+	if found != "" {
+		return found, nil
+	}
+	if _, e := os.Lstat(d.volume(name)); e == nil {
+		return name, nil
+	}
+	return "", errors.Join(err, fmt.Errorf("volume %s: %w; %s-volume.service makes it", name, ErrNoVolume, file))
+}
+
+// mountVolume mounts what a volume's options say, unless it is mounted already. The
+// mount is gone after a boot, so each start looks.
+func (d *Dir) mountVolume(name string) error {
+	a, err := d.AboutVolume(name)
+	if err != nil || len(a.Options) == 0 || isMount(d.volume(name)) {
+		return err
+	}
+	var args []string
+	device := "none"
+	for _, option := range a.Options {
+		switch key, value, _ := strings.Cut(option, "="); key {
+		case "type":
+			args = append(args, "-t", value)
+		case "o":
+			args = append(args, "-o", value)
+		case "device":
+			device = value
+		}
+	}
+	said, err := exec.Command("mount", append(args, "--", device, d.volume(name))...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("mount volume %s: %w: %s", name, err, strings.TrimSpace(string(said)))
+	}
+	return nil
+}
+
+// isMount says whether something is mounted on a directory, without asking a server
+// that may not answer.
+func isMount(dir string) bool {
+	var st unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, dir, unix.AT_SYMLINK_NOFOLLOW|unix.AT_STATX_DONT_SYNC, 0, &st)
+	return err == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+}
+
+// MayTakeVolume is nil when a volume of that name can come from another machine: there is
+// none, or an empty one that no container has.
+func (d *Dir) MayTakeVolume(name string) error {
+	if !ValidName(name) {
+		return fmt.Errorf("%q can't be the name of a volume", name)
+	}
+	entries, err := os.ReadDir(d.volume(name))
+	switch holder, holdErr := d.holder(name, ""); {
+	case errors.Is(err, os.ErrNotExist):
+		return nil
+	case err != nil || holdErr != nil:
+		return errors.Join(err, holdErr)
+	case holder != nil:
+		return fmt.Errorf("container %s has a volume %s here", holder.Name, name)
+	case len(entries) > 0:
+		return fmt.Errorf("there is a volume %s already, and it isn't empty", name)
+	}
+	return nil
+}
+
+// TakeVolume makes a volume of a directory that is next to it, which came from another
+// machine, where these units had it. Its age counts from the start of the copy: what a
+// unit wrote there since is newer.
+func (d *Dir) TakeVolume(name, dir string, units []string, began time.Time) error {
+	unlock, err := d.Lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := d.MayTakeVolume(name); err != nil {
+		return err
+	}
+	a, err := d.AboutVolume(name)
+	if err != nil {
+		return err
+	}
+	a.Created, a.Units = began, units
+	if err := d.writeAbout(name, a); err != nil {
+		return err
+	}
+	if err := unix.Rename(dir, d.volume(name)); err != nil { // over the empty one
+		return fmt.Errorf("make volume %s: %w", name, err)
+	}
+	return nil
+}

@@ -1,0 +1,25 @@
+package store
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// TestMountHoldsUpNobody: a server that doesn't answer keeps mount(8) for minutes, and
+// other containers are to start meanwhile.
+func TestMountHoldsUpNobody(t *testing.T) {
+	data, bin := t.TempDir(), t.TempDir()
+	d := New(data, filepath.Join(data, "run"))
+	mount := "#!/bin/sh\nexec flock --nonblock " + filepath.Join(data, "lock") + " touch " + filepath.Join(bin, "mounted") + "\n"
+	if err := os.WriteFile(filepath.Join(bin, "mount"), []byte(mount), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	if err := d.CreateVolume("shared", About{Options: []string{"type=nfs", "device=server:/x"}}, os.Getuid(), os.Getgid()); err != nil {
+		t.Errorf("the lock is held while it is mounted: %v", err)
+	}
+	if _, err := os.Stat(filepath.Join(bin, "mounted")); err != nil {
+		t.Errorf("it was not mounted: %v", err)
+	}
+}

@@ -1,0 +1,217 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Remove deletes what is left of a container. One that runs is an error.
+func (d *Dir) Remove(name string) error { return d.removeWith(name, false) }
+
+func (d *Dir) removeWith(name string, volumes bool) error {
+	if err := d.remove(name, volumes, func(c *Container) bool { return true }); err != nil {
+		return err
+	}
+	return d.EmptyTrash()
+}
+
+// remove discards a container if it has ended, or is being set up by us, and if
+// wanted says so once the lock is held. If volumes is set, all volumes
+// made for it are removed too.
+func (d *Dir) remove(name string, volumes bool, wanted func(*Container) bool) error {
+	unlock, err := d.Lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	c, err := d.Read(name)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		if _, err := os.Lstat(d.Container(name)); err != nil {
+			return fmt.Errorf("%s: %w", name, ErrUnknown)
+		}
+	case err != nil: // never finished
+	case !wanted(c):
+		return nil
+	case c.Live != nil && !(c.Live.Setting && c.Live.PID == os.Getpid()):
+		return fmt.Errorf("%s: still running; stop it first: nsrun stop %s, or use rm -f", name, name)
+	}
+	_, err = d.discard(name, c, volumes)
+	return err
+}
+
+// End notes how a container of ours ended, or removes it when it was to be removed.
+// It touches no other container that has taken the name meanwhile.
+func (d *Dir) End(s Record, code int) error {
+	mine := func(c *Container) bool { return c.ID == s.ID }
+	if !s.Remove {
+		return d.note(s.Name, mine, code, false)
+	}
+	if err := d.remove(s.Name, false, mine); err != nil {
+		if errors.Is(err, ErrUnknown) {
+			return nil
+		}
+		return err
+	}
+	return d.EmptyTrash()
+}
+
+// note writes a container's end into its record.
+func (d *Dir) note(name string, mine func(*Container) bool, code int, oomKilled bool) error {
+	unlock, err := d.Lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	c, err := d.Read(name)
+	if err != nil || !mine(c) || c.Live != nil {
+		return nil
+	}
+	c.Ended, c.Code, c.OOMKilled = time.Now().UTC(), code, oomKilled
+	return writeFile(filepath.Join(d.Container(name), "record"), c.Record.encode())
+}
+
+// Reap removes the containers that have ended and were to be removed then, because
+// no nsrun was there when they ended.
+func (d *Dir) Reap() error {
+	all, err := d.List()
+	if err != nil {
+		return err
+	}
+	for _, c := range all {
+		if c.Remove && c.Live == nil {
+			dead := func(now *Container) bool { return now.ID == c.ID && now.Live == nil }
+			if e := d.remove(c.Name, false, dead); e != nil && !errors.Is(e, ErrUnknown) {
+				err = errors.Join(err, e)
+			}
+		}
+	}
+	return errors.Join(err, d.sweep())
+}
+
+// CleanUp puts a unit's containers in order after it has stopped: those that
+// were to be removed are removed, and the end of the others is noted. code is the
+// unit's exit code as nsrun run would give it back; negative is unknown.
+// oomKilled says that the kernel killed it for lack of memory.
+func (d *Dir) CleanUp(unit string, code int, oomKilled bool) error {
+	all, err := d.List()
+	if err != nil {
+		return err
+	}
+	for _, c := range all {
+		if c.Unit != unit || c.Live != nil {
+			continue
+		}
+		mine := func(now *Container) bool { return now.ID == c.ID && now.Live == nil }
+		var e error
+		switch {
+		case c.Remove:
+			e = d.remove(c.Name, false, mine)
+		case c.Ended.IsZero() && code >= 0:
+			e = d.note(c.Name, mine, code, oomKilled)
+		}
+		if e != nil && !errors.Is(e, ErrUnknown) {
+			err = errors.Join(err, e)
+		}
+	}
+	return errors.Join(err, d.sweep())
+}
+
+// sweep deletes what was left by starts and removals that were killed or lost
+// power, and empties the trash.
+func (d *Dir) sweep() error {
+	unlock, err := d.Lock()
+	if err != nil {
+		return err
+	}
+	making := filepath.Join(d.data, "making")
+	entries, err := os.ReadDir(making)
+	for _, e := range entries {
+		if !stocking(e.Name()) {
+			err = errors.Join(err, RemoveTree(filepath.Join(making, e.Name())))
+		}
+	}
+	err = errors.Join(err, d.sweepMarks(), d.sweepLeases())
+	unlock()
+	return errors.Join(err, d.EmptyTrash())
+}
+
+// sweepMarks removes the marks of ids that no container has any more: the process
+// that marked them was killed, or has ended and nobody has removed it yet. The lock
+// is held, so none is about to be recorded.
+func (d *Dir) sweepMarks() error {
+	entries, err := os.ReadDir(filepath.Join(d.run, "ids"))
+	for _, e := range entries {
+		mark := filepath.Join(d.run, "ids", e.Name())
+		owner, linkErr := os.Readlink(mark)
+		if linkErr != nil {
+			err = errors.Join(err, linkErr)
+			continue
+		}
+		if live, liveErr := d.Live(owner); liveErr == nil && live.Alive() && d.mark(live.IDs) == mark {
+			continue
+		}
+		err = errors.Join(err, os.Remove(mark))
+	}
+	return err
+}
+
+// sweepLeases ends the leases of containers that are gone. A container takes
+// its lease when it has its record, so a lease without a record
+// belongs to nobody. The lock is held.
+func (d *Dir) sweepLeases() error {
+	if d.leases == nil {
+		return nil
+	}
+	holders, err := d.leases.Holders()
+	if err != nil || len(holders) == 0 {
+		return err
+	}
+	all, err := d.List()
+	if err != nil {
+		return err
+	}
+	for _, holder := range holders {
+		holder, _, _ = strings.Cut(holder, ".") // ID.1 holds an image that the container mounts
+		there := slices.ContainsFunc(all, func(c *Container) bool { return c.ID == holder })
+		if !there && len(holder) == IDLength { // others may hold images under other names
+			err = errors.Join(err, d.leases.Release(holder))
+		}
+	}
+	return err
+}
+
+// RemoveTree is os.RemoveAll for directories that we made and whose modes are a
+// container's: without root they may keep even their owner out.
+func RemoveTree(dir string) error {
+	err := os.RemoveAll(dir)
+	if err == nil || os.Geteuid() == 0 || !errors.Is(err, os.ErrPermission) {
+		return err
+	}
+	openUp(dir)
+	return os.RemoveAll(dir)
+}
+
+// openUp lets their owner into dir and all directories below it. It follows no
+// link. The removal will report what it can't change.
+func openUp(dir string) {
+	if unix.Fchmodat(unix.AT_FDCWD, dir, 0o700, 0) != nil {
+		return
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return
+	}
+	for _, e := range entries {
+		if e.IsDir() {
+			openUp(dir + "/" + e.Name())
+		}
+	}
+}

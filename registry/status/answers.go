@@ -1,0 +1,175 @@
+package status
+
+import (
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Answers are the read-only calls that a picture can answer, by path. Each returns what
+// r asks for, in the API's types.
+func Answers() map[string]func(p *Picture, r *http.Request) (any, error) {
+	return map[string]func(*Picture, *http.Request) (any, error){
+		"/data-problems":            (*Picture).listDataProblems,
+		"/machines":                 (*Picture).listMachines,
+		"/machines/{machine}/units": (*Picture).machineUnits,
+		"/operators":                (*Picture).listOperators,
+		"/secrets":                  (*Picture).listSecrets,
+		"/units":                    (*Picture).listUnits,
+		"/units/{unit}":             (*Picture).getUnit,
+		"/units/{unit}/history":     (*Picture).unitHistory,
+		"/volumes":                  (*Picture).listVolumes,
+	}
+}
+
+// UnknownUnit is the error for a unit that was never submitted.
+func UnknownUnit(name unit.Name) error {
+	return api.NoSuchUnit.Errorf("%s: not in the registry; submit it first: clusterctl submit %s", name, name)
+}
+
+func (p *Picture) listUnits(r *http.Request) (any, error) {
+	globs := r.URL.Query()["name"]
+	for _, g := range globs {
+		if _, err := path.Match(g, ""); err != nil {
+			return nil, api.BadRequest("list units: %s is not a pattern; close its bracket, as in web@[1-3].service", g)
+		}
+	}
+	if set := r.URL.Query().Get("set"); set != "" {
+		return api.Units{Units: p.Several(p.OfSet(set)), Stale: p.Stale, Notice: p.Notice}, nil
+	}
+	return api.Units{Units: p.Units(globs), Stale: p.Stale, Notice: p.Notice}, nil
+}
+
+func (p *Picture) getUnit(r *http.Request) (any, error) {
+	name := unit.Name(r.PathValue("unit"))
+	u, ok := p.Unit(name)
+	if !ok {
+		return nil, UnknownUnit(name)
+	}
+	u.Stale = p.Stale
+	return u, nil
+}
+
+func (p *Picture) unitHistory(r *http.Request) (any, error) {
+	name := unit.Name(r.PathValue("unit"))
+	rec, ok := p.View.Get(registry.UnitKey(name))
+	if !ok {
+		return nil, UnknownUnit(name)
+	}
+	u, err := registry.Decode[registry.Unit](rec)
+	if err != nil {
+		return nil, api.Conflict("%s: %v; submit it again", name, err)
+	}
+	return api.History{Name: name, Versions: history(p.View, u), Stale: p.Stale}, nil
+}
+
+func (p *Picture) listMachines(r *http.Request) (any, error) {
+	var counts map[registry.MachineID]int
+	if r.URL.Query().Get("count") != "no" {
+		counts = p.UnitCounts()
+	}
+	list := p.AllMachines(counts)
+	if list == nil {
+		list = []api.Machine{}
+	}
+	return api.Machines{Machines: list, Stale: p.Stale, Notice: p.Notice}, nil
+}
+
+func (p *Picture) machineUnits(r *http.Request) (any, error) {
+	m, err := p.Find(r.PathValue("machine"))
+	if err != nil {
+		return nil, err
+	}
+	return api.Units{Units: p.unitsOn(m), Stale: p.Stale}, nil
+}
+
+// unitsOn are the units assigned to a machine, or running there, by name.
+func (p *Picture) unitsOn(m registry.MachineID) []api.Unit {
+	var names []unit.Name
+	seen := map[unit.Name]bool{}
+	for _, prefix := range []string{registry.AssignmentsOf(m), registry.ObservedOf(m)} {
+		for rec := range p.View.Range(registry.Prefix(prefix)) {
+			if name := unit.Name(strings.TrimPrefix(rec.Key, prefix)); !seen[name] {
+				seen[name] = true
+				names = append(names, name)
+			}
+		}
+	}
+	units := []api.Unit{}
+	for _, u := range p.Several(names) {
+		if u.On(m) != nil {
+			units = append(units, u)
+		}
+	}
+	return units
+}
+
+func (p *Picture) listVolumes(*http.Request) (any, error) {
+	return api.Volumes{Volumes: p.Volumes(""), Stale: p.Stale, Notice: p.Notice}, nil
+}
+
+func (p *Picture) listSecrets(*http.Request) (any, error) {
+	users := p.SecretUsers()
+	list := api.Secrets{Secrets: []api.Secret{}, Stale: p.Stale, Notice: p.Notice}
+	for rec := range p.View.Range(registry.Prefix(registry.SecretsPrefix)) {
+		name := strings.TrimPrefix(rec.Key, registry.SecretsPrefix)
+		if strings.Contains(name, "/") {
+			continue // the secret's value
+		}
+		one := api.Secret{Name: name, Units: users[name]}
+		if one.Units == nil {
+			one.Units = []unit.Name{}
+		}
+		if r, err := registry.Decode[registry.Secret](rec); err == nil {
+			one.Revision, one.Changed, one.Who = r.GetRevision(), time.UnixMilli(r.GetChangedUnixMs()), r.GetWho()
+		}
+		list.Secrets = append(list.Secrets, one)
+	}
+	slices.SortFunc(list.Secrets, func(a, b api.Secret) int { return strings.Compare(a.Name, b.Name) })
+	return list, nil
+}
+
+func (p *Picture) listOperators(*http.Request) (any, error) {
+	list := api.Operators{Operators: []api.Operator{}, Stale: p.Stale}
+	for rec := range p.View.Range(registry.Prefix(registry.OperatorsPrefix)) {
+		record, err := registry.Decode[registry.Operator](rec)
+		if err != nil {
+			return nil, err
+		}
+		list.Operators = append(list.Operators, operatorsOf(strings.TrimPrefix(rec.Key, registry.OperatorsPrefix), record, p.Now)...)
+	}
+	return list, nil
+}
+
+// operatorsOf turns a person's record into its entries in the list.
+func operatorsOf(name string, record *registry.Operator, now time.Time) []api.Operator {
+	person := api.Operator{Name: name, State: api.OperatorRevoked, RevokedBy: record.GetRevokedBy(), RevokedWhy: record.GetRevokedWhy()}
+	if at := record.GetRevokedUnixMs(); at != 0 {
+		person.Revoked = time.UnixMilli(at)
+	}
+	if len(record.GetCertificates()) == 0 {
+		return []api.Operator{person}
+	}
+	var all []api.Operator
+	for _, cert := range record.GetCertificates() {
+		o := person
+		o.Role, o.Serial, o.MadeBy = cert.GetRole(), cert.GetSerial(), cert.GetMadeBy()
+		o.Issued, o.Expires = time.UnixMilli(cert.GetIssuedUnixMs()), time.UnixMilli(cert.GetExpiresUnixMs())
+		switch {
+		case cert.GetIssuedUnixMs() <= record.GetRevokedUnixMs():
+			o.State = api.OperatorRevoked
+		case now.After(o.Expires):
+			o.State = api.OperatorExpired
+		default:
+			o.State = api.OperatorValid
+		}
+		all = append(all, o)
+	}
+	return all
+}

@@ -1,0 +1,258 @@
+package status
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/datacheck"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// LossesMax is how many volumes and directories are remembered of one removed machine, the
+// largest first. They have to fit one record.
+const LossesMax = 1000
+
+func (p *Picture) listDataProblems(r *http.Request) (any, error) {
+	list := api.DataProblems{Problems: []api.DataProblem{}}
+	of := unit.Name(r.URL.Query().Get("unit"))
+	if of == "" {
+		list.Problems = append(list.Problems, p.DataProblems()...)
+		return list, nil
+	}
+	if needs := p.needs(of); len(needs) > 0 {
+		for _, problem := range p.dataProblems(func(name string) bool { return needs[name] != datacheck.Former }) {
+			if slices.Contains(problem.Units, of) {
+				list.Problems = append(list.Problems, problem)
+			}
+		}
+	}
+	return list, nil
+}
+
+func anyName(string) bool { return true }
+
+// DataProblems are the volumes and directories that need attention.
+func (p *Picture) DataProblems() []api.DataProblem { return p.dataProblems(anyName) }
+
+func (p *Picture) dataProblems(wanted func(name string) bool) []api.DataProblem {
+	var losses []datacheck.Loss
+	for rec := range p.View.Range(registry.Prefix(registry.LossesPrefix)) {
+		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.LossesPrefix))
+		for _, v := range p.loss(m).Volumes {
+			if !wanted(v.Name) {
+				continue
+			}
+			l := datacheck.Loss{Machine: m, Volume: v}
+			for _, name := range v.Units {
+				l.Users = append(l.Users, datacheck.User{Name: unit.Name(name), Needs: p.need(unit.Name(name), v.Name)})
+			}
+			losses = append(losses, l)
+		}
+	}
+	return datacheck.Problems(p.copies(wanted), losses)
+}
+
+// loss is what was given up with a machine. It is empty if the record is missing or unreadable.
+func (p *Picture) loss(m registry.MachineID) *registry.Loss {
+	rec, _ := p.View.Get(registry.LossKey(m))
+	if l, err := registry.Decode[registry.Loss](rec); err == nil {
+		return l
+	}
+	return &registry.Loss{}
+}
+
+// copies are the volumes and directories of all machines.
+func (p *Picture) copies(wanted func(name string) bool) []datacheck.Copy {
+	var all []datacheck.Copy
+	var on registry.MachineID
+	var named map[string][]unit.Name
+	var acknowledged map[string]int64
+	for rec := range p.View.Range(registry.Prefix(registry.VolumesPrefix)) {
+		id, name, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.VolumesPrefix), "/")
+		if !wanted(name) {
+			continue
+		}
+		v, err := registry.Decode[registry.Volume](rec)
+		info := p.Machine(registry.MachineID(id))
+		if err != nil || !info.known {
+			continue
+		}
+		if registry.MachineID(id) != on { // the keys come machine by machine
+			on = registry.MachineID(id)
+			named, acknowledged = p.dataNamedOn(on), p.settings(on).GetAcknowledged()
+		}
+		c := datacheck.Copy{Name: name, Machine: api.MachineName{Machine: on, Hostname: info.Record.GetHostname()},
+			Bytes: v.SizeBytes, Used: v.UsedUnixMs, BeganEmpty: v.BeganEmptyUnixMs}
+		if of, ok := acknowledged[name]; ok {
+			c.Acknowledged = of == v.BeganEmptyUnixMs
+		}
+		users := slices.Clone(named[name])
+		for _, user := range v.Units {
+			if !slices.Contains(named[name], unit.Name(user)) {
+				users = append(users, unit.Name(user))
+			}
+		}
+		for i, user := range users {
+			if !unit.MakesVolume(user) { // the units that require it say what they need
+				c.Users = append(c.Users, datacheck.User{Name: user, Needs: p.need(user, name), Here: i < len(named[name])})
+			}
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// settings are those of a machine; nil if it has none, or they are unreadable.
+func (p *Picture) settings(m registry.MachineID) *registry.Settings {
+	rec, _ := p.View.Get(registry.SettingsKey(m))
+	s, _ := registry.Decode[registry.Settings](rec)
+	return s
+}
+
+// dataNamedOn returns the units that are assigned to a machine, by the volumes and directories
+// that they name.
+func (p *Picture) dataNamedOn(m registry.MachineID) map[string][]unit.Name {
+	named := map[string][]unit.Name{}
+	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsOf(m))) {
+		name := unit.Name(strings.TrimPrefix(rec.Key, registry.AssignmentsOf(m)))
+		if a, err := registry.Decode[registry.Assignment](rec); err == nil && a.Target != registry.Target_GONE {
+			for volume := range p.needs(name) {
+				named[volume] = append(named[volume], name)
+			}
+		}
+	}
+	return named
+}
+
+func (p *Picture) need(name unit.Name, volume string) datacheck.Need { return p.needs(name)[volume] }
+
+// needs returns the volumes and directories of a unit's present file, with those of the .volume
+// files that it uses.
+func (p *Picture) needs(name unit.Name) map[string]datacheck.Need {
+	about := p.aboutNow(name)
+	if len(about.makers) == 0 {
+		return about.data
+	}
+	all := map[string]datacheck.Need{}
+	for _, maker := range about.makers {
+		for volume, need := range p.aboutNow(maker).data {
+			if about.Global || about.fresh {
+				need = datacheck.Any
+			}
+			all[volume] = need
+		}
+	}
+	maps.Copy(all, about.data)
+	return all
+}
+
+// aboutNow is what a unit's present file says; nothing if the unit is destroyed.
+func (p *Picture) aboutNow(name unit.Name) About {
+	rec, _ := p.View.Get(registry.UnitKey(name))
+	u, err := registry.Decode[registry.Unit](rec)
+	if err != nil || u.Target == registry.Target_GONE {
+		return About{}
+	}
+	return p.Files.About(p.View, unit.Hash(u.File), name)
+}
+
+// dataIn returns the volumes and directories that a file names, for About.
+func dataIn(name unit.Name, f *unit.File, o *unit.Options) map[string]datacheck.Need {
+	var data map[string]datacheck.Need
+	for _, written := range append(f.Volumes(name), f.Directories(name)...) {
+		need := datacheck.Own
+		if o.Global || o.Fresh {
+			need = datacheck.Any
+		} else if o.SharesVolume(name, written) {
+			need = datacheck.Sharing
+		}
+		if data == nil {
+			data = map[string]datacheck.Need{}
+		}
+		full, _ := name.Expand(written) // it was tried before
+		data[full] = need
+	}
+	return data
+}
+
+// LostWith returns the data that units would miss if a machine were removed.
+func (p *Picture) LostWith(m registry.MachineID) []api.DataProblem {
+	var all []api.DataProblem
+	for _, c := range datacheck.Lost(p.copies(anyName), m) {
+		lost := api.DataProblem{Kind: api.DataLost, Volume: c.Name, Bytes: c.Bytes, From: &c.Machine}
+		for _, u := range c.Users {
+			lost.Units = append(lost.Units, u.Name)
+		}
+		all = append(all, lost)
+	}
+	return all
+}
+
+// PlanLoss returns what records the data that is given up with a machine, for the transaction
+// that removes it; nothing if no unit would miss any.
+func (p *Picture) PlanLoss(m registry.MachineID) ([]registry.Guard, []registry.Op) {
+	lost := p.LostWith(m)
+	if len(lost) == 0 {
+		return nil, nil
+	}
+	next := &registry.Loss{}
+	for _, l := range lost {
+		rec, _ := p.View.Get(registry.VolumeKey(m, l.Volume))
+		was, _ := registry.Decode[registry.Volume](rec) // it was read before
+		v := &registry.LostVolume{Name: l.Volume, SizeBytes: l.Bytes, Hostname: l.From.Hostname, RemovedUnixMs: p.Now.UnixMilli(), UsedUnixMs: was.GetUsedUnixMs()}
+		for _, name := range l.Units[:min(len(l.Units), registry.VolumeUsersMax)] {
+			v.Units = append(v.Units, string(name))
+		}
+		next.Volumes = append(next.Volumes, v)
+	}
+	for _, earlier := range p.loss(m).Volumes { // the machine was removed before, and joined again
+		if !slices.ContainsFunc(lost, func(l api.DataProblem) bool { return l.Volume == earlier.Name }) {
+			next.Volumes = append(next.Volumes, earlier)
+		}
+	}
+	next.Volumes = next.Volumes[:min(len(next.Volumes), LossesMax)]
+	return []registry.Guard{p.guard(registry.LossKey(m))}, []registry.Op{{Key: registry.LossKey(m), Value: registry.Encode(next)}}
+}
+
+func (p *Picture) guard(key string) registry.Guard {
+	rec, _ := p.View.Get(key)
+	return registry.Guard{Key: key, Modified: rec.Modified}
+}
+
+// PlanAcknowledgement returns the transaction that acknowledges one problem.
+func (p *Picture) PlanAcknowledgement(problem api.DataProblem) (guards []registry.Guard, ops []registry.Op, err error) {
+	if problem.Kind == api.DataLost {
+		key, next := registry.LossKey(problem.From.Machine), p.loss(problem.From.Machine)
+		next.Volumes = slices.DeleteFunc(next.Volumes, func(v *registry.LostVolume) bool { return v.Name == problem.Volume })
+		op := registry.Op{Key: key, Value: registry.Encode(next)}
+		if len(next.Volumes) == 0 {
+			op = registry.Op{Delete: registry.Single(key)}
+		}
+		return []registry.Guard{p.guard(key)}, []registry.Op{op}, nil
+	}
+	for _, on := range problem.On {
+		key, next := registry.SettingsKey(on.Machine), &registry.Settings{}
+		if rec, ok := p.View.Get(key); ok {
+			if next, err = ReadSettings(on.Machine, rec); err != nil {
+				return nil, nil, api.Conflict("acknowledge %s: %v", problem.Volume, err)
+			}
+		}
+		acknowledged := map[string]int64{}
+		for _, name := range append(slices.Collect(maps.Keys(next.Acknowledged)), problem.Volume) {
+			rec, _ := p.View.Get(registry.VolumeKey(on.Machine, name))
+			// Entries of volumes that are gone or were made again are dropped.
+			if v, err := registry.Decode[registry.Volume](rec); err == nil && (name == problem.Volume || next.Acknowledged[name] == v.BeganEmptyUnixMs) {
+				acknowledged[name] = v.BeganEmptyUnixMs
+			}
+		}
+		if !maps.Equal(acknowledged, next.Acknowledged) && len(ops) < registry.OpsMin {
+			next.Acknowledged = acknowledged
+			guards, ops = append(guards, p.guard(key)), append(ops, registry.Op{Key: key, Value: registry.Encode(next)})
+		}
+	}
+	return guards, ops, nil
+}

@@ -1,0 +1,106 @@
+package status
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/datacheck"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/container"
+)
+
+// Files remembers what lists need of unit files, which never change under
+// their hash, so that a list of many units doesn't parse them all again.
+type Files struct {
+	mu    sync.Mutex
+	known map[fileOf]About
+	same  bundle.Alike // the last question to alike
+}
+
+type fileOf struct {
+	hash unit.Hash
+	name unit.Name // used to expand specifiers
+}
+
+type About struct {
+	activates   unit.Name   // what a timer, socket or path starts
+	makers      []unit.Name // the units of the .volume files whose volumes it uses
+	description string
+	Global      bool
+	fresh       bool                      // Data=fresh
+	data        map[string]datacheck.Need // its volumes and directories
+	fenced      bool                      // it must never run twice
+	broken      string
+	ports       []unit.Port
+	Secrets     []string    // the secrets that it names
+	StopsWith   []unit.Name // see unit.File.StopsWith
+}
+
+// fileCacheMax limits the cache; above it, the cache is emptied.
+const fileCacheMax = 1 << 16
+
+func NewFiles() *Files { return &Files{known: map[fileOf]About{}} }
+
+// alike reports whether a unit can change from one text to the other without a restart.
+func (c *Files) alike(view registry.View, a, b unit.Hash) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.same.Same(a, b, func(h unit.Hash) []byte {
+		rec, _ := view.Get(registry.FileKey(h))
+		return rec.Value
+	})
+}
+
+// About is what the file says of the unit.
+func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About {
+	key := fileOf{hash, name}
+	c.mu.Lock()
+	about, ok := c.known[key]
+	c.mu.Unlock()
+	if ok {
+		return about
+	}
+	rec, ok := view.Get(registry.FileKey(hash))
+	if !ok {
+		return About{broken: fmt.Sprintf("%s: its file %s is not in the registry; submit it again", name, hash.Short())}
+	}
+	f, err := unit.Parse(string(name), rec.Value)
+	if err != nil {
+		about.broken = err.Error()
+	} else {
+		about.description = f.Description()
+		if text, err := name.Expand(about.description); err == nil && !name.IsTemplate() {
+			about.description = text
+		}
+		runs := f
+		if container.Has(f) {
+			if loaded, err := container.Load(name, rec.Value); err == nil {
+				runs = loaded.File
+			}
+		}
+		about.StopsWith = runs.StopsWith(name)
+		about.activates, _ = f.Activated(name)
+		for _, required := range runs.Required(name) {
+			if u := name.Companion(required); unit.MakesVolume(u) {
+				about.makers = append(about.makers, u)
+			}
+		}
+		about.ports = runs.Ports(name)
+		o, err := f.Options(name)
+		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
+		about.fenced = o.Fencing >= unit.FencingLease
+		if about.Global = o.Global; err != nil {
+			about.broken = err.Error()
+		}
+	}
+	about.Secrets = SecretsIn(name, rec.Value)
+	c.mu.Lock()
+	if len(c.known) >= fileCacheMax {
+		clear(c.known)
+	}
+	c.known[key] = about
+	c.mu.Unlock()
+	return about
+}

@@ -1,0 +1,275 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// How long machines are waited for unless the cluster's configuration says otherwise.
+const (
+	DeadAfter = 30 * time.Second
+	Settle    = 2 * time.Second
+	AwayLimit = 15 * time.Minute
+)
+
+// Health is what is known about machines from sources other than the registry.
+type Health struct {
+	Patience  Patience
+	Suspected func(registry.MachineID) bool // by gossip
+	// Boot returns a machine's current boot according to gossip, or "" if it is not known.
+	// Nil: there is no gossip.
+	Boot func(registry.MachineID) string
+	// Seen returns what was seen of a machine earlier; away is the revision of its
+	// away mark. Nil: nobody was watching, so no machine is given up.
+	Seen func(m registry.MachineID, living bool, away registry.Revision) Sight
+}
+
+// Machine is one machine as far as units' states need it.
+type Machine struct {
+	known       bool
+	broken      error
+	Record      *registry.Machine
+	State       string
+	why         string
+	Incarnation string // empty if nobody knows it
+}
+
+// Machine looks a machine up; one without a record is not known, but may be
+// alive all the same.
+func (p *Picture) Machine(m registry.MachineID) *Machine {
+	if info, ok := p.machines[m]; ok {
+		return info
+	}
+	info := &Machine{Record: &registry.Machine{}}
+	if rec, ok := p.View.Get(registry.MachineKey(m)); ok {
+		info.known = true
+		if r, err := registry.Decode[registry.Machine](rec); err != nil {
+			info.broken = err
+		} else {
+			info.Record = r
+		}
+	}
+	info.State, info.why, info.Incarnation = p.state(m)
+	p.machines[m] = info
+	return info
+}
+
+// state returns the machine's state word, any details, and its incarnation
+// while it holds a lease. An away mark takes precedence over the lease, because
+// the lease lasts some seconds longer than the clusterd that left the mark.
+func (p *Picture) state(m registry.MachineID) (state, why, incarnation string) {
+	away, isAway := p.View.Get(registry.AwayKey(m))
+	rec, living := p.View.Get(registry.AliveKey(m))
+	sight := p.Health.Seen(m, living, away.Modified)
+	if living {
+		if a, err := registry.Decode[registry.Alive](rec); err == nil {
+			incarnation = a.GetIncarnation()
+		}
+	}
+	if p.Health.Boot != nil { // after a power cut the lease may belong to the previous boot
+		incarnation = cmp.Or(p.Health.Boot(m), incarnation)
+	}
+	if isAway {
+		var err error
+		if sight.Away, err = registry.Decode[registry.Away](away); err != nil {
+			return api.StateAway, err.Error(), incarnation
+		}
+		sight.Drained = p.drained(m)
+	}
+	state, why = p.words(m, p.Health.Patience.Judge(sight, p.Now), sight.Away)
+	return state, why, incarnation
+}
+
+// words says what was found about a machine.
+func (p *Picture) words(m registry.MachineID, v Verdict, away *registry.Away) (state, why string) {
+	left := "clusterd stopped at " + clock(v.Since)
+	switch v.Cause {
+	case Present:
+		if p.Health.Suspected != nil && p.Health.Suspected(m) {
+			return api.StateSuspect, "other machines can't reach it"
+		}
+		return api.StateAlive, ""
+	case Silent:
+		return api.StateSilent, "its lease ran out"
+	case Leaving:
+		if away.GetShutdown() {
+			return api.StateAway, "shutting down since " + clock(v.Since)
+		}
+		return api.StateAway, left
+	case Away:
+		return api.StateAway, left + "; its units are held until " + clock(v.Until)
+	case AwayDrained:
+		return api.StateAway, left + "; it is drained: its units start elsewhere"
+	case AwayTooLong:
+		return api.StateDead, fmt.Sprintf("%s, longer ago than AwayLimit=%v", left, p.Health.Patience.AwayLimit)
+	case ShutDown:
+		return api.StateDead, "shut down at " + clock(v.Since)
+	case Confirmed:
+		return api.StateDead, away.GetConfirmedBy() + " confirmed it"
+	}
+	return api.StateDead, "it keeps no lease"
+}
+
+// drained says whether units are to leave a machine that is away: an operator said so, or
+// it is to be rebooted.
+func (p *Picture) drained(m registry.MachineID) bool {
+	rec, _ := p.View.Get(registry.SettingsKey(m))
+	settings, err := registry.Decode[registry.Settings](rec)
+	if err == nil && settings.GetDrain() {
+		return true
+	}
+	rec, _ = p.View.Get(registry.RebootKey(m))
+	reboot, err := registry.Decode[registry.Reboot](rec)
+	return err == nil && registry.LeavesToReboot(reboot, "")
+}
+
+// bootOf returns the boot in which a machine holds its lease; empty if it holds none.
+func (p *Picture) bootOf(m registry.MachineID) string {
+	rec, _ := p.View.Get(registry.AliveKey(m))
+	alive, _ := registry.Decode[registry.Alive](rec) // nil without one
+	return alive.GetIncarnation()
+}
+
+// rebootOf returns a machine's pending reboot; nil if there is none.
+func (p *Picture) rebootOf(m registry.MachineID) *api.Reboot {
+	rec, ok := p.View.Get(registry.RebootKey(m))
+	if !ok {
+		return nil
+	}
+	r, err := registry.Decode[registry.Reboot](rec)
+	if err != nil {
+		return &api.Reboot{Failed: err.Error()}
+	}
+	return &api.Reboot{Phase: rebootPhases[r.Phase], Failed: r.Failed, Who: r.Who, Ordered: time.UnixMilli(r.OrderedUnixMs).UTC()}
+}
+
+var rebootPhases = map[registry.RebootPhase]string{
+	registry.RebootPhase_REBOOT_WAITING: api.RebootWaiting, registry.RebootPhase_REBOOT_LEAVING: api.RebootLeaving,
+	registry.RebootPhase_REBOOT_DOWN: api.RebootDown, registry.RebootPhase_REBOOT_BACK: api.RebootBack,
+}
+
+func clock(t time.Time) string { return t.UTC().Format("15:04:05 MST") }
+
+// lives says whether the machine may still have what it last reported.
+func (i *Machine) lives() bool { return i.State != api.StateDead }
+
+// heard reports whether units are still shown in the state that the machine last
+// reported. They are while only its clusterd is stopped, because that stop was
+// announced.
+func (i *Machine) heard() bool { return i.lives() && i.State != api.StateSilent }
+
+// Reachable says whether the machine can be asked how its units are.
+func (i *Machine) Reachable() bool { return i.State == api.StateAlive || i.State == api.StateSuspect }
+
+// MemberDown says that etcd waits for a machine's member, which doesn't vote just now.
+func (p *Picture) MemberDown(m registry.MachineID) bool {
+	rec, has := p.View.Get(registry.MemberKey(m))
+	info := p.Machine(m)
+	if !info.Reachable() {
+		return has
+	}
+	member, _ := registry.Decode[registry.Member](rec) // nil without one
+	return registry.MemberDown(info.Record, member)
+}
+
+// FencedOn returns a unit of a machine that must never run twice; empty: it has none.
+func (p *Picture) FencedOn(m registry.MachineID) unit.Name {
+	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsOf(m))) {
+		name := unit.Name(strings.TrimPrefix(rec.Key, registry.AssignmentsOf(m)))
+		a, err := registry.Decode[registry.Assignment](rec)
+		if err == nil && p.Files.About(p.View, unit.Hash(a.File), name).fenced {
+			return name
+		}
+	}
+	return ""
+}
+
+// UnitCounts is how many units each machine has. It reads all assignments.
+func (p *Picture) UnitCounts() map[registry.MachineID]int {
+	counts := map[registry.MachineID]int{}
+	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsPrefix)) {
+		m, _, ok := registry.CutMachineUnit(strings.TrimPrefix(rec.Key, registry.AssignmentsPrefix))
+		a, err := registry.Decode[registry.Assignment](rec)
+		if ok && (err != nil || a.GetTarget() != registry.Target_GONE) {
+			counts[m]++
+		}
+	}
+	return counts
+}
+
+// AllMachines are the machines of the cluster, by id, with these counts of units.
+func (p *Picture) AllMachines(counts map[registry.MachineID]int) []api.Machine {
+	var out []api.Machine
+	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
+		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
+		out = append(out, p.describeMachine(m, counts[m]))
+	}
+	return out
+}
+
+func (p *Picture) describeMachine(id registry.MachineID, units int) api.Machine {
+	info := p.Machine(id)
+	r := info.Record
+	m := api.Machine{
+		ID: id, Hostname: r.GetHostname(), Address: r.GetAddress(), API: r.GetApi(), Gate: r.GetGate(),
+		State: info.State, Why: info.why, Leader: p.Leader == id,
+		Reboot: p.rebootOf(id), RebootNeeded: r.GetRebootNeeded(), Boot: p.bootOf(id),
+		Facts: r.GetFacts(), Memory: r.GetMemoryBytes(), CPUs: r.GetCpus(), Software: r.GetSoftware(), Units: units,
+	}
+	if info.broken != nil {
+		m.Why = info.broken.Error()
+	}
+	if rec, ok := p.View.Get(registry.MemberKey(id)); ok {
+		member, err := registry.Decode[registry.Member](rec)
+		m.Member = err != nil || member.GetPromoted()
+		if info.Reachable() {
+			m.MemberFault = r.GetMemberFault()
+		}
+	}
+	if info.Reachable() {
+		m.DiskPercent = r.GetDiskPercent()
+	}
+	var settings *registry.Settings
+	if rec, ok := p.View.Get(registry.SettingsKey(id)); ok {
+		var err error
+		if settings, err = ReadSettings(id, rec); err != nil {
+			m.Why, m.Damaged = err.Error(), settings != nil
+		}
+	}
+	m.Cordon, m.Drain = settings.GetCordon(), settings.GetDrain()
+	m.Choice = map[registry.Choice]string{registry.Choice_PROMOTED: api.Promoted, registry.Choice_DEMOTED: api.Demoted}[settings.GetControl()]
+	if m.Member && r.GetEtcdPeer() == "" && info.broken == nil && r.GetGate() != "" {
+		m.Choice = api.Unwilling
+	}
+	m.Metadata = registry.EffectiveMetadata(r, settings)
+	m.Own, m.Set, m.Unset = r.GetMetadata(), settings.GetMetadata(), settings.GetMetadataRemoved()
+	return m
+}
+
+// Find returns the machine meant by its id, an unambiguous prefix of it, or
+// its host name.
+func (p *Picture) Find(text string) (registry.MachineID, error) {
+	if _, ok := p.View.Get(registry.MachineKey(registry.MachineID(text))); ok {
+		return registry.MachineID(text), nil
+	}
+	var found []string
+	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
+		m := strings.TrimPrefix(rec.Key, registry.MachinesPrefix)
+		if strings.HasPrefix(m, text) || p.Machine(registry.MachineID(m)).Record.GetHostname() == text {
+			found = append(found, m)
+		}
+	}
+	switch {
+	case len(found) == 1:
+		return registry.MachineID(found[0]), nil
+	case len(found) > 1:
+		return "", api.BadRequest("machine %s: it could be any of %s; give more of its id", text, strings.Join(found, ", "))
+	}
+	return "", api.NoSuchMachine.Errorf("machine %s: no such machine; see clusterctl list-machines", text)
+}

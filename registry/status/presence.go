@@ -1,0 +1,97 @@
+package status
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// Sight is what a control machine knows of a machine's presence.
+type Sight struct {
+	Living    bool           // it keeps its lease
+	Away      *registry.Away // the mark of a clusterd that stopped; nil: there is none
+	AwayKnown time.Time      // when that mark appeared; zero: it was there at the first look
+	Missing   time.Time      // since when its lease is known to be gone
+	Drained   bool           // its units are to leave
+	GivenUp   bool           // gossip agrees that it is dead
+}
+
+// Patience is how long machines are waited for.
+type Patience struct {
+	Grace     time.Duration // for one that is silent
+	Settle    time.Duration // the same, when gossip agrees that it is dead
+	AwayLimit time.Duration // for one whose clusterd was stopped
+}
+
+// Cause is why a machine's units are held, or lost.
+type Cause int
+
+const (
+	Present     Cause = iota
+	Leaving           // its clusterd has stopped, and its lease lasts a little longer
+	Silent            // its lease ran out a short while ago
+	Away              // its clusterd was stopped
+	AwayDrained       // the same, and nobody wants to wait for it
+	AwayTooLong       //
+	ShutDown          // the whole machine is down
+	Confirmed         // an operator says that it is dead
+	Dead              //
+)
+
+// Verdict says what becomes of a machine's units. It holds until something changes, or
+// until Until if that is set.
+type Verdict struct {
+	Cause Cause
+	Since time.Time // of an away mark: when the machine left
+	Until time.Time
+}
+
+// Lost reports whether the machine's units may start elsewhere. The units of a machine
+// that is missing but not lost are held.
+func (v Verdict) Lost() bool { return v.Cause >= AwayDrained }
+
+// Judge says what becomes of a machine at a moment.
+func (p Patience) Judge(s Sight, now time.Time) Verdict {
+	switch {
+	case s.Living && s.Away == nil:
+		return Verdict{}
+	case s.Away != nil:
+		return p.judgeAway(s, now)
+	}
+	until := s.Missing.Add(p.Grace)
+	if settled := s.Missing.Add(p.Settle); s.GivenUp && settled.Before(until) {
+		until = settled
+	}
+	if now.Before(until) {
+		return Verdict{Cause: Silent, Until: until}
+	}
+	return Verdict{Cause: Dead}
+}
+
+func (p Patience) judgeAway(s Sight, now time.Time) Verdict {
+	left := time.UnixMilli(s.Away.GetSinceUnixMs())
+	switch {
+	case s.Living:
+		return Verdict{Cause: Leaving, Since: left}
+	case s.Away.GetConfirmedBy() != "":
+		return Verdict{Cause: Confirmed, Since: left}
+	case s.Away.GetShutdown():
+		return Verdict{Cause: ShutDown, Since: left}
+	}
+	// The machine's own clock counts only when there is no other, and never makes the
+	// wait longer.
+	if !s.AwayKnown.IsZero() {
+		left = s.AwayKnown
+	}
+	if s.Missing.Before(left) {
+		left = s.Missing
+	}
+	v := Verdict{Cause: Away, Since: left, Until: left.Add(p.AwayLimit)}
+	switch {
+	case !now.Before(v.Until):
+		v = Verdict{Cause: AwayTooLong, Since: left}
+	case s.Drained:
+		v.Cause = AwayDrained
+	}
+	return v
+}

@@ -1,0 +1,45 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+func TestJudge(t *testing.T) {
+	patience := Patience{Grace: 30 * time.Second, Settle: 2 * time.Second, AwayLimit: 15 * time.Minute}
+	start := time.Unix(1_700_000_000, 0)
+	left := &registry.Away{SinceUnixMs: start.UnixMilli()}
+	slow := &registry.Away{SinceUnixMs: start.Add(-time.Hour).UnixMilli()}
+	for _, test := range []struct {
+		name  string
+		sight Sight
+		after time.Duration
+		want  Cause
+		until time.Duration // 0: until something changes
+	}{
+		{"a machine that keeps its lease is there", Sight{Living: true}, time.Hour, Present, 0},
+		{"one that just left keeps its lease a little longer", Sight{Living: true, Away: left}, 0, Leaving, 0},
+		{"a silent one is waited for", Sight{Missing: start}, 29 * time.Second, Silent, 30 * time.Second},
+		{"and is dead then", Sight{Missing: start}, 30 * time.Second, Dead, 0},
+		{"gossip that agrees makes it quicker", Sight{Missing: start, GivenUp: true}, time.Second, Silent, 2 * time.Second},
+		{"but not at once", Sight{Missing: start, GivenUp: true}, 2 * time.Second, Dead, 0},
+		{"one whose clusterd was stopped is waited for much longer", Sight{Missing: start, Away: left}, 14 * time.Minute, Away, 15 * time.Minute},
+		{"not for ever", Sight{Missing: start, Away: left}, 15 * time.Minute, AwayTooLong, 0},
+		{"its own clock doesn't count where the mark was seen to come", Sight{Missing: start, Away: slow, AwayKnown: start}, time.Minute, Away, 15 * time.Minute},
+		{"it counts where there is no other", Sight{Missing: start, Away: slow}, time.Minute, AwayTooLong, 0},
+		{"a drained one isn't waited for", Sight{Missing: start, Away: left, Drained: true}, 0, AwayDrained, 15 * time.Minute},
+		{"nor one that is shut down", Sight{Missing: start, Away: &registry.Away{Shutdown: true}}, 0, ShutDown, 0},
+		{"nor one that an operator gave up", Sight{Missing: start, Away: &registry.Away{ConfirmedBy: "ada"}}, 0, Confirmed, 0},
+	} {
+		v := patience.Judge(test.sight, start.Add(test.after))
+		var until time.Time
+		if test.until > 0 {
+			until = start.Add(test.until)
+		}
+		if v.Cause != test.want || !v.Until.Equal(until) || v.Lost() != (test.want >= AwayDrained) {
+			t.Errorf("%s: got cause %d until %v, want %d until %v", test.name, v.Cause, v.Until, test.want, until)
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package status
+
+import (
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// unitState returns a unit's state on one machine from its records there. A record
+// without a key does not exist. The result is false if the unit is neither assigned
+// nor seen there.
+func (p *Picture) unitState(m registry.MachineID, assignment, observation registry.Record) (api.UnitState, bool) {
+	info := p.Machine(m)
+	s := api.UnitState{Machine: m, Hostname: info.Record.GetHostname(), Address: info.Record.GetAddress(), MachineIs: info.State}
+	assigned := readAssignment(&s, assignment)
+	observed := readObserved(&s, observation, info)
+	s.Reason = tooOld(s.Reason, info.Record, p.Machine(p.Leader).Record)
+	switch {
+	case s.Assigned == api.TargetGone && (!info.lives() || observed.GetGone()):
+		return s, false // nothing of it is there, or ever will be again
+	case !assigned && (!s.Reported || observed.GetGone()):
+		return s, false
+	case !assigned && !info.Reachable():
+		return s, false // it has moved away, and its last state here is not reliable
+	}
+	s.Unclaimed = !assigned
+	return s, true
+}
+
+func readAssignment(s *api.UnitState, rec registry.Record) bool {
+	if rec.Key == "" {
+		return false
+	}
+	a, err := registry.Decode[registry.Assignment](rec)
+	if err != nil {
+		s.Assigned, s.Reason = "unreadable", err.Error()
+		return true
+	}
+	s.Assigned, s.Generation, s.Follows = TargetWords[a.GetTarget()], a.GetGeneration(), a.GetGlobal()
+	return true
+}
+
+// readObserved fills in what the machine reported, unless the report may be out of
+// date: it comes from an earlier incarnation of the machine, or from a machine that is
+// no longer heard from.
+func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registry.Observed {
+	if rec.Key == "" {
+		return nil
+	}
+	o, err := registry.Decode[registry.Observed](rec)
+	if err != nil {
+		s.Reported, s.Reason = true, err.Error()
+		return nil
+	}
+	switch {
+	case !info.heard():
+		if s.Active, s.Sub = api.Unknown, api.Unknown; info.lives() {
+			return o
+		}
+		return nil
+	case info.Incarnation != "" && o.GetIncarnation() != info.Incarnation:
+		return nil
+	}
+	s.Reported = true
+	s.Load, s.Active, s.Sub = o.GetLoad(), o.GetActive(), o.GetSub()
+	s.Hash = unit.Hash(o.GetFile())
+	s.MainPID = o.GetMainPid()
+	s.Result, s.ExitStatus, s.Reason = o.GetResult(), o.GetExitStatus(), o.GetReason()
+	s.Done, s.Health, s.HealthReason = o.GetGeneration(), o.GetHealth(), o.GetHealthReason()
+	s.Restarts, s.OOMKills, s.OutOfMemory = o.GetRestarts(), o.GetOomKills(), o.GetOutOfMemory()
+	s.Since, s.LastTrigger, s.NextTrigger = fromMicros(o.GetSinceUnixUs()), fromMicros(o.GetLastTriggerUnixUs()), fromMicros(o.GetNextTriggerUnixUs())
+	return o
+}
+
+func fromMicros(us int64) time.Time {
+	if us == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(us)
+}
+
+// statesByUnit returns the states of units on the machines that have them.
+func (p *Picture) statesByUnit(names filter) map[unit.Name][]api.UnitState {
+	states := map[unit.Name][]api.UnitState{}
+	begin := names.begin()
+	add := func(name unit.Name, s api.UnitState) { states[name] = append(states[name], s) }
+	if len(begin) > narrowMost || begin[0] == "" {
+		p.walk("", names, add)
+		return states
+	}
+	for _, m := range p.MachinesWithUnits() {
+		for _, some := range begin {
+			p.walk(string(m)+"/"+some, names, add)
+		}
+	}
+	return states
+}
+
+// walk reports the states of the units whose keys (machine and name) start with begin.
+// It reads assignments and observations in step, since both are sorted by these keys:
+// looking each one up would take longer.
+func (p *Picture) walk(begin string, names filter, tell func(unit.Name, api.UnitState)) {
+	add := func(at string, assigned, observed registry.Record) {
+		m, name, ok := registry.CutMachineUnit(at)
+		if !ok || !names.takes(name) {
+			return
+		}
+		if s, ok := p.unitState(m, assigned, observed); ok {
+			tell(name, s)
+		}
+	}
+	next, stop := iter.Pull(p.View.Range(registry.Prefix(registry.ObservedPrefix + begin)))
+	defer stop()
+	observed, more := next()
+	seen := func() string { return strings.TrimPrefix(observed.Key, registry.ObservedPrefix) }
+	for assigned := range p.View.Range(registry.Prefix(registry.AssignmentsPrefix + begin)) {
+		at := strings.TrimPrefix(assigned.Key, registry.AssignmentsPrefix)
+		for ; more && seen() < at; observed, more = next() {
+			add(seen(), registry.Record{}, observed)
+		}
+		if !more || seen() != at {
+			add(at, assigned, registry.Record{})
+			continue
+		}
+		add(at, assigned, observed)
+		observed, more = next()
+	}
+	for ; more; observed, more = next() {
+		add(seen(), registry.Record{}, observed)
+	}
+}
+
+// MachinesWithUnits are the machines that have assignments or observations,
+// found by skipping from one to the next, sorted.
+func (p *Picture) MachinesWithUnits() []registry.MachineID {
+	if p.loaded != nil {
+		return p.loaded
+	}
+	out := []registry.MachineID{}
+	for _, prefix := range []string{registry.AssignmentsPrefix, registry.ObservedPrefix} {
+		rest := registry.Prefix(prefix)
+		for {
+			m, ok := "", false
+			for rec := range p.View.Range(rest) {
+				m, _, _ = strings.Cut(strings.TrimPrefix(rec.Key, prefix), "/")
+				ok = true
+				break
+			}
+			if !ok {
+				break
+			}
+			out = append(out, registry.MachineID(m))
+			rest.From = registry.Prefix(prefix + m + "/").To
+		}
+	}
+	slices.Sort(out)
+	p.loaded = slices.Compact(out)
+	return p.loaded
+}

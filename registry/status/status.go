@@ -1,0 +1,175 @@
+package status
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+var TargetWords = map[registry.Target]string{
+	registry.Target_INACTIVE: api.TargetInactive,
+	registry.Target_LOADED:   api.TargetLoaded,
+	registry.Target_LAUNCHED: api.TargetLaunched,
+	registry.Target_GONE:     api.TargetGone,
+}
+
+// ParseTarget reads a word of Change.Target.
+func ParseTarget(word string) (registry.Target, bool) {
+	for t, w := range TargetWords {
+		if w == word {
+			return t, true
+		}
+	}
+	return registry.Target_TARGET_UNSPECIFIED, false
+}
+
+// Picture is the cluster as one view of the registry shows it, in the API's
+// types. It reads no clock and asks nobody.
+type Picture struct {
+	View     registry.View
+	Files    *Files
+	Now      time.Time
+	Health   Health
+	Stale    time.Duration                   // how old the view is, if the registry doesn't answer
+	Notice   string                          // what operators should know of the registry's etcd
+	machines map[registry.MachineID]*Machine // what was looked at so far
+	Leader   registry.MachineID
+	Settles  bool                          // rollouts are finished; an older leader ignores them
+	Reboots  bool                          // machines are rebooted on request; an older leader ignores that, too
+	Choices  bool                          // machines are promoted and demoted on request
+	loaded   []registry.MachineID          // machinesWithUnits, once it was asked for
+	pended   map[unit.Name]registry.Record // all pending records; nil: look each one up
+	touch    *bool                         // outOfTouch, once it was asked for
+	// templates caches the records of the templates that were asked for.
+	templates map[unit.Name]*registry.Unit
+}
+
+func New(view registry.View, files *Files, h Health, now time.Time) *Picture {
+	if h.Seen == nil {
+		h.Patience = Patience{Grace: DeadAfter, Settle: Settle, AwayLimit: AwayLimit}
+		h.Seen = func(_ registry.MachineID, living bool, _ registry.Revision) Sight {
+			return Sight{Living: living, Missing: now}
+		}
+	}
+	p := &Picture{View: view, Files: files, Now: now, Health: h, machines: map[registry.MachineID]*Machine{}, Settles: true}
+	if rec, ok := view.Get(registry.LeaderKey); ok {
+		if l, err := registry.Decode[registry.Leader](rec); err == nil {
+			p.Leader, p.Settles, p.Reboots = registry.MachineID(l.GetMachine()), l.GetRollouts(), l.GetReboots()
+			p.Choices = l.GetChoices()
+		}
+	}
+	return p
+}
+
+// Units are the units whose names match one of the globs, or all, by name.
+func (p *Picture) Units(globs []string) []api.Unit {
+	wanted := newFilter(globs)
+	states := p.statesByUnit(wanted)
+	begin := wanted.begin()
+	if len(begin) == 1 && begin[0] == "" {
+		p.pended = map[unit.Name]registry.Record{}
+		for rec := range p.View.Range(registry.Prefix(registry.PendingPrefix)) {
+			p.pended[unit.Name(strings.TrimPrefix(rec.Key, registry.PendingPrefix))] = rec
+		}
+	}
+	out := make([]api.Unit, 0, len(states))
+	add := func(name unit.Name, rec registry.Record) {
+		if u := p.describe(name, rec, states[name]); u.Known || len(u.States) > 0 {
+			out = append(out, u)
+		}
+		delete(states, name)
+	}
+	for _, some := range begin {
+		for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix + some)) {
+			if name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)); wanted.takes(name) {
+				add(name, rec)
+			}
+		}
+	}
+	for name := range states {
+		add(name, registry.Record{})
+	}
+	slices.SortFunc(out, func(a, b api.Unit) int { return strings.Compare(string(a.Name), string(b.Name)) })
+	return out
+}
+
+// OfSet are the names of the units that belong to a set.
+func (p *Picture) OfSet(set string) []unit.Name {
+	var names []unit.Name
+	for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix)) {
+		if u, err := registry.Decode[registry.Unit](rec); err == nil && u.GetSet() == set && u.GetTarget() != registry.Target_GONE {
+			names = append(names, unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Known are the names of all units that were submitted, sorted.
+func (p *Picture) Known() []unit.Name {
+	var names []unit.Name
+	for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix)) {
+		names = append(names, unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)))
+	}
+	return names
+}
+
+// Reported returns the sorted names of all units that a machine has reported, or that any
+// machine has reported if none is given.
+func (p *Picture) Reported(on registry.MachineID) []unit.Name {
+	begin := registry.ObservedPrefix
+	if on != "" {
+		begin += string(on) + "/"
+	}
+	names := map[unit.Name]bool{}
+	for rec := range p.View.Range(registry.Prefix(begin)) {
+		if _, name, ok := registry.CutMachineUnit(strings.TrimPrefix(rec.Key, registry.ObservedPrefix)); ok {
+			names[name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+// Several returns the units with these names, known or not, in this order.
+// Above a few thousand lookups, reading everything once is cheaper.
+func (p *Picture) Several(names []unit.Name) []api.Unit {
+	const looksMost = 10_000
+	var states map[unit.Name][]api.UnitState
+	if len(names)*len(p.MachinesWithUnits()) > looksMost {
+		f := filter{names: make(map[unit.Name]bool, len(names))}
+		for _, name := range names {
+			f.names[name] = true
+		}
+		states = p.statesByUnit(f)
+	}
+	out := make([]api.Unit, len(names))
+	for i, name := range names {
+		if states != nil {
+			rec, _ := p.View.Get(registry.UnitKey(name))
+			out[i] = p.describe(name, rec, states[name])
+		} else {
+			out[i], _ = p.Unit(name)
+		}
+	}
+	return out
+}
+
+// Unit returns one unit; false if there is no record of it.
+func (p *Picture) Unit(name unit.Name) (api.Unit, bool) {
+	var states []api.UnitState
+	for _, m := range p.MachinesWithUnits() {
+		assigned, _ := p.View.Get(registry.AssignmentKey(m, name))
+		observed, _ := p.View.Get(registry.ObservedKey(m, name))
+		if s, ok := p.unitState(m, assigned, observed); ok {
+			states = append(states, s)
+		}
+	}
+	rec, _ := p.View.Get(registry.UnitKey(name))
+	u := p.describe(name, rec, states)
+	return u, u.Known || len(u.States) > 0
+}

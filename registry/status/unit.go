@@ -1,0 +1,137 @@
+package status
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// describe adds what the unit's own record says, if that record exists (has a
+// key).
+func (p *Picture) describe(name unit.Name, rec registry.Record, states []api.UnitState) api.Unit {
+	u := api.Unit{Name: name, States: states, Template: name.IsTemplate()}
+	if rec.Key == "" {
+		return u
+	}
+	u.Known = true
+	r, err := registry.Decode[registry.Unit](rec)
+	if err != nil {
+		u.Broken = err.Error()
+		return u
+	}
+	u.Hash = unit.Hash(r.GetFile())
+	u.Target = TargetWords[r.GetTarget()]
+	u.Generation = r.GetGeneration()
+	u.Set = r.GetSet()
+	if u.Version = r.GetNumber(); u.Version == 0 { // it was written before versions had numbers
+		u.Version = registry.Present(r).GetNumber()
+	}
+	u.Behind = u.Target != api.TargetGone && Behind(p.Template(name), r.GetFile())
+	u.Who, u.Why, u.Wish, u.Revision = r.GetWho(), r.GetWhy(), p.wishOf(r), rec.Modified
+	if u.Rollout = RolloutOf(r, states); !p.Settles && u.Rollout != nil && u.Rollout.Failed == "" {
+		u.Rollout = nil // nobody would end it
+	}
+	if ms := r.GetChangedUnixMs(); ms != 0 {
+		u.Changed = time.UnixMilli(ms)
+	}
+	for i, s := range states {
+		if s.Hash != "" && s.Hash != u.Hash && p.Files.alike(p.View, s.Hash, u.Hash) {
+			states[i].Hash = u.Hash // it need not restart to have it
+		}
+	}
+	about := p.Files.About(p.View, u.Hash, name)
+	u.Description, u.Global, u.Broken = about.description, about.Global, about.broken
+	for i := range states { // an assignment is marked as global for either reason
+		states[i].Follows = states[i].Follows && !u.Global
+	}
+	if u.Target != api.TargetInactive && u.Target != api.TargetGone {
+		u.Pending = p.pending(name)
+	}
+	u.Activates = about.activates
+	markFinished(&u, r)
+	if u.Target == api.TargetGone && len(states) == 0 {
+		// Its record is only a note for machines that may still come back with the unit.
+		return api.Unit{Name: name, Template: u.Template}
+	}
+	return u
+}
+
+func (p *Picture) pending(name unit.Name) *api.Pending {
+	rec, ok := p.pended[name]
+	if p.pended == nil {
+		rec, ok = p.View.Get(registry.PendingKey(name))
+	}
+	if !ok {
+		return nil
+	}
+	r, err := registry.Decode[registry.Pending](rec)
+	if err != nil {
+		return &api.Pending{Text: err.Error()}
+	}
+	out := &api.Pending{Text: r.GetText(), Generation: r.GetGeneration()}
+	for _, refusal := range r.GetRefusals() {
+		entry := api.Refusal{Rule: refusal.GetRule(), Detail: refusal.GetDetail(), Others: int(refusal.GetOthers())}
+		for _, m := range refusal.GetMachines() {
+			entry.Machines = append(entry.Machines, registry.MachineID(m))
+		}
+		out.Refusals = append(out.Refusals, entry)
+	}
+	return out
+}
+
+// wishOf returns a unit's wish in the API's types.
+func (p *Picture) wishOf(r *registry.Unit) *api.Wish {
+	w := r.GetWish()
+	if w == nil {
+		return nil
+	}
+	m := registry.MachineID(w.GetMachine())
+	return &api.Wish{Machine: m, Hostname: p.Machine(m).Record.GetHostname(), Who: w.GetWho(), Declined: w.GetDeclined()}
+}
+
+// markFinished shows a finished job as people think of it: it was launched and did its
+// work, although its machine now only has it loaded. Its failure stays with it on other
+// machines, too.
+func markFinished(u *api.Unit, r *registry.Unit) {
+	if !registry.IsFinished(r) {
+		return
+	}
+	u.Finished, u.Failure, u.Pending = true, r.Failure, nil // where it waits to be loaded doesn't matter
+	for i := range u.States {
+		s := &u.States[i]
+		if s.Assigned != api.TargetLoaded {
+			continue
+		}
+		s.Assigned = api.TargetLaunched
+		if s.Reported && s.Reason == "" && s.Done >= r.Generation {
+			s.Reason = r.Failure
+		}
+	}
+}
+
+// UnderWay says that a unit's present version has not settled yet. A clusterd that
+// knows nothing of rollouts leaves one behind when it changes the unit.
+func UnderWay(u *registry.Unit) bool {
+	return u.GetRollout().GetBefore() != nil && u.Rollout.Generation == u.Generation
+}
+
+// RolloutOf describes a unit's rollout, given its states on its machines.
+func RolloutOf(u *registry.Unit, states []api.UnitState) *api.Rollout {
+	r := u.GetRollout()
+	under := UnderWay(u)
+	if !under && (r.GetFailed() == "" || u.GetGeneration() != r.GetGeneration()+1) {
+		return nil // a change ended it
+	}
+	out := &api.Rollout{Generation: r.Generation}
+	if !under { // otherwise the rollback has not begun yet
+		out.Failed, out.Number = r.Failed, r.Number
+	}
+	for _, s := range states {
+		if under && s.Assigned == api.TargetLaunched && s.Generation < r.Generation {
+			out.Waiting++
+		}
+	}
+	return out
+}

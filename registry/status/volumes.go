@@ -1,0 +1,104 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Volumes lists the volumes of a name, or all, by name.
+func (p *Picture) Volumes(name string) []api.Volume {
+	list := []api.Volume{}
+	for rec := range p.View.Range(registry.Prefix(registry.VolumesPrefix)) {
+		id, volume, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.VolumesPrefix), "/")
+		v, err := registry.Decode[registry.Volume](rec)
+		info := p.Machine(registry.MachineID(id))
+		if err != nil || !info.known || unit.IsDirectory(volume) || name != "" && volume != name {
+			continue
+		}
+		one := api.Volume{Name: volume, Machine: registry.MachineID(id), Hostname: info.Record.GetHostname(), MachineIs: info.State, Bytes: v.GetSizeBytes(), Units: []unit.Name{}}
+		if v.GetUsedUnixMs() > 0 {
+			one.Used = time.UnixMilli(v.GetUsedUnixMs())
+		}
+		for _, u := range v.GetUnits() {
+			one.Units = append(one.Units, unit.Name(u))
+		}
+		for _, u := range one.Units {
+			if !unit.MakesVolume(u) {
+				continue
+			}
+			for _, user := range p.usersOf(u, one.Machine) {
+				if !slices.Contains(one.Units, user) {
+					one.Units = append(one.Units, user)
+				}
+			}
+		}
+		list = append(list, one)
+	}
+	slices.SortFunc(list, func(a, b api.Volume) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(a.Machine, b.Machine))
+	})
+	return list
+}
+
+// usersOf are the units on a machine whose containers have the volume of a .volume file. The
+// machine knows it as the volume of the unit that makes it.
+func (p *Picture) usersOf(maker unit.Name, m registry.MachineID) (users []unit.Name) {
+	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsOf(m))) {
+		name := unit.Name(strings.TrimPrefix(rec.Key, registry.AssignmentsOf(m)))
+		a, err := registry.Decode[registry.Assignment](rec)
+		if err == nil && slices.Contains(p.Files.About(p.View, unit.Hash(a.GetFile()), name).makers, maker) {
+			users = append(users, name)
+		}
+	}
+	return users
+}
+
+// FindVolume returns the volume with this name: the one on machine if that is given,
+// else one that is not on the machine passed as but.
+func (p *Picture) FindVolume(name, machine string, but registry.MachineID) (api.Volume, error) {
+	all := p.Volumes(name)
+	if len(all) == 0 {
+		return api.Volume{}, api.NotFound("no machine has a volume %s; see clusterctl volume list", name)
+	}
+	if machine != "" {
+		m, err := p.Find(machine)
+		if err != nil {
+			return api.Volume{}, err
+		}
+		i := slices.IndexFunc(all, func(v api.Volume) bool { return v.Machine == m })
+		if i < 0 {
+			return api.Volume{}, api.NotFound("%s has no volume %s; see clusterctl volume list", machine, name)
+		}
+		return all[i], nil
+	}
+	others := slices.DeleteFunc(slices.Clone(all), func(v api.Volume) bool { return v.Machine == but })
+	switch len(others) {
+	case 0:
+		return api.Volume{}, api.Conflict("volume %s is on %s already", name, all[0].Called())
+	case 1:
+		return others[0], nil
+	}
+	var names []string
+	for _, v := range others {
+		names = append(names, v.Called())
+	}
+	flag := "--machine"
+	if but != "" { // the target of a move
+		flag = "--from"
+	}
+	return api.Volume{}, api.BadRequest("volume %s is on several machines: %s; say which one is meant with %s MACHINE", name, strings.Join(names, ", "), flag)
+}
+
+// Reachable returns an error if a volume's machine can't be asked.
+func (p *Picture) Reachable(v api.Volume) error {
+	if info := p.Machine(v.Machine); !info.Reachable() {
+		return api.Conflict("volume %s: it is on %s, which is %s; it can be reached once that is back", v.Name, v.Called(), info.State)
+	}
+	return nil
+}

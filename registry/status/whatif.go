@@ -1,0 +1,110 @@
+package status
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
+)
+
+// ChangesMax is how many units one call may change, or simulate changing.
+const ChangesMax = api.ChangesMax
+
+// Foresee says how machines would be, by the rules that a real change has.
+func (p *Picture) Foresee(scenario api.Scenario) (api.Foreseen, error) {
+	f := api.Foreseen{Lose: scenario.Lose, RemoveMachines: scenario.RemoveMachines}
+	for m, change := range scenario.Settings {
+		rec, ok := p.View.Get(registry.MachineKey(m))
+		if !ok {
+			return f, api.NoSuchMachine.Errorf("machine %s: no such machine; see clusterctl list-machines", m)
+		}
+		_, op, err := p.PlanSettings(string(m), change)
+		if err != nil {
+			return f, err
+		}
+		record, err := registry.Decode[registry.Machine](rec)
+		if err != nil {
+			return f, api.Conflict("simulate: %v", err)
+		}
+		settings := &registry.Settings{}
+		if err := proto.Unmarshal(op.Value, settings); err != nil {
+			return f, api.Conflict("simulate: %v", err)
+		}
+		f.Machines = append(f.Machines, api.ForeseenMachine{
+			Machine: m, Cordon: settings.GetCordon(), Drain: settings.GetDrain(), Metadata: registry.Selectable(record, settings),
+		})
+	}
+	return f, p.planUnits(scenario, &f)
+}
+
+// planUnits finds the files of units that would run, and checks that the units
+// that would be removed exist.
+func (p *Picture) planUnits(scenario api.Scenario, f *api.Foreseen) error {
+	if len(scenario.Add)+len(scenario.Remove) > ChangesMax {
+		return api.BadRequest("simulate: %d units at once; give at most %d", len(scenario.Add)+len(scenario.Remove), ChangesMax)
+	}
+	for _, name := range scenario.Remove {
+		if _, ok := p.View.Get(registry.UnitKey(name)); !ok {
+			return api.NoSuchUnit.Errorf("simulate: %s is not in the registry, so it can't be removed", name)
+		}
+	}
+	f.Remove = scenario.Remove
+	for _, add := range scenario.Add {
+		if full, err := unit.ParseName(string(add.Unit)); err != nil || full != add.Unit || add.Unit.IsTemplate() {
+			return api.BadRequest("simulate: %q is not a unit that could run; give a full name, such as web.service or web@1.service", add.Unit)
+		}
+		to, err := p.planUnit(add, scenario.Files)
+		if err != nil {
+			return err
+		}
+		f.Add = append(f.Add, to)
+	}
+	return nil
+}
+
+func (p *Picture) planUnit(add api.Addition, files map[unit.Hash][]byte) (api.ForeseenUnit, error) {
+	to := api.ForeseenUnit{Name: add.Unit}
+	names := []unit.Name{add.Unit}
+	if template, ok := add.Unit.Template(); ok {
+		names = append(names, template)
+	}
+	var has *registry.Unit
+	for _, name := range names {
+		rec, ok := p.View.Get(registry.UnitKey(name))
+		if !ok {
+			continue
+		}
+		u, err := registry.Decode[registry.Unit](rec)
+		if err != nil {
+			return to, api.Conflict("simulate: %v; submit %s again", err, name)
+		}
+		if u.Target != registry.Target_GONE {
+			to.Changed = name == add.Unit && add.File != "" && unit.Hash(u.File) != add.File
+			has = u
+			break
+		}
+	}
+	switch {
+	case add.File == "" && has == nil:
+		return to, UnknownUnit(add.Unit)
+	case add.File == "" || has != nil && unit.Hash(has.File) == add.File:
+		rec, ok := p.View.Get(registry.FileKey(unit.Hash(has.File)))
+		if !ok {
+			return to, api.Conflict("simulate: the file %s of %s is not in the registry; submit it again", unit.Hash(has.File).Short(), add.Unit)
+		}
+		to.File, to.Systemd = rec.Value, int(has.NeedsSystemd)
+		return to, nil
+	}
+	src, ok := files[add.File]
+	if !ok || unit.HashOf(src) != add.File {
+		return to, api.BadRequest("simulate: the bytes of %s's file %s did not come along; send it again", add.Unit, add.File.Short())
+	}
+	parsed, err := unit.Parse(string(add.Unit), src)
+	if err != nil {
+		return to, api.BadRequest("%v", err)
+	}
+	to.File, to.Systemd = src, container.Needs(add.Unit, parsed)
+	return to, nil
+}
