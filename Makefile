@@ -151,7 +151,7 @@ lint-arches: ## vet nsrun for other processors; that compiles the standard libra
 # mixes up the order of what happens at one moment, on which a simulated story depends.
 UNIT := ./engine/... ./registry/... ./agent/... ./cmd/... ./unit/... ./functional/faults
 PLAIN_PACKAGES := ./cmd/nsrun ./engine/placement ./registry/membership ./agent/runtime/seccomp ./unit/...
-PLAIN_TESTS := ^(TestScripts|TestR08_OneSeedOneStory|TestMachinesChange|TestD09_RolloutOutlivesItsLeaders|TestStandbysTakeOverAnywhere|TestUnitsKeepTheirData|TestUpdatesKeepInstances|TestKeysWithAndWithoutPassphrase)$$
+PLAIN_TESTS := ^(TestScripts|TestOneSeedOneStory|TestMachinesChange|TestRolloutOutlivesItsLeaders|TestStandbysTakeOverAnywhere|TestUnitsKeepTheirData|TestUpdatesKeepInstances|TestKeysWithAndWithoutPassphrase)$$
 WITH_PLAIN_TESTS := ./engine ./engine/sim ./registry/backup ./cmd/clusterctl ./cmd/nsrun-image
 RACED = $(filter-out $(shell $(GO) list $(PLAIN_PACKAGES)),$(shell $(GO) list $(UNIT)))
 # More at once than there are cores, since many wait for a time-out or a lease.
@@ -182,7 +182,7 @@ mutants: ## break the product in many ways, and see that the simulation notices 
 # Most of these tests wait more than they compute, so several run at once. Those that measure
 # come first, one by one. Tests that do little but wait, each in a lab of its own, run beside
 # them from the start: else one of them might begin when all others have ended. lint has vetted all.
-WAITING := ^Test(Calm|C05_MassLossMovesNothing|Fleet_WhenThingsBreak|D10_AutoUpdate|D10_TheWayBack.*|D11_Database.*|D13_NoTimer.*|R04_OneControl.*|OutsideEtcd)$$
+WAITING := ^Test(Calm|MassLossMovesNothing|Fleet_WhenThingsBreak|AutoUpdate|TheWayBack.*|Database.*|NoTimer.*|OneControl.*|OutsideEtcd)$$
 FUNCTIONAL_FLAGS := -count=1 -vet=off -p 1 -timeout 40m
 test-functional: build bin/prometheus bin/fleetctl ## tests on lab machines (root)
 	@$(MAKE) --no-print-directory released || true # the tests that need it say so
@@ -226,7 +226,7 @@ SEED ?= 1
 ROUNDS ?= 50
 MACHINES ?= 3
 faults: deps build ## random faults on lab machines, ROUNDS= of them; SEED= says which (root)
-	$(GO) test -count=1 -v -run '^TestC07_OneCopyAfterRandomFaults$$' -timeout 0 ./functional/ -args -seed $(SEED) -rounds $(ROUNDS) -machines $(MACHINES)
+	$(GO) test -count=1 -v -run '^TestOneCopyAfterRandomFaults$$' -timeout 0 ./functional/ -args -seed $(SEED) -rounds $(ROUNDS) -machines $(MACHINES)
 
 bench: PACKAGES += dnsmasq-base
 bench: deps build ## measure clusters of lab machines, ten minutes at most (root)

@@ -213,9 +213,9 @@ func TestAgentLifeOfAUnit(t *testing.T) {
 	})
 }
 
-// TestC15_ReplaceStartsAgainWhatItTookAlong: what is bound to a unit stops with
+// TestReplaceStartsAgainWhatItTookAlong: what is bound to a unit stops with
 // it, and runs again once that has its new text; unless it isn't to run.
-func TestC15_ReplaceStartsAgainWhatItTookAlong(t *testing.T) {
+func TestReplaceStartsAgainWhatItTookAlong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -250,9 +250,9 @@ func alongWorld(t *testing.T) *world {
 	return w
 }
 
-// TestC15_WhatWasTakenAlongIsNotForgotten: steps that do not run to their end
+// TestWhatWasTakenAlongIsNotForgotten: steps that do not run to their end
 // leave it to later ones to start again what stopped with the unit.
-func TestC15_WhatWasTakenAlongIsNotForgotten(t *testing.T) {
+func TestWhatWasTakenAlongIsNotForgotten(t *testing.T) {
 	v := func(w *world, text string, generation uint64) {
 		w.assign(web, text, registry.Target_LAUNCHED, generation)
 		w.settle()
@@ -304,9 +304,9 @@ func TestC15_WhatWasTakenAlongIsNotForgotten(t *testing.T) {
 	}
 }
 
-// TestC15_NotEverythingTakenAlongIsStartedAgain: what was stopped, or started
+// TestNotEverythingTakenAlongIsStartedAgain: what was stopped, or started
 // and ended, in its own right since then stays as it is.
-func TestC15_NotEverythingTakenAlongIsStartedAgain(t *testing.T) {
+func TestNotEverythingTakenAlongIsStartedAgain(t *testing.T) {
 	const bound = "bound.service"
 	set := func(w *world, states ...string) {
 		for _, s := range states {
@@ -357,9 +357,9 @@ func TestC15_NotEverythingTakenAlongIsStartedAgain(t *testing.T) {
 	}
 }
 
-// TestC15_TakenAlongWhileAtWork: what can't be decided yet for a unit is decided
+// TestTakenAlongWhileAtWork: what can't be decided yet for a unit is decided
 // once its own steps are done.
-func TestC15_TakenAlongWhileAtWork(t *testing.T) {
+func TestTakenAlongWhileAtWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := alongWorld(t)
 		defer func() { _ = w.stop() }()
@@ -380,7 +380,7 @@ func TestC15_TakenAlongWhileAtWork(t *testing.T) {
 	})
 }
 
-func TestC02_RestartOfTheAgentTouchesNothing(t *testing.T) {
+func TestRestartOfTheAgentTouchesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -399,7 +399,7 @@ func TestC02_RestartOfTheAgentTouchesNothing(t *testing.T) {
 		}
 		w.start()
 		w.settle()
-		w.want("C-10: steps", w.manager.took(), "")
+		w.want("steps", w.manager.took(), "")
 		if got := w.manager.pidOf("run.service"); got != pid || pid == 0 {
 			t.Errorf("PID was %d, is %d", pid, got)
 		}
@@ -417,7 +417,7 @@ func TestC02_RestartOfTheAgentTouchesNothing(t *testing.T) {
 	})
 }
 
-func TestC10_JobThatEndsWhileClusterdIsDownRunsOnce(t *testing.T) {
+func TestJobThatEndsWhileClusterdIsDownRunsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -435,7 +435,7 @@ func TestC10_JobThatEndsWhileClusterdIsDownRunsOnce(t *testing.T) {
 	})
 }
 
-func TestD12_JobThatSucceededIsNotRunAgainAfterAReboot(t *testing.T) {
+func TestJobThatSucceededIsNotRunAgainAfterAReboot(t *testing.T) {
 	const job = "job\nType=oneshot"
 	for _, test := range []struct{ name, text, after string }{
 		{"a job that succeeded", job, "write web.service@" + hashOf(job)},
@@ -462,7 +462,7 @@ func TestD12_JobThatSucceededIsNotRunAgainAfterAReboot(t *testing.T) {
 	}
 }
 
-func TestD12_JobThatIsCutOffByAShutdownHasNotFailed(t *testing.T) {
+func TestJobThatIsCutOffByAShutdownHasNotFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -474,7 +474,7 @@ func TestD12_JobThatIsCutOffByAShutdownHasNotFailed(t *testing.T) {
 	})
 }
 
-func TestC03_EmptiedRegistryStopsNothing(t *testing.T) {
+func TestEmptiedRegistryStopsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -504,7 +504,7 @@ func TestC03_EmptiedRegistryStopsNothing(t *testing.T) {
 
 // What is changed after the registry was restored counts on from the backup: it is
 // carried out anyway, and what was done since the backup isn't done again.
-func TestC03_RestoredRegistryCountsOn(t *testing.T) {
+func TestRestoredRegistryCountsOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -527,7 +527,7 @@ func TestC03_RestoredRegistryCountsOn(t *testing.T) {
 	})
 }
 
-func TestC03_GarbageKeepsWhatRuns(t *testing.T) {
+func TestGarbageKeepsWhatRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -620,7 +620,7 @@ func TestRestoredRegistryStopsNothing(t *testing.T) {
 	})
 }
 
-func TestC04_OneBadUnitHoldsUpNobody(t *testing.T) {
+func TestOneBadUnitHoldsUpNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -734,7 +734,7 @@ func TestFilesOnTheirWayHoldUpStartsAlone(t *testing.T) {
 	})
 }
 
-func TestA13_RegistryGoneAndBack(t *testing.T) {
+func TestRegistryGoneAndBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -773,7 +773,7 @@ func (w *world) alive() string {
 	return r.Incarnation
 }
 
-func TestA16_AwayAndBack(t *testing.T) {
+func TestAwayAndBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -840,7 +840,7 @@ func TestHandoverIsNoAbsence(t *testing.T) {
 	})
 }
 
-func TestA17_SecondHostWithAMachineIDInUse(t *testing.T) {
+func TestSecondHostWithAMachineIDInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.machine.CertificateSha256 = "aaaa"
@@ -866,7 +866,7 @@ func TestA17_SecondHostWithAMachineIDInUse(t *testing.T) {
 	})
 }
 
-func TestC13_IdleWritesNothing(t *testing.T) {
+func TestIdleWritesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -885,8 +885,8 @@ func TestC13_IdleWritesNothing(t *testing.T) {
 	})
 }
 
-// TestC13_OthersUnitsWakeNobody writes all that comes of a unit on another machine.
-func TestC13_OthersUnitsWakeNobody(t *testing.T) {
+// TestOthersUnitsWakeNobody writes all that comes of a unit on another machine.
+func TestOthersUnitsWakeNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()

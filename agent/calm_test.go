@@ -9,8 +9,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// TestD13_TimerEachSecondIsWrittenNowAndThen counts what a busy timer costs the registry.
-func TestD13_TimerEachSecondIsWrittenNowAndThen(t *testing.T) {
+// TestTimerEachSecondIsWrittenNowAndThen counts what a busy timer costs the registry.
+func TestTimerEachSecondIsWrittenNowAndThen(t *testing.T) {
 	const timer = unit.Name("web.timer")
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -92,7 +92,7 @@ func TestContainerIsRenderedForSystemd(t *testing.T) {
 		}
 		pid := w.manager.pidOf(web)
 
-		// C-02: another agent takes it for what it is.
+		// Another agent takes it for what it is.
 		_ = w.stop()
 		w.start()
 		w.settle()
@@ -141,9 +141,9 @@ func TestPullsKnowTheUnitsEnvironment(t *testing.T) {
 	}
 }
 
-// C-16: what another version rendered runs on, and is written again when the
+// What another version rendered runs on, and is written again when the
 // unit starts again for another reason. Nothing is fetched for that.
-func TestC16_AnotherRenderingRestartsNothing(t *testing.T) {
+func TestAnotherRenderingRestartsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -174,7 +174,7 @@ func TestC16_AnotherRenderingRestartsNothing(t *testing.T) {
 	})
 }
 
-func TestC04_APullHoldsUpNobody(t *testing.T) {
+func TestAPullHoldsUpNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		registryOf := &images{has: map[string]bool{"slow": true, "old": true}, slow: make(chan struct{})}
@@ -221,7 +221,7 @@ func TestC04_APullHoldsUpNobody(t *testing.T) {
 
 // What an image is when a version first runs is reported, and is what it runs with from
 // then on, wherever it starts. An image that was built on the machine goes by its name.
-func TestD10_ImagesAreReportedAndPinned(t *testing.T) {
+func TestImagesAreReportedAndPinned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		fetched := &images{has: map[string]bool{"app:1": true, "built": true, "app:1@sha256:one": true}, digest: map[string]string{"app:1": "sha256:one"}}

@@ -25,7 +25,7 @@ func (s *muteStore) KeepAlive(ctx context.Context, id registry.LeaseID) (time.Du
 
 // A machine that the cluster may have given up starts nothing new: the unit may run
 // elsewhere by now, and the news of that may be on its way.
-func TestC02_SilentMachineStartsNothingNew(t *testing.T) {
+func TestSilentMachineStartsNothingNew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.agent()

@@ -39,7 +39,7 @@ func (w *world) assignTimer() {
 
 // What keeps timers from elapsing here and elsewhere is started, though the first try gets
 // no answer, or clusterd is killed before it.
-func TestD13_TimersAreWatched(t *testing.T) {
+func TestTimersAreWatched(t *testing.T) {
 	const start = "start " + fence.TimersService
 	for _, killed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

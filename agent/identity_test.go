@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-func TestM06_CheckIdentity(t *testing.T) {
+func TestCheckIdentity(t *testing.T) {
 	var long time.Time // until when a lease lasts that an election has made longer
 	for _, test := range []struct {
 		name   string
@@ -47,7 +47,7 @@ func TestM06_CheckIdentity(t *testing.T) {
 }
 
 // A machine whose lease ran out doesn't take the identity back from a clone that has it now.
-func TestM06_OneBootHoldsAnIdentity(t *testing.T) {
+func TestOneBootHoldsAnIdentity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		ended := make(chan error, 1)

@@ -161,7 +161,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-func TestC03_PlanLeavesUnclaimedAndFrozenAlone(t *testing.T) {
+func TestPlanLeavesUnclaimedAndFrozenAlone(t *testing.T) {
 	has := map[unit.Name]Observed{web: {File: "v1", Ours: true, Loaded: true, Active: "active"}}
 	if got := Plan(Wanted{}, has); len(got) != 0 {
 		t.Errorf("unclaimed: %v", got)

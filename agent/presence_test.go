@@ -15,7 +15,7 @@ import (
 )
 
 // A disk that was copied has the first host's certificate, too.
-func TestA17_CopyOfAMachine(t *testing.T) {
+func TestCopyOfAMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()
@@ -150,7 +150,7 @@ func TestRemovedMachineStaysOut(t *testing.T) {
 	})
 }
 
-func TestC03_UnreadableRecordOfTheMachineItself(t *testing.T) {
+func TestUnreadableRecordOfTheMachineItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.commit(registry.Op{Key: registry.MachineKey(me), Value: []byte("garbage")},
@@ -181,7 +181,7 @@ func (s *answersLate) Commit(ctx context.Context, guards []registry.Guard, ops [
 
 // The leader may see that a unit is gone, and delete the record, before the
 // machine hears that it was written. The next unit of that name must be reported anyway.
-func TestC09_GoneIsToldOfEachTime(t *testing.T) {
+func TestGoneIsToldOfEachTime(t *testing.T) {
 	store := &answersLate{Store: mem.New(mem.Options{})}
 	r := newReporter(store, me, slog.New(slog.DiscardHandler))
 	gone := &registry.Observed{Gone: true, Generation: 2}
@@ -206,7 +206,7 @@ func TestC09_GoneIsToldOfEachTime(t *testing.T) {
 
 // A machine that was removed and joined again reports what runs there before it is
 // registered. The leader takes that for a removed machine's and deletes it.
-func TestC09_WhatRunsIsToldOnceTheMachineIsKnown(t *testing.T) {
+func TestWhatRunsIsToldOnceTheMachineIsKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start()

@@ -79,7 +79,7 @@ func (w *world) secretFiles() string {
 	return strings.Join(found, "; ")
 }
 
-func TestD06_SecretsLieOnAMachineWithTheirUnit(t *testing.T) {
+func TestSecretsLieOnAMachineWithTheirUnit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, v := newWorld(t), &vault{says: map[string]Secret{}}
 		w.secrets = v.secrets
@@ -140,9 +140,9 @@ func TestD06_SecretsLieOnAMachineWithTheirUnit(t *testing.T) {
 	})
 }
 
-// TestD14_AnOlderLeaderTakesNoSecrets: assignments of a leader that knows of no secrets lack
+// TestAnOlderLeaderTakesNoSecrets: assignments of a leader that knows of no secrets lack
 // them. A service that names the secret that it had still starts with it.
-func TestD14_AnOlderLeaderTakesNoSecrets(t *testing.T) {
+func TestAnOlderLeaderTakesNoSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, v := newWorld(t), &vault{says: map[string]Secret{"db": {1, []byte("one")}}}
 		w.secrets = v.secrets
@@ -188,7 +188,7 @@ func TestSecretsOfTheMachineAreLeftAlone(t *testing.T) {
 	}
 }
 
-func TestD07_ReloadBeginsWithNewFiles(t *testing.T) {
+func TestReloadBeginsWithNewFiles(t *testing.T) {
 	a := &Agent{Config: Config{RunDir: "/run/clusterd", Nsrun: "/usr/bin/nsrun", IsNsrun: func(program string) bool { return program == "/usr/bin/nsrun" }}}
 	for _, test := range []struct{ name, service, want string }{
 		{"a program that reads credentials", "LoadCredential=pw:db\nExecReload=/bin/check\nExecReload=-/bin/kill -HUP $MAINPID\n", `ExecReload=

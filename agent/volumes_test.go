@@ -85,8 +85,8 @@ func (f *forgetful) Commit(ctx context.Context, guards []registry.Guard, ops []r
 	return f.Store.Commit(ctx, guards, ops)
 }
 
-// TestD11_VolumesAreToldOnce even if the registry is read again meanwhile.
-func TestD11_VolumesAreToldOnce(t *testing.T) {
+// TestVolumesAreToldOnce even if the registry is read again meanwhile.
+func TestVolumesAreToldOnce(t *testing.T) {
 	store := &forgetful{Store: mem.New(mem.Options{})}
 	store.keeper = newVolumeKeeper(Config{Store: store, ID: me, Volumes: &fakeVolumes{}, Log: slog.New(slog.DiscardHandler)})
 	store.keeper.note("db.service", []string{"pgdata", "logs"}, time.Now())
@@ -95,7 +95,7 @@ func TestD11_VolumesAreToldOnce(t *testing.T) {
 	}
 }
 
-func TestD11_VolumesAreTold(t *testing.T) {
+func TestVolumesAreTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		v := &fakeVolumes{sizes: map[string]uint64{"old": 5}, units: map[string][]unit.Name{"old": {"gone.service"}}}

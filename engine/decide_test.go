@@ -204,7 +204,7 @@ func TestDecide(t *testing.T) {
 				observed m2 g.service active g2`,
 		},
 		{
-			name: "A-22: globals go everywhere",
+			name: "globals go everywhere",
 			given: `machine m1
 				machine m2
 				unit g.service launched Global=yes`,
@@ -212,7 +212,7 @@ func TestDecide(t *testing.T) {
 				put assignments/m2/g.service launched g1`,
 		},
 		{
-			name: "A-22: a second global in conflict is pending",
+			name: "a second global in conflict is pending",
 			given: `machine m1
 				machine m2
 				unit g.service launched Global=yes
@@ -222,7 +222,7 @@ func TestDecide(t *testing.T) {
 			want: `put pending/h.service no machine fits: runs the conflicting g.service (m1, m2)`,
 		},
 		{
-			name: "A-21: a pin by host name",
+			name: "a pin by host name",
 			given: `machine m1
 				machine m2
 				unit a.service launched MachineID=m2`,
@@ -236,7 +236,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-func TestC03_NothingKnownStopsNothing(t *testing.T) {
+func TestNothingKnownStopsNothing(t *testing.T) {
 	running := `machine m1
 		machine m2
 		observed m1 a.service active unclaimed
@@ -323,7 +323,7 @@ func TestC03_NothingKnownStopsNothing(t *testing.T) {
 	}
 }
 
-func TestC03_WithoutTheClusterRecordNothingIsDecided(t *testing.T) {
+func TestWithoutTheClusterRecordNothingIsDecided(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		happen func(w *world)
@@ -398,13 +398,13 @@ func TestWhoIsDead(t *testing.T) {
 			step{after: 29 * time.Second},
 			step{after: 30 * time.Second, want: moved})
 	})
-	t.Run("A-16: away keeps its units until the limit", func(t *testing.T) {
+	t.Run("away keeps its units until the limit", func(t *testing.T) {
 		story(t, says{"m1": Dead}, begin,
 			step{given: "away m1"},
 			step{after: 14 * time.Minute},
 			step{after: 15 * time.Minute, want: moved})
 	})
-	t.Run("A-16: a shutdown hands over at once", func(t *testing.T) {
+	t.Run("a shutdown hands over at once", func(t *testing.T) {
 		story(t, says{"m1": Alive}, begin, step{given: "shutdown m1", want: moved})
 	})
 	t.Run("nobody gets units while they are silent or away", func(t *testing.T) {
@@ -422,7 +422,7 @@ func TestWhoIsDead(t *testing.T) {
 	})
 }
 
-func TestA11_OnlyTheLostUnitMoves(t *testing.T) {
+func TestOnlyTheLostUnitMoves(t *testing.T) {
 	const c = ` launched Conflicts=c.*.service`
 	story(t, says{"m2": Dead},
 		step{given: "machine m1\nmachine m2\nmachine m3\nmachine m4\nunit c.1.service" + c + "\nunit c.2.service" + c + "\nunit c.3.service" + c, want: `
@@ -433,7 +433,7 @@ func TestA11_OnlyTheLostUnitMoves(t *testing.T) {
 		step{after: 2 * time.Second, want: `put assignments/m4/c.2.service launched g1 + delete assignments/m2/c.2.service`})
 }
 
-func TestA12_TheUnitOfALostMachineWaitsForANewOne(t *testing.T) {
+func TestTheUnitOfALostMachineWaitsForANewOne(t *testing.T) {
 	const c = ` launched Conflicts=c.*.service`
 	story(t, says{"m2": Dead},
 		step{given: "machine m1\nmachine m2\nmachine m3\nunit c.1.service" + c + "\nunit c.2.service" + c + "\nunit c.3.service" + c, want: `
@@ -445,7 +445,7 @@ func TestA12_TheUnitOfALostMachineWaitsForANewOne(t *testing.T) {
 		step{given: "machine m9", after: 9 * time.Second, want: `put assignments/m9/c.2.service launched g1 + delete assignments/m2/c.2.service + delete pending/c.2.service`})
 }
 
-func TestA16_AMachineThatReturns(t *testing.T) {
+func TestAMachineThatReturns(t *testing.T) {
 	moved := []step{
 		{given: threeMachines},
 		{given: "shutdown m1", want: `put assignments/m2/a.service launched g1 + delete assignments/m1/a.service`},
@@ -462,7 +462,7 @@ func TestA16_AMachineThatReturns(t *testing.T) {
 	})
 }
 
-func TestA19_TheBlockedStartsByItself(t *testing.T) {
+func TestTheBlockedStartsByItself(t *testing.T) {
 	story(t, nil,
 		step{given: "machine m1\nunit a.service launched Conflicts=hello.service", want: `put assignments/m1/a.service launched g1`},
 		step{given: "observed m1 a.service active\nunit hello.service launched",
@@ -476,7 +476,7 @@ func TestA19_TheBlockedStartsByItself(t *testing.T) {
 			put assignments/m1/hello.service launched g1 + delete pending/hello.service`})
 }
 
-func TestA20_Replaces(t *testing.T) {
+func TestReplaces(t *testing.T) {
 	story(t, nil,
 		step{given: `machine m1
 				machine m2
@@ -524,7 +524,7 @@ func TestTasksAndFactsAreCounted(t *testing.T) {
 				put pending/d.service no machine fits: lacks arch=riscv64 (m1, m2)`})
 }
 
-func TestA18_PairsMoveTogether(t *testing.T) {
+func TestPairsMoveTogether(t *testing.T) {
 	story(t, nil,
 		step{given: "machine m1\nmachine m2\nmachine m3\nunit ping.service launched MachineOf=pong.service",
 			want: `put pending/ping.service no machine fits: pong.service is not placed (m1, m2, m3)`},
@@ -536,7 +536,7 @@ func TestA18_PairsMoveTogether(t *testing.T) {
 			put assignments/m2/pong.service launched g1 + delete assignments/m1/pong.service`})
 }
 
-func TestC05_Brake(t *testing.T) {
+func TestBrake(t *testing.T) {
 	given := `machine m1
 		machine m2
 		machine m3

@@ -159,7 +159,7 @@ func TestAnElectionWonWhileStoppingIsGivenUp(t *testing.T) {
 	})
 }
 
-func TestC13_AnIdleEngineWritesNothing(t *testing.T) {
+func TestAnIdleEngineWritesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "machine m1\nmachine m2\nunit a.service launched\nunit b.service launched MachineID=m9")
 		e := w.run(w.store, "m1", nil)
@@ -251,9 +251,9 @@ func TestAnotherEngineTakesOverAtOnce(t *testing.T) {
 	})
 }
 
-// TestC06_ADeposedLeadersWritesDoNotCommit makes a write that only the leadership
+// TestADeposedLeadersWritesDoNotCommit makes a write that only the leadership
 // guard can stop: nobody else has touched the unit.
-func TestC06_ADeposedLeadersWritesDoNotCommit(t *testing.T) {
+func TestADeposedLeadersWritesDoNotCommit(t *testing.T) {
 	w := newWorld(t, "machine m1\nunit a.service launched")
 	k := w.committer()
 	w.put(registry.LeaderKey, &registry.Leader{Machine: "m2"})
@@ -267,7 +267,7 @@ func TestC06_ADeposedLeadersWritesDoNotCommit(t *testing.T) {
 	}
 }
 
-func TestC01_ARegistryThatIsSilentMovesNothing(t *testing.T) {
+func TestARegistryThatIsSilentMovesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "machine m1\nmachine m2\nunit a.service launched")
 		e := w.run(w.store, "m1", says{"m1": Dead, "m2": Dead})
@@ -300,7 +300,7 @@ func TestManyUnitsAtOnce(t *testing.T) {
 		}
 		for _, m := range []registry.MachineID{"m1", "m2", "m3"} {
 			if n := perMachine[m]; n < 333 || n > 334 {
-				t.Fatalf("A-27: %s has %d of 1000 units: %v", m, n, perMachine)
+				t.Fatalf("%s has %d of 1000 units: %v", m, n, perMachine)
 			}
 		}
 	})

@@ -12,8 +12,8 @@ const fencedPair = `machine m1 fences
 	assigned m1 db.service launched
 	observed m1 db.service active`
 
-// C-07: a unit that must never run twice at once goes elsewhere when it has surely ended.
-func TestC07_NothingStartsBeforeTheOtherHasEnded(t *testing.T) {
+// A unit that must never run twice at once goes elsewhere when it has surely ended.
+func TestNothingStartsBeforeTheOtherHasEnded(t *testing.T) {
 	const waits = `put pending/db.service m1 is dead; it starts elsewhere as soon as it has surely ended there`
 	const moves = `put assignments/m2/db.service launched g1 + delete assignments/m1/db.service + delete pending/db.service`
 	t.Run("a machine that is silent", func(t *testing.T) {
@@ -68,15 +68,15 @@ func TestC07_NothingStartsBeforeTheOtherHasEnded(t *testing.T) {
 }
 
 // In a cluster that is only half upgraded, the old machines are left out.
-func TestC07_OldMachinesGetNoFencedUnits(t *testing.T) {
+func TestOldMachinesGetNoFencedUnits(t *testing.T) {
 	story(t, says{"m1": Dead},
 		step{given: "machine m1\nunit db.service launched Fencing=lease",
 			want: `put pending/db.service no machine fits: can't end the unit by itself when it is cut off, as Fencing=lease asks for: its clusterd is too old (m1)`},
 		step{given: "machine m2 fences", want: `put assignments/m2/db.service launched g1 + delete pending/db.service`})
 }
 
-// R-07: with Fencing=manual only an operator's word counts.
-func TestR07_NothingMovesUntilAnOperatorSaysSo(t *testing.T) {
+// With Fencing=manual only an operator's word counts.
+func TestNothingMovesUntilAnOperatorSaysSo(t *testing.T) {
 	story(t, says{"m1": Dead},
 		step{given: "machine m1\nmachine m2\nmachine m3\nunit db.service launched Fencing=manual", want: `put assignments/m1/db.service launched g1`},
 		step{given: "observed m1 db.service active"}, step{given: "dies m1"},

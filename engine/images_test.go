@@ -11,7 +11,7 @@ import (
 // The images that a version first ran with are written once, into the unit's record and
 // its assignment. For a unit that asks for the newest at each start, the image is
 // recorded but not pinned.
-func TestD10_ImagesAreNotedOnce(t *testing.T) {
+func TestImagesAreNotedOnce(t *testing.T) {
 	for _, test := range []struct {
 		name, text     string
 		pinned, second map[string]string // what assignments say; what the version has once a machine found another one

@@ -2,8 +2,8 @@ package engine
 
 import "testing"
 
-// TestD12_FinishedJobIsOnlyLoaded follows a job from its run to other machines.
-func TestD12_FinishedJobIsOnlyLoaded(t *testing.T) {
+// TestFinishedJobIsOnlyLoaded follows a job from its run to other machines.
+func TestFinishedJobIsOnlyLoaded(t *testing.T) {
 	const job = "Type=oneshot"
 	tests := []struct {
 		name  string

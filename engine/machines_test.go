@@ -17,7 +17,7 @@ func record(key string, m registry.Message) registry.Event {
 
 // How long a machine is away is counted by the leader's clock if it saw the
 // machine leave, so that one whose clock is behind keeps its units, too.
-func TestA16_AwayLimitDoesNotTrustTheMachinesClock(t *testing.T) {
+func TestAwayLimitDoesNotTrustTheMachinesClock(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		news  bool

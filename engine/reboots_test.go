@@ -29,7 +29,7 @@ func (w *world) phaseOfReboot(m registry.MachineID) string {
 
 // Machines are rebooted one after the other, at random speed: all have their turn, never
 // two at once, none with a unit that could have left, and no unit moves more than twice.
-func TestM08_AllMachinesAreRebootedInTurn(t *testing.T) {
+func TestAllMachinesAreRebootedInTurn(t *testing.T) {
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 23))
 		w := newWorld(t, "machine m0\nmachine m1\nmachine m2\nmachine m3 drained\nmachine m4 drained")
@@ -99,7 +99,7 @@ func TestM08_AllMachinesAreRebootedInTurn(t *testing.T) {
 
 // The first machine that doesn't come back ends it. When it does come back later, nothing of
 // it is left: it takes units again, and nobody has to give anything back.
-func TestM09_AMachineThatStaysAwayEndsReboots(t *testing.T) {
+func TestAMachineThatStaysAwayEndsReboots(t *testing.T) {
 	w := newWorld(t, `
 		machine m1
 		machine m2
@@ -130,7 +130,7 @@ func TestM09_AMachineThatStaysAwayEndsReboots(t *testing.T) {
 }
 
 // What an operator drained before stays so.
-func TestM11_ADrainByHandOutlivesTheReboot(t *testing.T) {
+func TestADrainByHandOutlivesTheReboot(t *testing.T) {
 	w := newWorld(t, "machine m1 drained\nmachine m2\nreboot m1 back")
 	w.say("returns m1 boot2")
 	x := w.index(nil)
@@ -144,7 +144,7 @@ func TestM11_ADrainByHandOutlivesTheReboot(t *testing.T) {
 
 // Machines that need a reboot, and are allowed one, reboot without an order: one after the
 // other, and none while another machine is missing.
-func TestM10_MachinesRebootInTheirWindows(t *testing.T) {
+func TestMachinesRebootInTheirWindows(t *testing.T) {
 	w := newWorld(t, "machine m1 wishes\nmachine m2 wishes\nmachine m3\nmachine m4 dead\n")
 	x := w.index(nil)
 	now := start

@@ -13,7 +13,7 @@ const backedUp = `machine m1
 	restored`
 
 // A restored registry doesn't know what runs on a machine that has not returned yet.
-func TestR01_RestoredUnitsWaitForAllMachines(t *testing.T) {
+func TestRestoredUnitsWaitForAllMachines(t *testing.T) {
 	const (
 		waits  = `put pending/a.service m3 is silent, and may run it: the restored registry doesn't know; once that is off, confirm it: clusterctl machine confirm-dead m3`
 		placed = `put assignments/m1/a.service launched g1 + delete pending/a.service`
@@ -44,7 +44,7 @@ func TestR01_RestoredUnitsWaitForAllMachines(t *testing.T) {
 }
 
 // What was changed since the backup, and runs, stays where it is, whatever the backup says.
-func TestR01_ChangedSinceTheBackup(t *testing.T) {
+func TestChangedSinceTheBackup(t *testing.T) {
 	t.Run("it was loaded, and is started", func(t *testing.T) {
 		story(t, nil, step{given: strings.Replace(backedUp, "launched", "loaded", 1), want: `put pending/a.service m3 is silent, and may run it: the restored registry doesn't know; once that is off, confirm it: clusterctl machine confirm-dead m3`},
 			step{after: time.Second, given: "observed m3 a.service active unclaimed\nreturns m3 boot1", want: `put pending/a.service it runs on m3, but the restored registry has it as loaded only; to keep that: clusterctl adopt a.service; to end it: clusterctl stop a.service`},
@@ -74,7 +74,7 @@ func TestR01_ChangedSinceTheBackup(t *testing.T) {
 }
 
 // A unit that was changed after the backup to run on several machines keeps running there.
-func TestR01_CopiesSinceTheBackup(t *testing.T) {
+func TestCopiesSinceTheBackup(t *testing.T) {
 	t.Run("it was for fewer machines", func(t *testing.T) {
 		story(t, nil, step{given: `machine m1 zone=a
 			machine m2 zone=b

@@ -155,9 +155,9 @@ func TestRollout(t *testing.T) {
 	})
 }
 
-// TestD14_OlderLeadersChangesAreNotJudgedLater: a leader that knows of no rollouts comes in
+// TestOlderLeadersChangesAreNotJudgedLater: a leader that knows of no rollouts comes in
 // the middle of one. What a unit does once a newer one leads again says nothing of that change.
-func TestD14_OlderLeadersChangesAreNotJudgedLater(t *testing.T) {
+func TestOlderLeadersChangesAreNotJudgedLater(t *testing.T) {
 	for _, older := range []bool{true, false} {
 		w := newWorld(t, websOnThree+another)
 		x := w.index(nil)
@@ -182,10 +182,10 @@ func TestD14_OlderLeadersChangesAreNotJudgedLater(t *testing.T) {
 	}
 }
 
-// TestD09_RolloutOutlivesItsLeaders changes the leader at any moment of a rollout, with
+// TestRolloutOutlivesItsLeaders changes the leader at any moment of a rollout, with
 // a good or a bad new version: there are never too few healthy instances, and in the
 // end all have the same version.
-func TestD09_RolloutOutlivesItsLeaders(t *testing.T) {
+func TestRolloutOutlivesItsLeaders(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 9))
 		w := newWorld(t, websOnThree)

@@ -8,9 +8,9 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// TestA06_WishesRestartNothing: a machine keeps the text that it has of a unit while only
+// TestWishesRestartNothing: a machine keeps the text that it has of a unit while only
 // [X-Cluster] differs. A restart, another text or another machine brings the new one.
-func TestA06_WishesRestartNothing(t *testing.T) {
+func TestWishesRestartNothing(t *testing.T) {
 	const runs = "machine m1\nmachine m2 disk=ssd\nunit a.service launched\nassigned m1 a.service launched\nobserved m1 a.service active"
 	for _, tt := range []struct{ name, given, on, text string }{
 		{"another wish", "unit a.service launched g2 Priority=2", "m1", ""},
@@ -41,9 +41,9 @@ func TestA06_WishesRestartNothing(t *testing.T) {
 	}
 }
 
-// TestA06_ChangedWishesAreSoonOld: a unit whose machine goes on with its text doesn't count as
+// TestChangedWishesAreSoonOld: a unit whose machine goes on with its text doesn't count as
 // changed forever. Otherwise it would yield to one that comes to conflict with it later.
-func TestA06_ChangedWishesAreSoonOld(t *testing.T) {
+func TestChangedWishesAreSoonOld(t *testing.T) {
 	story(t, nil,
 		step{given: `machine m1
 			machine m2
@@ -59,9 +59,9 @@ func TestA06_ChangedWishesAreSoonOld(t *testing.T) {
 	)
 }
 
-// TestA06_OlderLeaderTellsTheNewText: it does so for the generation that the machine has
+// TestOlderLeaderTellsTheNewText: it does so for the generation that the machine has
 // carried out with the text before. Another machine's copy goes all the same.
-func TestA06_OlderLeaderTellsTheNewText(t *testing.T) {
+func TestOlderLeaderTellsTheNewText(t *testing.T) {
 	story(t, nil, step{
 		given: `machine m1
 			machine m2

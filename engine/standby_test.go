@@ -167,9 +167,9 @@ func TestStandbyKnowsWhatIsDue(t *testing.T) {
 	}
 }
 
-// TestC08_WithoutAPlaceIsSaidWithin2s: the reason is recorded, and leader and standby
+// TestWithoutAPlaceIsSaidWithin2s: the reason is recorded, and leader and standby
 // alike explain it.
-func TestC08_WithoutAPlaceIsSaidWithin2s(t *testing.T) {
+func TestWithoutAPlaceIsSaidWithin2s(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "machine m1\nmachine m2")
 		leader := w.run(w.store, "m1", nil)

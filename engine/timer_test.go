@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// TestD13_TimerTakesItsLastRunAlong has a timer leave a machine that is drained, and one
+// TestTimerTakesItsLastRunAlong has a timer leave a machine that is drained, and one
 // that dies.
-func TestD13_TimerTakesItsLastRunAlong(t *testing.T) {
+func TestTimerTakesItsLastRunAlong(t *testing.T) {
 	const given = "machine m1\n machine m2 cordoned\n machine m3 cordoned\n unit a.service loaded\n unit a.timer launched\n" +
 		"assigned m1 a.service loaded\n assigned m1 a.timer launched\n observed m1 a.service inactive\n observed m1 a.timer active elapsed=7"
 	t.Run("drained", func(t *testing.T) {
@@ -33,8 +33,8 @@ func TestD13_TimerTakesItsLastRunAlong(t *testing.T) {
 	})
 }
 
-// TestD13_NoTimerOnTwoMachines has a timer's machine cut off.
-func TestD13_NoTimerOnTwoMachines(t *testing.T) {
+// TestNoTimerOnTwoMachines has a timer's machine cut off.
+func TestNoTimerOnTwoMachines(t *testing.T) {
 	const pair = "unit a.service loaded\n unit a.timer launched\n assigned m1 a.service loaded\n assigned m1 a.timer launched\n observed m1 a.service inactive\n observed m1 a.timer active elapsed=7"
 	const moved = "put assignments/m2/a.timer launched g1 elapsed at 7 + delete assignments/m1/a.timer"
 	t.Run("it waits until the other has surely stopped", func(t *testing.T) {

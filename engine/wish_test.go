@@ -121,9 +121,9 @@ func TestMinAvailable(t *testing.T) {
 	})
 }
 
-// C-05: with more than half of the machines missing nothing moves, except from
+// With more than half of the machines missing nothing moves, except from
 // a machine whose death an operator confirms.
-func TestC05_AConfirmedDeathMovesUnitsThoughTheBrakeHolds(t *testing.T) {
+func TestAConfirmedDeathMovesUnitsThoughTheBrakeHolds(t *testing.T) {
 	story(t, says{"m2": Dead, "m3": Dead},
 		step{given: `machine m1
 			machine m2

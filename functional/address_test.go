@@ -102,9 +102,9 @@ func (m *moving) reached(machine string) {
 	})
 }
 
-// TestM01_AMachineGetsAnotherAddress, while it runs and while it is off, and so do control
+// TestAMachineGetsAnotherAddress, while it runs and while it is off, and so do control
 // machines meanwhile. Then all change to IPv6, and back.
-func TestM01_AMachineGetsAnotherAddress(t *testing.T) {
+func TestAMachineGetsAnotherAddress(t *testing.T) {
 	t.Parallel()
 	m := newMoving(ownCluster(t, lab.Options{Name: "address", Machines: 4}))
 	m.script(m.controls[0], "cd /root; clusterd operator ada")
@@ -227,9 +227,9 @@ func (m *moving) toIPv6AndBack() {
 	}
 }
 
-// TestM02_ControlMachinesGetOtherAddresses, one while the others go on, then two at once. They
+// TestControlMachinesGetOtherAddresses, one while the others go on, then two at once. They
 // stay members, and no unit notices.
-func TestM02_ControlMachinesGetOtherAddresses(t *testing.T) {
+func TestControlMachinesGetOtherAddresses(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "member-address", Machines: 3})
 	c.ctl("start", c.file("steady.service", "[X-Cluster]\nGlobal=yes\n"+sleeper("")))
@@ -277,9 +277,9 @@ func TestM02_ControlMachinesGetOtherAddresses(t *testing.T) {
 	})
 }
 
-// TestM03_AllGetOtherAddresses at once: one control machine goes on alone, and the others are
+// TestAllGetOtherAddresses at once: one control machine goes on alone, and the others are
 // told where it is. No unit stops.
-func TestM03_AllGetOtherAddresses(t *testing.T) {
+func TestAllGetOtherAddresses(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "all-addresses", Machines: 4})
 	c.ctl("start", c.file("steady.service", "[X-Cluster]\nGlobal=yes\n"+sleeper("")))

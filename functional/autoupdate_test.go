@@ -8,9 +8,9 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestD10_AutoUpdate moves the tag of a unit's image. auto-update reports the new image,
+// TestAutoUpdate moves the tag of a unit's image. auto-update reports the new image,
 // brings it, and goes back from one that doesn't run.
-func TestD10_AutoUpdate(t *testing.T) {
+func TestAutoUpdate(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "autoupdate", Machines: 1})
 	text := func(more string) string {

@@ -53,9 +53,9 @@ func BenchmarkIdle(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// TestC13_AnIdleClusterWritesNothing: once all that earlier tests began has ended,
+// TestAnIdleClusterWritesNothing: once all that earlier tests began has ended,
 // and with a unit running.
-func TestC13_AnIdleClusterWritesNothing(t *testing.T) {
+func TestAnIdleClusterWritesNothing(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("c13.service")
 	c.ctl("start", c.file("c13.service", sleeper("")))

@@ -64,10 +64,10 @@ Exec=/say.sh
 	})
 }
 
-// TestD04_FilesOfAPlainService: a plain service reads the files next to its unit file,
+// TestFilesOfAPlainService: a plain service reads the files next to its unit file,
 // after a move and after a restart without clusterd, too; to change only that is a new
 // version.
-func TestD04_FilesOfAPlainService(t *testing.T) {
+func TestFilesOfAPlainService(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "beside-plain.service"
 	c.destroyed(name)

@@ -10,9 +10,9 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestM06_ClonesAreToldWhatTheyAre: one of a control machine, and one of another machine that
+// TestClonesAreToldWhatTheyAre: one of a control machine, and one of another machine that
 // has even its address, as behind NAT. The originals notice nothing.
-func TestM06_ClonesAreToldWhatTheyAre(t *testing.T) {
+func TestClonesAreToldWhatTheyAre(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "clones"})
 	if _, err := c.lab.Add(t.Context(), lab.Kind{}); err != nil {
@@ -61,9 +61,9 @@ func TestM06_ClonesAreToldWhatTheyAre(t *testing.T) {
 	}
 }
 
-// TestM07_AMachineWithAnEmptyDiskComesBack by one command, with its old id or only its old
+// TestAMachineWithAnEmptyDiskComesBack by one command, with its old id or only its old
 // name, and with what operators said of it.
-func TestM07_AMachineWithAnEmptyDiskComesBack(t *testing.T) {
+func TestAMachineWithAnEmptyDiskComesBack(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "new-disk"})
 	c.ctl("machine", "set", "m3", "rack=7")

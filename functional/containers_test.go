@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestB01_ClassicUnit runs the unit everybody begins with, and the same as it
+// TestClassicUnit runs the unit everybody begins with, and the same as it
 // was written for docker.
-func TestB01_ClassicUnit(t *testing.T) {
+func TestClassicUnit(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"busybox.service", "fordocker.service"} {
 		t.Run(name, func(t *testing.T) {
@@ -42,25 +42,25 @@ func TestB01_ClassicUnit(t *testing.T) {
 }
 
 // handedOver fails unless the container's first process is systemd's child and
-// the unit's main process, and the unit's cgroup holds nothing of ours (B-02).
+// the unit's main process, and the unit's cgroup holds nothing of ours.
 func (c *cluster) handedOver(machine, unit string) {
 	c.Helper()
 	p := c.show(machine, unit, "MainPID", "ControlGroup")
 	status := c.must(machine, "cat", "/proc/"+p["MainPID"]+"/status")
 	if !strings.Contains(status, "\nPPid:\t1\n") {
-		c.Errorf("B-02: main process %s is not systemd's child: %s", p["MainPID"], status)
+		c.Errorf("main process %s is not systemd's child: %s", p["MainPID"], status)
 	}
 	if strings.Contains(status, "\nUid:\t0\t") {
-		c.Errorf("B-05: root inside is root outside: %s", status)
+		c.Errorf("root inside is root outside: %s", status)
 	}
 	if ns := c.must(machine, "sh", "-c", "grep ^NSpid: /proc/"+p["MainPID"]+"/status"); !strings.HasSuffix(ns, "\t1") {
-		c.Errorf("B-02: main process is not the container's first: %s", ns)
+		c.Errorf("main process is not the container's first: %s", ns)
 	}
 	members := c.must(machine, "sh", "-c",
 		"for d in /sys/fs/cgroup /sys/fs/cgroup/systemd; do [ -e $d"+p["ControlGroup"]+"/cgroup.procs ] && "+
 			"for p in $(cat $d"+p["ControlGroup"]+"/cgroup.procs); do readlink /proc/$p/exe; done; done; true")
 	if members == "" || strings.Contains(members, "nsrun") || strings.Contains(members, "clusterd") {
-		c.Errorf("B-02: processes in the unit's cgroup: %q", members)
+		c.Errorf("processes in the unit's cgroup: %q", members)
 	}
 }
 
@@ -73,14 +73,14 @@ func (c *cluster) nothingTimedOut(machine string, units ...string) {
 	}
 }
 
-// stopsCleanly stops a unit whose first process is deaf to TERM.
+// stopsCleanly stops a unit whose first process is deaf to TERM.
 func (c *cluster) stopsCleanly(machine, unit string) {
 	c.Helper()
 	c.ctl("stop", unit)
 	c.nothingTimedOut(machine, unit)
 	p := c.show(machine, unit, "ActiveState", "Result", "LoadState")
 	if p["ActiveState"] != "inactive" || p["Result"] != "success" || p["LoadState"] != "loaded" {
-		c.Errorf("A-05: after stop it is %v; want it loaded, inactive and not failed", p)
+		c.Errorf("after stop it is %v; want it loaded, inactive and not failed", p)
 	}
 }
 
@@ -92,7 +92,7 @@ func (c *cluster) onOneMachine(name, text string) string {
 	return c.active(name)[name].Hostname
 }
 
-func TestB03_ExitCodes(t *testing.T) {
+func TestExitCodes(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const runs = 100
 	c.destroyed("b03-exit.service")
@@ -109,7 +109,7 @@ func TestB03_ExitCodes(t *testing.T) {
 	}
 }
 
-func TestB03_TermHandlerGetsItsTime(t *testing.T) {
+func TestTermHandlerGetsItsTime(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "b03-term.service"
 	machine := c.onOneMachine(name, "[Service]\nExecStartPre=/usr/bin/nsrun pull -q busybox\n"+
@@ -122,9 +122,9 @@ func TestB03_TermHandlerGetsItsTime(t *testing.T) {
 	c.says(machine, name, "said good-bye")
 }
 
-// TestB03_StopWhileStarting: systemd runs no ExecStop= then, and sleep doesn't hear its TERM. What the
+// TestStopWhileStarting: systemd runs no ExecStop= then, and sleep doesn't hear its TERM. What the
 // stop interrupts has not failed.
-func TestB03_StopWhileStarting(t *testing.T) {
+func TestStopWhileStarting(t *testing.T) {
 	c := sharedLab.cluster(t)
 	for _, row := range []struct{ name, flags, more string }{
 		{"never says that it is ready", "--sdnotify=container", "Type=notify\n"},
@@ -146,7 +146,7 @@ func TestB03_StopWhileStarting(t *testing.T) {
 	}
 }
 
-func TestB03_LimitsAndRestart(t *testing.T) {
+func TestLimitsAndRestart(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.needsController("memory")
 	const name = "b03-limit.service"
@@ -160,7 +160,7 @@ func TestB03_LimitsAndRestart(t *testing.T) {
 	c.ctl("stop", name)
 }
 
-func TestB04_KilledContainerStartsAgain(t *testing.T) {
+func TestKilledContainerStartsAgain(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "busybox.service"
 	c.destroyed(name)
@@ -184,9 +184,9 @@ func TestB04_KilledContainerStartsAgain(t *testing.T) {
 	}
 }
 
-// TestB03_JournalIsQuiet runs after the others here and reads what systemd said
+// TestJournalIsQuiet runs after the others here and reads what systemd said
 // of their containers.
-func TestB03_JournalIsQuiet(t *testing.T) {
+func TestJournalIsQuiet(t *testing.T) {
 	c := sharedLab.cluster(t)
 	for _, m := range c.machines() {
 		if out := c.must(m.Hostname, "sh", "-c", "journalctl -b | grep 'not our child' || true"); out != "" {
@@ -197,7 +197,7 @@ func TestB03_JournalIsQuiet(t *testing.T) {
 
 // A JVM ends with 143 when it is asked to. That is a clean stop where somebody stops
 // the unit, and a failure where the signal came from elsewhere.
-func TestB03_TermFromElsewhereRestarts(t *testing.T) {
+func TestTermFromElsewhereRestarts(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "b03-jvm.service"
 	machine := c.onOneMachine(name, "[Service]\nRestart=on-failure\nRestartSec=100ms\nExecStartPre=/usr/bin/nsrun pull -q busybox\n"+
@@ -214,9 +214,9 @@ func TestB03_TermFromElsewhereRestarts(t *testing.T) {
 	c.stopsCleanly(machine, name)
 }
 
-// TestB03_OutOfMemory: a container outlives a worker that the kernel kills, and the cluster
+// TestOutOfMemory: a container outlives a worker that the kernel kills, and the cluster
 // names memory as the cause of that, and of the end of its main process.
-func TestB03_OutOfMemory(t *testing.T) {
+func TestOutOfMemory(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.needsController("memory")
 	const name = "b03-oom.service"

@@ -191,9 +191,9 @@ printf '# of mysql\nMYSQL_ROOT_PASSWORD="with quotes"\n' > /etc/default/mysql.en
 printf 'VERSION=1\nMODE=production\n' > /etc/default/webapp.env
 `
 
-// TestB01_UnitsWrittenForDocker runs units in the style people write them for
+// TestUnitsWrittenForDocker runs units in the style people write them for
 // docker, unchanged, with nsrun as /usr/bin/docker.
-func TestB01_UnitsWrittenForDocker(t *testing.T) {
+func TestUnitsWrittenForDocker(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "docker", Machines: 1})
 	c.pushStandIns()
@@ -339,7 +339,7 @@ func (c *cluster) dockerRuns() map[string]string {
 }
 
 // firstProcess fails unless the main process is systemd's child and the
-// container's first, and none of ours is in the unit's cgroup (B-02).
+// container's first, and none of ours is in the unit's cgroup.
 func (c *cluster) firstProcess(unit string, p map[string]string) {
 	c.Helper()
 	script := "grep -E '^(PPid|NSpid):' /proc/" + p["MainPID"] + "/status; for d in /sys/fs/cgroup /sys/fs/cgroup/systemd; do [ -e $d" + p["ControlGroup"] + "/cgroup.procs ] && " +
@@ -347,7 +347,7 @@ func (c *cluster) firstProcess(unit string, p map[string]string) {
 	seen := c.must("m1", "sh", "-c", script)
 	lines := strings.Split(seen, "\n")
 	if len(lines) < 3 || !slices.Contains(lines, "PPid:\t1") || !strings.HasSuffix(lines[1], "\t1") && !strings.HasSuffix(lines[0], "\t1") || strings.Contains(seen, "nsrun") {
-		c.Errorf("B-02: %s: main process %s: %s", unit, p["MainPID"], seen)
+		c.Errorf("%s: main process %s: %s", unit, p["MainPID"], seen)
 	}
 }
 

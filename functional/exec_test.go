@@ -7,10 +7,10 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestB03_ExecIsTheUnits: what nsrun exec runs in a unit's container is in the
+// TestExecIsTheUnits: what nsrun exec runs in a unit's container is in the
 // unit's cgroup, so that limits and systemctl kill act on it, and is gone when
 // the unit has stopped; it is out of nsrun exec's own.
-func TestB03_ExecIsTheUnits(t *testing.T) {
+func TestExecIsTheUnits(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "exec", Machines: 1, Bare: true})
 	const m = "m1"

@@ -204,9 +204,9 @@ func (c *cluster) unreadableRegistry() {
 		systemctl reset-failed clusterd; systemctl start clusterd`)
 }
 
-// TestA11_OnlyTheDeadMachinesUnitMoves: four machines, three units that
+// TestOnlyTheDeadMachinesUnitMoves: four machines, three units that
 // conflict with each other, one power cut.
-func TestA11_OnlyTheDeadMachinesUnitMoves(t *testing.T) {
+func TestOnlyTheDeadMachinesUnitMoves(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "a11", Machines: 4})
 	args := []string{"start"}
@@ -260,9 +260,9 @@ func TestA11_OnlyTheDeadMachinesUnitMoves(t *testing.T) {
 	})
 }
 
-// TestA16_ShutdownHandsOver: a machine that shuts down hands its units over at
+// TestShutdownHandsOver: a machine that shuts down hands its units over at
 // once; one that is removed goes from the list.
-func TestA16_ShutdownHandsOver(t *testing.T) {
+func TestShutdownHandsOver(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "a16"})
 	c.ctl("start", c.file("a16.service", sleeper("")))
@@ -288,10 +288,10 @@ func TestA16_ShutdownHandsOver(t *testing.T) {
 	})
 }
 
-// TestC05_MassLossMovesNothing: more than half of the machines vanish, and
+// TestMassLossMovesNothing: more than half of the machines vanish, and
 // nothing moves until they are back, except from one that an operator confirms
 // dead.
-func TestC05_MassLossMovesNothing(t *testing.T) {
+func TestMassLossMovesNothing(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "c05", Machines: 5})
 	args := []string{"start"}

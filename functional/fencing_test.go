@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-var fencingFor = flag.Duration("fencing-for", 0, "how long TestC07_NeverTwoCopies breaks machines, at least twice")
+var fencingFor = flag.Duration("fencing-for", 0, "how long TestNeverTwoCopies breaks machines, at least twice")
 
 // quickLeases make a machine's death known, and its fenced units ended, in less than half
 // the usual time.
@@ -81,10 +81,10 @@ func awayFaults() []awayFault {
 // an ordinary stop would take 90 seconds.
 const thawedMax = 4 * time.Second
 
-// TestC07_NeverTwoCopies breaks machines with many units that have Fencing=lease, in one way
+// TestNeverTwoCopies breaks machines with many units that have Fencing=lease, in one way
 // after the other, until these run elsewhere. By what the units note on their
 // machines, none is to run twice at any moment.
-func TestC07_NeverTwoCopies(t *testing.T) {
+func TestNeverTwoCopies(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "c07", Machines: 4, Config: quickLeases})
 	c.ctl("submit", c.file("db@.service", fencedService+"[Service]\nUser=nobody\n"))

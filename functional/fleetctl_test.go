@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestA25_Fleetctl makes fleet's own client do everything that it did with a fleet.
-func TestA25_Fleetctl(t *testing.T) {
+// TestFleetctl makes fleet's own client do everything that it did with a fleet.
+func TestFleetctl(t *testing.T) {
 	c := sharedLab.cluster(t)
 	program, err := filepath.Abs("../bin/fleetctl")
 	if err == nil {

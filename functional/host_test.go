@@ -32,8 +32,8 @@ const (
 	usrUnits = "/usr/lib/systemd/system"
 )
 
-// TestC14_MachinesOwnUnits: a name that machines have for themselves.
-func TestC14_MachinesOwnUnits(t *testing.T) {
+// TestMachinesOwnUnits: a name that machines have for themselves.
+func TestMachinesOwnUnits(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name, instance = "c14.service", "c14i@1.service"
 	c.destroyed(name, instance)
@@ -119,10 +119,10 @@ func TestC14_MachinesOwnUnits(t *testing.T) {
 	untouched("another machine's unit")
 }
 
-// TestC16_AnotherDropInRestartsNothing: an older clusterd has left other
+// TestAnotherDropInRestartsNothing: an older clusterd has left other
 // drop-ins than this one would write. It is taken for what it is until an
 // operator restarts the unit.
-func TestC16_AnotherDropInRestartsNothing(t *testing.T) {
+func TestAnotherDropInRestartsNothing(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const old = "# Written by an older clusterd.\n[Service]\nEnvironment=WRITTEN_BY=old\n"
 	names := []string{"c16-plain.service", "c16-nsrun.service", "c16-box.service"}

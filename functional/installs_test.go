@@ -18,9 +18,9 @@ func (c *cluster) follows(what, machine, active string, units ...string) {
 	})
 }
 
-// TestA14_SidekickFollowsItsUnit: what is wanted or required by another unit of
+// TestSidekickFollowsItsUnit: what is wanted or required by another unit of
 // the cluster is placed with it, starts with it and stops with it.
-func TestA14_SidekickFollowsItsUnit(t *testing.T) {
+func TestSidekickFollowsItsUnit(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const main, side, need, third = "a14.service", "a14-side.service", "a14-need.service", "a14-third.service"
 	c.destroyed(side, need, third)
@@ -73,8 +73,8 @@ func TestA14_SidekickFollowsItsUnit(t *testing.T) {
 	}
 }
 
-// TestA14_InstancesFollow: sidekicks of a template's instances, by specifiers.
-func TestA14_InstancesFollow(t *testing.T) {
+// TestInstancesFollow: sidekicks of a template's instances, by specifiers.
+func TestInstancesFollow(t *testing.T) {
 	c := sharedLab.cluster(t)
 	files := c.dir(map[string]string{
 		"a14i@.service":      sleeper("[X-Cluster]\nMachineMetadata=hostname=%i\n"),
@@ -92,9 +92,9 @@ func TestA14_InstancesFollow(t *testing.T) {
 	}
 }
 
-// TestA14_MachinesOwnTargetsPullNothingIn: what the machine has for itself
+// TestMachinesOwnTargetsPullNothingIn: what the machine has for itself
 // starts no unit of the cluster, which does so itself: there is nothing to note.
-func TestA14_MachinesOwnTargetsPullNothingIn(t *testing.T) {
+func TestMachinesOwnTargetsPullNothingIn(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "a14-inert.service"
 	c.destroyed(name)

@@ -69,8 +69,8 @@ func (l lookups) lead(units ...string) {
 	})
 }
 
-// TestN01_UnitsFindEachOtherByName has nothing configured but what an installation has.
-func TestN01_UnitsFindEachOtherByName(t *testing.T) {
+// TestUnitsFindEachOtherByName has nothing configured but what an installation has.
+func TestUnitsFindEachOtherByName(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "names", Machines: 3})
 	c.needsProgram("wget")
 	c.ctl("start", c.file("asker.service", "[Container]\nImage=busybox\nExec=sleep infinity\n"), c.file("api@1.service", page))

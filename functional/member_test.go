@@ -129,10 +129,10 @@ func TestMemberReplacement(t *testing.T) {
 	})
 }
 
-// TestA16_RemovedWhileUp: a machine that is taken out while it is up hears of it at
+// TestRemovedWhileUp: a machine that is taken out while it is up hears of it at
 // once and stays out quietly, with its units as they are. clusterd join is all it takes
 // to bring it back. That holds for an ordinary machine and for a control machine.
-func TestA16_RemovedWhileUp(t *testing.T) {
+func TestRemovedWhileUp(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "removed", Machines: 4})
 	var ordinary, control machine

@@ -34,9 +34,9 @@ func (c *cluster) machineOf(patterns ...string) map[string]string {
 // from is a unit that says where its text came from.
 func from(what string) string { return sleeper("# from the " + what + "\n") }
 
-// TestA10_LookupOrder: the registry, a local file, a template in the registry, a
+// TestLookupOrder: the registry, a local file, a template in the registry, a
 // local template, in this order, for every verb that takes files.
-func TestA10_LookupOrder(t *testing.T) {
+func TestLookupOrder(t *testing.T) {
 	c := sharedLab.cluster(t)
 	empty := c.dir(nil)
 	for _, verb := range []string{"submit", "load", "start"} {
@@ -91,8 +91,8 @@ func TestA10_LookupOrder(t *testing.T) {
 	}
 }
 
-// TestA21_MachineID pins units by each form of a machine's identity.
-func TestA21_MachineID(t *testing.T) {
+// TestMachineID pins units by each form of a machine's identity.
+func TestMachineID(t *testing.T) {
 	c := sharedLab.cluster(t)
 	pinned := func(id string) string { return sleeper("[X-Cluster]\nMachineID=" + id + "\n") }
 	args, want := []string{"start"}, map[string]string{}
@@ -165,9 +165,9 @@ func (c *cluster) pending(name, text, why string) {
 	}
 }
 
-// TestA24_SpecifiersAndOldNames: what the cluster is asked for may depend on
+// TestSpecifiersAndOldNames: what the cluster is asked for may depend on
 // the unit's name, and be written as it was for fleet.
-func TestA24_SpecifiersAndOldNames(t *testing.T) {
+func TestSpecifiersAndOldNames(t *testing.T) {
 	c := sharedLab.cluster(t)
 	machines := []string{"m1", "m2", "m3"}
 	files := map[string]string{

@@ -23,10 +23,10 @@ Restart=on-failure
 RestartSec=100ms
 `
 
-// TestB04_PublishedPort: a published port answers on the machine, from
+// TestPublishedPort: a published port answers on the machine, from
 // another one and from other containers, after restarts, kills and firewall reloads as well;
 // when the unit is stopped nothing is left.
-func TestB04_PublishedPort(t *testing.T) {
+func TestPublishedPort(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "network", Machines: 2, Bare: true})
 	c.needsProgram("wget")

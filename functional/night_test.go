@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestA08_NightWithoutSSH: what happened, and what to type next, from clusterctl alone.
-func TestA08_NightWithoutSSH(t *testing.T) {
+// TestNightWithoutSSH: what happened, and what to type next, from clusterctl alone.
+func TestNightWithoutSSH(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.ctl("submit", c.file("night@.service", "[Service]\nExecStart=/bin/sh -c 'echo %i speaks; exec sleep infinity'\n"))
 	c.ctl("start", "night@1", "night@2", "night@3",

@@ -22,9 +22,9 @@ func on(units []unit) map[string][]string {
 	return where
 }
 
-// TestA15_InstancesGoToTheirMachines: the host name is metadata, and what fits
+// TestInstancesGoToTheirMachines: the host name is metadata, and what fits
 // nowhere is said at once, machine by machine.
-func TestA15_InstancesGoToTheirMachines(t *testing.T) {
+func TestInstancesGoToTheirMachines(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("a15@.service", "a15@m1", "a15@m2", "a15@m3", "a15@m9")
 	c.ctl("submit", c.file("a15@.service", sleeper("[X-Cluster]\nMachineMetadata=hostname=%i\n")))
@@ -37,8 +37,8 @@ func TestA15_InstancesGoToTheirMachines(t *testing.T) {
 	c.refused(6, []string{"a15@m9.service", "not placed", "lacks hostname=m9", "m1", "m2", "m3"}, "start", "a15@m9")
 }
 
-// TestA18_PairsStayTogether: where one of them is sent the other follows.
-func TestA18_PairsStayTogether(t *testing.T) {
+// TestPairsStayTogether: where one of them is sent the other follows.
+func TestPairsStayTogether(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("a18-main.service", "a18-sidekick.service", "a18-other.service")
 	// Named so that the sidekick is not the later one by chance.
@@ -57,9 +57,9 @@ func TestA18_PairsStayTogether(t *testing.T) {
 	}
 }
 
-// TestA19_ConflictsHoldBothWays: each of five units names those after it alone, some
+// TestConflictsHoldBothWays: each of five units names those after it alone, some
 // in a list and some line by line. Three run, and the next one once there is room.
-func TestA19_ConflictsHoldBothWays(t *testing.T) {
+func TestConflictsHoldBothWays(t *testing.T) {
 	c := sharedLab.cluster(t)
 	args := []string{"start"}
 	for i := 1; i <= 5; i++ {
@@ -102,9 +102,9 @@ func TestA19_ConflictsHoldBothWays(t *testing.T) {
 	})
 }
 
-// TestA20_ReplacesTakesTheMachine: and the unit that had it runs elsewhere. Two that
+// TestReplacesTakesTheMachine: and the unit that had it runs elsewhere. Two that
 // replace each other stay where they are.
-func TestA20_ReplacesTakesTheMachine(t *testing.T) {
+func TestReplacesTakesTheMachine(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("a20-old.service", "a20-new.service", "a20-x.service", "a20-y.service")
 	c.ctl("start", c.file("a20-old.service", sleeper("")))
@@ -126,9 +126,9 @@ func TestA20_ReplacesTakesTheMachine(t *testing.T) {
 	})
 }
 
-// TestA22_Globals: on each machine, asked and restarted machine by machine; of two
+// TestGlobals: on each machine, asked and restarted machine by machine; of two
 // that conflict the first stays, and the other comes once it has gone.
-func TestA22_Globals(t *testing.T) {
+func TestGlobals(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("a22.service", "a22-rival.service")
 	c.ctl("start", c.file("a22.service", "[Service]\n"+begunFirst+"ExecStart=/bin/sh -c 'echo a22 on $(uname -n); exec sleep infinity'\n[X-Cluster]\nGlobal=yes\n"))
@@ -164,8 +164,8 @@ func TestA22_Globals(t *testing.T) {
 	c.eventually("the other comes", soon, everywhere("a22-rival.service"))
 }
 
-// TestA27_AThousandAtOnce: all run, and on no machine much less than its share.
-func TestA27_AThousandAtOnce(t *testing.T) {
+// TestAThousandAtOnce: all run, and on no machine much less than its share.
+func TestAThousandAtOnce(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("a27@.service")
 	c.ctl("submit", c.file("a27@.service", sleeper("")))
@@ -184,10 +184,10 @@ func TestA27_AThousandAtOnce(t *testing.T) {
 	}
 }
 
-// TestA12_TheLostUnitWaitsForANewMachine: three machines full of units that
+// TestTheLostUnitWaitsForANewMachine: three machines full of units that
 // conflict, and one dies for good. Its unit runs on the machine that comes in its
-// place, and nothing else moves. A-22: so does a global unit.
-func TestA12_TheLostUnitWaitsForANewMachine(t *testing.T) {
+// place, and nothing else moves. so does a global unit.
+func TestTheLostUnitWaitsForANewMachine(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "a12"})
 	c.ctl("submit", c.file("a12@.service", sleeper("[X-Cluster]\nConflicts=a12@*.service\n")))

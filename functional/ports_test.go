@@ -15,9 +15,9 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestB04_PortByIPv6: systemd runs a proxy for callers by IPv6 while a port is
+// TestPortByIPv6: systemd runs a proxy for callers by IPv6 while a port is
 // published for them, starts it again when it is killed, and ends it afterwards.
-func TestB04_PortByIPv6(t *testing.T) {
+func TestPortByIPv6(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "proxy", Machines: 1, Bare: true})
 	c.needsProgram("wget")
@@ -53,9 +53,9 @@ func TestB04_PortByIPv6(t *testing.T) {
 	served("127.0.0.1:8081")
 }
 
-// TestC11_EveryPortRefusesStrangers finds every TCP port of the machines, and
+// TestEveryPortRefusesStrangers finds every TCP port of the machines, and
 // knocks at each without credentials: in the clear and by TLS.
-func TestC11_EveryPortRefusesStrangers(t *testing.T) {
+func TestEveryPortRefusesStrangers(t *testing.T) {
 	c := sharedLab.cluster(t)
 	for _, m := range c.machines() {
 		// Except those that a unit publishes on purpose, and the name server's, which

@@ -148,9 +148,9 @@ func (p *prometheus) expressions() []string {
 	return all
 }
 
-// TestR06_PrometheusWatchesAsAViewer: the example's alerts and dashboard ask for what there
+// TestPrometheusWatchesAsAViewer: the example's alerts and dashboard ask for what there
 // is, and an alert fires when a unit fails.
-func TestR06_PrometheusWatchesAsAViewer(t *testing.T) {
+func TestPrometheusWatchesAsAViewer(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(bin, "prometheus")); err != nil {
 		t.Fatalf("%v; make it first: make bin/prometheus", err)
 	}

@@ -9,10 +9,10 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestB04_QuadletFiles starts small Quadlet files for each key and habit that people
+// TestQuadletFiles starts small Quadlet files for each key and habit that people
 // have. Most are jobs that look around in their container and fail if something isn't as
 // podman's manual says.
-func TestB04_QuadletFiles(t *testing.T) {
+func TestQuadletFiles(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "quadlet", Machines: 1})
 	c.must("m1", "sh", "-c", "mkdir -p -m 700 /etc/credstore && printf swordfish >/etc/credstore/quadlet-password")
@@ -48,10 +48,10 @@ func TestB04_QuadletFiles(t *testing.T) {
 	}
 }
 
-// TestB04_Shop starts what people have in a directory on a cluster: a pod, a database
+// TestQuadletShop starts what people have in a directory on a cluster: a pod, a database
 // on the same network, volumes and a job at night. It stays with its data when its machine
 // dies, and is there again with it.
-func TestB04_Shop(t *testing.T) {
+func TestQuadletShop(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "shop", Machines: 3})
 	c.needsProgram("wget")

@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	seed   = flag.Uint64("seed", 1, "which random faults TestC07_OneCopyAfterRandomFaults makes")
+	seed   = flag.Uint64("seed", 1, "which random faults TestOneCopyAfterRandomFaults makes")
 	rounds = flag.Int("rounds", 2, "how many rounds of them")
 	broken = flag.Int("machines", 3, "on how many machines; the first three are control machines")
 )
@@ -30,10 +30,10 @@ var (
 // restLimit is how long a cluster may take to come to rest once all is well again.
 const restLimit = 90 * time.Second
 
-// TestC07_OneCopyAfterRandomFaults breaks machines at random while operators work. By
-// the machines' own word (C-02, C-09, R-08): what no fault hit goes on as the same process, of
+// TestOneCopyAfterRandomFaults breaks machines at random while operators work. By
+// the machines' own word: what no fault hit goes on as the same process, of
 // each unit one copy is left, jobs ran once, and all that was promised holds.
-func TestC07_OneCopyAfterRandomFaults(t *testing.T) {
+func TestOneCopyAfterRandomFaults(t *testing.T) {
 	t.Parallel()
 	name := fmt.Sprintf("faults-%d-%d", *seed, *broken) // several can run at once
 	c := ownCluster(t, lab.Options{Name: name, Machines: *broken, Machine: lab.Kind{DiskBytes: 1 << 30}})

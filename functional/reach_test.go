@@ -9,9 +9,9 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestR06_WhoMayUseClusterctl: everybody has the rights that were given, on whatever
+// TestWhoMayUseClusterctl: everybody has the rights that were given, on whatever
 // machine, and over ssh those that they have there. It runs alone, since it sets PATH.
-func TestR06_WhoMayUseClusterctl(t *testing.T) {
+func TestWhoMayUseClusterctl(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "reach", Machines: 4})
 	c.ctl("start", c.file("reach.service", sleeper("")))
 	ordinary := ""

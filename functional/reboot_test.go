@@ -29,9 +29,9 @@ func firstToReboot(plan string) string {
 	return first
 }
 
-// TestM08_MachinesRebootInTurn reboots all machines of a cluster, of which all are control
+// TestMachinesRebootInTurn reboots all machines of a cluster, of which all are control
 // machines, by one command, while two of three instances are to stay active.
-func TestM08_MachinesRebootInTurn(t *testing.T) {
+func TestMachinesRebootInTurn(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "reboot"})
 	file := c.file("web@.service", "[X-Cluster]\nMinAvailable=2\n"+sleeper(""))
@@ -84,9 +84,9 @@ systemd-run --unit backup systemd-inhibit --what=shutdown --who=backup --why='co
 	}
 }
 
-// TestM09_RebootsEndWithTheFirstThatStaysAway: the others aren't touched, clusterctl says
+// TestRebootsEndWithTheFirstThatStaysAway: the others aren't touched, clusterctl says
 // what to type, and the machine takes units again once it is back.
-func TestM09_RebootsEndWithTheFirstThatStaysAway(t *testing.T) {
+func TestRebootsEndWithTheFirstThatStaysAway(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "staysaway", Config: "[Clusterd]\nRebootLimit=8s\n"})
 	first := firstToReboot(c.ctl("machine", "reboot", "--all", "--dry-run"))
@@ -108,8 +108,8 @@ func TestM09_RebootsEndWithTheFirstThatStaysAway(t *testing.T) {
 	})
 }
 
-// TestM12_TheListSaysWhoDoesWhat: who leads, who is a control machine, who needs a reboot.
-func TestM12_TheListSaysWhoDoesWhat(t *testing.T) {
+// TestTheListSaysWhoDoesWhat: who leads, who is a control machine, who needs a reboot.
+func TestTheListSaysWhoDoesWhat(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "roles"})
 	c.must("m2", "touch", "/run/reboot-required")
@@ -122,9 +122,9 @@ func TestM12_TheListSaysWhoDoesWhat(t *testing.T) {
 	}
 }
 
-// TestM10_MachinesRebootByThemselves, each once, when their systems or an operator's file ask
+// TestMachinesRebootByThemselves, each once, when their systems or an operator's file ask
 // for it.
-func TestM10_MachinesRebootByThemselves(t *testing.T) {
+func TestMachinesRebootByThemselves(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "byitself", Config: "[Reboot]\nWhen=needed\nFile=/etc/reboot-please\n"})
 	c.ctl("start", c.file("steady.service", sleeper("")))

@@ -21,9 +21,9 @@ func (c *cluster) cutPower(machines ...string) {
 	}
 }
 
-// TestR04_OneControlMachineGoesOnAlone, and, on one cluster: first two of its
+// TestOneControlMachineGoesOnAlone uses one cluster: first two of its
 // three control machines are lost, then all.
-func TestR04_OneControlMachineGoesOnAlone(t *testing.T) {
+func TestOneControlMachineGoesOnAlone(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "recover", Machines: 4})
 	var alone, plain string // a control machine, and the machine that isn't one
@@ -129,10 +129,10 @@ func (c *cluster) restoredFromBackup(text, fresh, plain string) {
 	})
 }
 
-// TestR01_RestoredOnAnotherMachine: the only control machine is lost for good. Its cluster goes
+// TestRestoredOnAnotherMachine: the only control machine is lost for good. Its cluster goes
 // on where nobody has heard of it, and what was moved, started or changed since the backup
 // stays as it is.
-func TestR01_RestoredOnAnotherMachine(t *testing.T) {
+func TestRestoredOnAnotherMachine(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "elsewhere", Machines: 4, Bare: true})
 	for _, m := range c.running() {

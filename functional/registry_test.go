@@ -60,9 +60,9 @@ func (c *cluster) remove(ctx context.Context, kv clientv3.KV, prefix string) {
 	}
 }
 
-// TestC03_SpoiledRegistry empties, restores and garbles the registry. Nothing
+// TestSpoiledRegistry empties, restores and garbles the registry. Nothing
 // that runs stops, whatever is restarted.
-func TestC03_SpoiledRegistry(t *testing.T) {
+func TestSpoiledRegistry(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "c03", Machines: 2})
 	where := c.someUnits()

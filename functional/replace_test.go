@@ -23,7 +23,7 @@ func (c *cluster) replaced(machine, log, old, new string) {
 	c.Helper()
 	want := strings.Join([]string{old + " is prepared", old + " is told to stop", old + " is cleaned up", new + " is prepared"}, "\n")
 	if got := c.must(machine, "cat", log); got != want {
-		c.Errorf("A-06: want\n%s\ngot\n%s", want, got)
+		c.Errorf("want\n%s\ngot\n%s", want, got)
 	}
 	c.must(machine, "sh", "-c", "echo "+new+" is prepared >"+log)
 }
@@ -36,8 +36,8 @@ func (c *cluster) rows(pattern string) string {
 	return fmt.Sprintf("%d unit files, %d units", strings.Count(files, "\n"), strings.Count(units, "\n"))
 }
 
-// TestA06_ReplaceUpdatesInPlace gives a unit new text, by each verb that can.
-func TestA06_ReplaceUpdatesInPlace(t *testing.T) {
+// TestReplaceUpdatesInPlace gives a unit new text, by each verb that can.
+func TestReplaceUpdatesInPlace(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name, log = "a06.service", "/var/tmp/a06"
 	c.destroyed(name)
@@ -69,8 +69,8 @@ func TestA06_ReplaceUpdatesInPlace(t *testing.T) {
 	}
 }
 
-// TestA06_WishesRestartNothing gives a unit that runs another [X-Cluster] section.
-func TestA06_WishesRestartNothing(t *testing.T) {
+// TestWishesRestartNothing gives a unit that runs another [X-Cluster] section.
+func TestWishesRestartNothing(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name, text = "a06-wish.service", "[Service]\nExecStart=/bin/sleep infinity\n[X-Cluster]\nUpdateSettle=1\n"
 	c.destroyed(name)
@@ -95,10 +95,10 @@ func TestA06_WishesRestartNothing(t *testing.T) {
 	c.destroyed(name)
 }
 
-// TestA06_ReplaceOthers: what isn't running isn't started by
+// TestReplaceOthers: what isn't running isn't started by
 // its new text, constraints that changed move a unit, and a container's text
 // is replaced as any other.
-func TestA06_ReplaceOthers(t *testing.T) {
+func TestReplaceOthers(t *testing.T) {
 	c := sharedLab.cluster(t)
 	t.Run("loaded stays loaded", func(t *testing.T) {
 		c := newCluster(t, c.lab)
@@ -184,9 +184,9 @@ func TestA06_ReplaceOthers(t *testing.T) {
 	})
 }
 
-// TestC15_NewTextAfterAFailure: a unit that failed, or may not be started any
+// TestNewTextAfterAFailure: a unit that failed, or may not be started any
 // more, runs the text that it is given.
-func TestC15_NewTextAfterAFailure(t *testing.T) {
+func TestNewTextAfterAFailure(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "c15-fails.service"
 	c.destroyed(name)
@@ -215,10 +215,10 @@ func TestC15_NewTextAfterAFailure(t *testing.T) {
 	}
 }
 
-// TestC15_NewTextThoughOthersNameIt gives a unit new text again and again
+// TestNewTextThoughOthersNameIt gives a unit new text again and again
 // while others that name it keep it in systemd's memory; what stops with it
 // runs afterwards as before.
-func TestC15_NewTextThoughOthersNameIt(t *testing.T) {
+func TestNewTextThoughOthersNameIt(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "c15-named.service"
 	others := map[string]string{

@@ -14,9 +14,9 @@ type rollout struct {
 	Rollout *struct{ Failed string }
 }
 
-// TestD08_InstancesChangeOneAfterTheOther gives three instances a good version and then
+// TestInstancesChangeOneAfterTheOther gives three instances a good version and then
 // a bad one, and looks all the time at how many run.
-func TestD08_InstancesChangeOneAfterTheOther(t *testing.T) {
+func TestInstancesChangeOneAfterTheOther(t *testing.T) {
 	c := sharedLab.cluster(t)
 	names := []string{"d08@1.service", "d08@2.service", "d08@3.service"}
 	c.destroyed(append(names, "d08@.service")...)

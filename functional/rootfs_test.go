@@ -26,9 +26,9 @@ func (c *cluster) cleared(machine, dir, mounted string) {
 	})
 }
 
-// TestB05_VolumeIsPrivate: a machine's mounts are shared, as systemd boots it.
+// TestVolumeIsPrivate: a machine's mounts are shared, as systemd boots it.
 // What is mounted below a volume is mounted on its own side only.
-func TestB05_VolumeIsPrivate(t *testing.T) {
+func TestVolumeIsPrivate(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "b05-private.service"
 	c.everywhere("mkdir", "-p", "/srv/b05")
@@ -50,19 +50,19 @@ Exec=sh -c "mkdir -p /d/in /d/out && mount -t tmpfs none /d/in && echo evil >/d/
 	c.must(machine, "sh", "-c", "mount -t tmpfs none /srv/b05/out && touch /srv/b05/end")
 	says("it sees no mount of the machine's, and shares none", "0")
 	if out := c.must(machine, "sh", "-c", "ls -A /srv/b05/in; grep ' /srv/b05/in ' /proc/self/mountinfo || true"); out != "" {
-		t.Errorf("B-05: a container's mount is on the machine: %s", out)
+		t.Errorf("a container's mount is on the machine: %s", out)
 	}
 	c.must(machine, "umount", "/srv/b05/out")
 	before := c.mounts(machine)
 	c.ctl("destroy", name)
 	if strings.Contains(c.mounts(machine), "/srv/b05") {
-		t.Errorf("B-05: left after destroying:\n%s\nbefore:\n%s", c.mounts(machine), before)
+		t.Errorf("left after destroying:\n%s\nbefore:\n%s", c.mounts(machine), before)
 	}
 }
 
-// TestB07_RootDirectory: a root directory that holds a static binary runs, by
+// TestRootDirectory: a root directory that holds a static binary runs, by
 // hand and as a unit, and nothing of that is seen from outside.
-func TestB07_RootDirectory(t *testing.T) {
+func TestRootDirectory(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "b07-root.service"
 	var machine string
@@ -74,20 +74,20 @@ func TestB07_RootDirectory(t *testing.T) {
 	before := c.mounts(machine)
 	for _, flags := range []string{"--rootfs /srv/b07", "--userns=host --rootfs /srv/b07", "--network=host --rootfs /srv/b07", "--rootfs /srv/b07:O"} {
 		if out := c.must(machine, "sh", "-c", "nsrun run --rm "+flags+" /bin/busybox echo ok"); out != "ok" {
-			t.Errorf("B-07: %s: %s", flags, out)
+			t.Errorf("%s: %s", flags, out)
 		}
 	}
 	if after := c.mounts(machine); after != before {
-		t.Errorf("B-07: mounts before:\n%s\nafter:\n%s", before, after)
+		t.Errorf("mounts before:\n%s\nafter:\n%s", before, after)
 	}
 
 	machine = c.onOneMachine(name, "[Container]\nRootfs=/srv/b07\nTmpfs=/tmp\nExec=/bin/busybox sh -c \"echo here >/tmp/file; exec /bin/busybox sleep 7777\"\n")
 	if out := c.must(machine, "sh", "-c", "ls -A /srv/b07/dev /srv/b07/tmp | grep -v :$ || true"); out != "" {
-		t.Errorf("B-07: seen from outside: %s", out)
+		t.Errorf("seen from outside: %s", out)
 	}
 	c.stopsCleanly(machine, name)
 	c.ctl("destroy", name)
 	if strings.Contains(c.mounts(machine), "/srv/b07") {
-		t.Errorf("B-07: left after destroying:\n%s", c.mounts(machine))
+		t.Errorf("left after destroying:\n%s", c.mounts(machine))
 	}
 }

@@ -76,9 +76,9 @@ func (c *cluster) whereIs(machine, text string) (places []string) {
 	return places
 }
 
-// TestD06_SecretsStayWithTheirUnit: a secret's value is where its unit is, in memory,
+// TestSecretsStayWithTheirUnit: a secret's value is where its unit is, in memory,
 // and nowhere else, sealed or gone; and there it needs no cluster.
-func TestD06_SecretsStayWithTheirUnit(t *testing.T) {
+func TestSecretsStayWithTheirUnit(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const name = "d06.service"
 	c.destroyed(name)
@@ -158,9 +158,9 @@ func (c *cluster) snapshot() []byte {
 	return all
 }
 
-// TestD07_ChangedSecretReachesItsUnits: by a restart, or by a reload where the unit has
+// TestChangedSecretReachesItsUnits: by a restart, or by a reload where the unit has
 // one; a container has the new file then, too.
-func TestD07_ChangedSecretReachesItsUnits(t *testing.T) {
+func TestChangedSecretReachesItsUnits(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("d07-restarts.service", "d07-reloads.service", "d07-container.service")
 	old, oldSum := secretText()

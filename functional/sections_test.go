@@ -24,7 +24,7 @@ func TestContainerSection(t *testing.T) {
 	c.ctl("start", file)
 	machine := c.active(name)[name].Hostname
 	if got := c.ctl("cat", name); got != quadlet {
-		t.Errorf("A-07: cat shows something else than was submitted:\n%s", got)
+		t.Errorf("cat shows something else than was submitted:\n%s", got)
 	}
 	onDisk := c.must(machine, "cat", "/run/systemd/system/"+name)
 	if rendered := c.ctl("cat", "--rendered", name); strings.TrimSpace(rendered) != strings.TrimSpace(onDisk) {
@@ -42,12 +42,12 @@ func TestContainerSection(t *testing.T) {
 		t.Errorf("systemd-analyze verify: exit code %d: %s", code, out)
 	}
 
-	// C-02: it is adopted. To start it again is nothing new.
+	// It is adopted. To start it again is nothing new.
 	before := c.identity(machine, name)
 	c.must(machine, "systemctl", "restart", "clusterd")
 	c.ctl("start", name)
 	if after := c.identity(machine, name); after != before {
-		t.Errorf("C-02: it ran as %s, now as %s", before, after)
+		t.Errorf("it ran as %s, now as %s", before, after)
 	}
 
 	// An update to an image that can't be fetched stops nothing and says so.

@@ -11,9 +11,9 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestM04_TheDiskOfAControlMachineIsFull: it can't have its etcd member, which ends clusterd
+// TestTheDiskOfAControlMachineIsFull: it can't have its etcd member, which ends clusterd
 // when it can't write. The machine still counts, and its units stay where they are.
-func TestM04_TheDiskOfAControlMachineIsFull(t *testing.T) {
+func TestTheDiskOfAControlMachineIsFull(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "full-disk", Machines: 3, Machine: lab.Kind{DiskBytes: 1 << 30}})
 	where := c.someUnits()
@@ -100,9 +100,9 @@ func (c *cluster) told(machine string, words ...string) {
 	})
 }
 
-// TestM05_AMemberWhoseDataIsOfNoUseComesBackAsANewOne, whether that was set back, damaged or
+// TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne, whether that was set back, damaged or
 // deleted. The machine takes its own place again, though another one could.
-func TestM05_AMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
+func TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "set-back", Machines: 4})
 	voters, _, err := c.members("m1")
@@ -150,8 +150,8 @@ func TestM05_AMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
 	}
 }
 
-// TestM05_TheOnlyControlMachineOfThePastLeadsNoSecondCluster when its disk is set back.
-func TestM05_TheOnlyControlMachineOfThePastLeadsNoSecondCluster(t *testing.T) {
+// TestTheOnlyControlMachineOfThePastLeadsNoSecondCluster when its disk is set back.
+func TestTheOnlyControlMachineOfThePastLeadsNoSecondCluster(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "fork", Machines: 2})
 	c.ctl("start", c.file("past.service", sleeper("[X-Cluster]\nMachineMetadata=hostname=m1\n")))

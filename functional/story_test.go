@@ -28,12 +28,12 @@ type shop struct {
 	dir string
 }
 
-// TestD08_Shop is the story of a week: a directory is applied, changed well and
+// TestShop is the story of a week: a directory is applied, changed well and
 // badly, and brought back while customers ask through a proxy; machines come and
 // go; what leaves the directory leaves the cluster.
 //
 // It runs alone: a busy machine answers late, and that counts here.
-func TestD08_Shop(t *testing.T) {
+func TestShop(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "story", Machines: 4})
 	c.pushProxy()
 	s := &shop{c, filepath.Join(t.TempDir(), "bookshop")}
@@ -283,7 +283,7 @@ func (s *shop) servedAt(machine string, do func()) {
 	waiting.Wait()
 	s.Logf("%d requests in %v, %d failed", asked, time.Since(begun).Round(time.Second/10), len(failed))
 	if len(failed) > 0 {
-		s.Errorf("D-08: %d of %d requests failed:\n%s", len(failed), asked, strings.Join(failed[:min(len(failed), 10)], "\n"))
+		s.Errorf("%d of %d requests failed:\n%s", len(failed), asked, strings.Join(failed[:min(len(failed), 10)], "\n"))
 	}
 }
 

@@ -10,10 +10,10 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestD13_NoTimerOnTwoMachines has a timer elapse every 2 s. Its machine is cut off until the
+// TestNoTimerOnTwoMachines has a timer elapse every 2 s. Its machine is cut off until the
 // timer is elsewhere, then the cluster loses its majority: once it is back, what another timer
 // there was to start meanwhile is made up for.
-func TestD13_NoTimerOnTwoMachines(t *testing.T) {
+func TestNoTimerOnTwoMachines(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "d13", Config: quickLeases})
 	c.ctl("submit", c.file("tick.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'read -r up rest </proc/uptime; echo $$up $$$$ 0 >>/var/tmp/tick.lives'\n"))

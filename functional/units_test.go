@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestA03_SubmitAndDestroyInstances(t *testing.T) {
+func TestSubmitAndDestroyInstances(t *testing.T) {
 	c := sharedLab.cluster(t)
 	template := c.file("a03@.service", sleeper(""))
 	var instances []string
@@ -28,7 +28,7 @@ func TestA03_SubmitAndDestroyInstances(t *testing.T) {
 	}
 }
 
-func TestA04_LoadAndUnload(t *testing.T) {
+func TestLoadAndUnload(t *testing.T) {
 	c := sharedLab.cluster(t)
 	var names []string
 	for i := range 6 {
@@ -56,7 +56,7 @@ func TestA04_LoadAndUnload(t *testing.T) {
 	}
 }
 
-func TestA05_StartStopRestart(t *testing.T) {
+func TestStartStopRestart(t *testing.T) {
 	c := sharedLab.cluster(t)
 	names := []string{"a05-1.service", "a05-2.service", "a05-3.service"}
 	c.destroyed(names...)
@@ -85,7 +85,7 @@ func TestA05_StartStopRestart(t *testing.T) {
 	}
 }
 
-func TestA07_CatReturnsBytes(t *testing.T) {
+func TestCatReturnsBytes(t *testing.T) {
 	c := sharedLab.cluster(t)
 	text := "# a comment\n\n; another\n[Unit]\nDescription=a \\\n  continued \\\n# in between\n line\n\n\n" +
 		"[Service]\nEnvironment=LONG=" + strings.Repeat("x", 3000) + "\nExecStart=/bin/sh -c \"echo ü  \\\"two\\\"\"   \n[X-Other]\nKey = value\t\n"
@@ -99,7 +99,7 @@ func TestA07_CatReturnsBytes(t *testing.T) {
 	}
 }
 
-func TestA08_StatusAndJournal(t *testing.T) {
+func TestStatusAndJournal(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("a08.service")
 	c.ctl("start", c.file("a08.service", "[Service]\nExecStart=/bin/sh -c 'echo said-by-a08; exec sleep infinity'\n"))
@@ -119,7 +119,7 @@ func TestA08_StatusAndJournal(t *testing.T) {
 	}
 }
 
-func TestA09_UnknownUnits(t *testing.T) {
+func TestUnknownUnits(t *testing.T) {
 	c := sharedLab.cluster(t)
 	for _, verb := range []string{"start", "stop", "load", "unload", "destroy", "restart", "cat", "status", "journal"} {
 		c.refused(4, []string{"a09-nobody.service"}, verb, "a09-nobody")
@@ -130,7 +130,7 @@ func TestA09_UnknownUnits(t *testing.T) {
 	}
 }
 
-func TestC04_BadUnitsHoldUpNobody(t *testing.T) {
+func TestBadUnitsHoldUpNobody(t *testing.T) {
 	c := sharedLab.cluster(t)
 	bad := map[string]string{
 		"c04-fails.service":  "[Service]\nExecStart=/bin/false\nType=oneshot\n",
@@ -162,7 +162,7 @@ func TestC04_BadUnitsHoldUpNobody(t *testing.T) {
 	c.ctl("stop", "c04-hangs.service")
 }
 
-func TestC09_DestroyRunsExecStop(t *testing.T) {
+func TestDestroyRunsExecStop(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("c09-stop.service")
 	c.ctl("start", c.file("c09-stop.service",
@@ -175,9 +175,9 @@ func TestC09_DestroyRunsExecStop(t *testing.T) {
 	c.must(machine, "rm", "/var/tmp/c09")
 }
 
-// TestC09_NoGhosts creates and destroys, and compares what the cluster shows
+// TestNoGhosts creates and destroys, and compares what the cluster shows
 // with what each machine's own systemd has.
-func TestC09_NoGhosts(t *testing.T) {
+func TestNoGhosts(t *testing.T) {
 	c := sharedLab.cluster(t)
 	const rounds, each = 4, 20
 	c.destroyed("c09@.service")
@@ -201,9 +201,9 @@ func TestC09_NoGhosts(t *testing.T) {
 	}
 }
 
-// TestC09_DestroyedWhileStarting destroys units whose starts wait for their turn:
+// TestDestroyedWhileStarting destroys units whose starts wait for their turn:
 // none of them starts afterwards, when nobody knows of it any more.
-func TestC09_DestroyedWhileStarting(t *testing.T) {
+func TestDestroyedWhileStarting(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("c09-early@.service")
 	c.ctl("submit", c.file("c09-early@.service", sleeper("")))

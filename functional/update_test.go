@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestD08_UpdatesAreTold: an apply waits until the new version has settled, and shows
+// TestUpdatesAreTold: an apply waits until the new version has settled, and shows
 // the last output of a bad one. A template's new text comes to all instances.
-func TestD08_UpdatesAreTold(t *testing.T) {
+func TestUpdatesAreTold(t *testing.T) {
 	c := sharedLab.cluster(t)
 	c.destroyed("d08@1.service", "d08@2.service", "d08@3.service", "d08@.service")
 	dir := c.TempDir()

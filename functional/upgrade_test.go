@@ -21,15 +21,15 @@ const (
 	latestRelease = "../bin/released/latest"
 )
 
-// TestD14_UpgradeStopsNothing and the next test upgrade a cluster machine by machine, each from
+// TestUpgradeStopsNothing and the next test upgrade a cluster machine by machine, each from
 // another release and in another order, while units of all kinds run. No unit is started
 // again or lost; and half upgraded, the old and the new clusterctl do what the
 // old one did in the old cluster.
-func TestD14_UpgradeStopsNothing(t *testing.T) {
+func TestUpgradeStopsNothing(t *testing.T) {
 	releasedCluster(t, "d14fi", firstRelease).upgradeAll(firstRelease, true)
 }
 
-func TestD14_UpgradeStopsNothingControlMachinesLast(t *testing.T) {
+func TestUpgradeStopsNothingControlMachinesLast(t *testing.T) {
 	releasedCluster(t, "d14la", latestRelease).upgradeAll(latestRelease, false)
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestD11_DatabaseStaysWithItsData: a database whose machine dies waits for it, goes on with
+// TestDatabaseStaysWithItsData: a database whose machine dies waits for it, goes on with
 // its rows, isn't drained away from them, and moves together with them.
-func TestD11_DatabaseStaysWithItsData(t *testing.T) {
+func TestDatabaseStaysWithItsData(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "data"})
 	const db = "db.service"

@@ -11,22 +11,22 @@ const (
 	backoffLast  = 5 * time.Second
 )
 
-// backoff spaces repeated tries: each pause is up to twice as long as the one
+// Backoff spaces repeated tries: each pause is up to twice as long as the one
 // before it, at random, so that machines don't come back all at once.
-type backoff struct{ next time.Duration }
+type Backoff struct{ next time.Duration }
 
-func (b *backoff) reset() { b.next = 0 }
+func (b *Backoff) Reset() { b.next = 0 }
 
 // lasts is true once, after about a second: a problem that ends sooner needs no attention.
-func (b *backoff) lasts() bool { return b.next == 8*backoffFirst }
+func (b *Backoff) lasts() bool { return b.next == 8*backoffFirst }
 
-func (b *backoff) wait(ctx context.Context) {
+func (b *Backoff) Wait(ctx context.Context) {
 	b.next = min(max(b.next*2, backoffFirst), backoffLast)
-	sleep(ctx, b.next/2+Jitter(b.next/2))
+	Sleep(ctx, b.next/2+Jitter(b.next/2))
 }
 
-// sleep reports whether d went by before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
+// Sleep reports whether d went by before ctx ended.
+func Sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
 	}

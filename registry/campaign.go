@@ -85,19 +85,19 @@ func Campaign(ctx context.Context, store Store, me *Leader, ttl, keepAlive time.
 		return nil, fmt.Errorf("campaign: a keep-alive each %v is too rare for a lease of %v: %w", keepAlive, ttl, ErrInvalid)
 	}
 	c := candidate{store: store, value: Encode(me), removed: RemovedKey(MachineID(me.Machine)), ttl: ttl, keepAlive: keepAlive, log: log}
-	var pause backoff
+	var pause Backoff
 	for ctx.Err() == nil {
 		leadership, err := c.try(ctx)
 		switch {
 		case leadership != nil:
 			return leadership, nil
 		case err == nil:
-			pause.reset()
+			pause.Reset()
 		case ctx.Err() == nil:
 			if pause.lasts() {
 				log.Warn("engine election waits", "error", err)
 			}
-			pause.wait(ctx)
+			pause.Wait(ctx)
 		}
 	}
 	return nil, fmt.Errorf("campaign: %w", ctx.Err())
@@ -206,7 +206,7 @@ func (c *candidate) keep(ctx context.Context, lease LeaseID, asked time.Time) {
 	valid := c.ttl - c.ttl/10
 	deadline := asked.Add(valid)
 	for {
-		if !sleep(ctx, min(c.keepAlive, time.Until(deadline))) {
+		if !Sleep(ctx, min(c.keepAlive, time.Until(deadline))) {
 			return
 		}
 		if !time.Now().Before(deadline) {
@@ -241,7 +241,7 @@ func (c *candidate) watchOver(ctx context.Context, won Record) {
 				}
 			}
 		}
-		if !sleep(ctx, c.keepAlive) {
+		if !Sleep(ctx, c.keepAlive) {
 			return
 		}
 		now, err := c.store.Range(ctx, Single(LeaderKey))

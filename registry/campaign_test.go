@@ -81,7 +81,7 @@ func (s *unkept) KeepAlive(ctx context.Context, id registry.LeaseID) (time.Durat
 	return s.Store.KeepAlive(ctx, id)
 }
 
-func TestC06_LateWriteOfAPausedLeaderFailsItsGuard(t *testing.T) {
+func TestLateWriteOfAPausedLeaderFailsItsGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := mem.New(mem.Options{})
 		first := &unkept{Store: store}

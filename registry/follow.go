@@ -86,7 +86,7 @@ type follower struct {
 	spans   []*span
 	audit   *audit
 	failing bool
-	pause   backoff
+	pause   Backoff
 	others  sync.WaitGroup
 }
 
@@ -122,7 +122,7 @@ func (f *follower) begin(ctx context.Context, s *span) error {
 			return f.beginLate(ctx, s, rest)
 		}
 		f.state(err)
-		f.pause.wait(ctx)
+		f.pause.Wait(ctx)
 	}
 }
 
@@ -173,8 +173,8 @@ func (f *follower) take(ctx context.Context, a arrival) error {
 		return nil // of a watch that was given up
 	}
 	if a.changes.Err == nil {
-		f.pause.reset()
-		a.span.compacts.reset()
+		f.pause.Reset()
+		a.span.compacts.Reset()
 		f.state(nil)
 		f.tell(a.span, a.changes)
 		f.audit.proceed(ctx)
@@ -184,10 +184,10 @@ func (f *follower) take(ctx context.Context, a arrival) error {
 		return ctx.Err()
 	}
 	if errors.Is(a.changes.Err, ErrCompacted) { // only history is lost, and listing again repairs that
-		a.span.compacts.wait(ctx)
+		a.span.compacts.Wait(ctx)
 	} else {
 		f.state(a.changes.Err)
-		f.pause.wait(ctx)
+		f.pause.Wait(ctx)
 	}
 	a.span.endWatch()
 	c, err := f.compare(ctx, a.span)
@@ -232,7 +232,7 @@ func (f *follower) compare(ctx context.Context, s *span) (Changes, error) {
 			return Changes{}, ctx.Err()
 		}
 		f.state(err)
-		f.pause.wait(ctx)
+		f.pause.Wait(ctx)
 	}
 }
 

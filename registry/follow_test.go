@@ -183,7 +183,7 @@ func TestFollow_RestoredRegistry(t *testing.T) {
 	})
 }
 
-func TestC03_FollowNeverTakesAnErrorForAnEmptyList(t *testing.T) {
+func TestFollowNeverTakesAnErrorForAnEmptyList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := mem.New(mem.Options{})
 		commit(t, store, put("a/1", "x"))

@@ -87,7 +87,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestA07_BytesAreKept(t *testing.T) {
+func TestBytesAreKept(t *testing.T) {
 	src := "# first\n\n[Service]\r\n  ExecStart = /bin/echo \\\n   a\n\n; last, " + strings.Repeat("long ", 30_000) + "\nType=simple"
 	f, err := unit.Parse("web.service", []byte(src))
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-func TestA09_ParseName(t *testing.T) {
+func TestParseName(t *testing.T) {
 	for _, tt := range []struct{ give, want, err string }{
 		{give: "web.service", want: "web.service"},
 		{give: "web", want: "web.service"},

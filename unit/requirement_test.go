@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-func TestA23_RequirementMatches(t *testing.T) {
+func TestRequirementMatches(t *testing.T) {
 	for _, tt := range []struct{ asks, has, lacks string }{
 		{"region=eu", "region=eu", ""},
 		{"region=eu", "region=us", "lacks region=eu"},

@@ -6,9 +6,9 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// TestA06_WhatAMachineMakesOfIt: a unit restarts for another text, but not for what only
+// TestWhatAMachineMakesOfIt: a unit restarts for another text, but not for what only
 // the engine reads.
-func TestA06_WhatAMachineMakesOfIt(t *testing.T) {
+func TestWhatAMachineMakesOfIt(t *testing.T) {
 	const web = "[Service]\nExecStart=/bin/web \\\n  --port 80\n"
 	for _, tt := range []struct {
 		name, a, b string

@@ -102,7 +102,7 @@ After=dev-disk-by\x2dlabel-a.device b\x20.service "c.service"`, `After dev-disk-
 	}
 }
 
-func TestA14_Install(t *testing.T) {
+func TestInstall(t *testing.T) {
 	f := parse(t, "side@1.service", "[Install]\nWantedBy=main@%i.service multi-user.target\nRequiredBy=a.service\nWantedBy=main@%i.service\nAlias=b@%i.service\nAlso=c.socket\nDefaultInstance=1\n")
 	got := fmt.Sprintf("%+v", f.Install("side@1.service"))
 	if want := "{WantedBy:[main@1.service multi-user.target] RequiredBy:[a.service] UpheldBy:[] Alias:[b@1.service] Also:[c.socket] DefaultInstance:1}"; got != want {

@@ -45,8 +45,8 @@ func held(t *testing.T, s *fence.Switch, dir string) bool {
 	return s.Held()
 }
 
-// TestC07_TheSwitch: it counts from when the machine asked, not from the answer.
-func TestC07_TheSwitch(t *testing.T) {
+// TestTheSwitch: it counts from when the machine asked, not from the answer.
+func TestTheSwitch(t *testing.T) {
 	s, dir := newSwitch(t)
 	if held(t, s, dir) {
 		t.Error("units may run though the cluster never answered")
@@ -160,8 +160,8 @@ func TestUnits(t *testing.T) {
 	}
 }
 
-// TestC07_WhatIsOverdueIsKilled: a machine that stood still finds its units overdue.
-func TestC07_WhatIsOverdueIsKilled(t *testing.T) {
+// TestWhatIsOverdueIsKilled: a machine that stood still finds its units overdue.
+func TestWhatIsOverdueIsKilled(t *testing.T) {
 	s, _ := newSwitch(t)
 	if err := errors.Join(s.Feed(7, now(t)), s.Allow("db.service", func() error { return nil })); err != nil {
 		t.Fatal(err)

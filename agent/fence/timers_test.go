@@ -25,9 +25,9 @@ case "$*" in
 esac
 `
 
-// TestD13_WhatATimerMissedIsMadeUp: while the machine is cut off, its timers start nothing,
+// TestWhatATimerMissedIsMadeUp: while the machine is cut off, its timers start nothing,
 // and afterwards they start once what they missed.
-func TestD13_WhatATimerMissedIsMadeUp(t *testing.T) {
+func TestWhatATimerMissedIsMadeUp(t *testing.T) {
 	s, dir := newSwitch(t)
 	if err := os.WriteFile(filepath.Join(dir, "systemctl"), []byte(systemctl), 0o755); err != nil {
 		t.Fatal(err)

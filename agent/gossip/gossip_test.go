@@ -111,7 +111,7 @@ func TestMachinesSeeEachOther(t *testing.T) {
 	eventually(t, "m1 left", func() bool { return all[0].State("m1") == Dead })
 }
 
-func TestC11_GossipNeedsItsKey(t *testing.T) {
+func TestGossipNeedsItsKey(t *testing.T) {
 	_, err := New(Config{Name: "m1", Log: slog.New(slog.DiscardHandler)})
 	if err == nil || !strings.Contains(err.Error(), "the key has 0 bytes, not 32") {
 		t.Errorf("no key: %v", err)
@@ -187,7 +187,7 @@ func TestEndsWhileDeadMachinesAreAsked(t *testing.T) {
 
 // A machine that left its address for another one is known there at once. One that couldn't
 // say so is known there once the others know that nobody answers at the old one.
-func TestM01_AMachineIsHeardAtItsNextAddress(t *testing.T) {
+func TestAMachineIsHeardAtItsNextAddress(t *testing.T) {
 	for name, leave := range map[string]func(*Gossip) error{
 		"it moved":       func(g *Gossip) error { return g.Move(time.Second) },
 		"it was cut off": (*Gossip).Stop,
@@ -215,7 +215,7 @@ func TestM01_AMachineIsHeardAtItsNextAddress(t *testing.T) {
 }
 
 // While a cluster changes from IPv4 to IPv6, it has machines of both.
-func TestM01_PacketsPassBetweenIPv4AndIPv6(t *testing.T) {
+func TestPacketsPassBetweenIPv4AndIPv6(t *testing.T) {
 	four, _ := start(t, "m4")
 	six, _ := startAt(t, "m6", "::1", false)
 	for _, way := range [][2]*Gossip{{four, six}, {six, four}} {

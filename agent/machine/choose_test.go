@@ -10,7 +10,7 @@ import (
 
 // A machine that loses its address takes the next one on the same network, or where its
 // configuration says. What it is known by stays as long as it can.
-func TestM01_TheNextAddressIsWhereTheLastOneWas(t *testing.T) {
+func TestTheNextAddressIsWhereTheLastOneWas(t *testing.T) {
 	has := []located{
 		{on: "lo", prefix: netip.MustParsePrefix("127.0.0.1/8"), apart: true},
 		{on: "eth0", prefix: netip.MustParsePrefix("192.168.1.7/24")},
@@ -36,7 +36,7 @@ func TestM01_TheNextAddressIsWhereTheLastOneWas(t *testing.T) {
 }
 
 // A machine whose cable is out may have a bridge for its containers left: that does not lead to it.
-func TestM01_WithoutItsNetworkItWaits(t *testing.T) {
+func TestWithoutItsNetworkItWaits(t *testing.T) {
 	bridge := []located{{on: "nsrun0", prefix: netip.MustParsePrefix("10.87.0.1/16")}}
 	root := t.TempDir()
 	if a, _, err := chooseFrom(bridge, root, Choice{Was: "10.0.0.7", Network: "10.0.0.0/16"}); err == nil || !strings.Contains(err.Error(), "it has lost 10.0.0.7") {
@@ -59,7 +59,7 @@ func TestM01_WithoutItsNetworkItWaits(t *testing.T) {
 }
 
 // An interface has many IPv6 addresses, and not all of them are fit to identify the machine.
-func TestM01_AnIPv6AddressThatLasts(t *testing.T) {
+func TestAnIPv6AddressThatLasts(t *testing.T) {
 	var has []located
 	for _, a := range []string{"fd00::1/64", "fd00::2/64"} {
 		has = append(has, located{on: "eth0", prefix: netip.MustParsePrefix(a)})

@@ -2,7 +2,7 @@ package machine
 
 import "testing"
 
-func TestM04_AFullDiskIsToldInSteps(t *testing.T) {
+func TestAFullDiskIsToldInSteps(t *testing.T) {
 	told := uint32(0)
 	for _, step := range []struct {
 		percent uint64

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestM12_TheSystemSaysThatItNeedsAReboot(t *testing.T) {
+func TestTheSystemSaysThatItNeedsAReboot(t *testing.T) {
 	root := t.TempDir()
 	if why := RebootNeeded(root); why != "" {
 		t.Errorf("without a mark: %q", why)

@@ -190,7 +190,7 @@ func (r *rig) ask(network, name string, qtype uint16) *dns.Msg {
 	return answer
 }
 
-func TestN04_OthersAnswerAsTheyDo(t *testing.T) {
+func TestOthersAnswerAsTheyDo(t *testing.T) {
 	r := newRig(t)
 	if m := r.ask("udp", "example.org.", dns.TypeA); !m.Truncated || !m.AuthenticatedData {
 		t.Errorf("an answer that is too large for a packet, checked by the server: %v", m)
@@ -206,7 +206,7 @@ func TestN04_OthersAnswerAsTheyDo(t *testing.T) {
 }
 
 // Where nobody else can be asked, a name without a domain that no unit has is nobody's.
-func TestN04_NoOtherServers(t *testing.T) {
+func TestNoOtherServers(t *testing.T) {
 	r := newRig(t)
 	if err := os.WriteFile(r.resolv, []byte("nameserver "+Near.String()+"\n# alone\n"), 0o644); err != nil {
 		t.Fatal(err)
@@ -218,7 +218,7 @@ func TestN04_NoOtherServers(t *testing.T) {
 	}
 }
 
-func TestN05_AnswersStayWhileNobodyTells(t *testing.T) {
+func TestAnswersStayWhileNobodyTells(t *testing.T) {
 	r := newRig(t)
 	if got := summary(r.ask("udp", "api.", dns.TypeA).Answer); got != "10.0.0.1, 10.0.0.2" {
 		t.Fatalf("api is at %s", got)
@@ -252,7 +252,7 @@ func TestN05_AnswersStayWhileNobodyTells(t *testing.T) {
 }
 
 // Programs that take the first address come to all machines.
-func TestN03_EachPlaceIsFirstAtTimes(t *testing.T) {
+func TestEachPlaceIsFirstAtTimes(t *testing.T) {
 	r := newRig(t)
 	first := map[string]bool{}
 	for range 100 {
@@ -264,7 +264,7 @@ func TestN03_EachPlaceIsFirstAtTimes(t *testing.T) {
 }
 
 // A control machine that was not upgraded yet doesn't block the lookup of other names.
-func TestN05_OldControlMachines(t *testing.T) {
+func TestOldControlMachines(t *testing.T) {
 	r := newRig(t)
 	r.directory.change(func() { r.directory.fault = api.OlderClusterd.Errorf("no such path") })
 	if m := r.ask("udp", "api.cluster.internal.", dns.TypeA); m.Rcode != dns.RcodeNameError {
@@ -273,7 +273,7 @@ func TestN05_OldControlMachines(t *testing.T) {
 }
 
 // A program that looks an address up gets all names that lead there, asked for here before or not.
-func TestN03_NamesOfAnAddress(t *testing.T) {
+func TestNamesOfAnAddress(t *testing.T) {
 	r := newRig(t)
 	names := func(address string) string {
 		var found []string
@@ -296,7 +296,7 @@ func TestN03_NamesOfAnAddress(t *testing.T) {
 }
 
 // Many names at once take few calls, and all are answered.
-func TestN03_ManyNamesAreAskedForTogether(t *testing.T) {
+func TestManyNamesAreAskedForTogether(t *testing.T) {
 	r := newRig(t)
 	var asking sync.WaitGroup
 	for i := range 300 {
@@ -317,7 +317,7 @@ func TestN03_ManyNamesAreAskedForTogether(t *testing.T) {
 }
 
 // One question is not kept waiting by the hundreds that another sender has there before it.
-func TestN07_EverybodyHasHisTurn(t *testing.T) {
+func TestEverybodyHasHisTurn(t *testing.T) {
 	at := &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)}
 	conn, err := net.ListenUDP("udp", at)
 	if err != nil {
@@ -363,7 +363,7 @@ func TestN07_EverybodyHasHisTurn(t *testing.T) {
 }
 
 // The network gets no answer, and a client that asks too much doesn't starve the others.
-func TestN07_WhoIsAnswered(t *testing.T) { synctest.Test(t, testWhoIsAnswered) }
+func TestWhoIsAnswered(t *testing.T) { synctest.Test(t, testWhoIsAnswered) }
 
 func testWhoIsAnswered(t *testing.T) {
 	inside := netip.MustParseAddr("10.86.0.2")

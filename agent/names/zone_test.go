@@ -28,7 +28,7 @@ func summary(records []dns.RR) string {
 	return strings.Join(words, ", ")
 }
 
-func TestN03_QuestionsAndTheirAnswers(t *testing.T) {
+func TestQuestionsAndTheirAnswers(t *testing.T) {
 	const zone = Zone("cluster.internal.")
 	for _, test := range []struct {
 		name  string

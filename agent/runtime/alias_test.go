@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A volume is judged by what it is, not by the name it is given (B-10).
-func TestB10_VolumesByOtherNames(t *testing.T) {
+// A volume is judged by what it is, not by the name it is given.
+func TestVolumesByOtherNames(t *testing.T) {
 	mounts := parseMounts(`20 1 8:1 / / rw - ext4 /dev/sda1 rw
 21 20 0:20 / /run rw - tmpfs tmpfs rw
 22 20 0:21 / /proc rw - proc proc rw

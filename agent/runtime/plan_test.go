@@ -76,7 +76,7 @@ func TestMake(t *testing.T) {
 			hasNot: []string{"open by name"},
 		},
 		{
-			name: "B-08: an init has cgroups to manage, on any machine with cgroup v2",
+			name: "an init has cgroups to manage, on any machine with cgroup v2",
 			spec: func(s *Spec) { s.Boots = true },
 			has: []string{
 				"clone a process", "map ids", "give its group of cgroup v2 to the container's root", "open the gate",
@@ -266,8 +266,8 @@ func TestReachable(t *testing.T) {
 	}
 }
 
-// TestN01_ContainersAskTheClustersServer: it alone, and the machine's domains after its own.
-func TestN01_ContainersAskTheClustersServer(t *testing.T) {
+// TestContainersAskTheClustersServer: it alone, and the machine's domains after its own.
+func TestContainersAskTheClustersServer(t *testing.T) {
 	got := through("nameserver 169.254.86.53\nsearch cluster.internal\n", "# by hand\nnameserver 127.0.0.53\noptions edns0\nsearch lan . example.org")
 	if want := "nameserver 169.254.86.53\noptions edns0\nsearch cluster.internal lan example.org\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
@@ -293,10 +293,10 @@ func TestMakeRefuses(t *testing.T) {
 		{"a volume over /sys, spelled oddly", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/srv/../sys"}} }, true, "/sys is the container's own"},
 		{"the machine's root", func(s *Spec) { s.Layers, s.RootFS = nil, "/" }, true, "--rootfs=/: would hand the container /run/clusterd"},
 		{"a volume over the root", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/"}} }, true, "can't be covered"},
-		{"B-10: systemd's socket", func(s *Spec) { s.Volumes = []Volume{{Source: "/run/systemd/private", Target: "/s"}} }, true, "could rule this machine"},
-		{"B-10: D-Bus's, by its old path", func(s *Spec) { s.Volumes = []Volume{{Source: "/var/run/dbus/system_bus_socket", Target: "/s"}} }, true, "could rule this machine"},
-		{"B-10: clusterd's, by its directory's directory", func(s *Spec) { s.Volumes = []Volume{{Source: "/run", Target: "/s"}} }, true, "could rule this machine"},
-		{"B-10: docker's", func(s *Spec) { s.Volumes = []Volume{{Source: "/var/run/docker.sock", Target: "/s"}} }, true, "could rule this machine"},
+		{"systemd's socket", func(s *Spec) { s.Volumes = []Volume{{Source: "/run/systemd/private", Target: "/s"}} }, true, "could rule this machine"},
+		{"D-Bus's, by its old path", func(s *Spec) { s.Volumes = []Volume{{Source: "/var/run/dbus/system_bus_socket", Target: "/s"}} }, true, "could rule this machine"},
+		{"clusterd's, by its directory's directory", func(s *Spec) { s.Volumes = []Volume{{Source: "/run", Target: "/s"}} }, true, "could rule this machine"},
+		{"docker's", func(s *Spec) { s.Volumes = []Volume{{Source: "/var/run/docker.sock", Target: "/s"}} }, true, "could rule this machine"},
 		{"a capability nobody has", func(s *Spec) { s.CapAdd = []string{"FLY"} }, true, "no such capability"},
 		{"a setting of the whole machine's", func(s *Spec) { s.Sysctls = []Sysctl{{"kernel.panic", "1"}} }, true, "--sysctl=kernel.panic=1: that is the whole machine's"},
 		{"a setting of the machine's network", func(s *Spec) { s.Network, s.Sysctls = "host", []Sysctl{{"net.ipv4.ip_forward", "1"}} }, true, "with --network=host that is the machine's"},
@@ -311,10 +311,10 @@ func TestMakeRefuses(t *testing.T) {
 		{"a device in the container's own memory, spelled oddly", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: "/dev/x/..//shm/y"}} }, true, "/dev/shm is the container's own"},
 		{"a device over a link of the container's", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: "/dev/stdin"}} }, true, "/dev/stdin is the container's own"},
 		{"a device over systemd's socket", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: NotifySocket}} }, true, "/dev/notify is the container's own"},
-		{"B-10: D-Bus's for systemd's notification socket", func(s *Spec) { s.Notify = "/run/dbus/system_bus_socket" }, true, "NOTIFY_SOCKET leads to /run/dbus/system_bus_socket, which is not systemd's"},
-		{"B-10: clusterd's for it", func(s *Spec) { s.Notify = "/run/clusterd/api.sock" }, true, "take it out of Environment="},
-		{"B-10: systemd's control socket for it", func(s *Spec) { s.Notify = "/run/systemd/private" }, true, "which is not systemd's (/run/systemd/notify"},
-		{"B-10: a notification socket, spelled so as to lead elsewhere", func(s *Spec) { s.Notify = "/run/systemd/notify/../private" }, true, "which is not systemd's"},
+		{"D-Bus's for systemd's notification socket", func(s *Spec) { s.Notify = "/run/dbus/system_bus_socket" }, true, "NOTIFY_SOCKET leads to /run/dbus/system_bus_socket, which is not systemd's"},
+		{"clusterd's for it", func(s *Spec) { s.Notify = "/run/clusterd/api.sock" }, true, "take it out of Environment="},
+		{"systemd's control socket for it", func(s *Spec) { s.Notify = "/run/systemd/private" }, true, "which is not systemd's (/run/systemd/notify"},
+		{"a notification socket, spelled so as to lead elsewhere", func(s *Spec) { s.Notify = "/run/systemd/notify/../private" }, true, "which is not systemd's"},
 		{"a notification socket of somebody else's", func(s *Spec) { s.Notify = "/run/user/1000/systemd/notify" }, true, "which is not systemd's (/run/systemd/notify or /run/user/0/systemd/notify)"},
 		{"an abstract notification socket", func(s *Spec) { s.Notify = "@systemd" }, true, "which is not systemd's"},
 		{"groups without root", func(s *Spec) { s.Layers, s.RootFS, s.Groups = nil, "/r", []string{"7"} }, false, "leave --group-add out"},
@@ -330,7 +330,7 @@ func TestMakeRefuses(t *testing.T) {
 	}
 }
 
-func TestB10_ControlSocketsAreRefused(t *testing.T) {
+func TestControlSocketsAreRefused(t *testing.T) {
 	for source, ok := range map[string]bool{
 		"/var/lib/nsrun/volumes/data": true, "/var/lib/nsrun/volumes": false, "/var/lib/nsrun/images": false,
 		"/srv": true, "/run/myapp": true, "/runner": true, "/": false, "/var/lib": false,

@@ -77,9 +77,9 @@ func TestFilesOfAUnit(t *testing.T) {
 	}
 }
 
-// TestA14_NothingIsWrittenWithoutSystemd: a caller that writes must be able to make
+// TestNothingIsWrittenWithoutSystemd: a caller that writes must be able to make
 // systemd see it, since what is on disk is not written again.
-func TestA14_NothingIsWrittenWithoutSystemd(t *testing.T) {
+func TestNothingIsWrittenWithoutSystemd(t *testing.T) {
 	dir := t.TempDir()
 	d := New(Config{UnitDir: dir, Log: slog.New(slog.DiscardHandler)})
 	defer d.Close()

@@ -186,7 +186,7 @@ func TestNewFileThatSystemdDidNotSee(t *testing.T) {
 	r.do("drv-later.service", agent.Start)
 }
 
-func TestC15_NewTextRunsThoughAnotherUnitNamesIt(t *testing.T) {
+func TestNewTextRunsThoughAnotherUnitNamesIt(t *testing.T) {
 	r := newRig(t)
 	r.track("drv-main.service")
 	r.track("drv-side.service")
@@ -205,7 +205,7 @@ func TestC15_NewTextRunsThoughAnotherUnitNamesIt(t *testing.T) {
 	}
 }
 
-func TestC15_StopTellsWhatItTakesAlong(t *testing.T) {
+func TestStopTellsWhatItTakesAlong(t *testing.T) {
 	r := newRig(t)
 	r.track("drv-base.service")
 	r.put("drv-base.service", service("/bin/sleep 1001"))
@@ -261,9 +261,9 @@ func TestStopOutlastsAStartForAnother(t *testing.T) {
 	}
 }
 
-// TestD12_NextClusterdKnowsThatAJobEndedWell: a clusterd was killed while it stopped a job.
+// TestNextClusterdKnowsThatAJobEndedWell: a clusterd was killed while it stopped a job.
 // Whether that had done its work by then, the next one learns from systemd.
-func TestD12_NextClusterdKnowsThatAJobEndedWell(t *testing.T) {
+func TestNextClusterdKnowsThatAJobEndedWell(t *testing.T) {
 	const work, handler = "/bin/sh -c 'exec sleep 0.2'", `/bin/bash -c 'trap "exit 0" TERM; sleep 1001 & wait'`
 	for _, run := range []struct {
 		name, before, command string
@@ -305,7 +305,7 @@ func TestD12_NextClusterdKnowsThatAJobEndedWell(t *testing.T) {
 	}
 }
 
-func TestA14_SidekickFollowsItsUnit(t *testing.T) {
+func TestSidekickFollowsItsUnit(t *testing.T) {
 	r := newRig(t)
 	main, side := unit.Name("drv-lead.service"), unit.Name("drv-kick.service")
 	r.track(main)
@@ -333,9 +333,9 @@ func TestA14_SidekickFollowsItsUnit(t *testing.T) {
 	}
 }
 
-// TestA14_LinksAreSeenByUnitsInMemory: what leads is in systemd's memory before
+// TestLinksAreSeenByUnitsInMemory: what leads is in systemd's memory before
 // its sidekick comes, and stays there after that has gone.
-func TestA14_LinksAreSeenByUnitsInMemory(t *testing.T) {
+func TestLinksAreSeenByUnitsInMemory(t *testing.T) {
 	r := newRig(t)
 	main, other, side := unit.Name("drv-led.service"), unit.Name("drv-names.service"), unit.Name("drv-late.service")
 	for _, u := range []unit.Name{main, other, side} {
@@ -369,9 +369,9 @@ func TestA14_LinksAreSeenByUnitsInMemory(t *testing.T) {
 	}
 }
 
-// TestA14_LinksAreSeenAfterNoAnswer: systemd does not answer when a sidekick was
+// TestLinksAreSeenAfterNoAnswer: systemd does not answer when a sidekick was
 // written or removed. The file is not written again, but its links are seen.
-func TestA14_LinksAreSeenAfterNoAnswer(t *testing.T) {
+func TestLinksAreSeenAfterNoAnswer(t *testing.T) {
 	r := newRig(t)
 	main, side := unit.Name("drv-mute.service"), unit.Name("drv-kept.service")
 	r.track(main)
@@ -466,7 +466,7 @@ func TestFailuresSayWhy(t *testing.T) {
 	}
 }
 
-func TestC04_HangingStartIsGivenUpAndStopped(t *testing.T) {
+func TestHangingStartIsGivenUpAndStopped(t *testing.T) {
 	r := newRig(t)
 	u := unit.Name("drv-hang.service")
 	r.track(u)
@@ -483,7 +483,7 @@ func TestC04_HangingStartIsGivenUpAndStopped(t *testing.T) {
 	r.await(u, "stopped", func(s agent.Status) bool { return s.Active == "" || s.Active == "inactive" || s.Active == "failed" })
 }
 
-func TestC14_NameTaken(t *testing.T) {
+func TestNameTaken(t *testing.T) {
 	r := newRig(t)
 	for path, u := range map[string]unit.Name{
 		"/etc/systemd/system/drv-mine.service":  "drv-mine.service",
@@ -503,7 +503,7 @@ func TestC14_NameTaken(t *testing.T) {
 	}
 }
 
-func TestC02_SystemdAndBusRestart(t *testing.T) {
+func TestSystemdAndBusRestart(t *testing.T) {
 	r := newRig(t)
 	u := unit.Name("drv-calm.service")
 	r.track(u)
@@ -533,9 +533,9 @@ func TestC02_SystemdAndBusRestart(t *testing.T) {
 	}
 }
 
-// TestC02_ReloadOfSystemd: systemd forgets all its units for a moment then, and
+// TestReloadOfSystemd: systemd forgets all its units for a moment then, and
 // reports that. What runs is not seen as stopped, and what ended is seen as ended.
-func TestC02_ReloadOfSystemd(t *testing.T) {
+func TestReloadOfSystemd(t *testing.T) {
 	r := newRig(t)
 	const running = 150 // more than systemd reports in one go
 	units := make([]unit.Name, running)
@@ -657,7 +657,7 @@ func TestAgentOnSystemd(t *testing.T) {
 	second := awaitAll(t, store, me, units, func(o *registry.Observed) bool { return o.Active == "active" })
 	for u, pid := range first {
 		if second[u] != pid {
-			t.Errorf("C-02: %s had PID %d, has %d", u, pid, second[u])
+			t.Errorf("%s had PID %d, has %d", u, pid, second[u])
 		}
 	}
 	begin = time.Now()
@@ -673,7 +673,7 @@ func TestAgentOnSystemd(t *testing.T) {
 	t.Logf("%d units gone and told after %v", units, time.Since(begin))
 	stop()
 	if left, err := os.ReadDir("/run/systemd/system"); err != nil || strings.Contains(fmt.Sprint(left), "drv-many") {
-		t.Errorf("C-09: left behind: %v, %v", left, err)
+		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
 

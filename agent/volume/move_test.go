@@ -108,7 +108,7 @@ func machines(t *testing.T) (from, to *Store, fromDir, toDir string) {
 
 var nothing = func(int64) {}
 
-func TestD11_CopyIsEqual(t *testing.T) {
+func TestCopyIsEqual(t *testing.T) {
 	from, to, fromDir, toDir := machines(t)
 	sent, during := 0, time.Time{}
 	read := func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
@@ -135,9 +135,9 @@ func TestD11_CopyIsEqual(t *testing.T) {
 	}
 }
 
-// TestD11_CopyGoesOn cuts copies off at any byte: there is no volume then, and the next
+// TestCopyGoesOn cuts copies off at any byte: there is no volume then, and the next
 // attempt goes on, whatever changed meanwhile.
-func TestD11_CopyGoesOn(t *testing.T) {
+func TestCopyGoesOn(t *testing.T) {
 	from, to, fromDir, toDir := machines(t)
 	var whole bytes.Buffer
 	if err := from.Send(t.Context(), "pgdata", api.VolumeRead{Format: api.VolumeFormat2}, &whole); err != nil {
@@ -181,9 +181,9 @@ func TestD11_CopyGoesOn(t *testing.T) {
 	}
 }
 
-// TestD11_CopyGoesOnWithinAFile cuts off the copy of a volume that is one large file, as
+// TestCopyGoesOnWithinAFile cuts off the copy of a volume that is one large file, as
 // many databases are: what arrived of it isn't sent again, and is reported as progress.
-func TestD11_CopyGoesOnWithinAFile(t *testing.T) {
+func TestCopyGoesOnWithinAFile(t *testing.T) {
 	from, to, fromDir, toDir := machines(t)
 	const size = 4 << 20
 	rows := bytes.Repeat([]byte("0123456789abcdef"), size/16)

@@ -24,7 +24,7 @@ func TestExplained(t *testing.T) {
 		each bool
 		want string
 	}{
-		{"C-08: without a place", api.Explanation{
+		{"without a place", api.Explanation{
 			Unit: "web.service", Wanted: true, Pending: true, Change: "uncordon m3",
 			Machines: []api.MachineReasons{against("m1", "metadata", "lacks disk=ssd"), against("m2", "metadata", "lacks disk=ssd", "cordon", "is cordoned"), against("m3", "cordon", "is cordoned")},
 		}, false, `web.service is without a place: it fits 0 of 3 machines

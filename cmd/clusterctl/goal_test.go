@@ -60,7 +60,7 @@ func TestGoal(t *testing.T) {
 			States: []api.UnitState{state(m1, "launched", "active", "running", 2)}, Pending: &api.Pending{Text: registry.PendingKeepsVersion + "none fits", Generation: 3}},
 			"start web.service: it goes on with its previous version: none fits | the new version starts by itself once a machine fits; to give it up: clusterctl rollback web.service -> 6"},
 		{"not placed", "start", launched, "waiting for a machine to be chosen"},
-		{"A15 nothing fits", "start", pending(3), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to give it up: clusterctl unload web.service -> 6"},
+		{"nothing fits", "start", pending(3), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to give it up: clusterctl unload web.service -> 6"},
 		{"nothing fitted before, which may be another matter now", "load", pending(2), "waiting for an engine to decide"},
 		{"assigned", "start", at("launched", state(m1, "launched", "", "", 0)), "waiting for 11111111.../10.0.0.1: not begun yet"},
 		{"its machine knows of it", "start", at("launched", with(state(m1, "launched", "", "", 2), func(s *api.UnitState) { s.Reported = true })), "waiting for 11111111.../10.0.0.1: not begun yet"},
@@ -79,14 +79,14 @@ func TestGoal(t *testing.T) {
 			"perhaps: start web.service: on 11111111.../10.0.0.1: another request took its place; see clusterctl journal web.service"},
 		{"and starting again", "start", at("launched", with(state(m1, "launched", "activating", "start", 3), func(s *api.UnitState) { s.Reason = "another request took its place" })),
 			"waiting for 11111111.../10.0.0.1: activating (start), another request took its place"},
-		{"C14 the name is taken there", "start", at("launched", with(state(m1, "launched", "inactive", "dead", 3), func(s *api.UnitState) { s.Reason = "name-taken(/etc/x)" })),
+		{"the name is taken there", "start", at("launched", with(state(m1, "launched", "inactive", "dead", 3), func(s *api.UnitState) { s.Reason = "name-taken(/etc/x)" })),
 			"waiting for 11111111.../10.0.0.1: inactive (dead), name-taken(/etc/x)"},
 		{"no machine's systemd will have it", "start", func() api.Unit {
 			u := pending(3)
 			u.States = []api.UnitState{with(state(m1, "launched", "inactive", "dead", 3), func(s *api.UnitState) { s.Reason = "unfit(runs systemd 249)" })}
 			return u
 		}(), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to give it up: clusterctl unload web.service -> 6"},
-		{"C14 the name is taken everywhere", "start", func() api.Unit {
+		{"the name is taken everywhere", "start", func() api.Unit {
 			u := pending(3)
 			u.Pending.Text, u.Pending.Refusals[0] = "no", api.Refusal{Rule: "name-taken", Detail: "has the name for itself in /etc/x", Machines: []registry.MachineID{m1}}
 			return u
@@ -99,21 +99,21 @@ func TestGoal(t *testing.T) {
 		}(), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to give it up: clusterctl unload web.service -> 6"},
 		{"away", "start", at("launched", with(state(m1, "launched", "", "", 0), func(s *api.UnitState) { s.MachineIs = "away" })), "waiting for 11111111.../10.0.0.1: not begun yet, the machine is away"},
 		{"leaving its old machine", "start", at("launched", state(m1, "gone", "active", "running", 2), state(m2, "launched", "active", "running", 3)), "Unit web.service launched on 22222222.../10.0.0.1"},
-		{"A22 a global on one of two", "start", at("launched", state(m1, "launched", "active", "running", 3), state(m2, "launched", "activating", "start", 2)), "waiting for 22222222.../10.0.0.1: activating (start)"},
-		{"A22 a global on both", "restart", at("launched", state(m1, "launched", "active", "running", 3), state(m2, "launched", "active", "running", 3)), "Unit web.service launched on 11111111.../10.0.0.1, 22222222.../10.0.0.1"},
+		{"a global on one of two", "start", at("launched", state(m1, "launched", "active", "running", 3), state(m2, "launched", "activating", "start", 2)), "waiting for 22222222.../10.0.0.1: activating (start)"},
+		{"a global on both", "restart", at("launched", state(m1, "launched", "active", "running", 3), state(m2, "launched", "active", "running", 3)), "Unit web.service launched on 11111111.../10.0.0.1, 22222222.../10.0.0.1"},
 		{"loaded", "load", at("loaded", state(m1, "loaded", "inactive", "dead", 3)), "Unit web.service loaded on 11111111.../10.0.0.1"},
-		{"C14 there is nothing to stop", "stop", at("loaded", with(state(m1, "loaded", "", "", 3), func(s *api.UnitState) { s.Reported, s.Reason = true, "name-taken(/etc/x)" })),
+		{"there is nothing to stop", "stop", at("loaded", with(state(m1, "loaded", "", "", 3), func(s *api.UnitState) { s.Reported, s.Reason = true, "name-taken(/etc/x)" })),
 			"Unit web.service stopped; it is on no machine"},
 		{"stopping", "stop", at("loaded", state(m1, "loaded", "deactivating", "stop-sigterm", 2)), "waiting for 11111111.../10.0.0.1: deactivating (stop-sigterm)"},
-		{"A05 stopped", "stop", at("loaded", state(m1, "loaded", "inactive", "dead", 3)), "Unit web.service stopped on 11111111.../10.0.0.1"},
+		{"stopped", "stop", at("loaded", state(m1, "loaded", "inactive", "dead", 3)), "Unit web.service stopped on 11111111.../10.0.0.1"},
 		{"stopped, nowhere", "stop", at("loaded"), "Unit web.service stopped; it is on no machine"},
-		{"C05 its machine is dead, and nothing moves", "stop", at("loaded", with(state(m1, "loaded", "active", "running", 2), func(s *api.UnitState) { s.Reported, s.MachineIs = false, "dead" })),
+		{"its machine is dead, and nothing moves", "stop", at("loaded", with(state(m1, "loaded", "active", "running", 2), func(s *api.UnitState) { s.Reported, s.MachineIs = false, "dead" })),
 			"Unit web.service stopped; should 11111111.../10.0.0.1 come back, it stays stopped there"},
 		{"an unclaimed copy runs on", "stop", at("loaded", state(m1, "loaded", "inactive", "dead", 3), state(m2, "", "active", "running", 0)), "waiting for 22222222.../10.0.0.1: active (running)"},
 		{"leaving", "unload", at("inactive", state(m1, "gone", "deactivating", "stop", 2)), "waiting for 11111111.../10.0.0.1: deactivating (stop)"},
 		{"others require it", "unload", at("inactive", state(m1, "loaded", "inactive", "dead", 3)), "Unit web.service inactive; it stays loaded on 11111111.../10.0.0.1, as other units there require it"},
-		{"A04 unloaded", "unload", at("inactive"), "Unit web.service inactive"},
-		{"C09 being destroyed", "destroy", at("gone", state(m1, "gone", "deactivating", "stop-post", 2)), "waiting for 11111111.../10.0.0.1: deactivating (stop-post)"},
+		{"unloaded", "unload", at("inactive"), "Unit web.service inactive"},
+		{"being destroyed", "destroy", at("gone", state(m1, "gone", "deactivating", "stop-post", 2)), "waiting for 11111111.../10.0.0.1: deactivating (stop-post)"},
 		{"to be forgotten", "destroy", at("gone"), "waiting for the engine to forget it"},
 		{"destroyed", "destroy", api.Unit{Name: "web.service"}, "Destroyed web.service"},
 		{"destroyed by another", "start", at("gone"), "start web.service: it was destroyed meanwhile by someone -> 1"},

@@ -200,7 +200,7 @@ func TestChooseMachines(t *testing.T) {
 	}
 }
 
-func TestD14_OtherRelease(t *testing.T) {
+func TestOtherRelease(t *testing.T) {
 	leader := api.Machine{Hostname: "m1", Leader: true, Software: "v1"}
 	other := api.Machine{Hostname: "m2", Software: "v2"}
 	for _, tt := range []struct{ name, here, want string }{

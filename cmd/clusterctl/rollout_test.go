@@ -8,8 +8,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// TestD08_GoalOfAnUpdate: a new version that started isn't good yet.
-func TestD08_GoalOfAnUpdate(t *testing.T) {
+// TestGoalOfAnUpdate: a new version that started isn't good yet.
+func TestGoalOfAnUpdate(t *testing.T) {
 	at := func(r *api.Rollout, states ...api.UnitState) api.Unit {
 		return api.Unit{Name: "web.service", Known: true, Target: "launched", Generation: 3, Version: 7, Rollout: r, States: states}
 	}

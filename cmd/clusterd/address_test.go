@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestM01_NoMachineChangesItsVersionOfIPAlone(t *testing.T) {
+func TestNoMachineChangesItsVersionOfIPAlone(t *testing.T) {
 	for _, test := range []struct {
 		name, was, knows, to string
 		alone                bool

@@ -86,7 +86,7 @@ func TestKeyPrefix(t *testing.T) {
 }
 
 // What fleet's configuration had in one line are several keys here, too.
-func TestA23_Metadata(t *testing.T) {
+func TestMetadata(t *testing.T) {
 	for _, c := range []struct{ file, environment, want string }{
 		{"region=us-west,az=us-west-1", "", "az=us-west-1 region=us-west"},
 		{`"region=us-west,az=us-west-1"`, "", "az=us-west-1 region=us-west"},
@@ -150,7 +150,7 @@ func TestConfigErrors(t *testing.T) {
 	}
 }
 
-func TestA01_HelpVersionAndUnknown(t *testing.T) {
+func TestHelpVersionAndUnknown(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		code int

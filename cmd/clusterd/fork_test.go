@@ -6,7 +6,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-func TestM05_OfTwoRegistriesTheOlderYields(t *testing.T) {
+func TestOfTwoRegistriesTheOlderYields(t *testing.T) {
 	member := func(m registry.MachineID, added registry.Revision) registry.Record {
 		return registry.Record{Key: registry.MemberKey(m), Created: added}
 	}

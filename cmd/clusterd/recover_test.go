@@ -17,7 +17,7 @@ import (
 
 // A lost machine's lease may last for a while yet; a unit that is started then must not
 // go there.
-func TestR04_NoMachineIsAliveBeforeItSaysSo(t *testing.T) {
+func TestNoMachineIsAliveBeforeItSaysSo(t *testing.T) {
 	const own, lost = registry.MachineID("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"), registry.MachineID("bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb")
 	store := mem.New(mem.Options{})
 	lease, err := store.Grant(t.Context(), 0, time.Minute)

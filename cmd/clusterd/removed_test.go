@@ -126,7 +126,7 @@ func TestRemovalIsCertain(t *testing.T) {
 
 // What a machine had open ends with its removal, if it doesn't leave by itself: it
 // learns nothing more of the cluster.
-func TestC11_RemovedMachineIsCutOff(t *testing.T) {
+func TestRemovedMachineIsCutOff(t *testing.T) {
 	control, d := newControl(t)
 	conn, err := etcd.Dial(d.id.Gates, d.credentials.ClientTLS(pki.Control))
 	must(t, err)
@@ -267,7 +267,7 @@ func TestRefusedKeyPrefix(t *testing.T) {
 	}
 }
 
-func TestM06_ACloneDoesNotWriteItsAddress(t *testing.T) {
+func TestACloneDoesNotWriteItsAddress(t *testing.T) {
 	control, d := newControl(t)
 	key := registry.MachineKey(d.id.Machine)
 	_, err := control.store.Commit(t.Context(), nil, []registry.Op{

@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-func TestM05_WhatBecomesOfASickMember(t *testing.T) {
+func TestWhatBecomesOfASickMember(t *testing.T) {
 	began := time.Unix(1000, 0)
 	voter, learner := &registry.Member{EtcdId: 7, Promoted: true}, &registry.Member{EtcdId: 8}
 	full, unfit := faultOf("write wal: no space left on device", began), faultOf("invalid database", began)

@@ -29,10 +29,10 @@ import (
 // crashRounds is how many times four processes are started and killed.
 const crashRounds = 12
 
-// TestB04_StoreOutlivesKills starts pulls, loads, removals and prunings side by
+// TestStoreOutlivesKills starts pulls, loads, removals and prunings side by
 // side on one store and kills each of them with SIGKILL at a random moment. What is
 // there after that is whole, a pull completes, and nothing is left over.
-func TestB04_StoreOutlivesKills(t *testing.T) {
+func TestStoreOutlivesKills(t *testing.T) {
 	seed := time.Now().UnixNano()
 	random := rand.New(rand.NewSource(seed))
 	host := serveTwo(t)

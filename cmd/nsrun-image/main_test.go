@@ -124,8 +124,8 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// TestB04_KilledPullIsRepeated kills a pull in the middle of its layer.
-func TestB04_KilledPullIsRepeated(t *testing.T) {
+// TestKilledPullIsRepeated kills a pull in the middle of its layer.
+func TestKilledPullIsRepeated(t *testing.T) {
 	inner, ca := serve(t, t.TempDir())
 	pool := clientFor(t, ca)
 	halfway := make(chan struct{}, 100)

@@ -15,14 +15,14 @@ import (
 	"time"
 )
 
-// TestB05_ExecAttack: a container's root, with all the rights nsrun can give,
+// TestExecAttack: a container's root, with all the rights nsrun can give,
 // waits for processes that join the container, and gets hold of nothing of nsrun's
 // and no right it doesn't have itself; nsrun's file stays as it is.
 //
 // With a user namespace it can't even look at them. Without one, and with
 // SYS_PTRACE, it is one of the machine's and may trace such a process, as it may
 // the program itself a moment later; then what joins is harmless by what it is.
-func TestB05_ExecAttack(t *testing.T) {
+func TestExecAttack(t *testing.T) {
 	needRoot(t)
 	dir := t.TempDir()
 	build := func(name, source string) string {

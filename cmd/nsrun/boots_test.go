@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime"
 )
 
-func TestBoot_B08(t *testing.T) {
+func TestBoot(t *testing.T) {
 	for _, row := range []struct {
 		program string
 		systemd string

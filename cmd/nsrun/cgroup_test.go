@@ -22,9 +22,9 @@ var cgroupLayouts = []struct{ name, make, inside string }{
 	{"none", "umount -R /sys/fs/cgroup", "nothing"},
 }
 
-// TestCgroupLayouts_B05: a container starts whatever the layout is, sees at most
+// TestCgroupLayouts: a container starts whatever the layout is, sees at most
 // its own of the machine's cgroups, and can write to none (CVE-2023-25809).
-func TestCgroupLayouts_B05(t *testing.T) {
+func TestCgroupLayouts(t *testing.T) {
 	m := newUserManager(t)
 	const script = `set -f
 		mount | grep ' on /sys/fs/cgroup ' | sed -n '$p' | grep -c 'type cgroup2 (ro,nosuid,nodev,noexec' | sed s/^/v2:/

@@ -31,11 +31,11 @@ func laxer() map[string]string {
 	return table
 }
 
-// TestCrunIsNoStricter_B05: the same program in a container of crun's, with the
+// TestCrunIsNoStricter: the same program in a container of crun's, with the
 // capabilities, mounts, hidden paths and system call filter that docker and
 // podman give one by default, and in one of ours: ours may do no more, except for the table
 // above. crun does what it is told, so this is what others' containers may do.
-func TestCrunIsNoStricter_B05(t *testing.T) {
+func TestCrunIsNoStricter(t *testing.T) {
 	if _, err := exec.LookPath("crun"); err != nil {
 		t.Fatal("crun: not found; install it: make deps")
 	}

@@ -16,7 +16,7 @@ import (
 
 // TestCVEs checks that what went wrong in other runtimes goes right here. The
 // scripts are named after the advisories.
-func TestCVEs_B05(t *testing.T) {
+func TestCVEs(t *testing.T) {
 	needRoot(t)
 	runScripts(t, "testdata/cve", "", "")
 }

@@ -129,9 +129,9 @@ func isRefused(outcome string) bool {
 // allowedTries are what inspect tries that a container may do.
 var allowedTries = strings.Fields("socket_AF_INET socket_AF_UNIX i386_getpid")
 
-// TestIsolation_B05: what an attacker tries first fails, whoever the program is,
+// TestIsolation: what an attacker tries first fails, whoever the program is,
 // with and without a user namespace, with and without root.
-func TestIsolation_B05(t *testing.T) {
+func TestIsolation(t *testing.T) {
 	b := newBench(t)
 	outside := readReport(t, exec.Command(filepath.Join(b.root(), "bin/inspect"), "quick"))
 	for _, row := range []struct {
@@ -276,9 +276,9 @@ func checkPaths(t *testing.T, r report) {
 	}
 }
 
-// TestSetuid_B05: a program that is root's and setuid makes nobody root, unless
+// TestSetuid: a program that is root's and setuid makes nobody root, unless
 // that was asked for.
-func TestSetuid_B05(t *testing.T) {
+func TestSetuid(t *testing.T) {
 	b := newBench(t)
 	suid := filepath.Join(b.root(), "bin/suid")
 	data, err := os.ReadFile(filepath.Join(b.root(), "bin/inspect"))
@@ -316,9 +316,9 @@ func TestSetuid_B05(t *testing.T) {
 	}
 }
 
-// TestFileRights_B05: a file's capabilities and group are its user's, within what the
+// TestFileRights: a file's capabilities and group are its user's, within what the
 // container has; nobody gets more.
-func TestFileRights_B05(t *testing.T) {
+func TestFileRights(t *testing.T) {
 	b := newBench(t)
 	file := filepath.Join(b.root(), "bin/able")
 	data, err := os.ReadFile(filepath.Join(b.root(), "bin/inspect"))
@@ -361,9 +361,9 @@ func TestFileRights_B05(t *testing.T) {
 	}
 }
 
-// TestRootInsideIsNobodyOutside_B05: seen from the machine, the container's root
+// TestRootInsideIsNobodyOutside: seen from the machine, the container's root
 // has an id of its own, and may not read what is root's.
-func TestRootInsideIsNobodyOutside_B05(t *testing.T) {
+func TestRootInsideIsNobodyOutside(t *testing.T) {
 	b := newBench(t)
 	secret := filepath.Join(b.root(), "secret")
 	if err := os.WriteFile(secret, []byte("root's"), 0o600); err != nil {
@@ -420,9 +420,9 @@ func (b *bench) hold(name string) int {
 // sharedKey names the shared memory of tests.
 const sharedKey = 0x6e73
 
-// TestOtherContainersAreOutOfReach_B05: neither the processes nor the shared
+// TestOtherContainersAreOutOfReach: neither the processes nor the shared
 // memory of another container, nor the machine's keys.
-func TestOtherContainersAreOutOfReach_B05(t *testing.T) {
+func TestOtherContainersAreOutOfReach(t *testing.T) {
 	b := newBench(t)
 	first := b.hold("one")
 	say := func(cmd *exec.Cmd) string {
@@ -464,8 +464,8 @@ func TestOtherContainersAreOutOfReach_B05(t *testing.T) {
 	}
 }
 
-// TestForeignRoots_B05: an image can't say where the kernel's file systems go.
-func TestForeignRoots_B05(t *testing.T) {
+// TestForeignRoots: an image can't say where the kernel's file systems go.
+func TestForeignRoots(t *testing.T) {
 	b := newBench(t)
 	for _, name := range []string{"proc", "sys", "dev"} {
 		for _, to := range []string{"/bin", "../../../../../../etc", "/" + name + "/self"} {
@@ -516,8 +516,8 @@ func TestForeignRoots_B05(t *testing.T) {
 	}
 }
 
-// TestOwnProfile_B05: a profile of the user's says all, by i386's numbers, too.
-func TestOwnProfile_B05(t *testing.T) {
+// TestOwnProfile: a profile of the user's says all, by i386's numbers, too.
+func TestOwnProfile(t *testing.T) {
 	b := newBench(t)
 	file := filepath.Join(b.dir, "profile.json")
 	const kin = `"archMap":[{"architecture":"SCMP_ARCH_X86_64","subArchitectures":["SCMP_ARCH_X86"]},{"architecture":"SCMP_ARCH_AARCH64","subArchitectures":["SCMP_ARCH_ARM"]}],`

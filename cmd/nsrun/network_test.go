@@ -40,7 +40,7 @@ func TestNetwork(t *testing.T) {
 		{"another container's network", testContainerNetwork},
 		{"a network namespace by its file", testFileNetwork},
 		{"others' packets are left alone", testForward},
-		{"B-04: killed at any moment", testKilled},
+		{"killed at any moment", testKilled},
 		{"a hundred at once", testParallel},
 		{"where there can be no bridge", testUnavailable},
 	})

@@ -152,10 +152,10 @@ func adopted(t *testing.T) {
 	}
 }
 
-// TestB04_KilledAtAnyMoment kills nsrun at moments spread over a start, a short
+// TestKilledAtAnyMoment kills nsrun at moments spread over a start, a short
 // life and an end. A plain start of the same name must do afterwards, at once,
 // and nothing may be left of either.
-func TestB04_KilledAtAnyMoment(t *testing.T) {
+func TestKilledAtAnyMoment(t *testing.T) {
 	const seed, kills = 4, 64 // in each of five modes
 	built := build(t)
 	host, _ := serveBusybox(t)
@@ -249,9 +249,9 @@ func (m *manager) killAfter(limit time.Duration, env []string, handedOver bool, 
 	timer.Stop()
 }
 
-// TestB04_KilledWhileItsChildIsSlow: a child that sets itself up, with its gate
+// TestKilledWhileItsChildIsSlow: a child that sets itself up, with its gate
 // open and its nsrun killed, ends at the last step only. A start waits for that.
-func TestB04_KilledWhileItsChildIsSlow(t *testing.T) {
+func TestKilledWhileItsChildIsSlow(t *testing.T) {
 	m := newManager(t)
 	m.install(build(t))
 	run := func(command ...string) *exec.Cmd {
@@ -317,8 +317,8 @@ func (m *manager) stopInSetUp() (child int) {
 
 const parallel = 100
 
-// TestB04_ManyAtOnce: a hundred starts side by side, each with its own exit code.
-func TestB04_ManyAtOnce(t *testing.T) {
+// TestManyAtOnce: a hundred starts side by side, each with its own exit code.
+func TestManyAtOnce(t *testing.T) {
 	m := newManager(t)
 	m.install(build(t))
 	host, _ := serveBusybox(t)
@@ -356,8 +356,8 @@ func TestB04_ManyAtOnce(t *testing.T) {
 	m.nothingLeft(m.dir)
 }
 
-// TestB04_ManyHandedOverAtOnce: the same with systemd at the other end.
-func TestB04_ManyHandedOverAtOnce(t *testing.T) {
+// TestManyHandedOverAtOnce: the same with systemd at the other end.
+func TestManyHandedOverAtOnce(t *testing.T) {
 	m := newManager(t)
 	m.install(build(t))
 	begun := time.Now()

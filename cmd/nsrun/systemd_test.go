@@ -222,7 +222,7 @@ func (m *manager) run(args ...string) []string {
 	return append([]string{"run", "--network=none", "--rootfs", filepath.Join(m.dir, "root")}, args...)
 }
 
-func TestB02_HandedOverProcessIsSystemdsOwn(t *testing.T) {
+func TestHandedOverProcessIsSystemdsOwn(t *testing.T) {
 	m := newManager(t)
 	pid, ready := m.handOver(m.run("--name", "web", "sh", "-c", "trap 'exit 9' TERM; while true; do sleep 0.05; done")...)
 	if !ready {
@@ -249,7 +249,7 @@ func TestB02_HandedOverProcessIsSystemdsOwn(t *testing.T) {
 	}
 }
 
-func TestB03_ExitCodeIsAlwaysTheProgramsOwn(t *testing.T) {
+func TestExitCodeIsAlwaysTheProgramsOwn(t *testing.T) {
 	m := newManager(t)
 	m.install(build(t))
 	for i := range 100 {
@@ -260,7 +260,7 @@ func TestB03_ExitCodeIsAlwaysTheProgramsOwn(t *testing.T) {
 	}
 }
 
-func TestB03_MissingOrForbiddenProgramFailsTheStart(t *testing.T) {
+func TestMissingOrForbiddenProgramFailsTheStart(t *testing.T) {
 	m := newManager(t)
 	for _, row := range []struct {
 		program string
@@ -318,7 +318,7 @@ func TestProgramSaysItselfThatItIsReady(t *testing.T) {
 	}
 }
 
-func TestA05_StopOfADeafProcessIsQuickAndClean(t *testing.T) {
+func TestStopOfADeafProcessIsQuickAndClean(t *testing.T) {
 	m := newManager(t)
 	for _, extra := range [][]string{nil, {"--userns=host"}} {
 		args := append(append(m.run("--name", "loop"), extra...), "sh", "-c", "while true; do sleep 1; done")
@@ -381,7 +381,7 @@ func TestStopWaitsForOneThatIgnoresTheSignal(t *testing.T) {
 	}
 }
 
-func TestB04_NsrunKilledBeforeTheGateLeavesNothing(t *testing.T) {
+func TestNsrunKilledBeforeTheGateLeavesNothing(t *testing.T) {
 	m := newManager(t)
 	cmd := m.command([]string{"NOTIFY_SOCKET=" + filepath.Join(m.dir, "notify")}, m.run("--name", "web", "--rm", "sleep", "100")...)
 	if err := cmd.Start(); err != nil {
@@ -403,10 +403,10 @@ func TestB04_NsrunKilledBeforeTheGateLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestB06_StoppedWhileHandedOver: a stop of a unit that is just starting comes as a
+// TestStoppedWhileHandedOver: a stop of a unit that is just starting comes as a
 // bare signal, to the main process, which sets itself up, and perhaps to nsrun. It
 // must end at once anyway, and cleanly, whatever the program does with TERM.
-func TestB06_StoppedWhileHandedOver(t *testing.T) {
+func TestStoppedWhileHandedOver(t *testing.T) {
 	m := newManager(t)
 	for _, row := range []struct {
 		name  string
@@ -457,7 +457,7 @@ func TestB06_StoppedWhileHandedOver(t *testing.T) {
 	}
 }
 
-func TestB06_KillingNsrunInAShellEndsTheProgram(t *testing.T) {
+func TestKillingNsrunInAShellEndsTheProgram(t *testing.T) {
 	m := newManager(t)
 	for _, user := range []string{"0", "7"} { // changing the user makes the kernel forget the request
 		cmd := m.command(nil, m.run("--name", "web", "--rm", "--user", user, "sh", "-c", "echo up; sleep 100")...)
@@ -487,7 +487,7 @@ func TestB06_KillingNsrunInAShellEndsTheProgram(t *testing.T) {
 	}
 }
 
-func TestB06_SignalsReachTheProgram(t *testing.T) {
+func TestSignalsReachTheProgram(t *testing.T) {
 	m := newManager(t)
 	for _, row := range []struct {
 		name, script string
@@ -528,7 +528,7 @@ func TestB06_SignalsReachTheProgram(t *testing.T) {
 	}
 }
 
-func TestB04_CleanupRemovesOnlyWhatWasToGo(t *testing.T) {
+func TestCleanupRemovesOnlyWhatWasToGo(t *testing.T) {
 	m := newManager(t)
 	for _, args := range [][]string{{"--name", "kept"}, {"--name", "gone", "--rm"}} {
 		pid, _ := m.handOver(m.run(append(args, "sh", "-c", "exit 6")...)...)

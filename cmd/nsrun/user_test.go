@@ -29,9 +29,9 @@ import (
 // ordinaryID is a user that has nothing to do with this machine.
 const ordinaryID = 54321
 
-// TestB06_WithoutRootScripts runs the scripts of testdata/user as an ordinary
+// TestWithoutRootScripts runs the scripts of testdata/user as an ordinary
 // user: this test starts itself again as that.
-func TestB06_WithoutRootScripts(t *testing.T) {
+func TestWithoutRootScripts(t *testing.T) {
 	if dir := os.Getenv("NSRUN_TEST_USER"); dir != "" {
 		if os.Geteuid() != ordinaryID {
 			t.Fatalf("user %d, want %d", os.Geteuid(), ordinaryID)
@@ -286,7 +286,7 @@ func newUserManager(t *testing.T) *manager {
 	return m
 }
 
-func TestB06_WithoutRoot(t *testing.T) {
+func TestWithoutRoot(t *testing.T) {
 	m := newUserManager(t)
 	cmd := m.command(nil, m.run("--rm", "sh", "-c", "id -u; cat /proc/self/uid_map; exit 5")...)
 	cmd.Run()
@@ -295,8 +295,8 @@ func TestB06_WithoutRoot(t *testing.T) {
 	}
 }
 
-// TestB02_WithoutRoot: a user's own service manager gets the program, too.
-func TestB02_WithoutRoot(t *testing.T) {
+// TestWithoutRootHandsOver: a user's own service manager gets the program, too.
+func TestWithoutRootHandsOver(t *testing.T) {
 	m := newUserManager(t)
 	for _, user := range []string{"0", "7"} {
 		pid, ready := m.handOver("run", "--rootfs", filepath.Join(m.dir, "root")+":O", "--name", "web", "--rm", "--user", user,

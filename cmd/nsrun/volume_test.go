@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestB04_VolumesOfKilledStarts: a volume without a name is there only when a
+// TestVolumesOfKilledStarts: a volume without a name is there only when a
 // record says whose it is, so that a start that is killed leaves none behind for
 // ever; one that somebody made is never taken for such a one.
-func TestB04_VolumesOfKilledStarts(t *testing.T) {
+func TestVolumesOfKilledStarts(t *testing.T) {
 	m := newManager(t)
 	if out, code := m.nsrun(m.run("--rm", "true")...); code != 0 {
 		t.Fatalf("exit %d: %s", code, out)

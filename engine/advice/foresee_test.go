@@ -12,7 +12,7 @@ import (
 )
 
 // A scenario says how machines would differ; placement then moves what that moves.
-func TestA23_ScenarioOfMachines(t *testing.T) {
+func TestScenarioOfMachines(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		is   placement.Machine
@@ -42,9 +42,9 @@ func TestA23_ScenarioOfMachines(t *testing.T) {
 	}
 }
 
-// TestA23_ScenarioOfManyUnits: what concerns more units than the engine can wait for has
+// TestScenarioOfManyUnits: what concerns more units than the engine can wait for has
 // its answer all the same.
-func TestA23_ScenarioOfManyUnits(t *testing.T) {
+func TestScenarioOfManyUnits(t *testing.T) {
 	src := []byte("[Service]\nExecStart=/bin/true\n")
 	file := string(unit.HashOf(src))
 	records := []registry.Record{{Key: registry.FileKey(unit.Hash(file)), Value: src, Created: 1, Modified: 1}}

@@ -2,7 +2,7 @@ package placement
 
 import "testing"
 
-func TestA21_Pins(t *testing.T) {
+func TestPins(t *testing.T) {
 	run(t, []struct{ name, given, want string }{
 		{
 			name: "a prefix that fits one machine",
@@ -41,7 +41,7 @@ func TestA21_Pins(t *testing.T) {
 	})
 }
 
-func TestA23_Metadata(t *testing.T) {
+func TestMetadata(t *testing.T) {
 	run(t, []struct{ name, given, want string }{
 		{
 			name: "values of a key are alternatives, keys are not",
@@ -51,14 +51,14 @@ func TestA23_Metadata(t *testing.T) {
 			want: "a.service on m2",
 		},
 		{
-			name: "A-15: the host name is metadata",
+			name: "the host name is metadata",
 			given: `machine m1
 				machine m2
 				unit a@m2.service needs hostname=m2`,
 			want: "a@m2.service on m2",
 		},
 		{
-			name: "A-15: each machine's reason is given",
+			name: "each machine's reason is given",
 			given: `machine m1 region=us
 				machine m2 region=eu cordoned
 				unit a.service needs region=eu`,
@@ -89,7 +89,7 @@ func TestA23_Metadata(t *testing.T) {
 	})
 }
 
-func TestA19_Conflicts(t *testing.T) {
+func TestConflicts(t *testing.T) {
 	run(t, []struct{ name, given, want string }{
 		{
 			name: "five on three machines",
@@ -145,7 +145,7 @@ func TestA19_Conflicts(t *testing.T) {
 	})
 }
 
-func TestA11_OnlyTheLostMachinesUnitMoves(t *testing.T) {
+func TestOnlyTheLostMachinesUnitMoves(t *testing.T) {
 	run(t, []struct{ name, given, want string }{{
 		name: "three in conflict on four machines",
 		given: `machine m1
@@ -159,7 +159,7 @@ func TestA11_OnlyTheLostMachinesUnitMoves(t *testing.T) {
 	}})
 }
 
-func TestA18_MachineOf(t *testing.T) {
+func TestMachineOf(t *testing.T) {
 	run(t, []struct{ name, given, want string }{
 		{
 			name: "a pair is placed together, whichever is first by name",
@@ -234,7 +234,7 @@ func TestA18_MachineOf(t *testing.T) {
 	})
 }
 
-func TestA22_Globals(t *testing.T) {
+func TestGlobals(t *testing.T) {
 	run(t, []struct{ name, given, want string }{
 		{
 			name: "on each machine that fits",

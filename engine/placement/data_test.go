@@ -30,7 +30,7 @@ func volumeOf(t testing.TB, words []string) (registry.MachineID, Volume) {
 	return on, v
 }
 
-func TestD11_StaysWithItsData(t *testing.T) {
+func TestStaysWithItsData(t *testing.T) {
 	run(t, []struct{ name, given, want string }{
 		{
 			name: "a unit goes where its volume is",

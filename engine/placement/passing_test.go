@@ -9,7 +9,7 @@ import (
 
 // A machine that is to be rebooted soon is the last choice, however empty it is: what came
 // to it would move again. Where no other fits, it is as good as any.
-func TestM08_UnitsPreferMachinesThatTheyNeedntLeaveSoon(t *testing.T) {
+func TestUnitsPreferMachinesThatTheyNeedntLeaveSoon(t *testing.T) {
 	c := New()
 	for _, m := range []Machine{{ID: "m1"}, {ID: "m2", Passing: true}, {ID: "m3", Passing: true}} {
 		m.Hostname, m.Why = string(m.ID), "is ready"

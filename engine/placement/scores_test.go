@@ -153,7 +153,7 @@ func TestScores(t *testing.T) {
 	})
 }
 
-func TestA20_Replaces(t *testing.T) {
+func TestReplaces(t *testing.T) {
 	run(t, []struct{ name, given, want string }{
 		{
 			name: "it takes the machine of its victim, which goes elsewhere",

@@ -60,8 +60,8 @@ func TestSimulate_MinAvailable(t *testing.T) {
 	}
 }
 
-// TestA23_SimulateMetadata: what a change of metadata moves is said before.
-func TestA23_SimulateMetadata(t *testing.T) {
+// TestSimulateMetadata: what a change of metadata moves is said before.
+func TestSimulateMetadata(t *testing.T) {
 	const given = `machine m1 rack=7
 		machine m2 rack=8
 		machine m3

@@ -68,9 +68,9 @@ func TestWakes(t *testing.T) {
 	t.Logf("%d changes woke %.1f %% of the units that waited", seeds(t)*8, 100*float64(woken)/float64(parked))
 }
 
-// TestA22_GlobalWakes: a global unit that a conflict keeps off some machines waits
+// TestGlobalWakes: a global unit that a conflict keeps off some machines waits
 // for these alone.
-func TestA22_GlobalWakes(t *testing.T) {
+func TestGlobalWakes(t *testing.T) {
 	c := cluster(t, `machine m1
 		machine m2
 		unit a.service on m1

@@ -81,11 +81,11 @@ func record(t *testing.T, store registry.Store, id registry.MachineID, promoted 
 	})
 }
 
-// TestC01_ThreeMembersGrowAndRecover grows one member to three, as machines join;
+// TestThreeMembersGrowAndRecover grows one member to three, as machines join;
 // with one of them stopped the registry still takes writes, and with all
 // of them restarted it is as it was. The last one has an address that its connections
 // don't come from, as a machine with two networks may.
-func TestC01_ThreeMembersGrowAndRecover(t *testing.T) {
+func TestThreeMembersGrowAndRecover(t *testing.T) {
 	t.Parallel()
 	authority := newAuthority(t)
 	machines := make([]*machine, 3)
@@ -167,9 +167,9 @@ func (s refusable) Commit(ctx context.Context, guards []registry.Guard, ops []re
 	return at, err
 }
 
-// TestC06_DeposedLeaderAddsNoMember: two machines that could be members have joined,
+// TestDeposedLeaderAddsNoMember: two machines that could be members have joined,
 // but the machine that looks after the members no longer leads.
-func TestC06_DeposedLeaderAddsNoMember(t *testing.T) {
+func TestDeposedLeaderAddsNoMember(t *testing.T) {
 	authority := newAuthority(t)
 	first := &machine{config: authority.member(t, "m1", 0)}
 	t.Cleanup(func() { first.stop(t) })
@@ -209,9 +209,9 @@ func TestC06_DeposedLeaderAddsNoMember(t *testing.T) {
 	}
 }
 
-// TestC01_MemberStartsWithoutQuorum starts one of three members alone: that is not an
+// TestMemberStartsWithoutQuorum starts one of three members alone: that is not an
 // error, calls say that nothing answers, and stopping works.
-func TestC01_MemberStartsWithoutQuorum(t *testing.T) {
+func TestMemberStartsWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	authority := newAuthority(t)
 	config := authority.member(t, "m1", 0)

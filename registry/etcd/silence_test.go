@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestC01_ConnectionsBetweenMembersEndWhenSilent(t *testing.T) {
+func TestConnectionsBetweenMembersEndWhenSilent(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -21,7 +21,7 @@ func meaning(t testing.TB, text []byte) string {
 	return b.String()
 }
 
-func TestA25_OptionsMeanWhatTheFileMeans(t *testing.T) {
+func TestOptionsMeanWhatTheFileMeans(t *testing.T) {
 	long := strings.Repeat("x", 5000)
 	for name, text := range map[string]string{
 		"lines go on":                 "[Service]\nExecStart=/bin/docker run \\\n  --name x \\\n  busybox\nRestart=always\n",
@@ -50,7 +50,7 @@ func TestA25_OptionsMeanWhatTheFileMeans(t *testing.T) {
 	}
 }
 
-func TestA25_ValueStaysAsFleetctlReadsIt(t *testing.T) {
+func TestValueStaysAsFleetctlReadsIt(t *testing.T) {
 	got := Options([]byte("[Service]\nExecStart=/bin/x \\\n  --flag\n"))
 	if want := []Option{{"Service", "ExecStart", "/bin/x \\\n  --flag"}}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

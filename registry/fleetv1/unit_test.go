@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-func TestA25_CurrentState(t *testing.T) {
+func TestCurrentState(t *testing.T) {
 	on := func(assigned, active string, generation, done uint64) api.UnitState {
 		return api.UnitState{Assigned: assigned, Reported: active != "", Load: "loaded", Active: active, Generation: generation, Done: done}
 	}
@@ -71,8 +71,8 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestA25_DiscoveryAgreesWithTheTypes checks the description's schemas against what is sent.
-func TestA25_DiscoveryAgreesWithTheTypes(t *testing.T) {
+// TestDiscoveryAgreesWithTheTypes checks the description's schemas against what is sent.
+func TestDiscoveryAgreesWithTheTypes(t *testing.T) {
 	var doc struct {
 		Schemas map[string]struct{ Properties map[string]any }
 	}
@@ -98,7 +98,7 @@ func TestA25_DiscoveryAgreesWithTheTypes(t *testing.T) {
 	}
 }
 
-func TestA26_Patches(t *testing.T) {
+func TestPatches(t *testing.T) {
 	changes, err := Changes([]Patch{
 		{"add", "/m1/metadata/rack", "7"},
 		{"replace", "/m2/metadata/zone", map[string]any{"value": "b"}},

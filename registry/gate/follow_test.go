@@ -327,9 +327,9 @@ func TestFollow_GateWithoutEtcd(t *testing.T) {
 	}
 }
 
-// TestC03_RestoredRegistry: neither machines nor gates go on from what they knew of a
+// TestRestoredRegistry: neither machines nor gates go on from what they knew of a
 // registry that was restored to an earlier state.
-func TestC03_RestoredRegistry(t *testing.T) {
+func TestRestoredRegistry(t *testing.T) {
 	t.Parallel()
 	c, backup := newCluster(t), newCluster(t)
 	backup.authority = c.authority

@@ -189,7 +189,7 @@ func TestStore_ThroughGate(t *testing.T) {
 	}
 }
 
-func TestC11_MachineKeepsToItsOwnKeys(t *testing.T) {
+func TestMachineKeepsToItsOwnKeys(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	address := c.open(t, c.member.Connection(), nil)
@@ -296,8 +296,8 @@ func TestC11_MachineKeepsToItsOwnKeys(t *testing.T) {
 	}
 }
 
-// TestC11_RawRequests sends what no client of ours would.
-func TestC11_RawRequests(t *testing.T) {
+// TestRawRequests sends what no client of ours would.
+func TestRawRequests(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	address := c.open(t, c.member.Connection(), nil)
@@ -370,7 +370,7 @@ func TestC11_RawRequests(t *testing.T) {
 	}
 }
 
-func TestC11_StrangersAreRefused(t *testing.T) {
+func TestStrangersAreRefused(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	address := c.open(t, c.member.Connection(), nil)
@@ -413,7 +413,7 @@ func TestC11_StrangersAreRefused(t *testing.T) {
 }
 
 // A machine that is expelled while it opens a stream doesn't keep that.
-func TestC11_ExpelledWhileItComesIn(t *testing.T) {
+func TestExpelledWhileItComesIn(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	var g *gate.Gate
@@ -504,7 +504,7 @@ func TestLease_AtAnotherGate(t *testing.T) {
 }
 
 // A machine learns that it was removed from a gate's words. These are the released version's.
-func TestC11_RemovalIsSaidAsReleased(t *testing.T) {
+func TestRemovalIsSaidAsReleased(t *testing.T) {
 	t.Parallel()
 	const released = "gate refuses this certificate: refused: the machine was removed from the cluster; join it anew: clusterd join TOKEN"
 	c := newCluster(t)

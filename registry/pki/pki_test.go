@@ -105,7 +105,7 @@ func handshake(t *testing.T, server, client *tls.Config) (serverErr, clientErr e
 	return <-done, clientErr
 }
 
-func TestC11_HandshakeByRole(t *testing.T) {
+func TestHandshakeByRole(t *testing.T) {
 	a, other := newAuthority(t, cluster), newAuthority(t, cluster)
 	control := newCredentials(t, a, Identity{cluster, Control, "m1"})
 	machine := newCredentials(t, a, Identity{cluster, Machine, "m2"})

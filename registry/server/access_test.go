@@ -60,7 +60,7 @@ func selfSigned(t testing.TB) (tls.Certificate, []byte) {
 }
 
 // Every role at every endpoint: what the table below doesn't name is refused.
-func TestR06_AuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
+func TestAuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(web, "", "web.service")
 	self, _ := selfSigned(t)
@@ -273,7 +273,7 @@ func TestWrongPathsAndMethods(t *testing.T) {
 	}
 }
 
-func TestC11_NoCertificateIsRefusedInTheHandshake(t *testing.T) {
+func TestNoCertificateIsRefusedInTheHandshake(t *testing.T) {
 	r := newRig(t)
 	conn, err := tls.Dial("tcp", r.tcp, &tls.Config{InsecureSkipVerify: true})
 	if err == nil {
@@ -406,7 +406,7 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-func TestA17_MachineIdInUseIsRefused(t *testing.T) {
+func TestMachineIdInUseIsRefused(t *testing.T) {
 	r := newRig(t)
 	text := r.token(0)
 	_, err := r.joinAs(machineA, text)
@@ -615,7 +615,7 @@ func TestRenewKeepsTheIdentity(t *testing.T) {
 }
 
 // Prometheus and curl compare a certificate with the address at which they ask.
-func TestM01_ARenewedCertificateNamesTheNewAddress(t *testing.T) {
+func TestARenewedCertificateNamesTheNewAddress(t *testing.T) {
 	r := newRig(t)
 	_, csr := selfSigned(t)
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Address: "10.0.0.1"})

@@ -16,7 +16,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-func TestA03_SubmitListDestroy(t *testing.T) {
+func TestSubmitListDestroy(t *testing.T) {
 	r := newRig(t)
 	var names []unit.Name
 	for i := 9; i >= 1; i-- {
@@ -68,7 +68,7 @@ func TestDestroyWhatIsUnclaimed(t *testing.T) {
 	}
 }
 
-func TestA07_FileComesBackByteForByte(t *testing.T) {
+func TestFileComesBackByteForByte(t *testing.T) {
 	r := newRig(t)
 	for name, src := range map[unit.Name]string{
 		"plain.service":   web,
@@ -309,7 +309,7 @@ func TestApply_ManyChangeOneUnitAtOnce(t *testing.T) {
 	}
 }
 
-func TestC03_SubmitAgainKeepsWhatRuns(t *testing.T) {
+func TestSubmitAgainKeepsWhatRuns(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1") // not alive
 	r.write(registry.Op{Key: registry.UnitKey("garbage.service"), Value: []byte("\xff\xff")})

@@ -65,8 +65,8 @@ func TestSocketsThatAcceptWantATemplate(t *testing.T) {
 	}
 }
 
-// A file that was accepted once is never refused later, however it was accepted (C-03).
-func TestC03_KnownFilesAreNotCheckedAgain(t *testing.T) {
+// A file that was accepted once is never refused later, however it was accepted.
+func TestKnownFilesAreNotCheckedAgain(t *testing.T) {
 	r := newRig(t)
 	odd := sh + "Foo=bar\n"
 	for _, name := range []unit.Name{"odd.service", "odd@.service"} {

@@ -24,9 +24,9 @@ func (c *cutOff) Commit(ctx context.Context, guards []registry.Guard, ops []regi
 	return c.Store.Commit(ctx, guards, ops)
 }
 
-// TestD03_ApplyIsCutOff after each of its transactions. No unit has a text whose files
+// TestApplyIsCutOff after each of its transactions. No unit has a text whose files
 // aren't there, and the same call does the rest.
-func TestD03_ApplyIsCutOff(t *testing.T) {
+func TestApplyIsCutOff(t *testing.T) {
 	r := newRig(t)
 	release := func(n int) api.Apply {
 		a := api.Apply{Files: map[unit.Hash][]byte{}, Why: fmt.Sprint("release ", n)}

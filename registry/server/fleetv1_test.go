@@ -73,8 +73,8 @@ func (c fleetClient) wants(call, want string) {
 
 const helloOptions = `"options":[{"section":"Service","name":"ExecStart","value":"/bin/hello"}]`
 
-// TestA25_TheCallsOfFleetctl goes through what fleetctl 1.0 asks for, verb by verb.
-func TestA25_TheCallsOfFleetctl(t *testing.T) {
+// TestTheCallsOfFleetctl goes through what fleetctl 1.0 asks for, verb by verb.
+func TestTheCallsOfFleetctl(t *testing.T) {
 	r := newRig(t)
 	c := r.overSocket()
 	c.wants("GET /machines?alt=json", `200 {"machines":[{"id":"`+string(machineA)+`","primaryIP":"127.0.0.1","metadata":{"disk":"ssd","hostname":"alpha"}}]}`)
@@ -115,8 +115,8 @@ func TestA25_TheCallsOfFleetctl(t *testing.T) {
 	}
 }
 
-// TestA25_RestartByFleetctl: it stops a unit, waits until that is launched, and starts it.
-func TestA25_RestartByFleetctl(t *testing.T) {
+// TestRestartByFleetctl: it stops a unit, waits until that is launched, and starts it.
+func TestRestartByFleetctl(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(web, "launched", "web.service")
 	r.assign(machineA, "web.service", registry.Target_LAUNCHED)
@@ -151,8 +151,8 @@ func TestA25_RestartByFleetctl(t *testing.T) {
 	}
 }
 
-// TestA25_PutsThatAreRefused have the statuses that fleet documented.
-func TestA25_PutsThatAreRefused(t *testing.T) {
+// TestPutsThatAreRefused have the statuses that fleet documented.
+func TestPutsThatAreRefused(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(web, "launched", "web.service")
 	r.mustSubmit(web, "", "web@.service")
@@ -202,7 +202,7 @@ func TestA25_PutsThatAreRefused(t *testing.T) {
 
 // A file stays the same byte for byte while its options stay the same, also for an
 // instance of a template.
-func TestA25_SameOptionsKeepTheFile(t *testing.T) {
+func TestSameOptionsKeepTheFile(t *testing.T) {
 	r := newRig(t)
 	text := "# why it is there\n[Service]\nExecStart=/bin/hello\n"
 	r.mustSubmit(text, "", "hello@.service")
@@ -221,7 +221,7 @@ func TestA25_SameOptionsKeepTheFile(t *testing.T) {
 	}
 }
 
-func TestA25_RightsOverTLS(t *testing.T) {
+func TestRightsOverTLS(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(web, "launched", "web.service")
 	viewer := r.overTLS(r.credentials(pki.Viewer, "vera").ClientTLS())
@@ -240,7 +240,7 @@ func TestA25_RightsOverTLS(t *testing.T) {
 	}
 }
 
-func TestA26_MetadataByPatch(t *testing.T) {
+func TestMetadataByPatch(t *testing.T) {
 	r := newRig(t)
 	c := r.overSocket()
 	c.wants(`PATCH /machines [{"op":"add","path":"/`+string(machineA)+`/metadata/rack","value":"7"},{"op":"remove","path":"/`+string(machineA)+`/metadata/disk"}]`, "204")

@@ -51,7 +51,7 @@ func (r *rig) replace(name unit.Name, text []byte, target, why string, contents 
 	}
 }
 
-func TestD10_HistoryAndTheWayBack(t *testing.T) {
+func TestHistoryAndTheWayBack(t *testing.T) {
 	r := newRig(t)
 	with := func(text, content string) []byte {
 		return bundle.Append([]byte(text), []bundle.File{{Path: "web.conf", Mode: 0o644, Hash: unit.HashOf([]byte(content))}})
@@ -98,7 +98,7 @@ func TestD10_HistoryAndTheWayBack(t *testing.T) {
 
 // A version can differ in an image's digest alone: from that alone no machine would see
 // that the unit is to be restarted.
-func TestD10_BackToAnotherImageWithTheSameText(t *testing.T) {
+func TestBackToAnotherImageWithTheSameText(t *testing.T) {
 	r := newRig(t)
 	hash := string(r.mustSubmit(web, api.TargetLaunched, "web.service").Units[0].Hash)
 	u := r.unit("web.service")
@@ -116,7 +116,7 @@ func TestD10_BackToAnotherImageWithTheSameText(t *testing.T) {
 }
 
 // What fdf655c stored has no numbers.
-func TestD14_HistoryOfOldRecords(t *testing.T) {
+func TestHistoryOfOldRecords(t *testing.T) {
 	r := newRig(t)
 	one := r.mustSubmit(web, "", "web.service").Units[0].Hash
 	two := r.mustSubmit(web+"# two\n", "", "other.service").Units[0].Hash

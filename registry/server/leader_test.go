@@ -8,9 +8,9 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// TestD14_OlderLeader: clients don't wait for a rollout to settle that the leader, an
+// TestOlderLeader: clients don't wait for a rollout to settle that the leader, an
 // older clusterd, knows nothing of.
-func TestD14_OlderLeader(t *testing.T) {
+func TestOlderLeader(t *testing.T) {
 	r := newRig(t)
 	r.put(registry.UnitKey(web), &registry.Unit{
 		File: "2", Target: registry.Target_LAUNCHED, Generation: 5,
@@ -35,9 +35,9 @@ func TestD14_OlderLeader(t *testing.T) {
 	}
 }
 
-// TestD14_OlderLeaderIsNotCorrected: what changed under a leader that watches no versions is
+// TestOlderLeaderIsNotCorrected: what changed under a leader that watches no versions is
 // not taken back by a newer one, which would find each restart of the unit since.
-func TestD14_OlderLeaderIsNotCorrected(t *testing.T) {
+func TestOlderLeaderIsNotCorrected(t *testing.T) {
 	for _, rollouts := range []bool{false, true} {
 		r := newRig(t)
 		r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Rollouts: rollouts})

@@ -64,7 +64,7 @@ func follow(t *testing.T, c *api.Client, names ...string) (until func(want strin
 	}
 }
 
-func TestN03_NamesLeadToWhatIsWell(t *testing.T) {
+func TestNamesLeadToWhatIsWell(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1")
 	r.alive(machineB)
@@ -88,7 +88,7 @@ func TestN03_NamesLeadToWhatIsWell(t *testing.T) {
 
 // A name that is first asked for after its units have moved around leads to where they
 // are now.
-func TestN02_UnitsThatMoved(t *testing.T) {
+func TestUnitsThatMoved(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1")
 	r.alive(machineB)
@@ -109,7 +109,7 @@ func TestN02_UnitsThatMoved(t *testing.T) {
 }
 
 // A control machine that has lost the others tells what it knew, and that it is old.
-func TestN05_OldNamesSaySo(t *testing.T) {
+func TestOldNamesSaySo(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(apiUnit, api.TargetLaunched, "api.service")
 	r.store.Cut()
@@ -126,7 +126,7 @@ func TestN05_OldNamesSaySo(t *testing.T) {
 }
 
 // Name= gives an additional name, and can't take one that another unit already has.
-func TestN08_NamesAreOneUnits(t *testing.T) {
+func TestNamesAreOneUnits(t *testing.T) {
 	r := newRig(t)
 	const db, postgres = "[Service]\nExecStart=/bin/db\n", "[Service]\nExecStart=/bin/postgres\n[X-Cluster]\nName=db\n"
 	until := follow(t, r.client, "db")
@@ -153,7 +153,7 @@ func TestN08_NamesAreOneUnits(t *testing.T) {
 
 // Once a unit has lost its further name, its machines no longer matter to the followers of
 // that name.
-func TestN08_FurtherNameIsGivenUp(t *testing.T) {
+func TestFurtherNameIsGivenUp(t *testing.T) {
 	r := newRig(t)
 	until := follow(t, r.client, "db")
 	r.mustSubmit("[Service]\nExecStart=/bin/postgres\n[X-Cluster]\nName=db\n", api.TargetLaunched, "postgres.service")
@@ -171,7 +171,7 @@ func TestN08_FurtherNameIsGivenUp(t *testing.T) {
 
 // A unit that changes all the time is reported at once, then from time to time, and finally in its
 // last state.
-func TestN02_ManyChangesOfOneName(t *testing.T) {
+func TestManyChangesOfOneName(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(apiUnit, api.TargetLaunched, "api.service")
 	r.assign(machineA, "api.service", registry.Target_LAUNCHED)
@@ -198,7 +198,7 @@ func TestN02_ManyChangesOfOneName(t *testing.T) {
 }
 
 // The socket for look-ups answers those, on every machine, and nothing else.
-func TestN05_NamesHaveTheirOwnSocket(t *testing.T) {
+func TestNamesHaveTheirOwnSocket(t *testing.T) {
 	r := newRig(t)
 	r.server.MachineAt = func(address string) (registry.MachineID, bool) { return machineA, address == "127.0.0.1" }
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(t.TempDir(), "n"), Net: "unix"})

@@ -115,9 +115,9 @@ func TestNewerSettingsAreKept(t *testing.T) {
 	}
 }
 
-// what operators set counts for more than what the machine says of
+// What operators set counts for more than what the machine says of
 // itself, which stays as it is and comes back once they take theirs back.
-func TestA26_Metadata(t *testing.T) {
+func TestMetadata(t *testing.T) {
 	r := newRig(t) // alpha says disk=ssd
 	for _, step := range []struct {
 		change api.SettingsChange

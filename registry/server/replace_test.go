@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-func TestM07_ATokenReplacesOneSilentMachine(t *testing.T) {
+func TestATokenReplacesOneSilentMachine(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1")
 	r.machine(machineC, "gamma", "127.0.0.1:2")
@@ -43,7 +43,7 @@ func TestM07_ATokenReplacesOneSilentMachine(t *testing.T) {
 	}
 }
 
-func TestC07_AnAwayMachineWithAFencedUnitIsNotRemoved(t *testing.T) {
+func TestAnAwayMachineWithAFencedUnitIsNotRemoved(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1")
 	r.mustSubmit("[Service]\nExecStart=/bin/true\n[X-Cluster]\nFencing=lease\n", "launched", "db.service")

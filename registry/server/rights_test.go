@@ -28,7 +28,7 @@ func within[T any](t *testing.T, what string, ch <-chan T) T {
 	}
 }
 
-func TestR05_RevokedOnOpenConnections(t *testing.T) {
+func TestRevokedOnOpenConnections(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(web, "launched", "web.service")
 	r.assign(machineA, "web.service", registry.Target_LAUNCHED)
@@ -84,7 +84,7 @@ func TestR05_RevokedOnOpenConnections(t *testing.T) {
 }
 
 // A person's rights end with the certificate, also in the middle of a call.
-func TestR05_ExpiredOnAnOpenConnection(t *testing.T) {
+func TestExpiredOnAnOpenConnection(t *testing.T) {
 	r := newRig(t)
 	cert, key, err := r.authority.NewCertificateUntil(pki.Identity{Cluster: testCluster, Role: pki.Viewer, Name: "vera"}, nil, time.Now(), time.Now().Add(2*time.Second))
 	if err != nil {
@@ -197,7 +197,7 @@ func (t *safeText) String() string {
 	return t.Builder.String()
 }
 
-func TestR06_JournalSaysWhoChangedWhatAndWhy(t *testing.T) {
+func TestJournalSaysWhoChangedWhatAndWhy(t *testing.T) {
 	r := newRig(t)
 	ann, why := r.as(pki.Operator, "ann"), api.WithReason(r.ctx, "a new disk")
 	a := api.Apply{Files: map[unit.Hash][]byte{unit.HashOf([]byte(web)): []byte(web)}, Why: "first try",

@@ -30,7 +30,7 @@ func (r *rig) setSecret(name, text string) string {
 	return said
 }
 
-func TestD07_SecretMakesNewVersions(t *testing.T) {
+func TestSecretMakesNewVersions(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(usesDB, api.TargetLaunched, "early.service")
 	r.mustSubmit(web, api.TargetLaunched, "other.service")
@@ -113,7 +113,7 @@ func TestSecretOfTheVersionBefore(t *testing.T) {
 	}
 }
 
-func TestD06_OnlyTheMachineOfAUnitGetsItsSecrets(t *testing.T) {
+func TestOnlyTheMachineOfAUnitGetsItsSecrets(t *testing.T) {
 	r := newRig(t)
 	const text = "correct horse battery staple"
 	r.setSecret("db", "older")

@@ -49,7 +49,7 @@ waits.service inactive
 	if got := r.list(); got != want {
 		t.Fatalf("got\n%swant\n%s", got, want)
 	}
-	// Moved away from C: what was there is not reliable (A-12: single).
+	// Moved away from C: what was there is not reliable (single).
 	r.observe(machineC, "waits.service", "active", "running")
 	// Destroyed; only a machine that is gone may still have a copy.
 	r.put(registry.UnitKey("destroyed.service"), &registry.Unit{Target: registry.Target_GONE, Generation: 2})
@@ -85,7 +85,7 @@ waits.service inactive
 	}
 }
 
-func TestC03_BrokenRecordsAreNamed(t *testing.T) {
+func TestBrokenRecordsAreNamed(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(web, api.TargetLaunched, "web.service", "lost.service")
 	r.write(registry.Op{Key: registry.UnitKey("garbage.service"), Value: []byte("\xff\xff")},
@@ -159,7 +159,7 @@ func TestMachines(t *testing.T) {
 	}
 }
 
-func TestA16_MachineIsAwayWhileItsLeaseLasts(t *testing.T) {
+func TestMachineIsAwayWhileItsLeaseLasts(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1")
 	r.alive(machineB)

@@ -45,7 +45,7 @@ func (r *rig) serveB(others ...string) (socket, dir string) {
 	return socket, dir
 }
 
-func TestA08_JournalAndStatusComeFromTheUnitsMachine(t *testing.T) {
+func TestJournalAndStatusComeFromTheUnitsMachine(t *testing.T) {
 	r := newRig(t)
 	r.withB()
 	r.mustSubmit(web, api.TargetLaunched, "here.service", "there.service", "both.service", "broken.service", "nowhere.service")

@@ -67,9 +67,9 @@ func TestTemplatesNewText(t *testing.T) {
 	}
 }
 
-// TestD09_RestartKeepsWhatCameBack: a template still has the text that was taken back from its
+// TestRestartKeepsWhatCameBack: a template still has the text that was taken back from its
 // instances. A restart doesn't give it to them once more.
-func TestD09_RestartKeepsWhatCameBack(t *testing.T) {
+func TestRestartKeepsWhatCameBack(t *testing.T) {
 	const good, bad = "[Service]\nExecStart=/bin/good\n", "[Service]\nExecStart=/bin/bad\n"
 	r := newRig(t)
 	r.mustSubmit(good, "", "web@.service")

@@ -10,9 +10,9 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// a scenario reaches the engine as machines would be, by the rules that a
+// A scenario reaches the engine as machines would be, by the rules that a
 // real change has, and changes nothing.
-func TestA23_Simulate(t *testing.T) {
+func TestSimulate(t *testing.T) {
 	r := newRig(t) // alpha says disk=ssd
 	yes, no := true, false
 	r.put(registry.SettingsKey(machineA), &registry.Settings{Cordon: true, Metadata: map[string]string{"rack": "7"}})

@@ -420,8 +420,8 @@ func TestPolicyOfArchives(t *testing.T) {
 	}
 }
 
-// TestB09_HostileArchives: nothing of them is kept, nothing outside is touched.
-func TestB09_HostileArchives(t *testing.T) {
+// TestHostileArchives: nothing of them is kept, nothing outside is touched.
+func TestHostileArchives(t *testing.T) {
 	layer := string(tarOf(t, "file", "content"))
 	diffID := image.DigestOf([]byte(layer))
 	config := `{"os":"linux","architecture":"amd64","rootfs":{"type":"layers","diff_ids":["` + diffID.String() + `"]}}`
@@ -495,7 +495,7 @@ func TestB09_HostileArchives(t *testing.T) {
 	}
 }
 
-func TestB09_HostileLayouts(t *testing.T) {
+func TestHostileLayouts(t *testing.T) {
 	layer := string(tarOf(t, "file", "content"))
 	diffID := image.DigestOf([]byte(layer))
 	config := `{"os":"linux","architecture":"` + image.Here().Architecture + `","rootfs":{"type":"layers","diff_ids":["` + diffID.String() + `"]}}`

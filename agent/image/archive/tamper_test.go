@@ -29,9 +29,9 @@ func unharmed(t *testing.T, loaded []Loaded, id string) bool {
 	return true
 }
 
-// TestB09_TamperedArchives flips bits all over archives. What is loaded anyway was
+// TestTamperedArchives flips bits all over archives. What is loaded anyway was
 // flipped where nothing is read, such as in an entry's time.
-func TestB09_TamperedArchives(t *testing.T) {
+func TestTamperedArchives(t *testing.T) {
 	inMemory(t)
 	img := someImage(t)
 	name, err := img.ConfigName()
@@ -82,9 +82,9 @@ func TestB09_TamperedArchives(t *testing.T) {
 	}
 }
 
-// TestB09_TamperedLayout flips bits in each file of a layout: all of it is hashed
+// TestTamperedLayout flips bits in each file of a layout: all of it is hashed
 // but the list at its top, which names what it means by its hash.
-func TestB09_TamperedLayout(t *testing.T) {
+func TestTamperedLayout(t *testing.T) {
 	inMemory(t)
 	img := someImage(t)
 	name, err := img.ConfigName()

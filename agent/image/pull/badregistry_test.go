@@ -136,7 +136,7 @@ func misbehaviours(t *testing.T, elsewhere string) []misbehaviour {
 
 // TestBadRegistries lets a registry misbehave at each point of a pull. All of it
 // ends soon, costs little memory, says where, and leaves nothing.
-func TestBadRegistries_B09(t *testing.T) {
+func TestBadRegistries(t *testing.T) {
 	var mu sync.Mutex
 	var visits []string
 	stranger := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -216,7 +216,7 @@ func TestBadRegistries_B09(t *testing.T) {
 }
 
 // TestEndlessAnswersCostLittle bounds the memory of a pull whose registry never ends.
-func TestEndlessAnswersCostLittle_B09(t *testing.T) {
+func TestEndlessAnswersCostLittle(t *testing.T) {
 	m := newMade(t)
 	_, _, index := m.build(t, tamper{})
 	honest := m.answer(index)
@@ -333,7 +333,7 @@ func strangersCertificate(t *testing.T) tls.Certificate {
 
 // TestWrongContentDigest: what a header says of a document is either what is
 // asked for next, or ignored; the document's own hash decides.
-func TestWrongContentDigest_B09(t *testing.T) {
+func TestWrongContentDigest(t *testing.T) {
 	m := newMade(t)
 	_, manifest, index := m.build(t, tamper{})
 	honest := m.answer(index)

@@ -333,7 +333,7 @@ func TestPullByDigestAndPlatform(t *testing.T) {
 	}
 }
 
-func TestB09_OneFlippedByteIsRefusedAndNothingUnpacked(t *testing.T) {
+func TestOneFlippedByteIsRefusedAndNothingUnpacked(t *testing.T) {
 	img := makeImage(t, image.Here().Architecture, strings.Repeat("content ", 500))
 	manifest, err := img.Manifest()
 	if err != nil {

@@ -227,9 +227,9 @@ func (f *fixture) refuses(t *testing.T, ref, want string) error {
 	return err
 }
 
-// TestB09_TamperedBytes changes what a registry sends of an honest image, below
+// TestTamperedBytes changes what a registry sends of an honest image, below
 // digests that stay as they were.
-func TestB09_TamperedBytes(t *testing.T) {
+func TestTamperedBytes(t *testing.T) {
 	inMemory(t)
 	m := newMade(t)
 	config, manifest, index := m.build(t, tamper{})
@@ -404,7 +404,7 @@ func structural(t testing.TB) []tamper {
 	return all
 }
 
-func TestB09_ContradictingDocuments(t *testing.T) {
+func TestContradictingDocuments(t *testing.T) {
 	inMemory(t)
 	asked := false
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked = true }))
@@ -437,9 +437,9 @@ func TestB09_ContradictingDocuments(t *testing.T) {
 	}
 }
 
-// TestB09_LayersThatAreHere: what decides is the diffID. An image that names an
+// TestLayersThatAreHere: what decides is the diffID. An image that names an
 // exchanged blob for a layer that is here already gets the layer that is here.
-func TestB09_LayersThatAreHere(t *testing.T) {
+func TestLayersThatAreHere(t *testing.T) {
 	inMemory(t)
 	f := newFixture(t)
 	honest := newMade(t)

@@ -22,7 +22,7 @@
 // process for each layer (for an ordinary user, a user namespace too). The archive
 // reader and the decompressor are Go code and can't be made to run anything. So
 // the second defence is a test: more than 300 malicious layers are tried with
-// canaries all around (TestB09_MaliciousLayers), in addition to FuzzLayer.
+// canaries all around (TestMaliciousLayers), in addition to FuzzLayer.
 //
 // What a layer may cost is bounded: bytes, their ratio to the blob's, entries,
 // directories within directories, memory for what waits until the end.

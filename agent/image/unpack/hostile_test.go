@@ -196,9 +196,9 @@ func harmless(t *testing.T, dir string) {
 	}
 }
 
-// TestB09_MaliciousLayers tries them all. Some are taken: then what they name
+// TestMaliciousLayers tries them all. Some are taken: then what they name
 // can't hurt, as links are of the container's root and not of ours.
-func TestB09_MaliciousLayers(t *testing.T) {
+func TestMaliciousLayers(t *testing.T) {
 	o := newOutside(t)
 	tricks := slices.Concat(o.nameTricks(t), o.linkTricks(t), whiteoutTricks(t), kindTricks(t), o.attributeTricks(t), headerTricks(t), streamTricks(t), bombTricks(t))
 	if len(tricks) < 150 {

@@ -228,7 +228,7 @@ func TestLayer(t *testing.T) {
 	}
 }
 
-func TestB09_ArchiveTricksWriteNothingOutside(t *testing.T) {
+func TestArchiveTricksWriteNothingOutside(t *testing.T) {
 	long := strings.Repeat("n", 300)
 	for _, tt := range []struct {
 		name    string
@@ -265,7 +265,7 @@ func TestB09_ArchiveTricksWriteNothingOutside(t *testing.T) {
 	}
 }
 
-func TestB09_TwoHopLinksStayInside(t *testing.T) {
+func TestTwoHopLinksStayInside(t *testing.T) {
 	dir, _, err := unpackPlain(t, archive(t, files(
 		"dir d/", "link d/up -> ..", "link hop -> d/up/..", "file hop/canary", "file hop/d/up/../canary2")...), Limits{})
 	if err != nil {
@@ -276,7 +276,7 @@ func TestB09_TwoHopLinksStayInside(t *testing.T) {
 	}
 }
 
-func TestB09_BombsEndEarly(t *testing.T) {
+func TestBombsEndEarly(t *testing.T) {
 	zeros := archive(t, entry{what: "file zeros", content: strings.Repeat("\x00", 8<<20)})
 	small := Limits{FreeBytes: 1 << 20}
 	for name, blob := range map[string][]byte{"gzip": gzipped(t, zeros), "zstd": zstandard(t, zeros)} {
@@ -316,8 +316,8 @@ func TestGoodLayersWithManyZeros(t *testing.T) {
 	}
 }
 
-// TestB09_BombsThatPromiseMore: a blob that says it is large, and isn't, gets no higher limit for that.
-func TestB09_BombsThatPromiseMore(t *testing.T) {
+// TestBombsThatPromiseMore: a blob that says it is large, and isn't, gets no higher limit for that.
+func TestBombsThatPromiseMore(t *testing.T) {
 	zeros := archive(t, entry{what: "file zeros", content: strings.Repeat("\x00", 64<<20)})
 	for name, blob := range map[string][]byte{"gzip": gzipped(t, zeros), "zstd": zstandard(t, zeros)} {
 		dir := t.TempDir()
@@ -360,7 +360,7 @@ func sparse(t testing.TB, size int64) []byte {
 	return append(append(pax, block...), data...)
 }
 
-func TestB09_OneFlippedByteIsFound(t *testing.T) {
+func TestOneFlippedByteIsFound(t *testing.T) {
 	plain := archive(t, entry{what: "file a", content: strings.Repeat("text ", 2000)}, entry{what: "link b -> a"})
 	for name, blob := range map[string][]byte{"plain": plain, "gzip": gzipped(t, plain), "zstd": zstandard(t, plain)} {
 		want := wantOf(blob, plain)

@@ -9,9 +9,9 @@ import (
 	"github.com/clusterd/clusterd/agent/network"
 )
 
-// TestN01_FirewallsLetNamesBeAsked: an administrator who keeps containers away from the machine leaves
+// TestFirewallsLetNamesBeAsked: an administrator who keeps containers away from the machine leaves
 // them its name server, and the rules are restored when the last one has gone.
-func TestN01_FirewallsLetNamesBeAsked(t *testing.T) {
+func TestFirewallsLetNamesBeAsked(t *testing.T) {
 	ownNetwork(t)
 	const theirs = "table ip filter {\n\tchain INPUT {\n\t\ttype filter hook input priority filter; policy drop;\n\t\tct state established accept\n\t}\n}\n" +
 		"table inet own {\n\tchain in {\n\t\ttype filter hook input priority filter; policy accept;\n\t\treject\n\t}\n}\n"
@@ -44,9 +44,9 @@ func TestN01_FirewallsLetNamesBeAsked(t *testing.T) {
 	}
 }
 
-// TestN01_FirewallsThatComeLater: one that is switched on while containers run, as by ufw
+// TestFirewallsThatComeLater: one that is switched on while containers run, as by ufw
 // enable, finds our rule in its chain, and the chain goes with us if nobody needs it.
-func TestN01_FirewallsThatComeLater(t *testing.T) {
+func TestFirewallsThatComeLater(t *testing.T) {
 	ownNetwork(t)
 	c, err := nftables.New()
 	if err != nil {

@@ -149,7 +149,7 @@ func (o *oracle) wants(c call) (uint32, string) {
 	return o.says(c), name
 }
 
-// TestBuiltinSaysWhatTheProfileSays: B-05: every call, by every number of every
+// TestBuiltinSaysWhatTheProfileSays: every call, by every number of every
 // machine, with arguments near those the rules name, for no capability, each
 // one, all, and some sets of them.
 func TestBuiltinSaysWhatTheProfileSays(t *testing.T) {
@@ -282,8 +282,8 @@ func (o *oracle) arguments(n uint32) [][6]uint64 {
 	return list
 }
 
-// TestBuiltinRefuses_B05 names what must be refused, for readers who don't read the profile.
-func TestBuiltinRefuses_B05(t *testing.T) {
+// TestBuiltinRefuses names what must be refused, for readers who don't read the profile.
+func TestBuiltinRefuses(t *testing.T) {
 	m, arch := vm(t, Builtin(0).Code), families(runtime.GOARCH)[0].audit
 	for _, row := range []struct {
 		name string

@@ -86,10 +86,10 @@ func (s *frozen) Commit(ctx context.Context, guards []registry.Guard, ops []regi
 	return r, err
 }
 
-// TestC06_PausedLeaderOverEtcd: the lease of a leader that is paused in the
+// TestPausedLeaderOverEtcd: the lease of a leader that is paused in the
 // middle of a write really runs out; another leads and decides; the late write
 // is refused.
-func TestC06_PausedLeaderOverEtcd(t *testing.T) {
+func TestPausedLeaderOverEtcd(t *testing.T) {
 	c := newControl(t, 10)
 	c.machineUp("m1")
 	timing := engine.Timing{Lease: 2 * time.Second, KeepAlive: 500 * time.Millisecond}
@@ -112,10 +112,10 @@ func TestC06_PausedLeaderOverEtcd(t *testing.T) {
 	c.until("the first engine knows that it no longer leads", func() bool { return !first.Leading() })
 }
 
-// TestC13_HandOverAndOneChangeCounted: a leader that resigns is followed by one
+// TestHandOverAndOneChangeCounted: a leader that resigns is followed by one
 // that lists nothing, and one new unit costs the cluster two transactions, the
 // client's and the leader's; a cluster at rest none at all.
-func TestC13_HandOverAndOneChangeCounted(t *testing.T) {
+func TestHandOverAndOneChangeCounted(t *testing.T) {
 	c := newControl(t, 10)
 	c.machineUp("m1")
 	c.machineUp("m2")

@@ -115,9 +115,9 @@ func (c *cluster) submit(u unit.Name, target registry.Target, takes time.Duratio
 	c.put(registry.UnitKey(u), registry.Encode(&registry.Unit{File: string(c.file), Target: target, Generation: 1}))
 }
 
-// TestD12_JobsSucceedOnce has jobs run while machines are drained, rebooted and cut off
+// TestJobsSucceedOnce has jobs run while machines are drained, rebooted and cut off
 // from power, clusterds restarted and leaders changed.
-func TestD12_JobsSucceedOnce(t *testing.T) {
+func TestJobsSucceedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rand.New(rand.NewPCG(12, 5))
 		c := newCluster(t)

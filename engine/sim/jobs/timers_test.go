@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var timerSeeds = flag.Uint64("seeds", 1, "how many clusters TestD13_EachDueRunHappensOnce simulates")
+var timerSeeds = flag.Uint64("seeds", 1, "how many clusters TestEachDueRunHappensOnce simulates")
 
 const (
 	// periods is for how many of a timer's periods machines are disturbed.
@@ -89,9 +89,9 @@ func apart(moment func(success) time.Time) rule {
 	}
 }
 
-// TestD13_EachDueRunHappensOnce has timers of all kinds elapse while machines are drained, shut
+// TestEachDueRunHappensOnce has timers of all kinds elapse while machines are drained, shut
 // down and cut off from power, clusterds restarted and leaders changed.
-func TestD13_EachDueRunHappensOnce(t *testing.T) {
+func TestEachDueRunHappensOnce(t *testing.T) {
 	for seed := range *timerSeeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { simulateTimers(t, rand.New(rand.NewPCG(13, seed))) })
