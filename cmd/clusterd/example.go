@@ -5,6 +5,8 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterd/node"
 )
 
 // exampleCommand writes the configuration file that packages bring: all settings with
@@ -13,7 +15,7 @@ func exampleCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
 		Use: "example", Short: "print a configuration file with all settings", Hidden: true, Args: usage(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
-			base := defaults()
+			base := node.Defaults()
 			_, err := io.WriteString(stdout, "# Settings of clusterd, each with its default. To change one, remove its # and run:\n"+
 				"# clusterd --check-config && systemctl restart clusterd. This stops no unit.\n\n[Clusterd]\n")
 			for _, s := range settings() {

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 
 	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterd/node"
 )
 
 func findCommand(o *options, stdout io.Writer) *cobra.Command {
@@ -37,19 +39,19 @@ No unit stops by it.`,
 }
 
 // find makes this machine first gossip with the machines at some addresses.
-func find(c Config, addresses []string) error {
+func find(c node.Config, addresses []string) error {
 	var peers []string
 	for _, a := range addresses {
 		ip, err := netip.ParseAddr(a)
 		if err != nil {
 			return usageError{fmt.Errorf("%q is not an IP address; clusterctl list-machines on a control machine shows those in use", a)}
 		}
-		peers = append(peers, hostPort(ip.String(), c.GossipPort))
+		peers = append(peers, node.HostPort(ip.String(), c.GossipPort))
 	}
-	id, err := stopped(c)
+	id, err := node.Stopped(c)
 	if err != nil {
 		return err
 	}
 	id.Gossip = append(peers, id.Gossip...)
-	return writeIdentity(c.DataDir, id)
+	return node.WriteIdentity(c.DataDir, id)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/clusterd/clusterd/cmd/clusterd/node"
 	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/registry/api"
@@ -22,9 +23,6 @@ import (
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
-
-// errNotRoot is refused before anything is touched.
-var errNotRoot = errors.New("only root may do this; try again with sudo")
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
@@ -52,7 +50,7 @@ func exitCode(err error) int {
 	switch {
 	case errors.As(err, &usage):
 		return api.ExitUsage
-	case errors.Is(err, errNotRoot):
+	case errors.Is(err, node.ErrNotRoot):
 		return api.ExitRefused
 	}
 	return api.ExitCode(err)
@@ -126,7 +124,7 @@ clusterd example prints one with all settings.`,
 }
 
 func printConfig(c *sourced, stdout, stderr io.Writer) error {
-	if id, err := readIdentity(c.DataDir); err == nil { // otherwise there is none, or only root may read it
+	if id, err := node.ReadIdentity(c.DataDir); err == nil { // otherwise there is none, or only root may read it
 		if ignored := c.settlePrefix(id); ignored != nil {
 			fmt.Fprintf(stderr, "clusterd: %v\n", ignored)
 		}
@@ -175,7 +173,7 @@ type options struct {
 
 func (o *options) register(flags *pflag.FlagSet) {
 	flags.StringVar(&o.config, "config", defaultConfigPath, "configuration file")
-	base := defaults()
+	base := node.Defaults()
 	for _, s := range settings() {
 		flags.String(s.flag(), s.get(&base), s.help)
 	}
@@ -200,5 +198,5 @@ func (o *options) load(flags *pflag.FlagSet) (*sourced, error) {
 			return nil, err
 		}
 	}
-	return c, c.check()
+	return c, c.Check()
 }

@@ -17,15 +17,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/names"
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/cmd/clusterd/node"
 	"github.com/clusterd/clusterd/registry/api"
-)
-
-// namesSocket is where clusterd answers where names lead, in RunDir; namesFile is there for
-// containers, and namesKept in the directory of the server.
-const (
-	namesSocket = "names.sock"
-	namesFile   = "resolv.conf"
-	namesKept   = "names.json"
 )
 
 // namesCommand serves names. What needs root is done before, for the socket.
@@ -44,7 +37,7 @@ container, at %s.`, names.Near, names.Far),
 		Args:    usage(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := o.load(cmd.Flags())
-			file := filepath.Join(defaults().RunDir, namesFile)
+			file := filepath.Join(node.Defaults().RunDir, node.NamesFile)
 			switch {
 			case withdraw:
 				return names.Withdraw(file)
@@ -70,7 +63,7 @@ func serveNames(ctx context.Context, file string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	client, err := api.Dial("unix://"+filepath.Join(filepath.Dir(file), namesSocket), nil)
+	client, err := api.Dial("unix://"+filepath.Join(filepath.Dir(file), node.NamesSocket), nil)
 	if err != nil {
 		return err
 	}
@@ -85,7 +78,7 @@ func serveNames(ctx context.Context, file string, log *slog.Logger) error {
 	defer running.Wait()
 	defer stop()
 	if dir := os.Getenv("RUNTIME_DIRECTORY"); dir != "" {
-		kept := filepath.Join(dir, namesKept)
+		kept := filepath.Join(dir, node.NamesKept)
 		if err := book.Open(kept); err != nil {
 			log.Warn("names are looked for again", "error", err)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterd/node"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -52,14 +53,14 @@ A unit may run any program as any user. So an operator is as good as root on the
 		if err := want.check(); err != nil {
 			return usageError{fmt.Errorf("operator: %w", err)}
 		}
-		id, err := readIdentity(c.DataDir)
+		id, err := node.ReadIdentity(c.DataDir)
 		if err != nil {
 			return fmt.Errorf("operator: %w", err)
 		}
 		want.cluster = id.Cluster
-		list := &operatorList{socket: (&daemon{Config: c.Config}).socket()}
+		list := &operatorList{socket: c.Socket()}
 		now := list.notBefore(cmd.Context(), want.name, time.Now())
-		cert, err := writeOperator(pkiDir(c.DataDir), pki.Dir{Path: "."}, want, now)
+		cert, err := writeOperator(node.PkiDir(c.DataDir), pki.Dir{Path: "."}, want, now)
 		if err != nil {
 			return fmt.Errorf("operator: %w", err)
 		}
@@ -72,7 +73,7 @@ A unit may run any program as any user. So an operator is as good as root on the
 		}
 		apis := id.APIs
 		if len(apis) == 0 { // before clusterd has run here
-			apis = []string{hostPort(id.Address, c.APIPort)}
+			apis = []string{node.HostPort(id.Address, c.APIPort)}
 		}
 		_, err = fmt.Fprintf(stdout, `%[1]s.crt, %[1]s.key and %[1]s-ca.crt written. Keep the key secret. Where they are used, in ~/.config/clusterctl/config:
   [Cluster]

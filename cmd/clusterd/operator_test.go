@@ -5,16 +5,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterd/node"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
 func TestOperatorsCertificate(t *testing.T) {
-	cluster, home := pkiDir(t.TempDir()), pki.Dir{Path: t.TempDir()}
+	cluster, home := node.PkiDir(t.TempDir()), pki.Dir{Path: t.TempDir()}
 	ada := newOperator{cluster: "test", name: "ada", role: pki.Operator, life: 7 * 24 * time.Hour}
 	if _, err := writeOperator(cluster, home, ada, time.Now()); err == nil || !strings.Contains(err.Error(), "not a control machine") {
 		t.Errorf("without the authority: %v", err)
 	}
-	must(t, writeAuthorities(cluster, &identity{Cluster: "test", Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}, time.Now()))
+	must(t, node.WriteAuthorities(cluster, &node.Identity{Cluster: "test", Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}, time.Now()))
 	_, err := writeOperator(cluster, home, ada, time.Now())
 	must(t, err)
 	credentials, err := pki.ReadCredentials(home.File("ada-ca.crt"), home.File("ada.crt"), home.File("ada.key"))
@@ -40,9 +41,9 @@ func TestOperatorsCertificate(t *testing.T) {
 }
 
 func TestOperatorSaysThatAdminIsTheDefault(t *testing.T) {
-	data, id := t.TempDir(), &identity{Cluster: "test", Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}
-	must(t, writeAuthorities(pkiDir(data), id, time.Now()))
-	must(t, writeIdentity(data, id))
+	data, id := t.TempDir(), &node.Identity{Cluster: "test", Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}
+	must(t, node.WriteAuthorities(node.PkiDir(data), id, time.Now()))
+	must(t, node.WriteIdentity(data, id))
 	t.Chdir(t.TempDir())
 	for args, noted := range map[string]bool{"ada": true, "bob --role admin": false} {
 		var stdout, stderr strings.Builder

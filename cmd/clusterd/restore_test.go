@@ -20,6 +20,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clusterd/clusterd/cmd/clusterd/node"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/etcd"
@@ -49,13 +50,13 @@ func backupOf(t *testing.T, sizes ...int) backup.Cluster {
 // then finds in that data directory.
 func restored(t *testing.T, saved backup.Cluster) map[string][]byte {
 	t.Helper()
-	c := defaults()
+	c := node.Defaults()
 	c.DataDir, c.PeerPort, c.EtcdQuotaMiB = t.TempDir(), storetest.FreePort(), 16
-	id := &identity{Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}
-	must(t, restore(t.Context(), c.DataDir, c.memberConfig(id, "", nil), id, saved, time.Now()))
+	id := &node.Identity{Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}
+	must(t, node.Restore(t.Context(), c.DataDir, c.MemberConfig(id, "", nil), id, saved, time.Now()))
 	records := map[string][]byte{}
-	c.EtcdQuotaMiB += roomMiB(saved)
-	must(t, withMember(t.Context(), c.memberConfig(id, "", nil), id.KeyPrefix, func(store *etcd.Store) error {
+	c.EtcdQuotaMiB += node.RoomMiB(saved)
+	must(t, node.WithMember(t.Context(), c.MemberConfig(id, "", nil), id.KeyPrefix, func(store *etcd.Store) error {
 		found, err := store.Range(t.Context(), registry.Everything())
 		for _, rec := range found.Records {
 			records[rec.Key] = rec.Value
@@ -74,7 +75,7 @@ func TestRestoreRecordsOfAnySize(t *testing.T) {
 		}
 	}
 	var said strings.Builder
-	if noteQuota(&said, Config{EtcdQuotaMiB: 16}, saved); !strings.Contains(said.String(), "EtcdQuotaMiB=16 is too little") {
+	if node.NoteQuota(&said, node.Config{EtcdQuotaMiB: 16}, saved); !strings.Contains(said.String(), "EtcdQuotaMiB=16 is too little") {
 		t.Errorf("of the quota it says %q", &said)
 	}
 }
@@ -131,13 +132,13 @@ func TestCheckRestoresIntoAScratchDirectory(t *testing.T) {
 	}
 
 	// This one decrypts and parses; only a real restore finds out that etcd refuses it.
-	if err := checkRestore(t.Context(), backupOf(t, 2<<20), io.Discard, io.Discard); !errors.Is(err, registry.ErrInvalid) {
+	if err := node.CheckRestore(t.Context(), backupOf(t, 2<<20), io.Discard, io.Discard); !errors.Is(err, registry.ErrInvalid) {
 		t.Errorf("a record that no etcd takes: %v", err)
 	}
 	nothingIn(t, scratch, "a failure")
 	interrupted, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := checkRestore(interrupted, backupOf(t), io.Discard, io.Discard); !errors.Is(err, context.Canceled) {
+	if err := node.CheckRestore(interrupted, backupOf(t), io.Discard, io.Discard); !errors.Is(err, context.Canceled) {
 		t.Errorf("interrupted: %v", err)
 	}
 	nothingIn(t, scratch, "an interrupt")
