@@ -2,7 +2,7 @@ package agent
 
 import (
 	"encoding/json"
-	"fmt"
+	"errors"
 	"os"
 
 	"github.com/clusterd/clusterd/registry"
@@ -33,24 +33,15 @@ func openClusterCheck(path, id string) clusterCheck {
 }
 
 func (c *clusterCheck) take(e registry.Event) {
-	if e.Deleted {
-		c.frozen, c.foreign = "the registry has no cluster record; restore it from a backup", false
-		if c.epoch == 0 {
-			c.frozen = "the cluster is being made"
-		}
-		return
-	}
-	r, err := registry.Decode[registry.Cluster](e.Record)
+	now, err := registry.Identity{ID: c.id, Epoch: c.epoch}.Check(e)
+	c.frozen, c.foreign = "", errors.Is(err, registry.ErrOtherCluster)
 	switch {
-	case err != nil:
-		c.frozen, c.foreign = err.Error(), false
-	case c.id != "" && r.Id != c.id:
-		c.frozen, c.foreign = fmt.Sprintf("the registry is cluster %s's, this machine belongs to %s; point it at its own registry, or join it again", r.Id, c.id), true
-	case r.Epoch < c.epoch:
-		c.frozen, c.foreign = fmt.Sprintf("the registry is at epoch %d, this machine has seen %d; raise the epoch after restoring a backup", r.Epoch, c.epoch), false
+	case err == nil:
+		c.remember(now.ID, now.Epoch)
+	case errors.Is(err, registry.ErrNoCluster) && c.epoch == 0:
+		c.frozen = "the cluster is being made"
 	default:
-		c.frozen, c.foreign = "", false
-		c.remember(r.Id, r.Epoch)
+		c.frozen = err.Error()
 	}
 }
 

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"log/slog"
 	"strings"
 	"time"
@@ -82,8 +81,7 @@ type index struct {
 
 // identity is the cluster the registry belongs to.
 type identity struct {
-	id    string
-	epoch uint64
+	registry.Identity
 	// restored is when a backup's records had been written, or the registry was recovered;
 	// 0: it never was. Older records may not know what was done since.
 	restored registry.Revision
@@ -91,11 +89,9 @@ type identity struct {
 	frozen string
 }
 
-const noCluster = "the registry has no cluster record; restore it from a backup"
-
 func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 	return &index{
-		log: log, timing: timing, gossip: gossip, identity: identity{frozen: noCluster},
+		log: log, timing: timing, gossip: gossip, identity: identity{frozen: registry.ErrNoCluster.Error()},
 		cluster:  placement.New(),
 		recalled: map[unit.Name]*unitEntry{},
 		machines: map[registry.MachineID]*machineEntry{},
@@ -193,26 +189,17 @@ func modified(e registry.Event) registry.Revision {
 }
 
 func (x *index) applyCluster(e registry.Event) {
-	now := &x.identity
-	rec, err := registry.Decode[registry.Cluster](e.Record)
-	before := now.frozen
-	switch {
-	case e.Deleted:
-		now.frozen = noCluster
-	case err != nil: // garbage, or a newer clusterd's
-		now.frozen = err.Error()
-	case now.id != "" && rec.Id != now.id:
-		now.frozen = fmt.Sprintf("the registry is cluster %s's, not %s's", rec.Id, now.id)
-	case rec.Epoch < now.epoch:
-		now.frozen = fmt.Sprintf("the registry is at epoch %d, after %d; raise the epoch after restoring a backup", rec.Epoch, now.epoch)
-	default:
-		restored := now.restored
-		if rec.Epoch > 1 && rec.Epoch != now.epoch {
-			restored = e.Modified
+	is := &x.identity
+	now, err := is.Check(e)
+	if err != nil {
+		if err.Error() != is.frozen {
+			x.log.Warn("engine decides nothing", "reason", err.Error())
 		}
-		*now = identity{id: rec.Id, epoch: rec.Epoch, restored: restored}
+		is.frozen = err.Error()
+		return
 	}
-	if now.frozen != before && now.frozen != "" {
-		x.log.Warn("engine decides nothing", "reason", now.frozen)
+	if now.Epoch > 1 && now.Epoch != is.Epoch {
+		is.restored = e.Modified
 	}
+	is.Identity, is.frozen = now, ""
 }
