@@ -2,5 +2,5 @@
 // package sim find out: a checker that never failed proves nothing.
 //
 // The list names what is broken, and the seed that catches it. `make mutants` builds and
-// runs each of them.
+// runs each of them; every ordinary run checks that they still match the source.
 package mutants

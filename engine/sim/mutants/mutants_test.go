@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"go/parser"
+	"go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,8 +38,14 @@ var (
 	updates = tale{"^TestUpdatesKeepInstances$", "-updates"}
 )
 
-// TestMutantsAreCaught does nothing unless it is asked to: the author of a change to a line that is
-// mutated here need not know about this list.
+// TestMutantsApply checks that the list matches the source. It builds nothing.
+func TestMutantsApply(t *testing.T) {
+	for _, m := range mutants {
+		t.Run(m.what, func(t *testing.T) { m.apply(t) })
+	}
+}
+
+// TestMutantsAreCaught builds and runs each mutant, which takes long: see make mutants.
 func TestMutantsAreCaught(t *testing.T) {
 	if !*run {
 		return
@@ -62,9 +70,8 @@ func TestMutantsAreCaught(t *testing.T) {
 	}
 }
 
-// overlay writes the broken file, and the overlay that makes go use it in place of
-// the right one.
-func (m mutant) overlay(t *testing.T) string {
+// apply returns the path of the mutant's file, and the file's broken text.
+func (m mutant) apply(t *testing.T) (path string, broken []byte) {
 	path, err := filepath.Abs(filepath.Join("../../..", m.file))
 	if err != nil {
 		t.Fatal(err)
@@ -76,8 +83,19 @@ func (m mutant) overlay(t *testing.T) string {
 	if n := bytes.Count(source, []byte(m.old)); n != 1 {
 		t.Fatalf("%s has this %d times, not once; bring the mutant up to date:\n%s", m.file, n, m.old)
 	}
+	broken = bytes.Replace(source, []byte(m.old), []byte(m.new), 1)
+	if _, err := parser.ParseFile(token.NewFileSet(), m.file, broken, parser.SkipObjectResolution); err != nil {
+		t.Fatalf("the mutant is not Go: %v", err)
+	}
+	return path, broken
+}
+
+// overlay writes the broken file, and the overlay that makes go use it in place of
+// the right one.
+func (m mutant) overlay(t *testing.T) string {
+	path, source := m.apply(t)
 	broken := filepath.Join(t.TempDir(), filepath.Base(m.file))
-	if err := os.WriteFile(broken, bytes.Replace(source, []byte(m.old), []byte(m.new), 1), 0o644); err != nil {
+	if err := os.WriteFile(broken, source, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	text, err := json.Marshal(map[string]any{"Replace": map[string]string{path: broken}})
