@@ -42,9 +42,9 @@ func bans() []ban {
 		{of: "agent/...", except: []string{"agent/systemd/..."}, banned: dbus, direct: true, reason: "D-Bus stays in agent/systemd"},
 		{of: "agent/...", banned: []string{"cmd/...", "functional/..."}, reason: "imports run one way"},
 		{of: "cmd/nsrun", banned: slices.Concat(etcd, dbus, []string{"google.golang.org/grpc/...", "net/http/..."}), reason: "nsrun must start in about a millisecond"},
-		{of: "cmd/clusterctl", banned: slices.Concat(etcd, []string{"google.golang.org/grpc/..."}), reason: "clusterctl sees the cluster through the API"},
-		{of: "cmd/clusterctl", banned: []string{"engine", "engine/placement/...", "engine/sim/..."}, direct: true, reason: "clusterctl sees the cluster through the API; of a saved one engine/advice answers"},
-		{of: "cmd/clusterctl", banned: []string{"registry/server/..."}, reason: "what a list says comes from registry/status, also of a saved cluster"},
+		{of: "cmd/clusterctl/...", banned: slices.Concat(etcd, []string{"google.golang.org/grpc/..."}), reason: "clusterctl sees the cluster through the API"},
+		{of: "cmd/clusterctl/...", banned: []string{"engine", "engine/placement/...", "engine/sim/..."}, direct: true, reason: "clusterctl sees the cluster through the API; of a saved one engine/advice answers"},
+		{of: "cmd/clusterctl/...", banned: []string{"registry/server/..."}, reason: "what a list says comes from registry/status, also of a saved cluster"},
 		{of: "functional/...", banned: []string{"engine/...", "registry/..."}, reason: "functional tests see only the binaries"},
 		{of: "functional/...", except: []string{"functional/lab/..."}, banned: []string{"agent/runtime/..."}, direct: true, reason: "functional tests see only the binaries"},
 	}

@@ -28,7 +28,7 @@ func BenchmarkApplyDryRun(b *testing.B) {
 					b.Fatal(err)
 				}
 				var said strings.Builder
-				if exit := run(append([]string{"apply", "--endpoint", "unix://" + c.socket, dir}, flags...), io.Discard, &said); exit != wantExit {
+				if exit := Run(append([]string{"apply", "--endpoint", "unix://" + c.socket, dir}, flags...), io.Discard, &said); exit != wantExit {
 					b.Fatalf("exit code %d: %s", exit, &said)
 				}
 			}

@@ -9,7 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 )
 
 // completeMax is the longest that a shell waits for names. If the cluster takes
@@ -21,10 +24,10 @@ const completeMax = time.Second
 type finder func(ctx context.Context, client *api.Client, args []string, begun string) ([]string, error)
 
 // completeNames makes shells complete the names that commands take, based on their Use.
-func (p *program) completeNames(cmd *cobra.Command) {
+func completeNames(p *cli.Program, cmd *cobra.Command) {
 	for _, inner := range cmd.Commands() {
 		if inner.Name() != "lab" { // its machines belong to no cluster yet
-			p.completeNames(inner)
+			completeNames(p, inner)
 		}
 	}
 	if find := findersOf(cmd); len(find) > 0 && cmd.ValidArgsFunction == nil {
@@ -34,12 +37,12 @@ func (p *program) completeNames(cmd *cobra.Command) {
 			if strings.Contains(cmd.Use, "FILE") || strings.Contains(cmd.Use, "FROM") {
 				files = cobra.ShellCompDirectiveDefault
 			}
-			return p.found(find[at], args, begun), files
+			return found(p, find[at], args, begun), files
 		}
 	}
 	if cmd.Flags().Lookup("machine") != nil {
 		_ = cmd.RegisterFlagCompletionFunc("machine", func(_ *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-			return p.found(findMachines, args, begun), cobra.ShellCompDirectiveNoFileComp
+			return found(p, findMachines, args, begun), cobra.ShellCompDirectiveNoFileComp
 		}) // fails for a flag that isn't there
 	}
 }
@@ -66,8 +69,8 @@ func findersOf(cmd *cobra.Command) (find []finder) {
 	return find
 }
 
-func (p *program) found(find finder, args []string, begun string) []string {
-	client, err := p.client()
+func found(p *cli.Program, find finder, args []string, begun string) []string {
+	client, err := p.Client()
 	if err != nil {
 		return nil
 	}
@@ -85,7 +88,7 @@ func (p *program) found(find finder, args []string, begun string) []string {
 }
 
 func findUnits(ctx context.Context, client *api.Client, _ []string, begun string) (all []string, err error) {
-	if isGlob(begun) {
+	if cli.IsGlob(begun) {
 		return nil, nil
 	}
 	list, err := client.Units(ctx, strings.ReplaceAll(begun, `\`, `\\`)+"*")
@@ -93,12 +96,12 @@ func findUnits(ctx context.Context, client *api.Client, _ []string, begun string
 		name := strings.TrimSuffix(string(u.Name), ".service") // as people write it
 		var on []string
 		for _, s := range u.States {
-			on = append(on, calledOn(&s))
+			on = append(on, output.CalledOn(&s))
 		}
 		if len(on) == 0 || len(on) > 3 {
-			all = append(all, name+"\t"+activeState(u))
+			all = append(all, name+"\t"+deploy.ActiveState(u))
 		} else {
-			all = append(all, name+"\t"+activeState(u)+" on "+strings.Join(on, ", "))
+			all = append(all, name+"\t"+deploy.ActiveState(u)+" on "+strings.Join(on, ", "))
 		}
 	}
 	return all, err
@@ -107,7 +110,7 @@ func findUnits(ctx context.Context, client *api.Client, _ []string, begun string
 func findMachines(ctx context.Context, client *api.Client, _ []string, _ string) (all []string, err error) {
 	list, err := client.MachinesUncounted(ctx)
 	for _, m := range list.Machines {
-		all = append(all, called(m)+"\t"+m.State)
+		all = append(all, output.Called(m)+"\t"+m.State)
 	}
 	return all, err
 }
@@ -130,13 +133,13 @@ func findVolumes(ctx context.Context, client *api.Client, _ []string, _ string) 
 
 // findVersions finds the versions of the first unit among the arguments, the newest first.
 func findVersions(ctx context.Context, client *api.Client, args []string, _ string) (all []string, err error) {
-	name, err := parseName(args[0])
+	name, err := cli.ParseName(args[0])
 	if err != nil {
 		return nil, err
 	}
 	history, err := client.History(ctx, name)
 	for _, v := range history.Versions {
-		all = append(all, strconv.FormatUint(v.Number, 10)+"\t"+strings.Map(printable, v.Why))
+		all = append(all, strconv.FormatUint(v.Number, 10)+"\t"+strings.Map(output.Printable, v.Why))
 	}
 	return all, err
 }

@@ -6,6 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
 	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -14,18 +17,18 @@ var (
 	// relaying are the commands that connect the user with another program, also on a terminal.
 	relaying = []string{"exec", "shell", "lab"}
 	// printingData are the commands whose output is data, unless it goes to a terminal.
-	printingData = []string{"cat", "cp", "journal", "convert", "run", "snapshot", "backup", "import", api.StdioCommand, dialPort}
+	printingData = []string{"cat", "cp", "journal", "convert", "run", "snapshot", "backup", "import", api.StdioCommand, remote.DialPort}
 )
 
 // bypassEscapers takes the escapers away where a command's output has to arrive byte for byte.
-func (p *program) bypassEscapers(cmd *cobra.Command) {
+func bypassEscapers(p *cli.Program, cmd *cobra.Command) {
 	format := cmd.Flags().Lookup("output")
 	forPrograms := format != nil && format.Changed && !slices.Contains([]string{"table", "wide", "text"}, format.Value.String())
 	switch {
 	case isOneOf(cmd, relaying):
-		p.stdout, p.stderr = escape.Bypass(p.stdout), escape.Bypass(p.stderr)
-	case !isTerminal(p.stdout) && (forPrograms || isOneOf(cmd, printingData)):
-		p.stdout = escape.Bypass(p.stdout)
+		p.Stdout, p.Stderr = escape.Bypass(p.Stdout), escape.Bypass(p.Stderr)
+	case !output.IsTerminal(p.Stdout) && (forPrograms || isOneOf(cmd, printingData)):
+		p.Stdout = escape.Bypass(p.Stdout)
 	}
 }
 

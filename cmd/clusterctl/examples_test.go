@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 )
 
 // TestEveryHelpHasAnExample: at least one that runs this program, with flags that the command
 // has.
 func TestEveryHelpHasAnExample(t *testing.T) {
-	root := newRoot(&program{stdout: io.Discard, stderr: io.Discard, getenv: func(string) string { return "" }})
+	root := newRoot(&cli.Program{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }})
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	var look func(cmd *cobra.Command)

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 )
 
 // TestOtherProgramsVerbs types what people know from other programs.
@@ -33,7 +35,7 @@ func TestOtherProgramsVerbs(t *testing.T) {
 	} {
 		t.Run(row.typed, func(t *testing.T) {
 			var out, said bytes.Buffer
-			if exit := run(strings.Fields(row.typed), &out, &said); exit != 2 || !strings.Contains(said.String(), row.want) {
+			if exit := Run(strings.Fields(row.typed), &out, &said); exit != 2 || !strings.Contains(said.String(), row.want) {
 				t.Errorf("exit %d, %s\nwant exit 2 and %q", exit, &said, row.want)
 			}
 		})
@@ -43,17 +45,17 @@ func TestOtherProgramsVerbs(t *testing.T) {
 // TestNobodyIsTalkedIntoEndingUnits: a typo in a read-only command never leads to a
 // command that stops something.
 func TestNobodyIsTalkedIntoEndingUnits(t *testing.T) {
-	root := newRoot(&program{})
+	root := newRoot(&cli.Program{})
 	for _, looks := range []string{"top", "show", "status", "list-units", "journal", "reload", "explain", "cat", "plan", "diff", "history", "wait", "names"} {
 		for i := range looks {
 			for _, typed := range []string{looks[:i] + looks[i+1:], looks[:i] + "x" + looks[i+1:], looks[:i] + "e" + looks[i:]} {
 				if typed == "" || slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == typed }) {
 					continue
 				}
-				said := unknownCommand(root, []string{typed}).Error()
+				said := cli.UnknownCommand(root, []string{typed}).Error()
 				_, meant, _ := strings.Cut(said, "did you mean ")
 				for word := range strings.FieldsSeq(strings.TrimSuffix(meant, "?")) {
-					if slices.Contains(ends, word) {
+					if slices.Contains(cli.Ends, word) {
 						t.Errorf("%s: %s", typed, said)
 					}
 				}

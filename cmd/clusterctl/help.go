@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/manual"
 )
 
@@ -34,7 +35,7 @@ func showHelp(help *cobra.Command, args []string) error {
 		return fmt.Errorf("%w\nfor the topics of the manual see clusterctl help help", unknownTopic(help.Root(), word, args))
 	}
 	if len(rest) > 0 && cmd.HasSubCommands() {
-		return unknownCommand(cmd, rest)
+		return cli.UnknownCommand(cmd, rest)
 	}
 	cmd.InitDefaultHelpFlag()
 	cmd.InitDefaultVersionFlag()
@@ -47,12 +48,12 @@ func showHelp(help *cobra.Command, args []string) error {
 
 // unknownTopic says which topic or command was probably meant by args, which spell word.
 func unknownTopic(root *cobra.Command, word string, args []string) error {
-	meant := slices.DeleteFunc(manual.Names(), func(name string) bool { return word == "" || !mistyped(word, name) })
+	meant := slices.DeleteFunc(manual.Names(), func(name string) bool { return word == "" || !cli.Mistyped(word, name) })
 	if len(meant) == 0 {
-		return unknownCommand(root, args)
+		return cli.UnknownCommand(root, args)
 	}
-	meant = append(meant, similarCommands(root, word)...)
-	return usageError("no command or topic %q; did you mean %s?", strings.Join(args, " "), strings.Join(meant, " or "))
+	meant = append(meant, cli.SimilarCommands(root, word)...)
+	return cli.UsageError("no command or topic %q; did you mean %s?", strings.Join(args, " "), strings.Join(meant, " or "))
 }
 
 // completeHelp offers the commands below those that were typed and, as first word, the topics.

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 )
 
 var (
@@ -50,7 +52,7 @@ func TestManualsCommands(t *testing.T) {
 
 // understood makes clusterctl parse a command line, and do nothing.
 func understood(args []string) error {
-	root := newRoot(&program{stdout: io.Discard, stderr: io.Discard, getenv: func(string) string { return "" }})
+	root := newRoot(&cli.Program{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }})
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	cmd, rest, err := root.Find(args)
@@ -58,7 +60,7 @@ func understood(args []string) error {
 		return err
 	}
 	if cmd == root && len(rest) > 0 && !strings.HasPrefix(rest[0], "-") {
-		return unknownCommand(cmd, rest)
+		return cli.UnknownCommand(cmd, rest)
 	}
 	if err := cmd.ParseFlags(rest); err != nil && err != pflag.ErrHelp {
 		return err

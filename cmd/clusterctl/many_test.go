@@ -7,6 +7,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
+	"github.com/clusterd/clusterd/registry/api/apitest"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -29,8 +31,10 @@ func TestSplitAtEmptyLines(t *testing.T) {
 		"A=1\n\nA=2\n": {"A=1\n", "A=2\n"},
 		"\n\nA=3\n\n":  {"", "", "A=3\n", ""}, // units that don't have the property
 	} {
-		if got := splitAtEmptyLines(text); !slices.Equal(got, want) {
+		if got := remote.SplitAtEmptyLines(text); !slices.Equal(got, want) {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
 }
+
+const m1, m2 = apitest.M1, apitest.M2

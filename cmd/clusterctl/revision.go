@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -20,7 +21,7 @@ func takeRevisions(root *cobra.Command) {
 		do := cmd.RunE
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("if-revision") && *since <= 0 {
-				return usageError("%s: --if-revision %d is not a revision; give one that list-unit-files --output=json tells", cmd.Name(), *since)
+				return cli.UsageError("%s: --if-revision %d is not a revision; give one that list-unit-files --output=json tells", cmd.Name(), *since)
 			}
 			cmd.SetContext(api.WithSince(cmd.Context(), registry.Revision(*since)))
 			return do(cmd, args)

@@ -1,13 +1,22 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/accesscmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/backupcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/inspect"
+	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/labcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
+	"github.com/clusterd/clusterd/cmd/clusterctl/secretcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/volumecmd"
 	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/cmd/release"
 )
@@ -23,7 +32,7 @@ To have a shell complete commands, and names of units and machines: source <(clu
 In bash that needs the package bash-completion.`
 
 // newRoot builds the command tree.
-func newRoot(p *program) *cobra.Command {
+func newRoot(p *cli.Program) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "clusterctl",
 		Short: "Run systemd units on a cluster of machines",
@@ -36,29 +45,29 @@ func newRoot(p *program) *cobra.Command {
 		SilenceUsage:  true,
 	}
 	root.SetVersionTemplate("clusterctl {{.Version}}\n")
-	root.SetFlagErrorFunc(p.flagError)
+	root.SetFlagErrorFunc(p.FlagError)
 	shortenUsage(root)
-	p.connection.addFlags(root.PersistentFlags())
-	root.PersistentFlags().BoolVar(&p.quiet, "quiet", false, "print results and errors only, no notes")
-	root.PersistentFlags().BoolVar(&p.debug, "debug", false, "print each request to the cluster, and how long it took")
+	p.Connection.AddFlags(root.PersistentFlags())
+	root.PersistentFlags().BoolVar(&p.Quiet, "quiet", false, "print results and errors only, no notes")
+	root.PersistentFlags().BoolVar(&p.Debug, "debug", false, "print each request to the cluster, and how long it took")
 	root.AddGroup(&cobra.Group{ID: "units", Title: "Units:"}, &cobra.Group{ID: "look", Title: "Look:"}, &cobra.Group{ID: "cluster", Title: "Cluster:"})
-	if group, often := p.frequent(); often != nil {
+	if group, often := frequent(p); often != nil {
 		addGroup(root, group, often)
 	} else {
-		p.addAll(root)
+		addAll(p, root)
 	}
 	root.SetHelpCommand(newHelp())
 	for _, c := range root.Commands() {
 		if c.GroupID == "look" {
-			asAlways(c, "no-pager", "")
-			asAlways(c, "plain", "")
+			cli.AsAlways(c, "no-pager", "")
+			cli.AsAlways(c, "plain", "")
 		}
 	}
-	asGroup(root)
-	takeReasons(root)
+	cli.AsGroup(root)
+	accesscmd.TakeReasons(root)
 	takeRevisions(root)
-	p.completeNames(root)
-	root.AddCommand(newDialStdio(p), newDialPort(p))
+	completeNames(p, root)
+	root.AddCommand(remote.NewDialStdio(p), remote.NewDialPort(p))
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {
@@ -72,31 +81,31 @@ func newRoot(p *program) *cobra.Command {
 // frequent returns the command that was typed, and its group, if it is one that people wait
 // for or scripts repeat; else nil. It is built without the hundred others, which takes a
 // tenth off the time that clusterctl needs to start.
-func (p *program) frequent() (group string, cmd *cobra.Command) {
-	if len(p.args) == 0 {
+func frequent(p *cli.Program) (group string, cmd *cobra.Command) {
+	if len(p.Args) == 0 {
 		return "", nil
 	}
-	switch p.args[0] {
+	switch p.Args[0] {
 	case "start":
-		return "units", newStart(p)
+		return "units", unitcmd.NewStart(p)
 	case "stop":
-		return "units", newStop(p)
+		return "units", unitcmd.NewStop(p)
 	case "restart":
-		return "units", newRestart(p)
+		return "units", unitcmd.NewRestart(p)
 	case "list-units":
-		return "look", newListUnits(p)
+		return "look", inspect.NewListUnits(p)
 	case "status":
-		return "look", newStatus(p)
+		return "look", inspect.NewStatus(p)
 	case "is-active":
-		return "look", newIsActive(p)
+		return "look", inspect.NewIsActive(p)
 	}
 	return "", nil
 }
 
-func (p *program) addAll(root *cobra.Command) {
-	addGroup(root, "units", newExec(p), newCp(p), newPortForward(p), newApply(p), newSubmit(p), newLoad(p), newStart(p), newRun(p), newStop(p), newRestart(p), newTryRestart(p), newReload(p), newReloadOrRestart(p), newKill(p), newFreeze(p), newThaw(p), newResetFailed(p), newUnload(p), newDestroy(p), newScale(p), newMove(p), newRebalance(p), newEdit(p), newAdopt(p), newImport(p), newRollback(p), newAutoUpdate(p))
-	addGroup(root, "look", newListUnits(p), newListUnitFiles(p), newListMachines(p), newListTimers(p), newNames(p), newCat(p), newHistory(p), newDiff(p), newStatus(p), newTop(p), newWait(p), newShow(p), newListDependencies(p), newIsActive(p), newIsFailed(p), newIsEnabled(p), newIsSystemRunning(p), newExplain(p), newSimulate(p), newPlan(p), newJournal(p), newEvents(p), newVerify(p), newConvert(p), newErrors(p))
-	addGroup(root, "cluster", newMachine(p), newShell(p), newDoctor(p), newSecret(p), newVolume(p), newSnapshot(p), newBackup(p), newToken(p), newOperator(p), newLab(p))
+func addAll(p *cli.Program, root *cobra.Command) {
+	addGroup(root, "units", remote.NewExec(p), remote.NewCp(p), remote.NewPortForward(p), unitcmd.NewApply(p), unitcmd.NewSubmit(p), unitcmd.NewLoad(p), unitcmd.NewStart(p), unitcmd.NewRun(p), unitcmd.NewStop(p), unitcmd.NewRestart(p), unitcmd.NewTryRestart(p), remote.NewReload(p), unitcmd.NewReloadOrRestart(p), remote.NewKill(p), remote.NewFreeze(p), remote.NewThaw(p), remote.NewResetFailed(p), unitcmd.NewUnload(p), unitcmd.NewDestroy(p), unitcmd.NewScale(p), unitcmd.NewMove(p), unitcmd.NewRebalance(p), unitcmd.NewEdit(p), unitcmd.NewAdopt(p), unitcmd.NewImport(p), unitcmd.NewRollback(p), unitcmd.NewAutoUpdate(p))
+	addGroup(root, "look", inspect.NewListUnits(p), inspect.NewListUnitFiles(p), machinecmd.NewListMachines(p), inspect.NewListTimers(p), inspect.NewNames(p), inspect.NewCat(p), unitcmd.NewHistory(p), unitcmd.NewDiff(p), inspect.NewStatus(p), inspect.NewTop(p), inspect.NewWait(p), remote.NewShow(p), remote.NewListDependencies(p), inspect.NewIsActive(p), inspect.NewIsFailed(p), inspect.NewIsEnabled(p), inspect.NewIsSystemRunning(p), unitcmd.NewExplain(p), unitcmd.NewSimulate(p), unitcmd.NewPlan(p), journalcmd.NewJournal(p), journalcmd.NewEvents(p), unitcmd.NewVerify(p), unitcmd.NewConvert(p), newErrors(p))
+	addGroup(root, "cluster", machinecmd.NewMachine(p), remote.NewShell(p), machinecmd.NewDoctor(p), secretcmd.NewSecret(p), volumecmd.NewVolume(p), backupcmd.NewSnapshot(p), backupcmd.NewBackup(p), accesscmd.NewToken(p), accesscmd.NewOperator(p), labcmd.NewLab(p))
 	root.AddCommand(newVersion(p), manual.Command())
 }
 
@@ -130,94 +139,14 @@ func addGroup(root *cobra.Command, id string, commands ...*cobra.Command) {
 	}
 }
 
-// asAlways accepts a systemctl flag that asks for what clusterctl always does anyway.
-func asAlways(cmd *cobra.Command, name, short string) {
-	if cmd.Flags().Lookup(name) == nil {
-		cmd.Flags().BoolP(name, short, false, "as it always is")
-		cmd.Flags().Lookup(name).Hidden = true
-	}
-}
-
-// asGroup makes a command that only holds others print its help, or say that
-// it has no such command.
-func asGroup(cmd *cobra.Command) *cobra.Command {
-	cmd.SuggestionsMinimumDistance = 2
-	cmd.Args = cobra.ArbitraryArgs
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return cmd.Help()
-		}
-		return unknownCommand(cmd, args)
-	}
-	return cmd
-}
-
-// flagError gives errors of flags their exit code and names a similar flag.
-func (p *program) flagError(cmd *cobra.Command, err error) error {
-	if words := wordsBehind(cmd, p.args); cmd.HasSubCommands() && len(words) > 0 {
-		if known, _, _ := cmd.Find(words[:1]); known == cmd {
-			return unknownCommand(cmd, words) // the flag may belong to that command
-		}
-	}
-	var unknown *pflag.NotExistError
-	var invalid *pflag.InvalidValueError
-	fix := "see " + cmd.CommandPath() + " --help"
-	switch {
-	case errors.As(err, &invalid):
-		err = fmt.Errorf("--%s %s: not a value for it", invalid.GetFlag().Name, invalid.GetValue())
-		switch invalid.GetFlag().Value.Type() {
-		case "int":
-			fix = "give a number"
-		case "duration":
-			fix = "give a time with its unit, such as 30s or 5m"
-		case "string": // refused by a flag of our own, which says what to write
-			fix = errors.Unwrap(invalid).Error()
-		}
-	case errors.As(err, &unknown) && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789") == "" && unknown.GetSpecifiedShortnames() != "":
-		err = fmt.Errorf("-%s is negative", unknown.GetSpecifiedShortnames())
-		fix = "give a number from 0 on"
-		if cmd.Flags().Lookup("signal") != nil {
-			err, fix = fmt.Errorf("-%s is not a flag", unknown.GetSpecifiedShortnames()), "write a signal as --signal "+unknown.GetSpecifiedShortnames()
-		}
-	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "":
-		if similar := similarFlags(cmd, unknown.GetSpecifiedName()); len(similar) > 0 {
-			fix = "did you mean --" + strings.Join(similar, " or --") + "?"
-		}
-	}
-	return usageError("%s%v; %s", within(cmd), err, fix)
-}
-
-// within puts a command's name before its error; every error already starts
-// with the program's own name.
-func within(cmd *cobra.Command) string {
-	_, path, _ := strings.Cut(cmd.CommandPath(), " ")
-	if path == "" {
-		return ""
-	}
-	return path + ": "
-}
-
-// similarFlags compares names of flags as cobra compares those of commands.
-func similarFlags(cmd *cobra.Command, name string) []string {
-	names := &cobra.Command{SuggestionsMinimumDistance: 2}
-	add := func(f *pflag.Flag) {
-		if !f.Hidden {
-			names.AddCommand(&cobra.Command{Use: f.Name, Run: func(*cobra.Command, []string) {}})
-		}
-	}
-	cmd.LocalFlags().VisitAll(add)
-	cmd.InheritedFlags().VisitAll(add)
-	return names.SuggestionsFor(name)
-}
-
-func newVersion(p *program) *cobra.Command {
+func newVersion(p *cli.Program) *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
 		Short:   "Print the name and version of this program",
 		Example: "  clusterctl version",
-		Args:    withArgs(cobra.NoArgs),
+		Args:    cli.WithArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintf(p.stdout, "clusterctl %s\n", release.Version())
+			_, err := fmt.Fprintf(p.Stdout, "clusterctl %s\n", release.Version())
 			return err
 		},
 	}

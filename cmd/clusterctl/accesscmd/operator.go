@@ -1,0 +1,163 @@
+package accesscmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+const operatorLong = `
+
+A viewer reads everything but secrets, and changes nothing. An operator also changes units,
+their secrets and volumes, and cordons and drains machines. An admin also decides which machines
+and people belong to the cluster, and takes backups.
+
+A unit may run any program as any user. So an operator is as good as root on the machines.
+
+Make certificates on a control machine: clusterd operator NAME --role viewer.`
+
+func NewOperator(p *cli.Program) *cobra.Command {
+	cmd := cli.AsGroup(&cobra.Command{
+		Use:     "operator",
+		Aliases: []string{"operators"},
+		Short:   "List the people who may use the cluster, and end their rights",
+		Long:    "List the people who may use the cluster remotely, and end their rights." + operatorLong,
+		Example: "  clusterctl operator revoke ada -m \"laptop lost\"",
+	})
+	cmd.AddCommand(newOperatorList(p), newOperatorRevoke(p))
+	return cmd
+}
+
+func operatorColumns(full bool) []output.Column[api.Operator] {
+	day := func(t time.Time) string {
+		switch {
+		case t.IsZero():
+			return "-"
+		case full:
+			return t.Local().Format(time.DateTime)
+		}
+		return t.Local().Format(time.DateOnly)
+	}
+	return []output.Column[api.Operator]{
+		{Name: "name", Cell: func(o api.Operator) string { return o.Name }},
+		{Name: "role", Cell: func(o api.Operator) string { return o.Role }},
+		{Name: "state", Cell: func(o api.Operator) string { return o.State }},
+		{Name: "issued", Cell: func(o api.Operator) string { return day(o.Issued) }},
+		{Name: "expires", Cell: func(o api.Operator) string { return day(o.Expires) }},
+		{Name: "made-by", Cell: func(o api.Operator) string { return o.MadeBy }},
+		{Name: "why", Cell: func(o api.Operator) string {
+			if o.State != api.OperatorRevoked {
+				return ""
+			}
+			text := "revoked " + day(o.Revoked)
+			if o.RevokedBy != "" {
+				text += " by " + o.RevokedBy
+			}
+			if o.RevokedWhy != "" {
+				text += ": " + o.RevokedWhy
+			}
+			return text
+		}},
+		{Name: "serial", Cell: func(o api.Operator) string { return o.Serial }},
+	}
+}
+
+func newOperatorList(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List the certificates of people, with their roles",
+		Long: `List the certificates of people, with their roles, also those that have ended. One made by an older
+clusterd, without roles, is listed once it is used.`,
+		Example: "  clusterctl operator list",
+		Args:    cli.WithArgs(cobra.NoArgs),
+	}
+	flags := output.AddTableFlags(cmd, operatorColumns, "name", "role", "state", "issued", "expires", "made-by", "why")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		list, err := client.Operators(cmd.Context())
+		if err != nil {
+			return fmt.Errorf("operator list: %w", err)
+		}
+		if err := output.PrintList(p.Stdout, flags, operatorColumns, list.Operators, list.Operators); err != nil {
+			return err
+		}
+		return p.Age(list.Stale)
+	}
+	return cmd
+}
+
+func newOperatorRevoke(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "revoke NAME...",
+		Aliases: []string{"rm", "remove"},
+		Short:   "End all rights of people, at once",
+		Long: `End all rights of people at once, on connections that are open, too: every certificate made for these
+names until now is refused by all machines. A new one may be made for the same name later.
+Join tokens that these people made are void, too. An admin who has taken a backup has the cluster's keys.`,
+		Example: `  clusterctl operator revoke ada -m "laptop lost"`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return cli.UsageError("%snobody named; use it as: %s", cli.Within(cmd), cmd.UseLine())
+			}
+			return nil
+		},
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		for _, name := range args {
+			done, err := client.RevokeOperator(cmd.Context(), name)
+			if err != nil {
+				return fmt.Errorf("operator revoke %s: %w", name, err)
+			}
+			fmt.Fprintf(p.Stdout, "Operator %s revoked\n", name)
+			if done.Ended == 0 {
+				p.Note("clusterctl: note: no valid certificate of %s is known; if there is one, it is refused from now on; see clusterctl operator list", name)
+			}
+		}
+		return nil
+	}
+	return cmd
+}
+
+// reasoned are the commands that take a reason for the journal. Those that keep one with a
+// unit have a flag of their own.
+func reasoned() []string {
+	return []string{
+		"move", "token create", "operator revoke", "secret rm", "volume rm", "volume move",
+		"machine cordon", "machine uncordon", "machine drain", "machine restore", "machine reboot", "machine remove", "machine confirm-dead",
+		"machine set", "machine unset", "machine reset", "machine promote", "machine demote",
+	}
+}
+
+// TakeReasons adds -m to the commands that change something and have no other place for a
+// reason.
+func TakeReasons(cmd *cobra.Command) {
+	for _, c := range cmd.Commands() {
+		TakeReasons(c)
+	}
+	if _, path, _ := strings.Cut(cmd.CommandPath(), " "); !slices.Contains(reasoned(), path) {
+		return
+	}
+	why := cmd.Flags().StringP("message", "m", "", "why, for the journal")
+	do := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		cmd.SetContext(api.WithReason(cmd.Context(), *why))
+		return do(cmd, args)
+	}
+}

@@ -1,0 +1,42 @@
+package accesscmd
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+func NewToken(p *cli.Program) *cobra.Command {
+	cmd := cli.AsGroup(&cobra.Command{
+		Use:     "token",
+		Short:   "Make tokens that let machines join",
+		Example: "  clusterctl token create",
+	})
+	create := &cobra.Command{
+		Use:     "create",
+		Short:   "Print a token that lets one machine join, or renew its expired certificate",
+		Example: "  clusterctl token create",
+		Args:    cli.WithArgs(cobra.NoArgs),
+	}
+	ttl := create.Flags().Duration("ttl", time.Hour, "how long the token can be used")
+	create.RunE = func(cmd *cobra.Command, _ []string) error {
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		reply, err := client.CreateToken(cmd.Context(), api.TokenRequest{TTL: *ttl})
+		if err != nil {
+			return fmt.Errorf("token create: %w", err)
+		}
+		fmt.Fprintln(p.Stdout, reply.Token)
+		p.Note("good for one machine until %s; on it: clusterd join TOKEN", reply.Expires.Local().Format(time.DateTime))
+		return nil
+	}
+	cmd.AddCommand(create)
+	return cmd
+}

@@ -1,0 +1,385 @@
+package await
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// WaitFlags are those of every verb that waits.
+type WaitFlags struct {
+	NoBlock bool
+	Timeout time.Duration
+}
+
+func AddWaitFlags(cmd *cobra.Command) *WaitFlags {
+	w := &WaitFlags{}
+	cmd.Flags().BoolVar(&w.NoBlock, "no-block", false, "don't wait for the result")
+	cmd.Flags().DurationVar(&w.Timeout, "timeout", 0, "how long to wait for the result, such as 30s; 0: no limit")
+	return w
+}
+
+func (w *WaitFlags) Check(verb string) error {
+	if w != nil && w.Timeout < 0 {
+		return cli.UsageError("%s: --timeout %v is negative; give a time such as 30s, or 0 for no limit", verb, w.Timeout)
+	}
+	return nil
+}
+
+const (
+	NoticeAfter  = time.Second            // silence before the user is told what is waited for
+	believeAfter = 3 * time.Second        // how long an answer to an older change is doubted
+	diesAtOnce   = 150 * time.Millisecond // how long a program has to run; systemd calls it running before it has even begun
+	journalsMax  = 3                      // failed units whose journal is shown
+	journalLines = 8
+	journalRead  = 50  // lines read to find those
+	journalOfRun = 200 // lines read to find one run among later ones
+	journalWait  = 3 * time.Second
+)
+
+// waiter follows units until all goals are done.
+type waiter struct {
+	p       *cli.Program
+	verb    string // the command's
+	goals   []deploy.Goal
+	open    map[unit.Name]int // goals not yet done, by unit: index in goals
+	last    map[unit.Name]deploy.Outcome
+	errs    []error                 // by goal
+	noticed string                  // the last notice
+	since   map[unit.Name]time.Time // of unsure outcomes
+	runs    map[unit.Name]time.Time // since when a started unit has been seen running
+	refused map[unit.Name][]string  // machines that refused a unit, with the reasons
+	live    *output.Live
+	stood   map[unit.Name]time.Time // since when a unit has been waiting for the same thing
+	tried   map[unit.Name][]attempt // of a new version that has not settled yet
+	backs   map[string]*takenBack   // by the reason
+}
+
+// Update is what the watch saw: a unit, or the watch's end.
+type Update struct {
+	Unit api.Unit
+	Err  error
+}
+
+func newWaiter(p *cli.Program, verb string, goals []deploy.Goal) *waiter {
+	w := &waiter{p: p, verb: verb, goals: goals, open: map[unit.Name]int{}, last: map[unit.Name]deploy.Outcome{},
+		errs: make([]error, len(goals)), since: map[unit.Name]time.Time{}, refused: map[unit.Name][]string{}, runs: map[unit.Name]time.Time{},
+		live: p.Live(), stood: map[unit.Name]time.Time{}, tried: map[unit.Name][]attempt{}, backs: map[string]*takenBack{}}
+	for i, g := range goals {
+		w.open[g.Name] = i
+	}
+	return w
+}
+
+// Wait returns once all goals are done, or the time is over, or ctx ends.
+func Wait(ctx context.Context, p *cli.Program, client *api.Client, verb string, goals []deploy.Goal, timeout time.Duration) error {
+	w := newWaiter(p, verb, goals)
+	names := make([]unit.Name, len(goals))
+	for i, g := range goals {
+		names[i] = g.Name
+	}
+	watching, stop := context.WithCancel(ctx)
+	updates := make(chan Update)
+	go func() {
+		defer close(updates)
+		Follow(watching, client, names, updates)
+	}()
+	err := w.loop(ctx, updates, timeout)
+	w.live.Clear()
+	stop()
+	for range updates { // until the goroutine is gone
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalWait)
+	defer cancel()
+	w.showJournals(ctx, client)
+	return errors.Join(append(w.sayTakenBack(ctx, client), w.errs...)...)
+}
+
+// showJournals adds to the first units that failed on a machine what they
+// printed last: most often that names the cause.
+func (w *waiter) showJournals(ctx context.Context, client *api.Client) {
+	shown := 0
+	for i, g := range w.goals {
+		machine := w.last[g.Name].Machine
+		if w.errs[i] == nil || machine == "" || shown == journalsMax {
+			continue
+		}
+		shown++
+		var text strings.Builder
+		if at := w.last[g.Name].At; !at.IsZero() {
+			if lines := journalOf(ctx, client, g.Name, machine, at); len(lines) > 0 {
+				w.errs[i] = fmt.Errorf("%w\n  | %s", w.errs[i], strings.Join(lines, "\n  | "))
+				continue
+			}
+		}
+		if client.Journal(ctx, g.Name, machine, api.JournalOptions{Lines: journalRead, Output: "cat"}, &text) != nil {
+			continue // the error names the command that shows it
+		}
+		if lines := lastWords(text.String()); len(lines) > 0 {
+			w.errs[i] = fmt.Errorf("%w\n  | %s", w.errs[i], strings.Join(lines, "\n  | "))
+		}
+	}
+}
+
+// lastWords returns the last lines of a journal, without the systemd lines that would
+// crowd out the program's own. Those are: the whole command, quoted for its escape
+// sequences each time systemd reads the file; each process killed after the main one has
+// ended; and the notes that systemd restarts the unit or gives up.
+func lastWords(journal string) []string {
+	lines := strings.Split(strings.TrimSpace(journal), "\n")
+	gaveUp := false // the lines that follow repeat those of the last try
+	lines = slices.DeleteFunc(lines, func(line string) bool {
+		if gaveUp && (strings.Contains(line, ": Failed with result '") || strings.HasPrefix(line, "Failed to start ")) {
+			return true
+		}
+		gaveUp = strings.HasSuffix(line, ": Start request repeated too quickly.")
+		return gaveUp || line == "" || strings.Contains(line, ": Ignoring unknown escape sequences: ") ||
+			strings.Contains(line, ": Scheduled restart job, restart counter is at ") ||
+			strings.Contains(line, ": Killing process ") && strings.HasSuffix(line, " with signal SIGKILL.")
+	})
+	return lines[max(0, len(lines)-journalLines):]
+}
+
+// Follow sends what a watch yields, and begins it again when the connection
+// is lost, for a while.
+func Follow(ctx context.Context, client *api.Client, names []unit.Name, updates chan<- Update) {
+	err := cli.Reconnecting(ctx, func() (heard bool, err error) {
+		for u, err := range client.Watch(ctx, names...) {
+			if err != nil {
+				return heard, err
+			}
+			heard = true
+			select {
+			case updates <- Update{Unit: u}:
+			case <-ctx.Done():
+				return heard, ctx.Err()
+			}
+		}
+		return heard, nil // a watch never ends without an error
+	})
+	select {
+	case updates <- Update{Err: err}:
+	case <-ctx.Done():
+	}
+}
+
+func (w *waiter) loop(ctx context.Context, updates <-chan Update, timeout time.Duration) error {
+	var over <-chan time.Time
+	if timeout > 0 {
+		timer := time.NewTimer(timeout)
+		defer timer.Stop()
+		over = timer.C
+	}
+	tick := time.NewTicker(NoticeAfter)
+	defer tick.Stop()
+	for len(w.open) > 0 {
+		var settled <-chan time.Time
+		if len(w.runs) > 0 {
+			settled = time.After(diesAtOnce / 3)
+		}
+		select {
+		case now := <-settled:
+			w.trust(now)
+		case u, ok := <-updates:
+			switch {
+			case ctx.Err() != nil:
+				return w.interrupted()
+			case !ok:
+				return cli.Failure(api.ExitNoAnswer, "%s: the connection broke; the cluster continues; try again", w.verb)
+			case u.Err != nil:
+				return fmt.Errorf("%s: wait for the result: %w", w.verb, u.Err)
+			}
+			w.see(u.Unit, time.Now())
+			if w.noticed != "" {
+				w.show(time.Now())
+			}
+		case now := <-tick.C:
+			w.believe(now)
+			w.notice()
+			w.show(now)
+		case <-over:
+			return w.timedOut(timeout)
+		case <-ctx.Done():
+			return w.interrupted()
+		}
+	}
+	return nil
+}
+
+// see judges a unit again.
+func (w *waiter) see(u api.Unit, now time.Time) {
+	i, open := w.open[u.Name]
+	if !open {
+		return
+	}
+	g := &w.goals[i]
+	g.Seen = g.Seen || u.Known && u.Generation >= g.Generation
+	if g.Verb == "start" || g.Verb == "load" {
+		w.seeRefused(u)
+	}
+	w.noteTried(u)
+	if r := u.Rollout; r != nil && r.Failed != "" && r.Generation >= g.Generation && g.Back == nil {
+		g.Back = r
+	}
+	o := g.Judge(u)
+	if o.Waiting != w.last[u.Name].Waiting || w.stood[u.Name].IsZero() {
+		w.stood[u.Name] = now
+	}
+	w.last[u.Name] = o
+	if o.Unsure {
+		delete(w.runs, u.Name)
+		if w.since[u.Name].IsZero() {
+			w.since[u.Name] = now
+		}
+		return
+	}
+	delete(w.since, u.Name)
+	begun, seen := w.runs[u.Name]
+	switch {
+	case o.Done && o.Err == nil && (g.Verb == "start" || g.Verb == "restart") && deploy.ActiveState(u) == "active" && (!seen || now.Sub(begun) < diesAtOnce):
+		if !seen {
+			w.runs[u.Name] = now
+		}
+		return
+	case o.Done:
+		w.finish(i, o)
+	}
+	delete(w.runs, u.Name)
+}
+
+// trust counts programs as running once they have run for a moment.
+func (w *waiter) trust(now time.Time) {
+	for _, g := range w.goals { // in their order
+		if begun, runs := w.runs[g.Name]; runs && now.Sub(begun) >= diesAtOnce {
+			delete(w.runs, g.Name)
+			w.finish(w.open[g.Name], w.last[g.Name])
+		}
+	}
+}
+
+// seeRefused notes why a unit goes to a different machine than it was first
+// placed on: once it is there, nothing shows that any more.
+func (w *waiter) seeRefused(u api.Unit) {
+	for i := range u.States {
+		s := &u.States[i]
+		text := deploy.Place(s, false) + " " + deploy.Refusal(s)
+		if deploy.Refusal(s) != "" && !slices.Contains(w.refused[u.Name], text) {
+			w.refused[u.Name] = append(w.refused[u.Name], text)
+		}
+	}
+}
+
+// believe accepts answers to older changes when no newer answer has followed.
+func (w *waiter) believe(now time.Time) {
+	for name, since := range w.since {
+		if now.Sub(since) >= believeAfter {
+			delete(w.since, name)
+			w.finish(w.open[name], w.last[name])
+		}
+	}
+}
+
+func (w *waiter) finish(i int, o deploy.Outcome) {
+	g := w.goals[i]
+	delete(w.open, g.Name)
+	w.live.Clear()
+	if o.Back {
+		b := w.backs[g.Back.Failed]
+		if b == nil {
+			b = &takenBack{}
+			w.backs[g.Back.Failed] = b
+		}
+		b.goals, b.errs = append(b.goals, g), append(b.errs, o.Err)
+		return
+	}
+	w.errs[i] = o.Err
+	if refused := w.refused[g.Name]; o.Err == nil && len(refused) > 0 {
+		w.p.Note("clusterctl: note: %s is not where it was placed first: %s", g.Name, strings.Join(refused[:min(len(refused), output.NoticesMax)], ", "))
+	}
+	if o.Err == nil && o.Line != "" {
+		fmt.Fprintln(w.p.Stdout, o.Line)
+	}
+}
+
+// waiting says what the first open goals wait for.
+func (w *waiter) waiting() string {
+	text, named := "", 0
+	for _, g := range w.goals {
+		if _, open := w.open[g.Name]; !open {
+			continue
+		}
+		if named == output.NoticesMax {
+			return text + fmt.Sprintf(", and %d more", len(w.open)-named)
+		}
+		if named > 0 {
+			text += ", "
+		}
+		what := w.last[g.Name].Waiting
+		if what == "" {
+			what = "no answer yet"
+		}
+		text += fmt.Sprintf("%s (%s)", g.Name, what)
+		named++
+	}
+	return text
+}
+
+// notice tells the user what is waited for, whenever that changes.
+func (w *waiter) notice() {
+	if len(w.open) == 0 {
+		return
+	}
+	if text := w.waiting(); text != w.noticed {
+		if w.noticed = text; !w.live.Terminal() {
+			w.p.Note("waiting for %s", text)
+		}
+	}
+}
+
+// show prints a line on the terminal for each unit that isn't done. Units that wait for
+// others come last.
+func (w *waiter) show(now time.Time) {
+	if !w.live.Terminal() {
+		return
+	}
+	var lines, queued []string
+	for _, g := range w.goals {
+		if _, open := w.open[g.Name]; !open {
+			continue
+		}
+		o := w.last[g.Name]
+		line := fmt.Sprintf("%s: %s", g.Name, cmp.Or(o.Waiting, "no answer yet"))
+		if since := w.stood[g.Name]; !since.IsZero() {
+			line = fmt.Sprintf("%s (%ds)", line, int(now.Sub(since).Seconds()))
+		}
+		if o.Queued {
+			queued = append(queued, line)
+		} else {
+			lines = append(lines, line)
+		}
+	}
+	w.live.Show(append(lines, queued...)...)
+}
+
+func (w *waiter) timedOut(timeout time.Duration) error {
+	return cli.Failure(api.ExitTimeout, "%s: not done after %s; last seen: %s\nthe cluster continues; see clusterctl list-units", w.verb, timeout, w.waiting())
+}
+
+func (w *waiter) interrupted() error {
+	return cli.Failure(api.ExitCanceled, "%s: interrupted; the cluster continues with %s", w.verb, w.waiting())
+}

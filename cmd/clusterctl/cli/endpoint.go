@@ -1,0 +1,221 @@
+package cli
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/smallfile"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	defaultSocket = "/run/clusterd/clusterd.sock"
+	labRun        = "/run/clusterd-lab" // one directory for each machine of the lab
+	systemConfig  = "/etc/clusterd/clusterctl.conf"
+)
+
+// connection is how to reach a cluster. Empty fields are not set.
+type connection struct {
+	Endpoint string // one or more, separated by commas
+	Cert     string // PEM file
+	Key      string // PEM file
+	CA       string // PEM file
+	Name     string // what people call the cluster
+	config   string // the configuration file, when a flag names one
+	snapshot string // a saved cluster, to be asked instead
+}
+
+func (c *connection) AddFlags(flags *pflag.FlagSet) {
+	flags.SortFlags = false
+	flags.StringVar(&c.Endpoint, "endpoint", "", "where the cluster answers: unix:///path, ssh://user@host or https://host:7421, several separated by commas (env CLUSTERCTL_ENDPOINT)")
+	flags.StringVar(&c.Cert, "cert", "", "file with the certificate to show an https endpoint (env CLUSTERCTL_CERT)")
+	flags.StringVar(&c.Key, "key", "", "file with the certificate's key (env CLUSTERCTL_KEY)")
+	flags.StringVar(&c.CA, "ca", "", "file with the cluster's CA certificate (env CLUSTERCTL_CA)")
+	flags.StringVar(&c.config, "config", "", "configuration file (env CLUSTERCTL_CONFIG; default ~/.config/clusterctl/config, then "+systemConfig+")")
+	flags.StringVar(&c.snapshot, "snapshot", "", "ask the cluster that clusterctl snapshot saved in this file")
+}
+
+// fields are the connection's settings by their name in the configuration file
+// and, in capitals, in the environment.
+func (c *connection) fields() map[string]*string {
+	return map[string]*string{"Endpoint": &c.Endpoint, "Cert": &c.Cert, "Key": &c.Key, "CA": &c.CA, "Name": &c.Name}
+}
+
+// Client returns a client for the cluster that flags, environment, file or
+// default name, in this order.
+func (p *Program) Client() (*api.Client, error) {
+	if file := p.Connection.snapshot; file != "" {
+		return p.openSaved(file)
+	}
+	c, err := p.Resolve()
+	if err != nil {
+		return nil, err
+	}
+	var config *tls.Config
+	if c.Cert != "" || c.Key != "" || c.CA != "" {
+		if c.Cert == "" || c.Key == "" || c.CA == "" {
+			return nil, UsageError("connect: certificate, key and CA go together; give all of --cert, --key and --ca")
+		}
+		credentials, err := pki.ReadCredentials(c.CA, c.Cert, c.Key)
+		if err != nil {
+			return nil, Failure(api.ExitUsage, "connect: %v", err)
+		}
+		config = credentials.ClientTLS()
+	}
+	client, err := api.Dial(c.Endpoint, config)
+	if err != nil {
+		return nil, err
+	}
+	client.StartWait = startWait
+	client.Starting = func() { p.Note("waiting for clusterd, which is starting") }
+	if p.Debug {
+		client.Asked = p.noteRequest
+	}
+	return client, nil
+}
+
+// noteRequest prints a request to the cluster, even if other notes are turned off.
+func (p *Program) noteRequest(request string, took time.Duration, err error) {
+	came := "answered"
+	if err != nil {
+		came = "failed: " + strings.ReplaceAll(err.Error(), "\n", "; ")
+	}
+	fmt.Fprintf(p.Stderr, "clusterctl: %s %s after %v\n", request, came, took.Round(time.Millisecond/10))
+}
+
+// startWait is for units that call clusterctl while their machine boots.
+const startWait = 20 * time.Second
+
+func (p *Program) Resolve() (connection, error) {
+	c := p.Connection
+	for key, field := range c.fields() {
+		if *field == "" {
+			*field = p.Getenv("CLUSTERCTL_" + strings.ToUpper(key))
+		}
+	}
+	// A lab that is named is meant, also on a computer that has a cluster of its own.
+	named := p.Getenv("CLUSTERD_LAB")
+	if c.Endpoint != "" || c.config != "" || p.Getenv("CLUSTERCTL_CONFIG") != "" || named == "" {
+		if err := p.readConfig(&c); err != nil {
+			return c, err
+		}
+	}
+	if c.Name != "" {
+		p.Note("context: %s", c.Name)
+	}
+	if c.Endpoint == "" {
+		c.Endpoint = "unix://" + defaultSocket
+		if _, err := os.Stat(defaultSocket); errors.Is(err, fs.ErrNotExist) || named != "" {
+			switch sockets := p.labSockets(); {
+			case len(sockets) > 0:
+				p.Note("context: lab")
+				c.Endpoint = "unix://" + strings.Join(sockets, ",unix://")
+			case named != "":
+				return c, Failure(api.ExitNoAnswer, "connect: no machine of lab %s is up; boot them with clusterctl lab up, or unset CLUSTERD_LAB", named)
+			}
+		}
+	}
+	return c, nil
+}
+
+// labSockets are the sockets of the machines of the lab on this host, or of the
+// one that CLUSTERD_LAB names.
+func (p *Program) labSockets() []string {
+	dir := labRun
+	if name := p.Getenv("CLUSTERD_LAB"); name != "" && name != lab.DefaultName {
+		dir += "-" + name
+	}
+	sockets, _ := filepath.Glob(filepath.Join(dir, "*", "clusterd.sock"))
+	return sockets
+}
+
+// readConfig fills the empty fields of c from the configuration file. A file
+// that is named by a flag or the environment must exist.
+func (p *Program) readConfig(c *connection) error {
+	named := c.config
+	if named == "" {
+		named = p.Getenv("CLUSTERCTL_CONFIG")
+	}
+	files := []string{named}
+	if named == "" {
+		files = []string{systemConfig}
+		if dir := p.configHome(); dir != "" {
+			files = []string{filepath.Join(dir, "clusterctl", "config"), systemConfig}
+		}
+	}
+	emptied := map[string]bool{}
+	for _, file := range files {
+		text, err := smallfile.Read(file)
+		if errors.Is(err, fs.ErrNotExist) && named == "" {
+			continue
+		}
+		if err != nil {
+			return UsageError("read configuration: %v; name another with --config", err)
+		}
+		if err := mergeConfig(c, emptied, file, text); err != nil {
+			return Failure(api.ExitUsage, "read configuration: %v", err)
+		}
+	}
+	return nil
+}
+
+func (p *Program) configHome() string {
+	if dir := p.Getenv("XDG_CONFIG_HOME"); dir != "" {
+		return dir
+	}
+	if home := p.Getenv("HOME"); home != "" {
+		return filepath.Join(home, ".config")
+	}
+	return ""
+}
+
+// mergeConfig fills the empty fields of c from a file's text, in the form of
+// systemd's own configuration: Endpoint=, Cert=, Key=, CA= and Name= in [Cluster].
+// An empty assignment takes a setting back. emptied collects these, so that the files
+// read later, which have less precedence, don't fill them.
+func mergeConfig(c *connection, emptied map[string]bool, file string, text []byte) error {
+	f, err := unit.ParseConfig(file, "Cluster", text)
+	if err != nil {
+		return err
+	}
+	fields, said := c.fields(), map[string]string{}
+	f.Each(func(section, key string, v unit.Value) {
+		if _, known := fields[key]; err == nil && (section != "Cluster" || !known) {
+			err = fmt.Errorf("%s:%d: [%s] %s= is unknown; [Cluster] takes %s", file, v.Line, section, key, settingsOf(fields))
+		}
+		said[key] = v.Text
+	})
+	if err != nil {
+		return err
+	}
+	if c.Endpoint != "" || emptied["Endpoint"] { // an endpoint other than the file's, so the file's name doesn't apply
+		delete(said, "Name")
+	}
+	for key, value := range said {
+		if *fields[key] == "" && !emptied[key] {
+			*fields[key], emptied[key] = value, value == ""
+		}
+	}
+	return nil
+}
+
+func settingsOf(fields map[string]*string) string {
+	var names []string
+	for key := range fields {
+		names = append(names, key+"=")
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,270 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// habits map commands of systemctl, kubectl, docker and nomad to what to use here. UNIT and
+// MACHINE stand for the words after the command. If a command here does exactly the same,
+// its SuggestFor has the other's name.
+var habits = map[string]string{
+	// systemctl
+	"enable":            "a unit that was started runs again after every boot: clusterctl start UNIT",
+	"reenable":          "a unit that was started runs again after every boot: clusterctl start UNIT",
+	"preset":            "a unit that was started runs again after every boot: clusterctl start UNIT",
+	"disable":           "a unit runs after a boot unless it was stopped: clusterctl unload UNIT",
+	"mask":              "a unit that was unloaded starts nowhere until somebody starts it: clusterctl unload UNIT",
+	"unmask":            "no unit is ever masked here: clusterctl start UNIT",
+	"daemon-reload":     "it is not needed: a new file counts at once: clusterctl start --replace FILE, or apply DIRECTORY",
+	"daemon-reexec":     "it is not needed: machines do that by themselves when systemd is upgraded",
+	"revert":            "the version before comes back with: clusterctl rollback UNIT",
+	"set-property":      "limits are in the unit's file: clusterctl edit UNIT",
+	"list-sockets":      "see clusterctl list-units '*.socket'",
+	"list-paths":        "see clusterctl list-units '*.path'",
+	"list-jobs":         "what is under way, or waits, has its reason in: clusterctl list-units",
+	"clean":             "data is in volumes: clusterctl volume --help",
+	"reboot":            "move its units away first: clusterctl machine drain MACHINE; then clusterctl shell MACHINE -- systemctl reboot",
+	"poweroff":          "move its units away first: clusterctl machine drain MACHINE; then clusterctl shell MACHINE -- systemctl poweroff",
+	"halt":              "move its units away first: clusterctl machine drain MACHINE; then clusterctl shell MACHINE -- systemctl halt",
+	"isolate":           "a cluster has no targets to change to: clusterctl start UNIT",
+	"get-default":       "that is each machine's own: clusterctl shell MACHINE -- systemctl get-default",
+	"set-default":       "that is each machine's own: clusterctl shell MACHINE -- systemctl set-default",
+	"set-environment":   "variables are in the unit's file, in Environment=: clusterctl edit UNIT",
+	"show-environment":  "variables are in the unit's file, in Environment=: clusterctl cat UNIT",
+	"unset-environment": "variables are in the unit's file, in Environment=: clusterctl edit UNIT",
+	// kubectl
+	"create":        "a unit is a file: clusterctl start FILE, or clusterctl run IMAGE",
+	"expose":        "ports are in the unit's file, in PublishPort=; where its name leads: clusterctl names",
+	"label":         "see clusterctl machine set --help",
+	"annotate":      "see clusterctl machine set --help",
+	"taint":         "see clusterctl machine cordon --help",
+	"undrain":       "see clusterctl machine restore --help",
+	"patch":         "see clusterctl edit --help",
+	"attach":        "what a unit prints: clusterctl journal --follow UNIT; a shell beside it: clusterctl exec -it UNIT sh",
+	"debug":         "see clusterctl exec --help",
+	"rollout":       "see clusterctl history, clusterctl rollback and clusterctl restart",
+	"autoscale":     "you set the number of instances: clusterctl scale --help",
+	"cluster-info":  "see clusterctl status",
+	"nodes":         "see clusterctl list-machines",
+	"api-resources": "there are units, machines, secrets and volumes: clusterctl --help",
+	// docker
+	"pull":        "a machine pulls an image when a unit needs it: clusterctl start UNIT",
+	"push":        "images go to a registry from where they are built, by docker push or skopeo copy",
+	"build":       "images are built elsewhere, and named in Image=: clusterctl run IMAGE",
+	"images":      "each machine has its own: clusterctl shell MACHINE -- nsrun images",
+	"rmi":         "each machine clears its own: clusterctl shell MACHINE -- nsrun rmi",
+	"port":        "see clusterctl names UNIT",
+	"rename":      "a unit is called as its file: submit it under the new name, and destroy the old one",
+	"login":       "logins are kept on the machines: nsrun login there",
+	"network":     "a network is a file beside the units: clusterctl apply --help",
+	"service":     "services are units: clusterctl --help",
+	"stack":       "a stack is a directory: clusterctl apply --help",
+	"compose":     "a project is a directory of units: clusterctl apply --help",
+	"up":          "see clusterctl apply --help",
+	"down":        "what a directory had goes with: clusterctl destroy UNIT",
+	"swarm":       "a cluster begins on a machine: clusterd init, then clusterctl token create",
+	"node":        "see clusterctl machine --help",
+	"node ls":     "see clusterctl list-machines",
+	"node drain":  "see clusterctl machine drain MACHINE",
+	"node update": "see clusterctl machine --help",
+	"info":        "see clusterctl list-machines",
+	"commit":      "a container's changes go with it; build an image elsewhere",
+	// nomad
+	"job":          "jobs are units: clusterctl --help",
+	"alloc status": "see clusterctl status UNIT",
+	"alloc logs":   "see clusterctl journal UNIT",
+	"alloc exec":   "see clusterctl exec UNIT",
+	"alloc":        "see clusterctl status UNIT, clusterctl journal UNIT and clusterctl exec UNIT",
+	"server":       "see clusterctl list-machines",
+	"agent":        "that is clusterd, on each machine: systemctl status clusterd",
+	"node status":  "see clusterctl list-machines",
+	"var":          "see clusterctl secret --help",
+	"fmt":          "see clusterctl verify --help",
+	"validate":     "see clusterctl verify --help",
+	"eval":         "see clusterctl explain UNIT",
+	"monitor":      "see clusterctl events --follow",
+	"system":       "machines clear up by themselves; see clusterctl machine --help",
+}
+
+// Ends are the commands by which something stops running.
+var Ends = []string{"stop", "kill", "unload", "destroy", "restart", "remove", "rm", "drain", "freeze"}
+
+// UnknownCommand names our equivalent if the first word is another program's command, or
+// says what was probably meant.
+func UnknownCommand(cmd *cobra.Command, words []string) error {
+	name := words[0]
+	fix := "see " + cmd.CommandPath() + " --help"
+	meant := sameElsewhere(cmd, name)
+	if advice := adviceFor(words); len(meant) == 0 && advice != "" && !cmd.HasParent() {
+		return UsageError("no command %q; %s", name, advice)
+	}
+	if len(meant) == 0 && name != "" { // an empty name is a prefix of every command
+		meant = SimilarCommands(cmd, name)
+	}
+	if len(meant) > 0 {
+		fix = "did you mean " + strings.Join(meant, " or ") + "?"
+	}
+	return UsageError("%sno command %q; %s", Within(cmd), name, fix)
+}
+
+// SimilarCommands returns the commands that the user may have meant. Among the likely ones
+// it prefers those that stop nothing.
+func SimilarCommands(cmd *cobra.Command, name string) []string {
+	all := cmd.SuggestionsFor(name)
+	likely := slices.DeleteFunc(slices.Clone(all), func(other string) bool { return !strings.HasPrefix(other, name) && !Mistyped(name, other) })
+	harmless := func(names []string) []string {
+		return slices.DeleteFunc(slices.Clone(names), func(other string) bool { return slices.Contains(Ends, other) })
+	}
+	switch {
+	case len(harmless(likely)) > 0:
+		return harmless(likely)
+	case len(likely) > 0:
+		return likely
+	}
+	return harmless(all)
+}
+
+// adviceFor is what habits have for the words, about the unit or machine among them.
+func adviceFor(words []string) string {
+	advice, behind := "", words[1:]
+	if len(words) > 1 {
+		advice, behind = habits[words[0]+" "+words[1]], words[2:]
+	}
+	if advice == "" {
+		advice, behind = habits[words[0]], words[1:]
+	}
+	behind = slices.DeleteFunc(slices.Clone(behind), func(word string) bool { return strings.Contains(word, "=") }) // settings
+	if len(behind) > 0 {
+		about := strings.Join(behind, " ")
+		advice = strings.NewReplacer("UNIT", about, "MACHINE", about).Replace(advice)
+	}
+	return advice
+}
+
+// Mistyped says whether a word is a command except for one letter that is wrong, missing
+// or too many, or two that are swapped. The first letter must match, as it is seldom
+// wrong.
+func Mistyped(word, command string) bool {
+	if word == "" || word[0] != command[0] {
+		return false
+	}
+	i := 0
+	for i < len(word) && i < len(command) && word[i] == command[i] {
+		i++
+	}
+	w, c := word[i:], command[i:]
+	switch {
+	case len(w) > 0 && w[1:] == c, len(c) > 0 && w == c[1:]:
+		return true
+	case len(w) == 0 || len(c) == 0:
+		return false
+	case w[1:] == c[1:]:
+		return true
+	}
+	return len(w) > 1 && len(c) > 1 && w[0] == c[1] && w[1] == c[0] && w[2:] == c[2:]
+}
+
+// sameElsewhere lists what another program's command is called here: docker's logs
+// are a journal, kubectl's cordon is machine cordon.
+func sameElsewhere(cmd *cobra.Command, name string) (here []string) {
+	for _, c := range cmd.Commands() {
+		if slices.Contains(c.SuggestFor, name) {
+			here = append(here, c.Name())
+		}
+		for _, inner := range c.Commands() {
+			if inner.Name() == name {
+				here = append(here, c.Name()+" "+name)
+			}
+		}
+	}
+	return here
+}
+
+// wordsBehind returns the arguments after a command that are neither flags nor their
+// values, starting at the first that is not one of its subcommands.
+func wordsBehind(cmd *cobra.Command, args []string) (words []string) {
+	path := strings.Fields(cmd.CommandPath())[1:]
+	for i := 0; i < len(args); i++ {
+		arg := args[i]
+		if name, isFlag := strings.CutPrefix(arg, "-"); isFlag {
+			f := flagNamed(cmd, name)
+			if f != nil && f.NoOptDefVal == "" && !strings.Contains(arg, "=") {
+				i++ // its value
+			}
+			continue
+		}
+		if len(path) > 0 && arg == path[0] {
+			path = path[1:]
+			continue
+		}
+		words = append(words, arg)
+	}
+	return words
+}
+
+// flagNamed is a flag of the command, named without its first dash; nil if there is no such
+// flag.
+func flagNamed(cmd *cobra.Command, name string) *pflag.Flag {
+	name, _, _ = strings.Cut(name, "=")
+	if long, ok := strings.CutPrefix(name, "-"); ok {
+		return cmd.Flag(long)
+	}
+	if len(name) != 1 {
+		return nil
+	}
+	return cmd.Flags().ShorthandLookup(name)
+}
+
+// FlagError gives errors of flags their exit code and names a similar flag.
+func (p *Program) FlagError(cmd *cobra.Command, err error) error {
+	if words := wordsBehind(cmd, p.Args); cmd.HasSubCommands() && len(words) > 0 {
+		if known, _, _ := cmd.Find(words[:1]); known == cmd {
+			return UnknownCommand(cmd, words) // the flag may belong to that command
+		}
+	}
+	var unknown *pflag.NotExistError
+	var invalid *pflag.InvalidValueError
+	fix := "see " + cmd.CommandPath() + " --help"
+	switch {
+	case errors.As(err, &invalid):
+		err = fmt.Errorf("--%s %s: not a value for it", invalid.GetFlag().Name, invalid.GetValue())
+		switch invalid.GetFlag().Value.Type() {
+		case "int":
+			fix = "give a number"
+		case "duration":
+			fix = "give a time with its unit, such as 30s or 5m"
+		case "string": // refused by a flag of our own, which says what to write
+			fix = errors.Unwrap(invalid).Error()
+		}
+	case errors.As(err, &unknown) && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789") == "" && unknown.GetSpecifiedShortnames() != "":
+		err = fmt.Errorf("-%s is negative", unknown.GetSpecifiedShortnames())
+		fix = "give a number from 0 on"
+		if cmd.Flags().Lookup("signal") != nil {
+			err, fix = fmt.Errorf("-%s is not a flag", unknown.GetSpecifiedShortnames()), "write a signal as --signal "+unknown.GetSpecifiedShortnames()
+		}
+	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "":
+		if similar := similarFlags(cmd, unknown.GetSpecifiedName()); len(similar) > 0 {
+			fix = "did you mean --" + strings.Join(similar, " or --") + "?"
+		}
+	}
+	return UsageError("%s%v; %s", Within(cmd), err, fix)
+}
+
+// similarFlags compares names of flags as cobra compares those of commands.
+func similarFlags(cmd *cobra.Command, name string) []string {
+	names := &cobra.Command{SuggestionsMinimumDistance: 2}
+	add := func(f *pflag.Flag) {
+		if !f.Hidden {
+			names.AddCommand(&cobra.Command{Use: f.Name, Run: func(*cobra.Command, []string) {}})
+		}
+	}
+	cmd.LocalFlags().VisitAll(add)
+	cmd.InheritedFlags().VisitAll(add)
+	return names.SuggestionsFor(name)
+}

@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const MachineLong = `
+
+MACHINE is a machine's host name, its address or the beginning of its id. A requirement such as
+rack=7 or 'disk in ssd,nvme' means all machines that meet it.`
+
+// FindMachine returns the machine that text means: its id, an unambiguous
+// prefix of it, its host name or its address.
+func FindMachine(ctx context.Context, client *api.Client, verb, text string) (api.Machine, error) {
+	list, err := client.MachinesUncounted(ctx)
+	if err != nil {
+		return api.Machine{}, fmt.Errorf("%s: %w", verb, err)
+	}
+	return chooseMachine(list.Machines, verb, text)
+}
+
+// IsCalled says whether a machine has the host name or the address.
+func IsCalled(m api.Machine, text string) bool {
+	return text != "" && (strings.EqualFold(m.Hostname, text) || m.Address == text)
+}
+
+func chooseMachine(machines []api.Machine, verb, text string) (api.Machine, error) {
+	wanted := strings.TrimSuffix(strings.ToLower(text), "...") // as list-machines prints it
+	var found []api.Machine
+	for _, m := range machines {
+		if string(m.ID) == wanted {
+			return m, nil
+		}
+		if IsCalled(m, text) || wanted != "" && strings.HasPrefix(string(m.ID), wanted) {
+			found = append(found, m)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return api.Machine{}, api.NoSuchMachine.Errorf("%s: no machine %s; see clusterctl list-machines --full", verb, text)
+	case 1:
+		return found[0], nil
+	}
+	var ids []string
+	for _, m := range found {
+		ids = append(ids, fmt.Sprintf("%s (%s)", m.ID, m.Hostname))
+	}
+	return api.Machine{}, UsageError("%s: %s means %d machines: %s; give more of the id", verb, text, len(found), strings.Join(ids, ", "))
+}
+
+// ChooseMachines returns the machines that arguments mean, each once, in the
+// arguments' order. One that means none is an error.
+func ChooseMachines(machines []api.Machine, verb string, args []string) ([]api.Machine, error) {
+	var chosen []api.Machine
+	seen := map[string]bool{}
+	add := func(m api.Machine) {
+		if !seen[string(m.ID)] {
+			seen[string(m.ID)] = true
+			chosen = append(chosen, m)
+		}
+	}
+	for _, arg := range args {
+		if !isRequirement(arg) {
+			m, err := chooseMachine(machines, verb, arg)
+			if err != nil {
+				return nil, err
+			}
+			add(m)
+			continue
+		}
+		needs, err := unit.ParseRequirements(arg)
+		if err != nil || len(needs) == 0 {
+			return nil, UsageError("%s: %q means no machines; write a requirement as rack=7, rack!=7, 'disk in ssd,nvme' or 'gpu exists'", verb, arg)
+		}
+		found := false
+		for _, m := range machines {
+			if meets(m, needs) {
+				add(m)
+				found = true
+			}
+		}
+		if !found {
+			return nil, Failure(api.ExitUnknown, "%s: no machine meets %s; see clusterctl list-machines", verb, arg)
+		}
+	}
+	return chosen, nil
+}
+
+func meets(m api.Machine, needs []unit.Requirement) bool {
+	has := registry.Selectable(&registry.Machine{Hostname: m.Hostname, Metadata: m.Metadata, Facts: m.Facts}, nil)
+	return !slices.ContainsFunc(needs, func(r unit.Requirement) bool { return !r.Matches(has) })
+}
+
+// MachineFlag resolves --machine; empty stays empty.
+func MachineFlag(cmd *cobra.Command, client *api.Client, machine string) (registry.MachineID, error) {
+	if machine == "" {
+		return "", nil
+	}
+	m, err := FindMachine(cmd.Context(), client, cmd.Name(), machine)
+	return m.ID, err
+}

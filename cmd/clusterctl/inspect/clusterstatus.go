@@ -1,0 +1,180 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/attention"
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// troublesShown is how many fit on one screen with the rest.
+const troublesShown = 5
+
+// clusterStatus shows the whole cluster on one screen.
+func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) error {
+	list, err := client.Machines(ctx)
+	if err != nil {
+		return fmt.Errorf("status: %w", err)
+	}
+	units, err := client.Units(ctx)
+	if err != nil {
+		return fmt.Errorf("status: %w", err)
+	}
+	p.Heed(cmp.Or(list.Notice, units.Notice))
+	all := attention.Troubles(list.Machines, units.Units, time.Now())
+	for _, t := range new(attention.DataProblems).Troubles(ctx, client, "") {
+		if t.Bad { // lost data comes first
+			all = slices.Insert(all, 0, t)
+		} else {
+			all = append(all, t)
+		}
+	}
+	if list.Stale > 0 {
+		all = slices.Insert(all, 0, attention.Trouble{About: "the registry", What: "it doesn't answer, so all here is of the past", Bad: true,
+			Next: "clusterctl doctor says what is wrong with the control machines; if most are lost for good: clusterd recover --help"})
+	}
+	colour := p.Colours()
+	dot, word := output.Green, "all is well"
+	if len(all) > 0 {
+		dot, word = all[0].Colour(), output.Counted(len(all), "thing needs", "things need")+" somebody"
+	}
+	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), word)
+	fmt.Fprintf(p.Stdout, "   Machines: %s\n", machineCounts(list.Machines))
+	fmt.Fprintf(p.Stdout, "    Control: %s\n", controlText(list.Machines))
+	fmt.Fprintf(p.Stdout, "      Units: %s\n", unitCounts(units.Units))
+	for _, t := range all[:min(len(all), troublesShown)] {
+		attention.PrintNext(p, t)
+	}
+	if more := len(all) - troublesShown; more > 0 {
+		fmt.Fprintf(p.Stdout, "\nand %d more: clusterctl list-units --state failed,pending,unhealthy,auto-restart; clusterctl list-machines; clusterctl volume problems\n", more)
+	}
+	lastEvents(ctx, p)
+	return p.Age(max(list.Stale, units.Stale))
+}
+
+// tally counts words and lists them, the most frequent first.
+func tally(words []string) string {
+	counts := map[string]int{}
+	for _, w := range words {
+		counts[w]++
+	}
+	if len(counts) == 0 {
+		return "none"
+	}
+	sorted := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(counts[b]-counts[a], strings.Compare(a, b))
+	})
+	for i, w := range sorted {
+		sorted[i] = fmt.Sprintf("%d %s", counts[w], w)
+	}
+	return strings.Join(sorted, ", ")
+}
+
+func machineCounts(machines []api.Machine) string {
+	var words []string
+	for _, m := range machines {
+		words = append(words, m.State)
+	}
+	text := tally(words)
+	for _, is := range []struct {
+		word string
+		ok   func(api.Machine) bool
+	}{{"cordoned", func(m api.Machine) bool { return m.Cordon && !m.Drain }}, {"drained", func(m api.Machine) bool { return m.Drain }}} {
+		if names := machinecmd.MachineNames(machines, is.ok); names != "" {
+			text += "; " + is.word + ": " + names
+		}
+	}
+	return text
+}
+
+// controlText says which machines control the cluster, and whether enough of them are there.
+func controlText(machines []api.Machine) string {
+	members, living := 0, 0
+	for _, m := range machines {
+		if m.Member {
+			members++
+		}
+		if m.Member && m.MemberFault == "" && (m.State == api.StateAlive || m.State == api.StateSuspect) {
+			living++
+		}
+	}
+	leader := cmp.Or(machinecmd.MachineNames(machines, func(m api.Machine) bool { return m.Leader }), "nobody")
+	if members == 0 {
+		return leader + " leads; etcd is outside"
+	}
+	text := fmt.Sprintf("%d of %d alive (%s); %s leads", living, members, machinecmd.MachineNames(machines, machinecmd.IsControlMachine), leader)
+	if spare := living - members/2 - 1; spare <= 0 && members > 1 {
+		text += "; not one more may fail"
+	}
+	return text
+}
+
+// unitCounts counts units by their state on their machines.
+func unitCounts(units []api.Unit) string {
+	var words []string
+	for _, r := range unitRows(units, false) {
+		switch is := r.states(); {
+		case slices.Contains(is, "pending") && r.State == nil:
+			words = append(words, "pending")
+		case r.State != nil && r.State.Sub == "auto-restart":
+			words = append(words, "restarting")
+		default:
+			words = append(words, cmp.Or(r.active(), "on the way"))
+		}
+	}
+	return tally(words)
+}
+
+// showMachine shows one machine, and which of its units have problems.
+func (s *statusOf) showMachine(ctx context.Context, m api.Machine) error {
+	units, err := s.client.MachineUnits(ctx, m.ID)
+	if err != nil {
+		return fmt.Errorf("status %s: %w", output.Called(m), err)
+	}
+	for i := range units.Units { // only their state on this machine counts
+		u := &units.Units[i]
+		u.States = slices.DeleteFunc(slices.Clone(u.States), func(at api.UnitState) bool { return at.Machine != m.ID })
+	}
+	reached := m.State == api.StateAlive || m.State == api.StateSuspect
+	dot, role := output.Green, "ordinary machine"
+	if !reached {
+		dot, s.exit = output.Red, cmp.Or(s.exit, api.ExitInactive)
+	}
+	if m.Member {
+		role = "control machine"
+	}
+	if m.Choice != "" {
+		role += ", " + m.Choice
+	}
+	if m.Leader {
+		role += ", leads the cluster"
+	}
+	m.Units = len(units.Units)
+	fmt.Fprintf(s.Stdout, "%s %s - %s\n", s.Colours().In(dot, "●"), output.Called(m), machinecmd.MachineState(m))
+	fmt.Fprintf(s.Stdout, "    Machine: %s\n    Address: %s\n       Role: %s\n   Software: clusterd %s, systemd %s\n",
+		m.ID, cmp.Or(m.Address, "not known"), role, cmp.Or(m.Software, "?"), cmp.Or(m.Facts["systemd"], "?"))
+	if m.Memory > 0 {
+		fmt.Fprintf(s.Stdout, "        Has: %s, %s of memory\n", output.Counted(int(m.CPUs), "CPU", "CPUs"), output.Size(m.Memory))
+	}
+	if text := machinecmd.MetadataText(m.Metadata); text != "" {
+		fmt.Fprintf(s.Stdout, "   Metadata: %s\n", text)
+	}
+	fmt.Fprintf(s.Stdout, "      Units: %s\n", unitCounts(units.Units))
+	if t, ok := attention.MachineTrouble(m); ok {
+		attention.PrintNext(s.Program, t)
+	}
+	for _, t := range attention.Troubles(nil, units.Units, time.Now()) {
+		attention.PrintNext(s.Program, t)
+	}
+	lastEvents(ctx, s.Program, string(m.ID))
+	return nil
+}

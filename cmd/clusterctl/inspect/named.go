@@ -1,0 +1,146 @@
+package inspect
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/agent/doctor"
+	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// toldBefore is what the name server of this machine was told last; root can read it.
+const toldBefore = "/run/clusterd-names/names.json"
+
+// namedPlace is one row: a unit on a machine, under a name that it has.
+type namedPlace struct {
+	name string
+	api.Place
+}
+
+func nameColumns(full bool) []output.Column[namedPlace] {
+	return []output.Column[namedPlace]{
+		{Name: "name", Cell: func(p namedPlace) string { return p.name }},
+		{Name: "unit", Cell: func(p namedPlace) string { return string(p.Unit) }},
+		{Name: "machine", Cell: func(p namedPlace) string {
+			if p.Hostname != "" && !full {
+				return p.Hostname
+			}
+			return string(p.Machine)
+		}},
+		{Name: "address", Cell: func(p namedPlace) string { return p.Address }},
+		{Name: "ports", Cell: func(p namedPlace) string {
+			var ports []string
+			for _, port := range p.Ports {
+				ports = append(ports, fmt.Sprintf("%d/%s", port.Number, port.Protocol))
+			}
+			return strings.Join(ports, ",")
+		}},
+		{Name: "answered", Cell: func(p namedPlace) string {
+			if p.LeftOut != "" {
+				return "no: " + p.LeftOut
+			}
+			if p.Unpublished {
+				return "yes, but it publishes no port"
+			}
+			return "yes"
+		}},
+	}
+}
+
+func NewNames(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "names [NAME]...",
+		Short: "Show which addresses the names of units have",
+		Long: `Show which addresses programs get when they look up a unit by its name.
+
+api is the name of api.service and of all instances api@…; 2.api is one instance. Programs
+on every machine find it as api.cluster.internal, and containers also as api. The addresses
+are those of the machines where it runs well; ANSWERED says why one is left out.
+
+Case doesn't matter. A unit with a dot in its name, such as shop.api.service, has a name
+only if Name= in [X-Cluster] gives it one.`,
+		Example: "  clusterctl names\n  clusterctl names api",
+	}
+	flags := output.AddTableFlags(cmd, nameColumns, "name", "unit", "machine", "address", "ports", "answered")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		for i := range args {
+			args[i], _, _ = strings.Cut(strings.ToLower(args[i]), ".") // as in api.cluster.internal and api.service
+		}
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		found := []api.NamedUnits{}
+		for n, problem := range client.Names(cmd.Context(), api.NamesRequest{Names: args}) {
+			if err = problem; err == nil {
+				found = append(found, n)
+			}
+		}
+		var since time.Duration
+		var old error // says that the result is old
+		if api.ExitCode(err) == api.ExitNoAnswer {
+			if len(found) > 0 {
+				old, err = fmt.Errorf("names: %w", err), nil
+			} else if before, age, ok := lastTold(args); ok {
+				found, since, err = before, age, nil
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("names: %w", err)
+		}
+		var rows []namedPlace
+		var nobodys []error
+		for _, n := range found {
+			for _, place := range n.Places {
+				rows = append(rows, namedPlace{n.Name, place})
+			}
+			if len(n.Places) == 0 && len(args) > 0 {
+				nobodys = append(nobodys, fmt.Errorf("no unit is called %s; clusterctl names shows all names", n.Name))
+			}
+		}
+		if err := output.PrintList(p.Stdout, flags.ForTerminal(cmd, p.Stdout, "", "ports", "address", "unit"), nameColumns, rows, found); err != nil {
+			return err
+		}
+		if len(nobodys) > 0 {
+			return &api.Problem{Exit: api.ExitUnknown, Message: errors.Join(nobodys...).Error()}
+		}
+		if doctor.Unasked() {
+			p.Note("clusterctl: programs on this machine don't ask for these names; let /etc/resolv.conf begin with: nameserver %s", network.NamesNear)
+		}
+		if old != nil {
+			return old
+		}
+		return p.Age(since)
+	}
+	return cmd
+}
+
+// lastTold is what this machine's name server still answers while no control machine does.
+func lastTold(names []string) (found []api.NamedUnits, age time.Duration, ok bool) {
+	info, err := os.Stat(toldBefore)
+	if err != nil {
+		return nil, 0, false
+	}
+	data, err := os.ReadFile(toldBefore)
+	var all []api.NamedUnits
+	if err != nil || json.Unmarshal(data, &all) != nil {
+		return nil, 0, false
+	}
+	for _, n := range all {
+		if len(names) == 0 && len(n.Places) > 0 || slices.Contains(names, n.Name) {
+			found = append(found, n)
+		}
+	}
+	return found, time.Since(info.ModTime()), true
+}

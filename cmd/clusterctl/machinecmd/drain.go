@@ -1,0 +1,464 @@
+package machinecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func newMachineDrain(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "drain MACHINE...",
+		Short: "Move all units off machines, and place none there any more",
+		Long: `Move all units off machines, place none there any more, and wait until they run elsewhere.
+A unit starts on its new machine while it still stops on the old one.
+
+Instances of a template with MinAvailable= move one after the other. A unit that no other
+machine can take stays until one can; the reason is printed. Global units stay.
+
+When only such units are left, the command ends, unless it has a deadline. The drain itself
+stays in force until clusterctl machine restore.` + cli.MachineLong,
+		Example: "  clusterctl machine drain m2 --deadline 10m\n  clusterctl machine drain rack=7 --no-block",
+		Args:    cli.MachineArgs,
+	}
+	deadline := cmd.Flags().Duration("deadline", 0, "how long to wait, such as 10m, also for units that can't leave; 0: as long as it makes sense")
+	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until the units have left")
+	dry := addDryRun(cmd)
+	guard := p.AddGuard(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *deadline < 0 {
+			return cli.UsageError("machine drain: --deadline %v is negative; give a time such as 10m", *deadline)
+		}
+		if *dry {
+			return foresee(p, cmd, args, drained)
+		}
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		machines, err := machines(cmd.Context(), p, client, "machine drain", args)
+		if err != nil {
+			return err
+		}
+		if err := guard.Machines(cmd.Context(), "drain", args, machines); err != nil {
+			return err
+		}
+		noteDataLeft(cmd.Context(), p, client, drained(machines))
+		if err := beginDrain(cmd.Context(), client, machines); err != nil {
+			return err
+		}
+		if *noBlock {
+			for _, m := range machines {
+				fmt.Fprintf(p.Stdout, "Triggered machine %s drain\n", output.Called(m))
+			}
+			return nil
+		}
+		return runDrain(cmd.Context(), p, client, machines, *deadline)
+	}
+	return cmd
+}
+
+// beginDrain closes all machines before it drains the first, so that no unit goes
+// from one to the next.
+func beginDrain(ctx context.Context, client *api.Client, machines []api.Machine) error {
+	yes := true
+	changes := []api.SettingsChange{{Drain: &yes}}
+	if len(machines) > 1 {
+		changes = []api.SettingsChange{{Cordon: &yes}, {Drain: &yes}}
+	}
+	for _, change := range changes {
+		for _, m := range machines {
+			if err := client.SetMachine(ctx, m.ID, change); err != nil {
+				return fmt.Errorf("machine drain %s: %w", output.Called(m), err)
+			}
+		}
+	}
+	return nil
+}
+
+func newMachineRestore(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "restore MACHINE...", Short: "End a drain: place units on machines again",
+		Long: `End a drain, and a cordon with it: machines get units again. Those that left stay where they are.
+
+If a machine's settings can't be read any more, they are written again from what is left.` + cli.MachineLong,
+		Example: "  clusterctl machine restore m2", Args: cli.MachineArgs,
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		machines, err := machines(cmd.Context(), p, client, "machine restore", args)
+		if err != nil {
+			return err
+		}
+		if err := endDrain(cmd.Context(), client, machines); err != nil {
+			return err
+		}
+		for _, m := range machines {
+			fmt.Fprintf(p.Stdout, "Machine %s restored\n", output.Called(m))
+			if m.Damaged {
+				p.Note("clusterctl: note: the settings of %s could not be read in full, and were written again from the rest; to see its metadata: clusterctl machine show %s", output.Called(m), output.Called(m))
+			}
+		}
+		return nil
+	}
+	return cmd
+}
+
+// endDrain ends all drains before it opens the first machine, so that what could
+// not leave the others doesn't go there now.
+func endDrain(ctx context.Context, client *api.Client, machines []api.Machine) error {
+	yes, no := true, false
+	changes := []api.SettingsChange{{Cordon: &no, Drain: &no}}
+	if len(machines) > 1 {
+		changes = []api.SettingsChange{{Cordon: &yes, Drain: &no}, {Cordon: &no}}
+	}
+	for _, change := range changes {
+		for _, m := range machines {
+			if err := client.SetMachine(ctx, m.ID, change); err != nil {
+				return fmt.Errorf("machine restore %s: %w", output.Called(m), err)
+			}
+		}
+	}
+	return nil
+}
+
+// stuckAfter is how long nothing has to change before a drain gives up waiting for
+// units that no machine takes.
+const stuckAfter = 3 * time.Second
+
+// runDrain waits until the machines have no units any more.
+func runDrain(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine, deadline time.Duration) error {
+	d := &drain{p: p, from: map[registry.MachineID]api.Machine{}, live: p.Live(), moved: map[unit.Name]bool{}}
+	for _, m := range machines {
+		d.from[m.ID] = m
+		d.names = append(d.names, output.Called(m))
+		switch m.State {
+		case api.StateAway:
+			p.Note("clusterctl: note: clusterd is stopped on %s: its units start elsewhere now, and keep running there, too, until clusterd is back", output.Called(m))
+		case api.StateSilent:
+			p.Note("clusterctl: note: %s is %s, and can't stop its units: they leave once it is back; if it is really off: clusterctl machine confirm-dead %s", output.Called(m), m.State, output.Called(m))
+		}
+	}
+	limited := ctx
+	if deadline > 0 {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, deadline)
+		defer cancel()
+	}
+	for {
+		names, err := d.left(limited, client)
+		if err == nil && len(names) == 0 {
+			return d.done(machines)
+		}
+		if err == nil {
+			err = d.follow(limited, client, names, deadline > 0)
+		}
+		d.live.Clear()
+		switch {
+		case err == nil:
+		case ctx.Err() != nil:
+			return d.failure(api.ExitCanceled, "interrupted; the drain stays in force, and units keep leaving", "")
+		case limited.Err() != nil:
+			return d.failure(api.ExitTimeout, fmt.Sprintf("not done after %v", deadline), "the drain stays in force, and units keep leaving")
+		case errors.Is(err, errEnded):
+			return cli.Failure(api.ExitFailed, "%s: the drain was ended too early; %d moved, %d left", d.verb(), len(d.moved), len(d.open))
+		case errors.Is(err, errStuck):
+			return d.failure(api.ExitUnplaced, "no machine can take the units that are left", "the drain stays in force: they leave as soon as one can")
+		default:
+			return fmt.Errorf("%s: wait for the result: %w\nthe drain stays in force; to end it: %s", d.verb(), err, d.undo())
+		}
+	}
+}
+
+// drain is one drain as clusterctl sees it.
+type drain struct {
+	p     *cli.Program
+	from  map[registry.MachineID]api.Machine
+	names []string // of these machines
+	live  *output.Live
+
+	open   map[unit.Name]deploy.Leaving
+	moved  map[unit.Name]bool
+	failed []string // units that don't run on their new machine
+	stay   []string // global units, and those that aren't the cluster's
+}
+
+func (d *drain) verb() string { return "machine drain " + strings.Join(d.names, " ") }
+
+func (d *drain) undo() string { return "clusterctl machine restore " + strings.Join(d.names, " ") }
+
+// left returns the units that are still to leave.
+func (d *drain) left(ctx context.Context, client *api.Client) ([]unit.Name, error) {
+	d.open, d.stay = map[unit.Name]deploy.Leaving{}, nil
+	var names []unit.Name
+	for id := range d.from {
+		list, err := client.MachineUnits(ctx, id)
+		if api.ExitCode(err) == api.ExitUnknown {
+			d.drop(id, "removed")
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, u := range list.Units {
+			// A finished job runs nothing, and its data may keep it there.
+			if s := u.On(id); deploy.Lingers(s) || s.Follows || u.Finished && (s.Active == "inactive" || s.Active == "failed") {
+				continue
+			}
+			if !u.Known || u.Global {
+				if !slices.Contains(d.stay, string(u.Name)) {
+					d.stay = append(d.stay, string(u.Name))
+				}
+				continue
+			}
+			if _, has := d.open[u.Name]; !has {
+				d.open[u.Name] = deploy.Leaving{Waiting: "the engine to decide"}
+				names = append(names, u.Name)
+			}
+		}
+	}
+	if len(d.from) == 0 {
+		return nil, errEnded
+	}
+	slices.Sort(d.stay)
+	slices.Sort(names)
+	return names, nil
+}
+
+var (
+	errStuck = errors.New("no machine can take the units that are left")
+	errEnded = errors.New("the drain was ended")
+)
+
+// drop says that a machine's units are no longer waited for.
+func (d *drain) drop(id registry.MachineID, how string) {
+	d.live.Clear()
+	d.p.Note("clusterctl: note: somebody has %s %s meanwhile", how, output.Called(d.from[id]))
+	delete(d.from, id)
+}
+
+// restored drops the machines that are no longer drained, and says whether there were any.
+// Without a certain answer there are none.
+func (d *drain) restored(ctx context.Context, client *api.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, await.NoticeAfter)
+	defer cancel()
+	now, err := client.MachinesUncounted(ctx)
+	if err != nil || now.Stale > 0 {
+		return false
+	}
+	before := len(d.from)
+	for _, m := range now.Machines {
+		if _, ours := d.from[m.ID]; ours && !m.Drain {
+			d.drop(m.ID, "restored")
+		}
+	}
+	return len(d.from) < before
+}
+
+// follow watches units until all have left. With patient set it waits for those,
+// too, that no machine takes.
+func (d *drain) follow(ctx context.Context, client *api.Client, names []unit.Name, patient bool) error {
+	watching, stop := context.WithCancel(ctx)
+	updates := make(chan await.Update)
+	go func() {
+		defer close(updates)
+		await.Follow(watching, client, names, updates)
+	}()
+	defer func() {
+		stop()
+		for range updates { // until the goroutine is gone
+		}
+	}()
+	tick := time.NewTicker(await.NoticeAfter)
+	defer tick.Stop()
+	changed, noticed := time.Now(), ""
+	for len(d.open) > 0 {
+		select {
+		case u, ok := <-updates:
+			switch {
+			case ctx.Err() != nil:
+				return ctx.Err()
+			case !ok:
+				return cli.Failure(api.ExitNoAnswer, "the connection is gone")
+			case u.Err != nil:
+				return u.Err
+			}
+			changed = time.Now()
+			d.see(u.Unit)
+		case now := <-tick.C:
+			if now.Sub(changed) >= stuckAfter {
+				if d.restored(ctx, client) {
+					return nil // to check what is left on the other machines
+				}
+				if !patient && d.stuck() {
+					return errStuck
+				}
+			}
+			if text := d.waiting(); !d.live.Terminal() && text != noticed {
+				noticed = text
+				d.p.Note("waiting for %s", text)
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		d.live.Show(d.progress())
+	}
+	return nil
+}
+
+// see judges a unit again.
+func (d *drain) see(u api.Unit) {
+	if _, open := d.open[u.Name]; !open {
+		return
+	}
+	l := deploy.JudgeLeaving(u, func(m registry.MachineID) bool { _, from := d.from[m]; return from })
+	if !l.Left {
+		d.open[u.Name] = l
+		return
+	}
+	delete(d.open, u.Name)
+	if d.moved[u.Name] {
+		return
+	}
+	d.moved[u.Name] = true
+	text := fmt.Sprintf("Unit %s moved to %s", u.Name, l.To)
+	if l.To == "" {
+		text = fmt.Sprintf("Unit %s is on no machine any more", u.Name)
+	}
+	if l.Failed != "" {
+		d.failed = append(d.failed, l.Failed)
+	}
+	if !d.live.Terminal() || !output.IsTerminal(d.p.Stdout) {
+		fmt.Fprintln(d.p.Stdout, text)
+	}
+}
+
+func (d *drain) stuck() bool {
+	for _, l := range d.open {
+		if l.Blocked == "" || !l.Firm {
+			return false
+		}
+	}
+	return true
+}
+
+// waiting says what is waited for, the units that can move first.
+func (d *drain) waiting() string {
+	names := d.ordered()
+	var parts []string
+	for _, name := range names[:min(len(names), output.NoticesMax)] {
+		l := d.open[name]
+		if l.Blocked != "" {
+			parts = append(parts, fmt.Sprintf("%s (%s)", name, l.Blocked))
+		} else {
+			parts = append(parts, fmt.Sprintf("%s (%s)", name, l.Waiting))
+		}
+	}
+	text := strings.Join(parts, ", ")
+	if more := len(names) - len(parts); more > 0 {
+		text += fmt.Sprintf(", and %d more", more)
+	}
+	return text
+}
+
+// ordered are the open units, those that can't leave last.
+func (d *drain) ordered() []unit.Name {
+	var names []unit.Name
+	for name := range d.open {
+		names = append(names, name)
+	}
+	slices.SortFunc(names, func(a, b unit.Name) int {
+		if x, y := d.open[a].Blocked != "", d.open[b].Blocked != ""; x != y {
+			if x {
+				return 1
+			}
+			return -1
+		}
+		return strings.Compare(string(a), string(b))
+	})
+	return names
+}
+
+// progress is the line on a terminal.
+func (d *drain) progress() string {
+	blocked := 0
+	for _, l := range d.open {
+		if l.Blocked != "" {
+			blocked++
+		}
+	}
+	text := fmt.Sprintf("draining %s: %d of %s moved", strings.Join(d.names, " "), len(d.moved), output.Counted(len(d.moved)+len(d.open), "unit", "units"))
+	if blocked > 0 {
+		text += fmt.Sprintf(", %d waiting", blocked)
+	}
+	if len(d.open) > 0 {
+		text += "; " + d.waiting()
+	}
+	return text
+}
+
+func (d *drain) done(machines []api.Machine) error {
+	d.live.Clear()
+	for _, m := range machines {
+		if _, still := d.from[m.ID]; still {
+			fmt.Fprintf(d.p.Stdout, "Machine %s drained\n", output.Called(m))
+		}
+	}
+	d.p.Note("%s moved; to place units there again: %s", output.Counted(len(d.moved), "unit", "units"), d.undo())
+	d.noteStay()
+	if len(d.failed) > 0 {
+		return cli.Failure(api.ExitFailed, "%s: %s not as it should be where it came to:\n  %s",
+			d.verb(), output.Counted(len(d.failed), "unit is", "units are"), strings.Join(d.failed, "\n  "))
+	}
+	return nil
+}
+
+func (d *drain) noteStay() {
+	if len(d.stay) == 0 {
+		return
+	}
+	named := strings.Join(d.stay[:min(len(d.stay), output.NoticesMax)], ", ")
+	if more := len(d.stay) - output.NoticesMax; more > 0 {
+		named += fmt.Sprintf(" and %d more", more)
+	}
+	d.p.Note("clusterctl: note: global units, and those that are not the cluster's, stay: %s", named)
+}
+
+// failure says what is left, unit by unit, and how to end the drain.
+func (d *drain) failure(exit int, what, then string) error {
+	d.noteStay()
+	lines := []string{fmt.Sprintf("%s: %s; %d moved, %d left:", d.verb(), what, len(d.moved), len(d.open))}
+	for _, name := range d.ordered() {
+		l := d.open[name]
+		if l.Blocked != "" {
+			lines = append(lines, fmt.Sprintf("  %s can't leave: %s", name, l.Blocked))
+		} else {
+			lines = append(lines, fmt.Sprintf("  %s is on its way: %s", name, l.Waiting))
+		}
+	}
+	for _, text := range d.failed {
+		lines = append(lines, "  "+text)
+	}
+	if then != "" {
+		lines = append(lines, then)
+	}
+	return cli.Failure(exit, "%s\nto end the drain: %s", strings.Join(lines, "\n"), d.undo())
+}

@@ -1,0 +1,164 @@
+package machinecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// ListMachines asks for all machines, and how old the answer is.
+func ListMachines(ctx context.Context, p *cli.Program, verb string) (api.Machines, error) {
+	client, err := p.Client()
+	if err != nil {
+		return api.Machines{}, err
+	}
+	defer client.Close()
+	list, err := client.Machines(ctx)
+	if err != nil {
+		return list, fmt.Errorf("%s: %w", verb, err)
+	}
+	p.Heed(list.Notice)
+	return list, nil
+}
+
+func machineColumns(full bool) []output.Column[api.Machine] {
+	return []output.Column[api.Machine]{
+		{Name: "machine", Cell: func(m api.Machine) string {
+			if full {
+				return string(m.ID)
+			}
+			return m.ID.Short()
+		}},
+		{Name: "ip", Cell: func(m api.Machine) string { return m.Address }},
+		{Name: "metadata", Cell: func(m api.Machine) string { return MetadataText(m.Metadata) }},
+		{Name: "state", Cell: MachineState},
+		{Name: "hostname", Cell: func(m api.Machine) string { return m.Hostname }},
+		{Name: "units", Cell: func(m api.Machine) string { return fmt.Sprint(m.Units) }},
+		{Name: "member", Cell: func(m api.Machine) string { return fmt.Sprint(m.Member) }},
+		{Name: "leader", Cell: func(m api.Machine) string { return fmt.Sprint(m.Leader) }},
+		{Name: "software", Cell: func(m api.Machine) string { return m.Software }},
+		{Name: "role", Cell: machineRole},
+	}
+}
+
+// machineRole says what a machine does for the whole cluster.
+func machineRole(m api.Machine) string {
+	switch {
+	case m.Leader:
+		return "leader"
+	case m.Member:
+		return "control"
+	}
+	return "-"
+}
+
+// SickNote says what is wrong with a machine that runs; empty: nothing.
+func SickNote(m api.Machine) string {
+	switch {
+	case m.MemberFault != "":
+		return "etcd: " + m.MemberFault
+	case m.DiskPercent != 0:
+		return fmt.Sprintf("disk %d%% full", m.DiskPercent)
+	}
+	return ""
+}
+
+// rebootNote says what is to be known of a machine's reboot; empty: nothing.
+func rebootNote(m api.Machine) string {
+	switch {
+	case m.Reboot == nil && m.RebootNeeded != "":
+		return "needs a reboot"
+	case m.Reboot == nil:
+		return ""
+	case m.Reboot.Failed != "":
+		return "not rebooted: " + m.Reboot.Failed
+	}
+	return map[string]string{
+		api.RebootWaiting: "waits for its reboot", api.RebootLeaving: "units leave, for its reboot",
+		api.RebootDown: "reboots", api.RebootBack: "back from its reboot, its units start",
+	}[m.Reboot.Phase]
+}
+
+// MachineState is how the machine is, with what must not go unnoticed.
+func MachineState(m api.Machine) string {
+	var notes []string
+	if m.Cordon {
+		notes = append(notes, "cordoned")
+	}
+	switch {
+	case m.Drain && m.Units > 0: // turning it off now ends them
+		notes = append(notes, "drained, but for "+output.Counted(m.Units, "unit", "units"))
+	case m.Drain:
+		notes = append(notes, "drained")
+	}
+	if m.Why != "" {
+		notes = append(notes, m.Why)
+	}
+	if note := SickNote(m); note != "" {
+		notes = append(notes, note)
+	}
+	if note := rebootNote(m); note != "" {
+		notes = append(notes, note)
+	}
+	if len(notes) == 0 {
+		return m.State
+	}
+	return m.State + " (" + strings.Join(notes, "; ") + ")"
+}
+
+func MetadataText(metadata map[string]string) string {
+	var pairs []string
+	for k, v := range metadata {
+		pairs = append(pairs, k+"="+v)
+	}
+	slices.Sort(pairs)
+	return strings.Join(pairs, ",")
+}
+
+func NewListMachines(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:        "list-machines",
+		SuggestFor: []string{"machines"},
+		Short:      "List the machines of the cluster",
+		Long:       "ROLE is control for a control machine, and leader for the one whose engine decides.",
+		Example:    "  clusterctl list-machines --full --fields machine,hostname,state,leader",
+		Args:       cli.WithArgs(cobra.NoArgs),
+	}
+	flags := output.AddTableFlags(cmd, machineColumns, "machine", "ip", "metadata", "state", "role")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		list, err := ListMachines(cmd.Context(), p, "list-machines")
+		if err != nil {
+			return err
+		}
+		machines := append([]api.Machine{}, list.Machines...)
+		slices.SortFunc(machines, func(a, b api.Machine) int { return cmp.Compare(a.ID, b.ID) })
+		shown := *flags
+		if output.IsTerminal(p.Stdout) && !cmd.Flags().Changed("fields") { // scripts expect STATE, which may be long, in the fourth column
+			shown.Fields = []string{"machine", "ip", "metadata", "role", "state"}
+		}
+		if err := output.PrintList(p.Stdout, &shown, machineColumns, machines, machines); err != nil {
+			return err
+		}
+		return p.Age(list.Stale)
+	}
+	return cmd
+}
+
+func MachineNames(machines []api.Machine, ok func(api.Machine) bool) string {
+	var names []string
+	for _, m := range machines {
+		if ok(m) {
+			names = append(names, output.Called(m))
+		}
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}

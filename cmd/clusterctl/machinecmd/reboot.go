@@ -1,0 +1,338 @@
+package machinecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// which are the machines that reboot is for.
+type which struct{ all, needed, cancel bool }
+
+func newMachineReboot(p *cli.Program) *cobra.Command {
+	var w which
+	cmd := &cobra.Command{
+		Use:   "reboot MACHINE... | --all | --needed",
+		Short: "Reboot machines one after the other, without their units",
+		Long: `Reboot machines one after the other. A machine's units leave it first, as in a drain. The
+next machine follows when this one is back and its units run well.
+
+First the command shows what would happen, and asks. Units that no other machine can take,
+such as those with data, stop while their machine reboots. If a machine doesn't come back,
+the others are not rebooted.
+
+The cluster continues even if clusterctl ends; --cancel stops it.` + cli.MachineLong,
+		Example: "  clusterctl machine reboot m2 m3\n  clusterctl machine reboot --all --dry-run",
+	}
+	cmd.Flags().BoolVar(&w.all, "all", false, "reboot all machines")
+	cmd.Flags().BoolVar(&w.needed, "needed", false, "reboot machines that ask for it, for example after an update of the kernel")
+	cmd.Flags().BoolVar(&w.cancel, "cancel", false, "reboot no more machines")
+	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
+	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until they are back")
+	dry := cmd.Flags().Bool("dry-run", false, "say what would happen, and change nothing")
+	cmd.Args = func(cmd *cobra.Command, args []string) error { return w.check(cmd, args) }
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		if w.cancel && *dry {
+			return planCancel(cmd.Context(), p, client)
+		} else if w.cancel {
+			return cancelReboots(cmd.Context(), p, client)
+		}
+		machines, err := toReboot(cmd.Context(), p, client, w, args)
+		if err != nil || len(machines) == 0 {
+			return err
+		}
+		var request api.RebootRequest
+		for _, m := range machines {
+			request.Machines = append(request.Machines, m.ID)
+		}
+		if err := client.DryRunReboot(cmd.Context(), request); err != nil && api.IDOf(err) != api.OlderClusterd {
+			return fmt.Errorf("machine %w", err)
+		}
+		if err := planReboots(cmd.Context(), p, client, machines); err != nil || *dry {
+			return err
+		}
+		if !*yes {
+			if err := p.Agree(cmd.Context(), "machine reboot", "Do that?"); err != nil {
+				return err
+			}
+		}
+		if err := client.Reboot(cmd.Context(), request); err != nil {
+			return fmt.Errorf("machine %w", err)
+		}
+		if *noBlock {
+			p.Note("%s to reboot; how far they are: clusterctl list-machines", output.Counted(len(machines), "machine is", "machines are"))
+			return nil
+		}
+		return followReboots(cmd.Context(), p, client, machines)
+	}
+	return cmd
+}
+
+func (w which) check(cmd *cobra.Command, args []string) error {
+	ways := 0
+	for _, way := range []bool{w.all, w.needed, w.cancel, len(args) > 0} {
+		if way {
+			ways++
+		}
+	}
+	switch {
+	case ways == 0:
+		return cli.UsageError("%sno machine given; name some, or write --all or --needed", cli.Within(cmd))
+	case ways > 1:
+		return cli.UsageError("%sgive either machines, --all, --needed or --cancel", cli.Within(cmd))
+	}
+	return nil
+}
+
+// planCancel says which reboots --cancel would cancel.
+func planCancel(ctx context.Context, p *cli.Program, client *api.Client) error {
+	list, err := client.MachinesUncounted(ctx)
+	if err != nil {
+		return fmt.Errorf("machine reboot: %w", err)
+	}
+	for _, m := range list.Machines {
+		if r := m.Reboot; r != nil && (r.Phase == api.RebootWaiting || r.Phase == api.RebootLeaving || r.Failed != "") {
+			fmt.Fprintf(p.Stdout, "The reboot of %s would be cancelled\n", output.Called(m))
+		}
+	}
+	fmt.Fprintln(p.Stdout, "No more machines would be rebooted")
+	return nil
+}
+
+func cancelReboots(ctx context.Context, p *cli.Program, client *api.Client) error {
+	if err := client.CancelReboots(ctx); err != nil {
+		return fmt.Errorf("machine reboot: %w", err)
+	}
+	fmt.Fprintln(p.Stdout, "No more machines are rebooted")
+	return nil
+}
+
+// toReboot are the machines to reboot, in the order that moves the fewest units twice:
+// units that leave the first machines go to others that are still to be rebooted. The
+// leader comes last, so that the cluster changes its leader once.
+func toReboot(ctx context.Context, p *cli.Program, client *api.Client, w which, args []string) ([]api.Machine, error) {
+	machines, err := machines(ctx, p, client, "machine reboot", args)
+	if err != nil {
+		return nil, err
+	}
+	if len(args) == 0 {
+		list, err := client.Machines(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("machine reboot: %w", err)
+		}
+		for _, m := range list.Machines {
+			switch {
+			case w.needed && m.RebootNeeded == "":
+			case m.State != api.StateAlive:
+				p.Note("clusterctl: note: %s is %s, and is left out", output.Called(m), m.State)
+			default:
+				machines = append(machines, m)
+			}
+		}
+		if len(machines) == 0 {
+			fmt.Fprintln(p.Stdout, "No machine needs a reboot")
+		}
+	}
+	slices.SortFunc(machines, func(a, b api.Machine) int {
+		if a.Leader != b.Leader {
+			return map[bool]int{true: 1, false: -1}[a.Leader]
+		}
+		return cmp.Or(a.Units-b.Units, strings.Compare(output.Called(a), output.Called(b)))
+	})
+	return machines, nil
+}
+
+// planReboots says in which order machines would be rebooted, and what their units would do.
+func planReboots(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine) error {
+	list, err := client.MachinesUncounted(ctx)
+	if err != nil {
+		return fmt.Errorf("machine reboot: %w", err)
+	}
+	names := map[registry.MachineID]string{}
+	for _, m := range list.Machines {
+		names[m.ID] = output.Called(m)
+	}
+	drain := true
+	for i, m := range machines {
+		prospect, err := client.Simulate(ctx, withSettings([]api.Machine{m}, api.SettingsChange{Drain: &drain}))
+		if err != nil {
+			return fmt.Errorf("machine reboot: %w", err)
+		}
+		moves, stops := rebootOf(m.ID, prospect, names)
+		fmt.Fprintf(p.Stdout, "%d. %s: %s\n", i+1, output.Called(m), moves)
+		for _, line := range stops {
+			fmt.Fprintf(p.Stdout, "   %s\n", line)
+		}
+	}
+	return nil
+}
+
+// rebootOf says where units of a machine would go, and which would stop with it.
+func rebootOf(m registry.MachineID, prospect api.Prospect, names map[registry.MachineID]string) (moves string, stops []string) {
+	to := map[string]int{}
+	moved := 0
+	for _, move := range prospect.Moves {
+		if len(move.To) == 1 && slices.Contains(move.From, m) {
+			to[names[move.To[0]]]++
+			moved++
+		}
+	}
+	for _, u := range prospect.Pending {
+		if slices.Contains(u.On, m) {
+			stops = append(stops, fmt.Sprintf("%s can't leave, and stops while it reboots: %s", u.Unit, u.Text))
+		}
+	}
+	if moved == 0 {
+		return "no unit moves", stops
+	}
+	moves = output.Counted(moved, "unit moves", "units move")
+	where := sortedNames(to)
+	if len(where) == 1 {
+		return moves + " to " + where[0], stops
+	}
+	for i, name := range where {
+		where[i] = fmt.Sprintf("%d to %s", to[name], name)
+	}
+	return moves + ", " + strings.Join(where, ", "), stops
+}
+
+func sortedNames(counts map[string]int) []string {
+	var names []string
+	for name := range counts {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+const (
+	rebootLook   = 500 * time.Millisecond // how often clusterctl checks the progress of reboots
+	rebootSilent = 15 * time.Minute       // how long it waits without an answer
+)
+
+// reboots are machines being rebooted, as clusterctl sees them.
+type reboots struct {
+	p      *cli.Program
+	live   *output.Live
+	open   []api.Machine // as they were before
+	done   []string
+	left   []string // that somebody else cancelled
+	since  time.Time
+	phase  string // of the one whose turn it is
+	failed string
+	why    string
+}
+
+// followReboots reports the machines' progress until all are back, or one fails to come back.
+func followReboots(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine) error {
+	r := &reboots{p: p, live: p.Live(), open: machines, since: time.Now()}
+	defer r.live.Clear()
+	tick := time.NewTicker(rebootLook)
+	defer tick.Stop()
+	answered := time.Now()
+	for len(r.open) > 0 {
+		select {
+		case <-ctx.Done():
+			r.live.Clear()
+			return cli.Failure(api.ExitCanceled, "machine reboot: interrupted; the cluster still reboots the machines; to stop that: clusterctl machine reboot --cancel")
+		case <-tick.C:
+		}
+		asking, cancel := context.WithTimeout(ctx, 5*time.Second)
+		list, err := client.Machines(asking)
+		cancel()
+		if err == nil && list.Stale == 0 {
+			answered = time.Now()
+			r.see(list.Machines)
+		} else if time.Since(answered) > rebootSilent {
+			return cli.Failure(api.ExitNoAnswer, "machine reboot: no answer for %v: %v", rebootSilent, err)
+		}
+	}
+	r.live.Clear()
+	return r.end()
+}
+
+// see records the machines' current state.
+func (r *reboots) see(machines []api.Machine) {
+	var open []api.Machine
+	for _, was := range r.open {
+		i := slices.IndexFunc(machines, func(m api.Machine) bool { return m.ID == was.ID })
+		switch {
+		case i < 0:
+			r.left = append(r.left, output.Called(was))
+		case machines[i].Reboot != nil && machines[i].Reboot.Failed != "":
+			r.failed, r.why = output.Called(was), machines[i].Reboot.Failed
+		case machines[i].Reboot != nil:
+			open = append(open, was)
+			r.tell(machines[i])
+		case machines[i].Boot != was.Boot:
+			r.live.Clear()
+			fmt.Fprintf(r.p.Stdout, "Machine %s rebooted\n", output.Called(was))
+			r.done = append(r.done, output.Called(was))
+		default:
+			r.left = append(r.left, output.Called(was))
+		}
+	}
+	r.open = open
+}
+
+// tell reports on the machine whose turn it is.
+func (r *reboots) tell(m api.Machine) {
+	text := ""
+	switch m.Reboot.Phase {
+	case api.RebootLeaving:
+		text = fmt.Sprintf("%s: units leave it, and it has %d", output.Called(m), m.Units)
+	case api.RebootDown:
+		text = output.Called(m) + ": it reboots"
+	case api.RebootBack:
+		text = output.Called(m) + ": it is back, its units are still starting"
+	default:
+		return
+	}
+	if phase := output.Called(m) + m.Reboot.Phase; phase != r.phase {
+		r.phase, r.since = phase, time.Now()
+		if !r.live.Terminal() {
+			r.p.Note("%s", text)
+		}
+	}
+	r.live.Show(fmt.Sprintf("%s (%v); %d done, %d to come", text, time.Since(r.since).Round(time.Second), len(r.done), len(r.open)-1))
+}
+
+func (r *reboots) end() error {
+	if r.failed == "" && len(r.left) == 0 {
+		return nil
+	}
+	text := "machine reboot: "
+	if r.failed != "" {
+		text += fmt.Sprintf("%s: %s", r.failed, r.why)
+	} else {
+		text += "it was ended before all had their turn"
+	}
+	if len(r.done) > 0 {
+		text += "\nrebooted: " + strings.Join(r.done, " ")
+	}
+	if len(r.left) > 0 {
+		text += "\nnot touched: " + strings.Join(r.left, " ")
+	}
+	if r.failed != "" {
+		text += "\nhow it is: clusterctl machine show " + r.failed
+	}
+	if len(r.left) > 0 {
+		text += "\nto go on: clusterctl machine reboot " + strings.Join(r.left, " ")
+	}
+	return cli.Failure(api.ExitFailed, "%s", text)
+}

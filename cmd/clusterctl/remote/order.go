@@ -1,0 +1,286 @@
+package remote
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Target is a unit on one machine.
+type Target struct {
+	unit.Name
+	Machine  registry.MachineID
+	hostname string
+	active   string
+}
+
+func (t Target) String() string { return fmt.Sprintf("%s on %s", t.Name, t.hostname) }
+
+func inWords(all []Target) (names []string) {
+	for _, t := range all {
+		names = append(names, t.String())
+	}
+	return names
+}
+
+// Everywhere finds the units of arguments wherever they are, or on one machine.
+func Everywhere(cmd *cobra.Command, client *api.Client, args []string, machine string) ([]Target, error) {
+	units, err := cli.Known(cmd.Context(), client, cmd.Name(), args)
+	if err != nil {
+		return nil, err
+	}
+	only, err := cli.MachineFlag(cmd, client, machine)
+	if err != nil {
+		return nil, err
+	}
+	var all []Target
+	for _, u := range units {
+		before := len(all)
+		for _, s := range u.States {
+			there := s.Reported || s.MachineIs == api.StateSilent // a silent machine is asked anyway
+			if there && (only == "" || s.Machine == only) {
+				all = append(all, Target{u.Name, s.Machine, output.CalledOn(&s), s.Active})
+			}
+		}
+		if len(all) == before && !cli.IsGlob(strings.Join(args, "")) {
+			where := "on no machine"
+			if only != "" {
+				where = "not on machine " + machine
+			}
+			return nil, cli.Failure(api.ExitInactive, "%s %s: it is %s; see clusterctl status %[2]s", cmd.Name(), u.Name, where)
+		}
+	}
+	return all, nil
+}
+
+func addMachine(cmd *cobra.Command) *string {
+	return cmd.Flags().String("machine", "", "only on this machine: its id, the beginning of it, or its host name")
+}
+
+// newOrder completes a command that runs systemctl for units on their machines.
+func newOrder(p *cli.Program, cmd *cobra.Command, done string, order func() api.Order) *cobra.Command {
+	machine := addMachine(cmd)
+	var g cli.Guard
+	if cmd.Name() == "kill" {
+		g = p.AddGuard(cmd)
+	}
+	cmd.Args = cli.UnitArgs
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		all, err := Everywhere(cmd, client, args, *machine)
+		if err == nil && g.Yes != nil {
+			err = g.Check(cmd.Context(), "kill", "unit", slices.ContainsFunc(args, cli.IsGlob), inWords(all))
+		}
+		if err != nil {
+			return err
+		}
+		return Order(cmd.Context(), p, client, all, order(), done)
+	}
+	return cmd
+}
+
+// Order sends an order to all targets, and reports the result for each. A machine that
+// doesn't answer does not stop the others from getting it.
+func Order(ctx context.Context, p *cli.Program, client *api.Client, all []Target, o api.Order, done string) error {
+	worst := 0
+	var errs []error
+	for _, t := range all {
+		if o.Verb == "reset-failed" && t.active == "inactive" {
+			continue // systemd may have forgotten it, and then refuses
+		}
+		var said bytes.Buffer
+		exit, err := client.Order(ctx, t.Name, t.Machine, o, &said)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s %s: %w", o.Verb, t, err))
+			continue
+		}
+		text := strings.TrimSpace(said.String())
+		if o.Verb == "reload" && strings.Contains(text, "is not applicable") {
+			text = fmt.Sprintf("it has no ExecReload=; clusterctl restart %s starts it again", t.Name)
+		}
+		if exit == 0 {
+			fmt.Fprintf(p.Stdout, "Unit %s %s\n", t, done)
+		} else {
+			p.Note("clusterctl: %s %s: %s", o.Verb, t, text)
+			worst = api.ExitFailed
+		}
+	}
+	if len(errs) == 0 && worst != 0 {
+		return cli.ExitStatus(worst)
+	}
+	return errors.Join(errs...)
+}
+
+func NewKill(p *cli.Program) *cobra.Command {
+	o := api.Order{Verb: "kill"}
+	cmd := &cobra.Command{
+		Use:   "kill UNIT...",
+		Short: "Send a signal to the processes of units",
+		Long: `Send a signal to the processes of units, where they run. If a unit ends by it, its
+Restart= decides whether it starts again. To stop a unit, use clusterctl stop.`,
+		Example: "  clusterctl kill -s HUP web\n  clusterctl kill -s USR1 --kill-whom main 'web@*'",
+	}
+	cmd.Flags().StringVarP(&o.Signal, "signal", "s", "TERM", "which signal, by its name or number")
+	cmd.Flags().StringVar(&o.Whom, "kill-whom", "all", "which processes: main, control or all")
+	cmd.Flags().StringVar(&o.Whom, "kill-who", "all", "")
+	_ = cmd.Flags().MarkHidden("kill-who") // the name in older versions of systemctl
+	newOrder(p, cmd, "was sent the signal", func() api.Order { return o })
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		number, err := strconv.Atoi(o.Signal)
+		if err != nil {
+			number = int(unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(o.Signal), "SIG")))
+		}
+		if number <= 0 || number > 64 {
+			return cli.UsageError("kill: --signal %s: no such signal; write a name such as HUP, or a number", o.Signal)
+		}
+		if !slices.Contains([]string{"all", "main", "control"}, o.Whom) {
+			return cli.UsageError("kill: --kill-whom %s: write main, control or all", o.Whom)
+		}
+		return cli.UnitArgs(cmd, args)
+	}
+	return cmd
+}
+
+func NewReload(p *cli.Program) *cobra.Command {
+	return newOrder(p, &cobra.Command{
+		Use:   "reload UNIT...",
+		Short: "Run the ExecReload= of units, so that they read their configuration again",
+		Long: `Run the ExecReload= of units, so that they read their configuration again without a
+restart. To give a unit a new unit file, use apply or start --replace.`,
+		Example: "  clusterctl reload web",
+	}, "reloaded", func() api.Order { return api.Order{Verb: "reload"} })
+}
+
+func NewResetFailed(p *cli.Program) *cobra.Command {
+	return newOrder(p, &cobra.Command{
+		Use:     "reset-failed UNIT...",
+		Short:   "Forget that units failed, and how often they were restarted",
+		Long:    "Forget that units failed, and how often they were restarted. That starts none: clusterctl start does.",
+		Example: "  clusterctl reset-failed web\n  clusterctl reset-failed '*'",
+	}, "reset", func() api.Order { return api.Order{Verb: "reset-failed"} })
+}
+
+func NewFreeze(p *cli.Program) *cobra.Command {
+	return newOrder(p, &cobra.Command{
+		Use:        "freeze UNIT...",
+		SuggestFor: []string{"pause"},
+		Short:      "Freeze all processes of units until thaw",
+		Example:    "  clusterctl freeze web",
+	}, "frozen", func() api.Order { return api.Order{Verb: "freeze"} })
+}
+
+func NewThaw(p *cli.Program) *cobra.Command {
+	return newOrder(p, &cobra.Command{
+		Use:        "thaw UNIT...",
+		SuggestFor: []string{"unpause"},
+		Short:      "Let frozen units continue",
+		Example:    "  clusterctl thaw web",
+	}, "thawed", func() api.Order { return api.Order{Verb: "thaw"} })
+}
+
+// NewShow prints properties as systemctl show does, in a form that scripts can read.
+func NewShow(p *cli.Program) *cobra.Command {
+	var properties []string
+	var value bool
+	cmd := &cobra.Command{
+		Use:   "show UNIT...",
+		Short: "Print properties of units as systemd has them",
+		Long: `Print properties of units as systemd has them on their machines, one a line. An empty
+line is between two units, and between two machines of the same unit.`,
+		Example: "  clusterctl show -p MainPID web\n  clusterctl show -p NRestarts --value web",
+		Args:    cli.UnitArgs,
+	}
+	cmd.Flags().StringSliceVarP(&properties, "property", "p", nil, "only these, such as MainPID,NRestarts")
+	cmd.Flags().BoolVar(&value, "value", false, "print the values without their names")
+	machine := addMachine(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return look(p, cmd, args, *machine, api.Order{Verb: "show", Properties: properties}, func(line string) string {
+			if _, after, ok := strings.Cut(line, "="); ok && value {
+				return after
+			}
+			return line
+		})
+	}
+	return cmd
+}
+
+func NewListDependencies(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "list-dependencies UNIT...",
+		Short:   "Show what units need on their machines",
+		Example: "  clusterctl list-dependencies web",
+		Args:    cli.UnitArgs,
+	}
+	machine := addMachine(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return look(p, cmd, args, *machine, api.Order{Verb: "list-dependencies"}, func(line string) string { return line })
+	}
+	return cmd
+}
+
+// look prints what systemctl says of units where they are.
+func look(p *cli.Program, cmd *cobra.Command, args []string, machine string, o api.Order, form func(string) string) error {
+	client, err := p.Client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	all, err := Everywhere(cmd, client, args, machine)
+	if err != nil {
+		return err
+	}
+	var texts map[Target]string
+	if o.Verb == "show" {
+		texts = showTogether(cmd.Context(), client, all, o)
+	}
+	for i, t := range all {
+		text, known := texts[t]
+		if !known {
+			if text, err = lookAt(cmd.Context(), client, t, o); err != nil {
+				return fmt.Errorf("%s %s: %w", o.Verb, t, err)
+			}
+		}
+		var out strings.Builder
+		if i > 0 {
+			out.WriteString("\n")
+		}
+		for line := range strings.Lines(text) {
+			out.WriteString(form(line))
+		}
+		if _, err := io.WriteString(p.Stdout, out.String()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lookAt returns what systemctl says of one unit.
+func lookAt(ctx context.Context, client *api.Client, t Target, o api.Order) (string, error) {
+	var said strings.Builder
+	exit, err := client.Order(ctx, t.Name, t.Machine, o, &said)
+	if err == nil && exit != 0 {
+		err = cli.Failure(api.ExitFailed, "%s", strings.TrimSpace(said.String()))
+	}
+	return said.String(), err
+}

@@ -1,0 +1,215 @@
+package unitcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func NewAutoUpdate(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "auto-update [UNIT...]",
+		Short: "Give units with AutoUpdate= the newest image of the same name",
+		Long: `Give running units with AutoUpdate= in [Container] the newest image of the same name.
+With AutoUpdate=registry it comes from the registry, with AutoUpdate=local it is the
+one on the unit's machine. The machine asks the registry with its own logins.
+
+The new image is a new version of the unit, see clusterctl history. Instances change
+one after the other, and one that doesn't run well goes back to the image before.
+
+UPDATED is true, false (there is no other image), pending (there is one), failed or
+rolled back.`,
+		Example: `  clusterctl auto-update --dry-run
+  clusterctl auto-update 'web@*'
+
+Each night, by a unit of the cluster, on the control machine m1:
+  # auto-update.timer
+  [Timer]
+  OnCalendar=daily
+  RandomizedDelaySec=15min
+
+  # auto-update.service
+  [Service]
+  Type=oneshot
+  ExecStart=clusterctl auto-update
+  [X-Cluster]
+  MachineMetadata=hostname=m1`,
+		Args: cobra.ArbitraryArgs,
+	}
+	table := output.AddTableFlags(cmd, updateColumns, "unit", "container", "image", "policy", "updated")
+	dry := cmd.Flags().Bool("dry-run", false, "say for which units there is another image, and change nothing; exit 8 when there is one")
+	wait := await.AddWaitFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := wait.Check(cmd.Name()); err != nil {
+			return err
+		}
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		rows, err := updatable(cmd.Context(), p, client, args)
+		if err != nil {
+			return err
+		}
+		pending := slices.ContainsFunc(rows, func(r updateRow) bool { return r.Updated == updatePending })
+		if pending && *dry {
+			err = showDryRun(cmd.Context(), p, client, "auto-update", updateRequest(rows))
+		} else if pending {
+			err = update(cmd.Context(), p, client, rows, wait)
+		}
+		for _, r := range rows {
+			if r.Error != "" {
+				err = errors.Join(err, cli.Failure(api.ExitFailed, "auto-update %s: %s", r.Unit, r.Error))
+			}
+		}
+		if err == nil && pending && *dry {
+			err = cli.ExitStatus(api.ExitChanges)
+		}
+		all := struct {
+			Updates []updateRow `json:"updates"`
+		}{rows}
+		return errors.Join(output.PrintList(p.Stdout, table, updateColumns, rows, all), err)
+	}
+	return cmd
+}
+
+// updateRow is a unit with AutoUpdate=, and what became of it.
+type updateRow struct {
+	api.Update
+	Updated string `json:"updated"`
+}
+
+// What podman auto-update says of a unit.
+const (
+	updateTrue       = "true"
+	updateFalse      = "false"
+	updatePending    = "pending"
+	updateFailed     = "failed"
+	updateRolledBack = "rolled back"
+)
+
+func updateColumns(full bool) []output.Column[updateRow] {
+	digest := func(d string) string {
+		if full {
+			return d
+		}
+		return shortDigest(d)
+	}
+	return []output.Column[updateRow]{
+		{Name: "unit", Cell: func(r updateRow) string { return string(r.Unit) }},
+		{Name: "container", Cell: func(r updateRow) string { return r.Container }},
+		{Name: "image", Cell: func(r updateRow) string { return r.Image }},
+		{Name: "policy", Cell: func(r updateRow) string { return r.Policy }},
+		{Name: "updated", Cell: func(r updateRow) string { return r.Updated }},
+		{Name: "present", Cell: func(r updateRow) string { return digest(r.Present) }},
+		{Name: "newest", Cell: func(r updateRow) string { return digest(r.Newest) }},
+	}
+}
+
+// updatable asks which of the units have a new image available.
+func updatable(ctx context.Context, p *cli.Program, client *api.Client, args []string) ([]updateRow, error) {
+	named, err := cli.Known(ctx, client, "auto-update", args)
+	if err != nil {
+		return nil, err
+	}
+	globs, err := cli.NameGlobs(args)
+	if err != nil {
+		return nil, err
+	}
+	found, err := client.Updates(ctx, globs...)
+	if err != nil {
+		return nil, fmt.Errorf("auto-update: %w", err)
+	}
+	rows := make([]updateRow, len(found.Updates))
+	for i, u := range found.Updates {
+		rows[i] = updateRow{u, updateFalse}
+		switch {
+		case u.Error != "":
+			rows[i].Updated = updateFailed
+		case u.Pending():
+			rows[i].Updated = updatePending
+		}
+	}
+	for _, u := range named {
+		if !slices.ContainsFunc(rows, func(r updateRow) bool { return r.Unit == u.Name }) && !cli.IsGlob(args[0]) {
+			p.Note("clusterctl: note: %s isn't updated: only units that run and have AutoUpdate= in [Container] are", u.Name)
+		}
+	}
+	return rows, nil
+}
+
+// updateRequest returns the changes that give units their new images.
+func updateRequest(rows []updateRow) api.Apply {
+	request := api.Apply{Why: "auto-update"}
+	for _, r := range rows {
+		if r.Updated != updatePending {
+			continue
+		}
+		change := api.Change{Name: r.Unit, Existing: true, File: r.Hash, Images: map[string]string{r.Image: r.Newest}}
+		if r.Built { // it has no digest to pin, and may be a different image tomorrow
+			change.Images[r.Image], change.Restart = "", true
+		}
+		request.Changes = append(request.Changes, change)
+	}
+	return request
+}
+
+// update gives units their new images, and says in the rows how that went.
+func update(ctx context.Context, p *cli.Program, client *api.Client, rows []updateRow, wait *await.WaitFlags) error {
+	applied, err := client.Apply(ctx, updateRequest(rows))
+	if err != nil {
+		return fmt.Errorf("auto-update: %w", err)
+	}
+	noteApplied(p, applied, nil)
+	if wait.NoBlock {
+		return nil
+	}
+	goals := map[unit.Name]deploy.Goal{}
+	var order []deploy.Goal
+	for _, u := range applied.Units {
+		goals[u.Name] = deploy.Goal{Verb: "start", Typed: "auto-update", Name: u.Name, Generation: u.Generation}
+		order = append(order, goals[u.Name])
+	}
+	aside := *p // the result is a table
+	aside.Stdout = p.Stderr
+	err = await.Wait(ctx, &aside, client, "auto-update", order, wait.Timeout)
+	names := make([]unit.Name, len(order))
+	for i, g := range order {
+		names[i] = g.Name
+	}
+	now, unknown := cli.Lookup(ctx, client, names)
+	if unknown != nil {
+		return errors.Join(err, unknown)
+	}
+	for i := range rows {
+		if g, ok := goals[rows[i].Unit]; ok {
+			rows[i].Updated = updated(g, now[g.Name])
+		}
+	}
+	return err
+}
+
+// updated says how far a unit's new image is.
+func updated(g deploy.Goal, u api.Unit) string {
+	if r := u.Rollout; r != nil && r.Failed != "" && r.Generation >= g.Generation {
+		return updateRolledBack
+	}
+	switch o := g.Judge(u); {
+	case !o.Done:
+		return updatePending
+	case o.Err != nil:
+		return updateFailed
+	}
+	return updateTrue
+}

@@ -1,0 +1,102 @@
+package unitcmd
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
+)
+
+// noteBehind says which of these units have an earlier text of their template on
+// machines, and what to type. all says that their template has no other instances.
+func noteBehind(p *cli.Program, units []api.Unit, all bool) {
+	var names []string
+	for _, u := range units {
+		if u.Behind && deploy.Wanted(u) {
+			names = append(names, string(u.Name))
+		}
+		all = all && u.Behind && u.Target == "launched"
+	}
+	if len(names) == 0 {
+		return
+	}
+	slices.Sort(names)
+	restart := strings.Join(names, " ")
+	if template, _ := unit.Name(names[0]).Template(); all && len(names) > 1 {
+		restart = "'" + string(template.InstanceOf("*")) + "'"
+	}
+	if len(names) == 1 {
+		p.Note("clusterctl: note: 1 instance is behind: %s keeps the text it has; to restart it with the new one: clusterctl restart %s", names[0], restart)
+		return
+	}
+	p.Note("clusterctl: note: %d instances are behind: %s keep the text they have; to restart them with the new one: clusterctl restart %s",
+		len(names), output.SomeOf(names), restart)
+}
+
+// noteInstances says which instances keep the text they have, though their template got
+// a new one. Without an answer it says nothing.
+func noteInstances(ctx context.Context, p *cli.Program, client *api.Client, verb string, template api.Change, file string) {
+	list, err := client.Units(ctx, cli.Literal(template.Name.InstanceOf("?*")))
+	if err != nil {
+		return
+	}
+	list.Units = slices.DeleteFunc(list.Units, func(u api.Unit) bool { return !u.Known || u.Target == "gone" })
+	noteBehind(p, list.Units, true)
+	var own []string
+	for _, u := range list.Units {
+		if !u.Behind && u.Hash != template.File {
+			own = append(own, string(u.Name))
+		}
+	}
+	if len(own) == 0 {
+		return
+	}
+	first := filepath.Join(filepath.Dir(file), own[0])
+	if suffix := filepath.Ext(file); container.IsQuadlet(file) {
+		instance, _ := unit.Name(own[0]).Instance()
+		first = strings.TrimSuffix(file, suffix) + instance + suffix
+	}
+	p.Note("clusterctl: note: %s keep the text they have; to give it to them, too: clusterctl %s --replace %s", output.SomeOf(own), verb, first)
+}
+
+// followers are the instances that have their text from a template among the files, though
+// the directory doesn't name them: it is their text, too. Those of other sets are left
+// alone.
+func followers(ctx context.Context, client *api.Client, set string, files []unitfile.Deployment, known map[unit.Name]api.Unit) ([]unitfile.Deployment, error) {
+	var globs []string
+	templates := map[unit.Name]unitfile.Deployment{}
+	for _, d := range files {
+		if d.Name.IsTemplate() && known[d.Name].Known {
+			templates[d.Name] = d
+			globs = append(globs, cli.Literal(d.Name.InstanceOf("?*")))
+		}
+	}
+	if len(globs) == 0 {
+		return nil, nil
+	}
+	list, err := client.Units(ctx, globs...)
+	if err != nil {
+		return nil, err
+	}
+	var all []unitfile.Deployment
+	named := namesIn(files)
+	for _, u := range list.Units {
+		of, _ := u.Name.Template()
+		if named[u.Name] || !u.Known || u.Target == "gone" || set != "" && u.Set != "" || !u.Behind && u.Hash != known[of].Hash {
+			continue
+		}
+		d := templates[of]
+		d.Name, d.Follows = u.Name, true
+		known[u.Name] = u
+		all = append(all, d)
+	}
+	return all, nil
+}

@@ -1,0 +1,147 @@
+package unitcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/whatif"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
+)
+
+func NewPlan(p *cli.Program) *cobra.Command {
+	plan := &cobra.Command{
+		Use:   "plan VERB UNIT...",
+		Short: "Say what submit, load, start, unload or destroy would do, and change nothing",
+		Long: `Say what a command would do, and change nothing: which units are new or changed, which
+would move, and which would find no machine, and why. It is the same as the command with
+--dry-run. Exit code 6 says that a unit would find no machine.`,
+		Example: `  clusterctl plan start ./web.service
+  clusterctl plan destroy 'web@*'`,
+	}
+	for _, verb := range []*cobra.Command{NewSubmit(p), NewLoad(p), NewStart(p), NewUnload(p), NewDestroy(p)} {
+		dry := verb.Flags().Lookup("dry-run")
+		_ = dry.Value.Set("true") // always valid for a boolean
+		dry.Hidden = true
+		for _, name := range []string{"no-block", "timeout", "message"} { // these only matter for a real change
+			if f := verb.Flags().Lookup(name); f != nil {
+				f.Hidden = true
+			}
+		}
+		verb.Short = "What " + verb.Name() + " would do"
+		verb.Long = verb.Short + ". Nothing is changed."
+		verb.Example = strings.ReplaceAll(verb.Example, "clusterctl ", "clusterctl plan ")
+		plan.AddCommand(verb)
+	}
+	return cli.AsGroup(plan)
+}
+
+func addPlan(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool("dry-run", false, "say what would be done and which units would move, and change nothing")
+}
+
+// plan says what a request would do to its units, and what would come of it.
+func plan(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
+	names := make([]unit.Name, len(request.Changes))
+	for i, c := range request.Changes {
+		names[i] = c.Name
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	if err := showDryRun(ctx, p, client, verb, request); err != nil {
+		return err
+	}
+	found, err := cli.Lookup(ctx, client, names)
+	if err != nil {
+		return fmt.Errorf("%s: %w", verb, err)
+	}
+	var scenario api.Scenario
+	var newest registry.Revision
+	for _, c := range request.Changes {
+		u := found[c.Name]
+		newest = max(newest, u.Revision)
+		differs, restarts := "", deploy.Runs(u)
+		if c.File != "" && u.Hash != "" && u.Hash != c.File {
+			text, err := client.File(ctx, u.Hash)
+			if err != nil {
+				return fmt.Errorf("%s %s: %w", verb, c.Name, err)
+			}
+			differs = output.Differences(ctx, client, text, request.Files[c.File], request.Files)
+			restarts = restarts && !bundle.SameOnMachine(text, request.Files[c.File])
+		}
+		fmt.Fprint(p.Stdout, planned(u, c, differs, restarts))
+		switch to := targetAfter(c, u); {
+		case to == "loaded" || to == "launched":
+			scenario.Add = append(scenario.Add, api.Addition{Unit: c.Name, File: c.File})
+		case deploy.Wanted(u):
+			scenario.Remove = append(scenario.Remove, c.Name)
+		}
+	}
+	if newest != 0 && output.IsTerminal(p.Stdout) {
+		p.Note("to do it only if none of these units changes before: --if-revision %d", newest)
+	}
+	if len(scenario.Add)+len(scenario.Remove) == 0 {
+		return nil
+	}
+	list, err := client.MachinesUncounted(ctx)
+	if err != nil {
+		return fmt.Errorf("%s: %w", verb, err)
+	}
+	scenario.Files = textsIn(request.Files, scenario.Add)
+	prospect, err := client.Simulate(ctx, scenario)
+	if err != nil {
+		return fmt.Errorf("%s: %w", verb, err)
+	}
+	whatif.PrintProspect(p, prospect, list.Machines, "No unit would move")
+	return whatif.NewTrouble(prospect, names...)
+}
+
+// targetAfter is the target that a unit would have after a change.
+func targetAfter(c api.Change, u api.Unit) string {
+	switch {
+	case c.Target != "":
+		return c.Target
+	case u.Known && u.Target != "gone":
+		return u.Target
+	}
+	return "inactive"
+}
+
+// planned says what a change does to a unit's text and target. If the change brings a
+// new text, the difference is between the old and the new one; restarts says that the
+// unit is running and must restart for it.
+func planned(u api.Unit, c api.Change, differs string, restarts bool) string {
+	is, to := u.Target, targetAfter(c, u)
+	known := u.Known && is != "gone"
+	changed := known && c.File != "" && u.Hash != c.File
+	var line string
+	switch {
+	case to == "gone":
+		line = "would be destroyed"
+	case !known:
+		line = "is new, and would be " + to
+	case changed && is == to && to == api.TargetLaunched && restarts:
+		line = "would have another text, and restart with it"
+	case changed && is == to:
+		line = "would have another text, and stay " + to
+	case changed:
+		line = fmt.Sprintf("would have another text, and be %s; it is %s", to, is)
+	case is == to:
+		line = "is " + to + " already"
+	default:
+		line = fmt.Sprintf("would be %s; it is %s", to, is)
+	}
+	if changed {
+		line += "\n  " + strings.ReplaceAll(strings.TrimSuffix(differs, "\n"), "\n", "\n  ")
+	}
+	return fmt.Sprintf("Unit %s %s\n", c.Name, line)
+}

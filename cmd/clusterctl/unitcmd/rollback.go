@@ -1,0 +1,224 @@
+package unitcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func NewRollback(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:        "rollback UNIT... [VERSION]",
+		SuggestFor: []string{"undo", "revert"},
+		Short:      "Bring an earlier version of units back",
+		Long: `Bring an earlier version of a unit back, with its files, secrets and images. Without a
+number it is the version before the present one; clusterctl history shows the numbers.
+If you name several units, each gets the version before.
+
+The command shows what comes back, and makes a new version of it. A unit that runs is
+changed as with start --replace.
+
+` + versionNames,
+		Example: `  clusterctl rollback web
+  clusterctl rollback web 3 -m "4 leaks memory"
+  clusterctl rollback 'web@*'`,
+		Args: cli.UnitArgs,
+	}
+	wait := await.AddWaitFlags(cmd)
+	why := cli.AddWhy(cmd)
+	dry := cmd.Flags().Bool("dry-run", false, "show what would come back, and change nothing; exit 8 when something would")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := wait.Check(cmd.Name()); err != nil {
+			return err
+		}
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		asked, err := toRollBack(cmd.Context(), client, args)
+		if err != nil {
+			return err
+		}
+		request, texts, err := wayBack(cmd.Context(), p, client, asked)
+		if err != nil || len(request.Changes) == 0 {
+			return err
+		}
+		request.Why = *why
+		if *dry {
+			return cmp.Or(showDryRun(cmd.Context(), p, client, "rollback", request), error(cli.ExitStatus(api.ExitChanges)))
+		}
+		return rollBack(cmd.Context(), p, client, request, texts, wait)
+	}
+	return cmd
+}
+
+// toRollBack reads the arguments: units and patterns, or one unit and a version.
+func toRollBack(ctx context.Context, client *api.Client, args []string) ([]versioned, error) {
+	last := args[len(args)-1]
+	number, err := strconv.ParseUint(last, 10, 63)
+	if err != nil || len(args) == 1 {
+		return severalToRollBack(ctx, client, args)
+	}
+	if found, err := cli.Lookup(ctx, client, []unit.Name{unit.Name(last + ".service")}); err != nil {
+		return nil, fmt.Errorf("rollback: %w", err)
+	} else if len(found) > 0 {
+		return nil, cli.UsageError("rollback %s: that can be a version and the unit %s.service; write %s.service or %s@%s", last, last, last, fullName(args[0]), last)
+	}
+	if len(args) > 2 || cli.IsGlob(args[0]) {
+		return nil, cli.UsageError("rollback: version %d goes with one unit; several go each to their version before: leave the number out", number)
+	}
+	all, err := versions(ctx, client, "rollback", args[:1])
+	if err != nil {
+		return nil, err
+	}
+	if all[0].number != 0 {
+		return nil, cli.UsageError("rollback %s %s: two versions are named; give one", args[0], last)
+	}
+	if number == 0 {
+		return nil, cli.UsageError("rollback %s 0: versions are counted from 1; see clusterctl history %s", args[0], args[0])
+	}
+	all[0].number = number
+	return all, nil
+}
+
+// fullName is an argument with the suffix of its unit, when it is a name.
+func fullName(arg string) string {
+	if name, err := cli.UnitOfFile(arg); err == nil {
+		return string(name)
+	}
+	return arg
+}
+
+func severalToRollBack(ctx context.Context, client *api.Client, args []string) ([]versioned, error) {
+	var all []versioned
+	seen := map[unit.Name]bool{}
+	for _, arg := range args {
+		var some []versioned
+		var err error
+		if cli.IsGlob(arg) || strings.Contains(arg, "/") {
+			var units []api.Unit
+			units, err = cli.Known(ctx, client, "rollback", []string{arg})
+			for _, u := range units {
+				some = append(some, versioned{name: u.Name})
+			}
+		} else {
+			some, err = versions(ctx, client, "rollback", []string{arg})
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range some {
+			if !seen[v.name] {
+				seen[v.name] = true
+				all = append(all, v)
+			}
+		}
+	}
+	return all, nil
+}
+
+// wayBack shows what comes back, and returns the changes that do it. Units with nothing
+// to go back to are reported; when one was named alone, that is an error. texts are the
+// units that get a different text, and not only a different image or secret.
+func wayBack(ctx context.Context, p *cli.Program, client *api.Client, asked []versioned) (request api.Apply, texts []unit.Name, err error) {
+	shown := map[string]bool{} // instances of a template have the same to show
+	for _, a := range asked {
+		h, err := history(ctx, client, "rollback", a.name)
+		if err != nil {
+			return request, nil, err
+		}
+		present := h.Versions[0]
+		to, ok := before(h)
+		switch {
+		case a.number != 0:
+			if to, err = pick("rollback", h, a.number); err != nil {
+				return request, nil, err
+			}
+			if same(to, present) {
+				fmt.Fprintf(p.Stdout, "Unit %s is as in version %d already\n", a.name, to.Number)
+				continue
+			}
+		case !ok && len(asked) == 1:
+			return request, nil, cli.Failure(api.ExitFailed, "rollback %s: no earlier version is kept; see clusterctl history %s", a.name, a.name)
+		case !ok:
+			p.Note("clusterctl: note: %s stays as it is: no earlier version is kept", a.name)
+			continue
+		}
+		text, err := compareVersions(ctx, client, versionOf{a.name, present}, versionOf{a.name, to})
+		if err != nil {
+			return request, nil, fmt.Errorf("rollback: %w", err)
+		}
+		fmt.Fprintf(p.Stdout, "Unit %s: back to version %s\n", a.name, told(to))
+		if key := fmt.Sprint(present.Hash, to.Hash, to.Images, to.Secrets); !shown[key] && text != "" {
+			shown[key] = true
+			fmt.Fprintf(p.Stdout, "  %s\n", strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\n  "))
+		}
+		if to.Hash != present.Hash {
+			texts = append(texts, a.name)
+		}
+		// An older control machine knows only the text, and brings that back.
+		request.Changes = append(request.Changes, api.Change{Name: a.name, Existing: true, Version: to.Number, File: to.Hash, Replace: true})
+	}
+	return request, texts, nil
+}
+
+// told says which version it is, in the words of its author.
+func told(v api.UnitVersion) string {
+	text := fmt.Sprint(v.Number)
+	if !v.Since.IsZero() {
+		text += " of " + v.Since.Local().Format(time.DateTime)
+	}
+	if v.Who != "" {
+		text += " by " + v.Who
+	}
+	if v.Why != "" {
+		text += ": " + v.Why
+	}
+	return text
+}
+
+// rollBack carries the changes out, and waits for units that run.
+func rollBack(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, texts []unit.Name, wait *await.WaitFlags) error {
+	applied, err := client.Apply(ctx, request)
+	if err != nil {
+		return fmt.Errorf("rollback: %w", err)
+	}
+	noteApplied(p, applied, nil)
+	var goals []deploy.Goal
+	for _, u := range applied.Units {
+		if u.Set != "" && slices.Contains(texts, u.Name) {
+			p.Note("clusterctl: note: %s belongs to the set %s: the next clusterctl apply of that directory brings its text there again; change it there, too", u.Name, u.Set)
+		}
+		switch u.Target {
+		case "launched":
+			goals = append(goals, deploy.Goal{Verb: "start", Typed: "rollback", Name: u.Name, Generation: u.Generation})
+		case "loaded":
+			goals = append(goals, deploy.Goal{Verb: "load", Typed: "rollback", Name: u.Name, Generation: u.Generation})
+		default:
+			fmt.Fprintf(p.Stdout, "Unit %s %s\n", u.Name, u.Target)
+		}
+	}
+	if wait.NoBlock {
+		for _, g := range goals {
+			fmt.Fprintf(p.Stdout, "Triggered unit %s rollback\n", g.Name)
+		}
+		return nil
+	}
+	if len(goals) == 0 {
+		return nil
+	}
+	return await.Wait(ctx, p, client, "rollback", goals, wait.Timeout)
+}

@@ -1,0 +1,249 @@
+package unitcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/whatif"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// scaleMax bounds how many instances a template is scaled to.
+const scaleMax = 100_000
+
+func NewScale(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "scale TEMPLATE [NUMBER]",
+		Short: "Run the instances 1 to NUMBER of a template, and no higher ones",
+		Long: `Run the instances 1 to NUMBER of a template, and destroy those with a higher number.
+New instances get the template's present text; the others keep theirs. Instances whose
+name is not a number are left alone. Without NUMBER, print how many should run.`,
+		Example: "  clusterctl scale web@ 5\n  clusterctl scale web@ 2 --dry-run",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) < 1 || len(args) > 2 {
+				return cli.UsageError("%sit takes a template and a number, and %s given; use it as: %s", cli.Within(cmd), output.Counted(len(args), "word is", "words are"), cmd.UseLine())
+			}
+			return nil
+		},
+	}
+	wait := await.AddWaitFlags(cmd)
+	why := cli.AddWhy(cmd)
+	dry := cmd.Flags().Bool("dry-run", false, "say what would be started and destroyed, and change nothing")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := wait.Check("scale"); err != nil {
+			return err
+		}
+		template, to, err := scaleArgs(args)
+		if err != nil {
+			return err
+		}
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		s, err := scalingOf(cmd.Context(), client, template)
+		if err != nil {
+			return err
+		}
+		if len(args) == 1 {
+			fmt.Fprintln(p.Stdout, s.running())
+			return nil
+		}
+		return scale(cmd.Context(), p, client, s, to, *why, *dry, wait)
+	}
+	return cmd
+}
+
+func scaleArgs(args []string) (template unit.Name, to int, err error) {
+	template, err = cli.ParseName(args[0])
+	switch {
+	case err != nil:
+		return "", 0, fmt.Errorf("scale: %w", err)
+	case !template.IsTemplate():
+		fix := "name one, such as web@"
+		if of, ok := template.Template(); ok {
+			fix = "it is an instance of " + string(of)
+		}
+		return "", 0, cli.UsageError("scale %s: that is not a template; %s", template, fix)
+	case len(args) == 1:
+		return template, 0, nil
+	}
+	if to, err = strconv.Atoi(args[1]); err != nil || to < 0 || to > scaleMax {
+		return "", 0, cli.UsageError("scale %s: %q is not a number of instances; give a whole number from 0 to %d", template, args[1], scaleMax)
+	}
+	return template, to, nil
+}
+
+// scaling is a template with its instances.
+type scaling struct {
+	template api.Unit
+	numbered map[int]api.Unit
+	others   []unit.Name // whose instance is not a number
+}
+
+func scalingOf(ctx context.Context, client *api.Client, template unit.Name) (*scaling, error) {
+	list, err := client.Units(ctx, cli.Literal(template), cli.Literal(template.InstanceOf("?*")))
+	if err != nil {
+		return nil, fmt.Errorf("scale: %w", err)
+	}
+	s := &scaling{numbered: map[int]api.Unit{}}
+	for _, u := range list.Units {
+		switch n, ok := instanceNumber(u.Name); {
+		case !u.Known:
+		case u.Name == template:
+			s.template = u
+		case ok:
+			s.numbered[n] = u
+		case u.Target != "gone":
+			s.others = append(s.others, u.Name)
+		}
+	}
+	if !s.template.Known || s.template.Target == "gone" {
+		return nil, api.NoSuchUnit.Errorf("scale %s: not in the registry; submit it first: clusterctl submit PATH/%s", template, template)
+	}
+	return s, nil
+}
+
+// instanceNumber is the number that an instance's name is; false if scale would
+// not give that name.
+func instanceNumber(name unit.Name) (int, bool) {
+	text, _ := name.Instance()
+	n, err := strconv.Atoi(text)
+	return n, err == nil && n > 0 && strconv.Itoa(n) == text
+}
+
+// running counts the numbered instances that are to run.
+func (s *scaling) running() int {
+	n := 0
+	for _, u := range s.numbered {
+		if u.Target == "launched" {
+			n++
+		}
+	}
+	return n
+}
+
+// changes are what scaling to a number takes: what to start, in order, then what
+// to destroy, the highest first.
+func (s *scaling) changes(to int) (start, destroy []unit.Name) {
+	for n := 1; n <= to; n++ {
+		if s.numbered[n].Target != "launched" {
+			start = append(start, s.template.Name.InstanceOf(strconv.Itoa(n)))
+		}
+	}
+	var above []int
+	for n, u := range s.numbered {
+		if n > to && u.Target != "gone" {
+			above = append(above, n)
+		}
+	}
+	slices.Sort(above)
+	slices.Reverse(above)
+	for _, n := range above {
+		destroy = append(destroy, s.numbered[n].Name)
+	}
+	return start, destroy
+}
+
+func scale(ctx context.Context, p *cli.Program, client *api.Client, s *scaling, to int, why string, dry bool, wait *await.WaitFlags) error {
+	start, destroy := s.changes(to)
+	s.note(p, to)
+	if len(start)+len(destroy) == 0 {
+		fmt.Fprintf(p.Stdout, "Unit %s has %s already\n", s.template.Name, output.Counted(to, "instance", "instances"))
+		return nil
+	}
+	request := api.Apply{Why: why}
+	var goals []deploy.Goal
+	for _, name := range start {
+		request.Changes = append(request.Changes, api.Change{Name: name, Target: "launched"})
+		goals = append(goals, deploy.Goal{Verb: "start", Name: name})
+	}
+	for _, name := range destroy {
+		request.Changes = append(request.Changes, api.Change{Name: name, Target: "gone"})
+		goals = append(goals, deploy.Goal{Verb: "destroy", Name: name})
+	}
+	if dry {
+		return planScale(ctx, p, client, "scale "+string(s.template.Name), request, start, destroy)
+	}
+	applied, err := client.Apply(ctx, request)
+	if err != nil {
+		return fmt.Errorf("scale %s: %w", s.template.Name, err)
+	}
+	noteApplied(p, applied, nil)
+	for i := range goals {
+		goals[i].Generation = applied.Units[i].Generation
+		if wait.NoBlock {
+			fmt.Fprintf(p.Stdout, "Triggered unit %s %s\n", goals[i].Name, goals[i].Verb)
+		}
+	}
+	if wait.NoBlock {
+		return nil
+	}
+	return await.Wait(ctx, p, client, "scale", goals, wait.Timeout)
+}
+
+// planScale says what scaling would do, and which new instances would find no machine.
+func planScale(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply, start, destroy []unit.Name) error {
+	if err := showDryRun(ctx, p, client, verb, request); err != nil {
+		return err
+	}
+	scenario := api.Scenario{Remove: destroy}
+	for _, name := range start {
+		fmt.Fprintf(p.Stdout, "Unit %s would be started\n", name)
+		scenario.Add = append(scenario.Add, api.Addition{Unit: name})
+	}
+	for _, name := range destroy {
+		fmt.Fprintf(p.Stdout, "Unit %s would be destroyed\n", name)
+	}
+	if len(start) == 0 {
+		return nil
+	}
+	prospect, err := client.Simulate(ctx, scenario)
+	if err != nil {
+		p.Note("clusterctl: note: it is not known whether the instances would find machines: %v", err)
+		return nil
+	}
+	whatif.PrintProspect(p, api.Prospect{Pending: prospect.Pending}, nil, "")
+	return whatif.NewTrouble(prospect, start...)
+}
+
+// note says what scaling leaves as it is.
+func (s *scaling) note(p *cli.Program, to int) {
+	if len(s.others) > 0 {
+		named := make([]string, 0, output.NoticesMax)
+		for _, name := range s.others[:min(len(s.others), output.NoticesMax)] {
+			named = append(named, string(name))
+		}
+		text := strings.Join(named, ", ")
+		if more := len(s.others) - output.NoticesMax; more > 0 {
+			text += fmt.Sprintf(" and %d more", more)
+		}
+		p.Note("clusterctl: note: left alone, since their instance is not a number: %s", text)
+	}
+	old := 0
+	var stay []api.Unit
+	for n, u := range s.numbered {
+		if n > to || u.Target == "gone" {
+			continue
+		}
+		if stay = append(stay, u); !u.Behind && u.Hash != s.template.Hash {
+			old++
+		}
+	}
+	noteBehind(p, stay, len(stay) == len(s.numbered)+len(s.others))
+	if old > 0 {
+		p.Note("clusterctl: note: %s another text than %s has now; to give it to them: clusterctl start --replace, with their names in the directory of its file",
+			output.Counted(old, "instance keeps", "instances keep"), s.template.Name)
+	}
+}

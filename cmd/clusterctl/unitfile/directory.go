@@ -1,0 +1,190 @@
+package unitfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
+)
+
+// Argument names a unit or its file.
+type Argument struct {
+	Arg string
+	// InDirectory says that the user named the directory, not the file.
+	InDirectory bool
+}
+
+// InDirectories replaces each directory by its unit files, and names the files that it
+// skips. The shell's expansion of shop/* may include other files, which are skipped, too.
+func InDirectories(p *cli.Program, verb string, args []string) ([]Argument, error) {
+	all, _, err := ListDirectories(p, verb, args, nil)
+	return all, err
+}
+
+// ListDirectories is inDirectories for the files of a set; see [unitdir.List] for member.
+func ListDirectories(p *cli.Program, verb string, args []string, member func(unit.Name) bool) (all []Argument, listing unitdir.Listing, err error) {
+	var given, paths, passed []string
+	several := len(args) > 1
+	for _, arg := range args {
+		info, err := os.Stat(arg)
+		// A word without a slash may be a unit's name, where the verb takes those.
+		isPath := strings.Contains(arg, "/") || verb == "verify" || verb == "apply" || arg == "." || arg == ".." ||
+			several && strings.Contains(arg, ".") && !unitdir.IsUnitFile(arg) // such as README.md from a shell's *
+		switch {
+		case isPath && errors.Is(err, fs.ErrPermission):
+			return nil, listing, cli.UsageError("%s %s: you may not read it; go to another directory, or try sudo", verb, arg)
+		case err != nil, !isPath && (info.IsDir() || !unitdir.IsUnitFile(arg)):
+		case !info.IsDir() && several && !unitdir.IsUnitFile(filepath.Base(arg)):
+			passed = append(passed, arg)
+			continue
+		default:
+			paths = append(paths, arg)
+		}
+		given = append(given, arg)
+	}
+	if len(given) == 0 {
+		return nil, listing, cli.UsageError("%s: none of these is a unit file: %s", verb, strings.Join(passed, ", "))
+	}
+	listing, err = unitdir.List(paths, verb == "apply" || verb == "verify", member) // only these read Instances=
+	noteSkipped(p, listing, passed)
+	if err != nil {
+		return nil, listing, cli.UsageError("%s %v", verb, err)
+	}
+	for _, arg := range given {
+		files, isDirectory := listing.Files[arg]
+		if !isDirectory {
+			all = append(all, Argument{Arg: arg})
+		}
+		for _, file := range files {
+			all = append(all, Argument{file, true})
+		}
+	}
+	if len(all) == 0 {
+		return nil, listing, cli.UsageError("%s: none of these is a unit file: %s", verb, strings.Join(args, ", "))
+	}
+	return all, listing, nil
+}
+
+// noteSkipped names the files that are not read; passed are the arguments among them.
+func noteSkipped(p *cli.Program, listing unitdir.Listing, passed []string) {
+	skipped := map[string][]string{}
+	maps.Copy(skipped, listing.Skipped)
+	if len(passed) > 0 {
+		skipped[unitdir.NotUnitNames] = append(passed, skipped[unitdir.NotUnitNames]...)
+	}
+	for _, why := range slices.Sorted(maps.Keys(skipped)) {
+		p.Note("clusterctl: note: skipped, since %s: %s", why, strings.Join(skipped[why], ", "))
+	}
+	p.Notes(listing.Notes)
+}
+
+// Absence says how a path leads to no file.
+func Absence(path string) string {
+	if to, err := os.Readlink(path); err == nil {
+		return "it is a link to " + to + ", which is not there"
+	}
+	return "no such file"
+}
+
+// oddlyCalled says that a file exists but does not have a valid name for a unit file.
+func oddlyCalled(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.IsDir() && !unitdir.IsUnitFile(filepath.Base(path))
+}
+
+// StartedByOthers are the units among these that a timer, socket or path among them
+// starts, or that one of them names in OnFailure= or OnSuccess=. A handler with WantedBy= or
+// RequiredBy= is to run anyway.
+func StartedByOthers(all []Deployment) map[unit.Name]unit.Name {
+	by, handlers := map[unit.Name]unit.Name{}, map[unit.Name]unit.Name{}
+	for _, d := range all {
+		f := d.Parsed()
+		if service, ok := f.Activated(d.Name); ok {
+			by[service] = d.Name
+		}
+		for _, handler := range f.Handlers(d.Name) {
+			handlers[handler.Unit] = d.Name
+		}
+	}
+	for _, d := range all {
+		if user, ok := handlers[d.Name]; ok {
+			if install := d.Parsed().Install(d.Name); len(install.WantedBy)+len(install.RequiredBy) == 0 {
+				by[d.Name] = user
+			}
+		}
+	}
+	return by
+}
+
+// read reads the unit's file with its drop-ins, and the files that travel with it.
+func (d *Deployment) read() (err error) {
+	if d.Local, d.Origin, err = unitdir.Read(d.File, d.Name); err != nil {
+		return err
+	}
+	if err := d.withFiles(); err != nil {
+		return err
+	}
+	_, travelling := bundle.Cut(d.Local)
+	for _, file := range d.Origin.Ignored {
+		if !slices.ContainsFunc(travelling, func(f bundle.File) bool {
+			return strings.HasPrefix(filepath.Join(d.dir, f.Path)+"/", file+"/")
+		}) {
+			d.warn(unit.SyntaxError{File: file, What: "it is not read", Fix: "a drop-in is a file UNIT.d/NAME.conf, with .conf in lower case and no dot before NAME"})
+		}
+	}
+	return nil
+}
+
+func (d *Deployment) warn(e unit.SyntaxError) {
+	d.warnings = append(d.warnings, unit.Problem{SyntaxError: e, Warning: true})
+}
+
+// at says which file a line of the unit's text comes from, and its line number there.
+func (d Deployment) at(line int) (file string, there int) {
+	file, there = d.Origin.At(line)
+	return cmp.Or(file, d.File), there
+}
+
+// locate turns a problem in the unit's text into one in the file that the line comes from.
+func (d Deployment) locate(e unit.SyntaxError) unit.SyntaxError {
+	e.File, e.Line = d.at(e.Line)
+	e.What = lineReference.ReplaceAllStringFunc(e.What, func(reference string) string {
+		n, _ := strconv.Atoi(strings.TrimPrefix(reference, "line "))
+		file, there := d.at(n)
+		switch {
+		case file != e.File:
+			return fmt.Sprintf("line %d of %s", there, file)
+		case there != n:
+			return fmt.Sprintf("line %d", there)
+		}
+		return reference
+	})
+	return e
+}
+
+// lineReference is how a problem names a line other than its own.
+var lineReference = regexp.MustCompile(`\bline [0-9]+\b`)
+
+// LocateMessage is locate for what the cluster says after a unit's name and a colon: the
+// line, if there is one, and the problem.
+func (d Deployment) LocateMessage(message string) string {
+	number, rest, _ := strings.Cut(message, ":")
+	line, err := strconv.Atoi(number)
+	if err != nil {
+		return d.File + ":" + message
+	}
+	e := d.locate(unit.SyntaxError{Line: line, What: rest})
+	return fmt.Sprintf("%s:%d:%s", e.File, e.Line, e.What)
+}

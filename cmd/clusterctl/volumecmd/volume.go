@@ -1,0 +1,230 @@
+package volumecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const volumeLong = `
+
+A unit stays with its named volumes. While their machine is away the unit waits, and a drain
+leaves it there. With Data=fresh in [X-Cluster] it may start elsewhere, with empty volumes.`
+
+func NewVolume(p *cli.Program) *cobra.Command {
+	cmd := cli.AsGroup(&cobra.Command{
+		Use:     "volume",
+		Aliases: []string{"volumes"},
+		Short:   "List the named volumes of all machines, move and remove them",
+		Long:    "List the named volumes of all machines, move and remove them." + volumeLong,
+		Example: "  clusterctl volume move pgdata m2 --stop",
+	})
+	cmd.AddCommand(newVolumeList(p), newVolumeMove(p), newVolumeRemove(p), newVolumeProblems(p), newVolumeAcknowledge(p))
+	return cmd
+}
+
+func volumeColumns(bool) []output.Column[api.Volume] {
+	return []output.Column[api.Volume]{
+		{Name: "name", Cell: func(v api.Volume) string { return v.Name }},
+		{Name: "machine", Cell: func(v api.Volume) string {
+			text := cmp.Or(v.Hostname, v.Machine.Short())
+			if v.MachineIs != api.StateAlive {
+				text += " (" + v.MachineIs + ")"
+			}
+			return text
+		}},
+		{Name: "id", Cell: func(v api.Volume) string { return string(v.Machine) }},
+		{Name: "size", Cell: func(v api.Volume) string {
+			if v.Bytes == 0 {
+				return "-"
+			}
+			return output.Size(v.Bytes)
+		}},
+		{Name: "units", Cell: func(v api.Volume) string { return cmp.Or(unitNames(v.Units), "-") }},
+		{Name: "used", Cell: func(v api.Volume) string {
+			if v.Used.IsZero() {
+				return "-"
+			}
+			return v.Used.Local().Format(time.DateTime)
+		}},
+	}
+}
+
+func unitNames(units []unit.Name) string {
+	var names []string
+	for _, u := range units {
+		names = append(names, string(u))
+	}
+	return strings.Join(names, ",")
+}
+
+func newVolumeList(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List the named volumes, where they are and which units had them",
+		Long:    "List the named volumes, where they are and which units had them, the latest first; USED is since when." + volumeLong,
+		Example: "  clusterctl volume list",
+		Args:    cli.WithArgs(cobra.NoArgs),
+	}
+	flags := output.AddTableFlags(cmd, volumeColumns, "name", "machine", "size", "units", "used")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		list, err := client.Volumes(cmd.Context())
+		if err != nil {
+			return fmt.Errorf("volume list: %w", err)
+		}
+		if err := output.PrintList(p.Stdout, flags, volumeColumns, list.Volumes, list.Volumes); err != nil {
+			return err
+		}
+		for _, v := range list.Volumes {
+			if whole, partial := v.PartialOf(); partial {
+				p.Note("clusterctl: note: %s on %s is left from an interrupted move; to go on: clusterctl volume move %s %[2]s; to give it up: clusterctl volume rm %[1]s --machine %[2]s", v.Name, v.Called(), whole)
+			}
+		}
+		return p.Age(list.Stale)
+	}
+	return cmd
+}
+
+// currentVolumes lists the volumes for a command that changes the named ones. The name of a
+// .volume file is an error that gives the name of its volume.
+func currentVolumes(ctx context.Context, client *api.Client, verb string, names []string) ([]api.Volume, error) {
+	list, err := client.Volumes(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", verb, err)
+	}
+	if list.Stale > 0 {
+		return nil, cli.Failure(api.ExitNoAnswer, "%s: the registry does not answer, and nothing was changed; a majority of the control machines must be up", verb)
+	}
+	for _, name := range names {
+		maker, isFile := unit.Quadlet{Section: "Volume", Ending: "-volume"}.Service(filepath.Base(name))
+		if !isFile || len(copiesOf(list.Volumes, name)) > 0 {
+			continue
+		}
+		var made []string
+		for _, v := range list.Volumes {
+			if slices.Contains(v.Units, unit.Name(maker)) {
+				made = append(made, v.Name)
+			}
+		}
+		if len(made) > 0 {
+			return nil, cli.Failure(api.ExitUnknown, "%s: %s is a unit file; give the name of its volume: %s", verb, name, strings.Join(slices.Compact(made), " or "))
+		}
+	}
+	return list.Volumes, nil
+}
+
+func copiesOf(all []api.Volume, name string) []api.Volume {
+	return slices.DeleteFunc(slices.Clone(all), func(v api.Volume) bool { return v.Name != name })
+}
+
+// olderCopy returns the copy that units would fall back to without v; false if there is none,
+// or if v is not the newest.
+func olderCopy(all []api.Volume, v api.Volume) (api.Volume, bool) {
+	others := slices.DeleteFunc(copiesOf(all, v.Name), func(other api.Volume) bool { return other.Machine == v.Machine })
+	if _, partial := v.PartialOf(); partial || len(others) == 0 {
+		return api.Volume{}, false
+	}
+	next := slices.MaxFunc(others, func(a, b api.Volume) int { return a.Used.Compare(b.Used) })
+	return next, !next.Used.After(v.Used)
+}
+
+// findVolume returns the volume that is meant, ignoring the machine passed as but, which is the
+// target of a move.
+func findVolume(all []api.Volume, verb, name, machine, but string) (api.Volume, error) {
+	found := slices.DeleteFunc(slices.Clone(all), func(v api.Volume) bool {
+		return v.Name != name || but != "" && string(v.Machine) == but || machine != "" && string(v.Machine) != machine
+	})
+	switch len(found) {
+	case 0:
+		if but != "" && slices.ContainsFunc(all, func(v api.Volume) bool { return v.Name == name }) {
+			return api.Volume{}, cli.Failure(api.ExitFailed, "%s: %s is there already", verb, name)
+		}
+		return api.Volume{}, cli.Failure(api.ExitUnknown, "%s: no such volume %s; see clusterctl volume list", verb, name)
+	case 1:
+		return found[0], nil
+	}
+	var on []string
+	for _, v := range found {
+		on = append(on, cmp.Or(v.Hostname, v.Machine.Short()))
+	}
+	flag := "--machine"
+	if but != "" {
+		flag = "--from"
+	}
+	return api.Volume{}, cli.UsageError("%s: %s is on several machines: %s; say which one is meant with %s MACHINE", verb, name, strings.Join(on, ", "), flag)
+}
+
+func newVolumeRemove(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "rm NAME",
+		Aliases: []string{"remove"},
+		Short:   "Remove a volume with all that is in it",
+		Long:    "Remove a volume with all that is in it. One that a unit runs with is refused.\n\nThe partial copy that an interrupted move has left is called .coming.NAME.",
+		Example: "  clusterctl volume rm pgdata --yes",
+		Args:    cli.WithArgs(cobra.ExactArgs(1)),
+	}
+	machine := cmd.Flags().String("machine", "", "the machine that has it, where several do")
+	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ctx := cmd.Context()
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		if *machine != "" {
+			m, err := cli.FindMachine(ctx, client, "volume rm", *machine)
+			if err != nil {
+				return err
+			}
+			*machine = string(m.ID)
+		}
+		all, err := currentVolumes(ctx, client, "volume rm", args)
+		if err != nil {
+			return err
+		}
+		v, err := findVolume(all, "volume rm", args[0], *machine, "")
+		if err != nil {
+			return err
+		}
+		on := v.Called()
+		if older, ok := olderCopy(all, v); ok {
+			fmt.Fprintf(p.Stderr, "clusterctl: warning: %s has the newest copy of %s; without it, units that follow this volume would start on the older copy on %s\n", on, v.Name, older.Called())
+		}
+		if !*yes {
+			what := v.Name + " on " + on
+			if v.Bytes > 0 {
+				what += ", " + output.Size(v.Bytes)
+			}
+			if len(v.Units) > 0 {
+				what += ", of " + unitNames(v.Units)
+			}
+			if err := p.Agree(ctx, "volume rm", "Remove "+what+", for good?"); err != nil {
+				return err
+			}
+		}
+		if err := client.RemoveVolume(ctx, v.Name, v.Machine); err != nil {
+			return fmt.Errorf("volume rm: %w", err)
+		}
+		fmt.Fprintf(p.Stdout, "Volume %s removed from %s\n", v.Name, on)
+		return nil
+	}
+	return cmd
+}

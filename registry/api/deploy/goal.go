@@ -1,0 +1,365 @@
+package deploy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Goal is what a verb promises of one unit.
+type Goal struct {
+	Verb       string // load, start, restart, stop, unload, destroy, move
+	Typed      string // the command, if it has a different name
+	Applied    bool   // it is part of an apply, which says so
+	Name       unit.Name
+	Generation uint64             // of the change that was asked for
+	To         registry.MachineID // of a move
+	Revision   registry.Revision  // of a move: when it was asked for
+	Seen       bool               // the change was seen in the unit: from then on a missing unit means it was destroyed
+	Back       *api.Rollout       // the change was taken back; nil: it wasn't
+}
+
+// Outcome is how far a goal is. When it is done, Err or Line says how.
+type Outcome struct {
+	Done    bool
+	Line    string // for the user
+	Err     error
+	Waiting string             // what is still to come, while it is not done
+	Machine registry.MachineID // where it failed, when it did on a machine
+	At      time.Time          // when its run ended there; zero: not known
+	Unsure  bool               // done answers an older change; believe it only if no other answer follows soon
+	Queued  bool               // it waits for others
+	Back    bool               // done, and the unit is back at its previous version
+}
+
+// Judge says how far the goal is, given the unit as it is now. It is called
+// again whenever the unit changes.
+func (g Goal) Judge(u api.Unit) Outcome {
+	switch g.Verb {
+	case "destroy":
+		return g.judgeDestroy(u)
+	case "move":
+		return g.judgeMove(u)
+	}
+	switch {
+	case g.Seen && u.Known && u.Generation < g.Generation:
+		return g.failed(api.ExitFailed, "%s destroyed and submitted it again meanwhile", cmp.Or(u.Who, "someone"))
+	case !u.Known && !g.Seen, u.Known && u.Generation < g.Generation:
+		return Outcome{Waiting: "the change to arrive"}
+	case !u.Known || u.Target == "gone":
+		return g.failed(api.ExitFailed, "it was destroyed meanwhile by %s", cmp.Or(u.Who, "someone"))
+	case u.Generation > g.Generation && g.superseded(u):
+		return g.failed(api.ExitFailed, "%s made it %s meanwhile", cmp.Or(u.Who, "someone"), u.Target)
+	}
+	switch g.Verb {
+	case "unload":
+		return g.judgeUnload(u)
+	case "stop":
+		return g.judgeStop(u)
+	}
+	return g.judgeRollout(u, g.judgeRaise(u))
+}
+
+// superseded says whether a later change asks for something else.
+func (g Goal) superseded(u api.Unit) bool {
+	switch g.Verb {
+	case "start", "restart":
+		return u.Target != "launched"
+	case "load":
+		return u.Target == "inactive"
+	case "stop":
+		return u.Target == "launched"
+	default:
+		return u.Target != "inactive"
+	}
+}
+
+func (g Goal) failed(exit int, format string, args ...any) Outcome {
+	return Outcome{Done: true, Err: problem(exit, "%s %s: %s", g.Command(), g.Name, fmt.Sprintf(format, args...))}
+}
+
+func (g Goal) judgeDestroy(u api.Unit) Outcome {
+	switch {
+	case !u.Known && len(u.States) == 0:
+		return Outcome{Done: true, Line: fmt.Sprintf("Destroyed %s", g.Name)}
+	case g.Seen && u.Known && u.Generation < g.Generation: // and submitted again since
+		return Outcome{Done: true, Line: fmt.Sprintf("Destroyed %s", g.Name)}
+	case u.Known && u.Target != "gone" && u.Generation > g.Generation:
+		return g.failed(api.ExitFailed, "%s submitted it again meanwhile", cmp.Or(u.Who, "someone"))
+	case len(u.States) == 0:
+		return Outcome{Waiting: "the engine to forget it"}
+	}
+	return Outcome{Waiting: g.describeAll(u.States)}
+}
+
+func (g Goal) judgeUnload(u api.Unit) Outcome {
+	if len(u.States) == 0 {
+		return Outcome{Done: true, Line: fmt.Sprintf("Unit %s inactive", g.Name)}
+	}
+	for i := range u.States {
+		if s := &u.States[i]; s.Assigned != "loaded" || !s.Reported || s.Done < g.Generation {
+			return Outcome{Waiting: g.describeAll(u.States)}
+		}
+	}
+	return Outcome{Done: true, Line: fmt.Sprintf("Unit %s inactive; it stays loaded on %s, as other units there require it", g.Name, Place(&u.States[0], false))}
+}
+
+func (g Goal) judgeStop(u api.Unit) Outcome {
+	var places, dead []string
+	for i := range u.States {
+		s := &u.States[i]
+		stopped := s.Active == "inactive" || s.Active == "failed"
+		if s.MachineIs == api.StateDead { // it may never answer
+			dead = append(dead, Place(s, false))
+			continue
+		}
+		if rule, _, _ := registry.CutRefusal(s.Reason); rule == registry.RuleNameTaken {
+			continue // the unit on that machine is the machine's own
+		}
+		switch {
+		case s.Reported && s.Done >= g.Generation && s.Reason != "" && !stopped && s.Assigned != "gone":
+			return g.failedOn(s, s.Reason)
+		case !s.Reported || !stopped, s.Assigned == "loaded" && s.Done < g.Generation:
+			return Outcome{Waiting: g.describe(s)}
+		}
+		places = append(places, Place(s, false))
+	}
+	switch {
+	case len(dead) > 0:
+		line := fmt.Sprintf("Unit %s stopped; should %s come back, it stays stopped there", g.Name, strings.Join(dead, ", "))
+		return Outcome{Done: true, Line: line}
+	case len(places) == 0:
+		return Outcome{Done: true, Line: fmt.Sprintf("Unit %s stopped; it is on no machine", g.Name)}
+	}
+	return Outcome{Done: true, Line: fmt.Sprintf("Unit %s stopped on %s", g.Name, strings.Join(places, ", "))}
+}
+
+// judgeRaise is for load, start and restart.
+func (g Goal) judgeRaise(u api.Unit) Outcome {
+	var on []*api.UnitState
+	for i := range u.States {
+		if s := &u.States[i]; s.Assigned == "launched" || s.Assigned == "loaded" {
+			on = append(on, s)
+		}
+	}
+	if len(on) == 0 && u.Finished && u.Failure == "" {
+		return Outcome{Done: true, Line: fmt.Sprintf("Unit %s has done its work", g.Name)}
+	}
+	if len(on) == 0 {
+		return g.judgePending(u)
+	}
+	if p := u.Pending; p != nil && p.Generation >= g.Generation && strings.HasPrefix(p.Text, registry.PendingKeepsVersion) {
+		return g.failed(api.ExitUnplaced, "%s\nthe new version starts by itself once a machine fits; to give it up: clusterctl rollback %s", p.Text, g.Name)
+	}
+	var places []string
+	for _, s := range on {
+		if Refusal(s) != "" && s.Done >= g.Generation && u.Pending != nil {
+			return g.judgePending(u) // it stays there because there is no better place
+		}
+		o := g.judgeState(s)
+		if !o.Done && s.MachineIs == api.StateDead && u.Pending != nil {
+			return g.judgePending(u) // it is to leave there, and nowhere else fits
+		}
+		if !o.Done || o.Err != nil {
+			return o
+		}
+		places = append(places, g.place(s))
+	}
+	what, version := "launched", ""
+	if g.Verb == "load" && on[0].Assigned == "loaded" { // a load never lowers the target
+		what = "loaded"
+	}
+	if g.Applied && u.Version > 0 {
+		version = fmt.Sprintf(" (version %d)", u.Version)
+	}
+	return Outcome{Done: true, Line: fmt.Sprintf("Unit %s %s on %s%s", g.Name, what, strings.Join(places, ", "), version)}
+}
+
+func (g Goal) judgePending(u api.Unit) Outcome {
+	if u.Pending == nil {
+		if len(u.States) > 0 {
+			return Outcome{Waiting: g.describeAll(u.States)}
+		}
+		return Outcome{Waiting: "a machine to be chosen"}
+	}
+	if u.Pending.Generation < g.Generation {
+		return Outcome{Waiting: "an engine to decide"} // that may have been for a reason that is gone
+	}
+	lines := []string{fmt.Sprintf("%s %s: not placed: %s", g.Command(), g.Name, cmp.Or(u.Pending.Text, "no reason given"))}
+	for _, r := range u.Pending.Refusals {
+		var machines []string
+		for _, m := range r.Machines {
+			machines = append(machines, m.Short())
+		}
+		if r.Others > 0 {
+			machines = append(machines, fmt.Sprintf("and %d more", r.Others))
+		}
+		lines = append(lines, fmt.Sprintf("  %s: %s (%s)", r.Rule, r.Detail, strings.Join(machines, " ")))
+	}
+	if slices.ContainsFunc(u.Pending.Refusals, func(r api.Refusal) bool { return r.Rule == registry.RuleNameTaken }) {
+		// Machines don't report when they give a name back.
+		lines = append(lines, fmt.Sprintf("once a machine has given the name back: clusterctl %s %s", g.Verb, g.Name))
+	}
+	lines = append(lines, fmt.Sprintf("it starts by itself once one fits; to give it up: clusterctl unload %s", g.Name))
+	if g.Verb == "load" {
+		lines[len(lines)-1] = fmt.Sprintf("it is loaded by itself once one fits; to give it up: clusterctl unload %s", g.Name)
+	}
+	return Outcome{
+		Done: true, Err: problem(api.ExitUnplaced, "%s", strings.Join(lines, "\n")),
+		Waiting: "a machine to be chosen",
+	}
+}
+
+// judgeState says how far a unit is on the machine it is assigned to.
+func (g Goal) judgeState(s *api.UnitState) Outcome {
+	switch {
+	case !s.Reported || s.Done < g.Generation || s.Generation < g.Generation:
+		return Outcome{Waiting: g.describe(s)}
+	case Refusal(s) != "":
+		return Outcome{Waiting: g.describe(s)} // the engine looks for another machine
+	case s.Reason == registry.ReasonOvertaken && s.Active == "inactive": // it may be started again
+		o := g.failedOn(s, s.Reason)
+		o.Waiting, o.Unsure = g.describe(s), true
+		return o
+	case s.Reason == registry.ReasonOvertaken && s.Active == "activating": // it is started again
+		return Outcome{Waiting: g.describe(s)}
+	case s.Reason == registry.ReasonOvertaken && s.Active == "active":
+		return Outcome{Done: true}
+	case s.Reason != "" && s.Reason != s.Result:
+		return g.failedOn(s, s.Reason)
+	case s.Reason != "":
+		return g.failedOn(s, result(s))
+	case g.Verb == "load":
+		return Outcome{Done: true}
+	case s.Active == "active", s.Active == "reloading", s.Active == "refreshing":
+		return Outcome{Done: true}
+	case s.Active == "inactive" && (s.Result == "success" || s.Result == ""):
+		return Outcome{Done: true} // it has done its work, as a oneshot does
+	case s.Active == "failed", s.Active == "inactive", s.Result != "success" && s.Result != "":
+		return g.failedOn(s, result(s))
+	}
+	return Outcome{Waiting: g.describe(s)}
+}
+
+// Refusal says why the machine refuses the unit; empty if it doesn't.
+func Refusal(s *api.UnitState) string {
+	rule, detail, _ := registry.CutRefusal(s.Reason)
+	switch rule {
+	case registry.RuleNameTaken:
+		return "has the name for itself in " + detail
+	case registry.RuleNoPath:
+		return "has no " + detail + ", which its container binds"
+	case registry.RuleMissing:
+		return "has no " + detail + ", which it requires"
+	}
+	return detail
+}
+
+func (g Goal) failedOn(s *api.UnitState, why string) Outcome {
+	o := g.failed(api.ExitFailed, "on %s: %s; see clusterctl journal %s", g.place(s), why, g.Name)
+	o.Machine = s.Machine
+	if s.Active == "failed" {
+		o.At = s.Since
+	}
+	return o
+}
+
+// result is how a unit ended, in systemd's words. A status of 0 says nothing:
+// then another of its processes failed.
+func result(s *api.UnitState) string {
+	text := activity(s) + ", result " + cmp.Or(s.Result, "unknown")
+	if s.ExitStatus != 0 {
+		text += fmt.Sprintf(", exit status %d", s.ExitStatus)
+	}
+	return text
+}
+
+func activity(s *api.UnitState) string {
+	if s.Sub == "" || s.Sub == s.Active {
+		return s.Active
+	}
+	return s.Active + " (" + s.Sub + ")"
+}
+
+// Describe says where a unit is and what it is doing there.
+func Describe(s *api.UnitState) string { return describeAt(Place(s, false), s) }
+
+func describeAt(place string, s *api.UnitState) string {
+	text := place + ": " + cmp.Or(activity(s), s.Reason, "not begun yet")
+	if activity(s) != "" && s.Reason != "" {
+		text += ", " + s.Reason
+	}
+	if s.MachineIs != "" && s.MachineIs != "alive" {
+		text += ", the machine is " + s.MachineIs
+	}
+	return text
+}
+
+// describe describes a unit on a machine for the user of the goal's command.
+func (g Goal) describe(s *api.UnitState) string { return describeAt(g.place(s), s) }
+
+func (g Goal) describeAll(states []api.UnitState) string {
+	var all []string
+	for i := range states {
+		all = append(all, g.describe(&states[i]))
+	}
+	return strings.Join(all, "; ")
+}
+
+// Place is a machine as lists show it: the beginning of its id and its address.
+func Place(s *api.UnitState, full bool) string {
+	id := s.Machine.Short()
+	if full {
+		id = string(s.Machine)
+	}
+	if s.Address == "" {
+		return id
+	}
+	return id + "/" + s.Address
+}
+
+// ActiveState returns a unit's worst state among all its machines.
+func ActiveState(u api.Unit) string {
+	if len(u.States) == 0 && u.Failure != "" {
+		return "failed" // a job that is on no machine any more
+	}
+	order := []string{"failed", "inactive", api.Unknown, "deactivating", "activating", "maintenance", "reloading", "refreshing", "active"}
+	worst := len(order)
+	for _, s := range u.States {
+		if s.Unclaimed || s.Assigned == api.TargetGone && len(u.States) > 1 {
+			continue
+		}
+		at := 1 // not reported yet
+		for i, word := range order {
+			if s.Active == word {
+				at = i
+			}
+		}
+		worst = min(worst, at)
+	}
+	if worst == len(order) {
+		return "inactive"
+	}
+	return order[worst]
+}
+
+// Runs says whether a unit is running on a machine, and not between two failures.
+func Runs(u api.Unit) bool {
+	return slices.ContainsFunc(u.States, func(s api.UnitState) bool {
+		return s.Active != "" && s.Active != api.Unknown && s.Active != "inactive" && s.Active != "failed" && s.Sub != "auto-restart"
+	})
+}
+
+// Wanted says whether a unit is to be on a machine.
+func Wanted(u api.Unit) bool { return u.Target == "loaded" || u.Target == "launched" }
+
+// problem is an error with an exit code.
+func problem(exit int, format string, args ...any) error {
+	return &api.Problem{Exit: exit, Message: fmt.Sprintf(format, args...)}
+}
