@@ -4,7 +4,7 @@ GO ?= go
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X github.com/clusterd/clusterd/cmd/release.linked=$(VERSION)
 PACKAGES := systemd dbus libpam-systemd curl busybox-static crun nftables iproute2 ca-certificates gcc libc6-dev
-BINARIES := clusterd clusterctl nsrun-image nsrun-network nsrun-output
+BINARIES := clusterd clusterctl nsrun nsrun-image nsrun-network nsrun-output
 
 # The same for programs, checks and tests, so that one compiles what the next needs, too.
 export GOFLAGS := -buildvcs=false -trimpath
@@ -34,8 +34,7 @@ build: ## build the programs into bin/
 	@case $$($(GO) env GOARCH) in 386|amd64|arm|arm64|loong64|ppc64le|riscv64|s390x) ;; \
 	  *) echo "make: containers don't run on $$($(GO) env GOARCH); set GOARCH= to 386, amd64, arm, arm64, loong64, ppc64le, riscv64 or s390x" >&2; exit 1; esac
 	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./cmd/,$(BINARIES))
-	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/nsrun-full ./cmd/nsrun
-	@$(GO) build -ldflags '$(LDFLAGS)' -tags lean -o $(BIN)/nsrun ./cmd/nsrun
+	@ln -sf nsrun $(BIN)/nsrun-full
 
 # What clusters out there run: the first release, and the latest one before this commit. The
 # first two have no tag. Tests let them work beside what was built of today.
@@ -75,7 +74,8 @@ install-clusterd:
 	@[[ '$(PREFIX)' =~ ^/[^[:space:]]+$$ ]] || { echo "make: PREFIX='$(PREFIX)' is not a whole path without blanks; write it as PREFIX=/usr/local" >&2; exit 1; }
 	@[ -x $(BIN)/clusterd ] || { echo "make: $(BIN)/ has no programs; build them first: make build" >&2; exit 1; }
 	@install -d '$(DESTDIR)$(PREFIX)/bin' '$(UNITS)'
-	@install $(BIN)/nsrun $(BIN)/nsrun-full $(addprefix $(BIN)/,$(BINARIES)) '$(DESTDIR)$(PREFIX)/bin/'
+	@install $(addprefix $(BIN)/,$(BINARIES)) '$(DESTDIR)$(PREFIX)/bin/'
+	@ln -sf nsrun '$(DESTDIR)$(PREFIX)/bin/nsrun-full' # units that earlier releases wrote may name it
 	@for unit in cmd/clusterd/clusterd*.{service,socket}; do \
 	  sed 's|=/usr/bin/clusterd|=$(PREFIX)/bin/clusterd|' $$unit | install -m 644 /dev/stdin '$(UNITS)/'$${unit##*/}; done
 	@for program in clusterd clusterctl; do $(NATIVE)/$$program pages '$(DESTDIR)$(PREFIX)/share'; done
@@ -139,12 +139,10 @@ check: lint lint-arches test-unit test-simulated fuzz ## everything that boots n
 lint: ## formatting, vet, staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "not formatted: $$unformatted" >&2; exit 1; }
 	$(GO) vet ./...
-	$(GO) vet -tags lean ./cmd/nsrun
 	$(GO) run $(STATICCHECK) -checks inherit,-ST1005 ./...
 
 lint-arches: ## vet nsrun for other processors; that compiles the standard library twice more
 	for arch in arm64 386; do GOARCH=$$arch $(GO) vet ./agent/runtime/... ./cmd/nsrun || exit 1; done
-	GOARCH=arm64 $(GO) build -tags lean -o /dev/null ./cmd/nsrun
 
 # The race detector is ten times as slow, and is left out where it has nothing to look at: in
 # packages and tests that compute in one goroutine, and in those that start programs. It also

@@ -1,7 +1,7 @@
 package runtime
 
 import (
-	"crypto"
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -82,23 +82,10 @@ func filterBytes(code []unix.SockFilter) []byte {
 // profileMax bounds a profile's file, in bytes; moby's has 18,000.
 const profileMax = 1 << 20
 
-// Profiles compiles the profile in a file for a container with capabilities, bit
-// n for capability n, and returns the name under which the filter is kept. It is
-// [Dir.CompileProfile], here or in another program: reading JSON takes code that
-// a start has no other use for.
-type Profiles func(file string, caps uint64) (name string, err error)
-
-// UseProfiles says how profiles are compiled. Without it there are none but the
-// built-in one.
-func (d *Dir) UseProfiles(p Profiles) { d.profiles = p }
-
 // profileFilter returns the filter of a profile in a file, and its name for a
 // record.
 func (d *Dir) profileFilter(file string, caps capSet) (f *seccomp.Filter, name string, err error) {
-	if d.profiles == nil {
-		return nil, "", fmt.Errorf("--security-opt=seccomp=%s: profiles can't be compiled here", file)
-	}
-	if name, err = d.profiles(file, uint64(caps)); err == nil {
+	if name, err = d.CompileProfile(file, uint64(caps)); err == nil {
 		f, err = d.savedFilter(name)
 	}
 	return f, name, err
@@ -106,7 +93,7 @@ func (d *Dir) profileFilter(file string, caps capSet) (f *seccomp.Filter, name s
 
 // CompileProfile compiles the profile in a file, once, and keeps the filter,
 // under a name that identifies its source. So a file that changes is a new filter,
-// and a container that runs keeps its own. The program must import crypto/sha256.
+// and a container that runs keeps its own.
 func (d *Dir) CompileProfile(file string, caps uint64) (name string, err error) {
 	text, err := readProfile(file)
 	if err != nil {
@@ -117,7 +104,7 @@ func (d *Dir) CompileProfile(file string, caps uint64) (name string, err error) 
 		return "", fmt.Errorf("uname: %w", err)
 	}
 	release := unix.ByteSliceToString(uname.Release[:])
-	sum := crypto.SHA256.New()
+	sum := sha256.New()
 	fmt.Fprintf(sum, "%d %s %x\n", seccomp.Revision, release, caps)
 	sum.Write(text)
 	name = hex.EncodeToString(sum.Sum(nil))

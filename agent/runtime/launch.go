@@ -115,9 +115,6 @@ func (l *launch) tidy() {
 			fmt.Fprintf(os.Stderr, "nsrun: run %s: warning: its health isn't checked: %v\n", s.Name, err)
 		}
 	}
-	if _, overlay := l.plan.overlay(); overlay {
-		_ = l.dir.Stock() // if it fails, the next start says why
-	}
 	// Last: the container would wait for that, while it lets go of the machine's.
 	for _, fd := range l.spent {
 		unix.Close(fd)

@@ -13,8 +13,7 @@ import (
 // processes may use it at once.
 type Dir struct {
 	*store.Dir
-	network  Network  // nil: there is no bridge
-	profiles Profiles // nil: there is the built-in one only
+	network Network // nil: there is no bridge
 
 	reader func() (conn int, err error) // connects to the machine's reader of output
 }
@@ -23,7 +22,7 @@ type Dir struct {
 // Neither need exist yet.
 func NewDir(data, run string) *Dir { return &Dir{Dir: store.New(data, run)} }
 
-// Package shelf defines what is kept of a container. A Spec uses some of those types.
+// Package store defines what is kept of a container. A Spec uses some of those types.
 type (
 	Container = store.Container
 	Record    = store.Record

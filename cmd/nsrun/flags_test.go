@@ -157,11 +157,7 @@ func TestArgv(t *testing.T) {
 		if _, err := parseRun(o, []string{"--entrypoint", v}); err != nil {
 			t.Fatal(err)
 		}
-		if strings.HasPrefix(v, "[") {
-			if err := new(app).readEntrypoint(o, nil); err != nil {
-				t.Fatal(err)
-			}
-		}
+		o.splitEntrypoint()
 		return o.entrypoint
 	}
 	for _, row := range []struct {

@@ -58,14 +58,6 @@ type exitError int
 
 func (e exitError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// profileVerb compiles a system call profile: see [app.profiles].
-const profileVerb = "compile-profile"
-
-type verb struct {
-	name, about string
-	do          func(*app, []string) error
-}
-
 func run(args []string, stdout, stderr io.Writer) int {
 	if runtime.Displaced() {
 		fmt.Fprintln(stderr, "nsrun: a container has only a link of the kernel's to the machine's nsrun as its program; give it a program of its own")
@@ -99,7 +91,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 				break
 			}
 			if arg == "--help" || arg == "-h" && v.name != "run" { // run -h is docker's --hostname
-				return a.otherwise("help", []string{name})
+				return a.exitCode("help", a.help([]string{name}))
 			}
 		}
 		if homeless != nil && v.name != "help" && v.name != "version" {
@@ -107,7 +99,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		}
 		return a.exitCode(v.name, v.do(a, args))
 	}
-	return a.otherwise(name, args)
+	return a.exitCode(name, a.unknown(name))
 }
 
 // open finds where containers and images are.
@@ -121,7 +113,6 @@ func (a *app) open() (err error) {
 	}
 	a.dir = dir
 	a.dir.UseLeases(leases{store: a.store})
-	a.dir.UseProfiles(a.profiles)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -18,11 +19,7 @@ func (a *app) run(args []string) error {
 	if err != nil {
 		return err
 	}
-	if len(o.entrypoint) == 1 && strings.HasPrefix(o.entrypoint[0], "[") {
-		if err := a.readEntrypoint(o, args); err != nil {
-			return err
-		}
-	}
+	o.splitEntrypoint()
 	if err := a.pod(o); err != nil {
 		return err
 	}
@@ -232,4 +229,13 @@ func argv(config image.Config, entrypoint, command []string) []string {
 		return command
 	}
 	return append(append([]string{}, config.Entrypoint...), command...)
+}
+
+// splitEntrypoint splits an entry point that is a JSON list, such as ["/bin/sh","-c"],
+// as podman does. Anything else is a program's name.
+func (o *runOptions) splitEntrypoint() {
+	var words []string
+	if len(o.entrypoint) == 1 && strings.HasPrefix(o.entrypoint[0], "[") && json.Unmarshal([]byte(o.entrypoint[0]), &words) == nil {
+		o.entrypoint = words
+	}
 }

@@ -119,7 +119,7 @@ func (d *Dir) Claim(rec Record, overlay, mapped bool) (ids uint32, replaced bool
 			return 0, false, fmt.Errorf("make %s: %w", d.Base(), err)
 		}
 	}
-	next, err := d.skeleton(rec, overlay)
+	next, err := d.makeContainer(rec, overlay)
 	if err != nil {
 		return 0, false, fmt.Errorf("make container %s: %w", rec.Name, err)
 	}
@@ -141,7 +141,7 @@ func (d *Dir) Claim(rec Record, overlay, mapped bool) (ids uint32, replaced bool
 	return ids, replaced, unix.Rename(next, d.Container(rec.Name))
 }
 
-// discard moves what is left of a container to the trash, or keeps it for reuse;
+// discard moves what is left of a container to the trash;
 // moved says whether there was anything. c is what its record says, nil if it can't
 // be read. If volumes is set, all volumes made for it are removed too, as for a
 // container with --rm. The lock is held.
@@ -163,15 +163,13 @@ func (d *Dir) discard(name string, c *Container, volumes bool) (moved bool, err 
 		unix.Unlink(d.liveFile(name))
 	}
 	d.dropHealth(name)
-	if !d.keepUsed(d.Container(name)) {
-		to := filepath.Join(d.data, "trash", name+"."+strconv.FormatInt(time.Now().UnixNano(), 36))
-		err = unix.Rename(d.Container(name), to)
-		if errors.Is(err, unix.ENOENT) {
-			return false, nil
-		}
-		if err != nil {
-			return false, fmt.Errorf("remove container %s: %w", name, err)
-		}
+	to := filepath.Join(d.data, "trash", name+"."+strconv.FormatInt(time.Now().UnixNano(), 36))
+	err = unix.Rename(d.Container(name), to)
+	if errors.Is(err, unix.ENOENT) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("remove container %s: %w", name, err)
 	}
 	return true, nil
 }

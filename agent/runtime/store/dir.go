@@ -23,7 +23,7 @@ var ErrConflict = errors.New("name is taken")
 
 // Dir is where containers live. Any number of processes may use it at once.
 type Dir struct {
-	data string // containers/NAME/{record,upper,work,…}, spare/, base/, trash/, volumes/, lock
+	data string // containers/NAME/{record,upper,work,…}, making/, base/, trash/, volumes/, lock
 	run  string // live/NAME, ids/BASE; gone after a reboot, as the processes are
 
 	leases Leases // nil: images are not held
@@ -100,7 +100,7 @@ func (d *Dir) makeDirs() error {
 			return err
 		}
 	}
-	for _, dir := range []string{d.data + "/containers", d.data + "/making", d.data + "/spare", d.data + "/trash", d.run + "/live", d.run + "/ids"} {
+	for _, dir := range []string{d.data + "/containers", d.data + "/making", d.data + "/trash", d.run + "/live", d.run + "/ids"} {
 		if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}

@@ -134,10 +134,10 @@ func (d *Dir) sweep() error {
 	making := filepath.Join(d.data, "making")
 	entries, err := os.ReadDir(making)
 	for _, e := range entries {
-		if !stocking(e.Name()) {
-			err = errors.Join(err, RemoveTree(filepath.Join(making, e.Name())))
-		}
+		err = errors.Join(err, RemoveTree(filepath.Join(making, e.Name())))
 	}
+	// Earlier releases kept empty container directories there, and make it again when they miss it.
+	err = errors.Join(err, RemoveTree(filepath.Join(d.data, "spare")))
 	err = errors.Join(err, d.sweepMarks(), d.sweepLeases())
 	unlock()
 	return errors.Join(err, d.EmptyTrash())

@@ -8,31 +8,19 @@ import (
 	"testing"
 )
 
-// TestLean tries nsrun as it is installed: built lean, with nsrun-full next to it
-// for what it leaves out.
-func TestLean(t *testing.T) {
+// nsrun works as it is installed, and under the name of its link nsrun-full.
+func TestInstalledProgramWorksThroughItsLink(t *testing.T) {
 	needRoot(t)
 	dir := t.TempDir()
-	build := func(name string, args ...string) string {
-		program := filepath.Join(dir, name)
-		if out, err := exec.Command("go", append([]string{"build", "-o", program}, append(args, ".")...)...).CombinedOutput(); err != nil {
-			t.Fatalf("go build: %v\n%s", err, out)
-		}
-		return program
+	program := filepath.Join(dir, "nsrun-full")
+	if out, err := exec.Command("go", "build", "-o", filepath.Join(dir, "nsrun"), ".").CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
 	}
-	lean := build("nsrun", "-tags", "lean")
-	// What is in it is in the memory of each start.
-	symbols, err := exec.Command("go", "tool", "nm", lean).Output()
-	if err != nil {
+	if err := os.Symlink("nsrun", program); err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range []string{"encoding/json.Unmarshal", "encoding/json.Marshal", "crypto/sha256.New", "text/tabwriter.NewWriter", "main.(*app).inspect"} {
-		if strings.Contains(string(symbols), " "+s+"\n") {
-			t.Errorf("%s is in nsrun; leave what needs it to nsrun-full", s)
-		}
-	}
 	nsrun := func(args ...string) (string, int) {
-		cmd := exec.Command(lean, args...)
+		cmd := exec.Command(program, args...)
 		cmd.Env = []string{"PATH=/usr/bin:/bin", "NSRUN_DIR=" + filepath.Join(dir, "state")}
 		out, err := cmd.CombinedOutput()
 		if _, ended := err.(*exec.ExitError); err != nil && !ended {
@@ -40,10 +28,6 @@ func TestLean(t *testing.T) {
 		}
 		return string(out), cmd.ProcessState.ExitCode()
 	}
-	if out, code := nsrun("ps"); code != 1 || !strings.Contains(out, "find nsrun-full: not beside nsrun and not in PATH") {
-		t.Errorf("ps alone: exit %d, %s", code, out)
-	}
-	build("nsrun-full")
 	busybox(t, filepath.Join(dir, "root"))
 	profile := filepath.Join(dir, "profile.json")
 	if err := os.WriteFile(profile, []byte(`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["sethostname"],"action":"SCMP_ACT_ERRNO"}]}`), 0o644); err != nil {
@@ -59,6 +43,7 @@ func TestLean(t *testing.T) {
 		{"ps -a --format {{.Names}}", 0, "kept\n"},
 		{"inspect -f {{.State.ExitCode}} kept", 0, "4\n"},
 		{"container ls -aq --filter name=kept --no-trunc", 0, ""},
+		{"compile-profile 0 " + profile, 0, "\n"},
 		{"rm kept", 0, "kept\n"},
 		{"run --help", 0, "--volume"},
 		{"rm --help", 0, "--force"},

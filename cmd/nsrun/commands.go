@@ -1,14 +1,15 @@
-//go:build !lean
-
 package main
 
 import (
-	_ "crypto/sha256" // names profiles
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
 )
+
+type verb struct {
+	name, about string
+	do          func(*app, []string) error
+}
 
 // verbs are the commands, in the order help shows them.
 func verbs() []verb {
@@ -43,7 +44,7 @@ func verbs() []verb {
 		{"restart", "", startAgain("restart")},
 		{"cleanup", "clean up after a stopped unit", (*app).cleanup},
 		{"exec-unit", "", (*app).execUnit},
-		{profileVerb, "", (*app).compileProfile},
+		{"compile-profile", "", (*app).compileProfile},
 		{"refresh-secret", "", (*app).refreshSecret},
 		{"info", "show what this machine can do", (*app).info},
 		{"version", "print name and version", (*app).version},
@@ -51,20 +52,8 @@ func verbs() []verb {
 	}
 }
 
-// otherwise is what is done when no verb has the name.
-func (a *app) otherwise(name string, args []string) int {
-	if name == "help" { // asked for after a verb
-		return a.exitCode(name, a.help(args))
-	}
-	return a.exitCode(name, a.unknown(name))
-}
-
-// profiles compiles a system call profile.
-func (a *app) profiles(file string, caps uint64) (string, error) {
-	return a.dir.CompileProfile(file, caps)
-}
-
-// compileProfile is profiles for the lean program: it prints the name.
+// compileProfile compiles a system call profile and prints its name. An earlier release's
+// nsrun that is still pulling its image during an upgrade asks nsrun-full for this.
 func (a *app) compileProfile(args []string) error {
 	if len(args) != 2 {
 		return usageError{errors.New("write capabilities and a file")}
@@ -78,14 +67,4 @@ func (a *app) compileProfile(args []string) error {
 		fmt.Fprintln(a.stdout, name)
 	}
 	return err
-}
-
-// readEntrypoint splits an entry point that is a JSON list, such as ["/bin/sh","-c"],
-// as podman does. Anything else is a program's name.
-func (a *app) readEntrypoint(o *runOptions, _ []string) error {
-	var words []string
-	if json.Unmarshal([]byte(o.entrypoint[0]), &words) == nil {
-		o.entrypoint = words
-	}
-	return nil
 }
