@@ -96,7 +96,7 @@ func findUnits(ctx context.Context, client *api.Client, _ []string, begun string
 		name := strings.TrimSuffix(string(u.Name), ".service") // as people write it
 		var on []string
 		for _, s := range u.States {
-			on = append(on, output.CalledOn(&s))
+			on = append(on, output.MachineOf(&s))
 		}
 		if len(on) == 0 || len(on) > 3 {
 			all = append(all, name+"\t"+deploy.ActiveState(u))
@@ -110,7 +110,7 @@ func findUnits(ctx context.Context, client *api.Client, _ []string, begun string
 func findMachines(ctx context.Context, client *api.Client, _ []string, _ string) (all []string, err error) {
 	list, err := client.MachinesUncounted(ctx)
 	for _, m := range list.Machines {
-		all = append(all, output.Called(m)+"\t"+m.State)
+		all = append(all, output.MachineName(m)+"\t"+m.State)
 	}
 	return all, err
 }

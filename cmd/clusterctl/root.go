@@ -59,8 +59,8 @@ func newRoot(p *cli.Program) *cobra.Command {
 	root.SetHelpCommand(newHelp())
 	for _, c := range root.Commands() {
 		if c.GroupID == "look" {
-			cli.AsAlways(c, "no-pager", "")
-			cli.AsAlways(c, "plain", "")
+			cli.AcceptIgnoredFlag(c, "no-pager", "")
+			cli.AcceptIgnoredFlag(c, "plain", "")
 		}
 	}
 	cli.AsGroup(root)
@@ -144,7 +144,7 @@ func newVersion(p *cli.Program) *cobra.Command {
 		Use:     "version",
 		Short:   "Print the name and version of this program",
 		Example: "  clusterctl version",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
 			_, err := fmt.Fprintf(p.Stdout, "clusterctl %s\n", release.Version())
 			return err

@@ -77,7 +77,7 @@ func newOperatorList(p *cli.Program) *cobra.Command {
 		Long: `List the certificates of people, with their roles, also those that have ended. One made by an older
 clusterd, without roles, is listed once it is used.`,
 		Example: "  clusterctl operator list",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	flags := output.AddTableFlags(cmd, operatorColumns, "name", "role", "state", "issued", "expires", "made-by", "why")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -93,7 +93,7 @@ clusterd, without roles, is listed once it is used.`,
 		if err := output.PrintList(p.Stdout, flags, operatorColumns, list.Operators, list.Operators); err != nil {
 			return err
 		}
-		return p.Age(list.Stale)
+		return p.NoteStale(list.Stale)
 	}
 	return cmd
 }
@@ -109,7 +109,7 @@ Join tokens that these people made are void, too. An admin who has taken a backu
 		Example: `  clusterctl operator revoke ada -m "laptop lost"`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return cli.UsageError("%snobody named; use it as: %s", cli.Within(cmd), cmd.UseLine())
+				return cli.UsageError("%snobody named; use it as: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
 			}
 			return nil
 		},

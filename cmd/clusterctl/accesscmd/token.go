@@ -20,7 +20,7 @@ func NewToken(p *cli.Program) *cobra.Command {
 		Use:     "create",
 		Short:   "Print a token that lets one machine join, or renew its expired certificate",
 		Example: "  clusterctl token create",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	ttl := create.Flags().Duration("ttl", time.Hour, "how long the token can be used")
 	create.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -19,8 +19,8 @@ type DataProblems struct {
 	list  api.DataProblems
 }
 
-// Troubles returns those of one unit, or all if it is empty.
-func (d *DataProblems) Troubles(ctx context.Context, client *api.Client, of unit.Name) (all []Trouble) {
+// List returns those of one unit, or all if it is empty.
+func (d *DataProblems) List(ctx context.Context, client *api.Client, of unit.Name) (all []Problem) {
 	var err error
 	switch d.calls++; d.calls {
 	case 1:
@@ -29,18 +29,18 @@ func (d *DataProblems) Troubles(ctx context.Context, client *api.Client, of unit
 		d.list, err = client.DataProblems(ctx, "")
 	}
 	if err != nil && api.IDOf(err) != api.OlderClusterd { // which knows of none
-		all = append(all, Trouble{About: "volumes", What: "their problems are not known: " + err.Error(), Next: "clusterctl volume problems"})
+		all = append(all, Problem{About: "volumes", What: "their problems are not known: " + err.Error(), Next: "clusterctl volume problems"})
 	}
 	for _, problem := range d.list.Problems {
 		if of == "" || slices.Contains(problem.Units, of) {
-			all = append(all, DataTrouble(problem))
+			all = append(all, OfData(problem))
 		}
 	}
 	return all
 }
 
-// DataTrouble puts a problem with data in words.
-func DataTrouble(p api.DataProblem) Trouble {
+// OfData puts a problem with data in words.
+func OfData(p api.DataProblem) Problem {
 	var units, on []string
 	for _, name := range p.Units {
 		units = append(units, strings.TrimSuffix(string(name), ".service"))
@@ -49,10 +49,10 @@ func DataTrouble(p api.DataProblem) Trouble {
 		on = append(on, hostOf(m))
 	}
 	acknowledge := "clusterctl volume acknowledge " + shellWord(p.Volume)
-	t := Trouble{About: output.SomeOf(units), Bad: true}
+	t := Problem{About: output.SomeOf(units), Bad: true}
 	switch {
 	case p.Kind == api.DataDuplicate:
-		return Trouble{About: "volume " + p.Volume,
+		return Problem{About: "volume " + p.Volume,
 			What: fmt.Sprintf("exists on %d machines (%s), each with its own data; it is named by %s", len(on), output.SomeOf(on), output.SomeOf(units)),
 			Next: "compare them in clusterctl volume list, and remove all but one with clusterctl volume rm; or keep all: " + acknowledge}
 	case p.Kind == api.DataLeftBehind:

@@ -18,20 +18,20 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// WaitFlags are those of every verb that waits.
-type WaitFlags struct {
+// Flags are those of every verb that waits.
+type Flags struct {
 	NoBlock bool
 	Timeout time.Duration
 }
 
-func AddWaitFlags(cmd *cobra.Command) *WaitFlags {
-	w := &WaitFlags{}
+func AddFlags(cmd *cobra.Command) *Flags {
+	w := &Flags{}
 	cmd.Flags().BoolVar(&w.NoBlock, "no-block", false, "don't wait for the result")
 	cmd.Flags().DurationVar(&w.Timeout, "timeout", 0, "how long to wait for the result, such as 30s; 0: no limit")
 	return w
 }
 
-func (w *WaitFlags) Check(verb string) error {
+func (w *Flags) Check(verb string) error {
 	if w != nil && w.Timeout < 0 {
 		return cli.UsageError("%s: --timeout %v is negative; give a time such as 30s, or 0 for no limit", verb, w.Timeout)
 	}
@@ -40,7 +40,7 @@ func (w *WaitFlags) Check(verb string) error {
 
 const (
 	NoticeAfter  = time.Second            // silence before the user is told what is waited for
-	believeAfter = 3 * time.Second        // how long an answer to an older change is doubted
+	unsureFor    = 3 * time.Second        // how long an answer to an older change is doubted
 	diesAtOnce   = 150 * time.Millisecond // how long a program has to run; systemd calls it running before it has even begun
 	journalsMax  = 3                      // failed units whose journal is shown
 	journalLines = 8
@@ -64,7 +64,7 @@ type waiter struct {
 	live    *output.Live
 	stood   map[unit.Name]time.Time // since when a unit has been waiting for the same thing
 	tried   map[unit.Name][]attempt // of a new version that has not settled yet
-	backs   map[string]*takenBack   // by the reason
+	backs   map[string]*rollback    // by the reason
 }
 
 // Update is what the watch saw: a unit, or the watch's end.
@@ -76,7 +76,7 @@ type Update struct {
 func newWaiter(p *cli.Program, verb string, goals []deploy.Goal) *waiter {
 	w := &waiter{p: p, verb: verb, goals: goals, open: map[unit.Name]int{}, last: map[unit.Name]deploy.Outcome{},
 		errs: make([]error, len(goals)), since: map[unit.Name]time.Time{}, refused: map[unit.Name][]string{}, runs: map[unit.Name]time.Time{},
-		live: p.Live(), stood: map[unit.Name]time.Time{}, tried: map[unit.Name][]attempt{}, backs: map[string]*takenBack{}}
+		live: p.Live(), stood: map[unit.Name]time.Time{}, tried: map[unit.Name][]attempt{}, backs: map[string]*rollback{}}
 	for i, g := range goals {
 		w.open[g.Name] = i
 	}
@@ -107,7 +107,7 @@ func Wait(ctx context.Context, p *cli.Program, client *api.Client, verb string, 
 	ctx, cancel := context.WithTimeout(ctx, journalWait)
 	defer cancel()
 	w.showJournals(ctx, client)
-	return errors.Join(append(w.sayTakenBack(ctx, client), w.errs...)...)
+	return errors.Join(append(w.rollbackErrors(ctx, client), w.errs...)...)
 }
 
 // showJournals adds to the first units that failed on a machine what they
@@ -130,17 +130,17 @@ func (w *waiter) showJournals(ctx context.Context, client *api.Client) {
 		if client.Journal(ctx, g.Name, machine, api.JournalOptions{Lines: journalRead, Output: "cat"}, &text) != nil {
 			continue // the error names the command that shows it
 		}
-		if lines := lastWords(text.String()); len(lines) > 0 {
+		if lines := lastLines(text.String()); len(lines) > 0 {
 			w.errs[i] = fmt.Errorf("%w\n  | %s", w.errs[i], strings.Join(lines, "\n  | "))
 		}
 	}
 }
 
-// lastWords returns the last lines of a journal, without the systemd lines that would
+// lastLines returns the last lines of a journal, without the systemd lines that would
 // crowd out the program's own. Those are: the whole command, quoted for its escape
 // sequences each time systemd reads the file; each process killed after the main one has
 // ended; and the notes that systemd restarts the unit or gives up.
-func lastWords(journal string) []string {
+func lastLines(journal string) []string {
 	lines := strings.Split(strings.TrimSpace(journal), "\n")
 	gaveUp := false // the lines that follow repeat those of the last try
 	lines = slices.DeleteFunc(lines, func(line string) bool {
@@ -194,7 +194,7 @@ func (w *waiter) loop(ctx context.Context, updates <-chan Update, timeout time.D
 		}
 		select {
 		case now := <-settled:
-			w.trust(now)
+			w.confirmRunning(now)
 		case u, ok := <-updates:
 			switch {
 			case ctx.Err() != nil:
@@ -204,12 +204,12 @@ func (w *waiter) loop(ctx context.Context, updates <-chan Update, timeout time.D
 			case u.Err != nil:
 				return fmt.Errorf("%s: wait for the result: %w", w.verb, u.Err)
 			}
-			w.see(u.Unit, time.Now())
+			w.observe(u.Unit, time.Now())
 			if w.noticed != "" {
 				w.show(time.Now())
 			}
 		case now := <-tick.C:
-			w.believe(now)
+			w.acceptUnsure(now)
 			w.notice()
 			w.show(now)
 		case <-over:
@@ -221,8 +221,8 @@ func (w *waiter) loop(ctx context.Context, updates <-chan Update, timeout time.D
 	return nil
 }
 
-// see judges a unit again.
-func (w *waiter) see(u api.Unit, now time.Time) {
+// observe judges a unit again.
+func (w *waiter) observe(u api.Unit, now time.Time) {
 	i, open := w.open[u.Name]
 	if !open {
 		return
@@ -230,13 +230,13 @@ func (w *waiter) see(u api.Unit, now time.Time) {
 	g := &w.goals[i]
 	g.Seen = g.Seen || u.Known && u.Generation >= g.Generation
 	if g.Verb == "start" || g.Verb == "load" {
-		w.seeRefused(u)
+		w.noteRefused(u)
 	}
 	w.noteTried(u)
 	if r := u.Rollout; r != nil && r.Failed != "" && r.Generation >= g.Generation && g.Back == nil {
 		g.Back = r
 	}
-	o := g.Judge(u)
+	o := g.Evaluate(u)
 	if o.Waiting != w.last[u.Name].Waiting || w.stood[u.Name].IsZero() {
 		w.stood[u.Name] = now
 	}
@@ -262,8 +262,8 @@ func (w *waiter) see(u api.Unit, now time.Time) {
 	delete(w.runs, u.Name)
 }
 
-// trust counts programs as running once they have run for a moment.
-func (w *waiter) trust(now time.Time) {
+// confirmRunning counts programs as running once they have run for a moment.
+func (w *waiter) confirmRunning(now time.Time) {
 	for _, g := range w.goals { // in their order
 		if begun, runs := w.runs[g.Name]; runs && now.Sub(begun) >= diesAtOnce {
 			delete(w.runs, g.Name)
@@ -272,9 +272,9 @@ func (w *waiter) trust(now time.Time) {
 	}
 }
 
-// seeRefused notes why a unit goes to a different machine than it was first
+// noteRefused notes why a unit goes to a different machine than it was first
 // placed on: once it is there, nothing shows that any more.
-func (w *waiter) seeRefused(u api.Unit) {
+func (w *waiter) noteRefused(u api.Unit) {
 	for i := range u.States {
 		s := &u.States[i]
 		text := deploy.Place(s, false) + " " + deploy.Refusal(s)
@@ -284,10 +284,10 @@ func (w *waiter) seeRefused(u api.Unit) {
 	}
 }
 
-// believe accepts answers to older changes when no newer answer has followed.
-func (w *waiter) believe(now time.Time) {
+// acceptUnsure accepts answers to older changes when no newer answer has followed.
+func (w *waiter) acceptUnsure(now time.Time) {
 	for name, since := range w.since {
-		if now.Sub(since) >= believeAfter {
+		if now.Sub(since) >= unsureFor {
 			delete(w.since, name)
 			w.finish(w.open[name], w.last[name])
 		}
@@ -301,7 +301,7 @@ func (w *waiter) finish(i int, o deploy.Outcome) {
 	if o.Back {
 		b := w.backs[g.Back.Failed]
 		if b == nil {
-			b = &takenBack{}
+			b = &rollback{}
 			w.backs[g.Back.Failed] = b
 		}
 		b.goals, b.errs = append(b.goals, g), append(b.errs, o.Err)
@@ -309,7 +309,7 @@ func (w *waiter) finish(i int, o deploy.Outcome) {
 	}
 	w.errs[i] = o.Err
 	if refused := w.refused[g.Name]; o.Err == nil && len(refused) > 0 {
-		w.p.Note("clusterctl: note: %s is not where it was placed first: %s", g.Name, strings.Join(refused[:min(len(refused), output.NoticesMax)], ", "))
+		w.p.Note("clusterctl: note: %s is not where it was placed first: %s", g.Name, strings.Join(refused[:min(len(refused), output.NamesMax)], ", "))
 	}
 	if o.Err == nil && o.Line != "" {
 		fmt.Fprintln(w.p.Stdout, o.Line)
@@ -323,7 +323,7 @@ func (w *waiter) waiting() string {
 		if _, open := w.open[g.Name]; !open {
 			continue
 		}
-		if named == output.NoticesMax {
+		if named == output.NamesMax {
 			return text + fmt.Sprintf(", and %d more", len(w.open)-named)
 		}
 		if named > 0 {

@@ -136,12 +136,12 @@ func passphrase(ctx context.Context, p *cli.Program, file string) (string, error
 		if !output.IsTerminal(os.Stdin) {
 			return "", cli.UsageError("backup: there is nobody to ask for a passphrase; name a public key with --to-key, or --passphrase-file")
 		}
-		text, err := p.TypeSecret(ctx, "Passphrase: ")
+		text, err := p.ReadPassword(ctx, "Passphrase: ")
 		return string(text), err
 	}
 	phrase, err := prompt.FirstLine(ctx, file)
 	if err != nil && ctx.Err() == nil {
-		err = cli.UsageError("backup: --passphrase-file=%s: %v", file, cli.Cause(err))
+		err = cli.UsageError("backup: --passphrase-file=%s: %v", file, cli.FileError(err))
 	}
 	return phrase, err
 }
@@ -153,7 +153,7 @@ func readRecipients(text string) ([]age.Recipient, error) {
 	}
 	content, err := smallfile.Read(text)
 	if _, missing := os.Stat(text); err != nil && missing == nil {
-		return nil, cli.Cause(err)
+		return nil, cli.FileError(err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("it is neither a public key (age1..., ssh-ed25519 ..., ssh-rsa ...) nor a file with some")

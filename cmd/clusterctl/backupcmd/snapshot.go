@@ -36,7 +36,7 @@ It can't bring a cluster back: for that there is clusterctl backup.`,
 				return fmt.Errorf("snapshot %s: %w", args[0], err)
 			}
 			out := p.Stdout
-			if cli.Special(args[0]) {
+			if cli.IsSpecialFile(args[0]) {
 				out = p.Stderr // the file may be standard output
 			}
 			_, err = fmt.Fprintf(out, "Cluster %s saved in %s, with %d records\n", c.ID, args[0], len(c.Records))

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// WithArgs wraps one of cobra's argument checks, for no argument or for at
+// CheckArgs wraps one of cobra's argument checks, for no argument or for at
 // least one; their errors have no exit code and don't name the command's form.
-func WithArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
+func CheckArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if check(cmd, args) == nil {
 			return nil
@@ -18,14 +18,14 @@ func WithArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 		if len(args) > 0 {
 			wrong = fmt.Sprintf("it takes no argument, and %q is one", args[0])
 		}
-		return UsageError("%s%s; use it as: %s", Within(cmd), wrong, cmd.UseLine())
+		return UsageError("%s%s; use it as: %s", ErrorPrefix(cmd), wrong, cmd.UseLine())
 	}
 }
 
 // UnitArgs wants at least one unit.
 func UnitArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return UsageError("%sno unit given; use it as: %s", Within(cmd), cmd.UseLine())
+		return UsageError("%sno unit given; use it as: %s", ErrorPrefix(cmd), cmd.UseLine())
 	}
 	return nil
 }
@@ -33,7 +33,7 @@ func UnitArgs(cmd *cobra.Command, args []string) error {
 // OneUnit wants exactly one unit.
 func OneUnit(cmd *cobra.Command, args []string) error {
 	if len(args) > 1 {
-		return UsageError("%s%d units given; it takes one", Within(cmd), len(args))
+		return UsageError("%s%d units given; it takes one", ErrorPrefix(cmd), len(args))
 	}
 	return UnitArgs(cmd, args)
 }
@@ -41,14 +41,14 @@ func OneUnit(cmd *cobra.Command, args []string) error {
 // MachineArgs wants at least one machine.
 func MachineArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return UsageError("%sno machine given; use it as: %s", Within(cmd), cmd.UseLine())
+		return UsageError("%sno machine given; use it as: %s", ErrorPrefix(cmd), cmd.UseLine())
 	}
 	return nil
 }
 
-// Within puts a command's name before its error; every error already starts
+// ErrorPrefix puts a command's name before its error; every error already starts
 // with the program's own name.
-func Within(cmd *cobra.Command) string {
+func ErrorPrefix(cmd *cobra.Command) string {
 	_, path, _ := strings.Cut(cmd.CommandPath(), " ")
 	if path == "" {
 		return ""
@@ -70,14 +70,14 @@ func AsGroup(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// AsAlways accepts a systemctl flag that asks for what clusterctl always does anyway.
-func AsAlways(cmd *cobra.Command, name, short string) {
+// AcceptIgnoredFlag accepts a systemctl flag that asks for what clusterctl always does anyway.
+func AcceptIgnoredFlag(cmd *cobra.Command, name, short string) {
 	if cmd.Flags().Lookup(name) == nil {
 		cmd.Flags().BoolP(name, short, false, "as it always is")
 		cmd.Flags().Lookup(name).Hidden = true
 	}
 }
 
-func AddWhy(cmd *cobra.Command) *string {
+func AddMessageFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().StringP("message", "m", "", "why, kept with the change")
 }

@@ -35,7 +35,7 @@ func (g Guard) Check(ctx context.Context, verb, what string, patterns bool, name
 	if more := len(names) - shown; more > 0 {
 		list += fmt.Sprintf(" and %d more", more)
 	}
-	return g.p.Agree(ctx, verb, fmt.Sprintf("%s %s: %s?", verb, output.Counted(len(names), what, what+"s"), list))
+	return g.p.Confirm(ctx, verb, fmt.Sprintf("%s %s: %s?", verb, output.Plural(len(names), what, what+"s"), list))
 }
 
 func (g Guard) Units(ctx context.Context, verb string, args []string, units []api.Unit) error {
@@ -49,7 +49,7 @@ func (g Guard) Units(ctx context.Context, verb string, args []string, units []ap
 func (g Guard) Machines(ctx context.Context, verb string, args []string, machines []api.Machine) error {
 	names := make([]string, len(machines))
 	for i, m := range machines {
-		names[i] = output.Called(m)
+		names[i] = output.MachineName(m)
 	}
 	return g.Check(ctx, verb, "machine", slices.ContainsFunc(args, isRequirement), names)
 }
@@ -61,15 +61,15 @@ func isRequirement(arg string) bool { return strings.ContainsAny(arg, "=<> ") }
 // shorter could also be a host name, perhaps one of another cluster.
 const idLeast = 4
 
-// Sure returns an error if one of the machines was found by too short a prefix of its id.
-func Sure(verb, text string, machines ...api.Machine) error {
+// CheckIDPrefix returns an error if one of the machines was found by too short a prefix of its id.
+func CheckIDPrefix(verb, text string, machines ...api.Machine) error {
 	begun := strings.TrimSuffix(strings.ToLower(text), "...") // as lists print it
 	if len(begun) >= idLeast || isRequirement(text) {
 		return nil
 	}
 	for _, m := range machines {
 		if m.Hostname != text && strings.HasPrefix(string(m.ID), begun) {
-			return UsageError("%s: no machine is called %s; the id of %s begins so: write %[3]s, or at least %d letters of the id", verb, text, output.Called(m), idLeast)
+			return UsageError("%s: no machine is called %s; the id of %s begins so: write %[3]s, or at least %d letters of the id", verb, text, output.MachineName(m), idLeast)
 		}
 	}
 	return nil

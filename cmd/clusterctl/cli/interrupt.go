@@ -20,14 +20,14 @@ const interruptGrace = 500 * time.Millisecond
 // CleaningUp are the commands that must undo or remove something when they are interrupted.
 var CleaningUp = []string{"lab", "volume move", "backup", "snapshot", "edit"}
 
-type patienceKey struct{}
+type cleanupKey struct{}
 
 // Interruptible returns a context that Ctrl-C and SIGTERM cancel. A command that doesn't notice,
 // because it computes or waits for input, is ended after interruptGrace. stop restores the
 // default handling.
 func Interruptible(stderr io.Writer) (ctx context.Context, stop func()) {
 	var patient atomic.Bool
-	ctx, cancel := context.WithCancel(context.WithValue(context.Background(), patienceKey{}, &patient))
+	ctx, cancel := context.WithCancel(context.WithValue(context.Background(), cleanupKey{}, &patient))
 	signals, done := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
@@ -60,7 +60,7 @@ func Interruptible(stderr io.Writer) (ctx context.Context, stop func()) {
 
 // AllowCleanup lets an interrupted command take as long as it needs, until a second signal.
 func AllowCleanup(ctx context.Context) {
-	if patient, ok := ctx.Value(patienceKey{}).(*atomic.Bool); ok {
+	if patient, ok := ctx.Value(cleanupKey{}).(*atomic.Bool); ok {
 		patient.Store(true)
 	}
 }

@@ -28,8 +28,8 @@ func FindMachine(ctx context.Context, client *api.Client, verb, text string) (ap
 	return chooseMachine(list.Machines, verb, text)
 }
 
-// IsCalled says whether a machine has the host name or the address.
-func IsCalled(m api.Machine, text string) bool {
+// HasName says whether a machine has the host name or the address.
+func HasName(m api.Machine, text string) bool {
 	return text != "" && (strings.EqualFold(m.Hostname, text) || m.Address == text)
 }
 
@@ -40,7 +40,7 @@ func chooseMachine(machines []api.Machine, verb, text string) (api.Machine, erro
 		if string(m.ID) == wanted {
 			return m, nil
 		}
-		if IsCalled(m, text) || wanted != "" && strings.HasPrefix(string(m.ID), wanted) {
+		if HasName(m, text) || wanted != "" && strings.HasPrefix(string(m.ID), wanted) {
 			found = append(found, m)
 		}
 	}

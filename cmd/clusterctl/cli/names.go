@@ -20,9 +20,9 @@ import (
 // IsGlob says whether a unit argument is a pattern.
 func IsGlob(arg string) bool { return strings.ContainsAny(arg, `*?[`) }
 
-// Literal turns a name into a pattern that matches only that name: both may
+// QuoteGlob turns a name into a pattern that matches only that name: both may
 // contain a backslash.
-func Literal(n unit.Name) string { return strings.ReplaceAll(string(n), `\`, `\\`) }
+func QuoteGlob(n unit.Name) string { return strings.ReplaceAll(string(n), `\`, `\\`) }
 
 // NameGlobs turns arguments, names or patterns, into patterns for the API.
 func NameGlobs(args []string) ([]string, error) {
@@ -33,7 +33,7 @@ func NameGlobs(args []string) ([]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			globs = append(globs, Literal(name))
+			globs = append(globs, QuoteGlob(name))
 			continue
 		}
 		if _, err := path.Match(arg, ""); err != nil {
@@ -67,7 +67,7 @@ func Lookup(ctx context.Context, client *api.Client, names []unit.Name) (map[uni
 		var globs []string
 		size := 0
 		for len(names) > 0 && size < lookupBytes {
-			globs = append(globs, Literal(names[0]))
+			globs = append(globs, QuoteGlob(names[0]))
 			size += len("&name=") + len(url.QueryEscape(globs[len(globs)-1]))
 			names = names[1:]
 		}
@@ -102,7 +102,7 @@ func lookUpInstances(ctx context.Context, client *api.Client, names []unit.Name,
 			rest = append(rest, instances...)
 			continue
 		}
-		list, err := client.Units(ctx, Literal(template.InstanceOf("?*")))
+		list, err := client.Units(ctx, QuoteGlob(template.InstanceOf("?*")))
 		if err != nil {
 			return nil, err
 		}
@@ -115,11 +115,11 @@ func lookUpInstances(ctx context.Context, client *api.Client, names []unit.Name,
 	return rest, nil
 }
 
-// Known returns the units that arguments mean, in their order and each once. A
+// ResolveUnits returns the units that arguments mean, in their order and each once. A
 // name nobody knows, and a pattern that nothing matches, is an error: then none
 // is returned. Templates, which run nowhere, match patterns only for verbs that
 // work on files.
-func Known(ctx context.Context, client *api.Client, verb string, args []string) ([]api.Unit, error) {
+func ResolveUnits(ctx context.Context, client *api.Client, verb string, args []string) ([]api.Unit, error) {
 	args, err := UnitsOfPaths(verb, args)
 	if err != nil {
 		return nil, err
@@ -166,16 +166,16 @@ func Known(ctx context.Context, client *api.Client, verb string, args []string) 
 	lines := make([]string, len(unknown))
 	for i, name := range unknown {
 		lines[i] = NotInRegistry(verb, name)
-		if near := Similar(ctx, client, name); near != "" {
+		if near := SuggestUnit(ctx, client, name); near != "" {
 			lines[i] = fmt.Sprintf("%s %s: not in the registry; did you mean %s?", verb, name, near)
 		}
 	}
 	return nil, api.NoSuchUnit.Errorf("%s", strings.Join(lines, "\n"))
 }
 
-// Similar is a unit of the cluster whose name was most likely meant; empty when there is none.
+// SuggestUnit is a unit of the cluster whose name was most likely meant; empty when there is none.
 // A typo in the first letters isn't found: a large cluster has too many names to ask for all.
-func Similar(ctx context.Context, client *api.Client, name unit.Name) string {
+func SuggestUnit(ctx context.Context, client *api.Client, name unit.Name) string {
 	const sure = 2
 	if len(name) <= sure || strings.ContainsRune(string(name[:sure]), '\\') {
 		return ""

@@ -58,9 +58,9 @@ func (p *Program) Redraw(text string) {
 	fmt.Fprint(p.Stdout, escape.Own("\x1b[H")+strings.Join(lines, escape.Own("\x1b[K\n"))+escape.Own("\x1b[K\n\x1b[J"))
 }
 
-// Age reports a list that was answered from a copy: exit code 7, since it may
+// NoteStale reports a list that was answered from a copy: exit code 7, since it may
 // have changed meanwhile.
-func (p *Program) Age(stale time.Duration) error {
+func (p *Program) NoteStale(stale time.Duration) error {
 	if stale <= 0 {
 		return nil
 	}
@@ -68,14 +68,14 @@ func (p *Program) Age(stale time.Duration) error {
 	return ExitStatus(api.ExitNoAnswer)
 }
 
-// Heed passes on what the control machine wants operators to know.
-func (p *Program) Heed(notice string) {
+// Warn passes on what the control machine wants operators to know.
+func (p *Program) Warn(notice string) {
 	if notice != "" {
 		p.Note("clusterctl: warning: %s", notice)
 	}
 }
 
-func (p *Program) Notes(notes []string) {
+func (p *Program) NoteAll(notes []string) {
 	for _, n := range notes {
 		p.Note("clusterctl: note: %s", n)
 	}

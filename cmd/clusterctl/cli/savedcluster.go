@@ -43,11 +43,11 @@ func (p *Program) openSaved(name string) (*api.Client, error) {
 func readSaved(name string) (snapshot.Cluster, error) {
 	file, err := os.Open(name)
 	if err != nil {
-		return snapshot.Cluster{}, Cause(err)
+		return snapshot.Cluster{}, FileError(err)
 	}
 	defer file.Close()
 	c, err := snapshot.Read(file)
-	return c, Cause(err)
+	return c, FileError(err)
 }
 
 // CloseSaved ends what openSaved began.

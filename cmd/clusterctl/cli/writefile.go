@@ -18,13 +18,13 @@ func (p *Program) WriteFile(ctx context.Context, name string, fill func(*os.File
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
 		return UsageError("it is a directory; name a file in it")
 	}
-	beside, through := filepath.Dir(name), Special(name)
+	beside, through := filepath.Dir(name), IsSpecialFile(name)
 	if through {
 		beside = os.TempDir()
 	}
 	file, err := os.CreateTemp(beside, filepath.Base(name)+".*") // 0600: unit files may have secrets
 	if err != nil {
-		return Cause(err)
+		return FileError(err)
 	}
 	defer func() {
 		file.Close()
@@ -39,13 +39,13 @@ func (p *Program) WriteFile(ctx context.Context, name string, fill func(*os.File
 		return err
 	}
 	if through {
-		return Cause(p.copyInto(ctx, name, file))
+		return FileError(p.copyInto(ctx, name, file))
 	}
-	return Cause(errors.Join(file.Sync(), os.Rename(file.Name(), name)))
+	return FileError(errors.Join(file.Sync(), os.Rename(file.Name(), name)))
 }
 
-// Special says whether a file is a pipe or a device.
-func Special(name string) bool {
+// IsSpecialFile says whether a file is a pipe or a device.
+func IsSpecialFile(name string) bool {
 	info, err := os.Stat(name)
 	return err == nil && !info.Mode().IsRegular() && !info.IsDir()
 }
@@ -83,8 +83,8 @@ func isStdout(name string) bool {
 	return err == nil && ownErr == nil && os.SameFile(named, own)
 }
 
-// Cause is what is wrong with a file, without the name of a temporary one.
-func Cause(err error) error {
+// FileError is what is wrong with a file, without the name of a temporary one.
+func FileError(err error) error {
 	var path *fs.PathError
 	var link *os.LinkError
 	switch {

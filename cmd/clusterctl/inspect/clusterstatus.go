@@ -29,9 +29,9 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) erro
 	if err != nil {
 		return fmt.Errorf("status: %w", err)
 	}
-	p.Heed(cmp.Or(list.Notice, units.Notice))
-	all := attention.Troubles(list.Machines, units.Units, time.Now())
-	for _, t := range new(attention.DataProblems).Troubles(ctx, client, "") {
+	p.Warn(cmp.Or(list.Notice, units.Notice))
+	all := attention.List(list.Machines, units.Units, time.Now())
+	for _, t := range new(attention.DataProblems).List(ctx, client, "") {
 		if t.Bad { // lost data comes first
 			all = slices.Insert(all, 0, t)
 		} else {
@@ -39,13 +39,13 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) erro
 		}
 	}
 	if list.Stale > 0 {
-		all = slices.Insert(all, 0, attention.Trouble{About: "the registry", What: "it doesn't answer, so all here is of the past", Bad: true,
+		all = slices.Insert(all, 0, attention.Problem{About: "the registry", What: "it doesn't answer, so all here is of the past", Bad: true,
 			Next: "clusterctl doctor says what is wrong with the control machines; if most are lost for good: clusterd recover --help"})
 	}
 	colour := p.Colours()
 	dot, word := output.Green, "all is well"
 	if len(all) > 0 {
-		dot, word = all[0].Colour(), output.Counted(len(all), "thing needs", "things need")+" somebody"
+		dot, word = all[0].Colour(), output.Plural(len(all), "thing needs", "things need")+" somebody"
 	}
 	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), word)
 	fmt.Fprintf(p.Stdout, "   Machines: %s\n", machineCounts(list.Machines))
@@ -58,7 +58,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) erro
 		fmt.Fprintf(p.Stdout, "\nand %d more: clusterctl list-units --state failed,pending,unhealthy,auto-restart; clusterctl list-machines; clusterctl volume problems\n", more)
 	}
 	lastEvents(ctx, p)
-	return p.Age(max(list.Stale, units.Stale))
+	return p.NoteStale(max(list.Stale, units.Stale))
 }
 
 // tally counts words and lists them, the most frequent first.
@@ -138,7 +138,7 @@ func unitCounts(units []api.Unit) string {
 func (s *statusOf) showMachine(ctx context.Context, m api.Machine) error {
 	units, err := s.client.MachineUnits(ctx, m.ID)
 	if err != nil {
-		return fmt.Errorf("status %s: %w", output.Called(m), err)
+		return fmt.Errorf("status %s: %w", output.MachineName(m), err)
 	}
 	for i := range units.Units { // only their state on this machine counts
 		u := &units.Units[i]
@@ -159,20 +159,20 @@ func (s *statusOf) showMachine(ctx context.Context, m api.Machine) error {
 		role += ", leads the cluster"
 	}
 	m.Units = len(units.Units)
-	fmt.Fprintf(s.Stdout, "%s %s - %s\n", s.Colours().In(dot, "●"), output.Called(m), machinecmd.MachineState(m))
+	fmt.Fprintf(s.Stdout, "%s %s - %s\n", s.Colours().In(dot, "●"), output.MachineName(m), machinecmd.MachineState(m))
 	fmt.Fprintf(s.Stdout, "    Machine: %s\n    Address: %s\n       Role: %s\n   Software: clusterd %s, systemd %s\n",
 		m.ID, cmp.Or(m.Address, "not known"), role, cmp.Or(m.Software, "?"), cmp.Or(m.Facts["systemd"], "?"))
 	if m.Memory > 0 {
-		fmt.Fprintf(s.Stdout, "        Has: %s, %s of memory\n", output.Counted(int(m.CPUs), "CPU", "CPUs"), output.Size(m.Memory))
+		fmt.Fprintf(s.Stdout, "        Has: %s, %s of memory\n", output.Plural(int(m.CPUs), "CPU", "CPUs"), output.Size(m.Memory))
 	}
 	if text := machinecmd.MetadataText(m.Metadata); text != "" {
 		fmt.Fprintf(s.Stdout, "   Metadata: %s\n", text)
 	}
 	fmt.Fprintf(s.Stdout, "      Units: %s\n", unitCounts(units.Units))
-	if t, ok := attention.MachineTrouble(m); ok {
+	if t, ok := attention.OfMachine(m); ok {
 		attention.PrintNext(s.Program, t)
 	}
-	for _, t := range attention.Troubles(nil, units.Units, time.Now()) {
+	for _, t := range attention.List(nil, units.Units, time.Now()) {
 		attention.PrintNext(s.Program, t)
 	}
 	lastEvents(ctx, s.Program, string(m.ID))

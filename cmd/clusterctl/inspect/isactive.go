@@ -117,7 +117,7 @@ func NewIsSystemRunning(p *cli.Program) *cobra.Command {
 		Long: `Print running if clusterctl status finds no problem. Otherwise print degraded, name the
 problems on standard error, and exit with 1.`,
 		Example: "  clusterctl is-system-running",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	quiet := cmd.Flags().BoolP("quiet", "q", false, "print nothing: the exit code says it")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -134,7 +134,7 @@ problems on standard error, and exit with 1.`,
 		if err != nil {
 			return fmt.Errorf("%s: %w", cmd.Name(), err)
 		}
-		all := attention.Troubles(machines.Machines, units.Units, time.Now())
+		all := attention.List(machines.Machines, units.Units, time.Now())
 		if len(all) == 0 {
 			if !*quiet {
 				fmt.Fprintln(p.Stdout, "running")

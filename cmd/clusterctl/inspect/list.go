@@ -166,7 +166,7 @@ func listUnits(p *cli.Program, cmd *cobra.Command, patterns []string) (api.Units
 	if err != nil {
 		return api.Units{}, fmt.Errorf("%s: %w", cmd.Name(), err)
 	}
-	p.Heed(list.Notice)
+	p.Warn(list.Notice)
 	for _, u := range list.Units {
 		if u.Broken != "" {
 			p.Note("clusterctl: warning: %s is broken: %s", u.Name, u.Broken)
@@ -221,7 +221,7 @@ func fileColumns(full bool) []output.Column[api.Unit] {
 		{Name: "target", Cell: func(u api.Unit) string {
 			return fileTarget(u, func(s *api.UnitState) string { return deploy.Place(s, full) })
 		}},
-		{Name: "hostname", Cell: func(u api.Unit) string { return fileTarget(u, output.CalledOn) }},
+		{Name: "hostname", Cell: func(u api.Unit) string { return fileTarget(u, output.MachineOf) }},
 		{Name: "global", Cell: func(u api.Unit) string { return fmt.Sprint(u.Global) }},
 		{Name: "desc", Cell: func(u api.Unit) string { return u.Description }},
 	}
@@ -250,7 +250,7 @@ func NewListUnitFiles(p *cli.Program) *cobra.Command {
 		if err := output.PrintList(p.Stdout, flags.ForTerminal(cmd, p.Stdout, "target", "hash"), fileColumns, known, known); err != nil {
 			return err
 		}
-		return p.Age(list.Stale)
+		return p.NoteStale(list.Stale)
 	}
 	return cmd
 }

@@ -100,7 +100,7 @@ func printUnits(p *cli.Program, cmd *cobra.Command, args []string, table *output
 	if err := output.PrintList(p.Stdout, &shown, unitColumns, rows, unitsOf(rows)); err != nil {
 		return err
 	}
-	return p.Age(list.Stale)
+	return p.NoteStale(list.Stale)
 }
 
 // noteNone says why a list may be empty.
@@ -112,7 +112,7 @@ func noteNone(ctx context.Context, p *cli.Program, args []string) error {
 		return err
 	}
 	defer client.Close()
-	if _, err := cli.Known(ctx, client, "list-units", args); err != nil {
+	if _, err := cli.ResolveUnits(ctx, client, "list-units", args); err != nil {
 		p.Note("%v", err)
 		return nil
 	}
@@ -132,7 +132,7 @@ func checkMachines(ctx context.Context, p *cli.Program, words []string) error {
 		}
 		var names []string
 		for _, m := range list.Machines[:min(len(list.Machines), machinesNamed)] {
-			names = append(names, output.Called(m))
+			names = append(names, output.MachineName(m))
 		}
 		if more := len(list.Machines) - len(names); more > 0 {
 			names = append(names, fmt.Sprintf("and %d more", more))

@@ -30,7 +30,7 @@ func NewCat(p *cli.Program) *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			units, err := cli.Known(cmd.Context(), client, "cat", args)
+			units, err := cli.ResolveUnits(cmd.Context(), client, "cat", args)
 			if err != nil {
 				return err
 			}

@@ -101,7 +101,7 @@ type statusOf struct {
 
 // show shows what an argument means. What is not a unit may be a machine.
 func (s *statusOf) show(ctx context.Context, arg string) error {
-	units, err := cli.Known(ctx, s.client, "status", []string{arg})
+	units, err := cli.ResolveUnits(ctx, s.client, "status", []string{arg})
 	if api.ExitCode(err) == api.ExitUnknown && !cli.IsGlob(arg) {
 		if m, none := cli.FindMachine(ctx, s.client, "status", arg); none == nil {
 			s.next(string(m.ID))
@@ -121,7 +121,7 @@ func (s *statusOf) show(ctx context.Context, arg string) error {
 		}
 	}
 	if shortened > 0 {
-		s.Note("clusterctl: note: %s shown without details and logs; to see those, name a unit, or add --full", output.Counted(shortened, "unit is", "units are"))
+		s.Note("clusterctl: note: %s shown without details and logs; to see those, name a unit, or add --full", output.Plural(shortened, "unit is", "units are"))
 	}
 	return nil
 }
@@ -177,10 +177,10 @@ func (s *statusOf) showUnit(ctx context.Context, u api.Unit, brief bool) error {
 	if !brief {
 		lastEvents(ctx, s.Program, string(u.Name))
 	}
-	if t, ok := attention.TroubleOf(u, time.Now()); ok {
+	if t, ok := attention.OfUnit(u, time.Now()); ok {
 		attention.PrintNext(s.Program, t)
 	}
-	for _, t := range s.data.Troubles(ctx, s.client, u.Name) {
+	for _, t := range s.data.List(ctx, s.client, u.Name) {
 		attention.PrintNext(s.Program, t)
 	}
 	return nil
@@ -189,7 +189,7 @@ func (s *statusOf) showUnit(ctx context.Context, u api.Unit, brief bool) error {
 // lastHeard is what the cluster knows about a unit whose machine can't be asked, as
 // systemctl would say it.
 func lastHeard(u api.Unit, s api.UnitState) string {
-	return fmt.Sprintf("● %s\n     Active: %s (%s) when %s was last heard\n", titleOf(u), s.Active, s.Sub, output.CalledOn(&s))
+	return fmt.Sprintf("● %s\n     Active: %s (%s) when %s was last heard\n", titleOf(u), s.Active, s.Sub, output.MachineOf(&s))
 }
 
 // otherLines prints the requested number of journal lines after systemctl's output, in
@@ -269,7 +269,7 @@ func ofCluster(u api.Unit, s api.UnitState) string {
 		text := strings.Map(output.Printable, fmt.Sprintf(format, args...)) // people and health checks wrote some of it
 		fmt.Fprintf(&b, "%11s: %s\n", name, text)
 	}
-	line("Machine", "%s (%s), %s", output.CalledOn(&s), cmp.Or(s.Address, "no address"), cmp.Or(s.MachineIs, "alive"))
+	line("Machine", "%s (%s), %s", output.MachineOf(&s), cmp.Or(s.Address, "no address"), cmp.Or(s.MachineIs, "alive"))
 	if u.Version > 0 {
 		text := fmt.Sprint(u.Version)
 		if !u.Changed.IsZero() {

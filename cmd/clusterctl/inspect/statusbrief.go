@@ -23,7 +23,7 @@ func (s *statusOf) chooseBrief(units []api.Unit) (brief []bool, count int) {
 	}
 	now := time.Now()
 	for i, u := range units {
-		if _, troubled := attention.TroubleOf(u, now); !troubled || i-count == detailedMax {
+		if _, troubled := attention.OfUnit(u, now); !troubled || i-count == detailedMax {
 			brief[i] = true
 			count++
 		}

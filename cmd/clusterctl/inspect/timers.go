@@ -116,7 +116,7 @@ func NewListTimers(p *cli.Program) *cobra.Command {
 		if err := output.PrintList(p.Stdout, flags.ForTerminal(cmd, p.Stdout, "machine", "last", "activates", "passed"), columns, rows, append([]api.Unit{}, timers...)); err != nil {
 			return err
 		}
-		return p.Age(list.Stale)
+		return p.NoteStale(list.Stale)
 	}
 	return cmd
 }

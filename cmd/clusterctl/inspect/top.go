@@ -86,7 +86,7 @@ it was started.`,
 		}
 		defer client.Close()
 		if len(args) > 0 {
-			if _, err := cli.Known(cmd.Context(), client, "top", args); err != nil {
+			if _, err := cli.ResolveUnits(cmd.Context(), client, "top", args); err != nil {
 				return err
 			}
 		}

@@ -204,7 +204,7 @@ func EventsAbout(ctx context.Context, p *cli.Program, client *api.Client, args [
 	}
 	for _, arg := range args {
 		if cli.IsGlob(arg) {
-			found, err := cli.Known(ctx, client, "events", []string{arg})
+			found, err := cli.ResolveUnits(ctx, client, "events", []string{arg})
 			if err != nil {
 				return nil, err
 			}
@@ -237,7 +237,7 @@ func EventsAbout(ctx context.Context, p *cli.Program, client *api.Client, args [
 
 // machineNamed is the machine whose name or id this is; empty without one.
 func machineNamed(all []api.Machine, name string) registry.MachineID {
-	i := slices.IndexFunc(all, func(m api.Machine) bool { return cli.IsCalled(m, name) || string(m.ID) == name })
+	i := slices.IndexFunc(all, func(m api.Machine) bool { return cli.HasName(m, name) || string(m.ID) == name })
 	if i < 0 {
 		return ""
 	}

@@ -94,7 +94,7 @@ func NewJournal(p *cli.Program) *cobra.Command {
 				return olderJournal(ctx, p, client, ask, output)
 			}
 			if api.ExitCode(err) == api.ExitUnknown && !several {
-				if near := cli.Similar(ctx, client, unit.Name(ask.Units[0])); near != "" {
+				if near := cli.SuggestUnit(ctx, client, unit.Name(ask.Units[0])); near != "" {
 					return cli.Failure(api.ExitUnknown, "%v; did you mean %s?", err, near)
 				}
 			}
@@ -110,8 +110,8 @@ func asJournalctl(cmd *cobra.Command) *[]string {
 	flags := cmd.Flags()
 	named := flags.StringArrayP("unit", "u", nil, "UNIT, as journalctl has it")
 	flags.Lookup("unit").Hidden = true
-	cli.AsAlways(cmd, "pager-end", "e")
-	cli.AsAlways(cmd, "catalog", "x")
+	cli.AcceptIgnoredFlag(cmd, "pager-end", "e")
+	cli.AcceptIgnoredFlag(cmd, "catalog", "x")
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "tail" {
 			name = "lines"

@@ -76,7 +76,7 @@ func (l *labProgram) up() *cobra.Command {
 		Use:     "up",
 		Short:   "Boot a lab",
 		Example: "  clusterctl lab up --machines 3",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.Name, o.Progress = l.labName(), l.Stderr
 			if o.Bin == "" {
@@ -150,7 +150,7 @@ func (l *labProgram) add() *cobra.Command {
 		Use:     "add",
 		Short:   "Boot one more machine and let it join",
 		Example: "  clusterctl lab add\n  clusterctl lab add --root /srv/debian-13 --cgroups v2    another system",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			opened, err := l.open()
 			if err != nil {
@@ -174,7 +174,7 @@ func (l *labProgram) start() *cobra.Command {
 		Use:     "start MACHINE...",
 		Short:   "Boot machines that are off",
 		Example: "  clusterctl lab start m2",
-		Args:    cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			size, err := diskSize(disk)
 			if err != nil {
@@ -199,7 +199,7 @@ func (l *labProgram) kill() *cobra.Command {
 		Use:     "kill MACHINE...",
 		Short:   "Cut the power of machines",
 		Example: "  clusterctl lab kill m2",
-		Args:    cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return l.forEach(args, (*lab.Lab).Kill)
 		},
@@ -211,7 +211,7 @@ func (l *labProgram) address() *cobra.Command {
 		Use:     "address MACHINE ADDRESS",
 		Short:   "Give a machine another address, while it runs or for its next boot",
 		Example: "  clusterctl lab address m2 10.77.0.99",
-		Args:    cli.WithArgs(cobra.ExactArgs(2)),
+		Args:    cli.CheckArgs(cobra.ExactArgs(2)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			opened, err := l.open()
 			if err != nil {
@@ -227,7 +227,7 @@ func (l *labProgram) pause() *cobra.Command {
 		Use:     "pause MACHINE...",
 		Short:   "Freeze all processes of machines",
 		Example: "  clusterctl lab pause m1",
-		Args:    cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return l.forEach(args, (*lab.Lab).Pause)
 		},
@@ -239,7 +239,7 @@ func (l *labProgram) resume() *cobra.Command {
 		Use:     "resume MACHINE...",
 		Short:   "Let paused machines continue",
 		Example: "  clusterctl lab resume m1",
-		Args:    cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return l.forEach(args, (*lab.Lab).Resume)
 		},
@@ -266,7 +266,7 @@ func (l *labProgram) shell() *cobra.Command {
 		Long:  "Run a command on a machine as root, or without one an interactive shell. Exits with the command's own code.",
 		Example: `  clusterctl lab shell m1
   clusterctl lab shell m1 -- journalctl -u clusterd`,
-		Args: cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args: cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opened, err := l.open()
 			if err != nil {
@@ -296,7 +296,7 @@ func (l *labProgram) status() *cobra.Command {
 		Use:     "status",
 		Short:   "List the lab's machines, and what is wrong with them",
 		Example: "  clusterctl lab status",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
 			if output != "" && output != "json" {
 				return cli.UsageError("lab status: --output=%s is unknown; only json is", output)
@@ -348,7 +348,7 @@ func (l *labProgram) down() *cobra.Command {
 		Use:     "down",
 		Short:   "Remove the lab and all that belongs to it",
 		Example: "  clusterctl lab down",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
 			found, err := lab.Down(l.labName())
 			if err == nil && !found {

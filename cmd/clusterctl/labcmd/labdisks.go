@@ -15,7 +15,7 @@ func (l *labProgram) snapshot() *cobra.Command {
 		Short:   "Keep a copy of the disk of machines",
 		Long:    "Keep a copy of the machines' disks, in place of an earlier one. A machine that runs stands still for a moment.",
 		Example: "  clusterctl lab snapshot m2",
-		Args:    cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return l.forEach(args, (*lab.Lab).Snapshot)
 		},
@@ -28,7 +28,7 @@ func (l *labProgram) restore() *cobra.Command {
 		Short:   "Set the disk of machines back to their snapshot",
 		Long:    "Cut the machines' power, set their disks back to what clusterctl lab snapshot kept, and boot them.",
 		Example: "  clusterctl lab restore m2",
-		Args:    cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return l.forEach(args, func(opened *lab.Lab, machine string) error { return opened.Restore(cmd.Context(), machine) })
 		},
@@ -42,7 +42,7 @@ func (l *labProgram) clone() *cobra.Command {
 		Long: `Boot one more machine from a copy of a machine's disk, and print its name. It has the
 original's machine id and keys, and a name and an address of its own.`,
 		Example: "  clusterctl lab clone m2",
-		Args:    cli.WithArgs(cobra.ExactArgs(1)),
+		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return l.forEach(args, func(opened *lab.Lab, machine string) error {
 				name, err := opened.Clone(cmd.Context(), machine)

@@ -22,7 +22,7 @@ they send arrives. For the other direction name all the others: of the machines 
 m2 and m3, "lab partition --one-way m1 m3" loses what m2 sends.`,
 		Example: `  clusterctl lab partition m1
   clusterctl lab partition m2 --one-way`,
-		Args: cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args: cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			opened, err := l.open()
 			if err != nil {
@@ -46,7 +46,7 @@ func (l *labProgram) slow() *cobra.Command {
 		Long: `Delay every packet to and from the machines, as if they were far away. An answer
 takes twice the delay. clusterctl lab heal ends it.`,
 		Example: "  clusterctl lab slow m2 --delay 50ms",
-		Args:    cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return l.forEach(args, func(opened *lab.Lab, machine string) error { return opened.Slow(machine, delay) })
 		},
@@ -62,7 +62,7 @@ func (l *labProgram) fill() *cobra.Command {
 		Long: `Take all the room on the disk that holds the machines' /var. It takes a disk of
 their own: clusterctl lab up --disk 4G. clusterctl lab heal gives the room back.`,
 		Example: "  clusterctl lab fill m2",
-		Args:    cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return l.forEach(args, (*lab.Lab).Fill)
 		},

@@ -82,16 +82,16 @@ something is bad.`,
 			}
 		}
 		if flags.Output == "table" && !flags.Full && !cmd.Flags().Changed("fields") {
-			return tellCheckups(p, flags, found, *all, output.WidthOf(p.Stdout))
+			return printCheckups(p, flags, found, *all, output.WidthOf(p.Stdout))
 		}
-		return tellCheckups(p, flags, found, *all, 0)
+		return printCheckups(p, flags, found, *all, 0)
 	}
 	return cmd
 }
 
-// tellCheckups prints what isn't good, or all, and fails if something is bad. Unless width
+// printCheckups prints what isn't good, or all, and fails if something is bad. Unless width
 // is 0, lines are wrapped to it.
-func tellCheckups(p *cli.Program, flags *output.TableFlags, found []checkup, all bool, width int) error {
+func printCheckups(p *cli.Program, flags *output.TableFlags, found []checkup, all bool, width int) error {
 	bad := 0
 	shown := []checkup{}
 	for _, c := range found {
@@ -219,9 +219,9 @@ func toReach(m api.Machine, all []api.Machine) []string {
 
 // checkOne asks a machine to check itself, and whether it can reach these addresses.
 func checkOne(ctx context.Context, client *api.Client, m api.Machine, reach []string) []checkup {
-	tell := func(f doctor.Finding) []checkup { return []checkup{{output.Called(m), f}} }
+	tell := func(f doctor.Finding) []checkup { return []checkup{{output.MachineName(m), f}} }
 	if m.State != "alive" {
-		return tell(doctor.Finding{About: "machine", Grade: doctor.Bad, Is: m.State, Fix: "clusterctl machine remove " + output.Called(m) + ", if it is gone for good"})
+		return tell(doctor.Finding{About: "machine", Grade: doctor.Bad, Is: m.State, Fix: "clusterctl machine remove " + output.MachineName(m) + ", if it is gone for good"})
 	}
 	argv := []string{"clusterctl", "doctor", "--here", "--raw"}
 	for _, address := range reach {
@@ -249,7 +249,7 @@ func checkOne(ctx context.Context, client *api.Client, m api.Machine, reach []st
 	}
 	var found []checkup
 	for _, f := range append(seen.Findings, doctor.Clocks(seen.Time, before, time.Now())) {
-		found = append(found, checkup{output.Called(m), f})
+		found = append(found, checkup{output.MachineName(m), f})
 	}
 	return found
 }
@@ -273,7 +273,7 @@ func otherVersions(machines []api.Machine) []checkup {
 	for _, m := range machines {
 		if 2*by[m.Software] <= len(machines) {
 			is := fmt.Sprintf("clusterd %s; machines: %s", cmp.Or(m.Software, "unknown"), strings.Join(counts, ", "))
-			found = append(found, checkup{output.Called(m), doctor.Finding{About: "version", Grade: doctor.Doubt, Is: is, Fix: "bring all machines to one version: clusterctl help upgrade"}})
+			found = append(found, checkup{output.MachineName(m), doctor.Finding{About: "version", Grade: doctor.Doubt, Is: is, Fix: "bring all machines to one version: clusterctl help upgrade"}})
 		}
 	}
 	return found

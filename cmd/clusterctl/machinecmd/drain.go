@@ -63,7 +63,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 		}
 		if *noBlock {
 			for _, m := range machines {
-				fmt.Fprintf(p.Stdout, "Triggered machine %s drain\n", output.Called(m))
+				fmt.Fprintf(p.Stdout, "Triggered machine %s drain\n", output.MachineName(m))
 			}
 			return nil
 		}
@@ -83,7 +83,7 @@ func beginDrain(ctx context.Context, client *api.Client, machines []api.Machine)
 	for _, change := range changes {
 		for _, m := range machines {
 			if err := client.SetMachine(ctx, m.ID, change); err != nil {
-				return fmt.Errorf("machine drain %s: %w", output.Called(m), err)
+				return fmt.Errorf("machine drain %s: %w", output.MachineName(m), err)
 			}
 		}
 	}
@@ -112,9 +112,9 @@ If a machine's settings can't be read any more, they are written again from what
 			return err
 		}
 		for _, m := range machines {
-			fmt.Fprintf(p.Stdout, "Machine %s restored\n", output.Called(m))
+			fmt.Fprintf(p.Stdout, "Machine %s restored\n", output.MachineName(m))
 			if m.Damaged {
-				p.Note("clusterctl: note: the settings of %s could not be read in full, and were written again from the rest; to see its metadata: clusterctl machine show %s", output.Called(m), output.Called(m))
+				p.Note("clusterctl: note: the settings of %s could not be read in full, and were written again from the rest; to see its metadata: clusterctl machine show %s", output.MachineName(m), output.MachineName(m))
 			}
 		}
 		return nil
@@ -133,7 +133,7 @@ func endDrain(ctx context.Context, client *api.Client, machines []api.Machine) e
 	for _, change := range changes {
 		for _, m := range machines {
 			if err := client.SetMachine(ctx, m.ID, change); err != nil {
-				return fmt.Errorf("machine restore %s: %w", output.Called(m), err)
+				return fmt.Errorf("machine restore %s: %w", output.MachineName(m), err)
 			}
 		}
 	}
@@ -149,12 +149,12 @@ func runDrain(ctx context.Context, p *cli.Program, client *api.Client, machines 
 	d := &drain{p: p, from: map[registry.MachineID]api.Machine{}, live: p.Live(), moved: map[unit.Name]bool{}}
 	for _, m := range machines {
 		d.from[m.ID] = m
-		d.names = append(d.names, output.Called(m))
+		d.names = append(d.names, output.MachineName(m))
 		switch m.State {
 		case api.StateAway:
-			p.Note("clusterctl: note: clusterd is stopped on %s: its units start elsewhere now, and keep running there, too, until clusterd is back", output.Called(m))
+			p.Note("clusterctl: note: clusterd is stopped on %s: its units start elsewhere now, and keep running there, too, until clusterd is back", output.MachineName(m))
 		case api.StateSilent:
-			p.Note("clusterctl: note: %s is %s, and can't stop its units: they leave once it is back; if it is really off: clusterctl machine confirm-dead %s", output.Called(m), m.State, output.Called(m))
+			p.Note("clusterctl: note: %s is %s, and can't stop its units: they leave once it is back; if it is really off: clusterctl machine confirm-dead %s", output.MachineName(m), m.State, output.MachineName(m))
 		}
 	}
 	limited := ctx
@@ -251,7 +251,7 @@ var (
 // drop says that a machine's units are no longer waited for.
 func (d *drain) drop(id registry.MachineID, how string) {
 	d.live.Clear()
-	d.p.Note("clusterctl: note: somebody has %s %s meanwhile", how, output.Called(d.from[id]))
+	d.p.Note("clusterctl: note: somebody has %s %s meanwhile", how, output.MachineName(d.from[id]))
 	delete(d.from, id)
 }
 
@@ -302,7 +302,7 @@ func (d *drain) follow(ctx context.Context, client *api.Client, names []unit.Nam
 				return u.Err
 			}
 			changed = time.Now()
-			d.see(u.Unit)
+			d.observe(u.Unit)
 		case now := <-tick.C:
 			if now.Sub(changed) >= stuckAfter {
 				if d.restored(ctx, client) {
@@ -324,12 +324,12 @@ func (d *drain) follow(ctx context.Context, client *api.Client, names []unit.Nam
 	return nil
 }
 
-// see judges a unit again.
-func (d *drain) see(u api.Unit) {
+// observe judges a unit again.
+func (d *drain) observe(u api.Unit) {
 	if _, open := d.open[u.Name]; !open {
 		return
 	}
-	l := deploy.JudgeLeaving(u, func(m registry.MachineID) bool { _, from := d.from[m]; return from })
+	l := deploy.EvaluateLeaving(u, func(m registry.MachineID) bool { _, from := d.from[m]; return from })
 	if !l.Left {
 		d.open[u.Name] = l
 		return
@@ -364,7 +364,7 @@ func (d *drain) stuck() bool {
 func (d *drain) waiting() string {
 	names := d.ordered()
 	var parts []string
-	for _, name := range names[:min(len(names), output.NoticesMax)] {
+	for _, name := range names[:min(len(names), output.NamesMax)] {
 		l := d.open[name]
 		if l.Blocked != "" {
 			parts = append(parts, fmt.Sprintf("%s (%s)", name, l.Blocked))
@@ -405,7 +405,7 @@ func (d *drain) progress() string {
 			blocked++
 		}
 	}
-	text := fmt.Sprintf("draining %s: %d of %s moved", strings.Join(d.names, " "), len(d.moved), output.Counted(len(d.moved)+len(d.open), "unit", "units"))
+	text := fmt.Sprintf("draining %s: %d of %s moved", strings.Join(d.names, " "), len(d.moved), output.Plural(len(d.moved)+len(d.open), "unit", "units"))
 	if blocked > 0 {
 		text += fmt.Sprintf(", %d waiting", blocked)
 	}
@@ -419,14 +419,14 @@ func (d *drain) done(machines []api.Machine) error {
 	d.live.Clear()
 	for _, m := range machines {
 		if _, still := d.from[m.ID]; still {
-			fmt.Fprintf(d.p.Stdout, "Machine %s drained\n", output.Called(m))
+			fmt.Fprintf(d.p.Stdout, "Machine %s drained\n", output.MachineName(m))
 		}
 	}
-	d.p.Note("%s moved; to place units there again: %s", output.Counted(len(d.moved), "unit", "units"), d.undo())
+	d.p.Note("%s moved; to place units there again: %s", output.Plural(len(d.moved), "unit", "units"), d.undo())
 	d.noteStay()
 	if len(d.failed) > 0 {
 		return cli.Failure(api.ExitFailed, "%s: %s not as it should be where it came to:\n  %s",
-			d.verb(), output.Counted(len(d.failed), "unit is", "units are"), strings.Join(d.failed, "\n  "))
+			d.verb(), output.Plural(len(d.failed), "unit is", "units are"), strings.Join(d.failed, "\n  "))
 	}
 	return nil
 }
@@ -435,8 +435,8 @@ func (d *drain) noteStay() {
 	if len(d.stay) == 0 {
 		return
 	}
-	named := strings.Join(d.stay[:min(len(d.stay), output.NoticesMax)], ", ")
-	if more := len(d.stay) - output.NoticesMax; more > 0 {
+	named := strings.Join(d.stay[:min(len(d.stay), output.NamesMax)], ", ")
+	if more := len(d.stay) - output.NamesMax; more > 0 {
 		named += fmt.Sprintf(" and %d more", more)
 	}
 	d.p.Note("clusterctl: note: global units, and those that are not the cluster's, stay: %s", named)

@@ -25,7 +25,7 @@ func ListMachines(ctx context.Context, p *cli.Program, verb string) (api.Machine
 	if err != nil {
 		return list, fmt.Errorf("%s: %w", verb, err)
 	}
-	p.Heed(list.Notice)
+	p.Warn(list.Notice)
 	return list, nil
 }
 
@@ -95,7 +95,7 @@ func MachineState(m api.Machine) string {
 	}
 	switch {
 	case m.Drain && m.Units > 0: // turning it off now ends them
-		notes = append(notes, "drained, but for "+output.Counted(m.Units, "unit", "units"))
+		notes = append(notes, "drained, but for "+output.Plural(m.Units, "unit", "units"))
 	case m.Drain:
 		notes = append(notes, "drained")
 	}
@@ -130,7 +130,7 @@ func NewListMachines(p *cli.Program) *cobra.Command {
 		Short:      "List the machines of the cluster",
 		Long:       "ROLE is control for a control machine, and leader for the one whose engine decides.",
 		Example:    "  clusterctl list-machines --full --fields machine,hostname,state,leader",
-		Args:       cli.WithArgs(cobra.NoArgs),
+		Args:       cli.CheckArgs(cobra.NoArgs),
 	}
 	flags := output.AddTableFlags(cmd, machineColumns, "machine", "ip", "metadata", "state", "role")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -147,7 +147,7 @@ func NewListMachines(p *cli.Program) *cobra.Command {
 		if err := output.PrintList(p.Stdout, &shown, machineColumns, machines, machines); err != nil {
 			return err
 		}
-		return p.Age(list.Stale)
+		return p.NoteStale(list.Stale)
 	}
 	return cmd
 }
@@ -156,7 +156,7 @@ func MachineNames(machines []api.Machine, ok func(api.Machine) bool) string {
 	var names []string
 	for _, m := range machines {
 		if ok(m) {
-			names = append(names, output.Called(m))
+			names = append(names, output.MachineName(m))
 		}
 	}
 	slices.Sort(names)

@@ -51,7 +51,7 @@ A machine that comes back is as good as before.` + cli.MachineLong,
 	dry := addDryRun(cmd)
 	missing := func(m api.Machine) error {
 		if m.State == api.StateAlive || m.State == api.StateSuspect {
-			return cli.Failure(api.ExitFailed, "it is %s, and nothing was changed; turn it off first, or move its units away: clusterctl machine drain %s", m.State, output.Called(m))
+			return cli.Failure(api.ExitFailed, "it is %s, and nothing was changed; turn it off first, or move its units away: clusterctl machine drain %s", m.State, output.MachineName(m))
 		}
 		return nil
 	}
@@ -63,7 +63,7 @@ A machine that comes back is as good as before.` + cli.MachineLong,
 		if err := client.ConfirmDead(ctx, m.ID); err != nil {
 			return err
 		}
-		fmt.Fprintf(p.Stdout, "Machine %s confirmed dead\n", output.Called(m))
+		fmt.Fprintf(p.Stdout, "Machine %s confirmed dead\n", output.MachineName(m))
 		noteHomeless(p, had.Units, m)
 		return nil
 	}, missing)
@@ -80,7 +80,7 @@ func noteHomeless(p *cli.Program, units []api.Unit, m api.Machine) {
 		}
 	}
 	if move > 0 {
-		p.Note("clusterctl: note: %s off %s now; where to: clusterctl list-units", output.Counted(move, "unit moves", "units move"), output.Called(m))
+		p.Note("clusterctl: note: %s off %s now; where to: clusterctl list-units", output.Plural(move, "unit moves", "units move"), output.MachineName(m))
 	}
 }
 
@@ -90,9 +90,9 @@ func newMachineSettings(p *cli.Program, cmd *cobra.Command, change api.SettingsC
 		if err := client.SetMachine(ctx, m.ID, change); err != nil {
 			return err
 		}
-		fmt.Fprintf(p.Stdout, "Machine %s %s\n", output.Called(m), done)
+		fmt.Fprintf(p.Stdout, "Machine %s %s\n", output.MachineName(m), done)
 		if m.Drain && change.Drain == nil {
-			p.Note("clusterctl: note: %s is still being drained; to end that: clusterctl machine restore %s", output.Called(m), output.Called(m))
+			p.Note("clusterctl: note: %s is still being drained; to end that: clusterctl machine restore %s", output.MachineName(m), output.MachineName(m))
 		}
 		return nil
 	})
@@ -117,7 +117,7 @@ func eachMachine(p *cli.Program, do func(context.Context, *api.Client, api.Machi
 		}
 		for _, m := range machines {
 			if err := do(cmd.Context(), client, m); err != nil {
-				return fmt.Errorf("%s %s: %w", verb, output.Called(m), err)
+				return fmt.Errorf("%s %s: %w", verb, output.MachineName(m), err)
 			}
 		}
 		return nil
@@ -131,7 +131,7 @@ func checkMachines(verb string, machines []api.Machine, checks []machineCheck) e
 	for _, m := range machines {
 		for _, check := range checks {
 			if err := check(m); err != nil {
-				return fmt.Errorf("%s %s: %w", verb, output.Called(m), err)
+				return fmt.Errorf("%s %s: %w", verb, output.MachineName(m), err)
 			}
 		}
 	}
@@ -152,7 +152,7 @@ func machines(ctx context.Context, p *cli.Program, client *api.Client, verb stri
 		return nil, err
 	}
 	for _, arg := range args {
-		if err := cli.Sure(verb, arg, chosen...); err != nil {
+		if err := cli.CheckIDPrefix(verb, arg, chosen...); err != nil {
 			return nil, err
 		}
 	}

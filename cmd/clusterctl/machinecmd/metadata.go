@@ -43,7 +43,7 @@ func newMachineShow(p *cli.Program) *cobra.Command {
 				return err
 			}
 		}
-		return p.Age(list.Stale)
+		return p.NoteStale(list.Stale)
 	}
 	return cmd
 }
@@ -170,7 +170,7 @@ func newMetadata(p *cli.Program, cmd *cobra.Command, change func(words []string)
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) < least {
-			return cli.UsageError("%sname a machine and what to change; use it as: %s", cli.Within(cmd), cmd.UseLine())
+			return cli.UsageError("%sname a machine and what to change; use it as: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
 		}
 		return nil
 	}
@@ -196,19 +196,19 @@ func newMetadata(p *cli.Program, cmd *cobra.Command, change func(words []string)
 			to := to
 			if whole {
 				if to = resetAll(m); len(to.Reset) == 0 {
-					fmt.Fprintf(p.Stdout, "Machine %s has only its own metadata already\n", output.Called(m))
+					fmt.Fprintf(p.Stdout, "Machine %s has only its own metadata already\n", output.MachineName(m))
 					return nil
 				}
 			}
 			for _, key := range append(slices.Clone(to.Unset), to.Reset...) {
 				if _, has := m.Metadata[key]; !has && !slices.Contains(m.Unset, key) {
-					p.Note("clusterctl: note: %s has no metadata %s", output.Called(m), key)
+					p.Note("clusterctl: note: %s has no metadata %s", output.MachineName(m), key)
 				}
 			}
 			if err := client.SetMachine(ctx, m.ID, to); err != nil {
 				return err
 			}
-			fmt.Fprintf(p.Stdout, "Machine %s %s\n", output.Called(m), describeChange(m, to))
+			fmt.Fprintf(p.Stdout, "Machine %s %s\n", output.MachineName(m), describeChange(m, to))
 			return nil
 		})(cmd, args[:1])
 	}

@@ -56,7 +56,7 @@ func choosing(p *cli.Program, cmd *cobra.Command, control bool) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(p.Stdout, "Machine %s is %s\n", output.Called(m), is)
+		fmt.Fprintf(p.Stdout, "Machine %s is %s\n", output.MachineName(m), is)
 		p.Note("control machines: %s", MachineNames(after, IsControlMachine))
 		return nil
 	})

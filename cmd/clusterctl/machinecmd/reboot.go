@@ -16,11 +16,11 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// which are the machines that reboot is for.
-type which struct{ all, needed, cancel bool }
+// rebootSelection are the machines that reboot is for.
+type rebootSelection struct{ all, needed, cancel bool }
 
 func newMachineReboot(p *cli.Program) *cobra.Command {
-	var w which
+	var w rebootSelection
 	cmd := &cobra.Command{
 		Use:   "reboot MACHINE... | --all | --needed",
 		Short: "Reboot machines one after the other, without their units",
@@ -67,7 +67,7 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 			return err
 		}
 		if !*yes {
-			if err := p.Agree(cmd.Context(), "machine reboot", "Do that?"); err != nil {
+			if err := p.Confirm(cmd.Context(), "machine reboot", "Do that?"); err != nil {
 				return err
 			}
 		}
@@ -75,7 +75,7 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 			return fmt.Errorf("machine %w", err)
 		}
 		if *noBlock {
-			p.Note("%s to reboot; how far they are: clusterctl list-machines", output.Counted(len(machines), "machine is", "machines are"))
+			p.Note("%s to reboot; how far they are: clusterctl list-machines", output.Plural(len(machines), "machine is", "machines are"))
 			return nil
 		}
 		return followReboots(cmd.Context(), p, client, machines)
@@ -83,7 +83,7 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 	return cmd
 }
 
-func (w which) check(cmd *cobra.Command, args []string) error {
+func (w rebootSelection) check(cmd *cobra.Command, args []string) error {
 	ways := 0
 	for _, way := range []bool{w.all, w.needed, w.cancel, len(args) > 0} {
 		if way {
@@ -92,9 +92,9 @@ func (w which) check(cmd *cobra.Command, args []string) error {
 	}
 	switch {
 	case ways == 0:
-		return cli.UsageError("%sno machine given; name some, or write --all or --needed", cli.Within(cmd))
+		return cli.UsageError("%sno machine given; name some, or write --all or --needed", cli.ErrorPrefix(cmd))
 	case ways > 1:
-		return cli.UsageError("%sgive either machines, --all, --needed or --cancel", cli.Within(cmd))
+		return cli.UsageError("%sgive either machines, --all, --needed or --cancel", cli.ErrorPrefix(cmd))
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func planCancel(ctx context.Context, p *cli.Program, client *api.Client) error {
 	}
 	for _, m := range list.Machines {
 		if r := m.Reboot; r != nil && (r.Phase == api.RebootWaiting || r.Phase == api.RebootLeaving || r.Failed != "") {
-			fmt.Fprintf(p.Stdout, "The reboot of %s would be cancelled\n", output.Called(m))
+			fmt.Fprintf(p.Stdout, "The reboot of %s would be cancelled\n", output.MachineName(m))
 		}
 	}
 	fmt.Fprintln(p.Stdout, "No more machines would be rebooted")
@@ -125,7 +125,7 @@ func cancelReboots(ctx context.Context, p *cli.Program, client *api.Client) erro
 // toReboot are the machines to reboot, in the order that moves the fewest units twice:
 // units that leave the first machines go to others that are still to be rebooted. The
 // leader comes last, so that the cluster changes its leader once.
-func toReboot(ctx context.Context, p *cli.Program, client *api.Client, w which, args []string) ([]api.Machine, error) {
+func toReboot(ctx context.Context, p *cli.Program, client *api.Client, w rebootSelection, args []string) ([]api.Machine, error) {
 	machines, err := machines(ctx, p, client, "machine reboot", args)
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func toReboot(ctx context.Context, p *cli.Program, client *api.Client, w which, 
 			switch {
 			case w.needed && m.RebootNeeded == "":
 			case m.State != api.StateAlive:
-				p.Note("clusterctl: note: %s is %s, and is left out", output.Called(m), m.State)
+				p.Note("clusterctl: note: %s is %s, and is left out", output.MachineName(m), m.State)
 			default:
 				machines = append(machines, m)
 			}
@@ -152,7 +152,7 @@ func toReboot(ctx context.Context, p *cli.Program, client *api.Client, w which, 
 		if a.Leader != b.Leader {
 			return map[bool]int{true: 1, false: -1}[a.Leader]
 		}
-		return cmp.Or(a.Units-b.Units, strings.Compare(output.Called(a), output.Called(b)))
+		return cmp.Or(a.Units-b.Units, strings.Compare(output.MachineName(a), output.MachineName(b)))
 	})
 	return machines, nil
 }
@@ -165,7 +165,7 @@ func planReboots(ctx context.Context, p *cli.Program, client *api.Client, machin
 	}
 	names := map[registry.MachineID]string{}
 	for _, m := range list.Machines {
-		names[m.ID] = output.Called(m)
+		names[m.ID] = output.MachineName(m)
 	}
 	drain := true
 	for i, m := range machines {
@@ -174,7 +174,7 @@ func planReboots(ctx context.Context, p *cli.Program, client *api.Client, machin
 			return fmt.Errorf("machine reboot: %w", err)
 		}
 		moves, stops := rebootOf(m.ID, prospect, names)
-		fmt.Fprintf(p.Stdout, "%d. %s: %s\n", i+1, output.Called(m), moves)
+		fmt.Fprintf(p.Stdout, "%d. %s: %s\n", i+1, output.MachineName(m), moves)
 		for _, line := range stops {
 			fmt.Fprintf(p.Stdout, "   %s\n", line)
 		}
@@ -200,7 +200,7 @@ func rebootOf(m registry.MachineID, prospect api.Prospect, names map[registry.Ma
 	if moved == 0 {
 		return "no unit moves", stops
 	}
-	moves = output.Counted(moved, "unit moves", "units move")
+	moves = output.Plural(moved, "unit moves", "units move")
 	where := sortedNames(to)
 	if len(where) == 1 {
 		return moves + " to " + where[0], stops
@@ -257,7 +257,7 @@ func followReboots(ctx context.Context, p *cli.Program, client *api.Client, mach
 		cancel()
 		if err == nil && list.Stale == 0 {
 			answered = time.Now()
-			r.see(list.Machines)
+			r.observe(list.Machines)
 		} else if time.Since(answered) > rebootSilent {
 			return cli.Failure(api.ExitNoAnswer, "machine reboot: no answer for %v: %v", rebootSilent, err)
 		}
@@ -266,44 +266,44 @@ func followReboots(ctx context.Context, p *cli.Program, client *api.Client, mach
 	return r.end()
 }
 
-// see records the machines' current state.
-func (r *reboots) see(machines []api.Machine) {
+// observe records the machines' current state.
+func (r *reboots) observe(machines []api.Machine) {
 	var open []api.Machine
 	for _, was := range r.open {
 		i := slices.IndexFunc(machines, func(m api.Machine) bool { return m.ID == was.ID })
 		switch {
 		case i < 0:
-			r.left = append(r.left, output.Called(was))
+			r.left = append(r.left, output.MachineName(was))
 		case machines[i].Reboot != nil && machines[i].Reboot.Failed != "":
-			r.failed, r.why = output.Called(was), machines[i].Reboot.Failed
+			r.failed, r.why = output.MachineName(was), machines[i].Reboot.Failed
 		case machines[i].Reboot != nil:
 			open = append(open, was)
-			r.tell(machines[i])
+			r.print(machines[i])
 		case machines[i].Boot != was.Boot:
 			r.live.Clear()
-			fmt.Fprintf(r.p.Stdout, "Machine %s rebooted\n", output.Called(was))
-			r.done = append(r.done, output.Called(was))
+			fmt.Fprintf(r.p.Stdout, "Machine %s rebooted\n", output.MachineName(was))
+			r.done = append(r.done, output.MachineName(was))
 		default:
-			r.left = append(r.left, output.Called(was))
+			r.left = append(r.left, output.MachineName(was))
 		}
 	}
 	r.open = open
 }
 
-// tell reports on the machine whose turn it is.
-func (r *reboots) tell(m api.Machine) {
+// print reports on the machine whose turn it is.
+func (r *reboots) print(m api.Machine) {
 	text := ""
 	switch m.Reboot.Phase {
 	case api.RebootLeaving:
-		text = fmt.Sprintf("%s: units leave it, and it has %d", output.Called(m), m.Units)
+		text = fmt.Sprintf("%s: units leave it, and it has %d", output.MachineName(m), m.Units)
 	case api.RebootDown:
-		text = output.Called(m) + ": it reboots"
+		text = output.MachineName(m) + ": it reboots"
 	case api.RebootBack:
-		text = output.Called(m) + ": it is back, its units are still starting"
+		text = output.MachineName(m) + ": it is back, its units are still starting"
 	default:
 		return
 	}
-	if phase := output.Called(m) + m.Reboot.Phase; phase != r.phase {
+	if phase := output.MachineName(m) + m.Reboot.Phase; phase != r.phase {
 		r.phase, r.since = phase, time.Now()
 		if !r.live.Terminal() {
 			r.p.Note("%s", text)

@@ -79,10 +79,10 @@ func (r *removal) foresee(ctx context.Context, args []string) error {
 	}
 	for _, m := range machines {
 		if lost := lostData(ctx, client, prospect, m); lost != "" {
-			fmt.Fprintf(r.Stdout, "The data on %s would be lost, and its units would start elsewhere without it: %s\n", output.Called(m), lost)
+			fmt.Fprintf(r.Stdout, "The data on %s would be lost, and its units would start elsewhere without it: %s\n", output.MachineName(m), lost)
 		}
 	}
-	whatif.PrintProspect(r.Program, prospect, all.Machines, "No unit would move")
+	whatif.Print(r.Program, prospect, all.Machines, "No unit would move")
 	return nil
 }
 
@@ -103,13 +103,13 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Stdout, "Machine %s removed\n", output.Called(m))
+	fmt.Fprintf(r.Stdout, "Machine %s removed\n", output.MachineName(m))
 	noteHomeless(r.Program, had.Units, m)
 	if m.State == api.StateAlive || m.State == api.StateSuspect {
-		r.Note("clusterctl: note: %s was %s: its units keep running until it is turned off, or joins again", output.Called(m), m.State)
+		r.Note("clusterctl: note: %s was %s: its units keep running until it is turned off, or joins again", output.MachineName(m), m.State)
 	}
 	if gone.Leaving {
-		r.Note("clusterctl: note: etcd may still need %s for a moment: turn it off when systemctl status clusterd there says that it should join again", output.Called(m))
+		r.Note("clusterctl: note: etcd may still need %s for a moment: turn it off when systemctl status clusterd there says that it should join again", output.MachineName(m))
 	}
 	return nil
 }
@@ -145,11 +145,11 @@ func (r *removal) agreeToLose(ctx context.Context, m api.Machine, lost string) e
 	if lost == "" {
 		return nil
 	}
-	r.Note("clusterctl: note: the data on %s is lost, and its units start elsewhere without it: %s", output.Called(m), lost)
+	r.Note("clusterctl: note: the data on %s is lost, and its units start elsewhere without it: %s", output.MachineName(m), lost)
 	if r.yes || !output.IsTerminal(os.Stdin) {
 		return nil
 	}
-	err := r.Agree(ctx, "machine remove", "Remove "+output.Called(m)+"?")
+	err := r.Confirm(ctx, "machine remove", "Remove "+output.MachineName(m)+"?")
 	if api.ExitCode(err) == api.ExitFailed {
 		return cli.Failure(api.ExitFailed, "nothing is changed") // the caller names the machine
 	}

@@ -8,16 +8,16 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Counted is a number with what it counts.
-func Counted(n int, one, more string) string {
+// Plural is a number with what it counts.
+func Plural(n int, one, more string) string {
 	if n == 1 {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, more)
 }
 
-// Called is what texts call a machine.
-func Called(m api.Machine) string {
+// MachineName is what texts call a machine.
+func MachineName(m api.Machine) string {
 	if m.Hostname != "" {
 		return m.Hostname
 	}
@@ -41,15 +41,15 @@ func Size(bytes uint64) string {
 
 // SomeOf names the first few of many.
 func SomeOf(names []string) string {
-	text := strings.Join(names[:min(len(names), NoticesMax)], ", ")
-	if more := len(names) - NoticesMax; more > 0 {
+	text := strings.Join(names[:min(len(names), NamesMax)], ", ")
+	if more := len(names) - NamesMax; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text
 }
 
-// NoticesMax is how many units one message names.
-const NoticesMax = 3
+// NamesMax is how many units one message names.
+const NamesMax = 3
 
 func ShortHash(h unit.Hash, full bool) string {
 	if full {
@@ -58,8 +58,8 @@ func ShortHash(h unit.Hash, full bool) string {
 	return h.Short()
 }
 
-// CalledOn is what texts call the machine of a unit's state.
-func CalledOn(s *api.UnitState) string {
+// MachineOf is what texts call the machine of a unit's state.
+func MachineOf(s *api.UnitState) string {
 	if s.Hostname != "" {
 		return s.Hostname
 	}

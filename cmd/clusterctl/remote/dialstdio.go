@@ -18,7 +18,7 @@ func NewDialStdio(p *cli.Program) *cobra.Command {
 		Short:   "Connect standard input and output with clusterd's socket, for ssh:// endpoints",
 		Example: "  clusterctl --endpoint ssh://root@m1 list-units    # runs it there",
 		Hidden:  true,
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			conn, err := dialSocket(cmd.Context(), p)
 			if err != nil {

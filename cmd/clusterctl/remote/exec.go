@@ -131,10 +131,10 @@ goes through the cluster, so the machine needs no ssh.`,
 		if err != nil {
 			return err
 		}
-		if err := cli.Sure("shell", args[0], m); err != nil {
+		if err := cli.CheckIDPrefix("shell", args[0], m); err != nil {
 			return err
 		}
-		return session(cmd.Context(), p, "shell "+output.Called(m), e, func(ctx context.Context, e api.Exec) (*api.Session, error) {
+		return session(cmd.Context(), p, "shell "+output.MachineName(m), e, func(ctx context.Context, e api.Exec) (*api.Session, error) {
 			return client.ExecOn(ctx, m.ID, e)
 		})
 	}

@@ -39,7 +39,7 @@ func inWords(all []Target) (names []string) {
 
 // Everywhere finds the units of arguments wherever they are, or on one machine.
 func Everywhere(cmd *cobra.Command, client *api.Client, args []string, machine string) ([]Target, error) {
-	units, err := cli.Known(cmd.Context(), client, cmd.Name(), args)
+	units, err := cli.ResolveUnits(cmd.Context(), client, cmd.Name(), args)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func Everywhere(cmd *cobra.Command, client *api.Client, args []string, machine s
 		for _, s := range u.States {
 			there := s.Reported || s.MachineIs == api.StateSilent // a silent machine is asked anyway
 			if there && (only == "" || s.Machine == only) {
-				all = append(all, Target{u.Name, s.Machine, output.CalledOn(&s), s.Active})
+				all = append(all, Target{u.Name, s.Machine, output.MachineOf(&s), s.Active})
 			}
 		}
 		if len(all) == before && !cli.IsGlob(strings.Join(args, "")) {
@@ -215,7 +215,7 @@ line is between two units, and between two machines of the same unit.`,
 	cmd.Flags().BoolVar(&value, "value", false, "print the values without their names")
 	machine := addMachine(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return look(p, cmd, args, *machine, api.Order{Verb: "show", Properties: properties}, func(line string) string {
+		return inspectUnits(p, cmd, args, *machine, api.Order{Verb: "show", Properties: properties}, func(line string) string {
 			if _, after, ok := strings.Cut(line, "="); ok && value {
 				return after
 			}
@@ -234,13 +234,13 @@ func NewListDependencies(p *cli.Program) *cobra.Command {
 	}
 	machine := addMachine(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return look(p, cmd, args, *machine, api.Order{Verb: "list-dependencies"}, func(line string) string { return line })
+		return inspectUnits(p, cmd, args, *machine, api.Order{Verb: "list-dependencies"}, func(line string) string { return line })
 	}
 	return cmd
 }
 
-// look prints what systemctl says of units where they are.
-func look(p *cli.Program, cmd *cobra.Command, args []string, machine string, o api.Order, form func(string) string) error {
+// inspectUnits prints what systemctl says of units where they are.
+func inspectUnits(p *cli.Program, cmd *cobra.Command, args []string, machine string, o api.Order, form func(string) string) error {
 	client, err := p.Client()
 	if err != nil {
 		return err
@@ -257,7 +257,7 @@ func look(p *cli.Program, cmd *cobra.Command, args []string, machine string, o a
 	for i, t := range all {
 		text, known := texts[t]
 		if !known {
-			if text, err = lookAt(cmd.Context(), client, t, o); err != nil {
+			if text, err = inspectAt(cmd.Context(), client, t, o); err != nil {
 				return fmt.Errorf("%s %s: %w", o.Verb, t, err)
 			}
 		}
@@ -275,8 +275,8 @@ func look(p *cli.Program, cmd *cobra.Command, args []string, machine string, o a
 	return nil
 }
 
-// lookAt returns what systemctl says of one unit.
-func lookAt(ctx context.Context, client *api.Client, t Target, o api.Order) (string, error) {
+// inspectAt returns what systemctl says of one unit.
+func inspectAt(ctx context.Context, client *api.Client, t Target, o api.Order) (string, error) {
 	var said strings.Builder
 	exit, err := client.Order(ctx, t.Name, t.Machine, o, &said)
 	if err == nil && exit != 0 {

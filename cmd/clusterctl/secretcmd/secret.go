@@ -54,14 +54,14 @@ the text is new.` + secretLong,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0:
-				return cli.UsageError("%sno secret named; use it as: %s", cli.Within(cmd), cmd.UseLine())
+				return cli.UsageError("%sno secret named; use it as: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
 			case len(args) > 2:
-				return cli.UsageError("%s%d arguments given; use it as: %s", cli.Within(cmd), len(args), cmd.UseLine())
+				return cli.UsageError("%s%d arguments given; use it as: %s", cli.ErrorPrefix(cmd), len(args), cmd.UseLine())
 			}
 			return checkSecretNames(cmd, args[:1])
 		},
 	}
-	wait, why := await.AddWaitFlags(cmd), cli.AddWhy(cmd)
+	wait, why := await.AddFlags(cmd), cli.AddMessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := wait.Check("secret set"); err != nil {
 			return err
@@ -85,7 +85,7 @@ the text is new.` + secretLong,
 }
 
 // secretSet reports the result of setting a secret, and waits for the units that restart.
-func secretSet(ctx context.Context, p *cli.Program, client *api.Client, name string, set api.SecretSet, wait *await.WaitFlags) error {
+func secretSet(ctx context.Context, p *cli.Program, client *api.Client, name string, set api.SecretSet, wait *await.Flags) error {
 	var goals []deploy.Goal
 	var names []string
 	for _, u := range set.Units {
@@ -115,17 +115,17 @@ func readSecret(ctx context.Context, p *cli.Program, name, file string) ([]byte,
 	case file != "-":
 		f, err := os.Open(file)
 		if err != nil {
-			return nil, cli.UsageError("%v; give the secret in a file or on standard input, never as an argument", cli.Cause(err))
+			return nil, cli.UsageError("%v; give the secret in a file or on standard input, never as an argument", cli.FileError(err))
 		}
 		defer f.Close()
 		from = f
 	case output.IsTerminal(os.Stdin):
-		return p.TypeSecret(ctx, "Secret "+name+": ")
+		return p.ReadPassword(ctx, "Secret "+name+": ")
 	}
 	text, err := io.ReadAll(io.LimitReader(from, api.SecretMax+1))
 	switch {
 	case err != nil:
-		return nil, cli.Cause(err)
+		return nil, cli.FileError(err)
 	case len(text) == 0:
 		return nil, cli.UsageError("it is empty; a secret has at least 1 byte")
 	case len(text) > api.SecretMax:
@@ -172,7 +172,7 @@ func isUTF16(text []byte) bool {
 func checkSecretNames(cmd *cobra.Command, names []string) error {
 	for _, name := range names {
 		if !unit.IsSecretName(name) {
-			return cli.UsageError("%s%q can't be the name of a secret; it has up to 200 letters, digits, dots, dashes and underscores, and begins with neither dot nor dash", cli.Within(cmd), name)
+			return cli.UsageError("%s%q can't be the name of a secret; it has up to 200 letters, digits, dots, dashes and underscores, and begins with neither dot nor dash", cli.ErrorPrefix(cmd), name)
 		}
 	}
 	return nil
@@ -200,7 +200,7 @@ func newSecretList(p *cli.Program) *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List the secrets and the units that name them",
 		Example: "  clusterctl secret list",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	flags := output.AddTableFlags(cmd, secretColumns, "name", "revision", "changed", "who", "units")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -211,7 +211,7 @@ func newSecretList(p *cli.Program) *cobra.Command {
 		if err := output.PrintList(p.Stdout, flags.ForTerminal(cmd, p.Stdout, "", "who"), secretColumns, list.Secrets, list.Secrets); err != nil {
 			return err
 		}
-		return p.Age(list.Stale)
+		return p.NoteStale(list.Stale)
 	}
 	return cmd
 }
@@ -279,7 +279,7 @@ func newSecretRemove(p *cli.Program) *cobra.Command {
 
 func secretArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return cli.UsageError("%sno secret named; use it as: %s", cli.Within(cmd), cmd.UseLine())
+		return cli.UsageError("%sno secret named; use it as: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
 	}
 	return checkSecretNames(cmd, args)
 }

@@ -23,7 +23,7 @@ lists them, and changes nothing.`,
 		Example: `  clusterctl adopt
   clusterctl adopt '*'`,
 	}
-	why := cli.AddWhy(cmd)
+	why := cli.AddMessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		globs, err := cli.NameGlobs(args)
 		if err != nil {

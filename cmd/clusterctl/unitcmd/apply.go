@@ -49,9 +49,9 @@ systemctl cat writes them.`,
 	yes := flags.BoolP("yes", "y", false, "don't ask")
 	dry := flags.Bool("dry-run", false, "say what would be done, and change nothing")
 	allow := unitfile.AddAllowUnknown(cmd)
-	why := cli.AddWhy(cmd)
+	why := cli.AddMessageFlag(cmd)
 	stdin := unitfile.AddName(cmd)
-	wait := await.AddWaitFlags(cmd)
+	wait := await.AddFlags(cmd)
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return cli.UsageError("apply: no directory given; use it as: %s", cmd.UseLine())
@@ -79,10 +79,10 @@ systemctl cat writes them.`,
 			return err
 		}
 		request.Why = *why
-		if done, err := agreed(cmd.Context(), p, client, steps, request, *yes, *dry); done || err != nil {
+		if done, err := confirmPlan(cmd.Context(), p, client, steps, request, *yes, *dry); done || err != nil {
 			return err
 		}
-		return carryOut(cmd.Context(), p, client, steps, request, wait)
+		return applyAndWait(cmd.Context(), p, client, steps, request, wait)
 	}
 	return cmd
 }
@@ -175,7 +175,7 @@ func reconcile(ctx context.Context, p *cli.Program, client *api.Client, set stri
 	}
 	addUnset(ctx, client, steps)
 	if err = complete(ctx, p, client, steps, &request, known, texts); err == nil {
-		sayMoves(ctx, client, steps, request.Files)
+		foreseeMoves(ctx, client, steps, request.Files)
 	}
 	return steps, request, err
 }
@@ -193,7 +193,7 @@ func membersOfSet(ctx context.Context, client *api.Client, set string) ([]api.Un
 }
 
 // textsOf reads the texts of units that have a different text than their files.
-func textsOf(ctx context.Context, client *api.Client, files []unitfile.Deployment, known map[unit.Name]api.Unit) (map[unit.Hash][]byte, error) {
+func textsOf(ctx context.Context, client *api.Client, files []unitfile.Source, known map[unit.Name]api.Unit) (map[unit.Hash][]byte, error) {
 	texts := map[unit.Hash][]byte{}
 	for _, d := range files {
 		u := known[d.Name]
@@ -239,17 +239,17 @@ func complete(ctx context.Context, p *cli.Program, client *api.Client, steps []a
 
 // filesToApply reads the files, each unit's once. stdin is the name of the one on
 // standard input, if it was given.
-func filesToApply(paths []unitfile.Argument, stdin string) ([]unitfile.Deployment, error) {
-	var files []unitfile.Deployment
+func filesToApply(paths []unitfile.Argument, stdin string) ([]unitfile.Source, error) {
+	var files []unitfile.Source
 	madeBy := map[unit.Name]string{}
 	for _, path := range paths {
-		var found []unitfile.Deployment
+		var found []unitfile.Source
 		var err error
 		if path.Arg == "-" {
 			found, err = unitfile.ReadStream("apply", stdin, os.Stdin)
 		} else {
-			found = make([]unitfile.Deployment, 1)
-			found[0], err = unitfile.ReadDeployment("apply", path.Arg)
+			found = make([]unitfile.Source, 1)
+			found[0], err = unitfile.Read("apply", path.Arg)
 			if err == nil && found[0].Local == nil {
 				err = cli.UsageError("apply %s: %s; give the path of a directory or of a unit file", path.Arg, unitfile.Absence(path.Arg))
 			}
@@ -269,9 +269,9 @@ func filesToApply(paths []unitfile.Argument, stdin string) ([]unitfile.Deploymen
 	return files, nil
 }
 
-// agreed shows what would be done, and reports whether the command is done: there is
+// confirmPlan shows what would be done, and reports whether the command is done: there is
 // nothing to do, or the user doesn't want it done.
-func agreed(ctx context.Context, p *cli.Program, client *api.Client, steps []applyStep, request api.Apply, yes, dry bool) (done bool, err error) {
+func confirmPlan(ctx context.Context, p *cli.Program, client *api.Client, steps []applyStep, request api.Apply, yes, dry bool) (done bool, err error) {
 	switch changes := showSteps(p, steps); {
 	case !changes:
 		return dry, nil // the result of an earlier start may still be to come
@@ -288,7 +288,7 @@ func agreed(ctx context.Context, p *cli.Program, client *api.Client, steps []app
 		noteUnplanned(p, result)
 		return true, cli.ExitStatus(api.ExitChanges)
 	}
-	return false, p.Agree(ctx, "apply", "Do that?")
+	return false, p.Confirm(ctx, "apply", "Do that?")
 }
 
 // noteUnplanned prints the cluster's notes, except those that the plan has shown already.
@@ -350,13 +350,13 @@ func totals(counts map[string]int) string {
 	return strings.Join(append(parts, fmt.Sprintf("%d as before", counts[""])), ", ")
 }
 
-// carryOut sends the changes and waits until the cluster is as the files say.
-func carryOut(ctx context.Context, p *cli.Program, client *api.Client, steps []applyStep, request api.Apply, wait *await.WaitFlags) error {
+// applyAndWait sends the changes and waits until the cluster is as the files say.
+func applyAndWait(ctx context.Context, p *cli.Program, client *api.Client, steps []applyStep, request api.Apply, wait *await.Flags) error {
 	var applied api.Applied
 	if len(request.Changes) > 0 {
 		var err error
 		if applied, err = client.Apply(ctx, request); err != nil {
-			return fmt.Errorf("apply: %w", unknownThere(ctx, client, CutOff(ctx, client, request, err)))
+			return fmt.Errorf("apply: %w", explainVersionSkew(ctx, client, CutOff(ctx, client, request, err)))
 		}
 		noteUnplanned(p, applied)
 	}

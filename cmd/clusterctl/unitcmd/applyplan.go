@@ -20,11 +20,11 @@ import (
 // applyStep is what becomes of one unit. One that is as it should be has no change.
 type applyStep struct {
 	name   unit.Name
-	from   *unitfile.Deployment // nil for a unit that is removed
-	what   string               // new, changed, started, removed, taken in, restarts; empty: as it is
-	why    string               // in a word or two
-	detail string               // lines that differ
-	lacks  []string             // secrets that it names and nobody has set, in a sentence each
+	from   *unitfile.Source // nil for a unit that is removed
+	what   string           // new, changed, started, removed, taken in, restarts; empty: as it is
+	why    string           // in a word or two
+	detail string           // lines that differ
+	lacks  []string         // secrets that it names and nobody has set, in a sentence each
 	change api.Change
 	alike  bool // both texts mean the same to machines
 	// awaited is the generation of an earlier start whose result isn't there yet; 0: there is none.
@@ -34,7 +34,7 @@ type applyStep struct {
 // planSet returns the steps that make the cluster match the files: first for the
 // files, in their order, then for units that are no longer among them. texts are
 // the current texts of changed units. It looks at nothing else.
-func planSet(set string, files []unitfile.Deployment, known map[unit.Name]api.Unit, texts map[unit.Hash][]byte, members []api.Unit) ([]applyStep, error) {
+func planSet(set string, files []unitfile.Source, known map[unit.Name]api.Unit, texts map[unit.Hash][]byte, members []api.Unit) ([]applyStep, error) {
 	if err := checkOwners(set, files, known); err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func planSet(set string, files []unitfile.Deployment, known map[unit.Name]api.Un
 }
 
 // checkOwners refuses files whose units belong to other sets, with one error for each set.
-func checkOwners(set string, files []unitfile.Deployment, known map[unit.Name]api.Unit) error {
+func checkOwners(set string, files []unitfile.Source, known map[unit.Name]api.Unit) error {
 	owned := map[string][]unit.Name{}
 	for _, d := range files {
 		if u := known[d.Name]; u.Known && u.Target != "gone" && u.Set != "" && u.Set != set && set != "" {
@@ -85,7 +85,7 @@ func checkOwners(set string, files []unitfile.Deployment, known map[unit.Name]ap
 	for _, owner := range slices.Sorted(maps.Keys(owned)) {
 		names, what := owned[owner], "it belongs"
 		if len(names) > 1 {
-			what = "it and " + output.Counted(len(names)-1, "other unit", "other units") + " belong"
+			what = "it and " + output.Plural(len(names)-1, "other unit", "other units") + " belong"
 		}
 		errs = append(errs, cli.Failure(api.ExitFailed, "apply %s: %s to the set %s, and nothing was changed; "+
 			"for a second copy, give the units other names; if these are all the files of that set: --set %[3]s", names[0], what, owner))
@@ -95,7 +95,7 @@ func checkOwners(set string, files []unitfile.Deployment, known map[unit.Name]ap
 
 // checkRemovals refuses to remove a unit that one of the files requires: most often that
 // unit's file was only renamed.
-func checkRemovals(removed map[unit.Name]bool, files []unitfile.Deployment) error {
+func checkRemovals(removed map[unit.Name]bool, files []unitfile.Source) error {
 	if len(removed) == 0 {
 		return nil
 	}
@@ -157,9 +157,9 @@ func sayRestarts(steps []applyStep, known map[unit.Name]api.Unit) {
 // notRestarted is why a running unit with a new text keeps running.
 const notRestarted = "not restarted"
 
-// sayMoves says which units must move although their new text means the same to
+// foreseeMoves says which units must move although their new text means the same to
 // machines, because it asks for another machine, and which new texts no machine takes.
-func sayMoves(ctx context.Context, client *api.Client, steps []applyStep, files map[unit.Hash][]byte) {
+func foreseeMoves(ctx context.Context, client *api.Client, steps []applyStep, files map[unit.Hash][]byte) {
 	var scenario api.Scenario
 	at := map[unit.Name]int{}
 	tried := map[unit.Hash]bool{} // of instances that restart, one stands for all
@@ -215,7 +215,7 @@ func together(a, b api.Unit) bool {
 }
 
 // withInstances adds the instances that a template says are to run.
-func withInstances(files []unitfile.Deployment) ([]unitfile.Deployment, error) {
+func withInstances(files []unitfile.Source) ([]unitfile.Source, error) {
 	instances := 0
 	for _, d := range files {
 		if d.Name.IsTemplate() {
@@ -242,7 +242,7 @@ func withInstances(files []unitfile.Deployment) ([]unitfile.Deployment, error) {
 }
 
 // namesIn returns the names of the files' units.
-func namesIn(files []unitfile.Deployment) map[unit.Name]bool {
+func namesIn(files []unitfile.Source) map[unit.Name]bool {
 	names := make(map[unit.Name]bool, len(files))
 	for _, d := range files {
 		names[d.Name] = true
@@ -252,12 +252,12 @@ func namesIn(files []unitfile.Deployment) map[unit.Name]bool {
 
 // planUnit says what happens to one unit. u is the unit as it is now, or zero if there is
 // none. alike says that its text and the file's mean the same to machines.
-func planUnit(set string, d *unitfile.Deployment, u api.Unit, alike, starts bool) applyStep {
+func planUnit(set string, d *unitfile.Source, u api.Unit, alike, starts bool) applyStep {
 	hash := d.Hash()
 	s := applyStep{name: d.Name, from: d, alike: alike, change: api.Change{Name: d.Name, Set: set}}
 	started := u.Target == "launched"
 	if starts && started {
-		now := deploy.Goal{Verb: "start", Name: u.Name, Generation: u.Generation}.Judge(u)
+		now := deploy.Goal{Verb: "start", Name: u.Name, Generation: u.Generation}.Evaluate(u)
 		if failed := now.Err != nil && now.Machine != ""; failed || now.Done && now.Err == nil && d.StaysUp() && isDown(u) {
 			started = false // the unit that it lacked, or that stopped it, may be there now
 		} else if now.Err != nil || !now.Done {

@@ -48,7 +48,7 @@ Each night, by a unit of the cluster, on the control machine m1:
 	}
 	table := output.AddTableFlags(cmd, updateColumns, "unit", "container", "image", "policy", "updated")
 	dry := cmd.Flags().Bool("dry-run", false, "say for which units there is another image, and change nothing; exit 8 when there is one")
-	wait := await.AddWaitFlags(cmd)
+	wait := await.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := wait.Check(cmd.Name()); err != nil {
 			return err
@@ -119,7 +119,7 @@ func updateColumns(full bool) []output.Column[updateRow] {
 
 // updatable asks which of the units have a new image available.
 func updatable(ctx context.Context, p *cli.Program, client *api.Client, args []string) ([]updateRow, error) {
-	named, err := cli.Known(ctx, client, "auto-update", args)
+	named, err := cli.ResolveUnits(ctx, client, "auto-update", args)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +166,7 @@ func updateRequest(rows []updateRow) api.Apply {
 }
 
 // update gives units their new images, and says in the rows how that went.
-func update(ctx context.Context, p *cli.Program, client *api.Client, rows []updateRow, wait *await.WaitFlags) error {
+func update(ctx context.Context, p *cli.Program, client *api.Client, rows []updateRow, wait *await.Flags) error {
 	applied, err := client.Apply(ctx, updateRequest(rows))
 	if err != nil {
 		return fmt.Errorf("auto-update: %w", err)
@@ -205,7 +205,7 @@ func updated(g deploy.Goal, u api.Unit) string {
 	if r := u.Rollout; r != nil && r.Failed != "" && r.Generation >= g.Generation {
 		return updateRolledBack
 	}
-	switch o := g.Judge(u); {
+	switch o := g.Evaluate(u); {
 	case !o.Done:
 		return updatePending
 	case o.Err != nil:

@@ -70,7 +70,7 @@ func NewReloadOrRestart(p *cli.Program) *cobra.Command {
 			return err
 		}
 		defer client.Close()
-		units, err := cli.Known(cmd.Context(), client, cmd.Name(), args)
+		units, err := cli.ResolveUnits(cmd.Context(), client, cmd.Name(), args)
 		if err != nil {
 			return err
 		}
@@ -137,8 +137,8 @@ func NewDestroy(p *cli.Program) *cobra.Command {
 // newChange completes the command of a verb for units the cluster knows. The
 // change of a unit is empty when there is nothing to do, which is then said.
 func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Change, string)) *cobra.Command {
-	wait := await.AddWaitFlags(cmd)
-	why := cli.AddWhy(cmd)
+	wait := await.AddFlags(cmd)
+	why := cli.AddMessageFlag(cmd)
 	dry := new(bool)
 	if verb := cmd.Name(); verb == "unload" || verb == "destroy" { // the others move nothing
 		dry = addPlan(cmd)
@@ -158,7 +158,7 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 			return err
 		}
 		defer client.Close()
-		units, err := cli.Known(cmd.Context(), client, verb, args)
+		units, err := cli.ResolveUnits(cmd.Context(), client, verb, args)
 		if err != nil {
 			return err
 		}
@@ -199,17 +199,17 @@ func isNamed(args []string, name unit.Name) bool {
 // the names have reached what the verb promises; those without a name in names
 // are submitted only. Notes about a unit's text name its file, if it has one in
 // files.
-func Apply(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply, names []unit.Name, files map[unit.Name]string, wait *await.WaitFlags) error {
+func Apply(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply, names []unit.Name, files map[unit.Name]string, wait *await.Flags) error {
 	if len(request.Changes) == 0 {
 		return nil
 	}
 	applied, err := client.Apply(ctx, request)
 	if err != nil {
-		return fmt.Errorf("%s: %w", verb, unknownThere(ctx, client, CutOff(ctx, client, request, err)))
+		return fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, CutOff(ctx, client, request, err)))
 	}
 	noteApplied(p, applied, files)
 	if verb == "start" {
-		noteBehind(p, applied.Units, false)
+		noteOutdated(p, applied.Units, false)
 	}
 	for _, c := range request.Changes {
 		if c.Name.IsTemplate() && c.File != "" && c.Replace {
@@ -255,9 +255,9 @@ func noteApplied(p *cli.Program, applied api.Applied, files map[unit.Name]string
 	}
 }
 
-// unknownThere adds the likely cause when a half-upgraded cluster refuses texts that
+// explainVersionSkew adds the likely cause when a half-upgraded cluster refuses texts that
 // passed the checks here.
-func unknownThere(ctx context.Context, client *api.Client, err error) error {
+func explainVersionSkew(ctx context.Context, client *api.Client, err error) error {
 	if api.ExitCode(err) != api.ExitUsage {
 		return err
 	}
@@ -273,7 +273,7 @@ func unknownThere(ctx context.Context, client *api.Client, err error) error {
 func otherRelease(machines []api.Machine, here string) error {
 	for _, m := range machines {
 		if m.Leader && m.Software != "" && m.Software != here {
-			return cli.Failure(api.ExitUsage, "%s has clusterd %s, and this is clusterctl %s: if clusterd is older, upgrade the control machines first", output.Called(m), m.Software, here)
+			return cli.Failure(api.ExitUsage, "%s has clusterd %s, and this is clusterctl %s: if clusterd is older, upgrade the control machines first", output.MachineName(m), m.Software, here)
 		}
 	}
 	return nil

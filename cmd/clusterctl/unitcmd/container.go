@@ -39,7 +39,7 @@ standard error say what was left out. Nothing is sent to the cluster.`,
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		text, notes, err := container.Convert(args)
 		fmt.Fprint(p.Stdout, text)
-		p.Notes(notes)
+		p.NoteAll(notes)
 		if err != nil {
 			return cli.Failure(api.ExitUsage, "%v", err)
 		}
@@ -89,9 +89,9 @@ Flags before the image are docker's. What follows the image belongs to the comma
 	dry := flags.Bool("dry-run", false, "print the unit, warn if the cluster would refuse it, and change nothing")
 	replace := flags.Bool("replace", false, "let it take the place of the unit of this name")
 	allow := unitfile.AddAllowUnknown(cmd)
-	why := cli.AddWhy(cmd)
+	why := cli.AddMessageFlag(cmd)
 	flags.Lookup("message").Usage += "; -m with a size, such as 512m, is docker's --memory"
-	wait := await.AddWaitFlags(cmd)
+	wait := await.AddFlags(cmd)
 	var given []string
 	addContainerFlags(flags, &given)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -106,7 +106,7 @@ Flags before the image are docker's. What follows the image belongs to the comma
 		hash := unit.HashOf([]byte(text))
 		request := api.Apply{Why: *why, AllowUnknown: *allow, Files: map[unit.Hash][]byte{hash: []byte(text)}, Changes: []api.Change{{Name: n, File: hash, Replace: *replace, Target: "launched"}}}
 		if *dry {
-			p.Notes(notes) // else they come back from the API
+			p.NoteAll(notes) // else they come back from the API
 			return dryRunContainer(cmd.Context(), p, request, runCheckPatience)
 		}
 		if err := wait.Check("run"); err != nil {

@@ -79,11 +79,11 @@ func newDeploy(p *cli.Program, cmd *cobra.Command, target string) *cobra.Command
 	replace := cmd.Flags().Bool("replace", false, "let a local file take the place of the registry's; a unit that runs restarts, unless only [X-Cluster] differs")
 	allow := unitfile.AddAllowUnknown(cmd)
 	stdin := unitfile.AddName(cmd)
-	why := cli.AddWhy(cmd)
+	why := cli.AddMessageFlag(cmd)
 	dry := addPlan(cmd)
-	var wait *await.WaitFlags
+	var wait *await.Flags
 	if target != "" {
-		wait = await.AddWaitFlags(cmd)
+		wait = await.AddFlags(cmd)
 	}
 	cmd.Args = cli.UnitArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -160,10 +160,10 @@ func deployRequest(ctx context.Context, p *cli.Program, client *api.Client, verb
 }
 
 // deployments reads arguments and the local files they mean.
-func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, target string, args []string, flags deployFlags) ([]unitfile.Deployment, error) {
-	var all []unitfile.Deployment
+func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, target string, args []string, flags deployFlags) ([]unitfile.Source, error) {
+	var all []unitfile.Source
 	seen := map[unit.Name]bool{}
-	add := func(d unitfile.Deployment) {
+	add := func(d unitfile.Source) {
 		if !seen[d.Name] {
 			seen[d.Name] = true
 			all = append(all, d)
@@ -179,12 +179,12 @@ func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, 
 			if flags.replace {
 				return nil, cli.UsageError("%s %s: a pattern means units of the cluster, and --replace takes files; name the units one by one", verb, arg)
 			}
-			units, err := cli.Known(ctx, client, verb, []string{arg})
+			units, err := cli.ResolveUnits(ctx, client, verb, []string{arg})
 			if err != nil {
 				return nil, err
 			}
 			for _, u := range units {
-				add(unitfile.Deployment{Name: u.Name, Arg: string(u.Name)})
+				add(unitfile.Source{Name: u.Name, Arg: string(u.Name)})
 			}
 			continue
 		}
@@ -201,7 +201,7 @@ func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, 
 			}
 			continue
 		}
-		d, err := unitfile.ReadDeployment(verb, arg)
+		d, err := unitfile.Read(verb, arg)
 		if err != nil {
 			return nil, err
 		}
@@ -220,7 +220,7 @@ func templateAlone(verb string, name unit.Name) error {
 
 // change decides what is asked for one unit: its registry file, its local
 // file, the template the registry has, the local template, whichever is first.
-func change(ctx context.Context, p *cli.Program, client *api.Client, verb string, d unitfile.Deployment, found map[unit.Name]api.Unit, flags deployFlags) (api.Change, error) {
+func change(ctx context.Context, p *cli.Program, client *api.Client, verb string, d unitfile.Source, found map[unit.Name]api.Unit, flags deployFlags) (api.Change, error) {
 	change := api.Change{Name: d.Name}
 	current, inRegistry := found[d.Name]
 	inRegistry = inRegistry && current.Known && current.Target != "gone"
@@ -260,7 +260,7 @@ func change(ctx context.Context, p *cli.Program, client *api.Client, verb string
 }
 
 // differs is the error for a local file that is not what the registry has.
-func differs(ctx context.Context, p *cli.Program, client *api.Client, verb string, d unitfile.Deployment, source api.Unit) error {
+func differs(ctx context.Context, p *cli.Program, client *api.Client, verb string, d unitfile.Source, source api.Unit) error {
 	again := d.Arg
 	if d.Stdin {
 		again = "-"

@@ -24,7 +24,7 @@ func dryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string
 		err = verifyFiles(ctx, p, client, request, verifyPatience)
 	}
 	if err != nil {
-		return api.Applied{}, fmt.Errorf("%s: %w", verb, unknownThere(ctx, client, err))
+		return api.Applied{}, fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, err))
 	}
 	return api.Applied{Notes: result.Notes}, nil
 }

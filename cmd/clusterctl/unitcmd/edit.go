@@ -32,8 +32,8 @@ you apply, change it there, too.`,
 		Args:    cli.OneUnit,
 	}
 	allow := unitfile.AddAllowUnknown(cmd)
-	why := cli.AddWhy(cmd)
-	wait := await.AddWaitFlags(cmd)
+	why := cli.AddMessageFlag(cmd)
+	wait := await.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := wait.Check("edit"); err != nil {
 			return err
@@ -43,7 +43,7 @@ you apply, change it there, too.`,
 			return err
 		}
 		defer client.Close()
-		units, err := cli.Known(cmd.Context(), client, "cat", args) // which takes templates, too
+		units, err := cli.ResolveUnits(cmd.Context(), client, "cat", args) // which takes templates, too
 		if err != nil {
 			return err
 		}
@@ -105,7 +105,7 @@ func editText(ctx context.Context, p *cli.Program, name unit.Name, text []byte) 
 }
 
 // replaceText gives a unit a new file, unless its file has changed since it was read.
-func replaceText(ctx context.Context, p *cli.Program, client *api.Client, u api.Unit, text []byte, request api.Apply, wait *await.WaitFlags) error {
+func replaceText(ctx context.Context, p *cli.Program, client *api.Client, u api.Unit, text []byte, request api.Apply, wait *await.Flags) error {
 	now, err := client.Unit(ctx, u.Name)
 	if err != nil {
 		return fmt.Errorf("edit: %w", err)

@@ -73,7 +73,7 @@ func explainRequests(p *cli.Program, cmd *cobra.Command, client *api.Client, arg
 	var questions []api.ExplainRequest
 	for _, arg := range args {
 		if strings.Contains(arg, "/") {
-			d, err := unitfile.ReadDeployment("explain", arg)
+			d, err := unitfile.Read("explain", arg)
 			if err != nil {
 				return nil, err
 			}
@@ -95,7 +95,7 @@ func explainRequests(p *cli.Program, cmd *cobra.Command, client *api.Client, arg
 			questions = append(questions, q)
 			continue
 		}
-		units, err := cli.Known(cmd.Context(), client, "explain", []string{arg})
+		units, err := cli.ResolveUnits(cmd.Context(), client, "explain", []string{arg})
 		if err != nil {
 			return nil, err
 		}
@@ -205,7 +205,7 @@ func verdict(e api.Explanation) string {
 			elsewhere = append(elsewhere, nameOf(m.MachineName))
 		}
 	}
-	of := output.Counted(len(e.Machines), "machine", "machines")
+	of := output.Plural(len(e.Machines), "machine", "machines")
 	var on []string
 	for _, m := range e.On {
 		on = append(on, nameOf(m))

@@ -46,8 +46,8 @@ import the file.`,
 	inactive := flags.Bool("inactive", false, "submit all units, and start none")
 	replace := flags.Bool("replace", false, "let the units take the place of those that the cluster has by these names")
 	dry := addPlan(cmd)
-	why := cli.AddWhy(cmd)
-	wait := await.AddWaitFlags(cmd)
+	why := cli.AddMessageFlag(cmd)
+	wait := await.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := wait.Check("import"); err != nil {
 			return err
@@ -107,7 +107,7 @@ func fleetUnits(cmd *cobra.Command, from string) ([]fleetv1.Unit, error) {
 // cluster.
 func saveUnits(ctx context.Context, p *cli.Program, path string, units []fleetv1.Unit) error {
 	out := p.Stdout
-	if cli.Special(path) {
+	if cli.IsSpecialFile(path) {
 		out = p.Stderr // the file may be standard output
 	} else if _, err := os.Stat(path); err == nil {
 		return cli.UsageError("import: --save %s: the file exists; name a new one", path)
@@ -123,20 +123,20 @@ func saveUnits(ctx context.Context, p *cli.Program, path string, units []fleetv1
 	if err != nil {
 		return fmt.Errorf("import: --save %s: %w", path, err)
 	}
-	fmt.Fprintf(out, "%s written to %s; to take them over: clusterctl import %[2]s\n", output.Counted(len(units), "unit", "units"), path)
+	fmt.Fprintf(out, "%s written to %s; to take them over: clusterctl import %[2]s\n", output.Plural(len(units), "unit", "units"), path)
 	return nil
 }
 
 // takeOver submits all units at once, since they may need each other, and waits until each
 // has reached its target.
-func takeOver(p *cli.Program, cmd *cobra.Command, client *api.Client, request api.Apply, wait *await.WaitFlags) error {
+func takeOver(p *cli.Program, cmd *cobra.Command, client *api.Client, request api.Apply, wait *await.Flags) error {
 	if len(request.Changes) == 0 {
 		fmt.Fprintln(p.Stdout, "The fleet has no units")
 		return nil
 	}
 	applied, err := client.Apply(cmd.Context(), request)
 	if err != nil {
-		return fmt.Errorf("import: %w", unknownThere(cmd.Context(), client, err))
+		return fmt.Errorf("import: %w", explainVersionSkew(cmd.Context(), client, err))
 	}
 	noteApplied(p, applied, nil)
 	var goals []deploy.Goal

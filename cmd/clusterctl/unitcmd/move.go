@@ -23,12 +23,12 @@ The unit may move again later. To tie it to a machine, write MachineID= into its
 		Example: "  clusterctl move web@3 m2",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return cli.UsageError("%sit takes a unit and a machine, and %s given; use it as: %s", cli.Within(cmd), output.Counted(len(args), "word is", "words are"), cmd.UseLine())
+				return cli.UsageError("%sit takes a unit and a machine, and %s given; use it as: %s", cli.ErrorPrefix(cmd), output.Plural(len(args), "word is", "words are"), cmd.UseLine())
 			}
 			return nil
 		},
 	}
-	wait := await.AddWaitFlags(cmd)
+	wait := await.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := wait.Check("move"); err != nil {
 			return err
@@ -46,7 +46,7 @@ The unit may move again later. To tie it to a machine, write MachineID= into its
 		if err != nil {
 			return err
 		}
-		if err := cli.Sure("move", args[1], to); err != nil {
+		if err := cli.CheckIDPrefix("move", args[1], to); err != nil {
 			return err
 		}
 		before, err := client.Unit(cmd.Context(), name)

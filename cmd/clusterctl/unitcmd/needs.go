@@ -34,7 +34,7 @@ func lookUpNeeds(ctx context.Context, client *api.Client) (needs, error) {
 }
 
 // of says what a unit names that isn't set, and where its data is.
-func (n needs) of(d unitfile.Deployment) []string {
+func (n needs) of(d unitfile.Source) []string {
 	l, err := container.Load(d.Name, d.Local)
 	if err != nil {
 		return nil // reported elsewhere
@@ -51,7 +51,7 @@ func (n needs) of(d unitfile.Deployment) []string {
 }
 
 // unset says which secrets a unit names that nobody has set.
-func (n needs) unset(d unitfile.Deployment) (said []string) {
+func (n needs) unset(d unitfile.Source) (said []string) {
 	for _, name := range d.Secrets() {
 		if !n.secrets[name] {
 			said = append(said, fmt.Sprintf("%s: it names the secret %s, which is not set; unless its machine has it in /etc/credstore: clusterctl secret set %s", d.File, name, name))

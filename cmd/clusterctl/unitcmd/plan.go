@@ -101,8 +101,8 @@ func plan(ctx context.Context, p *cli.Program, client *api.Client, verb string, 
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
 	}
-	whatif.PrintProspect(p, prospect, list.Machines, "No unit would move")
-	return whatif.NewTrouble(prospect, names...)
+	whatif.Print(p, prospect, list.Machines, "No unit would move")
+	return whatif.Error(prospect, names...)
 }
 
 // targetAfter is the target that a unit would have after a change.

@@ -30,7 +30,7 @@ Then units move one after the other, and MinAvailable= holds.
 Global units stay where they are, and so do units that must be with others or with their
 data.`,
 		Example: "  clusterctl rebalance --dry-run\n  clusterctl rebalance --yes",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	dry := cmd.Flags().Bool("dry-run", false, "say which units would move, and change nothing")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
@@ -50,13 +50,13 @@ data.`,
 			return nil
 		}
 		for _, s := range steps {
-			fmt.Fprintf(p.Stdout, "Unit %s would move from %s to %s\n", s.unit, output.Called(s.from), output.Called(s.to))
+			fmt.Fprintf(p.Stdout, "Unit %s would move from %s to %s\n", s.unit, output.MachineName(s.from), output.MachineName(s.to))
 		}
 		if *dry {
 			return nil
 		}
 		if !*yes {
-			if err := p.Agree(cmd.Context(), "rebalance", "Do that?"); err != nil {
+			if err := p.Confirm(cmd.Context(), "rebalance", "Do that?"); err != nil {
 				return err
 			}
 		}

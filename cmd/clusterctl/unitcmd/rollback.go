@@ -36,8 +36,8 @@ changed as with start --replace.
   clusterctl rollback 'web@*'`,
 		Args: cli.UnitArgs,
 	}
-	wait := await.AddWaitFlags(cmd)
-	why := cli.AddWhy(cmd)
+	wait := await.AddFlags(cmd)
+	why := cli.AddMessageFlag(cmd)
 	dry := cmd.Flags().Bool("dry-run", false, "show what would come back, and change nothing; exit 8 when something would")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := wait.Check(cmd.Name()); err != nil {
@@ -52,7 +52,7 @@ changed as with start --replace.
 		if err != nil {
 			return err
 		}
-		request, texts, err := wayBack(cmd.Context(), p, client, asked)
+		request, texts, err := rollbackTarget(cmd.Context(), p, client, asked)
 		if err != nil || len(request.Changes) == 0 {
 			return err
 		}
@@ -110,7 +110,7 @@ func severalToRollBack(ctx context.Context, client *api.Client, args []string) (
 		var err error
 		if cli.IsGlob(arg) || strings.Contains(arg, "/") {
 			var units []api.Unit
-			units, err = cli.Known(ctx, client, "rollback", []string{arg})
+			units, err = cli.ResolveUnits(ctx, client, "rollback", []string{arg})
 			for _, u := range units {
 				some = append(some, versioned{name: u.Name})
 			}
@@ -130,10 +130,10 @@ func severalToRollBack(ctx context.Context, client *api.Client, args []string) (
 	return all, nil
 }
 
-// wayBack shows what comes back, and returns the changes that do it. Units with nothing
+// rollbackTarget shows what comes back, and returns the changes that do it. Units with nothing
 // to go back to are reported; when one was named alone, that is an error. texts are the
 // units that get a different text, and not only a different image or secret.
-func wayBack(ctx context.Context, p *cli.Program, client *api.Client, asked []versioned) (request api.Apply, texts []unit.Name, err error) {
+func rollbackTarget(ctx context.Context, p *cli.Program, client *api.Client, asked []versioned) (request api.Apply, texts []unit.Name, err error) {
 	shown := map[string]bool{} // instances of a template have the same to show
 	for _, a := range asked {
 		h, err := history(ctx, client, "rollback", a.name)
@@ -191,7 +191,7 @@ func told(v api.UnitVersion) string {
 }
 
 // rollBack carries the changes out, and waits for units that run.
-func rollBack(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, texts []unit.Name, wait *await.WaitFlags) error {
+func rollBack(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, texts []unit.Name, wait *await.Flags) error {
 	applied, err := client.Apply(ctx, request)
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)

@@ -31,13 +31,13 @@ name is not a number are left alone. Without NUMBER, print how many should run.`
 		Example: "  clusterctl scale web@ 5\n  clusterctl scale web@ 2 --dry-run",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 1 || len(args) > 2 {
-				return cli.UsageError("%sit takes a template and a number, and %s given; use it as: %s", cli.Within(cmd), output.Counted(len(args), "word is", "words are"), cmd.UseLine())
+				return cli.UsageError("%sit takes a template and a number, and %s given; use it as: %s", cli.ErrorPrefix(cmd), output.Plural(len(args), "word is", "words are"), cmd.UseLine())
 			}
 			return nil
 		},
 	}
-	wait := await.AddWaitFlags(cmd)
-	why := cli.AddWhy(cmd)
+	wait := await.AddFlags(cmd)
+	why := cli.AddMessageFlag(cmd)
 	dry := cmd.Flags().Bool("dry-run", false, "say what would be started and destroyed, and change nothing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := wait.Check("scale"); err != nil {
@@ -93,7 +93,7 @@ type scaling struct {
 }
 
 func scalingOf(ctx context.Context, client *api.Client, template unit.Name) (*scaling, error) {
-	list, err := client.Units(ctx, cli.Literal(template), cli.Literal(template.InstanceOf("?*")))
+	list, err := client.Units(ctx, cli.QuoteGlob(template), cli.QuoteGlob(template.InstanceOf("?*")))
 	if err != nil {
 		return nil, fmt.Errorf("scale: %w", err)
 	}
@@ -156,11 +156,11 @@ func (s *scaling) changes(to int) (start, destroy []unit.Name) {
 	return start, destroy
 }
 
-func scale(ctx context.Context, p *cli.Program, client *api.Client, s *scaling, to int, why string, dry bool, wait *await.WaitFlags) error {
+func scale(ctx context.Context, p *cli.Program, client *api.Client, s *scaling, to int, why string, dry bool, wait *await.Flags) error {
 	start, destroy := s.changes(to)
 	s.note(p, to)
 	if len(start)+len(destroy) == 0 {
-		fmt.Fprintf(p.Stdout, "Unit %s has %s already\n", s.template.Name, output.Counted(to, "instance", "instances"))
+		fmt.Fprintf(p.Stdout, "Unit %s has %s already\n", s.template.Name, output.Plural(to, "instance", "instances"))
 		return nil
 	}
 	request := api.Apply{Why: why}
@@ -214,19 +214,19 @@ func planScale(ctx context.Context, p *cli.Program, client *api.Client, verb str
 		p.Note("clusterctl: note: it is not known whether the instances would find machines: %v", err)
 		return nil
 	}
-	whatif.PrintProspect(p, api.Prospect{Pending: prospect.Pending}, nil, "")
-	return whatif.NewTrouble(prospect, start...)
+	whatif.Print(p, api.Prospect{Pending: prospect.Pending}, nil, "")
+	return whatif.Error(prospect, start...)
 }
 
 // note says what scaling leaves as it is.
 func (s *scaling) note(p *cli.Program, to int) {
 	if len(s.others) > 0 {
-		named := make([]string, 0, output.NoticesMax)
-		for _, name := range s.others[:min(len(s.others), output.NoticesMax)] {
+		named := make([]string, 0, output.NamesMax)
+		for _, name := range s.others[:min(len(s.others), output.NamesMax)] {
 			named = append(named, string(name))
 		}
 		text := strings.Join(named, ", ")
-		if more := len(s.others) - output.NoticesMax; more > 0 {
+		if more := len(s.others) - output.NamesMax; more > 0 {
 			text += fmt.Sprintf(" and %d more", more)
 		}
 		p.Note("clusterctl: note: left alone, since their instance is not a number: %s", text)
@@ -241,9 +241,9 @@ func (s *scaling) note(p *cli.Program, to int) {
 			old++
 		}
 	}
-	noteBehind(p, stay, len(stay) == len(s.numbered)+len(s.others))
+	noteOutdated(p, stay, len(stay) == len(s.numbered)+len(s.others))
 	if old > 0 {
 		p.Note("clusterctl: note: %s another text than %s has now; to give it to them: clusterctl start --replace, with their names in the directory of its file",
-			output.Counted(old, "instance keeps", "instances keep"), s.template.Name)
+			output.Plural(old, "instance keeps", "instances keep"), s.template.Name)
 	}
 }

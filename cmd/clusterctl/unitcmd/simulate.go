@@ -171,7 +171,7 @@ func simulate(ctx context.Context, p *cli.Program, w whatIf) error {
 		scenario.Files, scenario.Add = request.Files, additions(request.Changes)
 	}
 	if len(w.remove) > 0 {
-		units, err := cli.Known(ctx, client, "simulate", w.remove)
+		units, err := cli.ResolveUnits(ctx, client, "simulate", w.remove)
 		if err != nil {
 			return err
 		}
@@ -190,9 +190,9 @@ func simulate(ctx context.Context, p *cli.Program, w whatIf) error {
 			return fmt.Errorf("simulate: %w", err)
 		}
 	} else {
-		whatif.PrintProspect(p, prospect, list.Machines, "No unit would move")
+		whatif.Print(p, prospect, list.Machines, "No unit would move")
 	}
-	return whatif.NewTrouble(prospect)
+	return whatif.Error(prospect)
 }
 
 // machines returns the part of the scenario that is about machines. If a

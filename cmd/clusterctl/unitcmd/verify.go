@@ -115,12 +115,12 @@ With -, files come from standard input, as with submit.`,
 	return cmd
 }
 
-func filesToVerify(p *cli.Program, args []string, stdin string) ([]unitfile.Deployment, error) {
+func filesToVerify(p *cli.Program, args []string, stdin string) ([]unitfile.Source, error) {
 	paths, err := unitfile.InDirectories(p, "verify", args)
 	if err != nil {
 		return nil, err
 	}
-	var files []unitfile.Deployment
+	var files []unitfile.Source
 	for _, path := range paths {
 		arg := path.Arg
 		if arg == "-" {
@@ -131,7 +131,7 @@ func filesToVerify(p *cli.Program, args []string, stdin string) ([]unitfile.Depl
 			files = append(files, found...)
 			continue
 		}
-		d, err := unitfile.ReadDeployment("verify", arg)
+		d, err := unitfile.Read("verify", arg)
 		if err == nil && d.Local == nil {
 			err = cli.UsageError("verify %s: %s; give the path of a unit file", arg, unitfile.Absence(arg))
 		}
@@ -144,7 +144,7 @@ func filesToVerify(p *cli.Program, args []string, stdin string) ([]unitfile.Depl
 }
 
 // verifyAlone makes our own checks.
-func verifyAlone(d unitfile.Deployment, allowUnknown bool) *verified {
+func verifyAlone(d unitfile.Source, allowUnknown bool) *verified {
 	v := &verified{File: d.File, Unit: d.Name, OK: true}
 	if d.Origin.Differs {
 		v.File = d.Arg // its file is the template's, which has a result of its own
@@ -162,7 +162,7 @@ func verifyAlone(d unitfile.Deployment, allowUnknown bool) *verified {
 
 // verifyThere asks a machine's systemd to check the files that have passed so
 // far, as many at once as have different names.
-func verifyThere(ctx context.Context, client *api.Client, request api.VerifyRequest, files []unitfile.Deployment, results []*verified) error {
+func verifyThere(ctx context.Context, client *api.Client, request api.VerifyRequest, files []unitfile.Source, results []*verified) error {
 	var later []int
 	at := map[unit.Name]int{}
 	for i, d := range files {

@@ -32,7 +32,7 @@ present one. If you name none, the present one is compared with the version befo
   clusterctl diff web.service@3 web.service@5`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 2 {
-				return cli.UsageError("%s%d versions given; it compares two", cli.Within(cmd), len(args))
+				return cli.UsageError("%s%d versions given; it compares two", cli.ErrorPrefix(cmd), len(args))
 			}
 			return cli.UnitArgs(cmd, args)
 		},

@@ -23,14 +23,14 @@ func AddAllowUnknown(cmd *cobra.Command) *bool {
 // ProblemsOf checks a local file by itself; problems are reported with the
 // file's own path. The cluster's machines may know less than the newest
 // systemd: that is for the API to find.
-func ProblemsOf(d Deployment, allowUnknown bool) []unit.Problem {
+func ProblemsOf(d Source, allowUnknown bool) []unit.Problem {
 	return problemsFor(d, unit.CheckOptions{AllowUnknown: allowUnknown})
 }
 
 // IsForNewer reports whether all problems of a file could be valid for a systemd newer
 // than the newest known here, and the cluster has such a systemd: then that one
 // decides.
-func IsForNewer(ctx context.Context, client *api.Client, d Deployment) bool {
+func IsForNewer(ctx context.Context, client *api.Client, d Source) bool {
 	if unit.Errors(problemsFor(d, unit.CheckOptions{Systemd: unit.Newest + 1})) != nil {
 		return false
 	}
@@ -40,7 +40,7 @@ func IsForNewer(ctx context.Context, client *api.Client, d Deployment) bool {
 	})
 }
 
-func problemsFor(d Deployment, o unit.CheckOptions) []unit.Problem {
+func problemsFor(d Source, o unit.CheckOptions) []unit.Problem {
 	if len(d.Origin.Broken) > 0 {
 		return d.Origin.Broken // the joined text means something else than its files
 	}
@@ -58,7 +58,7 @@ func problemsFor(d Deployment, o unit.CheckOptions) []unit.Problem {
 }
 
 // fileProblems are the problems that only clusterctl sees, since it has the local files.
-func (d Deployment) fileProblems(allowUnknown bool) []unit.Problem {
+func (d Source) fileProblems(allowUnknown bool) []unit.Problem {
 	problems := slices.Clone(d.flaws)
 	for _, e := range d.ignored {
 		if allowUnknown {
@@ -72,7 +72,7 @@ func (d Deployment) fileProblems(allowUnknown bool) []unit.Problem {
 }
 
 // checkedAs is the name that tells what kind of unit a file is.
-func (d Deployment) checkedAs(f *unit.File) unit.Name {
+func (d Source) checkedAs(f *unit.File) unit.Name {
 	if base := filepath.Base(d.Arg); container.IsQuadlet(base) {
 		return unit.Name(base)
 	} else if base = filepath.Base(d.File); container.IsQuadlet(base) && !container.Has(f) {
@@ -95,7 +95,7 @@ func syntaxProblems(err error) []unit.Problem {
 
 // Check is the error for a local file that the cluster would refuse. Warnings
 // come back from the API.
-func Check(d Deployment, allowUnknown bool) error {
+func Check(d Source, allowUnknown bool) error {
 	err := unit.Errors(ProblemsOf(d, allowUnknown))
 	if err == nil {
 		return nil

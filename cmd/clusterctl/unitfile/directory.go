@@ -87,7 +87,7 @@ func noteSkipped(p *cli.Program, listing unitdir.Listing, passed []string) {
 	for _, why := range slices.Sorted(maps.Keys(skipped)) {
 		p.Note("clusterctl: note: skipped, since %s: %s", why, strings.Join(skipped[why], ", "))
 	}
-	p.Notes(listing.Notes)
+	p.NoteAll(listing.Notes)
 }
 
 // Absence says how a path leads to no file.
@@ -107,7 +107,7 @@ func oddlyCalled(path string) bool {
 // StartedByOthers are the units among these that a timer, socket or path among them
 // starts, or that one of them names in OnFailure= or OnSuccess=. A handler with WantedBy= or
 // RequiredBy= is to run anyway.
-func StartedByOthers(all []Deployment) map[unit.Name]unit.Name {
+func StartedByOthers(all []Source) map[unit.Name]unit.Name {
 	by, handlers := map[unit.Name]unit.Name{}, map[unit.Name]unit.Name{}
 	for _, d := range all {
 		f := d.Parsed()
@@ -129,7 +129,7 @@ func StartedByOthers(all []Deployment) map[unit.Name]unit.Name {
 }
 
 // read reads the unit's file with its drop-ins, and the files that travel with it.
-func (d *Deployment) read() (err error) {
+func (d *Source) read() (err error) {
 	if d.Local, d.Origin, err = unitdir.Read(d.File, d.Name); err != nil {
 		return err
 	}
@@ -147,18 +147,18 @@ func (d *Deployment) read() (err error) {
 	return nil
 }
 
-func (d *Deployment) warn(e unit.SyntaxError) {
+func (d *Source) warn(e unit.SyntaxError) {
 	d.warnings = append(d.warnings, unit.Problem{SyntaxError: e, Warning: true})
 }
 
 // at says which file a line of the unit's text comes from, and its line number there.
-func (d Deployment) at(line int) (file string, there int) {
+func (d Source) at(line int) (file string, there int) {
 	file, there = d.Origin.At(line)
 	return cmp.Or(file, d.File), there
 }
 
 // locate turns a problem in the unit's text into one in the file that the line comes from.
-func (d Deployment) locate(e unit.SyntaxError) unit.SyntaxError {
+func (d Source) locate(e unit.SyntaxError) unit.SyntaxError {
 	e.File, e.Line = d.at(e.Line)
 	e.What = lineReference.ReplaceAllStringFunc(e.What, func(reference string) string {
 		n, _ := strconv.Atoi(strings.TrimPrefix(reference, "line "))
@@ -179,7 +179,7 @@ var lineReference = regexp.MustCompile(`\bline [0-9]+\b`)
 
 // LocateMessage is locate for what the cluster says after a unit's name and a colon: the
 // line, if there is one, and the problem.
-func (d Deployment) LocateMessage(message string) string {
+func (d Source) LocateMessage(message string) string {
 	number, rest, _ := strings.Cut(message, ":")
 	line, err := strconv.Atoi(number)
 	if err != nil {

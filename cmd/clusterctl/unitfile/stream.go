@@ -44,7 +44,7 @@ const (
 
 // ReadStream takes apart what systemctl cat writes: each file after a line with its
 // name, drop-ins after the unit they belong to. With a name it is one file.
-func ReadStream(verb, name string, from io.Reader) ([]Deployment, error) {
+func ReadStream(verb, name string, from io.Reader) ([]Source, error) {
 	s := stream{named: name != ""}
 	err := s.read(name, from)
 	for i := 0; i < len(s.units) && err == nil; i++ {
@@ -61,7 +61,7 @@ func ReadStream(verb, name string, from io.Reader) ([]Deployment, error) {
 // stream is standard input as far as it is read.
 type stream struct {
 	named   bool // by --name
-	units   []Deployment
+	units   []Source
 	text    []byte // of the last unit
 	dropIns []streamDropIn
 }
@@ -151,7 +151,7 @@ func (s *stream) begin(base string) error {
 	if !unitdir.IsUnitFile(base) {
 		base = string(name) // --name web
 	}
-	s.units = append(s.units, Deployment{Name: name, Arg: base, File: base, path: true, Stdin: true})
+	s.units = append(s.units, Source{Name: name, Arg: base, File: base, path: true, Stdin: true})
 	s.text, s.dropIns = s.text[:0], nil
 	return nil
 }

@@ -22,7 +22,7 @@ func newVolumeProblems(p *cli.Program) *cobra.Command {
 
 A problem stays until it is solved or acknowledged.`,
 		Example: "  clusterctl volume problems",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := p.Client()
 			if err != nil {
@@ -37,7 +37,7 @@ A problem stays until it is solved or acknowledged.`,
 				p.Note("No problems with volumes or directories")
 			}
 			for _, problem := range list.Problems {
-				attention.PrintNext(p, attention.DataTrouble(problem))
+				attention.PrintNext(p, attention.OfData(problem))
 			}
 			return nil
 		},
@@ -51,7 +51,7 @@ func newVolumeAcknowledge(p *cli.Program) *cobra.Command {
 		Long: `Take the problems of volumes or directories off the list that status and volume problems show.
 No data is changed, and no unit is started or stopped.`,
 		Example: "  clusterctl volume acknowledge pgdata\n  clusterctl volume acknowledge /srv/uploads",
-		Args:    cli.WithArgs(cobra.MinimumNArgs(1)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := p.Client()
 			if err != nil {
@@ -66,7 +66,7 @@ No data is changed, and no unit is started or stopped.`,
 				return fmt.Errorf("volume acknowledge: %w", err)
 			}
 			for _, problem := range done.Problems {
-				t := attention.DataTrouble(problem)
+				t := attention.OfData(problem)
 				fmt.Fprintf(p.Stdout, "Acknowledged: %s %s\n", t.About, t.What)
 			}
 			return nil

@@ -76,7 +76,7 @@ func newVolumeList(p *cli.Program) *cobra.Command {
 		Short:   "List the named volumes, where they are and which units had them",
 		Long:    "List the named volumes, where they are and which units had them, the latest first; USED is since when." + volumeLong,
 		Example: "  clusterctl volume list",
-		Args:    cli.WithArgs(cobra.NoArgs),
+		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	flags := output.AddTableFlags(cmd, volumeColumns, "name", "machine", "size", "units", "used")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -97,7 +97,7 @@ func newVolumeList(p *cli.Program) *cobra.Command {
 				p.Note("clusterctl: note: %s on %s is left from an interrupted move; to go on: clusterctl volume move %s %[2]s; to give it up: clusterctl volume rm %[1]s --machine %[2]s", v.Name, v.Called(), whole)
 			}
 		}
-		return p.Age(list.Stale)
+		return p.NoteStale(list.Stale)
 	}
 	return cmd
 }
@@ -178,7 +178,7 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 		Short:   "Remove a volume with all that is in it",
 		Long:    "Remove a volume with all that is in it. One that a unit runs with is refused.\n\nThe partial copy that an interrupted move has left is called .coming.NAME.",
 		Example: "  clusterctl volume rm pgdata --yes",
-		Args:    cli.WithArgs(cobra.ExactArgs(1)),
+		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}
 	machine := cmd.Flags().String("machine", "", "the machine that has it, where several do")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
@@ -216,7 +216,7 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 			if len(v.Units) > 0 {
 				what += ", of " + unitNames(v.Units)
 			}
-			if err := p.Agree(ctx, "volume rm", "Remove "+what+", for good?"); err != nil {
+			if err := p.Confirm(ctx, "volume rm", "Remove "+what+", for good?"); err != nil {
 				return err
 			}
 		}

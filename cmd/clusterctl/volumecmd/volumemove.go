@@ -33,9 +33,9 @@ The data goes from machine to machine. The old copy is removed once the new one 
 with it. If the command is interrupted, type it again: it continues where it was, and with
 --stop it starts the units that it had stopped.` + volumeLong,
 		Example: "  clusterctl volume move pgdata m2 --stop\n  clusterctl volume move pgdata wal m2 --stop --dry-run",
-		Args:    cli.WithArgs(cobra.MinimumNArgs(2)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(2)),
 	}
-	m := volumeMove{p: p, wait: &await.WaitFlags{}}
+	m := volumeMove{p: p, wait: &await.Flags{}}
 	flags := cmd.Flags()
 	flags.BoolVar(&m.request.Stop, "stop", false, "stop the units that run with it, and start them again there")
 	flags.BoolVar(&m.request.Keep, "keep", false, "leave the old copy where it is")
@@ -56,7 +56,7 @@ with it. If the command is interrupted, type it again: it continues where it was
 type volumeMove struct {
 	p       *cli.Program
 	client  *api.Client
-	wait    *await.WaitFlags
+	wait    *await.Flags
 	request api.VolumePlanRequest
 	dryRun  bool
 	to      api.Machine
@@ -193,7 +193,7 @@ func (m *volumeMove) planUnchecked(ctx context.Context, all []api.Volume, name s
 	}
 	for _, state := range []string{v.MachineIs, m.to.State} {
 		if deploy.OutOfReach(state) {
-			return plan, cli.Failure(api.ExitFailed, "volume move: %s can't go from %s to %s: one of them is %s; try again once it is back", name, v.Called(), output.Called(m.to), state)
+			return plan, cli.Failure(api.ExitFailed, "volume move: %s can't go from %s to %s: one of them is %s; try again once it is back", name, v.Called(), output.MachineName(m.to), state)
 		}
 	}
 	plan = api.VolumePlan{Volumes: []api.Volume{v}, Notes: []string{"the control machine has an older clusterd, which checks neither room nor placement before a move"}}
@@ -218,7 +218,7 @@ func (m *volumeMove) print(plan api.VolumePlan) {
 		fmt.Fprintf(m.p.Stdout, "Would stop %s\n", name)
 	}
 	for _, v := range plan.Volumes {
-		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s, %s\n", v.Name, v.Called(), output.Called(m.to), output.Size(v.Bytes))
+		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s, %s\n", v.Name, v.Called(), output.MachineName(m.to), output.Size(v.Bytes))
 	}
 	for _, name := range plan.Stop {
 		fmt.Fprintf(m.p.Stdout, "Would start %s again\n", name)
@@ -234,7 +234,7 @@ func (m *volumeMove) toGoOn(left []api.Volume, stopped []unit.Name) string {
 			names = append(names, v.Name)
 		}
 	}
-	next := "clusterctl volume move " + strings.Join(names, " ") + " " + output.Called(m.to)
+	next := "clusterctl volume move " + strings.Join(names, " ") + " " + output.MachineName(m.to)
 	if m.request.From != "" && len(left) > 0 {
 		next += " --from " + left[0].Called()
 	}
@@ -261,7 +261,7 @@ func (m *volumeMove) follow(ctx context.Context, plan api.VolumePlan) error {
 			err = m.awaitMove(ctx, asked)
 		}
 		if err != nil {
-			return fmt.Errorf("volume move: the data is on %s, but %s did not follow, and nothing was started: %w; see clusterctl explain %[2]s", output.Called(m.to), name, err)
+			return fmt.Errorf("volume move: the data is on %s, but %s did not follow, and nothing was started: %w; see clusterctl explain %[2]s", output.MachineName(m.to), name, err)
 		}
 	}
 	return nil
@@ -315,6 +315,6 @@ func (m *volumeMove) copy(ctx context.Context, v api.Volume) error {
 	if move.Keep {
 		kept = "; the old copy stays on " + v.Called()
 	}
-	fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s, %s copied%s\n", v.Name, output.Called(m.to), output.Size(uint64(arrived)), kept)
+	fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s, %s copied%s\n", v.Name, output.MachineName(m.to), output.Size(uint64(arrived)), kept)
 	return nil
 }

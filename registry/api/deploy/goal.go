@@ -38,9 +38,9 @@ type Outcome struct {
 	Back    bool               // done, and the unit is back at its previous version
 }
 
-// Judge says how far the goal is, given the unit as it is now. It is called
+// Evaluate says how far the goal is, given the unit as it is now. It is called
 // again whenever the unit changes.
-func (g Goal) Judge(u api.Unit) Outcome {
+func (g Goal) Evaluate(u api.Unit) Outcome {
 	switch g.Verb {
 	case "destroy":
 		return g.judgeDestroy(u)

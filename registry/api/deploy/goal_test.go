@@ -113,7 +113,7 @@ func TestGoal(t *testing.T) {
 	} {
 		verb, seen := strings.CutSuffix(tt.verb, " seen")
 		g := Goal{Verb: verb, Name: "web.service", Generation: 3, Seen: seen}
-		if got := say(g.Judge(tt.unit)); got != tt.want {
+		if got := say(g.Evaluate(tt.unit)); got != tt.want {
 			t.Errorf("%s: %s\ngot  %s\nwant %s", tt.name, tt.verb, got, tt.want)
 		}
 	}
@@ -152,7 +152,7 @@ func TestJudgeMove(t *testing.T) {
 		{"someone changed it", at(8, on(apitest.M1, "launched", "active")), "move web.service: it went elsewhere meanwhile: 11111111.../10.0.0.1: active -> 1"},
 		{"destroyed", gone, "move web.service: it was destroyed meanwhile by ann -> 1"},
 	} {
-		if got := say(g.Judge(tt.unit)); got != tt.want {
+		if got := say(g.Evaluate(tt.unit)); got != tt.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", tt.name, got, tt.want)
 		}
 	}
@@ -185,7 +185,7 @@ func TestJudgeLeaving(t *testing.T) {
 		{"unloaded meanwhile", at("inactive", "", "", ""), "left to nowhere"},
 		{"destroyed meanwhile", api.Unit{Name: "web.service"}, "left to nowhere"},
 	} {
-		l := JudgeLeaving(tt.unit, func(m registry.MachineID) bool { return m == apitest.M1 })
+		l := EvaluateLeaving(tt.unit, func(m registry.MachineID) bool { return m == apitest.M1 })
 		got := "waits for " + l.Waiting
 		switch {
 		case l.Blocked != "" && l.Firm:
@@ -240,7 +240,7 @@ func TestGoalOfAnUpdate(t *testing.T) {
 		for i := range tt.unit.States {
 			tt.unit.States[i].Hostname = map[bool]string{true: "m1", false: "m2"}[tt.unit.States[i].Machine == apitest.M1]
 		}
-		if got := say(Goal{Verb: "start", Applied: true, Name: "web.service", Generation: 3}.Judge(tt.unit)); got != tt.want {
+		if got := say(Goal{Verb: "start", Applied: true, Name: "web.service", Generation: 3}.Evaluate(tt.unit)); got != tt.want {
 			t.Errorf("%s:\ngot  %s\nwant %s", tt.name, got, tt.want)
 		}
 	}

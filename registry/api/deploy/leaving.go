@@ -18,8 +18,8 @@ type Leaving struct {
 	Firm    bool   // and won't by itself
 }
 
-// JudgeLeaving returns the progress of a unit that should leave some machines.
-func JudgeLeaving(u api.Unit, from func(registry.MachineID) bool) Leaving {
+// EvaluateLeaving returns the progress of a unit that should leave some machines.
+func EvaluateLeaving(u api.Unit, from func(registry.MachineID) bool) Leaving {
 	var l Leaving
 	for i := range u.States {
 		s := &u.States[i]

@@ -13,9 +13,9 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// Agree asks on the terminal, and is nil when the answer is yes. Scripts have to write
+// Confirm asks on the terminal, and is nil when the answer is yes. Scripts have to write
 // --yes instead.
-func (p *Program) Agree(ctx context.Context, verb, question string) error {
+func (p *Program) Confirm(ctx context.Context, verb, question string) error {
 	if !output.IsTerminal(os.Stdin) {
 		return UsageError("%s: there is nobody to ask: %s To do it, write --yes", verb, question)
 	}
@@ -36,8 +36,8 @@ func (p *Program) Agree(ctx context.Context, verb, question string) error {
 	}
 }
 
-// TypeSecret asks for a secret twice; the input is hidden.
-func (p *Program) TypeSecret(ctx context.Context, question string) ([]byte, error) {
+// ReadPassword asks for a secret twice; the input is hidden.
+func (p *Program) ReadPassword(ctx context.Context, question string) ([]byte, error) {
 	text, err := prompt.Hidden(ctx, p.Stderr, question)
 	if err != nil {
 		return nil, err

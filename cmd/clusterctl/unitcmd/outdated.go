@@ -15,9 +15,9 @@ import (
 	"github.com/clusterd/clusterd/unit/container"
 )
 
-// noteBehind says which of these units have an earlier text of their template on
+// noteOutdated says which of these units have an earlier text of their template on
 // machines, and what to type. all says that their template has no other instances.
-func noteBehind(p *cli.Program, units []api.Unit, all bool) {
+func noteOutdated(p *cli.Program, units []api.Unit, all bool) {
 	var names []string
 	for _, u := range units {
 		if u.Behind && deploy.Wanted(u) {
@@ -44,12 +44,12 @@ func noteBehind(p *cli.Program, units []api.Unit, all bool) {
 // noteInstances says which instances keep the text they have, though their template got
 // a new one. Without an answer it says nothing.
 func noteInstances(ctx context.Context, p *cli.Program, client *api.Client, verb string, template api.Change, file string) {
-	list, err := client.Units(ctx, cli.Literal(template.Name.InstanceOf("?*")))
+	list, err := client.Units(ctx, cli.QuoteGlob(template.Name.InstanceOf("?*")))
 	if err != nil {
 		return
 	}
 	list.Units = slices.DeleteFunc(list.Units, func(u api.Unit) bool { return !u.Known || u.Target == "gone" })
-	noteBehind(p, list.Units, true)
+	noteOutdated(p, list.Units, true)
 	var own []string
 	for _, u := range list.Units {
 		if !u.Behind && u.Hash != template.File {
@@ -70,13 +70,13 @@ func noteInstances(ctx context.Context, p *cli.Program, client *api.Client, verb
 // followers are the instances that have their text from a template among the files, though
 // the directory doesn't name them: it is their text, too. Those of other sets are left
 // alone.
-func followers(ctx context.Context, client *api.Client, set string, files []unitfile.Deployment, known map[unit.Name]api.Unit) ([]unitfile.Deployment, error) {
+func followers(ctx context.Context, client *api.Client, set string, files []unitfile.Source, known map[unit.Name]api.Unit) ([]unitfile.Source, error) {
 	var globs []string
-	templates := map[unit.Name]unitfile.Deployment{}
+	templates := map[unit.Name]unitfile.Source{}
 	for _, d := range files {
 		if d.Name.IsTemplate() && known[d.Name].Known {
 			templates[d.Name] = d
-			globs = append(globs, cli.Literal(d.Name.InstanceOf("?*")))
+			globs = append(globs, cli.QuoteGlob(d.Name.InstanceOf("?*")))
 		}
 	}
 	if len(globs) == 0 {
@@ -86,7 +86,7 @@ func followers(ctx context.Context, client *api.Client, set string, files []unit
 	if err != nil {
 		return nil, err
 	}
-	var all []unitfile.Deployment
+	var all []unitfile.Source
 	named := namesIn(files)
 	for _, u := range list.Units {
 		of, _ := u.Name.Template()

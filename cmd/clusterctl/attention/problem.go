@@ -13,20 +13,20 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// Trouble is what a person should look at, and the command to begin with.
-type Trouble struct {
+// Problem is what a person should look at, and the command to begin with.
+type Problem struct {
 	About, What, Next string
 	Bad               bool // it doesn't work at all
 }
 
-// TroubleOf says what is wrong with a unit; false when nothing is.
-func TroubleOf(u api.Unit, now time.Time) (Trouble, bool) {
+// OfUnit says what is wrong with a unit; false when nothing is.
+func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	name := strings.TrimSuffix(string(u.Name), ".service")
-	t := Trouble{About: name, Next: "clusterctl journal " + name}
+	t := Problem{About: name, Next: "clusterctl journal " + name}
 	var failed, unwell, looping []string
 	restarts := uint32(0)
 	for _, s := range u.States {
-		host := output.CalledOn(&s)
+		host := output.MachineOf(&s)
 		restarts = max(restarts, s.Restarts)
 		switch {
 		case s.Active == "failed":
@@ -48,9 +48,9 @@ func TroubleOf(u api.Unit, now time.Time) (Trouble, bool) {
 	}
 	switch {
 	case u.Broken != "":
-		return Trouble{name, "its record can't be read: " + u.Broken, "clusterctl cat " + name, true}, true
+		return Problem{name, "its record can't be read: " + u.Broken, "clusterctl cat " + name, true}, true
 	case u.Pending != nil:
-		return Trouble{name, "pending: " + u.Pending.Text, "clusterctl explain " + name, len(u.States) == 0}, true
+		return Problem{name, "pending: " + u.Pending.Text, "clusterctl explain " + name, len(u.States) == 0}, true
 	case len(failed) > 0:
 		say("failed", failed)
 		t.Bad = true
@@ -65,7 +65,7 @@ func TroubleOf(u api.Unit, now time.Time) (Trouble, bool) {
 	case u.Rollout != nil && u.Rollout.Failed != "":
 		t.What, t.Next = fmt.Sprintf("version %d was taken back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
 	default:
-		return Trouble{}, false
+		return Problem{}, false
 	}
 	return t, true
 }
@@ -90,44 +90,44 @@ func endedWith(s api.UnitState) string {
 	return s.Result
 }
 
-// MachineTrouble says what is wrong with a machine; false when nothing is.
-func MachineTrouble(m api.Machine) (Trouble, bool) {
-	t := Trouble{About: output.Called(m), What: m.State, Next: "clusterctl events " + output.Called(m)}
+// OfMachine says what is wrong with a machine; false when nothing is.
+func OfMachine(m api.Machine) (Problem, bool) {
+	t := Problem{About: output.MachineName(m), What: m.State, Next: "clusterctl events " + output.MachineName(m)}
 	if m.Why != "" {
 		t.What += ": " + m.Why
 	}
 	switch {
 	case m.State == api.StateDead:
-		t.Next, t.Bad = "bring it back, or if it is gone for good: clusterctl machine remove "+output.Called(m), true
+		t.Next, t.Bad = "bring it back, or if it is gone for good: clusterctl machine remove "+output.MachineName(m), true
 	case m.State == api.StateAway:
-		t.Next = "start clusterd there, or let its units go: clusterctl machine drain " + output.Called(m)
+		t.Next = "start clusterd there, or let its units go: clusterctl machine drain " + output.MachineName(m)
 	case m.MemberFault != "":
 		t.What, t.Bad = machinecmd.SickNote(m), true
-		t.Next = "see clusterctl help registry; if it doesn't mend itself, have another machine take over: clusterctl machine demote " + output.Called(m)
+		t.Next = "see clusterctl help registry; if it doesn't mend itself, have another machine take over: clusterctl machine demote " + output.MachineName(m)
 	case m.Member && m.Choice == api.Unwilling:
 		t.What, t.Next = "it has Control=no, and is still a control machine", "add a machine that can take its place: clusterctl token create"
 	case m.DiskPercent != 0:
 		t.What, t.Next = machinecmd.SickNote(m), "make room there; "+doctor.FreeImages
 	case m.State == api.StateAlive && m.Why == "" && !m.Damaged:
-		return Trouble{}, false
+		return Problem{}, false
 	}
 	return t, true
 }
 
-// Troubles are those of a cluster, the worst first.
-func Troubles(machines []api.Machine, units []api.Unit, now time.Time) []Trouble {
-	var all []Trouble
+// List are those of a cluster, the worst first.
+func List(machines []api.Machine, units []api.Unit, now time.Time) []Problem {
+	var all []Problem
 	for _, m := range machines {
-		if t, ok := MachineTrouble(m); ok {
+		if t, ok := OfMachine(m); ok {
 			all = append(all, t)
 		}
 	}
 	for _, u := range units {
-		if t, ok := TroubleOf(u, now); ok {
+		if t, ok := OfUnit(u, now); ok {
 			all = append(all, t)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Trouble) int {
+	slices.SortStableFunc(all, func(a, b Problem) int {
 		switch {
 		case a.Bad == b.Bad:
 			return 0
@@ -139,12 +139,12 @@ func Troubles(machines []api.Machine, units []api.Unit, now time.Time) []Trouble
 	return all
 }
 
-func PrintNext(p *cli.Program, t Trouble) {
+func PrintNext(p *cli.Program, t Problem) {
 	colour := p.Colours()
 	fmt.Fprintf(p.Stdout, "\n%s %s\n  next: %s\n", colour.In(output.Bold, t.About), colour.In(t.Colour(), strings.Map(output.Printable, t.What)), t.Next)
 }
 
-func (t Trouble) Colour() string {
+func (t Problem) Colour() string {
 	if t.Bad {
 		return output.Red
 	}

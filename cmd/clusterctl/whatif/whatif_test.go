@@ -42,14 +42,14 @@ Unit d.service would be stopped on m1`
 
 func TestNewTrouble(t *testing.T) {
 	p := api.Prospect{Pending: []api.WouldDefer{{Unit: "a.service", Before: true}}}
-	if err := NewTrouble(p); err != nil {
+	if err := Error(p); err != nil {
 		t.Errorf("what waits already: %v", err)
 	}
-	if err := NewTrouble(p, "a.service"); cli.ExitCode(err) != api.ExitUnplaced {
+	if err := Error(p, "a.service"); cli.ExitCode(err) != api.ExitUnplaced {
 		t.Errorf("the one that is asked for: %v", err)
 	}
 	p.Pending[0].Before = false
-	if err := NewTrouble(p); cli.ExitCode(err) != api.ExitUnplaced {
+	if err := Error(p); cli.ExitCode(err) != api.ExitUnplaced {
 		t.Errorf("what would wait: %v", err)
 	}
 }

@@ -92,8 +92,8 @@ var habits = map[string]string{
 	"system":       "machines clear up by themselves; see clusterctl machine --help",
 }
 
-// Ends are the commands by which something stops running.
-var Ends = []string{"stop", "kill", "unload", "destroy", "restart", "remove", "rm", "drain", "freeze"}
+// Destructive are the commands by which something stops running.
+var Destructive = []string{"stop", "kill", "unload", "destroy", "restart", "remove", "rm", "drain", "freeze"}
 
 // UnknownCommand names our equivalent if the first word is another program's command, or
 // says what was probably meant.
@@ -110,7 +110,7 @@ func UnknownCommand(cmd *cobra.Command, words []string) error {
 	if len(meant) > 0 {
 		fix = "did you mean " + strings.Join(meant, " or ") + "?"
 	}
-	return UsageError("%sno command %q; %s", Within(cmd), name, fix)
+	return UsageError("%sno command %q; %s", ErrorPrefix(cmd), name, fix)
 }
 
 // SimilarCommands returns the commands that the user may have meant. Among the likely ones
@@ -119,7 +119,7 @@ func SimilarCommands(cmd *cobra.Command, name string) []string {
 	all := cmd.SuggestionsFor(name)
 	likely := slices.DeleteFunc(slices.Clone(all), func(other string) bool { return !strings.HasPrefix(other, name) && !Mistyped(name, other) })
 	harmless := func(names []string) []string {
-		return slices.DeleteFunc(slices.Clone(names), func(other string) bool { return slices.Contains(Ends, other) })
+		return slices.DeleteFunc(slices.Clone(names), func(other string) bool { return slices.Contains(Destructive, other) })
 	}
 	switch {
 	case len(harmless(likely)) > 0:
@@ -253,7 +253,7 @@ func (p *Program) FlagError(cmd *cobra.Command, err error) error {
 			fix = "did you mean --" + strings.Join(similar, " or --") + "?"
 		}
 	}
-	return UsageError("%s%v; %s", Within(cmd), err, fix)
+	return UsageError("%s%v; %s", ErrorPrefix(cmd), err, fix)
 }
 
 // similarFlags compares names of flags as cobra compares those of commands.

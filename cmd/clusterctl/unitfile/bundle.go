@@ -22,7 +22,7 @@ import (
 // withFiles reads the files next to the unit's file that its text names, such as
 // EnvironmentFile=./app.env, and adds them to the text; see package beside. Files
 // that can't come along are remembered, and reported when the text is checked.
-func (d *Deployment) withFiles() error {
+func (d *Source) withFiles() error {
 	d.Local, _ = bundle.Cut(d.Local) // of a text that another program printed
 	f, err := unit.Parse(string(d.Name), d.Local)
 	if err != nil {
@@ -135,7 +135,7 @@ func (c *collection) unreadable(name string, err error) error {
 
 // withStay reports the files that can't come along, in place of other problems with the
 // lines that name them.
-func (d Deployment) withStay(problems []unit.Problem) []unit.Problem {
+func (d Source) withStay(problems []unit.Problem) []unit.Problem {
 	problems = slices.DeleteFunc(problems, func(p unit.Problem) bool {
 		return !p.Warning && slices.ContainsFunc(d.Stay, func(s unit.Problem) bool { return s.Line == p.Line })
 	})
@@ -145,7 +145,7 @@ func (d Deployment) withStay(problems []unit.Problem) []unit.Problem {
 }
 
 // WarnOfFiles prints the warnings that the API can't give, since it sees no local files.
-func WarnOfFiles(p *cli.Program, all []Deployment, allowUnknown bool) {
+func WarnOfFiles(p *cli.Program, all []Source, allowUnknown bool) {
 	said := map[string]bool{}
 	for _, d := range all {
 		for _, w := range d.fileProblems(allowUnknown) {
@@ -158,7 +158,7 @@ func WarnOfFiles(p *cli.Program, all []Deployment, allowUnknown bool) {
 }
 
 // Send adds the unit's text, and what comes with it, to what a request brings.
-func (d Deployment) Send(files map[unit.Hash][]byte) {
+func (d Source) Send(files map[unit.Hash][]byte) {
 	files[unit.HashOf(d.Local)] = d.Local
 	maps.Copy(files, d.Contents)
 }

@@ -18,7 +18,7 @@ import (
 
 // checkTravelling looks at the files that one line of the unit has just added to c, as the
 // programs that read them on a machine will.
-func (d *Deployment) checkTravelling(c *collection, n container.Named) {
+func (d *Source) checkTravelling(c *collection, n container.Named) {
 	onLine := func(what, fix string) unit.SyntaxError {
 		return d.locate(unit.SyntaxError{Line: n.Line, What: what, Fix: fix})
 	}
@@ -45,13 +45,13 @@ func (d *Deployment) checkTravelling(c *collection, n container.Named) {
 }
 
 // besidePath is the path by which the user knows a file that travels with the unit.
-func (d Deployment) besidePath(name string) string { return filepath.Join(filepath.Dir(d.File), name) }
+func (d Source) besidePath(name string) string { return filepath.Join(filepath.Dir(d.File), name) }
 
 // envErrorsMax is how many problems of one env file are reported at once.
 const envErrorsMax = 20
 
 // report adds the problems of an env file.
-func (d *Deployment) report(name string, found []envfile.Error) {
+func (d *Source) report(name string, found []envfile.Error) {
 	errs, warnings, ignored := 0, 0, 0
 	for _, f := range found {
 		e := unit.SyntaxError{File: d.besidePath(name), Line: f.Line, What: f.What, Fix: f.Fix}
@@ -71,7 +71,7 @@ func (d *Deployment) report(name string, found []envfile.Error) {
 }
 
 // checkMounted looks at a file or a directory that the container gets as it is.
-func (d *Deployment) checkMounted(c *collection, n container.Named, onLine func(what, fix string) unit.SyntaxError) {
+func (d *Source) checkMounted(c *collection, n container.Named, onLine func(what, fix string) unit.SyntaxError) {
 	var closed []string
 	for _, name := range slices.Sorted(maps.Keys(c.files)) {
 		if n.Path != "." && !strings.HasPrefix(name+"/", n.Path+"/") {
@@ -104,7 +104,7 @@ func usableBy(user string, mode fs.FileMode) bool {
 }
 
 // checkScript warns of a script that won't run as it was saved.
-func (d *Deployment) checkScript(name string, content []byte) {
+func (d *Source) checkScript(name string, content []byte) {
 	script, marked := bytes.CutPrefix(content, []byte("\ufeff"))
 	if !bytes.HasPrefix(script, []byte("#!")) && filepath.Ext(name) != ".sh" {
 		return

@@ -30,7 +30,7 @@ func TestTroubleOf(t *testing.T) {
 		{"taken back", api.Unit{Name: "web.service", Rollout: &api.Rollout{Failed: "it ended", Number: 4}}, "version 4 was taken back: it ended -> clusterctl history web"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got, ok := TroubleOf(c.unit, now)
+			got, ok := OfUnit(c.unit, now)
 			text := ""
 			if ok {
 				text = got.What + " -> " + got.Next

@@ -121,7 +121,7 @@ only if Name= in [X-Cluster] gives it one.`,
 		if old != nil {
 			return old
 		}
-		return p.Age(since)
+		return p.NoteStale(since)
 	}
 	return cmd
 }

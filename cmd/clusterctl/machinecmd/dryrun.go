@@ -73,7 +73,7 @@ func foresee(p *cli.Program, cmd *cobra.Command, args []string, scenario func([]
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
 	}
-	whatif.PrintProspect(p, prospect, list.Machines, "No unit would move")
+	whatif.Print(p, prospect, list.Machines, "No unit would move")
 	return nil
 }
 

@@ -53,7 +53,7 @@ without a health check is healthy when it is active.`,
 		if !ok {
 			return cli.UsageError("wait: --for=%s: write one of %s", *wanted, strings.Join(slices.Sorted(maps.Keys(conditions)), ", "))
 		}
-		if err := (&await.WaitFlags{Timeout: *timeout}).Check("wait"); err != nil {
+		if err := (&await.Flags{Timeout: *timeout}).Check("wait"); err != nil {
 			return err
 		}
 		client, err := p.Client()
@@ -61,7 +61,7 @@ without a health check is healthy when it is active.`,
 			return err
 		}
 		defer client.Close()
-		units, err := cli.Known(cmd.Context(), client, "wait", args)
+		units, err := cli.ResolveUnits(cmd.Context(), client, "wait", args)
 		if word == "gone" && api.ExitCode(err) == api.ExitUnknown {
 			return nil
 		}

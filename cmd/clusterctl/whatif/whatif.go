@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-func PrintProspect(p *cli.Program, prospect api.Prospect, machines []api.Machine, otherwise string) {
+func Print(p *cli.Program, prospect api.Prospect, machines []api.Machine, otherwise string) {
 	lines := prospectLines(prospect, machines)
 	for _, line := range lines {
 		fmt.Fprintln(p.Stdout, line)
@@ -22,9 +22,9 @@ func PrintProspect(p *cli.Program, prospect api.Prospect, machines []api.Machine
 	}
 }
 
-// NewTrouble exits with ExitUnplaced if a unit would be misplaced that is not
+// Error exits with ExitUnplaced if a unit would be misplaced that is not
 // misplaced now, or that is new.
-func NewTrouble(prospect api.Prospect, asked ...unit.Name) error {
+func Error(prospect api.Prospect, asked ...unit.Name) error {
 	asked = slices.Sorted(slices.Values(asked))
 	for _, u := range prospect.Pending {
 		if _, isAsked := slices.BinarySearch(asked, u.Unit); !u.Before || isAsked {
@@ -39,7 +39,7 @@ func NewTrouble(prospect api.Prospect, asked ...unit.Name) error {
 func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
 	names := map[registry.MachineID]string{}
 	for _, m := range machines {
-		names[m.ID] = output.Called(m)
+		names[m.ID] = output.MachineName(m)
 	}
 	words := func(ids []registry.MachineID) string {
 		var all []string

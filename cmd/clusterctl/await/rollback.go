@@ -23,9 +23,9 @@ import (
 // watches that version until it has settled, and rolls it back if it is unhealthy.
 // Instances and the copies of a global unit change one after the other.
 
-// takenBack is a new version that units no longer have, for one reason: instances of a
+// rollback is a new version that units no longer have, for one reason: instances of a
 // template go back together.
-type takenBack struct {
+type rollback struct {
 	goals []deploy.Goal
 	errs  []error // of units that fail with the previous version, too
 }
@@ -60,8 +60,8 @@ func (w *waiter) noteTried(u api.Unit) {
 	}
 }
 
-// sayTakenBack returns what went wrong with the versions that were taken back.
-func (w *waiter) sayTakenBack(ctx context.Context, client *api.Client) []error {
+// rollbackErrors returns what went wrong with the versions that were taken back.
+func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error {
 	var errs []error
 	for _, why := range slices.Sorted(maps.Keys(w.backs)) {
 		back := w.backs[why]
@@ -122,7 +122,7 @@ func journalOf(ctx context.Context, client *api.Client, name unit.Name, machine 
 	if client.Journal(ctx, name, machine, api.JournalOptions{Lines: journalOfRun, Output: "json"}, &text) != nil {
 		return nil
 	}
-	return lastWords(runAt(text.String(), at))
+	return lastLines(runAt(text.String(), at))
 }
 
 // unitFailed is systemd's id of the message with which a run of a unit ends as failed.

@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/unit/container"
 )
 
-// Deployment is one unit that submit, load or start is asked for.
-type Deployment struct {
+// Source is one unit that submit, load or start is asked for.
+type Source struct {
 	Name  unit.Name
 	Arg   string // as the user gave it
 	dir   string // where local files are looked for
@@ -43,9 +43,9 @@ type Deployment struct {
 	Text *ParsedText
 }
 
-// ReadDeployment reads one argument: a unit's name, or the path of a file.
-func ReadDeployment(verb, arg string) (Deployment, error) {
-	d := Deployment{Arg: arg, dir: filepath.Dir(arg), path: strings.Contains(arg, "/")}
+// Read reads one argument: a unit's name, or the path of a file.
+func Read(verb, arg string) (Source, error) {
+	d := Source{Arg: arg, dir: filepath.Dir(arg), path: strings.Contains(arg, "/")}
 	if arg == "" {
 		return d, cli.UsageError("%s: the name of a unit is empty; give one, such as web.service", verb)
 	}
@@ -83,7 +83,7 @@ func directoryClosed() bool {
 }
 
 // lookedFor names the file that stood for an argument without a suffix.
-func (d Deployment) lookedFor() string {
+func (d Source) lookedFor() string {
 	if base := filepath.Base(d.Arg); base == string(d.Name) || container.IsQuadlet(base) {
 		return ""
 	}
@@ -136,7 +136,7 @@ type ParsedText struct {
 }
 
 // Hash is the hash of the unit's text.
-func (d Deployment) Hash() unit.Hash {
+func (d Source) Hash() unit.Hash {
 	if d.Text != nil {
 		return d.Text.hash
 	}
@@ -145,14 +145,14 @@ func (d Deployment) Hash() unit.Hash {
 
 // Options are what the file asks of the cluster. Errors in them are reported when the
 // file is checked.
-func (d Deployment) Options() unit.Options {
+func (d Source) Options() unit.Options {
 	o, _ := d.Parsed().Options(d.Name)
 	return o
 }
 
 // Parsed is the unit's text; empty if it has an error, which is reported when it is
 // checked.
-func (d Deployment) Parsed() *unit.File {
+func (d Source) Parsed() *unit.File {
 	if d.Text != nil {
 		return d.Text.file
 	}
@@ -163,13 +163,13 @@ func (d Deployment) Parsed() *unit.File {
 }
 
 // StaysUp reports whether the unit never exits normally by itself.
-func (d Deployment) StaysUp() bool {
+func (d Source) StaysUp() bool {
 	restart, _ := d.Parsed().Last("Service", "Restart")
 	return restart.Text == "always" || restart.Text == "unless-stopped"
 }
 
 // Secrets are the names of those that the unit wants.
-func (d Deployment) Secrets() []string { return status.SecretsIn(d.Name, d.Local) }
+func (d Source) Secrets() []string { return status.SecretsIn(d.Name, d.Local) }
 
 // Parse parses and hashes the text once, for all copies of d.
-func (d *Deployment) Parse() { d.Text = &ParsedText{d.Hash(), d.Parsed()} }
+func (d *Source) Parse() { d.Text = &ParsedText{d.Hash(), d.Parsed()} }
