@@ -112,7 +112,7 @@ func (t Timing) judge(m *machineEntry, gossip Liveness, now time.Time) fate {
 	case m.living && m.unreadable:
 		return fate{state: placement.Held, why: "has settings that can't be read"}
 	}
-	v := status.Patience{Grace: t.Grace, Settle: t.Settle, AwayLimit: t.AwayLimit}.Judge(status.Sight{
+	v := status.Timeouts{Grace: t.Grace, Settle: t.Settle, AwayLimit: t.AwayLimit}.Judge(status.Presence{
 		Living: m.living, Away: m.away, AwayKnown: m.left, Missing: m.missing,
 		Drained: m.drained(), GivenUp: gossip == Dead,
 	}, now)

@@ -73,9 +73,9 @@ func (s says) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // draw is the cluster as it was. A silent machine counts as dead.
 func (p *past) draw() *status.Picture {
 	return status.New(p.copy.View(), p.files, status.Health{
-		Patience: status.Patience{AwayLimit: p.AwayLimit},
-		Seen: func(_ registry.MachineID, living bool, _ registry.Revision) status.Sight {
-			return status.Sight{Living: living}
+		Timeouts: status.Timeouts{AwayLimit: p.AwayLimit},
+		Seen: func(_ registry.MachineID, living bool, _ registry.Revision) status.Presence {
+			return status.Presence{Living: living}
 		},
 	}, p.Taken)
 }

@@ -177,10 +177,10 @@ func (s *sighting) noteAway(mark registry.Revision, now time.Time, first bool) {
 
 func (c *Control) health(now time.Time) status.Health {
 	return status.Health{
-		Patience:  status.Patience{Grace: c.DeadAfter, Settle: c.Settle, AwayLimit: c.AwayLimit},
+		Timeouts:  status.Timeouts{Grace: c.DeadAfter, Settle: c.Settle, AwayLimit: c.AwayLimit},
 		Suspected: c.Suspected,
 		Boot:      c.Boot,
-		Seen: func(m registry.MachineID, living bool, away registry.Revision) status.Sight {
+		Seen: func(m registry.MachineID, living bool, away registry.Revision) status.Presence {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			s := c.sightings[m]
@@ -188,7 +188,7 @@ func (c *Control) health(now time.Time) status.Health {
 				s.missing = now // this is new
 			}
 			c.sightings[m] = s
-			return status.Sight{Living: living, Missing: s.missing, AwayKnown: s.awayKnown, GivenUp: c.Lost != nil && c.Lost(m)}
+			return status.Presence{Living: living, Missing: s.missing, AwayKnown: s.awayKnown, GivenUp: c.Lost != nil && c.Lost(m)}
 		},
 	}
 }

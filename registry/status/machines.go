@@ -20,14 +20,14 @@ const (
 
 // Health is what is known about machines from sources other than the registry.
 type Health struct {
-	Patience  Patience
+	Timeouts  Timeouts
 	Suspected func(registry.MachineID) bool // by gossip
 	// Boot returns a machine's current boot according to gossip, or "" if it is not known.
 	// Nil: there is no gossip.
 	Boot func(registry.MachineID) string
 	// Seen returns what was seen of a machine earlier; away is the revision of its
 	// away mark. Nil: nobody was watching, so no machine is given up.
-	Seen func(m registry.MachineID, living bool, away registry.Revision) Sight
+	Seen func(m registry.MachineID, living bool, away registry.Revision) Presence
 }
 
 // Machine is one machine as far as units' states need it.
@@ -66,7 +66,7 @@ func (p *Picture) Machine(m registry.MachineID) *Machine {
 func (p *Picture) state(m registry.MachineID) (state, why, incarnation string) {
 	away, isAway := p.View.Get(registry.AwayKey(m))
 	rec, living := p.View.Get(registry.AliveKey(m))
-	sight := p.Health.Seen(m, living, away.Modified)
+	presence := p.Health.Seen(m, living, away.Modified)
 	if living {
 		if a, err := registry.Decode[registry.Alive](rec); err == nil {
 			incarnation = a.GetIncarnation()
@@ -77,12 +77,12 @@ func (p *Picture) state(m registry.MachineID) (state, why, incarnation string) {
 	}
 	if isAway {
 		var err error
-		if sight.Away, err = registry.Decode[registry.Away](away); err != nil {
+		if presence.Away, err = registry.Decode[registry.Away](away); err != nil {
 			return api.StateAway, err.Error(), incarnation
 		}
-		sight.Drained = p.drained(m)
+		presence.Drained = p.drained(m)
 	}
-	state, why = p.words(m, p.Health.Patience.Judge(sight, p.Now), sight.Away)
+	state, why = p.words(m, p.Health.Timeouts.Judge(presence, p.Now), presence.Away)
 	return state, why, incarnation
 }
 
@@ -107,7 +107,7 @@ func (p *Picture) words(m registry.MachineID, v Verdict, away *registry.Away) (s
 	case AwayDrained:
 		return api.StateAway, left + "; it is drained: its units start elsewhere"
 	case AwayTooLong:
-		return api.StateDead, fmt.Sprintf("%s, longer ago than AwayLimit=%v", left, p.Health.Patience.AwayLimit)
+		return api.StateDead, fmt.Sprintf("%s, longer ago than AwayLimit=%v", left, p.Health.Timeouts.AwayLimit)
 	case ShutDown:
 		return api.StateDead, "shut down at " + clock(v.Since)
 	case Confirmed:

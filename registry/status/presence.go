@@ -6,8 +6,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// Sight is what a control machine knows of a machine's presence.
-type Sight struct {
+// Presence is what a control machine knows of a machine's presence.
+type Presence struct {
 	Living    bool           // it keeps its lease
 	Away      *registry.Away // the mark of a clusterd that stopped; nil: there is none
 	AwayKnown time.Time      // when that mark appeared; zero: it was there at the first look
@@ -16,8 +16,8 @@ type Sight struct {
 	GivenUp   bool           // gossip agrees that it is dead
 }
 
-// Patience is how long machines are waited for.
-type Patience struct {
+// Timeouts say how long machines are waited for.
+type Timeouts struct {
 	Grace     time.Duration // for one that is silent
 	Settle    time.Duration // the same, when gossip agrees that it is dead
 	AwayLimit time.Duration // for one whose clusterd was stopped
@@ -51,7 +51,7 @@ type Verdict struct {
 func (v Verdict) Lost() bool { return v.Cause >= AwayDrained }
 
 // Judge says what becomes of a machine at a moment.
-func (p Patience) Judge(s Sight, now time.Time) Verdict {
+func (p Timeouts) Judge(s Presence, now time.Time) Verdict {
 	switch {
 	case s.Living && s.Away == nil:
 		return Verdict{}
@@ -68,7 +68,7 @@ func (p Patience) Judge(s Sight, now time.Time) Verdict {
 	return Verdict{Cause: Dead}
 }
 
-func (p Patience) judgeAway(s Sight, now time.Time) Verdict {
+func (p Timeouts) judgeAway(s Presence, now time.Time) Verdict {
 	left := time.UnixMilli(s.Away.GetSinceUnixMs())
 	switch {
 	case s.Living:

@@ -8,32 +8,32 @@ import (
 )
 
 func TestJudge(t *testing.T) {
-	patience := Patience{Grace: 30 * time.Second, Settle: 2 * time.Second, AwayLimit: 15 * time.Minute}
+	timeouts := Timeouts{Grace: 30 * time.Second, Settle: 2 * time.Second, AwayLimit: 15 * time.Minute}
 	start := time.Unix(1_700_000_000, 0)
 	left := &registry.Away{SinceUnixMs: start.UnixMilli()}
 	slow := &registry.Away{SinceUnixMs: start.Add(-time.Hour).UnixMilli()}
 	for _, test := range []struct {
-		name  string
-		sight Sight
-		after time.Duration
-		want  Cause
-		until time.Duration // 0: until something changes
+		name     string
+		presence Presence
+		after    time.Duration
+		want     Cause
+		until    time.Duration // 0: until something changes
 	}{
-		{"a machine that keeps its lease is there", Sight{Living: true}, time.Hour, Present, 0},
-		{"one that just left keeps its lease a little longer", Sight{Living: true, Away: left}, 0, Leaving, 0},
-		{"a silent one is waited for", Sight{Missing: start}, 29 * time.Second, Silent, 30 * time.Second},
-		{"and is dead then", Sight{Missing: start}, 30 * time.Second, Dead, 0},
-		{"gossip that agrees makes it quicker", Sight{Missing: start, GivenUp: true}, time.Second, Silent, 2 * time.Second},
-		{"but not at once", Sight{Missing: start, GivenUp: true}, 2 * time.Second, Dead, 0},
-		{"one whose clusterd was stopped is waited for much longer", Sight{Missing: start, Away: left}, 14 * time.Minute, Away, 15 * time.Minute},
-		{"not for ever", Sight{Missing: start, Away: left}, 15 * time.Minute, AwayTooLong, 0},
-		{"its own clock doesn't count where the mark was seen to come", Sight{Missing: start, Away: slow, AwayKnown: start}, time.Minute, Away, 15 * time.Minute},
-		{"it counts where there is no other", Sight{Missing: start, Away: slow}, time.Minute, AwayTooLong, 0},
-		{"a drained one isn't waited for", Sight{Missing: start, Away: left, Drained: true}, 0, AwayDrained, 15 * time.Minute},
-		{"nor one that is shut down", Sight{Missing: start, Away: &registry.Away{Shutdown: true}}, 0, ShutDown, 0},
-		{"nor one that an operator gave up", Sight{Missing: start, Away: &registry.Away{ConfirmedBy: "ada"}}, 0, Confirmed, 0},
+		{"a machine that keeps its lease is there", Presence{Living: true}, time.Hour, Present, 0},
+		{"one that just left keeps its lease a little longer", Presence{Living: true, Away: left}, 0, Leaving, 0},
+		{"a silent one is waited for", Presence{Missing: start}, 29 * time.Second, Silent, 30 * time.Second},
+		{"and is dead then", Presence{Missing: start}, 30 * time.Second, Dead, 0},
+		{"gossip that agrees makes it quicker", Presence{Missing: start, GivenUp: true}, time.Second, Silent, 2 * time.Second},
+		{"but not at once", Presence{Missing: start, GivenUp: true}, 2 * time.Second, Dead, 0},
+		{"one whose clusterd was stopped is waited for much longer", Presence{Missing: start, Away: left}, 14 * time.Minute, Away, 15 * time.Minute},
+		{"not for ever", Presence{Missing: start, Away: left}, 15 * time.Minute, AwayTooLong, 0},
+		{"its own clock doesn't count where the mark was seen to come", Presence{Missing: start, Away: slow, AwayKnown: start}, time.Minute, Away, 15 * time.Minute},
+		{"it counts where there is no other", Presence{Missing: start, Away: slow}, time.Minute, AwayTooLong, 0},
+		{"a drained one isn't waited for", Presence{Missing: start, Away: left, Drained: true}, 0, AwayDrained, 15 * time.Minute},
+		{"nor one that is shut down", Presence{Missing: start, Away: &registry.Away{Shutdown: true}}, 0, ShutDown, 0},
+		{"nor one that an operator gave up", Presence{Missing: start, Away: &registry.Away{ConfirmedBy: "ada"}}, 0, Confirmed, 0},
 	} {
-		v := patience.Judge(test.sight, start.Add(test.after))
+		v := timeouts.Judge(test.presence, start.Add(test.after))
 		var until time.Time
 		if test.until > 0 {
 			until = start.Add(test.until)

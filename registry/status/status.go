@@ -51,9 +51,9 @@ type Picture struct {
 
 func New(view registry.View, files *Files, h Health, now time.Time) *Picture {
 	if h.Seen == nil {
-		h.Patience = Patience{Grace: DeadAfter, Settle: Settle, AwayLimit: AwayLimit}
-		h.Seen = func(_ registry.MachineID, living bool, _ registry.Revision) Sight {
-			return Sight{Living: living, Missing: now}
+		h.Timeouts = Timeouts{Grace: DeadAfter, Settle: Settle, AwayLimit: AwayLimit}
+		h.Seen = func(_ registry.MachineID, living bool, _ registry.Revision) Presence {
+			return Presence{Living: living, Missing: now}
 		}
 	}
 	p := &Picture{View: view, Files: files, Now: now, Health: h, machines: map[registry.MachineID]*Machine{}, Settles: true}
