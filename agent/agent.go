@@ -81,37 +81,37 @@ type Config struct {
 // Agent runs one machine's share of the units. Make it with New.
 type Agent struct {
 	Config
-	ledger    *ledger
-	schedules *schedule.Tracker
-	reporter  *reporter
-	presence  *presence
-	volumes   *volumeKeeper // nil without Config.Volumes
-	cluster   clusterCheck
-	inbox     chan func()
-	workers   sync.WaitGroup
-	dirty     map[unit.Name]bool
-	owing     map[unit.Name]bool // units whose stop also stopped others that are busy now; see startAgain
-	units     map[unit.Name]*managed
-	ended     map[unit.Name]run       // before this machine was last rebooted, of those that are still to be here
-	health    map[unit.Name]Health    // of those whose container has a check
-	timers    map[unit.Name]unit.Name // by what they start; see keepTimer
-	files     map[unit.Hash][]byte
-	asked     map[unit.Hash]bool    // files to be fetched; true while that is under way
-	awaited   map[unit.Name]awaited // a path that they bind is looked for
-	missing   map[unit.Hash]error   // files that the registry does not have
-	leftovers bool                  // BesideDir may hold the files of a text that no unit has
-	reviving  bool                  // fenced units are looked at; see reviveFenced
-	keeping   bool                  // the service that may hold timers back was started
-	synced    bool                  // the cluster's record and the assignments were read
-	reboots   chan bool             // whether this machine is to reboot, as last heard
-	toReboot  bool                  // what the registry says of that, trusted or not
-	admitOnce sync.Once
-	admitted  chan struct{} // closed once the registry is known not to be another cluster's
-	verified  bool
-	frozen    string
-	later     *time.Timer // the next round, when one is put off
-	roundAt   time.Time   // when later is set to; zero: it isn't
-	heldUntil time.Time   // until when units to be started wait for files of others; zero: none does
+	ledger             *ledger
+	schedules          *schedule.Tracker
+	reporter           *reporter
+	presence           *presence
+	volumes            *volumeKeeper // nil without Config.Volumes
+	cluster            clusterCheck
+	inbox              chan func()
+	workers            sync.WaitGroup
+	dirty              map[unit.Name]bool
+	restartPending     map[unit.Name]bool // units whose stop also stopped others that are busy now; see startAgain
+	units              map[unit.Name]*managed
+	finishedBeforeBoot map[unit.Name]unitRun   // before this machine was last rebooted, of those that are still to be here
+	health             map[unit.Name]Health    // of those whose container has a check
+	timers             map[unit.Name]unit.Name // by what they start; see keepTimer
+	files              map[unit.Hash][]byte
+	asked              map[unit.Hash]bool    // files to be fetched; true while that is under way
+	awaited            map[unit.Name]awaited // a path that they bind is looked for
+	missing            map[unit.Hash]error   // files that the registry does not have
+	leftovers          bool                  // BesideDir may hold the files of a text that no unit has
+	reviving           bool                  // fenced units are looked at; see reviveFenced
+	keeping            bool                  // the service that may hold timers back was started
+	synced             bool                  // the cluster's record and the assignments were read
+	reboots            chan bool             // whether this machine is to reboot, as last heard
+	toReboot           bool                  // what the registry says of that, trusted or not
+	admitOnce          sync.Once
+	admitted           chan struct{} // closed once the registry is known not to be another cluster's
+	verified           bool
+	frozen             string
+	later              *time.Timer // the next round, when one is put off
+	roundAt            time.Time   // when later is set to; zero: it isn't
+	heldUntil          time.Time   // until when units to be started wait for files of others; zero: none does
 }
 
 // managed is what the loop knows of one unit. Only the loop touches it.
@@ -127,7 +127,7 @@ type managed struct {
 	tried     uint64
 	gone      bool
 	worked    *atomic.Bool // whether its run for the generation that is to be gone had ended well by then; nil: it hadn't
-	toldOf    uint64       // the generation that was last reported
+	reported  uint64       // the generation that was last reported
 	triggered int64        // when it last elapsed, if it is a timer on each machine
 	resumed   bool         // an earlier agent began its start, and did not see its end
 	recheck   bool         // a look at a name that is taken is due
@@ -180,22 +180,22 @@ func New(c Config) (*Agent, error) {
 		presence: &presence{
 			store: c.Store, id: c.ID, machine: c.Machine, incarnation: c.Incarnation,
 			leasePath: leasePath(c.RunDir), left: c.LeaseLeft, ttl: c.LeaseTTL, every: c.KeepAlive, log: c.Log,
-			again: make(chan struct{}, 1), doubt: doubt{ttl: c.LeaseTTL},
+			again: make(chan struct{}, 1), leaseWatch: leaseWatch{ttl: c.LeaseTTL},
 		},
-		cluster:  openClusterCheck(filepath.Join(c.RunDir, "cluster"), c.ClusterID),
-		inbox:    make(chan func()),
-		dirty:    map[unit.Name]bool{},
-		owing:    map[unit.Name]bool{},
-		units:    map[unit.Name]*managed{},
-		files:    map[unit.Hash][]byte{},
-		health:   map[unit.Name]Health{},
-		timers:   map[unit.Name]unit.Name{},
-		asked:    map[unit.Hash]bool{},
-		missing:  map[unit.Hash]error{},
-		awaited:  map[unit.Name]awaited{},
-		admitted: make(chan struct{}),
-		reboots:  make(chan bool, 1),
-		frozen:   "the registry was not read yet",
+		cluster:        openClusterCheck(filepath.Join(c.RunDir, "cluster"), c.ClusterID),
+		inbox:          make(chan func()),
+		dirty:          map[unit.Name]bool{},
+		restartPending: map[unit.Name]bool{},
+		units:          map[unit.Name]*managed{},
+		files:          map[unit.Hash][]byte{},
+		health:         map[unit.Name]Health{},
+		timers:         map[unit.Name]unit.Name{},
+		asked:          map[unit.Hash]bool{},
+		missing:        map[unit.Hash]error{},
+		awaited:        map[unit.Name]awaited{},
+		admitted:       make(chan struct{}),
+		reboots:        make(chan bool, 1),
+		frozen:         "the registry was not read yet",
 	}
 	a.presence.fence = a.newFencing()
 	a.Machine.TakesReboots = a.Reboot != nil
@@ -237,7 +237,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.askVersion(ctx)
 	side.Go(func() { a.follow(ctx, stop) })
 	side.Go(func() { a.watchManager(ctx) })
-	a.reporter.there = func(names []unit.Name) { a.tell(ctx, func() { a.disown(names) }) }
+	a.reporter.listed = func(names []unit.Name) { a.post(ctx, func() { a.reportAbsent(names) }) }
 	side.Go(func() { a.watchHealth(ctx) })
 	side.Go(func() { a.rebootWhenTold(ctx) })
 	side.Go(func() { a.presence.fence.watch(ctx) })
@@ -251,14 +251,14 @@ func (a *Agent) Run(ctx context.Context) error {
 			stop(err)
 			return
 		}
-		past := a.reporter.beforeBoot(ctx, a.Incarnation)
-		a.tell(ctx, func() {
-			a.recall(past)
+		past := a.reporter.readPreviousBoot(ctx, a.Incarnation)
+		a.post(ctx, func() {
+			a.restorePreviousBoot(past)
 			a.verified = true
-			a.admit(ctx)
+			a.updateFrozen(ctx)
 		})
 		if a.ledger.outlived() {
-			a.tellFirst(ctx)
+			a.reportFirst(ctx)
 		}
 		side.Go(func() { a.reporter.run(ctx) })
 		a.volumes.reportFirst(ctx)
@@ -266,9 +266,9 @@ func (a *Agent) Run(ctx context.Context) error {
 		if a.volumes != nil {
 			side.Go(func() { a.volumes.run(ctx) })
 		}
-		a.presence.registered = func() { a.tell(ctx, a.tellAgain) }
+		a.presence.registered = func() { a.post(ctx, a.reportAgain) }
 		if a.Fence != nil {
-			a.presence.fence.revive = func() { a.tell(ctx, func() { a.reviveFenced(ctx) }) }
+			a.presence.fence.revive = func() { a.post(ctx, func() { a.reviveFenced(ctx) }) }
 		}
 		if err := a.presence.run(ctx); err != nil {
 			stop(err)
@@ -322,8 +322,8 @@ func (a *Agent) drain() {
 	}
 }
 
-// tell hands the loop something to do.
-func (a *Agent) tell(ctx context.Context, do func()) {
+// post hands the loop something to do.
+func (a *Agent) post(ctx context.Context, do func()) {
 	select {
 	case a.inbox <- do:
 	case <-ctx.Done():
@@ -368,13 +368,13 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 		for _, e := range records {
 			switch r {
 			case assignments:
-				a.assign(e)
+				a.handleAssignment(e)
 			case cluster:
-				a.see(e)
+				a.handleClusterRecord(e)
 			case reboot:
 				a.hearOfReboot(e)
 			default:
-				a.presence.see(e)
+				a.presence.handleRecord(e)
 			}
 		}
 	}
@@ -390,11 +390,11 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 			if r == cluster && len(events) == 0 {
 				events = []registry.Event{{Record: registry.Record{Key: registry.ClusterKey}, Deleted: true}}
 			}
-			a.tell(ctx, func() { take(r, events); a.synced = a.synced || r == assignments && p.Last; a.admit(ctx) })
+			a.post(ctx, func() { take(r, events); a.synced = a.synced || r == assignments && p.Last; a.updateFrozen(ctx) })
 		},
 		Changes: func(r registry.Range, c registry.Changes) {
 			if len(c.Events) > 0 {
-				a.tell(ctx, func() { take(r, c.Events); a.admit(ctx) })
+				a.post(ctx, func() { take(r, c.Events); a.updateFrozen(ctx) })
 			}
 		},
 		State: func(err error) {
@@ -411,8 +411,8 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 	stop(err)
 }
 
-// see handles the cluster's own record.
-func (a *Agent) see(e registry.Event) {
+// handleClusterRecord handles the cluster's own record.
+func (a *Agent) handleClusterRecord(e registry.Event) {
 	before := a.cluster.frozen
 	a.cluster.take(e)
 	if a.cluster.frozen == before {
@@ -427,13 +427,13 @@ func (a *Agent) see(e registry.Event) {
 	a.reporter.forget() // the registry may be a different one now
 	a.volumes.forget()
 	if a.verified {
-		a.presence.lookAgain()
+		a.presence.recheck()
 	}
 }
 
-// tellAgain reports all units again: the leader may have deleted the reports of a
+// reportAgain reports all units again: the leader may have deleted the reports of a
 // machine that it did not know yet.
-func (a *Agent) tellAgain() {
+func (a *Agent) reportAgain() {
 	a.reporter.forget()
 	a.volumes.forget()
 	for u := range a.units {
@@ -441,9 +441,9 @@ func (a *Agent) tellAgain() {
 	}
 }
 
-// disown reports as gone the units that the registry lists on this machine but that are not
+// reportAbsent reports as gone the units that the registry lists on this machine but that are not
 // here: otherwise a write that came late, after they were destroyed, would stay for ever.
-func (a *Agent) disown(names []unit.Name) {
+func (a *Agent) reportAbsent(names []unit.Name) {
 	for _, u := range names {
 		if a.frozen == "" && a.units[u] == nil {
 			a.reporter.set(u, &registry.Observed{Gone: true}, false)
@@ -451,9 +451,9 @@ func (a *Agent) disown(names []unit.Name) {
 	}
 }
 
-// admit decides whether anything may be done now, and looks at all units again
+// updateFrozen decides whether anything may be done now, and looks at all units again
 // when that changed.
-func (a *Agent) admit(ctx context.Context) {
+func (a *Agent) updateFrozen(ctx context.Context) {
 	frozen := ""
 	switch {
 	case !a.synced:
@@ -478,8 +478,8 @@ func (a *Agent) admit(ctx context.Context) {
 	}
 }
 
-// assign handles one assignment's change.
-func (a *Agent) assign(e registry.Event) {
+// handleAssignment handles one assignment's change.
+func (a *Agent) handleAssignment(e registry.Event) {
 	_, u, ok := registry.CutMachineUnit(strings.TrimPrefix(e.Key, registry.AssignmentsPrefix))
 	if name, err := unit.ParseName(string(u)); !ok || err != nil || name != u {
 		a.Log.Warn("assignment ignored: its key names no unit", "key", e.Key)
@@ -497,7 +497,7 @@ func (a *Agent) assign(e registry.Event) {
 			a.schedules.Forget(u)
 		}
 		m.want, m.gone = nil, false
-		delete(a.ended, u) // a new unit of that name counts from 1 again
+		delete(a.finishedBeforeBoot, u) // a new unit of that name counts from 1 again
 		return
 	}
 	r, err := registry.Decode[registry.Assignment](e.Record)
@@ -548,9 +548,9 @@ func (a *Agent) watchManager(ctx context.Context) {
 	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
 		err := a.Manager.Watch(ctx, func(u unit.Name, s Status) {
 			a.noteShutdown(ctx, u, s)
-			a.tell(ctx, func() {
+			a.post(ctx, func() {
 				if m := a.units[u]; m != nil && m.state.Status != s {
-					a.saw(u, m, s)
+					a.noteStatus(u, m, s)
 					a.noteForeignStart(u, m, s)
 					m.state.Status = s
 					a.publish(u, m)

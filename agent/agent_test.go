@@ -295,8 +295,8 @@ func TestWhatWasTakenAlongIsNotForgotten(t *testing.T) {
 				}
 				_ = w.stop()
 				for u, e := range w.agent().ledger.entries {
-					if len(e.Along) > 0 || e.Again != "" {
-						t.Errorf("%s: left in its record: %v, %q", u, e.Along, e.Again)
+					if len(e.Dependents) > 0 || e.Again != "" {
+						t.Errorf("%s: left in its record: %v, %q", u, e.Dependents, e.Again)
 					}
 				}
 			})

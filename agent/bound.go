@@ -72,7 +72,7 @@ func (a *Agent) await(ctx context.Context, u unit.Name, path string) {
 				continue
 			}
 			told := make(chan bool, 1)
-			a.tell(look, func() { told <- look.Err() != nil || a.found(u) })
+			a.post(look, func() { told <- look.Err() != nil || a.found(u) })
 			select {
 			case <-look.Done():
 			case done := <-told:

@@ -114,7 +114,7 @@ func digests(list string) map[string]string {
 // again later: registries come back. What was found is kept in e, the unit's entry.
 func (a *Agent) pull(ctx context.Context, s Action, e entry) error {
 	tell := func(reason string) {
-		a.tell(ctx, func() {
+		a.post(ctx, func() {
 			if m := a.units[s.Unit]; m != nil && m.want != nil && m.working && m.want.same(m.planned) {
 				m.reason, m.tried = reason, 0
 				a.publish(s.Unit, m)

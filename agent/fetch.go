@@ -51,7 +51,7 @@ func (a *Agent) fetch(ctx context.Context) {
 			if err == nil {
 				err = layOut(ctx, a.Store, a.BesideDir, content)
 			}
-			a.tell(ctx, func() { a.fetched(ctx, h, content, err) })
+			a.post(ctx, func() { a.fetched(ctx, h, content, err) })
 		})
 	}
 }
@@ -71,16 +71,16 @@ func (a *Agent) fetched(ctx context.Context, h unit.Hash, content []byte, err er
 		}
 		a.Log.Log(ctx, level, "unit file not fetched", "file", h, "error", err)
 		time.AfterFunc(pause, func() {
-			a.tell(ctx, func() { delete(a.missing, h); a.lookAt(h) })
+			a.post(ctx, func() { delete(a.missing, h); a.markUnitsWanting(h) })
 		})
 	}
 	if err == nil || a.missing[h] != nil {
-		a.lookAt(h)
+		a.markUnitsWanting(h)
 	}
 }
 
-// lookAt marks the units that want a file.
-func (a *Agent) lookAt(h unit.Hash) {
+// markUnitsWanting marks the units that want a file.
+func (a *Agent) markUnitsWanting(h unit.Hash) {
 	for u, m := range a.units {
 		if m.want != nil && m.want.File == h {
 			a.dirty[u] = true

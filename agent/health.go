@@ -19,7 +19,7 @@ func (a *Agent) watchHealth(ctx context.Context) {
 		return
 	}
 	a.Checks(ctx, func(u unit.Name, h Health) {
-		a.tell(ctx, func() {
+		a.post(ctx, func() {
 			a.health[u] = h
 			if h == (Health{}) {
 				delete(a.health, u)

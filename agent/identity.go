@@ -29,7 +29,7 @@ func CheckIdentity(ctx context.Context, c Config, silence time.Duration) error {
 	var other rival
 	for giveUp := time.Now().Add(silence); time.Now().Before(giveUp) && ctx.Err() == nil; wait(ctx, lookEach) {
 		asking, cancel := context.WithDeadline(ctx, giveUp)
-		lives, err := p.meet(asking, &other)
+		lives, err := p.checkHolder(asking, &other)
 		cancel()
 		switch {
 		case err == nil, errors.Is(err, registry.ErrRemoved): // the agent will learn of the removal
@@ -48,7 +48,7 @@ func (p *presence) verify(ctx context.Context) error {
 	p.loadLease()
 	var other rival
 	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
-		lives, err := p.meet(ctx, &other)
+		lives, err := p.checkHolder(ctx, &other)
 		if lives {
 			_ = os.Remove(p.leasePath) // so that CheckIdentity asks again; verify does in any case
 		}
@@ -68,9 +68,9 @@ type rival struct {
 	left time.Duration // what its lease had left when it was met, at most
 }
 
-// meet looks once at who holds the identity; another boot is ErrDuplicate. lives says that
+// checkHolder looks once at who holds the identity; another boot is ErrDuplicate. lives says that
 // its lease has lasted longer than a dead one's can.
-func (p *presence) meet(ctx context.Context, other *rival) (lives bool, err error) {
+func (p *presence) checkHolder(ctx context.Context, other *rival) (lives bool, err error) {
 	lease, err := p.holder(ctx)
 	if !errors.Is(err, ErrDuplicate) {
 		*other = rival{} // without an answer there was no leader, and no lease runs out

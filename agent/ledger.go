@@ -27,9 +27,9 @@ type entry struct {
 	Secrets   Revisions `json:"secrets,omitempty"` // of the last generation begun or carried out
 	Outlived  bool      `json:"before,omitempty"`  // a restore of the registry, since Done was carried out
 	// Reason is why the last generation failed, Failed when that was.
-	Reason string    `json:"reason,omitempty"`
-	Failed time.Time `json:"failed,omitzero"`
-	Along  []along   `json:"along,omitempty"` // stopped along with it, and not started again yet
+	Reason     string      `json:"reason,omitempty"`
+	Failed     time.Time   `json:"failed,omitzero"`
+	Dependents []dependent `json:"along,omitempty"` // stopped along with it, and not started again yet
 	// Images are the digests that its images had at the last start, by name, if they are
 	// from a registry; ImagesOf is the file that names them.
 	Images   map[string]string `json:"images,omitempty"`
@@ -37,8 +37,8 @@ type entry struct {
 	Again    string            `json:"again,omitempty"` // why it is to be started again; set until that is begun
 }
 
-// along is a unit that was stopped along with another one.
-type along struct {
+// dependent is a unit that was stopped along with another one.
+type dependent struct {
 	Unit  unit.Name `json:"unit"`
 	Begun uint64    `json:"begun"` // its own entry's, when it was stopped
 	At    time.Time `json:"at"`    // just before it was stopped
@@ -86,7 +86,7 @@ func openLedger(dir string) (*ledger, error) {
 		if err := json.Unmarshal(text, &now); err != nil || now.Unit == "" {
 			continue
 		}
-		l.take(now)
+		l.apply(now)
 	}
 	if err := l.renew(); err != nil {
 		return nil, fmt.Errorf("keep the units' records: %w", err)
@@ -94,7 +94,7 @@ func openLedger(dir string) (*ledger, error) {
 	return l, nil
 }
 
-func (l *ledger) take(now line) {
+func (l *ledger) apply(now line) {
 	delete(l.worked, now.Unit)
 	if !now.Gone {
 		l.entries[now.Unit] = now.entry
@@ -204,7 +204,7 @@ func (l *ledger) add(now line) error {
 		return err
 	}
 	l.size += int64(n)
-	l.take(now)
+	l.apply(now)
 	return nil
 }
 

@@ -37,7 +37,7 @@ type presence struct {
 	registered func()                    // called when the registry did not know the machine, and does now
 	lease      registry.LeaseID          // 0: none, or gone
 	logged     registry.LeaseID          // the last lease with which the log says "registered"
-	doubt      doubt
+	leaseWatch leaseWatch
 	fence      *fencing // nil: this machine has no fenced units
 }
 
@@ -73,7 +73,7 @@ func (p *presence) hold(ctx context.Context, until <-chan struct{}) {
 			return
 		}
 		if err == nil {
-			p.fence.goOn(earlier.lease, sent)
+			p.fence.feedInherited(earlier.lease, sent)
 		}
 		select {
 		case <-until:
@@ -97,7 +97,7 @@ func (p *presence) run(ctx context.Context) error {
 	present := false
 	for pause := retryFirst; ; {
 		sent := time.Now()
-		err := p.beat(ctx, &present)
+		err := p.heartbeat(ctx, &present)
 		next := p.every
 		if errors.Is(err, ErrDuplicate) {
 			if err := p.verify(ctx); err != nil && ctx.Err() == nil {
@@ -112,7 +112,7 @@ func (p *presence) run(ctx context.Context) error {
 			p.log.Debug("machine not kept alive", "error", err)
 		} else {
 			pause = retryFirst
-			p.doubt.answered(sent, time.Now())
+			p.leaseWatch.answered(sent, time.Now())
 		}
 		timer := time.NewTimer(next)
 		select {
@@ -127,8 +127,8 @@ func (p *presence) run(ctx context.Context) error {
 	}
 }
 
-// beat keeps the lease, and checks the machine's records once for each lease.
-func (p *presence) beat(ctx context.Context, present *bool) error {
+// heartbeat keeps the lease, and checks the machine's records once for each lease.
+func (p *presence) heartbeat(ctx context.Context, present *bool) error {
 	ctx, cancel := context.WithTimeout(ctx, max(p.ttl/2, time.Second)) // all of it: keep-alives wait meanwhile
 	defer cancel()
 	sent := p.fence.now()
@@ -176,10 +176,10 @@ func (p *presence) keepAlive(ctx context.Context) (time.Duration, error) {
 	return p.store.KeepAlive(ctx, p.lease)
 }
 
-// see handles a change of one of the machine's own records. When they are no
+// handleRecord handles a change of one of the machine's own records. When they are no
 // longer what register makes of them, register must look again: a mark that
 // another clusterd left late, or a registry that lost or spoiled them.
-func (p *presence) see(e registry.Event) {
+func (p *presence) handleRecord(e registry.Event) {
 	wrong := e.Deleted
 	switch e.Key {
 	case registry.AwayKey(p.id):
@@ -192,14 +192,14 @@ func (p *presence) see(e registry.Event) {
 		wrong = e.Deleted || err != nil
 	}
 	if wrong {
-		p.lookAgain()
+		p.recheck()
 	}
 }
 
 // SetMetadata changes what the machine says about itself, for units to ask for.
 func (a *Agent) SetMetadata(metadata map[string]string) {
 	a.presence.metadata.Store(&metadata)
-	a.presence.lookAgain()
+	a.presence.recheck()
 }
 
 // RebootWish is why this machine's system wants a reboot, empty if it doesn't, and whether
@@ -212,7 +212,7 @@ type RebootWish struct {
 // SetRebootWish tells the cluster whether this machine wants a reboot.
 func (a *Agent) SetRebootWish(wish RebootWish) {
 	a.presence.reboot.Store(&wish)
-	a.presence.lookAgain()
+	a.presence.recheck()
 }
 
 // Condition is the state of this machine's etcd member and disk; the fields are those of its record.
@@ -226,10 +226,10 @@ type Condition struct {
 // SetCondition tells the cluster that the Condition has changed.
 func (a *Agent) SetCondition(c Condition) {
 	a.presence.condition.Store(&c)
-	a.presence.lookAgain()
+	a.presence.recheck()
 }
 
-func (p *presence) lookAgain() {
+func (p *presence) recheck() {
 	select {
 	case p.again <- struct{}{}:
 	default:

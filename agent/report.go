@@ -112,22 +112,22 @@ type reporter struct {
 	urgent  chan struct{}
 	ended   chan struct{} // a run has ended well: if the machine died now, a job would be run again
 
-	mu      sync.Mutex
-	waiting map[unit.Name][]byte
-	written map[unit.Name][]byte // nil until it was read
-	calm    map[unit.Name]writes // of those that go by themselves
-	later   bool                 // what is held back of them is going to be written
-	leaving bool                 // everything is to be written now
-	sending map[unit.Name]bool   // in the transaction under way, and not forgotten since
-	looks   *time.Timer          // when to see whether an older write came late
-	there   func([]unit.Name)    // called with all that the registry has, when that was looked at
+	mu          sync.Mutex
+	waiting     map[unit.Name][]byte
+	written     map[unit.Name][]byte      // nil until it was read
+	throttled   map[unit.Name]tokenBucket // of those that go by themselves
+	later       bool                      // what is held back of them is going to be written
+	leaving     bool                      // everything is to be written now
+	sending     map[unit.Name]bool        // in the transaction under way, and not forgotten since
+	repairTimer *time.Timer               // when to see whether an older write came late
+	listed      func([]unit.Name)         // called with all that the registry has, when that was looked at
 }
 
 func newReporter(store registry.Records, machine registry.MachineID, log *slog.Logger) *reporter {
 	return &reporter{
-		store: store, machine: machine, log: log, waiting: map[unit.Name][]byte{}, calm: map[unit.Name]writes{},
+		store: store, machine: machine, log: log, waiting: map[unit.Name][]byte{}, throttled: map[unit.Name]tokenBucket{},
 		wake: make(chan struct{}, 1), urgent: make(chan struct{}, 1), ended: make(chan struct{}, 1),
-		looks: time.NewTimer(lateMax), there: func([]unit.Name) {},
+		repairTimer: time.NewTimer(lateMax), listed: func([]unit.Name) {},
 	}
 }
 
@@ -141,7 +141,7 @@ func (r *reporter) set(u unit.Name, o *registry.Observed, atOnce bool) {
 		delete(r.waiting, u)
 		delete(r.written, u)
 		delete(r.sending, u)
-		delete(r.calm, u)
+		delete(r.throttled, u)
 		return
 	}
 	r.waiting[u] = registry.Encode(o)
@@ -159,11 +159,11 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// tellFirst reports the state of all units, before the machine counts as alive: a registry
+// reportFirst reports the state of all units, before the machine counts as alive: a registry
 // that was restored may not know that they run here, and would start them elsewhere.
-func (a *Agent) tellFirst(ctx context.Context) {
+func (a *Agent) reportFirst(ctx context.Context) {
 	published := make(chan struct{})
-	a.tell(ctx, func() {
+	a.post(ctx, func() {
 		for u, m := range a.units {
 			a.publish(u, m)
 		}
@@ -202,9 +202,9 @@ func (r *reporter) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.looks.C:
-			if err := r.lookBack(ctx); err != nil {
-				r.looks.Reset(retryMax)
+		case <-r.repairTimer.C:
+			if err := r.repairLateWrites(ctx); err != nil {
+				r.repairTimer.Reset(retryMax)
 			}
 			continue
 		case <-r.wake:
@@ -244,7 +244,7 @@ func (r *reporter) flush(ctx context.Context) error {
 		cancel()
 		if err != nil {
 			r.log.Debug("observed units not written", "units", len(ops), "error", err)
-			r.looks.Reset(lateMax)
+			r.repairTimer.Reset(lateMax)
 			return err
 		}
 		r.mu.Lock()
@@ -252,8 +252,8 @@ func (r *reporter) flush(ctx context.Context) error {
 			if r.written != nil && r.sending[u] {
 				r.written[u] = ops[i].Value
 			}
-			if w, calm := r.calm[u]; calm {
-				r.calm[u] = w.add(time.Now())
+			if w, calm := r.throttled[u]; calm {
+				r.throttled[u] = w.add(time.Now())
 			}
 			if bytes.Equal(r.waiting[u], ops[i].Value) {
 				delete(r.waiting, u)
@@ -279,7 +279,7 @@ func (r *reporter) read(ctx context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.written = has
-	r.looks.Reset(lateMax)
+	r.repairTimer.Reset(lateMax)
 	return nil
 }
 
@@ -298,13 +298,13 @@ func (r *reporter) list(ctx context.Context) (map[unit.Name][]byte, error) {
 	return has, nil
 }
 
-// lookBack writes again what a late, older write has replaced.
-func (r *reporter) lookBack(ctx context.Context) error {
+// repairLateWrites writes again what a late, older write has replaced.
+func (r *reporter) repairLateWrites(ctx context.Context) error {
 	has, err := r.list(ctx)
 	if err != nil {
 		return err
 	}
-	r.there(slices.Collect(maps.Keys(has)))
+	r.listed(slices.Collect(maps.Keys(has)))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for u, told := range r.written {

@@ -14,6 +14,7 @@ import (
 func TestDriverOnSystemd(t *testing.T) {
 	t.Parallel()
 	runOnSystemd(t, "driver", "../agent/systemd", ".")
+	runOnSystemd(t, "tools", "../agent/systemd/tools", ".")
 }
 
 // TestUnitsAsSystemdHasThem compares what package unit says of some thousand

@@ -97,45 +97,45 @@ func TestTracker(t *testing.T) {
 		return tracker
 	}
 	tracker := open()
-	if s := tracker.See(timer, Sight{Triggered: at("07:00")}); s != nil {
+	if s := tracker.Observe(timer, Observation{Triggered: at("07:00")}); s != nil {
 		t.Fatalf("a timer that is not tracked has the state %v", s)
 	}
 	tracker.Track(timer, nil, 0)
-	if s := tracker.See(timer, Sight{Generation: 3, Changed: at("08:00")}); s.Generation != 3 || s.SinceUnixUs != at("08:00") {
+	if s := tracker.Observe(timer, Observation{Generation: 3, Changed: at("08:00")}); s.Generation != 3 || s.SinceUnixUs != at("08:00") {
 		t.Errorf("a timer that older software started has the state %v", s)
 	}
-	if s := tracker.See(timer, Sight{Triggered: at("08:00")}); s.TriggeredUnixUs != 0 {
+	if s := tracker.Observe(timer, Observation{Triggered: at("08:00")}); s.TriggeredUnixUs != 0 {
 		t.Errorf("a stamp counts as a run: %v", s)
 	}
-	if s := tracker.See(timer, Sight{Triggered: at("09:00"), Changed: at("08:00")}); !s.Unfinished() {
+	if s := tracker.Observe(timer, Observation{Triggered: at("09:00"), Changed: at("08:00")}); !s.Unfinished() {
 		t.Errorf("a run is over before the timer is seen running: %v", s)
 	}
-	tracker.See(timer, Sight{Triggered: at("09:00"), Running: true})
+	tracker.Observe(timer, Observation{Triggered: at("09:00"), Running: true})
 	if start := tracker.Plan(timer, unit.Timer{}, 4, time.UnixMicro(at("09:05"))); start.DropIn != "" {
 		t.Errorf("a timer that is restarted during a run repeats that:\n%s", start.DropIn)
 	}
 	tracker.Interrupt(timer, time.UnixMicro(at("09:10")))
-	over := Sight{Triggered: at("09:00"), Changed: at("09:11"), ServiceStarted: at("09:01"), ServiceEnded: at("09:11")}
-	if s := open().See(timer, over); !s.Unfinished() {
+	over := Observation{Triggered: at("09:00"), Changed: at("09:11"), ServiceStarted: at("09:01"), ServiceEnded: at("09:11")}
+	if s := open().Observe(timer, over); !s.Unfinished() {
 		t.Errorf("the next clusterd takes an interrupted run for done: %v", s)
 	}
 	tracker.Interrupt(timer, time.Time{})
-	if s := tracker.See(timer, over); s.EndedUnixUs != at("09:11") {
+	if s := tracker.Observe(timer, over); s.EndedUnixUs != at("09:11") {
 		t.Errorf("a run that had ended by itself has the state %v", s)
 	}
-	tracker.See(timer, Sight{Triggered: at("09:20"), Changed: at("09:21"), HeldBack: true})
-	if s := tracker.See(timer, Sight{Triggered: at("09:20"), Changed: at("09:21")}); !s.Unfinished() {
+	tracker.Observe(timer, Observation{Triggered: at("09:20"), Changed: at("09:21"), HeldBack: true})
+	if s := tracker.Observe(timer, Observation{Triggered: at("09:20"), Changed: at("09:21")}); !s.Unfinished() {
 		t.Errorf("a run that was held back counts as done: %v", s)
 	}
-	if s := tracker.See(timer, Sight{Triggered: at("09:20"), Changed: at("09:21"), ServiceStarted: at("09:22"), ServiceEnded: at("09:23")}); s.EndedUnixUs != at("09:23") {
+	if s := tracker.Observe(timer, Observation{Triggered: at("09:20"), Changed: at("09:21"), ServiceStarted: at("09:22"), ServiceEnded: at("09:23")}); s.EndedUnixUs != at("09:23") {
 		t.Errorf("after the run that was held back the state is %v", s)
 	}
 	tracker.Track(timer, nil, at("10:00"))
-	if s := tracker.See(timer, over); s.CoveredUnixUs != at("10:00") || s.Unfinished() {
+	if s := tracker.Observe(timer, over); s.CoveredUnixUs != at("10:00") || s.Unfinished() {
 		t.Errorf("after a run under older software the state is %v", s)
 	}
 	tracker.Forget(timer)
-	if s := open().See(timer, over); s != nil {
+	if s := open().Observe(timer, over); s != nil {
 		t.Errorf("a timer that was forgotten has the state %v", s)
 	}
 }

@@ -109,9 +109,9 @@ func (t *Tracker) Starting(u unit.Name, start *Start) {
 	})
 }
 
-// Sight is what the service manager shows of a timer and its service. Times are in microseconds
+// Observation is what the service manager shows of a timer and its service. Times are in microseconds
 // of Unix time, 0 for none.
-type Sight struct {
+type Observation struct {
 	Service unit.Name // empty: not known
 	// Generation is the one that the timer is active for; 0: it isn't, or that is changing.
 	Generation uint64
@@ -129,12 +129,12 @@ type Sight struct {
 	ServiceStarted, ServiceEnded int64
 }
 
-// See takes in what a timer shows now, and returns its state; nil if it is not tracked.
-func (t *Tracker) See(u unit.Name, seen Sight) *registry.TimerState {
-	return t.update(u, func(r *record) { r.see(seen) }).State
+// Observe takes in what a timer shows now, and returns its state; nil if it is not tracked.
+func (t *Tracker) Observe(u unit.Name, seen Observation) *registry.TimerState {
+	return t.update(u, func(r *record) { r.observe(seen) }).State
 }
 
-func (r *record) see(seen Sight) {
+func (r *record) observe(seen Observation) {
 	s := registry.MergeTimers(r.State, nil)
 	r.State = s
 	if seen.Service != "" {

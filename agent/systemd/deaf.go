@@ -5,6 +5,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -21,7 +22,7 @@ func (d *Driver) endDeaf(u unit.Name) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerMax)
 	defer cancel()
 	var said bytes.Buffer
-	if _, err := d.tool(ctx, &said, "systemd-run", "--quiet", "--collect", "--wait", "--pipe", "--service-type=exec",
+	if _, err := tools.Run(ctx, &said, "systemd-run", "--quiet", "--collect", "--wait", "--pipe", "--service-type=exec",
 		"--description=Stop of "+strings.ReplaceAll(string(u), "%", "%%"), "--", d.nsrun, "stop", "--deaf", "--unit", string(u)); err != nil {
 		d.log.Debug("container not ended", "unit", u, "reason", err, "said", said.String())
 	}

@@ -10,6 +10,5 @@
 // driver writes only where the machine itself has no unit of that name; the agent
 // knows which of the files there are the cluster's.
 //
-// For the API, the driver asks systemd's own programs: journalctl, systemctl
-// status, and systemd-analyze verify of files that may never be run.
+// What needs systemd's programs, such as journalctl, is left to package tools.
 package systemd

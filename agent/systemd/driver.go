@@ -1,8 +1,8 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,6 +19,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/runtime/oom"
+	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -46,13 +47,12 @@ const (
 // Driver runs an agent's steps on this machine's systemd. It is an
 // agent.Manager.
 type Driver struct {
-	unitDir  string
-	nsrun    string
-	log      *slog.Logger
-	calls    chan struct{}
-	verifies chan struct{}
-	verdicts verdicts
-	ownDirs  atomic.Pointer[[]string] // hostDirs, and what else this systemd reads
+	unitDir string
+	nsrun   string
+	log     *slog.Logger
+	calls   chan struct{}
+	tools   *tools.Runner
+	ownDirs atomic.Pointer[[]string] // hostDirs, and what else this systemd reads
 
 	mu      sync.Mutex
 	bus     *bus
@@ -86,12 +86,26 @@ func New(c Config) *Driver {
 	if c.UnitDir == "" {
 		c.UnitDir = "/run/systemd/system"
 	}
-	return &Driver{
-		unitDir: c.UnitDir, nsrun: c.Nsrun, log: c.Log, calls: make(chan struct{}, callsMax), verifies: make(chan struct{}, verifiesMax),
-		verdicts: verdicts{known: map[[sha256.Size]byte]string{}},
-		tracked:  map[unit.Name]*tracked{}, paths: map[godbus.ObjectPath]unit.Name{}, untold: map[unit.Name]bool{}, news: make(chan struct{}, 1),
+	d := &Driver{
+		unitDir: c.UnitDir, nsrun: c.Nsrun, log: c.Log, calls: make(chan struct{}, callsMax),
+		tracked: map[unit.Name]*tracked{}, paths: map[godbus.ObjectPath]unit.Name{}, untold: map[unit.Name]bool{}, news: make(chan struct{}, 1),
 		unseen: map[unit.Name][]link{}, starts: map[unit.Name]<-chan string{}, reloaded: make(chan struct{}, 1),
 	}
+	d.tools = tools.New(tools.Config{UnitDir: c.UnitDir, Nsrun: c.Nsrun, Restarts: d.restarts, Log: c.Log})
+	return d
+}
+
+// Tools returns what answers the API's calls about this Driver's units.
+func (d *Driver) Tools() *tools.Runner { return d.tools }
+
+func (d *Driver) restarts() map[unit.Name]uint32 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	restarts := map[unit.Name]uint32{}
+	for u, t := range d.tracked {
+		restarts[u] = t.status.Restarts
+	}
+	return restarts
 }
 
 // Close ends the connection. Jobs go on without it.
@@ -196,13 +210,28 @@ func (d *Driver) Do(ctx context.Context, s agent.Action) error {
 		}
 		return nil
 	case agent.Verify:
-		return d.fit(ctx, s)
+		return d.verify(ctx, s)
 	case agent.AwaitUnloaded:
 		return d.awaitUnloaded(ctx, b, s.Unit)
 	case agent.Check:
 		return d.check(ctx, b, s.Unit)
 	}
 	return fmt.Errorf("%s: a step systemd's driver does not know", s)
+}
+
+// verify makes sure that this machine's systemd accepts a unit's file, unless the same
+// version has done so already.
+func (d *Driver) verify(ctx context.Context, s agent.Action) error {
+	version, err := d.Version(ctx)
+	if err != nil || version == s.Desired.VerifiedBy {
+		return err
+	}
+	why, err := d.tools.Objections(ctx, version, s.Unit, s.File, s.Desired.AllowUnknown)
+	if why == "" {
+		return err
+	}
+	number, _, _ := strings.Cut(version, ".")
+	return &agent.Unfit{Why: "runs systemd " + number + ": " + why}
 }
 
 // job makes a job and waits for its result. The number of jobs being waited for is
@@ -351,7 +380,7 @@ func (d *Driver) reloadUnit(ctx context.Context, b *bus, s agent.Action) error {
 	case result == "done":
 		return nil
 	default:
-		d.log.Warn("unit can't reload; it is restarted", "unit", s.Unit, "result", firstOf(result, fmt.Sprint(err)))
+		d.log.Warn("unit can't reload; it is restarted", "unit", s.Unit, "result", cmp.Or(result, fmt.Sprint(err)))
 	}
 	return d.start(ctx, b, "RestartUnit", s)
 }
@@ -478,7 +507,7 @@ func (d *Driver) check(ctx context.Context, b *bus, u unit.Name) error {
 		return d.loadResult(ctx, b, u, l.state, unitPath(u))
 	}
 	return fmt.Errorf("load %s: systemd has %s (%s, needs reload: %t) and not %s; see systemctl status %s",
-		u, firstOf(l.fragment, "no file"), l.state, l.stale, d.path(u), u)
+		u, cmp.Or(l.fragment, "no file"), l.state, l.stale, d.path(u), u)
 }
 
 func (d *Driver) loadResult(ctx context.Context, b *bus, u unit.Name, state string, path godbus.ObjectPath) error {
@@ -494,7 +523,7 @@ func (d *Driver) loadResult(ctx context.Context, b *bus, u unit.Name, state stri
 	if err := b.property(ctx, path, unitIface, "LoadError", &why); err != nil {
 		why.Message = state
 	}
-	return &agent.Failure{Unit: u, Why: fmt.Sprintf("%s; see systemd-analyze verify %s", strings.TrimSuffix(firstOf(why.Message, state), "."), d.path(u))}
+	return &agent.Failure{Unit: u, Why: fmt.Sprintf("%s; see systemd-analyze verify %s", strings.TrimSuffix(cmp.Or(why.Message, state), "."), d.path(u))}
 }
 
 // checkStarted makes sure that what was started is the unit's own file.
@@ -543,13 +572,4 @@ func (d *Driver) path(u unit.Name) string { return filepath.Join(d.unitDir, stri
 
 func unitPath(u unit.Name) godbus.ObjectPath {
 	return managerPath + "/unit/" + godbus.ObjectPath(dbus.PathBusEscape(string(u)))
-}
-
-func firstOf(texts ...string) string {
-	for _, t := range texts {
-		if strings.TrimSpace(t) != "" {
-			return t
-		}
-	}
-	return ""
 }

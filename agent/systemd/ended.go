@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -52,14 +53,14 @@ func (d *Driver) activeOf(u unit.Name) string {
 
 // saidLast is what systemd said last of a unit's runs in this boot; empty if it said nothing.
 func (d *Driver) saidLast(ctx context.Context, u unit.Name) string {
-	_, _ = d.tool(ctx, &bytes.Buffer{}, "journalctl", "--sync") // without it, the last words may be missing
+	_, _ = tools.Run(ctx, &bytes.Buffer{}, "journalctl", "--sync") // without it, the last words may be missing
 	all := []string{saidStarting, saidStarted, saidDeactivated, saidStopped}
 	about := []string{"_PID=1", "UNIT=" + string(u)}
 	for _, id := range all {
 		about = append(about, "MESSAGE_ID="+id)
 	}
 	var entry bytes.Buffer
-	if err := d.Entries(ctx, api.JournalRequest{Lines: 1, Boot: "0", Show: []string{"MESSAGE_ID"}, Fields: [][]string{about}}, &entry); err != nil {
+	if err := d.tools.Entries(ctx, api.JournalRequest{Lines: 1, Boot: "0", Show: []string{"MESSAGE_ID"}, Fields: [][]string{about}}, &entry); err != nil {
 		d.log.Warn("the end of a run was not found in the journal; a job may run again", "unit", u, "error", err)
 		return ""
 	}

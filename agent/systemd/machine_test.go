@@ -587,13 +587,13 @@ func TestTools(t *testing.T) {
 	r.put(u, "[Unit]\nDescription=Says hello\n"+service("/bin/sh -c 'echo hello from inside; exec sleep 1000'"))
 	r.do(u, agent.Start)
 	var out bytes.Buffer
-	if exit, err := r.Status(t.Context(), u, &out); exit != 0 || err != nil || !strings.Contains(out.String(), "Active: active") {
+	if exit, err := r.tools.Status(t.Context(), u, &out); exit != 0 || err != nil || !strings.Contains(out.String(), "Active: active") {
 		t.Errorf("status: %d, %v\n%s", exit, err, out.String())
 	}
 	deadline := time.Now().Add(10 * time.Second)
 	for !strings.Contains(out.String(), "hello from inside") && time.Now().Before(deadline) {
 		out.Reset()
-		if err := r.Journal(t.Context(), u, api.JournalOptions{Lines: 10, Output: "cat"}, &out); err != nil {
+		if err := r.tools.Journal(t.Context(), u, api.JournalOptions{Lines: 10, Output: "cat"}, &out); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -602,7 +602,7 @@ func TestTools(t *testing.T) {
 	}
 	r.do(u, agent.Stop)
 	out.Reset()
-	if exit, _ := r.Status(t.Context(), u, &out); exit != 3 {
+	if exit, _ := r.tools.Status(t.Context(), u, &out); exit != 3 {
 		t.Errorf("status of a stopped unit: %d\n%s", exit, out.String())
 	}
 	if r.Stopping(t.Context()) {

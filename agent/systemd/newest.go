@@ -32,7 +32,7 @@ func NewAsker(nsrun string) api.ImageAsker {
 		if err != nil {
 			return found, err
 		}
-		o := order{ref: up.Image, env: wayTo(own, env)}
+		o := pullRequest{ref: up.Image, env: pullEnvironment(own, env)}
 		if err := runPull(ctx, nsrun, o, func(line string) { found.Digest = line }, "--dry-run"); err != nil {
 			return found, err
 		}

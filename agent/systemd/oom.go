@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
 	"github.com/clusterd/clusterd/agent/runtime/oom"
+	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -29,7 +30,7 @@ func (d *Driver) watchKills(ctx context.Context) {
 		case <-tick.C:
 		}
 		text, _ := os.ReadFile("/proc/vmstat")
-		if kills, _ := field(string(text), "oom_kill"); kills != seen {
+		if kills, _ := tools.Counter(string(text), "oom_kill"); kills != seen {
 			seen = kills
 			d.countAllKills()
 		}
@@ -91,6 +92,6 @@ func (t *tracked) reported() agent.Status {
 }
 
 func onlyCgroupV2() bool {
-	_, err := os.Stat(cgroupRoot + "/cgroup.controllers")
+	_, err := os.Stat(tools.CgroupRoot + "/cgroup.controllers")
 	return err == nil
 }

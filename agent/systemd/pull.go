@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/systemd/tools"
 )
 
 // pullsMax is how many images are pulled at once.
@@ -28,8 +29,8 @@ const pullsMax = 4
 // what it got is not lost.
 func NewPuller(nsrun string) agent.Puller {
 	p := &puller{
-		have: have, digest: digest, own: os.Environ(), slots: make(chan struct{}, pullsMax), flights: map[order]*flight{},
-		run: func(ctx context.Context, o order, progress func(string)) error {
+		have: have, digest: digest, own: os.Environ(), slots: make(chan struct{}, pullsMax), flights: map[pullRequest]*flight{},
+		run: func(ctx context.Context, o pullRequest, progress func(string)) error {
 			return runPull(ctx, nsrun, o, progress)
 		},
 	}
@@ -39,24 +40,24 @@ func NewPuller(nsrun string) agent.Puller {
 type puller struct {
 	have   func(ref string) bool
 	digest func(ref string) string // empty: it is not from a registry
-	run    func(ctx context.Context, o order, progress func(string)) error
+	run    func(ctx context.Context, o pullRequest, progress func(string)) error
 	own    []string // the daemon's environment
 	slots  chan struct{}
 
 	mu      sync.Mutex
-	flights map[order]*flight // the last begun for each
+	flights map[pullRequest]*flight // the last begun for each
 }
 
-// order is an image and the way to it.
-type order struct {
+// pullRequest is an image and the way to it.
+type pullRequest struct {
 	ref string
 	env string // NAME=VALUE, a zero byte between two
 }
 
-// wayTo says where the network is and where logins are: as the daemon's environment has
+// pullEnvironment says where the network is and where logins are: as the daemon's environment has
 // it, unless the unit's environment overrides it. The two ways to write a proxy's name
 // count as one here, so that the unit's setting wins whichever it uses.
-func wayTo(own, units []string) string {
+func pullEnvironment(own, units []string) string {
 	way := map[string]string{}
 	for _, env := range [][]string{own, units} {
 		set := map[string]string{}
@@ -96,7 +97,7 @@ func (p *puller) pull(ctx context.Context, ref string, refresh bool, env []strin
 }
 
 func (p *puller) fetch(ctx context.Context, ref string, refresh bool, env []string, progress func(string)) error {
-	o := order{ref: ref, env: wayTo(p.own, env)}
+	o := pullRequest{ref: ref, env: pullEnvironment(p.own, env)}
 	f, i := p.join(ctx, o, refresh, progress)
 	select {
 	case <-f.done:
@@ -117,7 +118,7 @@ func (p *puller) fetch(ctx context.Context, ref string, refresh bool, env []stri
 
 // join takes part in a suitable pull, or begins one. A caller that wants what the
 // registry has now can't use a pull that has already asked it.
-func (p *puller) join(ctx context.Context, o order, refresh bool, progress func(string)) (*flight, int) {
+func (p *puller) join(ctx context.Context, o pullRequest, refresh bool, progress func(string)) (*flight, int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f := p.flights[o]
@@ -135,7 +136,7 @@ func (p *puller) join(ctx context.Context, o order, refresh bool, progress func(
 
 // fly ends with ctx, or when the pull does. It begins after the previous pull of
 // the same order.
-func (p *puller) fly(ctx context.Context, o order, f, before *flight) {
+func (p *puller) fly(ctx context.Context, o pullRequest, f, before *flight) {
 	defer f.cancel()
 	if before != nil {
 		select {
@@ -148,7 +149,7 @@ func (p *puller) fly(ctx context.Context, o order, f, before *flight) {
 		p.mu.Lock()
 		f.begun = true
 		p.mu.Unlock()
-		f.err = p.run(ctx, o, func(line string) { p.tell(f, line) })
+		f.err = p.run(ctx, o, func(line string) { p.broadcast(f, line) })
 		<-p.slots
 	case <-ctx.Done():
 		f.err = ctx.Err()
@@ -161,7 +162,7 @@ func (p *puller) fly(ctx context.Context, o order, f, before *flight) {
 	close(f.done)
 }
 
-func (p *puller) tell(f *flight, line string) {
+func (p *puller) broadcast(f *flight, line string) {
 	p.mu.Lock()
 	var all []func(string)
 	for _, progress := range f.waiting {
@@ -206,7 +207,7 @@ func envFile(env string) (*os.File, error) {
 	return f, nil
 }
 
-func runPull(ctx context.Context, nsrun string, o order, progress func(string), flags ...string) error {
+func runPull(ctx context.Context, nsrun string, o pullRequest, progress func(string), flags ...string) error {
 	env := ""
 	if o.env != "" {
 		f, err := envFile(o.env)
@@ -217,7 +218,7 @@ func runPull(ctx context.Context, nsrun string, o order, progress func(string), 
 		env = f.Name()
 	}
 	cmd := exec.CommandContext(ctx, "systemd-run", pullArgs(nsrun, o.ref, env, flags...)...)
-	cmd.Env = toolEnv()
+	cmd.Env = tools.Env()
 	out := &lastLine{each: progress}
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.WaitDelay = time.Second

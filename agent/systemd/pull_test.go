@@ -36,10 +36,10 @@ type fakeRegistry struct {
 
 func (r *fakeRegistry) puller() *puller {
 	return &puller{
-		slots: make(chan struct{}, pullsMax), flights: map[order]*flight{},
+		slots: make(chan struct{}, pullsMax), flights: map[pullRequest]*flight{},
 		digest: func(ref string) string { return "sha256:" + ref },
 		have:   func(string) bool { r.mu.Lock(); defer r.mu.Unlock(); return r.had },
-		run: func(ctx context.Context, o order, progress func(string)) error {
+		run: func(ctx context.Context, o pullRequest, progress func(string)) error {
 			r.mu.Lock()
 			r.runs++
 			r.mu.Unlock()
@@ -147,7 +147,7 @@ func TestWayToRegistries(t *testing.T) {
 		{"a unit that wants no proxy", []string{"HTTPS_PROXY="}, "HTTPS_PROXY= REGISTRY_AUTH_FILE=/own.json no_proxy=.own"},
 		{"both ways to write it", []string{"http_proxy=http://a", "HTTP_PROXY=http://b"}, "HTTPS_PROXY=http://own:1 HTTP_PROXY=http://b REGISTRY_AUTH_FILE=/own.json http_proxy=http://a no_proxy=.own"},
 	} {
-		if got := strings.ReplaceAll(wayTo(own, tt.units), "\x00", " "); got != tt.want {
+		if got := strings.ReplaceAll(pullEnvironment(own, tt.units), "\x00", " "); got != tt.want {
 			t.Errorf("%s: %s\nwant %s", tt.name, got, tt.want)
 		}
 	}

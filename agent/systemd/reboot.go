@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/godbus/dbus/v5"
+
+	"github.com/clusterd/clusterd/agent/systemd/tools"
 )
 
 // Reboot has the machine reboot, as systemctl reboot does, unless a program holds an
@@ -27,7 +29,7 @@ func (d *Driver) Reboot(ctx context.Context) error {
 		}
 	}
 	var said strings.Builder
-	if _, err := d.tool(ctx, &said, "systemctl", "reboot"); err != nil {
+	if _, err := tools.Run(ctx, &said, "systemctl", "reboot"); err != nil {
 		return fmt.Errorf("reboot: %w: %s", err, strings.TrimSpace(said.String()))
 	}
 	return nil

@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -302,7 +303,7 @@ func (d *Driver) signal(b *bus, s *dbus.Signal) {
 				go d.endDeaf(u)
 			}
 			applyNext(s, properties)
-			s.Load = firstOf(s.Load, "loaded")
+			s.Load = cmp.Or(s.Load, "loaded")
 		})
 	}
 }

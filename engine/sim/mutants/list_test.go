@@ -116,13 +116,13 @@ var mutants = []mutant{
 	{
 		what: "clusterd forgets what it has done",
 		file: "agent/ledger.go",
-		old:  "		l.take(now)\n",
+		old:  "		l.apply(now)\n",
 		new:  "",
 		seed: 5,
 	},
 	{
 		what: "a start under way is not kept for the next clusterd",
-		file: "agent/steps.go",
+		file: "agent/worker.go",
 		old:  "	e.File, e.Begun, e.Secrets, e.Again, e.Cut = d.File, d.Generation, d.Secrets,",
 		new:  "	e.File, e.Secrets, e.Again, e.Cut = d.File, d.Secrets,",
 		seed: 60,
@@ -157,9 +157,9 @@ var mutants = []mutant{
 	},
 	{
 		what: "a machine that comes back starts what it was told long ago",
-		file: "agent/work.go",
-		old:  "	doubt := a.presence.doubt.until(now)\n",
-		new:  "	doubt := time.Time{}\n",
+		file: "agent/round.go",
+		old:  "	until := a.presence.leaseWatch.holdUntil(now)\n",
+		new:  "	until := time.Time{}\n",
 		seed: 1247,
 	},
 	{
@@ -220,7 +220,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "units that were ended for want of a lease stay so",
-		file: "agent/fenced.go",
+		file: "agent/fencing.go",
 		old:  "		if m == nil || !ours || !stopped {",
 		new:  "		if true || !ours || !stopped {",
 		seed: 27,

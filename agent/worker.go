@@ -15,8 +15,8 @@ import (
 // carryOut runs one unit's steps in order. Units go side by side, so that a
 // broken one blocks no other; the next pass plans again what is left undone. A
 // reason without an error is why the unit itself failed.
-func (a *Agent) carryOut(ctx context.Context, u unit.Name, steps []Action, gate *gate) (reason string, err error) {
-	written := sync.OnceFunc(gate.written)
+func (a *Agent) carryOut(ctx context.Context, u unit.Name, steps []Action, barrier *barrier) (reason string, err error) {
+	written := sync.OnceFunc(barrier.written)
 	defer written()
 	lastWrite := -1
 	for i, s := range steps {
@@ -32,12 +32,12 @@ func (a *Agent) carryOut(ctx context.Context, u unit.Name, steps []Action, gate 
 		case (s.Verb == Start || s.Verb == Restart) && reason != "":
 			continue // what was loaded can't be started
 		case s.Verb == Start || s.Verb == Restart:
-			gate.await(ctx)
+			barrier.await(ctx)
 			if err := a.presence.fence.awaitRelease(ctx, u); err != nil {
 				return reason, fmt.Errorf("%s: %w", s, err)
 			}
 		case s.Verb == Stop && s.Desired.Target == registry.Target_LAUNCHED:
-			s.Along = func(units []unit.Name) error { return a.takenAlong(u, units) }
+			s.Along = func(units []unit.Name) error { return a.recordDependents(u, units) }
 		}
 		if ctx.Err() != nil {
 			return reason, ctx.Err()
@@ -149,7 +149,7 @@ func (a *Agent) done(u unit.Name, e entry, d Desired, reason string) error {
 		e.Failed = time.Now()
 	}
 	if e.Again = ""; d.Target != registry.Target_LAUNCHED {
-		e.Along = nil // an operator's stop takes them along permanently
+		e.Dependents = nil // an operator's stop takes them along permanently
 	}
 	return a.ledger.put(e)
 }

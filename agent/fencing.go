@@ -64,8 +64,8 @@ func (f *fencing) feed(lease registry.LeaseID, sent fence.Moment) {
 	}
 }
 
-// goOn is feed for the lease of an earlier clusterd.
-func (f *fencing) goOn(lease registry.LeaseID, sent fence.Moment) {
+// feedInherited is feed for the lease of an earlier clusterd.
+func (f *fencing) feedInherited(lease registry.LeaseID, sent fence.Moment) {
 	if f != nil && f.Under(lease) {
 		f.feed(lease, sent)
 	}
@@ -288,7 +288,7 @@ func (a *Agent) reviveFenced(ctx context.Context) {
 	a.reviving = true
 	a.workers.Go(func() {
 		states, err := a.Manager.Observe(ctx, names)
-		a.tell(ctx, func() {
+		a.post(ctx, func() {
 			if a.reviving = false; err == nil {
 				err = a.revive(names, states)
 			}

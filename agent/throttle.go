@@ -15,45 +15,45 @@ import (
 // calmPause. So a timer each second costs little, and a night's run is known at once,
 // in case its machine dies.
 const (
-	calmFor    = time.Minute
-	calmWrites = 6
-	calmPause  = calmFor / calmWrites
+	throttleWindow = time.Minute
+	throttleBurst  = 6
+	throttlePause  = throttleWindow / throttleBurst
 )
 
-// writes is a token bucket for the reports of a unit that goes by itself.
-type writes struct {
+// tokenBucket is a token bucket for the reports of a unit that goes by itself.
+type tokenBucket struct {
 	full time.Time // when it has calmWrites again
 }
 
 // add counts a write. One that could not wait for a token leaves no debt.
-func (w writes) add(now time.Time) writes {
-	return writes{now.Add(min(max(w.full.Sub(now), 0)+calmPause, calmFor))}
+func (w tokenBucket) add(now time.Time) tokenBucket {
+	return tokenBucket{now.Add(min(max(w.full.Sub(now), 0)+throttlePause, throttleWindow))}
 }
 
 // next is when there is a token.
-func (w writes) next() time.Time { return w.full.Add(calmPause - calmFor) }
+func (w tokenBucket) next() time.Time { return w.full.Add(throttlePause - throttleWindow) }
 
-// goesByItself says that a unit's state changes without anybody waiting for that: it is a
+// changesUnattended says that a unit's state changes without anybody waiting for that: it is a
 // timer, or others start it.
-func (m *managed) goesByItself(u unit.Name) bool {
+func (m *managed) changesUnattended(u unit.Name) bool {
 	return u.Type() == "timer" || m.want != nil && m.want.Target == registry.Target_LOADED
 }
 
-// keepCalm says whether a unit goes by itself.
-func (r *reporter) keepCalm(u unit.Name, calm bool) {
+// setThrottled says whether a unit goes by itself.
+func (r *reporter) setThrottled(u unit.Name, calm bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, ok := r.calm[u]; !calm {
-		delete(r.calm, u)
+	if _, ok := r.throttled[u]; !calm {
+		delete(r.throttled, u)
 	} else if !ok {
-		r.calm[u] = writes{}
+		r.throttled[u] = tokenBucket{}
 	}
 }
 
 // holdBack says that a unit only did what it always does since it was last written, and
 // that this was often enough for now.
 func (r *reporter) holdBack(u unit.Name, written, now []byte) bool {
-	rest := time.Until(r.calm[u].next())
+	rest := time.Until(r.throttled[u].next())
 	if r.leaving || rest <= 0 || !bytes.Equal(settledState(written), settledState(now)) || endsRareRun(written, now) {
 		return false
 	}
@@ -79,7 +79,7 @@ func endsRareRun(written, now []byte) bool {
 		return false
 	}
 	news := was.Timer.Unfinished() || was.Timer.GetTriggeredUnixUs() != o.Timer.TriggeredUnixUs
-	soon := o.NextTriggerUnixUs != 0 && o.NextTriggerUnixUs-o.Timer.TriggeredUnixUs < calmPause.Microseconds()
+	soon := o.NextTriggerUnixUs != 0 && o.NextTriggerUnixUs-o.Timer.TriggeredUnixUs < throttlePause.Microseconds()
 	return news && !soon
 }
 

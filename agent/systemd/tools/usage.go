@@ -1,4 +1,4 @@
-package systemd
+package tools
 
 import (
 	"context"
@@ -17,24 +17,19 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// cgroupRoot is where cgroups are: those of v2 there or in unified, those of v1
+// CgroupRoot is where cgroups are: those of v2 there or in unified, those of v1
 // each below its controller's name.
-const cgroupRoot = "/sys/fs/cgroup"
+const CgroupRoot = "/sys/fs/cgroup"
 
 // Usage reads what this machine's units use from their cgroups: systemd would have to be
 // asked for each unit separately.
-func (d *Driver) Usage(ctx context.Context) (api.Usage, error) {
+func (t *Runner) Usage(ctx context.Context) (api.Usage, error) {
 	u, err := machineUsage("/proc")
 	if err != nil {
 		return u, fmt.Errorf("read what the machine uses: %w", err)
 	}
-	restarts := map[string]uint32{}
-	d.mu.Lock()
-	for name, t := range d.tracked {
-		restarts[string(name)] = t.status.Restarts
-	}
-	d.mu.Unlock()
-	root := cgroupRoot
+	restarts := t.Restarts()
+	root := CgroupRoot
 	if _, err := os.Stat(root + "/unified"); err == nil {
 		root += "/unified"
 	}
@@ -49,7 +44,7 @@ func (d *Driver) Usage(ctx context.Context) (api.Usage, error) {
 		case !entry.IsDir():
 			return nil
 		}
-		count, ours := restarts[entry.Name()]
+		count, ours := restarts[unit.Name(entry.Name())]
 		if !ours {
 			return nil
 		}
@@ -65,7 +60,7 @@ func (d *Driver) Usage(ctx context.Context) (api.Usage, error) {
 // cgroupUsage reads what a cgroup uses; what isn't counted there is 0.
 func cgroupUsage(root, path string) (u api.UnitUsage) {
 	stat, _ := os.ReadFile(filepath.Join(root, path, "cpu.stat"))
-	if value, ok := field(string(stat), "usage_usec"); ok {
+	if value, ok := Counter(string(stat), "usage_usec"); ok {
 		u.CPU = time.Duration(value) * time.Microsecond
 	}
 	number := func(files ...string) uint64 {
@@ -77,8 +72,8 @@ func cgroupUsage(root, path string) (u api.UnitUsage) {
 		}
 		return 0
 	}
-	u.Memory = number(filepath.Join(root, path, "memory.current"), filepath.Join(cgroupRoot, "memory", path, "memory.usage_in_bytes"))
-	u.Tasks = int(number(filepath.Join(root, path, "pids.current"), filepath.Join(cgroupRoot, "pids", path, "pids.current")))
+	u.Memory = number(filepath.Join(root, path, "memory.current"), filepath.Join(CgroupRoot, "memory", path, "memory.usage_in_bytes"))
+	u.Tasks = int(number(filepath.Join(root, path, "pids.current"), filepath.Join(CgroupRoot, "pids", path, "pids.current")))
 	return u
 }
 
@@ -105,14 +100,14 @@ func machineUsage(proc string) (u api.Usage, err error) {
 			u.CPU += time.Duration(ticks) * (time.Second / 100) // of which the kernel has 100 a second for programs
 		}
 	}
-	total, _ := field(string(memory), "MemTotal:")
-	available, _ := field(string(memory), "MemAvailable:")
+	total, _ := Counter(string(memory), "MemTotal:")
+	available, _ := Counter(string(memory), "MemAvailable:")
 	u.MemoryTotal, u.Memory = total<<10, (total-available)<<10
 	return u, nil
 }
 
-// field is the number after a name at the beginning of a line.
-func field(text, name string) (uint64, bool) {
+// Counter is the number after a name at the beginning of a line.
+func Counter(text, name string) (uint64, bool) {
 	for line := range strings.Lines(text) {
 		if f := strings.Fields(line); len(f) >= 2 && f[0] == name {
 			value, err := strconv.ParseUint(f[1], 10, 64)

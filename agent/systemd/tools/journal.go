@@ -1,4 +1,4 @@
-package systemd
+package tools
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 
 // Entries writes entries of this machine's journal to w in journalctl's JSON form, until
 // the last one or, when following, until ctx ends, which is not an error.
-func (d *Driver) Entries(ctx context.Context, r api.JournalRequest, w io.Writer) error {
+func (t *Runner) Entries(ctx context.Context, r api.JournalRequest, w io.Writer) error {
 	var said strings.Builder
 	exit, err := runTool(ctx, 0, w, &said, "journalctl", journalArgs(r)...)
 	if exit == 1 && said.Len() == 0 {

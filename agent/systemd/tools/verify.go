@@ -1,7 +1,8 @@
-package systemd
+package tools
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -16,7 +17,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -35,9 +35,9 @@ const (
 // what it says of them to w, a line each: "name:line: what", with "warning: " in
 // front where the unit can run anyway, on another machine at least. The
 // exit code is 0 when there is nothing but warnings, otherwise 1. Nothing is run.
-func (d *Driver) Verify(ctx context.Context, r api.VerifyRequest, w io.Writer) (exit int, err error) {
+func (t *Runner) Verify(ctx context.Context, r api.VerifyRequest, w io.Writer) (exit int, err error) {
 	for files := range slices.Chunk(r.Files, verifyBatchMax) {
-		said, err := d.analyze(ctx, files, r.AllowUnknown, r.Alone)
+		said, err := t.analyze(ctx, files, r.AllowUnknown, r.Alone)
 		if err != nil {
 			return 1, err
 		}
@@ -53,8 +53,8 @@ func (d *Driver) Verify(ctx context.Context, r api.VerifyRequest, w io.Writer) (
 	return exit, nil
 }
 
-// looked is a file as systemd-analyze gets it.
-type looked struct {
+// verifiedFile is a file as systemd-analyze gets it.
+type verifiedFile struct {
 	unit unit.Name
 	as   string // the name it has there
 	path string
@@ -62,7 +62,7 @@ type looked struct {
 }
 
 // analyze runs systemd-analyze once. Alone, it sees none of the machine's units.
-func (d *Driver) analyze(ctx context.Context, files []api.VerifyFile, allowUnknown, alone bool) ([]finding, error) {
+func (t *Runner) analyze(ctx context.Context, files []api.VerifyFile, allowUnknown, alone bool) ([]finding, error) {
 	limit := verifyMax
 	if alone {
 		limit = aloneMax
@@ -70,8 +70,8 @@ func (d *Driver) analyze(ctx context.Context, files []api.VerifyFile, allowUnkno
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	select {
-	case d.verifies <- struct{}{}:
-		defer func() { <-d.verifies }()
+	case t.verifies <- struct{}{}:
+		defer func() { <-t.verifies }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("verify %s: this machine is busy; try again: %w", named(files), ctx.Err())
 	}
@@ -85,7 +85,7 @@ func (d *Driver) analyze(ctx context.Context, files []api.VerifyFile, allowUnkno
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, "systemd-analyze", append([]string{"verify", "--man=no"}, args...)...)
-	cmd.Env = toolEnv()
+	cmd.Env = Env()
 	if alone {
 		// An empty path adds nothing to the directory of the files. Loading what
 		// they depend on would take longer than all the rest.
@@ -107,7 +107,7 @@ func (d *Driver) analyze(ctx context.Context, files []api.VerifyFile, allowUnkno
 	case printed.left == 0:
 		return nil, fmt.Errorf("verify %s: systemd-analyze has more to say than %d bytes; give it fewer files at once", named(files), verifyBytesMax)
 	case err != nil && !told:
-		return nil, fmt.Errorf("verify %s: systemd-analyze: %w: %s", named(files), err, firstOf(lastOf(printed.text.String()), "it doesn't say why"))
+		return nil, fmt.Errorf("verify %s: systemd-analyze: %w: %s", named(files), err, cmp.Or(lastOf(printed.text.String()), "it doesn't say why"))
 	}
 	return said, nil
 }
@@ -125,7 +125,7 @@ func named(files []api.VerifyFile) string {
 }
 
 // layOut puts the files into a directory.
-func layOut(dir string, files []api.VerifyFile) (there []looked, paths []string, err error) {
+func layOut(dir string, files []api.VerifyFile) (there []verifiedFile, paths []string, err error) {
 	taken := map[string]bool{}
 	for _, f := range files {
 		runs, err := container.Load(f.Name, f.File)
@@ -143,7 +143,7 @@ func layOut(dir string, files []api.VerifyFile) (there []looked, paths []string,
 		if err := os.WriteFile(path, runs.Text, 0o600); err != nil {
 			return nil, nil, fmt.Errorf("verify %s: %w", f.Name, err)
 		}
-		there, paths = append(there, looked{f.Name, as, path, runs}), append(paths, arg)
+		there, paths = append(there, verifiedFile{f.Name, as, path, runs}), append(paths, arg)
 	}
 	return there, paths, nil
 }
@@ -177,7 +177,7 @@ func (f finding) String() string {
 // which reports on units that are loaded along with them, too. told says that
 // there was something, even if it is not worth repeating: alone, a file's
 // dependencies are never found.
-func verdict(printed string, files []looked, allowUnknown, alone bool) (said []finding, told bool) {
+func verdict(printed string, files []verifiedFile, allowUnknown, alone bool) (said []finding, told bool) {
 	for line := range strings.Lines(strings.ToValidUTF8(printed, "?")) {
 		line = strings.TrimSpace(line)
 		for _, f := range files {
@@ -218,7 +218,7 @@ func beginsWithMarkedComment(text []byte) bool {
 
 // about reads a line that systemd-analyze printed about the file: what it says,
 // and about which line; 0 is the whole file.
-func (f looked) about(line string) (at int, what string, ok bool) {
+func (f verifiedFile) about(line string) (at int, what string, ok bool) {
 	// A file with a name of its own is looked at under another directory.
 	path, _, _ := strings.Cut(line, " ")
 	if at := strings.Index(path, "/"+f.as+":"); at >= 0 && strings.HasPrefix(line, "/") {
@@ -237,7 +237,7 @@ func (f looked) about(line string) (at int, what string, ok bool) {
 
 // mayBeUnknown says whether systemd complains of an unknown key of which the unit's own check
 // only warns, as it does in a Quadlet file.
-func (f looked) mayBeUnknown(at int, what string) bool {
+func (f verifiedFile) mayBeUnknown(at int, what string) bool {
 	return f.runs.File != nil && strings.HasPrefix(what, "Unknown ") && slices.ContainsFunc(f.runs.File.Check(f.unit, unit.CheckOptions{}), func(p unit.Problem) bool {
 		return p.Line == at && p.Warning && strings.Contains(p.What, "has no setting")
 	})
@@ -245,7 +245,7 @@ func (f looked) mayBeUnknown(at int, what string) bool {
 
 // tooNew says whether a line has a value that came with some version of systemd, and
 // nothing that the newest known would ignore: then this systemd is too old for it.
-func (f looked) tooNew(at int) bool {
+func (f verifiedFile) tooNew(at int) bool {
 	ignoredBy := func(systemd int) bool {
 		return slices.ContainsFunc(f.runs.File.Check(f.unit, unit.CheckOptions{Systemd: systemd}), func(p unit.Problem) bool { return p.Line == at && !p.Warning })
 	}
@@ -255,7 +255,7 @@ func (f looked) tooNew(at int) bool {
 
 // instanceDecides says whether what is in a line of a template, or 0 in all of
 // it, depends on the instance: it is not a fault that there is no instance yet.
-func (f looked) instanceDecides(at int) bool {
+func (f verifiedFile) instanceDecides(at int) bool {
 	if !f.unit.IsTemplate() {
 		return false
 	}
@@ -313,11 +313,13 @@ type verdicts struct {
 
 const verdictsMax = 1000
 
+// get returns a known verdict. Shortly after systemd-analyze failed, a file without one
+// counts as accepted, so that units don't wait for it one after the other.
 func (v *verdicts) get(key [sha256.Size]byte) (why string, ok bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	why, ok = v.known[key]
-	return why, ok
+	return why, ok || time.Now().Before(v.until)
 }
 
 func (v *verdicts) put(key [sha256.Size]byte, why string) {
@@ -329,57 +331,36 @@ func (v *verdicts) put(key [sha256.Size]byte, why string) {
 	v.known[key] = why
 }
 
-// blind says whether systemd could not be asked a short while ago: units aren't
-// held up by that, one after the other.
-func (v *verdicts) blind(now time.Time) bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return now.Before(v.until)
-}
-
 func (v *verdicts) blindUntil(until time.Time) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.until = until
 }
 
-// fit makes sure that this machine's systemd accepts a unit's file as it is.
-// When it can't be asked, the unit isn't held up for that.
-func (d *Driver) fit(ctx context.Context, s agent.Action) error {
-	version, err := d.Version(ctx)
-	if err != nil {
-		return err
-	}
-	if version == s.Desired.VerifiedBy {
-		return nil // the same version of systemd has accepted the file
-	}
-	about := s.Unit
-	if template, ok := about.Template(); ok && !byInstance(string(s.File)) {
+// Objections returns what this machine's systemd, which has the given version, would refuse
+// or ignore in a unit's file. It is empty when there is nothing, and when systemd-analyze
+// can't be asked: that holds up no unit.
+func (t *Runner) Objections(ctx context.Context, version string, u unit.Name, file []byte, allowUnknown bool) (string, error) {
+	about := u
+	if template, ok := u.Template(); ok && !byInstance(string(file)) {
 		about = template
 	}
-	key := sha256.Sum256(fmt.Appendf(nil, "%s\n%s\n%v\n%s", version, about, s.Desired.AllowUnknown, s.File))
-	why, known := d.verdicts.get(key)
-	if !known && d.verdicts.blind(time.Now()) {
-		return nil
+	key := sha256.Sum256(fmt.Appendf(nil, "%s\n%s\n%v\n%s", version, about, allowUnknown, file))
+	if why, ok := t.verdicts.get(key); ok {
+		return why, nil
 	}
-	if !known {
-		said, err := d.analyze(ctx, []api.VerifyFile{{Name: about, File: s.File}}, s.Desired.AllowUnknown, true)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err != nil {
-			d.log.Warn("unit files not verified on this machine", "unit", s.Unit, "for", blindFor, "error", err)
-			d.verdicts.blindUntil(time.Now().Add(blindFor))
-			return nil
-		}
-		why = reasons(said)
-		d.verdicts.put(key, why)
+	said, err := t.analyze(ctx, []api.VerifyFile{{Name: about, File: file}}, allowUnknown, true)
+	if ctx.Err() != nil {
+		return "", ctx.Err()
 	}
-	if why != "" {
-		number, _, _ := strings.Cut(version, ".")
-		return &agent.Unfit{Why: "runs systemd " + number + ": " + why}
+	if err != nil {
+		t.Log.Warn("unit files not verified on this machine", "unit", u, "for", blindFor, "error", err)
+		t.verdicts.blindUntil(time.Now().Add(blindFor))
+		return "", nil
 	}
-	return nil
+	why := reasons(said)
+	t.verdicts.put(key, why)
+	return why, nil
 }
 
 // reasonsMax is how much of systemd's objections to a file is kept for people

@@ -1,6 +1,6 @@
 //go:build !machine
 
-package systemd
+package tools
 
 import (
 	"log/slog"

@@ -1,4 +1,4 @@
-package systemd
+package tools
 
 import (
 	"bytes"
@@ -50,8 +50,8 @@ func TestVerdict(t *testing.T) {
 			"warning: web@.service:2: Path i is not absolute, ignoring: i\nweb@.service:4: Nice priority out of range, ignoring: 100\nwarning: web@.service: Unit web@.service has a bad unit file setting.", true},
 	} {
 		as := verifiedAs(tt.unit, nil)
-		file := looked{tt.unit, as, "/tmp/v/" + as, &container.Loaded{Text: []byte("[Service]\nExecStart=/bin/echo %i \\\n more\nNice=5\n")}}
-		said, told := verdict(strings.ReplaceAll(tt.printed, "DIR", "/tmp/v"), []looked{file}, tt.allow, false)
+		file := verifiedFile{tt.unit, as, "/tmp/v/" + as, &container.Loaded{Text: []byte("[Service]\nExecStart=/bin/echo %i \\\n more\nNice=5\n")}}
+		said, told := verdict(strings.ReplaceAll(tt.printed, "DIR", "/tmp/v"), []verifiedFile{file}, tt.allow, false)
 		bad := reasons(said) != ""
 		var lines []string
 		for _, f := range said {
@@ -122,7 +122,7 @@ func TestUnknownKeyInQuadletFileIsHarmless(t *testing.T) {
 			t.Fatal(err)
 		}
 		printed := "/tmp/v/web.service:4: Unknown key '" + key + "' in section [Service], ignoring.\n"
-		said, _ := verdict(printed, []looked{{"web.service", "web.service", "/tmp/v/web.service", runs}}, false, true)
+		said, _ := verdict(printed, []verifiedFile{{"web.service", "web.service", "/tmp/v/web.service", runs}}, false, true)
 		if len(said) != 1 || said[0].harmless != harmless {
 			t.Errorf("%s: %v", key, said)
 		}

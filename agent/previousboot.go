@@ -8,15 +8,15 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// run is one generation of a unit with its file.
-type run struct {
+// unitRun is one generation of a unit with its file.
+type unitRun struct {
 	generation uint64
 	file       unit.Hash
 }
 
-// beforeBoot reads what this machine told the cluster of its units before it was rebooted:
+// readPreviousBoot reads what this machine told the cluster of its units before it was rebooted:
 // its ledger knows nothing of that. The engine may not have seen it yet.
-func (r *reporter) beforeBoot(ctx context.Context, incarnation string) map[unit.Name]*registry.Observed {
+func (r *reporter) readPreviousBoot(ctx context.Context, incarnation string) map[unit.Name]*registry.Observed {
 	for pause := retryFirst; r.read(ctx) != nil; pause = min(2*pause, retryMax) {
 		if !wait(ctx, pause) {
 			return nil
@@ -34,17 +34,17 @@ func (r *reporter) beforeBoot(ctx context.Context, incarnation string) map[unit.
 	return past
 }
 
-// recall keeps from before the boot, of the units that are still assigned here, which had
+// restorePreviousBoot keeps from before the boot, of the units that are still assigned here, which had
 // ended well and where the timers stood.
-func (a *Agent) recall(past map[unit.Name]*registry.Observed) {
-	a.ended = map[unit.Name]run{}
+func (a *Agent) restorePreviousBoot(past map[unit.Name]*registry.Observed) {
+	a.finishedBeforeBoot = map[unit.Name]unitRun{}
 	for u, o := range past {
 		if m := a.units[u]; m == nil || m.want == nil {
 			continue
 		}
 		a.schedules.Rebooted(u, o)
 		if !o.Gone && o.Active == "inactive" && o.Reason == "" && (o.Result == "" || o.Result == "success") {
-			a.ended[u] = run{o.Generation, unit.Hash(o.File)}
+			a.finishedBeforeBoot[u] = unitRun{o.Generation, unit.Hash(o.File)}
 		}
 	}
 }
@@ -53,7 +53,7 @@ func (a *Agent) recall(past map[unit.Name]*registry.Observed) {
 // is only loaded. It returns false while the file that says whether it is a job is fetched.
 func (a *Agent) wantedNow(u unit.Name, m *managed) (Desired, bool) {
 	want := *m.want
-	if want.Target != registry.Target_LAUNCHED || a.ended[u] != (run{want.Generation, want.File}) {
+	if want.Target != registry.Target_LAUNCHED || a.finishedBeforeBoot[u] != (unitRun{want.Generation, want.File}) {
 		return want, true
 	}
 	src, err := a.content(m)

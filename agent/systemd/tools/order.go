@@ -1,4 +1,4 @@
-package systemd
+package tools
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 
 // Order makes systemctl(1) do something with a unit, writes what it says to w, and returns
 // its exit code.
-func (d *Driver) Order(ctx context.Context, u unit.Name, o api.Order, w io.Writer) (exit int, err error) {
+func (t *Runner) Order(ctx context.Context, u unit.Name, o api.Order, w io.Writer) (exit int, err error) {
 	if err := o.Check(); err != nil {
 		return 0, err
 	}
@@ -29,7 +29,7 @@ func (d *Driver) Order(ctx context.Context, u unit.Name, o api.Order, w io.Write
 	for _, other := range o.Also {
 		args = append(args, string(other))
 	}
-	exit, err = d.tool(ctx, w, "systemctl", args...)
+	exit, err = Run(ctx, w, "systemctl", args...)
 	if err != nil && exit == 0 {
 		return 1, fmt.Errorf("%s %s: %w", o.Verb, u, err)
 	}

@@ -1,4 +1,4 @@
-package systemd
+package tools
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -18,12 +19,12 @@ import (
 
 // Exec runs a program in a unit, or with an empty name on the machine itself, in a service
 // of its own: the daemon has few rights. It ends with the session.
-func (d *Driver) Exec(ctx context.Context, u unit.Name, e api.Exec, s *api.Session) (exit int, err error) {
+func (t *Runner) Exec(ctx context.Context, u unit.Name, e api.Exec, s *api.Session) (exit int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	service := "clusterctl-exec-" + strings.ToLower(rand.Text()[:12]) + ".service"
 	cmd := exec.CommandContext(ctx, "systemd-run")
-	cmd.Env = toolEnv()
+	cmd.Env = Env()
 	out := &outputs{session: s}
 	defer out.close()
 	if cmd.Stderr, err = out.pipe(api.FrameErrors); err != nil {
@@ -55,7 +56,7 @@ func (d *Driver) Exec(ctx context.Context, u unit.Name, e api.Exec, s *api.Sessi
 		}
 	}
 	cmd.Args = append(cmd.Args, serviceArgs(service, u, e)...)
-	for _, arg := range fitForDBus(d.inside(u, e)) {
+	for _, arg := range fitForDBus(t.inside(u, e)) {
 		cmd.Args = append(cmd.Args, strings.ReplaceAll(arg, "$", "$$")) // otherwise systemd expands variables
 	}
 	if err := cmd.Start(); err != nil {
@@ -66,7 +67,7 @@ func (d *Driver) Exec(ctx context.Context, u unit.Name, e api.Exec, s *api.Sessi
 	go in.feed(ctx)
 	err = cmd.Wait()
 	if ctx.Err() != nil { // it may run on without its client
-		d.endService(service)
+		t.endService(service)
 		return 0, context.Cause(ctx)
 	}
 	tty.ended()
@@ -99,7 +100,7 @@ func serviceArgs(service string, u unit.Name, e api.Exec) []string {
 const signalled = `trap : HUP INT QUIT TERM; "$@"; exit $?`
 
 // inside is the command that runs a program where it is to run.
-func (d *Driver) inside(u unit.Name, e api.Exec) []string {
+func (t *Runner) inside(u unit.Name, e api.Exec) []string {
 	args := []string{"/bin/sh", "-c", signalled, "sh"}
 	if u == "" {
 		if len(e.Argv) == 0 {
@@ -107,7 +108,7 @@ func (d *Driver) inside(u unit.Name, e api.Exec) []string {
 		}
 		return append(args, e.Argv...)
 	}
-	args = append(args, d.nsrun, "exec-unit")
+	args = append(args, t.Nsrun, "exec-unit")
 	for _, flag := range []struct {
 		name string
 		set  bool
@@ -147,11 +148,14 @@ func fitForDBus(argv []string) []string {
 	return escaped
 }
 
+// stopMax is how long systemd may take to accept a stop; a daemon-reload blocks it for a while.
+const stopMax = 30 * time.Second
+
 // endService stops a service that nobody waits for any longer.
-func (d *Driver) endService(service string) {
-	ctx, cancel := context.WithTimeout(context.Background(), answerMax)
+func (t *Runner) endService(service string) {
+	ctx, cancel := context.WithTimeout(context.Background(), stopMax)
 	defer cancel()
-	if _, err := d.tool(ctx, io.Discard, "systemctl", "stop", "--no-block", "--", service); err != nil {
-		d.log.Debug("service of a program not stopped; it may have ended", "service", service, "error", err)
+	if _, err := Run(ctx, io.Discard, "systemctl", "stop", "--no-block", "--", service); err != nil {
+		t.Log.Debug("service of a program not stopped; it may have ended", "service", service, "error", err)
 	}
 }

@@ -49,7 +49,7 @@ func TestTimerEachSecondIsWrittenNowAndThen(t *testing.T) {
 				t.Fatalf("the report is %v behind", behind)
 			}
 		}
-		if writes > 10*(calmWrites+1) {
+		if writes > 10*(throttleBurst+1) {
 			t.Errorf("%d writes in ten minutes", writes)
 		}
 		_ = w.stop()

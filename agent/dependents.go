@@ -9,37 +9,37 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// takenAlong records, before a unit is stopped to get a new text, which others
+// recordDependents records, before a unit is stopped to get a new text, which others
 // stop with it. Those of an earlier stop whose start never came stay in the list.
-func (a *Agent) takenAlong(u unit.Name, units []unit.Name) error {
+func (a *Agent) recordDependents(u unit.Name, units []unit.Name) error {
 	e, _ := a.ledger.get(u)
 	e.Unit = u
-	kept := slices.DeleteFunc(slices.Clone(e.Along), func(l along) bool { return slices.Contains(units, l.Unit) })
+	kept := slices.DeleteFunc(slices.Clone(e.Dependents), func(l dependent) bool { return slices.Contains(units, l.Unit) })
 	for _, name := range units {
 		if other, ours := a.ledger.get(name); ours {
-			kept = append(kept, along{Unit: name, Begun: other.Begun, At: time.Now()})
+			kept = append(kept, dependent{Unit: name, Begun: other.Begun, At: time.Now()})
 		}
 	}
-	if len(kept) == 0 && len(e.Along) == 0 {
+	if len(kept) == 0 && len(e.Dependents) == 0 {
 		return nil
 	}
-	e.Along = kept
+	e.Dependents = kept
 	return a.ledger.put(e)
 }
 
-// alongWith are the units that stopped with u and were not started again yet.
-func (a *Agent) alongWith(u unit.Name) []unit.Name {
+// stoppedDependents are the units that stopped with u and were not started again yet.
+func (a *Agent) stoppedDependents(u unit.Name) []unit.Name {
 	e, _ := a.ledger.get(u)
 	var names []unit.Name
-	for _, l := range e.Along {
+	for _, l := range e.Dependents {
 		names = append(names, l.Unit)
 	}
 	return names
 }
 
-// stopped records the state of units that stopped along with another one. What
+// updateDependents records the state of units that stopped along with another one. What
 // Watch reports about them may come later than the end of that one's steps.
-func (a *Agent) stopped(units []unit.Name, states map[unit.Name]State) {
+func (a *Agent) updateDependents(units []unit.Name, states map[unit.Name]State) {
 	for _, name := range units {
 		if m := a.units[name]; m != nil && !m.working {
 			m.set(states[name])
@@ -47,28 +47,28 @@ func (a *Agent) stopped(units []unit.Name, states map[unit.Name]State) {
 	}
 }
 
-// startAgain starts again what stopped along with one of the dirty units,
+// restartDependents starts again what stopped along with one of the dirty units,
 // as a restart by systemd itself would, once that unit runs.
-func (a *Agent) startAgain() {
+func (a *Agent) restartDependents() {
 	if a.frozen != "" {
 		return
 	}
-	maps.Copy(a.dirty, a.owing)
+	maps.Copy(a.dirty, a.restartPending)
 	for _, u := range slices.Sorted(maps.Keys(a.dirty)) { // in order: what is marked below is looked at in a later round
 		m := a.units[u]
 		e, _ := a.ledger.get(u)
-		if len(e.Along) == 0 || m == nil || m.working || !m.known || !m.started(e) {
-			delete(a.owing, u)
+		if len(e.Dependents) == 0 || m == nil || m.working || !m.known || !m.started(e) {
+			delete(a.restartPending, u)
 			continue
 		}
-		rest := slices.DeleteFunc(slices.Clone(e.Along), func(l along) bool { return a.settled(u, l) })
-		if delete(a.owing, u); len(rest) > 0 {
-			a.owing[u] = true
+		rest := slices.DeleteFunc(slices.Clone(e.Dependents), func(l dependent) bool { return a.markForRestart(u, l) })
+		if delete(a.restartPending, u); len(rest) > 0 {
+			a.restartPending[u] = true
 		}
-		if len(rest) == len(e.Along) {
+		if len(rest) == len(e.Dependents) {
 			continue
 		}
-		e.Along = rest
+		e.Dependents = rest
 		if err := a.ledger.put(e); err != nil {
 			a.Log.Warn("units that stopped with another one are still on the list", "unit", u, "error", err)
 		}
@@ -85,11 +85,11 @@ func (m *managed) started(e entry) bool {
 	return m.state.Active == "active" || ended && e.Reason == ""
 }
 
-// settled marks a unit that stopped along with u for a start if nothing else
+// markForRestart marks a unit that stopped along with u for a start if nothing else
 // happened to it since: it is still to run, and neither the agent nor anybody
 // else has started it, whatever became of it then. It returns false for one
 // that is busy, for which that is not known yet.
-func (a *Agent) settled(u unit.Name, l along) bool {
+func (a *Agent) markForRestart(u unit.Name, l dependent) bool {
 	m := a.units[l.Unit]
 	e, ours := a.ledger.get(l.Unit)
 	switch {
@@ -109,13 +109,13 @@ func (a *Agent) settled(u unit.Name, l along) bool {
 	return true
 }
 
-// saw takes note of a unit that begins to run: others may wait for it, and it
+// noteStatus takes note of a unit that begins to run: others may wait for it, and it
 // need not be started again itself.
-func (a *Agent) saw(u unit.Name, m *managed, s Status) {
+func (a *Agent) noteStatus(u unit.Name, m *managed, s Status) {
 	if (s.Active == "active" || s.Active == "activating") && !running(m.state.Active) {
 		m.ran = s.Since // not now: the report may be from before it was stopped
 	}
-	if e, _ := a.ledger.get(u); s.Active == "active" && len(e.Along) > 0 {
+	if e, _ := a.ledger.get(u); s.Active == "active" && len(e.Dependents) > 0 {
 		a.dirty[u] = true
 	}
 }

@@ -53,8 +53,8 @@ func (a *Agent) roundBy(at time.Time) {
 // one that comes with it. It also stays as long as the machine is in doubt.
 func (a *Agent) due() []unit.Name {
 	now := time.Now()
-	doubt := a.presence.doubt.until(now)
-	if doubt.IsZero() && (!a.fetching() || !a.heldUntil.IsZero() && !now.Before(a.heldUntil)) {
+	until := a.presence.leaseWatch.holdUntil(now)
+	if until.IsZero() && (!a.fetching() || !a.heldUntil.IsZero() && !now.Before(a.heldUntil)) {
 		a.heldUntil = time.Time{}
 		names := slices.Sorted(maps.Keys(a.dirty))
 		clear(a.dirty)
@@ -62,7 +62,7 @@ func (a *Agent) due() []unit.Name {
 	}
 	var names []unit.Name
 	for u := range a.dirty {
-		if !a.starts(u) {
+		if !a.isAboutToStart(u) {
 			names = append(names, u)
 			delete(a.dirty, u)
 		}
@@ -70,8 +70,8 @@ func (a *Agent) due() []unit.Name {
 	switch {
 	case len(a.dirty) == 0:
 		a.heldUntil = time.Time{}
-	case !doubt.IsZero():
-		a.roundBy(doubt)
+	case !until.IsZero():
+		a.roundBy(until)
 	case a.heldUntil.IsZero():
 		a.heldUntil = now.Add(writeMax)
 		fallthrough
@@ -82,9 +82,9 @@ func (a *Agent) due() []unit.Name {
 	return names
 }
 
-// starts says that a unit has a new generation to be launched, and its file is
+// isAboutToStart says that a unit has a new generation to be launched, and its file is
 // at hand; one whose file isn't is looked at, so that it is asked for.
-func (a *Agent) starts(u unit.Name) bool {
+func (a *Agent) isAboutToStart(u unit.Name) bool {
 	m := a.units[u]
 	if m == nil || m.working || !m.known || m.want == nil || m.want.Target != registry.Target_LAUNCHED {
 		return false
@@ -97,7 +97,7 @@ func (a *Agent) starts(u unit.Name) bool {
 func (a *Agent) round(ctx context.Context) {
 	a.roundAt = time.Time{}
 	a.later.Stop()
-	a.startAgain()
+	a.restartDependents()
 	held := a.fetching() // if files are on their way, those to be started have waited
 	names := a.due()
 	var unknown []unit.Name
@@ -110,7 +110,7 @@ func (a *Agent) round(ctx context.Context) {
 		case !m.known:
 			unknown = append(unknown, u)
 			continue
-		case a.forgotten(u, m):
+		case a.dropIfUnused(u, m):
 			continue
 		}
 		if steps := a.plan(u, m); len(steps) > 0 {
@@ -123,11 +123,11 @@ func (a *Agent) round(ctx context.Context) {
 	a.observe(ctx, unknown)
 	a.fetch(ctx)
 	if !held && a.fetching() {
-		a.hold(work)
+		a.postponeStarts(work)
 	}
-	gate := newGate(len(work))
+	barrier := newBarrier(len(work))
 	for _, u := range slices.Sorted(maps.Keys(work)) {
-		a.begin(ctx, a.units[u], work[u], gate)
+		a.begin(ctx, a.units[u], work[u], barrier)
 	}
 	if len(a.asked) == 0 {
 		clear(a.files)
@@ -135,11 +135,11 @@ func (a *Agent) round(ctx context.Context) {
 	a.dropBeside()
 }
 
-// hold puts off the starts among what is to be done: a file that was found missing
+// postponeStarts puts off the starts among what is to be done: a file that was found missing
 // in the same round may be that of a unit they require.
-func (a *Agent) hold(work map[unit.Name][]Action) {
+func (a *Agent) postponeStarts(work map[unit.Name][]Action) {
 	for u := range work {
-		if a.starts(u) {
+		if a.isAboutToStart(u) {
 			delete(work, u)
 			a.dirty[u] = true
 		}
@@ -150,8 +150,8 @@ func (a *Agent) hold(work map[unit.Name][]Action) {
 	}
 }
 
-// forgotten drops a unit that is neither wanted nor here.
-func (a *Agent) forgotten(u unit.Name, m *managed) bool {
+// dropIfUnused drops a unit that is neither wanted nor here.
+func (a *Agent) dropIfUnused(u unit.Name, m *managed) bool {
 	if _, ours := a.ledger.get(u); m.want != nil || m.broken != "" || ours || a.frozen != "" {
 		return false
 	}
@@ -174,7 +174,7 @@ func (a *Agent) recheckTaken(ctx context.Context, u unit.Name, m *managed) {
 	}
 	m.recheck = true
 	time.AfterFunc(recheckAfter, func() {
-		a.tell(ctx, func() { m.recheck, m.known, a.dirty[u] = false, m.working, true })
+		a.post(ctx, func() { m.recheck, m.known, a.dirty[u] = false, m.working, true })
 	})
 }
 
@@ -333,9 +333,9 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		// wait; otherwise the end would wait for its own turn.
 		done := m.want == nil || o.Generation == m.want.Generation
 		runEnded := a.reportTimer(u, m, o)
-		repeats := m.goesByItself(u) && o.Generation == m.toldOf
-		m.toldOf = o.Generation
-		a.reporter.keepCalm(u, m.goesByItself(u))
+		repeats := m.changesUnattended(u) && o.Generation == m.reported
+		m.reported = o.Generation
+		a.reporter.setThrottled(u, m.changesUnattended(u))
 		a.reporter.set(u, o, runEnded || done && !m.working && !repeats)
 		if runEnded || e.Begun == o.Generation && o.Active == "inactive" && o.Reason == "" {
 			signal(a.reporter.ended)
@@ -353,12 +353,12 @@ func (a *Agent) observe(ctx context.Context, names []unit.Name) {
 	}
 	a.workers.Go(func() {
 		states, err := a.Manager.Observe(ctx, names)
-		a.tell(ctx, func() {
+		a.post(ctx, func() {
 			for _, u := range names {
 				m := a.units[u]
 				m.working = false
 				if err != nil {
-					a.again(ctx, u, m)
+					a.retryLater(ctx, u, m)
 					continue
 				}
 				m.set(states[u])
@@ -380,7 +380,7 @@ func (m *managed) set(s State) {
 }
 
 // begin sets a unit's steps going.
-func (a *Agent) begin(ctx context.Context, m *managed, steps []Action, gate *gate) {
+func (a *Agent) begin(ctx context.Context, m *managed, steps []Action, barrier *barrier) {
 	u := steps[0].Unit
 	work, cancel := context.WithCancel(ctx)
 	m.working, m.cancel, m.planned = true, cancel, *m.want
@@ -390,14 +390,14 @@ func (a *Agent) begin(ctx context.Context, m *managed, steps []Action, gate *gat
 	}
 	a.workers.Go(func() {
 		defer cancel()
-		reason, err := a.carryOut(work, u, steps, gate)
-		along := a.alongWith(u)
+		reason, err := a.carryOut(work, u, steps, barrier)
+		along := a.stoppedDependents(u)
 		states, seen := a.Manager.Observe(ctx, append(along, u))
-		a.tell(ctx, func() {
+		a.post(ctx, func() {
 			m.working = false
 			if seen == nil {
 				m.set(states[u])
-				a.stopped(along, states)
+				a.updateDependents(along, states)
 			}
 			a.finish(ctx, u, m, steps, reason, err)
 		})
@@ -430,13 +430,13 @@ func (a *Agent) finish(ctx context.Context, u unit.Name, m *managed, steps []Act
 			a.await(ctx, u, noPath.Path)
 		}
 		if unfit := (*Unfit)(nil); !errors.As(err, &unfit) { // systemd's verdict won't change by itself
-			a.again(ctx, u, m)
+			a.retryLater(ctx, u, m)
 		}
 	}
 }
 
-// again marks a unit after a pause that grows.
-func (a *Agent) again(ctx context.Context, u unit.Name, m *managed) {
+// retryLater marks a unit after a pause that grows.
+func (a *Agent) retryLater(ctx context.Context, u unit.Name, m *managed) {
 	m.retry = min(max(2*m.retry, retryFirst), 6*retryMax)
-	time.AfterFunc(m.retry, func() { a.tell(ctx, func() { a.dirty[u] = true }) })
+	time.AfterFunc(m.retry, func() { a.post(ctx, func() { a.dirty[u] = true }) })
 }

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// gate holds the starts of a round back until its files are written.
-type gate struct {
+// barrier holds the starts of a round back until its files are written.
+type barrier struct {
 	mu      sync.Mutex
 	writing int
 	open    chan struct{}
 }
 
-func newGate(units int) *gate {
-	return &gate{writing: units, open: make(chan struct{})}
+func newBarrier(units int) *barrier {
+	return &barrier{writing: units, open: make(chan struct{})}
 }
 
 // written says that one unit has nothing more to write. Call it once for each.
-func (g *gate) written() {
+func (g *barrier) written() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.writing--; g.writing == 0 {
@@ -27,7 +27,7 @@ func (g *gate) written() {
 }
 
 // await waits for the others, but not for one that hangs.
-func (g *gate) await(ctx context.Context) {
+func (g *barrier) await(ctx context.Context) {
 	t := time.NewTimer(writeMax)
 	defer t.Stop()
 	select {

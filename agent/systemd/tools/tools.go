@@ -1,0 +1,111 @@
+package tools
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Config is what a Runner works with.
+type Config struct {
+	UnitDir string // where the cluster's unit files are
+	Nsrun   string // the program that enters a unit
+	// Restarts returns the cluster's units on this machine, with the restart count of each.
+	Restarts func() map[unit.Name]uint32
+	Log      *slog.Logger
+}
+
+// Runner runs systemd's programs. Make it with New.
+type Runner struct {
+	Config
+	verifies chan struct{} // one slot for each run of systemd-analyze
+	verdicts verdicts
+}
+
+// New returns a Runner.
+func New(c Config) *Runner {
+	return &Runner{Config: c, verifies: make(chan struct{}, verifiesMax), verdicts: verdicts{known: map[[sha256.Size]byte]string{}}}
+}
+
+// Journal writes what journalctl(1) shows of a unit to w, until its end or,
+// when following, until ctx ends, which is not an error.
+func (t *Runner) Journal(ctx context.Context, u unit.Name, o api.JournalOptions, w io.Writer) error {
+	args := []string{"--no-pager", "--quiet", "--unit=" + string(u), "--lines=" + lines(o.Lines)}
+	if o.Follow {
+		args = append(args, "--follow")
+	}
+	if o.Output != "" {
+		args = append(args, "--output="+o.Output)
+	}
+	if o.Since != "" {
+		args = append(args, "--since="+o.Since)
+	}
+	_, err := runTool(ctx, 0, w, w, "journalctl", args...)
+	if err != nil {
+		return fmt.Errorf("read journal of %s: %w", u, err)
+	}
+	return nil
+}
+
+// Status writes what systemctl(1) says of a unit to w, and returns systemctl's
+// exit code: 0 active, 3 not active, 4 unknown.
+func (t *Runner) Status(ctx context.Context, u unit.Name, w io.Writer) (exit int, err error) {
+	exit, err = Run(ctx, w, "systemctl", "status", "--no-pager", "--full", "--lines=10", "--", string(u))
+	if err != nil && exit == 0 {
+		return 1, fmt.Errorf("status of %s: %w", u, err)
+	}
+	return exit, nil
+}
+
+// Text writes the unit's file as it was submitted.
+func (t *Runner) Text(_ context.Context, u unit.Name, w io.Writer) error {
+	text, err := os.ReadFile(filepath.Join(t.UnitDir, string(u)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("text of %s: this machine has no file of the cluster's for it: %w", u, registry.ErrNotFound)
+	}
+	if err == nil {
+		_, err = w.Write(agent.SourceOf(text))
+	}
+	return err
+}
+
+// Env is the environment in which systemd's programs print plain text.
+func Env() []string {
+	return []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8", "SYSTEMD_COLORS=0", "SYSTEMD_URLIFY=0"}
+}
+
+// Run runs one of systemd's programs. An exit code other than 0 comes with an error.
+func Run(ctx context.Context, w io.Writer, program string, args ...string) (int, error) {
+	return runTool(ctx, time.Second, w, w, program, args...)
+}
+
+// runTool is Run with a limit on how long output is awaited after the program has ended;
+// 0 waits for all of it, for a reader that may be slow.
+func runTool(ctx context.Context, waitDelay time.Duration, stdout, stderr io.Writer, program string, args ...string) (int, error) {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = Env()
+	cmd.Stdout, cmd.Stderr = stdout, stderr
+	cmd.WaitDelay = waitDelay
+	err := cmd.Run()
+	var exit *exec.ExitError
+	switch {
+	case err == nil, ctx.Err() != nil:
+		return 0, nil
+	case errors.As(err, &exit) && exit.Exited():
+		return exit.ExitCode(), fmt.Errorf("%s: exit code %d", program, exit.ExitCode())
+	}
+	return 0, fmt.Errorf("%s: %w", program, err)
+}
