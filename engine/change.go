@@ -374,12 +374,28 @@ func (x *index) pendingOf(u *unitEntry, d placement.Decision) *registry.Pending 
 		return placement.KeepsOld(r.Rule) && slices.Contains(r.Machines, d.On[0]) || r.Rule == placement.RuleData
 	}
 	if d.Unplaceable {
-		p.Text = registry.PendingKeepsVersion + p.Text
+		p.Text, p.KeepsVersion = registry.PendingKeepsVersion+p.Text, true
 	} else if len(d.On) == 1 && !slices.ContainsFunc(d.Refusals, unfit) { // a unit that is unfit there stays as it is
-		p.Text = fmt.Sprintf("it should leave %s, but %s", x.machine(d.On[0]).name(), p.Text)
+		p.Text, p.Blocker = registry.PendingShouldLeave+x.machine(d.On[0]).name()+registry.PendingBut+p.Text, p.Text
+	}
+	if len(d.On) > 0 && slices.ContainsFunc(d.Refusals, func(r placement.Refusal) bool { return r.Rule == placement.RuleMachineID }) {
+		p.Blocker = cmp.Or(pinned(x.cluster, u.name), p.Blocker)
 	}
 	p.Refusals = refusals(d.Refusals)
 	return p
+}
+
+// pinned says which MachineID= keeps a unit on its machine: its own, or that of a unit that it goes with.
+func pinned(c *placement.Cluster, name unit.Name) string {
+	if pin := c.Unit(name).Options.MachineID; pin != "" {
+		return registry.PinnedBlocker(pin)
+	}
+	for _, other := range c.Group(name) {
+		if pin := c.Unit(other).Options.MachineID; pin != "" {
+			return registry.PinnedBlocker(pin) + ", for " + string(other)
+		}
+	}
+	return ""
 }
 
 func refusals(said []placement.Refusal) []*registry.Refusal {

@@ -46,8 +46,9 @@ func (x *index) outlives(m *machineEntry, now time.Time) bool {
 		if x.cluster.Unit(name).Options.Fencing == unit.FencingNone {
 			continue
 		}
-		if m.known.Why != removedText {
-			m.known.State, m.known.Why, m.known.Sure = placement.Lost, removedText, unit.FencingNone
+		if !m.removed {
+			m.removed = true
+			m.known.State, m.known.Why, m.known.Sure = placement.Lost, "was removed a moment ago", unit.FencingNone
 			x.cluster.SetMachine(m.known)
 			x.markMachine(m)
 		}
@@ -55,8 +56,6 @@ func (x *index) outlives(m *machineEntry, now time.Time) bool {
 	}
 	return false
 }
-
-const removedText = "was removed a moment ago"
 
 // mayRun says that a machine may still run a unit of this kind that it should no longer have.
 func (x *index) mayRun(id registry.MachineID, kind unit.Fencing) bool {

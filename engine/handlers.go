@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"maps"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -196,16 +195,13 @@ func (x *index) lend(u *unitEntry, d placement.Decision) placement.Decision {
 	return d
 }
 
-// namedAsHandler ends the reason for an instance that was made to be a handler.
-const namedAsHandler = " names it as a handler"
-
 // makeHandlers submits the instances that a unit has as handlers, and of which only the template
 // exists. made are the instances made in this pass.
 func (x *index) makeHandlers(name unit.Name, made map[unit.Name]bool) []change {
 	var changes []change
 	for _, handler := range x.handlers.of[name] {
 		if _, there := x.records.Get(registry.UnitKey(handler)); !there {
-			changes = append(changes, x.submitInstance(handler, name, string(name)+namedAsHandler, made)...)
+			changes = append(changes, x.submitInstance(handler, name, true, made)...)
 		}
 	}
 	return changes
@@ -224,8 +220,7 @@ func (x *index) tendHandler(name unit.Name) change {
 		return c
 	}
 	if users == nil {
-		made := func(v *registry.UnitVersion) bool { return strings.HasSuffix(v.Why, namedAsHandler) }
-		if len(u.assigned)+len(u.observed) == 0 && slices.ContainsFunc(u.rec.History, made) && !x.cluster.AnyRequires(u.name) {
+		if len(u.assigned)+len(u.observed) == 0 && slices.ContainsFunc(u.rec.History, madeAsHandler) && !x.cluster.AnyRequires(u.name) {
 			c.note = "handler that nobody names removed"
 			c.delete(registry.UnitKey(u.name), u.modified)
 		}
@@ -238,8 +233,8 @@ func (x *index) tendHandler(name unit.Name) change {
 	if of := read[registry.Unit](x, rec); status.Behind(of, u.rec.File) {
 		next := proto.CloneOf(u.rec)
 		next.Generation++
-		next.Who, next.Why, next.ChangedUnixMs = of.Who, string(sortedKeys(users)[0])+namedAsHandler, of.ChangedUnixMs
-		takeText(next, of)
+		next.Who, next.Why, next.ChangedUnixMs = of.Who, string(sortedKeys(users)[0])+registry.WhyHandler, of.ChangedUnixMs
+		takeText(next, of, true)
 		c.note, c.reason = "handler updated", string(template)+" has a new text"
 		c.guard(rec.Key, rec.Modified)
 		c.put(registry.UnitKey(u.name), next, u.modified)

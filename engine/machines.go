@@ -29,9 +29,10 @@ type machineEntry struct {
 	strays     map[unit.Name]bool // observed on it, and not assigned to it
 	reboot     rebootEntry
 
-	known  placement.Machine // as the placement index has it
-	boot   string            // the incarnation it was last alive in
-	braked bool              // only the brake keeps its units there
+	known   placement.Machine // as the placement index has it
+	boot    string            // the incarnation it was last alive in
+	removed bool              // it was removed, and is known only since it may still run fenced units
+	braked  bool              // only the brake keeps its units there
 }
 
 func (m *machineEntry) registered() bool { return m.modified != 0 }
@@ -102,6 +103,7 @@ type fate struct {
 	state placement.State
 	why   string
 	until time.Time
+	dead  bool
 }
 
 // judge says what becomes of a machine's units at a moment.
@@ -134,9 +136,9 @@ func (t Timing) judge(m *machineEntry, gossip Liveness, now time.Time) fate {
 	case status.ShutDown:
 		f.why = "is shut down"
 	case status.Confirmed:
-		f.why = "is dead, as " + m.away.ConfirmedBy + " confirmed"
+		f.why, f.dead = registry.StateDead+", as "+m.away.ConfirmedBy+" confirmed", true
 	case status.Dead:
-		f.why = "is dead"
+		f.why, f.dead = registry.StateDead, true
 	}
 	return f
 }
@@ -195,9 +197,10 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 		return
 	}
 	if m.known.State != to.State || m.known.Why != to.Why {
-		x.log.Info("machine judged", "machine", m.id, "hostname", m.name(), "state", describe(to), "braked", braked, registry.EventKey, registry.EventMachine)
+		state, condition := f.describe()
+		x.log.Info("machine judged", "machine", m.id, "hostname", m.name(), "state", state, "braked", braked, registry.ConditionKey, condition, registry.EventKey, registry.EventMachine)
 	}
-	m.known, m.braked = to, braked
+	m.known, m.braked, m.removed = to, braked, false
 	x.cluster.SetMachine(to)
 	if x.listed || to.State != placement.Ready || to.Drained { // else see learn
 		x.markMachine(m)
@@ -208,7 +211,7 @@ func (x *index) dropMachine(m *machineEntry) {
 	if m.known.ID != "" {
 		x.log.Info("machine removed", "machine", m.id, "hostname", m.known.Hostname, "state", "was removed", registry.EventKey, registry.EventMachine)
 	}
-	m.known = placement.Machine{}
+	m.known, m.removed = placement.Machine{}, false
 	m.boot = ""
 	x.cluster.DropMachine(m.id)
 	x.markMachine(m)
@@ -241,11 +244,15 @@ func equal(a, b placement.Machine) bool {
 		a.Drained == b.Drained && a.Passing == b.Passing && a.Sure == b.Sure && a.Fences == b.Fences && a.Systemd == b.Systemd && a.Memory == b.Memory && a.CPU == b.CPU && a.Tasks == b.Tasks && maps.Equal(a.Metadata, b.Metadata)
 }
 
-func describe(m placement.Machine) string {
-	if m.State == placement.Ready {
-		return "is ready"
+// describe returns the attributes of a machine's event: its state in words, and its condition.
+func (f fate) describe() (state, condition string) {
+	switch {
+	case f.state == placement.Ready:
+		return registry.StateReady, registry.ConditionReady
+	case f.dead:
+		return f.why, registry.ConditionDead
 	}
-	return m.Why
+	return f.why, ""
 }
 
 // markMachine marks the units that a machine's change concerns.

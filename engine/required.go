@@ -130,13 +130,13 @@ func (x *index) instantiate(name unit.Name, made map[unit.Name]bool) []change {
 	}
 	var changes []change
 	for _, required := range x.cluster.Unknown(name) {
-		changes = append(changes, x.submitInstance(required, name, string(name)+" requires it", made)...)
+		changes = append(changes, x.submitInstance(required, name, false, made)...)
 	}
 	return append(changes, x.makeHandlers(name, made)...)
 }
 
 // submitInstance submits an instance for the sake of another unit, if its template exists.
-func (x *index) submitInstance(name, user unit.Name, why string, made map[unit.Name]bool) []change {
+func (x *index) submitInstance(name, user unit.Name, handler bool, made map[unit.Name]bool) []change {
 	template, ok := name.Template()
 	if !ok || made[name] {
 		return nil
@@ -147,22 +147,25 @@ func (x *index) submitInstance(name, user unit.Name, why string, made map[unit.N
 		return nil
 	}
 	made[name] = true
-	u := x.recall(user)
+	u, why := x.recall(user), string(user)+" requires it"
+	if handler {
+		why = string(user) + registry.WhyHandler
+	}
 	c := change{unit: name, note: "instance submitted", reason: why}
 	c.guard(rec.Key, rec.Modified)
 	instance := &registry.Unit{
 		Version: registry.RecordVersion, Target: registry.Target_INACTIVE, Generation: 1,
 		Who: u.rec.GetWho(), Why: why, ChangedUnixMs: u.rec.GetChangedUnixMs(),
 	}
-	takeText(instance, of)
+	takeText(instance, of, handler)
 	c.put(registry.UnitKey(name), instance, 0)
 	return []change{c}
 }
 
 // takeText gives an instance its template's text as a new version.
-func takeText(instance, template *registry.Unit) {
+func takeText(instance, template *registry.Unit, handler bool) {
 	registry.AddVersion(instance, &registry.UnitVersion{
 		File: template.File, Secrets: template.Secrets, AllowUnknown: template.AllowUnknown, VerifiedBy: template.VerifiedBy,
-		NeedsSystemd: template.NeedsSystemd, SubmittedUnixMs: instance.ChangedUnixMs, Who: instance.Who, Why: instance.Why,
+		NeedsSystemd: template.NeedsSystemd, SubmittedUnixMs: instance.ChangedUnixMs, Who: instance.Who, Why: instance.Why, Handler: handler,
 	})
 }

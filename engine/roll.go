@@ -149,13 +149,13 @@ func (x *index) rollOn(now time.Time) (may []unit.Name, changes []change) {
 			next := rollout.Next(g.Group, now)
 			if g.verdict != nil {
 				next = *g.verdict
-			} else if g.unplaceable != "" {
-				next = rollout.Step{Why: g.unplaceable}
+			} else if g.unplaceable != nil {
+				next = rollout.Fail(g.unplaceable)
 			}
 			r.due = earlier(r.due, next.At)
 			switch {
 			case !g.Back && (next.Why != "" || next.Done):
-				changes = append(changes, x.conclude(g, next.Why, now))
+				changes = append(changes, x.conclude(g, next, now))
 			case next.Done: // until something changes about one of them
 				for _, u := range g.units {
 					delete(r.units, u.name)
@@ -184,7 +184,7 @@ type group struct {
 	// verdict is what was found already, when not all records could be written at once.
 	verdict *rollout.Step
 	// unplaceable says which unit finds no machine with the new version, and why.
-	unplaceable string
+	unplaceable *registry.RolloutFailure
 }
 
 // groupsOf are the groups of a family. Most have one.
@@ -270,7 +270,7 @@ func took(u *registry.Unit, a *registry.Assignment) bool {
 func (x *index) look(u *unitEntry, id registry.MachineID, a assignment, g *group) rollout.Copy {
 	c := rollout.Copy{Name: string(u.name), New: took(u.rec, a.Assignment)}
 	if x.cluster.Unit(u.name).Options.Global {
-		c.Name += " on " + x.machine(id).name()
+		c.Hostname = x.machine(id).name()
 	}
 	m, o := x.machines[id], u.observed.at(id)
 	c.Untouched = c.New && !g.Back && a.File != u.rec.File && registry.SameExtras(u.rec.Rollout.GetBefore(), u.rec) &&
@@ -341,7 +341,8 @@ const concludedMost = registry.OpsMin - 20
 // conclude writes what became of a new version: it has settled, or is rolled back for the
 // reason why. Where that takes several transactions, the first marks one unit, and the
 // last takes the mark away: a leader in between has to reach the same result.
-func (x *index) conclude(g *group, why string, now time.Time) change {
+func (x *index) conclude(g *group, verdict rollout.Step, now time.Time) change {
+	why := verdict.Why
 	c := change{unit: g.units[0].name, note: "new version settled", reason: why}
 	if why != "" {
 		c.note = "new version taken back"
@@ -349,7 +350,7 @@ func (x *index) conclude(g *group, why string, now time.Time) change {
 	units := g.units
 	if len(units) > concludedMost && g.verdict == nil {
 		next := proto.CloneOf(units[0].rec)
-		if next.Rollout.Failed = why; why == "" {
+		if next.Rollout.Failed, next.Rollout.Failure = why, verdict.Failure; why == "" {
 			next.Rollout.Before = nil
 		}
 		c.put(registry.UnitKey(units[0].name), next, units[0].modified)
@@ -363,6 +364,7 @@ func (x *index) conclude(g *group, why string, now time.Time) change {
 		next := proto.CloneOf(u.rec)
 		if next.Rollout = nil; why != "" {
 			x.takeBack(u, next, why, now)
+			next.Rollout.Failure = verdict.Failure
 		}
 		c.put(registry.UnitKey(u.name), next, u.modified)
 	}
@@ -402,7 +404,7 @@ func (x *index) takeTemplateBack(c *change, instance *unitEntry, why string, now
 func verdictOf(u *unitEntry) *rollout.Step {
 	switch r := u.rec.Rollout; {
 	case r.Failed != "":
-		return &rollout.Step{Why: r.Failed}
+		return &rollout.Step{Why: r.Failed, Failure: r.Failure}
 	case r.Before == nil:
 		return &rollout.Step{Done: true}
 	}

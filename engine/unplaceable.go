@@ -79,7 +79,7 @@ func (r *roll) judgeObstacle(g *group, u *unitEntry, now time.Time) {
 	if until := o.since.Add(o.patience); now.Before(until) {
 		r.due = earlier(r.due, until)
 	} else if g.verdict == nil {
-		g.unplaceable = string(u.name) + ": " + registry.ReasonNoMachine + o.why
+		g.unplaceable = &registry.RolloutFailure{Unit: string(u.name), Cause: registry.ReasonNoMachine + o.why, Unplaceable: true}
 	}
 }
 

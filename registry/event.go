@@ -26,6 +26,15 @@ const (
 	EventLeader      = "leader"        // a machine's engine leads
 )
 
+// ConditionKey is an attribute of an EventMachine: its state, for programs. It is empty
+// for the states that are not named here.
+const (
+	ConditionKey = "condition"
+
+	ConditionReady = "ready"
+	ConditionDead  = "dead"
+)
+
 // Events are all kinds of events.
 func Events() []string {
 	return []string{EventChange, EventPlaced, EventMoved, EventTakenOff, EventPending, EventUpdated, EventSettled, EventTakenBack,

@@ -674,6 +674,7 @@ type Rollout struct {
 	Number          uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`                                          // of the version that failed
 	LastLines       string                 `protobuf:"bytes,5,opt,name=last_lines,json=lastLines,proto3" json:"last_lines,omitempty"`                    // what the unit said last, when it failed
 	SucceededBefore bool                   `protobuf:"varint,6,opt,name=succeeded_before,json=succeededBefore,proto3" json:"succeeded_before,omitempty"` // it is a job that had done its work with the version before
+	Failure         *RolloutFailure        `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`                                         // failed, in its parts; absent from an older clusterd
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -750,6 +751,82 @@ func (x *Rollout) GetSucceededBefore() bool {
 	return false
 }
 
+func (x *Rollout) GetFailure() *RolloutFailure {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
+}
+
+// RolloutFailure is why a new version was taken back.
+type RolloutFailure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Unit          string                 `protobuf:"bytes,1,opt,name=unit,proto3" json:"unit,omitempty"`         // that failed; others of its template go back with it
+	Hostname      string                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"` // where, if it is a global unit
+	Cause         string                 `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	Unplaceable   bool                   `protobuf:"varint,4,opt,name=unplaceable,proto3" json:"unplaceable,omitempty"` // it never ran: no machine took it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutFailure) Reset() {
+	*x = RolloutFailure{}
+	mi := &file_registry_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutFailure) ProtoMessage() {}
+
+func (x *RolloutFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutFailure.ProtoReflect.Descriptor instead.
+func (*RolloutFailure) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RolloutFailure) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *RolloutFailure) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
+}
+
+func (x *RolloutFailure) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *RolloutFailure) GetUnplaceable() bool {
+	if x != nil {
+		return x.Unplaceable
+	}
+	return false
+}
+
 // Wish is that a unit be on another machine, once. The engine takes it away in
 // the transaction that moves the unit, or writes why it won't; any later change
 // of the unit ends it, too.
@@ -764,7 +841,7 @@ type Wish struct {
 
 func (x *Wish) Reset() {
 	*x = Wish{}
-	mi := &file_registry_record_proto_msgTypes[5]
+	mi := &file_registry_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +853,7 @@ func (x *Wish) String() string {
 func (*Wish) ProtoMessage() {}
 
 func (x *Wish) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[5]
+	mi := &file_registry_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +866,7 @@ func (x *Wish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wish.ProtoReflect.Descriptor instead.
 func (*Wish) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{5}
+	return file_registry_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Wish) GetMachine() string {
@@ -826,13 +903,14 @@ type UnitVersion struct {
 	VerifiedBy      string                 `protobuf:"bytes,9,opt,name=verified_by,json=verifiedBy,proto3" json:"verified_by,omitempty"`                                                    // as the unit's
 	NeedsSystemd    uint32                 `protobuf:"varint,10,opt,name=needs_systemd,json=needsSystemd,proto3" json:"needs_systemd,omitempty"`                                            // as the unit's
 	Failed          string                 `protobuf:"bytes,11,opt,name=failed,proto3" json:"failed,omitempty"`                                                                             // why it was taken back; empty: it wasn't
+	Handler         bool                   `protobuf:"varint,12,opt,name=handler,proto3" json:"handler,omitempty"`                                                                          // the engine made it, since other units name the instance as their handler
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *UnitVersion) Reset() {
 	*x = UnitVersion{}
-	mi := &file_registry_record_proto_msgTypes[6]
+	mi := &file_registry_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +922,7 @@ func (x *UnitVersion) String() string {
 func (*UnitVersion) ProtoMessage() {}
 
 func (x *UnitVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[6]
+	mi := &file_registry_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +935,7 @@ func (x *UnitVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitVersion.ProtoReflect.Descriptor instead.
 func (*UnitVersion) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{6}
+	return file_registry_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *UnitVersion) GetFile() string {
@@ -937,6 +1015,13 @@ func (x *UnitVersion) GetFailed() string {
 	return ""
 }
 
+func (x *UnitVersion) GetHandler() bool {
+	if x != nil {
+		return x.Handler
+	}
+	return false
+}
+
 // Machine is kept under machines/<machine>, durable.
 type Machine struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -969,7 +1054,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_registry_record_proto_msgTypes[7]
+	mi := &file_registry_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -981,7 +1066,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[7]
+	mi := &file_registry_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -994,7 +1079,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{7}
+	return file_registry_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Machine) GetVersion() uint32 {
@@ -1169,7 +1254,7 @@ type Alive struct {
 
 func (x *Alive) Reset() {
 	*x = Alive{}
-	mi := &file_registry_record_proto_msgTypes[8]
+	mi := &file_registry_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1266,7 @@ func (x *Alive) String() string {
 func (*Alive) ProtoMessage() {}
 
 func (x *Alive) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[8]
+	mi := &file_registry_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1279,7 @@ func (x *Alive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alive.ProtoReflect.Descriptor instead.
 func (*Alive) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{8}
+	return file_registry_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Alive) GetVersion() uint32 {
@@ -1227,7 +1312,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_registry_record_proto_msgTypes[9]
+	mi := &file_registry_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1239,7 +1324,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[9]
+	mi := &file_registry_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1252,7 +1337,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{9}
+	return file_registry_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Settings) GetVersion() uint32 {
@@ -1320,7 +1405,7 @@ type Away struct {
 
 func (x *Away) Reset() {
 	*x = Away{}
-	mi := &file_registry_record_proto_msgTypes[10]
+	mi := &file_registry_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1417,7 @@ func (x *Away) String() string {
 func (*Away) ProtoMessage() {}
 
 func (x *Away) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[10]
+	mi := &file_registry_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1430,7 @@ func (x *Away) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Away.ProtoReflect.Descriptor instead.
 func (*Away) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{10}
+	return file_registry_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Away) GetVersion() uint32 {
@@ -1405,7 +1490,7 @@ type Reboot struct {
 
 func (x *Reboot) Reset() {
 	*x = Reboot{}
-	mi := &file_registry_record_proto_msgTypes[11]
+	mi := &file_registry_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1417,7 +1502,7 @@ func (x *Reboot) String() string {
 func (*Reboot) ProtoMessage() {}
 
 func (x *Reboot) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[11]
+	mi := &file_registry_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1430,7 +1515,7 @@ func (x *Reboot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reboot.ProtoReflect.Descriptor instead.
 func (*Reboot) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{11}
+	return file_registry_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Reboot) GetVersion() uint32 {
@@ -1517,7 +1602,7 @@ type Removed struct {
 
 func (x *Removed) Reset() {
 	*x = Removed{}
-	mi := &file_registry_record_proto_msgTypes[12]
+	mi := &file_registry_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1614,7 @@ func (x *Removed) String() string {
 func (*Removed) ProtoMessage() {}
 
 func (x *Removed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[12]
+	mi := &file_registry_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1627,7 @@ func (x *Removed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removed.ProtoReflect.Descriptor instead.
 func (*Removed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{12}
+	return file_registry_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Removed) GetVersion() uint32 {
@@ -1589,7 +1674,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_registry_record_proto_msgTypes[13]
+	mi := &file_registry_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1601,7 +1686,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[13]
+	mi := &file_registry_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1614,7 +1699,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{13}
+	return file_registry_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Assignment) GetVersion() uint32 {
@@ -1750,7 +1835,7 @@ type Observed struct {
 
 func (x *Observed) Reset() {
 	*x = Observed{}
-	mi := &file_registry_record_proto_msgTypes[14]
+	mi := &file_registry_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1762,7 +1847,7 @@ func (x *Observed) String() string {
 func (*Observed) ProtoMessage() {}
 
 func (x *Observed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[14]
+	mi := &file_registry_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,7 +1860,7 @@ func (x *Observed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Observed.ProtoReflect.Descriptor instead.
 func (*Observed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{14}
+	return file_registry_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Observed) GetVersion() uint32 {
@@ -1968,7 +2053,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2065,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2078,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{15}
+	return file_registry_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Volume) GetVersion() uint32 {
@@ -2043,7 +2128,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2055,7 +2140,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2153,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{16}
+	return file_registry_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Loss) GetVersion() uint32 {
@@ -2100,7 +2185,7 @@ type LostVolume struct {
 
 func (x *LostVolume) Reset() {
 	*x = LostVolume{}
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2112,7 +2197,7 @@ func (x *LostVolume) String() string {
 func (*LostVolume) ProtoMessage() {}
 
 func (x *LostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2125,7 +2210,7 @@ func (x *LostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostVolume.ProtoReflect.Descriptor instead.
 func (*LostVolume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{17}
+	return file_registry_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LostVolume) GetName() string {
@@ -2185,7 +2270,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2282,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2295,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{18}
+	return file_registry_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Secret) GetVersion() uint32 {
@@ -2259,7 +2344,7 @@ type Sealed struct {
 
 func (x *Sealed) Reset() {
 	*x = Sealed{}
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2271,7 +2356,7 @@ func (x *Sealed) String() string {
 func (*Sealed) ProtoMessage() {}
 
 func (x *Sealed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2284,7 +2369,7 @@ func (x *Sealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealed.ProtoReflect.Descriptor instead.
 func (*Sealed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{19}
+	return file_registry_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Sealed) GetVersion() uint32 {
@@ -2308,13 +2393,15 @@ type Pending struct {
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	Refusals      []*Refusal             `protobuf:"bytes,3,rep,name=refusals,proto3" json:"refusals,omitempty"`
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	KeepsVersion  bool                   `protobuf:"varint,5,opt,name=keeps_version,json=keepsVersion,proto3" json:"keeps_version,omitempty"` // no machine takes its new version, so it goes on with the previous one
+	Blocker       string                 `protobuf:"bytes,6,opt,name=blocker,proto3" json:"blocker,omitempty"`                                // what keeps it on a machine that it should leave; empty: text says it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2413,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2426,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{20}
+	return file_registry_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Pending) GetVersion() uint32 {
@@ -2370,6 +2457,20 @@ func (x *Pending) GetText() string {
 	return ""
 }
 
+func (x *Pending) GetKeepsVersion() bool {
+	if x != nil {
+		return x.KeepsVersion
+	}
+	return false
+}
+
+func (x *Pending) GetBlocker() string {
+	if x != nil {
+		return x.Blocker
+	}
+	return ""
+}
+
 // Refusal is one rule that kept a unit off some machines.
 type Refusal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2383,7 +2484,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2496,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2509,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{21}
+	return file_registry_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Refusal) GetRule() string {
@@ -2454,7 +2555,7 @@ type Leader struct {
 
 func (x *Leader) Reset() {
 	*x = Leader{}
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2466,7 +2567,7 @@ func (x *Leader) String() string {
 func (*Leader) ProtoMessage() {}
 
 func (x *Leader) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2479,7 +2580,7 @@ func (x *Leader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leader.ProtoReflect.Descriptor instead.
 func (*Leader) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{22}
+	return file_registry_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Leader) GetVersion() uint32 {
@@ -2538,7 +2639,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2550,7 +2651,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2563,7 +2664,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{23}
+	return file_registry_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Token) GetVersion() uint32 {
@@ -2610,7 +2711,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2622,7 +2723,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2635,7 +2736,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{24}
+	return file_registry_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Operator) GetVersion() uint32 {
@@ -2686,7 +2787,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2698,7 +2799,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2711,7 +2812,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{25}
+	return file_registry_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -2811,7 +2912,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0fcovered_unix_us\x18\x03 \x01(\x03R\rcoveredUnixUs\x12*\n" +
 	"\x11triggered_unix_us\x18\x04 \x01(\x03R\x0ftriggeredUnixUs\x12&\n" +
 	"\x0fstarted_unix_us\x18\x05 \x01(\x03R\rstartedUnixUs\x12\"\n" +
-	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\"\xdb\x01\n" +
+	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\"\x98\x02\n" +
 	"\aRollout\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -2821,11 +2922,17 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x1d\n" +
 	"\n" +
 	"last_lines\x18\x05 \x01(\tR\tlastLines\x12)\n" +
-	"\x10succeeded_before\x18\x06 \x01(\bR\x0fsucceededBefore\"N\n" +
+	"\x10succeeded_before\x18\x06 \x01(\bR\x0fsucceededBefore\x12;\n" +
+	"\afailure\x18\a \x01(\v2!.clusterd.registry.RolloutFailureR\afailure\"x\n" +
+	"\x0eRolloutFailure\x12\x12\n" +
+	"\x04unit\x18\x01 \x01(\tR\x04unit\x12\x1a\n" +
+	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x14\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\x12 \n" +
+	"\vunplaceable\x18\x04 \x01(\bR\vunplaceable\"N\n" +
 	"\x04Wish\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12\x1a\n" +
-	"\bdeclined\x18\x03 \x03(\tR\bdeclined\"\x8e\x04\n" +
+	"\bdeclined\x18\x03 \x03(\tR\bdeclined\"\xa8\x04\n" +
 	"\vUnitVersion\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12*\n" +
 	"\x11submitted_unix_ms\x18\x02 \x01(\x03R\x0fsubmittedUnixMs\x12\x10\n" +
@@ -2839,7 +2946,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"verifiedBy\x12#\n" +
 	"\rneeds_systemd\x18\n" +
 	" \x01(\rR\fneedsSystemd\x12\x16\n" +
-	"\x06failed\x18\v \x01(\tR\x06failed\x1a9\n" +
+	"\x06failed\x18\v \x01(\tR\x06failed\x12\x18\n" +
+	"\ahandler\x18\f \x01(\bR\ahandler\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -3011,14 +3119,16 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04kept\x18\x05 \x03(\x04R\x04kept\"6\n" +
 	"\x06Sealed\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\fR\x04text\"\x8f\x01\n" +
+	"\x04text\x18\x02 \x01(\fR\x04text\"\xce\x01\n" +
 	"\aPending\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x126\n" +
 	"\brefusals\x18\x03 \x03(\v2\x1a.clusterd.registry.RefusalR\brefusals\x12\x12\n" +
-	"\x04text\x18\x04 \x01(\tR\x04text\"i\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x12#\n" +
+	"\rkeeps_version\x18\x05 \x01(\bR\fkeepsVersion\x12\x18\n" +
+	"\ablocker\x18\x06 \x01(\tR\ablocker\"i\n" +
 	"\aRefusal\x12\x12\n" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
@@ -3080,7 +3190,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(Choice)(0),                 // 1: clusterd.registry.Choice
@@ -3090,70 +3200,72 @@ var file_registry_record_proto_goTypes = []any{
 	(*Unit)(nil),                // 5: clusterd.registry.Unit
 	(*TimerState)(nil),          // 6: clusterd.registry.TimerState
 	(*Rollout)(nil),             // 7: clusterd.registry.Rollout
-	(*Wish)(nil),                // 8: clusterd.registry.Wish
-	(*UnitVersion)(nil),         // 9: clusterd.registry.UnitVersion
-	(*Machine)(nil),             // 10: clusterd.registry.Machine
-	(*Alive)(nil),               // 11: clusterd.registry.Alive
-	(*Settings)(nil),            // 12: clusterd.registry.Settings
-	(*Away)(nil),                // 13: clusterd.registry.Away
-	(*Reboot)(nil),              // 14: clusterd.registry.Reboot
-	(*Removed)(nil),             // 15: clusterd.registry.Removed
-	(*Assignment)(nil),          // 16: clusterd.registry.Assignment
-	(*Observed)(nil),            // 17: clusterd.registry.Observed
-	(*Volume)(nil),              // 18: clusterd.registry.Volume
-	(*Loss)(nil),                // 19: clusterd.registry.Loss
-	(*LostVolume)(nil),          // 20: clusterd.registry.LostVolume
-	(*Secret)(nil),              // 21: clusterd.registry.Secret
-	(*Sealed)(nil),              // 22: clusterd.registry.Sealed
-	(*Pending)(nil),             // 23: clusterd.registry.Pending
-	(*Refusal)(nil),             // 24: clusterd.registry.Refusal
-	(*Leader)(nil),              // 25: clusterd.registry.Leader
-	(*Token)(nil),               // 26: clusterd.registry.Token
-	(*Operator)(nil),            // 27: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 28: clusterd.registry.OperatorCertificate
-	nil,                         // 29: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 30: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 31: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 32: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 33: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 34: clusterd.registry.Machine.FactsEntry
-	nil,                         // 35: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 36: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 37: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 38: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 39: clusterd.registry.Observed.ImagesEntry
+	(*RolloutFailure)(nil),      // 8: clusterd.registry.RolloutFailure
+	(*Wish)(nil),                // 9: clusterd.registry.Wish
+	(*UnitVersion)(nil),         // 10: clusterd.registry.UnitVersion
+	(*Machine)(nil),             // 11: clusterd.registry.Machine
+	(*Alive)(nil),               // 12: clusterd.registry.Alive
+	(*Settings)(nil),            // 13: clusterd.registry.Settings
+	(*Away)(nil),                // 14: clusterd.registry.Away
+	(*Reboot)(nil),              // 15: clusterd.registry.Reboot
+	(*Removed)(nil),             // 16: clusterd.registry.Removed
+	(*Assignment)(nil),          // 17: clusterd.registry.Assignment
+	(*Observed)(nil),            // 18: clusterd.registry.Observed
+	(*Volume)(nil),              // 19: clusterd.registry.Volume
+	(*Loss)(nil),                // 20: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 21: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 22: clusterd.registry.Secret
+	(*Sealed)(nil),              // 23: clusterd.registry.Sealed
+	(*Pending)(nil),             // 24: clusterd.registry.Pending
+	(*Refusal)(nil),             // 25: clusterd.registry.Refusal
+	(*Leader)(nil),              // 26: clusterd.registry.Leader
+	(*Token)(nil),               // 27: clusterd.registry.Token
+	(*Operator)(nil),            // 28: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 29: clusterd.registry.OperatorCertificate
+	nil,                         // 30: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 31: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 32: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 33: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 34: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 35: clusterd.registry.Machine.FactsEntry
+	nil,                         // 36: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 37: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 38: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 39: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 40: clusterd.registry.Observed.ImagesEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
-	9,  // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
-	8,  // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	29, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	30, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	10, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
+	9,  // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
+	30, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	31, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
 	7,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
 	6,  // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
-	9,  // 7: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
-	31, // 8: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	32, // 9: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	33, // 10: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	34, // 11: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	35, // 12: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
-	1,  // 13: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	36, // 14: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
-	2,  // 15: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
-	0,  // 16: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	37, // 17: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	38, // 18: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
-	6,  // 19: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
-	39, // 20: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	6,  // 21: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	20, // 22: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	24, // 23: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	28, // 24: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	10, // 7: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
+	8,  // 8: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
+	32, // 9: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	33, // 10: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	34, // 11: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	35, // 12: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	36, // 13: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	1,  // 14: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
+	37, // 15: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	2,  // 16: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
+	0,  // 17: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
+	38, // 18: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	39, // 19: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	6,  // 20: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
+	40, // 21: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	6,  // 22: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
+	21, // 23: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	25, // 24: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	29, // 25: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -3167,7 +3279,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

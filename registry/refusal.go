@@ -34,17 +34,3 @@ func CutRefusal(reason string) (rule, detail string, ok bool) {
 	}
 	return "", "", false
 }
-
-// ReasonOvertaken is the reason for a start that was cancelled by another change, such
-// as the stop of a unit that it requires. The unit is started again once that is done.
-const ReasonOvertaken = "another request took its place"
-
-// ReasonLeavesData begins the part of a move's reason that names a directory which stays behind.
-const ReasonLeavesData = "it leaves its data behind in "
-
-// ReasonNoMachine begins the reason for which a version is rolled back that no machine would take.
-const ReasonNoMachine = "it can't be placed: "
-
-// PendingKeepsVersion begins the text of a unit whose new version no machine takes, and that has no
-// rollout to end.
-const PendingKeepsVersion = "it goes on with its previous version: "

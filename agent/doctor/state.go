@@ -16,6 +16,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -29,11 +30,12 @@ func daemon(ctx context.Context) []Finding {
 	return statusOf(strings.TrimSpace(string(out)))
 }
 
+// statusOf reads the codes in a status line: systemd keeps one string for a service, and no fields.
 func statusOf(status string) []Finding {
-	if _, why, down := strings.Cut(status, "its etcd member is down: "); down {
+	if _, why, down := strings.Cut(status, registry.StatusMemberDown); down {
 		return []Finding{{About: "etcd", Grade: Bad, Is: "this machine's member is down: " + why, Fix: "see clusterctl help registry"}}
 	}
-	if strings.HasPrefix(status, "a clone: ") {
+	if strings.HasPrefix(status, registry.StatusClone) {
 		is, fix, _ := strings.Cut(status, "; ")
 		return []Finding{{About: "cluster", Grade: Bad, Is: is, Fix: fix}}
 	}

@@ -116,7 +116,11 @@ func scenario(c *placement.Cluster, f api.Foreseen) placement.Scenario {
 func prospect(o placement.Outcome) api.Prospect {
 	var p api.Prospect
 	for _, m := range o.Moves {
-		p.Moves = append(p.Moves, api.Move{Unit: m.Unit, From: m.From, To: m.To, Reason: m.Reason})
+		move := api.Move{Unit: m.Unit, From: m.From, To: m.To, Reason: m.Reason}
+		for _, d := range m.DataLeft {
+			move.DataLeft = append(move.DataLeft, api.Directory(d))
+		}
+		p.Moves = append(p.Moves, move)
 	}
 	for _, u := range o.Pending {
 		p.Pending = append(p.Pending, api.WouldDefer{Unit: u.Unit, Before: u.Before, Text: u.Text, On: u.On})

@@ -105,16 +105,21 @@ func (c *Cluster) dataMachines(u *member) []*machine {
 	return machines
 }
 
-// leftDirectories is what to add to the reason for which a unit goes to a machine that has not
-// had its directories; empty if it has, or if there are none.
-func (c *Cluster) leftDirectories(u *member, to *machine) string {
-	var text string
+// Directory is a directory of a machine that a unit writes to.
+type Directory struct{ Path, Hostname string }
+
+// leftDirectories returns the directories that stay behind when a unit goes to a machine.
+func (c *Cluster) leftDirectories(u *member, to []*machine) []Directory {
+	if len(to) != 1 {
+		return nil
+	}
+	var left []Directory
 	for _, v := range c.directories(u) {
-		if v.on != to.ID {
-			text += fmt.Sprintf("; %s%s on %s", registry.ReasonLeavesData, v.Name, c.name(c.machines[v.on]))
+		if v.on != to[0].ID {
+			left = append(left, Directory{v.Name, c.name(c.machines[v.on])})
 		}
 	}
-	return text
+	return left
 }
 
 // startsEmpty says whether a unit may do without its data: by its own Data=fresh, or by

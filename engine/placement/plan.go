@@ -197,8 +197,12 @@ func (p *planning) begin(u *member) {
 func (p *planning) conclude(u *member, v verdict) {
 	c := p.cluster
 	v, kept := c.keepVersion(u, v)
-	if v.reason != "" && len(v.on) == 1 {
-		v.reason += c.leftDirectories(u, v.on[0])
+	if v.reason != "" {
+		left := c.leftDirectories(u, v.on)
+		for _, d := range left {
+			v.reason += "; " + registry.ReasonLeavesData + d.Path + " on " + d.Hostname
+		}
+		c.trial.noteLeft(u.name, left)
 	}
 	c.take(u, v)
 	c.park(u, u.wanted && (len(v.on) == 0 || len(v.refusals) > 0 || v.on[0].Drained || // a unit adopted on a drained machine has to move

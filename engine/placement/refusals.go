@@ -114,7 +114,7 @@ func (r *refusals) pin() {
 		}
 	}
 	r.add(RuleMachineID, "MachineID="+pin+" fits other machines, too", &many)
-	r.add(RuleMachineID, "is not MachineID="+pin, &others)
+	r.add(RuleMachineID, registry.DetailNotPinned+pin, &others)
 }
 
 // lacking returns the machines that are ready and don't meet a requirement.

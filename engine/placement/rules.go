@@ -122,7 +122,7 @@ func (c *Cluster) machineID(k *checks, u *member, m *machine, stays bool) bool {
 	case c.isPinned(pin, m, true):
 		return k.add(RuleMachineID, "MachineID="+pin+" fits other machines, too")
 	}
-	return k.add(RuleMachineID, "is not MachineID="+pin)
+	return k.add(RuleMachineID, registry.DetailNotPinned+pin)
 }
 
 func (c *Cluster) meets(k *checks, u *member, m *machine) bool {

@@ -34,6 +34,7 @@ type Move struct {
 	Unit     unit.Name
 	From, To []registry.MachineID
 	Reason   string
+	DataLeft []Directory // that stay behind
 }
 
 // Pending is a unit that would not be where it should be.
@@ -85,7 +86,7 @@ func (c *Cluster) Simulate(s Scenario) Outcome {
 // so: then done is false, and all is as it was.
 func (c *Cluster) SimulateUnless(s Scenario, tooMuch func(units int) bool) (o Outcome, done bool) {
 	c.settle()
-	t := &trial{c: c, tooMuch: tooMuch, machines: map[registry.MachineID]Machine{}, units: map[unit.Name]original{}}
+	t := &trial{c: c, tooMuch: tooMuch, machines: map[registry.MachineID]Machine{}, units: map[unit.Name]original{}, left: map[unit.Name][]Directory{}}
 	c.trial, c.resting = t, true
 	o, done = t.run(s)
 	c.trial, c.resting = nil, false
@@ -149,6 +150,14 @@ type trial struct {
 	over     bool                 // tooMuch has said yes
 	machines map[registry.MachineID]Machine
 	units    map[unit.Name]original
+	left     map[unit.Name][]Directory // by the unit's last move
+}
+
+// noteLeft keeps the directories that a move leaves behind. Outside a simulation t is nil.
+func (t *trial) noteLeft(name unit.Name, left []Directory) {
+	if t != nil && (left != nil || t.left[name] != nil) {
+		t.left[name] = left
+	}
 }
 
 // original is what a unit was.
@@ -308,7 +317,7 @@ func (t *trial) compare(reasons map[unit.Name]string, refused map[unit.Name][]Re
 	for name, was := range t.units {
 		to := t.c.PlacedOn(name)
 		if from := was.placed(); !slices.Equal(from, to) {
-			o.Moves = append(o.Moves, Move{Unit: name, From: from, To: to, Reason: reasons[name]})
+			o.Moves = append(o.Moves, Move{Unit: name, From: from, To: to, Reason: reasons[name], DataLeft: t.left[name]})
 		}
 		if said := refused[name]; len(said) > 0 || t.c.Unit(name).Wanted && len(to) == 0 {
 			o.Pending = append(o.Pending, Pending{Unit: name, On: to, Refusals: said, Text: t.c.Explain(said)})

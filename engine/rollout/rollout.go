@@ -1,9 +1,9 @@
 package rollout
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -30,8 +30,9 @@ const Patience = 3 * time.Second
 
 // Copy is one of those that get the new version.
 type Copy struct {
-	Name string
-	New  bool // it was told to take the new version
+	Name     string // of the unit
+	Hostname string // of its machine, if the unit is global
+	New      bool   // it was told to take the new version
 	// Untouched says that the new version changes nothing for it: it has not moved, and was not
 	// restarted. It isn't watched, and its State is judged as for the old version.
 	Untouched bool
@@ -63,13 +64,16 @@ type Group struct {
 
 // Step is what to do now.
 type Step struct {
-	Take   []int  // the copies that may take the new version now
-	Done   bool   // all have it, and have settled
-	Failed int    // the copy that makes all go back; see Why
-	Why    string // empty: no copy has failed
+	Take    []int                    // the copies that may take the new version now
+	Done    bool                     // all have it, and have settled
+	Why     string                   // why all go back; empty: no copy has failed
+	Failure *registry.RolloutFailure // Why, in its parts; nil if an older leader found it
 	// At is when to ask again at the latest; zero: when something changes.
 	At time.Time
 }
+
+// Fail returns the step that takes a version back.
+func Fail(f *registry.RolloutFailure) Step { return Step{Why: f.Text(), Failure: f} }
 
 // count is how far the copies of a group are.
 type count struct {
@@ -82,14 +86,14 @@ type count struct {
 func Next(g Group, now time.Time) Step {
 	var s Step
 	var n count
-	for i, c := range g.Copies {
+	for _, c := range g.Copies {
 		until := c.Since.Add(g.settle())
 		if c.State == Failing {
 			until = c.Since.Add(Patience)
 		}
 		over := !now.Before(until)
 		if c.New && !g.Back && (c.State == Failed || c.State == Failing && over) {
-			return Step{Failed: i, Why: fmt.Sprintf("%s: %s", c.Name, c.Why)}
+			return Fail(&registry.RolloutFailure{Unit: c.Name, Hostname: c.Hostname, Cause: c.Why})
 		}
 		if c.New && !c.Untouched && !over && (c.State == Well || c.State == Failing && !g.Back) && (s.At.IsZero() || until.Before(s.At)) {
 			s.At = until

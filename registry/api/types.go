@@ -45,8 +45,17 @@ type Rollout struct {
 	Waiting    int    `json:"waiting,omitempty"` // how many of the unit's machines still run the version before
 	// Failed says why the change was taken back: the unit has the version before
 	// it again, under a generation of its own. Empty: it wasn't.
-	Failed string `json:"failed,omitempty"`
-	Number uint64 `json:"number,omitempty"` // of the version that failed
+	Failed  string         `json:"failed,omitempty"`
+	Number  uint64         `json:"number,omitempty"` // of the version that failed
+	Failure RolloutFailure `json:"failure,omitzero"` // Failed, in its parts
+}
+
+// RolloutFailure is why a new version was taken back.
+type RolloutFailure struct {
+	Unit        unit.Name `json:"unit"`               // that failed; others of its template go back with it
+	Hostname    string    `json:"hostname,omitempty"` // where, if it is a global unit
+	Cause       string    `json:"cause"`
+	Unplaceable bool      `json:"unplaceable,omitempty"` // it never ran: no machine took it
 }
 
 // UnitState is a unit on one machine: what it is to be there, and what is seen.
@@ -94,6 +103,10 @@ type Pending struct {
 	Text       string    `json:"text"`
 	Generation uint64    `json:"generation,omitempty"` // of the unit, when this was found
 	Refusals   []Refusal `json:"refusals,omitempty"`
+	// KeepsVersion says that no machine takes the unit's new version, and that it goes on with the previous one.
+	KeepsVersion bool `json:"keepsVersion,omitempty"`
+	// Blocker is what keeps the unit on a machine that it should leave; empty: Text says it.
+	Blocker string `json:"blocker,omitempty"`
 }
 
 // Refusal is one rule that keeps a unit off some machines.

@@ -48,6 +48,14 @@ type Move struct {
 	From   []registry.MachineID `json:"from,omitempty"`
 	To     []registry.MachineID `json:"to,omitempty"`
 	Reason string               `json:"reason,omitempty"`
+	// DataLeft are the unit's directories that stay behind.
+	DataLeft []Directory `json:"dataLeft,omitempty"`
+}
+
+// Directory is a directory of a machine that a unit writes to.
+type Directory struct {
+	Path     string `json:"path"`
+	Hostname string `json:"hostname"`
 }
 
 // WouldDefer is a unit that would not be where it should be.

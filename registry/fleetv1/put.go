@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -37,7 +38,7 @@ func Put(wanted Unit, has api.Unit, texts ...[]byte) (request api.Apply, made bo
 	change.Restart = has.Target == api.TargetLoaded && change.Target == api.TargetLaunched && slices.ContainsFunc(has.States, runs)
 	request.Changes = []api.Change{change}
 	if has.Target == api.TargetLaunched && change.Target == api.TargetLoaded {
-		request.Why = whyStopped
+		request.Why = registry.WhyFleetStop
 	}
 	return request, false, nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -84,13 +85,10 @@ func runs(s api.UnitState) bool {
 // launched, and only then starts it again: fleet took about that long to notice the stop.
 const stopShows = 2 * time.Second
 
-// whyStopped is stored with such a stop, to recognise it.
-const whyStopped = "stopped through fleet's API"
-
 // Alone returns u as shown to a client that asks for this unit alone; known is
 // what the cluster knows of it.
 func (u Unit) Alone(known api.Unit, now time.Time) Unit {
-	if known.Why == whyStopped && now.Sub(known.Changed) < stopShows && u.CurrentState == api.TargetLoaded {
+	if known.Why == registry.WhyFleetStop && now.Sub(known.Changed) < stopShows && u.CurrentState == api.TargetLoaded {
 		u.CurrentState = api.TargetLaunched
 	}
 	return u

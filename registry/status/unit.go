@@ -70,7 +70,7 @@ func (p *Picture) pending(name unit.Name) *api.Pending {
 	if err != nil {
 		return &api.Pending{Text: err.Error()}
 	}
-	out := &api.Pending{Text: r.GetText(), Generation: r.GetGeneration()}
+	out := &api.Pending{Text: r.GetText(), Generation: r.GetGeneration(), KeepsVersion: r.GetKeepsVersion(), Blocker: r.GetBlocker()}
 	for _, refusal := range r.GetRefusals() {
 		entry := api.Refusal{Rule: refusal.GetRule(), Detail: refusal.GetDetail(), Others: int(refusal.GetOthers())}
 		for _, m := range refusal.GetMachines() {
@@ -127,6 +127,9 @@ func RolloutOf(u *registry.Unit, states []api.UnitState) *api.Rollout {
 	out := &api.Rollout{Generation: r.Generation}
 	if !under { // otherwise the rollback has not begun yet
 		out.Failed, out.Number = r.Failed, r.Number
+		if f := r.Failure; f != nil {
+			out.Failure = api.RolloutFailure{Unit: unit.Name(f.Unit), Hostname: f.Hostname, Cause: f.Cause, Unplaceable: f.Unplaceable}
+		}
 	}
 	for _, s := range states {
 		if under && s.Assigned == api.TargetLaunched && s.Generation < r.Generation {

@@ -1,0 +1,53 @@
+package registry
+
+// Released programs recognise these sentences in records, API answers, journal entries and
+// clusterd's status line. They are part of the protocol: never reword them. New code reads
+// the field that each comment names. Only the files called compat.go parse them, to fill in
+// that field for an older peer or record.
+const (
+	// PendingKeepsVersion begins a pending text; see Pending.KeepsVersion.
+	PendingKeepsVersion = "it goes on with its previous version: "
+	// PendingShouldLeave, a machine's name and PendingBut begin a pending text; see Pending.Blocker.
+	PendingShouldLeave = "it should leave "
+	PendingBut         = ", but "
+	// DetailNotPinned begins the detail of a refusal; see Pending.Blocker.
+	DetailNotPinned = "is not MachineID="
+	// ReasonNoMachine begins the cause of a rollback; see RolloutFailure.Unplaceable.
+	ReasonNoMachine = "it can't be placed: "
+	// ReasonLeavesData begins a part of a move's reason; see api.Move.DataLeft.
+	ReasonLeavesData = "it leaves its data behind in "
+	// WhyHandler ends the reason for a version of an instance; see UnitVersion.Handler.
+	WhyHandler = " names it as a handler"
+	// StateReady is the state in a machine's event, and StateDead begins it; see ConditionKey.
+	StateReady = "is ready"
+	StateDead  = "is dead"
+)
+
+// These sentences are codes: their place has room for one string only, so a program writes
+// the constant and another compares with it. Never reword them either.
+const (
+	// ReasonOvertaken is the reason for a start that was cancelled by another change, such
+	// as the stop of a unit that it requires. The unit is started again once that is done.
+	ReasonOvertaken = "another request took its place"
+	// WhyFleetStop is the reason for a stop through fleet's API.
+	WhyFleetStop = "stopped through fleet's API"
+	// WhyVolumeMove begins the reason for a stop by a volume move. The volumes' names follow.
+	WhyVolumeMove = "stopped to move volumes: "
+	// ChangeMove is the message of the event for an operator's move of a unit.
+	ChangeMove = "move asked for"
+	// StatusMemberDown precedes the cause, at the end of clusterd's status line in systemd.
+	StatusMemberDown = "its etcd member is down: "
+	// StatusClone begins that line on a clone. The cause, "; " and the fix follow.
+	StatusClone = "a clone: "
+)
+
+// PinnedBlocker is the Blocker of a unit that MachineID= keeps on its machine.
+func PinnedBlocker(pin string) string { return "it is pinned by MachineID=" + pin }
+
+// Text is the failure as Rollout.Failed has it. Released programs parse this form.
+func (f *RolloutFailure) Text() string {
+	if f.Hostname != "" {
+		return f.Unit + " on " + f.Hostname + ": " + f.Cause
+	}
+	return f.Unit + ": " + f.Cause
+}
