@@ -66,8 +66,8 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 	for _, why := range slices.Sorted(maps.Keys(w.backs)) {
 		back := w.backs[why]
 		first, others := back.goals[0], []string{}
-		who, cause, _ := strings.Cut(why, ": ")
-		failed, on, _ := strings.Cut(who, " on ") // web.service on m1, of a global unit
+		f := first.Back.Failure
+		failed, on, cause := string(f.Unit), f.Hostname, f.Cause
 		for _, g := range back.goals {
 			if string(g.Name) == failed {
 				first = g
@@ -80,21 +80,20 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		}
 		slices.Sort(others)
 		where, machine, until, ran := "", registry.MachineID(""), time.Time{}, true
-		for _, s := range w.tried[unit.Name(failed)] {
+		for _, s := range w.tried[f.Unit] {
 			if on == "" || s.Hostname == on {
 				where, machine, until = " on "+cmp.Or(s.Hostname, s.Machine.Short()), s.Machine, s.Since
 				ran = s.notRun == "" || s.notRun != cause
 			}
 		}
-		unplaced := strings.HasPrefix(cause, registry.ReasonNoMachine)
-		if unplaced {
+		if f.Unplaceable {
 			where, ran = "", false
 		}
 		text := fmt.Sprintf("%s %s: version %d failed%s: %s; the version before is back", first.Command(), failed, first.Back.Number, where, cause)
 		if len(others) > 0 {
 			text += ", also of " + output.SomeOf(others)
 		}
-		if !unplaced {
+		if !f.Unplaceable {
 			text += "; see clusterctl journal " + failed
 		}
 		var lines []string
@@ -107,7 +106,7 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		exit := api.ExitFailed
 		if first.Applied {
 			exit = api.ExitWentBack
-		} else if unplaced {
+		} else if f.Unplaceable {
 			exit = api.ExitUnplaced
 		}
 		errs = append(append(errs, cli.Failure(exit, "%s", text)), back.errs...)

@@ -89,10 +89,12 @@ type Event struct {
 	Who      string    `json:"who,omitempty"`
 	Why      string    `json:"why,omitempty"`
 	What     string    `json:"what,omitempty"` // of a change: what was asked for
+
+	condition string // of a machine; see registry.ConditionKey
 }
 
 // eventFields are those of journal entries that make an event.
-var eventFields = []string{"EVENT", "UNIT", "MACHINE", "HOSTNAME", "LEAVES", "REASON", "STATE", "WHO", "WHY"}
+var eventFields = []string{"EVENT", "UNIT", "MACHINE", "HOSTNAME", "LEAVES", "REASON", "STATE", "CONDITION", "WHO", "WHY"}
 
 const eventField = "CLUSTERD_" // begins the names of all fields of ours
 
@@ -108,7 +110,8 @@ func eventOf(e api.JournalEntry) Event {
 	_ = json.Unmarshal(e.JSON, &fields.of) // it was read before
 	of := func(name string) string { return fields.text(eventField + name) }
 	out := Event{Time: e.Time, Event: of("EVENT"), Unit: of("UNIT"), Machine: of("MACHINE"), Hostname: of("HOSTNAME"),
-		From: of("LEAVES"), Reason: cmp.Or(of("REASON"), of("STATE")), Who: of("WHO"), Why: of("WHY")}
+		From: of("LEAVES"), Reason: cmp.Or(of("REASON"), of("STATE")), Who: of("WHO"), Why: of("WHY"),
+		condition: cmp.Or(of("CONDITION"), api.ConditionOf(of("STATE")))}
 	message := fields.text("MESSAGE")
 	at := len(message)
 	if first := changeDetails.FindStringIndex(message); first != nil {
@@ -131,7 +134,7 @@ func eventOf(e api.JournalEntry) Event {
 		case "change":
 			out.What += ", " + unquoted(d[2])
 		case "machine":
-			if out.Unit != "" && out.What == "move asked for" {
+			if out.Unit != "" && out.What == registry.ChangeMove {
 				out.What += " to " + out.Machine
 			} else if out.Unit != "" {
 				out.What += " on " + out.Machine
@@ -169,7 +172,7 @@ func ReadEvents(ctx context.Context, p *cli.Program, client *api.Client, ask api
 			if states[got.Machine] == got.Reason {
 				return nil
 			}
-			if states[got.Machine] = got.Reason; got.Reason == "is ready" {
+			if states[got.Machine] = got.Reason; got.condition == registry.ConditionReady {
 				got.Reason = "is alive"
 			}
 		}
@@ -263,7 +266,7 @@ func (a *eventsAbout) Line(e Event) []byte {
 	}
 	subject, text := a.sentence(e)
 	colour := map[string]string{registry.EventFailed: output.Red, registry.EventTakenBack: output.Red, registry.EventPending: output.Orange, registry.EventRestarted: output.Orange, registry.EventOOM: output.Orange}[e.Event]
-	if strings.HasPrefix(text, "is dead") || strings.HasPrefix(text, "unhealthy") {
+	if e.condition == registry.ConditionDead {
 		colour = output.Red
 	}
 	text = strings.Map(output.Printable, text)

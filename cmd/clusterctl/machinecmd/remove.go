@@ -93,7 +93,7 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 	}
 	prospect, err := r.plan(ctx, client, m)
 	// A removal needs no engine, so errors of the simulation itself don't stop it.
-	if api.ExitCode(err) == api.ExitFailed && !strings.HasPrefix(err.Error(), "simulate:") && api.IDOf(err) != api.OlderClusterd {
+	if api.ExitCode(err) == api.ExitFailed && !api.SimulationFailed(err) {
 		return err
 	}
 	if err := r.agreeToLose(ctx, m, lostData(ctx, client, prospect, m)); err != nil {

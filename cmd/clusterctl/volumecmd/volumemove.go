@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitcmd"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
@@ -63,11 +64,6 @@ type volumeMove struct {
 	names   []string // of the volumes
 }
 
-// stoppedFor begins the reason that a move gives for stopping units; the names of its volumes
-// follow. A unit's record keeps the reason until its next change, so a repeated move finds the
-// units that it has to start, and not those that somebody has stopped since.
-const stoppedFor = "stopped to move volumes: "
-
 func (m *volumeMove) run(ctx context.Context, names []string, machine string) error {
 	m.names = names
 	all, err := currentVolumes(ctx, m.client, "volume move", names)
@@ -106,15 +102,15 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 	return m.carryOut(ctx, plan, resumes)
 }
 
-// leftStopped returns the units that an unfinished move of one of the volumes has stopped.
+// leftStopped returns the units that an unfinished move of one of the volumes has stopped. A unit's
+// record keeps that reason until its next change, so units that somebody has stopped since are not among them.
 func (m *volumeMove) leftStopped(ctx context.Context) ([]api.Unit, error) {
 	list, err := m.client.Units(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("volume move: %w", err)
 	}
 	return slices.DeleteFunc(list.Units, func(u api.Unit) bool {
-		volumes, marked := strings.CutPrefix(u.Why, stoppedFor)
-		return !marked || u.Target != api.TargetLoaded || !slices.ContainsFunc(strings.Fields(volumes), func(name string) bool { return slices.Contains(m.names, name) })
+		return !slices.ContainsFunc(u.StoppedForVolumes(), func(name string) bool { return slices.Contains(m.names, name) })
 	}), nil
 }
 
@@ -282,7 +278,7 @@ func (m *volumeMove) awaitMove(ctx context.Context, asked api.Unit) error {
 func (m *volumeMove) change(ctx context.Context, verb, target string, units []unit.Name) error {
 	request := api.Apply{Why: "its volume is moved"}
 	if target == api.TargetLoaded {
-		request.Why = stoppedFor + strings.Join(m.names, " ")
+		request.Why = registry.WhyVolumeMove + strings.Join(m.names, " ")
 	}
 	for _, name := range units {
 		request.Changes = append(request.Changes, api.Change{Name: name, Target: target, Existing: true})

@@ -101,10 +101,11 @@ func without(all, some []registry.MachineID) []registry.MachineID {
 	return slices.DeleteFunc(slices.Clone(all), func(m registry.MachineID) bool { return slices.Contains(some, m) })
 }
 
-// DataLeft is the end of a move's reason that says which directories stay behind; empty if none does.
+// DataLeft continues a sentence about a move with the directories that stay behind; empty if none does.
 func DataLeft(m api.Move) string {
-	if i := strings.Index(m.Reason, "; "+registry.ReasonLeavesData); i >= 0 {
-		return m.Reason[i:]
+	text := ""
+	for _, d := range m.DataLeft {
+		text += fmt.Sprintf("; %s%s on %s", registry.ReasonLeavesData, d.Path, d.Hostname)
 	}
-	return ""
+	return text
 }

@@ -154,7 +154,7 @@ func (g Goal) judgeRaise(u api.Unit) Outcome {
 	if len(on) == 0 {
 		return g.judgePending(u)
 	}
-	if p := u.Pending; p != nil && p.Generation >= g.Generation && strings.HasPrefix(p.Text, registry.PendingKeepsVersion) {
+	if p := u.Pending; p != nil && p.Generation >= g.Generation && p.KeepsVersion {
 		return g.failed(api.ExitUnplaced, "%s\nthe new version starts by itself once a machine fits; to give it up: clusterctl rollback %s", p.Text, g.Name)
 	}
 	var places []string

@@ -45,7 +45,7 @@ func TestGoal(t *testing.T) {
 		{"not there yet", "start", api.Unit{Name: "web.service"}, "waiting for the change to arrive"},
 		{"an older generation", "start", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 2}, "waiting for the change to arrive"},
 		{"its new version fits nowhere", "start", api.Unit{Name: "web.service", Known: true, Target: "launched", Generation: 3,
-			States: []api.UnitState{apitest.State(apitest.M1, "launched", "active", "running", 2)}, Pending: &api.Pending{Text: registry.PendingKeepsVersion + "none fits", Generation: 3}},
+			States: []api.UnitState{apitest.State(apitest.M1, "launched", "active", "running", 2)}, Pending: &api.Pending{Text: registry.PendingKeepsVersion + "none fits", Generation: 3, KeepsVersion: true}},
 			"start web.service: it goes on with its previous version: none fits | the new version starts by itself once a machine fits; to give it up: clusterctl rollback web.service -> 6"},
 		{"not placed", "start", launched, "waiting for a machine to be chosen"},
 		{"nothing fits", "start", pending(3), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to give it up: clusterctl unload web.service -> 6"},
@@ -130,7 +130,7 @@ func TestJudgeMove(t *testing.T) {
 	}
 	kept := wishing(at(7, on(apitest.M1, "launched", "active")), apitest.M2)
 	kept.Pending = &api.Pending{Text: "it should leave m1, but MinAvailable=2 keeps it for now: 2 of 3 of web@.service are active",
-		Refusals: []api.Refusal{{Rule: registry.RuleMinAvailable}}}
+		Blocker: "MinAvailable=2 keeps it for now: 2 of 3 of web@.service are active", Refusals: []api.Refusal{{Rule: registry.RuleMinAvailable}}}
 	gone := at(7)
 	gone.Target, gone.Who = "gone", "ann"
 	for _, tt := range []struct {
@@ -159,10 +159,10 @@ func TestJudgeMove(t *testing.T) {
 }
 
 func TestJudgeLeaving(t *testing.T) {
-	at := func(target, pending, rule, detail string, states ...api.UnitState) api.Unit {
+	at := func(target, blocker, rule, detail string, states ...api.UnitState) api.Unit {
 		u := api.Unit{Name: "web.service", Known: true, Target: target, Generation: 3, States: states}
-		if pending != "" {
-			u.Pending = &api.Pending{Text: pending, Refusals: []api.Refusal{{Rule: rule, Detail: detail}}}
+		if blocker != "" {
+			u.Pending = &api.Pending{Text: "it should leave m1, but it can't", Blocker: blocker, Refusals: []api.Refusal{{Rule: rule, Detail: detail}}}
 		}
 		return u
 	}
@@ -173,10 +173,10 @@ func TestJudgeLeaving(t *testing.T) {
 	}{
 		{"not decided", at("launched", "", "", "", on(apitest.M1, "launched", "active")), "waits for the engine to decide"},
 		{"its machine is silent", at("launched", "", "", "", apitest.With(on(apitest.M1, "launched", "active"), func(s *api.UnitState) { s.MachineIs = "silent" })), "can't leave for now: 11111111.../10.0.0.1 is silent, and can't stop it"},
-		{"nowhere to go", at("launched", "it should leave m1, but no machine fits: is cordoned (m2)", "cordon", "is cordoned", on(apitest.M1, "launched", "active")), "can't leave: no machine fits: is cordoned (m2)"},
-		{"pinned", at("launched", "it should leave m1, but no machine fits: is not MachineID=m1 (m2)", "machine-id", "is not MachineID=m1", on(apitest.M1, "launched", "active")), "can't leave: it is pinned by MachineID=m1"},
-		{"kept for now", at("launched", "it should leave m1, but MinAvailable=2 keeps it for now", registry.RuleMinAvailable, "", on(apitest.M1, "launched", "active")), "can't leave for now: MinAvailable=2 keeps it for now"},
-		{"too few", at("launched", "it should leave m1, but MinAvailable=2 keeps it", registry.RuleTooFew, "", on(apitest.M1, "launched", "active")), "can't leave: MinAvailable=2 keeps it"},
+		{"nowhere to go", at("launched", "no machine fits: is cordoned (m2)", "cordon", "is cordoned", on(apitest.M1, "launched", "active")), "can't leave: no machine fits: is cordoned (m2)"},
+		{"pinned", at("launched", registry.PinnedBlocker("m1"), "machine-id", "is not MachineID=m1", on(apitest.M1, "launched", "active")), "can't leave: it is pinned by MachineID=m1"},
+		{"kept for now", at("launched", "MinAvailable=2 keeps it for now", registry.RuleMinAvailable, "", on(apitest.M1, "launched", "active")), "can't leave for now: MinAvailable=2 keeps it for now"},
+		{"too few", at("launched", "MinAvailable=2 keeps it", registry.RuleTooFew, "", on(apitest.M1, "launched", "active")), "can't leave: MinAvailable=2 keeps it"},
 		{"stopping", at("launched", "", "", "", on(apitest.M1, "gone", "deactivating"), on(apitest.M2, "launched", "activating")), "waits for 11111111.../10.0.0.1: deactivating"},
 		{"starting elsewhere", at("launched", "", "", "", on(apitest.M2, "launched", "activating")), "waits for 22222222.../10.0.0.2: activating"},
 		{"elsewhere", at("launched", "", "", "", on(apitest.M2, "launched", "active")), "left to 22222222.../10.0.0.2"},

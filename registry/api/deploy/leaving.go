@@ -1,8 +1,9 @@
 package deploy
 
 import (
+	"cmp"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -87,18 +88,5 @@ func Lingers(s *api.UnitState) bool {
 
 // blocker says why a unit can't leave, and whether that may end by itself.
 func blocker(p *api.Pending) (why string, firm bool) {
-	firm = true
-	for _, r := range p.Refusals {
-		if r.Rule == registry.RuleMinAvailable {
-			firm = false
-		}
-		if pin, ok := strings.CutPrefix(r.Detail, "is not MachineID="); ok {
-			return "it is pinned by MachineID=" + pin, true
-		}
-	}
-	_, text, cut := strings.Cut(p.Text, ", but ") // "it should leave m1, but ..."
-	if !cut {
-		text = p.Text
-	}
-	return text, firm
+	return cmp.Or(p.Blocker, p.Text), !slices.ContainsFunc(p.Refusals, func(r api.Refusal) bool { return r.Rule == registry.RuleMinAvailable })
 }
