@@ -18,7 +18,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo test check lint lint-arches test-unit test-simulated test-functional functional-working functional-waiting test-quick-images test-images test-systems faults fuzz soak mutants bench bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit test-simulated test-functional lab-programs test-images test-systems faults fuzz soak mutants bench bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -36,16 +36,18 @@ build: ## build the programs into bin/
 	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./cmd/,$(BINARIES))
 	@ln -sf nsrun $(BIN)/nsrun-full
 
-# What clusters out there run: the first release, and the latest one before this commit. The
-# first two have no tag. Tests let them work beside what was built of today.
+# What clusters out there run: the first two releases, which have no tag, and the latest tag before
+# this commit. Tests upgrade from each.
 RELEASE_first := fdf655c87a8e31f112cd681e5ebf000724ec21dd
-RELEASE_latest := $(or $(shell git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null),f1e9da58062f60b7d9699d343edbc40c03307eaf)
-released: bin/released/first bin/released/latest ## build the first and the latest release into bin/released, for tests of upgrades
+RELEASE_second := f1e9da58062f60b7d9699d343edbc40c03307eaf
+RELEASES := first second $(shell git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null)
+released: $(addprefix bin/released/,$(RELEASES)) ## build earlier releases into bin/released, for tests of upgrades
+bin/released/%: COMMIT = $(or $(RELEASE_$*),$*)
 bin/released/%:
-	@git cat-file -e '$(RELEASE_$*)^{commit}' 2>/dev/null || git fetch -q --depth 1 origin $(RELEASE_$*) || { \
-	  echo "make: commit $(RELEASE_$*) is neither in this clone nor at its origin; a whole clone has it: git fetch --unshallow" >&2; exit 1; }
+	@git cat-file -e '$(COMMIT)^{commit}' 2>/dev/null || git fetch -q --depth 1 origin $(COMMIT) || { \
+	  echo "make: commit $(COMMIT) is neither in this clone nor at its origin; a whole clone has it: git fetch --unshallow" >&2; exit 1; }
 	@mkdir -p $(@D); new=$$(mktemp -d bin/new.XXXXXX); trap 'rm -rf $$new' EXIT; set -e -o pipefail; \
-	git archive $(RELEASE_$*) | tar x -C $$new; \
+	git archive $(COMMIT) | tar x -C $$new; \
 	$(MAKE) -s -C $$new build VERSION=released; \
 	find $$new/cmd/clusterd \( -name '*.service' -o -name '*.socket' \) -exec cp -t $$new/bin {} +; \
 	mv $$new/bin $@
@@ -61,6 +63,12 @@ bin/prometheus:
 # fleet's own client, which goes on working.
 bin/fleetctl: functional/testdata/fleetctl/go.mod
 	@cd $(<D) && $(GO) build -ldflags '-s -w' -o ../../../$@ github.com/coreos/fleet/fleetctl
+
+# Tools are built once. Remove one from bin/ to get another version.
+TOOL_gotestsum := gotest.tools/gotestsum@v1.13.0
+TOOL_nfpm := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
+bin/gotestsum bin/nfpm:
+	@GOARCH= GOBIN='$(CURDIR)/bin' $(GO) install -ldflags '-s -w' $(TOOL_$(@F))
 
 # Into the system itself, or below DESTDIR for a package. What stands in for docker
 # comes only where there is none.
@@ -109,17 +117,16 @@ package: build ## make packages for Debian, Red Hat and their kin, in bin/packag
 	@ls bin/packages/*
 
 # One package of what was installed below STAGE, by the tool that most Go projects take.
-NFPM := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
 FORMATS := deb rpm
 TO := bin/packages
 pack: export PACKAGE_VERSION := $(PACKAGE_VERSION)
 pack: export ARCH := $(ARCH)
 pack: export STAGE := $(STAGE)
 pack: export EXAMPLE := $(STAGE).conf
-pack:
+pack: bin/nfpm
 	@bin/clusterd example >'$(EXAMPLE)'
 	@for format in $(FORMATS); do \
-	  said=$$($(GO) run $(NFPM) package -f cmd/package/$(PACKAGE).yaml -p $$format -t '$(TO)/' 2>&1) || { echo "$$said" >&2; exit 1; }; done
+	  said=$$(bin/nfpm package -f cmd/package/$(PACKAGE).yaml -p $$format -t '$(TO)/' 2>&1) || { echo "$$said" >&2; exit 1; }; done
 
 demo: deps build ## boot three machines here, run a unit on them, cut the power of one (root)
 	@functional/demo.sh
@@ -127,40 +134,29 @@ demo: deps build ## boot three machines here, run a unit on them, cut the power 
 lab-down: ## take the machines of the demo down (root)
 	@bin/clusterctl lab down
 
-# lint takes the processor time that unit tests leave while they wait.
+# Tests choose their groups by marks in their source; functional/tests.sh explains them.
+quick: format ## the daily command: formatting, and the unit tests that are fast and need no root
+	@functional/tests.sh quick
+
+# lint takes the processor time that tests leave while they wait.
 test: PACKAGES += debootstrap musl-tools fish zsh
-test: deps build ## run all tests but the slow sets: test-simulated, test-images, test-systems (root)
-	@nice -n 19 $(MAKE) --no-print-directory lint & lint=$$!; $(MAKE) --no-print-directory test-unit; unit=$$?; wait $$lint && exit $$unit
-	@$(MAKE) --no-print-directory test-functional test-quick-images
-	@functional/tests.sh twice
+test: deps lab-programs ## run all tests but the slow sets: test-simulated, test-images, test-systems (root)
+	@nice -n 19 $(MAKE) --no-print-directory lint & lint=$$!; functional/tests.sh all; tests=$$?; wait $$lint && exit $$tests
 
 check: lint lint-arches test-unit test-simulated fuzz ## everything that boots no machine, and some fuzzing
 
-lint: ## formatting, vet, staticcheck
+format:
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "not formatted: $$unformatted" >&2; exit 1; }
+
+lint: format ## formatting, vet, staticcheck
 	$(GO) vet ./...
 	$(GO) run $(STATICCHECK) -checks inherit,-ST1005 ./...
 
 lint-arches: ## vet nsrun for other processors; that compiles the standard library twice more
 	for arch in arm64 386; do GOARCH=$$arch $(GO) vet ./agent/runtime/... ./cmd/nsrun || exit 1; done
 
-# The race detector is ten times as slow, and is left out where it has nothing to look at: in
-# packages and tests that compute in one goroutine, and in those that start programs. It also
-# mixes up the order of what happens at one moment, on which a simulated story depends.
-UNIT := ./engine/... ./registry/... ./agent/... ./cmd/... ./unit/... ./functional/faults
-PLAIN_PACKAGES := ./cmd/nsrun ./engine/placement ./registry/membership ./agent/runtime/seccomp ./unit/...
-PLAIN_TESTS := ^(TestScripts|TestOneSeedOneStory|TestMachinesChange|TestRolloutOutlivesItsLeaders|TestStandbysTakeOverAnywhere|TestUnitsKeepTheirData|TestUpdatesKeepInstances|TestKeysWithAndWithoutPassphrase)$$
-WITH_PLAIN_TESTS := ./engine ./engine/sim ./registry/backup ./cmd/clusterctl ./cmd/nsrun-image
-RACED = $(filter-out $(shell $(GO) list $(PLAIN_PACKAGES)),$(shell $(GO) list $(UNIT)))
-# More at once than there are cores, since many wait for a time-out or a lease.
-UNIT_FLAGS := -vet=off -timeout 20m -p 3 -parallel 6
-# Tests of setuid programs and extended attributes need a disk, and /tmp may be a tmpfs.
-test-unit: export TMPDIR ?= $(if $(filter tmpfs,$(shell stat -f -c %T /tmp)),/var/tmp,/tmp)
-test-unit: export GORACE := atexit_sleep_ms=0
-test-unit: ## unit tests, most of them with the race detector (root)
-	@CGO_ENABLED=1 functional/tests.sh raced '$(RACED)' $(UNIT_FLAGS) -race -skip '$(PLAIN_TESTS)'
-	@functional/tests.sh plain '$(PLAIN_PACKAGES)' $(UNIT_FLAGS)
-	@functional/tests.sh picked '$(WITH_PLAIN_TESTS)' $(UNIT_FLAGS) -run '$(PLAIN_TESTS)'
+test-unit: bin/gotestsum ## unit tests, most of them with the race detector (root)
+	@functional/tests.sh unit
 
 test-simulated: ## 10,000 simulated clusters in which everything goes wrong
 	GOGC=400 $(GO) test -vet=off -timeout 20m -run '^TestCluster$$' ./engine/sim/ -seeds 10000
@@ -177,22 +173,11 @@ soak: ## simulate SEEDS= clusters in which everything goes wrong, a million by d
 mutants: ## break the product in many ways, and see that the simulation notices each
 	$(GO) test -count=1 -v -timeout 0 ./engine/sim/mutants/ -run-mutants
 
-# Most of these tests wait more than they compute, so several run at once. Those that measure
-# come first, one by one. Tests that do little but wait, each in a lab of its own, run beside
-# them from the start: else one of them might begin when all others have ended. lint has vetted all.
-WAITING := ^Test(Calm|MassLossMovesNothing|Fleet_WhenThingsBreak|AutoUpdate|TheWayBack.*|Database.*|NoTimer.*|OneControl.*|OutsideEtcd)$$
-FUNCTIONAL_FLAGS := -count=1 -vet=off -p 1 -timeout 40m
-test-functional: build bin/prometheus bin/fleetctl ## tests on lab machines (root)
-	@$(MAKE) --no-print-directory released || true # the tests that need it say so
-	@$(MAKE) --no-print-directory --keep-going --jobs 2 functional-working functional-waiting
-functional-working:
-	@MAKEFLAGS= functional/tests.sh working './functional/lab/... ./functional/' $(FUNCTIONAL_FLAGS) -parallel 5 -skip '$(WAITING)'
-functional-waiting:
-	@MAKEFLAGS= functional/tests.sh waiting ./functional/ $(FUNCTIONAL_FLAGS) -parallel 3 -run '$(WAITING)'
+test-functional: lab-programs ## tests on lab machines (root)
+	@functional/tests.sh lab
 
-# Not beside test-functional: making the images would disturb tests that measure.
-test-quick-images: build
-	@functional/tests.sh images ./functional/images/ -count=1 -vet=off -timeout 15m
+lab-programs: build bin/gotestsum bin/nfpm bin/prometheus bin/fleetctl
+	@$(MAKE) -s --keep-going released || true # the tests that need a release fail without it
 
 test-images: PACKAGES += debootstrap
 test-images: deps build ## make and run stand-ins for the images that people use most (root)
@@ -200,7 +185,6 @@ test-images: deps build ## make and run stand-ins for the images that people use
 
 # Other systems than this one's: names of Debian's releases. They are made once, and kept.
 SYSTEMS := stable unstable
-TESTS := .
 bin/systems/%:
 	@echo "making the system $*; see $@.log"; mkdir -p $(@D); rm -rf --one-file-system $@.new
 	@debootstrap --variant=minbase --include=systemd-sysv,dbus,libpam-systemd,iproute2,nftables,procps,ca-certificates,busybox-static,curl,wget $* $@.new $(MIRROR) >$@.log 2>&1 || { \
@@ -211,13 +195,11 @@ bin/systems/%:
 # One system that fails doesn't keep the next from being tried. What tests need and a system
 # lacks is listed as skipped; cmd/manual/pages/systems.md has the table of it.
 test-systems: PACKAGES += debootstrap musl-tools
-test-systems: deps build bin/prometheus bin/fleetctl ## run functional tests on machines with other systems and cgroup v2 (root; SYSTEMS=, TESTS=)
-	@$(MAKE) --no-print-directory released || true # the tests that need it say so
+test-systems: deps lab-programs ## run functional tests on machines with other systems and cgroup v2 (root; SYSTEMS=, TESTS= or MARK=)
 	@failed=; for s in $(SYSTEMS); do root=$$PWD/bin/systems/$$s; \
 	  $(MAKE) -s bin/systems/$$s && \
 	  echo "$$(. $$root/usr/lib/os-release; echo $$PRETTY_NAME), $$(chroot $$root systemctl --version | sed -n 1p), Linux $$(uname -r)" && \
-	  functional/tests.sh system ./functional/ -count=1 -vet=off -parallel 3 -timeout 60m -run='$(TESTS)' -args -system $$root -cgroup-v2 || failed="$$failed $$s"; \
-	  sed 's/^/passed only the second time: /' bin/twice/system 2>/dev/null; rm -f bin/twice/system; done; \
+	  functional/tests.sh system $$root || failed="$$failed $$s"; done; \
 	[ -z "$$failed" ] || { echo "make: failed on$$failed" >&2; exit 1; }
 
 SEED ?= 1

@@ -104,6 +104,8 @@ func (m *moving) reached(machine string) {
 
 // TestAMachineGetsAnotherAddress, while it runs and while it is off, and so do control
 // machines meanwhile. Then all change to IPv6, and back.
+//
+//test:long it waits for each new address to be known
 func TestAMachineGetsAnotherAddress(t *testing.T) {
 	t.Parallel()
 	m := newMoving(ownCluster(t, lab.Options{Name: "address", Machines: 4}))
@@ -223,7 +225,7 @@ func (m *moving) toIPv6AndBack() {
 		for _, name := range behind {
 			m.reached(name)
 		}
-		m.decides()
+		m.placesAUnit()
 	}
 }
 
@@ -315,5 +317,5 @@ func TestAllGetOtherAddresses(t *testing.T) {
 			t.Errorf("the unit of %s was %s, and is %s", m, was, is)
 		}
 	}
-	c.decides()
+	c.placesAUnit()
 }

@@ -10,6 +10,8 @@ import (
 
 // TestAutoUpdate moves the tag of a unit's image. auto-update reports the new image,
 // brings it, and goes back from one that doesn't run.
+//
+//test:long it waits for each new version to settle
 func TestAutoUpdate(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "autoupdate", Machines: 1})

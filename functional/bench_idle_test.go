@@ -56,7 +56,7 @@ func BenchmarkIdle(b *testing.B) {
 // TestAnIdleClusterWritesNothing: once all that earlier tests began has ended,
 // and with a unit running.
 func TestAnIdleClusterWritesNothing(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("c13.service")
 	c.ctl("start", c.file("c13.service", sleeper("")))
 	c.eventually("5 s without a write", time.Minute, func() (string, bool) {

@@ -53,7 +53,7 @@ func TestCertificatesOutOfTheirTimeHeal(t *testing.T) {
 			return seen, strings.Count(strings.Join(strings.Fields(seen), " "), "good certificate") == 2
 		})
 	}
-	c.calm("certificates are renewed", c.active("notes.service"), func() {
+	c.keepsUnits("certificates are renewed", c.active("notes.service"), func() {
 		c.must("m2", "systemctl", "stop", "clusterd")
 		c.shiftCertificate("m1", "machine", "ca", ahead)
 		c.shiftCertificate("m1", "peer", "peer-ca", ahead)

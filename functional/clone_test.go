@@ -76,7 +76,7 @@ func TestAMachineWithAnEmptyDiskComesBack(t *testing.T) {
 		if err := c.lab.Start(t.Context(), "m3"); err != nil {
 			t.Fatal(err)
 		}
-		c.listed("m3", "away (clusterd stopped at")
+		c.awaitState("m3", "away (clusterd stopped at")
 		if more != "true" { // under its old id the join waits for that
 			c.eventually("its lease is over", soon, func() (string, bool) { m := c.machineCalled("m3"); return fmt.Sprint(m), m.Boot == "" })
 		}

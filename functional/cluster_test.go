@@ -29,6 +29,8 @@ type cluster struct {
 	bin string
 	// at is the machine that clusterctl asks; empty: any.
 	at string
+	// env is added to the environment of clusterctl.
+	env []string
 }
 
 func newCluster(t testing.TB, l *lab.Lab) *cluster { return &cluster{TB: t, lab: l} }
@@ -65,7 +67,7 @@ func (c *cluster) tryIn(dir string, args ...string) result {
 	cmd := exec.CommandContext(c.Context(), program, args...)
 	var out, errs bytes.Buffer
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &errs
-	cmd.Env = append(os.Environ(), "CLUSTERD_LAB="+c.lab.Name())
+	cmd.Env = append(slices.Concat(os.Environ(), c.env), "CLUSTERD_LAB="+c.lab.Name())
 	if c.at != "" {
 		cmd.Env = append(cmd.Env, "CLUSTERCTL_ENDPOINT=unix://"+c.lab.Socket(c.at))
 	}
@@ -250,9 +252,18 @@ func (c *cluster) eventually(what string, within time.Duration, look func() (see
 		if time.Since(begun) > within {
 			c.Fatalf("not within %v: %s; last seen:\n%s", within, what, seen)
 		}
-		// What takes long is looked at less often: most looks start clusterctl, and others wait, too.
-		pause(c, min(100*time.Millisecond+time.Since(begun)/20, time.Second/2))
+		c.backOff(begun)
 	}
+}
+
+// backOff pauses between two polls of a wait. The longer that has lasted, the longer the pause:
+// most polls start clusterctl, and other tests need the processors, too.
+func (c *cluster) backOff(begun time.Time) {
+	growth, longest := time.Since(begun)/8, time.Second
+	if _, measures := c.TB.(*testing.B); measures {
+		growth, longest = time.Since(begun)/20, time.Second/2
+	}
+	pause(c, min(100*time.Millisecond+growth, longest))
 }
 
 // steadily fails as soon as look fails, for the given time. That nothing happened proves little
@@ -266,15 +277,15 @@ func (c *cluster) steadily(what string, during time.Duration, sign func(), look 
 			c.Fatalf("%s: no more after %v; seen:\n%s", what, time.Since(begun).Round(time.Second/10), seen)
 		}
 	}
-	for ; time.Since(begun) < during; pause(c, 250*time.Millisecond) {
+	for ; time.Since(begun) < during; c.backOff(begun) {
 		still()
 	}
 	sign()
 	still()
 }
 
-// decides shows that the engine places units and that agents start them.
-func (c *cluster) decides() {
+// placesAUnit shows that the engine places units and that agents start them.
+func (c *cluster) placesAUnit() {
 	c.Helper()
 	name := fmt.Sprintf("sign-%d.service", time.Now().UnixNano())
 	c.ctl("start", c.file(name, sleeper("")))

@@ -9,11 +9,13 @@ import (
 
 // TestClassicUnit runs the unit everybody begins with, and the same as it
 // was written for docker.
+//
+//test:systemd it hands a container over to systemd
 func TestClassicUnit(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"busybox.service", "fordocker.service"} {
 		t.Run(name, func(t *testing.T) {
-			c := sharedLab.cluster(t)
+			c := clusterPool.cluster(t)
 			c.destroyed(name)
 			c.ctl("submit", "testdata/"+name)
 			c.ctl("start", name)
@@ -93,7 +95,7 @@ func (c *cluster) onOneMachine(name, text string) string {
 }
 
 func TestExitCodes(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const runs = 100
 	c.destroyed("b03-exit.service")
 	c.ctl("load", c.file("b03-exit.service",
@@ -110,7 +112,7 @@ func TestExitCodes(t *testing.T) {
 }
 
 func TestTermHandlerGetsItsTime(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "b03-term.service"
 	machine := c.onOneMachine(name, "[Service]\nExecStartPre=/usr/bin/nsrun pull -q busybox\n"+
 		`ExecStart=/usr/bin/nsrun run --rm --name b03term busybox sh -c 'trap "sleep 2; echo said good-bye; exit 0" TERM; echo ready; while :; do sleep 0.1; done'`+"\n")
@@ -125,7 +127,7 @@ func TestTermHandlerGetsItsTime(t *testing.T) {
 // TestStopWhileStarting: systemd runs no ExecStop= then, and sleep doesn't hear its TERM. What the
 // stop interrupts has not failed.
 func TestStopWhileStarting(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	for _, row := range []struct{ name, flags, more string }{
 		{"never says that it is ready", "--sdnotify=container", "Type=notify\n"},
 		{"never gets healthy", "--sdnotify=healthy --health-cmd false", "Type=notify\n"},
@@ -147,7 +149,7 @@ func TestStopWhileStarting(t *testing.T) {
 }
 
 func TestLimitsAndRestart(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.needsController("memory")
 	const name = "b03-limit.service"
 	machine := c.onOneMachine(name, "[Service]\nMemoryMax=40M\nMemorySwapMax=0\nRestart=on-failure\nRestartSec=100ms\n"+
@@ -161,7 +163,7 @@ func TestLimitsAndRestart(t *testing.T) {
 }
 
 func TestKilledContainerStartsAgain(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "busybox.service"
 	c.destroyed(name)
 	c.ctl("start", "testdata/"+name)
@@ -187,7 +189,7 @@ func TestKilledContainerStartsAgain(t *testing.T) {
 // TestJournalIsQuiet runs after the others here and reads what systemd said
 // of their containers.
 func TestJournalIsQuiet(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	for _, m := range c.machines() {
 		if out := c.must(m.Hostname, "sh", "-c", "journalctl -b | grep 'not our child' || true"); out != "" {
 			t.Errorf("machine %s: %s", m.Hostname, out)
@@ -198,7 +200,7 @@ func TestJournalIsQuiet(t *testing.T) {
 // A JVM ends with 143 when it is asked to. That is a clean stop where somebody stops
 // the unit, and a failure where the signal came from elsewhere.
 func TestTermFromElsewhereRestarts(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "b03-jvm.service"
 	machine := c.onOneMachine(name, "[Service]\nRestart=on-failure\nRestartSec=100ms\nExecStartPre=/usr/bin/nsrun pull -q busybox\n"+
 		`ExecStart=/usr/bin/nsrun run --rm --name b03jvm busybox sh -c 'trap "exit 143" TERM; echo ready; while :; do sleep 0.1; done'`+"\n")
@@ -217,7 +219,7 @@ func TestTermFromElsewhereRestarts(t *testing.T) {
 // TestOutOfMemory: a container outlives a worker that the kernel kills, and the cluster
 // names memory as the cause of that, and of the end of its main process.
 func TestOutOfMemory(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.needsController("memory")
 	const name = "b03-oom.service"
 	machine := c.onOneMachine(name, `[Container]

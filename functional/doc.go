@@ -1,9 +1,15 @@
 // Package functional tests the real cluster: it boots machines (package lab),
 // and drives and observes them with the built programs only.
 //
-// Tests that kill nothing share one cluster of three machines; one that breaks
-// something boots its own. A test waits for what it wants with a deadline and
-// says what it saw last. Root and the programs in bin/ are required:
+// A test that kills nothing borrows a cluster of three machines from a pool. It
+// has that cluster to itself while it runs, and leaves it as it found it. The
+// pool grows to as many clusters as such tests run at once. A test that breaks
+// something boots its own.
+//
+// Tests run in parallel, and beside the unit tests. So a test waits for what it
+// wants with a generous deadline, and says what it saw last. One that a busy
+// host can fail all the same says why in a mark, and gets a second try; tests.sh
+// explains the marks. Root and the programs in bin/ are required:
 //
 //	make test-functional
 package functional

@@ -8,7 +8,7 @@ import (
 // TestDoctor finds nothing bad in a lab, and then the port that a firewall closes to one
 // machine, and a firewall that stops containers.
 func TestDoctor(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	well := c.try("doctor", "--all", "--no-legend")
 	seen := strings.Join(strings.Fields(well.stdout), " ")
 	for _, m := range c.running() {

@@ -10,6 +10,8 @@ import (
 // TestExecIsTheUnits: what nsrun exec runs in a unit's container is in the
 // unit's cgroup, so that limits and systemctl kill act on it, and is gone when
 // the unit has stopped; it is out of nsrun exec's own.
+//
+//test:systemd it joins the cgroup of a unit
 func TestExecIsTheUnits(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "exec", Machines: 1, Bare: true})
@@ -74,7 +76,7 @@ func TestExecIsTheUnits(t *testing.T) {
 	}
 }
 
-// argumentsArriveAsTyped is a part of TestHands.
+// argumentsArriveAsTyped is a part of TestNoLoginIsNeeded.
 func (c *cluster) argumentsArriveAsTyped() {
 	const odd = "caf\xe9 \\n $HOME %n"
 	on := c.active("hands-box*")["hands-box.service"].Hostname
@@ -96,7 +98,7 @@ func (c *cluster) argumentsArriveAsTyped() {
 	c.ctl("destroy", "--", "-hands.service")
 }
 
-// copiesReplaceOnlyPlainFiles is a part of TestHands.
+// copiesReplaceOnlyPlainFiles is a part of TestNoLoginIsNeeded.
 func (c *cluster) copiesReplaceOnlyPlainFiles() {
 	const hosts = "192.0.2.1 far\n"
 	local := c.file("hosts", hosts)

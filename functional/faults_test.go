@@ -28,8 +28,8 @@ func (c *cluster) identities(where map[string]state) string {
 	return strings.Join(lines, "\n")
 }
 
-// calm runs do and fails unless every unit is then the same process as before.
-func (c *cluster) calm(what string, where map[string]state, do func()) {
+// keepsUnits runs do and fails unless every unit is then the same process as before.
+func (c *cluster) keepsUnits(what string, where map[string]state, do func()) {
 	c.Helper()
 	before := c.identities(where)
 	do()
@@ -62,8 +62,8 @@ func (c *cluster) running() []string {
 	return names
 }
 
-// back waits until all machines that are on are alive in the cluster's eyes.
-func (c *cluster) back() {
+// awaitAlive waits until all machines that are on are alive in the cluster's eyes.
+func (c *cluster) awaitAlive() {
 	c.Helper()
 	want := len(c.running())
 	c.eventually("all machines are alive again", time.Minute, func() (string, bool) {
@@ -84,15 +84,17 @@ func (c *cluster) someUnits() map[string]state {
 	return c.active("some-*", "busybox.service")
 }
 
-// TestCalm breaks what is ours, one thing after the other, and finds every unit
+// TestFaultsOfClusterdStopNoUnit breaks what is ours, one thing after the other, and finds every unit
 // as it was.
-func TestCalm(t *testing.T) {
+//
+//test:long it sees twice that nothing happens for a minute
+func TestFaultsOfClusterdStopNoUnit(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "calm"})
 	where := c.someUnits()
 	picture := summary(c.units())
 	same := func(c *cluster) {
-		c.back()
+		c.awaitAlive()
 		c.eventually("list-units is as it was", soon, func() (string, bool) {
 			seen := summary(c.units())
 			return seen, seen == picture
@@ -101,29 +103,29 @@ func TestCalm(t *testing.T) {
 	run := func(name string, do func(c *cluster)) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, c.lab)
-			c.calm(name, where, func() { do(c) })
+			c.keepsUnits(name, where, func() { do(c) })
 			same(c)
 		})
 	}
-	run("C02_RestartOfClusterd", func(c *cluster) {
+	run("RestartOfClusterd", func(c *cluster) {
 		c.everywhere("systemctl", "restart", "clusterd")
-		c.back()
+		c.awaitAlive()
 	})
-	run("C02_KillOfClusterd", func(c *cluster) {
+	run("KillOfClusterd", func(c *cluster) {
 		c.everywhere("systemctl", "kill", "-s", "KILL", "clusterd")
-		c.back()
+		c.awaitAlive()
 	})
-	run("C02_ReexecOfSystemd", func(c *cluster) { c.everywhere("systemctl", "daemon-reexec") })
-	run("C02_ReloadOfSystemd", func(c *cluster) { c.everywhere("systemctl", "daemon-reload") })
-	run("C02_RestartOfDBus", func(c *cluster) { c.everywhere("systemctl", "restart", "dbus") })
-	run("A16_StoppedClusterdIsAway", func(c *cluster) { c.stoppedIsAway(where) })
-	run("C01_EtcdStoppedEverywhere", func(c *cluster) {
+	run("ReexecOfSystemd", func(c *cluster) { c.everywhere("systemctl", "daemon-reexec") })
+	run("ReloadOfSystemd", func(c *cluster) { c.everywhere("systemctl", "daemon-reload") })
+	run("RestartOfDBus", func(c *cluster) { c.everywhere("systemctl", "restart", "dbus") })
+	run("StoppedClusterdIsAway", func(c *cluster) { c.stoppedIsAway(where) })
+	run("EtcdStoppedEverywhere", func(c *cluster) {
 		c.everywhere("systemctl", "stop", "clusterd")
 		pause(c, 60*time.Second)
 		c.everywhere("systemctl", "start", "clusterd")
 	})
-	run("A13_EtcdCutOffForAMinute", func(c *cluster) { c.etcdCutOff(where) })
-	run("C03_UnreadableRegistry", func(c *cluster) { c.unreadableRegistry() })
+	run("EtcdCutOffForAMinute", func(c *cluster) { c.etcdCutOff(where) })
+	run("UnreadableRegistry", func(c *cluster) { c.unreadableRegistry() })
 	t.Run("works afterwards", func(t *testing.T) {
 		c := newCluster(t, c.lab)
 		c.ctl("start", c.file("late.service", sleeper("")))
@@ -138,7 +140,7 @@ func (c *cluster) stoppedIsAway(where map[string]state) {
 		seen := c.ctl("list-machines", "--no-legend", "--fields", "hostname,state")
 		return seen, strings.Contains(seen, machine+" ") && strings.Contains(seen, "away")
 	})
-	c.steadily("nothing moves", leaseTime, c.decides, func() (string, bool) {
+	c.steadily("nothing moves", leaseTime, c.placesAUnit, func() (string, bool) {
 		for _, u := range c.units("some-*", "busybox.service") {
 			if len(u.States) != 1 || u.States[0].Hostname != where[u.Name].Hostname {
 				return summary(c.units()), false
@@ -226,7 +228,7 @@ func TestOnlyTheDeadMachinesUnitMoves(t *testing.T) {
 	dead := before[victim].Hostname
 	others := maps.Clone(before)
 	delete(others, victim)
-	c.calm("the death of another machine", others, func() {
+	c.keepsUnits("the death of another machine", others, func() {
 		if err := c.lab.Kill(dead); err != nil {
 			t.Fatal(err)
 		}
@@ -247,12 +249,12 @@ func TestOnlyTheDeadMachinesUnitMoves(t *testing.T) {
 	t.Run("it comes back and takes no unit", func(t *testing.T) {
 		c := newCluster(t, c.lab)
 		now := c.active("a11-*")
-		c.calm("the machine's return", now, func() {
+		c.keepsUnits("the machine's return", now, func() {
 			if err := c.lab.Start(t.Context(), dead); err != nil {
 				t.Fatal(err)
 			}
-			c.back()
-			c.steadily("each stays single", leaseTime, c.decides, func() (string, bool) {
+			c.awaitAlive()
+			c.steadily("each stays single", leaseTime, c.placesAUnit, func() (string, bool) {
 				units := c.units("a11-*")
 				return summary(units), strings.Count(summary(units), " active/running") == 3 && strings.Count(summary(units), "\n") == 2
 			})
@@ -291,6 +293,8 @@ func TestShutdownHandsOver(t *testing.T) {
 // TestMassLossMovesNothing: more than half of the machines vanish, and
 // nothing moves until they are back, except from one that an operator confirms
 // dead.
+//
+//test:long it sees that nothing moves for longer than the grace
 func TestMassLossMovesNothing(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "c05", Machines: 5})
@@ -327,7 +331,7 @@ func TestMassLossMovesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.steadily("nothing moves", 50*time.Second, c.decides, func() (string, bool) {
+	c.steadily("nothing moves", 50*time.Second, c.placesAUnit, func() (string, bool) {
 		units := c.units("c05-*", "loose-*")
 		for _, u := range units {
 			if len(u.States) != 1 || u.States[0].Hostname != before[u.Name].Hostname {
@@ -342,7 +346,7 @@ func TestMassLossMovesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.back()
+	c.awaitAlive()
 	c.eventually("all are active where they were", time.Minute, func() (string, bool) {
 		units := c.units("c05-*")
 		for _, u := range units {
@@ -369,5 +373,5 @@ func (c *cluster) confirmOne(dead string, loose map[string]state) {
 		return summary(units), ok
 	}
 	c.eventually("the units of "+dead+" move, and no others", soon, look)
-	c.steadily("no others move", 5*time.Second, c.decides, look)
+	c.steadily("no others move", 5*time.Second, c.placesAUnit, look)
 }

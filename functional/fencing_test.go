@@ -84,6 +84,9 @@ const thawedMax = 4 * time.Second
 // TestNeverTwoCopies breaks machines with many units that have Fencing=lease, in one way
 // after the other, until these run elsewhere. By what the units note on their
 // machines, none is to run twice at any moment.
+//
+//test:long it waits for leases to end
+//test:retry leases last two seconds, and a thawed machine has four to kill its units
 func TestNeverTwoCopies(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "c07", Machines: 4, Config: quickLeases})
@@ -167,7 +170,7 @@ func (c *cluster) breakUnder(f awayFault, round int, sum *fencedSum) {
 	if err := f.end(c, broken); err != nil {
 		c.Fatal(err)
 	}
-	c.back()
+	c.awaitAlive()
 	c.eventually("each unit is single again", failover, func() (string, bool) {
 		units := c.units("db@*")
 		return summary(units), !slices.ContainsFunc(units, func(u unit) bool { return len(u.States) != 1 || u.States[0].Active != "active" })

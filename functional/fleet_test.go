@@ -78,7 +78,7 @@ ExecStart=/usr/bin/docker run -d --name fleet2 busybox sleep 60
 // TestFleet has what people were used to from fleet: 86 behaviours, as fleet had them or
 // better. Some are at greater length in tests of their own.
 func TestFleet(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	defer func() { c.shell("", "clusterctl destroy 'fleet-*'") }()
 	for _, part := range []struct {
 		name string
@@ -223,8 +223,10 @@ func fleetContainers() []typed {
 	}
 }
 
-// TestFleet_WhenThingsBreak: what becomes of units when machines do.
-func TestFleet_WhenThingsBreak(t *testing.T) {
+// TestFleetWhenMachinesFail: what becomes of units when machines do.
+//
+//test:long it waits for several machines to be found dead
+func TestFleetWhenMachinesFail(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "fleet", Machines: 4})
 	c.types(fleetFiles, []typed{

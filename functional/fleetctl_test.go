@@ -11,7 +11,7 @@ import (
 
 // TestFleetctl makes fleet's own client do everything that it did with a fleet.
 func TestFleetctl(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	program, err := filepath.Abs("../bin/fleetctl")
 	if err == nil {
 		_, err = os.Stat(program)

@@ -8,7 +8,7 @@ import (
 // TestHealth: a unit starts once its container is healthy. When that breaks, the check
 // has it killed, and systemd starts it again.
 func TestHealth(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "health.service"
 	c.setSecret("health-path", "/tmp/well") // the check and the reload need a secret variable
 	machine := c.onOneMachine(name, `[Container]

@@ -4,8 +4,20 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 )
+
+// TestJobsAndTimersMove drains their machines, and cuts the power.
+//
+//test:retry commands must end before a timer elapses or a job ends, a few seconds ahead
+func TestJobsAndTimersMove(t *testing.T) {
+	run := operate(t, "jobs")
+	run("JobsRunOnce", (*cluster).jobsRunOnce)
+	run("TimerTakesItsLastRunAlong", (*cluster).timerTakesItsLastRunAlong)
+	run("TimersContinue", (*cluster).timersContinue)
+	run("HandlersComeAlong", (*cluster).handlersComeAlong)
+}
 
 // ranIn is how often a program noted in a file of a machine's disk that it ran, on all
 // machines together.
@@ -90,7 +102,7 @@ func (c *cluster) timerTakesItsLastRunAlong() {
 	c.ctl("machine", "restore", "m1")
 	c.ctl("machine", "drain", "m3")
 	c.eventually("it takes that along", soon, func() (string, bool) { return last(), last() == before })
-	c.steadily("it makes up for nothing", 2*time.Second, c.decides, func() (string, bool) {
+	c.steadily("it makes up for nothing", 2*time.Second, c.placesAUnit, func() (string, bool) {
 		n, lines := c.ranIn(noted)
 		return lines, n == 1
 	})
@@ -152,7 +164,7 @@ func (c *cluster) timersContinue() {
 		c.Fatal(err)
 	}
 	c.ctl("machine", "restore", "m3")
-	c.back()
+	c.awaitAlive()
 	c.eventually("each has run once", soon, func() (string, bool) {
 		all := runs("m1", "m2", "m3")
 		return all, all == "along cut daily first once pulled"

@@ -1,3 +1,4 @@
+//test:lab its tests boot machines
 package functional
 
 import (
@@ -40,7 +41,7 @@ func TestMain(m *testing.M) {
 		os.Unsetenv("CLUSTERCTL_" + key) // they lead to somebody's real cluster
 	}
 	code := m.Run()
-	if err := sharedLab.down(); err != nil {
+	if err := clusterPool.down(); err != nil {
 		fmt.Fprintf(os.Stderr, "functional tests: take the shared labs down: %v\n", err)
 		code = 1
 	}
@@ -61,23 +62,23 @@ func ready() error {
 	return nil
 }
 
-// shared has the labs of the tests that kill nothing. Each test has one to itself
+// pool has the labs of the tests that kill nothing. Each test has one to itself
 // while it runs; there are as many as tests that run at once.
-type shared struct {
+type pool struct {
 	mu   sync.Mutex
 	free []*lab.Lab
 	held []func()
 }
 
-var sharedLab shared
+var clusterPool pool
 
-// cluster returns a shared cluster of three machines, once it is the test's turn
+// cluster lends a cluster of three machines, once it is the test's turn
 // among the parallel ones: most tests only wait, and two of them take little more
 // time than one.
-func (s *shared) cluster(t *testing.T) *cluster {
+func (s *pool) cluster(t *testing.T) *cluster {
 	t.Helper()
 	t.Parallel()
-	l, err := s.take()
+	l, err := s.borrow()
 	if err != nil {
 		t.Fatalf("boot a shared lab: %v", err)
 	}
@@ -89,8 +90,8 @@ func (s *shared) cluster(t *testing.T) *cluster {
 	return newCluster(t, l)
 }
 
-// take returns a lab that no test uses, and boots one if there is none.
-func (s *shared) take() (*lab.Lab, error) {
+// borrow returns a lab that no test uses, and boots one if there is none.
+func (s *pool) borrow() (*lab.Lab, error) {
 	s.mu.Lock()
 	if last := len(s.free) - 1; last >= 0 {
 		defer s.mu.Unlock()
@@ -111,7 +112,7 @@ func (s *shared) take() (*lab.Lab, error) {
 }
 
 // down takes down what tests have booted: another run may have labs, too.
-func (s *shared) down() error {
+func (s *pool) down() error {
 	if *keep {
 		return nil
 	}

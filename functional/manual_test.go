@@ -37,6 +37,8 @@ var inTheLab = []string{"failures", "fencing"}
 //   - In a fenced block, a line "# name.ext" begins a file.
 //   - A line "<!-- $ command -->" is typed, too, but no reader sees it. It does what the page
 //     says in words, such as cutting the power.
+//
+//test:long it types all pages, one after the other
 func TestManual(t *testing.T) {
 	t.Parallel()
 	t.Run("installed", func(t *testing.T) {
@@ -245,7 +247,7 @@ func (r *reader) follow(s shown) {
 		if !looks.MatchString(s.command) || time.Since(begun) > failover {
 			r.Fatalf("%s$ %s: exit code %d, and it doesn't show %q:\n%s", s.machine, s.command, code, missing, out)
 		}
-		pause(r.cluster, 200*time.Millisecond)
+		r.backOff(begun)
 	}
 }
 
@@ -265,7 +267,7 @@ func (r *reader) types(s shown) (code int, out string) {
 // TestExamplesOfNsrun runs what nsrun's help shows as examples, on a machine that has the
 // containers that they speak of.
 func TestExamplesOfNsrun(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	defer c.on("m1", "sh", "-c", "nsrun rm --force web; nsrun volume rm data; nsrun network rm shop")
 	c.must("m1", "systemd-run", "--quiet", "--collect", "--unit=examples", "nsrun", "run", "--name=web", "--publish=8080:80", "--health-cmd=true",
 		"busybox", "sh", "-c", "trap : HUP; httpd -f -p 80 & while :; do wait; done")
@@ -297,7 +299,7 @@ const elsewhere = " import freeze thaw machine-remove machine-confirm-dead machi
 
 // TestExamplesOfClusterctl runs at least one example from each command's help.
 func TestExamplesOfClusterctl(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	story, err := txtar.ParseFile("testdata/examples.txtar")
 	if err != nil {
 		t.Fatal(err)

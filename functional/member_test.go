@@ -75,7 +75,7 @@ func TestMemberReplacement(t *testing.T) {
 	ctl := func(args ...string) result {
 		return c.try(append([]string{"--endpoint", "unix://" + c.lab.Socket(by)}, args...)...)
 	}
-	c.calm("a control machine is replaced", where, func() {
+	c.keepsUnits("a control machine is replaced", where, func() {
 		if err := c.lab.Kill(dead); err != nil {
 			t.Fatal(err)
 		}
@@ -166,7 +166,7 @@ func TestRemovedWhileUp(t *testing.T) {
 		name := "on-" + victim + ".service"
 		here := sleeper("[X-Cluster]\nMachineMetadata=hostname=" + victim + "\n")
 		c.ctl("start", c.file(name, here), c.file("stray-"+name, here))
-		c.calm(victim+" is removed and joins again", c.active(name), func() {
+		c.keepsUnits(victim+" is removed and joins again", c.active(name), func() {
 			c.ctl("machine", "remove", "--force", victim)
 			status := func() (string, bool) {
 				p := c.show(victim, "clusterd.service", "ActiveState", "StatusText", "MainPID", "NRestarts")
@@ -180,7 +180,7 @@ func TestRemovedWhileUp(t *testing.T) {
 			stray := "stray-" + name
 			c.ctl("destroy", "--no-block", stray)
 			before, _ := status()
-			c.steadily("it stays so", 5*time.Second, c.decides, func() (string, bool) { now, _ := status(); return now, now == before })
+			c.steadily("it stays so", 5*time.Second, c.placesAUnit, func() (string, bool) { now, _ := status(); return now, now == before })
 			join(m)
 			c.eventually("its unit is the cluster's again", soon, func() (string, bool) {
 				seen := summary(c.units(name))

@@ -12,10 +12,29 @@ import (
 )
 
 // TestOperations does to machines what operators do.
+//
+//test:long it has eleven parts, which share a cluster
 func TestOperations(t *testing.T) {
+	run := operate(t, "ops")
+	run("DrainLeavesEnoughActive", (*cluster).drainLeavesEnoughActive)
+	run("DrainNamesWhatCantLeave", (*cluster).drainNamesWhatCantLeave)
+	run("DrainOfAnAwayMachine", (*cluster).drainOfAnAwayMachine)
+	run("MoveIsAWish", (*cluster).moveIsAWish)
+	run("JournalFollowsAMove", (*cluster).journalFollowsAMove)
+	run("Scale", (*cluster).scales)
+	run("ExplainSaysWhatHelps", (*cluster).explainSaysWhatHelps)
+	run("SimulateSaysWhatHappensThen", (*cluster).simulateForetells)
+	run("ChangedMetadataMovesWhatNoLongerFits", (*cluster).changedMetadataMoves)
+	run("MetadataOutlivesAReboot", (*cluster).metadataOutlivesAReboot)
+	run("SoftRebootIsAReboot", (*cluster).softRebootIsAReboot)
+}
+
+// operate boots a cluster, and returns a function that runs a subtest there. After each, all
+// machines take units again, and the units ops-* are gone.
+func operate(t *testing.T, labName string) (run func(name string, do func(c *cluster))) {
 	t.Parallel()
-	c := ownCluster(t, lab.Options{Name: "ops"})
-	run := func(name string, do func(c *cluster)) {
+	c := ownCluster(t, lab.Options{Name: labName})
+	return func(name string, do func(c *cluster)) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, c.lab)
 			do(c)
@@ -25,21 +44,6 @@ func TestOperations(t *testing.T) {
 			}
 		})
 	}
-	run("DrainLeavesEnoughActive", (*cluster).drainLeavesEnoughActive)
-	run("DrainNamesWhatCantLeave", (*cluster).drainNamesWhatCantLeave)
-	run("A16_DrainOfAnAwayMachine", (*cluster).drainOfAnAwayMachine)
-	run("MoveIsAWish", (*cluster).moveIsAWish)
-	run("JournalFollowsAMove", (*cluster).journalFollowsAMove)
-	run("Scale", (*cluster).scales)
-	run("C08_ExplainSaysWhatHelps", (*cluster).explainSaysWhatHelps)
-	run("SimulateSaysWhatHappensThen", (*cluster).simulateForetells)
-	run("A23_ChangedMetadataMovesWhatNoLongerFits", (*cluster).changedMetadataMoves)
-	run("A26_MetadataOutlivesAReboot", (*cluster).metadataOutlivesAReboot)
-	run("D12_JobsRunOnce", (*cluster).jobsRunOnce)
-	run("D13_TimerTakesItsLastRunAlong", (*cluster).timerTakesItsLastRunAlong)
-	run("D13_TimersContinue", (*cluster).timersContinue)
-	run("HandlersComeAlong", (*cluster).handlersComeAlong)
-	run("SoftRebootIsAReboot", (*cluster).softRebootIsAReboot)
 }
 
 // explainSaysWhatHelps: a unit that fits nowhere shows so, is explained by leader
@@ -317,7 +321,7 @@ func (c *cluster) metadataOutlivesAReboot() {
 	if err := c.lab.Start(c.Context(), "m3"); err != nil {
 		c.Fatal(err)
 	}
-	c.back()
+	c.awaitAlive()
 	shown("it is so after a reboot", now...)
 	c.ctl("machine", "reset", "m3", "disk", "gpu", "zone")
 	shown("its own is in force again", "disk=ssd (the machine's own)", "zone=a (the machine's own)")

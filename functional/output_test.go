@@ -17,7 +17,7 @@ const byNameSaid = "1 2 3 4 5 6 7 8 9 10"
 // Whatever a unit is like, programs in its container can open their output by
 // name, and all they print is filed under the unit, in order.
 func TestOutput_ProgramsOpenItByName(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	for _, row := range []struct{ name, flags, service string }{
 		{name: "plain"},
 		{name: "init", flags: "--init"},
@@ -62,7 +62,7 @@ func TestOutput_ProgramsOpenItByName(t *testing.T) {
 // Programs that end at once leave their last words in a pipe; those are filed
 // under the unit, too, though none of its processes is left.
 func TestOutput_LastWords(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const count = 40
 	c.must("m1", "sh", "-c", `cat >/run/systemd/system/last@.service <<'U'
 [Service]
@@ -85,7 +85,7 @@ nsrun pull -q busybox >/dev/null; for i in $(seq 10 `+fmt.Sprint(9+count)+`); do
 // The reader is killed, stopped, restarted and replaced while two programs print
 // as fast as they can: no line is lost, doubled or torn, and neither program ends.
 func TestOutput_ReaderComesAndGoes(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const lines = 40_000
 	c.must("m1", "sh", "-c", `cat >/run/systemd/system/load@.service <<'U'
 [Service]
@@ -125,7 +125,7 @@ nsrun pull -q busybox >/dev/null; systemctl start load@11 load@22`)
 // users by the thousand, so their lines are root's, however long and fast they come; and
 // in one file they keep their order.
 func TestOutput_FiledAsRoots(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const pairs, flood = "a1 b1 a2 b2 a3 b3", 100_000
 	c.must("m1", "sh", "-c", `cat >/run/systemd/system/roots.service <<'U'
 [Service]

@@ -18,15 +18,17 @@ import (
 // TestPackages installs the packages for Debian on machines that have nothing of ours, makes
 // a cluster of them, and upgrades that from the first release, takes it back to both releases, and
 // upgrades it again, while units run.
+//
+//test:long it restarts each machine's clusterd three times, in turn
 func TestPackages(t *testing.T) {
 	t.Parallel()
-	now, first, latest, docker := pack(t, bin, "0.2.0"), pack(t, firstRelease, "0.1.0"), pack(t, latestRelease, "0.1.1"), packDocker(t)
+	now, first, second, docker := pack(t, bin, "0.2.0"), pack(t, firstRelease, "0.1.0"), pack(t, secondRelease, "0.1.1"), packDocker(t)
 	c := ownCluster(t, lab.Options{Name: "package", Machines: 3, Bare: true})
 	for _, m := range c.running() {
 		c.clean(m)
 		c.bring(m, filepath.Base(now), now)
 		c.bring(m, "first", first)
-		c.bring(m, "latest", latest)
+		c.bring(m, "second", second)
 		if said := c.must(m, "dpkg", "--install", "/root/first"); !strings.Contains(said, "not in a cluster yet") {
 			t.Errorf("%s: installed, and said only\n%s", m, said)
 		}
@@ -60,7 +62,7 @@ func TestPackages(t *testing.T) {
 	})
 	was, wasStored := c.runs(names), stored()
 	order := c.running()
-	for i, version := range []string{filepath.Base(now), "latest", filepath.Base(now)} {
+	for i, version := range []string{filepath.Base(now), "second", filepath.Base(now)} {
 		if i == 2 { // the second upgrade goes the other way round
 			slices.Reverse(order)
 			c.startHelpers("m3")
@@ -76,7 +78,7 @@ func TestPackages(t *testing.T) {
 				default:
 					c.must(m, "dpkg", "--install", "/root/"+version)
 				}
-				c.back()
+				c.awaitAlive()
 				if version == filepath.Base(now) {
 					c.runsNewPrograms(m)
 				}

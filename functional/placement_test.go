@@ -25,7 +25,7 @@ func on(units []unit) map[string][]string {
 // TestInstancesGoToTheirMachines: the host name is metadata, and what fits
 // nowhere is said at once, machine by machine.
 func TestInstancesGoToTheirMachines(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("a15@.service", "a15@m1", "a15@m2", "a15@m3", "a15@m9")
 	c.ctl("submit", c.file("a15@.service", sleeper("[X-Cluster]\nMachineMetadata=hostname=%i\n")))
 	c.ctl("start", "a15@m1", "a15@m2", "a15@m3")
@@ -39,7 +39,7 @@ func TestInstancesGoToTheirMachines(t *testing.T) {
 
 // TestPairsStayTogether: where one of them is sent the other follows.
 func TestPairsStayTogether(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("a18-main.service", "a18-sidekick.service", "a18-other.service")
 	// Named so that the sidekick is not the later one by chance.
 	c.ctl("start", c.file("a18-sidekick.service", sleeper("[X-Cluster]\nMachineOf=a18-main.service\n")),
@@ -60,7 +60,7 @@ func TestPairsStayTogether(t *testing.T) {
 // TestConflictsHoldBothWays: each of five units names those after it alone, some
 // in a list and some line by line. Three run, and the next one once there is room.
 func TestConflictsHoldBothWays(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	args := []string{"start"}
 	for i := 1; i <= 5; i++ {
 		text, between := "", []string{" ", "\nConflicts="}[i%2]
@@ -105,7 +105,7 @@ func TestConflictsHoldBothWays(t *testing.T) {
 // TestReplacesTakesTheMachine: and the unit that had it runs elsewhere. Two that
 // replace each other stay where they are.
 func TestReplacesTakesTheMachine(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("a20-old.service", "a20-new.service", "a20-x.service", "a20-y.service")
 	c.ctl("start", c.file("a20-old.service", sleeper("")))
 	was := c.machineOf("a20-old.service")["a20-old.service"]
@@ -120,7 +120,7 @@ func TestReplacesTakesTheMachine(t *testing.T) {
 	c.ctl("start", c.file("a20-x.service", sleeper("[X-Cluster]\nReplaces=a20-y.service\n")), c.file("a20-y.service", sleeper("[X-Cluster]\nReplaces=a20-x.service\n")))
 	both := c.active("a20-x.service", "a20-y.service")
 	before := c.identities(both)
-	c.steadily("neither chases the other", 3*time.Second, c.decides, func() (string, bool) {
+	c.steadily("neither chases the other", 3*time.Second, c.placesAUnit, func() (string, bool) {
 		now := c.identities(both)
 		return now, now == before
 	})
@@ -129,7 +129,7 @@ func TestReplacesTakesTheMachine(t *testing.T) {
 // TestGlobals: on each machine, asked and restarted machine by machine; of two
 // that conflict the first stays, and the other comes once it has gone.
 func TestGlobals(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("a22.service", "a22-rival.service")
 	c.ctl("start", c.file("a22.service", "[Service]\n"+begunFirst+"ExecStart=/bin/sh -c 'echo a22 on $(uname -n); exec sleep infinity'\n[X-Cluster]\nGlobal=yes\n"))
 	everywhere := func(name string) func() (string, bool) {
@@ -166,7 +166,7 @@ func TestGlobals(t *testing.T) {
 
 // TestAThousandAtOnce: all run, and on no machine much less than its share.
 func TestAThousandAtOnce(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("a27@.service")
 	c.ctl("submit", c.file("a27@.service", sleeper("")))
 	args := []string{"start"}
@@ -201,7 +201,7 @@ func TestTheLostUnitWaitsForANewMachine(t *testing.T) {
 			others[name] = s
 		}
 	}
-	c.calm("a machine is lost, and a new one comes", others, func() {
+	c.keepsUnits("a machine is lost, and a new one comes", others, func() {
 		if err := c.lab.Kill(dead); err != nil {
 			t.Fatal(err)
 		}

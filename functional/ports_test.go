@@ -56,10 +56,10 @@ func TestPortByIPv6(t *testing.T) {
 // TestEveryPortRefusesStrangers finds every TCP port of the machines, and
 // knocks at each without credentials: in the clear and by TLS.
 func TestEveryPortRefusesStrangers(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	for _, m := range c.machines() {
 		// Except those that a unit publishes on purpose, and the name server's, which
-		// answers only the machine and its containers (N-07).
+		// answers only the machine and its containers.
 		out := c.must(m.Hostname, "sh", "-c", "ss -Htlnp | grep -v -e '\"nsrun-network\"' -e '\\.86\\.53:53 '")
 		for line := range strings.Lines(out) {
 			address := strings.Fields(line)[3]

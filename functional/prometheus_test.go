@@ -154,8 +154,8 @@ func TestPrometheusWatchesAsAViewer(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(bin, "prometheus")); err != nil {
 		t.Fatalf("%v; make it first: make bin/prometheus", err)
 	}
+	c := clusterPool.cluster(t)
 	promtool(t, "test", "rules", filepath.Join(monitoring, "clusterd.rules.test.yml"))
-	c := sharedLab.cluster(t)
 	c.destroyed("watched.service")
 	p := c.startPrometheus(t)
 	// An API call that fails is counted, too.

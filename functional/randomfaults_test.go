@@ -33,6 +33,8 @@ const restLimit = 90 * time.Second
 // TestOneCopyAfterRandomFaults breaks machines at random while operators work. By
 // the machines' own word: what no fault hit goes on as the same process, of
 // each unit one copy is left, jobs ran once, and all that was promised holds.
+//
+//test:retry a machine that no fault hits must keep its lease
 func TestOneCopyAfterRandomFaults(t *testing.T) {
 	t.Parallel()
 	name := fmt.Sprintf("faults-%d-%d", *seed, *broken) // several can run at once
@@ -245,7 +247,7 @@ func (r *randomFaults) rest(round faults.Round, within time.Duration) bool {
 			r.book.Close(seen)
 			return true
 		}
-		pause(r.cluster, 250*time.Millisecond)
+		r.backOff(healed)
 	}
 }
 

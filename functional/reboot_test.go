@@ -108,8 +108,8 @@ func TestRebootsEndWithTheFirstThatStaysAway(t *testing.T) {
 	})
 }
 
-// TestTheListSaysWhoDoesWhat: who leads, who is a control machine, who needs a reboot.
-func TestTheListSaysWhoDoesWhat(t *testing.T) {
+// TestListMachinesShowsRoles: who leads, who is a control machine, who needs a reboot.
+func TestListMachinesShowsRoles(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "roles"})
 	c.must("m2", "touch", "/run/reboot-required")
@@ -138,11 +138,11 @@ func TestMachinesRebootByThemselves(t *testing.T) {
 		list := c.try("list-machines", "--output=json").String()
 		return list, !strings.Contains(list, `"reboot"`) && strings.Count(list, `"alive"`) == 3
 	})
-	c.steadily("the file that is left asks for no other reboot", 12*time.Second, c.decides, func() (string, bool) {
+	c.steadily("the file that is left asks for no other reboot", 12*time.Second, c.placesAUnit, func() (string, bool) {
 		return c.boots(), c.boots() == "m1 1, m2 2, m3 2"
 	})
 	c.becomeActive("steady.service")
 	if list := c.ctl("list-machines"); strings.Count(list, "drain") != 1 {
-		t.Errorf("M-11: m3 was drained by hand, and is to stay so:\n%s", list)
+		t.Errorf("m3 was drained by hand, and is to stay so:\n%s", list)
 	}
 }

@@ -23,6 +23,9 @@ func (c *cluster) cutPower(machines ...string) {
 
 // TestOneControlMachineGoesOnAlone uses one cluster: first two of its
 // three control machines are lost, then all.
+//
+//test:long it loses the cluster twice
+//test:retry machines must keep their leases through a recovery and a restore of etcd
 func TestOneControlMachineGoesOnAlone(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "recover", Machines: 4})
@@ -48,7 +51,7 @@ func TestOneControlMachineGoesOnAlone(t *testing.T) {
 	where := c.active("old-*")
 	c.cutPower(lost...)
 	c.at = alone
-	c.calm("going on alone", where, func() {
+	c.keepsUnits("going on alone", where, func() {
 		if out, code := c.on(alone, "clusterd", "recover", "--yes"); code == 0 || !strings.Contains(out, "stop it first") {
 			t.Errorf("while clusterd runs: exit code %d, %s", code, out)
 		}
@@ -93,7 +96,7 @@ func (c *cluster) restoredFromBackup(text, fresh, plain string) {
 	c.ctl("start", c.file("new.service", fmt.Sprintf(text, plain, 1000)))
 	c.ctl("start", "--replace", c.file("old-b.service", fmt.Sprintf(text, plain, 2000)))
 	where := c.active("new.service", "old-b.service")
-	c.calm("a restore", where, func() {
+	c.keepsUnits("a restore", where, func() {
 		for _, m := range c.running() {
 			if m != fresh && m != plain {
 				c.cutPower(m)
@@ -178,7 +181,7 @@ func TestRestoredOnAnotherMachine(t *testing.T) {
 		seen := c.must("m1", "cat", "/var/lib/clusterd/identity.json")
 		return seen, strings.Contains(seen, "10.77.0.12") && strings.Contains(seen, "10.77.0.13")
 	})
-	c.calm("a restore elsewhere", where, func() {
+	c.keepsUnits("a restore elsewhere", where, func() {
 		c.cutPower("m1")
 		c.bring("m4", "saved", saved)
 		c.bring("m4", "phrase", phrase)

@@ -67,12 +67,12 @@ func TestSpoiledRegistry(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "c03", Machines: 2})
 	where := c.someUnits()
 	c.must("m1", "sh", "-c", "systemctl stop clusterd && cp -a /var/lib/clusterd/etcd /var/lib/clusterd/etcd.kept && systemctl start clusterd")
-	c.back()
+	c.awaitAlive()
 	picture := summary(c.units())
 	run := func(name string, do func(c *cluster)) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, c.lab)
-			c.calm(name, where, func() { do(c) })
+			c.keepsUnits(name, where, func() { do(c) })
 		})
 	}
 	run("emptied", func(c *cluster) {
@@ -91,7 +91,7 @@ func TestSpoiledRegistry(t *testing.T) {
 	run("restored", func(c *cluster) {
 		c.must("m1", "sh", "-c", "systemctl stop clusterd; cd /var/lib/clusterd && rm -rf etcd && cp -a etcd.kept etcd")
 		c.everywhere("systemctl", "restart", "clusterd")
-		c.back()
+		c.awaitAlive()
 		c.eventually("list-units is as it was", soon, func() (string, bool) {
 			seen := summary(c.units())
 			return seen, seen == picture
@@ -99,13 +99,13 @@ func TestSpoiledRegistry(t *testing.T) {
 	})
 	run("one record, one assignment and one file are garbage", func(c *cluster) {
 		c.garble(where)
-		c.back()
+		c.awaitAlive()
 		c.eventually("the broken record is named", soon, func() (string, bool) {
 			r := c.try("list-units")
 			return r.String(), strings.Contains(r.stderr, "some-0.service")
 		})
 		before := c.identities(where)
-		c.steadily("units stay", leaseTime, c.decides, func() (string, bool) {
+		c.steadily("units stay", leaseTime, c.placesAUnit, func() (string, bool) {
 			now := c.identities(where)
 			return now, now == before
 		})
@@ -116,7 +116,7 @@ func TestSpoiledRegistry(t *testing.T) {
 				c.remove(ctx, kv, prefix)
 			}
 		})
-		c.back()
+		c.awaitAlive()
 		c.eventually("all are shown as unclaimed", soon, func() (string, bool) {
 			seen := summary(c.units())
 			return seen, strings.Count(seen, "active/running unclaimed") == len(where)

@@ -38,7 +38,7 @@ func (c *cluster) rows(pattern string) string {
 
 // TestReplaceUpdatesInPlace gives a unit new text, by each verb that can.
 func TestReplaceUpdatesInPlace(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name, log = "a06.service", "/var/tmp/a06"
 	c.destroyed(name)
 	c.ctl("start", c.file(name, logged(log, "v1", "")))
@@ -71,7 +71,7 @@ func TestReplaceUpdatesInPlace(t *testing.T) {
 
 // TestWishesRestartNothing gives a unit that runs another [X-Cluster] section.
 func TestWishesRestartNothing(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name, text = "a06-wish.service", "[Service]\nExecStart=/bin/sleep infinity\n[X-Cluster]\nUpdateSettle=1\n"
 	c.destroyed(name)
 	c.ctl("start", c.file(name, text))
@@ -99,7 +99,7 @@ func TestWishesRestartNothing(t *testing.T) {
 // its new text, constraints that changed move a unit, and a container's text
 // is replaced as any other.
 func TestReplaceOthers(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	t.Run("loaded stays loaded", func(t *testing.T) {
 		c := newCluster(t, c.lab)
 		const name = "a06-loaded.service"
@@ -125,7 +125,7 @@ func TestReplaceOthers(t *testing.T) {
 		c.in(dir, "start", "a06@1", "a06@2")
 		where := c.active("a06@?")
 		text := brief("Environment=V=2\n")
-		c.calm("replacing a template", where, func() {
+		c.keepsUnits("replacing a template", where, func() {
 			dir = filepath.Dir(c.file("a06@.service", text))
 			if r := c.tryIn(dir, "submit", "--replace", "a06@.service"); r.code != 0 || !strings.Contains(r.stderr, "a06@1.service, a06@2.service keep the text they have") {
 				t.Errorf("want a note about the instances, got %v", r)
@@ -187,7 +187,7 @@ func TestReplaceOthers(t *testing.T) {
 // TestNewTextAfterAFailure: a unit that failed, or may not be started any
 // more, runs the text that it is given.
 func TestNewTextAfterAFailure(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "c15-fails.service"
 	c.destroyed(name)
 	bad := map[string]string{
@@ -219,7 +219,7 @@ func TestNewTextAfterAFailure(t *testing.T) {
 // while others that name it keep it in systemd's memory; what stops with it
 // runs afterwards as before.
 func TestNewTextThoughOthersNameIt(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "c15-named.service"
 	others := map[string]string{
 		"c15-after.service": "After=" + name, "c15-wants.service": "Wants=" + name,

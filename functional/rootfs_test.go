@@ -29,7 +29,7 @@ func (c *cluster) cleared(machine, dir, mounted string) {
 // TestVolumeIsPrivate: a machine's mounts are shared, as systemd boots it.
 // What is mounted below a volume is mounted on its own side only.
 func TestVolumeIsPrivate(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "b05-private.service"
 	c.everywhere("mkdir", "-p", "/srv/b05")
 	machine := c.onOneMachine(name, `[Container]
@@ -63,7 +63,7 @@ Exec=sh -c "mkdir -p /d/in /d/out && mount -t tmpfs none /d/in && echo evil >/d/
 // TestRootDirectory: a root directory that holds a static binary runs, by
 // hand and as a unit, and nothing of that is seen from outside.
 func TestRootDirectory(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "b07-root.service"
 	var machine string
 	for _, m := range c.machines() {

@@ -79,7 +79,7 @@ func (c *cluster) whereIs(machine, text string) (places []string) {
 // TestSecretsStayWithTheirUnit: a secret's value is where its unit is, in memory,
 // and nowhere else, sealed or gone; and there it needs no cluster.
 func TestSecretsStayWithTheirUnit(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "d06.service"
 	c.destroyed(name)
 	text, sum := secretText()
@@ -160,8 +160,10 @@ func (c *cluster) snapshot() []byte {
 
 // TestChangedSecretReachesItsUnits: by a restart, or by a reload where the unit has
 // one; a container has the new file then, too.
+//
+//test:systemd each version mounts credentials in its own way
 func TestChangedSecretReachesItsUnits(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("d07-restarts.service", "d07-reloads.service", "d07-container.service")
 	old, oldSum := secretText()
 	text, sum := secretText()

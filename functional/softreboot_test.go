@@ -35,7 +35,7 @@ func (c *cluster) softRebootIsAReboot() {
 	if now := boot(); now != first || running() != before {
 		c.Errorf("daemon-reexec and a restart of clusterd count as a reboot: %s, and before %s", now, first)
 	}
-	c.back()
+	c.awaitAlive()
 
 	c.ctl("machine", "reboot", "--yes", "m3")
 	c.becomeActive("ops-stays.service", "ops-fenced.service")

@@ -11,6 +11,8 @@ import (
 )
 
 // TestDriverOnSystemd runs the tests of the agent's systemd driver.
+//
+//test:systemd it uses the D-Bus interface
 func TestDriverOnSystemd(t *testing.T) {
 	t.Parallel()
 	runOnSystemd(t, "driver", "../agent/systemd", ".")
@@ -19,6 +21,8 @@ func TestDriverOnSystemd(t *testing.T) {
 
 // TestUnitsAsSystemdHasThem compares what package unit says of some thousand
 // files with what systemd has of them.
+//
+//test:systemd each version reads files in its own way
 func TestUnitsAsSystemdHasThem(t *testing.T) {
 	t.Parallel()
 	runOnSystemd(t, "unit", "../unit", "^(TestMachine|TestKeysAreThoseOfSystemd)")
@@ -29,7 +33,7 @@ func TestUnitsAsSystemdHasThem(t *testing.T) {
 func runOnSystemd(t *testing.T, name, pkg, tests string) {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), name+".test")
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-tags", "machine", "-o", program, pkg)
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-tags", "machine", "-o", program, pkg)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the tests of %s: %v\n%s", pkg, err, out)

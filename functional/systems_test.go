@@ -45,8 +45,10 @@ func (c *cluster) needsController(name string) {
 
 // TestOldLimitsHold has units of fleet's time on whatever systemd the machines have: under
 // the old names where it knows them, else under today's.
+//
+//test:systemd newer versions drop the old names of limits
 func TestOldLimitsHold(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const old = "MemoryLimit=64M\nCPUShares=512\nBlockIOWeight=250\nCPUAccounting=yes\n"
 	c.destroyed("old.service", "old.slice")
 	c.ctl("start", c.file("old.service", "[Service]\nExecStart=!!/bin/sleep infinity\n"+old), c.file("old.slice", "[Slice]\n"+old))
@@ -64,6 +66,8 @@ func TestOldLimitsHold(t *testing.T) {
 }
 
 // TestMixedSystems has a machine of this host's system beside two of a newer one.
+//
+//test:systemd it needs two versions
 func TestMixedSystems(t *testing.T) {
 	if *system == "" {
 		t.Skip("needs a second system: make test-systems")

@@ -13,6 +13,8 @@ import (
 // TestNoTimerOnTwoMachines has a timer elapse every 2 s. Its machine is cut off until the
 // timer is elsewhere, then the cluster loses its majority: once it is back, what another timer
 // there was to start meanwhile is made up for.
+//
+//test:retry leases last two seconds, and the machines must be frozen before a timer elapses
 func TestNoTimerOnTwoMachines(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "d13", Config: quickLeases})
@@ -32,7 +34,7 @@ func TestNoTimerOnTwoMachines(t *testing.T) {
 	if err := c.lab.Heal(); err != nil {
 		t.Fatal(err)
 	}
-	c.back()
+	c.awaitAlive()
 	c.runsOn(to, uptime(t)+4*time.Second)
 	lives := c.lives("tick")
 	slices.SortFunc(lives, func(a, b life) int { return cmp.Compare(a.from, b.from) })

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSubmitAndDestroyInstances(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	template := c.file("a03@.service", sleeper(""))
 	var instances []string
 	for i := range 9 {
@@ -29,7 +29,7 @@ func TestSubmitAndDestroyInstances(t *testing.T) {
 }
 
 func TestLoadAndUnload(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	var names []string
 	for i := range 6 {
 		names = append(names, fmt.Sprintf("a04-%d.service", i+1))
@@ -57,7 +57,7 @@ func TestLoadAndUnload(t *testing.T) {
 }
 
 func TestStartStopRestart(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	names := []string{"a05-1.service", "a05-2.service", "a05-3.service"}
 	c.destroyed(names...)
 	for _, name := range names {
@@ -86,7 +86,7 @@ func TestStartStopRestart(t *testing.T) {
 }
 
 func TestCatReturnsBytes(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	text := "# a comment\n\n; another\n[Unit]\nDescription=a \\\n  continued \\\n# in between\n line\n\n\n" +
 		"[Service]\nEnvironment=LONG=" + strings.Repeat("x", 3000) + "\nExecStart=/bin/sh -c \"echo ü  \\\"two\\\"\"   \n[X-Other]\nKey = value\t\n"
 	c.destroyed("a07.service")
@@ -100,7 +100,7 @@ func TestCatReturnsBytes(t *testing.T) {
 }
 
 func TestStatusAndJournal(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("a08.service")
 	c.ctl("start", c.file("a08.service", "[Service]\nExecStart=/bin/sh -c 'echo said-by-a08; exec sleep infinity'\n"))
 	status := c.ctl("status", "a08")
@@ -120,7 +120,7 @@ func TestStatusAndJournal(t *testing.T) {
 }
 
 func TestUnknownUnits(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	for _, verb := range []string{"start", "stop", "load", "unload", "destroy", "restart", "cat", "status", "journal"} {
 		c.refused(4, []string{"a09-nobody.service"}, verb, "a09-nobody")
 	}
@@ -131,7 +131,7 @@ func TestUnknownUnits(t *testing.T) {
 }
 
 func TestBadUnitsHoldUpNobody(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	bad := map[string]string{
 		"c04-fails.service":  "[Service]\nExecStart=/bin/false\nType=oneshot\n",
 		"c04-hangs.service":  "[Service]\nType=oneshot\nTimeoutStartSec=infinity\nExecStart=/bin/sleep infinity\n",
@@ -163,7 +163,7 @@ func TestBadUnitsHoldUpNobody(t *testing.T) {
 }
 
 func TestDestroyRunsExecStop(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("c09-stop.service")
 	c.ctl("start", c.file("c09-stop.service",
 		"[Service]\nExecStart=/bin/sleep infinity\nExecStop=/bin/sh -c 'sleep 1; echo stopped >> /var/tmp/c09'\n"))
@@ -178,7 +178,7 @@ func TestDestroyRunsExecStop(t *testing.T) {
 // TestNoGhosts creates and destroys, and compares what the cluster shows
 // with what each machine's own systemd has.
 func TestNoGhosts(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const rounds, each = 4, 20
 	c.destroyed("c09@.service")
 	c.ctl("submit", c.file("c09@.service", sleeper("")))
@@ -204,7 +204,7 @@ func TestNoGhosts(t *testing.T) {
 // TestDestroyedWhileStarting destroys units whose starts wait for their turn:
 // none of them starts afterwards, when nobody knows of it any more.
 func TestDestroyedWhileStarting(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("c09-early@.service")
 	c.ctl("submit", c.file("c09-early@.service", sleeper("")))
 	var names []string

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// TestUpdatesAreTold: an apply waits until the new version has settled, and shows
+// TestApplyReportsRollouts: an apply waits until the new version has settled, and shows
 // the last output of a bad one. A template's new text comes to all instances.
-func TestUpdatesAreTold(t *testing.T) {
-	c := sharedLab.cluster(t)
+func TestApplyReportsRollouts(t *testing.T) {
+	c := clusterPool.cluster(t)
 	c.destroyed("d08@1.service", "d08@2.service", "d08@3.service", "d08@.service")
 	dir := c.TempDir()
 	write := func(does string) {

@@ -18,19 +18,40 @@ import (
 // The programs that clusters out there run; see the Makefile.
 const (
 	firstRelease  = "../bin/released/first"
-	latestRelease = "../bin/released/latest"
+	secondRelease = "../bin/released/second"
 )
 
 // TestUpgradeStopsNothing and the next test upgrade a cluster machine by machine, each from
 // another release and in another order, while units of all kinds run. No unit is started
 // again or lost; and half upgraded, the old and the new clusterctl do what the
 // old one did in the old cluster.
+//
+//test:long it upgrades four machines in turn
 func TestUpgradeStopsNothing(t *testing.T) {
 	releasedCluster(t, "d14fi", firstRelease).upgradeAll(firstRelease, true)
 }
 
+//test:long it upgrades four machines in turn
 func TestUpgradeStopsNothingControlMachinesLast(t *testing.T) {
-	releasedCluster(t, "d14la", latestRelease).upgradeAll(latestRelease, false)
+	releasedCluster(t, "d14la", secondRelease).upgradeAll(secondRelease, false)
+}
+
+// TestUpgradeFromATag upgrades from the releases after those two, which make released builds
+// under the names of their tags.
+func TestUpgradeFromATag(t *testing.T) {
+	t.Parallel()
+	tagged, err := filepath.Glob("../bin/released/v*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(tagged) == 0 {
+		t.Skip("no release has a tag")
+	}
+	for i, release := range tagged {
+		t.Run(filepath.Base(release), func(t *testing.T) {
+			releasedCluster(t, fmt.Sprint("tagged", i), release).upgradeAll(release, false)
+		})
+	}
 }
 
 func releasedCluster(t *testing.T, name, release string) *cluster {
@@ -47,8 +68,10 @@ func releasedCluster(t *testing.T, name, release string) *cluster {
 func (c *cluster) upgradeAll(released string, controlFirst bool) {
 	before := c.with(released, "m1").converse()
 	names := c.oldUnits()
-	if released == latestRelease {
+	if released != firstRelease {
 		names = append(names, c.with(released, "m1").unitWithData())
+	}
+	if released == secondRelease {
 		names = append(names, c.with(released, "m1").duplicateVolume()...)
 	}
 	was := c.runs(names)
@@ -89,18 +112,20 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 	if released == firstRelease { // what the last machine was too old for
 		c.ctl("start", "d14-new@"+plain[0])
 	}
-	c.steadily("all is as it was", 5*time.Second, c.decides, func() (string, bool) {
+	c.steadily("all is as it was", 5*time.Second, c.placesAUnit, func() (string, bool) {
 		now := c.runs(names)
 		return "before:\n" + was + "\nnow:\n" + now, now == was
 	})
 	stillWorks()
 	c.ctl("restart", "d14-plain", "d14-docker", "d14-box", "d14@1")
 	c.active("d14-plain.service", "d14-docker.service", "d14-box.service", "d14@1.service")
-	if released == latestRelease {
+	if released != firstRelease {
 		c.ctl("restart", "d14-data")
 		if got := c.ctl("exec", "d14-data", "cat", "/data/log"); got != "two word\ntwo word\n" {
 			c.Errorf("its volume has %q; want a line of each start, with its file and its secret", got)
 		}
+	}
+	if released == secondRelease {
 		if got := c.try("status").stdout; !strings.Contains(got, "volume d14-twice exists on 2 machines") {
 			c.Errorf("status doesn't name the duplicate volume:\n%s", got)
 		}
@@ -115,7 +140,7 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 	})
 }
 
-// duplicateVolume starts two units that name one volume on two machines, as the latest release
+// duplicateVolume starts two units that name one volume on two machines, as the second release
 // allows, and returns them.
 func (c *cluster) duplicateVolume() (names []string) {
 	c.Helper()
@@ -193,7 +218,7 @@ func (c *cluster) upgrade(machine string) {
 		cp -a --remove-destination . / && rm -r /var/tmp/new &&
 		ln -s /usr/lib/systemd/system/clusterd.service /etc/systemd/system/ &&
 		rm -f `+restartPolicy+` && sh /root/installed.sh`)
-	c.back()
+	c.awaitAlive()
 	c.runsNewPrograms(machine)
 }
 

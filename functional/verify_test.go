@@ -13,7 +13,7 @@ const deviceSaid = "Invalid device rights 'q', ignoring."
 // TestSystemdVerifiesBeforeAnythingRuns sees a machine's systemd have the last
 // word on a file when it is submitted.
 func TestSystemdVerifiesBeforeAnythingRuns(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	for _, verb := range []string{"submit", "load", "start"} {
 		c.refused(2, []string{"verify.service:3: systemd " + c.systemd("m1") + " on m", deviceSaid}, verb, c.file("verify.service", device))
 		if r := c.try("cat", "verify.service"); r.code != 4 {
@@ -41,7 +41,7 @@ func TestSystemdVerifiesBeforeAnythingRuns(t *testing.T) {
 // TestMachineVerifiesForItself has a file come to a machine that no systemd has
 // looked at: the machines' systemd-analyze was gone when it was submitted.
 func TestMachineVerifiesForItself(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const analyze = "/usr/bin/systemd-analyze"
 	c.everywhere("mv", analyze, analyze+".away")
 	back := func(machine string) { c.on(machine, "sh", "-c", "mv "+analyze+".away "+analyze+" 2>/dev/null || true") }

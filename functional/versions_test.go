@@ -34,9 +34,9 @@ func (c *cluster) pushWhich(tag, which string) {
 	}
 }
 
-// TestTheWayBackRunsTheImageOfThatTime moves an image's tag between two versions of a
+// TestRollbackRunsTheImageOfItsVersion moves an image's tag between two versions of a
 // unit. What went back, restarted or moved runs the image that its version first ran with.
-func TestTheWayBackRunsTheImageOfThatTime(t *testing.T) {
+func TestRollbackRunsTheImageOfItsVersion(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "versions", Machines: 2})
 	text := func(more string) string {

@@ -46,7 +46,7 @@ Exec=/bin/sh -c "echo started >>/data/rows; exec sleep infinity"
 	if err := c.lab.Start(t.Context(), home); err != nil {
 		t.Fatal(err)
 	}
-	c.back()
+	c.awaitAlive()
 	c.eventually("db runs with its rows", time.Minute, func() (string, bool) {
 		got := rows(home)
 		return got, got == "started\nstarted"
@@ -90,7 +90,7 @@ Exec=/bin/sh -c "echo started >>/data/rows; exec sleep infinity"
 // TestVolumeMoveChecksFirst: a move that would fail stops nothing, and one that is made takes
 // all files along, runs no finished job again, and leaves nothing hidden.
 func TestVolumeMoveChecksFirst(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const db, job, volumes = "mv-db.service", "mv-job.service", "/var/lib/nsrun/volumes/"
 	c.ctl("start", c.file("mv-db.container", "[Container]\nImage=busybox\nVolume=mv-a:/a\nVolume=mv-b:/b\nExec=sleep infinity\n[X-Cluster]\nMachineMetadata=hostname!=m3\nPrefer=hostname=m1\n"))
 	c.ctl("start", c.file("mv-job.container", "[Container]\nImage=busybox\nVolume=mv-a:/a\nExec=sh -c \"echo ran >>/a/runs\"\n[Service]\nType=oneshot\n[X-Cluster]\nPrefer=hostname=m1\n"))

@@ -177,7 +177,7 @@ func (l *Lab) awaitCluster(ctx context.Context, by record) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("form the cluster: %w; last seen: %s", ctx.Err(), last)
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(250 * time.Millisecond): // etcd takes a third member only after five seconds
 		}
 	}
 }

@@ -1,3 +1,4 @@
+//test:lab its tests boot machines
 package lab
 
 import (

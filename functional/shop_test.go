@@ -32,8 +32,10 @@ type shop struct {
 // badly, and brought back while customers ask through a proxy; machines come and
 // go; what leaves the directory leaves the cluster.
 //
-// It runs alone: a busy machine answers late, and that counts here.
+//test:long it waits for each rollout
+//test:retry the proxy gives a web server two seconds, and no request may fail
 func TestShop(t *testing.T) {
+	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "story", Machines: 4})
 	c.pushProxy()
 	s := &shop{c, filepath.Join(t.TempDir(), "bookshop")}
@@ -67,7 +69,7 @@ func (s *shop) applied() {
 	}
 	s.ctl("apply", "--yes", s.dir)
 	s.active("web@*", "db.service", "nightly.timer")
-	s.calm("a second apply", s.active("web@*", "db.service"), func() {
+	s.keepsUnits("a second apply", s.active("web@*", "db.service"), func() {
 		s.ctl("apply", "--yes", s.dir)
 		s.ctl("apply", "--dry-run", s.dir)
 	})
@@ -112,7 +114,7 @@ func (s *shop) rolledBack() {
 	s.served(func() { s.ctl("rollback", "web@*") })
 	s.pages("page 1")
 	s.edit("web.conf", "VERSION=2", "VERSION=1")
-	s.calm("an apply of what runs", s.active("web@*"), func() { s.ctl("apply", "--yes", s.dir) })
+	s.keepsUnits("an apply of what runs", s.active("web@*"), func() { s.ctl("apply", "--yes", s.dir) })
 }
 
 // machineDies cuts the power of a machine that has a web server, but not the data.
@@ -180,7 +182,7 @@ func (s *shop) fileLeaves() {
 			s.Fatal(err)
 		}
 	}
-	s.calm("deleting a file", s.active("web@*", "db.service"), func() { s.ctl("apply", "--yes", s.dir) })
+	s.keepsUnits("deleting a file", s.active("web@*", "db.service"), func() { s.ctl("apply", "--yes", s.dir) })
 	if left := s.units("nightly*"); len(left) != 0 {
 		s.Errorf("left: %s", summary(left))
 	}
@@ -287,7 +289,13 @@ func (s *shop) servedAt(machine string, do func()) {
 	}
 }
 
-// pushProxy makes an image of HAProxy in the shape of the official one.
+// proxySteps leave only HAProxy and its libraries in an image: four machines pull it, and all of
+// Debian would take them a minute of processor time. Package images tries such large images.
+const proxySteps = `packages haproxy
+mkdir -p /only/usr/local/etc/haproxy
+cp -L --parents /etc/passwd /etc/group /usr/sbin/haproxy $(ldd /usr/sbin/haproxy | grep -o '/[^ ]*') /lib/*/libgcc_s.so.1 /only`
+
+// pushProxy makes an image of HAProxy that is started as the official one is.
 func (c *cluster) pushProxy() {
 	c.Helper()
 	path := filepath.Join(c.TempDir(), "haproxy.tar")
@@ -297,7 +305,7 @@ func (c *cluster) pushProxy() {
 	}
 	defer f.Close()
 	err = images.DefaultCache().Write(c.Context(), images.Recipe{
-		Name: "haproxy", Steps: "packages haproxy\nmkdir -p /usr/local/etc/haproxy",
+		Name: "haproxy", Steps: proxySteps, Only: "/only",
 		Config: v1.Config{User: "haproxy", StopSignal: "SIGUSR1", Cmd: []string{"haproxy", "-W", "-db", "-f", "/usr/local/etc/haproxy/haproxy.cfg"}},
 	}, f)
 	var image v1.Image

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// TestNightWithoutSSH: what happened, and what to type next, from clusterctl alone.
-func TestNightWithoutSSH(t *testing.T) {
-	c := sharedLab.cluster(t)
+// TestTroubleshootingWithoutSSH: what happened, and what to type next, from clusterctl alone.
+func TestTroubleshootingWithoutSSH(t *testing.T) {
+	c := clusterPool.cluster(t)
 	c.ctl("submit", c.file("night@.service", "[Service]\nExecStart=/bin/sh -c 'echo %i speaks; exec sleep infinity'\n"))
 	c.ctl("start", "night@1", "night@2", "night@3",
 		c.file("night-all.service", "[Service]\nExecStart=/bin/sh -c 'echo here is $$(hostname); exec sleep infinity'\n[X-Cluster]\nGlobal=yes\n"))

@@ -70,7 +70,11 @@ func (l lookups) lead(units ...string) {
 }
 
 // TestUnitsFindEachOtherByName has nothing configured but what an installation has.
+//
+//test:long it has eleven parts, which share a cluster
+//test:retry no question may time out during a flood
 func TestUnitsFindEachOtherByName(t *testing.T) {
+	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "names", Machines: 3})
 	c.needsProgram("wget")
 	c.ctl("start", c.file("asker.service", "[Container]\nImage=busybox\nExec=sleep infinity\n"), c.file("api@1.service", page))
@@ -91,17 +95,17 @@ func TestUnitsFindEachOtherByName(t *testing.T) {
 		name string
 		run  func(lookups)
 	}{
-		{"N03_Instances", lookups.instances},
-		{"N01_Resolvers", lookups.resolvers},
-		{"N09_Down", lookups.down},
-		{"N07_Flood", lookups.flood},
-		{"N01_TheManual", lookups.manual},
-		{"N05_Restarts", lookups.restarts},
-		{"N07_Strangers", lookups.strangers},
-		{"N06_Stopped", lookups.stopped},
-		{"N06_OwnServers", lookups.ownServers},
-		{"N06_Fails", lookups.fails},
-		{"N02_DeadMachine", lookups.deadMachine},
+		{"Instances", lookups.instances},
+		{"Resolvers", lookups.resolvers},
+		{"Down", lookups.down},
+		{"Flood", lookups.flood},
+		{"TheManual", lookups.manual},
+		{"Restarts", lookups.restarts},
+		{"Strangers", lookups.strangers},
+		{"Stopped", lookups.stopped},
+		{"OwnServers", lookups.ownServers},
+		{"Fails", lookups.fails},
+		{"DeadMachine", lookups.deadMachine},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(lookups{&cluster{TB: t, lab: c.lab}, l.from}) })
 	}

@@ -110,8 +110,8 @@ func risingTokens(all []life) error {
 	return nil
 }
 
-// TestLives: if the measurement were wrong, each test that uses it would pass.
-func TestLives(t *testing.T) {
+// TestOverlapIsMeasured: if the measurement were wrong, each test that uses it would pass.
+func TestOverlapIsMeasured(t *testing.T) {
 	second := time.Second
 	m1 := livesIn("m1", []byte("10.00 7 5\n14.00 7 5\n20.00 8 6\n22.5"))
 	m2 := livesIn("m2", []byte("13.50 7 9\n19.00 7 9\n"))

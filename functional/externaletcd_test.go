@@ -98,7 +98,7 @@ func (c *cluster) keepTheirs(machine string) {
 	if err := os.MkdirAll(theirs, 0o700); err != nil {
 		c.Fatal(err)
 	}
-	if out, err := exec.CommandContext(c.Context(), "go", "build", "-o", filepath.Join(theirs, "etcd"), "go.etcd.io/etcd/server/v3").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(c.Context(), "go", "build", "-ldflags=-s -w", "-o", filepath.Join(theirs, "etcd"), "go.etcd.io/etcd/server/v3").CombinedOutput(); err != nil {
 		c.Fatalf("build etcd: %v\n%s", err, out)
 	}
 	script, err := os.ReadFile("testdata/theirs.sh")

@@ -21,7 +21,7 @@ func (c *cluster) follows(what, machine, active string, units ...string) {
 // TestSidekickFollowsItsUnit: what is wanted or required by another unit of
 // the cluster is placed with it, starts with it and stops with it.
 func TestSidekickFollowsItsUnit(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const main, side, need, third = "a14.service", "a14-side.service", "a14-need.service", "a14-third.service"
 	c.destroyed(side, need, third)
 	c.destroyed(main)
@@ -75,7 +75,7 @@ func TestSidekickFollowsItsUnit(t *testing.T) {
 
 // TestInstancesFollow: sidekicks of a template's instances, by specifiers.
 func TestInstancesFollow(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	files := c.dir(map[string]string{
 		"a14i@.service":      sleeper("[X-Cluster]\nMachineMetadata=hostname=%i\n"),
 		"a14i-side@.service": "[Unit]\nBindsTo=a14i@%i.service\nAfter=a14i@%i.service\n" + sleeper("[Install]\nWantedBy=a14i@%i.service\n[X-Cluster]\nMachineOf=a14i@%i.service\n"),
@@ -95,7 +95,7 @@ func TestInstancesFollow(t *testing.T) {
 // TestMachinesOwnTargetsPullNothingIn: what the machine has for itself
 // starts no unit of the cluster, which does so itself: there is nothing to note.
 func TestMachinesOwnTargetsPullNothingIn(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "a14-inert.service"
 	c.destroyed(name)
 	r := c.try("submit", c.file(name, sleeper("[Install]\nWantedBy=multi-user.target\nRequiredBy=default.target\n")))

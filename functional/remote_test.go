@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// TestHands does by clusterctl alone what would otherwise need a login on the machine
+// TestNoLoginIsNeeded does by clusterctl alone what would otherwise need a login on the machine
 // of a unit.
-func TestHands(t *testing.T) {
-	c := sharedLab.cluster(t)
+func TestNoLoginIsNeeded(t *testing.T) {
+	c := clusterPool.cluster(t)
 	c.ctl("start", c.file("hands-plain.service", "[Service]\nUser=daemon\nEnvironment=COLOUR=blue\nWorkingDirectory=/usr/share\nPrivateTmp=yes\nExecStart=/bin/sleep infinity\n"),
 		c.file("hands-box.container", "[Container]\nImage=busybox\nExec=sleep infinity\nEnvironment=COLOUR=red\n"))
 	defer c.destroyed("hands-plain.service", "hands-box.service")

@@ -3,7 +3,7 @@ package functional
 import "testing"
 
 // What the table below is typed with.
-const weekFiles = `
+const conventionFiles = `
 -- week-web@.service --
 [Service]
 ExecStart=/bin/sh -c 'echo web %i speaks; exec sleep infinity'
@@ -43,18 +43,18 @@ ExecStart=/bin/sleep infinity
 ExecStart=/bin/sleep infinity
 `
 
-// TestWeek_Expectations has the 25 things that people expect of a command line.
-func TestWeek_Expectations(t *testing.T) {
-	c := sharedLab.cluster(t)
+// TestCommandLineConventions has the 25 things that people expect of a command line.
+func TestCommandLineConventions(t *testing.T) {
+	c := clusterPool.cluster(t)
 	defer func() { c.shell("", "clusterctl destroy 'week-*'") }()
-	c.types(weekFiles, []typed{
+	c.types(conventionFiles, []typed{
 		{"5 start waits", "clusterctl start week-slow.service && clusterctl is-active week-slow", atOnce, 0, "launched.*active"},
 		{"", "clusterctl exec week-slow touch /run/week-held; clusterctl stop week-slow; clusterctl start --no-block week-slow; clusterctl is-active week-slow", atOnce, 3, "activating|inactive"},
 		{"", "clusterctl shell $(clusterctl list-units --no-legend --fields hostname week-slow) rm /run/week-held", atOnce, 0, ""},
 		{"", "clusterctl wait --for=active --timeout 20s week-slow && clusterctl is-active week-slow", soon, 0, "active"},
 		{"", "clusterctl submit week-web@.service week-db.service && clusterctl start week-db week-web@{1,2,3}", atOnce, 0, "(launched.*){4}"},
 
-		{"1 systemctl's verbs and flags; see also TestHands", "clusterctl list-units --type=service --state=running -a 'week-w*'", atOnce, 0, "(week-web@.*){3}"},
+		{"1 systemctl's verbs and flags; see also TestNoLoginIsNeeded", "clusterctl list-units --type=service --state=running -a 'week-w*'", atOnce, 0, "(week-web@.*){3}"},
 
 		{"2 completion knows what there is; BenchmarkAnswers says how fast", "clusterctl __complete status week-d", soon, 0, "week-db\tactive on m"},
 		{"", "clusterctl __complete shell ''", soon, 0, "m1\talive"},

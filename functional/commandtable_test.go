@@ -50,7 +50,7 @@ func (c *cluster) types(files string, rows []typed) {
 		begun := time.Now()
 		code, out := c.shell(dir, row.line)
 		for (code != row.code || !sees.MatchString(out)) && time.Since(begun) < row.within {
-			pause(c, 100*time.Millisecond)
+			c.backOff(begun)
 			code, out = c.shell(dir, row.line)
 		}
 		if code != row.code || !sees.MatchString(out) {

@@ -18,9 +18,9 @@ func TestTheDiskOfAControlMachineIsFull(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "full-disk", Machines: 3, Machine: lab.Kind{DiskBytes: 1 << 30}})
 	where := c.someUnits()
 	const full = "m3"
-	c.calm("while the disk of a control machine is full", where, func() {
+	c.keepsUnits("while the disk of a control machine is full", where, func() {
 		c.must(full, "fallocate", "--length", "650M", "/var/lib/ballast")
-		c.listed(full, "alive (disk 8")
+		c.awaitState(full, "alive (disk 8")
 		if err := c.lab.Fill(full); err != nil {
 			t.Fatal(err)
 		}
@@ -28,7 +28,7 @@ func TestTheDiskOfAControlMachineIsFull(t *testing.T) {
 			text := "[Service]\nExecStart=/bin/true\n" + strings.Repeat(fmt.Sprintf("# %0100d\n", i), 2000)
 			c.ctl("submit", c.file(fmt.Sprintf("large-%d.service", i), text))
 		}
-		c.listed(full, "alive (etcd: disk full)")
+		c.awaitState(full, "alive (etcd: disk full)")
 		if said, _ := c.on(full, "clusterctl", "doctor", "--here"); !strings.Contains(said, "member is down: disk full") {
 			t.Errorf("doctor says:\n%s", said)
 		}
@@ -56,8 +56,8 @@ func TestTheDiskOfAControlMachineIsFull(t *testing.T) {
 	}
 }
 
-// listed waits until list-machines says something of a machine's state.
-func (c *cluster) listed(machine, state string) {
+// awaitState waits until list-machines says something of a machine's state.
+func (c *cluster) awaitState(machine, state string) {
 	c.Helper()
 	c.eventually(machine+" is "+state, time.Minute, func() (string, bool) {
 		r := c.try("list-machines", "--no-legend", "--fields", "hostname,state")
@@ -85,8 +85,8 @@ func (c *cluster) controls(want ...string) {
 	})
 }
 
-// told waits until a machine's events say all this, in this order.
-func (c *cluster) told(machine string, words ...string) {
+// awaitEvents waits until a machine's events say all this, in this order.
+func (c *cluster) awaitEvents(machine string, words ...string) {
 	c.Helper()
 	c.eventually(fmt.Sprintf("the events of %s say %q", machine, words), 90*time.Second, func() (string, bool) {
 		r := c.try("events", "--lines", "1000", machine)
@@ -102,6 +102,8 @@ func (c *cluster) told(machine string, words ...string) {
 
 // TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne, whether that was set back, damaged or
 // deleted. The machine takes its own place again, though another one could.
+//
+//test:long it replaces an etcd member five times
 func TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "set-back", Machines: 4})
@@ -121,10 +123,10 @@ func TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
 	var story []string
 	mended := func(reason string) {
 		story = append(story, "no longer a control machine: its etcd member can't go on", reason, "becomes a control machine", "is a control machine")
-		c.told(sick, story...)
+		c.awaitEvents(sick, story...)
 		c.controls(voters...)
 	}
-	c.calm("a control machine is set back", where, func() {
+	c.keepsUnits("a control machine is set back", where, func() {
 		if err := c.lab.Restore(t.Context(), sick); err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +145,7 @@ func TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
 		{"truncate --size 8K etcd/member/snap/db", "it crashed"},
 		{"rm -r etcd", "its data is gone"},
 	} {
-		c.calm(harm.command, c.becomeActive("there.service"), func() {
+		c.keepsUnits(harm.command, c.becomeActive("there.service"), func() {
 			c.must(sick, "sh", "-c", "cd /var/lib/clusterd && systemctl stop clusterd && "+harm.command+" && systemctl start clusterd")
 			mended(harm.reason)
 		})
@@ -171,9 +173,9 @@ func TestTheOnlyControlMachineOfThePastLeadsNoSecondCluster(t *testing.T) {
 		status := c.show("m1", "clusterd.service", "StatusText")["StatusText"]
 		return status, strings.HasPrefix(status, "machine of cluster")
 	})
-	c.listed("m1", "alive")
+	c.awaitState("m1", "alive")
 	c.controls("m2")
-	c.decides()
+	c.placesAUnit()
 	if past := c.show("m1", "past.service", "LoadState")["LoadState"]; past != "not-found" {
 		t.Errorf("a unit that was destroyed is %s", past)
 	}
@@ -190,22 +192,22 @@ func TestControlMachinesCanBeChosen(t *testing.T) {
 	}
 	const conf = "/etc/clusterd/clusterd.conf"
 	c.must("m4", "sh", "-c", `mkdir -p /etc/clusterd && printf '[Clusterd]\nControl=no\n' >`+conf+" && systemctl restart clusterd")
-	c.listed("m4", "alive") // it was away until it had told the cluster all
+	c.awaitState("m4", "alive") // it was away until it had told the cluster all
 	c.refused(1, []string{"m4 has Control=no"}, "machine", "promote", "m4")
 	c.refused(1, []string{"no other machine can take the place of m1"}, "machine", "demote", "m1")
 	c.must("m4", "sh", "-c", "rm "+conf+" && systemctl restart clusterd")
-	c.listed("m4", "alive")
+	c.awaitState("m4", "alive")
 
-	c.calm("control machines change", c.someUnits(), func() {
+	c.keepsUnits("control machines change", c.someUnits(), func() {
 		if out := c.ctl("machine", "promote", "m4"); out != "Machine m4 is a control machine\n" {
 			t.Errorf("machine promote said %q", out)
 		}
-		c.told("m4", "becomes a control machine: it takes the place of m", "is a control machine")
+		c.awaitEvents("m4", "becomes a control machine: it takes the place of m", "is a control machine")
 		c.ctl("machine", "demote", "m1") // which has led from the start
 		c.controls("m2", "m3", "m4")
-		c.decides()
+		c.placesAUnit()
 	})
-	c.told("m4", "becomes a control machine") // though the journal of m1 has that
+	c.awaitEvents("m4", "becomes a control machine") // though the journal of m1 has that
 	c.eventually("m1 has given up the cluster's keys", soon, func() (string, bool) {
 		keys := c.must("m1", "sh", "-c", "cd /var/lib/clusterd/pki && echo *.key")
 		return keys, !strings.Contains(keys, "ca.key")
@@ -217,7 +219,7 @@ func TestControlMachinesCanBeChosen(t *testing.T) {
 	if err := c.lab.Kill("m2"); err != nil {
 		t.Fatal(err)
 	}
-	c.listed("m2", "dead")
+	c.awaitState("m2", "dead")
 	c.refused(1, []string{"1 of 3 etcd members are down", "demote"}, "machine", "promote", "m5")
 	c.ctl("machine", "demote", "m2")
 	c.controls("m3", "m4", "m5") // not m1, though it is up for longer

@@ -34,7 +34,7 @@ const (
 
 // TestMachinesOwnUnits: a name that machines have for themselves.
 func TestMachinesOwnUnits(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name, instance = "c14.service", "c14i@1.service"
 	c.destroyed(name, instance)
 	c.hostUnit("m1", etcUnits, name, name)
@@ -123,7 +123,7 @@ func TestMachinesOwnUnits(t *testing.T) {
 // drop-ins than this one would write. It is taken for what it is until an
 // operator restarts the unit.
 func TestAnotherDropInRestartsNothing(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const old = "# Written by an older clusterd.\n[Service]\nEnvironment=WRITTEN_BY=old\n"
 	names := []string{"c16-plain.service", "c16-nsrun.service", "c16-box.service"}
 	on := "[X-Cluster]\nMachineID=m2\n"
@@ -146,10 +146,10 @@ func TestAnotherDropInRestartsNothing(t *testing.T) {
 	}
 	c.must("m2", "systemctl", "daemon-reload")
 	picture := summary(c.units(names...))
-	c.calm("an upgrade", where, func() {
+	c.keepsUnits("an upgrade", where, func() {
 		for _, how := range [][]string{{"restart"}, {"kill", "-s", "KILL"}} {
 			c.must("m2", append(append([]string{"systemctl"}, how...), "clusterd")...)
-			c.back()
+			c.awaitAlive()
 		}
 		c.eventually("list-units is as it was", soon, func() (string, bool) {
 			seen := summary(c.units(names...))
@@ -158,7 +158,7 @@ func TestAnotherDropInRestartsNothing(t *testing.T) {
 		c.ctl(append([]string{"start"}, names...)...) // they run already
 		// Nothing is to happen, now that all is taken in.
 		before := c.identities(where)
-		c.steadily("they stay", 2*time.Second, c.decides, func() (string, bool) {
+		c.steadily("they stay", 2*time.Second, c.placesAUnit, func() (string, bool) {
 			seen := c.identities(where)
 			return seen, seen == before
 		})

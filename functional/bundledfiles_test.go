@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// TestFilesBesideAUnit: a container has the variables and the directory that are next to
+// TestBundledFilesReachAContainer: a container has the variables and the directory that are next to
 // its file; changed ones come with --replace; a restart needs no clusterd; all goes with
 // the unit.
-func TestFilesBesideAUnit(t *testing.T) {
-	c := sharedLab.cluster(t)
+func TestBundledFilesReachAContainer(t *testing.T) {
+	c := clusterPool.cluster(t)
 	const name = "beside.service"
 	c.destroyed(name)
 	file := c.file("beside.container", `[Container]
@@ -68,7 +68,7 @@ Exec=/say.sh
 // after a move and after a restart without clusterd, too; to change only that is a new
 // version.
 func TestFilesOfAPlainService(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "beside-plain.service"
 	c.destroyed(name)
 	file := c.file(name, `[Service]
@@ -122,7 +122,7 @@ ExecStart=/bin/sh -c 'echo "it says $GREETING $(cat $CREDENTIALS_DIRECTORY/app.c
 // TestBoundPathIsThere: a container goes to the machine that has what it binds, waits
 // while none has, and nothing is made in its place.
 func TestBoundPathIsThere(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name, path = "bound.service", "/etc/bound-here"
 	c.destroyed(name)
 	file := c.file("bound.container", "[Container]\nImage=busybox\nNetwork=none\nVolume="+path+":/x:ro\nExec=sleep infinity\n")

@@ -8,7 +8,7 @@ import (
 // TestRequiredUnitsRunTogether: what systemd can only run on one machine gets one,
 // at once and one after the other, and leaves it together.
 func TestRequiredUnitsRunTogether(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("gr-web.service", "gr-db.service", "gr-late.service", "gr-docker.service")
 	requires := func(name string) string { return sleeper("[Unit]\nRequires=" + name + "\nAfter=" + name + "\n") }
 	c.ctl("start", c.file("gr-web.service", requires("gr-db.service")), c.file("gr-db.service", sleeper("")))
@@ -32,7 +32,7 @@ func TestRequiredUnitsRunTogether(t *testing.T) {
 
 // TestTimerFindsItsService: that is only submitted, before the timer or after it.
 func TestTimerFindsItsService(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const job, timer = "[Service]\nType=oneshot\nExecStart=/bin/echo gr-done\n", "[Timer]\nOnActiveSec=100ms\nAccuracySec=1ms\n"
 	c.destroyed("gr-a.timer", "gr-a.service", "gr-b.timer", "gr-b.service")
 	c.ctl("submit", c.file("gr-a.service", job))
@@ -50,7 +50,7 @@ func TestTimerFindsItsService(t *testing.T) {
 
 // TestUnitWaitsForWhatItRequires: what nobody has is named, and submitting it is enough.
 func TestUnitWaitsForWhatItRequires(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("gr-lone.service", "gr-none.service")
 	c.refused(6, []string{"not placed: it requires gr-none.service, which no machine has", "clusterctl submit gr-none.service"},
 		"start", c.file("gr-lone.service", sleeper("[Unit]\nRequires=gr-none.service\nAfter=gr-none.service\n")))
@@ -66,7 +66,7 @@ func TestUnitWaitsForWhatItRequires(t *testing.T) {
 
 // TestOrderAcrossMachines: [X-Cluster] After= waits for a unit on any machine.
 func TestOrderAcrossMachines(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("gr-2nd.service", "gr-1st.service")
 	c.refused(6, []string{"not placed: it comes after gr-1st.service, which the cluster doesn't know"},
 		"start", c.file("gr-2nd.service", sleeper("[X-Cluster]\nAfter=gr-1st.service\nConflicts=gr-1st.service\n")))

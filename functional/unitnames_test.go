@@ -37,7 +37,7 @@ func from(what string) string { return sleeper("# from the " + what + "\n") }
 // TestLookupOrder: the registry, a local file, a template in the registry, a
 // local template, in this order, for every verb that takes files.
 func TestLookupOrder(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	empty := c.dir(nil)
 	for _, verb := range []string{"submit", "load", "start"} {
 		name := func(instance string) string { return "a10-" + verb + "@" + instance }
@@ -93,7 +93,7 @@ func TestLookupOrder(t *testing.T) {
 
 // TestMachineID pins units by each form of a machine's identity.
 func TestMachineID(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	pinned := func(id string) string { return sleeper("[X-Cluster]\nMachineID=" + id + "\n") }
 	args, want := []string{"start"}, map[string]string{}
 	ids := map[string]bool{}
@@ -168,7 +168,7 @@ func (c *cluster) pending(name, text, why string) {
 // TestSpecifiersAndOldNames: what the cluster is asked for may depend on
 // the unit's name, and be written as it was for fleet.
 func TestSpecifiersAndOldNames(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	machines := []string{"m1", "m2", "m3"}
 	files := map[string]string{
 		"a24-db@.service": "[X-Cluster]\nMachineMetadata=hostname=%i\n",

@@ -10,8 +10,9 @@ import (
 )
 
 // TestWhoMayUseClusterctl: everybody has the rights that were given, on whatever
-// machine, and over ssh those that they have there. It runs alone, since it sets PATH.
+// machine, and over ssh those that they have there.
 func TestWhoMayUseClusterctl(t *testing.T) {
+	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "reach", Machines: 4})
 	c.ctl("start", c.file("reach.service", sleeper("")))
 	ordinary := ""
@@ -58,14 +59,16 @@ printf '[Clusterd]\nSocketGroup=cluster\nSocketPublic=yes\n' >/etc/clusterd/clus
 	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(ssh), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	t.Setenv("CLUSTERCTL_ENDPOINT", "ssh://ada@m1.example")
+	through := func(endpoint string) {
+		c.env = []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "CLUSTERCTL_ENDPOINT=" + endpoint}
+	}
+	through("ssh://ada@m1.example")
 	c.ctl("restart", "reach")
 	if r := c.try("exec", "reach", "sh", "-c", "echo here; exit 7"); r.code != 7 || r.stdout != "here\n" {
 		t.Errorf("exec over ssh: %v", r)
 	}
-	t.Setenv("CLUSTERCTL_ENDPOINT", "ssh://bob@m1.example")
+	through("ssh://bob@m1.example")
 	c.refused(5, []string{"refused to bob on this machine"}, "restart", "reach")
-	t.Setenv("CLUSTERCTL_ENDPOINT", "ssh://bob@m2.example")
+	through("ssh://bob@m2.example")
 	c.refused(7, []string{"connect to ssh://bob@m2.example: ssh: -T -l bob -- m2.example"}, "list-units")
 }

@@ -17,7 +17,7 @@ PidsLimit=64
 // TestContainerSection runs a .container file: the bytes stay the user's,
 // systemd gets a service, and a restart of clusterd takes it for what it is.
 func TestContainerSection(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "section.service"
 	c.destroyed(name)
 	file := c.file("section.container", quadlet)
@@ -62,7 +62,7 @@ func TestContainerSection(t *testing.T) {
 
 // TestContainerOfACommand makes units of command lines.
 func TestContainerOfACommand(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	c.destroyed("command.service", "converted.service")
 	c.ctl("run", "--name", "command", "--network", "none", "--memory", "32m", "--read-only", "--env", "A=a;b #c", "busybox",
 		"sh", "-c", `echo "$A"; touch /x; exec sleep infinity`)
@@ -114,7 +114,7 @@ DefaultDependencies=no
 // logger says, which stays for as long as systemd may want to know whose word
 // it is.
 func TestContainerKeys(t *testing.T) {
-	c := sharedLab.cluster(t)
+	c := clusterPool.cluster(t)
 	const name = "keys.service"
 	c.destroyed(name)
 	c.ctl("start", c.file("keys.container", manyKeys))
