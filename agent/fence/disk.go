@@ -4,7 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // Disk is where a switch keeps its files, which scripts read, too. A simulated machine
@@ -28,13 +29,7 @@ func (realDisk) Read(path string) (string, error) {
 	return string(text), err
 }
 
-func (realDisk) Replace(path, text string) error {
-	temporary := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".new")
-	if err := os.WriteFile(temporary, []byte(text), 0o644); err != nil {
-		return err
-	}
-	return errors.Join(os.Chmod(temporary, 0o644), os.Rename(temporary, path))
-}
+func (realDisk) Replace(path, text string) error { return atomicfile.WritePublic(path, []byte(text)) }
 
 func (realDisk) Remove(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {

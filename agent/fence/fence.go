@@ -326,10 +326,8 @@ func (s *Switch) EndNow(ctx context.Context, kill Kill) error {
 		if !s.has(mark) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !registry.Sleep(ctx, hundredth) {
 			return fmt.Errorf("end fenced units: %w", ctx.Err())
-		case <-time.After(hundredth):
 		}
 	}
 	return s.disk.Remove(mark)

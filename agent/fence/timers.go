@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -128,10 +129,8 @@ func (s *Switch) AwaitRelease(ctx context.Context, u unit.Name) error {
 		if !s.HoldsBack(u) {
 			return nil // most often there is none
 		}
-		select {
-		case <-ctx.Done():
+		if !registry.Sleep(ctx, pause) {
 			return ctx.Err()
-		case <-time.After(pause):
 		}
 	}
 	return ErrNoLease

@@ -1,7 +1,7 @@
 package image
 
 import (
-	"crypto"
+	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -24,13 +24,10 @@ func ParseDigest(s string) (Digest, error) {
 	return Digest(s), nil
 }
 
-// DigestOf returns the digest of data. The program must import crypto/sha256:
-// nsrun, which starts containers and hashes nothing, does not, because that adds
-// 200 KiB and a dozen packages with initialization code.
+// DigestOf returns the digest of data.
 func DigestOf(data []byte) Digest {
-	sum := crypto.SHA256.New()
-	sum.Write(data)
-	return DigestFrom(sum.Sum(nil))
+	sum := sha256.Sum256(data)
+	return DigestFrom(sum[:])
 }
 
 // DigestFrom returns the digest whose SHA-256 sum is sum.

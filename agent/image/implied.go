@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
@@ -114,7 +115,7 @@ func (x *Session) putTop(config Digest, diffIDs []Digest) error {
 	if err := errors.Join(os.Chmod(tmp, ImpliedMode), syncFS(tmp), os.Rename(tmp, top)); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(top))
+	return atomicfile.SyncDir(filepath.Dir(top))
 }
 
 // described returns the directory of the topmost layer whose archive describes it,

@@ -213,3 +213,27 @@ func (p *Policy) CheckArchive() error {
 	}
 	return nil
 }
+
+// FormatSize writes a number of bytes as docker does: 4.26MB.
+func FormatSize(bytes int64) string {
+	value, unit := float64(bytes), 0
+	units := []string{"B", "kB", "MB", "GB", "TB"}
+	for value >= 1000 && unit < len(units)-1 {
+		value /= 1000
+		unit++
+	}
+	return fmt.Sprintf("%.3g%s", value, units[unit])
+}
+
+// ParseUntil reads a time, or how long ago that was.
+func ParseUntil(s string, now time.Time) (time.Time, error) {
+	if d, err := ParseAge(s); err == nil {
+		return now.Add(-d), nil
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02"} {
+		if at, err := time.ParseInLocation(layout, s, time.Local); err == nil {
+			return at, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("%s: write a duration such as 24h or 30d, or a time such as 2006-01-02T15:04:05", s)
+}

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // MarkDamaged notes that a layer isn't what was unpacked: the next session that needs
@@ -63,7 +65,7 @@ func (s *Store) place(root string, diffID Digest) error {
 	if err := unix.Renameat2(unix.AT_FDCWD, old, unix.AT_FDCWD, dir, unix.RENAME_EXCHANGE); err != nil {
 		return fmt.Errorf("replace damaged layer %s: %w", diffID.Short(), err)
 	}
-	if err := syncDir(filepath.Dir(dir)); err != nil { // before the mark goes
+	if err := atomicfile.SyncDir(filepath.Dir(dir)); err != nil { // before the mark goes
 		return err
 	}
 	return s.unmark(diffID)

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // Session adds to a store. While it is open nothing is removed from the store,
@@ -129,7 +131,7 @@ func (s *Store) settle(fresh Fresh, diffID Digest) error {
 	if err := s.place(fresh.Root(), diffID); err != nil {
 		return err
 	}
-	return syncDir(filepath.Join(s.dir, "layers"))
+	return atomicfile.SyncDir(filepath.Join(s.dir, "layers"))
 }
 
 // HasLayer says whether the layer with this diffID is here and not marked as damaged.
@@ -172,19 +174,7 @@ func (s *Store) writeFile(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	tmp, err := os.CreateTemp(filepath.Join(s.dir, "tmp"), "file-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.Write(data)
-	if err = errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp.Name(), path); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
+	return atomicfile.WriteSync(filepath.Join(s.dir, "tmp"), path, data)
 }
 
 // syncFS waits until all that was written to the file system of dir is on the disk.
@@ -198,14 +188,6 @@ func syncFS(dir string) error {
 		return fmt.Errorf("sync %s: %w", dir, err)
 	}
 	return nil
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
 
 func (s *Store) emptyTmp() error {

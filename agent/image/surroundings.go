@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // PullEnvironment is where clusterd stores its own environment variables that concern
@@ -43,16 +45,7 @@ func KeepEnvironment(file string, environ []string) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	fresh, err := os.CreateTemp(filepath.Dir(file), ".pull.env-") // only root can read it
-	if err != nil {
-		return err
-	}
-	defer os.Remove(fresh.Name())
-	_, err = fresh.WriteString(kept.String())
-	if err := errors.Join(err, fresh.Close()); err != nil {
-		return err
-	}
-	return os.Rename(fresh.Name(), file)
+	return atomicfile.WritePrivate(file, []byte(kept.String()))
 }
 
 // TakeEnvironment sets in this process what [KeepEnvironment] has written, except for

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -54,7 +55,7 @@ func (a *attached) all() map[netip.Addr][]string {
 // follow has the book follow the aliases of all these networks until ctx ends. Every short
 // name of a container depends on them, so they must be known before an outage.
 func (a *attached) follow(ctx context.Context, book *Book) {
-	for more := true; more; more = wait(ctx, attachedEvery) {
+	for more := true; more; more = registry.Sleep(ctx, attachedEvery) {
 		for _, networks := range a.all() {
 			for _, network := range networks {
 				book.prefetch(api.NetworkName(network))

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -171,28 +172,16 @@ func (b *Book) Run(ctx context.Context) {
 		following.Go(func() {
 			defer cancel()
 			// The names followed so far are still followed until the new call has reported them.
-			if b.take(inner, names, before); inner.Err() == nil && wait(inner, retryWait) {
+			if b.take(inner, names, before); inner.Err() == nil && registry.Sleep(inner, retryWait) {
 				select {
 				case ended <- struct{}{}:
 				default:
 				}
 			}
 		})
-		if !wait(ctx, time.Duration(len(names))*eachName) {
+		if !registry.Sleep(ctx, time.Duration(len(names))*eachName) {
 			return
 		}
-	}
-}
-
-// wait is false when ctx ends before d has passed.
-func wait(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/vishvananda/netlink"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
 )
@@ -50,7 +51,7 @@ func (z Zone) Prepare(file string) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
-	return replaceFile(file, fmt.Appendf(nil, "nameserver %s\nsearch %s\n", Far, domain))
+	return atomicfile.Write(file, fmt.Appendf(nil, "nameserver %s\nsearch %s\n", Far, domain), 0o644)
 }
 
 // resolvedLink is a link that leads nowhere: systemd-resolved chooses a domain's server

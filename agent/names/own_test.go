@@ -12,6 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -141,7 +142,7 @@ func (r *rig) awaitBook(what string, done func() bool) {
 		if ok {
 			return
 		}
-		if time.Now().After(deadline) || !wait(r.t.Context(), 10*time.Millisecond) {
+		if time.Now().After(deadline) || !registry.Sleep(r.t.Context(), 10*time.Millisecond) {
 			r.t.Fatalf("waited in vain until %s", what)
 		}
 	}

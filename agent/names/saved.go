@@ -9,6 +9,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -44,7 +46,7 @@ func (b *Book) Open(file string) error {
 // more then.
 func (b *Book) Keep(ctx context.Context, file string) {
 	for last := false; !last; {
-		last = !wait(ctx, saveEvery)
+		last = !registry.Sleep(ctx, saveEvery)
 		if err := b.save(file); err != nil {
 			b.log.Warn("a restart won't know what is known of names now", "error", err)
 		}
@@ -71,13 +73,5 @@ func (b *Book) save(file string) error {
 	if err != nil {
 		return err
 	}
-	return replaceFile(file, data)
-}
-
-// replaceFile writes a file so that a reader finds the old text or the new one.
-func replaceFile(file string, text []byte) error {
-	if err := os.WriteFile(file+".new", text, 0o644); err != nil {
-		return err
-	}
-	return os.Rename(file+".new", file)
+	return atomicfile.Write(file, data, 0o644)
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // SearchLabel, before the cluster's domain, is the search domain of containers on named
@@ -44,15 +46,8 @@ func (d *Dir) PutAttached(s State, live []Record) error {
 	if old, _ := os.ReadFile(file); string(old) == text { // no file is no container
 		return nil
 	}
-	err := os.WriteFile(file+".new", []byte(text), 0o644)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		err = os.Chmod(file+".new", 0o644) // whatever the unit's UMask= is
-	}
-	if err != nil {
+	if err := atomicfile.WritePublic(file, []byte(text)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return os.Rename(file+".new", file)
+	return nil
 }

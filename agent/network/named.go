@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
@@ -130,12 +131,7 @@ func (d Definitions) Drop(name string) error {
 }
 
 func (n Named) write(dir, name string) error {
-	next := filepath.Join(dir, "."+name) // no network has such a name
-	err := os.WriteFile(next, n.encode(), 0o600)
-	if err == nil {
-		err = os.Rename(next, filepath.Join(dir, name))
-	}
-	if err != nil {
+	if err := atomicfile.Write(filepath.Join(dir, name), n.encode(), 0o600); err != nil {
 		return fmt.Errorf("write network %s: %w", n.Name, err)
 	}
 	return nil

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // Record is a container's place on the bridge.
@@ -375,11 +377,7 @@ func (d *Dir) Clear() error {
 }
 
 func (d *Dir) write(name string, data []byte) error {
-	file := filepath.Join(d.own, name)
-	if err := os.WriteFile(file+".new", data, 0o600); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	return os.Rename(file+".new", file)
+	return atomicfile.Write(filepath.Join(d.own, name), data, 0o600)
 }
 
 // Owner returns which of these containers has an address, "" for none. No two

@@ -9,11 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
 	"github.com/clusterd/clusterd/agent/runtime/store"
@@ -193,16 +193,7 @@ func (d *Dir) saveFilter(name string, f *seccomp.Filter) error {
 		}
 	}
 	data := append(binary.NativeEndian.AppendUint32(nil, f.Flags), filterBytes(f.Code)...)
-	next, err := os.CreateTemp(dir, strings.Repeat("0", 8)) // two may compile the same at once
-	if err != nil {
-		return err
-	}
-	_, err = next.Write(data)
-	if err = errors.Join(err, next.Close()); err == nil {
-		err = os.Rename(next.Name(), d.filterFile(name))
-	}
-	if err != nil {
-		os.Remove(next.Name())
+	if err := atomicfile.WritePrivate(d.filterFile(name), data); err != nil { // two may compile the same at once
 		return fmt.Errorf("keep the compiled profile: %w", err)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -253,9 +254,8 @@ func (t *Tracker) write(u unit.Name, r record) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(t.dir, string(u))
-	if err := errors.Join(os.MkdirAll(t.dir, 0o755), os.WriteFile(path+".new", text, 0o644)); err != nil {
+	if err := os.MkdirAll(t.dir, 0o755); err != nil {
 		return err
 	}
-	return os.Rename(path+".new", path)
+	return atomicfile.Write(filepath.Join(t.dir, string(u)), text, 0o644)
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -63,10 +64,8 @@ func (s *Store) lockPartial(ctx context.Context, name string) (*os.File, error) 
 		if ignore(err, store.ErrReceiving, store.ErrNoVolume) != nil || err == nil || time.Since(began) > lockWait {
 			return lock, err
 		}
-		select {
-		case <-ctx.Done():
+		if !registry.Sleep(ctx, lockWait/100) {
 			return nil, ctx.Err()
-		case <-time.After(lockWait / 100):
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/term"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/agent/image/pull"
 	"github.com/clusterd/clusterd/agent/image/starttimeout"
 )
 
@@ -159,9 +158,9 @@ func (b *bar) line(now time.Time, width int) string {
 	if b.Phase != image.Downloading || b.Total <= 0 {
 		return head
 	}
-	bytes := fmt.Sprintf("%s/%s", pull.Size(b.Done), pull.Size(b.Total))
+	bytes := fmt.Sprintf("%s/%s", image.FormatSize(b.Done), image.FormatSize(b.Total))
 	if rate := float64(b.Done) / now.Sub(b.began).Seconds(); rate > 0 && now.Sub(b.began) > time.Second/2 {
-		bytes += fmt.Sprintf("  %s/s", pull.Size(int64(rate)))
+		bytes += fmt.Sprintf("  %s/s", image.FormatSize(int64(rate)))
 	}
 	if width == 0 {
 		return head + " " + bytes

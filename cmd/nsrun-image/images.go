@@ -12,7 +12,6 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
-	"github.com/clusterd/clusterd/agent/image/pull"
 )
 
 const none = "<none>" // docker's word for no tag and no digest
@@ -114,7 +113,7 @@ func rowOf(store *image.Store, img *image.Image, whole bool, now time.Time) row 
 		Containers: "N/A", SharedSize: "N/A", UniqueSize: "N/A",
 		Repository: ref.FamiliarName(), Tag: ref.Tag, Digest: none, ID: img.ConfigID.Short(),
 		CreatedSince: age(img.Created, now), CreatedAt: img.Created.Local().Format("2006-01-02 15:04:05 -0700 MST"),
-		Size: pull.Size(store.Bytes(img)),
+		Size: image.FormatSize(store.Bytes(img)),
 	}
 	if ref.FamiliarName() == archive.Untagged {
 		r.Repository = none
@@ -218,7 +217,7 @@ func imageFilter(store *image.Store, filters []string) (func(*image.Image) bool,
 				return key == "before" && img.Created.Before(other.Created) || key == "since" && img.Created.After(other.Created)
 			}
 		case "until":
-			until, err := parseUntil(value, time.Now())
+			until, err := image.ParseUntil(value, time.Now())
 			if err != nil {
 				return nil, usageError{fmt.Errorf("--filter=%s: %w", f, err)}
 			}
@@ -255,19 +254,6 @@ func fitsReference(pattern string, ref image.Reference) bool {
 		}
 	}
 	return false
-}
-
-// parseUntil reads a time, or how long ago that was.
-func parseUntil(s string, now time.Time) (time.Time, error) {
-	if d, err := image.ParseAge(s); err == nil {
-		return now.Add(-d), nil
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02"} {
-		if at, err := time.ParseInLocation(layout, s, time.Local); err == nil {
-			return at, nil
-		}
-	}
-	return time.Time{}, fmt.Errorf("%s: write a duration such as 24h or 30d, or a time such as 2006-01-02T15:04:05", s)
 }
 
 // age says how long ago something was, in one unit.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/agent/image/pull"
 )
 
 // inspected is an image in docker's words.
@@ -172,7 +171,7 @@ func (t *tool) history(_ context.Context, args []string) error {
 	for i, step := range raw.History {
 		r := layerRow{ID: "<missing>", CreatedBy: oneLine(step.CreatedBy), Comment: oneLine(step.Comment), CreatedSince: age(step.Created, time.Now()), CreatedAt: step.Created.Format(time.RFC3339), Size: "0B"}
 		if !step.Empty && layer < len(img.DiffIDs) {
-			r.Size = pull.Size(store.LayerBytes(img.DiffIDs[layer]))
+			r.Size = image.FormatSize(store.LayerBytes(img.DiffIDs[layer]))
 			layer++
 		}
 		if i == len(raw.History)-1 {

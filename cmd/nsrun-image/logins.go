@@ -12,6 +12,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // logins is docker's file of logins: what is not ours in it stays as it is.
@@ -78,16 +80,7 @@ func (l *logins) write() error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	tmp, err := os.CreateTemp(dir, "config-") // 0600
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.Write(append(data, '\n'))
-	if err = errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	return os.Rename(tmp.Name(), l.path)
+	return atomicfile.WriteSync(dir, l.path, append(data, '\n'))
 }
 
 // keepLogin keeps a login where docker would.

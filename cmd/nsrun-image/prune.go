@@ -14,7 +14,6 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
-	"github.com/clusterd/clusterd/agent/image/pull"
 )
 
 // remove takes images' names away, and what nothing needs any more with them.
@@ -72,7 +71,7 @@ func (t *tool) prune(ctx context.Context, args []string) error {
 	}
 	removed, err := store.Collect(ctx, o)
 	t.removed(removed)
-	fmt.Fprintln(t.stdout, "Total reclaimed space:", pull.Size(removed.Bytes))
+	fmt.Fprintln(t.stdout, "Total reclaimed space:", image.FormatSize(removed.Bytes))
 	return err
 }
 
@@ -85,7 +84,7 @@ func collection(all bool, filters []string, keep string) (o image.Collection, er
 		key, value, _ := strings.Cut(f, "=")
 		switch {
 		case key == "until":
-			if o.Before, err = parseUntil(value, time.Now()); err != nil {
+			if o.Before, err = image.ParseUntil(value, time.Now()); err != nil {
 				return o, err
 			}
 		case key == "label":

@@ -63,7 +63,7 @@ func (a *app) pruneContainers(args []string) error {
 		return err
 	}
 	bytes, err := a.removeStopped(fits)
-	fmt.Fprintln(a.stdout, "Total reclaimed space:", size(bytes))
+	fmt.Fprintln(a.stdout, "Total reclaimed space:", image.FormatSize(bytes))
 	return err
 }
 
@@ -100,7 +100,7 @@ func (o *pruneOptions) filter(now time.Time) (func(*runtime.Container) bool, err
 		key, value, ok := strings.Cut(f, "=")
 		switch {
 		case ok && key == "until":
-			until, err := parseUntil(value, now)
+			until, err := image.ParseUntil(value, now)
 			if err != nil {
 				return nil, usageError{fmt.Errorf("--filter=%s: %w", f, err)}
 			}
@@ -137,19 +137,6 @@ func labelled(labels []string, want string) bool {
 	return false
 }
 
-// parseUntil reads a time, or how long ago that was.
-func parseUntil(s string, now time.Time) (time.Time, error) {
-	if d, err := image.ParseAge(s); err == nil {
-		return now.Add(-d), nil
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02"} {
-		if at, err := time.ParseInLocation(layout, s, time.Local); err == nil {
-			return at, nil
-		}
-	}
-	return time.Time{}, fmt.Errorf("%s: write a duration such as 24h or 30d, or a time such as 2006-01-02T15:04:05", s)
-}
-
 // pruneVolumes removes volumes no container has: those without a name of their
 // own, as docker does, and with --all the others. What a unit made stays, as its networks
 // do: the unit may only be stopped, and then no container has it.
@@ -167,7 +154,7 @@ func (a *app) pruneVolumes(args []string) error {
 	}
 	bytes, err := a.removeVolumes(o.all, o.filters)
 	more, partialErr := a.removePartialCopies(o)
-	fmt.Fprintln(a.stdout, "Total reclaimed space:", size(bytes+more))
+	fmt.Fprintln(a.stdout, "Total reclaimed space:", image.FormatSize(bytes+more))
 	return errors.Join(err, partialErr)
 }
 
@@ -255,7 +242,7 @@ func (a *app) pruneSystem(args []string) error {
 	for _, f := range o.filters {
 		images = append(images, "--filter", f)
 	}
-	fmt.Fprintf(a.stdout, "Containers and volumes: %s\nImages:\n", size(bytes))
+	fmt.Fprintf(a.stdout, "Containers and volumes: %s\nImages:\n", image.FormatSize(bytes))
 	cmd := exec.Command(program, images...)
 	cmd.Args[0] = a.name
 	cmd.Stdout, cmd.Stderr = a.stdout, escape.Bypass(a.stderr)
@@ -282,15 +269,4 @@ func (a *app) sure(o *pruneOptions, warning string) error {
 		return nil
 	}
 	return errNo
-}
-
-// size writes a number of bytes as docker does: 4.26MB.
-func size(bytes int64) string {
-	value, unit := float64(bytes), 0
-	units := []string{"B", "kB", "MB", "GB", "TB"}
-	for value >= 1000 && unit < len(units)-1 {
-		value /= 1000
-		unit++
-	}
-	return fmt.Sprintf("%.3g%s", value, units[unit])
 }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/cmd/nsrun/systemd"
 )
 
@@ -181,7 +182,7 @@ func putFile(path, text string, mode fs.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	return writeFile(path, []byte(text), mode)
+	return atomicfile.Write(path, []byte(text), mode)
 }
 
 // copyFile copies a program. A copy, not a link: building again must not change

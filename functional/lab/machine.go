@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 const machinePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -283,11 +285,11 @@ func (s spec) writeIdentity() error {
 		"etc/hostname":   s.Record.Name + "\n",
 		"etc/machine-id": s.Record.MachineID + "\n",
 	} {
-		if err := writeFile(s.in(name), []byte(text), 0o644); err != nil {
+		if err := atomicfile.Write(s.in(name), []byte(text), 0o644); err != nil {
 			return err
 		}
 	}
-	if err := writeFile(s.in("etc/hosts"), nil, 0o644); err != nil {
+	if err := atomicfile.Write(s.in("etc/hosts"), nil, 0o644); err != nil {
 		return err
 	}
 	return unix.Mount(s.Hosts, s.in("etc/hosts"), "", unix.MS_BIND, "")

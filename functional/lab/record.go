@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // places are where one lab is stored on the host. Everything is derived from
@@ -94,7 +96,7 @@ func (p places) writeRecord(r record) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(filepath.Join(p.machineDir(r.Name), "machine.json"), append(text, '\n'), 0o644)
+	return atomicfile.Write(filepath.Join(p.machineDir(r.Name), "machine.json"), append(text, '\n'), 0o644)
 }
 
 func (p places) readRecord(machine string) (record, error) {
@@ -132,15 +134,6 @@ func (p places) readRecords() ([]record, error) {
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i].Index < all[j].Index })
 	return all, nil
-}
-
-// writeFile replaces a file whole, so that a reader never sees half of one.
-func writeFile(path string, text []byte, mode fs.FileMode) error {
-	tmp := path + ".new"
-	if err := os.WriteFile(tmp, text, mode); err != nil {
-		return err
-	}
-	return os.Rename(tmp, path)
 }
 
 // startTime is when the process began, in clock ticks since boot; 0 when there

@@ -10,5 +10,3 @@
 //
 // Package image keeps what was pulled, package unpack knows archives.
 package pull
-
-import _ "crypto/sha256" // for image.DigestOf

@@ -113,14 +113,3 @@ func (p *Puller) layer(ctx context.Context, session *image.Session, from *reposi
 
 // busy says whether a layer is being unpacked for each processor.
 func (p *Puller) busy() bool { return int(p.unpacking.Load()) >= runtime.GOMAXPROCS(0) }
-
-// Size writes a number of bytes as docker does: 4.26MB.
-func Size(bytes int64) string {
-	value, unit := float64(bytes), 0
-	units := []string{"B", "kB", "MB", "GB", "TB"}
-	for value >= 1000 && unit < len(units)-1 {
-		value /= 1000
-		unit++
-	}
-	return fmt.Sprintf("%.3g%s", value, units[unit])
-}

@@ -2,11 +2,13 @@ package oom
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
@@ -42,11 +44,7 @@ func (d Notes) Add(unit string, run Note) error {
 	if err := os.Mkdir(string(d), 0o755); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	next := d.file("." + unit)
-	if err := kvfile.WriteFile(next, []byte(strconv.FormatUint(uint64(run.Kills), 10)+" "+strconv.FormatBool(run.EndedRun)+"\n"), 0o644); err != nil {
-		return err
-	}
-	return os.Rename(next, d.file(unit))
+	return atomicfile.Write(d.file(unit), fmt.Appendf(nil, "%d %t\n", run.Kills, run.EndedRun), 0o644)
 }
 
 // Forget removes a unit's note, if it has one.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
@@ -182,7 +183,7 @@ func TestAPidAloneMeansNothing(t *testing.T) {
 		t.Fatalf("%+v, %v; want running", c, err)
 	}
 	live := Live{PID: cmd.Process.Pid, Start: 1}
-	if err := writeFile(d.liveFile("web"), []byte(live.String())); err != nil {
+	if err := atomicfile.Write(d.liveFile("web"), []byte(live.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if c, err := d.Get("web"); err != nil || c.Live != nil {

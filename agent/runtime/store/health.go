@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/unit/health"
 )
@@ -89,10 +90,10 @@ func (d *Dir) dropHealth(name string) {
 
 // writeIn writes a file in a directory that may have to be made.
 func writeIn(file string, data []byte) error {
-	err := writeFile(file, data)
+	err := atomicfile.Write(file, data, 0o600)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err = os.MkdirAll(filepath.Dir(file), 0o700); err == nil {
-			err = writeFile(file, data)
+			err = atomicfile.Write(file, data, 0o600)
 		}
 	}
 	return err

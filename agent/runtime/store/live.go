@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
@@ -85,7 +85,7 @@ func (d *Dir) SetLive(name string, pid int, setting bool, ids uint32) error {
 	if err != nil {
 		return fmt.Errorf("record process %d: %w", pid, err)
 	}
-	if err := writeFile(d.liveFile(name), []byte(Live{PID: pid, Start: start, Setting: setting, IDs: ids}.String())); err != nil {
+	if err := atomicfile.Write(d.liveFile(name), []byte(Live{PID: pid, Start: start, Setting: setting, IDs: ids}.String()), 0o600); err != nil {
 		return fmt.Errorf("record process %d: %w", pid, err)
 	}
 	return nil
@@ -102,16 +102,6 @@ func (l *Live) Open() (int, error) {
 		return -1, unix.ESRCH
 	}
 	return fd, nil
-}
-
-// writeFile puts a small file in place in one piece. Its temporary file has a name
-// that no container has.
-func writeFile(file string, data []byte) error {
-	next := filepath.Join(filepath.Dir(file), "."+filepath.Base(file))
-	if err := kvfile.WriteFile(next, data, 0o600); err != nil {
-		return err
-	}
-	return unix.Rename(next, file)
 }
 
 // Self is this process.

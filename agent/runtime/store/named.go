@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
@@ -64,12 +65,7 @@ func (d *Dir) writeAbout(name string, a About) error {
 	w.Put("options", a.Options...)
 	w.Put("units", a.Units...)
 	w.Time("created", a.Created)
-	next := d.aboutFile(name) + ".new"
-	err := kvfile.WriteFile(next, w.Bytes(), 0o600)
-	if err == nil {
-		err = os.Rename(next, d.aboutFile(name))
-	}
-	if err != nil {
+	if err := atomicfile.Write(d.aboutFile(name), w.Bytes(), 0o600); err != nil {
 		return fmt.Errorf("write about volume %s: %w", name, err)
 	}
 	return nil
@@ -131,7 +127,7 @@ func (d *Dir) eachAbout(do func(name string, a About) error) error {
 	for _, file := range files {
 		name := strings.TrimPrefix(filepath.Base(file), ".about.")
 		if strings.HasSuffix(name, ".new") {
-			continue // left by a process that was killed
+			continue // left by a killed process of an earlier release
 		}
 		a, readErr := d.AboutVolume(name)
 		if readErr == nil {

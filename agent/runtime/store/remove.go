@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // Remove deletes what is left of a container. One that runs is an error.
@@ -75,7 +77,7 @@ func (d *Dir) note(name string, mine func(*Container) bool, code int, oomKilled 
 		return nil
 	}
 	c.Ended, c.Code, c.OOMKilled = time.Now().UTC(), code, oomKilled
-	return writeFile(filepath.Join(d.Container(name), "record"), c.Record.encode())
+	return atomicfile.Write(filepath.Join(d.Container(name), "record"), c.Record.encode(), 0o600)
 }
 
 // Reap removes the containers that have ended and were to be removed then, because

@@ -1,0 +1,87 @@
+package atomicfile
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// Write replaces a file; the umask applies to perm. A file may have one writer at a time:
+// the temporary name is fixed, so that the next write reuses what a crash has left.
+func Write(name string, data []byte, perm fs.FileMode) error { return write(name, data, perm, false) }
+
+// WritePublic is [Write] for a file that everybody may read, whatever the umask is.
+func WritePublic(name string, data []byte) error { return write(name, data, 0o644, true) }
+
+// write bypasses os.File, which would offer the file to Go's poller: each start of a
+// container comes here.
+func write(name string, data []byte, perm fs.FileMode, chmod bool) error {
+	dir, base := filepath.Split(name)
+	temporary := dir + "." + base + ".new"
+	fd, err := syscall.Open(temporary, syscall.O_WRONLY|syscall.O_CREAT|syscall.O_TRUNC|syscall.O_CLOEXEC, uint32(perm))
+	if err != nil {
+		return &fs.PathError{Op: "create", Path: temporary, Err: err}
+	}
+	for len(data) > 0 && err == nil {
+		var n int
+		n, err = syscall.Write(fd, data)
+		data = data[max(n, 0):]
+	}
+	if err == nil && chmod {
+		err = syscall.Fchmod(fd, uint32(perm))
+	}
+	if closeErr := syscall.Close(fd); err == nil {
+		err = closeErr
+	}
+	if err == nil {
+		err = syscall.Rename(temporary, name)
+	}
+	if err != nil {
+		syscall.Unlink(temporary)
+		return &fs.PathError{Op: "write", Path: name, Err: err}
+	}
+	return nil
+}
+
+// WritePrivate replaces a file that only its owner may read. Any number of processes may
+// write it at once.
+func WritePrivate(name string, data []byte) error {
+	return writeUnique(filepath.Dir(name), name, data, false)
+}
+
+// WriteSync is [WritePrivate] for a file that must survive a power cut. The temporary file
+// is made in tempDir, which must be on the same file system.
+func WriteSync(tempDir, name string, data []byte) error {
+	if err := writeUnique(tempDir, name, data, true); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(name))
+}
+
+func writeUnique(tempDir, name string, data []byte, sync bool) error {
+	f, err := os.CreateTemp(tempDir, ".*.new")
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(data); err == nil && sync {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), name)
+	}
+	if err != nil {
+		os.Remove(f.Name())
+	}
+	return err
+}
+
+// SyncDir waits until a directory's entries are on the disk.
+func SyncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}

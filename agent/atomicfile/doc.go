@@ -1,0 +1,6 @@
+// Package atomicfile replaces files in one step: a reader sees the old content or the
+// new, never a part. It writes a temporary file and renames it.
+//
+// Temporary names begin with a dot and end in .new, so that those who list a directory can
+// skip them. The directory must exist. Only [WriteSync] waits for the disk.
+package atomicfile

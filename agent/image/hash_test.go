@@ -1,3 +1,0 @@
-package image
-
-import _ "crypto/sha256" // for DigestOf
