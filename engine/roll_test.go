@@ -185,6 +185,9 @@ func TestOlderLeadersChangesAreNotJudgedLater(t *testing.T) {
 // TestRolloutOutlivesItsLeaders changes the leader at any moment of a rollout, with
 // a good or a bad new version: there are never too few healthy instances, and in the
 // end all have the same version.
+//
+//test:norace it simulates many clusters
+//test:slow it simulates many clusters
 func TestRolloutOutlivesItsLeaders(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 9))

@@ -105,6 +105,9 @@ func (c *candidates) settle(r *rand.Rand, now time.Time, story string) {
 // TestStandbysTakeOverAnywhere: with leaders that come and go in the middle of
 // what they do, random clusters become what is wanted of them, with the same
 // result as one engine that knows nothing beforehand.
+//
+//test:norace it simulates many clusters
+//test:slow it simulates many clusters
 func TestStandbysTakeOverAnywhere(t *testing.T) {
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 23))

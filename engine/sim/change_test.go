@@ -16,6 +16,9 @@ var changeSeeds = flag.Uint64("changes", 300, "how many seeds TestMachinesChange
 // TestMachinesChange lets machines go through what they do over the years, in two minutes.
 // Its seeds are its own: a new event in TestCluster would change the story of each seed
 // there.
+//
+//test:norace it simulates many clusters
+//test:slow it simulates many clusters
 func TestMachinesChange(t *testing.T) {
 	tale{"TestMachinesChange", (*world).liveAndChange}.try(t, *changeSeeds)
 }

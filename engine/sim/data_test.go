@@ -21,6 +21,9 @@ var dataSeeds = flag.Uint64("data", 100, "how many seeds TestUnitsKeepTheirData 
 // TestUnitsKeepTheirData has several units name one volume, while they are renamed, changed and
 // destroyed, and everything goes wrong. The rule: a unit never runs on a volume other than its
 // newest data. Nobody moves the volume, so no second machine may ever make it.
+//
+//test:norace it simulates many clusters
+//test:slow it simulates many clusters
 func TestUnitsKeepTheirData(t *testing.T) {
 	tale{"TestUnitsKeepTheirData", (*world).liveWithData}.try(t, *dataSeeds)
 }

@@ -71,6 +71,8 @@ func (tale tale) fail(t *testing.T, seed uint64) {
 
 // A person who looks for what went wrong must be able to reproduce it, with everything
 // else that is printed about it.
+//
+//test:norace the detector changes the order of what happens at one moment
 func TestOneSeedOneStory(t *testing.T) {
 	for n := range uint64(20) {
 		story, _ := troubles.tell(t, n+1, true)

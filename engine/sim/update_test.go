@@ -16,6 +16,9 @@ var updateSeeds = flag.Uint64("updates", 100, "how many seeds TestUpdatesKeepIns
 // TestUpdatesKeepInstances gives three instances new versions: good ones, broken ones, and ones
 // that no machine takes. In half of the seeds everything else goes wrong, too. The rule: no update
 // leaves fewer healthy instances than MinAvailable=.
+//
+//test:norace it simulates many clusters
+//test:slow it simulates many clusters
 func TestUpdatesKeepInstances(t *testing.T) {
 	tale{"TestUpdatesKeepInstances", (*world).liveWithUpdates}.try(t, *updateSeeds)
 }

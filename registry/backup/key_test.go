@@ -30,6 +30,7 @@ func encrypted(text string, to age.Recipient) []byte {
 	return file.Bytes()
 }
 
+//test:norace it derives keys in one goroutine
 func TestKeysWithAndWithoutPassphrase(t *testing.T) {
 	const phrase = "correct horse"
 	ed := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
