@@ -17,7 +17,7 @@ import (
 var limitSources = map[string][]string{
 	"a unit's name":                  {"unit.NameMax"},
 	"a unit file":                    {"unit.FileMax"},
-	"instances of a template":        {"unit.instancesMax", "cmd/clusterctl/unitcmd.scaleMax"},
+	"instances of a template":        {"unit.instancesMax", "registry/api/deploy.InstancesMax"},
 	"`MinAvailable=`":                {"unit.availableMax"},
 	"words of one `[X-Cluster]` key": {"unit.wordsMax"},
 	"`Priority=`":                    {"unit.priorityMax"},
@@ -43,7 +43,7 @@ var limitSources = map[string][]string{
 	"names in one lookup of the API":                        {"registry/server.namesMax"},
 	"entries in one page of fleet's API":                    {"registry/fleetv1.PageMost"},
 
-	"instances in one `apply`":                         {"cmd/clusterctl/unitcmd.scaleMax"},
+	"instances in one `apply`":                         {"registry/api/deploy.InstancesMax"},
 	"all secrets of a unit":                            {"registry/secret.TotalMax"},
 	"one environment variable":                         {"unit/envfile.VariableMax"},
 	"units added or removed in a simulation":           {"registry/api.ChangesMax"},

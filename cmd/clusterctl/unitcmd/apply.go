@@ -74,15 +74,14 @@ systemctl cat writes them.`,
 			return err
 		}
 		defer client.Close()
-		steps, request, err := reconcile(cmd.Context(), p, client, name, *set != "", args, *stdin, *allow)
-		if err != nil {
+		a := &application{p: p, client: client, request: api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: *allow, Why: *why}}
+		if err := a.prepare(cmd.Context(), deploy.Set{Name: name, Named: *set != ""}, args, *stdin); err != nil {
 			return err
 		}
-		request.Why = *why
-		if done, err := confirmPlan(cmd.Context(), p, client, steps, request, *yes, *dry); done || err != nil {
+		if done, err := a.confirm(cmd.Context(), *yes, *dry); done || err != nil {
 			return err
 		}
-		return applyAndWait(cmd.Context(), p, client, steps, request, wait)
+		return a.send(cmd.Context(), wait)
 	}
 	return cmd
 }
@@ -117,126 +116,6 @@ func setName(given string, args []string) (string, error) {
 	return name, nil
 }
 
-// reconcile compares files with the cluster. named says that the user named the set.
-func reconcile(ctx context.Context, p *cli.Program, client *api.Client, set string, named bool, args []string, stdin string, allowUnknown bool) ([]applyStep, api.Apply, error) {
-	request := api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: allowUnknown}
-	membersOf := sync.OnceValues(func() ([]api.Unit, error) { return membersOfSet(ctx, client, set) })
-	paths, listing, err := unitfile.ListDirectories(p, "apply", args, func(name unit.Name) bool {
-		members, _ := membersOf() // the error is returned below
-		return slices.ContainsFunc(members, func(u api.Unit) bool { return u.Name == name && u.Target != "gone" })
-	})
-	if err != nil {
-		return nil, request, err
-	}
-	files, err := filesToApply(paths, stdin)
-	if err != nil {
-		return nil, request, err
-	}
-	unitfile.WarnOfFiles(p, files, allowUnknown)
-	if files, err = withInstances(files); err != nil {
-		return nil, request, err
-	}
-	names := make([]unit.Name, len(files))
-	for i, d := range files {
-		names[i] = d.Name
-	}
-	known, err := cli.Lookup(ctx, client, names)
-	if err != nil {
-		return nil, request, fmt.Errorf("apply: %w", err)
-	}
-	follow, err := followers(ctx, client, set, files, known)
-	if err != nil {
-		return nil, request, fmt.Errorf("apply: %w", err)
-	}
-	given := namesIn(files)
-	files = append(files, follow...)
-	members, err := membersOf()
-	if err == nil && !named {
-		err = checkNamesake(set, given, members)
-	}
-	if err != nil {
-		return nil, request, err
-	}
-	texts, err := textsOf(ctx, client, files, known)
-	if err != nil {
-		return nil, request, fmt.Errorf("apply: %w", err)
-	}
-	steps, err := planSet(set, files, known, texts, members)
-	if err != nil {
-		return nil, request, err
-	}
-	for _, s := range steps {
-		if s.what != "removed" {
-			continue
-		}
-		if err := listing.CheckRemoval(s.name); err != nil {
-			return nil, request, cli.UsageError("apply: nothing was changed: %v", err)
-		}
-	}
-	addUnset(ctx, client, steps)
-	if err = complete(ctx, p, client, steps, &request, known, texts); err == nil {
-		foreseeMoves(ctx, client, steps, request.Files)
-	}
-	return steps, request, err
-}
-
-// membersOfSet returns the units of a set; none if the set has no name.
-func membersOfSet(ctx context.Context, client *api.Client, set string) ([]api.Unit, error) {
-	if set == "" {
-		return nil, nil
-	}
-	list, err := client.UnitsOfSet(ctx, set)
-	if err != nil {
-		return nil, fmt.Errorf("apply: %w", err)
-	}
-	return list.Units, nil
-}
-
-// textsOf reads the texts of units that have a different text than their files.
-func textsOf(ctx context.Context, client *api.Client, files []unitfile.Source, known map[unit.Name]api.Unit) (map[unit.Hash][]byte, error) {
-	texts := map[unit.Hash][]byte{}
-	for _, d := range files {
-		u := known[d.Name]
-		if _, read := texts[u.Hash]; read || !u.Known || u.Target == "gone" || u.Hash == "" || u.Hash == d.Hash() {
-			continue
-		}
-		text, err := client.File(ctx, u.Hash)
-		if err != nil {
-			return nil, err
-		}
-		texts[u.Hash] = text
-	}
-	return texts, nil
-}
-
-// complete adds the steps' changes to the request, and adds to the steps how the
-// texts differ. That is shown once for instances of a template that change in the
-// same way.
-func complete(ctx context.Context, p *cli.Program, client *api.Client, steps []applyStep, request *api.Apply, known map[unit.Name]api.Unit, texts map[unit.Hash][]byte) error {
-	var errs cli.DistinctErrors
-	checked := map[*unitfile.ParsedText]bool{}
-	shown := map[[2]unit.Hash]bool{}
-	for i, s := range steps {
-		if d := s.from; s.change.File != "" {
-			// A template and its first instance stand for the others. The cluster checks each.
-			if !checked[d.Text] {
-				checked[d.Text] = !d.Name.IsTemplate()
-				errs.Add(unitfile.Check(*d, request.AllowUnknown))
-				d.Send(request.Files)
-			}
-			pair := [2]unit.Hash{known[s.name].Hash, s.change.File}
-			if s.what == "changed" && !shown[pair] {
-				shown[pair] = true
-				steps[i].detail = output.Differences(ctx, client, texts[known[s.name].Hash], d.Local, d.Contents)
-			}
-		}
-		if s.change.Name != "" {
-			request.Changes = append(request.Changes, s.change)
-		}
-	}
-	return errs.Joined()
-}
-
 // filesToApply reads the files, each unit's once. stdin is the name of the one on
 // standard input, if it was given.
 func filesToApply(paths []unitfile.Argument, stdin string) ([]unitfile.Source, error) {
@@ -262,125 +141,247 @@ func filesToApply(paths []unitfile.Argument, stdin string) ([]unitfile.Source, e
 				return nil, cli.UsageError("apply: %s and %s both make %s; keep one of them", other, d.File, d.Name)
 			}
 			madeBy[d.Name] = d.File
-			d.Parse()
 			files = append(files, d)
 		}
 	}
 	return files, nil
 }
 
-// confirmPlan shows what would be done, and reports whether the command is done: there is
-// nothing to do, or the user doesn't want it done.
-func confirmPlan(ctx context.Context, p *cli.Program, client *api.Client, steps []applyStep, request api.Apply, yes, dry bool) (done bool, err error) {
-	switch changes := showSteps(p, steps); {
-	case !changes:
+// application is one run of apply: it reads what package deploy needs for its plan, shows
+// the plan, and sends it.
+type application struct {
+	p       *cli.Program
+	client  *api.Client
+	sources map[*deploy.Text]unitfile.Source
+	plan    deploy.Plan
+	diffs   map[unit.Name]string // how a changed unit's text differs
+	request api.Apply
+}
+
+// prepare reads the files and the cluster, and makes the plan and its request.
+func (a *application) prepare(ctx context.Context, set deploy.Set, args []string, stdin string) error {
+	members := sync.OnceValues(func() (list api.Units, err error) {
+		if set.Name == "" {
+			return list, nil
+		}
+		return a.client.UnitsOfSet(ctx, set.Name)
+	})
+	paths, listing, err := unitfile.ListDirectories(a.p, "apply", args, func(name unit.Name) bool {
+		list, _ := members() // the error is returned below
+		return slices.ContainsFunc(list.Units, func(u api.Unit) bool { return u.Name == name && u.Target != api.TargetGone })
+	})
+	if err != nil {
+		return err
+	}
+	sources, err := filesToApply(paths, stdin)
+	if err != nil {
+		return err
+	}
+	unitfile.WarnOfFiles(a.p, sources, a.request.AllowUnknown)
+	a.sources = map[*deploy.Text]unitfile.Source{}
+	for _, d := range sources {
+		f := deploy.NewFile(d.Name, d.File, d.Local)
+		set.Files, a.sources[f.Text] = append(set.Files, f), d
+	}
+	if set.Files, err = deploy.WithInstances(set.Files); err != nil {
+		return err
+	}
+	cluster, err := readCluster(ctx, a.client, set.Files, members)
+	if err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
+	if a.plan, err = deploy.NewPlan(set, cluster); err != nil {
+		return err
+	}
+	for _, s := range a.plan {
+		if s.Action != deploy.Remove {
+			continue
+		}
+		if err := listing.CheckRemoval(s.Name); err != nil {
+			return cli.UsageError("apply: nothing was changed: %v", err)
+		}
+	}
+	if err := a.fillRequest(ctx, cluster); err != nil {
+		return err
+	}
+	if scenario := a.plan.Scenario(); len(scenario.Add) > 0 {
+		if prospect, err := a.client.Simulate(ctx, scenario); err == nil {
+			a.plan.Foresee(&prospect)
+		} else {
+			a.plan.Foresee(nil)
+		}
+	}
+	return nil
+}
+
+// readCluster asks for what the cluster has of the files' units.
+func readCluster(ctx context.Context, client *api.Client, files []deploy.File, members func() (api.Units, error)) (c deploy.Cluster, err error) {
+	names := make([]unit.Name, len(files))
+	for i, f := range files {
+		names[i] = f.Name
+	}
+	if c.Units, err = cli.Lookup(ctx, client, names); err != nil {
+		return c, err
+	}
+	var globs []string
+	for _, name := range names {
+		if name.IsTemplate() && c.Units[name].Known {
+			globs = append(globs, cli.QuoteGlob(name.InstanceOf("?*")))
+		}
+	}
+	if len(globs) > 0 {
+		list, err := client.Units(ctx, globs...)
+		if err != nil {
+			return c, err
+		}
+		c.Instances = list.Units
+	}
+	list, err := members()
+	if err != nil {
+		return c, err
+	}
+	c.Members, c.Texts = list.Units, map[unit.Hash][]byte{}
+	for _, hash := range c.Replaced(files) {
+		if c.Texts[hash], err = client.File(ctx, hash); err != nil {
+			return c, err
+		}
+	}
+	return c, nil
+}
+
+// fillRequest checks the texts that are sent, adds them to the request, and notes how they
+// differ. That is shown once for instances of a template that change in the same way.
+func (a *application) fillRequest(ctx context.Context, cluster deploy.Cluster) error {
+	var errs cli.DistinctErrors
+	checked := map[*deploy.Text]bool{}
+	shown := map[[2]unit.Hash]bool{}
+	a.request.Changes, a.diffs = a.plan.Changes(), map[unit.Name]string{}
+	for _, s := range a.plan {
+		if s.Change.File == "" {
+			continue
+		}
+		// A template and its first instance stand for the others. The cluster checks each.
+		if !checked[s.Text] {
+			checked[s.Text] = !s.Name.IsTemplate()
+			errs.Add(unitfile.Check(a.source(s), a.request.AllowUnknown))
+			a.source(s).Send(a.request.Files)
+		}
+		old := cluster.Units[s.Name].Hash
+		if pair := [2]unit.Hash{old, s.Hash}; s.Action == deploy.Replace && !shown[pair] {
+			shown[pair] = true
+			a.diffs[s.Name] = output.Differences(ctx, a.client, cluster.Texts[old], s.Bytes, a.source(s).Contents)
+		}
+	}
+	return errs.Joined()
+}
+
+// source is the local file of a step's unit; for an instance, its template's.
+func (a *application) source(s deploy.Step) unitfile.Source {
+	d := a.sources[s.Text]
+	d.Name = s.Name
+	return d
+}
+
+// confirm shows the plan, and reports whether the command is done: there is nothing to
+// do, or the user doesn't want it done.
+func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, err error) {
+	a.print()
+	a.warnOfUnsetSecrets(ctx)
+	switch {
+	case len(a.request.Changes) == 0:
 		return dry, nil // the result of an earlier start may still be to come
 	case yes && !dry:
 		return false, nil
 	case !dry && !output.IsTerminal(os.Stdin):
 		return false, cli.UsageError("apply: there is nobody to ask; see what it would do with --dry-run, then write --yes")
 	}
-	result, err := dryRun(ctx, p, client, "apply", request) // nobody is asked to agree to what would be refused
+	result, err := dryRun(ctx, a.p, a.client, "apply", a.request) // nobody is asked to agree to what would be refused
 	if err != nil {
 		return true, err
 	}
 	if dry {
-		noteUnplanned(p, result)
+		a.noteUnplanned(result)
 		return true, cli.ExitStatus(api.ExitChanges)
 	}
-	return false, p.Confirm(ctx, "apply", "Do that?")
+	return false, a.p.Confirm(ctx, "apply", "Do that?")
 }
 
-// noteUnplanned prints the cluster's notes, except those that the plan has shown already.
-func noteUnplanned(p *cli.Program, applied api.Applied) {
-	applied.Notes = slices.DeleteFunc(applied.Notes, func(n string) bool { return strings.Contains(n, ": it restarts along with ") })
-	noteApplied(p, applied, nil)
-}
-
-// showSteps prints the plan, and reports whether it changes anything.
-func showSteps(p *cli.Program, steps []applyStep) (changes bool) {
-	out := bufio.NewWriter(p.Stdout)
-	counts := map[string]int{}
-	for _, s := range steps {
-		if s.what == "" {
-			counts[s.what]++
+// print prints the steps that do something, and the totals.
+func (a *application) print() {
+	out := bufio.NewWriter(a.p.Stdout)
+	counts := map[deploy.Action]int{}
+	for _, s := range a.plan {
+		counts[s.Action]++
+		what := string(s.Action)
+		if s.Effect == deploy.RestartsWith {
+			what = "restarts"
+		} else if s.Action == deploy.Keep {
 			continue
 		}
-		line := fmt.Sprintf("%-9s %s", s.what, s.name)
-		if s.why != "" {
-			line += " (" + s.why + ")"
+		fmt.Fprintf(out, "%-9s %s", what, s.Name)
+		if s.Effect != deploy.NoEffect {
+			fmt.Fprintf(out, " (%s)", s.Explanation())
 		}
-		if s.what == "restarts" {
-			counts[""]++ // it isn't changed
-		} else {
-			counts[s.what]++
-		}
-		fmt.Fprintln(out, line)
-		if s.detail != "" {
-			fmt.Fprintf(out, "  %s\n", strings.ReplaceAll(strings.TrimSuffix(s.detail, "\n"), "\n", "\n  "))
+		fmt.Fprintln(out)
+		if diff := a.diffs[s.Name]; diff != "" {
+			fmt.Fprintf(out, "  %s\n", strings.ReplaceAll(strings.TrimSuffix(diff, "\n"), "\n", "\n  "))
 		}
 	}
-	fmt.Fprintln(out, totals(counts))
+	for _, action := range []deploy.Action{deploy.Create, deploy.Replace, deploy.Start, deploy.Adopt, deploy.Remove} {
+		if n := counts[action]; n > 0 {
+			fmt.Fprintf(out, "%d %s, ", n, action)
+		}
+	}
+	fmt.Fprintf(out, "%d as before\n", counts[deploy.Keep])
 	_ = out.Flush() // as with every other line that is printed, a closed pipe ends the program
-	warnUnset(p, steps)
-	return counts[""] != len(steps)
 }
 
-// warnUnset says, once for all instances of a template, which secrets aren't set.
-func warnUnset(p *cli.Program, steps []applyStep) {
+// warnOfUnsetSecrets names the secrets that affected units need and nobody has set, once for
+// all instances of a template. The cluster is asked only if the units name any.
+func (a *application) warnOfUnsetSecrets(ctx context.Context) {
+	has := sync.OnceValues(func() (needs, error) { return lookUpNeeds(ctx, a.client) })
 	said := map[string]bool{}
-	for _, s := range steps {
-		for _, text := range s.lacks {
+	for _, s := range a.plan {
+		if s.Text == nil || s.Action == deploy.Keep && s.Effect == deploy.NoEffect || len(a.source(s).Secrets()) == 0 {
+			continue
+		}
+		n, err := has()
+		if err != nil {
+			return // an older cluster has no secrets, and says so when it gets the unit
+		}
+		for _, text := range n.unset(a.source(s)) {
 			if !said[text] {
-				p.Note("clusterctl: warning: %s", text)
+				a.p.Note("clusterctl: warning: %s", text)
 			}
 			said[text] = true
 		}
 	}
 }
 
-// totals counts what is done in one line.
-func totals(counts map[string]int) string {
-	var parts []string
-	for _, what := range []string{"new", "changed", "started", "taken in", "removed"} {
-		if n := counts[what]; n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, what))
+// noteUnplanned prints the cluster's notes, except those that the plan has shown already.
+func (a *application) noteUnplanned(applied api.Applied) {
+	shown := map[string]bool{}
+	for _, s := range a.plan {
+		if s.Effect == deploy.RestartsWith {
+			shown[deploy.Dependent{Name: s.Name, With: s.With}.RestartNote()] = true
 		}
 	}
-	return strings.Join(append(parts, fmt.Sprintf("%d as before", counts[""])), ", ")
+	applied.Notes = slices.DeleteFunc(applied.Notes, func(note string) bool { return shown[note] })
+	noteApplied(a.p, applied, nil)
 }
 
-// applyAndWait sends the changes and waits until the cluster is as the files say.
-func applyAndWait(ctx context.Context, p *cli.Program, client *api.Client, steps []applyStep, request api.Apply, wait *await.Flags) error {
+// send sends the changes and waits until the cluster is as the files say.
+func (a *application) send(ctx context.Context, wait *await.Flags) (err error) {
 	var applied api.Applied
-	if len(request.Changes) > 0 {
-		var err error
-		if applied, err = client.Apply(ctx, request); err != nil {
-			return fmt.Errorf("apply: %w", explainVersionSkew(ctx, client, CutOff(ctx, client, request, err)))
+	if len(a.request.Changes) > 0 {
+		if applied, err = a.client.Apply(ctx, a.request); err != nil {
+			return fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, CutOff(ctx, a.client, a.request, err)))
 		}
-		noteUnplanned(p, applied)
+		a.noteUnplanned(applied)
 	}
-	var goals []deploy.Goal
-	for _, s := range steps {
-		if s.change.Name == "" && s.awaited > 0 {
-			goals = append(goals, deploy.Goal{Verb: "start", Applied: true, Name: s.name, Generation: s.awaited})
-		}
-	}
-	for i, change := range request.Changes {
-		g := deploy.Goal{Verb: "start", Applied: true, Name: change.Name}
-		if i < len(applied.Units) {
-			g.Generation = applied.Units[i].Generation
-			if change.Target == "" && applied.Units[i].Target != "launched" {
-				continue // it waits for something else
-			}
-		}
-		if change.Target == "gone" {
-			g.Verb = "destroy"
-		}
-		goals = append(goals, g)
-	}
+	goals := a.plan.Goals(applied)
 	if wait.NoBlock || len(goals) == 0 {
 		return nil
 	}
-	return await.Wait(ctx, p, client, "apply", goals, wait.Timeout)
+	return await.Wait(ctx, a.p, a.client, "apply", goals, wait.Timeout)
 }

@@ -135,7 +135,11 @@ func deployRequest(ctx context.Context, p *cli.Program, client *api.Client, verb
 	}
 	var errs cli.DistinctErrors
 	files = map[unit.Name]string{}
-	by := unitfile.StartedByOthers(deployments)
+	parsed := make([]deploy.File, len(deployments))
+	for i, d := range deployments {
+		parsed[i] = deploy.NewFile(d.Name, d.File, d.Local)
+	}
+	byOthers := deploy.StartedByOthers(parsed)
 	for i, d := range deployments {
 		change, err := change(ctx, p, client, verb, d, found, flags)
 		if err != nil {
@@ -147,7 +151,7 @@ func deployRequest(ctx context.Context, p *cli.Program, client *api.Client, verb
 			files[d.Name] = d.File
 		}
 		change.Target = target
-		if _, byOther := by[d.Name]; target != "" && (d.InDirectory && byOther || d.Name.IsTemplate()) {
+		if target != "" && (d.InDirectory && byOthers[d.Name] || d.Name.IsTemplate()) {
 			change.Target, names[i] = "", ""
 		}
 		if verb == "load" && found[d.Name].Target == "launched" {

@@ -59,23 +59,3 @@ func (n needs) unset(d unitfile.Source) (said []string) {
 	}
 	return said
 }
-
-// addUnset adds to each step that creates or changes a unit the secrets that the
-// unit names but that aren't set. The cluster is asked only if the units name any
-// secrets.
-func addUnset(ctx context.Context, client *api.Client, steps []applyStep) {
-	var has *needs
-	for i, s := range steps {
-		if s.what == "" || s.from == nil || len(s.from.Secrets()) == 0 {
-			continue
-		}
-		if has == nil {
-			n, err := lookUpNeeds(ctx, client)
-			if err != nil {
-				return // an older cluster has no secrets, and says so when it gets the unit
-			}
-			has = &n
-		}
-		steps[i].lacks = has.unset(*s.from)
-	}
-}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
-	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
@@ -65,38 +64,4 @@ func noteInstances(ctx context.Context, p *cli.Program, client *api.Client, verb
 		first = strings.TrimSuffix(file, suffix) + instance + suffix
 	}
 	p.Note("clusterctl: note: %s keep the text they have; to give it to them, too: clusterctl %s --replace %s", output.SomeOf(own), verb, first)
-}
-
-// followers are the instances that have their text from a template among the files, though
-// the directory doesn't name them: it is their text, too. Those of other sets are left
-// alone.
-func followers(ctx context.Context, client *api.Client, set string, files []unitfile.Source, known map[unit.Name]api.Unit) ([]unitfile.Source, error) {
-	var globs []string
-	templates := map[unit.Name]unitfile.Source{}
-	for _, d := range files {
-		if d.Name.IsTemplate() && known[d.Name].Known {
-			templates[d.Name] = d
-			globs = append(globs, cli.QuoteGlob(d.Name.InstanceOf("?*")))
-		}
-	}
-	if len(globs) == 0 {
-		return nil, nil
-	}
-	list, err := client.Units(ctx, globs...)
-	if err != nil {
-		return nil, err
-	}
-	var all []unitfile.Source
-	named := namesIn(files)
-	for _, u := range list.Units {
-		of, _ := u.Name.Template()
-		if named[u.Name] || !u.Known || u.Target == "gone" || set != "" && u.Set != "" || !u.Behind && u.Hash != known[of].Hash {
-			continue
-		}
-		d := templates[of]
-		d.Name, d.Follows = u.Name, true
-		known[u.Name] = u
-		all = append(all, d)
-	}
-	return all, nil
 }

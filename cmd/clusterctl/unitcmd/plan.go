@@ -145,3 +145,15 @@ func planned(u api.Unit, c api.Change, differs string, restarts bool) string {
 	}
 	return fmt.Sprintf("Unit %s %s\n", c.Name, line)
 }
+
+// textsIn returns the unit files that a simulation needs. The files beside them would only make
+// the request large.
+func textsIn(files map[unit.Hash][]byte, added []api.Addition) map[unit.Hash][]byte {
+	texts := map[unit.Hash][]byte{}
+	for _, add := range added {
+		if text, sent := files[add.File]; sent {
+			texts[add.File] = text
+		}
+	}
+	return texts
+}

@@ -18,9 +18,6 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// scaleMax bounds how many instances a template is scaled to.
-const scaleMax = 100_000
-
 func NewScale(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scale TEMPLATE [NUMBER]",
@@ -79,8 +76,8 @@ func scaleArgs(args []string) (template unit.Name, to int, err error) {
 	case len(args) == 1:
 		return template, 0, nil
 	}
-	if to, err = strconv.Atoi(args[1]); err != nil || to < 0 || to > scaleMax {
-		return "", 0, cli.UsageError("scale %s: %q is not a number of instances; give a whole number from 0 to %d", template, args[1], scaleMax)
+	if to, err = strconv.Atoi(args[1]); err != nil || to < 0 || to > deploy.InstancesMax {
+		return "", 0, cli.UsageError("scale %s: %q is not a number of instances; give a whole number from 0 to %d", template, args[1], deploy.InstancesMax)
 	}
 	return template, to, nil
 }

@@ -104,30 +104,6 @@ func oddlyCalled(path string) bool {
 	return err == nil && !info.IsDir() && !unitdir.IsUnitFile(filepath.Base(path))
 }
 
-// StartedByOthers are the units among these that a timer, socket or path among them
-// starts, or that one of them names in OnFailure= or OnSuccess=. A handler with WantedBy= or
-// RequiredBy= is to run anyway.
-func StartedByOthers(all []Source) map[unit.Name]unit.Name {
-	by, handlers := map[unit.Name]unit.Name{}, map[unit.Name]unit.Name{}
-	for _, d := range all {
-		f := d.Parsed()
-		if service, ok := f.Activated(d.Name); ok {
-			by[service] = d.Name
-		}
-		for _, handler := range f.Handlers(d.Name) {
-			handlers[handler.Unit] = d.Name
-		}
-	}
-	for _, d := range all {
-		if user, ok := handlers[d.Name]; ok {
-			if install := d.Parsed().Install(d.Name); len(install.WantedBy)+len(install.RequiredBy) == 0 {
-				by[d.Name] = user
-			}
-		}
-	}
-	return by
-}
-
 // read reads the unit's file with its drop-ins, and the files that travel with it.
 func (d *Source) read() (err error) {
 	if d.Local, d.Origin, err = unitdir.Read(d.File, d.Name); err != nil {

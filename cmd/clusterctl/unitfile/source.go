@@ -37,10 +37,6 @@ type Source struct {
 	// InDirectory says that the user named the file's directory: units that another
 	// unit starts are then not started.
 	InDirectory bool
-	// Follows says that it is an instance which only takes its template's text.
-	Follows bool
-	// Text is local, parsed; nil where nobody has done that yet.
-	Text *ParsedText
 }
 
 // Read reads one argument: a unit's name, or the path of a file.
@@ -129,47 +125,5 @@ func separate(err error) []error {
 	return []error{err}
 }
 
-// ParsedText is what a template's instances share, so that it is computed once.
-type ParsedText struct {
-	hash unit.Hash
-	file *unit.File
-}
-
-// Hash is the hash of the unit's text.
-func (d Source) Hash() unit.Hash {
-	if d.Text != nil {
-		return d.Text.hash
-	}
-	return unit.HashOf(d.Local)
-}
-
-// Options are what the file asks of the cluster. Errors in them are reported when the
-// file is checked.
-func (d Source) Options() unit.Options {
-	o, _ := d.Parsed().Options(d.Name)
-	return o
-}
-
-// Parsed is the unit's text; empty if it has an error, which is reported when it is
-// checked.
-func (d Source) Parsed() *unit.File {
-	if d.Text != nil {
-		return d.Text.file
-	}
-	if f, err := unit.Parse(string(d.Name), d.Local); err == nil {
-		return f
-	}
-	return &unit.File{}
-}
-
-// StaysUp reports whether the unit never exits normally by itself.
-func (d Source) StaysUp() bool {
-	restart, _ := d.Parsed().Last("Service", "Restart")
-	return restart.Text == "always" || restart.Text == "unless-stopped"
-}
-
 // Secrets are the names of those that the unit wants.
 func (d Source) Secrets() []string { return status.SecretsIn(d.Name, d.Local) }
-
-// Parse parses and hashes the text once, for all copies of d.
-func (d *Source) Parse() { d.Text = &ParsedText{d.Hash(), d.Parsed()} }
