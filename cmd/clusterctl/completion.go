@@ -74,7 +74,6 @@ func found(p *cli.Program, find finder, args []string, begun string) []string {
 	if err != nil {
 		return nil
 	}
-	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), completeMax)
 	defer cancel()
 	all, err := find(ctx, client, args, begun)

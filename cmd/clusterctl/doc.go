@@ -1,7 +1,7 @@
-// Clusterctl is the operator's program: it hands unit files to the cluster,
-// changes what units should do, and shows what they did.
+// Clusterctl is the operator's program: it hands unit files to the cluster, changes what units
+// should do, and shows what they did. Run `clusterctl help` for its commands.
 //
-// It decides nothing: it asks the API (package registry/api), waits for what
-// the machines report ([goal]) and turns errors into exit codes ([exitCode]).
-// Run `clusterctl help` for its commands.
+// This package has the table of commands, help and completion. The commands are in the packages
+// below it, by subject; package cli has what they share. They see the cluster through package
+// registry/api. Package registry/api/deploy plans an apply and judges whether a change is done.
 package main

@@ -25,14 +25,14 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	defer results.Flush()
 	defer messages.Flush()
 	p := &cli.Program{Args: args, Stdout: results, Stderr: messages, Getenv: os.Getenv}
-	defer p.CloseSaved()
+	defer p.Close()
 	root := newRoot(p)
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(messages)
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
 		bypassEscapers(p, cmd)
-		if isOneOf(cmd, cli.CleaningUp) {
+		if cli.Has(cmd, cli.CleansUp) {
 			cli.AllowCleanup(ctx)
 		}
 	}

@@ -6,18 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/accesscmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/backupcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/inspect"
-	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/labcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
-	"github.com/clusterd/clusterd/cmd/clusterctl/secretcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/unitcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/volumecmd"
-	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/cmd/release"
 )
 
@@ -51,23 +40,10 @@ func newRoot(p *cli.Program) *cobra.Command {
 	root.PersistentFlags().BoolVar(&p.Quiet, "quiet", false, "print results and errors only, no notes")
 	root.PersistentFlags().BoolVar(&p.Debug, "debug", false, "print each request to the cluster, and how long it took")
 	root.AddGroup(&cobra.Group{ID: "units", Title: "Units:"}, &cobra.Group{ID: "look", Title: "Look:"}, &cobra.Group{ID: "cluster", Title: "Cluster:"})
-	if group, often := frequent(p); often != nil {
-		addGroup(root, group, often)
-	} else {
-		addAll(p, root)
-	}
+	addCommands(p, root)
 	root.SetHelpCommand(newHelp())
-	for _, c := range root.Commands() {
-		if c.GroupID == "look" {
-			cli.AcceptIgnoredFlag(c, "no-pager", "")
-			cli.AcceptIgnoredFlag(c, "plain", "")
-		}
-	}
 	cli.AsGroup(root)
-	accesscmd.TakeReasons(root)
-	takeRevisions(root)
 	completeNames(p, root)
-	root.AddCommand(remote.NewDialStdio(p), remote.NewDialPort(p))
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {
@@ -76,37 +52,6 @@ func newRoot(p *cli.Program) *cobra.Command {
 		}
 	}
 	return root
-}
-
-// frequent returns the command that was typed, and its group, if it is one that people wait
-// for or scripts repeat; else nil. It is built without the hundred others, which takes a
-// tenth off the time that clusterctl needs to start.
-func frequent(p *cli.Program) (group string, cmd *cobra.Command) {
-	if len(p.Args) == 0 {
-		return "", nil
-	}
-	switch p.Args[0] {
-	case "start":
-		return "units", unitcmd.NewStart(p)
-	case "stop":
-		return "units", unitcmd.NewStop(p)
-	case "restart":
-		return "units", unitcmd.NewRestart(p)
-	case "list-units":
-		return "look", inspect.NewListUnits(p)
-	case "status":
-		return "look", inspect.NewStatus(p)
-	case "is-active":
-		return "look", inspect.NewIsActive(p)
-	}
-	return "", nil
-}
-
-func addAll(p *cli.Program, root *cobra.Command) {
-	addGroup(root, "units", remote.NewExec(p), remote.NewCp(p), remote.NewPortForward(p), unitcmd.NewApply(p), unitcmd.NewSubmit(p), unitcmd.NewLoad(p), unitcmd.NewStart(p), unitcmd.NewRun(p), unitcmd.NewStop(p), unitcmd.NewRestart(p), unitcmd.NewTryRestart(p), remote.NewReload(p), unitcmd.NewReloadOrRestart(p), remote.NewKill(p), remote.NewFreeze(p), remote.NewThaw(p), remote.NewResetFailed(p), unitcmd.NewUnload(p), unitcmd.NewDestroy(p), unitcmd.NewScale(p), unitcmd.NewMove(p), unitcmd.NewRebalance(p), unitcmd.NewEdit(p), unitcmd.NewAdopt(p), unitcmd.NewImport(p), unitcmd.NewRollback(p), unitcmd.NewAutoUpdate(p))
-	addGroup(root, "look", inspect.NewListUnits(p), inspect.NewListUnitFiles(p), machinecmd.NewListMachines(p), inspect.NewListTimers(p), inspect.NewNames(p), inspect.NewCat(p), unitcmd.NewHistory(p), unitcmd.NewDiff(p), inspect.NewStatus(p), inspect.NewTop(p), inspect.NewWait(p), remote.NewShow(p), remote.NewListDependencies(p), inspect.NewIsActive(p), inspect.NewIsFailed(p), inspect.NewIsEnabled(p), inspect.NewIsSystemRunning(p), unitcmd.NewExplain(p), unitcmd.NewSimulate(p), unitcmd.NewPlan(p), journalcmd.NewJournal(p), journalcmd.NewEvents(p), unitcmd.NewVerify(p), unitcmd.NewConvert(p), newErrors(p))
-	addGroup(root, "cluster", machinecmd.NewMachine(p), remote.NewShell(p), machinecmd.NewDoctor(p), secretcmd.NewSecret(p), volumecmd.NewVolume(p), backupcmd.NewSnapshot(p), backupcmd.NewBackup(p), accesscmd.NewToken(p), accesscmd.NewOperator(p), labcmd.NewLab(p))
-	root.AddCommand(newVersion(p), manual.Command())
 }
 
 // shortenUsage leaves the flags that say where the cluster is out of the
@@ -128,15 +73,6 @@ func shortenUsage(root *cobra.Command) {
 		}
 		return err
 	})
-}
-
-func addGroup(root *cobra.Command, id string, commands ...*cobra.Command) {
-	for _, c := range commands {
-		if c != nil {
-			c.GroupID = id
-			root.AddCommand(c)
-		}
-	}
 }
 
 func newVersion(p *cli.Program) *cobra.Command {

@@ -2,8 +2,6 @@ package accesscmd
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,7 +29,7 @@ func NewOperator(p *cli.Program) *cobra.Command {
 		Long:    "List the people who may use the cluster remotely, and end their rights." + operatorLong,
 		Example: "  clusterctl operator revoke ada -m \"laptop lost\"",
 	})
-	cmd.AddCommand(newOperatorList(p), newOperatorRevoke(p))
+	cmd.AddCommand(newOperatorList(p), cli.With(cli.TakesReason, newOperatorRevoke(p)))
 	return cmd
 }
 
@@ -80,12 +78,7 @@ clusterd, without roles, is listed once it is used.`,
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	flags := output.AddTableFlags(cmd, operatorColumns, "name", "role", "state", "issued", "expires", "made-by", "why")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		list, err := client.Operators(cmd.Context())
 		if err != nil {
 			return fmt.Errorf("operator list: %w", err)
@@ -94,7 +87,7 @@ clusterd, without roles, is listed once it is used.`,
 			return err
 		}
 		return p.NoteStale(list.Stale)
-	}
+	})
 	return cmd
 }
 
@@ -114,12 +107,7 @@ Join tokens that these people made are void, too. An admin who has taken a backu
 			return nil
 		},
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		for _, name := range args {
 			done, err := client.RevokeOperator(cmd.Context(), name)
 			if err != nil {
@@ -131,33 +119,6 @@ Join tokens that these people made are void, too. An admin who has taken a backu
 			}
 		}
 		return nil
-	}
+	})
 	return cmd
-}
-
-// reasoned are the commands that take a reason for the journal. Those that keep one with a
-// unit have a flag of their own.
-func reasoned() []string {
-	return []string{
-		"move", "token create", "operator revoke", "secret rm", "volume rm", "volume move",
-		"machine cordon", "machine uncordon", "machine drain", "machine restore", "machine reboot", "machine remove", "machine confirm-dead",
-		"machine set", "machine unset", "machine reset", "machine promote", "machine demote",
-	}
-}
-
-// TakeReasons adds -m to the commands that change something and have no other place for a
-// reason.
-func TakeReasons(cmd *cobra.Command) {
-	for _, c := range cmd.Commands() {
-		TakeReasons(c)
-	}
-	if _, path, _ := strings.Cut(cmd.CommandPath(), " "); !slices.Contains(reasoned(), path) {
-		return
-	}
-	why := cmd.Flags().StringP("message", "m", "", "why, for the journal")
-	do := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		cmd.SetContext(api.WithReason(cmd.Context(), *why))
-		return do(cmd, args)
-	}
 }

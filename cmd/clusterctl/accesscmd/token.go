@@ -23,12 +23,7 @@ func NewToken(p *cli.Program) *cobra.Command {
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	ttl := create.Flags().Duration("ttl", time.Hour, "how long the token can be used")
-	create.RunE = func(cmd *cobra.Command, _ []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	create.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		reply, err := client.CreateToken(cmd.Context(), api.TokenRequest{TTL: *ttl})
 		if err != nil {
 			return fmt.Errorf("token create: %w", err)
@@ -36,7 +31,7 @@ func NewToken(p *cli.Program) *cobra.Command {
 		fmt.Fprintln(p.Stdout, reply.Token)
 		p.Note("good for one machine until %s; on it: clusterd join TOKEN", reply.Expires.Local().Format(time.DateTime))
 		return nil
-	}
-	cmd.AddCommand(create)
+	})
+	cmd.AddCommand(cli.With(cli.TakesReason, create))
 	return cmd
 }

@@ -187,7 +187,6 @@ func backUp(ctx context.Context, p *cli.Program, name string, to []age.Recipient
 	if err != nil {
 		return c, err
 	}
-	defer client.Close()
 	return c, p.WriteFile(ctx, name, func(file *os.File) error {
 		c, err = backUpTo(ctx, client, file, to)
 		return err

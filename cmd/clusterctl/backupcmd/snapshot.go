@@ -51,7 +51,6 @@ func save(ctx context.Context, p *cli.Program, name string) (c snapshot.Cluster,
 	if err != nil {
 		return c, err
 	}
-	defer client.Close()
 	return c, p.WriteFile(ctx, name, func(file *os.File) error {
 		if err := client.Snapshot(ctx, file); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/clusterd/clusterd/functional/lab"
@@ -55,7 +56,36 @@ func (c *connection) fields() map[string]*string {
 
 // Client returns a client for the cluster that flags, environment, file or
 // default name, in this order.
-func (p *Program) Client() (*api.Client, error) {
+// It stays open until Close.
+func (p *Program) Client() (client *api.Client, err error) {
+	if p.client == nil {
+		p.client, err = p.dial()
+	}
+	return p.client, err
+}
+
+// WithClient makes a command's RunE of a function that needs a client.
+func (p *Program) WithClient(run func(*cobra.Command, *api.Client, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		return run(cmd, client, args)
+	}
+}
+
+// Close releases the client.
+func (p *Program) Close() {
+	if p.client != nil {
+		p.client.Close()
+	}
+	if p.closeSaved != nil {
+		p.closeSaved()
+	}
+}
+
+func (p *Program) dial() (*api.Client, error) {
 	if file := p.Connection.snapshot; file != "" {
 		return p.openSaved(file)
 	}

@@ -17,9 +17,6 @@ import (
 // it got.
 const interruptGrace = 500 * time.Millisecond
 
-// CleaningUp are the commands that must undo or remove something when they are interrupted.
-var CleaningUp = []string{"lab", "volume move", "backup", "snapshot", "edit"}
-
 type cleanupKey struct{}
 
 // Interruptible returns a context that Ctrl-C and SIGTERM cancel. A command that doesn't notice,

@@ -19,7 +19,8 @@ type Program struct {
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string
 	Connection     connection // what the flags say
-	saved          savedCluster
+	client         *api.Client
+	closeSaved     func() // ends the engine that answers for --snapshot
 	Quiet, Debug   bool
 }
 

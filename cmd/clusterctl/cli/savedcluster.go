@@ -11,32 +11,22 @@ import (
 	"github.com/clusterd/clusterd/registry/snapshot"
 )
 
-// savedCluster is the cluster that --snapshot names, once it was asked for.
-type savedCluster struct {
-	client *api.Client
-	close  func()
-}
-
 // openSaved returns a client for a saved cluster.
 func (p *Program) openSaved(name string) (*api.Client, error) {
-	if p.saved.client != nil {
-		return p.saved.client, nil
-	}
 	c, err := readSaved(name)
 	if err != nil {
 		return nil, Failure(api.ExitUsage, "--snapshot %s: %v", name, err)
 	}
 	p.Note("cluster %s as it was at %s", c.ID, c.Taken.Local().Format("2006-01-02 15:04:05")) // a large one takes a while
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	p.saved.close = cancel
+	p.closeSaved = cancel
 	client, closed, err := advice.Open(ctx, c)
 	if closed != nil {
-		p.saved.close = func() { cancel(); closed() }
+		p.closeSaved = func() { cancel(); closed() }
 	}
 	if err != nil {
 		return nil, err
 	}
-	p.saved.client = client
 	return client, nil
 }
 
@@ -48,11 +38,4 @@ func readSaved(name string) (snapshot.Cluster, error) {
 	defer file.Close()
 	c, err := snapshot.Read(file)
 	return c, FileError(err)
-}
-
-// CloseSaved ends what openSaved began.
-func (p *Program) CloseSaved() {
-	if p.saved.close != nil {
-		p.saved.close()
-	}
 }

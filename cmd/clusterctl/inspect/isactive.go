@@ -20,12 +20,7 @@ import (
 func newIs(p *cli.Program, cmd *cobra.Command, no int, answer func(api.Unit) (word string, yes bool)) *cobra.Command {
 	quiet := cmd.Flags().BoolP("quiet", "q", false, "print nothing: the exit code says it")
 	cmd.Args = cli.UnitArgs
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		exit, there := no, false
 		for _, arg := range args {
 			globs, err := cli.NameGlobs([]string{arg})
@@ -63,7 +58,7 @@ func newIs(p *cli.Program, cmd *cobra.Command, no int, answer func(api.Unit) (wo
 			return cli.ExitStatus(api.ExitUnknown)
 		}
 		return cli.ExitStatus(exit)
-	}
+	})
 	return cmd
 }
 
@@ -120,12 +115,7 @@ problems on standard error, and exit with 1.`,
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	quiet := cmd.Flags().BoolP("quiet", "q", false, "print nothing: the exit code says it")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		units, err := client.Units(cmd.Context())
 		if err != nil {
 			return fmt.Errorf("%s: %w", cmd.Name(), err)
@@ -148,6 +138,6 @@ problems on standard error, and exit with 1.`,
 			}
 		}
 		return cli.ExitStatus(api.ExitFailed)
-	}
+	})
 	return cmd
 }

@@ -157,7 +157,6 @@ func listUnits(p *cli.Program, cmd *cobra.Command, patterns []string) (api.Units
 	if err != nil {
 		return api.Units{}, err
 	}
-	defer client.Close()
 	globs, err := cli.NameGlobs(patterns)
 	if err != nil {
 		return api.Units{}, fmt.Errorf("%s: %w", cmd.Name(), err)

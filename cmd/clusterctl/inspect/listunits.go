@@ -111,7 +111,6 @@ func noteNone(ctx context.Context, p *cli.Program, args []string) error {
 	if err != nil {
 		return err
 	}
-	defer client.Close()
 	if _, err := cli.ResolveUnits(ctx, client, "list-units", args); err != nil {
 		p.Note("%v", err)
 		return nil
@@ -253,7 +252,7 @@ func again(ctx context.Context, p *cli.Program, print func(*cli.Program) error) 
 		once := *p
 		once.Stdout, once.Stderr = &output.Screen{Buffer: &out, Of: p.Stdout}, &notes
 		err := print(&once)
-		once.CloseSaved()
+		once.Close()
 		if ctx.Err() != nil {
 			return nil
 		}

@@ -80,7 +80,6 @@ only if Name= in [X-Cluster] gives it one.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		found := []api.NamedUnits{}
 		for n, problem := range client.Names(cmd.Context(), api.NamesRequest{Names: args}) {
 			if err = problem; err == nil {

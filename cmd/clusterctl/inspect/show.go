@@ -24,12 +24,7 @@ func NewCat(p *cli.Program) *cobra.Command {
 		Example: `  clusterctl cat busybox
   clusterctl cat --rendered web`,
 		Args: cli.UnitArgs,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := p.Client()
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 			units, err := cli.ResolveUnits(cmd.Context(), client, "cat", args)
 			if err != nil {
 				return err
@@ -54,7 +49,7 @@ func NewCat(p *cli.Program) *cobra.Command {
 				}
 			}
 			return nil
-		},
+		}),
 	}
 	rendered = cmd.Flags().Bool("rendered", false, "the service that systemd gets for a [Container] section")
 	return cmd

@@ -54,7 +54,6 @@ func NewStatus(p *cli.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		id, err := cli.MachineFlag(cmd, client, machine)
 		if err != nil {
 			return err
@@ -308,7 +307,6 @@ func lastEvents(ctx context.Context, p *cli.Program, about ...string) {
 	if err != nil {
 		return
 	}
-	defer client.Close()
 	of, err := journalcmd.EventsAbout(ctx, &quiet, client, about)
 	if err != nil {
 		return

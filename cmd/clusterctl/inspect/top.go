@@ -84,7 +84,6 @@ it was started.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		if len(args) > 0 {
 			if _, err := cli.ResolveUnits(cmd.Context(), client, "top", args); err != nil {
 				return err

@@ -60,7 +60,6 @@ without a health check is healthy when it is active.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		units, err := cli.ResolveUnits(cmd.Context(), client, "wait", args)
 		if word == "gone" && api.ExitCode(err) == api.ExitUnknown {
 			return nil

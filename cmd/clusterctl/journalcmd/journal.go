@@ -187,7 +187,6 @@ func WhileRead(ctx context.Context, p *cli.Program, ask func(context.Context, *a
 	if err != nil {
 		return err
 	}
-	defer client.Close()
 	reading, cancel := context.WithCancel(ctx)
 	defer cancel()
 	whenLeft(p, cancel)

@@ -76,7 +76,6 @@ something is bad.`,
 			if err != nil {
 				return err
 			}
-			defer client.Close()
 			if found, err = checkAll(cmd.Context(), client, args); err != nil {
 				return err
 			}

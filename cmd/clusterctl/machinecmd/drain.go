@@ -49,7 +49,6 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		machines, err := machines(cmd.Context(), p, client, "machine drain", args)
 		if err != nil {
 			return err
@@ -98,12 +97,7 @@ func newMachineRestore(p *cli.Program) *cobra.Command {
 If a machine's settings can't be read any more, they are written again from what is left.` + cli.MachineLong,
 		Example: "  clusterctl machine restore m2", Args: cli.MachineArgs,
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		machines, err := machines(cmd.Context(), p, client, "machine restore", args)
 		if err != nil {
 			return err
@@ -118,7 +112,7 @@ If a machine's settings can't be read any more, they are written again from what
 			}
 		}
 		return nil
-	}
+	})
 	return cmd
 }
 

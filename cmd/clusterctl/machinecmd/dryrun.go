@@ -57,7 +57,6 @@ func foresee(p *cli.Program, cmd *cobra.Command, args []string, scenario func([]
 	if err != nil {
 		return err
 	}
-	defer client.Close()
 	list, err := client.MachinesUncounted(cmd.Context())
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)

@@ -20,7 +20,6 @@ func ListMachines(ctx context.Context, p *cli.Program, verb string) (api.Machine
 	if err != nil {
 		return api.Machines{}, err
 	}
-	defer client.Close()
 	list, err := client.Machines(ctx)
 	if err != nil {
 		return list, fmt.Errorf("%s: %w", verb, err)

@@ -18,7 +18,8 @@ func NewMachine(p *cli.Program) *cobra.Command {
 		Example: "  clusterctl machine drain m2",
 	})
 	yes, no := true, false
-	cmd.AddCommand(newMachineShow(p),
+	cmd.AddCommand(newMachineShow(p))
+	for _, changing := range []*cobra.Command{
 		newMachineSettings(p, &cobra.Command{
 			Use: "cordon MACHINE...", Short: "Place no further units on machines",
 			Long:    "Place no further units on machines; those they have stay." + cli.MachineLong,
@@ -31,7 +32,10 @@ func NewMachine(p *cli.Program) *cobra.Command {
 		newMachineDrain(p),
 		newMachineRestore(p),
 		newMachineSet(p), newMachineUnset(p), newMachineReset(p),
-		newMachinePromote(p), newMachineDemote(p), newMachineReboot(p), newMachineConfirmDead(p), newMachineRemove(p))
+		newMachinePromote(p), newMachineDemote(p), newMachineReboot(p), newMachineConfirmDead(p), newMachineRemove(p),
+	} {
+		cmd.AddCommand(cli.With(cli.TakesReason, changing))
+	}
 	return cmd
 }
 
@@ -107,7 +111,6 @@ func eachMachine(p *cli.Program, do func(context.Context, *api.Client, api.Machi
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		machines, err := machines(cmd.Context(), p, client, verb, args)
 		if err != nil {
 			return err

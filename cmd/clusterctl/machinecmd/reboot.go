@@ -41,12 +41,7 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until they are back")
 	dry := cmd.Flags().Bool("dry-run", false, "say what would happen, and change nothing")
 	cmd.Args = func(cmd *cobra.Command, args []string) error { return w.check(cmd, args) }
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		if w.cancel && *dry {
 			return planCancel(cmd.Context(), p, client)
 		} else if w.cancel {
@@ -79,7 +74,7 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 			return nil
 		}
 		return followReboots(cmd.Context(), p, client, machines)
-	}
+	})
 	return cmd
 }
 

@@ -61,7 +61,6 @@ func (r *removal) foresee(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	defer client.Close()
 	machines, err := machines(ctx, r.Program, client, verb, args)
 	if err != nil {
 		return err

@@ -51,7 +51,6 @@ Files that come into a unit belong to its root. The unit needs a tar program.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		at, err := oneTarget(cmd, client, from+to, *machine)
 		if err != nil {
 			return err

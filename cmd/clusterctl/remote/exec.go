@@ -59,7 +59,6 @@ unit's program has: user, environment, working directory, limits, network and fi
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		at, err := oneTarget(cmd, client, args[0], *machine)
 		if err != nil {
 			return err
@@ -126,7 +125,6 @@ goes through the cluster, so the machine needs no ssh.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		m, err := cli.FindMachine(cmd.Context(), client, "shell", args[0])
 		if err != nil {
 			return err

@@ -79,12 +79,7 @@ func newOrder(p *cli.Program, cmd *cobra.Command, done string, order func() api.
 		g = p.AddGuard(cmd)
 	}
 	cmd.Args = cli.UnitArgs
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		all, err := Everywhere(cmd, client, args, *machine)
 		if err == nil && g.Yes != nil {
 			err = g.Check(cmd.Context(), "kill", "unit", slices.ContainsFunc(args, cli.IsGlob), inWords(all))
@@ -93,7 +88,7 @@ func newOrder(p *cli.Program, cmd *cobra.Command, done string, order func() api.
 			return err
 		}
 		return Order(cmd.Context(), p, client, all, order(), done)
-	}
+	})
 	return cmd
 }
 
@@ -245,7 +240,6 @@ func inspectUnits(p *cli.Program, cmd *cobra.Command, args []string, machine str
 	if err != nil {
 		return err
 	}
-	defer client.Close()
 	all, err := Everywhere(cmd, client, args, machine)
 	if err != nil {
 		return err

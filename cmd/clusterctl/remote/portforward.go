@@ -48,7 +48,6 @@ port.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		at, err := oneTarget(cmd, client, args[0], *machine)
 		if err != nil {
 			return err

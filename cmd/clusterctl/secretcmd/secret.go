@@ -36,7 +36,7 @@ func NewSecret(p *cli.Program) *cobra.Command {
 		Long:    "Keep passwords and keys for units." + secretLong,
 		Example: "  clusterctl secret set db-password password.txt",
 	})
-	cmd.AddCommand(newSecretSet(p), newSecretList(p), newSecretRemove(p), newSecretInspect(p))
+	cmd.AddCommand(newSecretSet(p), newSecretList(p), cli.With(cli.TakesReason, newSecretRemove(p)), newSecretInspect(p))
 	return cmd
 }
 
@@ -74,7 +74,6 @@ the text is new.` + secretLong,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		set, err := client.SetSecret(cmd.Context(), args[0], api.SecretText{Text: text, Why: *why})
 		if err != nil {
 			return fmt.Errorf("secret set: %w", err)
@@ -221,7 +220,6 @@ func listSecrets(ctx context.Context, p *cli.Program) (api.Secrets, error) {
 	if err != nil {
 		return api.Secrets{}, err
 	}
-	defer client.Close()
 	return client.Secrets(ctx)
 }
 
@@ -258,12 +256,7 @@ func newSecretRemove(p *cli.Program) *cobra.Command {
 		Short:   "Remove secrets that no unit names",
 		Example: "  clusterctl secret rm db-password",
 		Args:    secretArgs,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := p.Client()
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 			var errs []error
 			for _, name := range args {
 				if err := client.RemoveSecret(cmd.Context(), name); err != nil {
@@ -273,7 +266,7 @@ func newSecretRemove(p *cli.Program) *cobra.Command {
 				fmt.Fprintf(p.Stdout, "Secret %s removed\n", name)
 			}
 			return errors.Join(errs...)
-		},
+		}),
 	}
 }
 

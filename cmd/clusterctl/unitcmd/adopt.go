@@ -33,7 +33,6 @@ lists them, and changes nothing.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		list, err := client.Units(cmd.Context(), globs...)
 		if err != nil {
 			return fmt.Errorf("adopt: %w", err)

@@ -73,7 +73,6 @@ systemctl cat writes them.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		a := &application{p: p, client: client, request: api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: *allow, Why: *why}}
 		if err := a.prepare(cmd.Context(), deploy.Set{Name: name, Named: *set != ""}, args, *stdin); err != nil {
 			return err

@@ -57,7 +57,6 @@ Each night, by a unit of the cluster, on the control machine m1:
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		rows, err := updatable(cmd.Context(), p, client, args)
 		if err != nil {
 			return err

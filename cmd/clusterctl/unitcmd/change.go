@@ -64,12 +64,7 @@ func NewReloadOrRestart(p *cli.Program) *cobra.Command {
 	cmd.Use, cmd.Short, cmd.Long = "reload-or-restart UNIT...", "Reload units that have an ExecReload=, and restart the others", ""
 	cmd.Example = "  clusterctl reload-or-restart web"
 	restart := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		units, err := cli.ResolveUnits(cmd.Context(), client, cmd.Name(), args)
 		if err != nil {
 			return err
@@ -90,7 +85,7 @@ func NewReloadOrRestart(p *cli.Program) *cobra.Command {
 			return nil
 		}
 		return restart(cmd, rest)
-	}
+	})
 	return cmd
 }
 
@@ -157,7 +152,6 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		units, err := cli.ResolveUnits(cmd.Context(), client, verb, args)
 		if err != nil {
 			return err

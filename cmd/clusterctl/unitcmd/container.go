@@ -116,7 +116,6 @@ Flags before the image are docker's. What follows the image belongs to the comma
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		if err := checkNameFree(cmd.Context(), client, request.Changes[0]); err != nil {
 			return err
 		}
@@ -148,7 +147,6 @@ func dryRunContainer(ctx context.Context, p *cli.Program, request api.Apply, pat
 	client, err := p.Client()
 	connected := err == nil
 	if connected {
-		defer client.Close()
 		if err = checkNameFree(limited, client, request.Changes[0]); err == nil {
 			_, err = dryRun(limited, p, client, "run", request)
 		}

@@ -97,7 +97,6 @@ func newDeploy(p *cli.Program, cmd *cobra.Command, target string) *cobra.Command
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		request, names, files, err := deployRequest(cmd.Context(), p, client, cmd.Name(), target, args, deployFlags{*replace, *allow, *stdin})
 		if err != nil {
 			return err

@@ -42,7 +42,6 @@ you apply, change it there, too.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		units, err := cli.ResolveUnits(cmd.Context(), client, "cat", args) // which takes templates, too
 		if err != nil {
 			return err

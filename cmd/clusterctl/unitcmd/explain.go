@@ -43,7 +43,6 @@ that the unit fits nowhere.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		questions, err := explainRequests(p, cmd, client, args)
 		if err != nil {
 			return err

@@ -24,12 +24,7 @@ files that come with it, the digests of its images and the revisions of its secr
 		Args: cli.OneUnit,
 	}
 	table := output.AddTableFlags(cmd, versionColumns, "version", "since", "who", "changed", "why")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		name, err := cli.ParseName(args[0])
 		if err != nil {
 			return cli.UsageError("history: %v", err)
@@ -39,7 +34,7 @@ files that come with it, the digests of its images and the revisions of its secr
 			return err
 		}
 		return output.PrintList(p.Stdout, table, versionColumns, h.Versions, h)
-	}
+	})
 	return cmd
 }
 

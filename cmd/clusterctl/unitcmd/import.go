@@ -73,7 +73,6 @@ import the file.`,
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		if *dry {
 			return plan(cmd.Context(), p, client, "import", request)
 		}

@@ -41,7 +41,6 @@ The unit may move again later. To tie it to a machine, write MachineID= into its
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		to, err := cli.FindMachine(cmd.Context(), client, "move", args[1])
 		if err != nil {
 			return err

@@ -35,12 +35,7 @@ data.`,
 	dry := cmd.Flags().Bool("dry-run", false, "say which units would move, and change nothing")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
 	timeout := cmd.Flags().Duration("timeout", 0, "how long to wait for each unit, such as 1m; 0: no limit")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		steps, err := balanced(cmd.Context(), client)
 		if err != nil {
 			return fmt.Errorf("rebalance: %w", err)
@@ -72,7 +67,7 @@ data.`,
 			}
 		}
 		return errors.Join(errs...)
-	}
+	})
 	return cmd
 }
 

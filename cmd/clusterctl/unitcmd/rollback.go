@@ -47,7 +47,6 @@ changed as with start --replace.
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		asked, err := toRollBack(cmd.Context(), client, args)
 		if err != nil {
 			return err

@@ -48,7 +48,6 @@ name is not a number are left alone. Without NUMBER, print how many should run.`
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		s, err := scalingOf(cmd.Context(), client, template)
 		if err != nil {
 			return err

@@ -154,7 +154,6 @@ func simulate(ctx context.Context, p *cli.Program, w whatIf) error {
 	if err != nil {
 		return err
 	}
-	defer client.Close()
 	list, err := client.MachinesUncounted(ctx)
 	if err != nil {
 		return fmt.Errorf("simulate: %w", err)

@@ -92,7 +92,6 @@ With -, files come from standard input, as with submit.`,
 			if err != nil {
 				return err
 			}
-			defer client.Close()
 			for i, d := range files {
 				if !results[i].OK && unitfile.IsForNewer(cmd.Context(), client, d) {
 					results[i] = &verified{File: d.File, Unit: d.Name, OK: true}

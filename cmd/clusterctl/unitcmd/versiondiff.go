@@ -36,12 +36,7 @@ present one. If you name none, the present one is compared with the version befo
 			}
 			return cli.UnitArgs(cmd, args)
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := p.Client()
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 			asked, err := versions(cmd.Context(), client, "diff", args)
 			if err != nil {
 				return err
@@ -59,7 +54,7 @@ present one. If you name none, the present one is compared with the version befo
 			}
 			_, err = io.WriteString(p.Stdout, text)
 			return err
-		},
+		}),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/attention"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/registry/api"
 )
 
 func newVolumeProblems(p *cli.Program) *cobra.Command {
@@ -23,12 +24,7 @@ func newVolumeProblems(p *cli.Program) *cobra.Command {
 A problem stays until it is solved or acknowledged.`,
 		Example: "  clusterctl volume problems",
 		Args:    cli.CheckArgs(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := p.Client()
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 			list, err := client.DataProblems(cmd.Context(), "")
 			if err != nil {
 				return fmt.Errorf("volume problems: %w", err)
@@ -40,7 +36,7 @@ A problem stays until it is solved or acknowledged.`,
 				attention.PrintNext(p, attention.OfData(problem))
 			}
 			return nil
-		},
+		}),
 	}
 }
 
@@ -52,12 +48,7 @@ func newVolumeAcknowledge(p *cli.Program) *cobra.Command {
 No data is changed, and no unit is started or stopped.`,
 		Example: "  clusterctl volume acknowledge pgdata\n  clusterctl volume acknowledge /srv/uploads",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := p.Client()
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 			for i, name := range args {
 				args[i] = path.Clean(name) // a shell completes a directory with a slash
 			}
@@ -70,6 +61,6 @@ No data is changed, and no unit is started or stopped.`,
 				fmt.Fprintf(p.Stdout, "Acknowledged: %s %s\n", t.About, t.What)
 			}
 			return nil
-		},
+		}),
 	}
 }

@@ -30,7 +30,8 @@ func NewVolume(p *cli.Program) *cobra.Command {
 		Long:    "List the named volumes of all machines, move and remove them." + volumeLong,
 		Example: "  clusterctl volume move pgdata m2 --stop",
 	})
-	cmd.AddCommand(newVolumeList(p), newVolumeMove(p), newVolumeRemove(p), newVolumeProblems(p), newVolumeAcknowledge(p))
+	cmd.AddCommand(newVolumeList(p), cli.With(cli.TakesReason|cli.CleansUp, newVolumeMove(p)), cli.With(cli.TakesReason, newVolumeRemove(p)),
+		newVolumeProblems(p), newVolumeAcknowledge(p))
 	return cmd
 }
 
@@ -79,12 +80,7 @@ func newVolumeList(p *cli.Program) *cobra.Command {
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	flags := output.AddTableFlags(cmd, volumeColumns, "name", "machine", "size", "units", "used")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		list, err := client.Volumes(cmd.Context())
 		if err != nil {
 			return fmt.Errorf("volume list: %w", err)
@@ -98,7 +94,7 @@ func newVolumeList(p *cli.Program) *cobra.Command {
 			}
 		}
 		return p.NoteStale(list.Stale)
-	}
+	})
 	return cmd
 }
 
@@ -188,7 +184,6 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer client.Close()
 		if *machine != "" {
 			m, err := cli.FindMachine(ctx, client, "volume rm", *machine)
 			if err != nil {

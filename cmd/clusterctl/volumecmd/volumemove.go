@@ -48,7 +48,6 @@ with it. If the command is interrupted, type it again: it continues where it was
 		if m.client, err = p.Client(); err != nil {
 			return err
 		}
-		defer m.client.Close()
 		return m.run(cmd.Context(), args[:len(args)-1], args[len(args)-1])
 	}
 	return cmd

@@ -1,0 +1,2 @@
+// Package backupcmd has the commands that save a cluster to a file: backup and snapshot.
+package backupcmd

@@ -1,0 +1,129 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/accesscmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/backupcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/inspect"
+	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/labcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
+	"github.com/clusterd/clusterd/cmd/clusterctl/secretcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/volumecmd"
+	"github.com/clusterd/clusterd/cmd/manual"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// command is a row of the table of top-level commands.
+type command struct {
+	name   string
+	group  string // the section of the help; empty: none
+	build  func(*cli.Program) *cobra.Command
+	traits cli.Traits
+}
+
+func commands() []command {
+	return []command{
+		{"exec", "units", remote.NewExec, cli.Relays},
+		{"cp", "units", remote.NewCp, cli.PrintsData},
+		{"port-forward", "units", remote.NewPortForward, 0},
+		{"apply", "units", unitcmd.NewApply, 0},
+		{"submit", "units", unitcmd.NewSubmit, cli.TakesRevision},
+		{"load", "units", unitcmd.NewLoad, cli.TakesRevision},
+		{"start", "units", unitcmd.NewStart, cli.TakesRevision},
+		{"run", "units", unitcmd.NewRun, cli.PrintsData},
+		{"stop", "units", unitcmd.NewStop, cli.TakesRevision},
+		{"restart", "units", unitcmd.NewRestart, cli.TakesRevision},
+		{"try-restart", "units", unitcmd.NewTryRestart, cli.TakesRevision},
+		{"reload", "units", remote.NewReload, 0},
+		{"reload-or-restart", "units", unitcmd.NewReloadOrRestart, 0},
+		{"kill", "units", remote.NewKill, 0},
+		{"freeze", "units", remote.NewFreeze, 0},
+		{"thaw", "units", remote.NewThaw, 0},
+		{"reset-failed", "units", remote.NewResetFailed, 0},
+		{"unload", "units", unitcmd.NewUnload, cli.TakesRevision},
+		{"destroy", "units", unitcmd.NewDestroy, cli.TakesRevision},
+		{"scale", "units", unitcmd.NewScale, cli.TakesRevision},
+		{"move", "units", unitcmd.NewMove, cli.TakesReason},
+		{"rebalance", "units", unitcmd.NewRebalance, 0},
+		{"edit", "units", unitcmd.NewEdit, cli.CleansUp},
+		{"adopt", "units", unitcmd.NewAdopt, 0},
+		{"import", "units", unitcmd.NewImport, cli.PrintsData},
+		{"rollback", "units", unitcmd.NewRollback, cli.TakesRevision},
+		{"auto-update", "units", unitcmd.NewAutoUpdate, 0},
+
+		{"list-units", "look", inspect.NewListUnits, 0},
+		{"list-unit-files", "look", inspect.NewListUnitFiles, 0},
+		{"list-machines", "look", machinecmd.NewListMachines, 0},
+		{"list-timers", "look", inspect.NewListTimers, 0},
+		{"names", "look", inspect.NewNames, 0},
+		{"cat", "look", inspect.NewCat, cli.PrintsData},
+		{"history", "look", unitcmd.NewHistory, 0},
+		{"diff", "look", unitcmd.NewDiff, 0},
+		{"status", "look", inspect.NewStatus, 0},
+		{"top", "look", inspect.NewTop, 0},
+		{"wait", "look", inspect.NewWait, 0},
+		{"show", "look", remote.NewShow, 0},
+		{"list-dependencies", "look", remote.NewListDependencies, 0},
+		{"is-active", "look", inspect.NewIsActive, 0},
+		{"is-failed", "look", inspect.NewIsFailed, 0},
+		{"is-enabled", "look", inspect.NewIsEnabled, 0},
+		{"is-system-running", "look", inspect.NewIsSystemRunning, 0},
+		{"explain", "look", unitcmd.NewExplain, 0},
+		{"simulate", "look", unitcmd.NewSimulate, 0},
+		{"plan", "look", unitcmd.NewPlan, 0},
+		{"journal", "look", journalcmd.NewJournal, cli.PrintsData},
+		{"events", "look", journalcmd.NewEvents, 0},
+		{"verify", "look", unitcmd.NewVerify, 0},
+		{"convert", "look", unitcmd.NewConvert, cli.PrintsData},
+		{"errors", "look", newErrors, 0},
+
+		{"machine", "cluster", machinecmd.NewMachine, 0},
+		{"shell", "cluster", remote.NewShell, cli.Relays},
+		{"doctor", "cluster", machinecmd.NewDoctor, 0},
+		{"secret", "cluster", secretcmd.NewSecret, 0},
+		{"volume", "cluster", volumecmd.NewVolume, 0},
+		{"snapshot", "cluster", backupcmd.NewSnapshot, cli.PrintsData | cli.CleansUp},
+		{"backup", "cluster", backupcmd.NewBackup, cli.PrintsData | cli.CleansUp},
+		{"token", "cluster", accesscmd.NewToken, 0},
+		{"operator", "cluster", accesscmd.NewOperator, 0},
+		{"lab", "cluster", labcmd.NewLab, cli.Relays | cli.CleansUp},
+
+		{"version", "", newVersion, 0},
+		{api.StdioCommand, "", remote.NewDialStdio, cli.PrintsData},
+		{remote.DialPort, "", remote.NewDialPort, cli.PrintsData},
+	}
+}
+
+// addCommands adds the command that was typed, which takes a tenth off clusterctl's start.
+// It adds all of them for help and completion, and for a command with subcommands, since
+// a mistyped one is looked for in the whole tree.
+func addCommands(p *cli.Program, root *cobra.Command) {
+	all := commands()
+	if i := slices.IndexFunc(all, func(c command) bool { return len(p.Args) > 0 && c.name == p.Args[0] }); i >= 0 {
+		if !all[i].addTo(p, root).HasSubCommands() {
+			return
+		}
+		all = slices.Delete(all, i, i+1)
+	}
+	for _, c := range all {
+		c.addTo(p, root)
+	}
+	root.AddCommand(manual.Command())
+}
+
+func (c command) addTo(p *cli.Program, root *cobra.Command) *cobra.Command {
+	cmd := c.build(p)
+	if cmd.GroupID = c.group; c.group == "look" {
+		cli.AcceptIgnoredFlag(cmd, "no-pager", "")
+		cli.AcceptIgnoredFlag(cmd, "plain", "")
+	}
+	root.AddCommand(cli.With(c.traits, cmd))
+	return cmd
+}

@@ -1,0 +1,2 @@
+// Package secretcmd has the command secret, with its subcommands.
+package secretcmd

@@ -1,0 +1,3 @@
+// Package unitfile reads and checks the local unit files that a command names: single files,
+// directories and standard input, with the files that are bundled with them.
+package unitfile

@@ -1,0 +1,2 @@
+// Package volumecmd has the command volume, with its subcommands.
+package volumecmd
