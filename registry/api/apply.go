@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -28,9 +27,9 @@ type DryRun struct {
 // in as few transactions as fit. What is too large for one request is sent in parts,
 // after each part has passed a dry run.
 func (c *Client) Apply(ctx context.Context, a Apply) (Applied, error) {
-	parts := a.parts(BodyMax, partBytes)
+	call, parts := conditional(ctx, a, ApplyCall, ApplySinceCall), a.parts(BodyMax, partBytes)
 	if len(parts) == 1 {
-		return call[Applied](ctx, c, http.MethodPost, "/apply"+a.condition(ctx), a)
+		return call.Do(ctx, c, a)
 	}
 	if _, err := c.DryRunApply(ctx, a); err != nil && IDOf(err) != OlderClusterd {
 		return Applied{}, err
@@ -38,7 +37,7 @@ func (c *Client) Apply(ctx context.Context, a Apply) (Applied, error) {
 	var all Applied
 	units := make(map[unit.Name]Unit, len(a.Changes))
 	for _, part := range parts {
-		applied, err := call[Applied](ctx, c, http.MethodPost, "/apply"+a.condition(ctx), part)
+		applied, err := call.Do(ctx, c, part)
 		if err != nil && len(units) > 0 {
 			err = fmt.Errorf("%w; %d of %d units were changed by earlier requests", err, len(units), len(a.Changes))
 		}
@@ -60,7 +59,7 @@ func (c *Client) Apply(ctx context.Context, a Apply) (Applied, error) {
 func (c *Client) DryRunApply(ctx context.Context, a Apply) (DryRun, error) {
 	var all DryRun
 	for _, part := range a.parts(BodyMax, partBytes) {
-		result, err := call[DryRun](ctx, c, http.MethodPost, "/dry-run/apply"+a.condition(ctx), part)
+		result, err := conditional(ctx, a, DryRunApplyCall, DryRunApplySinceCall).Do(ctx, c, part)
 		if err != nil {
 			return DryRun{}, err
 		}
@@ -69,14 +68,14 @@ func (c *Client) DryRunApply(ctx context.Context, a Apply) (DryRun, error) {
 	return all, nil
 }
 
-// condition is the end of the path of a call that has a revision as its condition. It is in
-// the path so that an older server refuses the call.
-func (a Apply) condition(ctx context.Context) string {
+// conditional chooses the call for changes that may have a revision as their condition.
+// Older release: it must refuse such a call, so the revision is in the path.
+func conditional[Out any](ctx context.Context, a Apply, always, ifUnchanged Call[Apply, Out]) Call[Apply, Out] {
 	since, _ := ctx.Value(sinceKey{}).(registry.Revision)
 	if since = cmp.Or(since, a.Since); since != 0 {
-		return fmt.Sprintf("/%d", since)
+		return ifUnchanged.At(fmt.Sprintf("%d", since))
 	}
-	return ""
+	return always
 }
 
 // parts returns a alone if it fits into a request of wholeBytes, and otherwise splits it into

@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"io"
 	"iter"
-	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,19 +73,19 @@ func (c *Client) CallsAtOnce() int {
 
 // Version returns the version of the clusterd that answers.
 func (c *Client) Version(ctx context.Context) (Version, error) {
-	return call[Version](ctx, c, http.MethodGet, "/version", nil)
+	return VersionCall.Do(ctx, c, None{})
 }
 
 // Units lists the units whose names match one of the globs, or all, sorted by
 // name.
 func (c *Client) Units(ctx context.Context, globs ...string) (Units, error) {
-	return call[Units](ctx, c, http.MethodGet, "/units"+query("name", globs...), nil)
+	return UnitsCall.With("name", globs...).Do(ctx, c, None{})
 }
 
 // UnitsOfSet lists the units that belong to a set, sorted by name.
 func (c *Client) UnitsOfSet(ctx context.Context, set string) (Units, error) {
-	list, err := call[Units](ctx, c, http.MethodGet, "/units"+query("set", set), nil)
-	// An older server doesn't know sets and lists all units. The caller may be about to
+	list, err := UnitsCall.With("set", set).Do(ctx, c, None{})
+	// Older release: it doesn't know sets and lists all units. The caller may be about to
 	// destroy what is no longer in its directory.
 	list.Units = slices.DeleteFunc(list.Units, func(u Unit) bool { return u.Set != set })
 	return list, err
@@ -95,34 +93,31 @@ func (c *Client) UnitsOfSet(ctx context.Context, set string) (Units, error) {
 
 // Unit returns one unit. An unknown unit is an error with ExitUnknown.
 func (c *Client) Unit(ctx context.Context, name unit.Name) (Unit, error) {
-	return call[Unit](ctx, c, http.MethodGet, unitPath(name), nil)
+	return UnitCall.At(string(name)).Do(ctx, c, None{})
 }
 
 // History returns the stored versions of a unit. An unknown unit is an error with
 // ExitUnknown.
 func (c *Client) History(ctx context.Context, name unit.Name) (History, error) {
-	return call[History](ctx, c, http.MethodGet, unitPath(name)+"/history", nil)
+	return HistoryCall.At(string(name)).Do(ctx, c, None{})
 }
 
 // File is a unit file, byte for byte as it was submitted.
 func (c *Client) File(ctx context.Context, hash unit.Hash) ([]byte, error) {
-	res, err := c.do(ctx, http.MethodGet, "/files/"+url.PathEscape(string(hash)), nil)
-	if err != nil {
-		return nil, err
-	}
-	defer res.Body.Close()
-	return io.ReadAll(res.Body)
+	var text bytes.Buffer
+	err := download(ctx, c, FileCall.At(string(hash)), &text)
+	return text.Bytes(), err
 }
 
 // Machines lists the machines, sorted by id.
 func (c *Client) Machines(ctx context.Context) (Machines, error) {
-	return call[Machines](ctx, c, http.MethodGet, "/machines", nil)
+	return MachinesCall.Do(ctx, c, None{})
 }
 
 // MachinesUncounted is Machines without the unit counts: counting takes longer
 // than all the rest.
 func (c *Client) MachinesUncounted(ctx context.Context) (Machines, error) {
-	return call[Machines](ctx, c, http.MethodGet, "/machines?count=no", nil)
+	return MachinesCall.With("count", "no").Do(ctx, c, None{})
 }
 
 // Watch yields the units as they are, one each and in the order of names, then
@@ -133,7 +128,7 @@ func (c *Client) Watch(ctx context.Context, names ...unit.Name) iter.Seq2[Unit, 
 	return func(yield func(Unit, error) bool) {
 		listening, hangUp := context.WithCancel(ctx)
 		defer hangUp()
-		res, err := c.do(listening, http.MethodPost, "/watch", WatchRequest{Names: names})
+		res, err := WatchCall.Open(listening, c, WatchRequest{Names: names})
 		if err != nil {
 			yield(Unit{}, err)
 			return
@@ -141,14 +136,14 @@ func (c *Client) Watch(ctx context.Context, names ...unit.Name) iter.Seq2[Unit, 
 		defer res.Body.Close()
 		silence := time.AfterFunc(c.SilenceMax, hangUp)
 		defer silence.Stop()
-		lines := json.NewDecoder(attentive{res.Body, func() { silence.Reset(c.SilenceMax) }})
+		lines := json.NewDecoder(notifyingReader{res.Body, func() { silence.Reset(c.SilenceMax) }})
 		for {
 			var u Unit
 			if err := lines.Decode(&u); err != nil {
 				if ctx.Err() != nil {
 					err = ctx.Err()
 				} else if listening.Err() != nil {
-					c.doubt()
+					c.forgetAnswers()
 					err = NoAnswer("watch units: nothing was heard for %v; try again", c.SilenceMax)
 				} else if end := trailerError(res); end != nil {
 					err = end
@@ -165,20 +160,20 @@ func (c *Client) Watch(ctx context.Context, names ...unit.Name) iter.Seq2[Unit, 
 	}
 }
 
-// attentive is a reader that signals each time it has read something.
-type attentive struct {
-	from  io.Reader
-	heard func()
+// notifyingReader is a reader that signals each time it has read something.
+type notifyingReader struct {
+	from   io.Reader
+	notify func()
 }
 
-func (a attentive) Read(p []byte) (int, error) {
+func (a notifyingReader) Read(p []byte) (int, error) {
 	n, err := a.from.Read(p)
-	a.heard()
+	a.notify()
 	return n, err
 }
 
-// doubt makes the next call check first which endpoints answer.
-func (c *Client) doubt() {
+// forgetAnswers makes the next call check first which endpoints answer.
+func (c *Client) forgetAnswers() {
 	for _, e := range c.endpoints {
 		e.answered.Store(false)
 	}
@@ -192,198 +187,138 @@ type WatchRequest struct {
 // Journal copies the unit's journal to w, from the machine it is on; machine
 // chooses among several and may otherwise be empty.
 func (c *Client) Journal(ctx context.Context, name unit.Name, machine registry.MachineID, o JournalOptions, w io.Writer) error {
-	res, err := c.do(ctx, http.MethodGet, unitPath(name)+"/journal?"+journalQuery(o, machine).Encode(), nil)
-	if err != nil {
-		return err
-	}
-	_, err = copyStream(ctx, res, w)
-	return err
+	return errorOf(o.addTo(JournalCall).At(string(name)).With("machine", optional(machine)...).Copy(ctx, c, None{}, w))
 }
 
 // Status copies what systemd says of the unit to w, as systemctl status does,
 // and returns that command's exit code. For a unit on several machines it shows
 // one machine after the other, unless machine names one.
 func (c *Client) Status(ctx context.Context, name unit.Name, machine registry.MachineID, w io.Writer) (int, error) {
-	path := unitPath(name) + "/status"
-	if machine != "" {
-		path += query("machine", string(machine))
-	}
-	res, err := c.do(ctx, http.MethodGet, path, nil)
-	if err != nil {
-		return 0, err
-	}
-	return copyStream(ctx, res, w)
+	return StatusCall.At(string(name)).With("machine", optional(machine)...).Copy(ctx, c, None{}, w)
 }
 
 // UnitText is a unit's file as a machine has it, which may differ from the cluster's.
 func (c *Client) UnitText(ctx context.Context, name unit.Name, m registry.MachineID) ([]byte, error) {
 	var text bytes.Buffer
-	err := c.text(ctx, unitPath(name)+"/text"+query("machine", string(m)), &text)
+	err := download(ctx, c, UnitTextCall.At(string(name)).With("machine", string(m)), &text)
 	return text.Bytes(), err
 }
 
 // LocalText copies what the asked machine itself has loaded of a unit.
 func (c *Client) LocalText(ctx context.Context, name unit.Name, w io.Writer) error {
-	return c.text(ctx, "/local/text/"+url.PathEscape(string(name)), w)
-}
-
-func (c *Client) text(ctx context.Context, path string, w io.Writer) error {
-	res, err := c.do(ctx, http.MethodGet, path, nil)
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
-	_, err = io.Copy(w, res.Body)
-	return err
+	return download(ctx, c, LocalTextCall.At(string(name)), w)
 }
 
 // LocalJournal is Journal of the machine the client is connected to.
 func (c *Client) LocalJournal(ctx context.Context, name unit.Name, o JournalOptions, w io.Writer) error {
-	res, err := c.do(ctx, http.MethodGet, "/local/journal/"+url.PathEscape(string(name))+"?"+journalQuery(o, "").Encode(), nil)
-	if err != nil {
-		return err
-	}
-	_, err = copyStream(ctx, res, w)
-	return err
+	return errorOf(o.addTo(LocalJournalCall).At(string(name)).Copy(ctx, c, None{}, w))
 }
 
 // LocalStatus is Status of the machine the client is connected to.
 func (c *Client) LocalStatus(ctx context.Context, name unit.Name, w io.Writer) (int, error) {
-	res, err := c.do(ctx, http.MethodGet, "/local/status/"+url.PathEscape(string(name)), nil)
-	if err != nil {
-		return 0, err
-	}
-	return copyStream(ctx, res, w)
+	return LocalStatusCall.At(string(name)).Copy(ctx, c, None{}, w)
 }
 
 // Verify copies what systemd says of a unit file to w, in the form that Local
 // uses; a file that the cluster would refuse anyway is an error of ExitUsage.
 func (c *Client) Verify(ctx context.Context, r VerifyRequest, w io.Writer) (int, error) {
-	return c.verify(ctx, "/verify", r, w)
+	return VerifyCall.Copy(ctx, c, r, w)
 }
 
 // LocalVerify calls Local's Verify on the machine the client is connected to.
 func (c *Client) LocalVerify(ctx context.Context, r VerifyRequest, w io.Writer) (int, error) {
-	return c.verify(ctx, "/local/verify", r, w)
-}
-
-func (c *Client) verify(ctx context.Context, path string, r VerifyRequest, w io.Writer) (int, error) {
-	res, err := c.do(ctx, http.MethodPost, path, r)
-	if err != nil {
-		return 0, err
-	}
-	return copyStream(ctx, res, w)
+	return LocalVerifyCall.Copy(ctx, c, r, w)
 }
 
 // RemoveMachine takes a machine out of the cluster. One that is alive is
 // refused unless force is set. The answer waits until etcd can do without it, for 15 s
 // at most.
 func (c *Client) RemoveMachine(ctx context.Context, m registry.MachineID, force bool) (Removal, error) {
-	path := machinePath(m)
+	call := RemoveMachineCall.At(string(m))
 	if force {
-		path += query("force", "true")
+		call = call.With("force", "true")
 	}
-	return call[Removal](ctx, c, http.MethodDelete, path, nil)
+	return call.Do(ctx, c, None{})
 }
 
 // SetMachine changes a machine's settings.
 func (c *Client) SetMachine(ctx context.Context, m registry.MachineID, change SettingsChange) error {
-	_, err := call[struct{}](ctx, c, http.MethodPut, machinePath(m)+"/settings", change)
-	return err
+	return SetMachineCall.At(string(m)).Send(ctx, c, change)
 }
 
 // ConfirmDead says that a machine which has lost its lease is dead, so that its
 // units move at once, also while too many others are missing.
 func (c *Client) ConfirmDead(ctx context.Context, m registry.MachineID) error {
-	_, err := call[struct{}](ctx, c, http.MethodPost, machinePath(m)+"/confirm-dead", nil)
-	return err
+	return ConfirmDeadCall.At(string(m)).Send(ctx, c, None{})
 }
 
 // Promote makes a machine a control machine. It returns before the change is made.
 func (c *Client) Promote(ctx context.Context, m registry.MachineID) error {
-	_, err := call[struct{}](ctx, c, http.MethodPost, machinePath(m)+"/promote", nil)
-	return err
+	return PromoteCall.At(string(m)).Send(ctx, c, None{})
 }
 
 // Demote makes another machine take a control machine's place, and keeps this one from
 // being chosen again. It returns before the change is made.
 func (c *Client) Demote(ctx context.Context, m registry.MachineID) error {
-	_, err := call[struct{}](ctx, c, http.MethodPost, machinePath(m)+"/demote", nil)
-	return err
+	return DemoteCall.At(string(m)).Send(ctx, c, None{})
 }
 
 // MachineUnits lists the units that are on a machine, or are to be, by name.
 func (c *Client) MachineUnits(ctx context.Context, m registry.MachineID) (Units, error) {
-	return call[Units](ctx, c, http.MethodGet, machinePath(m)+"/units", nil)
+	return MachineUnitsCall.At(string(m)).Do(ctx, c, None{})
 }
 
-// Snapshot copies the cluster as it is now to w, for package saved to read.
+// Snapshot copies the cluster as it is now to w, for package snapshot to read.
 func (c *Client) Snapshot(ctx context.Context, w io.Writer) error {
-	res, err := c.do(ctx, http.MethodGet, "/snapshot", nil)
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
-	_, err = io.Copy(w, res.Body)
-	return err
+	return download(ctx, c, SnapshotCall, w)
 }
 
 // Simulate says what would come of a scenario. It changes nothing.
 func (c *Client) Simulate(ctx context.Context, s Scenario) (Prospect, error) {
-	return call[Prospect](ctx, c, http.MethodPost, "/simulate", s)
+	return SimulateCall.Do(ctx, c, s)
 }
 
 // Move asks that a unit move to a machine. The answer is the unit as it was
 // before, with the Revision of the wish: see Unit.Wish for what becomes of it.
 func (c *Client) Move(ctx context.Context, name unit.Name, m registry.MachineID) (Unit, error) {
-	return call[Unit](ctx, c, http.MethodPost, unitPath(name)+"/move", MoveRequest{Machine: string(m)})
+	return MoveCall.At(string(name)).Do(ctx, c, MoveRequest{Machine: string(m)})
 }
 
 // Explain says why a unit is where it is, or where it would be.
 func (c *Client) Explain(ctx context.Context, r ExplainRequest) (Explanation, error) {
-	return call[Explanation](ctx, c, http.MethodPost, "/explain", r)
+	return ExplainCall.Do(ctx, c, r)
 }
 
 // CreateToken makes a join token.
 func (c *Client) CreateToken(ctx context.Context, r TokenRequest) (TokenReply, error) {
-	return call[TokenReply](ctx, c, http.MethodPost, "/tokens", r)
+	return CreateTokenCall.Do(ctx, c, r)
 }
 
 // Join spends a join token.
 func (c *Client) Join(ctx context.Context, r JoinRequest) (Joined, error) {
-	return call[Joined](ctx, c, http.MethodPost, "/join", r)
+	return JoinCall.Do(ctx, c, r)
 }
 
 // Renew gets a new certificate for the client's own identity.
 func (c *Client) Renew(ctx context.Context, r RenewRequest) (Renewed, error) {
-	return call[Renewed](ctx, c, http.MethodPost, "/renew", r)
+	return RenewCall.Do(ctx, c, r)
 }
 
 // ControlCredentials gets what a machine that becomes a control machine needs.
 func (c *Client) ControlCredentials(ctx context.Context, r ControlRequest) (ControlCredentials, error) {
-	return call[ControlCredentials](ctx, c, http.MethodPost, "/control-credentials", r)
+	return ControlCredentialsCall.Do(ctx, c, r)
 }
 
-func unitPath(u unit.Name) string { return "/units/" + url.PathEscape(string(u)) }
-
-func machinePath(m registry.MachineID) string { return "/machines/" + url.PathEscape(string(m)) }
-
-func query(key string, values ...string) string {
-	if len(values) == 0 {
-		return ""
-	}
-	return "?" + url.Values{key: values}.Encode()
-}
-
-func journalQuery(o JournalOptions, m registry.MachineID) url.Values {
-	q := url.Values{"lines": {strconv.Itoa(o.Lines)}}
-	for key, value := range map[string]string{"output": o.Output, "since": o.Since, "machine": string(m)} {
-		if value != "" {
-			q.Set(key, value)
-		}
-	}
+// addTo returns a call with the options in its query.
+func (o JournalOptions) addTo(call Call[None, None]) Call[None, None] {
 	if o.Follow {
-		q.Set("follow", "true")
+		call = call.With("follow", "true")
 	}
-	return q
+	return call.With("lines", strconv.Itoa(o.Lines)).With("output", optional(o.Output)...).With("since", optional(o.Since)...)
+}
+
+// Backup copies to w everything needed to restore the cluster, for package backup to
+// encrypt.
+func (c *Client) Backup(ctx context.Context, w io.Writer) error {
+	return download(ctx, c, BackupCall, w)
 }

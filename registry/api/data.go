@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/clusterd/clusterd/unit"
 )
@@ -40,10 +39,10 @@ type DataAcknowledgement struct {
 // DataProblems lists the problems with units' data that nobody has acknowledged: those of one
 // unit, or all if that is empty.
 func (c *Client) DataProblems(ctx context.Context, of unit.Name) (DataProblems, error) {
-	return call[DataProblems](ctx, c, http.MethodGet, "/data-problems"+query("unit", string(of)), nil)
+	return DataProblemsCall.With("unit", string(of)).Do(ctx, c, None{})
 }
 
 // AcknowledgeData takes problems off that list, and returns them. It changes no data.
 func (c *Client) AcknowledgeData(ctx context.Context, volumes []string) (DataProblems, error) {
-	return call[DataProblems](ctx, c, http.MethodPost, "/data-problems/acknowledge", DataAcknowledgement{Volumes: volumes})
+	return AcknowledgeDataCall.Do(ctx, c, DataAcknowledgement{Volumes: volumes})
 }

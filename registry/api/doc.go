@@ -1,6 +1,11 @@
 // Package api is the cluster's state over HTTP, for programs that ask for it: a client,
 // and the types and errors that it and the server (see package server) have in common.
 //
+// Each call is declared once, as a [Call]. The methods of [Client] make the calls of this
+// package; a call that is declared elsewhere is made with [Call.Do] or [Call.Copy].
+//
+// Code that exists only for other releases of clusterd is marked "Older release:".
+//
 // All paths are under /clusterd/v1. Locally it is reached through a unix socket, where
 // the kernel says who is calling, remotely with mutual TLS, where the certificate does.
 package api

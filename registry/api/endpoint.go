@@ -48,10 +48,10 @@ type endpoint struct {
 	wait time.Duration
 }
 
-// knockWait is how long an endpoint may take to answer at all. A clusterd that
+// probeWait is how long an endpoint may take to answer at all. A clusterd that
 // hangs still accepts connections, and the real request may take longer than
 // this.
-const knockWait = 4 * time.Second
+const probeWait = 4 * time.Second
 
 func newEndpoint(name string, config *tls.Config) (endpoint, error) {
 	dialer := Dialer(3 * time.Second)
@@ -66,7 +66,7 @@ func newEndpoint(name string, config *tls.Config) (endpoint, error) {
 		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return dialer.DialContext(ctx, "unix", rest)
 		}
-		return endpoint{name: name, base: "http://clusterd", http: &http.Client{Transport: transport}, answered: new(atomic.Bool), wait: knockWait}, nil
+		return endpoint{name: name, base: "http://clusterd", http: &http.Client{Transport: transport}, answered: new(atomic.Bool), wait: probeWait}, nil
 	case scheme == "ssh":
 		args, err := sshArgs(name)
 		transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return dialSSH(args) }
@@ -80,44 +80,19 @@ func newEndpoint(name string, config *tls.Config) (endpoint, error) {
 			return endpoint{}, Refused("endpoint %s: no certificate to show there; give one with its key and the cluster's CA (clusterctl: --cert, --key and --ca), or use the unix socket of a machine", name)
 		}
 		transport.TLSClientConfig = config.Clone()
-		return endpoint{name: name, base: "https://" + rest, http: &http.Client{Transport: transport}, answered: new(atomic.Bool), wait: knockWait}, nil
+		return endpoint{name: name, base: "https://" + rest, http: &http.Client{Transport: transport}, answered: new(atomic.Bool), wait: probeWait}, nil
 	case scheme == "http":
 		return endpoint{}, BadRequest("endpoint %s: clusterd never listens in plain text; write it as https://host:7421", name)
 	}
 	return endpoint{}, BadRequest("endpoint %s: want unix:///path/of/socket, https://host:port or ssh://user@host", name)
 }
 
-// call sends in as JSON, unless it is nil, and reads the answer as an Out.
-func call[Out any](ctx context.Context, c *Client, method, path string, in any) (Out, error) {
-	var out Out
-	res, err := c.do(ctx, method, path, in)
-	if err != nil {
-		return out, err
-	}
-	defer res.Body.Close()
-	if res.StatusCode == http.StatusNoContent {
-		return out, nil
-	}
-	if err := json.NewDecoder(res.Body).Decode(&out); err != nil {
-		if ctx.Err() != nil {
-			return out, ctx.Err()
-		}
-		return out, NoAnswer("read answer to %s %s: %v; try again", method, path, err)
-	}
-	return out, nil
-}
-
-// do sends one request to the endpoints in turn, until one answers. A request
+// ask sends one request to the endpoints in turn, until one answers. A request
 // that changes something goes to the next endpoint only if it can't have
-// arrived. The answer is 2xx; the caller closes its body.
-func (c *Client) do(ctx context.Context, method, path string, in any) (*http.Response, error) {
-	return c.ask(ctx, method, path, "", in)
-}
-
-// ask is do, for a connection that may change to a protocol other than HTTP.
+// arrived. The answer is 2xx, or a change to the protocol; the caller closes its body.
 func (c *Client) ask(ctx context.Context, method, path, protocol string, in any) (*http.Response, error) {
 	var body []byte
-	if in != nil {
+	if _, none := in.(None); !none {
 		var err error
 		if body, err = json.Marshal(in); err != nil {
 			return nil, BadRequest("write %s: %v", path, err)
@@ -179,7 +154,7 @@ func (c *Client) askEach(ctx context.Context, method, path, protocol string, bod
 		if ctx.Err() != nil {
 			return nil, false, fmt.Errorf("ask %s: %w", c.endpoints[n].name, ctx.Err())
 		}
-		if errors.Is(err, errDeaf) {
+		if errors.Is(err, errNoRegistry) {
 			deaf = n
 			continue
 		}
@@ -223,8 +198,8 @@ var (
 	// errStarting marks the answer of a control machine whose registry isn't ready yet.
 	// It has not started the call.
 	errStarting = errors.New("starting")
-	// errDeaf is the answer of a control machine that leaves a call to others.
-	errDeaf = errors.New("the registry does not answer there")
+	// errNoRegistry is the answer of a control machine that leaves a call to others.
+	errNoRegistry = errors.New("the registry does not answer there")
 )
 
 // tryNext says whether another endpoint may be asked after err.
@@ -239,16 +214,16 @@ func tryNext(method string, err error) bool {
 	return method == http.MethodGet && p.Exit == ExitNoAnswer
 }
 
-// knock finds out whether the endpoint answers, if that isn't known yet. It
+// probe finds out whether the endpoint answers, if that isn't known yet. It
 // makes a call that every clusterd can answer by itself, and ignores the
 // content of the answer.
-func (e endpoint) knock(ctx context.Context) error {
+func (e endpoint) probe(ctx context.Context) error {
 	if e.answered.Load() {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, e.wait)
 	defer cancel()
-	req, err := http.NewRequestWithContext(limited, http.MethodGet, e.base+PathPrefix+"/version", nil)
+	req, err := http.NewRequestWithContext(limited, VersionCall.Method, e.base+PathPrefix+VersionCall.Path, nil)
 	if err != nil {
 		return BadRequest("ask %s: %v", e.name, err)
 	}
@@ -275,7 +250,7 @@ type request struct {
 }
 
 func (e endpoint) send(ctx context.Context, r request) (*http.Response, error) {
-	if err := e.knock(ctx); err != nil {
+	if err := e.probe(ctx); err != nil {
 		return nil, err
 	}
 	var reader io.Reader
@@ -296,7 +271,7 @@ func (e endpoint) send(ctx context.Context, r request) (*http.Response, error) {
 	if r.others {
 		req.Header.Set(HeaderElse, "yes")
 	}
-	sayWhy(ctx, req.Header)
+	setReason(ctx, req.Header)
 	res, err := e.http.Do(req)
 	if err != nil {
 		e.answered.Store(false)
@@ -307,7 +282,7 @@ func (e endpoint) send(ctx context.Context, r request) (*http.Response, error) {
 	}
 	defer res.Body.Close()
 	if r.others && res.Header.Get(HeaderElse) != "" {
-		return nil, errDeaf
+		return nil, errNoRegistry
 	}
 	return nil, readProblem(e.name, res)
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
@@ -157,16 +156,12 @@ func (f frames) Write(p []byte) (n int, err error) {
 
 // Exec runs a program in a unit. The machine may be empty if only one has the unit.
 func (c *Client) Exec(ctx context.Context, name unit.Name, m registry.MachineID, e Exec) (*Session, error) {
-	path := unitPath(name) + "/exec"
-	if m != "" {
-		path += query("machine", string(m))
-	}
-	return c.session(ctx, path, e)
+	return c.session(ctx, ExecCall.At(string(name)).With("machine", optional(m)...), e)
 }
 
 // ExecOn runs a program on a machine itself, as root.
 func (c *Client) ExecOn(ctx context.Context, m registry.MachineID, e Exec) (*Session, error) {
-	return c.session(ctx, machinePath(m)+"/exec", e)
+	return c.session(ctx, ExecOnCall.At(string(m)), e)
 }
 
 // MayExecOn returns the error that ExecOn would give for lack of rights or of an answer. It runs
@@ -184,24 +179,23 @@ func (c *Client) MayExecOn(ctx context.Context, m registry.MachineID) error {
 
 // LocalExec is Exec for the machine the client is connected to, or with an empty name ExecOn.
 func (c *Client) LocalExec(ctx context.Context, name unit.Name, e Exec) (*Session, error) {
-	path := "/local/exec"
-	if name != "" {
-		path += "/" + url.PathEscape(string(name))
+	if name == "" {
+		return c.session(ctx, LocalExecOnCall, e)
 	}
-	return c.session(ctx, path, e)
+	return c.session(ctx, LocalExecCall.At(string(name)), e)
 }
 
 // session makes a call that goes on as a session, which ends with ctx.
-func (c *Client) session(ctx context.Context, path string, e Exec) (*Session, error) {
+func (c *Client) session(ctx context.Context, call Call[Exec, None], e Exec) (*Session, error) {
 	e = e.encoded()
-	res, err := c.ask(ctx, http.MethodPost, path, ExecProtocol, e)
+	res, err := call.Open(ctx, c, e)
 	if err != nil {
 		return nil, e.explain(err)
 	}
 	conn, ok := res.Body.(io.ReadWriteCloser)
 	if !ok || res.StatusCode != http.StatusSwitchingProtocols {
 		res.Body.Close()
-		return nil, NoAnswer("%s: what answered can't pass a program's input and output on", path)
+		return nil, NoAnswer("%s: what answered can't pass a program's input and output on", call.Path)
 	}
 	s := NewSession(conn, nil)
 	context.AfterFunc(ctx, func() { s.Close() })
@@ -211,7 +205,7 @@ func (c *Client) session(ctx context.Context, path string, e Exec) (*Session, er
 // Play runs the client's side of a session: it passes on the input, if any, and the
 // program's output, and returns the program's exit code.
 func (s *Session) Play(stdin io.Reader, stdout, stderr io.Writer) (exit int, err error) {
-	room := &room{left: InputAhead, more: make(chan struct{}, 1)}
+	room := &window{left: InputAhead, more: make(chan struct{}, 1)}
 	ended := make(chan struct{})
 	defer close(ended)
 	if stdin != nil {
@@ -247,14 +241,14 @@ func (s *Session) Play(stdin io.Reader, stdout, stderr io.Writer) (exit int, err
 	}
 }
 
-// room is how many bytes may be sent until the program consumes more.
-type room struct {
+// window is how many bytes may be sent until the program consumes more.
+type window struct {
 	mu   sync.Mutex
 	left int
 	more chan struct{}
 }
 
-func (r *room) add(n int) {
+func (r *window) add(n int) {
 	r.mu.Lock()
 	r.left += n
 	r.mu.Unlock()
@@ -264,9 +258,9 @@ func (r *room) add(n int) {
 	}
 }
 
-// take waits until there is room, and returns a number of bytes up to most; 0: the
+// reserve waits until there is room, and returns a number of bytes up to most; 0: the
 // program has ended.
-func (r *room) take(most int, ended <-chan struct{}) int {
+func (r *window) reserve(most int, ended <-chan struct{}) int {
 	for {
 		r.mu.Lock()
 		n := min(most, r.left)
@@ -283,12 +277,12 @@ func (r *room) take(most int, ended <-chan struct{}) int {
 	}
 }
 
-func (s *Session) sendInput(stdin io.Reader, room *room, ended <-chan struct{}) {
+func (s *Session) sendInput(stdin io.Reader, room *window, ended <-chan struct{}) {
 	buffer := make([]byte, FrameMax/2)
 	for {
 		n, err := stdin.Read(buffer)
 		for rest := buffer[:n]; len(rest) > 0; {
-			part := room.take(len(rest), ended)
+			part := room.reserve(len(rest), ended)
 			if part == 0 || s.Send(FrameInput, rest[:part]) != nil {
 				return
 			}

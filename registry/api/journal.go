@@ -8,7 +8,6 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -122,7 +121,7 @@ func (c *Client) ReadJournal(ctx context.Context, r JournalRequest) iter.Seq2[Jo
 		}
 		listening, hangUp := context.WithCancel(ctx)
 		defer hangUp()
-		res, err := c.do(listening, http.MethodPost, "/journal", r)
+		res, err := ReadJournalCall.Open(listening, c, r)
 		if err != nil {
 			yield(JournalEntry{}, err)
 			return
@@ -130,10 +129,10 @@ func (c *Client) ReadJournal(ctx context.Context, r JournalRequest) iter.Seq2[Jo
 		defer res.Body.Close()
 		silence := time.AfterFunc(c.SilenceMax, hangUp)
 		defer silence.Stop()
-		for e, err := range JournalEntries(attentive{res.Body, func() { silence.Reset(c.SilenceMax) }}) {
+		for e, err := range JournalEntries(notifyingReader{res.Body, func() { silence.Reset(c.SilenceMax) }}) {
 			if err != nil && ctx.Err() == nil {
 				if listening.Err() != nil {
-					c.doubt()
+					c.forgetAnswers()
 				}
 				err = NoAnswer("read journal: connection lost: %v; try again", err)
 			}
@@ -152,10 +151,5 @@ func (c *Client) ReadJournal(ctx context.Context, r JournalRequest) iter.Seq2[Jo
 // LocalEntries copies entries of the journal of the machine that the client is connected
 // to, in journalctl's JSON form.
 func (c *Client) LocalEntries(ctx context.Context, r JournalRequest, w io.Writer) error {
-	res, err := c.do(ctx, http.MethodPost, "/local/journal", r)
-	if err != nil {
-		return err
-	}
-	_, err = copyStream(ctx, res, w)
-	return err
+	return errorOf(LocalEntriesCall.Copy(ctx, c, r, w))
 }

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -65,18 +63,18 @@ type NamedPort struct {
 // ends or an error occurs. Without Follow the answer may be old: then it ends with an
 // ExitNoAnswer error that says so.
 func (c *Client) Names(ctx context.Context, r NamesRequest) iter.Seq2[NamedUnits, error] {
-	return c.named(ctx, http.MethodPost, "/names", r)
+	return readNames(ctx, c, NamesCall, r)
 }
 
 // NamesAt returns the names of units on the machine that has an address; there are none if
 // no machine of the cluster has it. Only the socket for names answers this.
 func (c *Client) NamesAt(ctx context.Context, address string) iter.Seq2[NamedUnits, error] {
-	return c.named(ctx, http.MethodGet, "/names/"+url.PathEscape(address), nil)
+	return readNames(ctx, c, NamesAtCall.At(address), None{})
 }
 
-func (c *Client) named(ctx context.Context, method, path string, body any) iter.Seq2[NamedUnits, error] {
+func readNames[In any](ctx context.Context, c *Client, call Call[In, NamedUnits], in In) iter.Seq2[NamedUnits, error] {
 	return func(yield func(NamedUnits, error) bool) {
-		res, err := c.do(ctx, method, path, body)
+		res, err := call.Open(ctx, c, in)
 		if err != nil {
 			yield(NamedUnits{}, err)
 			return
@@ -85,7 +83,7 @@ func (c *Client) named(ctx context.Context, method, path string, body any) iter.
 		// A control machine that is gone may just fall silent, without closing the connection.
 		silence := time.AfterFunc(c.SilenceMax, func() { res.Body.Close() })
 		defer silence.Stop()
-		lines := json.NewDecoder(attentive{res.Body, func() { silence.Reset(c.SilenceMax) }})
+		lines := json.NewDecoder(notifyingReader{res.Body, func() { silence.Reset(c.SilenceMax) }})
 		for {
 			var n NamedUnits
 			err := lines.Decode(&n)

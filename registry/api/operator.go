@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
-	"net/url"
 	"time"
 )
 
@@ -49,16 +47,15 @@ type Revocation struct {
 
 // Operators lists the certificates of people.
 func (c *Client) Operators(ctx context.Context) (Operators, error) {
-	return call[Operators](ctx, c, http.MethodGet, "/operators", nil)
+	return OperatorsCall.Do(ctx, c, None{})
 }
 
 // NoteOperator adds a new certificate to the list.
 func (c *Client) NoteOperator(ctx context.Context, made OperatorMade) error {
-	_, err := call[struct{}](ctx, c, http.MethodPost, "/operators", made)
-	return err
+	return NoteOperatorCall.Send(ctx, c, made)
 }
 
 // RevokeOperator ends all rights that a person's certificates give, at once.
 func (c *Client) RevokeOperator(ctx context.Context, name string) (Revocation, error) {
-	return call[Revocation](ctx, c, http.MethodDelete, "/operators/"+url.PathEscape(name), nil)
+	return RevokeOperatorCall.At(name).Do(ctx, c, None{})
 }

@@ -3,8 +3,6 @@ package api
 import (
 	"context"
 	"io"
-	"net/http"
-	"net/url"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -48,31 +46,18 @@ func (o Order) Check() error {
 // to w. It returns that command's exit code. The machine may be empty if only one has
 // the unit.
 func (c *Client) Order(ctx context.Context, name unit.Name, m registry.MachineID, o Order, w io.Writer) (int, error) {
-	path := unitPath(name) + "/" + o.path()
-	if m != "" {
-		path += query("machine", string(m))
-	}
-	return c.order(ctx, path, o, w)
+	return o.call(LookCall, OrderCall).At(string(name)).With("machine", optional(m)...).Copy(ctx, c, o, w)
 }
 
 // LocalOrder is Order for the machine the client is connected to.
 func (c *Client) LocalOrder(ctx context.Context, name unit.Name, o Order, w io.Writer) (int, error) {
-	return c.order(ctx, "/local/"+o.path()+"/"+url.PathEscape(string(name)), o, w)
+	return o.call(LocalLookCall, LocalOrderCall).At(string(name)).Copy(ctx, c, o, w)
 }
 
-// path returns the last element of the call's path. There are two, because a
-// viewer may only look.
-func (o Order) path() string {
+// call chooses the call for the order. There are two, because a viewer may only read.
+func (o Order) call(reading, changing Call[Order, None]) Call[Order, None] {
 	if o.Looks() {
-		return "look"
+		return reading
 	}
-	return "order"
-}
-
-func (c *Client) order(ctx context.Context, path string, o Order, w io.Writer) (int, error) {
-	res, err := c.do(ctx, http.MethodPost, path, o)
-	if err != nil {
-		return 0, err
-	}
-	return copyStream(ctx, res, w)
+	return changing
 }

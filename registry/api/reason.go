@@ -29,7 +29,7 @@ func WithSince(ctx context.Context, since registry.Revision) context.Context {
 	return context.WithValue(ctx, sinceKey{}, since)
 }
 
-func sayWhy(ctx context.Context, header http.Header) {
+func setReason(ctx context.Context, header http.Header) {
 	if why, _ := ctx.Value(whyKey{}).(string); why != "" {
 		header.Set(headerWhy, url.QueryEscape(why))
 	}

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -32,18 +31,15 @@ const (
 
 // Reboot asks that machines be rebooted. The engine does it, whatever becomes of the client.
 func (c *Client) Reboot(ctx context.Context, r RebootRequest) error {
-	_, err := call[struct{}](ctx, c, http.MethodPost, "/reboots", r)
-	return err
+	return RebootCall.Send(ctx, c, r)
 }
 
 // DryRunReboot makes all the checks of Reboot, returns the same errors, and changes nothing.
 func (c *Client) DryRunReboot(ctx context.Context, r RebootRequest) error {
-	_, err := call[struct{}](ctx, c, http.MethodPost, "/dry-run/reboots", r)
-	return err
+	return DryRunRebootCall.Send(ctx, c, r)
 }
 
 // CancelReboots cancels all reboots, except that of a machine that was already told to reboot.
 func (c *Client) CancelReboots(ctx context.Context) error {
-	_, err := call[struct{}](ctx, c, http.MethodDelete, "/reboots", nil)
-	return err
+	return CancelRebootsCall.Send(ctx, c, None{})
 }

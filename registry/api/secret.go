@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/secret"
@@ -64,23 +62,20 @@ type SecretRevision struct {
 
 // Secrets lists the secrets, by name.
 func (c *Client) Secrets(ctx context.Context) (Secrets, error) {
-	return call[Secrets](ctx, c, http.MethodGet, "/secrets", nil)
+	return SecretsCall.Do(ctx, c, None{})
 }
 
 // SetSecret makes or changes a secret; the units that name it get a new version.
 func (c *Client) SetSecret(ctx context.Context, name string, text SecretText) (SecretSet, error) {
-	return call[SecretSet](ctx, c, http.MethodPut, secretPath(name), text)
+	return SetSecretCall.At(name).Do(ctx, c, text)
 }
 
 // RemoveSecret removes a secret, which is refused while units name it.
 func (c *Client) RemoveSecret(ctx context.Context, name string) error {
-	_, err := call[struct{}](ctx, c, http.MethodDelete, secretPath(name), nil)
-	return err
+	return RemoveSecretCall.At(name).Send(ctx, c, None{})
 }
 
 // UnitSecrets gets the values of a unit's secrets, for the machine it is assigned to.
 func (c *Client) UnitSecrets(ctx context.Context, r UnitSecretsRequest) (UnitSecrets, error) {
-	return call[UnitSecrets](ctx, c, http.MethodPost, "/unit-secrets", r)
+	return UnitSecretsCall.Do(ctx, c, r)
 }
-
-func secretPath(name string) string { return "/secrets/" + url.PathEscape(name) }

@@ -22,8 +22,8 @@ const StdioCommand = "dial-stdio"
 // sshWait is how long a login may take, with a person who types a password.
 const sshWait = 2 * time.Minute
 
-// sshLastWords is how long ssh's messages are still read once it has ended.
-const sshLastWords = time.Second
+// sshDrainWait is how long ssh's messages are still read once it has ended.
+const sshDrainWait = time.Second
 
 // sshArgs are the arguments for the user's own ssh, whose configuration, keys and known
 // hosts count.
@@ -82,7 +82,7 @@ func dialSSH(args []string) (net.Conn, error) {
 	}
 	c := &sshConn{Conn: conn, ssh: exec.Command("ssh", args...), over: make(chan struct{})}
 	c.ssh.Stdin, c.ssh.Stdout, c.ssh.Stderr = theirs, theirs, &c.stderr
-	c.ssh.WaitDelay = sshLastWords // with ControlPersist, a process that stays may keep stderr open
+	c.ssh.WaitDelay = sshDrainWait // with ControlPersist, a process that stays may keep stderr open
 	if err := c.ssh.Start(); err != nil {
 		conn.Close()
 		return nil, &sshError{said: err.Error()}

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/clusterd/clusterd/unit"
 )
@@ -45,12 +44,12 @@ type ImageAnswer struct {
 // Updates asks which units have a new image available: among those that match a
 // pattern, or among all.
 func (c *Client) Updates(ctx context.Context, globs ...string) (Updates, error) {
-	return call[Updates](ctx, c, http.MethodGet, "/updates"+query("name", globs...), nil)
+	return UpdatesCall.With("name", globs...).Do(ctx, c, None{})
 }
 
 // LocalNewest is the ImageAsker of the machine that the client is connected to.
 func (c *Client) LocalNewest(ctx context.Context, u unit.Name, file []byte) (ImageAnswer, error) {
-	return call[ImageAnswer](ctx, c, http.MethodPost, "/local/newest-image", VerifyFile{Name: u, File: file})
+	return LocalNewestCall.Do(ctx, c, VerifyFile{Name: u, File: file})
 }
 
 // ImageAsker finds out which image a name currently stands for. The name is the one in

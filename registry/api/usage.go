@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -35,10 +34,10 @@ type UnitUsage struct {
 
 // Usage asks all machines that are alive, by id.
 func (c *Client) Usage(ctx context.Context) ([]Usage, error) {
-	return call[[]Usage](ctx, c, http.MethodGet, "/usage", nil)
+	return UsageCall.Do(ctx, c, None{})
 }
 
 // LocalUsage is that of the machine the client is connected to.
 func (c *Client) LocalUsage(ctx context.Context) (Usage, error) {
-	return call[Usage](ctx, c, http.MethodGet, "/local/usage", nil)
+	return LocalUsageCall.Do(ctx, c, None{})
 }

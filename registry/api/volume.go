@@ -6,8 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -148,38 +146,33 @@ type VolumeHave struct {
 
 // Volumes lists the volumes of all machines, by name.
 func (c *Client) Volumes(ctx context.Context) (Volumes, error) {
-	return call[Volumes](ctx, c, http.MethodGet, "/volumes", nil)
+	return VolumesCall.Do(ctx, c, None{})
 }
 
 // RemoveVolume deletes a machine's volume, which is refused while a unit there has it.
 func (c *Client) RemoveVolume(ctx context.Context, name string, m registry.MachineID) error {
-	_, err := call[struct{}](ctx, c, http.MethodDelete, volumePath(name)+query("machine", string(m)), nil)
-	return err
+	return RemoveVolumeCall.At(name).With("machine", string(m)).Send(ctx, c, None{})
 }
 
 // PlanVolumeMove checks a move, and returns what it takes. It changes nothing.
 func (c *Client) PlanVolumeMove(ctx context.Context, name string, r VolumePlanRequest) (VolumePlan, error) {
-	return callSlow[VolumePlan](ctx, c, volumePath(name)+"/plan", r)
+	return doSlowly(ctx, c, PlanVolumeMoveCall.At(name), r)
 }
 
 // LocalSurveyVolume looks through a volume of the machine that the client is connected to.
 func (c *Client) LocalSurveyVolume(ctx context.Context, name string) (VolumeSurvey, error) {
-	return callSlow[VolumeSurvey](ctx, c, "/local"+volumePath(name)+"/survey", nil)
+	return doSlowly(ctx, c, LocalSurveyVolumeCall.At(name), None{})
 }
 
 // LocalVolumeRoom says what the machine that the client is connected to has for a volume.
 func (c *Client) LocalVolumeRoom(ctx context.Context, name string, r VolumeRoomRequest) (VolumeRoom, error) {
-	return callSlow[VolumeRoom](ctx, c, "/local"+volumePath(name)+"/room", r)
+	return doSlowly(ctx, c, LocalVolumeRoomCall.At(name), r)
 }
 
-// callSlow is call for an answer that may take minutes, and so comes as a stream.
-func callSlow[Out any](ctx context.Context, c *Client, path string, in any) (out Out, err error) {
-	res, err := c.do(ctx, http.MethodPost, path, in)
-	if err != nil {
-		return out, err
-	}
+// doSlowly is Call.Do for an answer that may take minutes, and so comes as a stream.
+func doSlowly[In, Out any](ctx context.Context, c *Client, call Call[In, Out], in In) (out Out, err error) {
 	var text bytes.Buffer
-	if _, err := copyStream(ctx, res, &text); err != nil {
+	if _, err := call.Copy(ctx, c, in, &text); err != nil {
 		return out, err
 	}
 	err = json.Unmarshal(text.Bytes(), &out)
@@ -188,25 +181,21 @@ func callSlow[Out any](ctx context.Context, c *Client, path string, in any) (out
 
 // LocalHaveVolume tells the machine that has offered a volume what the caller has of it.
 func (c *Client) LocalHaveVolume(ctx context.Context, name string, have VolumeHave) error {
-	_, err := call[struct{}](ctx, c, http.MethodPost, "/local"+volumePath(name)+"/have", have)
-	return err
+	return LocalHaveVolumeCall.At(name).Send(ctx, c, have)
 }
 
 // MoveVolume brings a volume to another machine, and ends once it is there.
 func (c *Client) MoveVolume(ctx context.Context, name string, move VolumeMove, progress func(VolumeProgress)) error {
-	return c.followVolume(ctx, volumePath(name)+"/move", move, progress)
+	return followCopy(ctx, c, MoveVolumeCall.At(name), move, progress)
 }
 
 // LocalTakeVolume makes the machine that the client is connected to fetch a volume.
 func (c *Client) LocalTakeVolume(ctx context.Context, name string, take VolumeTake, progress func(VolumeProgress)) error {
-	return c.followVolume(ctx, "/local"+volumePath(name)+"/take", take, progress)
+	return followCopy(ctx, c, LocalTakeVolumeCall.At(name), take, progress)
 }
 
-func (c *Client) followVolume(ctx context.Context, path string, in any, progress func(VolumeProgress)) error {
-	res, err := c.do(ctx, http.MethodPost, path, in)
-	if err != nil {
-		return err
-	}
+// followCopy makes a call that copies a volume, and passes on its progress.
+func followCopy[In any](ctx context.Context, c *Client, call Call[In, VolumeProgress], in In, progress func(VolumeProgress)) error {
 	lines, to := io.Pipe()
 	told := make(chan struct{})
 	go func() {
@@ -220,7 +209,7 @@ func (c *Client) followVolume(ctx context.Context, path string, in any, progress
 			progress(now)
 		}
 	}()
-	_, err = copyStream(ctx, res, to)
+	_, err := call.Copy(ctx, c, in, to)
 	to.Close()
 	<-told
 	return err
@@ -228,27 +217,18 @@ func (c *Client) followVolume(ctx context.Context, path string, in any, progress
 
 // LocalOfferVolume lets another machine read a volume of the one that the client is connected to.
 func (c *Client) LocalOfferVolume(ctx context.Context, name string, offer VolumeOffer) error {
-	_, err := call[struct{}](ctx, c, http.MethodPost, "/local"+volumePath(name)+"/offer", offer)
-	return err
+	return LocalOfferVolumeCall.At(name).Send(ctx, c, offer)
 }
 
 // LocalReadVolume copies a volume to w, as the machine that has it writes it.
 func (c *Client) LocalReadVolume(ctx context.Context, name string, read VolumeRead, w io.Writer) error {
-	res, err := c.do(ctx, http.MethodPost, "/local"+volumePath(name)+"/read", read)
-	if err != nil {
-		return err
-	}
-	_, err = copyStream(ctx, res, w)
-	return err
+	return errorOf(LocalReadVolumeCall.At(name).Copy(ctx, c, read, w))
 }
 
 // LocalRemoveVolume deletes a volume of the machine that the client is connected to.
 func (c *Client) LocalRemoveVolume(ctx context.Context, name string) error {
-	_, err := call[struct{}](ctx, c, http.MethodDelete, "/local"+volumePath(name), nil)
-	return err
+	return LocalRemoveVolumeCall.At(name).Send(ctx, c, None{})
 }
-
-func volumePath(name string) string { return "/volumes/" + url.PathEscape(name) }
 
 // PartialOf returns the name of the volume of which this is the partial copy, left by an
 // interrupted move; false if it is a volume.

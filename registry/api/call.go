@@ -1,0 +1,197 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry/pki"
+)
+
+// Call declares one call of the API, with a request body of type In and an answer of type
+// Out, both JSON. The client's request, the server's route, the check of the caller's role
+// and the OpenAPI entry all come from it. Any package may declare calls:
+//
+//	var ListCall = api.Call[api.None, Images]{Method: "GET", Path: "/images", Allow: api.ForViewers, Summary: "Pushed images"}
+//
+// A declaration of constants costs nothing when a program starts. It is never changed.
+type Call[In, Out any] Spec
+
+// None is the In of a call without a body, and the Out of one whose answer is not JSON.
+type None struct{}
+
+// Spec is a [Call] without its types.
+type Spec struct {
+	Method string
+	Path   string // after PathPrefix, with {parameters}
+	Query  string // the query's parameters, separated by spaces; "name..." may be repeated
+	// Allow is who may make the call; zero: nobody.
+	Allow Roles
+	// Audit is the message in the audit log when a person has changed something with the
+	// call; empty: it only reads.
+	Audit   string
+	Summary string // for the OpenAPI document
+	// Media is the answer's content type; empty: JSON, or no content if Out is None.
+	Media string
+	// Upgrade is the protocol that the connection changes to; empty: it stays with HTTP.
+	Upgrade string
+	Scope   Scope
+}
+
+// Content types of answers.
+const (
+	MediaJSON   = "application/json"
+	MediaLines  = "application/x-ndjson" // one Out on each line
+	MediaText   = "text/plain"
+	MediaBinary = "application/octet-stream"
+)
+
+// Scope says which machines answer a call.
+type Scope uint8
+
+// The scopes.
+const (
+	Forwarded   Scope = iota // control machines; others forward the call for their local callers
+	ControlOnly              // control machines; it is not forwarded, because the caller's own certificate counts
+	EachMachine              // every machine, for itself
+)
+
+// Roles is a set of callers. Sets are combined with |.
+type Roles uint8
+
+const (
+	viewerRole Roles = 1 << iota
+	operatorRole
+	adminRole
+	machineRole
+	controlRole
+	strangerRole
+)
+
+// The callers that a call may allow. A person's role includes the lower ones. A machine that
+// was removed may do nothing, whatever a call allows.
+const (
+	// ForAdmins is for deciding who belongs to the cluster, and for backups, which hold its keys.
+	ForAdmins = adminRole
+	// ForOperators is for changing units, their secrets and volumes, and settings of machines.
+	ForOperators = operatorRole | ForAdmins
+	// ForViewers is for reading everything except secrets. Their names do appear in unit files,
+	// events and snapshots. With MachinesRead=yes, machines read what viewers read.
+	ForViewers   = viewerRole | ForOperators
+	ForControl   = controlRole
+	ForMachines  = machineRole | ForControl
+	ForStrangers = strangerRole
+)
+
+// Stranger is the role of a TLS client whose certificate is not the cluster's.
+const Stranger pki.Role = "stranger"
+
+// List returns the roles in the set.
+func (r Roles) List() (list []pki.Role) {
+	for bit, role := range [...]pki.Role{pki.Viewer, pki.Operator, pki.Admin, pki.Machine, pki.Control, Stranger} {
+		if r&(1<<bit) != 0 {
+			list = append(list, role)
+		}
+	}
+	return list
+}
+
+// At returns the call with the next parameter of its path filled in.
+func (k Call[In, Out]) At(value string) Call[In, Out] {
+	k.Path = fillParameter(k.Path, value)
+	return k
+}
+
+func fillParameter(path, value string) string {
+	before, rest, _ := strings.Cut(path, "{")
+	_, after, _ := strings.Cut(rest, "}")
+	return before + url.PathEscape(value) + after
+}
+
+// With returns the call with a query parameter for each of the values.
+func (k Call[In, Out]) With(key string, values ...string) Call[In, Out] {
+	k.Path = addQuery(k.Path, url.Values{key: values})
+	return k
+}
+
+func addQuery(path string, values url.Values) string {
+	switch query := values.Encode(); {
+	case query == "":
+		return path
+	case strings.Contains(path, "?"):
+		return path + "&" + query
+	default:
+		return path + "?" + query
+	}
+}
+
+// Open makes the call and returns the response, whose status is good. The caller closes its
+// body.
+func (k Call[In, Out]) Open(ctx context.Context, c *Client, in In) (*http.Response, error) {
+	return c.ask(ctx, k.Method, k.Path, k.Upgrade, in)
+}
+
+// Do makes the call and returns its answer.
+func (k Call[In, Out]) Do(ctx context.Context, c *Client, in In) (out Out, err error) {
+	err = c.decode(ctx, Spec(k), in, &out)
+	return out, err
+}
+
+// Send makes a call whose answer has no content.
+func (k Call[In, Out]) Send(ctx context.Context, c *Client, in In) error {
+	return c.decode(ctx, Spec(k), in, &None{})
+}
+
+// Copy makes the call, copies its streamed answer to w, and returns the exit code or the
+// error at the stream's end.
+func (k Call[In, Out]) Copy(ctx context.Context, c *Client, in In, w io.Writer) (exit int, err error) {
+	res, err := k.Open(ctx, c, in)
+	if err != nil {
+		return 0, err
+	}
+	return copyStream(ctx, res, w)
+}
+
+// decode makes a call and reads its answer into out.
+func (c *Client) decode(ctx context.Context, s Spec, in, out any) error {
+	res, err := c.ask(ctx, s.Method, s.Path, "", in)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode == http.StatusNoContent {
+		return nil
+	}
+	if err := json.NewDecoder(res.Body).Decode(out); err != nil {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return NoAnswer("read answer to %s %s: %v; try again", s.Method, s.Path, err)
+	}
+	return nil
+}
+
+// download copies an answer that is a file, and so has no trailer, to w.
+func download(ctx context.Context, c *Client, k Call[None, None], w io.Writer) error {
+	res, err := k.Open(ctx, c, None{})
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	_, err = io.Copy(w, res.Body)
+	return err
+}
+
+// optional is the value of a query parameter that is left out if it is empty.
+func optional[T ~string](value T) []string {
+	if value == "" {
+		return nil
+	}
+	return []string{string(value)}
+}
+
+// errorOf drops the exit code of a stream that has none.
+func errorOf(_ int, err error) error { return err }
