@@ -112,7 +112,7 @@ func newCluster() (*cluster, error) {
 	c := &cluster{dir: dir, socket: filepath.Join(dir, "s"), store: mem.New(mem.Options{})}
 	log := slog.New(slog.DiscardHandler)
 	mirror := registry.NewCopy(c.store, server.CopyRanges(), log)
-	served, err := server.New(server.Config{Version: "test", Cluster: "test", Machine: m1, Log: log, Local: local{}, Journal: local{}, Hands: local{}, Newest: c.ask,
+	served, err := server.New(server.Config{Version: "test", Cluster: "test", Machine: m1, Log: log, Local: local{}, Journal: local{}, Executor: local{}, Newest: c.ask,
 		Volumes: volume.New(c.volumes()), Peers: c})
 	if err != nil {
 		return nil, err

@@ -313,8 +313,8 @@ func TestLocalCaller(t *testing.T) {
 		{"somebody else, where everybody may look", 1000, []uint32{1000, 0}, true, pki.Viewer},
 	} {
 		c := localCaller(test.uid, test.groups, socketFile{group: 77, public: test.public})
-		if c.id.Role != test.want || (c.err != nil) != (test.want == "") {
-			t.Errorf("%s: role %q, want %q; %v", test.name, c.id.Role, test.want, c.err)
+		if c.ID.Role != test.want || (c.Err != nil) != (test.want == "") {
+			t.Errorf("%s: role %q, want %q; %v", test.name, c.ID.Role, test.want, c.Err)
 		}
 	}
 }

@@ -12,18 +12,18 @@ import (
 // aliases is an index of the names that units declare on container networks. A name server
 // needs them while their containers are down: see api.NamedUnits.Aliases.
 type aliases struct {
-	of map[unit.Name]declared    // only of units on such networks
+	of map[unit.Name]unitAliases // only of units on such networks
 	by map[string]map[string]int // by network and name: how often it is declared
 }
 
-// declared are the names in one unit's file.
-type declared struct {
+// unitAliases are the names in one unit's file.
+type unitAliases struct {
 	file  string // its key
 	names map[string][]string
 }
 
 func newAliases() aliases {
-	return aliases{of: map[unit.Name]declared{}, by: map[string]map[string]int{}}
+	return aliases{of: map[unit.Name]unitAliases{}, by: map[string]map[string]int{}}
 }
 
 // set records the names in a unit's file, except its own in the cluster, and returns the
@@ -39,7 +39,7 @@ func (a aliases) set(name unit.Name, file registry.Record, own []string) (networ
 	}
 	delete(a.of, name)
 	if len(now) > 0 {
-		a.of[name] = declared{file.Key, now}
+		a.of[name] = unitAliases{file.Key, now}
 	}
 	return append(a.count(before.names, -1), a.count(now, 1)...)
 }

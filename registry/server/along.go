@@ -11,9 +11,9 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// noteAlong notes which running units stop or restart along with those that the steps
+// noteDependents notes which running units stop or restart along with those that the steps
 // stop or restart: systemd does that on their machine, and nobody asked for it.
-func (c *checked) noteAlong(p *status.Picture, steps []step) {
+func (c *changeSet) noteDependents(p *status.Picture, steps []step) {
 	type fate struct {
 		on       map[registry.MachineID]bool // where it runs
 		restarts bool
@@ -28,7 +28,7 @@ func (c *checked) noteAlong(p *status.Picture, steps []step) {
 		rec, _ := p.View.Get(registry.UnitKey(s.name))
 		old, _ := registry.Decode[registry.Unit](rec)
 		launched := s.record.GetTarget() == registry.Target_LAUNCHED
-		restarts := s.record.GetRestartGeneration() == s.record.GetGeneration() || !c.alike(p.View, s.record.GetFile(), old.GetFile())
+		restarts := s.record.GetRestartGeneration() == s.record.GetGeneration() || !c.sameOnMachine(p.View, s.record.GetFile(), old.GetFile())
 		if launched && !restarts {
 			continue
 		}
@@ -58,7 +58,7 @@ func (c *checked) noteAlong(p *status.Picture, steps []step) {
 		for _, name := range slices.Sorted(maps.Keys(needs)) {
 			i := slices.IndexFunc(needs[name], func(other unit.Name) bool {
 				f, stops := fates[other]
-				return stops && meet(f.on, p.RunsOn(name))
+				return stops && intersect(f.on, p.RunsOn(name))
 			})
 			if i < 0 {
 				continue
@@ -92,7 +92,7 @@ func addNeeds(p *status.Picture, needs map[unit.Name][]unit.Name, m registry.Mac
 	}
 }
 
-func meet(a, b map[registry.MachineID]bool) bool {
+func intersect(a, b map[registry.MachineID]bool) bool {
 	for m := range a {
 		if b[m] {
 			return true

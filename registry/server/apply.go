@@ -21,8 +21,8 @@ const (
 	batchBytes = 1 << 20 // of one transaction, unless a single unit file is larger
 )
 
-// checked is an Apply whose names, files and targets make sense by themselves.
-type checked struct {
+// changeSet is an Apply whose names, files and targets make sense by themselves.
+type changeSet struct {
 	api.Apply
 	parsed     map[unit.Name]*unit.File // of changes that bring a file
 	fresh      []api.Change             // the changes whose file is new to the unit; set once check has passed
@@ -39,7 +39,7 @@ type checked struct {
 }
 
 // checkApply refuses what is wrong regardless of what the registry holds.
-func checkApply(a api.Apply) (*checked, error) {
+func checkApply(a api.Apply) (*changeSet, error) {
 	if len(a.Changes) == 0 {
 		return nil, api.BadRequest("apply: no changes are given")
 	}
@@ -51,7 +51,7 @@ func checkApply(a api.Apply) (*checked, error) {
 			return nil, api.BadRequest("apply: file %s has the hash %s; send it again", hash.Short(), unit.HashOf(src).Short())
 		}
 	}
-	c := &checked{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{},
+	c := &changeSet{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{},
 		groups: map[checkGroup]*unit.File{}, perInstance: map[unit.Hash]bool{}, secretSizes: secretSizes{}}
 	seen := map[unit.Name]bool{}
 	for _, change := range a.Changes {
@@ -66,7 +66,7 @@ func checkApply(a api.Apply) (*checked, error) {
 	return c, nil
 }
 
-func (c *checked) checkChange(change api.Change) error {
+func (c *changeSet) checkChange(change api.Change) error {
 	full, err := unit.ParseName(string(change.Name))
 	if err != nil {
 		return api.BadRequest("%v", err)
@@ -96,7 +96,7 @@ func (c *checked) checkChange(change api.Change) error {
 		return api.BadRequest("%v", err)
 	}
 	c.groups[group] = c.parsed[change.Name]
-	return c.checkBeside(change.Name, src)
+	return c.checkBundleSize(change.Name, src)
 }
 
 // step is the result of one change: the unit's new record and the condition
@@ -112,7 +112,7 @@ type step struct {
 
 // plan says what the changes result in, given what the registry holds. It reads
 // no clock but now and changes nothing.
-func (c *checked) plan(view registry.View, who string, now time.Time) ([]step, error) {
+func (c *changeSet) plan(view registry.View, who string, now time.Time) ([]step, error) {
 	lost := map[unit.Name]bool{}
 	for _, change := range c.Changes {
 		rec, _ := view.Get(registry.UnitKey(change.Name))
@@ -133,7 +133,7 @@ func (c *checked) plan(view registry.View, who string, now time.Time) ([]step, e
 	return steps, nil
 }
 
-func (c *checked) planChange(p *status.Picture, change api.Change, known trace, who string, now time.Time) (step, error) {
+func (c *changeSet) planChange(p *status.Picture, change api.Change, known trace, who string, now time.Time) (step, error) {
 	view := p.View
 	rec, present := view.Get(registry.UnitKey(change.Name))
 	s := step{name: change.Name, guards: []registry.Guard{{Key: registry.UnitKey(change.Name), Modified: rec.Modified}}}
@@ -178,7 +178,7 @@ func (c *checked) planChange(p *status.Picture, change api.Change, known trace, 
 	next.Set = cmp.Or(change.Set, next.Set)
 	s.file = file.hash
 	if next.File != old.GetFile() {
-		if err := c.missingBeside(view, change.Name, c.text(view, s.file)); err != nil {
+		if err := c.checkBundleStored(view, change.Name, c.text(view, s.file)); err != nil {
 			return s, err
 		}
 	}
@@ -186,7 +186,7 @@ func (c *checked) planChange(p *status.Picture, change api.Change, known trace, 
 	if change.Restart {
 		next.RestartGeneration = next.Generation
 	}
-	alike := c.alike(view, old.GetFile(), next.File)
+	alike := c.sameOnMachine(view, old.GetFile(), next.File)
 	// A job that has done its work isn't run again for new secrets either.
 	if staysFinished(old, change, alike && next.File != old.GetFile()) || change.NewSecrets && registry.IsFinished(old) {
 		next.Finished = next.Generation
@@ -214,7 +214,7 @@ func (s *step) keep(old *registry.Unit, set string, file unit.Hash) {
 }
 
 // before is the unit as it was, empty if there was none; rec is its record.
-func (c *checked) before(rec registry.Record, change api.Change) (*registry.Unit, error) {
+func (c *changeSet) before(rec registry.Record, change api.Change) (*registry.Unit, error) {
 	if rec.Key == "" {
 		return &registry.Unit{}, nil
 	}
@@ -245,7 +245,7 @@ func targetOf(change api.Change, old *registry.Unit, fresh bool, known trace) (r
 // unchanged refuses a change of a unit whose record has changed after c.Since. The engine
 // may have changed it, for example to note that an update has ended; the user should look
 // again in that case, too.
-func (c *checked) unchanged(name unit.Name, rec registry.Record, u *registry.Unit) error {
+func (c *changeSet) unchanged(name unit.Name, rec registry.Record, u *registry.Unit) error {
 	if c.Since == 0 || rec.Modified <= c.Since {
 		return nil
 	}
@@ -287,7 +287,7 @@ func acceptedOf(u *registry.Unit) accepted {
 }
 
 // resolveFile says which file the unit has after the change.
-func (c *checked) resolveFile(p *status.Picture, change api.Change, old *registry.Unit, known bool, s *step) (accepted, error) {
+func (c *changeSet) resolveFile(p *status.Picture, change api.Change, old *registry.Unit, known bool, s *step) (accepted, error) {
 	view, present := p.View, unit.Hash(old.GetFile())
 	switch {
 	case known && change.Target == api.TargetGone:
@@ -310,7 +310,7 @@ func (c *checked) resolveFile(p *status.Picture, change api.Change, old *registr
 }
 
 // templatesFile is what an instance has from its template.
-func (c *checked) templatesFile(view registry.View, name unit.Name, s *step) (accepted, error) {
+func (c *changeSet) templatesFile(view registry.View, name unit.Name, s *step) (accepted, error) {
 	template, ok := name.Template()
 	if !ok {
 		return accepted{}, status.UnknownUnit(name)
@@ -335,7 +335,7 @@ func (c *checked) templatesFile(view registry.View, name unit.Name, s *step) (ac
 
 // checkKnownFile makes sure that a file the request did not bring along is in
 // the registry and good for the unit.
-func (c *checked) checkKnownFile(view registry.View, name unit.Name, hash unit.Hash) error {
+func (c *changeSet) checkKnownFile(view registry.View, name unit.Name, hash unit.Hash) error {
 	if c.parsed[name] != nil {
 		return nil
 	}
@@ -354,11 +354,11 @@ func (c *checked) checkKnownFile(view registry.View, name unit.Name, hash unit.H
 }
 
 // check checks the files itself, then asks a machine's systemd to check them.
-func (s *Server) check(ctx context.Context, c *Control, want *checked, view registry.View) error {
+func (s *Server) check(ctx context.Context, c *Control, want *changeSet, view registry.View) error {
 	if !want.brings(view) {
 		return nil
 	}
-	fleet := newFleet(view)
+	fleet := liveHosts(view)
 	if err := want.check(view, fleet); err != nil {
 		return err
 	}
@@ -383,7 +383,7 @@ func again(ctx context.Context, try int) bool {
 }
 
 // applied is the answer: the units as they are after the changes.
-func (c *Control) applied(ctx context.Context, want *checked, results map[unit.Name]*registry.Unit, revision registry.Revision, now time.Time) *api.Applied {
+func (c *Control) applied(ctx context.Context, want *changeSet, results map[unit.Name]*registry.Unit, revision registry.Revision, now time.Time) *api.Applied {
 	// Best effort: without an answer, states are as old as the copy.
 	view, err := c.freshView(ctx)
 	if err != nil {

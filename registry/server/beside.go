@@ -9,8 +9,8 @@ import (
 	"github.com/clusterd/clusterd/unit/bundle"
 )
 
-// checkBeside refuses a text that comes with more than is allowed, judging by what was sent.
-func (c *checked) checkBeside(name unit.Name, text []byte) error {
+// checkBundleSize refuses a text that comes with more than is allowed, judging by what was sent.
+func (c *changeSet) checkBundleSize(name unit.Name, text []byte) error {
 	_, files := bundle.Cut(text)
 	if len(files) > bundle.CountMax {
 		return api.BadRequest("%s: %d files and directories come with it; %d may", name, len(files), bundle.CountMax)
@@ -26,8 +26,8 @@ func (c *checked) checkBeside(name unit.Name, text []byte) error {
 	return nil
 }
 
-// missingBeside refuses a text whose files were not sent and are not in the registry.
-func (c *checked) missingBeside(view registry.View, name unit.Name, text []byte) error {
+// checkBundleStored refuses a text whose files were not sent and are not in the registry.
+func (c *changeSet) checkBundleStored(view registry.View, name unit.Name, text []byte) error {
 	_, files := bundle.Cut(text)
 	for _, f := range files {
 		_, came := c.Files[f.Hash]
@@ -39,7 +39,7 @@ func (c *checked) missingBeside(view registry.View, name unit.Name, text []byte)
 }
 
 // text is what a file's hash stands for; nil if it was not sent and is not known.
-func (c *checked) text(view registry.View, h unit.Hash) []byte {
+func (c *changeSet) text(view registry.View, h unit.Hash) []byte {
 	if text, ok := c.Files[h]; ok {
 		return text
 	}
@@ -47,8 +47,8 @@ func (c *checked) text(view registry.View, h unit.Hash) []byte {
 	return rec.Value
 }
 
-// alike reports whether a unit can change from one text to the other without a restart.
-func (c *checked) alike(view registry.View, a, b string) bool {
+// sameOnMachine reports whether a unit can change from one text to the other without a restart.
+func (c *changeSet) sameOnMachine(view registry.View, a, b string) bool {
 	return c.same.Same(unit.Hash(a), unit.Hash(b), func(h unit.Hash) []byte { return c.text(view, h) })
 }
 
@@ -57,7 +57,7 @@ func (c *checked) alike(view registry.View, a, b string) bool {
 // file that isn't there yet. A file that was sent is written even if it is already
 // stored, unless the text is stored too: the engine may be about to delete files that
 // no text names. A lost file is restored in this way even when its text is known.
-func (c *checked) contents(view registry.View, opsMax int) [][]registry.Op {
+func (c *changeSet) contents(view registry.View, opsMax int) [][]registry.Op {
 	var all [][]registry.Op
 	var ops []registry.Op
 	size := 0

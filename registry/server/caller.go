@@ -22,40 +22,40 @@ import (
 // stranger is the role of a TLS client whose certificate is not the cluster's.
 const stranger pki.Role = "stranger"
 
-// caller is the client that makes a call.
-type caller struct {
-	id    pki.Identity
-	local bool              // over the unix socket
-	uid   uint32            // when local
-	from  string            // the address; "local" when local
-	cert  *x509.Certificate // nil when local
-	err   error             // why a certificate of ours gives no role; id is then empty
+// Caller is the client that makes a call.
+type Caller struct {
+	ID    pki.Identity
+	Local bool              // over the unix socket
+	UID   uint32            // when local
+	From  string            // the address; "local" when local
+	Cert  *x509.Certificate // nil when local
+	Err   error             // why a certificate of ours gives no role; id is then empty
 }
 
-func (c caller) String() string {
+func (c Caller) String() string {
 	switch {
-	case c.local:
-		return c.id.Name + " on this machine"
-	case c.id.Role == stranger:
+	case c.Local:
+		return c.ID.Name + " on this machine"
+	case c.ID.Role == stranger:
 		return "a client with a certificate of another authority"
 	}
-	return fmt.Sprintf("%s with role %s", c.id.Name, c.id.Role)
+	return fmt.Sprintf("%s with role %s", c.ID.Name, c.ID.Role)
 }
 
-// isMachine says whether the caller has shown the certificate of a machine of the cluster.
-func (c caller) isMachine() bool {
-	return c.err == nil && (c.id.Role == pki.Machine || c.id.Role == pki.Control)
+// IsMachine says whether the caller has shown the certificate of a machine of the cluster.
+func (c Caller) IsMachine() bool {
+	return c.Err == nil && (c.ID.Role == pki.Machine || c.ID.Role == pki.Control)
 }
 
 // connection finds out once who is at its other end.
 type connection struct {
 	net.Conn
-	find  func() caller
+	find  func() Caller
 	once  sync.Once
-	found caller
+	found Caller
 }
 
-func (c *connection) caller() caller {
+func (c *connection) caller() Caller {
 	c.once.Do(func() { c.found = c.find() })
 	return c.found
 }
@@ -64,9 +64,9 @@ type connectionKey struct{}
 
 // withConnection is http.Server.ConnContext for connections whose caller is
 // identified by find.
-func withConnection(find func(net.Conn) caller) func(context.Context, net.Conn) context.Context {
+func withConnection(find func(net.Conn) Caller) func(context.Context, net.Conn) context.Context {
 	return func(ctx context.Context, conn net.Conn) context.Context {
-		return context.WithValue(ctx, connectionKey{}, &connection{Conn: conn, find: func() caller { return find(conn) }})
+		return context.WithValue(ctx, connectionKey{}, &connection{Conn: conn, find: func() Caller { return find(conn) }})
 	}
 }
 
@@ -79,44 +79,44 @@ func connOf(ctx context.Context) net.Conn {
 }
 
 // callerOf returns who made a call; nobody when the connection isn't one of ours.
-func callerOf(ctx context.Context) caller {
+func callerOf(ctx context.Context) Caller {
 	if c, ok := ctx.Value(connectionKey{}).(*connection); ok {
 		return c.caller()
 	}
-	return caller{err: errors.New("it is not known who calls")}
+	return Caller{Err: errors.New("it is not known who calls")}
 }
 
 // tlsCaller reads the caller from the certificate, which the handshake asked
 // for but did not verify.
-func tlsCaller(credentials *pki.Credentials, conn net.Conn) caller {
+func tlsCaller(credentials *pki.Credentials, conn net.Conn) Caller {
 	t, ok := conn.(*tls.Conn)
 	if !ok {
-		return caller{err: errors.New("the connection is not encrypted")}
+		return Caller{Err: errors.New("the connection is not encrypted")}
 	}
 	certs := t.ConnectionState().PeerCertificates
 	if len(certs) == 0 {
-		return caller{err: errors.New("no certificate was shown")}
+		return Caller{Err: errors.New("no certificate was shown")}
 	}
 	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // TCP's always has a port
 	id, err := credentials.Verify(certs[0])
 	switch {
 	case errors.Is(err, pki.ErrForeign):
-		return caller{id: pki.Identity{Role: stranger}, from: from, cert: certs[0]}
+		return Caller{ID: pki.Identity{Role: stranger}, From: from, Cert: certs[0]}
 	case err != nil:
-		return caller{err: err, from: from, cert: certs[0]}
+		return Caller{Err: err, From: from, Cert: certs[0]}
 	}
-	return caller{id: id, from: from, cert: certs[0]}
+	return Caller{ID: id, From: from, Cert: certs[0]}
 }
 
 // unixCaller reads the caller from the kernel's credentials of the connection.
-func unixCaller(conn net.Conn, socket socketFile) caller {
+func unixCaller(conn net.Conn, socket socketFile) Caller {
 	u, ok := conn.(*net.UnixConn)
 	if !ok {
-		return caller{local: true, err: errors.New("not a unix socket")}
+		return Caller{Local: true, Err: errors.New("not a unix socket")}
 	}
 	raw, err := u.SyscallConn()
 	if err != nil {
-		return caller{local: true, err: err}
+		return Caller{Local: true, Err: err}
 	}
 	var cred *unix.Ucred
 	var groups []uint32
@@ -125,10 +125,10 @@ func unixCaller(conn net.Conn, socket socketFile) caller {
 		cred, credErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 		groups, groupsErr = peerGroups(int(fd))
 	}); err != nil {
-		return caller{local: true, err: err}
+		return Caller{Local: true, Err: err}
 	}
 	if credErr != nil {
-		return caller{local: true, err: fmt.Errorf("read the caller's credentials: %w", credErr)}
+		return Caller{Local: true, Err: fmt.Errorf("read the caller's credentials: %w", credErr)}
 	}
 	if groupsErr != nil {
 		groups = nil // an old kernel: the first group counts
@@ -138,19 +138,19 @@ func unixCaller(conn net.Conn, socket socketFile) caller {
 
 // localCaller decides: root and members of the socket's group are admins, and others
 // viewers if the socket is for everybody.
-func localCaller(uid uint32, groups []uint32, socket socketFile) caller {
+func localCaller(uid uint32, groups []uint32, socket socketFile) Caller {
 	name := strconv.FormatUint(uint64(uid), 10)
 	if u, err := user.LookupId(name); err == nil {
 		name = u.Username
 	}
-	c := caller{local: true, uid: uid, from: "local", id: pki.Identity{Name: name}}
+	c := Caller{Local: true, UID: uid, From: "local", ID: pki.Identity{Name: name}}
 	switch {
 	case uid == 0 || slices.Contains(groups, socket.group):
-		c.id.Role = pki.Admin
+		c.ID.Role = pki.Admin
 	case socket.public:
-		c.id.Role = pki.Viewer
+		c.ID.Role = pki.Viewer
 	default:
-		c.err = fmt.Errorf("user %s is neither root nor in the group that owns the socket (%d)", name, socket.group)
+		c.Err = fmt.Errorf("user %s is neither root nor in the group that owns the socket (%d)", name, socket.group)
 	}
 	return c
 }

@@ -28,7 +28,7 @@ func usable(name unit.Name, src []byte) error {
 // check refuses files that are new to their units when anything is wrong with
 // them, and notes what is worth knowing about the others: once for a file, however
 // many instances of a template have it.
-func (c *checked) check(view registry.View, fleet fleet) error {
+func (c *changeSet) check(view registry.View, fleet hosts) error {
 	noted, changes := map[string]bool{}, sync.OnceValue(c.changesByName)
 	note := func(file unit.Hash, what, text string) {
 		if key := string(file) + what; !noted[key] {
@@ -50,7 +50,7 @@ func (c *checked) check(view registry.View, fleet fleet) error {
 		done[group] = true
 		problems := checkFile(change.Name, f, fleet, c.AllowUnknown)
 		if err := unit.Errors(problems); err != nil {
-			return api.BadRequest("%v", withWayOn(err, change.Name, f, fleet))
+			return api.BadRequest("%v", withAllowUnknownHint(err, change.Name, f, fleet))
 		}
 		for _, p := range problems {
 			note(change.File, fmt.Sprint(p.Line, p.What), p.Error())
@@ -91,7 +91,7 @@ func asksForMoreThanBoot(i unit.Install) bool {
 }
 
 // brings says whether there is a file that is new to its unit.
-func (c *checked) brings(view registry.View) bool {
+func (c *changeSet) brings(view registry.View) bool {
 	return slices.ContainsFunc(c.Changes, func(change api.Change) bool {
 		return c.parsed[change.Name] != nil && !isFileOf(view, change.Name, change.File)
 	})
@@ -111,7 +111,7 @@ func isFileOf(view registry.View, name unit.Name, file unit.Hash) bool {
 // unit may be placed on. What only older machines would ignore is a warning,
 // because the unit is not placed on them. A problem names a machine if a newer
 // systemd, which no machine has, would accept the line.
-func checkFile(name unit.Name, f *unit.File, fleet fleet, allowUnknown bool) []unit.Problem {
+func checkFile(name unit.Name, f *unit.File, fleet hosts, allowUnknown bool) []unit.Problem {
 	check := func(systemd int) []unit.Problem {
 		return container.Check(name, f, unit.CheckOptions{Systemd: systemd, AllowUnknown: allowUnknown})
 	}
@@ -148,9 +148,9 @@ func checkFile(name unit.Name, f *unit.File, fleet fleet, allowUnknown bool) []u
 	return problems
 }
 
-// withWayOn adds a hint that a file's problems can be allowed, if it has no
+// withAllowUnknownHint adds a hint that a file's problems can be allowed, if it has no
 // other problems.
-func withWayOn(err error, name unit.Name, f *unit.File, fleet fleet) error {
+func withAllowUnknownHint(err error, name unit.Name, f *unit.File, fleet hosts) error {
 	if unit.Errors(checkFile(name, f, fleet, true)) != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ type batch struct {
 // batches groups the steps, in their order, into transactions that fit. The
 // first transaction that needs a file writes it; later ones are guarded by the
 // revision at which it was written, see commit.
-func (c *checked) batches(view registry.View, steps []step, opsMax int) []batch {
+func (c *changeSet) batches(view registry.View, steps []step, opsMax int) []batch {
 	var out []batch
 	var b batch
 	put := map[unit.Hash]bool{}
@@ -152,19 +152,19 @@ func (s *Server) apply(ctx context.Context, c *Control, a api.Apply, who string)
 
 // prepare makes every check of the changes, and plans them. It is all that a dry run does, so
 // a new check belongs here.
-func (s *Server) prepare(ctx context.Context, c *Control, want *checked, view registry.View, who string) ([]step, error) {
+func (s *Server) prepare(ctx context.Context, c *Control, want *changeSet, view registry.View, who string) ([]step, error) {
 	if err := s.check(ctx, c, want, view); err != nil {
 		return nil, err
 	}
 	steps, err := s.planRest(c, want, view, who, nil)
 	if err == nil {
-		want.noteAlong(c.picture(view, s.Now()), steps)
+		want.noteDependents(c.picture(view, s.Now()), steps)
 	}
 	return steps, err
 }
 
 // planRest plans the changes of the units that are not among done.
-func (s *Server) planRest(c *Control, want *checked, view registry.View, who string, done map[unit.Name]*registry.Unit) ([]step, error) {
+func (s *Server) planRest(c *Control, want *changeSet, view registry.View, who string, done map[unit.Name]*registry.Unit) ([]step, error) {
 	rest := *want
 	rest.Changes = slices.DeleteFunc(slices.Clone(want.Changes), func(change api.Change) bool { return done[change.Name] != nil })
 	steps, err := rest.plan(view, who, s.Now())

@@ -65,12 +65,12 @@ type Control struct {
 	beat  time.Duration // of watches; 0 means watchBeat
 	files *status.Files
 	// directory holds the state for clients that follow names.
-	directory directory
+	directory Directory
 	tally     *status.Tally // for the metrics
 	mu        sync.Mutex
-	// sightings are of machines that are missing or away.
-	sightings map[registry.MachineID]sighting
-	looked    bool // all machines were looked at once
+	// absences are of machines that are missing or away.
+	absences map[registry.MachineID]absence
+	scanned  bool // all machines were looked at once
 }
 
 const (
@@ -106,13 +106,13 @@ func (c *Control) prepare() error {
 		c.AwayLimit = status.AwayLimit
 	}
 	c.files = status.NewFiles()
-	c.directory = newDirectory()
+	c.directory = NewDirectory()
 	c.tally = status.NewTally()
 	c.Copy.Tell(func(news registry.Changes) {
-		c.directory.take(news, c.Copy.View())
+		c.directory.Update(news, c.Copy.View())
 		c.tally.Note(news)
 	})
-	c.sightings = map[registry.MachineID]sighting{}
+	c.absences = map[registry.MachineID]absence{}
 	return nil
 }
 
@@ -140,33 +140,33 @@ func (c *Control) watchMissing(ctx context.Context, now func() time.Time) {
 func (c *Control) noteMissing(view registry.View, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before := c.sightings
-	c.sightings = map[registry.MachineID]sighting{}
+	before := c.absences
+	c.absences = map[registry.MachineID]absence{}
 	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
 		m := registry.MachineID(rec.Key[len(registry.MachinesPrefix):])
 		s := before[m]
 		away, _ := view.Get(registry.AwayKey(m))
-		s.noteAway(away.Modified, now, !c.looked)
+		s.noteAway(away.Modified, now, !c.scanned)
 		if _, alive := view.Get(registry.AliveKey(m)); alive {
 			s.missing = time.Time{}
 		} else if s.missing.IsZero() {
 			s.missing = now
 		}
-		if s != (sighting{}) {
-			c.sightings[m] = s
+		if s != (absence{}) {
+			c.absences[m] = s
 		}
 	}
-	c.looked = true
+	c.scanned = true
 }
 
-// sighting is when something was first seen of a machine.
-type sighting struct {
+// absence is when something was first seen of a machine.
+type absence struct {
 	missing   time.Time         // its lease is gone
 	away      registry.Revision // its away mark
 	awayKnown time.Time         // when that mark was first seen; zero: it was there at the first look
 }
 
-func (s *sighting) noteAway(mark registry.Revision, now time.Time, first bool) {
+func (s *absence) noteAway(mark registry.Revision, now time.Time, first bool) {
 	if mark == s.away {
 		return
 	}
@@ -183,11 +183,11 @@ func (c *Control) health(now time.Time) status.Health {
 		Seen: func(m registry.MachineID, living bool, away registry.Revision) status.Presence {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			s := c.sightings[m]
-			if s.noteAway(away, now, !c.looked); !living && s.missing.IsZero() {
+			s := c.absences[m]
+			if s.noteAway(away, now, !c.scanned); !living && s.missing.IsZero() {
 				s.missing = now // this is new
 			}
-			c.sightings[m] = s
+			c.absences[m] = s
 			return status.Presence{Living: living, Missing: s.missing, AwayKnown: s.awayKnown, GivenUp: c.Lost != nil && c.Lost(m)}
 		},
 	}
@@ -213,8 +213,8 @@ func (c *Control) fresh(ctx context.Context) error {
 // control machine.
 const elseWait = 500 * time.Millisecond
 
-// deaf says whether the registry gives this control machine no answer.
-func (c *Control) deaf(ctx context.Context) bool {
+// registrySilent says whether the registry gives this control machine no answer.
+func (c *Control) registrySilent(ctx context.Context) bool {
 	limited, cancel := context.WithTimeout(ctx, elseWait)
 	defer cancel()
 	return c.fresh(limited) != nil && ctx.Err() == nil

@@ -8,8 +8,8 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
-// operates reports whether the caller may change units.
-func (c caller) operates() bool { return c.id.Role == pki.Operator || c.id.Role == pki.Admin }
+// Operates reports whether the caller may change units.
+func (c Caller) Operates() bool { return c.ID.Role == pki.Operator || c.ID.Role == pki.Admin }
 
 // dryRunApply answers as postApply would, up to the first write.
 func (s *Server) dryRunApply(c *Control, w http.ResponseWriter, r *http.Request) error {
@@ -22,12 +22,12 @@ func (s *Server) dryRunApply(c *Control, w http.ResponseWriter, r *http.Request)
 		return err
 	}
 	who := callerOf(r.Context())
-	want.hidesSecrets = !who.operates()
+	want.hidesSecrets = !who.Operates()
 	view, err := c.freshView(r.Context())
 	if err != nil {
 		return &commitError{0, len(a.Changes), err}
 	}
-	if _, err := s.prepare(r.Context(), c, want, view, who.id.Name); err != nil {
+	if _, err := s.prepare(r.Context(), c, want, view, who.ID.Name); err != nil {
 		return err
 	}
 	return answer(w, api.DryRun{Notes: want.notes})

@@ -60,8 +60,8 @@ func because(ctx context.Context, why string) {
 // telling answers a call, and logs it to the journal if a person has changed something with
 // it. A call from another control machine is not logged: that machine has already logged it
 // for the person.
-func (s *Server) telling(route route, who caller, r *http.Request, do func(*http.Request) error) error {
-	if route.does == "" || !who.id.Role.IsPerson() {
+func (s *Server) telling(route route, who Caller, r *http.Request, do func(*http.Request) error) error {
+	if route.does == "" || !who.ID.Role.IsPerson() {
 		return do(r)
 	}
 	e := &entry{why: api.ReasonOf(r.Header)}
@@ -75,12 +75,12 @@ func (s *Server) telling(route route, who caller, r *http.Request, do func(*http
 
 // write puts a call's entries into the journal, with a field for each thing they say.
 // EVENT=change finds them all.
-func (s *Server) write(does string, who caller, behalf string, e *entry) {
-	by := []any{"who", who.id.Name, "role", who.id.Role, "from", who.from}
-	if who.local {
-		by = append(by, "uid", who.uid)
+func (s *Server) write(does string, who Caller, behalf string, e *entry) {
+	by := []any{"who", who.ID.Name, "role", who.ID.Role, "from", who.From}
+	if who.Local {
+		by = append(by, "uid", who.UID)
 	}
-	if behalf != "" && !who.local {
+	if behalf != "" && !who.Local {
 		by = append(by, "for", behalf)
 	}
 	if e.why != "" {

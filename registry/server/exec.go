@@ -127,7 +127,7 @@ func commandLine(argv []string) string {
 
 // runHere runs a program on this machine.
 func (s *Server) runHere(w http.ResponseWriter, r *http.Request, name unit.Name, e api.Exec) error {
-	if s.Hands == nil {
+	if s.Executor == nil {
 		return runsNothing()
 	}
 	ctx, cancel := streamContext(r)
@@ -137,7 +137,7 @@ func (s *Server) runHere(w http.ResponseWriter, r *http.Request, name unit.Name,
 		return err
 	}
 	defer session.Close()
-	exit, err := s.Hands.Exec(ctx, name, e, session)
+	exit, err := s.Executor.Exec(ctx, name, e, session)
 	end := api.ExecEnd{Exit: exit}
 	if ended := lostRights(ctx); ended != nil {
 		err = ended

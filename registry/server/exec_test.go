@@ -16,10 +16,10 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// fakeHands is a machine whose programs are all cat, after they have said where they are.
-type fakeHands struct{ machine string }
+// fakeExecutor is a machine whose programs are all cat, after they have said where they are.
+type fakeExecutor struct{ machine string }
 
-func (f fakeHands) Order(ctx context.Context, name unit.Name, o api.Order, w io.Writer) (int, error) {
+func (f fakeExecutor) Order(ctx context.Context, name unit.Name, o api.Order, w io.Writer) (int, error) {
 	fmt.Fprintf(w, "%s %s on %s", o.Verb, name, f.machine)
 	if o.Verb == "freeze" { // which takes its time
 		<-ctx.Done()
@@ -28,11 +28,11 @@ func (f fakeHands) Order(ctx context.Context, name unit.Name, o api.Order, w io.
 	return 3, nil
 }
 
-func (f fakeHands) Usage(context.Context) (api.Usage, error) {
+func (f fakeExecutor) Usage(context.Context) (api.Usage, error) {
 	return api.Usage{CPUs: 2, Units: []api.UnitUsage{{Unit: unit.Name("on" + f.machine + ".service"), Memory: 1}}}, nil
 }
 
-func (f fakeHands) Exec(ctx context.Context, name unit.Name, e api.Exec, s *api.Session) (int, error) {
+func (f fakeExecutor) Exec(ctx context.Context, name unit.Name, e api.Exec, s *api.Session) (int, error) {
 	if e.Argv[0] == "hang" {
 		_, _, err := s.Receive() // until the connection ends
 		return 0, err

@@ -11,14 +11,14 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// fleet is the machines that are alive, as far as checking unit files goes.
-type fleet struct {
-	machines []runs      // by id
+// hosts is the machines that are alive, as far as checking unit files goes.
+type hosts struct {
+	machines []host      // by id
 	versions []versionOf // of their systemds, the newest first
 }
 
-// runs is a machine and its systemd.
-type runs struct {
+// host is a machine and its systemd.
+type host struct {
 	id       registry.MachineID
 	machine  string // its name, for people
 	hostname string
@@ -27,8 +27,8 @@ type runs struct {
 	systemd  int    // the number that version begins with; 0: not known
 }
 
-func newFleet(view registry.View) fleet {
-	var all []runs
+func liveHosts(view registry.View) hosts {
+	var all []host
 	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
 		id := registry.MachineID(rec.Key[len(registry.MachinesPrefix):])
 		m, err := registry.Decode[registry.Machine](rec)
@@ -39,21 +39,21 @@ func newFleet(view registry.View) fleet {
 		if rec, ok := view.Get(registry.SettingsKey(id)); ok {
 			settings, _ = registry.Decode[registry.Settings](rec) // unreadable settings count as empty
 		}
-		all = append(all, runs{
+		all = append(all, host{
 			id: id, machine: cmp.Or(m.GetHostname(), id.Short()), hostname: m.GetHostname(),
 			metadata: registry.Selectable(m, settings),
 			version:  m.GetFacts()[registry.FactSystemd], systemd: registry.SystemdNumber(m.GetFacts()[registry.FactSystemd]),
 		})
 	}
-	return fleetOf(all)
+	return hostsOf(all)
 }
 
-func fleetOf(machines []runs) fleet { return fleet{machines, byVersion(machines)} }
+func hostsOf(machines []host) hosts { return hosts{machines, byVersion(machines)} }
 
 // candidates are the machines that a unit's MachineID= and MachineMetadata= allow,
 // or all machines if none matches. It makes no difference if they all have the
 // same systemd.
-func (all fleet) candidates(name unit.Name, f *unit.File) fleet {
+func (all hosts) candidates(name unit.Name, f *unit.File) hosts {
 	if len(all.versions) < 2 {
 		return all
 	}
@@ -61,7 +61,7 @@ func (all fleet) candidates(name unit.Name, f *unit.File) fleet {
 	if err != nil || o.MachineID == "" && len(o.Requirements) == 0 {
 		return all
 	}
-	var some []runs
+	var some []host
 	for _, m := range all.machines {
 		lacks := func(r unit.Requirement) bool { return r.Lacks(m.metadata) != "" }
 		if strings.HasPrefix(string(m.id), o.MachineID) || m.hostname == o.MachineID {
@@ -73,14 +73,14 @@ func (all fleet) candidates(name unit.Name, f *unit.File) fleet {
 	if len(some) == 0 {
 		return all
 	}
-	return fleetOf(some)
+	return hostsOf(some)
 }
 
 // verifier returns the machine whose systemd should check a unit's file: here, if
 // the unit may be placed here and no machine has a newer systemd, else the first
 // machine that has the newest. The result is false if there is none.
-func (all fleet) verifier(name unit.Name, f *unit.File, here registry.MachineID) (runs, bool) {
-	var best runs
+func (all hosts) verifier(name unit.Name, f *unit.File, here registry.MachineID) (host, bool) {
+	var best host
 	for _, m := range all.candidates(name, f).machines {
 		if m.systemd > best.systemd || m.systemd == best.systemd && m.id == here {
 			best = m
@@ -89,25 +89,25 @@ func (all fleet) verifier(name unit.Name, f *unit.File, here registry.MachineID)
 	return best, best.systemd > 0
 }
 
-// errand is the files that one machine should check.
-type errand struct {
-	to      runs
+// verifyTask is the files that one machine should check.
+type verifyTask struct {
+	to      host
 	request api.VerifyRequest
 }
 
 // split gives each file of a request to the machine that should check it. Files
 // that no live machine can check are left out.
-func (all fleet) split(r api.VerifyRequest, parsed []*unit.File, here registry.MachineID) []errand {
-	var errands []errand
+func (all hosts) split(r api.VerifyRequest, parsed []*unit.File, here registry.MachineID) []verifyTask {
+	var errands []verifyTask
 	for i, file := range r.Files {
 		m, ok := all.verifier(file.Name, parsed[i], here)
 		if !ok {
 			continue
 		}
-		at := slices.IndexFunc(errands, func(e errand) bool { return e.to.id == m.id })
+		at := slices.IndexFunc(errands, func(e verifyTask) bool { return e.to.id == m.id })
 		if at < 0 {
 			at = len(errands)
-			errands = append(errands, errand{m, api.VerifyRequest{AllowUnknown: r.AllowUnknown, Alone: r.Alone}})
+			errands = append(errands, verifyTask{m, api.VerifyRequest{AllowUnknown: r.AllowUnknown, Alone: r.Alone}})
 		}
 		errands[at].request.Files = append(errands[at].request.Files, file)
 	}
@@ -119,8 +119,8 @@ func (all fleet) split(r api.VerifyRequest, parsed []*unit.File, here registry.M
 const askedMax = 3
 
 // like returns m and a few other machines with the same systemd.
-func (all fleet) like(m runs) []runs {
-	few := []runs{m}
+func (all hosts) like(m host) []host {
+	few := []host{m}
 	for _, other := range all.machines {
 		if len(few) < askedMax && other.systemd == m.systemd && other.id != m.id {
 			few = append(few, other)
@@ -131,7 +131,7 @@ func (all fleet) like(m runs) []runs {
 
 // versionOf is a systemd that some machines have.
 type versionOf struct {
-	runs   // the first of them
+	host   // the first of them
 	others int
 }
 
@@ -147,14 +147,14 @@ func (v versionOf) String() string {
 
 // byVersion groups machines by the systemd they have, the newest first; those
 // that don't say are left out.
-func byVersion(machines []runs) []versionOf {
+func byVersion(machines []host) []versionOf {
 	var found []versionOf
 	for _, m := range machines {
 		i := slices.IndexFunc(found, func(v versionOf) bool { return v.systemd == m.systemd })
 		switch {
 		case m.systemd == 0:
 		case i < 0:
-			found = append(found, versionOf{runs: m})
+			found = append(found, versionOf{host: m})
 		default:
 			found[i].others++
 		}

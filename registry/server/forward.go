@@ -59,8 +59,8 @@ func (s *Server) useControl() string {
 
 // forward passes a call on with the operator's certificate, whose rights then apply, or
 // with the machine's own if the call only reads. The caller's identity is sent along.
-func (s *Server) forward(w http.ResponseWriter, r *http.Request, who caller, reads bool) error {
-	forWhom := fmt.Sprintf("%s (uid %d) on machine %s", who.id.Name, who.uid, s.Machine)
+func (s *Server) forward(w http.ResponseWriter, r *http.Request, who Caller, reads bool) error {
+	forWhom := fmt.Sprintf("%s (uid %d) on machine %s", who.ID.Name, who.UID, s.Machine)
 	credentials, err := pki.ReadCredentials(s.Forward.CA, s.Forward.Certificate, s.Forward.Key)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && reads && s.Credentials != nil:

@@ -10,18 +10,18 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// further is an index of names that can't be found by the keys of their units.
-type further struct {
+// nameIndex is an index of names that can't be found by the keys of their units.
+type nameIndex struct {
 	of map[unit.Name]string
 	by map[string]map[unit.Name]bool
 }
 
-func newFurther() further {
-	return further{of: map[unit.Name]string{}, by: map[string]map[unit.Name]bool{}}
+func newNameIndex() nameIndex {
+	return nameIndex{of: map[unit.Name]string{}, by: map[string]map[unit.Name]bool{}}
 }
 
 // set records a unit's name; empty: it has none.
-func (f further) set(name unit.Name, called string) {
+func (f nameIndex) set(name unit.Name, called string) {
 	before := f.of[name]
 	if called == before {
 		return
@@ -38,17 +38,17 @@ func (f further) set(name unit.Name, called string) {
 	}
 }
 
-func (f further) units(called string) []unit.Name { return slices.Sorted(maps.Keys(f.by[called])) }
+func (f nameIndex) units(called string) []unit.Name { return slices.Sorted(maps.Keys(f.by[called])) }
 
-// all are the further names that units have.
-func (d *directory) all() []string {
+// declaredNames are the further names that units have.
+func (d *Directory) declaredNames() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.Collect(maps.Keys(d.further.by))
+	return slices.Collect(maps.Keys(d.declared.by))
 }
 
-// on returns the names that these units have, at most onMachineMax.
-func (d *directory) on(units []unit.Name) (names []string) {
+// namesOfUnits returns the names that these units have, at most onMachineMax.
+func (d *Directory) namesOfUnits(units []unit.Name) (names []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, u := range units {
@@ -60,7 +60,7 @@ func (d *directory) on(units []unit.Name) (names []string) {
 }
 
 // claim refuses changes that would give the same name to units of two different files.
-func (d *directory) claim(p *status.Picture, c *checked, steps []step) error {
+func (d *Directory) claim(p *status.Picture, c *changeSet, steps []step) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	claimed := map[string]unit.Name{} // by these changes
@@ -74,7 +74,7 @@ func (d *directory) claim(p *status.Picture, c *checked, steps []step) error {
 			wanted = append(wanted, further)
 		}
 		for _, called := range wanted {
-			others := d.further.units(called)
+			others := d.declared.units(called)
 			if called != own {
 				others = append(others, p.WithName(called)...)
 			}

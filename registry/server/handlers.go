@@ -9,7 +9,7 @@ import (
 )
 
 // changesByName are the changes of the request.
-func (c *checked) changesByName() map[unit.Name]api.Change {
+func (c *changeSet) changesByName() map[unit.Name]api.Change {
 	changes := map[unit.Name]api.Change{}
 	for _, change := range c.Changes {
 		changes[change.Name] = change
@@ -19,7 +19,7 @@ func (c *checked) changesByName() map[unit.Name]api.Change {
 
 // handlerNote says why a unit in OnFailure= or OnSuccess= may not be there when it is needed;
 // empty if it will be. A target is taken to be the machine's own.
-func (c *checked) handlerNote(view registry.View, changes map[unit.Name]api.Change, user unit.Name, d unit.Dependency) string {
+func (c *changeSet) handlerNote(view registry.View, changes map[unit.Name]api.Change, user unit.Name, d unit.Dependency) string {
 	has := func(name unit.Name) (target registry.Target, file unit.Hash) {
 		rec, _ := view.Get(registry.UnitKey(name))
 		u, _ := registry.Decode[registry.Unit](rec) // nil without one

@@ -14,7 +14,7 @@ import (
 
 // backTo is the version that a change brings back; nil when it brings none back. The
 // change then has that version's text. One that the unit has already is not a change.
-func (c *checked) backTo(view registry.View, change *api.Change, old *registry.Unit) (*registry.UnitVersion, error) {
+func (c *changeSet) backTo(view registry.View, change *api.Change, old *registry.Unit) (*registry.UnitVersion, error) {
 	if change.Version == 0 {
 		return nil, nil
 	}
@@ -47,7 +47,7 @@ func keptNumbers(kept []*registry.UnitVersion) string {
 // newVersion makes the file of next a new version. next is old with the requested change
 // applied. If back is not nil, that version is brought back. images are the new digests;
 // nil leaves them unchanged. alike says that both texts mean the same to machines.
-func (c *checked) newVersion(next, old *registry.Unit, alike bool, back *registry.UnitVersion, images map[string]string, who string, now time.Time) {
+func (c *changeSet) newVersion(next, old *registry.Unit, alike bool, back *registry.UnitVersion, images map[string]string, who string, now time.Time) {
 	v := &registry.UnitVersion{File: next.File, Secrets: next.Secrets, AllowUnknown: next.AllowUnknown, VerifiedBy: next.VerifiedBy, NeedsSystemd: next.NeedsSystemd}
 	why := c.Why
 	if alike { // only the values of its secrets are new, or what it asks of the engine

@@ -24,7 +24,7 @@ var (
 )
 
 // groupOf returns the group of a change that brings a file.
-func (c *checked) groupOf(change api.Change) checkGroup {
+func (c *changeSet) groupOf(change api.Change) checkGroup {
 	template, _ := change.Name.Template()
 	number, _ := change.Name.Instance()
 	if number == "" || strings.Trim(number, "0123456789") != "" {

@@ -44,7 +44,7 @@ func (s *Server) createToken(c *Control, w http.ResponseWriter, r *http.Request)
 	if err != nil {
 		return err
 	}
-	who := callerOf(r.Context()).id.Name
+	who := callerOf(r.Context()).ID.Name
 	if err := c.keepToken(r.Context(), secret, reply.Expires, ttl, who); err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (s *Server) join(c *Control, w http.ResponseWriter, r *http.Request) error 
 	var replaced registry.MachineID
 	if request.Replace {
 		from, _, _ := net.SplitHostPort(r.RemoteAddr)
-		if replaced, err = s.makeWay(r.Context(), c, request, token, from); err != nil {
+		if replaced, err = s.removePredecessor(r.Context(), c, request, token, from); err != nil {
 			return err
 		}
 		if token, err = c.findToken(r.Context(), request.Secret, s.Now()); err != nil { // it has changed
@@ -204,12 +204,12 @@ func (s *Server) viewForJoin(ctx context.Context, c *Control, m registry.Machine
 
 // checkJoin returns the key that the new machine has shown to hold: it is that
 // of the connection, so that nobody else can use what goes back over it.
-func checkJoin(request api.JoinRequest, who caller) (*ecdsa.PublicKey, error) {
+func checkJoin(request api.JoinRequest, who Caller) (*ecdsa.PublicKey, error) {
 	key, err := pki.ParseCSR(request.CSR)
 	if err != nil {
 		return nil, api.BadRequest("join: %v", err)
 	}
-	if who.cert == nil || !key.Equal(who.cert.PublicKey) {
+	if who.Cert == nil || !key.Equal(who.Cert.PublicKey) {
 		return nil, api.Refused("join: the connection's certificate has a different key than the certificate request")
 	}
 	if id := string(request.Machine); len(id) != 32 || strings.Trim(id, "0123456789abcdef") != "" {
@@ -294,19 +294,19 @@ func (s *Server) renew(c *Control, w http.ResponseWriter, r *http.Request) error
 		return err
 	}
 	who := callerOf(r.Context())
-	if who.cert == nil {
+	if who.Cert == nil {
 		return api.BadRequest("renew: there is no certificate on a unix socket; call over TLS with the one to renew")
 	}
-	if who.id.Role != pki.Admin {
-		_, member, err := c.read(r.Context(), registry.MachineKey(registry.MachineID(who.id.Name)))
+	if who.ID.Role != pki.Admin {
+		_, member, err := c.read(r.Context(), registry.MachineKey(registry.MachineID(who.ID.Name)))
 		if err != nil {
 			return err
 		}
 		if !member {
-			return api.Refused("renew: machine %s is not in the cluster any more; join it again: clusterd join TOKEN", who.id.Name)
+			return api.Refused("renew: machine %s is not in the cluster any more; join it again: clusterd join TOKEN", who.ID.Name)
 		}
 	}
-	cert, err := s.reissue(r.Context(), c, who, who.id.Role, request.CSR)
+	cert, err := s.reissue(r.Context(), c, who, who.ID.Role, request.CSR)
 	if err != nil {
 		return err
 	}
@@ -316,14 +316,14 @@ func (s *Server) renew(c *Control, w http.ResponseWriter, r *http.Request) error
 // addressesOf returns the addresses that a caller's next certificate names: the ones it had, or
 // the one that its machine has moved to. No machine gets the address of another machine that is
 // alive.
-func addressesOf(view registry.View, who caller) []string {
+func addressesOf(view registry.View, who Caller) []string {
 	var had []string
-	for _, ip := range who.cert.IPAddresses {
+	for _, ip := range who.Cert.IPAddresses {
 		had = append(had, ip.String())
 	}
-	own, _ := view.Get(registry.MachineKey(registry.MachineID(who.id.Name)))
+	own, _ := view.Get(registry.MachineKey(registry.MachineID(who.ID.Name)))
 	m, err := registry.Decode[registry.Machine](own)
-	if who.id.Role.IsPerson() || err != nil || net.ParseIP(m.Address) == nil || slices.Contains(had, m.Address) {
+	if who.ID.Role.IsPerson() || err != nil || net.ParseIP(m.Address) == nil || slices.Contains(had, m.Address) {
 		return had
 	}
 	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
@@ -339,7 +339,7 @@ func addressesOf(view registry.View, who caller) []string {
 }
 
 // reissue makes a caller's certificate again.
-func (s *Server) reissue(ctx context.Context, c *Control, who caller, role pki.Role, csr []byte) ([]byte, error) {
+func (s *Server) reissue(ctx context.Context, c *Control, who Caller, role pki.Role, csr []byte) ([]byte, error) {
 	if c.Authority == nil {
 		return nil, api.Conflict("issue certificate: this machine doesn't hold the cluster's authority; ask another control machine")
 	}
@@ -351,12 +351,12 @@ func (s *Server) reissue(ctx context.Context, c *Control, who caller, role pki.R
 	if err != nil {
 		return nil, err
 	}
-	hosts := slices.Concat(who.cert.DNSNames, addressesOf(view, who))
-	id := who.id
+	hosts := slices.Concat(who.Cert.DNSNames, addressesOf(view, who))
+	id := who.ID
 	id.Role = role
 	end := s.Now().Add(pki.Validity)
-	if who.id.Role.IsPerson() && who.cert.NotAfter.Sub(pki.IssuedAt(who.cert)) != pki.Validity {
-		end = who.cert.NotAfter // somebody chose it
+	if who.ID.Role.IsPerson() && who.Cert.NotAfter.Sub(pki.IssuedAt(who.Cert)) != pki.Validity {
+		end = who.Cert.NotAfter // somebody chose it
 	}
 	cert, err := c.Authority.IssueUntil(key, id, hosts, s.Now(), end)
 	if err != nil {
@@ -371,15 +371,15 @@ func (s *Server) controlCredentials(c *Control, w http.ResponseWriter, r *http.R
 		return err
 	}
 	who := callerOf(r.Context())
-	if err := c.removed(r.Context(), registry.MachineID(who.id.Name)); err != nil {
+	if err := c.removed(r.Context(), registry.MachineID(who.ID.Name)); err != nil {
 		return err
 	}
-	_, chosen, err := c.read(r.Context(), registry.MemberKey(registry.MachineID(who.id.Name)))
+	_, chosen, err := c.read(r.Context(), registry.MemberKey(registry.MachineID(who.ID.Name)))
 	if err != nil {
 		return err
 	}
 	if !chosen {
-		return api.Refused("control credentials: machine %s should not become a control machine", registry.MachineID(who.id.Name).Short())
+		return api.Refused("control credentials: machine %s should not become a control machine", registry.MachineID(who.ID.Name).Short())
 	}
 	if c.PeerAuthority == nil {
 		return api.Conflict("control credentials: this machine doesn't hold the authorities; ask another control machine")
@@ -395,6 +395,6 @@ func (s *Server) controlCredentials(c *Control, w http.ResponseWriter, r *http.R
 	if reply.PeerCAKey, err = c.PeerAuthority.KeyPEM(); err != nil {
 		return err
 	}
-	s.Log.Info("control credentials handed out", "machine", who.id.Name)
+	s.Log.Info("control credentials handed out", "machine", who.ID.Name)
 	return answer(w, reply)
 }

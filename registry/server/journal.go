@@ -22,17 +22,17 @@ import (
 )
 
 const (
-	// journalsMost is the largest cluster in which all machines are asked for a unit's
+	// machinesSearchedMax is the largest cluster in which all machines are asked for a unit's
 	// journal, since the unit may have run on any of them. In a larger cluster only its
 	// current machines are asked, and a unit that the registry doesn't know is not searched
 	// for.
-	journalsMost = 100
-	// journalPatience is how long a machine may take to send its first entry, and
+	machinesSearchedMax = 100
+	// firstEntryTimeout is how long a machine may take to send its first entry, and
 	// searchPatience if it has to look through all of them.
-	journalPatience = 5 * time.Second
-	searchPatience  = time.Minute
-	searchSilence   = time.Second // before the reader is told what takes so long
-	partMin         = 20          // the fewest entries that a machine is asked for
+	firstEntryTimeout = 5 * time.Second
+	searchTimeout     = time.Minute
+	searchSilence     = time.Second // before the reader is told what takes so long
+	partMin           = 20          // the fewest entries that a machine is asked for
 	// lastBytesMax limits the memory for the last lines, which arrive newest first. If they
 	// are more, the journals are read a second time, forwards.
 	lastBytesMax = 8 << 20
@@ -84,8 +84,8 @@ type journalQuery struct {
 	writing sync.Mutex // to out
 	now     time.Time  // when it began
 	// last are the newest entries that were read of each machine.
-	last map[registry.MachineID]string
-	told map[registry.MachineID]bool // the machines that were already reported as not answering
+	last     map[registry.MachineID]string
+	reported map[registry.MachineID]bool // the machines that were already reported as not answering
 	// searching describes the search for a unit that the registry doesn't know, while it lasts.
 	searching atomic.Pointer[string]
 }
@@ -100,7 +100,7 @@ func (s *Server) readJournals(c *Control, w http.ResponseWriter, r *http.Request
 		return api.BadRequest("journal: no unit given")
 	}
 	request.Lines = linesOrAll(request.Lines)
-	q := &journalQuery{server: s, control: c, JournalRequest: request, now: s.Now(), last: map[registry.MachineID]string{}, told: map[registry.MachineID]bool{}}
+	q := &journalQuery{server: s, control: c, JournalRequest: request, now: s.Now(), last: map[registry.MachineID]string{}, reported: map[registry.MachineID]bool{}}
 	maps.Copy(q.last, request.After)
 	view, _, err := c.recentView(r.Context())
 	if err != nil {
@@ -118,9 +118,9 @@ func (s *Server) readJournals(c *Control, w http.ResponseWriter, r *http.Request
 		searching := fmt.Sprintf("%s is not a unit of the cluster; looking for its lines on %d machines", unknown, len(places))
 		q.searching.Store(&searching)
 	}
-	stop := q.beat(cmp.Or(c.beat, api.WatchBeat))
-	found, err := q.past(ctx, p, places)
-	if err == nil && !found && unknown != "" && request.After == nil && !q.Control && !q.heardOf(ctx, p, places) {
+	stop := q.startHeartbeat(cmp.Or(c.beat, api.WatchBeat))
+	found, err := q.sendPast(ctx, p, places)
+	if err == nil && !found && unknown != "" && request.After == nil && !q.Control && !q.hasAnyEntry(ctx, p, places) {
 		err = api.NoSuchUnit.Errorf("journal of %s: no such unit is in the registry, and no machine has lines of one", unknown)
 	}
 	q.searching.Store(nil)
@@ -162,8 +162,8 @@ func (q *journalQuery) units(p *status.Picture) (known []api.Unit, unknown []str
 
 func isPattern(name string) bool { return strings.ContainsAny(name, `*?[`) }
 
-// among are the machines whose journals were asked for, and whether that leaves any out.
-func (q *journalQuery) among(p *status.Picture) (machines []registry.MachineID, chosen bool, err error) {
+// machines are the machines whose journals were asked for, and whether that leaves any out.
+func (q *journalQuery) machines(p *status.Picture) (machines []registry.MachineID, chosen bool, err error) {
 	for _, text := range q.Machines {
 		m, err := p.Find(text)
 		if err != nil {
@@ -196,7 +196,7 @@ func (q *journalQuery) places(p *status.Picture) (places map[registry.MachineID]
 	if err != nil {
 		return nil, "", err
 	}
-	among, chosen, err := q.among(p)
+	among, chosen, err := q.machines(p)
 	if err != nil {
 		return nil, "", err
 	}
@@ -208,10 +208,10 @@ func (q *journalQuery) places(p *status.Picture) (places map[registry.MachineID]
 	if len(others) > 0 {
 		unknown = others[0]
 	}
-	if unknown != "" && !chosen && len(among) > journalsMost {
+	if unknown != "" && !chosen && len(among) > machinesSearchedMax {
 		return nil, "", api.BadRequest("journal of %s: it is not in the registry, and %d machines are too many to search; name those that may have its lines: --machine m1,m2", unknown, len(among))
 	}
-	if chosen || len(among) <= journalsMost {
+	if chosen || len(among) <= machinesSearchedMax {
 		for _, m := range among {
 			places[m] = names
 		}
@@ -225,14 +225,14 @@ func (q *journalQuery) places(p *status.Picture) (places map[registry.MachineID]
 	return places, unknown, nil
 }
 
-// past sends what the journals have now, and says whether there was anything.
-func (q *journalQuery) past(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string) (found bool, err error) {
+// sendPast sends what the journals have now, and says whether there was anything.
+func (q *journalQuery) sendPast(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string) (found bool, err error) {
 	newestFirst := q.Lines >= 0 // read no more from each machine than is shown
 	var journals []*journal
 	var dead []string
 	for _, m := range slices.Sorted(maps.Keys(places)) {
 		if p.Machine(m).State == api.StateDead && len(q.Machines) == 0 {
-			q.told[m] = true
+			q.reported[m] = true
 			dead = append(dead, q.hostname(m))
 			continue
 		}
@@ -241,7 +241,7 @@ func (q *journalQuery) past(ctx context.Context, p *status.Picture, places map[r
 		if q.Lines == 0 {
 			r.Lines = 1 // only to learn where to resume
 		}
-		j := open(ctx, m, q.server.journalOf(p, m), r, partMin+2*q.Lines/len(places), q.patience())
+		j := open(ctx, m, q.server.journalOf(p, m), r, partMin+2*q.Lines/len(places), q.timeout())
 		defer j.close()
 		journals = append(journals, j)
 	}
@@ -300,7 +300,7 @@ func (q *journalQuery) sendFrom(ctx context.Context, p *status.Picture, places m
 	for _, m := range slices.Sorted(maps.Keys(first)) {
 		r := q.on(m, places[m])
 		r.Lines, r.Reverse, r.After = -1, false, map[registry.MachineID]string{m: first[m].Cursor}
-		j := open(ctx, m, q.server.journalOf(p, m), r, 0, q.patience())
+		j := open(ctx, m, q.server.journalOf(p, m), r, 0, q.timeout())
 		defer j.close()
 		j.head, j.has = first[m], true
 		journals = append(journals, j)
@@ -342,15 +342,15 @@ func (q *journalQuery) ended(p *status.Picture, journals []*journal) error {
 	return nil
 }
 
-// heardOf says whether any journal has a line of these units, from any time and of any kind.
-func (q *journalQuery) heardOf(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string) bool {
+// hasAnyEntry says whether any journal has a line of these units, from any time and of any kind.
+func (q *journalQuery) hasAnyEntry(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string) bool {
 	if q.Since+q.Until+q.Priority+q.Grep+q.Boot == "" && len(q.Fields) == 0 {
 		return false // the query already asked that
 	}
 	var journals []*journal
 	for m, units := range places {
 		if p.Machine(m).State != api.StateDead {
-			j := open(ctx, m, q.server.journalOf(p, m), api.JournalRequest{Units: units, Lines: 1}, 1, journalPatience)
+			j := open(ctx, m, q.server.journalOf(p, m), api.JournalRequest{Units: units, Lines: 1}, 1, firstEntryTimeout)
 			defer j.close()
 			journals = append(journals, j)
 		}
@@ -363,7 +363,7 @@ func (q *journalQuery) heardOf(ctx context.Context, p *status.Picture, places ma
 
 // missing tells the reader that a machine's entries are not shown.
 func (q *journalQuery) missing(p *status.Picture, m registry.MachineID, why error) {
-	q.told[m] = true
+	q.reported[m] = true
 	if info := p.Machine(m); !info.Reachable() {
 		q.note("machine %s is %s and doesn't answer: its lines are missing", q.hostname(m), info.State)
 		return
@@ -387,16 +387,16 @@ func (q *journalQuery) on(m registry.MachineID, units []string) api.JournalReque
 		}
 	}
 	if !newest.IsZero() {
-		r.Since = moment(newest)
+		r.Since = journalTime(newest)
 	}
 	return r
 }
 
-func (q *journalQuery) patience() time.Duration {
+func (q *journalQuery) timeout() time.Duration {
 	if q.Grep != "" {
-		return searchPatience
+		return searchTimeout
 	}
-	return journalPatience
+	return firstEntryTimeout
 }
 
 // send writes lines; without any it writes an empty line.
@@ -411,10 +411,10 @@ func (q *journalQuery) note(format string, args ...any) {
 	_ = q.send(bytes.TrimSuffix(api.NoteLine(fmt.Sprintf(format, args...)), []byte{'\n'})) // an error means that the reader left
 }
 
-// beat keeps telling the reader that the server is still there, until stop is called:
+// startHeartbeat keeps telling the reader that the server is still there, until stop is called:
 // machines may search for a long time, or have nothing to send. If that takes a while, it
 // says once what is being done.
-func (q *journalQuery) beat(each time.Duration) (stop func()) {
+func (q *journalQuery) startHeartbeat(each time.Duration) (stop func()) {
 	ended := make(chan struct{})
 	var beating sync.WaitGroup
 	beating.Go(func() {

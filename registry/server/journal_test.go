@@ -181,7 +181,7 @@ func TestJournalOfNobody(t *testing.T) {
 	if got := r.read(ask, 1); got != "(nobody.service is not a unit of the cluster; looking for its lines on 2 machines)" {
 		t.Error(got)
 	}
-	for i := range journalsMost {
+	for i := range machinesSearchedMax {
 		r.machine(registry.MachineID(fmt.Sprintf("%032x", i+1)), fmt.Sprint("m", i), "127.0.0.1:1")
 	}
 	if got := r.read(ask, 0); got != "exit 2: journal of nobody.service: it is not in the registry, and 102 machines are too many to search; name those that may have its lines: --machine m1,m2" {

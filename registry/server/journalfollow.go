@@ -48,7 +48,7 @@ func (q *journalQuery) follow(ctx context.Context, places map[registry.MachineID
 	ctx, stop := context.WithCancelCause(ctx)
 	defer f.readers.Wait()
 	defer stop(nil)
-	f.readers.Go(func() { stop(f.goAlong(ctx)) })
+	f.readers.Go(func() { stop(f.trackUnits(ctx)) })
 	for {
 		select {
 		case <-ctx.Done():
@@ -91,26 +91,26 @@ func (f *journalFollower) gather(ctx context.Context, first api.JournalEntry) []
 	return lines
 }
 
-// say sends a note among the entries.
-func (f *journalFollower) say(ctx context.Context, format string, args ...any) {
+// enqueueNote sends a note among the entries.
+func (f *journalFollower) enqueueNote(ctx context.Context, format string, args ...any) {
 	text := strings.TrimSuffix(string(api.NoteLine(fmt.Sprintf(format, args...))), "\n")
-	f.take(ctx, api.JournalEntry{Time: f.server.Now(), JSON: []byte(text)})
+	f.enqueue(ctx, api.JournalEntry{Time: f.server.Now(), JSON: []byte(text)})
 }
 
-func (f *journalFollower) take(ctx context.Context, e api.JournalEntry) {
+func (f *journalFollower) enqueue(ctx context.Context, e api.JournalEntry) {
 	select {
 	case f.entries <- e:
 	case <-ctx.Done():
 	}
 }
 
-// goAlong starts reading the journals of all machines where the units are.
-func (f *journalFollower) goAlong(ctx context.Context) error {
+// trackUnits starts reading the journals of all machines where the units are.
+func (f *journalFollower) trackUnits(ctx context.Context) error {
 	var last time.Time // when anything was last there, once nothing is left
 	for first := true; ; first = false {
 		changed := f.control.Copy.Changed()
 		p := f.control.picture(f.control.Copy.View(), f.server.Now())
-		there, err := f.look(ctx, p, first)
+		there, err := f.startReaders(ctx, p, first)
 		switch {
 		case err != nil:
 			return err
@@ -138,14 +138,14 @@ func (f *journalFollower) goAlong(ctx context.Context) error {
 	}
 }
 
-// look begins to read on machines that a unit has moved to, and says whether there is
+// startReaders begins to read on machines that a unit has moved to, and says whether there is
 // anything left to follow.
-func (f *journalFollower) look(ctx context.Context, p *status.Picture, first bool) (there bool, err error) {
+func (f *journalFollower) startReaders(ctx context.Context, p *status.Picture, first bool) (there bool, err error) {
 	known, unknown, err := f.units(p)
 	if err != nil {
 		return false, err
 	}
-	among, _, err := f.among(p)
+	among, _, err := f.machines(p)
 	if err != nil {
 		return false, err // one was removed
 	}
@@ -191,7 +191,7 @@ func (f *journalFollower) begin(ctx context.Context, m registry.MachineID, names
 		f.reading[m][name] = true
 		seen = seen && slices.Contains(f.before[m], name)
 		if !first && f.known[name] {
-			f.say(ctx, "%s is on %s now", name, f.hostname(m))
+			f.enqueueNote(ctx, "%s is on %s now", name, f.hostname(m))
 		}
 	}
 	r := f.on(m, names)
@@ -201,7 +201,7 @@ func (f *journalFollower) begin(ctx context.Context, m registry.MachineID, names
 	if r.Follow, r.Lines = true, -1; r.After == nil {
 		r.Since = fmt.Sprintf("@%d", f.now.Add(-clocksDiffer).Unix())
 	}
-	told := f.told[m]
+	told := f.reported[m]
 	f.readers.Go(func() { f.keepReading(ctx, m, r, told) })
 }
 
@@ -212,11 +212,11 @@ func (f *journalFollower) keepReading(ctx context.Context, m registry.MachineID,
 		p := f.control.picture(f.control.Copy.View(), f.server.Now())
 		err := copyEntries(ctx, f.server.journalOf(p, m), r, func(e api.JournalEntry) {
 			r.After = map[registry.MachineID]string{m: e.Cursor}
-			f.take(ctx, e)
+			f.enqueue(ctx, e)
 		})
 		if err != nil && !told && ctx.Err() == nil {
 			told = true
-			f.say(ctx, "machine %s: %v", f.hostname(m), err)
+			f.enqueueNote(ctx, "machine %s: %v", f.hostname(m), err)
 		}
 		select {
 		case <-ctx.Done():

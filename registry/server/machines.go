@@ -21,7 +21,7 @@ const leaveWait = 15 * time.Second
 
 func (s *Server) removeMachine(c *Control, w http.ResponseWriter, r *http.Request) error {
 	force := r.URL.Query().Get("force") == "true"
-	gone, err := s.remove(r.Context(), c, r.PathValue("machine"), force, callerOf(r.Context()).id.Name, nil)
+	gone, err := s.remove(r.Context(), c, r.PathValue("machine"), force, callerOf(r.Context()).ID.Name, nil)
 	if err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func (s *Server) removeMachine(c *Control, w http.ResponseWriter, r *http.Reques
 }
 
 // remove takes a machine out of the cluster. amend, if not nil, adds to the transaction.
-func (s *Server) remove(ctx context.Context, c *Control, machine string, force bool, who string, amend func(*status.Picture, *removal)) (*removal, error) {
+func (s *Server) remove(ctx context.Context, c *Control, machine string, force bool, who string, amend func(*status.Picture, *Removal)) (*Removal, error) {
 	limited, cancel := context.WithTimeout(ctx, writeWait)
 	defer cancel()
 	// The machine's certificate can't be taken from it, so it is remembered as
@@ -39,11 +39,11 @@ func (s *Server) remove(ctx context.Context, c *Control, machine string, force b
 	if err != nil {
 		return nil, err
 	}
-	var gone *removal
+	var gone *Removal
 	_, err = c.retry(ctx, func(view registry.View) ([]registry.Guard, []registry.Op, error) {
 		gone = nil
 		p := c.picture(view, s.Now())
-		next, err := planRemoval(p, machine, force, registry.Op{
+		next, err := PlanRemoval(p, machine, force, registry.Op{
 			Lease: lease, Value: registry.Encode(&registry.Removed{Who: who, RemovedUnixMs: s.Now().UnixMilli()}),
 		})
 		if err != nil {
@@ -52,7 +52,7 @@ func (s *Server) remove(ctx context.Context, c *Control, machine string, force b
 		if gone = next; amend != nil {
 			amend(p, next)
 		}
-		return next.guards, next.ops, nil
+		return next.Guards, next.Ops, nil
 	})
 	switch {
 	case err == nil:
@@ -66,7 +66,7 @@ func (s *Server) remove(ctx context.Context, c *Control, machine string, force b
 }
 
 // wasDone says whether a removal whose answer was lost was carried out.
-func (c *Control) wasDone(ctx context.Context, gone *removal, lease registry.LeaseID) bool {
+func (c *Control) wasDone(ctx context.Context, gone *Removal, lease registry.LeaseID) bool {
 	mark, ok, err := c.read(context.WithoutCancel(ctx), registry.RemovedKey(gone.machine))
 	return err == nil && ok && mark.Lease == lease
 }
@@ -106,19 +106,19 @@ func (s *Server) dropLease(ctx context.Context, c *Control, lease registry.Lease
 	}
 }
 
-// removal is what removes a machine.
-type removal struct {
+// Removal is what removes a machine.
+type Removal struct {
 	machine registry.MachineID
 	leaves  bool // it leaves etcd, of which it is a running member
-	guards  []registry.Guard
-	ops     []registry.Op
+	Guards  []registry.Guard
+	Ops     []registry.Op
 }
 
-// planRemoval deletes a machine's own records and leaves mark in their place, which
+// PlanRemoval deletes a machine's own records and leaves mark in their place, which
 // keeps the machine from writing them again. Its assignments are deleted when the
 // engine sees the mark; if the leader is removed, another machine's engine does
 // that. A simulation passes the machines that would have been removed before.
-func planRemoval(p *status.Picture, text string, force bool, mark registry.Op, before ...registry.MachineID) (*removal, error) {
+func PlanRemoval(p *status.Picture, text string, force bool, mark registry.Op, before ...registry.MachineID) (*Removal, error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return nil, err
@@ -126,9 +126,9 @@ func planRemoval(p *status.Picture, text string, force bool, mark registry.Op, b
 	rec, _ := p.View.Get(registry.MachineKey(m))
 	leader, led := p.View.Get(registry.LeaderKey)
 	mark.Key = registry.RemovedKey(m)
-	plan := &removal{machine: m,
-		guards: []registry.Guard{{Key: rec.Key, Modified: rec.Modified}, {Key: registry.LeaderKey, Modified: leader.Modified}},
-		ops: []registry.Op{
+	plan := &Removal{machine: m,
+		Guards: []registry.Guard{{Key: rec.Key, Modified: rec.Modified}, {Key: registry.LeaderKey, Modified: leader.Modified}},
+		Ops: []registry.Op{
 			mark,
 			{Key: registry.FormerKey(m), Value: mark.Value, Lease: mark.Lease},
 			{Delete: registry.Single(registry.MachineKey(m))},
@@ -139,9 +139,9 @@ func planRemoval(p *status.Picture, text string, force bool, mark registry.Op, b
 			{Delete: registry.Prefix(registry.VolumesOf(m))}, // what is in them is lost to the cluster
 		}}
 	guards, ops := p.PlanLoss(m)
-	plan.guards, plan.ops = append(plan.guards, guards...), append(plan.ops, ops...)
+	plan.Guards, plan.Ops = append(plan.Guards, guards...), append(plan.Ops, ops...)
 	if led && p.Leader == m {
-		plan.ops = append(plan.ops, registry.Op{Delete: registry.Single(registry.LeaderKey)})
+		plan.Ops = append(plan.Ops, registry.Op{Delete: registry.Single(registry.LeaderKey)})
 	}
 	info := p.Machine(m)
 	called := cmp.Or(info.Record.GetHostname(), m.Short())
@@ -151,13 +151,13 @@ func planRemoval(p *status.Picture, text string, force bool, mark registry.Op, b
 		member, err := registry.Decode[registry.Member](rec)
 		switch embedded := err != nil || member.GetEtcdId() != 0; {
 		case !embedded:
-			plan.ops = append(plan.ops, registry.Op{Delete: registry.Single(rec.Key)})
+			plan.Ops = append(plan.Ops, registry.Op{Delete: registry.Single(rec.Key)})
 		case member.GetPromoted() || err != nil:
 			others, err := mayLeaveEtcd(p, called, append(slices.Clip(before), m))
 			if err != nil {
 				return nil, err
 			}
-			plan.guards = append(plan.guards, others...)
+			plan.Guards = append(plan.Guards, others...)
 			plan.leaves = info.Reachable()
 			then = "give --force, and leave its clusterd running until it is removed: etcd needs it"
 		}
@@ -173,9 +173,9 @@ func planRemoval(p *status.Picture, text string, force bool, mark registry.Op, b
 	switch left, away := p.View.Get(registry.AwayKey(m)); {
 	case force:
 	case living && away: // its clusterd has stopped; the records under its lease are out of date
-		plan.guards = append(plan.guards, registry.Guard{Key: left.Key, Modified: left.Modified})
+		plan.Guards = append(plan.Guards, registry.Guard{Key: left.Key, Modified: left.Modified})
 	default:
-		plan.guards = append(plan.guards, registry.Guard{Key: registry.AliveKey(m)})
+		plan.Guards = append(plan.Guards, registry.Guard{Key: registry.AliveKey(m)})
 	}
 	return plan, nil
 }

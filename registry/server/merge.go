@@ -68,7 +68,7 @@ func readParts(ctx context.Context, from LocalJournal, r api.JournalRequest, par
 	for left := r.Lines; left > 0 && ctx.Err() == nil; part, same = 4*part, 4*same+10 {
 		ask, before := r, last
 		if ask.Lines = min(left, part); before.Cursor != "" {
-			ask.Until = moment(before.Time)
+			ask.Until = journalTime(before.Time)
 			ask.Lines += same
 		}
 		got, known := 0, before.Cursor != ""
@@ -90,8 +90,8 @@ func readParts(ctx context.Context, from LocalJournal, r api.JournalRequest, par
 	return nil
 }
 
-// moment is a time as journalctl reads it.
-func moment(t time.Time) string { return fmt.Sprintf("@%d.%06d", t.Unix(), t.Nanosecond()/1000) }
+// journalTime is a time as journalctl reads it.
+func journalTime(t time.Time) string { return fmt.Sprintf("@%d.%06d", t.Unix(), t.Nanosecond()/1000) }
 
 // copyEntries passes on entries up to the last, or until ctx ends, which is not an error.
 func copyEntries(ctx context.Context, from LocalJournal, r api.JournalRequest, take func(api.JournalEntry)) error {

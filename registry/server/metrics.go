@@ -55,7 +55,7 @@ func newMetrics(s *Server) (*metrics, error) {
 
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) error {
 	expiry := prometheus.NewRegistry()
-	if err := expiry.Register(expiryMetrics{s, callerOf(r.Context()).cert}); err != nil {
+	if err := expiry.Register(expiryMetrics{s, callerOf(r.Context()).Cert}); err != nil {
 		return err
 	}
 	all := prometheus.Gatherers{s.Metrics, expiry}

@@ -24,27 +24,27 @@ const (
 	nameMax  = 255
 	// onMachineMax bounds how many names of one machine's units are reported.
 	onMachineMax = 50
-	// newsEvery is the shortest time between two updates to a follower, for a unit that
+	// updateInterval is the shortest time between two updates to a follower, for a unit that
 	// changes all the time.
-	newsEvery = 100 * time.Millisecond
+	updateInterval = 100 * time.Millisecond
 )
 
-// directory knows for each name that somebody follows which units have it and where they
+// Directory knows for each name that somebody follows which units have it and where they
 // were seen, so that a change only costs work for the names it affects, not a look at
 // all machines.
-type directory struct {
-	mu       sync.Mutex
-	names    map[string]*named
-	machines map[registry.MachineID]*namedMachine
-	further  further // by Name=
-	capital  further // of files whose names have capitals
-	aliases  aliases
-	seen     seen
-	judged   time.Time // when all these machines were looked at last
+type Directory struct {
+	mu         sync.Mutex
+	names      map[string]*followedName
+	machines   map[registry.MachineID]*followedMachine
+	declared   nameIndex // by Name=
+	lowercased nameIndex // of files whose names have capitals
+	aliases    aliases
+	locations  locations
+	checked    time.Time // when all these machines were looked at last
 }
 
-// named is one name that is followed.
-type named struct {
+// followedName is one name that is followed.
+type followedName struct {
 	name      string
 	followers map[*follower]bool
 	units     map[unit.Name][]registry.MachineID
@@ -53,30 +53,30 @@ type named struct {
 	stale     bool   // something has changed since
 }
 
-// namedMachine is a machine where units with such names were seen.
-type namedMachine struct {
-	names map[*named]int // how many units of each
-	state string         // as these names last saw it; empty: not computed yet
+// followedMachine is a machine where units with such names were seen.
+type followedMachine struct {
+	names map[*followedName]int // how many units of each
+	state string                // as these names last saw it; empty: not computed yet
 }
 
 // follower is one call.
 type follower struct {
-	told map[*named]int // the version that it has of each of its names
-	news map[*named]bool
-	wake chan struct{}
+	sent    map[*followedName]int // the version that it has of each of its names
+	pending map[*followedName]bool
+	wake    chan struct{}
 }
 
-func newDirectory() directory {
-	return directory{names: map[string]*named{}, machines: map[registry.MachineID]*namedMachine{},
-		further: newFurther(), capital: newFurther(), aliases: newAliases(), seen: newSeen()}
+func NewDirectory() Directory {
+	return Directory{names: map[string]*followedName{}, machines: map[registry.MachineID]*followedMachine{},
+		declared: newNameIndex(), lowercased: newNameIndex(), aliases: newAliases(), locations: newLocations()}
 }
 
 func newFollower() *follower {
-	return &follower{told: map[*named]int{}, news: map[*named]bool{}, wake: make(chan struct{}, 1)}
+	return &follower{sent: map[*followedName]int{}, pending: map[*followedName]bool{}, wake: make(chan struct{}, 1)}
 }
 
-// take notes what has changed in the registry, which view has already.
-func (d *directory) take(news registry.Changes, view registry.View) {
+// Update notes what has changed in the registry, which view has already.
+func (d *Directory) Update(news registry.Changes, view registry.View) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, e := range news.Events {
@@ -84,12 +84,12 @@ func (d *directory) take(news registry.Changes, view registry.View) {
 		switch prefix + "/" {
 		case registry.UnitsPrefix:
 			d.index(unit.Name(rest), e, view)
-			d.unit(unit.Name(rest), view)
+			d.unitChanged(unit.Name(rest), view)
 		case registry.AssignmentsPrefix, registry.ObservedPrefix:
 			m, name, _ := registry.CutMachineUnit(rest)
-			d.seen.note(name, m, e.Deleted, view)
+			d.locations.update(name, m, e.Deleted, view)
 			if len(d.names) > 0 {
-				d.unit(name, view)
+				d.unitChanged(name, view)
 			}
 		case registry.AlivePrefix, registry.MachinesPrefix, registry.SettingsPrefix:
 			m, _, _ := strings.Cut(rest, "/")
@@ -101,14 +101,14 @@ func (d *directory) take(news registry.Changes, view registry.View) {
 }
 
 // index notes the names that a unit's changed record gives it.
-func (d *directory) index(name unit.Name, e registry.Event, view registry.View) {
+func (d *Directory) index(name unit.Name, e registry.Event, view registry.View) {
 	var file registry.Record
 	if u, err := registry.Decode[registry.Unit](e.Record); err == nil && !e.Deleted && u.GetTarget() != registry.Target_GONE {
 		file, _ = view.Get(registry.FileKey(unit.Hash(u.GetFile())))
 	}
-	before := d.further.of[name]
-	d.further.set(name, status.FurtherName(name, file.Value))
-	if n := d.names[before]; n != nil && d.further.of[name] != before {
+	before := d.declared.of[name]
+	d.declared.set(name, status.FurtherName(name, file.Value))
+	if n := d.names[before]; n != nil && d.declared.of[name] != before {
 		d.untrack(n, name)
 		n.changed()
 	}
@@ -116,7 +116,7 @@ func (d *directory) index(name unit.Name, e registry.Event, view registry.View) 
 		if e.Deleted {
 			called = ""
 		}
-		d.capital.set(name, called)
+		d.lowercased.set(name, called)
 	}
 	for _, network := range d.aliases.set(name, file, d.namesOf(name)) {
 		if n := d.names[api.NetworkName(network)]; n != nil {
@@ -126,18 +126,18 @@ func (d *directory) index(name unit.Name, e registry.Event, view registry.View) 
 }
 
 // namesOf are the names that a unit has in the whole cluster.
-func (d *directory) namesOf(name unit.Name) (names []string) {
+func (d *Directory) namesOf(name unit.Name) (names []string) {
 	if called, ok := name.Called(); ok {
 		names = append(names, called)
 	}
-	if called := d.further.of[name]; called != "" {
+	if called := d.declared.of[name]; called != "" {
 		names = append(names, called)
 	}
 	return names
 }
 
-// unit notes a change of a unit, or of its copy on a machine.
-func (d *directory) unit(name unit.Name, view registry.View) {
+// unitChanged notes a change of a unit, or of its copy on a machine.
+func (d *Directory) unitChanged(name unit.Name, view registry.View) {
 	if stem, ok := strings.CutSuffix(string(name), ".socket"); ok {
 		name = unit.Name(stem + ".service") // which is reached at the socket's ports
 	}
@@ -151,8 +151,8 @@ func (d *directory) unit(name unit.Name, view registry.View) {
 
 // track notes on which machines a unit with a name has records now. A unit of which nothing
 // is left is forgotten.
-func (d *directory) track(n *named, name unit.Name, view registry.View) {
-	on := d.seen.on(name)
+func (d *Directory) track(n *followedName, name unit.Name, view registry.View) {
+	on := d.locations.on(name)
 	if len(on) > 0 && slices.Equal(on, n.units[name]) {
 		return
 	}
@@ -163,14 +163,14 @@ func (d *directory) track(n *named, name unit.Name, view registry.View) {
 	n.units[name] = on
 	for _, m := range on {
 		if d.machines[m] == nil {
-			d.machines[m] = &namedMachine{names: map[*named]int{}}
+			d.machines[m] = &followedMachine{names: map[*followedName]int{}}
 		}
 		d.machines[m].names[n]++
 	}
 }
 
 // untrack undoes track.
-func (d *directory) untrack(n *named, name unit.Name) {
+func (d *Directory) untrack(n *followedName, name unit.Name) {
 	for _, m := range n.units[name] {
 		h := d.machines[m]
 		if h.names[n]--; h.names[n] == 0 {
@@ -183,10 +183,10 @@ func (d *directory) untrack(n *named, name unit.Name) {
 	delete(n.units, name)
 }
 
-func (n *named) changed() {
+func (n *followedName) changed() {
 	n.stale = true
 	for f := range n.followers {
-		f.news[n] = true
+		f.pending[n] = true
 		select {
 		case f.wake <- struct{}{}:
 		default:
@@ -194,7 +194,7 @@ func (n *named) changed() {
 	}
 }
 
-func (h *namedMachine) changed() {
+func (h *followedMachine) changed() {
 	for n := range h.names {
 		n.changed()
 	}
@@ -203,36 +203,36 @@ func (h *namedMachine) changed() {
 // follow subscribes f to these names. Only the first follower of a name causes a search
 // for its units. That search uses the picture from see, taken after changes of the name
 // are being tracked.
-func (d *directory) follow(f *follower, names []string, see func() *status.Picture) {
+func (d *Directory) follow(f *follower, names []string, see func() *status.Picture) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	var unknown []*named
+	var unknown []*followedName
 	for _, name := range names {
 		name = strings.ToLower(name)
 		n := d.names[name]
 		if n == nil {
-			n = &named{name: name, followers: map[*follower]bool{}, units: map[unit.Name][]registry.MachineID{}, stale: true}
+			n = &followedName{name: name, followers: map[*follower]bool{}, units: map[unit.Name][]registry.MachineID{}, stale: true}
 			d.names[name] = n
 			unknown = append(unknown, n)
 		}
-		n.followers[f], f.news[n], f.told[n] = true, true, 0
+		n.followers[f], f.pending[n], f.sent[n] = true, true, 0
 	}
 	if len(unknown) == 0 {
 		return
 	}
 	p := see()
 	for _, n := range unknown {
-		for _, name := range slices.Concat(p.WithName(n.name), d.capital.units(n.name), d.further.units(n.name)) {
+		for _, name := range slices.Concat(p.WithName(n.name), d.lowercased.units(n.name), d.declared.units(n.name)) {
 			d.track(n, name, p.View)
 		}
 	}
 }
 
 // leave ends what follow began.
-func (d *directory) leave(f *follower) {
+func (d *Directory) leave(f *follower) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for n := range f.told {
+	for n := range f.sent {
 		if delete(n.followers, f); len(n.followers) == 0 {
 			delete(d.names, n.name)
 			for name := range n.units {
@@ -242,35 +242,35 @@ func (d *directory) leave(f *follower) {
 	}
 }
 
-// news returns the lines about f's names that f has not been sent yet. With late set,
+// changedLines returns the lines about f's names that f has not been sent yet. With late set,
 // machines are checked as well.
-func (d *directory) news(f *follower, see func() *status.Picture, late bool) (lines [][]byte) {
+func (d *Directory) changedLines(f *follower, see func() *status.Picture, late bool) (lines [][]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	see = sync.OnceValue(see) // most followers have no news, and need no picture
 	if late {
-		d.judge(see)
+		d.checkMachines(see)
 	}
-	for n := range f.news {
-		delete(f.news, n)
+	for n := range f.pending {
+		delete(f.pending, n)
 		if n.stale {
 			d.find(n, see())
 		}
-		if f.told[n] != n.version {
-			f.told[n] = n.version
+		if f.sent[n] != n.version {
+			f.sent[n] = n.version
 			lines = append(lines, n.line)
 		}
 	}
 	return lines
 }
 
-// judge looks at the machines again, unless that was done a moment ago: news from gossip
+// checkMachines looks at the machines again, unless that was done a moment ago: news from gossip
 // and the passing of time do not show up as changes in the registry.
-func (d *directory) judge(see func() *status.Picture) {
-	if time.Since(d.judged) < api.WatchBeat/2 {
+func (d *Directory) checkMachines(see func() *status.Picture) {
+	if time.Since(d.checked) < api.WatchBeat/2 {
 		return
 	}
-	d.judged = time.Now()
+	d.checked = time.Now()
 	p := see()
 	for m, h := range d.machines {
 		h.note(p.Machine(m).State)
@@ -278,7 +278,7 @@ func (d *directory) judge(see func() *status.Picture) {
 }
 
 // note records the machine's state.
-func (h *namedMachine) note(state string) {
+func (h *followedMachine) note(state string) {
 	if before := h.state; before != state {
 		if h.state = state; before != "" {
 			h.changed()
@@ -287,7 +287,7 @@ func (h *namedMachine) note(state string) {
 }
 
 // find finds out where a name leads.
-func (d *directory) find(n *named, p *status.Picture) {
+func (d *Directory) find(n *followedName, p *status.Picture) {
 	for _, on := range n.units {
 		for _, m := range on {
 			d.machines[m].note(p.Machine(m).State)
@@ -317,7 +317,7 @@ func (s *Server) names(c *Control, w http.ResponseWriter, r *http.Request) error
 		return api.BadRequest("names: a name has 1 to %d characters", nameMax)
 	case request.Follow && len(request.Names) == 0 && request.Machine == "":
 		return api.BadRequest("follow names: none is given")
-	case (len(request.Names) == 0 || request.Machine != "") && !c.MachinesRead && callerOf(r.Context()).isMachine():
+	case (len(request.Names) == 0 || request.Machine != "") && !c.MachinesRead && callerOf(r.Context()).IsMachine():
 		return api.Refused("list names: with MachinesRead=no a machine may only ask for names that it knows: clusterctl names NAME")
 	}
 	view, age, err := c.recentView(r.Context())
@@ -326,9 +326,9 @@ func (s *Server) names(c *Control, w http.ResponseWriter, r *http.Request) error
 	}
 	switch p := c.picture(view, s.Now()); {
 	case request.Machine != "":
-		request.Names = c.directory.on(p.On(request.Machine))
+		request.Names = c.directory.namesOfUnits(p.On(request.Machine))
 	case len(request.Names) == 0:
-		request.Names = append(p.Names(), c.directory.all()...)
+		request.Names = append(p.Names(), c.directory.declaredNames()...)
 		slices.Sort(request.Names)
 		request.Names = slices.Compact(request.Names)
 	}
@@ -343,7 +343,7 @@ func (s *Server) names(c *Control, w http.ResponseWriter, r *http.Request) error
 	defer beat.Stop()
 	var told time.Time
 	for late := false; ; {
-		lines := c.directory.news(f, see, late)
+		lines := c.directory.changedLines(f, see, late)
 		if len(lines) > 0 {
 			told = time.Now()
 		} else if late {
@@ -368,7 +368,7 @@ func (s *Server) names(c *Control, w http.ResponseWriter, r *http.Request) error
 		case <-f.wake:
 			late = false
 			select {
-			case <-time.After(time.Until(told.Add(newsEvery))):
+			case <-time.After(time.Until(told.Add(updateInterval))):
 			case <-ctx.Done():
 			}
 		case <-beat.C:

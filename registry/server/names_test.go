@@ -103,7 +103,7 @@ func TestUnitsThatMoved(t *testing.T) {
 	}
 	r.control.directory.mu.Lock()
 	defer r.control.directory.mu.Unlock()
-	if left := r.control.directory.seen.on("api.service"); len(left) > 0 {
+	if left := r.control.directory.locations.on("api.service"); len(left) > 0 {
 		t.Errorf("it is still looked for on %v", left)
 	}
 }
@@ -192,7 +192,7 @@ func TestManyChangesOfOneName(t *testing.T) {
 			break
 		}
 	}
-	if most := int(time.Since(begun)/newsEvery) + 2; lines > most {
+	if most := int(time.Since(begun)/updateInterval) + 2; lines > most {
 		t.Errorf("told %d times in %v", lines, time.Since(begun))
 	}
 }

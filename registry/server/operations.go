@@ -16,7 +16,7 @@ func (s *Server) moveUnit(c *Control, w http.ResponseWriter, r *http.Request) er
 	if err != nil {
 		return err
 	}
-	name, who := unit.Name(r.PathValue("unit")), callerOf(r.Context()).id.Name
+	name, who := unit.Name(r.PathValue("unit")), callerOf(r.Context()).ID.Name
 	var moved api.Unit
 	at, err := c.retry(r.Context(), func(view registry.View) ([]registry.Guard, []registry.Op, error) {
 		p := c.picture(view, s.Now())
@@ -69,7 +69,7 @@ func guard(p *status.Picture, key string) registry.Guard {
 }
 
 func (s *Server) confirmDead(c *Control, w http.ResponseWriter, r *http.Request) error {
-	who := callerOf(r.Context()).id.Name
+	who := callerOf(r.Context()).ID.Name
 	if _, err := c.retry(r.Context(), func(view registry.View) ([]registry.Guard, []registry.Op, error) {
 		return planConfirm(c.picture(view, s.Now()), r.PathValue("machine"), who)
 	}); err != nil {

@@ -34,7 +34,7 @@ func (s *Server) noteOperator(c *Control, w http.ResponseWriter, r *http.Request
 		return api.BadRequest("note operator: the certificate is not that of a person who operates this cluster")
 	}
 	who := callerOf(r.Context())
-	if err := c.noteCertificate(r.Context(), caller{id: id, cert: cert}, who.id.Name); err != nil {
+	if err := c.noteCertificate(r.Context(), Caller{ID: id, Cert: cert}, who.ID.Name); err != nil {
 		return err
 	}
 	tell(r.Context(), "operator", id.Name, "gets", id.Role, "until", cert.NotAfter.UTC().Format(time.RFC3339))
@@ -43,36 +43,36 @@ func (s *Server) noteOperator(c *Control, w http.ResponseWriter, r *http.Request
 }
 
 // noteCertificate writes down that a person has a certificate.
-func (c *Control) noteCertificate(ctx context.Context, who caller, madeBy string) error {
+func (c *Control) noteCertificate(ctx context.Context, who Caller, madeBy string) error {
 	_, err := c.retry(ctx, func(view registry.View) ([]registry.Guard, []registry.Op, error) {
 		return planCertificate(view, who, madeBy)
 	})
 	return err
 }
 
-func serialOf(who caller) string { return who.cert.SerialNumber.Text(16) }
+func SerialOf(who Caller) string { return who.Cert.SerialNumber.Text(16) }
 
-// isNoted says whether a person's certificate is in the list.
-func isNoted(record *registry.Operator, who caller) bool {
-	return slices.ContainsFunc(record.GetCertificates(), func(c *registry.OperatorCertificate) bool { return c.GetSerial() == serialOf(who) })
+// IsListed says whether a person's certificate is in the list.
+func IsListed(record *registry.Operator, who Caller) bool {
+	return slices.ContainsFunc(record.GetCertificates(), func(c *registry.OperatorCertificate) bool { return c.GetSerial() == SerialOf(who) })
 }
 
-func planCertificate(view registry.View, who caller, madeBy string) ([]registry.Guard, []registry.Op, error) {
-	record, guard, err := operatorRecord(view, who.id.Name)
-	if err != nil || isNoted(record, who) {
+func planCertificate(view registry.View, who Caller, madeBy string) ([]registry.Guard, []registry.Op, error) {
+	record, guard, err := Record(view, who.ID.Name)
+	if err != nil || IsListed(record, who) {
 		return nil, nil, err
 	}
 	record.Certificates = append(record.Certificates, &registry.OperatorCertificate{
-		Serial: serialOf(who), Role: string(who.id.Role), MadeBy: madeBy,
-		IssuedUnixMs: pki.IssuedAt(who.cert).UnixMilli(), ExpiresUnixMs: who.cert.NotAfter.UnixMilli(),
+		Serial: SerialOf(who), Role: string(who.ID.Role), MadeBy: madeBy,
+		IssuedUnixMs: pki.IssuedAt(who.Cert).UnixMilli(), ExpiresUnixMs: who.Cert.NotAfter.UnixMilli(),
 	})
 	slices.SortStableFunc(record.Certificates, func(a, b *registry.OperatorCertificate) int { return int(b.IssuedUnixMs - a.IssuedUnixMs) })
 	record.Certificates = record.Certificates[:min(len(record.Certificates), certificatesMax)]
 	return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
 }
 
-// operatorRecord is a person's record, to be changed, with the guard of that change.
-func operatorRecord(view registry.View, name string) (*registry.Operator, registry.Guard, error) {
+// Record is a person's record, to be changed, with the guard of that change.
+func Record(view registry.View, name string) (*registry.Operator, registry.Guard, error) {
 	key := registry.OperatorKey(name)
 	rec, there := view.Get(key)
 	guard := registry.Guard{Key: key, Modified: rec.Modified}
@@ -93,7 +93,7 @@ func (s *Server) revokeOperator(c *Control, w http.ResponseWriter, r *http.Reque
 	}
 	var done revocation
 	if _, err := c.retry(r.Context(), func(view registry.View) (guards []registry.Guard, ops []registry.Op, err error) {
-		done, guards, ops, err = planRevocation(view, name, who.id.Name, api.ReasonOf(r.Header), s.Now())
+		done, guards, ops, err = PlanRevocation(view, name, who.ID.Name, api.ReasonOf(r.Header), s.Now())
 		return guards, ops, err
 	}); err != nil {
 		return err
@@ -109,10 +109,10 @@ type revocation struct {
 	ended int
 }
 
-// planRevocation ends the rights from a person's certificates. It also ends the tokens
+// PlanRevocation ends the rights from a person's certificates. It also ends the tokens
 // that the person made, because they let machines in.
-func planRevocation(view registry.View, name, who, why string, now time.Time) (done revocation, guards []registry.Guard, ops []registry.Op, err error) {
-	record, guard, err := operatorRecord(view, name)
+func PlanRevocation(view registry.View, name, who, why string, now time.Time) (done revocation, guards []registry.Guard, ops []registry.Op, err error) {
+	record, guard, err := Record(view, name)
 	if err != nil {
 		return done, nil, nil, err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Hands is what the API needs to do something with units on the machine it runs on.
-type Hands interface {
+// Executor is what the API needs to do something with units on the machine it runs on.
+type Executor interface {
 	// Order runs one of systemctl's verbs for a unit, writes what that says to w, and
 	// returns its exit code.
 	Order(ctx context.Context, name unit.Name, o api.Order, w io.Writer) (exit int, err error)
@@ -89,13 +89,13 @@ func unitOrder(looks bool) func(*Server, *Control, http.ResponseWriter, *http.Re
 
 // sendOrder carries an order out on this machine.
 func (s *Server) sendOrder(r *http.Request, name unit.Name, o api.Order, w http.ResponseWriter) error {
-	if s.Hands == nil {
+	if s.Executor == nil {
 		return runsNothing()
 	}
 	ctx, cancel := streamContext(r)
 	defer cancel()
 	out := openStream(w, plainText)
-	exit, err := s.Hands.Order(ctx, name, o, out)
+	exit, err := s.Executor.Order(ctx, name, o, out)
 	if ctx.Err() != nil {
 		err = cutShort(ctx)
 	}

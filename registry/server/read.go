@@ -78,7 +78,7 @@ func (s *Server) postApply(c *Control, w http.ResponseWriter, r *http.Request) e
 // applyFor carries out what a call asks for, in its caller's name.
 func (s *Server) applyFor(r *http.Request, c *Control, a api.Apply) (*api.Applied, error) {
 	because(r.Context(), a.Why)
-	applied, err := s.apply(r.Context(), c, a, callerOf(r.Context()).id.Name)
+	applied, err := s.apply(r.Context(), c, a, callerOf(r.Context()).ID.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// rebootsMost is how many machines are written together.
-const rebootsMost = registry.OpsMin / 3
+// rebootsMax is how many machines are written together.
+const rebootsMax = registry.OpsMin / 3
 
 // readReboots takes a call's body.
 func readReboots(r *http.Request) (api.RebootRequest, error) {
@@ -28,8 +28,8 @@ func (s *Server) orderReboots(c *Control, w http.ResponseWriter, r *http.Request
 	if err != nil {
 		return err
 	}
-	order := registry.Reboot{Who: callerOf(r.Context()).id.Name, OrderedUnixMs: s.Now().UnixMilli()}
-	for part := range slices.Chunk(request.Machines, rebootsMost) {
+	order := registry.Reboot{Who: callerOf(r.Context()).ID.Name, OrderedUnixMs: s.Now().UnixMilli()}
+	for part := range slices.Chunk(request.Machines, rebootsMax) {
 		if _, err := c.retry(r.Context(), func(view registry.View) ([]registry.Guard, []registry.Op, error) {
 			return planReboots(c.picture(view, s.Now()), part, &order)
 		}); err != nil {
@@ -132,7 +132,7 @@ func planCancel(view registry.View) (guards []registry.Guard, ops []registry.Op,
 		if err == nil && is.Failed == "" && is.Phase != registry.RebootPhase_REBOOT_WAITING && is.Phase != registry.RebootPhase_REBOOT_LEAVING {
 			continue
 		}
-		if len(ops) == rebootsMost {
+		if len(ops) == rebootsMax {
 			return guards, ops, true
 		}
 		guards = append(guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})

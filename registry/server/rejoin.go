@@ -14,19 +14,19 @@ import (
 // A machine whose certificate is not valid now can't call /renew. It calls /join instead, and
 // sends that certificate along: with its key, it still proves who the machine is.
 
-// formerSelf returns whom the certificate in a join request names, if the cluster issued it
+// verifyFormerCertificate returns whom the certificate in a join request names, if the cluster issued it
 // to the request's machine, for the key that the caller has shown to hold.
-func (s *Server) formerSelf(c *Control, request api.JoinRequest, key *ecdsa.PublicKey) (caller, error) {
+func (s *Server) verifyFormerCertificate(c *Control, request api.JoinRequest, key *ecdsa.PublicKey) (Caller, error) {
 	cert, err := pki.ParseCertificate(request.Certificate)
 	if err != nil {
-		return caller{}, api.BadRequest("join: %v", err)
+		return Caller{}, api.BadRequest("join: %v", err)
 	}
 	id, err := pki.IdentityOf(cert)
 	ofMachine := err == nil && id.Cluster == s.Cluster && id.Name == string(request.Machine) && (id.Role == pki.Machine || id.Role == pki.Control)
 	if !ofMachine || !key.Equal(cert.PublicKey) || cert.CheckSignatureFrom(c.Authority.Certificate) != nil {
-		return caller{}, api.Refused("join: the certificate to renew is not one that this cluster issued to machine %s for this key", request.Machine)
+		return Caller{}, api.Refused("join: the certificate to renew is not one that this cluster issued to machine %s for this key", request.Machine)
 	}
-	return caller{id: id, cert: cert}, nil
+	return Caller{ID: id, Cert: cert}, nil
 }
 
 // renewByJoin gives a registered machine a new certificate, and changes nothing else about it.
@@ -34,7 +34,7 @@ func (s *Server) formerSelf(c *Control, request api.JoinRequest, key *ecdsa.Publ
 // other does. It returns false, having done nothing, for a machine that has to join anew.
 func (s *Server) renewByJoin(c *Control, w http.ResponseWriter, r *http.Request, request api.JoinRequest, key *ecdsa.PublicKey) (bool, error) {
 	ctx := r.Context()
-	who, err := s.formerSelf(c, request, key)
+	who, err := s.verifyFormerCertificate(c, request, key)
 	if err != nil {
 		return false, err
 	}
@@ -53,10 +53,10 @@ func (s *Server) renewByJoin(c *Control, w http.ResponseWriter, r *http.Request,
 		if token, err = c.findToken(ctx, request.Secret, s.Now()); err != nil {
 			return false, err
 		}
-	case !s.Now().Before(who.cert.NotBefore):
+	case !s.Now().Before(who.Cert.NotBefore):
 		return false, api.Refused("join: by the control machine's clock the certificate of machine %s has begun, so it is not renewed without a token; compare the clocks: timedatectl", request.Machine)
 	case member:
-		role = who.id.Role
+		role = who.ID.Role
 	}
 	if err := checkCurrentKey(record, who); err != nil {
 		return false, err
@@ -78,13 +78,13 @@ func (s *Server) renewByJoin(c *Control, w http.ResponseWriter, r *http.Request,
 
 // checkCurrentKey refuses a certificate from before its machine joined again with another key.
 // The record of an older clusterd doesn't name the key.
-func checkCurrentKey(record registry.Record, who caller) error {
+func checkCurrentKey(record registry.Record, who Caller) error {
 	machine, err := registry.Decode[registry.Machine](record)
 	if err != nil {
 		return err
 	}
-	if pin := machine.GetKeySha256(); pin != "" && pin != pki.KeyPin(who.cert) {
-		return api.Refused("join: machine %s has another key now, so this certificate is not renewed; if this is that machine, take the other out first: clusterctl machine remove %[1]s", who.id.Name)
+	if pin := machine.GetKeySha256(); pin != "" && pin != pki.KeyPin(who.Cert) {
+		return api.Refused("join: machine %s has another key now, so this certificate is not renewed; if this is that machine, take the other out first: clusterctl machine remove %[1]s", who.ID.Name)
 	}
 	return nil
 }

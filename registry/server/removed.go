@@ -19,11 +19,11 @@ func removedError(m registry.MachineID) error {
 
 // refuseRemoved is the check, before every route, that the caller is not a machine which was
 // removed from the cluster and still holds its certificate.
-func (s *Server) refuseRemoved(ctx context.Context, who caller) error {
-	if !who.isMachine() {
+func (s *Server) refuseRemoved(ctx context.Context, who Caller) error {
+	if !who.IsMachine() {
 		return nil
 	}
-	m := registry.MachineID(who.id.Name)
+	m := registry.MachineID(who.ID.Name)
 	if c := s.control.Load(); c != nil && c.Copy.Revision() > 0 {
 		if _, marked := c.Copy.Get(registry.RemovedKey(m)); !marked {
 			return nil
@@ -32,7 +32,7 @@ func (s *Server) refuseRemoved(ctx context.Context, who caller) error {
 	}
 	s.rights.mu.Lock()
 	defer s.rights.mu.Unlock()
-	if s.rights.removed.Has(who.id.Name, who.cert) {
+	if s.rights.removed.Has(who.ID.Name, who.Cert) {
 		return removedError(m)
 	}
 	return nil
@@ -64,11 +64,11 @@ func (s *Server) learnRemoved(view registry.View) {
 	}
 	s.rights.removed = removed
 	for call := range s.rights.calls {
-		if !call.who.isMachine() {
+		if !call.who.IsMachine() {
 			continue
 		}
-		m := registry.MachineID(call.who.id.Name)
-		if _, marked := view.Get(registry.RemovedKey(m)); marked || removed.Has(call.who.id.Name, call.who.cert) {
+		m := registry.MachineID(call.who.ID.Name)
+		if _, marked := view.Get(registry.RemovedKey(m)); marked || removed.Has(call.who.ID.Name, call.who.Cert) {
 			call.cutOff(removedError(m))
 		}
 	}

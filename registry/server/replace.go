@@ -29,11 +29,11 @@ func predecessor(p *status.Picture, request api.JoinRequest) registry.MachineID 
 	return found[0]
 }
 
-// makeWay removes the predecessor of a machine that joins, and returns it. The old
+// removePredecessor removes the predecessor of a machine that joins, and returns it. The old
 // machine's settings apply to the new one. The token comes from somebody who may remove
 // machines; it notes which one it has removed, so that its holder can't go on to others.
 // from is the address that the call comes from.
-func (s *Server) makeWay(ctx context.Context, c *Control, request api.JoinRequest, rec registry.Record, from string) (registry.MachineID, error) {
+func (s *Server) removePredecessor(ctx context.Context, c *Control, request api.JoinRequest, rec registry.Record, from string) (registry.MachineID, error) {
 	view, err := c.freshView(ctx)
 	if err != nil {
 		return "", err
@@ -57,17 +57,17 @@ func (s *Server) makeWay(ctx context.Context, c *Control, request api.JoinReques
 		return "", api.Refused("join: this token has replaced a machine already; make a new one on a control machine: clusterctl token create")
 	}
 	token.Replaced = string(old)
-	_, err = s.remove(ctx, c, string(old), false, token.Who, func(p *status.Picture, plan *removal) {
-		plan.guards = append(plan.guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})
-		plan.ops = append(plan.ops, registry.Op{Key: rec.Key, Lease: rec.Lease, Value: registry.Encode(token)})
+	_, err = s.remove(ctx, c, string(old), false, token.Who, func(p *status.Picture, plan *Removal) {
+		plan.Guards = append(plan.Guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})
+		plan.Ops = append(plan.Ops, registry.Op{Key: rec.Key, Lease: rec.Lease, Value: registry.Encode(token)})
 		said, _ := p.View.Get(registry.SettingsKey(old))
 		if settings, err := registry.Decode[registry.Settings](said); err == nil {
 			if settings.Control == registry.Choice_PROMOTED { // a token must not give access to the cluster's keys
 				settings.Control = registry.Choice_CHOICE_UNSPECIFIED
 			}
 			key := registry.SettingsKey(request.Machine)
-			plan.ops = slices.DeleteFunc(plan.ops, func(op registry.Op) bool { return op.Delete == registry.Single(key) })
-			plan.ops = append(plan.ops, registry.Op{Key: key, Value: registry.Encode(settings)})
+			plan.Ops = slices.DeleteFunc(plan.Ops, func(op registry.Op) bool { return op.Delete == registry.Single(key) })
+			plan.Ops = append(plan.Ops, registry.Op{Key: key, Value: registry.Encode(settings)})
 		}
 	})
 	if err != nil {

@@ -81,7 +81,7 @@ func newRig(t testing.TB) *rig {
 	credentials := r.credentials(pki.Control, string(machineA))
 	r.server, r.socket, r.tcp = serve(t, ctx, &running, Config{
 		Version: "test", Cluster: testCluster, Machine: machineA, Credentials: credentials,
-		Local: fakeLocal{"A"}, Hands: fakeHands{"A"}, Peers: NewPeers(credentials), Now: r.clock.now,
+		Local: fakeLocal{"A"}, Executor: fakeExecutor{"A"}, Peers: NewPeers(credentials), Now: r.clock.now,
 		Log: slog.New(slog.NewTextHandler(r.log, nil)),
 	})
 	if err := r.server.SetControl(r.control); err != nil {

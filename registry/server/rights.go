@@ -37,8 +37,8 @@ type rights struct {
 	noted   map[string]time.Time // when listing a certificate was last tried, by serial
 }
 
-// rememberRevoked loads what this machine knew when it last stopped.
-func (s *Server) rememberRevoked() error {
+// loadRevoked loads what this machine knew when it last stopped.
+func (s *Server) loadRevoked() error {
 	s.rights = rights{revoked: pki.Revoked{}, calls: map[*openCall]bool{}, noted: map[string]time.Time{}}
 	if s.Keep.Path == "" {
 		return nil
@@ -53,7 +53,7 @@ func (s *Server) rememberRevoked() error {
 
 // openCall is a call that isn't answered yet.
 type openCall struct {
-	who    caller
+	who    Caller
 	conn   net.Conn
 	cancel context.CancelCauseFunc
 	expiry *time.Timer // nil for a machine's own call
@@ -69,20 +69,20 @@ func (c *openCall) cutOff(why error) {
 	}
 }
 
-// begin starts a call, unless its caller's certificate was revoked or has expired. The
+// trackCall starts a call, unless its caller's certificate was revoked or has expired. The
 // request it returns ends when the caller's rights do; call done after the call. A machine
 // that reads does so for a person, its root user. Its other calls end only with its removal.
-func (s *Server) begin(r *http.Request, who caller, looks bool) (_ *http.Request, done func(), err error) {
-	personal := who.id.Role.IsPerson() || looks
-	if who.cert == nil || !personal && !who.isMachine() {
+func (s *Server) trackCall(r *http.Request, who Caller, looks bool) (_ *http.Request, done func(), err error) {
+	personal := who.ID.Role.IsPerson() || looks
+	if who.Cert == nil || !personal && !who.IsMachine() {
 		return r, func() {}, nil
 	}
 	g := &s.rights
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	left := who.cert.NotAfter.Sub(s.Now())
+	left := who.Cert.NotAfter.Sub(s.Now())
 	switch {
-	case personal && g.revoked.Has(who.id.Name, who.cert):
+	case personal && g.revoked.Has(who.ID.Name, who.Cert):
 		return r, nil, revokedError(who)
 	case personal && left <= 0:
 		return r, nil, expiredError(who)
@@ -112,13 +112,13 @@ func (s *Server) begin(r *http.Request, who caller, looks bool) (_ *http.Request
 	}, nil
 }
 
-func revokedError(who caller) error {
-	return api.Refused("refused: the certificate of %s was revoked; ask those who operate the cluster for another one", who.id.Name)
+func revokedError(who Caller) error {
+	return api.Refused("refused: the certificate of %s was revoked; ask those who operate the cluster for another one", who.ID.Name)
 }
 
-func expiredError(who caller) error {
+func expiredError(who Caller) error {
 	return api.Refused("refused: the certificate of %s ended on %s; have another one made on a control machine: clusterd operator %s",
-		who.id.Name, who.cert.NotAfter.UTC().Format(time.DateTime), who.id.Name)
+		who.ID.Name, who.Cert.NotAfter.UTC().Format(time.DateTime), who.ID.Name)
 }
 
 // lostRights says why a call's caller has lost all rights meanwhile; nil if it has not.
@@ -171,7 +171,7 @@ func (s *Server) learnRevoked(known pki.Revoked) {
 		return
 	}
 	for call := range g.calls {
-		if call.expiry != nil && g.revoked.Has(call.who.id.Name, call.who.cert) {
+		if call.expiry != nil && g.revoked.Has(call.who.ID.Name, call.who.Cert) {
 			call.cutOff(revokedError(call.who))
 		}
 	}
@@ -193,7 +193,7 @@ func (s *Server) followOperators(ctx context.Context, c *Control) {
 		s.LearnOperators(view)
 		var again <-chan time.Time
 		if view.Revision() > 0 {
-			if reminded, copied := s.remind(ctx, c, view), s.copyRemovals(ctx, c, view); !reminded || !copied {
+			if reminded, copied := s.restoreRevocations(ctx, c, view), s.copyRemovals(ctx, c, view); !reminded || !copied {
 				again = time.After(rightsAgain)
 			}
 		}
@@ -211,12 +211,12 @@ func (s *Server) followOperators(ctx context.Context, c *Control) {
 	}
 }
 
-// remind writes revocations that the registry has lost. It returns whether the registry now
+// restoreRevocations writes revocations that the registry has lost. It returns whether the registry now
 // has all of them.
-func (s *Server) remind(ctx context.Context, c *Control, view registry.View) bool {
-	for name, until := range s.lost(view) {
+func (s *Server) restoreRevocations(ctx context.Context, c *Control, view registry.View) bool {
+	for name, until := range s.lostRevocations(view) {
 		_, err := c.retry(ctx, func(view registry.View) ([]registry.Guard, []registry.Op, error) {
-			_, guards, ops, err := planRevocation(view, name, "", "known to a machine from before the registry was restored", until)
+			_, guards, ops, err := PlanRevocation(view, name, "", "known to a machine from before the registry was restored", until)
 			return guards, ops, err
 		})
 		if err != nil {
@@ -228,13 +228,13 @@ func (s *Server) remind(ctx context.Context, c *Control, view registry.View) boo
 	return true
 }
 
-// lost are the revocations that this machine knows and the registry doesn't.
-func (s *Server) lost(view registry.View) pki.Revoked {
+// lostRevocations are the revocations that this machine knows and the registry doesn't.
+func (s *Server) lostRevocations(view registry.View) pki.Revoked {
 	s.rights.mu.Lock()
 	defer s.rights.mu.Unlock()
 	lost := pki.Revoked{}
 	for name, until := range s.rights.revoked {
-		record, _, err := operatorRecord(view, name)
+		record, _, err := Record(view, name)
 		if err == nil && record.GetRevokedUnixMs() < until.UnixMilli() {
 			lost[name] = until
 		}
@@ -244,11 +244,11 @@ func (s *Server) lost(view registry.View) pki.Revoked {
 
 // noteFirstUse lists a certificate that older software made, or that was made while the
 // registry didn't answer.
-func (s *Server) noteFirstUse(ctx context.Context, c *Control, who caller) {
-	if who.cert == nil || !who.id.Role.IsPerson() {
+func (s *Server) noteFirstUse(ctx context.Context, c *Control, who Caller) {
+	if who.Cert == nil || !who.ID.Role.IsPerson() {
 		return
 	}
-	serial := serialOf(who)
+	serial := SerialOf(who)
 	s.rights.mu.Lock()
 	tried := s.rights.noted[serial]
 	due := tried.IsZero() || s.Now().Sub(tried) > rightsAgain
@@ -256,12 +256,12 @@ func (s *Server) noteFirstUse(ctx context.Context, c *Control, who caller) {
 		s.rights.noted[serial] = s.Now()
 	}
 	s.rights.mu.Unlock()
-	if record, _, err := operatorRecord(c.Copy.View(), who.id.Name); !due || err != nil || isNoted(record, who) {
+	if record, _, err := Record(c.Copy.View(), who.ID.Name); !due || err != nil || IsListed(record, who) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteWait)
 	defer cancel()
 	if err := c.noteCertificate(ctx, who, ""); err != nil {
-		s.Log.Debug("an operator's certificate is not listed yet", "operator", who.id.Name, "error", err)
+		s.Log.Debug("an operator's certificate is not listed yet", "operator", who.ID.Name, "error", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // whatever is written here. No rollout is written for it, so that a newer leader, maybe
 // days later, does not judge that change by what has happened to the unit since. alike
 // says that both texts mean the same to machines.
-func (c *checked) rollout(p *status.Picture, change api.Change, old, next *registry.Unit, alike bool) *registry.Rollout {
+func (c *changeSet) rollout(p *status.Picture, change api.Change, old, next *registry.Unit, alike bool) *registry.Rollout {
 	if !p.Settles || old.GetTarget() != registry.Target_LAUNCHED || next.GetTarget() != registry.Target_LAUNCHED || old.GetFile() == "" {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (c *checked) rollout(p *status.Picture, change api.Change, old, next *regis
 
 // restartsSeveral says that a restart is one of several that belong together:
 // instances of one template, or the copies of a global unit.
-func (c *checked) restartsSeveral(view registry.View, name unit.Name, next *registry.Unit) bool {
+func (c *changeSet) restartsSeveral(view registry.View, name unit.Name, next *registry.Unit) bool {
 	if template, ok := name.Template(); ok {
 		if c.restarts == nil {
 			c.restarts = map[unit.Name]int{}
@@ -44,7 +44,7 @@ func (c *checked) restartsSeveral(view registry.View, name unit.Name, next *regi
 }
 
 // mayMove says that a unit's new text asks for other machines than the old one.
-func (c *checked) mayMove(view registry.View, name unit.Name, old, next *registry.Unit) bool {
+func (c *changeSet) mayMove(view registry.View, name unit.Name, old, next *registry.Unit) bool {
 	if old.File == next.File {
 		return false
 	}
@@ -53,7 +53,7 @@ func (c *checked) mayMove(view registry.View, name unit.Name, old, next *registr
 }
 
 // options are those of a unit's file; none if it can't be read.
-func (c *checked) options(view registry.View, name unit.Name, u *registry.Unit) unit.Options {
+func (c *changeSet) options(view registry.View, name unit.Name, u *registry.Unit) unit.Options {
 	f, err := unit.Parse(string(name), c.text(view, unit.Hash(u.GetFile())))
 	if err != nil {
 		return unit.Options{}

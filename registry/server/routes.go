@@ -177,7 +177,7 @@ func (s *Server) dispatch(routes []route, path string, w http.ResponseWriter, r 
 	s.metrics.requests.WithLabelValues(r.Method, path).Inc() // only these, so that strangers can't invent more
 	route, who := routes[i], callerOf(r.Context())
 	looks := s.mayRead(route, who)
-	r, done, err := s.begin(r, who, looks)
+	r, done, err := s.trackCall(r, who, looks)
 	if err != nil {
 		s.fail(w, r, fmt.Errorf("%s %s: %w", route.method, route.path, err))
 		return
@@ -192,7 +192,7 @@ func (s *Server) dispatch(routes []route, path string, w http.ResponseWriter, r 
 		return
 	}
 	limit := int64(api.BodyMax)
-	if who.id.Role == stranger {
+	if who.ID.Role == stranger {
 		limit = strangerBodyMax
 	}
 	if r.ContentLength > limit {
@@ -210,15 +210,15 @@ func (s *Server) dispatch(routes []route, path string, w http.ResponseWriter, r 
 }
 
 // serveRoute answers a call that the caller may make, or passes it on.
-func (s *Server) serveRoute(route route, who caller, w http.ResponseWriter, r *http.Request) error {
+func (s *Server) serveRoute(route route, who Caller, w http.ResponseWriter, r *http.Request) error {
 	c, fault := s.control.Load(), ""
-	if c == nil && s.MemberFault != nil && who.id.Role != stranger {
+	if c == nil && s.MemberFault != nil && who.ID.Role != stranger {
 		fault = s.MemberFault()
 	}
 	switch {
 	case route.here != nil:
 		return s.telling(route, who, r, func(r *http.Request) error { return route.here(s, w, r) })
-	case c != nil && r.Header.Get(api.HeaderElse) != "" && c.deaf(r.Context()):
+	case c != nil && r.Header.Get(api.HeaderElse) != "" && c.registrySilent(r.Context()):
 		// Nothing was begun, so that another control machine may be asked, whatever the call.
 		w.Header().Set(api.HeaderElse, "yes")
 		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitNoAnswer,
@@ -229,10 +229,10 @@ func (s *Server) serveRoute(route route, who caller, w http.ResponseWriter, r *h
 	case s.Credentials != nil && s.Credentials.Identity().Role == pki.Control && !s.ordinary.Load():
 		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitNoAnswer, // as above
 			Message: "this control machine has no registry yet; is it still starting? systemctl status clusterd"}
-	case fault != "" && (!who.local || !slices.Contains(route.allow, pki.Viewer) && !s.Forward.hasOperator()):
+	case fault != "" && (!who.Local || !slices.Contains(route.allow, pki.Viewer) && !s.Forward.hasOperator()):
 		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitNoAnswer, // as above
 			Message: fmt.Sprintf("the etcd member of control machine %s is down: %s; ask another one, or see clusterctl help registry", s.Machine.Short(), fault)}
-	case who.local && !route.keep:
+	case who.Local && !route.keep:
 		return s.forward(w, r, who, slices.Contains(route.allow, pki.Viewer))
 	}
 	return s.misdirected()
@@ -240,23 +240,23 @@ func (s *Server) serveRoute(route route, who caller, w http.ResponseWriter, r *h
 
 // mayRead says whether a machine may make a call as a viewer. Its certificate gives it no
 // right to change anything: units run as root, so one bad machine would soon have all.
-func (s *Server) mayRead(r route, who caller) bool {
+func (s *Server) mayRead(r route, who Caller) bool {
 	c := s.control.Load()
-	if !who.isMachine() || r.control == nil || !slices.Contains(r.allow, pki.Viewer) {
+	if !who.IsMachine() || r.control == nil || !slices.Contains(r.allow, pki.Viewer) {
 		return false
 	}
 	if c == nil { // it is only told to ask elsewhere; a refusal would end its search
-		return r.here == nil && !who.local
+		return r.here == nil && !who.Local
 	}
 	return c.MachinesRead
 }
 
 // authorise is nil when the caller may make the call.
-func authorise(r route, who caller) error {
-	if who.err != nil {
-		return api.Refused("%s %s: refused: %v", r.method, r.path, who.err)
+func authorise(r route, who Caller) error {
+	if who.Err != nil {
+		return api.Refused("%s %s: refused: %v", r.method, r.path, who.Err)
 	}
-	if slices.Contains(r.allow, who.id.Role) {
+	if slices.Contains(r.allow, who.ID.Role) {
 		return nil
 	}
 	if len(r.allow) == 1 && r.allow[0] == stranger {

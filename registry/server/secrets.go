@@ -19,7 +19,7 @@ import (
 // resolveSecrets says which revisions of its secrets the unit has after a change. They
 // stay with its version: a new text takes the newest, and so does a change that asks
 // for them.
-func (c *checked) resolveSecrets(view registry.View, change api.Change, old, next *registry.Unit, s *step) error {
+func (c *changeSet) resolveSecrets(view registry.View, change api.Change, old, next *registry.Unit, s *step) error {
 	if next.File == old.GetFile() && !change.NewSecrets && old.GetTarget() != registry.Target_GONE {
 		return nil
 	}
@@ -64,7 +64,7 @@ func checkSecretName(name string) error {
 }
 
 func (s *Server) setSecret(c *Control, w http.ResponseWriter, r *http.Request) error {
-	name, who := r.PathValue("secret"), callerOf(r.Context()).id.Name
+	name, who := r.PathValue("secret"), callerOf(r.Context()).ID.Name
 	if err := checkSecretName(name); err != nil {
 		return err
 	}
@@ -233,7 +233,7 @@ func (s *Server) unitSecrets(c *Control, w http.ResponseWriter, r *http.Request)
 	if err != nil {
 		return err
 	}
-	m := registry.MachineID(callerOf(r.Context()).id.Name)
+	m := registry.MachineID(callerOf(r.Context()).ID.Name)
 	if err := c.removed(r.Context(), m); err != nil {
 		return err
 	}

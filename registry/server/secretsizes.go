@@ -42,7 +42,7 @@ func checkSecretSizes(name unit.Name, text []byte, size func(secret string) int)
 
 // checkSecrets refuses a change that starts a unit, or gives it a new text, if its secrets are
 // too large. A unit that has such secrets already can still be stopped and destroyed.
-func (c *checked) checkSecrets(view registry.View, change api.Change, old, next *registry.Unit) error {
+func (c *changeSet) checkSecrets(view registry.View, change api.Change, old, next *registry.Unit) error {
 	starts := change.Target == api.TargetLaunched || change.Restart
 	if len(next.GetSecrets()) == 0 || c.hidesSecrets || !starts && next.GetFile() == old.GetFile() {
 		return nil

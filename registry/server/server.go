@@ -29,8 +29,8 @@ type Config struct {
 	Local Local
 	// Journal is this machine's; nil: it can't be read.
 	Journal LocalJournal
-	// Hands do something with this machine's units; nil: it has none.
-	Hands Hands
+	// Executor do something with this machine's units; nil: it has none.
+	Executor Executor
 	// Volumes are this machine's; nil: it has none.
 	Volumes LocalVolumes
 	// Newest looks up new images for this machine's units; nil: it has none.
@@ -86,7 +86,7 @@ func New(c Config) (*Server, error) {
 		c.Metrics = prometheus.NewRegistry()
 	}
 	s := &Server{Config: c, wake: make(chan struct{}, 1)}
-	err := s.rememberRevoked()
+	err := s.loadRevoked()
 	if err != nil {
 		return nil, fmt.Errorf("make API server: %w", err)
 	}
@@ -142,10 +142,10 @@ func (s *Server) Run(ctx context.Context) {
 // calls. It closes the listener.
 func (s *Server) ServeUnix(ctx context.Context, l *net.UnixListener) error {
 	path := l.Addr().String()
-	return s.serve(ctx, l, s.handler, withConnection(func(conn net.Conn) caller {
+	return s.serve(ctx, l, s.handler, withConnection(func(conn net.Conn) Caller {
 		socket, err := socketAt(path)
 		if err != nil {
-			return caller{local: true, err: fmt.Errorf("look at the socket's owner: %w", err)}
+			return Caller{Local: true, Err: fmt.Errorf("look at the socket's owner: %w", err)}
 		}
 		return unixCaller(conn, socket)
 	}))
@@ -159,7 +159,7 @@ func (s *Server) ServeTLS(ctx context.Context, l net.Listener) error {
 		l.Close()
 		return errors.New("serve the API over TLS: this machine has no certificate; see clusterd init and clusterd join")
 	}
-	return s.serve(ctx, tls.NewListener(l, s.Credentials.OpenServerTLS()), s.handler, withConnection(func(conn net.Conn) caller {
+	return s.serve(ctx, tls.NewListener(l, s.Credentials.OpenServerTLS()), s.handler, withConnection(func(conn net.Conn) Caller {
 		return tlsCaller(s.Credentials, conn)
 	}))
 }

@@ -316,8 +316,8 @@ func TestRemoveControlMachine(t *testing.T) {
 	if _, err := r.client.RemoveMachine(r.ctx, "beta", false); err == nil || strings.Contains(err.Error(), "stop its clusterd") || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("one of three: %v", err)
 	}
-	plan := func(name string) *removal {
-		gone, err := planRemoval(r.control.picture(r.copy.View(), time.Now()), name, true, registry.Op{})
+	plan := func(name string) *Removal {
+		gone, err := PlanRemoval(r.control.picture(r.copy.View(), time.Now()), name, true, registry.Op{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -327,10 +327,10 @@ func TestRemoveControlMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, second := plan("beta"), plan("gamma")
-	if _, err := r.store.Commit(r.ctx, first.guards, first.ops); err != nil {
+	if _, err := r.store.Commit(r.ctx, first.Guards, first.Ops); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.store.Commit(r.ctx, second.guards, second.ops); !errors.Is(err, registry.ErrGuard) {
+	if _, err := r.store.Commit(r.ctx, second.Guards, second.Ops); !errors.Is(err, registry.ErrGuard) {
 		t.Errorf("two at once: %v", err)
 	}
 	control(machineB, "beta")

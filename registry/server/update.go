@@ -40,9 +40,9 @@ func (s *Server) localNewest(w http.ResponseWriter, r *http.Request) error {
 	return answer(w, found)
 }
 
-// question is one for a machine, and the updates that wait for the answer: units with one
+// imageQuery is one for a machine, and the updates that wait for the answer: units with one
 // file want one image.
-type question struct {
+type imageQuery struct {
 	ask     func(ctx context.Context) (api.ImageAnswer, error)
 	updates []int
 }
@@ -52,7 +52,7 @@ func (s *Server) updates(c *Control, w http.ResponseWriter, r *http.Request) err
 	if err != nil {
 		return err
 	}
-	all, questions := s.questions(c.picture(view, s.Now()), r.URL.Query()["name"])
+	all, questions := s.imageQueries(c.picture(view, s.Now()), r.URL.Query()["name"])
 	ctx, cancel := context.WithTimeout(r.Context(), askAllMax)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -65,7 +65,7 @@ func (s *Server) updates(c *Control, w http.ResponseWriter, r *http.Request) err
 			defer cancel()
 			found, err := q.ask(ctx)
 			for _, i := range q.updates {
-				take(&all[i], found, err)
+				recordAnswer(&all[i], found, err)
 			}
 		})
 	}
@@ -73,8 +73,8 @@ func (s *Server) updates(c *Control, w http.ResponseWriter, r *http.Request) err
 	return answer(w, api.Updates{Updates: all})
 }
 
-// take records what a machine found.
-func take(u *api.Update, found api.ImageAnswer, err error) {
+// recordAnswer records what a machine found.
+func recordAnswer(u *api.Update, found api.ImageAnswer, err error) {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("ask for %s: no answer in %v; see if its registry can be reached from there", u.Image, askOneMax)
 	}
@@ -87,11 +87,11 @@ func take(u *api.Update, found api.ImageAnswer, err error) {
 	}
 }
 
-// questions lists the launched units with AutoUpdate=, and what to ask for them.
-func (s *Server) questions(p *status.Picture, globs []string) ([]api.Update, []*question) {
+// imageQueries lists the launched units with AutoUpdate=, and what to ask for them.
+func (s *Server) imageQueries(p *status.Picture, globs []string) ([]api.Update, []*imageQuery) {
 	all := []api.Update{}
-	var questions []*question
-	open := map[string]*question{}
+	var questions []*imageQuery
+	open := map[string]*imageQuery{}
 	for _, u := range p.Units(globs) {
 		src, _ := p.View.Get(registry.FileKey(u.Hash))
 		f, err := unit.Parse(string(u.Name), src.Value)
@@ -119,7 +119,7 @@ func (s *Server) questions(p *status.Picture, globs []string) ([]api.Update, []*
 				key = string(u.Name) // each has a container of its own
 			}
 			if open[key] == nil {
-				open[key] = &question{ask: s.asker(p, at, u.Name, src.Value)}
+				open[key] = &imageQuery{ask: s.asker(p, at, u.Name, src.Value)}
 				questions = append(questions, open[key])
 			}
 			open[key].updates = append(open[key].updates, len(all))
@@ -159,7 +159,7 @@ func (s *Server) asker(p *status.Picture, at api.UnitState, name unit.Name, file
 
 // newImages are the digests of a unit's images after a change that brings some; nil when
 // it brings none, or none that is new.
-func (c *checked) newImages(change api.Change, old *registry.Unit) (map[string]string, error) {
+func (c *changeSet) newImages(change api.Change, old *registry.Unit) (map[string]string, error) {
 	images := maps.Clone(registry.Present(old).GetImages())
 	for name, digest := range change.Images {
 		if digest == "" {

@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	// usagePatience is how long a machine may take to say what it uses.
-	usagePatience = 2 * time.Second
+	// usageTimeout is how long a machine may take to say what it uses.
+	usageTimeout = 2 * time.Second
 	// usageAtOnce is how many machines are asked at a time.
 	usageAtOnce = 64
 )
 
 func (s *Server) localUsage(w http.ResponseWriter, r *http.Request) error {
-	if s.Hands == nil {
+	if s.Executor == nil {
 		return runsNothing()
 	}
-	u, err := s.Hands.Usage(r.Context())
+	u, err := s.Executor.Usage(r.Context())
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (s *Server) usage(c *Control, w http.ResponseWriter, r *http.Request) error
 			all = append(all, api.Usage{Machine: m.ID, Hostname: m.Hostname})
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), usagePatience)
+	ctx, cancel := context.WithTimeout(r.Context(), usageTimeout)
 	defer cancel()
 	slots := make(chan struct{}, usageAtOnce)
 	var asking sync.WaitGroup
@@ -50,8 +50,8 @@ func (s *Server) usage(c *Control, w http.ResponseWriter, r *http.Request) error
 		asking.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			ask := func(ctx context.Context) (api.Usage, error) { return s.Hands.Usage(ctx) }
-			if u.Machine != s.Machine || s.Hands == nil {
+			ask := func(ctx context.Context) (api.Usage, error) { return s.Executor.Usage(ctx) }
+			if u.Machine != s.Machine || s.Executor == nil {
 				client, err := s.peer(p, u.Machine)
 				if err != nil {
 					u.Error = err.Error()

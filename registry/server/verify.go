@@ -59,13 +59,13 @@ func (s *Server) verify(c *Control, w http.ResponseWriter, r *http.Request) erro
 	if err != nil {
 		return err
 	}
-	fleet := newFleet(view)
+	fleet := liveHosts(view)
 	notes, err := verifyNotes(in, parsed, fleet)
 	if err != nil {
 		return err
 	}
 	p := c.picture(view, s.Now())
-	errands := []errand{{to: runs{id: s.Machine}, request: in}}
+	errands := []verifyTask{{to: host{id: s.Machine}, request: in}}
 	if in.Machine != "" {
 		if errands[0].to.id, err = p.Find(string(in.Machine)); err != nil {
 			return err
@@ -83,7 +83,7 @@ func (s *Server) verify(c *Control, w http.ResponseWriter, r *http.Request) erro
 	_, _ = io.WriteString(out, notes) // if the caller left, that shows below
 	exit := 0
 	for _, e := range errands {
-		others := []runs{e.to}
+		others := []host{e.to}
 		if in.Machine == "" {
 			others = fleet.like(e.to)
 		}
@@ -111,7 +111,7 @@ func (s *Server) verify(c *Control, w http.ResponseWriter, r *http.Request) erro
 // verifyNotes returns the problems that some machines' systemd would find in
 // the files and the newest would not, one per line. The error is the one that
 // submitting would give.
-func verifyNotes(in api.VerifyRequest, parsed []*unit.File, fleet fleet) (string, error) {
+func verifyNotes(in api.VerifyRequest, parsed []*unit.File, fleet hosts) (string, error) {
 	var notes strings.Builder
 	for i, f := range parsed {
 		name := in.Files[i].Name
@@ -119,7 +119,7 @@ func verifyNotes(in api.VerifyRequest, parsed []*unit.File, fleet fleet) (string
 		if err := unit.Errors(problems); err != nil {
 			return "", api.BadRequest("%v", err)
 		}
-		anywhere := checkFile(name, f, fleetOf(nil), in.AllowUnknown) // the caller has seen that
+		anywhere := checkFile(name, f, hostsOf(nil), in.AllowUnknown) // the caller has seen that
 		for _, p := range problems {
 			if !slices.Contains(anywhere, p) {
 				fmt.Fprintln(&notes, p)
@@ -161,7 +161,7 @@ const (
 // machine that the unit may be placed on: this machine, if possible. What
 // systemd would refuse or ignore is the error. If it can't be asked, that is
 // noted.
-func (c *checked) verify(ctx context.Context, s *Server, p *status.Picture, fleet fleet) error {
+func (c *changeSet) verify(ctx context.Context, s *Server, p *status.Picture, fleet hosts) error {
 	request := api.VerifyRequest{AllowUnknown: c.AllowUnknown, Alone: true}
 	var parsed []*unit.File
 	asked := map[unit.Hash]bool{} // instances of a template have one file
@@ -200,7 +200,7 @@ func (c *checked) verify(ctx context.Context, s *Server, p *status.Picture, flee
 
 // ask asks one machine's systemd to check files. What is wrong with them is
 // returned, a line each; what is worth a warning is noted.
-func (c *checked) ask(ctx context.Context, at Local, m runs, r api.VerifyRequest) (bad []string, err error) {
+func (c *changeSet) ask(ctx context.Context, at Local, m host, r api.VerifyRequest) (bad []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askWait)
 	defer cancel()
 	var out bytes.Buffer
@@ -210,7 +210,7 @@ func (c *checked) ask(ctx context.Context, at Local, m runs, r api.VerifyRequest
 	for line := range strings.Lines(out.String()) {
 		line = strings.TrimSpace(line)
 		text, warning := strings.CutPrefix(line, "warning: ")
-		said, where := m.says(text)
+		said, where := m.attribute(text)
 		known := func(note string) bool { return strings.Contains(where, ":") && strings.HasPrefix(note, where+":") }
 		if warning && !slices.ContainsFunc(c.notes, known) { // we have already warned about this line ourselves
 			c.notes = append(c.notes, said)
@@ -227,9 +227,9 @@ func (c *checked) ask(ctx context.Context, at Local, m runs, r api.VerifyRequest
 	return bad, nil
 }
 
-// says adds the machine to a message from its systemd, "name:line: what" or
+// attribute adds the machine to a message from its systemd, "name:line: what" or
 // "name: what"; where is the part before the space.
-func (m runs) says(text string) (said, where string) {
+func (m host) attribute(text string) (said, where string) {
 	where, what, ok := strings.Cut(text, ": ")
 	if !ok || strings.ContainsAny(where, " ") {
 		return fmt.Sprintf("systemd %d on %s: %s", m.systemd, m.machine, text), text

@@ -64,11 +64,11 @@ func (o *offers) expire(now time.Time) {
 }
 
 // use calls f with the offer of a volume to a caller, and ends the offer if last is set.
-func (o *offers) use(name string, who caller, now time.Time, last bool, f func(*offer)) error {
+func (o *offers) use(name string, who Caller, now time.Time, last bool, f func(*offer)) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	made := o.made[name]
-	if made == nil || string(made.to) != who.id.Name || now.After(made.until) {
+	if made == nil || string(made.to) != who.ID.Name || now.After(made.until) {
 		return api.Refused("volume %s: refused to %s: it was not offered to it; clusterctl volume move does that", name, who)
 	}
 	if f(made); last {

@@ -20,7 +20,7 @@ func TestVolumeOffers(t *testing.T) {
 	var made offers
 	now := time.Unix(1000, 0)
 	reads := func(name string, m registry.MachineID) bool {
-		return made.use(name, caller{id: pki.Identity{Name: string(m)}}, now, true, func(*offer) {}) == nil
+		return made.use(name, Caller{ID: pki.Identity{Name: string(m)}}, now, true, func(*offer) {}) == nil
 	}
 	if reads("pgdata", machineB) {
 		t.Error("it was offered to nobody")

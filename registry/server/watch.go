@@ -41,7 +41,7 @@ func (s *Server) watch(c *Control, w http.ResponseWriter, r *http.Request) error
 	for {
 		changed := c.Copy.Changed()
 		begun := time.Now()
-		if text := seen.news(c.picture(c.Copy.View(), s.Now())); len(text) > 0 {
+		if text := seen.changedLines(c.picture(c.Copy.View(), s.Now())); len(text) > 0 {
 			if _, err := out.Write(text); err != nil {
 				return nil // the watcher left
 			}
@@ -79,8 +79,8 @@ func newWatched(names []unit.Name) *watched {
 	return &watched{names: names, marks: make([]uint64, len(names)), sent: make([][]byte, len(names))}
 }
 
-// news is a line for each unit that has changed since it was last sent.
-func (w *watched) news(p *status.Picture) []byte {
+// changedLines is a line for each unit that has changed since it was last sent.
+func (w *watched) changedLines(p *status.Picture) []byte {
 	var out bytes.Buffer
 	machines := p.MachinesWithUnits()
 	base := newMark()

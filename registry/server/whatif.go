@@ -33,7 +33,7 @@ func (s *Server) simulate(c *Control, w http.ResponseWriter, r *http.Request) er
 	if err != nil {
 		return err
 	}
-	if units := len(scenario.Add) + len(scenario.Remove); units > viewerUnitsMax && !callerOf(r.Context()).operates() {
+	if units := len(scenario.Add) + len(scenario.Remove); units > viewerUnitsMax && !callerOf(r.Context()).Operates() {
 		return api.BadRequest("simulate: %d units at once; a viewer may give at most %d, an operator %d", units, viewerUnitsMax, api.ChangesMax)
 	}
 	if c.Foresee == nil {
@@ -48,7 +48,7 @@ func (s *Server) simulate(c *Control, w http.ResponseWriter, r *http.Request) er
 	p := c.picture(view, s.Now())
 	var lost []api.DataProblem
 	for i, m := range scenario.RemoveMachines {
-		if _, err := planRemoval(p, string(m), scenario.Force, registry.Op{}, scenario.RemoveMachines[:i]...); err != nil {
+		if _, err := PlanRemoval(p, string(m), scenario.Force, registry.Op{}, scenario.RemoveMachines[:i]...); err != nil {
 			return err
 		}
 		lost = append(lost, p.LostWith(m)...)

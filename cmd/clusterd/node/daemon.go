@@ -185,7 +185,7 @@ func newDaemon(ctx context.Context, c Config, id *Identity, log *slog.Logger) (*
 	own.MustRegister(d.metrics)
 	d.server, err = server.New(server.Config{
 		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine,
-		Credentials: d.credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Hands: d.driver.Tools(), Volumes: d.volumes, Newest: systemd.NewAsker(d.NsrunPath), Peers: server.NewPeers(d.credentials),
+		Credentials: d.credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Volumes: d.volumes, Newest: systemd.NewAsker(d.NsrunPath), Peers: server.NewPeers(d.credentials),
 		Forward: server.Forward{
 			Endpoints: d.apis,
 			CA:        d.pki.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,
