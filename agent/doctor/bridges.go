@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/service"
 )
 
 // bridges says whether the rules of containers' bridges are in the kernel, and would be
@@ -22,9 +23,9 @@ func bridges(ctx context.Context) []Finding {
 	case err != nil:
 		f.Grade, f.Is, f.Fix = Doubt, strings.TrimSpace("their rules can't be checked: "+err.Error()+" "+said), "nsrun-network verify --run "+network.RunDir
 	case said != "":
-		f.Grade, f.Is, f.Fix = Bad, said, "nsrun-network repair --run "+network.RunDir+"; journalctl -u nsrun-firewall"
-	case exec.CommandContext(ctx, "systemctl", "--quiet", "is-active", "nsrun-firewall.path").Run() != nil:
-		f.Grade, f.Is, f.Fix = Doubt, "nothing restores their rules after a firewall reload", "nsrun-network setup --run "+network.RunDir
+		f.Grade, f.Is, f.Fix = Bad, said, "nsrun-network repair --run "+network.RunDir+"; journalctl -u "+service.Firewall().Name
+	case exec.CommandContext(ctx, "systemctl", "--quiet", "is-active", service.Firewall().TriggerName()).Run() != nil:
+		f.Grade, f.Is, f.Fix = Doubt, "nothing restores their rules after a firewall reload", service.Firewall().Upgrade
 	}
 	return []Finding{f}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/service"
 )
 
 // lookUpMax is how long the look-up of a name may take.
@@ -19,22 +20,22 @@ const lookUpMax = 3 * time.Second
 // names says whether programs of this machine find units by name. It looks up the cluster's
 // domain, to which the name server gives its own address.
 func names(ctx context.Context) []Finding {
-	f := Finding{About: "names", Grade: Doubt}
+	f, server := Finding{About: "names", Grade: Doubt}, service.Names()
 	text, err := os.ReadFile(network.NamesFile)
 	_, domain, _ := strings.Cut(strings.TrimSpace(string(text)), "\nsearch ")
 	switch {
 	case err != nil && !exists(filepath.Join(filepath.Dir(network.NamesFile), "names.sock")):
 		return nil // clusterd, which starts the name server, doesn't run
 	case err != nil:
-		f.Is, f.Fix = "the name server is stopped", "systemctl start clusterd-names.socket"
+		f.Is, f.Fix = "the name server is stopped", "systemctl start "+server.TriggerName()
 	case Unasked():
 		f.Is, f.Fix = "programs outside of containers don't ask for units' names", "let /etc/resolv.conf begin with: nameserver "+network.NamesNear.String()
 	case resolves(ctx, domain+"."):
 		f.Grade, f.Is = Good, "programs find units by name"
 	case exists(network.ResolvedFile):
-		f.Is, f.Fix = "programs get no answer for "+domain, "systemctl restart clusterd-names.socket; then see resolvectl status clusterd0, and whether /etc/resolv.conf leads to systemd-resolved"
+		f.Is, f.Fix = "programs get no answer for "+domain, "systemctl restart "+server.TriggerName()+"; then see resolvectl status clusterd0, and whether /etc/resolv.conf leads to systemd-resolved"
 	default:
-		f.Is, f.Fix = "programs get no answer for "+domain, "see systemctl status clusterd-names.service, and let /etc/resolv.conf begin with: nameserver "+network.NamesNear.String()
+		f.Is, f.Fix = "programs get no answer for "+domain, "see systemctl status "+server.ServiceName()+", and let /etc/resolv.conf begin with: nameserver "+network.NamesNear.String()
 	}
 	return []Finding{f}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -26,7 +27,7 @@ const dataDir = "/var/lib/clusterd"
 // daemon passes on what clusterd has told systemd about itself, if that is trouble. It needs
 // no registry, which may be what is missing.
 func daemon(ctx context.Context) []Finding {
-	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--value", "--property=StatusText", "clusterd.service").Output() // see systemd
+	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--value", "--property=StatusText", service.Daemon().ServiceName()).Output() // see systemd
 	return statusOf(strings.TrimSpace(string(out)))
 }
 

@@ -13,6 +13,9 @@ import (
 // Socket is where the machine's reader takes letters.
 const Socket = "/run/nsrun/output.sock"
 
+// SocketName is what systemd calls the descriptor of [Socket].
+const SocketName = "letters"
+
 // Letter tells the reader whose pipe it gets. With it go descriptors: the pipe's
 // reading end, what its data goes to, the process, and, from one reader to the
 // next, what is left of the data.

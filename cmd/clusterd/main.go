@@ -106,6 +106,7 @@ clusterd example prints one with all settings.`,
 			if o.check {
 				return printConfig(c, stdout, stderr)
 			}
+			ensureServices(stderr)
 			return serve(cmd.Context(), c, func() (*sourced, error) { return o.load(cmd.Flags()) }, stderr)
 		},
 	}
@@ -119,7 +120,7 @@ clusterd example prints one with all settings.`,
 	o.register(root.PersistentFlags())
 	root.Flags().BoolVar(&o.check, "check-config", false, "print the settings in force with where each came from, and exit")
 	root.AddCommand(initCommand(&o, stdout), joinCommand(&o, stdout), operatorCommand(&o, stdout, stderr), restoreCommand(&o, stdout, stderr), recoverCommand(&o, stdout), findCommand(&o, stdout), namesCommand(&o, stderr), versionCommand(stdout), volumeCommand(stdout),
-		exampleCommand(stdout), manual.Command())
+		serviceCommand(stdout, stderr), exampleCommand(stdout), manual.Command())
 	return root
 }
 

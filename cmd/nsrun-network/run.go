@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -15,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/proxy"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/unit/publish"
 )
@@ -217,7 +219,7 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 	case "watch":
 		return bridge.Watch(d, runtime.Alive, stderr)
 	case "setup":
-		return bridge.WatchService(d, o.run).Renew()
+		return service.Firewall().Renew(service.Options{RunDir: o.run, File: d.StateFile()})
 	case "verify":
 		problem, err := bridge.Verify(d, runtime.Alive)
 		if problem != "" {
@@ -281,10 +283,13 @@ func (o *options) register(d *network.Dir, r network.Record, stderr io.Writer) {
 	if !network.UnderSystemd() {
 		return
 	}
-	if err := bridge.WatchService(d, o.run).Register(); err != nil {
+	if err := service.Firewall().Ensure(service.Options{RunDir: o.run, File: d.StateFile()}); err != nil {
 		fmt.Fprintf(stderr, "nsrun-network: up: warning: nothing restores the containers' rules after a firewall reload: %v\n", err)
 	}
-	if err := proxy.Want(d, o.run, r); err != nil {
+	if !slices.ContainsFunc(r.Ports, func(f network.Forward) bool { return f.IPv6 != "" }) || !network.ServesIPv6() {
+		return
+	}
+	if err := service.Proxy().Ensure(service.Options{RunDir: o.run, File: d.Proxied()}); err != nil {
 		fmt.Fprintf(stderr, "nsrun-network: up: warning: callers by IPv6 are refused: %v\n", err)
 	}
 }

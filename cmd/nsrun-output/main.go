@@ -10,7 +10,11 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/output"
 	"github.com/clusterd/clusterd/agent/output/reader"
+	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/cmd/release"
 )
 
@@ -71,10 +75,17 @@ func replaced() bool {
 	return err == nil
 }
 
+// installed is where nsrun-output belongs.
+const installed = "/usr/bin/nsrun-output"
+
+// setUp gives this machine a reader, unless its socket is there.
 func setUp() error {
-	program, err := os.Executable()
-	if err != nil {
-		return err
+	o := service.Options{Running: func() bool {
+		conn, err := output.Dial(output.Socket)
+		return err == nil && unix.Close(conn) == nil
+	}}
+	if _, err := os.Stat(installed); err == nil {
+		o.Program = installed // the first caller may be another copy, which goes away
 	}
-	return reader.SetUp(program)
+	return service.Output().Ensure(o)
 }

@@ -55,11 +55,7 @@ func (a *app) haveChecked(s runtime.Spec) {
 	if !s.Health.Exists() || s.Health.Interval == health.Never || os.Geteuid() != 0 || os.Getenv("NSRUN_DIR") != "" {
 		return
 	}
-	self, err := os.Executable()
-	if err == nil {
-		err = healthcheck.SetUp(a.dir, self)
-	}
-	if err != nil {
+	if err := healthcheck.SetUp(a.dir); err != nil {
 		fmt.Fprintf(a.stderr, "%s: run %s: warning: nobody runs its health check: %v\n", a.name, s.Name, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/output"
+	"github.com/clusterd/clusterd/agent/service"
 )
 
 // outputProgram reads what a machine's containers print.
@@ -20,7 +21,7 @@ func dialReader() (int, error) {
 	if !errors.Is(err, output.ErrNoReader) {
 		return conn, err
 	}
-	if _, err := os.Stat("/run/systemd/system"); err != nil {
+	if _, err := os.Stat(service.UnitDir); err != nil {
 		return -1, output.ErrNoReader // nobody runs units here
 	}
 	program, err := sibling(outputProgram)

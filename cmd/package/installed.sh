@@ -9,20 +9,21 @@ may_restart() {
 }
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
-	for unit in nsrun-output.service nsrun-health.service nsrun-proxy.service clusterd-names.service clusterd.service; do
-		systemctl --quiet is-active "$unit" || continue
-		if may_restart "$unit"; then
-			systemctl restart "$unit" || echo "clusterd: $unit doesn't start again; see: journalctl -u $unit" >&2
-		else
-			echo "clusterd: policy-rc.d forbids restarting $unit, so it runs the old program; to change that: systemctl restart $unit" >&2
-		fi
+	# A clusterd that can't list its services is at least restarted itself.
+	{ clusterd service list 2>/dev/null || echo clusterd.service; } | while read -r unit _ _ upgrade; do
+		if [ -z "$upgrade" ]; then
+			systemctl --quiet is-active "$unit" || continue
+			if may_restart "$unit"; then
+				systemctl restart "$unit" || echo "clusterd: $unit doesn't start again; see: journalctl -u $unit" >&2
+			else
+				echo "clusterd: policy-rc.d forbids restarting $unit, so it runs the old program; to change that: systemctl restart $unit" >&2
+			fi
+		elif may_restart "$unit"; then
+			$upgrade || true
+		elif [ -d /run/nsrun ]; then
+			echo "clusterd: policy-rc.d forbids restarting $unit; to do it: $upgrade" >&2
+		fi </dev/null
 	done
-	# nsrun-firewall.service, also for containers that an earlier release started without it.
-	if may_restart nsrun-firewall.service; then
-		nsrun-network setup --run /run/nsrun || true
-	elif [ -d /run/nsrun ]; then
-		echo "clusterd: policy-rc.d forbids restarting nsrun-firewall.service; to do it: nsrun-network setup --run /run/nsrun" >&2
-	fi
 fi
 if ! [ -e /var/lib/clusterd/identity.json ]; then
 	echo "clusterd: not in a cluster yet. A new one: clusterd init. One that is there: clusterd join TOKEN. Then: systemctl enable --now clusterd"

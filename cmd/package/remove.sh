@@ -3,10 +3,22 @@
 set -e
 case "$1" in remove | 0) ;; *) exit 0 ;; esac
 [ -d /run/systemd/system ] || exit 0
-# The firewall's watcher loses its program. Its routing policy goes with it: an older
-# release marks no packets, so the rules would cut its containers off.
-systemctl --quiet stop nsrun-firewall.path nsrun-firewall.service 2>/dev/null || true
-rm -f /run/systemd/system/nsrun-firewall.*
+# A clusterd that can't list its services is at least stopped itself.
+services=$(clusterd service list 2>/dev/null) || services="clusterd.service clusterd.service disable"
+shipped=
+while read -r unit trigger removal _; do
+	case $removal in
+	disable) shipped="$shipped $trigger $unit" ;;
+	delete)
+		systemctl --quiet stop "$trigger" "$unit" 2>/dev/null || true
+		rm -f "/run/systemd/system/${unit%.service}".*
+		;;
+	esac
+done <<EOF
+$services
+EOF
+# The routing policy goes with the firewall's service: an older release marks no packets,
+# so the rules would cut its containers off.
 for family in -4 -6; do
 	for priority in 86 87 88 89; do
 		while ip "$family" rule del priority "$priority" protocol kernel 2>/dev/null; do :; done
@@ -15,7 +27,7 @@ done
 # policy-rc.d, where there is one, may forbid the stop (Debian Policy 9.3.3).
 if [ -x /usr/sbin/policy-rc.d ] && { /usr/sbin/policy-rc.d clusterd.service stop; [ $? = 101 ]; }; then
 	! systemctl --quiet is-active clusterd.service || echo "clusterd: policy-rc.d forbids stopping clusterd.service; to stop it: systemctl stop clusterd" >&2
-	systemctl --quiet disable clusterd.service clusterd-names.socket clusterd-names.service 2>/dev/null || true
+	systemctl --quiet disable $shipped 2>/dev/null || true
 	exit 0
 fi
 if systemctl --quiet is-active clusterd.service; then
@@ -23,4 +35,4 @@ if systemctl --quiet is-active clusterd.service; then
 	echo "clusterd: after AwayLimit=, 15 minutes by default, the cluster starts them elsewhere, too. Units with Fencing=lease end here before that."
 	echo "clusterd: nsrun is removed, too: a container that ends can't start again here."
 fi
-systemctl --quiet disable --now clusterd.service clusterd-names.socket clusterd-names.service 2>/dev/null || true
+systemctl --quiet disable --now $shipped 2>/dev/null || true

@@ -9,8 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/clusterd/clusterd/agent/service"
 )
 
 // clusterUnit is clusterd's own unit, as the machines have it.
@@ -18,9 +21,6 @@ const clusterUnit = "clusterd.service"
 
 // formLimit bounds how long a cluster may take to form or a machine to join.
 const formLimit = 2 * time.Minute
-
-// nameUnits serve the names of units. An older clusterd has none.
-var nameUnits = []string{"clusterd-names.socket", "clusterd-names.service"}
 
 // findUnits returns the directory where an installation, or a source tree with its
 // bin directory, has clusterd's units.
@@ -42,10 +42,16 @@ func (p places) installClusterd(bin, config string) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range append([]string{clusterUnit}, nameUnits...) {
+	var shipped []string // clusterd and nsrun write the units of all other services
+	for _, s := range service.Builtin() {
+		if s.Shipped() {
+			shipped = append(shipped, s.TriggerName(), s.ServiceName())
+		}
+	}
+	for _, name := range slices.Compact(shipped) {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		if errors.Is(err, fs.ErrNotExist) && name != clusterUnit {
-			continue
+			continue // an older release lacks it
 		}
 		if err != nil {
 			return err

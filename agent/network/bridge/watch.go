@@ -12,30 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
-	"github.com/clusterd/clusterd/agent/network/service"
 )
-
-// After a downgrade the program doesn't know the verb, and ends with 125. The units retire
-// then, and take the routing policy along, since that release marks no packets.
-const watchSettings = `RestartSec=200ms
-RestartPreventExitStatus=125
-ExecStopPost=-+sh -c '[ "$$EXIT_STATUS" = 125 ] || exit 0; rm /run/systemd/system/%N.known; systemctl --no-block stop %N.path; \
-  for v in 4 6; do for p in 86 87 88 89; do while ip -$$v rule del priority $$p protocol kernel 2>/dev/null; do :; done; done; done'
-OOMScoreAdjust=-900
-CapabilityBoundingSet=CAP_NET_ADMIN
-NoNewPrivileges=yes
-RestrictAddressFamilies=AF_NETLINK AF_UNIX
-ProtectSystem=full
-ProtectHome=read-only
-`
-
-// WatchService runs [Watch] whenever there is a bridge. run is the directory that d was opened with.
-func WatchService(d *network.Dir, run string) service.Service {
-	return service.Service{
-		Name: "nsrun-firewall", Description: "Containers' rules after a firewall reload",
-		While: d.StateFile(), Arguments: "watch --run=" + run, Settings: watchSettings,
-	}
-}
 
 const (
 	// watchPause is the least time between two checks: each container's start changes the

@@ -9,6 +9,6 @@
 //
 // Systemd runs it while there is something to do: nsrun's side makes a file, see
 // network.Dir.Proxied, and a path unit waits for that. The units are written for
-// the first port after a boot, see [Want]. Without systemd or without IPv6 there is
+// the first port after a boot, see service.Proxy. Without systemd or without IPv6 there is
 // none of this, and IPv6 callers are refused.
 package proxy

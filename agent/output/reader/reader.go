@@ -15,9 +15,6 @@ import (
 	"github.com/clusterd/clusterd/agent/output"
 )
 
-// listening is what the descriptor of [output.Socket] is called in the store.
-const listening = "letters"
-
 // Reader reads all pipes of a machine. Those that lead to the journal share a thread:
 // a pipe that is never empty gets its turn, like all others. For those that lead to
 // files see follow.
@@ -46,7 +43,7 @@ func New(log io.Writer) (*Reader, error) {
 	}
 	kept := map[string][]int{}
 	for _, fd := range given() {
-		if fd.name == listening {
+		if fd.name == output.SocketName {
 			r.socket = fd.number
 			continue
 		}

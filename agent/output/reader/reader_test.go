@@ -85,7 +85,7 @@ func (k *keeper) start() {
 	k.Helper()
 	k.reader = exec.Command("/proc/self/exe")
 	k.reader.Stderr = os.Stderr
-	names := []string{listening}
+	names := []string{output.SocketName}
 	k.reader.ExtraFiles = []*os.File{k.letters}
 	for _, s := range k.stored {
 		names = append(names, s.name)

@@ -1,7 +1,6 @@
 package reader
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -75,5 +74,3 @@ func given() []descriptor {
 	}
 	return list
 }
-
-var errNoSystemd = errors.New("systemd isn't running here")

@@ -1,0 +1,22 @@
+// Package service installs, starts and upgrades the systemd services that run once on
+// each machine, such as the name server and the reader of containers' output.
+//
+// A [Service] declares one: its units, what activates it, and what an upgrade and the
+// package's removal do to it. [Service.Ensure] writes the units below /run, where they last
+// until the next boot, and starts the trigger. A service with a trigger has no process
+// until it is needed.
+//
+// Package catalog has the list of all services. clusterd service list prints it for the
+// package's scripts and for doctor. To add a service:
+//
+//  1. Write a package with a function that returns its Service, with Run set and
+//     ExecStart=[RunCommand] in its unit.
+//  2. Add that function to catalog.All.
+//
+// clusterd then installs the service when it starts, and systemd runs it as a process of
+// its own. Give its unit RestartPreventExitStatus=2: after a downgrade clusterd doesn't
+// know the service, and exits with that code.
+//
+// The units of package fence are not in the list: they run no program of ours, and
+// restarting them would stop the units that are bound to them.
+package service

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/agent/service/catalog"
+)
+
+// serviceCommand is for the package's scripts, doctor and systemd.
+func serviceCommand(stdout, stderr io.Writer) *cobra.Command {
+	return &cobra.Command{
+		Use: "service {list | run NAME}", Short: "list the per-machine services, or be the process of one", Hidden: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			list := len(args) == 1 && args[0] == "list"
+			for _, s := range catalog.All() {
+				if list {
+					fmt.Fprintln(stdout, s)
+				} else if s.Run != nil && slices.Equal(args, []string{"run", s.Name}) {
+					return s.Run(cmd.Context(), stderr)
+				}
+			}
+			if list {
+				return nil
+			}
+			return usageError{fmt.Errorf("service %s: no such command or service; see clusterd service list", strings.Join(args, " "))}
+		},
+	}
+}
+
+// ensureServices installs the services that clusterd hosts, if systemd has started it. The
+// daemon runs without them, too.
+func ensureServices(stderr io.Writer) {
+	for _, s := range catalog.All() {
+		if s.Run == nil || os.Getenv("NOTIFY_SOCKET") == "" {
+			continue
+		}
+		if err := s.Ensure(service.Options{}); err != nil {
+			fmt.Fprintf(stderr, "clusterd: warning: install %s: %v\n", s.ServiceName(), err)
+		}
+	}
+}
