@@ -77,82 +77,44 @@ func (s *Store) CheckBlueprint(img *Image) error {
 	return nil
 }
 
-func (b *Blueprint) encode() []byte {
-	var w kvfile.Writer
-	w.Time("created", b.Created)
-	w.Put("platform", b.Platform.OS, b.Platform.Architecture, b.Platform.Variant)
-	for _, id := range b.DiffIDs {
-		w.Text("layer", string(id))
-	}
-	c := b.Config
-	w.Put("env", c.Env...)
-	w.Put("entrypoint", c.Entrypoint...)
-	w.Put("cmd", c.Cmd...)
-	w.Text("workdir", c.WorkingDir)
-	w.Text("user", c.User)
-	w.Text("stopsignal", c.StopSignal)
-	for _, name := range slices.Sorted(maps.Keys(c.Labels)) {
-		w.Put("label", name, c.Labels[name])
-	}
-	w.Put("volumes", slices.Sorted(maps.Keys(c.Volumes))...)
-	w.Put("ports", slices.Sorted(maps.Keys(c.ExposedPorts))...)
-	encodeCheck(&w, c.Healthcheck)
-	return w.Bytes()
-}
+func (b *Blueprint) encode() []byte { return kvfile.Encode(b.fields) }
 
 func decodeBlueprint(data []byte) (*Blueprint, error) {
 	b := &Blueprint{}
-	err := kvfile.Read(data, b.take)
+	err := kvfile.Decode(data, b.fields)
 	return b, err
 }
 
-func (b *Blueprint) take(l kvfile.Line) (err error) {
-	c := &b.Config
-	switch l.Name {
-	case "created":
-		b.Created, err = l.Time()
-	case "platform":
+func (b *Blueprint) fields(c *kvfile.Codec) {
+	kvfile.Time(c, "created", &b.Created)
+	kvfile.Custom(c, "platform", func() []string { return []string{b.Platform.OS, b.Platform.Architecture, b.Platform.Variant} }, func(l kvfile.Line) error {
 		if len(l.Values) != 3 {
 			return fmt.Errorf("platform %s: want three words", strings.Join(l.Values, " "))
 		}
 		b.Platform = Platform{OS: l.Values[0], Architecture: l.Values[1], Variant: l.Values[2]}
-	case "layer":
-		var id Digest
-		id, err = ParseDigest(l.Text())
-		b.DiffIDs = append(b.DiffIDs, id)
-	case "env":
-		c.Env = l.Values
-	case "entrypoint":
-		c.Entrypoint = l.Values
-	case "cmd":
-		c.Cmd = l.Values
-	case "workdir":
-		c.WorkingDir = l.Text()
-	case "user":
-		c.User = l.Text()
-	case "stopsignal":
-		c.StopSignal = l.Text()
-	case "label":
-		if c.Labels == nil {
-			c.Labels = map[string]string{}
-		}
-		c.Labels[l.Text()] = l.Values[len(l.Values)-1]
-	case "volumes":
-		c.Volumes = set(l.Values)
-	case "ports":
-		c.ExposedPorts = set(l.Values)
-	case "healthtest":
-		c.Healthcheck.Test = l.Values
-	case "healthnumbers":
-		err = decodeCheckNumbers(&c.Healthcheck, l)
-	}
-	return err
+		return nil
+	})
+	kvfile.Each(c, "layer", &b.DiffIDs, func(id Digest) []string { return []string{string(id)} },
+		func(l kvfile.Line) (Digest, error) { return ParseDigest(l.Text()) })
+	config := &b.Config
+	kvfile.List(c, "env", &config.Env)
+	kvfile.List(c, "entrypoint", &config.Entrypoint)
+	kvfile.List(c, "cmd", &config.Cmd)
+	kvfile.Text(c, "workdir", &config.WorkingDir)
+	kvfile.Text(c, "user", &config.User)
+	kvfile.Text(c, "stopsignal", &config.StopSignal)
+	kvfile.Map(c, "label", &config.Labels)
+	setField(c, "volumes", &config.Volumes)
+	setField(c, "ports", &config.ExposedPorts)
+	checkFields(c, &config.Healthcheck)
 }
 
-func set(names []string) map[string]struct{} {
-	m := make(map[string]struct{}, len(names))
-	for _, n := range names {
-		m[n] = struct{}{}
-	}
-	return m
+func setField(c *kvfile.Codec, name string, set *map[string]struct{}) {
+	kvfile.Custom(c, name, func() []string { return slices.Sorted(maps.Keys(*set)) }, func(l kvfile.Line) error {
+		*set = make(map[string]struct{}, len(l.Values))
+		for _, member := range l.Values {
+			(*set)[member] = struct{}{}
+		}
+		return nil
+	})
 }

@@ -3,7 +3,6 @@ package image
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/kvfile"
@@ -23,30 +22,19 @@ func imageCheck(c health.Check, shell []string) health.Check {
 	}
 }
 
-func encodeCheck(w *kvfile.Writer, c health.Check) {
-	w.Put("healthtest", c.Test...)
-	if len(c.Test) == 0 {
-		return
-	}
-	var numbers []string
-	for _, n := range []int64{int64(c.Interval), int64(c.Timeout), int64(c.StartPeriod), int64(c.StartInterval), int64(c.Retries)} {
-		numbers = append(numbers, strconv.FormatInt(n, 10))
-	}
-	w.Put("healthnumbers", numbers...)
-}
-
-func decodeCheckNumbers(c *health.Check, l kvfile.Line) (err error) {
-	if len(l.Values) < 5 {
-		return fmt.Errorf("%s: want five numbers", l.Name)
-	}
-	var numbers [5]int64
-	for i := range numbers {
-		if numbers[i], err = strconv.ParseInt(l.Values[i], 10, 64); err != nil {
-			return fmt.Errorf("%s: %w", l.Name, err)
+func checkFields(c *kvfile.Codec, h *health.Check) {
+	kvfile.List(c, "healthtest", &h.Test)
+	kvfile.Custom(c, "healthnumbers", func() []string {
+		if len(h.Test) == 0 {
+			return nil
 		}
-	}
-	c.Interval, c.Timeout = time.Duration(numbers[0]), time.Duration(numbers[1])
-	c.StartPeriod, c.StartInterval = time.Duration(numbers[2]), time.Duration(numbers[3])
-	c.Retries = int(numbers[4])
-	return nil
+		return kvfile.FormatInts(int64(h.Interval), int64(h.Timeout), int64(h.StartPeriod), int64(h.StartInterval), int64(h.Retries))
+	}, func(l kvfile.Line) error {
+		if len(l.Values) < 5 {
+			return fmt.Errorf("%s: want five numbers", l.Name)
+		}
+		n, err := l.Ints(5)
+		h.Interval, h.Timeout, h.StartPeriod, h.StartInterval, h.Retries = time.Duration(n[0]), time.Duration(n[1]), time.Duration(n[2]), time.Duration(n[3]), int(n[4])
+		return err
+	})
 }

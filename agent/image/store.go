@@ -81,15 +81,24 @@ type record struct {
 // for images that were loaded, tagged, or pulled before it was written.
 const pulledLine = "pulled"
 
+// refFile is what is stored for a reference.
+type refFile struct {
+	ref string
+	record
+	pulled bool // it came from its registry
+}
+
+func (f *refFile) fields(c *kvfile.Codec) {
+	kvfile.Text(c, "ref", &f.ref)
+	kvfile.Text(c, "digest", &f.Digest)
+	kvfile.Text(c, "manifest", &f.Manifest)
+	kvfile.Text(c, "config", &f.Config)
+	kvfile.Flag(c, pulledLine, &f.pulled)
+}
+
 // encode writes what the reference stands for.
 func (r record) encode(ref Reference, pulled bool) []byte {
-	var w kvfile.Writer
-	w.Text("ref", ref.String())
-	w.Text("digest", string(r.Digest))
-	w.Text("manifest", string(r.Manifest))
-	w.Text("config", string(r.Config))
-	w.Flag(pulledLine, pulled)
-	return w.Bytes()
+	return kvfile.Encode((&refFile{ref.String(), r, pulled}).fields)
 }
 
 // Pulled is the digest by which ref's registry knows the image that ref stands for here.
@@ -107,32 +116,19 @@ func (s *Store) Pulled(ref string) Digest {
 	if err != nil {
 		return ""
 	}
-	pulled := false
-	err = kvfile.Read(data, func(l kvfile.Line) error { pulled = pulled || l.Name == pulledLine; return nil })
-	if _, rec, bad := decodeRef(data); err == nil && bad == nil && pulled {
-		return rec.Digest
+	var f refFile
+	if kvfile.Decode(data, f.fields) == nil && f.check() == nil && f.pulled {
+		return f.Digest
 	}
 	return ""
 }
 
 func decodeRef(data []byte) (ref string, r record, err error) {
-	err = kvfile.Read(data, func(l kvfile.Line) error {
-		switch l.Name {
-		case "ref":
-			ref = l.Text()
-		case "digest":
-			r.Digest = Digest(l.Text())
-		case "manifest":
-			r.Manifest = Digest(l.Text())
-		case "config":
-			r.Config = Digest(l.Text())
-		}
-		return nil
-	})
-	if err == nil {
-		err = r.check()
+	var f refFile
+	if err = kvfile.Decode(data, f.fields); err == nil {
+		err = f.check()
 	}
-	return ref, r, err
+	return f.ref, f.record, err
 }
 
 func (r record) check() error {

@@ -1,20 +1,20 @@
 package kvfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"strconv"
 	"strings"
-	"time"
 )
 
-// ErrDamaged says that a sheet is not as it was written.
+// ErrDamaged says that a file is not as it was written.
 var ErrDamaged = errors.New("damaged")
 
 const sumName = "sum"
 
-// Writer collects lines. The zero value is an empty sheet.
+// Writer collects lines. The zero value is an empty file.
 type Writer struct{ text []byte }
 
 // Put adds a line of values, unless there are none. The name is a word of
@@ -30,35 +30,7 @@ func (w *Writer) Put(name string, values ...string) {
 	w.text = append(w.text, '\n')
 }
 
-// Text adds a value, unless it is empty.
-func (w *Writer) Text(name, value string) {
-	if value != "" {
-		w.Put(name, value)
-	}
-}
-
-// Flag adds a line with only a fixed value, if on is true.
-func (w *Writer) Flag(name string, on bool) {
-	if on {
-		w.Put(name, "yes")
-	}
-}
-
-// Int adds a number, unless it is zero.
-func (w *Writer) Int(name string, value int64) {
-	if value != 0 {
-		w.Put(name, strconv.FormatInt(value, 10))
-	}
-}
-
-// Time adds a moment, to the nanosecond, unless it is zero.
-func (w *Writer) Time(name string, value time.Time) {
-	if !value.IsZero() {
-		w.Put(name, value.UTC().Format(time.RFC3339Nano))
-	}
-}
-
-// Bytes returns the sheet with its checksum.
+// Bytes returns the file with its checksum.
 func (w *Writer) Bytes() []byte {
 	sum := strconv.AppendUint([]byte(sumName+" "), uint64(crc32.ChecksumIEEE(w.text)), 10)
 	return append(append(w.text[:len(w.text):len(w.text)], sum...), '\n')
@@ -73,27 +45,34 @@ type Line struct {
 // Text returns the line's first value.
 func (l Line) Text() string { return l.Values[0] }
 
-// Int reads the line's number.
-func (l Line) Int() (int64, error) {
-	n, err := strconv.ParseInt(l.Values[0], 10, 64)
-	if err != nil {
-		return 0, fmt.Errorf("%s: %w", l.Name, err)
+// Value returns the line's value at index i; one that an earlier release didn't write is empty.
+func (l Line) Value(i int) string {
+	if i < len(l.Values) {
+		return l.Values[i]
 	}
-	return n, nil
+	return ""
 }
 
-// Time reads the line's moment.
-func (l Line) Time() (time.Time, error) {
-	t, err := time.Parse(time.RFC3339Nano, l.Values[0])
-	if err != nil {
-		return time.Time{}, fmt.Errorf("%s: %w", l.Name, err)
+// Ints returns the line's first count values as numbers; those that are missing are zero.
+func (l Line) Ints(count int) (numbers []int64, err error) {
+	numbers = make([]int64, count)
+	for i := 0; i < count && err == nil; i++ {
+		numbers[i], err = strconv.ParseInt(cmp.Or(l.Value(i), "0"), 10, 64)
 	}
-	return t, nil
+	return numbers, named(l.Name, err)
 }
 
-// Read checks a sheet and hands its lines to take, in order. The error wraps
-// [ErrDamaged], or is what take returned.
-func Read(data []byte, take func(Line) error) error {
+// FormatInts returns the values of a line that [Line.Ints] reads.
+func FormatInts(numbers ...int64) (values []string) {
+	for _, n := range numbers {
+		values = append(values, strconv.FormatInt(n, 10))
+	}
+	return values
+}
+
+// Read checks a file and hands its lines to visit, in order. The error wraps
+// [ErrDamaged], or is what visit returned.
+func Read(data []byte, visit func(Line) error) error {
 	body, err := check(data)
 	if err != nil {
 		return err
@@ -105,14 +84,14 @@ func Read(data []byte, take func(Line) error) error {
 		if err != nil {
 			return err
 		}
-		if err := take(line); err != nil {
+		if err := visit(line); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// check returns a sheet without its last line, which must be the right checksum.
+// check returns a file without its last line, which must be the right checksum.
 func check(data []byte) (string, error) {
 	text, ended := strings.CutSuffix(string(data), "\n")
 	at := strings.LastIndexByte(text, '\n') + 1

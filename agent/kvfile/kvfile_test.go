@@ -3,38 +3,43 @@ package kvfile
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
+type sample struct {
+	name, nothing  string
+	command, none  []string
+	remove, kept   bool
+	code, zero     int
+	created, ended time.Time
+}
+
+func (s *sample) fields(c *Codec) {
+	Text(c, "name", &s.name)
+	Text(c, "nothing", &s.nothing)
+	List(c, "command", &s.command)
+	List(c, "none", &s.none)
+	Flag(c, "remove", &s.remove)
+	Flag(c, "kept", &s.kept)
+	Int(c, "code", &s.code)
+	Int(c, "zero", &s.zero)
+	Time(c, "created", &s.created)
+	Time(c, "ended", &s.ended)
+}
+
 func TestWhatIsWrittenIsReadBack(t *testing.T) {
-	var w Writer
-	when := time.Date(2026, 3, 4, 5, 6, 7, 8, time.UTC)
-	w.Text("name", "web")
-	w.Text("nothing", "")
-	w.Put("command", "sh", "-c", "echo \"a\nb\"\x00\xff", "")
-	w.Put("none")
-	w.Flag("remove", true)
-	w.Flag("kept", false)
-	w.Int("code", -3)
-	w.Int("zero", 0)
-	w.Time("created", when)
-	w.Time("ended", time.Time{})
+	written := sample{
+		name: "web", command: []string{"sh", "-c", "echo \"a\nb\"\x00\xff", ""}, remove: true, code: -3,
+		created: time.Date(2026, 3, 4, 5, 6, 7, 8, time.UTC),
+	}
+	data := Encode(written.fields)
 	var got []string
-	err := Read(w.Bytes(), func(l Line) error {
+	err := Read(data, func(l Line) error {
 		got = append(got, fmt.Sprintf("%s %q", l.Name, l.Values))
-		switch l.Name {
-		case "code":
-			if n, err := l.Int(); n != -3 || err != nil {
-				t.Errorf("code: %d, %v", n, err)
-			}
-		case "created":
-			if at, err := l.Time(); !at.Equal(when) || err != nil {
-				t.Errorf("created: %s, %v", at, err)
-			}
-		}
 		return nil
 	})
 	want := []string{
@@ -44,12 +49,16 @@ func TestWhatIsWrittenIsReadBack(t *testing.T) {
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%v\n%s\nwant\n%s", err, strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
+	var read sample
+	if err := Decode(data, read.fields); err != nil || !reflect.DeepEqual(read, written) {
+		t.Errorf("read %+v, %v; want %+v", read, err, written)
+	}
 }
 
 // A power cut leaves part of a file, or zeros.
 func TestWhatWasCutOffOrChangedIsDamaged(t *testing.T) {
 	var w Writer
-	w.Text("name", "web")
+	w.Put("name", "web")
 	w.Put("command", "sleep", "3")
 	whole := w.Bytes()
 	take := func(Line) error { return nil }
@@ -72,8 +81,8 @@ func TestWhatWasCutOffOrChangedIsDamaged(t *testing.T) {
 
 func TestErrorsOfTheReaderComeBack(t *testing.T) {
 	var w Writer
-	w.Text("code", "many")
-	err := Read(w.Bytes(), func(l Line) error { _, err := l.Int(); return err })
+	w.Put("code", "many")
+	err := Decode(w.Bytes(), new(sample).fields)
 	if err == nil || !strings.Contains(err.Error(), "code: ") {
 		t.Errorf("%v, want one that names the line", err)
 	}

@@ -7,75 +7,46 @@ import (
 	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
-func (r Record) encode() []byte {
-	var w kvfile.Writer
-	w.Text("id", r.ID)
-	w.Text("name", r.Name)
-	w.Int("pid", int64(r.PID))
-	w.Put("start", strconv.FormatUint(r.Start, 10))
-	w.Text("address", r.Address.String())
-	w.Text("hardware", r.Hardware)
-	w.Put("aliases", r.Aliases...)
-	for _, p := range r.Ports {
-		w.Put("port", p.Address.String(), strconv.Itoa(int(p.Port)), p.Protocol, strconv.Itoa(int(p.Inside)))
-		w.Text("ipv6", p.IPv6) // of the port before it
-	}
-	w.Flag("pending", r.Pending)
-	for _, e := range r.Ends {
-		w.Put("end", append([]string{e.Network, e.Name, e.Address.String(), e.Gateway.String(), e.IPv6, e.Hardware}, e.Aliases...)...)
-	}
-	w.Text("host", r.Host)
-	w.Text("file", r.File)
-	w.Put("way", r.Way...)
-	return w.Bytes()
-}
+func (r Record) encode() []byte { return kvfile.Encode(r.fields) }
 
 func decodeRecord(data []byte) (r Record, err error) {
-	err = kvfile.Read(data, func(l kvfile.Line) (err error) {
-		switch l.Name {
-		case "id":
-			r.ID = l.Text()
-		case "name":
-			r.Name = l.Text()
-		case "pid":
-			var n int64
-			n, err = l.Int()
-			r.PID = int(n)
-		case "start":
-			r.Start, err = strconv.ParseUint(l.Text(), 10, 64)
-		case "address":
-			r.Address, err = ParseAddress(l.Text())
-		case "hardware":
-			r.Hardware = l.Text()
-		case "aliases":
-			r.Aliases = l.Values
-		case "port":
-			var f Forward
-			f, err = decodeForward(l.Values)
-			r.Ports = append(r.Ports, f)
-		case "ipv6":
-			if n := len(r.Ports); n > 0 {
-				r.Ports[n-1].IPv6 = l.Text()
-			}
-		case "pending":
-			r.Pending = true
-		case "end":
-			var e End
-			e, err = decodeEnd(l.Values)
-			r.Ends = append(r.Ends, e)
-		case "host":
-			r.Host = l.Text()
-		case "file":
-			r.File = l.Text()
-		case "way":
-			r.Way = l.Values
-		}
-		return err
-	})
+	err = kvfile.Decode(data, r.fields)
 	return r, err
 }
 
-func decodeEnd(v []string) (e End, err error) {
+func (r *Record) fields(c *kvfile.Codec) {
+	kvfile.Text(c, "id", &r.ID)
+	kvfile.Text(c, "name", &r.Name)
+	kvfile.Int(c, "pid", &r.PID)
+	kvfile.Custom(c, "start", func() []string { return []string{strconv.FormatUint(r.Start, 10)} }, func(l kvfile.Line) (err error) {
+		r.Start, err = strconv.ParseUint(l.Text(), 10, 64)
+		return err
+	})
+	kvfile.Parsed(c, "address", &r.Address, ParseAddress)
+	kvfile.Text(c, "hardware", &r.Hardware)
+	kvfile.List(c, "aliases", &r.Aliases)
+	// A line ipv6 belongs to the port before it.
+	if c.Writing() {
+		for _, p := range r.Ports {
+			kvfile.Each(c, "port", &[]Forward{p}, encodeForward, decodeForward)
+			kvfile.Text(c, "ipv6", &p.IPv6)
+		}
+	} else if kvfile.Each(c, "port", &r.Ports, encodeForward, decodeForward); len(r.Ports) > 0 {
+		kvfile.Text(c, "ipv6", &r.Ports[len(r.Ports)-1].IPv6)
+	}
+	kvfile.Flag(c, "pending", &r.Pending)
+	kvfile.Each(c, "end", &r.Ends, encodeEnd, decodeEnd)
+	kvfile.Text(c, "host", &r.Host)
+	kvfile.Text(c, "file", &r.File)
+	kvfile.List(c, "way", &r.Way)
+}
+
+func encodeEnd(e End) []string {
+	return append([]string{e.Network, e.Name, e.Address.String(), e.Gateway.String(), e.IPv6, e.Hardware}, e.Aliases...)
+}
+
+func decodeEnd(l kvfile.Line) (e End, err error) {
+	v := l.Values
 	if len(v) < 6 {
 		return e, fmt.Errorf("end %q: want a network, its name, three addresses and a hardware address", v)
 	}
@@ -89,7 +60,12 @@ func decodeEnd(v []string) (e End, err error) {
 	return e, err
 }
 
-func decodeForward(v []string) (f Forward, err error) {
+func encodeForward(f Forward) []string {
+	return []string{f.Address.String(), strconv.Itoa(int(f.Port)), f.Protocol, strconv.Itoa(int(f.Inside))}
+}
+
+func decodeForward(l kvfile.Line) (f Forward, err error) {
+	v := l.Values
 	if len(v) != 4 {
 		return f, fmt.Errorf("port %q: want an address, a port, a protocol and a port", v)
 	}
@@ -105,39 +81,19 @@ func decodeForward(v []string) (f Forward, err error) {
 	return f, err
 }
 
-func (s State) encode() []byte {
-	var w kvfile.Writer
-	w.Text("subnet", s.Subnet.String())
-	w.Int("mtu", int64(s.MTU))
-	w.Flag("opened", s.Opened)
-	w.Flag("marked", s.Marked)
-	w.Put("routers", s.Routers...)
-	w.Flag("forward", s.Forward)
-	w.Flag("six", s.Six)
-	return w.Bytes()
-}
+func (s State) encode() []byte { return kvfile.Encode(s.fields) }
 
 func decodeState(data []byte) (s State, err error) {
-	err = kvfile.Read(data, func(l kvfile.Line) (err error) {
-		switch l.Name {
-		case "subnet":
-			s.Subnet, err = ParsePrefix(l.Text())
-		case "mtu":
-			var n int64
-			n, err = l.Int()
-			s.MTU = int(n)
-		case "opened":
-			s.Opened = true
-		case "marked":
-			s.Marked = true
-		case "routers":
-			s.Routers = l.Values
-		case "forward":
-			s.Forward = true
-		case "six":
-			s.Six = true
-		}
-		return err
-	})
+	err = kvfile.Decode(data, s.fields)
 	return s, err
+}
+
+func (s *State) fields(c *kvfile.Codec) {
+	kvfile.Parsed(c, "subnet", &s.Subnet, ParsePrefix)
+	kvfile.Int(c, "mtu", &s.MTU)
+	kvfile.Flag(c, "opened", &s.Opened)
+	kvfile.Flag(c, "marked", &s.Marked)
+	kvfile.List(c, "routers", &s.Routers)
+	kvfile.Flag(c, "forward", &s.Forward)
+	kvfile.Flag(c, "six", &s.Six)
 }

@@ -49,9 +49,9 @@ func TestRecordsComeBack(t *testing.T) {
 // TestStateOfTheFirstRelease: containers go on running while nsrun is replaced.
 func TestStateOfTheFirstRelease(t *testing.T) {
 	var w kvfile.Writer
-	w.Text("subnet", "10.86.0.0/16")
-	w.Int("mtu", 1500)
-	w.Flag("forward", true)
+	w.Put("subnet", "10.86.0.0/16")
+	w.Put("mtu", "1500")
+	w.Put("forward", "yes")
 	got, err := decodeState(w.Bytes())
 	if want := (State{Subnet: Subnets()[0], MTU: 1500, Forward: true}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, got %+v, want %+v", err, got, want)

@@ -145,62 +145,28 @@ func readNamed(file string) (Named, error) {
 	return decodeNamed(data)
 }
 
-func (n Named) encode() []byte {
-	var w kvfile.Writer
-	w.Text("id", n.ID)
-	w.Text("name", n.Name)
-	w.Put("aliases", n.Aliases...)
-	w.Text("link", n.Link)
-	w.Text("subnet", n.Subnet.String())
-	w.Text("gateway", n.Gateway.String())
-	w.Text("range", n.Range)
-	w.Text("subnetsix", n.Subnet6)
-	w.Text("gatewaysix", n.Gateway6)
-	w.Flag("internal", n.Internal)
-	w.Int("mtu", int64(n.MTU))
-	w.Put("labels", n.Labels...)
-	w.Put("options", n.Options...)
-	w.Time("created", n.Created)
-	return w.Bytes()
-}
+func (n Named) encode() []byte { return kvfile.Encode(n.fields) }
 
 func decodeNamed(data []byte) (n Named, err error) {
-	err = kvfile.Read(data, func(l kvfile.Line) (err error) {
-		switch l.Name {
-		case "id":
-			n.ID = l.Text()
-		case "name":
-			n.Name = l.Text()
-		case "aliases":
-			n.Aliases = l.Values
-		case "link":
-			n.Link = l.Text()
-		case "subnet":
-			n.Subnet, err = ParsePrefix(l.Text())
-		case "gateway":
-			n.Gateway, err = ParseAddress(l.Text())
-		case "range":
-			n.Range = l.Text()
-		case "subnetsix":
-			n.Subnet6 = l.Text()
-		case "gatewaysix":
-			n.Gateway6 = l.Text()
-		case "internal":
-			n.Internal = true
-		case "mtu":
-			var mtu int64
-			mtu, err = l.Int()
-			n.MTU = int(mtu)
-		case "labels":
-			n.Labels = l.Values
-		case "options":
-			n.Options = l.Values
-		case "created":
-			n.Created, err = l.Time()
-		}
-		return err
-	})
+	err = kvfile.Decode(data, n.fields)
 	return n, err
+}
+
+func (n *Named) fields(c *kvfile.Codec) {
+	kvfile.Text(c, "id", &n.ID)
+	kvfile.Text(c, "name", &n.Name)
+	kvfile.List(c, "aliases", &n.Aliases)
+	kvfile.Text(c, "link", &n.Link)
+	kvfile.Parsed(c, "subnet", &n.Subnet, ParsePrefix)
+	kvfile.Parsed(c, "gateway", &n.Gateway, ParseAddress)
+	kvfile.Text(c, "range", &n.Range)
+	kvfile.Text(c, "subnetsix", &n.Subnet6)
+	kvfile.Text(c, "gatewaysix", &n.Gateway6)
+	kvfile.Flag(c, "internal", &n.Internal)
+	kvfile.Int(c, "mtu", &n.MTU)
+	kvfile.List(c, "labels", &n.Labels)
+	kvfile.List(c, "options", &n.Options)
+	kvfile.Time(c, "created", &n.Created)
 }
 
 // ParseRoute reads ADDRESS/BITS, which may be as small as one address.

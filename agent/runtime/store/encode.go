@@ -1,215 +1,124 @@
 package store
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/unit/health"
 )
 
-// encode writes the record as a sheet.
-func (r *Record) encode() []byte {
-	var w kvfile.Writer
-	w.Text("name", r.Name)
-	w.Text("id", r.ID)
-	w.Text("image", r.Image)
-	w.Text("digest", r.Digest)
-	w.Put("layers", r.Layers...)
-	w.Text("rootfs", r.RootFS)
-	w.Put("command", r.Command...)
-	w.Time("created", r.Created)
-	w.Text("unit", r.Unit)
-	w.Text("invocation", r.Invocation)
-	w.Flag("remove", r.Remove)
-	w.Text("stopsignal", r.StopSignal)
-	w.Int("stoptimeout", int64(r.StopTimeout))
-	w.Text("network", r.Network)
-	w.Put("networks", r.Networks...)
-	w.Put("labels", r.Labels...)
-	w.Put("expose", r.Expose...)
-	for _, v := range r.Volumes {
-		w.Put("volume", v.Source, v.Target, v.Name, words(map[string]bool{
-			"readonly": v.ReadOnly, "noexec": v.NoExec, "slave": v.Slave, "made": v.Made, "ofimage": v.OfImage,
-		}, "readonly", "noexec", "slave", "made", "ofimage"))
-	}
-	w.Put("aliases", r.Aliases...)
-	w.Flag("hold", r.Hold)
-	w.Text("pod", r.Pod)
-	w.Text("idsof", r.IDsOf)
-	w.Text("seccomp", r.Seccomp)
-	w.Flag("newprivileges", r.NewPrivileges)
-	w.Text("apparmor", r.AppArmor)
-	r.Details.encode(&w)
-	encodeCheck(&w, r.Health)
-	w.Time("ended", r.Ended)
-	w.Int("code", int64(r.Code))
-	w.Flag("oomkilled", r.OOMKilled)
-	return w.Bytes()
-}
+func (r *Record) encode() []byte { return kvfile.Encode(r.fields) }
 
-func (d *Details) encode(w *kvfile.Writer) {
-	w.Put("env", d.Env...)
-	w.Put("secretfiles", d.SecretFiles...)
-	w.Text("user", d.User)
-	w.Text("workdir", d.WorkDir)
-	w.Text("hostname", d.Hostname)
-	w.Put("capadd", d.CapAdd...)
-	w.Put("capdrop", d.CapDrop...)
-	for _, t := range d.Tmpfs {
-		w.Put("tmpfs", t.Target, t.Options)
-	}
-	w.Flag("readonly", d.ReadOnly)
-	w.Flag("hostids", d.HostIDs)
-	w.Flag("init", d.Init)
-	w.Put("groups", d.Groups...)
-	if d.Caps != 0 {
-		w.Put("caps", strconv.FormatUint(d.Caps, 16))
-	}
-}
-
-// decodeRecord reads what encode wrote. Lines of a later version are skipped.
 func decodeRecord(data []byte) (r Record, err error) {
-	err = kvfile.Read(data, func(l kvfile.Line) error {
-		var err error
-		switch l.Name {
-		case "name":
-			r.Name = l.Text()
-		case "id":
-			r.ID = l.Text()
-		case "image":
-			r.Image = l.Text()
-		case "digest":
-			r.Digest = l.Text()
-		case "layers":
-			r.Layers = l.Values
-		case "rootfs":
-			r.RootFS = l.Text()
-		case "command":
-			r.Command = l.Values
-		case "created":
-			r.Created, err = l.Time()
-		case "unit":
-			r.Unit = l.Text()
-		case "invocation":
-			r.Invocation = l.Text()
-		case "remove":
-			r.Remove = true
-		case "stopsignal":
-			r.StopSignal = l.Text()
-		case "stoptimeout":
-			var n int64
-			n, err = l.Int()
-			r.StopTimeout = time.Duration(n)
-		case "network":
-			r.Network = l.Text()
-		case "networks":
-			r.Networks = l.Values
-		case "labels":
-			r.Labels = l.Values
-		case "expose":
-			r.Expose = l.Values
-		case "volume":
-			r.Volumes = append(r.Volumes, decodeVolume(l))
-		case "aliases":
-			r.Aliases = l.Values
-		case "hold":
-			r.Hold = true
-		case "pod":
-			r.Pod = l.Text()
-		case "idsof":
-			r.IDsOf = l.Text()
-		case "seccomp":
-			r.Seccomp = l.Text()
-		case "newprivileges":
-			r.NewPrivileges = true
-		case "apparmor":
-			r.AppArmor = l.Text()
-		case "ended":
-			r.Ended, err = l.Time()
-		case "code":
-			var n int64
-			n, err = l.Int()
-			r.Code = int(n)
-		case "oomkilled":
-			r.OOMKilled = true
-		case "healthtest", "healthstartup", "healthfailure", "healthnumbers":
-			err = decodeCheck(&r.Health, l)
-		default:
-			err = r.Details.decode(l)
-		}
-		return err
-	})
+	err = kvfile.Decode(data, r.fields)
 	return r, err
 }
 
-func (d *Details) decode(l kvfile.Line) (err error) {
-	switch l.Name {
-	case "env":
-		d.Env = l.Values
-	case "secretfiles":
-		d.SecretFiles = l.Values
-	case "user":
-		d.User = l.Text()
-	case "workdir":
-		d.WorkDir = l.Text()
-	case "hostname":
-		d.Hostname = l.Text()
-	case "capadd":
-		d.CapAdd = l.Values
-	case "capdrop":
-		d.CapDrop = l.Values
-	case "tmpfs":
-		d.Tmpfs = append(d.Tmpfs, Tmpfs{Target: l.Text(), Options: value(l, 1)})
-	case "readonly":
-		d.ReadOnly = true
-	case "hostids":
-		d.HostIDs = true
-	case "init":
-		d.Init = true
-	case "groups":
-		d.Groups = l.Values
-	case "caps":
+func (r *Record) fields(c *kvfile.Codec) {
+	kvfile.Text(c, "name", &r.Name)
+	kvfile.Text(c, "id", &r.ID)
+	kvfile.Text(c, "image", &r.Image)
+	kvfile.Text(c, "digest", &r.Digest)
+	kvfile.List(c, "layers", &r.Layers)
+	kvfile.Text(c, "rootfs", &r.RootFS)
+	kvfile.List(c, "command", &r.Command)
+	kvfile.Time(c, "created", &r.Created)
+	kvfile.Text(c, "unit", &r.Unit)
+	kvfile.Text(c, "invocation", &r.Invocation)
+	kvfile.Flag(c, "remove", &r.Remove)
+	kvfile.Text(c, "stopsignal", &r.StopSignal)
+	kvfile.Int(c, "stoptimeout", &r.StopTimeout)
+	kvfile.Text(c, "network", &r.Network)
+	kvfile.List(c, "networks", &r.Networks)
+	kvfile.List(c, "labels", &r.Labels)
+	kvfile.List(c, "expose", &r.Expose)
+	kvfile.Each(c, "volume", &r.Volumes, encodeVolume, decodeVolume)
+	kvfile.List(c, "aliases", &r.Aliases)
+	kvfile.Flag(c, "hold", &r.Hold)
+	kvfile.Text(c, "pod", &r.Pod)
+	kvfile.Text(c, "idsof", &r.IDsOf)
+	kvfile.Text(c, "seccomp", &r.Seccomp)
+	kvfile.Flag(c, "newprivileges", &r.NewPrivileges)
+	kvfile.Text(c, "apparmor", &r.AppArmor)
+	r.Details.fields(c)
+	checkFields(c, &r.Health)
+	kvfile.Time(c, "ended", &r.Ended)
+	kvfile.Int(c, "code", &r.Code)
+	kvfile.Flag(c, "oomkilled", &r.OOMKilled)
+}
+
+func (d *Details) fields(c *kvfile.Codec) {
+	kvfile.List(c, "env", &d.Env)
+	kvfile.List(c, "secretfiles", &d.SecretFiles)
+	kvfile.Text(c, "user", &d.User)
+	kvfile.Text(c, "workdir", &d.WorkDir)
+	kvfile.Text(c, "hostname", &d.Hostname)
+	kvfile.List(c, "capadd", &d.CapAdd)
+	kvfile.List(c, "capdrop", &d.CapDrop)
+	kvfile.Each(c, "tmpfs", &d.Tmpfs, func(t Tmpfs) []string { return []string{t.Target, t.Options} },
+		func(l kvfile.Line) (Tmpfs, error) { return Tmpfs{Target: l.Text(), Options: l.Value(1)}, nil })
+	kvfile.Flag(c, "readonly", &d.ReadOnly)
+	kvfile.Flag(c, "hostids", &d.HostIDs)
+	kvfile.Flag(c, "init", &d.Init)
+	kvfile.List(c, "groups", &d.Groups)
+	kvfile.Custom(c, "caps", func() []string {
+		if d.Caps == 0 {
+			return nil
+		}
+		return []string{strconv.FormatUint(d.Caps, 16)}
+	}, func(l kvfile.Line) (err error) {
 		d.Caps, err = strconv.ParseUint(l.Text(), 16, 64)
-	}
-	return err
+		return err
+	})
 }
 
-func decodeVolume(l kvfile.Line) Volume {
-	v := Volume{Source: l.Text(), Target: value(l, 1), Name: value(l, 2)}
-	for _, word := range strings.Fields(value(l, 3)) {
-		switch word {
-		case "readonly":
-			v.ReadOnly = true
-		case "noexec":
-			v.NoExec = true
-		case "slave":
-			v.Slave = true
-		case "made":
-			v.Made = true
-		case "ofimage":
-			v.OfImage = true
+// volumeWords are the words for a volume's switches, in the order of [Volume.switches].
+const volumeWords = "readonly noexec slave made ofimage"
+
+func (v *Volume) switches() []*bool {
+	return []*bool{&v.ReadOnly, &v.NoExec, &v.Slave, &v.Made, &v.OfImage}
+}
+
+func encodeVolume(v Volume) []string {
+	var words []string
+	for i, word := range strings.Fields(volumeWords) {
+		if *v.switches()[i] {
+			words = append(words, word)
 		}
 	}
-	return v
+	return []string{v.Source, v.Target, v.Name, strings.Join(words, " ")}
 }
 
-// value is the i-th value of a line; one that an earlier version didn't write is
-// empty.
-func value(l kvfile.Line, i int) string {
-	if i < len(l.Values) {
-		return l.Values[i]
+func decodeVolume(l kvfile.Line) (Volume, error) {
+	v, words := Volume{Source: l.Text(), Target: l.Value(1), Name: l.Value(2)}, strings.Fields(l.Value(3))
+	for i, word := range strings.Fields(volumeWords) {
+		*v.switches()[i] = slices.Contains(words, word)
 	}
-	return ""
+	return v, nil
 }
 
-// words lists those of names that are set.
-func words(set map[string]bool, names ...string) string {
-	var found []string
-	for _, n := range names {
-		if set[n] {
-			found = append(found, n)
+func checkFields(c *kvfile.Codec, h *health.Check) {
+	kvfile.List(c, "healthtest", &h.Test)
+	kvfile.List(c, "healthstartup", &h.Startup.Test)
+	kvfile.Text(c, "healthfailure", &h.OnFailure)
+	kvfile.Custom(c, "healthnumbers", func() (values []string) {
+		s := h.Startup
+		numbers := []int64{ // further ones go to the end
+			int64(h.Interval), int64(h.Timeout), int64(h.Retries), int64(h.StartPeriod), int64(h.StartInterval),
+			int64(s.Interval), int64(s.Timeout), int64(s.Retries), int64(s.Success), int64(h.LogMax), int64(h.LogBytesMax),
 		}
-	}
-	return strings.Join(found, " ")
+		if slices.ContainsFunc(numbers, func(n int64) bool { return n != 0 }) {
+			values = kvfile.FormatInts(numbers...)
+		}
+		return values
+	}, func(l kvfile.Line) error {
+		n, err := l.Ints(11)
+		s := &h.Startup
+		h.Interval, h.Timeout, h.Retries, h.StartPeriod, h.StartInterval = time.Duration(n[0]), time.Duration(n[1]), int(n[2]), time.Duration(n[3]), time.Duration(n[4])
+		s.Interval, s.Timeout, s.Retries, s.Success, h.LogMax, h.LogBytesMax = time.Duration(n[5]), time.Duration(n[6]), int(n[7]), int(n[8]), int(n[9]), int(n[10])
+		return err
+	})
 }

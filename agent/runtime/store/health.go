@@ -50,7 +50,7 @@ func (d *Dir) Health(c *Container) (*Health, error) {
 	}
 	if data, err := kvfile.ReadFile(d.resultsFile(c.Name)); err == nil {
 		results := Health{State: health.State{Status: h.Status}}
-		if results.decode(data) == nil && results.ID == c.ID {
+		if kvfile.Decode(data, results.results) == nil && results.ID == c.ID {
 			h.State = results.State
 		}
 	}
@@ -65,17 +65,17 @@ func (d *Dir) HealthNews(name string) (*Health, error) {
 		return nil, err
 	}
 	h := &Health{}
-	return h, h.decode(data)
+	return h, kvfile.Decode(data, h.news)
 }
 
 // SetHealth keeps it.
 func (d *Dir) SetHealth(name string, h *Health) error {
 	if len(h.Log) > 0 {
-		if err := writeIn(d.resultsFile(name), h.results()); err != nil {
+		if err := writeIn(d.resultsFile(name), kvfile.Encode(h.results)); err != nil {
 			return err
 		}
 	}
-	news := h.news()
+	news := kvfile.Encode(h.news)
 	if has, err := kvfile.ReadFile(d.newsFile(name)); err == nil && bytes.Equal(has, news) {
 		return nil
 	}
@@ -99,76 +99,44 @@ func writeIn(file string, data []byte) error {
 	return err
 }
 
-func (h *Health) news() []byte {
-	var w kvfile.Writer
-	w.Text("id", h.ID)
-	w.Text("unit", h.Unit)
-	w.Text("status", string(h.Status))
-	w.Text("because", h.Because)
-	w.Flag("startup", h.Startup)
-	if h.Checker.PID != 0 {
-		w.Text("checker", strings.TrimSpace(h.Checker.String()))
-	}
-	return w.Bytes()
-}
-
-func (h *Health) results() []byte {
-	var w kvfile.Writer
-	w.Text("id", h.ID)
-	w.Int("streak", int64(h.Streak))
-	w.Flag("startup", h.Startup)
-	w.Int("passed", int64(h.Passed))
-	w.Int("failed", int64(h.Failed))
-	for _, r := range h.Log {
-		w.Put("result", r.Start.UTC().Format(time.RFC3339Nano), r.End.UTC().Format(time.RFC3339Nano), strconv.Itoa(r.Exit), r.Output)
-	}
-	return w.Bytes()
-}
-
-// decode reads either file.
-func (h *Health) decode(data []byte) error {
-	return kvfile.Read(data, func(l kvfile.Line) (err error) {
-		number := func(to *int) error {
-			n, err := l.Int()
-			*to = int(n)
-			return err
+func (h *Health) news(c *kvfile.Codec) {
+	kvfile.Text(c, "id", &h.ID)
+	kvfile.Text(c, "unit", &h.Unit)
+	kvfile.Text(c, "status", &h.Status)
+	kvfile.Text(c, "because", &h.Because)
+	kvfile.Flag(c, "startup", &h.Startup)
+	kvfile.Custom(c, "checker", func() []string {
+		if h.Checker.PID == 0 {
+			return nil
 		}
-		switch l.Name {
-		case "id":
-			h.ID = l.Text()
-		case "unit":
-			h.Unit = l.Text()
-		case "because":
-			h.Because = l.Text()
-		case "status":
-			h.Status = health.Status(l.Text())
-		case "startup":
-			h.Startup = true
-		case "streak":
-			return number(&h.Streak)
-		case "passed":
-			return number(&h.Passed)
-		case "failed":
-			return number(&h.Failed)
-		case "checker":
-			var checker *Live
-			if checker, err = parseLive(l.Text()); err == nil {
-				h.Checker = *checker
-			}
-		case "result":
-			var r health.Result
-			r, err = decodeResult(l)
-			h.Log = append(h.Log, r)
+		return []string{strings.TrimSpace(h.Checker.String())}
+	}, func(l kvfile.Line) error {
+		checker, err := parseLive(l.Text())
+		if err == nil {
+			h.Checker = *checker
 		}
 		return err
 	})
 }
 
+func (h *Health) results(c *kvfile.Codec) {
+	kvfile.Text(c, "id", &h.ID)
+	kvfile.Int(c, "streak", &h.Streak)
+	kvfile.Flag(c, "startup", &h.Startup)
+	kvfile.Int(c, "passed", &h.Passed)
+	kvfile.Int(c, "failed", &h.Failed)
+	kvfile.Each(c, "result", &h.Log, encodeResult, decodeResult)
+}
+
+func encodeResult(r health.Result) []string {
+	return []string{r.Start.UTC().Format(time.RFC3339Nano), r.End.UTC().Format(time.RFC3339Nano), strconv.Itoa(r.Exit), r.Output}
+}
+
 func decodeResult(l kvfile.Line) (health.Result, error) {
 	start, err1 := time.Parse(time.RFC3339Nano, l.Text())
-	end, err2 := time.Parse(time.RFC3339Nano, value(l, 1))
-	exit, err3 := strconv.Atoi(value(l, 2))
-	return health.Result{Start: start, End: end, Exit: exit, Output: value(l, 3)}, errors.Join(err1, err2, err3)
+	end, err2 := time.Parse(time.RFC3339Nano, l.Value(1))
+	exit, err3 := strconv.Atoi(l.Value(2))
+	return health.Result{Start: start, End: end, Exit: exit, Output: l.Value(3)}, errors.Join(err1, err2, err3)
 }
 
 // LeaveHealth stops all checks of a container that this process is stopping: they may fail

@@ -36,21 +36,7 @@ func (d *Dir) AboutVolume(name string) (a About, err error) {
 		return a, nil
 	}
 	if err == nil {
-		err = kvfile.Read(data, func(l kvfile.Line) (err error) {
-			switch l.Name {
-			case "aliases":
-				a.Aliases = l.Values
-			case "labels":
-				a.Labels = l.Values
-			case "options":
-				a.Options = l.Values
-			case "units":
-				a.Units = l.Values
-			case "created":
-				a.Created, err = l.Time()
-			}
-			return err
-		})
+		err = kvfile.Decode(data, a.fields)
 	}
 	if err != nil {
 		return a, fmt.Errorf("read about volume %s: %w", name, err)
@@ -59,13 +45,7 @@ func (d *Dir) AboutVolume(name string) (a About, err error) {
 }
 
 func (d *Dir) writeAbout(name string, a About) error {
-	var w kvfile.Writer
-	w.Put("aliases", a.Aliases...)
-	w.Put("labels", a.Labels...)
-	w.Put("options", a.Options...)
-	w.Put("units", a.Units...)
-	w.Time("created", a.Created)
-	if err := atomicfile.Write(d.aboutFile(name), w.Bytes(), 0o600); err != nil {
+	if err := atomicfile.Write(d.aboutFile(name), kvfile.Encode(a.fields), 0o600); err != nil {
 		return fmt.Errorf("write about volume %s: %w", name, err)
 	}
 	return nil
@@ -240,4 +220,12 @@ func (d *Dir) TakeVolume(name, dir string, units []string, began time.Time) erro
 		return fmt.Errorf("make volume %s: %w", name, err)
 	}
 	return nil
+}
+
+func (a *About) fields(c *kvfile.Codec) {
+	kvfile.List(c, "aliases", &a.Aliases)
+	kvfile.List(c, "labels", &a.Labels)
+	kvfile.List(c, "options", &a.Options)
+	kvfile.List(c, "units", &a.Units)
+	kvfile.Time(c, "created", &a.Created)
 }
