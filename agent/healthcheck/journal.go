@@ -15,9 +15,9 @@ import (
 // https://systemd.io/JOURNAL_NATIVE_PROTOCOL
 const journalSocket = "/run/systemd/journal/socket"
 
-// Note writes into the journal of the container's unit how its health changed, and what
+// LogChange writes into the journal of the container's unit how its health changed, and what
 // is done about it. A person who looks there to learn why a unit was killed finds it.
-func Note(c *runtime.Container, h *store.Health, act string) error {
+func LogChange(c *runtime.Container, h *store.Health, act string) error {
 	priority, text := 4, c.Name+" is "+string(h.Status)
 	switch {
 	case h.Status == health.Healthy:

@@ -108,7 +108,7 @@ func (x *Session) putTop(config Digest, diffIDs []Digest) error {
 	}
 	for _, dir := range slices.Backward(sorted) { // creating an entry changes its directory's time
 		from, _ := described(layers, dir)
-		if err := dress(filepath.Join(tmp, dir), from); err != nil {
+		if err := copyAttributes(filepath.Join(tmp, dir), from); err != nil {
 			return fmt.Errorf("directory %q: %w", dir, err)
 		}
 	}
@@ -163,8 +163,8 @@ func isPlain(dir string) bool {
 		st.Mode&0o7777 == ImpliedMode && int(st.Uid) == os.Geteuid() && int(st.Gid) == os.Getegid()
 }
 
-// dress gives a directory the attributes of another, or those of one that no archive describes.
-func dress(dir, from string) error {
+// copyAttributes gives a directory the attributes of another, or those of one that no archive describes.
+func copyAttributes(dir, from string) error {
 	if from == "" {
 		return os.Chmod(dir, ImpliedMode)
 	}

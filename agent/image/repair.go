@@ -22,9 +22,9 @@ func (x *Session) MarkDamaged(diffID Digest) error {
 	return nil
 }
 
-// Sound says whether nothing is known to be wrong with img: no layer is marked and
+// Intact says whether nothing is known to be wrong with img: no layer is marked and
 // its blobs are what they should be. An image that isn't sound must be pulled again.
-func (s *Store) Sound(img *Image) bool {
+func (s *Store) Intact(img *Image) bool {
 	if slices.ContainsFunc(img.DiffIDs, s.isMarked) {
 		return false
 	}

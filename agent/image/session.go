@@ -109,16 +109,16 @@ func (x *Session) Layer(ctx context.Context, diffID Digest, fill func(Fresh) err
 	if err := fill(fresh); err != nil {
 		return false, err
 	}
-	if err := s.settle(fresh, diffID); err != nil {
+	if err := s.commitLayer(fresh, diffID); err != nil {
 		return true, err
 	}
 	x.remember(s.LayerDir(diffID))
 	return true, nil
 }
 
-// settle moves a finished layer to its place. All of it reaches the disk before
+// commitLayer moves a finished layer to its place. All of it reaches the disk before
 // its name does, so that a layer that can be seen is complete.
-func (s *Store) settle(fresh Fresh, diffID Digest) error {
+func (s *Store) commitLayer(fresh Fresh, diffID Digest) error {
 	if err := syncFS(fresh.dir); err != nil {
 		return err
 	}

@@ -52,9 +52,9 @@ func (a *attached) all() map[netip.Addr][]string {
 	return a.of
 }
 
-// follow has the book follow the aliases of all these networks until ctx ends. Every short
+// follow has the cache follow the aliases of all these networks until ctx ends. Every short
 // name of a container depends on them, so they must be known before an outage.
-func (a *attached) follow(ctx context.Context, book *Book) {
+func (a *attached) follow(ctx context.Context, book *Cache) {
 	for more := true; more; more = registry.Sleep(ctx, attachedEvery) {
 		for _, networks := range a.all() {
 			for _, network := range networks {

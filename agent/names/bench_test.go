@@ -42,9 +42,9 @@ func BenchmarkAnswer(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		book := NewBook(nil, slog.New(slog.DiscardHandler))
-		book.names["api"] = &page{known: true, found: api.NamedUnits{Places: apiPlaces[:1]}}
-		s := NewServer(Config{Zone: "cluster.internal.", Book: book, Callers: NewCallers(netip.Addr.IsLoopback), Log: book.log})
+		book := NewCache(nil, slog.New(slog.DiscardHandler))
+		book.names["api"] = &cacheEntry{known: true, found: api.NamedUnits{Places: apiPlaces[:1]}}
+		s := NewServer(Config{Zone: "cluster.internal.", Cache: book, Callers: NewCallers(netip.Addr.IsLoopback), Log: book.log})
 		ctx, cancel := context.WithCancel(b.Context())
 		ended := make(chan error)
 		go func() { ended <- s.Serve(ctx, []*net.UDPConn{packets}, nil) }()

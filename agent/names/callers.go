@@ -53,7 +53,7 @@ func (c *Callers) find(address netip.Addr) *caller {
 	from := c.known[address]
 	if from == nil {
 		if len(c.known) >= callersMax {
-			c.tidy()
+			c.dropIdle()
 		}
 		from = &caller{questions: rate.NewLimiter(questionsMax, questionsMax/10)}
 		c.known[address] = from
@@ -67,8 +67,8 @@ func (c *Callers) find(address netip.Addr) *caller {
 	return from
 }
 
-// tidy forgets callers that have nothing under way.
-func (c *Callers) tidy() {
+// dropIdle forgets callers that have nothing under way.
+func (c *Callers) dropIdle() {
 	for a, from := range c.known {
 		if from.passed == 0 && from.connections == 0 {
 			delete(c.known, a)
@@ -93,10 +93,10 @@ func (c *Callers) due(a netip.Addr) bool {
 
 // begin says whether a question may go to other servers; done is called when it is back.
 func (c *Callers) begin(a net.Addr) (done func(), ok bool) {
-	return c.take(a, func(from *caller) *int { return &from.passed }, passedMax)
+	return c.acquire(a, func(from *caller) *int { return &from.passed }, passedMax)
 }
 
-func (c *Callers) take(a net.Addr, of func(*caller) *int, most int) (done func(), ok bool) {
+func (c *Callers) acquire(a net.Addr, of func(*caller) *int, most int) (done func(), ok bool) {
 	at, err := netip.ParseAddrPort(a.String())
 	if err != nil {
 		return nil, false
@@ -129,7 +129,7 @@ func (l listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		done, ok := l.callers.take(conn.RemoteAddr(), func(from *caller) *int { return &from.connections }, connectionsMax)
+		done, ok := l.callers.acquire(conn.RemoteAddr(), func(from *caller) *int { return &from.connections }, connectionsMax)
 		if ok {
 			return &counted{conn, done}, nil
 		}

@@ -32,10 +32,10 @@ var (
 // of resolv.conf, which package agent/runtime gives them. Where systemd-resolved answers
 // programs, it learns which server to ask for names of the cluster.
 func (z Zone) Prepare(file string) error {
-	if err := answerAgain(); err != nil {
+	if err := endRedirect(); err != nil {
 		return err
 	}
-	link, err := home()
+	link, err := homeLink()
 	if err == nil {
 		err = netlink.AddrReplace(link, &netlink.Addr{IPNet: &net.IPNet{IP: Far.AsSlice(), Mask: net.CIDRMask(32, 32)}})
 	}
@@ -43,7 +43,7 @@ func (z Zone) Prepare(file string) error {
 		return fmt.Errorf("give this machine the address %s: %w", Far, err)
 	}
 	if link.Attrs().Name == resolvedLink {
-		if err := z.tellResolved(); err != nil {
+		if err := z.configureResolved(); err != nil {
 			return err
 		}
 	}
@@ -58,8 +58,8 @@ func (z Zone) Prepare(file string) error {
 // by link, and doesn't accept the loopback for that.
 const resolvedLink = "clusterd0"
 
-// home is the link that has the address Far.
-func home() (netlink.Link, error) {
+// homeLink is the link that has the address Far.
+func homeLink() (netlink.Link, error) {
 	if _, err := os.Stat(network.ResolvedFile); err != nil {
 		return netlink.LinkByName("lo")
 	}
@@ -84,10 +84,10 @@ func home() (netlink.Link, error) {
 	return nil, err
 }
 
-// tellResolved makes systemd-resolved ask us for the cluster's names, and for nothing else.
-func (z Zone) tellResolved() error {
+// configureResolved makes systemd-resolved ask us for the cluster's names, and for nothing else.
+func (z Zone) configureResolved() error {
 	domains := []string{"domain", resolvedLink, "~" + string(z)}
-	for _, search := range (&others{file: "/etc/resolv.conf"}).searchList() {
+	for _, search := range (&upstreams{file: "/etc/resolv.conf"}).searchList() {
 		if appended, ok := z.appended(search); ok {
 			domains = append(domains, "~"+appended)
 		}
@@ -111,7 +111,7 @@ func Withdraw(file string) error {
 	if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return passOn("/etc/resolv.conf", network.ResolvedFile)
+	return redirectQueries("/etc/resolv.conf", network.ResolvedFile)
 }
 
 // Prepared returns the domain for which a file was prepared.

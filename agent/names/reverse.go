@@ -8,8 +8,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// nameplate is what the names of an address were a moment ago.
-type nameplate struct {
+// reverseEntry is what the names of an address were a moment ago.
+type reverseEntry struct {
 	names []string
 	read  time.Time
 }
@@ -24,7 +24,7 @@ const (
 
 // At returns the names that lead to an address. While no control machine answers, they
 // are those that were asked for here.
-func (b *Book) At(ctx context.Context, address string) []string {
+func (b *Cache) At(ctx context.Context, address string) []string {
 	b.mu.Lock()
 	known := b.at[address]
 	b.mu.Unlock()
@@ -33,12 +33,12 @@ func (b *Book) At(ctx context.Context, address string) []string {
 	}
 	var names []string
 	for n, err := range b.source.NamesAt(ctx, address) {
-		if err == nil && leads(n.Places, address) {
+		if err == nil && hasAddress(n.Places, address) {
 			names = append(names, n.Name)
 		}
 	}
 	if len(names) == 0 {
-		return b.leadTo(address)
+		return b.namesOf(address)
 	}
 	slices.Sort(names)
 	b.mu.Lock()
@@ -46,16 +46,16 @@ func (b *Book) At(ctx context.Context, address string) []string {
 	if len(b.at) >= addressesMax {
 		clear(b.at)
 	}
-	b.at[address] = &nameplate{names, time.Now()}
+	b.at[address] = &reverseEntry{names, time.Now()}
 	return names
 }
 
-// leadTo are the names followed here that lead to an address.
-func (b *Book) leadTo(address string) (names []string) {
+// namesOf are the names followed here that lead to an address.
+func (b *Cache) namesOf(address string) (names []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for name, p := range b.names {
-		if leads(p.found.Places, address) {
+		if hasAddress(p.found.Places, address) {
 			names = append(names, name)
 		}
 	}
@@ -63,6 +63,6 @@ func (b *Book) leadTo(address string) (names []string) {
 	return names
 }
 
-func leads(places []api.Place, address string) bool {
+func hasAddress(places []api.Place, address string) bool {
 	return slices.ContainsFunc(places, func(at api.Place) bool { return at.Address == address && at.LeftOut == "" })
 }

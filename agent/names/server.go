@@ -14,8 +14,8 @@ import (
 
 // Config is what a server needs.
 type Config struct {
-	Zone Zone
-	Book *Book
+	Zone  Zone
+	Cache *Cache
 	// Resolv is the file with the machine's own name servers, /etc/resolv.conf.
 	Resolv string
 	// Attached is the file with the networks of containers, see network.Dir.AttachedFile.
@@ -28,14 +28,14 @@ type Config struct {
 // Server answers questions for names.
 type Server struct {
 	Config
-	others   others
+	others   upstreams
 	attached attached
 	searches searches
 }
 
 // NewServer makes a server that is reached at these addresses.
 func NewServer(c Config, at ...netip.Addr) *Server {
-	return &Server{Config: c, others: others{file: c.Resolv, ours: at, port: "53"}, attached: attached{file: c.Attached}}
+	return &Server{Config: c, others: upstreams{file: c.Resolv, ours: at, port: "53"}, attached: attached{file: c.Attached}}
 }
 
 const (
@@ -55,7 +55,7 @@ func (s *Server) Serve(ctx context.Context, packets []*net.UDPConn, streams []ne
 	var servers []*dns.Server
 	var finish []func(ended <-chan struct{}) // before a server is told to end
 	for _, p := range packets {
-		t, err := newTurns(p, s.Callers)
+		t, err := newFairConn(p, s.Callers)
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func (s *Server) Serve(ctx context.Context, packets []*net.UDPConn, streams []ne
 	}
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error {
-		s.attached.follow(ctx, s.Book)
+		s.attached.follow(ctx, s.Cache)
 		return nil
 	})
 	late, cancel := context.WithCancel(context.WithoutCancel(ctx))

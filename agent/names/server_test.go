@@ -96,7 +96,7 @@ type rig struct {
 	t         *testing.T
 	directory *directory
 	address   string
-	book      *Book
+	book      *Cache
 	resolv    string // the file that says whom else to ask
 	attached  string // the file with the networks of containers
 }
@@ -104,7 +104,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, directory: &directory{places: map[string][]api.Place{"api": apiPlaces}, changed: make(chan struct{})}}
 	log := slog.New(slog.DiscardHandler)
-	r.book = NewBook(r.directory, log)
+	r.book = NewCache(r.directory, log)
 	r.resolv = filepath.Join(t.TempDir(), "resolv.conf")
 	r.attached = filepath.Join(t.TempDir(), "networks")
 	if err := os.WriteFile(r.resolv, []byte("nameserver "+Near.String()+"\nnameserver 127.0.0.9\nsearch Corp.Example\n"), 0o644); err != nil {
@@ -116,7 +116,7 @@ func newRig(t *testing.T) *rig {
 	running.Go(func() { r.book.Run(ctx) })
 	packets, stream := listenAt(t, "127.0.0.1")
 	r.address = stream.Addr().String()
-	s := NewServer(Config{Zone: "cluster.internal.", Book: r.book, Resolv: r.resolv, Attached: r.attached, Callers: NewCallers(netip.Addr.IsLoopback), Log: log}, Near, Far)
+	s := NewServer(Config{Zone: "cluster.internal.", Cache: r.book, Resolv: r.resolv, Attached: r.attached, Callers: NewCallers(netip.Addr.IsLoopback), Log: log}, Near, Far)
 	s.others.port = r.others(ctx, &running)
 	running.Go(func() {
 		if err := s.Serve(ctx, []*net.UDPConn{packets}, []net.Listener{stream}); err != nil {
@@ -303,7 +303,7 @@ func TestManyNamesAreAskedForTogether(t *testing.T) {
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
-			if _, err := r.book.Look(ctx, "name"+string(rune('a'+i%26))+string(rune('a'+i/26)), true); err != nil {
+			if _, err := r.book.Lookup(ctx, "name"+string(rune('a'+i%26))+string(rune('a'+i/26)), true); err != nil {
 				t.Error(err)
 			}
 		})
@@ -324,7 +324,7 @@ func TestEverybodyHasHisTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	all, err := newTurns(conn, NewCallers(netip.Addr.IsLoopback))
+	all, err := newFairConn(conn, NewCallers(netip.Addr.IsLoopback))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,12 +28,12 @@ func attached(s State, live []Record) string {
 	var text strings.Builder
 	for _, r := range live {
 		var names []string
-		for _, e := range r.Ends {
+		for _, e := range r.Endpoints {
 			if n, ok := s.Net(e.Network); ok && e.Network != "" {
 				names = slices.Concat(names, []string{n.Name}, n.Aliases)
 			}
 		}
-		for _, e := range r.Ends {
+		for _, e := range r.Endpoints {
 			text.WriteString(e.Address.String() + " " + strings.Join(names, " ") + "\n")
 		}
 	}

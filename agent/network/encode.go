@@ -35,22 +35,22 @@ func (r *Record) fields(c *kvfile.Codec) {
 		kvfile.Text(c, "ipv6", &r.Ports[len(r.Ports)-1].IPv6)
 	}
 	kvfile.Flag(c, "pending", &r.Pending)
-	kvfile.Each(c, "end", &r.Ends, encodeEnd, decodeEnd)
+	kvfile.Each(c, "end", &r.Endpoints, encodeEndpoint, decodeEndpoint)
 	kvfile.Text(c, "host", &r.Host)
 	kvfile.Text(c, "file", &r.File)
-	kvfile.List(c, "way", &r.Way)
+	kvfile.List(c, "way", &r.GatewayNames)
 }
 
-func encodeEnd(e End) []string {
+func encodeEndpoint(e Endpoint) []string {
 	return append([]string{e.Network, e.Name, e.Address.String(), e.Gateway.String(), e.IPv6, e.Hardware}, e.Aliases...)
 }
 
-func decodeEnd(l kvfile.Line) (e End, err error) {
+func decodeEndpoint(l kvfile.Line) (e Endpoint, err error) {
 	v := l.Values
 	if len(v) < 6 {
 		return e, fmt.Errorf("end %q: want a network, its name, three addresses and a hardware address", v)
 	}
-	e = End{Network: v[0], Name: v[1], IPv6: v[4], Hardware: v[5]}
+	e = Endpoint{Network: v[0], Name: v[1], IPv6: v[4], Hardware: v[5]}
 	if len(v) > 6 {
 		e.Aliases = v[6:]
 	}

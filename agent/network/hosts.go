@@ -22,7 +22,7 @@ func (r Record) Hosts(text string, live []Record) string {
 	own := strings.TrimRight(b.String(), "\n") + "\n" // a write that was cut short leaves empty lines
 	b.Reset()
 	b.WriteString(own)
-	line := func(e End, names ...string) {
+	line := func(e Endpoint, names ...string) {
 		said := map[string]bool{"": true}
 		text := strings.Join(slices.DeleteFunc(names, func(n string) bool { was := said[n]; said[n] = true; return was }), " ")
 		b.WriteString(e.Address.String() + "\t" + text + hostsMark + "\n")
@@ -30,16 +30,16 @@ func (r Record) Hosts(text string, live []Record) string {
 			b.WriteString(e.IPv6 + "\t" + text + hostsMark + "\n")
 		}
 	}
-	for _, e := range r.Ends {
+	for _, e := range r.Endpoints {
 		line(e, append([]string{r.Host, r.Name}, e.Aliases...)...)
-		if e.Address == r.Address && len(r.Way) > 0 {
-			line(End{Address: e.Gateway}, slices.Clone(r.Way)...)
+		if e.Address == r.Address && len(r.GatewayNames) > 0 {
+			line(Endpoint{Address: e.Gateway}, slices.Clone(r.GatewayNames)...)
 		}
 	}
 	others := slices.SortedFunc(slices.Values(live), func(a, b Record) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
 	for _, o := range others {
-		for _, e := range o.Ends {
-			if o.ID != r.ID && !o.Pending && e.Network != "" && slices.ContainsFunc(r.Ends, func(mine End) bool { return mine.Network == e.Network }) {
+		for _, e := range o.Endpoints {
+			if o.ID != r.ID && !o.Pending && e.Network != "" && slices.ContainsFunc(r.Endpoints, func(mine Endpoint) bool { return mine.Network == e.Network }) {
 				line(e, append(append([]string{o.Name}, e.Aliases...), o.Host)...)
 			}
 		}

@@ -7,14 +7,14 @@ import (
 )
 
 func TestHosts(t *testing.T) {
-	end := func(network string, last Address, aliases ...string) End {
-		return End{Network: network, Address: 10<<24 | 87<<16 | last, Gateway: 10<<24 | 87<<16 | 1, Aliases: aliases}
+	end := func(network string, last Address, aliases ...string) Endpoint {
+		return Endpoint{Network: network, Address: 10<<24 | 87<<16 | last, Gateway: 10<<24 | 87<<16 | 1, Aliases: aliases}
 	}
-	app := Record{ID: "1", Name: "app", Host: "apphost", Ends: []End{end("shop", 2)}, Way: []string{"machine"}}
-	app.Address = app.Ends[0].Address
-	db := Record{ID: "2", Name: "db", Host: "db", Ends: []End{end("shop", 3, "store"), end("back", 4)}}
-	other := Record{ID: "3", Name: "other", Ends: []End{end("back", 5)}}
-	late := Record{ID: "4", Name: "late", Pending: true, Ends: []End{end("shop", 6)}}
+	app := Record{ID: "1", Name: "app", Host: "apphost", Endpoints: []Endpoint{end("shop", 2)}, GatewayNames: []string{"machine"}}
+	app.Address = app.Endpoints[0].Address
+	db := Record{ID: "2", Name: "db", Host: "db", Endpoints: []Endpoint{end("shop", 3, "store"), end("back", 4)}}
+	other := Record{ID: "3", Name: "other", Endpoints: []Endpoint{end("back", 5)}}
+	late := Record{ID: "4", Name: "late", Pending: true, Endpoints: []Endpoint{end("shop", 6)}}
 	const own = "127.0.0.1\tlocalhost\n10.9.9.9 mine\n"
 	const self = "10.87.0.2\tapphost app\t# nsrun\n10.87.0.1\tmachine\t# nsrun\n"
 	for _, row := range []struct {

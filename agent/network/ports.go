@@ -68,8 +68,8 @@ func (f Forward) Outsides(six bool) []string {
 	return all
 }
 
-// saidBy says whether g is f, whatever the machine's port.
-func (f Forward) saidBy(g Forward) bool {
+// sameTarget says whether g is f, whatever the machine's port.
+func (f Forward) sameTarget(g Forward) bool {
 	if f.Port = g.Port; f.ByIPv4() && g.ByIPv4() {
 		f.IPv6 = g.IPv6 // 8080:80 and 0.0.0.0:8080:80
 	}
@@ -135,7 +135,7 @@ func Assign(name string, wanted []publish.Port, first, last uint16, free func(Fo
 				from += uint16(inside) - p.Inside
 				to = from
 			}
-			if slices.ContainsFunc(got, func(g Forward) bool { return f.saidBy(g) && g.Port >= from && g.Port <= to }) {
+			if slices.ContainsFunc(got, func(g Forward) bool { return f.sameTarget(g) && g.Port >= from && g.Port <= to }) {
 				continue // given twice
 			}
 			if err := oneOf(f, from, to, hash(name+p.String()), add); err != nil {

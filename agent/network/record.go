@@ -27,16 +27,16 @@ type Record struct {
 	Ports    []Forward
 	Pending  bool // its cable isn't connected yet: the ports are taken, and lead nowhere
 
-	// Ends are its interfaces, eth0 and so on, if it is on named networks.
+	// Endpoints are its interfaces, eth0 and so on, if it is on named networks.
 	// Address and Hardware are then those of the one that leads out.
-	Ends []End
-	Host string   // its host name
-	File string   // its /etc/hosts, as a file of the machine; empty: not ours to write
-	Way  []string // names it has there for the machine
+	Endpoints    []Endpoint
+	Host         string   // its host name
+	File         string   // its /etc/hosts, as a file of the machine; empty: not ours to write
+	GatewayNames []string // names it has there for the machine
 }
 
-// End is what a container has on one network.
-type End struct {
+// Endpoint is what a container has on one network.
+type Endpoint struct {
 	Network  string // its id; empty: the machine's own bridge
 	Name     string // of the network
 	Address  Address
@@ -48,11 +48,11 @@ type End struct {
 
 // All returns the ends of a container, also of one that is on the machine's own
 // bridge only.
-func (r Record) All() []End {
-	if len(r.Ends) > 0 {
-		return r.Ends
+func (r Record) All() []Endpoint {
+	if len(r.Endpoints) > 0 {
+		return r.Endpoints
 	}
-	return []End{{Address: r.Address, Hardware: r.Hardware, Aliases: r.Aliases}}
+	return []Endpoint{{Address: r.Address, Hardware: r.Hardware, Aliases: r.Aliases}}
 }
 
 // State is what was done to the machine for the bridge.
@@ -191,9 +191,9 @@ func (d *Dir) Find(id string) *Record {
 	return nil
 }
 
-// Everywhere returns the live containers that are on a network, by its id, in
+// LiveOn returns the live containers that are on a network, by its id, in
 // whatever namespace their nsrun was.
-func (d *Dir) Everywhere(id string, alive func(pid int, start uint64) bool) ([]Record, error) {
+func (d *Dir) LiveOn(id string, alive func(pid int, start uint64) bool) ([]Record, error) {
 	files, err := filepath.Glob(filepath.Join(d.root, "*", "live", "*"))
 	var all []Record
 	for _, file := range files {
@@ -247,7 +247,7 @@ func (d *Dir) DropSilent(alive func(pid int, start uint64) bool) (done bool, err
 		return false, err
 	}
 	live, dead := Split(all, alive)
-	if len(live) == 0 || slices.ContainsFunc(dead, func(r Record) bool { return len(r.Ports)+len(r.Ends) > 0 || r.PID == 0 }) {
+	if len(live) == 0 || slices.ContainsFunc(dead, func(r Record) bool { return len(r.Ports)+len(r.Endpoints) > 0 || r.PID == 0 }) {
 		return false, nil
 	}
 	for _, r := range dead {
@@ -366,9 +366,9 @@ func (d *Dir) PutProxied(live []Record) error {
 	return nil
 }
 
-// Places are the directories in which something changes when records or the file
+// WatchedDirs are the directories in which something changes when records or the file
 // of Proxied do.
-func (d *Dir) Places() []string { return []string{d.own, filepath.Join(d.own, "live")} }
+func (d *Dir) WatchedDirs() []string { return []string{d.own, filepath.Join(d.own, "live")} }
 
 // Clear removes everything of this network namespace. The lock is held.
 func (d *Dir) Clear() error {
@@ -384,8 +384,8 @@ func (d *Dir) write(name string, data []byte) error {
 // networks have addresses in common.
 func Owner(live []Record) func(Address) string {
 	return func(a Address) string {
-		has := func(e End) bool { return e.Address == a }
-		if i := slices.IndexFunc(live, func(r Record) bool { return r.Address == a || slices.ContainsFunc(r.Ends, has) }); i >= 0 {
+		has := func(e Endpoint) bool { return e.Address == a }
+		if i := slices.IndexFunc(live, func(r Record) bool { return r.Address == a || slices.ContainsFunc(r.Endpoints, has) }); i >= 0 {
 			return live[i].Name
 		}
 		return ""
@@ -395,7 +395,7 @@ func Owner(live []Record) func(Address) string {
 // Users returns the containers that are on a network, by its id.
 func Users(all []Record, id string) (on []Record) {
 	for _, r := range all {
-		if slices.ContainsFunc(r.All(), func(e End) bool { return e.Network == id }) {
+		if slices.ContainsFunc(r.All(), func(e Endpoint) bool { return e.Network == id }) {
 			on = append(on, r)
 		}
 	}

@@ -40,8 +40,8 @@ const CablePrefix = "nr-"
 // the first twelve digits of its id, which is as long as the kernel allows.
 func LinkName(id string) string { return CablePrefix + id[:min(12, len(id))] }
 
-// FurtherLinkName is that of its cable to the i-th of further networks.
-func FurtherLinkName(id string, i int) string {
+// ExtraLinkName is that of its cable to the i-th of further networks.
+func ExtraLinkName(id string, i int) string {
 	return fmt.Sprintf(CablePrefix+"%s-%02d", id[:min(9, len(id))], i)
 }
 

@@ -5,7 +5,7 @@
 // be opened that way. So nsrun gives the container a pipe, and sends a [Letter]
 // with the pipe's reading end and the unit's own stream to nsrun-output, which
 // brings the lines there. Nothing of it is in the unit's cgroup, and nsrun doesn't
-// wait for it: the letter waits in a socket of systemd's.
+// wait for it: the handoff waits in a socket of systemd's.
 //
 // Package reader is that program. Package runtime decides which outputs need a
 // pipe. Where nsrun itself stays with a container, for example behind a terminal,

@@ -27,7 +27,7 @@ type inputs struct {
 	filter *seccomp.Filter   // in place of the built-in one
 	gate   int               // the child's end of the gate
 	far    int               // the parent's end, which the child must not hold open
-	mail   *mail             // what comes through the gate
+	mail   *gateMessage      // what comes through the gate
 	given  []int             // descriptors that nsrun was started with, if they are to be closed one by one
 	base   string            // the lowest layer of an overlay that the child makes ...
 	own    string            // ... and where its writable layer is
@@ -36,9 +36,9 @@ type inputs struct {
 	outlets [3]int // what it uses as standard output and error; zero: unchanged
 }
 
-// mail is what the parent sends through the gate besides descriptors. The child
+// gateMessage is what the parent sends through the gate besides descriptors. The child
 // receives it straight into this memory, which its calls then point into.
-type mail struct {
+type gateMessage struct {
 	uid, gid int32
 	groups   int32 // how many
 	list     [groupsMax]int32

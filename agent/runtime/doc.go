@@ -15,7 +15,7 @@
 // does so as soon as its own ids are mapped. Without root it makes everything
 // itself, behind the gate.
 //
-// Package shelf keeps what must outlive a call: a record and the writable layer of each
+// Package store keeps what must outlive a call: a record and the writable layer of each
 // container, its first process, and the id ranges in use. Nothing runs in the background to
 // look after them; every command cleans up after the dead containers it finds.
 //

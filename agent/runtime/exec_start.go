@@ -51,7 +51,7 @@ func (d *Dir) Hold(name string) (*Target, error) {
 	}
 	t := &Target{Joined: Joined{Record: c.Record}, live: c.Live, root: -1}
 	if t.pidfd, err = c.Live.Open(); err == nil {
-		err = t.look()
+		err = t.inspect()
 	}
 	if err == nil {
 		if t.filter, err = d.savedFilter(c.Seccomp); err != nil {
@@ -68,20 +68,20 @@ func (d *Dir) Hold(name string) (*Target, error) {
 	return t, nil
 }
 
-// look finds out what a plan needs. All of it is about one process: at the end,
+// inspect finds out what a plan needs. All of it is about one process: at the end,
 // look checks that the process still exists.
-func (t *Target) look() error {
+func (t *Target) inspect() error {
 	t.Root = os.Geteuid() == 0 && wholeIDs()
-	t.Outlets = lookAtOutlets(t.Root, false).byHand()
+	t.Outlets = inspectOutlets(t.Root, false).byHand()
 	pid := strconv.Itoa(t.live.PID)
 	proc := "/proc/" + pid
-	settled(t.live.PID)
-	if same(proc+"/exe", rawcall.OwnFile()) || t.Root && same(proc+"/root", "/") {
+	awaitExec(t.live.PID)
+	if sameNamespace(proc+"/exe", rawcall.OwnFile()) || t.Root && sameNamespace(proc+"/root", "/") {
 		return errors.New("is still being set up; try again in a moment")
 	}
 	t.Namespaces = []string{"mnt", "pid"}
 	for _, ns := range []string{"ipc", "uts", "cgroup", "net", "user"} {
-		if !same(proc+"/ns/"+ns, "/proc/self/ns/"+ns) {
+		if !sameNamespace(proc+"/ns/"+ns, "/proc/self/ns/"+ns) {
 			t.Namespaces = append(t.Namespaces, ns)
 		}
 	}
@@ -98,7 +98,7 @@ func (t *Target) look() error {
 	t.lookUpSecrets(proc)
 	t.OOMScore = strings.TrimSpace(string(score))
 	if t.Root && t.Unit != "" { // otherwise it is in its nsrun's cgroup, and ours is just as good
-		if err := t.lookAtCgroups(proc); err != nil {
+		if err := t.readCgroups(proc); err != nil {
 			return err
 		}
 	}
@@ -108,7 +108,7 @@ func (t *Target) look() error {
 	return unix.PidfdSendSignal(t.pidfd, 0, nil, 0)
 }
 
-func (t *Target) lookAtCgroups(proc string) error {
+func (t *Target) readCgroups(proc string) error {
 	own, err := kvfile.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return fmt.Errorf("look at cgroups: %w", err)
@@ -166,7 +166,7 @@ func (t *Target) Exec(p *ExecPlan) (code int, err error) {
 	if err := joined.terminal.begin(p.Spec.Stdin); err != nil {
 		return ExitFailed, err
 	}
-	return exitOf(attend(joined.pid, joined.pidfd, signals, joined.terminal, joined.channels, joined.forward)), nil
+	return exitOf(supervise(joined.pid, joined.pidfd, signals, joined.terminal, joined.channels, joined.forward)), nil
 }
 
 func (p *process) forward(sig unix.Signal, kill bool) bool {
@@ -191,7 +191,7 @@ func (p *process) close() {
 // so the caller has locked that to its goroutine. A program that can't be run is not an
 // error here: the process ends with 126 or 127, having said why on standard error.
 func (t *Target) start(p *ExecPlan) (*process, error) {
-	m, joined := &mail{}, &process{pidfd: -1, gate: -1, channels: t.into}
+	m, joined := &gateMessage{}, &process{pidfd: -1, gate: -1, channels: t.into}
 	for _, step := range p.Parent {
 		var err error
 		switch step := step.(type) {
@@ -212,7 +212,7 @@ func (t *Target) start(p *ExecPlan) (*process, error) {
 	return joined, nil
 }
 
-func (t *Target) lookUpUser(p *ExecPlan, step lookUpUser, m *mail) error {
+func (t *Target) lookUpUser(p *ExecPlan, step lookUpUser, m *gateMessage) error {
 	read := func(file string) ([]byte, error) { return readIn(t.root, file) }
 	ids, err := findUser(step.User, step.Groups, read, p.UserNS && t.Root && t.live.IDs != 0)
 	if err != nil {
@@ -225,7 +225,7 @@ func (t *Target) lookUpUser(p *ExecPlan, step lookUpUser, m *mail) error {
 	return nil
 }
 
-func (t *Target) cloneCarrier(p *ExecPlan, cgroup string, joined *process, m *mail) error {
+func (t *Target) cloneCarrier(p *ExecPlan, cgroup string, joined *process, m *gateMessage) error {
 	gate, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("make the gate: %w", err)
@@ -242,7 +242,7 @@ func (t *Target) cloneCarrier(p *ExecPlan, cgroup string, joined *process, m *ma
 	joiner, err := t.spawn(p, carrier, gate[1], cgroup, joined)
 	if cgroup != "" && (errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL)) { // no clone3, or one from before Linux 5.7
 		unix.Close(joined.gate)
-		return t.cloneCarrier(p.moving(), "", joined, m)
+		return t.cloneCarrier(p.withCgroupMove(), "", joined, m)
 	}
 	if err != nil {
 		return err
@@ -263,8 +263,8 @@ func (t *Target) cloneCarrier(p *ExecPlan, cgroup string, joined *process, m *ma
 	return joined.adopt(int(id))
 }
 
-// moving returns the plan with a move to the cgroup in place of a clone into it.
-func (p *ExecPlan) moving() *ExecPlan {
+// withCgroupMove returns the plan with a move to the cgroup in place of a clone into it.
+func (p *ExecPlan) withCgroupMove() *ExecPlan {
 	moving := *p
 	moving.Join = append([]Step{moveToCgroup{p.Joined.Cgroup}}, p.Join...)
 	return &moving

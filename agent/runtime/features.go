@@ -29,7 +29,7 @@ type Feature struct {
 // leaves nothing. Containers are started by plans that ask for less; see
 // [LookAtHost].
 func (d *Dir) Features() []Feature {
-	h := LookAtHost()
+	h := InspectHost()
 	list := []Feature{
 		call("clone3", unix.SYS_CLONE3, "clone, and signal handlers taken away one by one"),
 		call("mounts by descriptor (fsopen, open_tree, move_mount)", unix.SYS_FSOPEN, "nothing: no container starts before Linux 5.2", unix.SYS_OPEN_TREE, unix.SYS_MOVE_MOUNT),

@@ -190,7 +190,7 @@ func TestFilterComesLast(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := p.compile(&inputs{mail: &mail{}, notify: -1})
+	b := p.compile(&inputs{mail: &gateMessage{}, notify: -1})
 	var calls []uintptr
 	for number := range b.Calls {
 		calls = append(calls, number)
@@ -207,7 +207,7 @@ func TestFilterComesLast(t *testing.T) {
 // TestLookAtHostFindsMasked: what the user wants hidden is looked at like what is
 // always hidden, and what is in another such directory comes first.
 func TestLookAtHostFindsMasked(t *testing.T) {
-	h := LookAtHost("/proc/tty", "/proc/cpuinfo", "/proc/tty/driver", "/proc/nothing")
+	h := InspectHost("/proc/tty", "/proc/cpuinfo", "/proc/tty/driver", "/proc/nothing")
 	if !slices.Contains(h.ProcFiles, "/proc/cpuinfo") || slices.Contains(h.ProcFiles, "/proc/nothing") {
 		t.Errorf("files: %v", h.ProcFiles)
 	}

@@ -20,11 +20,11 @@ var forwarded = []unix.Signal{
 	unix.SIGTERM, unix.SIGINT, unix.SIGHUP, unix.SIGQUIT, unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGCONT,
 }
 
-// PassOver makes this process ignore the signals by which programs are
+// IgnoreReloadSignals makes this process ignore the signals by which programs are
 // told to read their settings again, HUP, USR1 and USR2, until there is a program
 // to pass them on to: a program that has not started yet reads its settings
 // anyway. If standard input is a terminal that is gone, its HUP ends us.
-func PassOver() error {
+func IgnoreReloadSignals() error {
 	signals := []unix.Signal{unix.SIGUSR1, unix.SIGUSR2}
 	if _, err := unix.IoctlGetTermios(0, unix.TCGETS); err != nil {
 		signals = append(signals, unix.SIGHUP)
@@ -47,7 +47,7 @@ func catchSignals() (fd int, err error) {
 // waits for us, must see a clean end through [EndLike].
 func (l *launch) wait(signals int) int {
 	killed := false
-	status := attend(l.pid, l.pidfd, signals, l.terminal, l.channels, func(sig unix.Signal, kill bool) bool {
+	status := supervise(l.pid, l.pidfd, signals, l.terminal, l.channels, func(sig unix.Signal, kill bool) bool {
 		killed = l.forward(sig, kill)
 		return killed
 	})
@@ -57,11 +57,11 @@ func (l *launch) wait(signals int) int {
 	return exitOf(status)
 }
 
-// attend passes on signals, what goes in and out of a terminal if there is one, and
+// supervise passes on signals, what goes in and out of a terminal if there is one, and
 // what is printed into pipes of ours, until our child ends; it returns how. forward
 // passes on one signal and says whether it has killed the child for it: then the
 // child counts as ended by that.
-func attend(pid, pidfd, signals int, term *terminal, out *channels, forward func(sig unix.Signal, kill bool) bool) syscall.WaitStatus {
+func supervise(pid, pidfd, signals int, term *terminal, out *channels, forward func(sig unix.Signal, kill bool) bool) syscall.WaitStatus {
 	asked, killedFor := 0, unix.Signal(0)
 	limit := int(settledIn / time.Millisecond)
 	for {
@@ -179,8 +179,8 @@ const insistence = 3
 func (l *launch) forward(sig unix.Signal, kill bool) bool {
 	switch sig {
 	case unix.SIGTERM, unix.SIGINT, unix.SIGHUP, unix.SIGQUIT, unix.SIGPIPE:
-		settled(l.pid)
-		if kill || deaf(l.pid, sig) {
+		awaitExec(l.pid)
+		if kill || ignoresSignal(l.pid, sig) {
 			unix.PidfdSendSignal(l.pidfd, unix.SIGKILL, nil, 0)
 			return true
 		}

@@ -28,11 +28,11 @@ var readOnlyPaths = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", 
 // Root says whether we may map ranges of ids and make mounts.
 func Root() bool { return os.Geteuid() == 0 && wholeIDs() }
 
-// LookAtHost finds out what a plan must know of this machine and this process.
+// InspectHost finds out what a plan must know of this machine and this process.
 // masked are paths that are to be hidden besides those that always are.
-func LookAtHost(masked ...string) Host {
+func InspectHost(masked ...string) Host {
 	h := Host{Root: Root(), UID: os.Geteuid(), GID: os.Getegid(), HandOver: HandedOver(), LayersByPath: LayersByPath()}
-	h.Outlets = lookAtOutlets(h.Root, h.HandOver)
+	h.Outlets = inspectOutlets(h.Root, h.HandOver)
 	var throttles []string
 	if unix.Access("/sys/devices/system/cpu/cpu0/thermal_throttle", unix.F_OK) == nil { // not on virtual machines
 		throttles, _ = filepath.Glob("/sys/devices/system/cpu/cpu*/thermal_throttle")

@@ -20,9 +20,9 @@ import (
 // ids, still in a user namespace: its root is the machine's by number, and has no capability
 // outside. docker's root is the machine's, too, and has some capabilities there.
 
-// findFixed returns the first place, of the root and the volumes, whose ids can't be
+// findUnmappable returns the first place, of the root and the volumes, whose ids can't be
 // mapped though the container may need that; empty: there is none.
-func (s *Spec) findFixed(mounts []mountLine) string {
+func (s *Spec) findUnmappable(mounts []mountLine) string {
 	var places []mountLine
 	if s.RootFS != "" {
 		places = mountsAt(mounts, s.RootFS)
@@ -131,14 +131,14 @@ func ownersCount(file string, readOnly bool) bool {
 	case unix.S_IFDIR:
 		return !program
 	case unix.S_IFREG:
-		return !everybodys(st.Mode) || !readOnly && !program && !setting
+		return !worldAccessible(st.Mode) || !readOnly && !program && !setting
 	}
-	return !everybodys(st.Mode)
+	return !worldAccessible(st.Mode)
 }
 
-// everybodys says whether a volume of this mode is of use to users that own nothing
+// worldAccessible says whether a volume of this mode is of use to users that own nothing
 // in it. One that everybody may only read counts too, even if it was asked for as writable.
-func everybodys(mode uint32) bool {
+func worldAccessible(mode uint32) bool {
 	need := uint32(0o4)
 	switch mode & unix.S_IFMT {
 	case unix.S_IFDIR:
@@ -210,10 +210,10 @@ func (e unmappable) Error() string {
 	return fmt.Sprintf("map ids of %s: %s can't do that; put it on ext4, xfs or btrfs (tmpfs from Linux 6.3 on), or %s", e.source, e.what, e.without)
 }
 
-// takeMapped takes a volume with mapped ids. If it, or a mount below it, can't be
+// cloneMapped takes a volume with mapped ids. If it, or a mount below it, can't be
 // mapped, that mount is taken as it is, if that is of use: in the container its files
 // belong to user nobody, so the container may do what everybody may.
-func (l *launch) takeMapped(take func(source string, userns int, attr uint64) (int, error), v makeTree, attr uint64) (fd int, err error) {
+func (l *launch) cloneMapped(take func(source string, userns int, attr uint64) (int, error), v makeTree, attr uint64) (fd int, err error) {
 	fd, err = take(v.Source, l.userns, attr)
 	var none unmappable
 	if !errors.As(err, &none) {
@@ -242,7 +242,7 @@ func (l *launch) takeMapped(take func(source string, userns int, attr uint64) (i
 		if unix.Fstatat(fd, inside, &st, unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW) != nil {
 			continue // another mount covers it
 		}
-		if (i == 0 || !v.ReadOnly) && !everybodys(st.Mode) {
+		if (i == 0 || !v.ReadOnly) && !worldAccessible(st.Mode) {
 			unix.Close(fd)
 			return -1, none
 		}

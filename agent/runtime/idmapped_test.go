@@ -55,7 +55,7 @@ func TestEverybodys(t *testing.T) {
 		{"a socket for all", unix.S_IFSOCK | 0o666, true},
 		{"root's socket", unix.S_IFSOCK | 0o755, false},
 	} {
-		if got := everybodys(row.mode); got != row.want {
+		if got := worldAccessible(row.mode); got != row.want {
 			t.Errorf("%s: %v, want %v", row.what, got, row.want)
 		}
 	}

@@ -77,8 +77,8 @@ func (l *launch) mountImage(step mountImage) error {
 	return nil
 }
 
-// takeSubPath replaces the mount of an image by a mount of one of its directories.
-type takeSubPath struct {
+// selectSubPath replaces the mount of an image by a mount of one of its directories.
+type selectSubPath struct {
 	Index int
 	Mount ImageMount
 }
@@ -86,19 +86,19 @@ type takeSubPath struct {
 func (s *Spec) subPathSteps() (steps []Step) {
 	for i, m := range s.Images {
 		if path.Join("/", m.SubPath) != "/" {
-			steps = append(steps, takeSubPath{i, m})
+			steps = append(steps, selectSubPath{i, m})
 		}
 	}
 	return steps
 }
 
-func (s takeSubPath) String() string {
+func (s selectSubPath) String() string {
 	return "take the directory " + s.Mount.SubPath + " of " + imageName(s.Index)
 }
 
 // As for makeEtc, the image must be mounted somewhere, and /dev will cover it. Its links are
 // resolved inside the image.
-func (s takeSubPath) compile(b *builder, in *inputs) {
+func (s selectSubPath) compile(b *builder, in *inputs) {
 	what := flagged(s.Mount.Flag(), s.String())
 	image, dir := b.Cell(imageName(s.Index)), b.Cell("subpath")
 	b.move(what, image, b.directory("mount dev on /dev", "/dev", true), "")

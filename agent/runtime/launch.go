@@ -24,7 +24,7 @@ import (
 type launch struct {
 	dir  *Dir
 	plan *Plan
-	mail *mail
+	mail *gateMessage
 
 	ids    uint32 // first of the range
 	pid    int
@@ -54,7 +54,7 @@ type launch struct {
 func (d *Dir) Run(p *Plan) (code int, err error) {
 	runtime.LockOSThread()
 	unix.Umask(0o022) // the child's, too; a unit's UMask= must not lock the container's users out
-	l := &launch{dir: d, plan: p, mail: &mail{}, pidfd: -1, gate: -1, notify: -1, userns: -1, reader: -1, fds: map[string]int{}}
+	l := &launch{dir: d, plan: p, mail: &gateMessage{}, pidfd: -1, gate: -1, notify: -1, userns: -1, reader: -1, fds: map[string]int{}}
 	if err := l.claim(); err != nil {
 		return ExitFailed, err
 	}
@@ -88,7 +88,7 @@ func (d *Dir) Run(p *Plan) (code int, err error) {
 	l.terminal.end()
 	l.channels.close()
 	if slices.Contains(p.Parent, Step(delegate{})) {
-		delegate{}.takeBack(l.ids)
+		delegate{}.removeSubgroups(l.ids)
 	}
 	runtime.KeepAlive(l.table)
 	l.explainExit(code)
@@ -147,9 +147,9 @@ func (l *launch) claim() error {
 		rec.IDsOf = s.with.name
 	}
 	_, overlay := l.plan.overlay()
-	ids, replaced, err := l.dir.Claim(rec, overlay, l.plan.ranged())
-	if errors.Is(err, store.ErrConflict) && l.dir.dies(s.Name) {
-		ids, replaced, err = l.dir.Claim(rec, overlay, l.plan.ranged())
+	ids, replaced, err := l.dir.Claim(rec, overlay, l.plan.hasIDRange())
+	if errors.Is(err, store.ErrConflict) && l.dir.awaitDeath(s.Name) {
+		ids, replaced, err = l.dir.Claim(rec, overlay, l.plan.hasIDRange())
 	}
 	if err != nil {
 		return err
@@ -188,8 +188,8 @@ func etcContents(s Spec) map[string]string {
 	return map[string]string{"hosts": hosts, "hostname": s.Hostname + "\n", "resolv.conf": resolvOf(s), localtime: s.Zone}
 }
 
-// ask says whether n asks for something that a file of store.EtcFiles has to tell.
-func (n Names) ask(file string) bool {
+// affects says whether n asks for something that a file of store.EtcFiles has to tell.
+func (n Names) affects(file string) bool {
 	return file == "hosts" && len(n.Hosts) > 0 || file == "resolv.conf" && len(n.Servers)+len(n.Search)+len(n.Options) > 0
 }
 
@@ -237,7 +237,7 @@ func (l *launch) do(step Step) error {
 		if err := l.mapIDs(step); err != nil || !step.Range {
 			return err
 		}
-		return l.tellIDs()
+		return l.sendIDs()
 	case makeOverlay:
 		fd, spent, err := overlay(step, l.dir.Path(), l.dir.Base(), l.dir.Container(s.Name), l.mapFor(step.Mapped), l.ids)
 		l.fds["root"], l.spent = fd, append(l.spent, spent...)
@@ -267,7 +267,7 @@ func (l *launch) do(step Step) error {
 		var fd int
 		var err error
 		if step.Mapped && step.Name != "root" {
-			fd, err = l.takeMapped(take, step, attr)
+			fd, err = l.cloneMapped(take, step, attr)
 		} else {
 			fd, err = take(step.Source, l.mapFor(step.Mapped), attr)
 		}
@@ -289,16 +289,16 @@ func (l *launch) do(step Step) error {
 		return step.do(l.pid)
 	case lookUpUser:
 		return l.lookUpUser(step.User, step.Groups)
-	case giveTree:
+	case chownTree:
 		return step.do(int(l.mail.uid), int(l.mail.gid))
 	case writeState:
 		return l.dir.SetLive(s.Name, l.pid, false, l.ids)
 	case announce:
-		return tellMainPID(l.notify, l.pid)
+		return notifyMainPID(l.notify, l.pid)
 	case openGate:
 		return l.openGate()
 	case takeTerminal:
-		return l.takeTerminal()
+		return l.acceptTerminal()
 	}
 	panic(fmt.Sprintf("a step nobody carries out: %T", step))
 }
@@ -428,7 +428,7 @@ func (l *launch) mapIDs(step mapIDs) error {
 // idsMapped is what the parent says at the gate when the child's ids are mapped.
 const idsMapped = "ids"
 
-func (l *launch) tellIDs() error {
+func (l *launch) sendIDs() error {
 	if err := unix.Sendto(l.gate, []byte(idsMapped), unix.MSG_NOSIGNAL, nil); err != nil {
 		return fmt.Errorf("map ids: the new process is gone: %w", err)
 	}
@@ -436,7 +436,7 @@ func (l *launch) tellIDs() error {
 }
 
 func (l *launch) lookUpUser(user string, groups []string) error {
-	ids, err := findUser(user, groups, l.readRoot, l.plan.ranged())
+	ids, err := findUser(user, groups, l.readRoot, l.plan.hasIDRange())
 	if err != nil {
 		return err
 	}

@@ -147,7 +147,7 @@ func (s *Spec) PrepareVolumes(make bool) error {
 		return err
 	}
 	if Root() && !s.HostIDs {
-		s.fixed = s.findFixed(mounts)
+		s.fixed = s.findUnmappable(mounts)
 	}
 	return nil
 }

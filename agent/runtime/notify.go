@@ -42,9 +42,9 @@ func dialNotify(socket string) (fd int, err error) {
 	return fd, nil
 }
 
-// tellMainPID tells systemd the main process and waits until that is read:
+// notifyMainPID tells systemd the main process and waits until that is read:
 // until then, systemd would take its exit for that of an unrelated process.
-func tellMainPID(notify, pid int) error {
+func notifyMainPID(notify, pid int) error {
 	msg := fmt.Sprintf("MAINPID=%d", pid)
 	if err := unix.Sendto(notify, []byte(msg), unix.MSG_NOSIGNAL, nil); err != nil {
 		return fmt.Errorf("tell systemd %s: %w", msg, err)
@@ -93,9 +93,9 @@ func waitReadable(fd int, limit time.Duration) error {
 // SystemNotify is where systemd receives the notifications of system services.
 const SystemNotify = "/run/systemd/notify"
 
-// TellSystemd sends a notification for a unit in the name of its main process,
+// NotifySystemd sends a notification for a unit in the name of its main process,
 // which root may do. Other users send it in their own name.
-func TellSystemd(socket string, pid int, text string) error {
+func NotifySystemd(socket string, pid int, text string) error {
 	fd, err := dialNotify(socket)
 	if err != nil {
 		return err

@@ -33,8 +33,8 @@ type Outlets struct {
 	Same     bool // both are the same file: they get the same pipe, or lines would be reordered
 }
 
-// facts are what an outlet is judged by.
-type facts struct {
+// outletInfo are what an outlet is judged by.
+type outletInfo struct {
 	mode    uint32
 	pipe    bool // without a name, so that only processes that have it open are affected
 	mine    bool // it belongs to this process's user
@@ -43,7 +43,7 @@ type facts struct {
 
 // judge decides. Without root a container has one id, the caller's own. handOver
 // says that nsrun won't be there to copy.
-func (f facts) judge(root, handOver bool) outlet {
+func (f outletInfo) judge(root, handOver bool) outlet {
 	const othersWrite = 0o002
 	kind := f.mode & unix.S_IFMT
 	// A file can be opened by any user with the rights, but "echo x >/dev/stdout" would empty it.
@@ -62,8 +62,8 @@ func (f facts) judge(root, handOver bool) outlet {
 	return copied
 }
 
-// lookAtOutlets judges this process's standard output and error.
-func lookAtOutlets(root, handOver bool) Outlets {
+// inspectOutlets judges this process's standard output and error.
+func inspectOutlets(root, handOver bool) Outlets {
 	var (
 		judged [3]outlet
 		stats  [3]unix.Stat_t
@@ -73,7 +73,7 @@ func lookAtOutlets(root, handOver bool) Outlets {
 		if unix.Fstat(fd, st) != nil {
 			continue
 		}
-		f := facts{mode: st.Mode, mine: int(st.Uid) == os.Geteuid()}
+		f := outletInfo{mode: st.Mode, mine: int(st.Uid) == os.Geteuid()}
 		switch st.Mode & unix.S_IFMT {
 		case unix.S_IFIFO:
 			var fs unix.Statfs_t
@@ -151,7 +151,7 @@ type channel struct {
 type channels struct {
 	list      []*channel
 	fds       [3]int // what the new process takes for 1 and 2, or zero
-	audiences []*audience
+	audiences []*pipeWatch
 	nobody    bool // nobody reads one of them any more, and something was printed
 }
 
@@ -177,7 +177,7 @@ func openChannels(o Outlets, handOver bool, dial func() (int, error)) (c *channe
 		switch {
 		case whose == openedUp:
 			unix.Fchmod(fd, 0o666) // only a process that has it open can reach it
-			if who := audienceOf(fd); who != nil && !handOver {
+			if who := watchPipe(fd); who != nil && !handOver {
 				c.audiences = append(c.audiences, who)
 			}
 		case whose == asItIs:
@@ -241,7 +241,7 @@ func (c *channels) cloned() {
 }
 
 // hand passes the pipes that the reader is to read to the reader.
-func (c *channels) hand(reader int, l output.Letter) error {
+func (c *channels) hand(reader int, l output.Handoff) error {
 	if reader < 0 { // there is none
 		return nil
 	}
@@ -293,7 +293,7 @@ func (c *channels) move(found []unix.PollFd) {
 		}
 	}
 	for i, who := range c.audiences {
-		c.nobody = who.look(found[len(c.list)+i].Revents) || c.nobody
+		c.nobody = who.handlePoll(found[len(c.list)+i].Revents) || c.nobody
 	}
 }
 
@@ -332,7 +332,7 @@ func (c *channels) close() {
 // must notice when its output can't be written, for example to a full
 // disk: the pipe is closed, and it gets SIGPIPE.
 func (c *channel) pass() bool {
-	more, err := passOn(c.from, c.sink)
+	more, err := copyAvailable(c.from, c.sink)
 	if more && err != nil {
 		c.err = err
 	}
@@ -358,9 +358,9 @@ func (c *channels) lost() error {
 	return nil
 }
 
-// passOn copies what can be read for now. More is false at the end of file, and
+// copyAvailable copies what can be read for now. More is false at the end of file, and
 // with EAGAIN when there is nothing yet. Other errors come from the write.
-func passOn(from, to int) (more bool, err error) {
+func copyAvailable(from, to int) (more bool, err error) {
 	data := make([]byte, 16<<10)
 	n, err := unix.Read(from, data)
 	switch {
@@ -409,7 +409,7 @@ func (l *launch) handOutlets() error {
 	}()
 	s := l.plan.Spec
 	// A short name: a restarted reader gets all the names in one variable.
-	return l.channels.hand(l.reader, output.Letter{Name: s.ID[:12], PID: l.pid, Unit: s.Unit, Tag: tag()})
+	return l.channels.hand(l.reader, output.Handoff{Name: s.ID[:12], PID: l.pid, Unit: s.Unit, Tag: tag()})
 }
 
 // UseReader has dial connect to the machine's reader of output, which it may have

@@ -48,8 +48,8 @@ func lastOfEach(layers []string) []string {
 // whatever the error is. store is where all of these are, or most.
 func overlay(step makeOverlay, store, base, dir string, userns int, owner uint32) (fd int, spent []int, err error) {
 	if !step.ByPath {
-		from := takeStore(store, userns)
-		fd, spent, err = makeOver(step, base, dir, from, owner, setByDescriptor)
+		from := cloneStore(store, userns)
+		fd, spent, err = buildOverlay(step, base, dir, from, owner, setByDescriptor)
 		if from.mount >= 0 {
 			spent = append(spent, from.mount)
 		}
@@ -61,17 +61,17 @@ func overlay(step makeOverlay, store, base, dir string, userns int, owner uint32
 		// Never unlocked: the thread and its mount namespace end with this goroutine.
 		runtime.LockOSThread()
 		if err = stage(); err == nil {
-			fd, spent, err = makeOver(step, base, dir, stored{mount: -1, userns: userns}, owner, setByPath)
+			fd, spent, err = buildOverlay(step, base, dir, storeMount{mount: -1, userns: userns}, owner, setByPath)
 		}
 	}()
 	<-done
 	return fd, spent, err
 }
 
-// makeOver takes the layers, hands them to an overlay by set, and makes that.
+// buildOverlay takes the layers, hands them to an overlay by set, and makes that.
 // The layers must stay open until then, for closing them unmounts them.
-func makeOver(step makeOverlay, base, dir string, from stored, owner uint32, set func(fs int, lower []int, own int) error) (fd int, spent []int, err error) {
-	take := from.take
+func buildOverlay(step makeOverlay, base, dir string, from storeMount, owner uint32, set func(fs int, lower []int, own int) error) (fd int, spent []int, err error) {
+	take := from.subtree
 	if step.Resolved {
 		take = func(dir string) (int, error) { return resolvedTree(dir, from.userns, 0) }
 	}
@@ -83,7 +83,7 @@ func makeOver(step makeOverlay, base, dir string, from stored, owner uint32, set
 		spent = append(spent, layer)
 	}
 	for _, dir := range []string{base, dir} {
-		layer, err := from.take(dir)
+		layer, err := from.subtree(dir)
 		if err != nil {
 			return -1, spent, err
 		}
@@ -117,28 +117,28 @@ func makeOver(step makeOverlay, base, dir string, from stored, owner uint32, set
 	return fd, spent, nil
 }
 
-// stored is a mount of a directory that holds most of an overlay's directories.
+// storeMount is a mount of a directory that holds most of an overlay's directories.
 // The kernel takes about 0.1 ms to remove each mount that nobody sees, and longer
 // while the container makes its own: this way there is only one.
-type stored struct {
+type storeMount struct {
 	dir    string
 	mount  int // negative: there is none
 	userns int // whose map its ids have; negative: none
 }
 
-// takeStore returns a mount of a store, with mapped ids if there is a user
+// cloneStore returns a mount of a store, with mapped ids if there is a user
 // namespace. If that fails, the mount of each single directory reports why.
-func takeStore(dir string, userns int) stored {
+func cloneStore(dir string, userns int) storeMount {
 	mount, err := tree(dir, userns, 0)
 	if err != nil {
 		mount = -1
 	}
-	return stored{dir, mount, userns}
+	return storeMount{dir, mount, userns}
 }
 
-// take returns a directory of the store by the store's mount. One that a link
+// subtree returns a directory of the store by the store's mount. One that a link
 // leads to, or that is on another mount or outside the store, gets its own mount.
-func (s stored) take(dir string) (fd int, err error) {
+func (s storeMount) subtree(dir string) (fd int, err error) {
 	if below, inside := strings.CutPrefix(dir+"/", s.dir+"/"); inside && s.mount >= 0 {
 		fd, err = unix.Openat2(s.mount, "./"+below, &unix.OpenHow{
 			Flags:   unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC,

@@ -151,7 +151,7 @@ func (p *Plan) parentSteps(host Host) {
 		add(lookUpUser{s.User, s.Groups})
 		for _, v := range s.Volumes {
 			if v.Own {
-				add(giveTree{v.Source})
+				add(chownTree{v.Source})
 			}
 		}
 	}
@@ -161,7 +161,7 @@ func (p *Plan) parentSteps(host Host) {
 	if !s.TTY && host.Outlets.read() {
 		add(handOutlets{})
 	}
-	if p.boots(host) {
+	if p.runsInit(host) {
 		add(delegate{})
 	}
 	add(writeState{})
@@ -194,8 +194,8 @@ func (p *Plan) overlay() (step makeOverlay, ok bool) {
 // mapped says whether what the container is given has its ids mapped.
 func (p *Plan) mapped() bool { return p.UserNS && p.SameIDs == "" }
 
-// ranged reports whether the container gets a range of ids of its own, or to lend.
-func (p *Plan) ranged() bool {
+// hasIDRange reports whether the container gets a range of ids of its own, or to lend.
+func (p *Plan) hasIDRange() bool {
 	return (p.mapped() || p.Spec.Hold) && slices.ContainsFunc(p.Parent, func(step Step) bool {
 		ids, ok := step.(mapIDs)
 		return ok && ids.Range
@@ -268,7 +268,7 @@ func (p *Plan) childSteps(host Host) {
 	case waits:
 		add(awaitIDs{})
 	case !host.Root:
-		add(gate{Names: p.received(), Asked: p.asked()})
+		add(gate{Names: p.received(), Asked: p.stopSignals()})
 	}
 	if p.UserNS {
 		add(becomeRoot{Groups: host.Root})
@@ -286,7 +286,7 @@ func (p *Plan) childSteps(host Host) {
 	}
 	p.makeSystem(host, add)
 	if host.Root {
-		add(gate{Names: p.received(), Again: waits, Asked: p.asked()})
+		add(gate{Names: p.received(), Again: waits, Asked: p.stopSignals()})
 	}
 	add(pivot{}, p.makeEtc())
 	if len(s.Secrets) > 0 {
@@ -330,7 +330,7 @@ func (p *Plan) childSteps(host Host) {
 	if !p.HandOver {
 		add(dieWithParent{Again: true})
 	}
-	add(closeFiles{3 + s.ListenFDs, host.CloseOneByOne}, program{Argv: s.Argv, Path: env(s.Env, "PATH"), Ready: p.HandOver && s.Notify == "" && !s.Awaited, Init: p.initName(), Hold: s.Hold, Files: files, Asked: p.asked()})
+	add(closeFiles{3 + s.ListenFDs, host.CloseOneByOne}, program{Argv: s.Argv, Path: env(s.Env, "PATH"), Ready: p.HandOver && s.Notify == "" && !s.Awaited, Init: p.initName(), Hold: s.Hold, Files: files, Asked: p.stopSignals()})
 }
 
 // ownTrees lets the child clone what the parent can't send: without root only
@@ -384,7 +384,7 @@ func (p *Plan) makeSystem(host Host, add func(...Step)) {
 	}
 	p.makeIPC(shm, plain, add)
 	switch {
-	case p.boots(host):
+	case p.runsInit(host):
 		add(makeFS{Name: "cgroup", Type: "cgroup2", Attr: plain})
 	case host.Cgroup2:
 		p.makeCgroup(plain, add)
@@ -435,7 +435,7 @@ func (p *Plan) attachSystem(host Host, add func(...Step)) {
 		add(attach{Name: "shm", Base: "dev", Target: "shm"})
 	}
 	switch {
-	case p.boots(host), host.Cgroup2:
+	case p.runsInit(host), host.Cgroup2:
 		add(attach{Name: "cgroup", Base: "sysfs", Target: "fs/cgroup", Exists: true})
 	case len(host.Limits) > 0:
 		add(showLimits{host.Limits})
@@ -513,7 +513,7 @@ func (p *Plan) attachUser(host Host, add func(...Step)) (inDev []Step) {
 	for _, f := range store.EtcFiles {
 		if target := "/etc/" + f; !taken[target] {
 			// In a user's own directory nothing is created just for convenience.
-			comfort := plainRoot && !s.Names.ask(f) && !(f == "hosts" && len(s.Bridge.Aliases)+len(s.Bridge.Gateway)+len(s.Bridge.Joins) > 0)
+			comfort := plainRoot && !s.Names.affects(f) && !(f == "hosts" && len(s.Bridge.Aliases)+len(s.Bridge.Gateway)+len(s.Bridge.Joins) > 0)
 			// A link there, such as systemd-resolved's, leads to what no container has.
 			add(attach{Name: f, Target: target, File: true, Exists: comfort, OnLink: true, Optional: comfort})
 		}

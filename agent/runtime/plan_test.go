@@ -268,7 +268,7 @@ func TestReachable(t *testing.T) {
 
 // TestContainersAskTheClustersServer: it alone, and the machine's domains after its own.
 func TestContainersAskTheClustersServer(t *testing.T) {
-	got := through("nameserver 169.254.86.53\nsearch cluster.internal\n", "# by hand\nnameserver 127.0.0.53\noptions edns0\nsearch lan . example.org")
+	got := resolvViaCluster("nameserver 169.254.86.53\nsearch cluster.internal\n", "# by hand\nnameserver 127.0.0.53\noptions edns0\nsearch lan . example.org")
 	if want := "nameserver 169.254.86.53\noptions edns0\nsearch cluster.internal lan example.org\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

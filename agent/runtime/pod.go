@@ -83,7 +83,7 @@ func (l *launch) inPod(f func() error) error {
 		return gone
 	}
 	defer unix.Close(pidfd)
-	if err := l.takeShared(s.with.live.PID); err != nil {
+	if err := l.cloneShared(s.with.live.PID); err != nil {
 		return fmt.Errorf("--ipc=%s: %w", s.IPC, err)
 	}
 	flags := unix.CLONE_NEWIPC
@@ -138,9 +138,9 @@ func (n namespaces) close() {
 	}
 }
 
-// takeShared takes mounts of the other container's /dev/shm and /dev/mqueue. Only a
+// cloneShared takes mounts of the other container's /dev/shm and /dev/mqueue. Only a
 // thread in its mount namespace can do that.
-func (l *launch) takeShared(pid int) (err error) {
+func (l *launch) cloneShared(pid int) (err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -155,7 +155,7 @@ func (l *launch) takeShared(pid int) (err error) {
 		}
 		for _, name := range sharedMounts {
 			if err == nil {
-				l.fds[name], err = takeMount("/dev/" + name)
+				l.fds[name], err = cloneMount("/dev/" + name)
 			}
 		}
 	}()
@@ -163,8 +163,8 @@ func (l *launch) takeShared(pid int) (err error) {
 	return err
 }
 
-// takeMount clones the mount at a place of this thread's, to which no link leads.
-func takeMount(dir string) (int, error) {
+// cloneMount clones the mount at a place of this thread's, to which no link leads.
+func cloneMount(dir string) (int, error) {
 	at, err := unix.Openat2(unix.AT_FDCWD, dir, &unix.OpenHow{Flags: unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_MAGICLINKS})
 	if err != nil {
 		return -1, &os.PathError{Op: "open its", Path: dir, Err: err}

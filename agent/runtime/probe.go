@@ -53,7 +53,7 @@ func (t *Target) Probe(argv []string, limit time.Duration, keep int) (code int, 
 		return ExitFailed, "", err
 	}
 	defer unix.Close(joined.gate)
-	text := &beginning{most: keep}
+	text := &headBuffer{most: keep}
 	if joined.pidfd < 0 { // it couldn't be run, and has said why
 		text.drain(pipe[0])
 		return joined.code, string(text.kept) + t.LineEndHint(plan, joined.code), nil
@@ -102,18 +102,18 @@ func ended(process *os.File, limit time.Duration) bool {
 	}) == nil
 }
 
-// beginning keeps the first bytes of what it is given.
-type beginning struct {
+// headBuffer keeps the first bytes of what it is given.
+type headBuffer struct {
 	kept []byte
 	most int
 }
 
-func (b *beginning) Write(p []byte) (int, error) {
+func (b *headBuffer) Write(p []byte) (int, error) {
 	b.kept = append(b.kept, p[:min(len(p), b.most-len(b.kept))]...)
 	return len(p), nil
 }
 
-func (b *beginning) ReadFrom(f *os.File) (n int64, err error) {
+func (b *headBuffer) ReadFrom(f *os.File) (n int64, err error) {
 	data := make([]byte, 4096)
 	for {
 		got, err := f.Read(data)
@@ -126,7 +126,7 @@ func (b *beginning) ReadFrom(f *os.File) (n int64, err error) {
 }
 
 // drain takes what can be read at once.
-func (b *beginning) drain(fd int) {
+func (b *headBuffer) drain(fd int) {
 	data := make([]byte, 4096)
 	for {
 		n, err := unix.Read(fd, data)

@@ -54,7 +54,7 @@ func resolvFor(kind string) string {
 	if kind != NetworkNone {
 		// The cluster's server asks the machine's own servers for everything else.
 		if cluster := read(network.NamesFile); cluster != "" {
-			return through(cluster, machine)
+			return resolvViaCluster(cluster, machine)
 		}
 	}
 	if kind == NetworkBridge {
@@ -63,9 +63,9 @@ func resolvFor(kind string) string {
 	return machine
 }
 
-// through returns a machine's resolv.conf with the cluster's server alone, since some
+// resolvViaCluster returns a machine's resolv.conf with the cluster's server alone, since some
 // programs ask all at once and take the first answer, and with its domain before others.
-func through(cluster, machine string) string {
+func resolvViaCluster(cluster, machine string) string {
 	var text strings.Builder
 	search := []string{}
 	for _, from := range []string{cluster, machine} {
@@ -86,7 +86,7 @@ func through(cluster, machine string) string {
 
 // resolv returns the machine's resolv.conf with what n says in its place.
 func (n Names) resolv(machine string) string {
-	if !n.ask("resolv.conf") {
+	if !n.affects("resolv.conf") {
 		return machine
 	}
 	var text strings.Builder

@@ -30,8 +30,8 @@ type Service struct {
 	target    Target // for its cgroups
 }
 
-// LookAtService finds out what is needed to run next to a process. The caller is root.
-func LookAtService(pid int) (*Service, error) {
+// InspectService finds out what is needed to run next to a process. The caller is root.
+func InspectService(pid int) (*Service, error) {
 	s := &Service{PID: pid, root: -1, cwd: -1}
 	proc := "/proc/" + strconv.Itoa(pid)
 	var err error
@@ -56,7 +56,7 @@ func LookAtService(pid int) (*Service, error) {
 	if s.cwd, err = unix.Open(proc+"/cwd", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0); err != nil {
 		return nil, fmt.Errorf("open its working directory: %w", err)
 	}
-	if err := s.target.lookAtCgroups(proc); err != nil {
+	if err := s.target.readCgroups(proc); err != nil {
 		return nil, err
 	}
 	return s, unix.PidfdSendSignal(s.pidfd, 0, nil, 0) // confirms that all of it was about one process
@@ -99,7 +99,7 @@ func (s *Service) readStatus(file string) error {
 func (s *Service) Become(spec ExecSpec) (exit int, err error) {
 	runtime.LockOSThread() // and never unlocked: what follows is of this thread, which becomes the program
 	parent := os.Getppid()
-	ids, err := s.who(spec.User)
+	ids, err := s.lookUpUser(spec.User)
 	if err != nil {
 		return ExitFailed, err
 	}
@@ -120,7 +120,7 @@ func (s *Service) Become(spec ExecSpec) (exit int, err error) {
 	if err := s.enter(spec.WorkDir); err != nil {
 		return ExitFailed, err
 	}
-	if err := s.giveUp(ids, parent); err != nil {
+	if err := s.dropPrivileges(ids, parent); err != nil {
 		return ExitFailed, err
 	}
 	os.Setenv("PATH", env(vars, "PATH")) // for LookPath
@@ -134,8 +134,8 @@ func (s *Service) Become(spec ExecSpec) (exit int, err error) {
 	return ExitNotExecutable, fmt.Errorf("run %s: %w", spec.Argv[0], err)
 }
 
-// who returns the service's user, or the one asked for, according to the service's own files.
-func (s *Service) who(user string) (userIDs, error) {
+// lookUpUser returns the service's user, or the one asked for, according to the service's own files.
+func (s *Service) lookUpUser(user string) (userIDs, error) {
 	groups := s.groups
 	if user == "" {
 		user = s.user
@@ -162,7 +162,7 @@ func (s *Service) enter(dir string) error {
 	}
 	flags := 0
 	for _, ns := range []string{"mnt", "ipc", "uts", "cgroup", "net"} {
-		if !same(fmt.Sprintf("/proc/%d/ns/%s", s.PID, ns), "/proc/thread-self/ns/"+ns) {
+		if !sameNamespace(fmt.Sprintf("/proc/%d/ns/%s", s.PID, ns), "/proc/thread-self/ns/"+ns) {
 			flags |= int(namespaceFlags[ns])
 		}
 	}
@@ -185,9 +185,9 @@ func (s *Service) enter(dir string) error {
 	return nil
 }
 
-// giveUp leaves this thread with what the service may do, as its user. When parent ends,
+// dropPrivileges leaves this thread with what the service may do, as its user. When parent ends,
 // so does the program.
-func (s *Service) giveUp(ids userIDs, parent int) error {
+func (s *Service) dropPrivileges(ids userIDs, parent int) error {
 	for c := range len(capNames) {
 		if s.caps&(1<<c) == 0 {
 			if err := unix.Prctl(unix.PR_CAPBSET_DROP, uintptr(c), 0, 0, 0); err != nil && !errors.Is(err, unix.EINVAL) {

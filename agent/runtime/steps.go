@@ -165,7 +165,7 @@ type (
 	gate          struct {
 		Names []string
 		Again bool // after awaitIDs
-		Asked asked
+		Asked stopSignals
 	}
 	becomeRoot    struct{ Groups bool }
 	ownSession    struct{}
@@ -239,7 +239,7 @@ type (
 		Files []Ulimit // of open files, if it is to be set
 		Init  string   // what init is called, which is to run the program; empty: none
 		Hold  bool     // there is no program: Init waits
-		Asked asked
+		Asked stopSignals
 	}
 )
 

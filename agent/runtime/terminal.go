@@ -147,7 +147,7 @@ func (t *terminal) move(found []unix.PollFd) {
 
 // print copies what the terminal has for now and says whether there was any.
 func (t *terminal) print() bool {
-	more, err := passOn(t.master, 1)
+	more, err := copyAvailable(t.master, 1)
 	t.ended = !more && err != unix.EAGAIN // EIO means that no program has it open, and none will
 	t.unread = t.unread || more && nobodyReads(err)
 	return more
@@ -167,7 +167,7 @@ const devptsMagic = 0x1cd1
 
 // openTerminal opens a terminal in the container. Its root may have put
 // anything in that place, so what is there is looked at before it is opened.
-func (t *Target) openTerminal(m *mail, userNS bool) (*terminal, error) {
+func (t *Target) openTerminal(m *gateMessage, userNS bool) (*terminal, error) {
 	at, err := unix.Openat2(t.root, "dev/pts/ptmx", &unix.OpenHow{
 		Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_SYMLINKS,
 	})
@@ -252,9 +252,9 @@ func (s ownTerminal) compile(b *builder, in *inputs) {
 	}
 }
 
-// takeTerminal receives what ownTerminal sends. When nothing comes the container
+// acceptTerminal receives what ownTerminal sends. When nothing comes the container
 // has failed and said why.
-func (l *launch) takeTerminal() error {
+func (l *launch) acceptTerminal() error {
 	err := l.receiveTerminal()
 	if err != nil {
 		l.end() // it runs by now

@@ -16,7 +16,7 @@ func (d *Dir) Wait(name string, limit time.Duration) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	for running := c; running != nil && running.Live != nil; running = d.after(running) {
+	for running := c; running != nil && running.Live != nil; running = d.afterExit(running) {
 		fd, err := running.Live.Open()
 		if err == nil {
 			err = waitReadable(fd, forever)

@@ -108,7 +108,7 @@ const reserveMax = 256 << 20
 // Room says what this machine has for a copy of a volume, and which of the kinds of attributes
 // it can't keep. It is an error if the name is taken. Nothing is changed.
 func (s *Store) Room(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error) {
-	if err := s.dir.MayTakeVolume(name); err != nil {
+	if err := s.dir.MayAdoptVolume(name); err != nil {
 		return api.VolumeRoom{}, err
 	}
 	dir := s.dir.PartialDir(name)

@@ -7,5 +7,5 @@
 // becomes the volume once its checksums match. An interrupted partial copy is listed like a
 // volume, and the next attempt continues it.
 //
-// Package shelf decides where volumes are, and makes them.
+// Package store decides where volumes are, and makes them.
 package volume

@@ -136,7 +136,7 @@ func (c copier) copy(ctx context.Context, to io.Writer, from io.Reader, d piece,
 	if err := sum.skipTo(ctx, d.at); err != nil {
 		return err
 	}
-	n, err := io.CopyBuffer(io.MultiWriter(to, sum), attended{ctx, io.LimitReader(from, d.length)}, c.buffer)
+	n, err := io.CopyBuffer(io.MultiWriter(to, sum), contextReader{ctx, io.LimitReader(from, d.length)}, c.buffer)
 	if err == nil && n < d.length {
 		return io.ErrUnexpectedEOF
 	}
@@ -159,13 +159,13 @@ func (c copier) sumOf(ctx context.Context, to io.Writer, f *os.File, bytes int64
 	return sum, c.read(ctx, to, f, pieces(f, 0, bytes), bytes, sum)
 }
 
-// attended is a reader that ends with its context.
-type attended struct {
+// contextReader is a reader that ends with its context.
+type contextReader struct {
 	ctx  context.Context
 	from io.Reader
 }
 
-func (a attended) Read(p []byte) (int, error) {
+func (a contextReader) Read(p []byte) (int, error) {
 	if err := a.ctx.Err(); err != nil {
 		return 0, err
 	}

@@ -99,7 +99,7 @@ func machines(t *testing.T) (from, to *Store, fromDir, toDir string) {
 		t.Skip("needs root, for owners")
 	}
 	one, other := store.New(t.TempDir(), t.TempDir()), store.New(t.TempDir(), t.TempDir())
-	if err := one.CreateVolume("pgdata", store.About{}, 0, 0); err != nil {
+	if err := one.CreateVolume("pgdata", store.VolumeInfo{}, 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	fill(t, one.VolumeDir("pgdata"))

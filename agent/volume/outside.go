@@ -56,7 +56,7 @@ func (o Outside) run(ctx context.Context, verb, name string, r request, out io.W
 	}
 	cmd, said := o.command(ctx, verb, name)
 	cmd.Stdin, cmd.Stdout = bytes.NewReader(in), out
-	return why(cmd.Run(), said)
+	return exitError(cmd.Run(), said)
 }
 
 // ask runs the program, and returns its answer.
@@ -68,8 +68,8 @@ func ask[Answer any](ctx context.Context, o Outside, verb, name string, r reques
 	return answer, err
 }
 
-// why is the error of a program that ended, in its own words.
-func why(err error, said *bytes.Buffer) error {
+// exitError is the error of a program that ended, in its own words.
+func exitError(err error, said *bytes.Buffer) error {
 	text := strings.TrimSpace(said.String())
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && text != "" {
 		return errors.New(strings.TrimPrefix(text[strings.LastIndexByte(text, '\n')+1:], "clusterd: "))
@@ -117,7 +117,7 @@ func (o Outside) Take(ctx context.Context, name string, take api.VolumeTake, for
 	lines := json.NewDecoder(out)
 	var have []api.VolumeFile
 	if lines.Decode(&have) != nil { // it ended, and says why
-		return why(cmd.Wait(), said)
+		return exitError(cmd.Wait(), said)
 	}
 	sent := make(chan error, 1)
 	go func() {
@@ -132,7 +132,7 @@ func (o Outside) Take(ctx context.Context, name string, take api.VolumeTake, for
 		}
 		progress(bytes)
 	}
-	ended := why(cmd.Wait(), said)
+	ended := exitError(cmd.Wait(), said)
 	cancel()
 	if err := <-sent; err != nil && (ended == nil || strings.Contains(ended.Error(), io.ErrUnexpectedEOF.Error())) {
 		return err // the transfer was incomplete, for this reason

@@ -93,7 +93,7 @@ func (s *Store) hasData(name string) error {
 	if _, err := os.Stat(s.dir.VolumeDir(name)); err != nil {
 		return fmt.Errorf("volume %s: it is not on this machine", name)
 	}
-	if about, err := s.dir.AboutVolume(name); err != nil || len(about.Options) > 0 {
+	if about, err := s.dir.VolumeInfo(name); err != nil || len(about.Options) > 0 {
 		return errors.Join(err, fmt.Errorf("volume %s: it is a mount (%s), and has no data on this machine", name, strings.Join(about.Options, ", ")))
 	}
 	return nil
@@ -193,7 +193,7 @@ func (p *packer) file(ctx context.Context, e entry, h *tar.Header) error {
 	}
 	defer f.Close()
 	key, size := keyOf(p.format, e.name), e.stat.Size
-	sum, err := p.begun(ctx, f, p.have[key], size)
+	sum, err := p.prefixSum(ctx, f, p.have[key], size)
 	if err != nil {
 		return err
 	}
@@ -212,9 +212,9 @@ func (p *packer) file(ctx context.Context, e entry, h *tar.Header) error {
 	return err
 }
 
-// begun returns the checksum of the beginning of a file that the receiver has, which may be
+// prefixSum returns the checksum of the beginning of a file that the receiver has, which may be
 // none or all of it.
-func (p *packer) begun(ctx context.Context, f *os.File, has api.VolumeFile, size int64) (*checksum, error) {
+func (p *packer) prefixSum(ctx context.Context, f *os.File, has api.VolumeFile, size int64) (*checksum, error) {
 	if has.Size == size || has.Size < size && has.Extends {
 		if sum, err := p.sumOf(ctx, io.Discard, f, has.Size); err != nil || bytes.Equal(sum.sum(), has.Sum) {
 			return sum, err

@@ -77,7 +77,7 @@ func (u *unpacker) unpack(ctx context.Context, from *tar.Reader) error {
 		}
 		u.seen[h.Name] = true
 		if err := u.make(ctx, h, from); err != nil {
-			return about(h.Name, err)
+			return withFileName(h.Name, err)
 		}
 	}
 }
@@ -290,7 +290,7 @@ func (u *unpacker) finish(ctx context.Context, dir string) error {
 	}
 	for _, h := range slices.Backward(u.dirs) {
 		if err := u.setMetadata(h); err != nil {
-			return about(h.Name, err)
+			return withFileName(h.Name, err)
 		}
 	}
 	return syncDir(dir)

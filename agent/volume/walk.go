@@ -43,19 +43,19 @@ func walkFrom(ctx context.Context, e entry, visit func(entry) error) error {
 		return err
 	}
 	if err := unix.Lstat(e.path, &e.stat); err != nil {
-		return about(e.name, ignore(err, fs.ErrNotExist))
+		return withFileName(e.name, ignore(err, fs.ErrNotExist))
 	}
 	if err := visit(e); err != nil || e.kind() != unix.S_IFDIR {
-		return about(e.name, err)
+		return withFileName(e.name, err)
 	}
 	dir, err := e.open()
 	if err != nil {
-		return about(e.name, ignore(err, fs.ErrNotExist))
+		return withFileName(e.name, ignore(err, fs.ErrNotExist))
 	}
 	defer dir.Close()
 	names, err := dir.Readdirnames(0)
 	if err != nil {
-		return about(e.name, ignore(err, fs.ErrNotExist))
+		return withFileName(e.name, ignore(err, fs.ErrNotExist))
 	}
 	slices.Sort(names)
 	for _, base := range names {
@@ -66,8 +66,8 @@ func walkFrom(ctx context.Context, e entry, visit func(entry) error) error {
 	return nil
 }
 
-// about puts a file's quoted name before an error, in place of the path that was used.
-func about(name string, err error) error {
+// withFileName puts a file's quoted name before an error, in place of the path that was used.
+func withFileName(name string, err error) error {
 	switch e := err.(type) {
 	case nil:
 		return nil

@@ -72,7 +72,7 @@ func serveNames(ctx context.Context, file string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	book := names.NewBook(client, log)
+	book := names.NewCache(client, log)
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -86,7 +86,7 @@ func serveNames(ctx context.Context, file string, log *slog.Logger) error {
 	}
 	running.Go(func() { book.Run(ctx) })
 	server := names.NewServer(names.Config{
-		Zone: zone, Book: book, Resolv: "/etc/resolv.conf", Attached: networks.AttachedFile(),
+		Zone: zone, Cache: book, Resolv: "/etc/resolv.conf", Attached: networks.AttachedFile(),
 		Callers: names.NewCallers(names.Inside), Log: log,
 	}, names.Near, names.Far)
 	return server.Serve(ctx, packets, streams)

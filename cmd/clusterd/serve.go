@@ -20,7 +20,7 @@ func serve(ctx context.Context, c *sourced, reload func() (*sourced, error), std
 	level := new(slog.LevelVar)
 	level.Set(c.LogLevel)
 	log := newLog(stderr, level)
-	if err := image.KeepEnvironment(image.PullEnvironment, os.Environ()); err != nil {
+	if err := image.SaveEnvironment(image.PullEnvironment, os.Environ()); err != nil {
 		log.Warn("units that pull images by themselves won't know this proxy", "error", err)
 	}
 	id, err := node.ReadIdentity(c.DataDir)

@@ -29,7 +29,7 @@ type display struct {
 	quiet  bool
 	width  int // of the terminal; 0: none
 	height int // 0: unknown
-	life   *starttimeout.Life
+	life   *starttimeout.Extender
 
 	mu    sync.Mutex
 	bars  []*bar
@@ -47,7 +47,7 @@ type bar struct {
 // display shows progress on standard error.
 func (t *tool) display(quiet bool) *display {
 	d := &display{out: t.stderr, quiet: quiet, byID: map[image.Digest]*bar{}, life: starttimeout.New()}
-	d.life.Sign()
+	d.life.Extend()
 	if file, ok := t.stderr.(*os.File); ok && !quiet && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(file.Fd())) {
 		d.width = 80
 		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
@@ -59,7 +59,7 @@ func (t *tool) display(quiet bool) *display {
 
 // Write shows lines above the bars, whatever registries and images put into them.
 func (d *display) Write(p []byte) (int, error) {
-	d.life.Sign()
+	d.life.Extend()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.quiet {
@@ -73,7 +73,7 @@ func (d *display) Write(p []byte) (int, error) {
 
 // watch records the progress of a layer.
 func (d *display) watch(s image.Status) {
-	d.life.Sign()
+	d.life.Extend()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()

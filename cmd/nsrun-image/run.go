@@ -119,7 +119,7 @@ func (t *tool) dispatch(ctx context.Context, args []string) error {
 	}
 	t.verb = v.name
 	if os.Geteuid() == 0 {
-		if err := image.TakeEnvironment(image.PullEnvironment); err != nil {
+		if err := image.LoadEnvironment(image.PullEnvironment); err != nil {
 			t.say("warning: %v", err)
 		}
 	}

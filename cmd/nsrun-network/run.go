@@ -73,7 +73,7 @@ const (
 
 type options struct {
 	run, config string
-	wish        bridge.Wish
+	wish        bridge.Request
 }
 
 func run(args []string, stdout, stderr io.Writer) int {
@@ -124,7 +124,7 @@ var errUsage = errors.New("see nsrun-network help")
 
 func parse(args []string) (o *options, err error) {
 	const descriptor = 3
-	o = &options{wish: bridge.Wish{Netns: descriptor}}
+	o = &options{wish: bridge.Request{Netns: descriptor}}
 	set := flag.NewFlagSet("nsrun-network", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
 	set.StringVar(&o.run, "run", "", "")
@@ -137,7 +137,7 @@ func parse(args []string) (o *options, err error) {
 	set.Func("mac", "", func(v string) error { o.wish.Hardware = v; _, err := network.ParseHardware(v); return err })
 	set.StringVar(&o.wish.Host, "host", "", "")
 	set.StringVar(&o.wish.File, "hosts", "", "")
-	set.Func("gateway", "", func(v string) error { o.wish.Way = append(o.wish.Way, v); return nil })
+	set.Func("gateway", "", func(v string) error { o.wish.GatewayNames = append(o.wish.GatewayNames, v); return nil })
 	set.StringVar((*string)(&o.wish.Networks), "networks", "", "")
 	set.Func("join", "", func(v string) error {
 		j, err := parseJoin(v)
@@ -264,13 +264,13 @@ func (o *options) up(d *network.Dir, stdout, stderr io.Writer) error {
 		}
 	}
 	gateway := s.Subnet.Gateway()
-	for _, e := range r.Ends {
+	for _, e := range r.Endpoints {
 		if e.Address == r.Address {
 			gateway = e.Gateway
 		}
 	}
 	if len(w.Publish) > len(r.Ports) && len(r.Ports) == 0 {
-		fmt.Fprintf(stderr, "nsrun-network: up: warning: network %s is internal: no port is published\n", r.Ends[0].Name)
+		fmt.Fprintf(stderr, "nsrun-network: up: warning: network %s is internal: no port is published\n", r.Endpoints[0].Name)
 	}
 	fmt.Fprintln(stdout, r.Address, gateway)
 	unix.CloseOnExec(w.Netns)

@@ -25,7 +25,7 @@ func (a *app) cleanup(args []string) error {
 	}
 	defer a.tidyNetwork()
 	code := exitOfUnit(os.Getenv("EXIT_CODE"), os.Getenv("EXIT_STATUS"))
-	if a.stoppedInOrder(unit, code) {
+	if a.stoppedCleanly(unit, code) {
 		if err := exec.Command("systemctl", "reset-failed", "--", unit).Run(); err != nil {
 			fmt.Fprintf(a.stderr, "%s: cleanup: note: %s was stopped in good order, but will be called failed: systemctl reset-failed: %v\n", a.name, unit, err)
 		}
@@ -49,13 +49,13 @@ func (a *app) explainNotFound(unit string) {
 	}
 }
 
-// stoppedInOrder says whether a unit that systemd calls failed has only ended as it
+// stoppedCleanly says whether a unit that systemd calls failed has only ended as it
 // was asked to, with code as the exit code of its main process.
-func (a *app) stoppedInOrder(unit string, code int) bool {
+func (a *app) stoppedCleanly(unit string, code int) bool {
 	if result := os.Getenv("SERVICE_RESULT"); result != "exit-code" && result != "signal" {
 		return false
 	}
-	if a.endsSo(unit, code) {
+	if a.isStopCode(unit, code) {
 		return beingStopped(unit)
 	}
 	// Where the main process is not to blame, or there is none yet, the failure is that of
@@ -87,9 +87,9 @@ func interrupted(commands string) bool {
 // container when a signal comes that it doesn't handle: the signal itself can't end it.
 const goUnhandled = 2
 
-// endsSo says whether code may be what a unit's program ends with when it is
+// isStopCode says whether code may be what a unit's program ends with when it is
 // asked to stop and doesn't handle that.
-func (a *app) endsSo(unit string, code int) bool {
+func (a *app) isStopCode(unit string, code int) bool {
 	switch code {
 	case goUnhandled, runtime.ExitSignal + int(unix.SIGINT), runtime.ExitSignal + int(unix.SIGTERM):
 		return true

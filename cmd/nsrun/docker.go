@@ -103,16 +103,16 @@ func (o *runOptions) shared(dir *runtime.Dir) error {
 		}
 	}
 	for _, from := range o.volumesFrom {
-		if err := o.takeVolumes(dir, from); err != nil {
+		if err := o.inheritVolumes(dir, from); err != nil {
 			return fmt.Errorf("--volumes-from=%s: %w", from, err)
 		}
 	}
 	return nil
 }
 
-// takeVolumes takes over another container's volumes, except at places that have
+// inheritVolumes takes over another container's volumes, except at places that have
 // one already.
-func (o *runOptions) takeVolumes(dir *runtime.Dir, from string) error {
+func (o *runOptions) inheritVolumes(dir *runtime.Dir, from string) error {
 	name, mode, _ := strings.Cut(from, ":")
 	readOnly := false
 	for _, option := range strings.Split(mode, ",") {

@@ -17,7 +17,7 @@ func (o *runOptions) environment(image []string) ([]string, error) {
 	var env []string
 	if o.envHost {
 		for _, entry := range os.Environ() {
-			if name, value, _ := strings.Cut(entry, "="); !ours(name) {
+			if name, value, _ := strings.Cut(entry, "="); !isOwnVariable(name) {
 				env = runtime.SetEnv(env, name, value)
 			}
 		}
@@ -79,9 +79,9 @@ func givenEnv(env, files, flags []string) ([]string, error) {
 	return env, nil
 }
 
-// ours says whether systemd means a variable for this process, not for what it
+// isOwnVariable says whether systemd means a variable for this process, not for what it
 // starts.
-func ours(name string) bool {
+func isOwnVariable(name string) bool {
 	switch name {
 	case "INVOCATION_ID", "JOURNAL_STREAM", "MAINPID", "MANAGERPID", "NOTIFY_SOCKET", "SYSTEMD_EXEC_PID":
 		return true

@@ -30,7 +30,7 @@ func (a *app) execUnit(args []string) error {
 	if err != nil {
 		return err
 	}
-	service, err := runtime.LookAtService(pid)
+	service, err := runtime.InspectService(pid)
 	if err != nil {
 		return fmt.Errorf("%s: %w", unit, err)
 	}

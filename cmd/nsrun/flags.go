@@ -51,7 +51,7 @@ func parseBy(find func(name string) *flag, names iter.Seq[string], args []string
 	}
 	rest, err = docker.Parse(args, mixed, value, func(g docker.Given) error {
 		if f := find(strings.TrimLeft(g.As, "-")); f != nil {
-			return f.take(g)
+			return f.apply(g)
 		}
 		return fmt.Errorf("%s: %w%s", g.As, errNoFlag, didYouMean(g.Name, "--", names))
 	})
@@ -70,8 +70,8 @@ func named(flags []flag, name string) *flag {
 	return nil
 }
 
-// take does what a flag says.
-func (f *flag) take(g docker.Given) error {
+// apply does what a flag says.
+func (f *flag) apply(g docker.Given) error {
 	on := true
 	if f.text == nil && !f.takes && g.Has {
 		var ok bool

@@ -132,7 +132,7 @@ func TestAskedMounts(t *testing.T) {
 		volumes: []string{"./data:/a", ".:/here", "box:/b", "/c"}, tmpfs: []string{"/d:size=1m"},
 		mountings: []string{"type=tmpfs,target=/e", "type=bind,source=/srv,target=/f"}, devices: []string{"-/dev/fuse"},
 	}
-	if err := o.asked(); err != nil {
+	if err := o.parseMounts(); err != nil {
 		t.Fatal(err)
 	}
 	var got []string
@@ -145,7 +145,7 @@ func TestAskedMounts(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", strings.Join(got, "|"), want)
 	}
 	o = &runOptions{volumes: []string{"/run:/run"}}
-	if err := o.asked(); err == nil || !strings.HasPrefix(err.Error(), "--volume=/run:/run: /run: would hand the container") {
+	if err := o.parseMounts(); err == nil || !strings.HasPrefix(err.Error(), "--volume=/run:/run: /run: would hand the container") {
 		t.Error(err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 // as JSON.
 func (a *app) show(format string, values []any) error {
 	if format != "" && format != "json" {
-		return a.eachBy(a.stdout, format, values)
+		return a.printEach(a.stdout, format, values)
 	}
 	if values == nil {
 		values = []any{}
@@ -34,13 +34,13 @@ func (a *app) show(format string, values []any) error {
 	return err
 }
 
-// eachBy prints each value with a Go template and a newline. A plain path of
+// printEach prints each value with a Go template and a newline. A plain path of
 // fields, with or without json in front, is handled here. Anything more goes to
 // nsrun-image, because linking it here would slow down each start of a container.
-func (a *app) eachBy(w io.Writer, format string, values []any) error {
+func (a *app) printEach(w io.Writer, format string, values []any) error {
 	parts, simple := split(format)
 	if !simple {
-		return a.askFor(w, format, values)
+		return a.printByHelper(w, format, values)
 	}
 	for _, v := range values {
 		var line strings.Builder
@@ -62,14 +62,14 @@ func (a *app) eachBy(w io.Writer, format string, values []any) error {
 func (a *app) table(format string, titles any, rows []any) error {
 	format = strings.TrimSpace(format)
 	w := tabwriter.NewWriter(a.stdout, 10, 1, 3, ' ', 0)
-	if err := a.eachBy(w, format, append([]any{titles}, rows...)); err != nil {
+	if err := a.printEach(w, format, append([]any{titles}, rows...)); err != nil {
 		return err
 	}
 	return w.Flush()
 }
 
-// askFor makes nsrun-image print values by a template.
-func (a *app) askFor(w io.Writer, format string, values []any) error {
+// printByHelper makes nsrun-image print values by a template.
+func (a *app) printByHelper(w io.Writer, format string, values []any) error {
 	program, err := imageProgram()
 	if err != nil {
 		return err

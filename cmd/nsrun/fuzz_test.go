@@ -30,7 +30,7 @@ func FuzzRunArguments(f *testing.F) {
 		if err := o.check(); err != nil {
 			return
 		}
-		_ = o.asked()
+		_ = o.parseMounts()
 		o.spec.Argv = rest
 		if o.spec.Name == "" {
 			o.spec.Name = "fuzz"

@@ -49,9 +49,9 @@ func (o *runOptions) healthCheck(image health.Check) error {
 	return nil
 }
 
-// haveChecked makes sure that something runs the container's checks. Without root, and in a
+// ensureChecker makes sure that something runs the container's checks. Without root, and in a
 // directory for trying things, nothing does.
-func (a *app) haveChecked(s runtime.Spec) {
+func (a *app) ensureChecker(s runtime.Spec) {
 	if !s.Health.Exists() || s.Health.Interval == health.Never || os.Geteuid() != 0 || os.Getenv("NSRUN_DIR") != "" {
 		return
 	}

@@ -110,7 +110,7 @@ func (a *app) version(args []string) error {
 		return nil
 	}
 	part := object{{"Version", release.Version()}, {"Os", "linux"}, {"KernelVersion", kernel()}}
-	return a.tell(format, object{{"Client", part}, {"Server", part}})
+	return a.printOne(format, object{{"Client", part}, {"Server", part}})
 }
 
 // onlyFormat reads --format, the only flag of some verbs.
@@ -136,22 +136,22 @@ func kernel() string {
 	return unix.ByteSliceToString(uts.Release[:])
 }
 
-// infoBy prints by a template what docker info tells, as far as it applies here.
-func (a *app) infoBy(format string, all []*runtime.Container, running int) error {
-	return a.tell(format, object{
+// printInfo prints by a template what docker info tells, as far as it applies here.
+func (a *app) printInfo(format string, all []*runtime.Container, running int) error {
+	return a.printOne(format, object{
 		{"ServerVersion", release.Version()}, {"Containers", len(all)}, {"ContainersRunning", running}, {"ContainersPaused", 0},
 		{"ContainersStopped", len(all) - running}, {"Driver", "overlay2"}, {"LoggingDriver", "journald"}, {"CgroupDriver", "systemd"},
 		{"KernelVersion", kernel()}, {"OSType", "linux"}, {"DefaultRuntime", "nsrun"},
 	})
 }
 
-// tell prints one thing by a template, or as JSON on one line: not in a list,
+// printOne prints one thing by a template, or as JSON on one line: not in a list,
 // because docker's info and version are not lists.
-func (a *app) tell(format string, what object) error {
+func (a *app) printOne(format string, what object) error {
 	if format == "json" {
 		format = "{{json .}}"
 	}
-	return a.eachBy(a.stdout, format, []any{what})
+	return a.printEach(a.stdout, format, []any{what})
 }
 
 // startAgain is docker's start and restart, which need something that remembers

@@ -48,7 +48,7 @@ func (a *app) inspect(args []string) error {
 	var found []any
 	var errs []error
 	for _, name := range names {
-		v, err := a.look(strings.TrimPrefix(name, "/"), o.kind)
+		v, err := a.describe(strings.TrimPrefix(name, "/"), o.kind)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -58,8 +58,8 @@ func (a *app) inspect(args []string) error {
 	return errors.Join(append(errs, a.show(o.format, found))...)
 }
 
-// look describes what has a name.
-func (a *app) look(name, kind string) (any, error) {
+// describe describes what has a name.
+func (a *app) describe(name, kind string) (any, error) {
 	if kind != "image" {
 		c, err := a.dir.Get(name)
 		if err == nil {

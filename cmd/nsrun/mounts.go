@@ -18,7 +18,7 @@ import (
 // mounts reads --volume, --tmpfs, --mount and --device.
 func (o *runOptions) mounts(dir *runtime.Dir) error {
 	s := &o.spec
-	if err := o.asked(); err != nil {
+	if err := o.parseMounts(); err != nil {
 		return usageError{err}
 	}
 	if err := o.shared(dir); err != nil {
@@ -76,8 +76,8 @@ func (o *runOptions) placesMissing() bool {
 	})
 }
 
-// asked reads what the flags say, without a look at the machine.
-func (o *runOptions) asked() error {
+// parseMounts reads what the flags say, without a look at the machine.
+func (o *runOptions) parseMounts() error {
 	s, read := &o.spec, docker.Reader{}
 	for _, arg := range o.volumes {
 		v, err := read.Volume(arg)

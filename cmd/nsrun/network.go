@@ -356,7 +356,7 @@ func onBridge(c *runtime.Container) (r network.Record, gateway string) {
 	if found := d.Find(c.ID); found != nil {
 		r = *found
 	}
-	for _, e := range r.Ends {
+	for _, e := range r.Endpoints {
 		if e.Address == r.Address {
 			return r, e.Gateway.String()
 		}

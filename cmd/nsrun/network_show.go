@@ -38,7 +38,7 @@ func networkSettings(c *runtime.Container) object {
 		ports = append(ports, object{{key, bindings}}...)
 	}
 	networks := object{}
-	for _, e := range r.Ends {
+	for _, e := range r.Endpoints {
 		name := e.Name
 		if name == "" {
 			name = runtime.NetworkBridge
@@ -49,7 +49,7 @@ func networkSettings(c *runtime.Container) object {
 		}}}...)
 	}
 	for _, name := range networksOf(c) {
-		if len(r.Ends) == 0 {
+		if len(r.Endpoints) == 0 {
 			networks = append(networks, object{{name, object{{"IPAddress", address}, {"Gateway", gateway}, {"MacAddress", r.Hardware}, {"Aliases", r.Aliases}}}}...)
 		}
 	}
@@ -140,10 +140,10 @@ func (a *app) listNetworks(args []string) error {
 	}
 	var rows []any
 	for _, n := range all {
-		if !holds(wanted["name"], func(v string) bool { return nameMatches(n.Name, v) }) ||
-			!holds(wanted["id"], func(v string) bool { return strings.HasPrefix(n.ID, v) }) ||
-			!holds(wanted["driver"], func(v string) bool { return driver(n) == v }) ||
-			!holds(wanted["type"], func(v string) bool { return (v == "builtin") == builtIn(n) }) ||
+		if !matchesAny(wanted["name"], func(v string) bool { return nameMatches(n.Name, v) }) ||
+			!matchesAny(wanted["id"], func(v string) bool { return strings.HasPrefix(n.ID, v) }) ||
+			!matchesAny(wanted["driver"], func(v string) bool { return driver(n) == v }) ||
+			!matchesAny(wanted["type"], func(v string) bool { return (v == "builtin") == builtIn(n) }) ||
 			!hasLabels(n.Labels, wanted["label"]) {
 			continue
 		}
@@ -162,13 +162,13 @@ func (a *app) listNetworks(args []string) error {
 	}
 	switch columns, table := strings.CutPrefix(o.format, "table"); {
 	case o.quiet:
-		return a.eachBy(a.stdout, "{{.ID}}", rows)
+		return a.printEach(a.stdout, "{{.ID}}", rows)
 	case o.format == "json":
-		return a.eachBy(a.stdout, "{{json .}}", rows)
+		return a.printEach(a.stdout, "{{json .}}", rows)
 	case table && strings.TrimSpace(columns) != "":
 		return a.table(columns, titles, rows)
 	case o.format != "" && !table:
-		return a.eachBy(a.stdout, o.format, rows)
+		return a.printEach(a.stdout, o.format, rows)
 	}
 	return a.table("{{.ID}}\t{{.Name}}\t{{.Driver}}\t{{.Scope}}", titles, rows)
 }
@@ -223,7 +223,7 @@ func describeNetwork(n network.Named) (object, error) {
 	}
 	on := []network.Record{}
 	if id != "" || n.Name == runtime.NetworkBridge {
-		if on, err = d.Everywhere(id, runtime.Alive); err != nil {
+		if on, err = d.LiveOn(id, runtime.Alive); err != nil {
 			return nil, err
 		}
 	}

@@ -122,7 +122,7 @@ func (a *app) createNetwork(args []string) error {
 	if i := slices.IndexFunc(all, func(other network.Named) bool { return other.Name == n.Name }); i >= 0 {
 		differs := o.ignore && !o.describes(all[i])
 		if differs && o.owns(all[i]) {
-			if on, err := d.Everywhere(all[i].ID, runtime.Alive); err == nil && len(on) == 0 {
+			if on, err := d.LiveOn(all[i].ID, runtime.Alive); err == nil && len(on) == 0 {
 				return a.makeNetwork(o, n, slices.Delete(all, i, i+1), d)
 			}
 		}
@@ -346,7 +346,7 @@ func (a *app) removeNetwork(name string) error {
 	if err != nil {
 		return err
 	}
-	on, err := d.Everywhere(n.ID, runtime.Alive)
+	on, err := d.LiveOn(n.ID, runtime.Alive)
 	if err != nil {
 		return err
 	}

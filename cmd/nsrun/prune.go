@@ -53,7 +53,7 @@ func (a *app) toPrune(args []string, what string) (fits func(*runtime.Container)
 	if fits, err = o.filter(time.Now()); err != nil {
 		return nil, err
 	}
-	return fits, a.sure(o, what)
+	return fits, a.confirm(o, what)
 }
 
 // pruneContainers removes containers that have ended.
@@ -149,7 +149,7 @@ func (a *app) pruneVolumes(args []string) error {
 	if o.all {
 		which = "all volumes that no container has and no unit made"
 	}
-	if err := a.sure(o, "This will remove "+which+", with what is in them, and the partial copies of interrupted moves."); err != nil {
+	if err := a.confirm(o, "This will remove "+which+", with what is in them, and the partial copies of interrupted moves."); err != nil {
 		return err
 	}
 	bytes, err := a.removeVolumes(o.all, o.filters)
@@ -224,7 +224,7 @@ func (a *app) pruneSystem(args []string) error {
 	if o.volumes {
 		what += "\n  - all volumes without a name that no container has, with what is in them"
 	}
-	if err := a.sure(o, what); err != nil {
+	if err := a.confirm(o, what); err != nil {
 		return err
 	}
 	bytes, err := a.removeStopped(fits)
@@ -255,8 +255,8 @@ var errSayIt = errors.New("nobody is there to be asked, so say it: --force")
 // errNo says that the answer was no, which is not a failure.
 var errNo = exitError(0)
 
-// sure asks, on a terminal, whether to go on.
-func (a *app) sure(o *pruneOptions, warning string) error {
+// confirm asks, on a terminal, whether to go on.
+func (a *app) confirm(o *pruneOptions, warning string) error {
 	if o.force {
 		return nil
 	}

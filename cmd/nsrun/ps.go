@@ -61,7 +61,7 @@ func (a *app) ps(args []string) error {
 		return err
 	}
 	if o.format != "" && !o.quiet {
-		return a.psBy(o, rows)
+		return a.printContainers(o, rows)
 	}
 	if o.quiet {
 		for _, c := range rows {
@@ -113,15 +113,15 @@ func (o *psOptions) selectFrom(all []*runtime.Container) ([]*runtime.Container, 
 		if c.Live == nil && !ended || c.Remove && c.Live == nil {
 			continue
 		}
-		if holds(wanted["name"], func(v string) bool { return nameMatches(c.Name, v) }) &&
-			holds(wanted["id"], func(v string) bool { return strings.HasPrefix(c.ID, v) }) &&
+		if matchesAny(wanted["name"], func(v string) bool { return nameMatches(c.Name, v) }) &&
+			matchesAny(wanted["id"], func(v string) bool { return strings.HasPrefix(c.ID, v) }) &&
 			hasLabels(c.Labels, wanted["label"]) &&
-			holds(wanted["status"], func(v string) bool { return state(c) == v }) &&
-			holds(wanted["health"], func(v string) bool { return o.health(c) == v }) &&
-			holds(wanted["exited"], func(v string) bool { return state(c) == "exited" && !c.Ended.IsZero() && strconv.Itoa(c.Code) == v }) &&
-			holds(wanted["ancestor"], func(v string) bool { return isOf(c, v) }) &&
-			holds(wanted["network"], func(v string) bool { return slices.Contains(networksOf(c), v) }) &&
-			holds(wanted["volume"], func(v string) bool { return hasVolume(c, v) }) {
+			matchesAny(wanted["status"], func(v string) bool { return state(c) == v }) &&
+			matchesAny(wanted["health"], func(v string) bool { return o.health(c) == v }) &&
+			matchesAny(wanted["exited"], func(v string) bool { return state(c) == "exited" && !c.Ended.IsZero() && strconv.Itoa(c.Code) == v }) &&
+			matchesAny(wanted["ancestor"], func(v string) bool { return isOf(c, v) }) &&
+			matchesAny(wanted["network"], func(v string) bool { return slices.Contains(networksOf(c), v) }) &&
+			matchesAny(wanted["volume"], func(v string) bool { return hasVolume(c, v) }) {
 			rows = append(rows, c)
 		}
 		if o.lastN > 0 && len(rows) == o.lastN {
@@ -131,7 +131,7 @@ func (o *psOptions) selectFrom(all []*runtime.Container) ([]*runtime.Container, 
 	return rows, nil
 }
 
-func holds(values []string, match func(string) bool) bool {
+func matchesAny(values []string, match func(string) bool) bool {
 	for _, v := range values {
 		if match(v) {
 			return true

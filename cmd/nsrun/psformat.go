@@ -13,8 +13,8 @@ import (
 	"github.com/clusterd/clusterd/unit/health"
 )
 
-// psBy prints rows by a template, as docker ps does.
-func (a *app) psBy(o *psOptions, rows []*runtime.Container) error {
+// printContainers prints rows by a template, as docker ps does.
+func (a *app) printContainers(o *psOptions, rows []*runtime.Container) error {
 	now := time.Now()
 	var values []any
 	for _, c := range rows {
@@ -22,7 +22,7 @@ func (a *app) psBy(o *psOptions, rows []*runtime.Container) error {
 	}
 	switch rest, table := strings.CutPrefix(o.format, "table"); {
 	case o.format == "json":
-		return a.eachBy(a.stdout, "{{json .}}", values)
+		return a.printEach(a.stdout, "{{json .}}", values)
 	case table && strings.TrimSpace(rest) != "":
 		return a.table(rest, map[string]string{
 			"ID": "CONTAINER ID", "Image": "IMAGE", "Command": "COMMAND", "CreatedAt": "CREATED AT", "RunningFor": "CREATED",
@@ -30,7 +30,7 @@ func (a *app) psBy(o *psOptions, rows []*runtime.Container) error {
 			"Networks": "NETWORKS", "Unit": "UNIT", "Size": "SIZE",
 		}, values)
 	}
-	return a.eachBy(a.stdout, o.format, values)
+	return a.printEach(a.stdout, o.format, values)
 }
 
 // describe is a row of docker ps, by the names of its templates.

@@ -208,13 +208,13 @@ func takes(args []string) error {
 		if o.spec.RootFS == "" && (len(rest) == 0 || strings.HasPrefix(rest[0], "-")) {
 			return usageError{errNoImage(rest)}
 		}
-		if err := o.asked(); err != nil {
+		if err := o.parseMounts(); err != nil {
 			return err
 		}
 		if err := o.check(); err != nil {
 			return err
 		}
-		if err := o.outside(); err != nil {
+		if err := o.parseHostFlags(); err != nil {
 			return err
 		}
 		s := runtime.Spec{Name: "web", Argv: []string{"x"}, Network: o.spec.Network, Sysctls: o.spec.Sysctls, Devices: o.spec.Devices, Tmpfs: o.spec.Tmpfs, Groups: o.spec.Groups,

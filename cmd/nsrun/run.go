@@ -23,7 +23,7 @@ func (a *app) run(args []string) error {
 	if err := a.pod(o); err != nil {
 		return err
 	}
-	if err := errors.Join(a.findNetworks(o), runtime.PassOver()); err != nil {
+	if err := errors.Join(a.findNetworks(o), runtime.IgnoreReloadSignals()); err != nil {
 		return err
 	}
 	o.spec.ID = store.NewID()
@@ -81,7 +81,7 @@ func (a *app) start(o *runOptions, img *image.Image, command []string) (code int
 		}
 	}
 	o.spec.FollowLinks()
-	host := runtime.LookAtHost(o.spec.Masked...)
+	host := runtime.InspectHost(o.spec.Masked...)
 	if err := a.terminal(&o.spec, host.HandOver); err != nil {
 		return 0, err
 	}
@@ -108,7 +108,7 @@ func (a *app) start(o *runOptions, img *image.Image, command []string) (code int
 			return 0, fmt.Errorf("--replace: %w", err)
 		}
 	}
-	a.haveChecked(o.spec)
+	a.ensureChecker(o.spec)
 	code, err = a.dir.Run(plan)
 	if err == nil && plan.HandOver && o.spec.Awaited {
 		err = a.awaitHealthy(o.spec)
@@ -174,7 +174,7 @@ func (o *runOptions) complete(dir *runtime.Dir, img *image.Image, command []stri
 	if err := o.mounts(dir); err != nil {
 		return err
 	}
-	if err := errors.Join(o.outside(), o.readSecrets()); err != nil {
+	if err := errors.Join(o.parseHostFlags(), o.readSecrets()); err != nil {
 		return err
 	}
 	if err := o.ports(config); err != nil {
@@ -184,7 +184,7 @@ func (o *runOptions) complete(dir *runtime.Dir, img *image.Image, command []stri
 	if s.Env, err = o.environment(config.Env); err != nil {
 		return err
 	}
-	o.boot()
+	o.prepareInit()
 	return o.fromSystemd()
 }
 

@@ -293,7 +293,7 @@ func (a *app) info(args []string) error {
 	if err != nil || len(rest) > 0 {
 		return errors.Join(err, tooMany(rest))
 	}
-	h := runtime.LookAtHost()
+	h := runtime.InspectHost()
 	all, err := a.dir.List()
 	if err != nil {
 		return err
@@ -305,7 +305,7 @@ func (a *app) info(args []string) error {
 		}
 	}
 	if format != "" {
-		return a.infoBy(format, all, running)
+		return a.printInfo(format, all, running)
 	}
 	ids := "a range of 65536 per container, from 524288 up"
 	if !h.Root {

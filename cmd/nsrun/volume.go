@@ -62,7 +62,7 @@ func volumeRmFlags(force *bool) []flag {
 type volumeOptions struct {
 	name     string
 	ignore   bool
-	about    store.About
+	about    store.VolumeInfo
 	uid, gid int
 }
 

@@ -72,11 +72,11 @@ func (k *Keeper) watch(ctx context.Context) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return watch.Files(ctx, dir, func(name string) { k.look(ctx, name) })
+	return watch.Files(ctx, dir, func(name string) { k.refresh(ctx, name) })
 }
 
-// look reads what is known of a container now.
-func (k *Keeper) look(ctx context.Context, name string) {
+// refresh reads what is known of a container now.
+func (k *Keeper) refresh(ctx context.Context, name string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	w := k.watched[name]
@@ -181,7 +181,7 @@ func (k *Keeper) check(ctx context.Context, w *watched) {
 	w.busy = false
 	if w.missed { // another container may have its name by now
 		w.missed = false
-		defer func() { go k.look(ctx, name) }()
+		defer func() { go k.refresh(ctx, name) }()
 	}
 	switch {
 	case ctx.Err() != nil || k.watched[name] != w:
@@ -200,10 +200,10 @@ func (k *Keeper) check(ctx context.Context, w *watched) {
 	w.health = h
 	k.plan(w, before == health.Starting && h.Status == health.Healthy)
 	if before != h.Status {
-		healthcheck.Tell(w.container, h)
+		healthcheck.NotifyStatus(w.container, h)
 	}
 	if before != h.Status || act != "" {
-		if err := healthcheck.Note(w.container, h, act); err != nil { // no journal here
+		if err := healthcheck.LogChange(w.container, h, act); err != nil { // no journal here
 			k.Log.Info("health changed", "container", name, "unit", w.container.Unit, "health", h.Status, "reason", h.Why(), "action", act)
 		}
 	}

@@ -57,7 +57,7 @@ func (p *Puller) fetch(ctx context.Context, session *image.Session, from *reposi
 	}
 	if f.resumed = f.partial.Size(); f.resumed > 0 {
 		f.replay, f.slow = f.partial.Reader(), true
-		p.say("layer %s: going on after %s of an earlier pull", blob.Digest.Short(), image.FormatSize(f.resumed))
+		p.logf("layer %s: going on after %s of an earlier pull", blob.Digest.Short(), image.FormatSize(f.resumed))
 	}
 	return f, nil
 }
@@ -96,7 +96,7 @@ func (f *fetch) Read(b []byte) (int, error) {
 			f.p.cfg.Watch(image.Status{Layer: f.blob.Digest, Phase: image.Downloading, Done: f.at, Total: f.blob.Size})
 			return n, nil
 		}
-		if f.err = f.again(err); f.err != nil && f.err != io.EOF && passing(f.err) && !errors.Is(f.err, unpack.ErrShort) {
+		if f.err = f.shouldRetry(err); f.err != nil && f.err != io.EOF && isTransient(f.err) && !errors.Is(f.err, unpack.ErrShort) {
 			f.err = transferError{f.err}
 		}
 	}
@@ -151,26 +151,26 @@ func (f *fetch) keep(data []byte) {
 			return
 		}
 		if time.Since(f.begun)*time.Duration(f.blob.Size/int64(len(f.head))) < f.p.quick {
-			f.forgo()
+			f.discard()
 			return
 		}
 		f.slow, data, f.head = true, f.head, nil
 	}
 	if err := f.partial.Append(data); err != nil { // the copy is optional
-		f.p.say("layer %s: %v; it can't be resumed later", f.blob.Digest.Short(), err)
-		f.forgo()
+		f.p.logf("layer %s: %v; it can't be resumed later", f.blob.Digest.Short(), err)
+		f.discard()
 	}
 }
 
-// forgo keeps nothing of the blob.
-func (f *fetch) forgo() {
+// discard keeps nothing of the blob.
+func (f *fetch) discard() {
 	_ = f.partial.Remove()
 	f.partial, f.head = nil, nil
 }
 
-// again decides whether to try again after err, and waits a little if so.
-func (f *fetch) again(err error) error {
-	if err == io.EOF || f.ctx.Err() != nil || f.replay != nil || !passing(err) {
+// shouldRetry decides whether to try again after err, and waits a little if so.
+func (f *fetch) shouldRetry(err error) error {
+	if err == io.EOF || f.ctx.Err() != nil || f.replay != nil || !isTransient(err) {
 		return err
 	}
 	if f.body != nil {
@@ -186,7 +186,7 @@ func (f *fetch) again(err error) error {
 		return fmt.Errorf("%w; given up after %d attempts at byte %d of %d", err, f.failed, f.at, f.blob.Size)
 	}
 	f.p.cfg.Watch(image.Status{Layer: f.blob.Digest, Phase: image.Retrying, Done: f.at, Total: f.blob.Size})
-	f.p.say("layer %s: %v; going on from %s", f.blob.Digest.Short(), inner(err), image.FormatSize(f.at))
+	f.p.logf("layer %s: %v; going on from %s", f.blob.Digest.Short(), inner(err), image.FormatSize(f.at))
 	return backOff(f.ctx, f.failed, err)
 }
 
@@ -195,8 +195,8 @@ type transferError struct{ error }
 
 func (e transferError) Unwrap() error { return e.error }
 
-// passing says whether an error may be gone at the next attempt.
-func passing(err error) bool {
+// isTransient says whether an error may be gone at the next attempt.
+func isTransient(err error) bool {
 	var answer *transport.Error
 	var unverified *tls.CertificateVerificationError
 	switch {

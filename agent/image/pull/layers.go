@@ -92,7 +92,7 @@ func (p *Puller) layer(ctx context.Context, session *image.Session, from *reposi
 	want := unpack.Want{Blob: blob.Digest, BlobBytes: blob.Size, DiffID: diffID, Busy: p.busy}
 	report, err := unpack.Into(ctx, fresh, f, want, p.cfg.Limits)
 	if errors.Is(err, image.ErrMismatch) && f.resumed > 0 {
-		p.say("layer %s: what there was of it is damaged; fetching all of it", blob.Digest.Short())
+		p.logf("layer %s: what there was of it is damaged; fetching all of it", blob.Digest.Short())
 		if err := errors.Join(f.restart(), os.RemoveAll(fresh.Root()), os.Mkdir(fresh.Root(), 0o755)); err != nil {
 			return err
 		}
@@ -106,7 +106,7 @@ func (p *Puller) layer(ctx context.Context, session *image.Session, from *reposi
 	}
 	done = true
 	for _, remark := range report.Remarks() {
-		p.say("layer %s: %s", blob.Digest.Short(), remark)
+		p.logf("layer %s: %s", blob.Digest.Short(), remark)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func CheckLogin(ctx context.Context, host, user, password string, registries *im
 	// Any repository will do: without a scope some registries give out tokens to anybody.
 	src := image.Source{Host: host, Repository: "library/busybox"}
 	err := func() error {
-		r, err := connect(ctx, src, h, one{&authn.Basic{Username: user, Password: password}})
+		r, err := connect(ctx, src, h, singleKeychain{&authn.Basic{Username: user, Password: password}})
 		if err != nil {
 			return err
 		}
@@ -28,7 +28,7 @@ func CheckLogin(ctx context.Context, host, user, password string, registries *im
 		if err != nil {
 			return err
 		}
-		return patiently(ctx, func() error {
+		return withRetries(ctx, func() error {
 			resp, err := r.client.Do(req)
 			if err != nil {
 				return err
@@ -46,7 +46,7 @@ func CheckLogin(ctx context.Context, host, user, password string, registries *im
 	return nil
 }
 
-// one is a keychain with one key.
-type one struct{ login authn.Authenticator }
+// singleKeychain is a keychain with one key.
+type singleKeychain struct{ login authn.Authenticator }
 
-func (o one) Resolve(authn.Resource) (authn.Authenticator, error) { return o.login, nil }
+func (o singleKeychain) Resolve(authn.Resource) (authn.Authenticator, error) { return o.login, nil }

@@ -42,7 +42,7 @@ func TestLogin(t *testing.T) {
 	if _, _, err := f.pull("busybox"); !errors.Is(err, ErrUnauthorized) {
 		t.Errorf("pull without login: %v", err)
 	}
-	p := New(Config{Store: f.store, Registries: registries, Keychain: one{&authn.Basic{Username: "me", Password: "secret"}}})
+	p := New(Config{Store: f.store, Registries: registries, Keychain: singleKeychain{&authn.Basic{Username: "me", Password: "secret"}}})
 	defer p.Close()
 	if _, _, err := p.Pull(t.Context(), "busybox"); err != nil {
 		t.Errorf("pull with login: %v", err)

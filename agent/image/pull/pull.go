@@ -113,10 +113,10 @@ func (p *Puller) Pull(ctx context.Context, ref string) (img *image.Image, fresh 
 
 // fits says whether an image that is here is the variant that is wanted, and sound.
 func (p *Puller) fits(img *image.Image) bool {
-	return (!p.chosen || img.Platform.Fits(p.cfg.Platform)) && p.cfg.Store.Sound(img)
+	return (!p.chosen || img.Platform.Fits(p.cfg.Platform)) && p.cfg.Store.Intact(img)
 }
 
-func (p *Puller) say(format string, args ...any) {
+func (p *Puller) logf(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	fmt.Fprintf(p.cfg.Progress, format+"\n", args...)
@@ -140,7 +140,7 @@ func (p *Puller) pullFrom(ctx context.Context, session *image.Session, ref image
 			return false, nil
 		}
 	}
-	p.say("%s: fetching from %s", ref.Familiar(), src)
+	p.logf("%s: fetching from %s", ref.Familiar(), src)
 	chosen, err := p.find(ctx, session, from, want)
 	if err != nil {
 		return false, err
@@ -157,7 +157,7 @@ func (p *Puller) pullFrom(ctx context.Context, session *image.Session, ref image
 		return false, fmt.Errorf("manifest %s has %d layers, its configuration %d", chosen.digest, len(chosen.doc.Layers), len(print.DiffIDs))
 	}
 	if print.Platform.Architecture != "" && print.Platform.Architecture != p.cfg.Platform.Architecture {
-		p.say("%s: warning: made for %s, this is %s", ref.Familiar(), print.Platform, p.cfg.Platform)
+		p.logf("%s: warning: made for %s, this is %s", ref.Familiar(), print.Platform, p.cfg.Platform)
 	}
 	if err := p.layers(ctx, session, from, chosen.doc.Layers, print.DiffIDs); err != nil {
 		return false, err

@@ -142,7 +142,7 @@ func (f *fixture) pull(ref string) (*image.Image, bool, error) {
 
 func (f *fixture) keychain() authn.Keychain {
 	if f.login != nil {
-		return one{f.login}
+		return singleKeychain{f.login}
 	}
 	return authn.NewMultiKeychain()
 }

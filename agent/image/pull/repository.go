@@ -46,7 +46,7 @@ func connect(ctx context.Context, src image.Source, h *hosts, keychain authn.Key
 	}
 	retrying := transport.NewRetry(transport.NewUserAgent(h, "nsrun"))
 	var rt http.RoundTripper
-	err = patiently(ctx, func() (err error) {
+	err = withRetries(ctx, func() (err error) {
 		rt, err = transport.NewWithContext(ctx, registry, login, retrying, []string{repo.Scope(transport.PullScope)})
 		return err
 	})
@@ -70,7 +70,7 @@ func (r *repository) request(ctx context.Context, method, kind, what string) (*h
 // itself, whatever error they give for other requests. Some don't send the digest.
 func (r *repository) digest(ctx context.Context, tag string) (d image.Digest, err error) {
 	asked := false
-	err = patiently(ctx, func() error {
+	err = withRetries(ctx, func() error {
 		if !asked {
 			asked = true
 			var answer *transport.Error
@@ -148,22 +148,22 @@ func (r *repository) platform(ctx context.Context, manifest image.Descriptor) (i
 	return print.Platform, nil
 }
 
-// delivered is a document as a registry sent it.
-type delivered struct {
+// rawDocument is a document as a registry sent it.
+type rawDocument struct {
 	content     []byte
 	contentType string
 }
 
 // documentBytes fetches the document called what, a tag or a digest.
-func (r *repository) documentBytes(ctx context.Context, what string) (got delivered, err error) {
-	err = patiently(ctx, func() error {
+func (r *repository) documentBytes(ctx context.Context, what string) (got rawDocument, err error) {
+	err = withRetries(ctx, func() error {
 		got, err = r.askDocument(ctx, what)
 		return err
 	})
 	return got, err
 }
 
-func (r *repository) askDocument(ctx context.Context, what string) (got delivered, err error) {
+func (r *repository) askDocument(ctx context.Context, what string) (got rawDocument, err error) {
 	req, err := r.request(ctx, http.MethodGet, "manifests", what)
 	if err != nil {
 		return got, err
@@ -188,12 +188,12 @@ func (r *repository) askDocument(ctx context.Context, what string) (got delivere
 	case len(data) > image.DocumentBytesMax:
 		return got, fmt.Errorf("manifest %s has more than %d bytes", what, image.DocumentBytesMax)
 	}
-	return delivered{data, resp.Header.Get("Content-Type")}, nil
+	return rawDocument{data, resp.Header.Get("Content-Type")}, nil
 }
 
 // smallBlob fetches a blob into memory and checks it.
 func (r *repository) smallBlob(ctx context.Context, desc image.Descriptor) (data []byte, err error) {
-	err = patiently(ctx, func() error {
+	err = withRetries(ctx, func() error {
 		data, err = r.askSmallBlob(ctx, desc)
 		return err
 	})

@@ -30,7 +30,7 @@ func TestRetryAfterIsWaitedFor(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { // its clock is not the real one
 				var asked []time.Time
-				_ = patiently(t.Context(), func() error {
+				_ = withRetries(t.Context(), func() error {
 					asked = append(asked, time.Now())
 					w := httptest.NewRecorder()
 					tt.answer(w, nil)

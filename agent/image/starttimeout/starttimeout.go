@@ -1,13 +1,3 @@
-// Package starttimeout keeps systemd from ending a start whose image is still being fetched.
-//
-// systemd gives a start 90 seconds, or TimeoutStartSec=, unless the unit asks for more by
-// EXTEND_TIMEOUT_USEC= (sd_notify(3), since systemd 236). A pull asks for a few minutes
-// with each sign of life, so that it may take hours, and one that hangs still ends.
-//
-// systemd listens to the unit's main process, which is nsrun, not to the nsrun-image that
-// it started: that writes into a pipe, and nsrun passes it on. See [Life] and [Run].
-//
-// When systemd reads its units again, it forgets the extra time: see [onReload].
 package starttimeout
 
 import (
@@ -31,9 +21,9 @@ const (
 	pipeFD         = 3               // the first of exec.Cmd.ExtraFiles
 )
 
-// Life passes on signs of life. A nil one does nothing; it may be used by several
+// Extender passes on signs of life. A nil one does nothing; it may be used by several
 // goroutines at once.
-type Life struct {
+type Extender struct {
 	tell func()
 
 	mu   sync.Mutex
@@ -41,10 +31,10 @@ type Life struct {
 }
 
 // New returns a Life set up from the environment; nil means that nobody is waiting.
-func New() *Life {
+func New() *Extender {
 	if fd, err := strconv.Atoi(os.Getenv(pipeVariable)); err == nil && fd == pipeFD {
 		unix.CloseOnExec(fd)
-		return &Life{tell: func() { _, _ = unix.Write(fd, []byte{'.'}) }}
+		return &Extender{tell: func() { _, _ = unix.Write(fd, []byte{'.'}) }}
 	}
 	if socket := os.Getenv(socketVariable); socket != "" {
 		life, _ := direct(socket) // as long as the process lives
@@ -54,13 +44,13 @@ func New() *Life {
 }
 
 // direct is a Life that tells systemd itself, until stop is called.
-func direct(socket string) (life *Life, stop func()) {
-	life = &Life{tell: func() { _ = send(socket) }} // if this fails, the start only times out sooner
-	return life, onReload(filepath.Dir(socket), life.again)
+func direct(socket string) (life *Extender, stop func()) {
+	life = &Extender{tell: func() { _ = send(socket) }} // if this fails, the start only times out sooner
+	return life, onReload(filepath.Dir(socket), life.repeat)
 }
 
-// Sign says that there was progress.
-func (l *Life) Sign() {
+// Extend says that there was progress.
+func (l *Extender) Extend() {
 	if l == nil {
 		return
 	}
@@ -72,8 +62,8 @@ func (l *Life) Sign() {
 	}
 }
 
-// again repeats the last sign, unless that was so long ago that the time is up.
-func (l *Life) again() {
+// repeat repeats the last sign, unless that was so long ago that the time is up.
+func (l *Extender) repeat() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Since(l.last) < most {
@@ -108,7 +98,7 @@ func Run(cmd *exec.Cmd) error {
 			if _, err := signs.Read(buf); err != nil {
 				return
 			}
-			life.Sign()
+			life.Extend()
 		}
 	})
 	err = cmd.Wait()

@@ -17,8 +17,8 @@ import (
 func TestMain(m *testing.M) {
 	if os.Getenv("SIGN") != "" {
 		life := New()
-		life.Sign()
-		life.Sign() // too soon to be told
+		life.Extend()
+		life.Extend() // too soon to be told
 		fmt.Print("done")
 		os.Exit(3)
 	}
@@ -119,7 +119,7 @@ func TestReloadIsAnswered(t *testing.T) {
 	if got := heard(); got != "nothing" {
 		t.Errorf("nothing was asked for, and systemd heard %s", got)
 	}
-	life.Sign()
+	life.Extend()
 	if got := heard(); got != extended {
 		t.Errorf("at first systemd heard %s", got)
 	}
@@ -142,7 +142,7 @@ func TestReloadIsAnswered(t *testing.T) {
 func TestNobodyWaits(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
 	life := New()
-	life.Sign()
+	life.Extend()
 	if life != nil {
 		t.Error("somebody does")
 	}
@@ -155,9 +155,9 @@ func TestNobodyWaits(t *testing.T) {
 func TestSignsAreFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		told := 0
-		life := &Life{tell: func() { told++ }}
+		life := &Extender{tell: func() { told++ }}
 		for range 600 {
-			life.Sign()
+			life.Extend()
 			time.Sleep(100 * time.Millisecond)
 		}
 		if told != 6 {

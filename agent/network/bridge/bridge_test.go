@@ -84,7 +84,7 @@ func TestRulesAreWhatIsWritten(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer k.close()
-			ask, _, err := k.makeAsk()
+			ask, _, err := k.makeProbeLink()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -187,19 +187,19 @@ func TestAnotherLinkOfTheName(t *testing.T) {
 // asked for.
 func TestAddressesGoTogether(t *testing.T) {
 	n := network.Named{ID: "1", Name: "shop", Subnet: network.Prefix{Base: 10<<24 | 87<<16, Bits: 29}, Gateway: 10<<24 | 87<<16 | 1, Subnet6: "fd00:1::/64", Gateway6: "fd00:1::1"}
-	live := []network.Record{{ID: "a", Name: "web", Ends: []network.End{{Network: "1", Address: n.Subnet.Base + 2, IPv6: "fd00:1::5"}}}}
+	live := []network.Record{{ID: "a", Name: "web", Endpoints: []network.Endpoint{{Network: "1", Address: n.Subnet.Base + 2, IPv6: "fd00:1::5"}}}}
 	for range 3 { // 3, 4 and 6 of 1 to 6
-		w := Wish{Name: "db", Joins: []Join{{Network: "shop"}}}
-		ends, err := w.ends([]network.Named{n}, live)
+		w := Request{Name: "db", Joins: []Join{{Network: "shop"}}}
+		ends, err := w.endpoints([]network.Named{n}, live)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if last := ends[0].Address - n.Subnet.Base; ends[0].IPv6 != fmt.Sprintf("fd00:1::%d", uint32(last)) || last == 5 {
 			t.Errorf("got %s and %s", ends[0].Address, ends[0].IPv6)
 		}
-		live = append(live, network.Record{ID: "b", Name: "db", Ends: ends})
+		live = append(live, network.Record{ID: "b", Name: "db", Endpoints: ends})
 	}
-	if _, err := (Wish{Name: "db", Joins: []Join{{Network: "shop"}}}).ends([]network.Named{n}, live); !errors.Is(err, network.ErrFull) {
+	if _, err := (Request{Name: "db", Joins: []Join{{Network: "shop"}}}).endpoints([]network.Named{n}, live); !errors.Is(err, network.ErrFull) {
 		t.Errorf("all are taken: %v", err)
 	}
 }

@@ -51,7 +51,7 @@ func CallersWarning(ports []network.Forward) string {
 
 func firewallWarning(c *nftables.Conn, ports []network.Forward) string {
 	for _, g := range guards {
-		if f := g.keepsOut(c, ports); f != nil {
+		if f := g.firstBlocked(c, ports); f != nil {
 			return fmt.Sprintf("%s is active and was not told of port %d/%s, so others reach it by IPv4 only; for callers by IPv6: %s",
 				g.name, f.Port, f.Protocol, fmt.Sprintf(g.allow, f.Port, f.Protocol))
 		}
@@ -70,9 +70,9 @@ func reachable(addresses string) bool {
 	return false
 }
 
-// keepsOut is the first of the ports that the firewall lets nobody reach; nil where it
+// firstBlocked is the first of the ports that the firewall lets nobody reach; nil where it
 // isn't active.
-func (g guard) keepsOut(c *nftables.Conn, ports []network.Forward) *network.Forward {
+func (g guard) firstBlocked(c *nftables.Conn, ports []network.Forward) *network.Forward {
 	chains, err := c.ListChainsOfTableFamily(g.family)
 	if err != nil {
 		return nil
@@ -118,7 +118,7 @@ func ClusterWarning() string {
 		ports = append(ports, network.Forward{Port: port, Protocol: "tcp"})
 	}
 	firewalld := guards[0]
-	closed := firewalld.keepsOut(c, ports)
+	closed := firewalld.firstBlocked(c, ports)
 	if closed == nil || trustsOthers(c) {
 		return ""
 	}
@@ -140,7 +140,7 @@ func trustsOthers(c *nftables.Conn) bool {
 		}
 		rules, _ := c.GetRules(chain.Table, chain)
 		if slices.ContainsFunc(rules, func(r *nftables.Rule) bool {
-			return slices.ContainsFunc(r.Exprs, toTrusted) && !speaksOf(c, r, network.Bridge)
+			return slices.ContainsFunc(r.Exprs, toTrusted) && !mentionsLink(c, r, network.Bridge)
 		}) {
 			return true
 		}

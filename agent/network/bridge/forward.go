@@ -83,14 +83,14 @@ func Rules(s network.State, live []network.Record) (network.Ruleset, error) {
 	return network.Rules(s, network.AskForOthers, live), nil
 }
 
-// passOn makes each link forward packets. Before that it installs rules that limit
+// enableForwarding makes each link forward packets. Before that it installs rules that limit
 // forwarding to live containers.
-func (k *kernel) passOn(s network.State, live []network.Record, again bool) error {
+func (k *kernel) enableForwarding(s network.State, live []network.Record, again bool) error {
 	all, err := links()
 	if err != nil {
 		return err
 	}
-	ask, made, err := k.makeAsk()
+	ask, made, err := k.makeProbeLink()
 	if err != nil {
 		return fmt.Errorf("make the link %s: %w", network.Ask, err)
 	}
@@ -172,9 +172,9 @@ func links() (map[string][]string, error) {
 	return found, nil
 }
 
-// makeAsk makes the cable by which rules learn whether the machine is a router,
+// makeProbeLink makes the cable by which rules learn whether the machine is a router,
 // see network.AskForOthers, and returns the index of the end to send by.
-func (k *kernel) makeAsk() (index int, made bool, err error) {
+func (k *kernel) makeProbeLink() (index int, made bool, err error) {
 	if link, err := k.links.LinkByName(network.Ask); err == nil {
 		if link.Attrs().Flags&net.FlagUp != 0 {
 			return link.Attrs().Index, false, nil

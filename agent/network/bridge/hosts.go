@@ -13,18 +13,18 @@ import (
 // hostsMax is more than any /etc/hosts that people look names up in.
 const hostsMax = 1 << 20
 
-// tellHosts brings the /etc/hosts of live containers up to date. One that can't be
+// updateHosts brings the /etc/hosts of live containers up to date. One that can't be
 // written, for example because its container has just gone, doesn't affect the others.
-func tellHosts(live []network.Record) {
+func updateHosts(live []network.Record) {
 	for _, r := range live {
 		if r.File != "" {
-			_ = tell(r, live)
+			_ = rewriteHosts(r, live)
 		}
 	}
 }
 
-// tell writes in place: the container has the file mounted, and may be reading it.
-func tell(r network.Record, live []network.Record) error {
+// rewriteHosts writes in place: the container has the file mounted, and may be reading it.
+func rewriteHosts(r network.Record, live []network.Record) error {
 	file, err := os.OpenFile(r.File, os.O_RDWR|unix.O_NOFOLLOW, 0)
 	if err != nil {
 		return err

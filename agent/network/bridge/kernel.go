@@ -143,7 +143,7 @@ func (k *kernel) installRules(s network.State, live []network.Record, again bool
 	if router {
 		err = apply(rules, 0, again)
 	} else {
-		err = k.passOn(s, live, again)
+		err = k.enableForwarding(s, live, again)
 	}
 	if err != nil {
 		return fmt.Errorf("put rules into the table %s: %w", network.Table, unavailable(err))
@@ -160,7 +160,7 @@ func (k *kernel) installed() bool {
 	if link, err := k.links.LinkByName(network.Bridge); err == nil && link.Type() == "bridge" {
 		return true
 	}
-	return tabled()
+	return hasTable()
 }
 
 // makeBridge makes the machine's own bridge, or what is missing of it.
@@ -253,20 +253,20 @@ func plug(r network.Record, s network.State, ns int) error {
 		if !ok {
 			return fmt.Errorf("network %s: its bridge is gone", e.Name)
 		}
-		c := cable{link: network.LinkName(r.ID), inside: fmt.Sprintf("eth%d", i), mtu: cmp.Or(n.MTU, s.MTU), ns: ns}
+		c := veth{link: network.LinkName(r.ID), inside: fmt.Sprintf("eth%d", i), mtu: cmp.Or(n.MTU, s.MTU), ns: ns}
 		if i > 0 {
-			c.link = network.FurtherLinkName(r.ID, i)
+			c.link = network.ExtraLinkName(r.ID, i)
 		}
 		c.hairpin, c.out = len(r.Ports) > 0 && e.Address == r.Address, !n.Internal && e.Address == r.Address
-		if err := k.lay(c, n, e, inside); err != nil {
+		if err := k.attachVeth(c, n, e, inside); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// cable is a pair of links between a bridge and a container.
-type cable struct {
+// veth is a pair of links between a bridge and a container.
+type veth struct {
 	link, inside string // its two ends
 	mtu          int
 	ns           int  // where the second is
@@ -274,8 +274,8 @@ type cable struct {
 	out          bool // it is the container's way out
 }
 
-// lay connects a cable to the bridge of n, and gives the container its addresses there.
-func (k *kernel) lay(c cable, n network.Named, e network.End, inside *netlink.Handle) error {
+// attachVeth connects a cable to the bridge of n, and gives the container its addresses there.
+func (k *kernel) attachVeth(c veth, n network.Named, e network.Endpoint, inside *netlink.Handle) error {
 	mac, err := net.ParseMAC(e.Hardware)
 	if err != nil {
 		return err

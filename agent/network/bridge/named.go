@@ -21,7 +21,7 @@ type Join struct {
 
 // networks returns those that w names, in its order, and notes the ones whose
 // bridges are still to be made. The lock is held, so that nobody removes one.
-func (k *kernel) networks(d *network.Dir, s *network.State, w Wish) ([]network.Named, error) {
+func (k *kernel) networks(d *network.Dir, s *network.State, w Request) ([]network.Named, error) {
 	var all []network.Named
 	for _, j := range w.Joins {
 		if j.Network == "" {
@@ -54,12 +54,12 @@ func (k *kernel) networks(d *network.Dir, s *network.State, w Wish) ([]network.N
 	return all, nil
 }
 
-// ends decides what a container has on each of its networks.
-func (w Wish) ends(networks []network.Named, live []network.Record) (ends []network.End, err error) {
+// endpoints decides what a container has on each of its networks.
+func (w Request) endpoints(networks []network.Named, live []network.Record) (ends []network.Endpoint, err error) {
 	who := network.Owner(live)
 	for i, j := range w.Joins {
 		n := networks[i]
-		e := network.End{Network: n.ID, Name: n.Name, Gateway: n.Gateway, Hardware: j.Hardware, Aliases: j.Aliases}
+		e := network.Endpoint{Network: n.ID, Name: n.Name, Gateway: n.Gateway, Hardware: j.Hardware, Aliases: j.Aliases}
 		either := who
 		if n.Subnet6 != "" && j.IPv6 == "" { // the one that goes with it must be free, too
 			either = func(a network.Address) string { return cmp.Or(who(a), owner6(live, n.Address6(a))) }
@@ -78,8 +78,8 @@ func (w Wish) ends(networks []network.Named, live []network.Record) (ends []netw
 	return ends, nil
 }
 
-// wayOut is the index of the first network that leads out, -1 where none does.
-func wayOut(networks []network.Named) int {
+// firstExternal is the index of the first network that leads out, -1 where none does.
+func firstExternal(networks []network.Named) int {
 	for i, n := range networks {
 		if !n.Internal {
 			return i

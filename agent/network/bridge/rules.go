@@ -114,8 +114,8 @@ func remove() error {
 	return nil
 }
 
-// tabled says whether the table is there.
-func tabled() bool {
+// hasTable says whether the table is there.
+func hasTable() bool {
 	c, err := nftables.New()
 	if err != nil {
 		return false

@@ -23,8 +23,8 @@ type unavailableError struct{ error }
 func (e unavailableError) Unwrap() error        { return e.error }
 func (e unavailableError) Is(target error) bool { return target == ErrUnavailable }
 
-// Wish is what a container wants of the bridge.
-type Wish struct {
+// Request is what a container wants of the bridge.
+type Request struct {
 	ID, Name string
 	PID      int    // its first process, which hasn't begun yet ...
 	Start    uint64 // ... and when that started, in ticks since boot
@@ -34,11 +34,11 @@ type Wish struct {
 	Aliases  []string
 	Publish  []publish.Port
 
-	Joins    []Join              // named networks to join; none: the machine's own bridge
-	Networks network.Definitions // where they are defined
-	Host     string              // its host name
-	File     string              // its /etc/hosts, see network.Record
-	Way      []string            // names for the machine in there
+	Joins        []Join              // named networks to join; none: the machine's own bridge
+	Networks     network.Definitions // where they are defined
+	Host         string              // its host name
+	File         string              // its /etc/hosts, see network.Record
+	GatewayNames []string            // names for the machine in there
 }
 
 // Alive says whether a process, identified by its id and start time, runs.
@@ -47,7 +47,7 @@ type Alive func(pid int, start uint64) bool
 // Up connects a container and returns its record and the bridge's state. Its
 // ports lead to it once it can answer there; until then they refuse. What is left
 // of containers that have ended is removed along the way. When it fails nothing is left.
-func Up(d *network.Dir, c network.Config, w Wish, alive Alive) (network.Record, network.State, error) {
+func Up(d *network.Dir, c network.Config, w Request, alive Alive) (network.Record, network.State, error) {
 	r, s, err := claim(d, c, w, alive)
 	if err != nil {
 		return r, s, err
@@ -69,7 +69,7 @@ func Up(d *network.Dir, c network.Config, w Wish, alive Alive) (network.Record, 
 
 // claim takes an address and ports for a container, and makes the bridge if it is
 // the first.
-func claim(d *network.Dir, c network.Config, w Wish, alive Alive) (r network.Record, s network.State, err error) {
+func claim(d *network.Dir, c network.Config, w Request, alive Alive) (r network.Record, s network.State, err error) {
 	unlock, err := d.Lock()
 	if err != nil {
 		return r, s, err
@@ -111,10 +111,10 @@ func claim(d *network.Dir, c network.Config, w Wish, alive Alive) (r network.Rec
 	}
 	// The address may be a dead container's, whose ports must not lead to the new one.
 	if err == nil && slices.ContainsFunc(dead, func(old network.Record) bool { return len(old.Ports) > 0 }) {
-		err = k.settle(d, append(live, r), dead, network.Record{})
+		err = k.reconcile(d, append(live, r), dead, network.Record{})
 	}
 	if err != nil {
-		return r, s, errors.Join(err, k.settle(d, live, append(dead, r), network.Record{}))
+		return r, s, errors.Join(err, k.reconcile(d, live, append(dead, r), network.Record{}))
 	}
 	return r, s, nil
 }
@@ -145,19 +145,19 @@ func admit(d *network.Dir, r network.Record, alive Alive) (network.Record, error
 		return r, err
 	}
 	defer k.close()
-	return r, k.settle(d, live, dead, r)
+	return r, k.reconcile(d, live, dead, r)
 }
 
 // record decides what the container gets.
-func (w Wish) record(subnet network.Prefix, networks []network.Named, live []network.Record) (network.Record, error) {
-	r := network.Record{ID: w.ID, Name: w.Name, PID: w.PID, Start: w.Start, Hardware: w.Hardware, Aliases: w.Aliases, Pending: true, Host: w.Host, File: w.File, Way: w.Way}
+func (w Request) record(subnet network.Prefix, networks []network.Named, live []network.Record) (network.Record, error) {
+	r := network.Record{ID: w.ID, Name: w.Name, PID: w.PID, Start: w.Start, Hardware: w.Hardware, Aliases: w.Aliases, Pending: true, Host: w.Host, File: w.File, GatewayNames: w.GatewayNames}
 	var err error
 	if len(networks) > 0 {
-		if r.Ends, err = w.ends(networks, live); err != nil {
+		if r.Endpoints, err = w.endpoints(networks, live); err != nil {
 			return r, err
 		}
-		out := wayOut(networks)
-		r.Address, r.Hardware = r.Ends[max(0, out)].Address, r.Ends[max(0, out)].Hardware
+		out := firstExternal(networks)
+		r.Address, r.Hardware = r.Endpoints[max(0, out)].Address, r.Endpoints[max(0, out)].Hardware
 		if out < 0 { // nobody outside is to reach it
 			return r, nil
 		}
@@ -178,7 +178,7 @@ func (w Wish) record(subnet network.Prefix, networks []network.Named, live []net
 		if name := network.Taken(live, f); name != "" {
 			return fmt.Errorf("port %d/%s of the machine is container %s's; choose another, or stop that: nsrun stop %s", f.Port, f.Protocol, name, name)
 		}
-		return unused(f)
+		return checkPortFree(f)
 	})
 	return r, err
 }
@@ -229,12 +229,12 @@ func undo(d *network.Dir, id string, alive Alive) error {
 		return err
 	}
 	defer k.close()
-	return k.settle(d, live, dead, network.Record{})
+	return k.reconcile(d, live, dead, network.Record{})
 }
 
-// settle brings the kernel up to date for live containers, then drops the records
+// reconcile brings the kernel up to date for live containers, then drops the records
 // of the dead. fresh is the container whose ports are new. The lock is held.
-func (k *kernel) settle(d *network.Dir, live, dead []network.Record, fresh network.Record) error {
+func (k *kernel) reconcile(d *network.Dir, live, dead []network.Record, fresh network.Record) error {
 	s, there, err := d.State()
 	if err != nil {
 		return err
@@ -257,7 +257,7 @@ func (k *kernel) settle(d *network.Dir, live, dead []network.Record, fresh netwo
 		return err
 	}
 	_ = d.PutAttached(s, live) // like /etc/hosts, it must not fail a start
-	tellHosts(live)
+	updateHosts(live)
 	if err := d.PutProxied(live); err != nil {
 		return err
 	}

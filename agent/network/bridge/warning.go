@@ -49,7 +49,7 @@ func closedWarning(c *nftables.Conn, links []string) string {
 			return ""
 		}
 		for _, link := range links {
-			if !slices.ContainsFunc(rules, func(r *nftables.Rule) bool { return speaksOf(c, r, link) }) {
+			if !slices.ContainsFunc(rules, func(r *nftables.Rule) bool { return mentionsLink(c, r, link) }) {
 				return fmt.Sprintf("the firewall's chain %[1]s %[2]s %[3]s drops what it wasn't told of, and says nothing of the bridge %[4]s, so published ports may not answer, and containers may reach nobody outside; allow it, in /etc/nftables.conf too: "+
 					"nft 'insert rule %[1]s %[2]s %[3]s iifname %[4]s accept; insert rule %[1]s %[2]s %[3]s oifname %[4]s accept'", family, chain.Table.Name, chain.Name, link)
 			}
@@ -58,8 +58,8 @@ func closedWarning(c *nftables.Conn, links []string) string {
 	return ""
 }
 
-// speaksOf says whether a rule names a link, by itself, by a prefix or in a set.
-func speaksOf(c *nftables.Conn, r *nftables.Rule, link string) bool {
+// mentionsLink says whether a rule names a link, by itself, by a prefix or in a set.
+func mentionsLink(c *nftables.Conn, r *nftables.Rule, link string) bool {
 	byName := false
 	for _, e := range r.Exprs {
 		switch e := e.(type) {

@@ -19,8 +19,8 @@ import (
 	"github.com/clusterd/clusterd/agent/network"
 )
 
-// door is a port at which IPv6 callers are let in, and where it leads.
-type door struct {
+// mapping is a port at which IPv6 callers are let in, and where it leads.
+type mapping struct {
 	protocol string
 	at       netip.AddrPort
 	to       netip.AddrPort
@@ -28,11 +28,11 @@ type door struct {
 	start    uint64 // ... and of this run of it
 }
 
-func (d door) String() string { return fmt.Sprintf("%s/%s", d.at, d.protocol) }
+func (d mapping) String() string { return fmt.Sprintf("%s/%s", d.at, d.protocol) }
 
-// doors returns those that containers need, in order.
-func doors(live []network.Record) []door {
-	var all []door
+// mappings returns those that containers need, in order.
+func mappings(live []network.Record) []mapping {
+	var all []mapping
 	for _, r := range live {
 		if r.Pending {
 			continue
@@ -40,19 +40,19 @@ func doors(live []network.Record) []door {
 		to := netip.AddrFrom4([4]byte(r.Address.Bytes()))
 		for _, f := range r.Ports {
 			if at, err := netip.ParseAddr(f.IPv6); err == nil {
-				all = append(all, door{f.Protocol, netip.AddrPortFrom(at, f.Port), netip.AddrPortFrom(to, f.Inside), r.ID, r.Start})
+				all = append(all, mapping{f.Protocol, netip.AddrPortFrom(at, f.Port), netip.AddrPortFrom(to, f.Inside), r.ID, r.Start})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b door) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.protocol, b.protocol)) })
+	slices.SortFunc(all, func(a, b mapping) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.protocol, b.protocol)) })
 	return all
 }
 
-// proxy has the doors that are open.
+// proxy has the mappings that are open.
 type proxy struct {
 	log    io.Writer
-	open   map[door]func() // closes it
-	failed map[door]bool
+	open   map[mapping]func() // closes it
+	failed map[mapping]bool
 	busy   atomic.Int64 // connections
 	served sync.WaitGroup
 }
@@ -71,12 +71,12 @@ func Run(d *network.Dir, alive func(pid int, start uint64) bool, log io.Writer) 
 		return fmt.Errorf("watch records: %w", err)
 	}
 	defer unix.Close(changes)
-	p := &proxy{log: log, open: map[door]func(){}, failed: map[door]bool{}}
+	p := &proxy{log: log, open: map[mapping]func(){}, failed: map[mapping]bool{}}
 	defer p.served.Wait()
-	defer p.settle(nil)
+	defer p.reconcile(nil)
 	for {
 		// Before looking, so that no change is missed.
-		for _, place := range d.Places() {
+		for _, place := range d.WatchedDirs() {
 			const mask = unix.IN_MOVED_TO | unix.IN_DELETE | unix.IN_CREATE | unix.IN_ONLYDIR
 			if _, err := unix.InotifyAddWatch(changes, place, mask); err != nil && !errors.Is(err, unix.ENOENT) {
 				return fmt.Errorf("watch %s: %w", place, err)
@@ -89,7 +89,7 @@ func Run(d *network.Dir, alive func(pid int, start uint64) bool, log io.Writer) 
 			return err
 		}
 		live, _ := network.Split(all, alive)
-		p.settle(doors(live))
+		p.reconcile(mappings(live))
 		pause := time.Duration(-1)
 		switch {
 		case !wanted && p.busy.Load() == 0:
@@ -105,15 +105,15 @@ func Run(d *network.Dir, alive func(pid int, start uint64) bool, log io.Writer) 
 	}
 }
 
-// settle opens the doors that are wanted and closes the others.
-func (p *proxy) settle(wanted []door) {
+// reconcile opens the mappings that are wanted and closes the others.
+func (p *proxy) reconcile(wanted []mapping) {
 	for d, shut := range p.open {
 		if !slices.Contains(wanted, d) {
 			shut()
 			delete(p.open, d)
 		}
 	}
-	failed := map[door]bool{}
+	failed := map[mapping]bool{}
 	for _, d := range wanted {
 		if p.open[d] != nil {
 			continue
@@ -130,7 +130,7 @@ func (p *proxy) settle(wanted []door) {
 	p.failed = failed
 }
 
-func (p *proxy) serve(d door) (shut func(), err error) {
+func (p *proxy) serve(d mapping) (shut func(), err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	open := p.serveTCP
 	if d.protocol == "udp" {

@@ -17,7 +17,7 @@ func TestDoors(t *testing.T) {
 	}}
 	coming := network.Record{ID: "b", Address: 10<<24 | 86<<16 | 3, Pending: true, Ports: []network.Forward{{Port: 9090, Protocol: "tcp", Inside: 90, IPv6: network.AllIPv6}}}
 	var got []string
-	for _, d := range doors([]network.Record{web, coming}) {
+	for _, d := range mappings([]network.Record{web, coming}) {
 		got = append(got, fmt.Sprintf("%v to %v", d, d.to))
 	}
 	if got, want := strings.Join(got, ", "), "[::]:8080/tcp to 10.86.0.2:80, [::1]:53/udp to 10.86.0.2:5353"; got != want {

@@ -18,7 +18,7 @@ const (
 	last = 5 * time.Second
 )
 
-func (p *proxy) serveTCP(ctx context.Context, d door) (shut func(), err error) {
+func (p *proxy) serveTCP(ctx context.Context, d mapping) (shut func(), err error) {
 	// With tcp6 Go sets IPV6_V6ONLY, so that the IPv4 port stays the container's.
 	l, err := net.ListenTCP("tcp6", net.TCPAddrFromAddrPort(d.at))
 	if err != nil {
@@ -37,7 +37,7 @@ func (p *proxy) serveTCP(ctx context.Context, d door) (shut func(), err error) {
 			p.busy.Add(1)
 			p.served.Go(func() {
 				defer p.busy.Add(-1)
-				carry(ctx, caller, d)
+				relay(ctx, caller, d)
 			})
 		}
 	})
@@ -53,8 +53,8 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// carry copies between a caller and the container until both have finished.
-func carry(ctx context.Context, caller *net.TCPConn, d door) {
+// relay copies between a caller and the container until both have finished.
+func relay(ctx context.Context, caller *net.TCPConn, d mapping) {
 	defer caller.Close()
 	dialer := net.Dialer{Timeout: dialTime}
 	conn, err := dialer.DialContext(ctx, "tcp4", d.to.String())

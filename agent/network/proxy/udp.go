@@ -43,7 +43,7 @@ type callers struct {
 	buffers sync.Pool // for answers; a caller has none while it waits
 }
 
-func (p *proxy) serveUDP(ctx context.Context, d door) (shut func(), err error) {
+func (p *proxy) serveUDP(ctx context.Context, d mapping) (shut func(), err error) {
 	config := net.ListenConfig{Control: withDestination}
 	l, err := config.ListenPacket(ctx, "udp6", d.at.String())
 	if err != nil {
@@ -80,7 +80,7 @@ func (p *proxy) serveUDP(ctx context.Context, d door) (shut func(), err error) {
 
 // container returns the connection that a caller's packets take, nil when there
 // can be none. A new one brings answers back until both are silent.
-func (p *proxy) container(port *net.UDPConn, d door, caller sender, known *callers) *net.UDPConn {
+func (p *proxy) container(port *net.UDPConn, d mapping, caller sender, known *callers) *net.UDPConn {
 	known.Lock()
 	defer known.Unlock()
 	if c := known.all[caller]; c != nil {

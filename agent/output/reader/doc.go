@@ -7,7 +7,7 @@
 // The reader may be killed at any moment, or replaced by a newer one:
 //
 //   - What it needs of a pipe (the pipe's end, the unit's stream, its own notes)
-//     is put in systemd's store of descriptors as well, before the letter is taken
+//     is put in systemd's store of descriptors as well, before the handoff is taken
 //     out of the socket. The next reader gets all of it back.
 //   - The container holds its pipes open for reading, too. So nobody there gets
 //     SIGPIPE while no reader is around; a program that prints more than a pipe

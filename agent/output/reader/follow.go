@@ -22,7 +22,7 @@ func (r *Reader) follow(s *stream) {
 	defer f.Close()
 	conn, err := f.SyscallConn()
 	if err == nil {
-		s.page.settle(s.sink)
+		s.page.recoverWrite(s.sink)
 		err = conn.Read(func(uintptr) bool { return r.copy(s) })
 	}
 	if err != nil {
@@ -44,7 +44,7 @@ func (r *Reader) copy(s *stream) (over bool) {
 			case full(err): // a terminal or a named pipe that somebody made non-blocking
 				unix.Poll([]unix.PollFd{{Fd: int32(s.sink), Events: unix.POLLOUT}}, -1)
 			default:
-				r.complain(s, err)
+				r.warnOnce(s, err)
 				s.page.skip(data)
 			}
 		}

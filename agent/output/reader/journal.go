@@ -13,7 +13,7 @@ import (
 const journalStreams = "/run/systemd/journal/stdout"
 
 // openJournal opens a stream as systemd does for a unit.
-func openJournal(socket string, l output.Letter) (int, error) {
+func openJournal(socket string, l output.Handoff) (int, error) {
 	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return -1, fmt.Errorf("open a socket: %w", err)

@@ -37,7 +37,7 @@ var magic = [8]byte{'n', 's', 'r', 'u', 'n', '-', 'o', '1'}
 type head struct {
 	magic   [8]byte
 	current uint32 // which turn is current
-	length  uint32 // of the letter
+	length  uint32 // of the handoff
 	letter  [512]byte
 	turns   [2]turn
 }
@@ -111,7 +111,7 @@ func (p *page) close() {
 	unix.Close(p.fd)
 }
 
-func (p *page) letter() string { return string(p.head.letter[:p.head.length]) }
+func (p *page) handoff() string { return string(p.head.letter[:p.head.length]) }
 
 func (p *page) turn() *turn { return &p.head.turns[atomic.LoadUint32(&p.head.current)&1] }
 

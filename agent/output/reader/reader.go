@@ -42,7 +42,7 @@ func New(log io.Writer) (*Reader, error) {
 		return nil, err
 	}
 	kept := map[string][]int{}
-	for _, fd := range given() {
+	for _, fd := range inherited() {
 		if fd.name == output.SocketName {
 			r.socket = fd.number
 			continue
@@ -58,18 +58,18 @@ func New(log io.Writer) (*Reader, error) {
 	return r, r.watch(r.socket, unix.EPOLLIN)
 }
 
-// Run reads until the function replaced, which is called at each letter, returns true: the program
+// Run reads until the function replaced, which is called at each handoff, returns true: the program
 // that runs this starts a newer reader then. At SIGTERM the reader leaves everything to the next one,
 // though systemd may empty its store. It returns an error when the poll fails.
 func (r *Reader) Run(replaced func() bool) error {
-	stop, err := asked()
+	stop, err := stopRequest()
 	if err == nil {
 		err = r.watch(stop, 0) // it hangs up
 	}
 	if err != nil {
 		return err
 	}
-	if err := r.store.tell("READY=1"); err != nil {
+	if err := r.store.notify("READY=1"); err != nil {
 		return err
 	}
 	events := make([]unix.EpollEvent, 64)
@@ -80,7 +80,7 @@ func (r *Reader) Run(replaced func() bool) error {
 		}
 		for _, e := range events[:max(n, 0)] {
 			if e.Fd == int32(stop) {
-				return r.leave()
+				return r.handOver()
 			}
 			if e.Fd == int32(r.socket) {
 				// A process with a thread that hangs in a write can't end, and no other
@@ -96,8 +96,8 @@ func (r *Reader) Run(replaced func() bool) error {
 	}
 }
 
-// asked returns a descriptor that reports a hang-up once systemd asks this process to stop.
-func asked() (int, error) {
+// stopRequest returns a descriptor that reports a hang-up once systemd asks this process to stop.
+func stopRequest() (int, error) {
 	var pipe [2]int
 	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
 		return -1, fmt.Errorf("wait for signals: %w", err)
@@ -111,7 +111,7 @@ func asked() (int, error) {
 	return pipe[0], nil
 }
 
-// admit takes one letter. The letter is removed from the socket last, so that a
+// admit takes one handoff. The handoff is removed from the socket last, so that a
 // reader that is killed in between gets it once more; that reader recognizes by
 // name the pipes it already has.
 func (r *Reader) admit() {
@@ -132,7 +132,7 @@ func (r *Reader) admit() {
 	case err != nil:
 		fmt.Fprintf(r.log, "a letter that can't be read: %v\n", err)
 		closeAll(fds)
-	case r.knows(letter.Name):
+	case r.hasStream(letter.Name):
 		closeAll(fds)
 	default:
 		err = r.begin(letter, fds, text[:n])
@@ -144,15 +144,15 @@ func (r *Reader) admit() {
 	unix.Recvfrom(r.socket, text[:0], unix.MSG_DONTWAIT)
 }
 
-func (r *Reader) knows(name string) bool {
+func (r *Reader) hasStream(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.streams[name] != nil
 }
 
-// leave writes letters to the next reader. They wait in systemd's socket, so that
+// handOver writes handoffs to the next reader. They wait in systemd's socket, so that
 // it starts one for them, also when somebody has stopped the service.
-func (r *Reader) leave() error {
+func (r *Reader) handOver() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	name, err := unix.Getsockname(r.socket)
@@ -176,8 +176,8 @@ func (r *Reader) leave() error {
 	return nil
 }
 
-func (r *Reader) begin(letter output.Letter, fds []int, text []byte) (err error) {
-	s := &stream{Letter: letter, pipe: fds[0], sink: fds[1], process: fds[2], journal: kindOf(fds[1]) == aSocket}
+func (r *Reader) begin(letter output.Handoff, fds []int, text []byte) (err error) {
+	s := &stream{Handoff: letter, pipe: fds[0], sink: fds[1], process: fds[2], journal: kindOf(fds[1]) == aSocket}
 	if len(fds) > 3 {
 		s.page, err = openPage(fds[3])
 	} else {
@@ -215,7 +215,7 @@ func (r *Reader) restore(name string, fds []int) {
 	}
 	err := errors.New("a part of it is missing")
 	if s.pipe >= 0 && s.sink >= 0 && s.page != nil {
-		s.Letter, err = output.Parse(s.page.letter())
+		s.Handoff, err = output.Parse(s.page.handoff())
 	}
 	if err != nil {
 		fmt.Fprintf(r.log, "go on with %s: %v\n", name, err)
@@ -261,7 +261,7 @@ func (r *Reader) unwatch(fd int) { unix.EpollCtl(r.poll, unix.EPOLL_CTL_DEL, fd,
 func (r *Reader) serve(s *stream) {
 	over, err := s.move()
 	if err != nil && !full(err) && !over {
-		r.mend(s, err)
+		r.reopenJournal(s, err)
 		return
 	}
 	if over {
@@ -286,14 +286,14 @@ func (r *Reader) wait(s *stream, waits bool) {
 	r.byFD[int32(to)], s.waits = s, waits
 }
 
-// mend is for a journal that takes nothing any more. The program must not be blocked by
+// reopenJournal is for a journal that takes nothing any more. The program must not be blocked by
 // that. journald may have lost its streams: then a new stream is opened, once.
-func (r *Reader) mend(s *stream, cause error) {
+func (r *Reader) reopenJournal(s *stream, cause error) {
 	if s.waits {
 		r.wait(s, false)
 	}
-	if r.complain(s, cause) {
-		if sink, err := openJournal(journalStreams, s.Letter); err == nil {
+	if r.warnOnce(s, cause) {
+		if sink, err := openJournal(journalStreams, s.Handoff); err == nil {
 			unix.Close(s.sink)
 			s.sink = sink
 			if err := r.store.keep(s.Name, sink); err != nil {
@@ -305,8 +305,8 @@ func (r *Reader) mend(s *stream, cause error) {
 	s.page.skip(s.page.next(true))
 }
 
-// complain says once why a sink takes nothing, until it does again.
-func (r *Reader) complain(s *stream, cause error) (first bool) {
+// warnOnce says once why a sink takes nothing, until it does again.
+func (r *Reader) warnOnce(s *stream, cause error) (first bool) {
 	if s.failed {
 		return false
 	}

@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 // and starts the reader again when that has ended.
 type keeper struct {
 	*testing.T
-	socket  string // where letters go
+	socket  string // where handoffs go
 	letters *os.File
 	notify  int
 	address string
@@ -171,7 +171,7 @@ func (k *keeper) program(name string, sink int) *os.File {
 	}
 	conn, err := output.Dial(k.socket)
 	if err == nil {
-		err = output.Letter{Name: name, PID: os.Getpid()}.Send(conn, pipe[0], sink, self)
+		err = output.Handoff{Name: name, PID: os.Getpid()}.Send(conn, pipe[0], sink, self)
 	}
 	if err != nil {
 		k.Fatal(err)

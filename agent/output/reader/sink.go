@@ -66,8 +66,8 @@ func (p *page) skip(data []byte) {
 	p.turnTo(t.sent()+int64(len(data)), atomic.LoadInt64(&t.end))
 }
 
-// settle finds out whether an earlier reader was killed right after a write.
-func (p *page) settle(file int) {
+// recoverWrite finds out whether an earlier reader was killed right after a write.
+func (p *page) recoverWrite(file int) {
 	t := p.turn()
 	before := atomic.LoadInt64(&t.spot)
 	if before == 0 {

@@ -13,7 +13,7 @@ import (
 
 // stream is one pipe on its way to where it leads.
 type stream struct {
-	output.Letter
+	output.Handoff
 	pipe    int
 	sink    int
 	process int
@@ -72,8 +72,8 @@ func (s *stream) introduce(bytes int) error {
 	return nil
 }
 
-// few returns no more whole lines of data than journald files in a moment.
-func few(data []byte) []byte {
+// limitLines returns no more whole lines of data than journald files in a moment.
+func limitLines(data []byte) []byte {
 	if len(data) <= introduceBytes {
 		return data
 	}
@@ -89,7 +89,7 @@ func few(data []byte) []byte {
 func (s *stream) file(data []byte) error {
 	who := &unix.Ucred{Pid: int32(s.PID)}
 	if s.process >= 0 && unix.PidfdSendSignal(s.process, 0, nil, 0) == nil { // otherwise the id may belong to another process by now
-		data := few(data)
+		data := limitLines(data)
 		if err := s.introduce(len(data)); err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (s *stream) file(data []byte) error {
 			return err
 		}
 	}
-	part, pid, release, err := late(data)
+	part, pid, release, err := chooseSender(data)
 	if err != nil { // under our own name rather than not at all
 		part, pid, release = data, os.Getpid(), func() {}
 	}

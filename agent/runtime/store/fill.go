@@ -56,7 +56,7 @@ func (f filler) fillVolume(root int, target, volume, scratch string) error {
 		return err
 	}
 	if !empty {
-		return f.volumes.settle(volume)
+		return f.volumes.awaitFilled(volume)
 	}
 	from, err := OpenIn(root, filepath.Clean(target), unix.O_RDONLY|unix.O_DIRECTORY)
 	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR) {
@@ -158,8 +158,8 @@ func (p placer) place(scratch, volume string) error {
 	return unix.Rename(scratch, volume)
 }
 
-// settle is for a volume that isn't empty: it returns once nobody is filling it.
-func (p placer) settle(volume string) error {
+// awaitFilled is for a volume that isn't empty: it returns once nobody is filling it.
+func (p placer) awaitFilled(volume string) error {
 	if unix.Access(filling(volume), unix.F_OK) != nil {
 		return nil // it is there before the first of its files is in the volume
 	}
@@ -190,7 +190,7 @@ func moveInto(from, to string) error {
 		return err
 	}
 	defer unix.Close(fd)
-	if err := (filler{}).like(fd, &st); err != nil { // before there is something to keep from others
+	if err := (filler{}).copyMetadata(fd, &st); err != nil { // before there is something to keep from others
 		return err
 	}
 	for _, e := range entries {
@@ -199,7 +199,7 @@ func moveInto(from, to string) error {
 			return fmt.Errorf("move %s: %w", e.Name(), err)
 		}
 	}
-	return errors.Join(filler{}.like(fd, &st), os.RemoveAll(from)) // the time has changed by now
+	return errors.Join(filler{}.copyMetadata(fd, &st), os.RemoveAll(from)) // the time has changed by now
 }
 
 func isEmpty(dir string) (bool, error) {
@@ -240,7 +240,7 @@ func (f filler) dir(from, to, depth int) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return f.like(to, &own)
+	return f.copyMetadata(to, &own)
 }
 
 func (f filler) entry(from, to int, name string, depth int) error {
@@ -294,13 +294,13 @@ func (f filler) file(from, to int, name string, st *unix.Stat_t) error {
 	dest := os.NewFile(uintptr(out), name)
 	_, err = io.Copy(dest, source)
 	if err == nil {
-		err = f.like(out, st)
+		err = f.copyMetadata(out, st)
 	}
 	return errors.Join(err, dest.Close())
 }
 
-// like gives a copy the owner, mode and time of its original.
-func (f filler) like(fd int, st *unix.Stat_t) error {
+// copyMetadata gives a copy the owner, mode and time of its original.
+func (f filler) copyMetadata(fd int, st *unix.Stat_t) error {
 	if err := unix.Fchown(fd, f.id(st.Uid), f.id(st.Gid)); err != nil {
 		return err
 	}

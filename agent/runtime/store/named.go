@@ -16,9 +16,9 @@ import (
 	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
-// About is what was said of a named volume when it was made. One that a container
+// VolumeInfo is what was said of a named volume when it was made. One that a container
 // made implicitly has none.
-type About struct {
+type VolumeInfo struct {
 	Aliases []string // what units call it, such as pgdata.volume
 	Labels  []string // NAME=value
 	Options []string // type=, device= and o=, as mount(8) takes them; none: a directory
@@ -26,12 +26,12 @@ type About struct {
 	Units   []string // that had it on the machine from which it came
 }
 
-// aboutFile is next to the volume. No volume has such a name.
-func (d *Dir) aboutFile(name string) string { return d.volume(".about." + name) }
+// infoFile is next to the volume. No volume has such a name.
+func (d *Dir) infoFile(name string) string { return d.volume(".about." + name) }
 
-// AboutVolume returns what is known of a volume besides its name.
-func (d *Dir) AboutVolume(name string) (a About, err error) {
-	data, err := kvfile.ReadFile(d.aboutFile(name))
+// VolumeInfo returns what is known of a volume besides its name.
+func (d *Dir) VolumeInfo(name string) (a VolumeInfo, err error) {
+	data, err := kvfile.ReadFile(d.infoFile(name))
 	if errors.Is(err, os.ErrNotExist) {
 		return a, nil
 	}
@@ -44,8 +44,8 @@ func (d *Dir) AboutVolume(name string) (a About, err error) {
 	return a, nil
 }
 
-func (d *Dir) writeAbout(name string, a About) error {
-	if err := atomicfile.Write(d.aboutFile(name), kvfile.Encode(a.fields), 0o600); err != nil {
+func (d *Dir) writeInfo(name string, a VolumeInfo) error {
+	if err := atomicfile.Write(d.infoFile(name), kvfile.Encode(a.fields), 0o600); err != nil {
 		return fmt.Errorf("write about volume %s: %w", name, err)
 	}
 	return nil
@@ -53,7 +53,7 @@ func (d *Dir) writeAbout(name string, a About) error {
 
 // CreateVolume makes a volume whose directory belongs to uid and gid. One that is
 // there stays as it is, and gets a's aliases. Other volumes lose those aliases.
-func (d *Dir) CreateVolume(name string, a About, uid, gid int) error {
+func (d *Dir) CreateVolume(name string, a VolumeInfo, uid, gid int) error {
 	if err := d.noteVolume(name, a, uid, gid); err != nil {
 		return err
 	}
@@ -62,14 +62,14 @@ func (d *Dir) CreateVolume(name string, a About, uid, gid int) error {
 }
 
 // noteVolume is CreateVolume without the mounting.
-func (d *Dir) noteVolume(name string, a About, uid, gid int) error {
+func (d *Dir) noteVolume(name string, a VolumeInfo, uid, gid int) error {
 	unlock, err := d.Lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
 	if _, err := os.Lstat(d.volume(name)); err == nil {
-		had, err := d.AboutVolume(name)
+		had, err := d.VolumeInfo(name)
 		if err != nil {
 			return err
 		}
@@ -87,29 +87,29 @@ func (d *Dir) noteVolume(name string, a About, uid, gid int) error {
 	if len(a.Aliases)+len(a.Labels)+len(a.Options) == 0 {
 		return nil
 	}
-	return errors.Join(d.takeAliases(name, a.Aliases), d.writeAbout(name, a))
+	return errors.Join(d.dropAliases(name, a.Aliases), d.writeInfo(name, a))
 }
 
-// takeAliases takes them from all volumes but one.
-func (d *Dir) takeAliases(but string, aliases []string) error {
-	return d.eachAbout(func(name string, a About) error {
+// dropAliases takes them from all volumes but one.
+func (d *Dir) dropAliases(but string, aliases []string) error {
+	return d.eachInfo(func(name string, a VolumeInfo) error {
 		left := slices.DeleteFunc(slices.Clone(a.Aliases), func(s string) bool { return slices.Contains(aliases, s) })
 		if name == but || len(left) == len(a.Aliases) {
 			return nil
 		}
 		a.Aliases = left
-		return d.writeAbout(name, a)
+		return d.writeInfo(name, a)
 	})
 }
 
-func (d *Dir) eachAbout(do func(name string, a About) error) error {
-	files, err := filepath.Glob(d.aboutFile("*"))
+func (d *Dir) eachInfo(do func(name string, a VolumeInfo) error) error {
+	files, err := filepath.Glob(d.infoFile("*"))
 	for _, file := range files {
 		name := strings.TrimPrefix(filepath.Base(file), ".about.")
 		if strings.HasSuffix(name, ".new") {
 			continue // left by a killed process of an earlier release
 		}
-		a, readErr := d.AboutVolume(name)
+		a, readErr := d.VolumeInfo(name)
 		if readErr == nil {
 			readErr = do(name, a)
 		}
@@ -127,7 +127,7 @@ func (d *Dir) FindVolume(name string) (string, error) {
 		return name, nil
 	}
 	found := ""
-	err := d.eachAbout(func(volume string, a About) error {
+	err := d.eachInfo(func(volume string, a VolumeInfo) error {
 		if slices.Contains(a.Aliases, name) {
 			found = volume
 		}
@@ -145,7 +145,7 @@ func (d *Dir) FindVolume(name string) (string, error) {
 // mountVolume mounts what a volume's options say, unless it is mounted already. The
 // mount is gone after a boot, so each start looks.
 func (d *Dir) mountVolume(name string) error {
-	a, err := d.AboutVolume(name)
+	a, err := d.VolumeInfo(name)
 	if err != nil || len(a.Options) == 0 || isMount(d.volume(name)) {
 		return err
 	}
@@ -176,9 +176,9 @@ func isMount(dir string) bool {
 	return err == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
 }
 
-// MayTakeVolume is nil when a volume of that name can come from another machine: there is
+// MayAdoptVolume is nil when a volume of that name can come from another machine: there is
 // none, or an empty one that no container has.
-func (d *Dir) MayTakeVolume(name string) error {
+func (d *Dir) MayAdoptVolume(name string) error {
 	if !ValidName(name) {
 		return fmt.Errorf("%q can't be the name of a volume", name)
 	}
@@ -196,24 +196,24 @@ func (d *Dir) MayTakeVolume(name string) error {
 	return nil
 }
 
-// TakeVolume makes a volume of a directory that is next to it, which came from another
+// AdoptVolume makes a volume of a directory that is next to it, which came from another
 // machine, where these units had it. Its age counts from the start of the copy: what a
 // unit wrote there since is newer.
-func (d *Dir) TakeVolume(name, dir string, units []string, began time.Time) error {
+func (d *Dir) AdoptVolume(name, dir string, units []string, began time.Time) error {
 	unlock, err := d.Lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := d.MayTakeVolume(name); err != nil {
+	if err := d.MayAdoptVolume(name); err != nil {
 		return err
 	}
-	a, err := d.AboutVolume(name)
+	a, err := d.VolumeInfo(name)
 	if err != nil {
 		return err
 	}
 	a.Created, a.Units = began, units
-	if err := d.writeAbout(name, a); err != nil {
+	if err := d.writeInfo(name, a); err != nil {
 		return err
 	}
 	if err := unix.Rename(dir, d.volume(name)); err != nil { // over the empty one
@@ -222,7 +222,7 @@ func (d *Dir) TakeVolume(name, dir string, units []string, began time.Time) erro
 	return nil
 }
 
-func (a *About) fields(c *kvfile.Codec) {
+func (a *VolumeInfo) fields(c *kvfile.Codec) {
 	kvfile.List(c, "aliases", &a.Aliases)
 	kvfile.List(c, "labels", &a.Labels)
 	kvfile.List(c, "options", &a.Options)

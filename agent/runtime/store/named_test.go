@@ -16,7 +16,7 @@ func TestMountHoldsUpNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
-	if err := d.CreateVolume("shared", About{Options: []string{"type=nfs", "device=server:/x"}}, os.Getuid(), os.Getgid()); err != nil {
+	if err := d.CreateVolume("shared", VolumeInfo{Options: []string{"type=nfs", "device=server:/x"}}, os.Getuid(), os.Getgid()); err != nil {
 		t.Errorf("the lock is held while it is mounted: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(bin, "mounted")); err != nil {

@@ -54,7 +54,7 @@ func (d *Dir) remove(name string, volumes bool, wanted func(*Container) bool) er
 func (d *Dir) End(s Record, code int) error {
 	mine := func(c *Container) bool { return c.ID == s.ID }
 	if !s.Remove {
-		return d.note(s.Name, mine, code, false)
+		return d.recordExit(s.Name, mine, code, false)
 	}
 	if err := d.remove(s.Name, false, mine); err != nil {
 		if errors.Is(err, ErrUnknown) {
@@ -65,8 +65,8 @@ func (d *Dir) End(s Record, code int) error {
 	return d.EmptyTrash()
 }
 
-// note writes a container's end into its record.
-func (d *Dir) note(name string, mine func(*Container) bool, code int, oomKilled bool) error {
+// recordExit writes a container's end into its record.
+func (d *Dir) recordExit(name string, mine func(*Container) bool, code int, oomKilled bool) error {
 	unlock, err := d.Lock()
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (d *Dir) CleanUp(unit string, code int, oomKilled bool) error {
 		case c.Remove:
 			e = d.remove(c.Name, false, mine)
 		case c.Ended.IsZero() && code >= 0:
-			e = d.note(c.Name, mine, code, oomKilled)
+			e = d.recordExit(c.Name, mine, code, oomKilled)
 		}
 		if e != nil && !errors.Is(e, ErrUnknown) {
 			err = errors.Join(err, e)

@@ -18,7 +18,7 @@ type NamedVolume struct {
 	Name  string
 	Dir   string
 	Users []string // containers that have it, running or not
-	About
+	VolumeInfo
 }
 
 // VolumeDir is where a named volume is, or would be.
@@ -44,7 +44,7 @@ func (d *Dir) Volumes() ([]NamedVolume, error) {
 	for _, e := range entries {
 		if ValidName(e.Name()) {
 			v := NamedVolume{Name: e.Name(), Dir: d.volume(e.Name())}
-			if v.About, err = d.AboutVolume(v.Name); err != nil {
+			if v.VolumeInfo, err = d.VolumeInfo(v.Name); err != nil {
 				return nil, err
 			}
 			for _, c := range all {
@@ -118,7 +118,7 @@ func (d *Dir) dropVolume(name string) error {
 		err = os.RemoveAll(filling(d.volume(name))) // left by a start that was killed
 	}
 	if err == nil {
-		err = os.RemoveAll(d.aboutFile(name))
+		err = os.RemoveAll(d.infoFile(name))
 	}
 	if err != nil {
 		return fmt.Errorf("remove volume %s: %w", name, err)

@@ -17,9 +17,9 @@ import (
 // saveEvery is how soon news of a name is written to the disk.
 const saveEvery = time.Second
 
-// Open loads what a book kept in a file before, so that it has answers at once after a
+// Open loads what a cache kept in a file before, so that it has answers at once after a
 // restart, whether a control machine answers or not.
-func (b *Book) Open(file string) error {
+func (b *Cache) Open(file string) error {
 	data, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -36,7 +36,7 @@ func (b *Book) Open(file string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, n := range saved[:min(len(saved), namesMax)] {
-		b.names[n.Name] = &page{told: told, known: true, found: n, asked: time.Now()}
+		b.names[n.Name] = &cacheEntry{told: told, known: true, found: n, asked: time.Now()}
 	}
 	b.wake()
 	return nil
@@ -44,7 +44,7 @@ func (b *Book) Open(file string) error {
 
 // Keep writes what is known into a file whenever it has changed, until ctx ends, and once
 // more then.
-func (b *Book) Keep(ctx context.Context, file string) {
+func (b *Cache) Keep(ctx context.Context, file string) {
 	for last := false; !last; {
 		last = !registry.Sleep(ctx, saveEvery)
 		if err := b.save(file); err != nil {
@@ -53,7 +53,7 @@ func (b *Book) Keep(ctx context.Context, file string) {
 	}
 }
 
-func (b *Book) save(file string) error {
+func (b *Cache) save(file string) error {
 	b.mu.Lock()
 	dirty := b.dirty
 	b.dirty = false

@@ -132,7 +132,7 @@ func TestRefusalIsSoonForgotten(t *testing.T) {
 	})
 }
 
-// awaitBook waits until something is true of the book, whose lock is held for the check.
+// awaitBook waits until something is true of the cache, whose lock is held for the check.
 func (r *rig) awaitBook(what string, done func() bool) {
 	r.t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); ; {
@@ -169,7 +169,7 @@ func TestNetworksAreKnownBeforeAnOutage(t *testing.T) {
 	})
 	r.beginOutage()
 	for i := range namesMax { // made-up names don't push them out
-		_, _ = r.book.Look(t.Context(), "x"+strconv.Itoa(i), false)
+		_, _ = r.book.Lookup(t.Context(), "x"+strconv.Itoa(i), false)
 	}
 	r.expect(
 		"api.via-search.cluster.internal. A: "+both+", api.cluster.internal.", "api. A: "+both,

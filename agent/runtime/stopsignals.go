@@ -8,21 +8,21 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
-// asked are the signals by which systemd asks a unit to stop, bit n-1 for signal
+// stopSignals are the signals by which systemd asks a unit to stop, bit n-1 for signal
 // n; none where the container isn't handed over. From MAINPID= on they come to the
 // container's first process, which works through its table with all signals
 // blocked. When such a process unblocks a signal that it has no handler for, the
 // kernel drops it. systemd runs no ExecStop= before a unit has started, and would
 // wait its whole TimeoutStopSec=. So the child checks for these signals itself.
-type asked uint64
+type stopSignals uint64
 
-// asked returns those signals for p: what systemd may have as KillSignal= and, for
+// stopSignals returns those signals for p: what systemd may have as KillSignal= and, for
 // a unit that repeats it there, the container's own stop signal.
-func (p *Plan) asked() asked {
+func (p *Plan) stopSignals() stopSignals {
 	if !p.HandOver {
 		return 0
 	}
-	set := asked(0)
+	set := stopSignals(0)
 	signals := []unix.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGQUIT}
 	if sig, err := ParseSignal(p.Spec.StopSignal); err == nil {
 		signals = append(signals, sig)
@@ -38,7 +38,7 @@ const askedOps = 2
 
 // compile lets the child exit with 0, which is a clean stop, if one of the signals
 // is there, or comes within limit.
-func (set asked) compile(b *builder, limit time.Duration) {
+func (set stopSignals) compile(b *builder, limit time.Duration) {
 	const what = "look whether we are asked to stop"
 	mask, wait := uint64(set), unix.NsecToTimespec(limit.Nanoseconds())
 	fd := &unix.PollFd{Fd: -1, Events: unix.POLLIN}

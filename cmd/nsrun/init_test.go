@@ -26,7 +26,7 @@ func TestBoot(t *testing.T) {
 	} {
 		o := runOptions{spec: row.spec, systemd: row.systemd}
 		o.spec.Argv = []string{row.program}
-		o.boot()
+		o.prepareInit()
 		var targets []string
 		for _, t := range o.spec.Tmpfs {
 			targets = append(targets, t.Target)

@@ -17,19 +17,19 @@ import (
 // proxy. Here a unit with docker run, or a user in a shell, does the pull itself.
 const PullEnvironment = "/run/nsrun/pull.env"
 
-// surroundings are the variables that say how to reach a registry, and as whom. Each kind is
+// pullVariables are the variables that say how to reach a registry, and as whom. Each kind is
 // taken whole or not at all, so that one user's login isn't mixed with another's.
-func surroundings() [2][]string {
+func pullVariables() [2][]string {
 	return [...][]string{
 		{"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"},
 		{"REGISTRY_AUTH_FILE", "DOCKER_CONFIG", "DOCKER_AUTH_CONFIG"},
 	}
 }
 
-// KeepEnvironment writes those variables from environ (NAME=VALUE each) to file, which
+// SaveEnvironment writes those variables from environ (NAME=VALUE each) to file, which
 // only root can read: a proxy may need a password. Without any there is no file.
-func KeepEnvironment(file string, environ []string) error {
-	names := slices.Concat(surroundings()[0], surroundings()[1])
+func SaveEnvironment(file string, environ []string) error {
+	names := slices.Concat(pullVariables()[0], pullVariables()[1])
 	var kept strings.Builder
 	for _, entry := range environ {
 		if name, value, _ := strings.Cut(entry, "="); value != "" && slices.Contains(names, name) {
@@ -48,9 +48,9 @@ func KeepEnvironment(file string, environ []string) error {
 	return atomicfile.WritePrivate(file, []byte(kept.String()))
 }
 
-// TakeEnvironment sets in this process what [KeepEnvironment] has written, except for
+// LoadEnvironment sets in this process what [KeepEnvironment] has written, except for
 // the kinds of which a variable is already set, even if it is empty.
-func TakeEnvironment(file string) error {
+func LoadEnvironment(file string) error {
 	data, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -60,7 +60,7 @@ func TakeEnvironment(file string) error {
 	}
 	isSet := func(name string) bool { _, set := os.LookupEnv(name); return set }
 	entries := strings.Split(string(data), "\x00")
-	for _, kind := range surroundings() {
+	for _, kind := range pullVariables() {
 		if slices.ContainsFunc(kind, isSet) {
 			continue
 		}

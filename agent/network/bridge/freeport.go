@@ -15,9 +15,9 @@ import (
 	"github.com/clusterd/clusterd/agent/network"
 )
 
-// unused returns an error that names the program that listens on a port of the
+// checkPortFree returns an error that names the program that listens on a port of the
 // machine, if there is one. It tries to listen itself, for a moment.
-func unused(f network.Forward) error {
+func checkPortFree(f network.Forward) error {
 	kind := unix.SOCK_STREAM
 	if f.Protocol == "udp" {
 		kind = unix.SOCK_DGRAM

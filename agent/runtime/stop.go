@@ -16,12 +16,12 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
-// deaf reports whether a signal does nothing to the first process of a
+// ignoresSignal reports whether a signal does nothing to the first process of a
 // container: the kernel drops a signal that such a process neither catches nor has
 // blocked for sigwait. One that ignores the signal does so on purpose, to finish
 // something, and isn't deaf.
-func deaf(pid int, sig unix.Signal) bool {
-	return !waitsForSignals(pid) && drops(pid, sig) && !waitsForSignals(pid)
+func ignoresSignal(pid int, sig unix.Signal) bool {
+	return !waitsForSignals(pid) && dropsSignal(pid, sig) && !waitsForSignals(pid)
 }
 
 // waitsForSignals reports whether a process is in sigwait or a similar call, as
@@ -32,7 +32,7 @@ func waitsForSignals(pid int) bool {
 	return err == nil && number == strconv.Itoa(unix.SYS_RT_SIGTIMEDWAIT)
 }
 
-func drops(pid int, sig unix.Signal) bool {
+func dropsSignal(pid int, sig unix.Signal) bool {
 	bit := uint64(1) << (sig - 1)
 	for _, key := range []string{"SigCgt", "SigBlk", "SigIgn"} {
 		value, err := statusLine(strconv.Itoa(pid), key)
@@ -46,9 +46,9 @@ func drops(pid int, sig unix.Signal) bool {
 	return true
 }
 
-// settled waits until the process is the container's program and no longer
+// awaitExec waits until the process is the container's program and no longer
 // nsrun setting it up, with signals blocked; at most 5 s.
-func settled(pid int) {
+func awaitExec(pid int) {
 	own, err := os.Stat(rawcall.OwnFile())
 	if err != nil {
 		return
@@ -71,7 +71,7 @@ func (d *Dir) Kill(name string, sig unix.Signal) error {
 	if c.Live == nil {
 		return fmt.Errorf("%s: not running", name)
 	}
-	for first := true; c != nil; c, first = d.after(c), false {
+	for first := true; c != nil; c, first = d.afterExit(c), false {
 		fd, err := c.Live.Open()
 		if errors.Is(err, unix.ESRCH) {
 			if first && c.Running() {
@@ -98,12 +98,12 @@ func kill(pidfd int, name string, sig unix.Signal) error {
 	if sig != unix.SIGKILL {
 		return nil
 	}
-	return gone(pidfd, name)
+	return awaitGone(pidfd, name)
 }
 
-// after is called when a process of c's is gone. If that was the nsrun that set c
+// afterExit is called when a process of c's is gone. If that was the nsrun that set c
 // up, it may have opened the gate first, and c runs: then after returns c again.
-func (d *Dir) after(c *Container) *Container {
+func (d *Dir) afterExit(c *Container) *Container {
 	if c.Running() {
 		return nil
 	}
@@ -124,9 +124,9 @@ const powerOffMax = 5 * time.Second
 // that was killed a moment ago: the kernel takes some time to tear it down.
 const dyingMax = 50 * time.Millisecond
 
-// dies waits for the end of a container that has been killed, and reports whether
+// awaitDeath waits for the end of a container that has been killed, and reports whether
 // it has ended.
-func (d *Dir) dies(name string) bool {
+func (d *Dir) awaitDeath(name string) bool {
 	live, err := d.Live(name)
 	if err != nil {
 		return false
@@ -142,7 +142,7 @@ func (d *Dir) dies(name string) bool {
 	// A container that is being set up and has lost its nsrun ends by itself, but only at the
 	// last step: becoming root of its user namespace clears the parent-death signal.
 	if !live.Setting {
-		settled(live.PID)
+		awaitExec(live.PID)
 	}
 	return exiting(live.PID) && waitReadable(fd, killMax) == nil || waitReadable(fd, 0) == nil
 }
@@ -160,7 +160,7 @@ func exiting(pid int) bool {
 	return err == nil && parseErr == nil && mask>>(unix.SIGKILL-1)&1 == 1
 }
 
-func gone(pidfd int, name string) error {
+func awaitGone(pidfd int, name string) error {
 	if err := waitReadable(pidfd, killMax); err != nil {
 		return fmt.Errorf("%s: killed, but its process stays: %w; look at what it waits for in /proc/PID/stack", name, err)
 	}
@@ -193,7 +193,7 @@ func (d *Dir) Stop(name, signal string, limit time.Duration) error {
 		return nil
 	}
 	d.LeaveHealth(c)
-	for ; c != nil; c = d.after(c) {
+	for ; c != nil; c = d.afterExit(c) {
 		fd, err := c.Live.Open()
 		if errors.Is(err, unix.ESRCH) {
 			continue
@@ -225,7 +225,7 @@ func (d *Dir) StopDeaf(name string) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	defer unix.Close(fd)
-	if settled(c.Live.PID); !deaf(c.Live.PID, unix.SIGTERM) {
+	if awaitExec(c.Live.PID); !ignoresSignal(c.Live.PID, unix.SIGTERM) {
 		return nil
 	}
 	d.LeaveHealth(c)
@@ -235,8 +235,8 @@ func (d *Dir) StopDeaf(name string) error {
 // stop ends the process behind pidfd, which is c's.
 func stop(c *Container, pidfd int, sig unix.Signal, limit time.Duration) error {
 	if c.Running() {
-		settled(c.Live.PID)
-		if deaf(c.Live.PID, sig) {
+		awaitExec(c.Live.PID)
+		if ignoresSignal(c.Live.PID, sig) {
 			// The container may have killed the process that was to do it: then KILL is sent below.
 			if powerOff(c.Live.PID, pidfd) == nil && waitReadable(pidfd, powerOffMax) == nil {
 				return nil
@@ -256,7 +256,7 @@ func stop(c *Container, pidfd int, sig unix.Signal, limit time.Duration) error {
 // are killed, and the first ends with a status that systemd counts as clean.
 func powerOff(pid, pidfd int) error {
 	proc := "/proc/" + strconv.Itoa(pid) + "/ns/"
-	if same(proc+"pid", "/proc/self/ns/pid") {
+	if sameNamespace(proc+"pid", "/proc/self/ns/pid") {
 		return errors.New("not a container") // reboot would be the machine's
 	}
 	errs := make(chan error)
@@ -281,11 +281,11 @@ func powerOffFrom(proc string, pidfd int) error {
 		return fmt.Errorf("enter pid namespace: %w", err)
 	}
 	children := fmt.Sprintf("/proc/self/task/%d/ns/pid_for_children", unix.Gettid())
-	if !same(children, proc+"pid") || same(children, "/proc/1/ns/pid") {
+	if !sameNamespace(children, proc+"pid") || sameNamespace(children, "/proc/1/ns/pid") {
 		return errors.New("enter pid namespace: it is another")
 	}
 	b := newBuilder("nsrun: stop: ")
-	if !same(proc+"user", "/proc/self/ns/user") {
+	if !sameNamespace(proc+"user", "/proc/self/ns/user") {
 		b.Call("enter user namespace", unix.SYS_SETNS, pidfd, unix.CLONE_NEWUSER)
 	}
 	b.Call("power off", unix.SYS_REBOOT, uint64(unix.LINUX_REBOOT_MAGIC1), unix.LINUX_REBOOT_MAGIC2, unix.LINUX_REBOOT_CMD_POWER_OFF, 0)
@@ -299,8 +299,8 @@ func powerOffFrom(proc string, pidfd int) error {
 	return nil
 }
 
-// same reports whether two namespace links lead to the same namespace.
-func same(a, b string) bool {
+// sameNamespace reports whether two namespace links lead to the same namespace.
+func sameNamespace(a, b string) bool {
 	x, err := os.Stat(a)
 	if err != nil {
 		return false

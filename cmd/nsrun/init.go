@@ -10,10 +10,10 @@ import (
 // inits are programs that boot a whole system, as podman lists them.
 var inits = []string{"/sbin/init", "/usr/sbin/init", "/usr/local/sbin/init", "/lib/systemd/systemd", "/usr/lib/systemd/systemd"}
 
-// boot gives a program that is an init, or is said to become one, what such programs
+// prepareInit gives a program that is an init, or is said to become one, what such programs
 // want: empty directories for what doesn't outlast a boot, cgroups of its own, and the
 // signal by which systemd powers off.
-func (o *runOptions) boot() {
+func (o *runOptions) prepareInit() {
 	s := &o.spec
 	isInit := len(s.Argv) > 0 && (slices.Contains(inits, s.Argv[0]) || s.Argv[0] == "systemd")
 	if o.systemd == "false" || !isInit && o.systemd != "always" {

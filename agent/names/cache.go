@@ -35,22 +35,22 @@ const (
 // errAway says that nobody knows where a name leads, for the moment.
 var errAway = errors.New("no control machine answers")
 
-// Book is what this machine knows of names. It is safe for use by many goroutines.
-type Book struct {
+// Cache is what this machine knows of names. It is safe for use by many goroutines.
+type Cache struct {
 	source Source
 	log    *slog.Logger
 
 	mu    sync.Mutex
-	names map[string]*page
-	at    map[string]*nameplate
+	names map[string]*cacheEntry
+	at    map[string]*reverseEntry
 	asked chan struct{} // there is a name that isn't followed
 	lost  bool          // the last try to follow ended, and nothing was received since
 	away  bool          // lost, and for lack of an answer, not by an error
 	dirty bool          // there is news that Save has not written
 }
 
-// page is what is known of one name.
-type page struct {
+// cacheEntry is what is known of one name.
+type cacheEntry struct {
 	told       chan struct{} // closed by the first news of it
 	known      bool
 	found      api.NamedUnits
@@ -58,18 +58,20 @@ type page struct {
 	prefetched bool // it is needed even if nothing is found
 }
 
-// empty says whether little is lost with the page.
-func (p *page) empty() bool { return !p.prefetched && len(p.found.Places)+len(p.found.Aliases) == 0 }
-
-// NewBook makes an empty book. Run fills it with what is asked for.
-func NewBook(source Source, log *slog.Logger) *Book {
-	return &Book{source: source, log: log, names: map[string]*page{}, at: map[string]*nameplate{}, asked: make(chan struct{}, 1)}
+// empty says whether little is lost with the entry.
+func (p *cacheEntry) empty() bool {
+	return !p.prefetched && len(p.found.Places)+len(p.found.Aliases) == 0
 }
 
-// Look returns where a name leads, nowhere if no unit has it. A name that wasn't asked
+// NewCache makes an empty cache. Run fills it with what is asked for.
+func NewCache(source Source, log *slog.Logger) *Cache {
+	return &Cache{source: source, log: log, names: map[string]*cacheEntry{}, at: map[string]*reverseEntry{}, asked: make(chan struct{}, 1)}
+}
+
+// Lookup returns where a name leads, nowhere if no unit has it. A name that wasn't asked
 // for lately needs a call to a control machine, and Look waits for that until ctx ends.
 // It doesn't wait if the control machine has just been lost, unless told to.
-func (b *Book) Look(ctx context.Context, name string, patient bool) (api.NamedUnits, error) {
+func (b *Cache) Lookup(ctx context.Context, name string, patient bool) (api.NamedUnits, error) {
 	b.mu.Lock()
 	p := b.use(name)
 	known, found, lost := p.known, p.found, b.lost
@@ -91,18 +93,18 @@ func (b *Book) Look(ctx context.Context, name string, patient bool) (api.NamedUn
 }
 
 // prefetch follows a name as if it had been asked for, and doesn't wait.
-func (b *Book) prefetch(name string) {
+func (b *Cache) prefetch(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.use(name).prefetched = true
 }
 
-// use returns a name's page, which is followed from now on. The lock is held.
-func (b *Book) use(name string) *page {
+// use returns a name's entry, which is followed from now on. The lock is held.
+func (b *Cache) use(name string) *cacheEntry {
 	p := b.names[name]
 	if p == nil {
 		b.makeRoom()
-		p = &page{told: make(chan struct{}), found: api.NamedUnits{Name: name}}
+		p = &cacheEntry{told: make(chan struct{}), found: api.NamedUnits{Name: name}}
 		b.names[name] = p
 		b.wake()
 	}
@@ -111,13 +113,13 @@ func (b *Book) use(name string) *page {
 }
 
 // isAway says that no control machine can be reached, as opposed to one that is slow or fails.
-func (b *Book) isAway() bool {
+func (b *Cache) isAway() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.away
 }
 
-func (b *Book) wake() {
+func (b *Cache) wake() {
 	select {
 	case b.asked <- struct{}{}:
 	default:
@@ -126,7 +128,7 @@ func (b *Book) wake() {
 
 // makeRoom forgets a name when there are too many: first those that lead nowhere, and of
 // them the one unused for longest.
-func (b *Book) makeRoom() {
+func (b *Cache) makeRoom() {
 	if len(b.names) < namesMax {
 		return
 	}
@@ -140,8 +142,8 @@ func (b *Book) makeRoom() {
 	delete(b.names, worst)
 }
 
-// Run keeps the book up to date until ctx ends.
-func (b *Book) Run(ctx context.Context) {
+// Run keeps the cache up to date until ctx ends.
+func (b *Cache) Run(ctx context.Context) {
 	var following sync.WaitGroup
 	defer following.Wait()
 	end := func() {}
@@ -172,7 +174,7 @@ func (b *Book) Run(ctx context.Context) {
 		following.Go(func() {
 			defer cancel()
 			// The names followed so far are still followed until the new call has reported them.
-			if b.take(inner, names, before); inner.Err() == nil && registry.Sleep(inner, retryWait) {
+			if b.consume(inner, names, before); inner.Err() == nil && registry.Sleep(inner, retryWait) {
 				select {
 				case ended <- struct{}{}:
 				default:
@@ -187,24 +189,24 @@ func (b *Book) Run(ctx context.Context) {
 
 // forget drops names that nobody has asked for lately, and says whether there were some.
 // While no control machine answers all are kept: they could not be learned again.
-func (b *Book) forget(now time.Time) bool {
+func (b *Cache) forget(now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := len(b.names)
-	maps.DeleteFunc(b.names, func(_ string, p *page) bool { return !b.lost && now.Sub(p.asked) > forgetAfter })
+	maps.DeleteFunc(b.names, func(_ string, p *cacheEntry) bool { return !b.lost && now.Sub(p.asked) > forgetAfter })
 	return len(b.names) < before
 }
 
 // follow are the names to follow from now on.
-func (b *Book) follow() []string {
+func (b *Cache) follow() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Sorted(maps.Keys(b.names))
 }
 
-// take notes what is reported about names until the reports end. caughtUp is called once
+// consume notes what is reported about names until the reports end. caughtUp is called once
 // all of them were reported, or none will be.
-func (b *Book) take(ctx context.Context, names []string, caughtUp func()) {
+func (b *Cache) consume(ctx context.Context, names []string, caughtUp func()) {
 	defer func() { caughtUp() }()
 	left := len(names)
 	var err error
@@ -212,7 +214,7 @@ func (b *Book) take(ctx context.Context, names []string, caughtUp func()) {
 		if err = problem; err != nil {
 			break
 		}
-		b.note(n)
+		b.update(n)
 		if left--; left == 0 {
 			caughtUp()
 		}
@@ -240,7 +242,7 @@ func (b *Book) take(ctx context.Context, names []string, caughtUp func()) {
 	b.lost = true
 }
 
-func (b *Book) note(n api.NamedUnits) {
+func (b *Cache) update(n api.NamedUnits) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.lost {

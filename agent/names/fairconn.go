@@ -13,29 +13,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// turns is a socket that gives each client its turn. In the kernel all wait in
+// fairConn is a socket that gives each client its turn. In the kernel all wait in
 // one line, and a client with thousands of questions would be ahead of all others. One
 // goroutine reads from it.
-type turns struct {
+type fairConn struct {
 	*net.UDPConn
 	raw     syscall.RawConn
 	callers *Callers
 
-	lines  map[netip.Addr]*line
-	order  []*line // whose turn it is
+	lines  map[netip.Addr]*clientQueue
+	order  []*clientQueue // whose turn it is
 	buffer [questionMax]byte
 
 	last atomic.Bool // nothing more is taken in
 	done chan struct{}
 }
 
-// line is what one address has asked.
-type line struct {
+// clientQueue is what one address has asked.
+type clientQueue struct {
 	from      netip.Addr
-	questions []sent
+	questions []packet
 }
 
-type sent struct {
+type packet struct {
 	question []byte
 	from     netip.AddrPort
 }
@@ -47,21 +47,21 @@ const lineMax = 4096
 // for what comes meanwhile.
 const pause = 500 * time.Microsecond
 
-func newTurns(conn *net.UDPConn, callers *Callers) (*turns, error) {
+func newFairConn(conn *net.UDPConn, callers *Callers) (*fairConn, error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return nil, err
 	}
-	return &turns{UDPConn: conn, raw: raw, callers: callers, lines: map[netip.Addr]*line{}, done: make(chan struct{})}, nil
+	return &fairConn{UDPConn: conn, raw: raw, callers: callers, lines: map[netip.Addr]*clientQueue{}, done: make(chan struct{})}, nil
 }
 
 // ReadFrom returns the next question, and waits for one if there is none.
-func (t *turns) ReadFrom(b []byte) (int, net.Addr, error) {
+func (t *fairConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	// What was handed out is answered first. Otherwise all would wait among the answers
 	// that are being made, where nobody is given a turn.
 	runtime.Gosched()
 	for !t.last.Load() {
-		err := t.raw.Read(func(fd uintptr) bool { return t.takeIn(int(fd)) || len(t.order) > 0 })
+		err := t.raw.Read(func(fd uintptr) bool { return t.enqueueArrived(int(fd)) || len(t.order) > 0 })
 		if next, ok := t.next(); ok {
 			return copy(b, next.question), net.UDPAddrFromAddrPort(next.from), nil
 		}
@@ -73,7 +73,7 @@ func (t *turns) ReadFrom(b []byte) (int, net.Addr, error) {
 		}
 	}
 	if len(t.order) > 0 {
-		next := t.take(0)
+		next := t.dequeue(0)
 		return copy(b, next.question), net.UDPAddrFromAddrPort(next.from), nil
 	}
 	select {
@@ -85,17 +85,17 @@ func (t *turns) ReadFrom(b []byte) (int, net.Addr, error) {
 }
 
 // next is the question of the first in order whose next one is due.
-func (t *turns) next() (s sent, ok bool) {
+func (t *fairConn) next() (s packet, ok bool) {
 	for i, l := range t.order {
 		if t.callers.due(l.from) {
-			return t.take(i), true
+			return t.dequeue(i), true
 		}
 	}
 	return s, false
 }
 
-// take hands out a question, and puts its client behind all others.
-func (t *turns) take(i int) sent {
+// dequeue hands out a question, and puts its client behind all others.
+func (t *fairConn) dequeue(i int) packet {
 	l := t.order[i]
 	next := l.questions[0]
 	l.questions = l.questions[1:]
@@ -108,8 +108,8 @@ func (t *turns) take(i int) sent {
 	return next
 }
 
-// takeIn queues what has arrived, and says whether there was anything.
-func (t *turns) takeIn(fd int) (some bool) {
+// enqueueArrived queues what has arrived, and says whether there was anything.
+func (t *fairConn) enqueueArrived(fd int) (some bool) {
 	const atOnce = 64
 	for range atOnce {
 		n, from, err := unix.Recvfrom(fd, t.buffer[:], unix.MSG_DONTWAIT)
@@ -118,16 +118,16 @@ func (t *turns) takeIn(fd int) (some bool) {
 		}
 		some = true
 		if at := addressOf(from); t.callers.admit(at.Addr()) {
-			t.add(sent{append([]byte(nil), t.buffer[:n]...), at})
+			t.add(packet{append([]byte(nil), t.buffer[:n]...), at})
 		}
 	}
 	return some
 }
 
-func (t *turns) add(s sent) {
+func (t *fairConn) add(s packet) {
 	l := t.lines[s.from.Addr()]
 	if l == nil {
-		l = &line{from: s.from.Addr()}
+		l = &clientQueue{from: s.from.Addr()}
 		t.lines[l.from] = l
 		t.order = append(t.order, l)
 	}
@@ -148,7 +148,7 @@ func addressOf(from unix.Sockaddr) netip.AddrPort {
 
 // finish leaves what comes from now on in the socket, for the next server, and waits until
 // what was taken in has been handed out, or nobody reads any more.
-func (t *turns) finish(ended <-chan struct{}) {
+func (t *fairConn) finish(ended <-chan struct{}) {
 	t.last.Store(true)
 	_ = t.SetReadDeadline(time.Now()) // wakes ReadFrom
 	select {

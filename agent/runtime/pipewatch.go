@@ -7,27 +7,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// audience watches the readers of a caller's pipe that the container writes to
+// pipeWatch watches the readers of a caller's pipe that the container writes to
 // directly. In `nsrun run … | head` a program should end when it prints more than head
 // reads, and the kernel does that with SIGPIPE. But it spares the first process of a
 // container, which could go on printing for ever. So when all readers have left we
 // read the pipe, and any further output makes us end the container.
-type audience struct {
+type pipeWatch struct {
 	pipe int // standard output or error
 	left int // our reading end, once there is no other; else -1
 	over bool
 }
 
-// audienceOf returns nil unless fd is a pipe that we can watch.
-func audienceOf(fd int) *audience {
+// watchPipe returns nil unless fd is a pipe that we can watch.
+func watchPipe(fd int) *pipeWatch {
 	var st unix.Stat_t
 	if unix.Fstat(fd, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFIFO {
 		return nil
 	}
-	return &audience{pipe: fd, left: -1}
+	return &pipeWatch{pipe: fd, left: -1}
 }
 
-func (a *audience) poll() unix.PollFd {
+func (a *pipeWatch) poll() unix.PollFd {
 	switch {
 	case a.over:
 		return unix.PollFd{Fd: -1}
@@ -37,9 +37,9 @@ func (a *audience) poll() unix.PollFd {
 	return unix.PollFd{Fd: int32(a.pipe)} // for POLLERR, which means no reader
 }
 
-// look handles what a poll has found, and says whether something was printed that
+// handlePoll handles what a poll has found, and says whether something was printed that
 // nobody will read.
-func (a *audience) look(found int16) bool {
+func (a *pipeWatch) handlePoll(found int16) bool {
 	if found == 0 || a.over {
 		return false
 	}

@@ -10,23 +10,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Socket is where the machine's reader takes letters.
+// Socket is where the machine's reader takes handoffs.
 const Socket = "/run/nsrun/output.sock"
 
 // SocketName is what systemd calls the descriptor of [Socket].
 const SocketName = "letters"
 
-// Letter tells the reader whose pipe it gets. With it go descriptors: the pipe's
+// Handoff tells the reader whose pipe it gets. With it go descriptors: the pipe's
 // reading end, what its data goes to, the process, and, from one reader to the
 // next, what is left of the data.
-type Letter struct {
+type Handoff struct {
 	Name string // unique on this machine; letters, digits, - and _, 200 at most
 	PID  int    // the container's first process, as the machine sees it
 	Unit string // the systemd unit it runs in; may be empty
 	Tag  string // what the journal calls it, if the unit's stream is lost
 }
 
-// ErrNoReader says that nobody takes letters on this machine.
+// ErrNoReader says that nobody takes handoffs on this machine.
 var ErrNoReader = errors.New("nsrun-output isn't set up")
 
 // Dial connects to the reader's socket. It doesn't need the reader to run.
@@ -47,22 +47,22 @@ func Dial(socket string) (fd int, err error) {
 	return -1, &os.PathError{Op: "connect", Path: socket, Err: err}
 }
 
-// Send sends a letter over a connection from [Dial]. The caller keeps its
+// Send sends a handoff over a connection from [Dial]. The caller keeps its
 // descriptors.
-func (l Letter) Send(conn int, fds ...int) error {
+func (l Handoff) Send(conn int, fds ...int) error {
 	if err := unix.Sendmsg(conn, l.encode(), unix.UnixRights(fds...), nil, unix.MSG_NOSIGNAL); err != nil {
 		return fmt.Errorf("hand output to nsrun-output: %w", err)
 	}
 	return nil
 }
 
-func (l Letter) encode() []byte {
+func (l Handoff) encode() []byte {
 	return fmt.Appendf(nil, "name=%s\npid=%d\nunit=%s\ntag=%s\n", l.Name, l.PID, l.Unit, l.Tag)
 }
 
-// Parse reads a letter. Unknown lines come from a newer nsrun.
-func Parse(text string) (Letter, error) {
-	var l Letter
+// Parse reads a handoff. Unknown lines come from a newer nsrun.
+func Parse(text string) (Handoff, error) {
+	var l Handoff
 	texts := map[string]*string{"name": &l.Name, "unit": &l.Unit, "tag": &l.Tag}
 	for line := range strings.Lines(text) {
 		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
@@ -72,16 +72,16 @@ func Parse(text string) (Letter, error) {
 		if key == "pid" {
 			n, err := strconv.ParseInt(value, 10, 32)
 			if err != nil || n <= 0 {
-				return Letter{}, fmt.Errorf("pid=%q is not a process's id", value)
+				return Handoff{}, fmt.Errorf("pid=%q is not a process's id", value)
 			}
 			l.PID = int(n)
 		}
 	}
 	if !validName(l.Name) {
-		return Letter{}, fmt.Errorf("name=%q can't name a pipe", l.Name)
+		return Handoff{}, fmt.Errorf("name=%q can't name a pipe", l.Name)
 	}
 	if l.PID == 0 {
-		return Letter{}, errors.New("pid= is missing")
+		return Handoff{}, errors.New("pid= is missing")
 	}
 	return l, nil
 }

@@ -14,21 +14,21 @@ import (
 	"github.com/clusterd/clusterd/unit/health"
 )
 
-// Tell makes systemd show the health of a unit's container in systemctl status.
+// NotifyStatus makes systemd show the health of a unit's container in systemctl status.
 // Where the program itself may speak to systemd, that is left to the program.
-func Tell(c *runtime.Container, h *store.Health) {
+func NotifyStatus(c *runtime.Container, h *store.Health) {
 	for _, entry := range c.Details.Env {
 		if strings.HasPrefix(entry, "NOTIFY_SOCKET=") {
 			return
 		}
 	}
 	if c.Unit != "" {
-		_ = runtime.TellSystemd(runtime.SystemNotify, c.Live.PID, "STATUS="+said(h)) // for people only
+		_ = runtime.NotifySystemd(runtime.SystemNotify, c.Live.PID, "STATUS="+statusText(h)) // for people only
 	}
 }
 
-// said describes a container's health, for people.
-func said(h *store.Health) string {
+// statusText describes a container's health, for people.
+func statusText(h *store.Health) string {
 	if why := h.Why(); why != "" {
 		return strings.ToValidUTF8(string(h.Status)+": "+why, "?")
 	}
@@ -53,21 +53,21 @@ func Await(dir *runtime.Dir, c *runtime.Container, socket, nsrun string) error {
 			h.Checker = self
 			if act, err := next(dir, c, h); err != nil || act != "" {
 				if act != "" {
-					_ = Note(c, h, act)
+					_ = LogChange(c, h, act)
 				}
-				return errors.Join(ended(err), Act(dir, c, act, nsrun))
+				return errors.Join(ignoreEnded(err), Act(dir, c, act, nsrun))
 			}
 		}
-		if text := said(h); text != last && h.Status != health.Healthy {
-			_ = runtime.TellSystemd(socket, c.Live.PID, "STATUS="+text)
+		if text := statusText(h); text != last && h.Status != health.Healthy {
+			_ = runtime.NotifySystemd(socket, c.Live.PID, "STATUS="+text)
 			last = text
 		}
 		if h.Status == health.Healthy {
 			h.Checker = store.Live{}
-			return errors.Join(dir.SetHealth(c.Name, h), runtime.TellSystemd(socket, c.Live.PID, "READY=1\nSTATUS="+said(h)))
+			return errors.Join(dir.SetHealth(c.Name, h), runtime.NotifySystemd(socket, c.Live.PID, "READY=1\nSTATUS="+statusText(h)))
 		}
-		if time.Since(c.Created) > askAfter && givenUp(c.Unit) {
-			_ = Note(c, h, "")
+		if time.Since(c.Created) > askAfter && unitStopping(c.Unit) {
+			_ = LogChange(c, h, "")
 			// It is told to end by a signal, to which it may be deaf: see Stop.
 			return dir.Stop(c.Name, "", -1)
 		}
@@ -101,16 +101,16 @@ func next(dir *runtime.Dir, c *runtime.Container, h *store.Health) (act string, 
 // askAfter is how long a start may take before we ask whether systemd still waits for it.
 const askAfter = 5 * time.Second
 
-// givenUp says whether systemd is ending a unit that took too long to start. No
+// unitStopping says whether systemd is ending a unit that took too long to start. No
 // ExecStop= runs then.
-func givenUp(unit string) bool {
+func unitStopping(unit string) bool {
 	out, err := exec.Command("systemctl", "show", "--value", "--property=SubState", unit).Output()
 	return err == nil && (strings.HasPrefix(string(out), "stop") || strings.HasPrefix(string(out), "final"))
 }
 
-// ended ignores the error that a container has ended, or is stopped: systemd knows
+// ignoreEnded ignores the error that a container has ended, or is stopped: systemd knows
 // more.
-func ended(err error) error {
+func ignoreEnded(err error) error {
 	if errors.Is(err, runtime.ErrStopped) || errors.Is(err, ErrTaken) || errors.Is(err, store.ErrUnknown) || errors.Is(err, unix.ESRCH) {
 		return nil
 	}

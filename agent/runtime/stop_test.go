@@ -38,13 +38,13 @@ func TestDeaf(t *testing.T) {
 		}
 		got := !row.want
 		for until := time.Now().Add(5 * time.Second); got != row.want && time.Now().Before(until); {
-			got = deaf(cmd.Process.Pid, unix.SIGTERM)
+			got = ignoresSignal(cmd.Process.Pid, unix.SIGTERM)
 		}
 		if got != row.want {
 			t.Errorf("%s: deaf is %v", row.name, got)
 		}
 		for range 1000 {
-			if deaf(cmd.Process.Pid, unix.SIGTERM) != row.want {
+			if ignoresSignal(cmd.Process.Pid, unix.SIGTERM) != row.want {
 				t.Errorf("%s: not always", row.name)
 				break
 			}

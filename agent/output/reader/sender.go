@@ -21,9 +21,9 @@ import (
 // a stand-in; that process goes, and then the end is sent. journald remembers
 // units by process, so each line has a stand-in of its own.
 
-// late returns how much of data to send next, and the process to name as its
+// chooseSender returns how much of data to send next, and the process to name as its
 // writer. release must be called once it is sent.
-func late(data []byte) (part []byte, pid int, release func(), err error) {
+func chooseSender(data []byte) (part []byte, pid int, release func(), err error) {
 	if data[0] == '\n' {
 		return data[:1], os.Getpid(), func() {}, nil
 	}

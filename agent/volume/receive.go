@@ -26,7 +26,7 @@ type Fetch = func(ctx context.Context, have []api.VolumeFile, w io.Writer) error
 // it has filled the disk or is empty.
 func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, format api.VolumeFormat, fetch Fetch, progress func(bytes int64)) error {
 	began := time.Now()
-	if err := s.dir.MayTakeVolume(name); err != nil {
+	if err := s.dir.MayAdoptVolume(name); err != nil {
 		return err
 	}
 	defer s.receive(name)()
@@ -38,7 +38,7 @@ func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, form
 	dir := s.dir.PartialDir(name)
 	u := &unpacker{copier: newCopier(format), dropAttributes: take.DropAttributes, progress: progress, seen: map[string]bool{}, sums: map[string][]byte{}}
 	if err = u.receive(ctx, dir, fetch); err == nil {
-		err = s.dir.TakeVolume(name, dir, take.Units, began)
+		err = s.dir.AdoptVolume(name, dir, take.Units, began)
 	}
 	switch {
 	case err == nil:

@@ -64,12 +64,12 @@ func routeSix() error {
 	}
 	// A link that forwards packets no longer listens to routers, and the machine would
 	// lose its own way out, unless it is told to listen anyway.
-	links, err := hearing("1")
+	links, err := linksWithAcceptRA("1")
 	if err != nil {
 		return err
 	}
 	for _, link := range links {
-		if err := hear(link, "2"); err != nil {
+		if err := setAcceptRA(link, "2"); err != nil {
 			return err
 		}
 	}
@@ -93,8 +93,8 @@ func (k *kernel) removeSix() error {
 	return nil
 }
 
-// hearing returns the links that listen to routers as value says.
-func hearing(value string) ([]string, error) {
+// linksWithAcceptRA returns the links that listen to routers as value says.
+func linksWithAcceptRA(value string) ([]string, error) {
 	entries, err := os.ReadDir(settings + "ipv6/conf")
 	var found []string
 	for _, e := range entries {
@@ -105,7 +105,7 @@ func hearing(value string) ([]string, error) {
 	return found, err
 }
 
-func hear(link, value string) error {
+func setAcceptRA(link, value string) error {
 	err := set("ipv6/conf/"+link+"/accept_ra", value)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the link has gone
@@ -158,7 +158,7 @@ func within6(offset uint32, op expr.CmpOp, p netip.Prefix) []expr.Any {
 
 // address6 gives e its IPv6 address, the one that was asked for or the one that goes
 // with its IPv4 address.
-func address6(n network.Named, e *network.End, wanted string, live []network.Record) error {
+func address6(n network.Named, e *network.Endpoint, wanted string, live []network.Record) error {
 	if n.Subnet6 == "" || !hasIPv6() {
 		return nil
 	}
@@ -186,7 +186,7 @@ func owner6(live []network.Record, address string) string {
 		address = a.String() // one way to write each
 	}
 	for _, r := range live {
-		if slices.ContainsFunc(r.Ends, func(e network.End) bool { return e.IPv6 == address }) {
+		if slices.ContainsFunc(r.Endpoints, func(e network.Endpoint) bool { return e.IPv6 == address }) {
 			return r.Name
 		}
 	}

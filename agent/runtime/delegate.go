@@ -14,10 +14,10 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
-// boots says whether the container's program gets cgroups of its own to manage, as
+// runsInit says whether the container's program gets cgroups of its own to manage, as
 // systemd wants. They are cgroup v2's, whatever the machine's limits are in: there
 // is one such tree, and any process with a cgroup namespace may mount it.
-func (p *Plan) boots(host Host) bool {
+func (p *Plan) runsInit(host Host) bool {
 	return p.Spec.Boots && host.Root && p.UserNS && !p.Spec.HostCgroupNS
 }
 
@@ -44,9 +44,9 @@ func (delegate) do(pid, root int) error {
 	return nil
 }
 
-// takeBack removes the groups that an init has left in the cgroup it shares with
+// removeSubgroups removes the groups that an init has left in the cgroup it shares with
 // us: those that belong to its container's ids. In a unit systemd does that.
-func (delegate) takeBack(ids uint32) {
+func (delegate) removeSubgroups(ids uint32) {
 	group, err := cgroup.Unified("self")
 	if err != nil {
 		return

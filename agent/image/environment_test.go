@@ -23,7 +23,7 @@ func TestPullEnvironment(t *testing.T) {
 		{"logins of its own", map[string]string{"REGISTRY_AUTH_FILE": "/a"}, map[string]string{"REGISTRY_AUTH_FILE": "/a", "DOCKER_AUTH_CONFIG": "", "HTTPS_PROXY": "http://me:secret@proxy:3128"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			for _, kind := range surroundings() {
+			for _, kind := range pullVariables() {
 				for _, name := range kind {
 					t.Setenv(name, "") // put back afterwards
 					os.Unsetenv(name)
@@ -32,7 +32,7 @@ func TestPullEnvironment(t *testing.T) {
 			for name, value := range row.own {
 				os.Setenv(name, value)
 			}
-			if err := errors.Join(KeepEnvironment(file, clusterds), TakeEnvironment(file)); err != nil {
+			if err := errors.Join(SaveEnvironment(file, clusterds), LoadEnvironment(file)); err != nil {
 				t.Fatal(err)
 			}
 			for name, want := range row.want {
@@ -45,7 +45,7 @@ func TestPullEnvironment(t *testing.T) {
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}
-	if err := errors.Join(KeepEnvironment(file, []string{"PATH=/bin"}), KeepEnvironment(file, nil), TakeEnvironment(file)); err != nil {
+	if err := errors.Join(SaveEnvironment(file, []string{"PATH=/bin"}), SaveEnvironment(file, nil), LoadEnvironment(file)); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {

@@ -14,8 +14,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// others are the machine's own name servers, as a file such as /etc/resolv.conf says.
-type others struct {
+// upstreams are the machine's own name servers, as a file such as /etc/resolv.conf says.
+type upstreams struct {
 	file string
 	ours []netip.Addr // addresses of our own, which may be in the file, too
 	port string       // where they listen
@@ -39,7 +39,7 @@ const (
 var errAlone = errors.New("no server but this one")
 
 // list returns the servers, as they are in the file now.
-func (o *others) list() ([]string, error) {
+func (o *upstreams) list() ([]string, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	info, err := os.Stat(o.file)
@@ -71,7 +71,7 @@ func (o *others) list() ([]string, error) {
 }
 
 // searchList returns the machine's search domains, those it had earlier too.
-func (o *others) searchList() []string {
+func (o *upstreams) searchList() []string {
 	_, _ = o.list() // without the file there are no new ones
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -79,7 +79,7 @@ func (o *others) searchList() []string {
 }
 
 // ask passes a question on and returns the answer as it came, except for its id.
-func (o *others) ask(ctx context.Context, network string, question *dns.Msg) ([]byte, error) {
+func (o *upstreams) ask(ctx context.Context, network string, question *dns.Msg) ([]byte, error) {
 	servers, err := o.list()
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (o *others) ask(ctx context.Context, network string, question *dns.Msg) ([]
 			switch {
 			case r.err != nil:
 				problems = append(problems, r.err)
-			case unable(r.answer):
+			case isServerFailure(r.answer):
 				refused = r.answer
 			default:
 				return r.answer, nil
@@ -134,8 +134,8 @@ func (o *others) ask(ctx context.Context, network string, question *dns.Msg) ([]
 	return nil, errors.Join(problems...)
 }
 
-// unable says that a server had no answer to give, not that there is none.
-func unable(answer []byte) bool {
+// isServerFailure says that a server had no answer to give, not that there is none.
+func isServerFailure(answer []byte) bool {
 	code := int(answer[3] & 0xf)
 	return code == dns.RcodeServerFailure || code == dns.RcodeRefused || code == dns.RcodeNotImplemented
 }

@@ -27,7 +27,7 @@ func openStore(notify string) (store, error) {
 	return store{fd}, nil
 }
 
-func (s store) tell(text string, fds ...int) error {
+func (s store) notify(text string, fds ...int) error {
 	if s.socket < 0 {
 		return nil
 	}
@@ -44,18 +44,18 @@ func (s store) tell(text string, fds ...int) error {
 // keep puts descriptors into the store. systemd must not poll them: it would drop
 // a pipe whose last writer has gone, with all that is still in it.
 func (s store) keep(name string, fds ...int) error {
-	return s.tell("FDSTORE=1\nFDPOLL=0\nFDNAME="+name, fds...)
+	return s.notify("FDSTORE=1\nFDPOLL=0\nFDNAME="+name, fds...)
 }
 
-func (s store) drop(name string) error { return s.tell("FDSTOREREMOVE=1\nFDNAME=" + name) }
+func (s store) drop(name string) error { return s.notify("FDSTOREREMOVE=1\nFDNAME=" + name) }
 
 type descriptor struct {
 	number int
 	name   string
 }
 
-// given returns the descriptors that systemd hands on, once.
-func given() []descriptor {
+// inherited returns the descriptors that systemd hands on, once.
+func inherited() []descriptor {
 	count, _ := strconv.Atoi(os.Getenv("LISTEN_FDS"))
 	names := strings.Split(os.Getenv("LISTEN_FDNAMES"), ":")
 	if os.Getenv("LISTEN_PID") != strconv.Itoa(os.Getpid()) {

@@ -8,17 +8,17 @@ import (
 	"syscall"
 )
 
-// giveTree makes a volume, and all in it, the property of the container's user:
+// chownTree makes a volume, and all in it, the property of the container's user:
 // podman's option U. Ids are the same on both sides of a volume, as it is mapped.
-type giveTree struct{ Source string }
+type chownTree struct{ Source string }
 
-func (s giveTree) String() string {
+func (s chownTree) String() string {
 	return "give " + s.Source + ", and all in it, to the container's user"
 }
 
 // do changes only what belongs to somebody else, so that a second start is quick.
 // It never leaves the directory, whatever links are in it.
-func (s giveTree) do(uid, gid int) error {
+func (s chownTree) do(uid, gid int) error {
 	root, err := os.OpenRoot(s.Source)
 	if errors.Is(err, syscall.ENOTDIR) {
 		return os.Lchown(s.Source, uid, gid)

@@ -12,9 +12,9 @@ import (
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 
-// outside reads the flags about what the container sees of the world: memory to
+// parseHostFlags reads the flags about what the container sees of the world: memory to
 // share, the kernel's settings, names, the time zone.
-func (o *runOptions) outside() (err error) {
+func (o *runOptions) parseHostFlags() (err error) {
 	s := &o.spec
 	if o.shmSize != "" {
 		if s.ShmBytes, err = docker.ParseSize(o.shmSize); err != nil {

@@ -13,15 +13,15 @@ import (
 // away is the table that is there while the server is stopped.
 const away = "clusterd-names"
 
-// passOn makes one of the machine's own name servers answer containers that ask us. They
+// redirectQueries makes one of the machine's own name servers answer containers that ask us. They
 // can't have a second server for that: some programs ask all they have at once and take
 // the first answer, "no such name" for a name of the cluster.
-func passOn(files ...string) error {
+func redirectQueries(files ...string) error {
 	server, ok := reachable(files)
 	if !ok {
 		return nil // then there is no server, and they are refused at once
 	}
-	return change(func(c *nftables.Conn, t *nftables.Table) {
+	return replaceTable(func(c *nftables.Conn, t *nftables.Table) {
 		c.AddTable(t)
 		for _, chain := range []struct {
 			name     string
@@ -30,8 +30,8 @@ func passOn(files ...string) error {
 			offset   uint32 // of the address in the packet that is ours
 			do       []expr.Any
 		}{
-			{"containers", nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest, 16, to(server)},
-			{"machine", nftables.ChainHookOutput, nftables.ChainPriorityNATDest, 16, to(server)}, // containers without a network of their own
+			{"containers", nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest, 16, redirectTo(server)},
+			{"machine", nftables.ChainHookOutput, nftables.ChainPriorityNATDest, 16, redirectTo(server)}, // containers without a network of their own
 			{"leaving", nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource, 12, []expr.Any{&expr.Masq{}}},
 		} {
 			added := c.AddChain(&nftables.Chain{Name: chain.name, Table: t, Type: nftables.ChainTypeNAT, Hooknum: chain.hook, Priority: chain.priority})
@@ -43,15 +43,15 @@ func passOn(files ...string) error {
 	})
 }
 
-func to(server netip.Addr) []expr.Any {
+func redirectTo(server netip.Addr) []expr.Any {
 	return []expr.Any{
 		&expr.Immediate{Register: 1, Data: server.AsSlice()},
 		&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: 1},
 	}
 }
 
-// answerAgain ends passOn.
-func answerAgain() error {
+// endRedirect ends passOn.
+func endRedirect() error {
 	c, err := nftables.New()
 	if err != nil {
 		return fmt.Errorf("look for the table %s: %w", away, err)
@@ -59,11 +59,11 @@ func answerAgain() error {
 	if there, err := c.ListTableOfFamily(away, nftables.TableFamilyIPv4); err != nil || there == nil {
 		return nil // most machines never had one, and some can't
 	}
-	return change(func(*nftables.Conn, *nftables.Table) {})
+	return replaceTable(func(*nftables.Conn, *nftables.Table) {})
 }
 
-// change replaces the table by what add makes of it.
-func change(add func(*nftables.Conn, *nftables.Table)) error {
+// replaceTable replaces the table by what add makes of it.
+func replaceTable(add func(*nftables.Conn, *nftables.Table)) error {
 	c, err := nftables.New()
 	if err != nil {
 		return fmt.Errorf("change the table %s: %w", away, err)

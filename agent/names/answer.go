@@ -44,7 +44,7 @@ func (s *Server) answerReverse(ctx context.Context, m *dns.Msg) bool {
 	if address, ok := reversed(asked.Name); ok {
 		ctx, cancel := context.WithTimeout(ctx, guessMax)
 		defer cancel()
-		for _, name := range s.Book.At(ctx, address) {
+		for _, name := range s.Cache.At(ctx, address) {
 			m.Answer = append(m.Answer, &dns.PTR{Hdr: header(asked.Name, dns.TypePTR), Ptr: name + "." + string(s.Zone)})
 		}
 	}
@@ -103,7 +103,7 @@ func (s *Server) answerAlias(ctx context.Context, m *dns.Msg, q question, from n
 		return false
 	}
 	for _, network := range s.attached.networks(from) {
-		found, err := s.look(ctx, api.NetworkName(network), q)
+		found, err := s.lookup(ctx, api.NetworkName(network), q)
 		if _, declared := slices.BinarySearch(found.Aliases, name); !declared {
 			if err == nil || !mustKnow(m, q) {
 				continue
@@ -123,10 +123,10 @@ func (s *Server) answerUnit(ctx context.Context, m *dns.Msg, q question, from ne
 		m.Answer = s.Zone.apex(asked)
 		return q.inZone
 	}
-	found, err := s.look(ctx, q.name, q)
+	found, err := s.lookup(ctx, q.name, q)
 	places := q.choose(found.Places)
 	switch {
-	case err != nil && s.Book.isAway():
+	case err != nil && s.Cache.isAway():
 		// The search goes on: the short names of outside hosts must work without the cluster.
 		m.Rcode = dns.RcodeServerFailure
 		return q.inZone
@@ -153,15 +153,15 @@ func (s *Server) answerUnit(ctx context.Context, m *dns.Msg, q question, from ne
 	return true
 }
 
-// look asks the book, and waits less for a name that is probably somebody else's.
-func (s *Server) look(ctx context.Context, name string, q question) (api.NamedUnits, error) {
+// lookup asks the cache, and waits less for a name that is probably somebody else's.
+func (s *Server) lookup(ctx context.Context, name string, q question) (api.NamedUnits, error) {
 	most := guessMax
 	if q.inZone || q.one == "" {
 		most = lookMax
 	}
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	return s.Book.Look(ctx, name, q.inZone)
+	return s.Cache.Lookup(ctx, name, q.inZone)
 }
 
 // mustKnow says whether a question must not be passed on while it is unknown if the name is

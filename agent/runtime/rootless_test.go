@@ -41,7 +41,7 @@ func TestRefusedUserSaysWhy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := p.compile(&inputs{mail: &mail{}})
+	b := p.compile(&inputs{mail: &gateMessage{}})
 	for number, text := range b.Calls {
 		if number == unix.SYS_SETHOSTNAME {
 			if !strings.Contains(text, "(kernel.x=1)") {

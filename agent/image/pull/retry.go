@@ -20,12 +20,12 @@ const (
 	retryAfterMax = time.Minute // a registry that asks for a longer pause isn't asked again
 )
 
-// patiently asks a registry for something small, and asks again after growing
+// withRetries asks a registry for something small, and asks again after growing
 // waits while it fails with an error that is often temporary.
-func patiently(ctx context.Context, ask func() error) error {
+func withRetries(ctx context.Context, ask func() error) error {
 	for failed := 1; ; failed++ {
 		err := ask()
-		if err == nil || failed == attemptsMax || !momentary(err) {
+		if err == nil || failed == attemptsMax || !isRetryable(err) {
 			return err
 		}
 		if err := backOff(ctx, failed, err); err != nil {
@@ -34,9 +34,9 @@ func patiently(ctx context.Context, ask func() error) error {
 	}
 }
 
-// momentary says whether a registry that gave this error, or hung up, may answer in a
+// isRetryable says whether a registry that gave this error, or hung up, may answer in a
 // moment. One that can't be reached, or that is silent, isn't waited for: there may be a mirror.
-func momentary(err error) bool {
+func isRetryable(err error) bool {
 	var answer *transport.Error
 	if errors.As(err, &answer) {
 		return overloaded(answer.StatusCode) && retryAfter(err) <= retryAfterMax
