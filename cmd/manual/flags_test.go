@@ -10,11 +10,11 @@ import (
 	"github.com/clusterd/clusterd/unit/run"
 )
 
-const flagsBegin = `# Every flag of nsrun run
+const flagsBegin = `# nsrun run flag reference
 
-For people who have a ` + "`docker run` or `podman run`" + ` line, and want to know what becomes of it. [Containers](containers.md) says how they run.
+This page lists how nsrun handles each flag of a ` + "`docker run` or `podman run`" + ` command. For an introduction, see [containers](containers.md).
 
-To see your line as a unit:
+To convert a command line to a unit:
 
     $ clusterctl convert -- docker run --name web --restart always -m 64m -p 8080:80 busybox httpd -f
     …
@@ -28,7 +28,7 @@ To see your line as a unit:
     RestartSec=5
     MemoryMax=64M
 
-For a flag that is not supported, the error says what to write instead:
+For an unsupported flag, the error names the alternative:
 
     $ clusterctl convert -- docker run --privileged busybox || echo exit code $?
     clusterctl: convert: --privileged: there are no privileged containers; name what it needs: --cap-add, --device, --volume, --userns=host
@@ -38,7 +38,7 @@ For a flag that is not supported, the error says what to write instead:
 const flagsEnd = `
 ## What can go wrong
 
-- **A flag is not on this page.** nsrun doesn't know it, and refuses the line. ` + "`clusterctl verify`" + ` finds that before anything runs.
+- **A flag is not on this page.** nsrun does not know the flag, and rejects the command. ` + "`clusterctl verify`" + ` detects this before a unit starts.
 `
 
 // TestEveryFlag keeps the page equal to the table by which nsrun and units are read.
@@ -86,9 +86,9 @@ func describedFlags() string {
 	for _, why := range reasons {
 		fmt.Fprintf(&refused, "| %s | %s |\n", strings.Join(refusedFor[why], " "), cell(why))
 	}
-	return "\n## Taken\n\n| Flag | What it does | In a unit |\n|---|---|---|\n" + taken.String() +
-		"\nThese are taken, too, some only with values that change nothing: " + strings.Join(unlisted, " ") + "\n" +
-		"\n## Left to the unit, or not supported\n\n| Flag | Instead |\n|---|---|\n" + refused.String()
+	return "\n## Supported flags\n\n| Flag | Effect | In a unit |\n|---|---|---|\n" + taken.String() +
+		"\nThese flags are also accepted, some only with values that have no effect: " + strings.Join(unlisted, " ") + "\n" +
+		"\n## Flags that are unit settings, or not supported\n\n| Flag | Alternative |\n|---|---|\n" + refused.String()
 }
 
 // cell is a text that can stand in a table.

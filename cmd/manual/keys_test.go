@@ -12,11 +12,11 @@ import (
 
 var update = flag.Bool("update", false, "write the page of keys again")
 
-const keysBegin = `# Every key of Quadlet files
+const keysBegin = `# Quadlet key reference
 
-For people who have Quadlet files, and want to know what each line does here. The keys are those of podman-systemd.unit(5).
+This page lists how clusterd handles each key of podman-systemd.unit(5).
 
-To have your own files checked, with the line of each key that does less:
+To find the keys in your own files that are not fully supported:
 
 ` + "```ini" + `
 # job.container
@@ -29,14 +29,14 @@ Retry=3
     $ clusterctl verify job.container
     clusterctl: warning: job.container:4: Retry= is left out; …
 
-Other sections than these, such as ` + "`[Unit]`, `[Service]` and `[Install]`, are systemd's: every setting that systemd knows is taken. `[X-Cluster]` is in [units](units.md#where-a-unit-runs)." + `
+Other sections, such as ` + "`[Unit]`, `[Service]` and `[Install]`, belong to systemd, and accept all its settings. For `[X-Cluster]`, see [units](units.md#where-a-unit-runs)." + `
 `
 
 const keysEnd = `
 ## What can go wrong
 
-- **A key is refused.** The error names its line, and what to write instead. Nothing has changed then.
-- **A key is left out.** The unit runs without it, and ` + "`clusterctl verify` and `start`" + ` say so. No key is dropped without a word.
+- **A key is rejected.** The error names the line and the alternative. Nothing is changed.
+- **A key is ignored.** The unit runs without it, and ` + "`clusterctl verify` and `start`" + ` print a warning. No key is ignored silently.
 `
 
 // TestEveryKey checks the page against the keys that exist; -update writes it.
@@ -80,7 +80,7 @@ func describedKeys() string {
 			}
 			others[k.Here] = append(others[k.Here], name)
 		}
-		fmt.Fprintf(&text, "\n## [%s]\n\nAs with podman: %s\n\n| Key | Here |\n|---|---|\n", section, strings.Join(taken, " "))
+		fmt.Fprintf(&text, "\n## [%s]\n\nSame as in podman: %s\n\n| Key | Behavior |\n|---|---|\n", section, strings.Join(taken, " "))
 		for _, here := range order {
 			fmt.Fprintf(&text, "| %s | %s |\n", strings.Join(others[here], " "), here)
 		}

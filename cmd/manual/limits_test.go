@@ -24,15 +24,15 @@ var limitSources = map[string][]string{
 	"versions kept of a unit":        {"registry.VersionsMax"},
 	"errors reported for one file":   {"unit.errorsMax"},
 
-	"one file beside a unit":              {"unit/bundle.SizeMax"},
-	"all files beside a unit":             {"unit/bundle.TotalMax"},
-	"files and directories beside a unit": {"unit/bundle.CountMax"},
-	"a secret":                            {"registry/secret.SizeMax"},
-	"a secret's name":                     {"unit.secretNameMax"},
+	"one bundled file":                        {"unit/bundle.SizeMax"},
+	"all bundled files of a unit":             {"unit/bundle.TotalMax"},
+	"bundled files and directories of a unit": {"unit/bundle.CountMax"},
+	"a secret":        {"registry/secret.SizeMax"},
+	"a secret's name": {"unit.secretNameMax"},
 
-	"units remembered for one volume":                    {"registry.VolumeUsersMax"},
-	"lost volumes remembered of a removed machine":       {"registry/status.LossesMax"},
-	"searches for a unit that is down that it remembers": {"agent/names.searchesMax"},
+	"units remembered for one volume":              {"registry.VolumeUsersMax"},
+	"lost volumes remembered of a removed machine": {"registry/status.LossesMax"},
+	"cached searches for units that are down":      {"agent/names.searchesMax"},
 
 	"units changed by one request":                          {"registry/api.ChangesMax"},
 	"names that braces expand to":                           {"cmd/clusterctl/unitcmd.bracesMax"},
@@ -72,7 +72,7 @@ var limitSources = map[string][]string{
 	"a seccomp profile":                               {"agent/runtime.profileMax"},
 	"instructions of a compiled seccomp profile":      {"agent/runtime/seccomp.instructionsMax"},
 	"output kept of a health check":                   {"unit/health.OutputMost"},
-	"callers of a forwarded UDP port":                 {"agent/network/proxy.callersMax"},
+	"clients of a forwarded UDP port":                 {"agent/network/proxy.callersMax"},
 
 	"an image's repository name":           {"unit/run.repositoryBytesMax"},
 	"an image's tag":                       {"unit/run.tagBytesMax"},
@@ -89,7 +89,7 @@ var limitSources = map[string][]string{
 	"DNS queries of one container in a second":                 {"agent/names.questionsMax"},
 	"DNS queries of one container that wait for other servers": {"agent/names.passedMax"},
 	"DNS connections of one container":                         {"agent/names.connectionsMax"},
-	"names that a machine follows":                             {"agent/names.namesMax"},
+	"names that a machine caches":                              {"agent/names.namesMax"},
 	"ports in the SRV records of a unit":                       {"registry/status.portsMax"},
 }
 

@@ -3,9 +3,11 @@
 package manual
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
@@ -41,8 +43,9 @@ func write(root *cobra.Command, dir string) error {
 	if err := os.MkdirAll(about, 0o755); err != nil {
 		return err
 	}
-	for _, name := range topics {
-		if err := os.WriteFile(filepath.Join(about, "clusterd-"+name+".7"), manualPage(name), 0o644); err != nil {
+	for _, name := range slices.Concat(topics, formerTopics) {
+		text := manualPage(cmp.Or(TopicFor(name), name))
+		if err := os.WriteFile(filepath.Join(about, "clusterd-"+name+".7"), text, 0o644); err != nil {
 			return err
 		}
 	}

@@ -18,17 +18,25 @@ var pages embed.FS
 
 // topics are the pages, in the order in which somebody new needs them.
 var topics = []string{
-	"first-cluster", "moving", "units", "quadlet", "keys",
+	"first-cluster", "concepts", "moving", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "mounts", "networks", "health", "isolation",
 	"directories", "updates", "naming", "data", "timers", "fencing",
-	"machines", "systems", "packages", "upgrade", "failures", "night", "access", "certificates", "security", "registry", "limits", "figures", "code",
+	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
+	"command-line", "access", "certificates", "security", "registry",
+	"api", "limits", "figures", "architecture", "code",
 }
+
+// formerTopics are the released names of pages that were renamed. They are not listed, but
+// help and man still show the page.
+var formerTopics = []string{"night"}
 
 // TopicFor returns the topic that covers a word which is not a topic's name; empty: none.
 func TopicFor(word string) string {
 	switch word {
 	case "install":
 		return "first-cluster"
+	case "glossary":
+		return "concepts"
 	case "package", "deb", "rpm", "uninstall", "purge":
 		return "packages"
 	case "fleet", "docker", "compose", "nomad", "kubernetes":
@@ -51,8 +59,12 @@ func TopicFor(word string) string {
 		return "timers"
 	case "machine":
 		return "machines"
-	case "prometheus", "metrics", "monitoring":
-		return "night"
+	case "night":
+		return "troubleshooting"
+	case "prometheus", "metrics":
+		return "monitoring"
+	case "openapi", "compatibility":
+		return "api"
 	case "certificate", "tls", "pki":
 		return "certificates"
 	case "etcd":
