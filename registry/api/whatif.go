@@ -21,6 +21,9 @@ type Scenario struct {
 	Force          bool                 `json:"force,omitempty"`
 	// Settings are changes of machines' settings.
 	Settings map[registry.MachineID]SettingsChange `json:"settings,omitempty"`
+	// Rebalance asks for the moves that even out the machines' numbers of units. It can't be
+	// combined with other changes.
+	Rebalance bool `json:"rebalance,omitempty"`
 }
 
 // Addition is a unit that would run. Without a File it has the one that the
@@ -39,6 +42,9 @@ type Prospect struct {
 	Removed []registry.MachineID `json:"removed,omitempty"`
 	// Lost is the data that units would miss without these machines.
 	Lost []DataProblem `json:"lost,omitempty"`
+	// Rebalanced says that Moves answer Scenario.Rebalance, in the order to make them. An older
+	// clusterd ignores that question, and leaves this false.
+	Rebalanced bool `json:"rebalanced,omitempty"`
 }
 
 // Move is a unit's change of place. From is empty if the unit was on no
@@ -74,8 +80,9 @@ type Foreseen struct {
 	Machines []ForeseenMachine
 	Add      []ForeseenUnit
 	Remove   []unit.Name
-	// RemoveMachines are as in the Scenario.
+	// RemoveMachines and Rebalance are as in the Scenario.
 	RemoveMachines []registry.MachineID
+	Rebalance      bool
 }
 
 // ForeseenUnit is a unit that would run with this file.

@@ -14,7 +14,10 @@ const ChangesMax = api.ChangesMax
 
 // Foresee says how machines would be, by the rules that a real change has.
 func (p *Picture) Foresee(scenario api.Scenario) (api.Foreseen, error) {
-	f := api.Foreseen{Lose: scenario.Lose, RemoveMachines: scenario.RemoveMachines}
+	f := api.Foreseen{Lose: scenario.Lose, RemoveMachines: scenario.RemoveMachines, Rebalance: scenario.Rebalance}
+	if f.Rebalance && len(f.Lose)+len(f.RemoveMachines)+len(scenario.Settings)+len(scenario.Add)+len(scenario.Remove) > 0 {
+		return f, api.BadRequest("simulate: rebalance can't be combined with other changes; ask for it alone")
+	}
 	for m, change := range scenario.Settings {
 		rec, ok := p.View.Get(registry.MachineKey(m))
 		if !ok {

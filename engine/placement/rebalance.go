@@ -1,0 +1,90 @@
+package placement
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// Rebalance moves units until no machine that takes units has two more than another, as far
+// as the rules allow, and yields each move. Units that go with others, or that are pending or
+// changing, stay. The moves are not taken back, so the cluster should be a copy.
+func (c *Cluster) Rebalance() iter.Seq[Move] {
+	return func(yield func(Move) bool) {
+		c.settle()
+		b := balancer{c: c, load: map[*machine]int{}, movable: map[*machine][]*member{}, refused: map[*member]map[*machine]bool{}}
+		for slot := range c.registered.all() {
+			if m := c.bySlot[slot]; m.State == Ready && !m.Cordoned && !m.Drained {
+				b.add(m)
+			}
+		}
+		for {
+			u, from, to := b.next()
+			if u == nil {
+				return
+			}
+			c.restore(u, map[registry.MachineID]Place{to.ID: {Since: newest}})
+			b.movable[from] = slices.DeleteFunc(b.movable[from], func(other *member) bool { return other == u })
+			b.load[from]--
+			b.load[to]++
+			if !yield(Move{Unit: u.name, From: []registry.MachineID{from.ID}, To: []registry.MachineID{to.ID}}) {
+				return
+			}
+		}
+	}
+}
+
+// balancer is the state of one Rebalance.
+type balancer struct {
+	c        *Cluster
+	machines []*machine             // those that take units
+	load     map[*machine]int       // without global units, which every machine has
+	movable  map[*machine][]*member // sorted by name; a unit moves once
+	// refused stands until the end; otherwise each move would check every unit again.
+	refused map[*member]map[*machine]bool
+}
+
+func (b *balancer) add(m *machine) {
+	b.machines = append(b.machines, m)
+	for _, u := range m.units {
+		if !u.wanted || u.class.options.Global || !slices.Contains(u.placed(nil), m) {
+			continue
+		}
+		b.load[m]++
+		changing := u.changed || u.updating || u.more != nil && (u.more.wish != "" || len(u.more.places) > 0)
+		if !changing && b.c.groupOf(u) == nil && b.c.content(u) {
+			b.movable[m] = append(b.movable[m], u)
+		}
+	}
+	slices.SortFunc(b.movable[m], func(x, y *member) int { return cmp.Compare(x.name, y.name) })
+}
+
+// next finds a unit to move from a machine with the most units to one with the fewest; nil
+// when there is none.
+func (b *balancer) next() (u *member, from, to *machine) {
+	slices.SortFunc(b.machines, func(x, y *machine) int { return cmp.Or(b.load[x]-b.load[y], cmp.Compare(x.ID, y.ID)) })
+	for _, from := range slices.Backward(b.machines) {
+		for _, to := range b.machines {
+			if b.load[from]-b.load[to] < 2 {
+				break
+			}
+			if i := slices.IndexFunc(b.movable[from], func(u *member) bool { return b.fits(u, to) }); i >= 0 {
+				return b.movable[from][i], from, to
+			}
+		}
+	}
+	return nil, nil, nil
+}
+
+func (b *balancer) fits(u *member, m *machine) bool {
+	if !b.refused[u][m] && len(b.c.problems(u, m)) == 0 {
+		return true
+	}
+	if b.refused[u] == nil {
+		b.refused[u] = map[*machine]bool{}
+	}
+	b.refused[u][m] = true
+	return false
+}
