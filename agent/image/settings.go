@@ -3,6 +3,8 @@ package image
 import (
 	"bytes"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit/textcheck"
@@ -47,4 +49,13 @@ func setting(line string, inSection bool, sections string) (key, value string, e
 		err = fmt.Errorf("%s=%s: a comment needs a line of its own", key, value)
 	}
 	return key, value, err
+}
+
+// SettingsFile is where a file of settings is: NSRUN_CONF names another
+// directory for all of them.
+func SettingsFile(path string) string {
+	if dir := os.Getenv("NSRUN_CONF"); dir != "" {
+		return filepath.Join(dir, filepath.Base(path))
+	}
+	return path
 }

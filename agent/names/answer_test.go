@@ -136,9 +136,9 @@ func TestRefusalIsSoonForgotten(t *testing.T) {
 func (r *rig) awaitBook(what string, done func() bool) {
 	r.t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); ; {
-		r.book.mu.Lock()
+		r.cache.mu.Lock()
 		ok := done()
-		r.book.mu.Unlock()
+		r.cache.mu.Unlock()
 		if ok {
 			return
 		}
@@ -151,7 +151,7 @@ func (r *rig) awaitBook(what string, done func() bool) {
 func (r *rig) beginOutage() {
 	r.t.Helper()
 	r.directory.change(func() { r.directory.away = true })
-	r.awaitBook("the control machine is lost", func() bool { return r.book.lost })
+	r.awaitBook("the control machine is lost", func() bool { return r.cache.lost })
 }
 
 func TestNetworksAreKnownBeforeAnOutage(t *testing.T) {
@@ -164,12 +164,12 @@ func TestNetworksAreKnownBeforeAnOutage(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.awaitBook("the networks are known", func() bool {
-		front, stg := r.book.names["network:front"], r.book.names["network:stg"]
+		front, stg := r.cache.names["network:front"], r.cache.names["network:stg"]
 		return front != nil && front.known && stg != nil && stg.known
 	})
 	r.beginOutage()
 	for i := range namesMax { // made-up names don't push them out
-		_, _ = r.book.Lookup(t.Context(), "x"+strconv.Itoa(i), false)
+		_, _ = r.cache.Lookup(t.Context(), "x"+strconv.Itoa(i), false)
 	}
 	r.expect(
 		"api.via-search.cluster.internal. A: "+both+", api.cluster.internal.", "api. A: "+both,

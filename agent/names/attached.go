@@ -54,11 +54,11 @@ func (a *attached) all() map[netip.Addr][]string {
 
 // follow has the cache follow the aliases of all these networks until ctx ends. Every short
 // name of a container depends on them, so they must be known before an outage.
-func (a *attached) follow(ctx context.Context, book *Cache) {
+func (a *attached) follow(ctx context.Context, cache *Cache) {
 	for more := true; more; more = registry.Sleep(ctx, attachedEvery) {
 		for _, networks := range a.all() {
 			for _, network := range networks {
-				book.prefetch(api.NetworkName(network))
+				cache.prefetch(api.NetworkName(network))
 			}
 		}
 	}

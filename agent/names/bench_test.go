@@ -42,9 +42,9 @@ func BenchmarkAnswer(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		book := NewCache(nil, slog.New(slog.DiscardHandler))
-		book.names["api"] = &cacheEntry{known: true, found: api.NamedUnits{Places: apiPlaces[:1]}}
-		s := NewServer(Config{Zone: "cluster.internal.", Cache: book, Callers: NewCallers(netip.Addr.IsLoopback), Log: book.log})
+		cache := NewCache(nil, slog.New(slog.DiscardHandler))
+		cache.names["api"] = &cacheEntry{known: true, found: api.NamedUnits{Places: apiPlaces[:1]}}
+		s := NewServer(Config{Zone: "cluster.internal.", Cache: cache, Callers: NewCallers(netip.Addr.IsLoopback), Log: cache.log})
 		ctx, cancel := context.WithCancel(b.Context())
 		ended := make(chan error)
 		go func() { ended <- s.Serve(ctx, []*net.UDPConn{packets}, nil) }()

@@ -96,7 +96,7 @@ type rig struct {
 	t         *testing.T
 	directory *directory
 	address   string
-	book      *Cache
+	cache     *Cache
 	resolv    string // the file that says whom else to ask
 	attached  string // the file with the networks of containers
 }
@@ -104,7 +104,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, directory: &directory{places: map[string][]api.Place{"api": apiPlaces}, changed: make(chan struct{})}}
 	log := slog.New(slog.DiscardHandler)
-	r.book = NewCache(r.directory, log)
+	r.cache = NewCache(r.directory, log)
 	r.resolv = filepath.Join(t.TempDir(), "resolv.conf")
 	r.attached = filepath.Join(t.TempDir(), "networks")
 	if err := os.WriteFile(r.resolv, []byte("nameserver "+Near.String()+"\nnameserver 127.0.0.9\nsearch Corp.Example\n"), 0o644); err != nil {
@@ -113,10 +113,10 @@ func newRig(t *testing.T) *rig {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	t.Cleanup(func() { cancel(); running.Wait() })
-	running.Go(func() { r.book.Run(ctx) })
+	running.Go(func() { r.cache.Run(ctx) })
 	packets, stream := listenAt(t, "127.0.0.1")
 	r.address = stream.Addr().String()
-	s := NewServer(Config{Zone: "cluster.internal.", Cache: r.book, Resolv: r.resolv, Attached: r.attached, Callers: NewCallers(netip.Addr.IsLoopback), Log: log}, Near, Far)
+	s := NewServer(Config{Zone: "cluster.internal.", Cache: r.cache, Resolv: r.resolv, Attached: r.attached, Callers: NewCallers(netip.Addr.IsLoopback), Log: log}, Near, Far)
 	s.others.port = r.others(ctx, &running)
 	running.Go(func() {
 		if err := s.Serve(ctx, []*net.UDPConn{packets}, []net.Listener{stream}); err != nil {
@@ -225,7 +225,7 @@ func TestAnswersStayWhileNobodyTells(t *testing.T) {
 	}
 	r.directory.change(func() { r.directory.away = true })
 	file := filepath.Join(t.TempDir(), "kept")
-	if err := r.book.save(file); err != nil {
+	if err := r.cache.save(file); err != nil {
 		t.Fatal(err)
 	}
 	if got := summary(r.ask("udp", "api.", dns.TypeA).Answer); got != "10.0.0.1, 10.0.0.2" {
@@ -236,7 +236,7 @@ func TestAnswersStayWhileNobodyTells(t *testing.T) {
 	}
 	again := newRig(t)
 	again.directory.change(func() { again.directory.away = true })
-	if err := again.book.Open(file); err != nil {
+	if err := again.cache.Open(file); err != nil {
 		t.Fatal(err)
 	}
 	if got := summary(again.ask("udp", "api.", dns.TypeA).Answer); got != "10.0.0.1, 10.0.0.2" {
@@ -303,7 +303,7 @@ func TestManyNamesAreAskedForTogether(t *testing.T) {
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
-			if _, err := r.book.Lookup(ctx, "name"+string(rune('a'+i%26))+string(rune('a'+i/26)), true); err != nil {
+			if _, err := r.cache.Lookup(ctx, "name"+string(rune('a'+i%26))+string(rune('a'+i/26)), true); err != nil {
 				t.Error(err)
 			}
 		})

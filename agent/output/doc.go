@@ -2,7 +2,7 @@
 //
 // Many programs open their log by name: /dev/stdout, /proc/self/fd/2,
 // /proc/1/fd/1. systemd gives a unit a socket to the journal, and a socket can't
-// be opened that way. So nsrun gives the container a pipe, and sends a [Letter]
+// be opened that way. So nsrun gives the container a pipe, and sends a [Handoff]
 // with the pipe's reading end and the unit's own stream to nsrun-output, which
 // brings the lines there. Nothing of it is in the unit's cgroup, and nsrun doesn't
 // wait for it: the handoff waits in a socket of systemd's.

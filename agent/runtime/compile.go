@@ -21,17 +21,17 @@ type childStep interface {
 
 // inputs is what the child's table is compiled with besides the plan.
 type inputs struct {
-	files  map[string]string // of store.EtcFiles
-	env    []string          // the program's
-	notify int               // socket connected to systemd, or -1
-	filter *seccomp.Filter   // in place of the built-in one
-	gate   int               // the child's end of the gate
-	far    int               // the parent's end, which the child must not hold open
-	mail   *gateMessage      // what comes through the gate
-	given  []int             // descriptors that nsrun was started with, if they are to be closed one by one
-	base   string            // the lowest layer of an overlay that the child makes ...
-	own    string            // ... and where its writable layer is
-	target int               // of an exec: pidfd of the container's process
+	files   map[string]string // of store.EtcFiles
+	env     []string          // the program's
+	notify  int               // socket connected to systemd, or -1
+	filter  *seccomp.Filter   // in place of the built-in one
+	gate    int               // the child's end of the gate
+	far     int               // the parent's end, which the child must not hold open
+	message *gateMessage      // what comes through the gate
+	given   []int             // descriptors that nsrun was started with, if they are to be closed one by one
+	base    string            // the lowest layer of an overlay that the child makes ...
+	own     string            // ... and where its writable layer is
+	target  int               // of an exec: pidfd of the container's process
 
 	outlets [3]int // what it uses as standard output and error; zero: unchanged
 }
@@ -91,11 +91,11 @@ func (s gate) compile(b *builder, in *inputs) {
 		*fds[i] = -1
 		b.SetCell(name, fds[i])
 	}
-	letter := &unix.Iovec{Base: (*byte)(unsafe.Pointer(in.mail))}
-	letter.SetLen(int(unsafe.Sizeof(*in.mail)))
-	msg := &unix.Msghdr{Iov: letter, Iovlen: 1, Control: &control[0]}
+	payload := &unix.Iovec{Base: (*byte)(unsafe.Pointer(in.message))}
+	payload.SetLen(int(unsafe.Sizeof(*in.message)))
+	msg := &unix.Msghdr{Iov: payload, Iovlen: 1, Control: &control[0]}
 	msg.SetControllen(len(control))
-	b.Keep(control, letter, msg, in.mail)
+	b.Keep(control, payload, msg, in.message)
 	wait := func() *rawcall.Op {
 		return b.Call("wait at the gate", unix.SYS_RECVMSG, in.gate, pin(b, msg), unix.MSG_CMSG_CLOEXEC)
 	}
@@ -319,9 +319,9 @@ func (s makeEtc) compile(b *builder, in *inputs) {
 		b.Call(what, unix.SYS_WRITE, file, in.files[name], len(in.files[name]))
 		if name == "hosts" && s.Own != "" {
 			own, gateway := "\t"+s.Own+"\n", "\t"+s.Gateway+"\n"
-			b.Call(what, unix.SYS_WRITE, file, pin(b, &in.mail.own), &in.mail.ownLen)
+			b.Call(what, unix.SYS_WRITE, file, pin(b, &in.message.own), &in.message.ownLen)
 			b.Call(what, unix.SYS_WRITE, file, own, len(own))
-			b.Call(what, unix.SYS_WRITE, file, pin(b, &in.mail.gateway), &in.mail.gatewayLen)
+			b.Call(what, unix.SYS_WRITE, file, pin(b, &in.message.gateway), &in.message.gatewayLen)
 			b.Call(what, unix.SYS_WRITE, file, gateway, len(gateway))
 		}
 		b.Call(what, unix.SYS_CLOSE, file)
@@ -426,10 +426,10 @@ func dropFlags(n int) rawcall.Flags {
 func (s becomeUser) compile(b *builder, in *inputs) {
 	what := s.String()
 	if s.Groups {
-		b.Call(what, sysSetgroups, &in.mail.groups, pin(b, &in.mail.list))
+		b.Call(what, sysSetgroups, &in.message.groups, pin(b, &in.message.list))
 	}
-	b.Call(what, sysSetresgid, &in.mail.gid, &in.mail.gid, &in.mail.gid)
-	b.Call(what, sysSetresuid, &in.mail.uid, &in.mail.uid, &in.mail.uid)
+	b.Call(what, sysSetresgid, &in.message.gid, &in.message.gid, &in.message.gid)
+	b.Call(what, sysSetresuid, &in.message.uid, &in.message.uid, &in.message.uid)
 }
 
 func (s keepCaps) compile(b *builder, in *inputs) {

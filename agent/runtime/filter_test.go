@@ -190,7 +190,7 @@ func TestFilterComesLast(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := p.compile(&inputs{mail: &gateMessage{}, notify: -1})
+	b := p.compile(&inputs{message: &gateMessage{}, notify: -1})
 	var calls []uintptr
 	for number := range b.Calls {
 		calls = append(calls, number)

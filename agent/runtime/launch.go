@@ -22,9 +22,9 @@ import (
 
 // launch is a container being started. Fields are set as the steps are carried out.
 type launch struct {
-	dir  *Dir
-	plan *Plan
-	mail *gateMessage
+	dir     *Dir
+	plan    *Plan
+	message *gateMessage
 
 	ids    uint32 // first of the range
 	pid    int
@@ -54,7 +54,7 @@ type launch struct {
 func (d *Dir) Run(p *Plan) (code int, err error) {
 	runtime.LockOSThread()
 	unix.Umask(0o022) // the child's, too; a unit's UMask= must not lock the container's users out
-	l := &launch{dir: d, plan: p, mail: &gateMessage{}, pidfd: -1, gate: -1, notify: -1, userns: -1, reader: -1, fds: map[string]int{}}
+	l := &launch{dir: d, plan: p, message: &gateMessage{}, pidfd: -1, gate: -1, notify: -1, userns: -1, reader: -1, fds: map[string]int{}}
 	if err := l.claim(); err != nil {
 		return ExitFailed, err
 	}
@@ -290,7 +290,7 @@ func (l *launch) do(step Step) error {
 	case lookUpUser:
 		return l.lookUpUser(step.User, step.Groups)
 	case chownTree:
-		return step.do(int(l.mail.uid), int(l.mail.gid))
+		return step.do(int(l.message.uid), int(l.message.gid))
 	case writeState:
 		return l.dir.SetLive(s.Name, l.pid, false, l.ids)
 	case announce:
@@ -345,7 +345,7 @@ func (l *launch) cloneChild(step cloneChild) error {
 	b := l.plan.compile(&inputs{
 		given: given,
 		files: etcContents(l.plan.Spec), env: l.plan.Spec.environment(), notify: l.notify,
-		gate: gate[1], far: gate[0], mail: l.mail, filter: l.filter,
+		gate: gate[1], far: gate[0], message: l.message, filter: l.filter,
 		base: l.dir.Base(), own: l.dir.Container(l.plan.Spec.Name), outlets: l.channels.ends(),
 	})
 	pidfd := new(int32)
@@ -440,9 +440,9 @@ func (l *launch) lookUpUser(user string, groups []string) error {
 	if err != nil {
 		return err
 	}
-	l.mail.uid, l.mail.gid = ids.uid, ids.gid
-	l.mail.groups = int32(copy(l.mail.list[:], ids.groups))
-	if n := copy(l.mail.home[:homeMax-1], "HOME="+ids.home); n < len("HOME="+ids.home) {
+	l.message.uid, l.message.gid = ids.uid, ids.gid
+	l.message.groups = int32(copy(l.message.list[:], ids.groups))
+	if n := copy(l.message.home[:homeMax-1], "HOME="+ids.home); n < len("HOME="+ids.home) {
 		return fmt.Errorf("user %s: its home directory's name is longer than %d bytes; set HOME with -e", user, homeMax-6)
 	}
 	return nil
@@ -467,12 +467,12 @@ func (l *launch) openGate() error {
 	if len(fds) > fdsMax {
 		return fmt.Errorf("%d volumes: there is room for %d", len(fds), fdsMax)
 	}
-	letter := unsafe.Slice((*byte)(unsafe.Pointer(l.mail)), unsafe.Sizeof(*l.mail))
+	payload := unsafe.Slice((*byte)(unsafe.Pointer(l.message)), unsafe.Sizeof(*l.message))
 	var rights []byte
 	if len(fds) > 0 {
 		rights = unix.UnixRights(fds...)
 	}
-	err := unix.Sendmsg(l.gate, letter, rights, nil, unix.MSG_NOSIGNAL)
+	err := unix.Sendmsg(l.gate, payload, rights, nil, unix.MSG_NOSIGNAL)
 	if !l.plan.HandOver && errors.Is(err, unix.EPIPE) {
 		err = nil // it has said why, or was killed: its exit code shows which
 	}

@@ -308,7 +308,7 @@ func (l *launch) awaitNetwork() error {
 	if err != nil {
 		return err
 	}
-	l.mail.ownLen = int32(copy(l.mail.own[:], own))
-	l.mail.gatewayLen = int32(copy(l.mail.gateway[:], gateway))
+	l.message.ownLen = int32(copy(l.message.own[:], own))
+	l.message.gatewayLen = int32(copy(l.message.gateway[:], gateway))
 	return nil
 }

@@ -52,12 +52,12 @@ func (b *builder) environment(in *inputs) uint64 {
 	v := make([]uintptr, len(list)+1)
 	for i, entry := range list {
 		if entry == "" {
-			v[i] = uintptr(unsafe.Pointer(&in.mail.home[0]))
+			v[i] = uintptr(unsafe.Pointer(&in.message.home[0]))
 			continue
 		}
 		v[i] = uintptr(b.Text(entry))
 	}
-	b.Keep(in.mail)
+	b.Keep(in.message)
 	return b.Words(v)
 }
 

@@ -100,7 +100,7 @@ func layerNames(n int) []string {
 func (s mapUser) compile(b *builder, in *inputs) {
 	what := s.String()
 	b.Call(what, unix.SYS_UNSHARE, unix.CLONE_NEWUSER)
-	b.mapSelf(what, b.Cell("proc"), "", int(in.mail.uid), 0, int(in.mail.gid), 0)
+	b.mapSelf(what, b.Cell("proc"), "", int(in.message.uid), 0, int(in.message.gid), 0)
 }
 
 // mapSelf has the child map its own ids, each to a different id outside. A

@@ -41,7 +41,7 @@ func TestRefusedUserSaysWhy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := p.compile(&inputs{mail: &gateMessage{}})
+	b := p.compile(&inputs{message: &gateMessage{}})
 	for number, text := range b.Calls {
 		if number == unix.SYS_SETHOSTNAME {
 			if !strings.Contains(text, "(kernel.x=1)") {

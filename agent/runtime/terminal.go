@@ -237,14 +237,14 @@ func (s ownTerminal) compile(b *builder, in *inputs) {
 	}
 	b.CallInto(slave, what, unix.SYS_IOCTL, master, unix.TIOCGPTPEER, unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC)
 	if s.Given {
-		b.Call("give the terminal to its user", unix.SYS_FCHOWN, slave, &in.mail.uid, -1)
+		b.Call("give the terminal to its user", unix.SYS_FCHOWN, slave, &in.message.uid, -1)
 	}
 	// It is the first there. Something may be mounted on /dev/console by a flag.
 	b.Call("link /dev/console", unix.SYS_SYMLINKAT, "pts/0", b.Cell("dev"), "console").Flags = rawcall.Ignore
-	letter := &unix.Iovec{Base: new(byte), Len: 1}
-	msg := &unix.Msghdr{Iov: letter, Iovlen: 1, Control: &rights[0]}
+	payload := &unix.Iovec{Base: new(byte), Len: 1}
+	msg := &unix.Msghdr{Iov: payload, Iovlen: 1, Control: &rights[0]}
 	msg.SetControllen(len(rights))
-	b.Keep(rights, letter)
+	b.Keep(rights, payload)
 	b.Call("send the terminal", unix.SYS_SENDMSG, in.gate, pin(b, msg), unix.MSG_NOSIGNAL)
 	b.Call("work on the terminal", unix.SYS_IOCTL, slave, unix.TIOCSCTTY, 0)
 	for fd := range 3 {
@@ -263,10 +263,10 @@ func (l *launch) acceptTerminal() error {
 }
 
 func (l *launch) receiveTerminal() error {
-	letter, rights := make([]byte, 1), make([]byte, unix.CmsgSpace(4))
+	payload, rights := make([]byte, 1), make([]byte, unix.CmsgSpace(4))
 	n, oobn, err := 0, 0, error(unix.EINTR)
 	for err == unix.EINTR {
-		n, oobn, _, _, err = unix.Recvmsg(l.gate, letter, rights, unix.MSG_CMSG_CLOEXEC)
+		n, oobn, _, _, err = unix.Recvmsg(l.gate, payload, rights, unix.MSG_CMSG_CLOEXEC)
 	}
 	if err != nil {
 		return fmt.Errorf("take the terminal: %w", err)

@@ -100,3 +100,18 @@ func Bypass(w io.Writer) io.Writer {
 	}
 	return w
 }
+
+// Results is a program's standard output. It remembers the first write that failed, for
+// the many places that print and don't check for errors.
+type Results struct {
+	To  io.Writer
+	Err error
+}
+
+func (r *Results) Write(p []byte) (int, error) {
+	n, err := r.To.Write(p)
+	if err != nil && r.Err == nil {
+		r.Err = err
+	}
+	return n, err
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
+	"github.com/clusterd/clusterd/agent/image/progress"
 	"github.com/clusterd/clusterd/cmd/escape"
 )
 
@@ -36,7 +37,7 @@ func (t *tool) load(ctx context.Context, args []string) error {
 		return errors.Join(err, in.Close())
 	}
 	loaded, err := loader.LoadFile(ctx, in)
-	shown.close()
+	shown.Close()
 	if err != nil {
 		err = fmt.Errorf("load: %w", err)
 	}
@@ -60,7 +61,7 @@ func tooMany(verb string, rest []string) error {
 }
 
 // loader returns a loader and the display of its progress; the caller closes the display.
-func (t *tool) loader(quiet bool, platform string) (*archive.Loader, *display, error) {
+func (t *tool) loader(quiet bool, platform string) (*archive.Loader, *progress.Display, error) {
 	cfg := archive.Config{}
 	var err error
 	if platform != "" {
@@ -74,8 +75,8 @@ func (t *tool) loader(quiet bool, platform string) (*archive.Loader, *display, e
 	if cfg.Store, err = t.store(); err != nil {
 		return nil, nil, err
 	}
-	shown := t.display(quiet)
-	cfg.Progress, cfg.Watch = shown, shown.watch
+	shown := progress.New(t.stderr, quiet)
+	cfg.Progress, cfg.Watch = shown, shown.Update
 	return archive.New(cfg), shown, nil
 }
 
@@ -92,7 +93,7 @@ func (t *tool) save(ctx context.Context, args []string) error {
 	if form != image.DockerArchive && form != image.OCIArchive {
 		return usageError{fmt.Errorf("save: --format=%s: there are %s and %s", *format, image.DockerArchive, image.OCIArchive)}
 	}
-	out, isFile := escape.Bypass(t.stdout.to).(*os.File)
+	out, isFile := escape.Bypass(t.stdout.To).(*os.File)
 	if *file == "" && isFile && term.IsTerminal(int(out.Fd())) {
 		return usageError{errors.New("save: an archive can't be written to a terminal: write it with -o FILE, or redirect it")}
 	}
@@ -195,7 +196,7 @@ func (t *tool) pullPlace(ctx context.Context, name string, quiet bool, platform 
 	if err != nil {
 		return nil, err
 	}
-	defer shown.close()
+	defer shown.Close()
 	loaded, err := loader.LoadPlace(ctx, place)
 	if err != nil {
 		return nil, fmt.Errorf("pull %w", err)

@@ -11,11 +11,9 @@ import (
 	"golang.org/x/term"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/logins"
 	"github.com/clusterd/clusterd/agent/image/pull"
 )
-
-// hubKey is what Docker Hub's login is called in docker's file, for historical reasons.
-const hubKey = "https://index.docker.io/v1/"
 
 // login checks a user's password with a registry and keeps it where docker would.
 func (t *tool) login(ctx context.Context, args []string) error {
@@ -63,7 +61,7 @@ func (t *tool) login(ctx context.Context, args []string) error {
 	if err := pull.CheckLogin(ctx, host, user, password, registries); err != nil {
 		return fmt.Errorf("login: %w", err)
 	}
-	if err := keepLogin(ctx, loginKey(host), user, password); err != nil {
+	if err := logins.Save(ctx, host, user, password); err != nil {
 		return fmt.Errorf("login: %w", err)
 	}
 	fmt.Fprintln(t.stdout, "Login Succeeded")
@@ -80,7 +78,7 @@ func (t *tool) logout(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := dropLogin(ctx, loginKey(host)); err != nil {
+	if err := logins.Delete(ctx, host); err != nil {
 		return fmt.Errorf("logout: %w", err)
 	}
 	fmt.Fprintln(t.stdout, "Removed the login for", host)
@@ -116,13 +114,6 @@ func loginHost(args []string) (string, error) {
 		return host, nil
 	}
 	return "", usageError{errors.New("more than one registry")}
-}
-
-func loginKey(host string) string {
-	if host == "docker.io" {
-		return hubKey
-	}
-	return host
 }
 
 func (t *tool) password(in *bufio.Reader, fromStdin bool) (string, error) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
+	"github.com/clusterd/clusterd/agent/image/report"
 )
 
 // remove takes images' names away, and what nothing needs any more with them.
@@ -53,7 +53,7 @@ func (t *tool) prune(ctx context.Context, args []string) error {
 	if rest, err := t.parse(flags, args); err != nil || len(rest) > 0 {
 		return errors.Join(err, tooMany("prune", rest))
 	}
-	o, err := collection(*all, filters, *keep)
+	o, err := report.Collection(*all, filters, *keep)
 	if err != nil {
 		return usageError{fmt.Errorf("prune: %w", err)}
 	}
@@ -73,46 +73,6 @@ func (t *tool) prune(ctx context.Context, args []string) error {
 	t.removed(removed)
 	fmt.Fprintln(t.stdout, "Total reclaimed space:", image.FormatSize(removed.Bytes))
 	return err
-}
-
-// collection turns the flags of prune into what is to be removed. Untagged images
-// from archives are always removed.
-func collection(all bool, filters []string, keep string) (o image.Collection, err error) {
-	o.All = true
-	var labels, without []string
-	for _, f := range filters {
-		key, value, _ := strings.Cut(f, "=")
-		switch {
-		case key == "until":
-			if o.Before, err = image.ParseUntil(value, time.Now()); err != nil {
-				return o, err
-			}
-		case key == "label":
-			labels = append(labels, value)
-		case key == "label!":
-			without = append(without, value)
-		case key == "dangling" && (value == "true" || value == "false"):
-			all = all || value == "false"
-		default:
-			return o, fmt.Errorf("--filter=%s: there are until=, label= and label!=", f)
-		}
-	}
-	if keep != "" {
-		if o.KeepMax, err = image.ParseSize(keep); err != nil {
-			return o, fmt.Errorf("--keep-storage=%s: %w", keep, err)
-		}
-		all, o.KeepMax = true, max(o.KeepMax, 1)
-	}
-	o.Accept = func(img *image.Image, _ time.Time) bool {
-		has := func(label string) bool {
-			name, want, hasValue := strings.Cut(label, "=")
-			got, ok := img.Config.Labels[name]
-			return ok && (!hasValue || got == want)
-		}
-		return (all || refOf(img).FamiliarName() == archive.Untagged) && !slices.ContainsFunc(without, has) &&
-			!slices.ContainsFunc(labels, func(l string) bool { return !has(l) })
-	}
-	return o, nil
 }
 
 // sure asks, on a terminal, whether to go on. Without one, what has a name is

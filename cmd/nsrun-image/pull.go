@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
+	"github.com/clusterd/clusterd/agent/image/progress"
 	"github.com/clusterd/clusterd/agent/image/pull"
 )
 
@@ -108,12 +109,12 @@ func (t *tool) pullOne(ctx context.Context, name string, o pullOptions) (*image.
 	if err != nil {
 		return nil, err
 	}
-	shown := t.display(o.quiet)
-	cfg.Progress, cfg.Watch = shown, shown.watch
+	shown := progress.New(t.stderr, o.quiet)
+	cfg.Progress, cfg.Watch = shown, shown.Update
 	puller := pull.New(cfg)
 	defer puller.Close()
 	img, fresh, err := puller.Pull(ctx, name)
-	shown.close()
+	shown.Close()
 	if err != nil {
 		return nil, err
 	}

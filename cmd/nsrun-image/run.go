@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/report"
 	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/cmd/release"
 )
@@ -29,12 +30,16 @@ type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
+func isUsage(err error) bool {
+	return errors.As(err, &usageError{}) || errors.As(err, &report.SyntaxError{})
+}
+
 // tool is one call of the program.
 type tool struct {
 	name       string // as people called it: nsrun, docker, nsrun-image
 	verb       string // "" before it is known
 	stdin      io.Reader
-	stdout     *results
+	stdout     *escape.Results
 	stderr     io.Writer
 	root       string
 	registries string
@@ -43,35 +48,20 @@ type tool struct {
 
 // run is the program without its process. args begins with the program's name.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	printed := &results{to: escape.OnTerminal(stdout)}
+	printed := &escape.Results{To: escape.OnTerminal(stdout)}
 	t := &tool{name: calledAs(args[0]), stdin: stdin, stdout: printed, stderr: stderr}
 	err := t.dispatch(ctx, args[1:])
-	if (err == nil || errors.Is(err, flag.ErrHelp)) && printed.err != nil {
-		err = fmt.Errorf("print the result: %w", printed.err)
+	if (err == nil || errors.Is(err, flag.ErrHelp)) && printed.Err != nil {
+		err = fmt.Errorf("print the result: %w", printed.Err)
 	}
 	if err != nil && !errors.Is(err, flag.ErrHelp) {
 		hint := ""
-		if errors.As(err, &usageError{}) {
+		if isUsage(err) {
 			hint = "; see " + strings.Join(strings.Fields(t.name+" "+t.verb+" --help"), " ")
 		}
 		fmt.Fprintf(stderr, "%s: %s%s\n", t.name, image.PrintableLines(err.Error()), hint)
 	}
 	return exitCode(ctx, err)
-}
-
-// results is where results go. It remembers the first write that failed, for
-// the many places that print and don't check for errors.
-type results struct {
-	to  io.Writer
-	err error
-}
-
-func (r *results) Write(p []byte) (int, error) {
-	n, err := r.to.Write(p)
-	if err != nil && r.err == nil {
-		r.err = err
-	}
-	return n, err
 }
 
 // calledAs is the name that messages begin with: nsrun hands its verbs over
@@ -88,7 +78,7 @@ func exitCode(ctx context.Context, err error) int {
 	switch {
 	case err == nil, errors.Is(err, flag.ErrHelp):
 		return exitDone
-	case errors.As(err, &usageError{}):
+	case isUsage(err):
 		return exitUsage
 	case ctx.Err() != nil:
 		return exitInterrupted
@@ -100,7 +90,7 @@ func (t *tool) dispatch(ctx context.Context, args []string) error {
 	flags := t.flags("")
 	flags.StringVar(&t.root, "root", defaultRoot(), "")
 	flags.StringVar(&t.registries, "registries", defaultRegistries(), "")
-	flags.StringVar(&t.policyFile, "policy", settingsFile(image.PolicyFile), "")
+	flags.StringVar(&t.policyFile, "policy", image.SettingsFile(image.PolicyFile), "")
 	showVersion := flags.Bool("version", false, "")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
 		return t.helpAll()
@@ -139,15 +129,6 @@ func (t *tool) version(_ context.Context, args []string) error {
 	return err
 }
 
-// settingsFile is where a file of settings is: NSRUN_CONF names another
-// directory for all of them.
-func settingsFile(path string) string {
-	if dir := os.Getenv("NSRUN_CONF"); dir != "" {
-		return filepath.Join(dir, filepath.Base(path))
-	}
-	return path
-}
-
 func (t *tool) store() (*image.Store, error) {
 	if t.root == "" {
 		return nil, fmt.Errorf("no home directory is known for user %d; set HOME or give --root", os.Geteuid())
@@ -175,7 +156,7 @@ func rootOf(data, home string) string {
 
 // defaultRegistries is the machine's file, or the user's own where there is one.
 func defaultRegistries() string {
-	machines := settingsFile(image.RegistriesFile)
+	machines := image.SettingsFile(image.RegistriesFile)
 	dir, err := os.UserConfigDir()
 	if err != nil || os.Geteuid() == 0 || machines != image.RegistriesFile {
 		return machines

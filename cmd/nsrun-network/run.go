@@ -73,7 +73,7 @@ const (
 
 type options struct {
 	run, config string
-	wish        bridge.Request
+	request     bridge.Request
 }
 
 func run(args []string, stdout, stderr io.Writer) int {
@@ -124,27 +124,27 @@ var errUsage = errors.New("see nsrun-network help")
 
 func parse(args []string) (o *options, err error) {
 	const descriptor = 3
-	o = &options{wish: bridge.Request{Netns: descriptor}}
+	o = &options{request: bridge.Request{Netns: descriptor}}
 	set := flag.NewFlagSet("nsrun-network", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
 	set.StringVar(&o.run, "run", "", "")
 	set.StringVar(&o.config, "config", network.ConfigFile, "")
-	set.StringVar(&o.wish.ID, "id", "", "")
-	set.StringVar(&o.wish.Name, "name", "", "")
-	set.IntVar(&o.wish.PID, "pid", 0, "")
-	set.Uint64Var(&o.wish.Start, "start", 0, "")
-	set.Func("ip", "", func(v string) (err error) { o.wish.Address, err = network.ParseAddress(v); return err })
-	set.Func("mac", "", func(v string) error { o.wish.Hardware = v; _, err := network.ParseHardware(v); return err })
-	set.StringVar(&o.wish.Host, "host", "", "")
-	set.StringVar(&o.wish.File, "hosts", "", "")
-	set.Func("gateway", "", func(v string) error { o.wish.GatewayNames = append(o.wish.GatewayNames, v); return nil })
-	set.StringVar((*string)(&o.wish.Networks), "networks", "", "")
+	set.StringVar(&o.request.ID, "id", "", "")
+	set.StringVar(&o.request.Name, "name", "", "")
+	set.IntVar(&o.request.PID, "pid", 0, "")
+	set.Uint64Var(&o.request.Start, "start", 0, "")
+	set.Func("ip", "", func(v string) (err error) { o.request.Address, err = network.ParseAddress(v); return err })
+	set.Func("mac", "", func(v string) error { o.request.Hardware = v; _, err := network.ParseHardware(v); return err })
+	set.StringVar(&o.request.Host, "host", "", "")
+	set.StringVar(&o.request.File, "hosts", "", "")
+	set.Func("gateway", "", func(v string) error { o.request.GatewayNames = append(o.request.GatewayNames, v); return nil })
+	set.StringVar((*string)(&o.request.Networks), "networks", "", "")
 	set.Func("join", "", func(v string) error {
 		j, err := parseJoin(v)
-		o.wish.Joins = append(o.wish.Joins, j)
+		o.request.Joins = append(o.request.Joins, j)
 		return err
 	})
-	set.Func("alias", "", func(v string) error { o.wish.Aliases = append(o.wish.Aliases, v); return nil })
+	set.Func("alias", "", func(v string) error { o.request.Aliases = append(o.request.Aliases, v); return nil })
 	set.Func("publish", "", func(v string) error {
 		p, err := publish.Parse(v)
 		if err == nil && strings.Contains(p.Address, ":") {
@@ -152,7 +152,7 @@ func parse(args []string) (o *options, err error) {
 			at, err = netip.ParseAddr(p.Address)
 			p.Address = at.Unmap().String() // one way to write each
 		}
-		o.wish.Publish = append(o.wish.Publish, p)
+		o.request.Publish = append(o.request.Publish, p)
 		return err
 	})
 	if err := set.Parse(args); err != nil {
@@ -231,7 +231,7 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 }
 
 func (o *options) up(d *network.Dir, stdout, stderr io.Writer) error {
-	w := o.wish
+	w := o.request
 	// The id names files.
 	if w.ID == "" || strings.Trim(w.ID, "0123456789abcdef") != "" || !store.ValidName(w.Name) || w.PID <= 0 {
 		return fmt.Errorf("write --id, --name, --pid and --start: %w", errUsage)

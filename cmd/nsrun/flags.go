@@ -161,3 +161,14 @@ func usage(flags []flag) string {
 	}
 	return b.String()
 }
+
+func formatFlags(format *string) []flag {
+	return []flag{{long: "format", short: 'f', text: text(format), arg: "TEMPLATE", about: "print by a template of Go's, or json: all of it"}}
+}
+
+func tooMany(rest []string) error {
+	if len(rest) == 0 {
+		return nil
+	}
+	return usageError{fmt.Errorf("%s: takes no arguments", rest[0])}
+}

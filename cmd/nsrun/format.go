@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -21,17 +23,12 @@ func (a *app) show(format string, values []any) error {
 	if values == nil {
 		values = []any{}
 	}
-	var out bytes.Buffer
-	enc := json.NewEncoder(&out)
+	enc := json.NewEncoder(a.stdout)
 	enc.SetEscapeHTML(false)
 	if format == "" {
 		enc.SetIndent("", "    ")
 	}
-	if err := enc.Encode(values); err != nil {
-		return err
-	}
-	_, err := a.stdout.Write(out.Bytes())
-	return err
+	return enc.Encode(values)
 }
 
 // printEach prints each value with a Go template and a newline. A plain path of
@@ -198,10 +195,19 @@ func goText(v any) string {
 		return "[" + strings.Join(words, " ") + "]"
 	case map[string]any:
 		var words []string
-		for _, k := range sorted(v) {
+		for _, k := range slices.Sorted(maps.Keys(v)) {
 			words = append(words, k+":"+goText(v[k]))
 		}
 		return "map[" + strings.Join(words, " ") + "]"
 	}
 	return fmt.Sprint(v)
+}
+
+// printOne prints one thing by a template, or as JSON on one line: not in a list,
+// because docker's info and version are not lists.
+func (a *app) printOne(format string, what object) error {
+	if format == "json" {
+		format = "{{json .}}"
+	}
+	return a.printEach(a.stdout, format, []any{what})
 }

@@ -25,7 +25,7 @@ func (a *app) image(o *runOptions) (*image.Image, error) {
 	if err := o.checkPull(); err != nil {
 		return nil, err
 	}
-	policy, err := image.LoadPolicy(settingsFile(image.PolicyFile))
+	policy, err := image.LoadPolicy(image.SettingsFile(image.PolicyFile))
 	if err != nil {
 		return nil, err
 	}
@@ -141,15 +141,6 @@ func (a *app) pull(o *runOptions, quiet bool) (name string, err error) {
 		return "", fmt.Errorf("pull %s: %w", o.spec.Image, err)
 	}
 	return strings.TrimSpace(out.String()), nil
-}
-
-// settingsFile is where a file of settings is: NSRUN_CONF names another
-// directory for all of them.
-func settingsFile(path string) string {
-	if dir := os.Getenv("NSRUN_CONF"); dir != "" {
-		return filepath.Join(dir, filepath.Base(path))
-	}
-	return path
 }
 
 // leases ties containers to the image store.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -175,15 +176,11 @@ func describeContainer(dir *runtime.Dir, c *runtime.Container) object {
 func hostConfig(c *runtime.Container) object {
 	binds := []string{}
 	for _, v := range c.Volumes {
-		from := v.Source
-		if v.Name != "" {
-			from = v.Name
-		}
 		mode := "rw"
 		if v.ReadOnly {
 			mode = "ro"
 		}
-		binds = append(binds, from+":"+v.Target+":"+mode)
+		binds = append(binds, cmp.Or(v.Name, v.Source)+":"+v.Target+":"+mode)
 	}
 	tmpfs := map[string]string{}
 	for _, t := range c.Details.Tmpfs {
@@ -232,11 +229,6 @@ func mountsOf(c *runtime.Container) []object {
 }
 
 func configOf(c *runtime.Container) object {
-	labels := map[string]string{}
-	for _, l := range c.Labels {
-		name, value, _ := strings.Cut(l, "=")
-		labels[name] = value
-	}
 	return object{
 		{"Hostname", c.Details.Hostname},
 		{"Domainname", ""},
@@ -246,18 +238,11 @@ func configOf(c *runtime.Container) object {
 		{"Image", c.Image},
 		{"WorkingDir", c.Details.WorkDir},
 		{"Entrypoint", nil},
-		{"Labels", labels},
+		{"Labels", pairs(c.Labels)},
 		{"Healthcheck", healthcheckOf(c.Health)},
-		{"StopSignal", orTerm(c.StopSignal)},
+		{"StopSignal", cmp.Or(c.StopSignal, "SIGTERM")},
 		{"StopTimeout", int(c.StopTimeout / time.Second)},
 	}
-}
-
-func orTerm(signal string) string {
-	if signal == "" {
-		return "SIGTERM"
-	}
-	return signal
 }
 
 // outOfMemory says whether the kernel ended a container for lack of memory: the
@@ -269,14 +254,4 @@ func outOfMemory(c *runtime.Container) bool {
 	out, err := exec.Command("systemctl", "show", "--property=Result,InvocationID", c.Unit).Output()
 	lines := strings.Split(string(out), "\n")
 	return err == nil && slices.Contains(lines, "Result=oom-kill") && slices.Contains(lines, "InvocationID="+c.Invocation)
-}
-
-// sorted returns a map's keys in their order.
-func sorted(m map[string]any) []string {
-	var keys []string
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }

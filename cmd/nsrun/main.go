@@ -29,23 +29,8 @@ type app struct {
 	args     []string
 	dir      *runtime.Dir
 	store    *image.Store
-	stdout   *results
+	stdout   *escape.Results
 	stderr   io.Writer
-}
-
-// results is where results go. It remembers the first write that failed, for
-// the many places that print and don't check for errors.
-type results struct {
-	to  io.Writer
-	err error
-}
-
-func (r *results) Write(p []byte) (int, error) {
-	n, err := r.to.Write(p)
-	if err != nil && r.err == nil {
-		r.err = err
-	}
-	return n, err
 }
 
 // usageError is a wrong flag or argument: exit 125, as in docker.
@@ -63,7 +48,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "nsrun: a container has only a link of the kernel's to the machine's nsrun as its program; give it a program of its own")
 		return runtime.ExitNotExecutable
 	}
-	a := &app{name: "nsrun", stdout: &results{to: escape.OnTerminal(stdout)}, stderr: escape.To(stderr)}
+	a := &app{name: "nsrun", stdout: &escape.Results{To: escape.OnTerminal(stdout)}, stderr: escape.To(stderr)}
 	homeless := a.open()
 	if filepath.Base(args[0]) == "docker" {
 		a.name = "docker"
@@ -132,8 +117,8 @@ func (a *app) pasted(about string) (textcheck.Sign, bool) {
 // exitCode prints an error and turns it into docker's number for it.
 func (a *app) exitCode(verb string, err error) int {
 	var exit exitError
-	if err == nil && a.stdout.err != nil {
-		err = fmt.Errorf("print the result: %w", a.stdout.err)
+	if err == nil && a.stdout.Err != nil {
+		err = fmt.Errorf("print the result: %w", a.stdout.Err)
 	}
 	if err == nil {
 		return 0

@@ -62,26 +62,6 @@ func networkSettings(c *runtime.Container) object {
 	}
 }
 
-// networkPage is what help says of network and its verbs.
-func networkPage(name string) (usageLine, about string, flags []flag) {
-	verb := strings.TrimPrefix(strings.TrimPrefix(name, "network"), " ")
-	o := &networkLs{}
-	switch verb {
-	case "":
-		return "network create|ls|rm|inspect|prune …", "Containers on one network find each other by name, and those of other networks\n" +
-			"don't reach them: run --network NAME. network VERB --help tells more.\n", nil
-	case "create":
-		return name + " [FLAG…] NAME", "Makes a network and prints its id. It stays until it is removed.\n", networkCreateFlags(&networkCreate{})
-	case "rm", "remove":
-		return "network rm [FLAG…] NAME…", "Removes networks that no container is on.\n", networkRmFlags(new(bool))
-	case "inspect":
-		return name + " [FLAG…] NAME…", "Shows a network and the containers on it.\n", formatFlags(new(string))
-	case "prune":
-		return name + " [FLAG…]", "Removes networks that no container has, running or not. Nothing is removed without --force or a yes on a terminal.\n", pruneFlags(&pruneOptions{})[1:]
-	}
-	return "network ls [FLAG…]", "Lists networks.\n", networkLsFlags(o)
-}
-
 type networkLs struct {
 	quiet, full bool
 	format      string

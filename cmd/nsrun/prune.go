@@ -2,10 +2,12 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -104,13 +106,7 @@ func (o *pruneOptions) filter(now time.Time) (func(*runtime.Container) bool, err
 			if err != nil {
 				return nil, usageError{fmt.Errorf("--filter=%s: %w", f, err)}
 			}
-			tests = append(tests, func(c *runtime.Container) bool {
-				at := c.Ended
-				if at.IsZero() {
-					at = c.Created
-				}
-				return at.Before(until)
-			})
+			tests = append(tests, func(c *runtime.Container) bool { return cmp.Or(c.Ended, c.Created).Before(until) })
 		case ok && (key == "label" || key == "label!"):
 			tests = append(tests, func(c *runtime.Container) bool { return labelled(c.Labels, value) == (key == "label") })
 		default:
@@ -118,12 +114,7 @@ func (o *pruneOptions) filter(now time.Time) (func(*runtime.Container) bool, err
 		}
 	}
 	return func(c *runtime.Container) bool {
-		for _, test := range tests {
-			if !test(c) {
-				return false
-			}
-		}
-		return true
+		return !slices.ContainsFunc(tests, func(test func(*runtime.Container) bool) bool { return !test(c) })
 	}, nil
 }
 

@@ -73,15 +73,8 @@ func (a *app) ps(args []string) error {
 	fmt.Fprintln(w, "CONTAINER ID\tIMAGE\tCOMMAND\tCREATED\tSTATUS\tPORTS\tNAMES")
 	now := time.Now()
 	for _, c := range rows {
-		from := c.Image
-		if from == "" {
-			from = c.RootFS
-		}
-		command := quote(c.Command)
-		if o.full {
-			command = fmt.Sprintf("%q", strings.Join(c.Command, " "))
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s ago\t%s\t%s\t%s\n", o.id(c), from, command, age(now.Sub(c.Created)), o.status(c, now), ports(c), c.Name)
+		row := o.describe(c, now)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", row["ID"], row["Image"], row["Command"], row["RunningFor"], row["Status"], row["Ports"], row["Names"])
 	}
 	return w.Flush()
 }
@@ -131,24 +124,15 @@ func (o *psOptions) selectFrom(all []*runtime.Container) ([]*runtime.Container, 
 	return rows, nil
 }
 
+// matchesAny is true also when there are no values.
 func matchesAny(values []string, match func(string) bool) bool {
-	for _, v := range values {
-		if match(v) {
-			return true
-		}
-	}
-	return len(values) == 0
+	return len(values) == 0 || slices.ContainsFunc(values, match)
 }
 
 // hasLabels says whether all of the wanted labels are there; one without a value
 // matches any value.
 func hasLabels(labels, wanted []string) bool {
-	for _, w := range wanted {
-		if !slices.ContainsFunc(labels, func(l string) bool { return l == w || strings.HasPrefix(l, w+"=") && !strings.Contains(w, "=") }) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(wanted, func(w string) bool { return !labelled(labels, w) })
 }
 
 // nameMatches is docker's rule: a part of the name will do, ^ and $ anchor it.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,29 +38,18 @@ func (a *app) printContainers(o *psOptions, rows []*runtime.Container) error {
 func (o *psOptions) describe(c *runtime.Container, now time.Time) map[string]string {
 	var mounts []string
 	for _, v := range c.Volumes {
-		if v.Name != "" {
-			mounts = append(mounts, v.Name)
-		} else {
-			mounts = append(mounts, v.Source)
-		}
+		mounts = append(mounts, cmp.Or(v.Name, v.Source))
 	}
 	command := quote(c.Command)
 	if o.full {
 		command = strconv.Quote(strings.Join(c.Command, " "))
 	}
 	return map[string]string{
-		"ID": o.id(c), "Image": imageOf(c), "Command": command, "Names": c.Name, "State": state(c), "Status": o.status(c, now),
+		"ID": o.id(c), "Image": cmp.Or(c.Image, c.RootFS), "Command": command, "Names": c.Name, "State": state(c), "Status": o.status(c, now),
 		"CreatedAt": c.Created.Local().Format("2006-01-02 15:04:05 -0700 MST"), "RunningFor": age(now.Sub(c.Created)) + " ago",
 		"Labels": strings.Join(c.Labels, ","), "Mounts": strings.Join(mounts, ","), "Networks": strings.Join(networksOf(c), ","),
 		"Ports": ports(c), "Unit": c.Unit, "Size": "",
 	}
-}
-
-func imageOf(c *runtime.Container) string {
-	if c.Image != "" {
-		return c.Image
-	}
-	return c.RootFS
 }
 
 // checkFilter says what is wrong with a filter of ps.

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"text/tabwriter"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,7 +17,6 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/cmd/escape"
-	"github.com/clusterd/clusterd/cmd/release"
 )
 
 // each does something to every container named. The first error doesn't hold up
@@ -279,111 +277,13 @@ func (a *app) logs(args []string) error {
 	} else {
 		query = append(query, "--unit="+c.Unit)
 	}
-	if _, onTerminal := a.stdout.to.(*escape.Writer); onTerminal { // journalctl passes escape sequences on
+	if _, onTerminal := a.stdout.To.(*escape.Writer); onTerminal { // journalctl passes escape sequences on
 		journalctl := exec.Command(program, query[1:]...)
 		journalctl.Stdout, journalctl.Stderr = a.stdout, a.stderr
 		journalctl.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 		return journalctl.Run()
 	}
 	return fmt.Errorf("run %s: %w", program, syscall.Exec(program, query, os.Environ()))
-}
-
-func (a *app) info(args []string) error {
-	format, rest, err := onlyFormat(args)
-	if err != nil || len(rest) > 0 {
-		return errors.Join(err, tooMany(rest))
-	}
-	h := runtime.InspectHost()
-	all, err := a.dir.List()
-	if err != nil {
-		return err
-	}
-	running := 0
-	for _, c := range all {
-		if c.Running() {
-			running++
-		}
-	}
-	if format != "" {
-		return a.printInfo(format, all, running)
-	}
-	ids := "a range of 65536 per container, from 524288 up"
-	if !h.Root {
-		ids = "one, the caller's own (no root)"
-	}
-	fmt.Fprintf(a.stdout, "Version: %s\nContainers: %d\n Running: %d\n Stopped: %d\nKernel: %s\nNetworks: %s\nIds: %s\n",
-		release.Version(), len(all), running, len(all)-running, kernel(), a.networks(h), ids)
-	return a.features()
-}
-
-// features prints what this machine can do, and what is done where it can't.
-func (a *app) features() error {
-	w := tabwriter.NewWriter(a.stdout, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, "\nTRIED OUT\tWORKS\tINSTEAD, OR WHICH")
-	for _, f := range a.dir.Features() {
-		works := "no"
-		if f.Works {
-			works = "yes"
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\n", f.Name, works, f.Note)
-	}
-	return w.Flush()
-}
-
-func (a *app) help(args []string) error {
-	if len(args) > 0 {
-		name, rest := ungroup(args[0], args[1:])
-		if (name == "volume" || name == "network") && len(rest) > 0 {
-			name += " " + rest[0]
-		}
-		err := a.helpFor(name)
-		if example := exampleOf(name); err == nil && example != "" {
-			fmt.Fprintf(a.stdout, "\nExample: %s %s\n", a.name, example)
-		}
-		return err
-	}
-	fmt.Fprintf(a.stdout, "%s runs containers without a daemon. Started by systemd, it leaves the program to systemd; in a shell it stays beside it.\n\n"+
-		"  %s run busybox echo hello\n  %s run --rootfs /srv/root /bin/sh -c 'id; mount'\n\nCommands:\n", a.name, a.name, a.name)
-	for _, v := range verbs() {
-		if v.about != "" {
-			fmt.Fprintf(a.stdout, "  %-15s %s\n", v.name, v.about)
-		}
-	}
-	fmt.Fprintf(a.stdout, "\nNetworks: bridge (the default for root), none (loopback only; the default for others), host,\ncontainer:NAME, ns:PATH, and those of network create. Exit codes of run and exec: the program's own; 125 nsrun failed, 126 not executable,\n127 not found, 128+n ended by signal n. Without root a container\nhas one id, the caller's own, which is root in there, or --user; and no network but --network=host.\n")
-	return nil
-}
-
-func (a *app) helpFor(name string) error {
-	var (
-		yes  bool
-		str  string
-		wait time.Duration
-	)
-	about, flags := "", []flag(nil)
-	switch name {
-	case "run":
-		about, flags = "run [FLAG…] IMAGE [COMMAND…], or run --rootfs DIR COMMAND…", flagsOfRun()
-	case "exec":
-		about, flags = "exec [FLAG…] CONTAINER COMMAND…", execFlags(&execOptions{})
-	case "ps":
-		about, flags = "ps [FLAG…]", psFlags(&psOptions{})
-	case "inspect":
-		about, flags = "inspect [FLAG…] NAME…", inspectFlags(&inspectOptions{})
-	case "stop":
-		about, flags = "stop [FLAG…] NAME…", stopFlags(&wait, &str, &str, &yes)
-	case "kill":
-		about, flags = "kill [FLAG…] NAME…", killFlags(&str)
-	case "rm":
-		about, flags = "rm [FLAG…] NAME…", rmFlags(&yes, &yes)
-	case "logs":
-		about, flags = "logs [FLAG…] NAME", logsFlags(&yes, &yes, &str, &str, &str)
-	case "cleanup":
-		about = "cleanup --unit UNIT: for ExecStopPost="
-	default:
-		return a.helpMore(name)
-	}
-	fmt.Fprintf(a.stdout, "%s %s\n\n%s", a.name, about, usage(flags))
-	return nil
 }
 
 // quote shortens a command for a column.
@@ -393,4 +293,35 @@ func quote(command []string) string {
 		text = text[:19] + "…"
 	}
 	return strconv.Quote(text)
+}
+
+// startAgain is docker's start and restart, which need something that remembers
+// how to start a container: that is systemd.
+func startAgain(verb string) func(*app, []string) error {
+	return func(a *app, args []string) error {
+		var ignored string
+		names, err := parse([]flag{
+			{long: "time", short: 't', text: text(&ignored)}, {long: "timeout", text: text(&ignored)}, {long: "signal", short: 's', text: text(&ignored)},
+			{long: "attach", short: 'a', set: func(bool) {}}, {long: "interactive", short: 'i', set: func(bool) {}},
+		}, args, true)
+		if err != nil {
+			return err
+		}
+		if len(names) == 0 {
+			return errors.New("which one? write its name")
+		}
+		var errs []error
+		for _, name := range names {
+			c, err := a.dir.Get(name)
+			switch {
+			case err != nil:
+			case c.Unit != "":
+				err = fmt.Errorf("%s: systemd starts it, as its unit says: systemctl %s %s", name, verb, c.Unit)
+			default:
+				err = fmt.Errorf("%s: a container keeps no process to start it again; run it again, or from a unit, and systemd does: systemctl %s UNIT", name, verb)
+			}
+			errs = append(errs, err)
+		}
+		return errors.Join(errs...)
+	}
 }

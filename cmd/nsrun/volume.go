@@ -18,10 +18,8 @@ func (a *app) volume(args []string) error {
 		return errors.New("which of create, ls, rm, inspect and prune?")
 	}
 	verb, args := args[0], args[1:]
-	for _, arg := range args {
-		if arg == "--help" || arg == "-h" {
-			return a.help([]string{"volume", verb})
-		}
+	if slices.Contains(args, "--help") || slices.Contains(args, "-h") {
+		return a.help([]string{"volume", verb})
 	}
 	switch verb {
 	case "create":

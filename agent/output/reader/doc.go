@@ -1,6 +1,6 @@
 // Package reader brings what a machine's containers print to where their units'
 // output goes: usually to the journal. nsrun-output is made of it. An
-// [output.Letter] announces each pipe.
+// [output.Handoff] announces each pipe.
 //
 // # Nothing is lost, doubled or torn
 //
@@ -19,5 +19,5 @@
 //     calls only, so the notes are always right. See page.go.
 //   - A file on a slow disk holds up its own program only: see follow.go.
 //   - Whole lines go out, as long as they fit. How they are filed under the unit,
-//     also when its program has ended already, is in standin.go.
+//     also when its program has ended already, is in sender.go.
 package reader

@@ -38,7 +38,7 @@ type head struct {
 	magic   [8]byte
 	current uint32 // which turn is current
 	length  uint32 // of the handoff
-	letter  [512]byte
+	handoff [512]byte
 	turns   [2]turn
 }
 
@@ -61,7 +61,7 @@ type mmsghdr struct {
 	_                   uint32
 }
 
-func newPage(letter []byte) (*page, error) {
+func newPage(handoff []byte) (*page, error) {
 	fd, err := unix.MemfdCreate("nsrun-output", unix.MFD_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("make a file in memory: %w", err)
@@ -69,7 +69,7 @@ func newPage(letter []byte) (*page, error) {
 	if err = unix.Ftruncate(fd, pageRoom); err == nil {
 		var p *page
 		if p, err = mapPage(fd); err == nil {
-			p.head.length = uint32(copy(p.head.letter[:], letter))
+			p.head.length = uint32(copy(p.head.handoff[:], handoff))
 			p.turnTo(headRoom, headRoom)
 			p.head.magic = magic
 			return p, nil
@@ -91,7 +91,7 @@ func openPage(fd int) (*page, error) {
 	if err != nil {
 		return nil, errNoPage // a log file of that size, open for writing only
 	}
-	if p.head.magic != magic || p.head.length > uint32(len(p.head.letter)) {
+	if p.head.magic != magic || p.head.length > uint32(len(p.head.handoff)) {
 		unix.Munmap(p.mem)
 		return nil, errNoPage
 	}
@@ -111,7 +111,7 @@ func (p *page) close() {
 	unix.Close(p.fd)
 }
 
-func (p *page) handoff() string { return string(p.head.letter[:p.head.length]) }
+func (p *page) handoff() string { return string(p.head.handoff[:p.head.length]) }
 
 func (p *page) turn() *turn { return &p.head.turns[atomic.LoadUint32(&p.head.current)&1] }
 

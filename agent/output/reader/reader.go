@@ -124,7 +124,7 @@ func (r *Reader) admit() {
 		return
 	}
 	fds := rightsOf(rights[:rn])
-	letter, err := output.Parse(string(text[:n]))
+	handoff, err := output.Parse(string(text[:n]))
 	if err == nil && (len(fds) < 3 || len(fds) > 4 || flags&(unix.MSG_TRUNC|unix.MSG_CTRUNC) != 0) {
 		err = fmt.Errorf("%d descriptors came with it in place of 3 or 4", len(fds))
 	}
@@ -132,12 +132,12 @@ func (r *Reader) admit() {
 	case err != nil:
 		fmt.Fprintf(r.log, "a letter that can't be read: %v\n", err)
 		closeAll(fds)
-	case r.hasStream(letter.Name):
+	case r.hasStream(handoff.Name):
 		closeAll(fds)
 	default:
-		err = r.begin(letter, fds, text[:n])
+		err = r.begin(handoff, fds, text[:n])
 		if err != nil {
-			fmt.Fprintf(r.log, "read %s: %v\n", letter.Name, err)
+			fmt.Fprintf(r.log, "read %s: %v\n", handoff.Name, err)
 			closeAll(fds)
 		}
 	}
@@ -176,8 +176,8 @@ func (r *Reader) handOver() error {
 	return nil
 }
 
-func (r *Reader) begin(letter output.Handoff, fds []int, text []byte) (err error) {
-	s := &stream{Handoff: letter, pipe: fds[0], sink: fds[1], process: fds[2], journal: kindOf(fds[1]) == aSocket}
+func (r *Reader) begin(handoff output.Handoff, fds []int, text []byte) (err error) {
+	s := &stream{Handoff: handoff, pipe: fds[0], sink: fds[1], process: fds[2], journal: kindOf(fds[1]) == aSocket}
 	if len(fds) > 3 {
 		s.page, err = openPage(fds[3])
 	} else {

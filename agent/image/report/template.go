@@ -1,43 +1,59 @@
-package main
+package report
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"text/tabwriter"
 	"text/template"
 )
 
-// format prints each JSON value on standard input with a Go template, as
-// docker's --format does. It is here for nsrun, which is too small for that.
-func (t *tool) format(_ context.Context, args []string) error {
-	flags := t.flags("format")
-	if err := flags.Parse(args); err != nil {
-		return usageError{err}
-	}
-	if flags.NArg() != 1 {
-		return usageError{errors.New("format: write one template")}
-	}
-	tmpl, err := parseTemplate(flags.Arg(0))
+// PrintJSON prints each JSON value of in by a template, one a line.
+func PrintJSON(out io.Writer, format string, in io.Reader) error {
+	tmpl, err := parseTemplate(format)
 	if err != nil {
-		return usageError{fmt.Errorf("format: %w", err)}
+		return SyntaxError{err}
 	}
-	dec := json.NewDecoder(t.stdin)
+	dec := json.NewDecoder(in)
 	dec.UseNumber()
 	for {
 		var v any
 		if err := dec.Decode(&v); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			return fmt.Errorf("format: %w", err)
+			return err
 		}
-		if err := tmpl.Execute(t.stdout, numbers(v)); err != nil {
-			return fmt.Errorf("format: %w", err)
+		if err := tmpl.Execute(out, numbers(v)); err != nil {
+			return err
 		}
-		fmt.Fprintln(t.stdout)
+		fmt.Fprintln(out)
 	}
+}
+
+// Print prints things as a Go template says, one a line, or json, or a table
+// with a line of titles, as docker's --format.
+func Print[T any](out io.Writer, format string, things []T, titles T) error {
+	format, isTable := strings.CutPrefix(format, "table ")
+	if format == "json" {
+		format = "{{json .}}"
+	}
+	parsed, err := parseTemplate(format)
+	if err != nil {
+		return SyntaxError{fmt.Errorf("--format: %w", err)}
+	}
+	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	if isTable {
+		out, things = table, append([]T{titles}, things...)
+	}
+	for _, thing := range things {
+		if err := parsed.Execute(out, thing); err != nil {
+			return SyntaxError{fmt.Errorf("--format: %w", err)}
+		}
+		fmt.Fprintln(out)
+	}
+	return table.Flush()
 }
 
 // parseTemplate reads a template with docker's functions.

@@ -1,4 +1,4 @@
-package main
+package logins
 
 import (
 	"bytes"
@@ -16,8 +16,8 @@ import (
 	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
-// logins is docker's file of logins: what is not ours in it stays as it is.
-type logins struct {
+// configFile is docker's file of logins: what is not ours in it stays as it is.
+type configFile struct {
 	path    string
 	config  map[string]json.RawMessage
 	auths   map[string]json.RawMessage
@@ -25,7 +25,7 @@ type logins struct {
 	store   string            // the one for all others; "": this file
 }
 
-func readLogins() (*logins, error) {
+func read() (*configFile, error) {
 	dir := os.Getenv("DOCKER_CONFIG")
 	if dir == "" {
 		home, err := os.UserHomeDir()
@@ -34,7 +34,7 @@ func readLogins() (*logins, error) {
 		}
 		dir = filepath.Join(home, ".docker")
 	}
-	l := &logins{path: filepath.Join(dir, "config.json"), config: map[string]json.RawMessage{}, auths: map[string]json.RawMessage{}}
+	l := &configFile{path: filepath.Join(dir, "config.json"), config: map[string]json.RawMessage{}, auths: map[string]json.RawMessage{}}
 	if real, err := filepath.EvalSymlinks(l.path); err == nil {
 		l.path = real
 	}
@@ -59,7 +59,7 @@ func readLogins() (*logins, error) {
 }
 
 // helper is the program that keeps the login for key, or "" if there is none.
-func (l *logins) helper(key string) string {
+func (l *configFile) helper(key string) string {
 	if h := l.helpers[key]; h != "" {
 		return h
 	}
@@ -67,7 +67,7 @@ func (l *logins) helper(key string) string {
 }
 
 // write puts the file in its place, readable by its owner only.
-func (l *logins) write() error {
+func (l *configFile) write() error {
 	var err error
 	if l.config["auths"], err = json.Marshal(l.auths); err != nil {
 		return err
@@ -83,9 +83,10 @@ func (l *logins) write() error {
 	return atomicfile.WriteSync(dir, l.path, append(data, '\n'))
 }
 
-// keepLogin keeps a login where docker would.
-func keepLogin(ctx context.Context, key, user, password string) error {
-	l, err := readLogins()
+// Save keeps the login for a registry's host where docker would.
+func Save(ctx context.Context, host, user, password string) error {
+	key := loginKey(host)
+	l, err := read()
 	if err != nil {
 		return err
 	}
@@ -108,9 +109,10 @@ func keepLogin(ctx context.Context, key, user, password string) error {
 	return l.write()
 }
 
-// dropLogin forgets it.
-func dropLogin(ctx context.Context, key string) error {
-	l, err := readLogins()
+// Delete forgets the login for a registry's host.
+func Delete(ctx context.Context, host string) error {
+	key := loginKey(host)
+	l, err := read()
 	if err != nil {
 		return err
 	}
@@ -147,4 +149,14 @@ func credentialProgram(ctx context.Context, name, verb string, in []byte) error 
 		return fmt.Errorf("%s %s: %w: %s", program, verb, err, text)
 	}
 	return nil
+}
+
+// hubKey is what Docker Hub's login is called in docker's file, for historical reasons.
+const hubKey = "https://index.docker.io/v1/"
+
+func loginKey(host string) string {
+	if host == "docker.io" {
+		return hubKey
+	}
+	return host
 }

@@ -1,4 +1,4 @@
-package main
+package progress
 
 import (
 	"bytes"
@@ -14,13 +14,13 @@ func TestBarsAndLines(t *testing.T) {
 	a, b := image.DigestOf([]byte("a")), image.DigestOf([]byte("b"))
 	show := func(width int, quiet bool) string {
 		var out bytes.Buffer
-		d := &display{out: &out, width: width, quiet: quiet, byID: map[image.Digest]*bar{}}
-		d.watch(image.Status{Layer: a, Phase: image.Waiting, Total: 100})
-		d.watch(image.Status{Layer: b, Phase: image.Exists})
-		d.watch(image.Status{Layer: a, Phase: image.Downloading, Done: 50, Total: 100})
+		d := &Display{out: &out, width: width, quiet: quiet, byID: map[image.Digest]*bar{}}
+		d.Update(image.Status{Layer: a, Phase: image.Waiting, Total: 100})
+		d.Update(image.Status{Layer: b, Phase: image.Exists})
+		d.Update(image.Status{Layer: a, Phase: image.Downloading, Done: 50, Total: 100})
 		fmt.Fprintln(d, "a line")
-		d.watch(image.Status{Layer: a, Phase: image.Complete, Done: 100, Total: 100})
-		d.close()
+		d.Update(image.Status{Layer: a, Phase: image.Complete, Done: 100, Total: 100})
+		d.Close()
 		return out.String()
 	}
 	lines := b.Short() + ": Already exists\na line\n" + a.Short() + ": Pull complete\n"
@@ -60,12 +60,12 @@ func TestLongTransfersHaveARate(t *testing.T) {
 func TestBarsKeepToTheScreen(t *testing.T) {
 	for _, size := range []struct{ width, height, drawn int }{{200, 50, 9}, {80, 10, 9}, {80, 5, 4}, {40, 3, 2}, {10, 3, 2}, {1, 1, 0}} {
 		var out bytes.Buffer
-		d := &display{out: &out, width: size.width, height: size.height, byID: map[image.Digest]*bar{}}
+		d := &Display{out: &out, width: size.width, height: size.height, byID: map[image.Digest]*bar{}}
 		for i := range 9 {
-			d.watch(image.Status{Layer: image.DigestOf([]byte{byte(i)}), Phase: image.Waiting, Total: 100e6})
+			d.Update(image.Status{Layer: image.DigestOf([]byte{byte(i)}), Phase: image.Waiting, Total: 100e6})
 		}
 		moving := image.DigestOf([]byte{8})
-		d.watch(image.Status{Layer: moving, Phase: image.Downloading, Done: 20e6, Total: 100e6})
+		d.Update(image.Status{Layer: moving, Phase: image.Downloading, Done: 20e6, Total: 100e6})
 		d.byID[moving].began = time.Now().Add(-time.Minute)
 		out.Reset()
 		d.drawn = 0
@@ -86,7 +86,7 @@ func TestBarsKeepToTheScreen(t *testing.T) {
 			t.Errorf("%+v: no bar: %s", size, &out)
 		}
 		out.Reset()
-		d.close()
+		d.Close()
 		if n := strings.Count(out.String(), "\n"); n != 9 {
 			t.Errorf("%+v: left %d lines", size, n)
 		}
@@ -95,19 +95,9 @@ func TestBarsKeepToTheScreen(t *testing.T) {
 
 func TestLinesOfStrangersDontSpeakToTheTerminal(t *testing.T) {
 	var out bytes.Buffer
-	d := &display{out: &out, byID: map[image.Digest]*bar{}}
+	d := &Display{out: &out, byID: map[image.Digest]*bar{}}
 	fmt.Fprintf(d, "layer: %s\n", "503 \x1b]0;pwned\a")
 	if want := `layer: 503 \x1b]0;pwned\a` + "\n"; out.String() != want {
 		t.Errorf("%q, want %q", out.String(), want)
-	}
-}
-
-func TestErrorsDontSpeakToTheTerminal(t *testing.T) {
-	var out bytes.Buffer
-	if code := run(t.Context(), []string{"nsrun-image", "inspect", "--type=\x1b[2J", "x"}, strings.NewReader(""), &out, &out); code != exitUsage {
-		t.Errorf("exits %d", code)
-	}
-	if !strings.Contains(out.String(), `--type=\x1b[2J:`) {
-		t.Errorf("%q", out.String())
 	}
 }

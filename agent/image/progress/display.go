@@ -1,4 +1,4 @@
-package main
+package progress
 
 import (
 	"fmt"
@@ -21,10 +21,10 @@ const (
 	barWidthMin = 5 // a narrower bar shows nothing useful
 )
 
-// display shows the progress of layers: bars on a terminal, a line for each step
+// Display shows the progress of layers: bars on a terminal, a line for each step
 // elsewhere. Lines that are written to it appear above the bars. A start that waits for the
 // image is told that it goes on.
-type display struct {
+type Display struct {
 	out    io.Writer
 	quiet  bool
 	width  int // of the terminal; 0: none
@@ -44,11 +44,11 @@ type bar struct {
 	began, said time.Time
 }
 
-// display shows progress on standard error.
-func (t *tool) display(quiet bool) *display {
-	d := &display{out: t.stderr, quiet: quiet, byID: map[image.Digest]*bar{}, life: starttimeout.New()}
+// New returns a Display that draws on out; a quiet one draws nothing.
+func New(out io.Writer, quiet bool) *Display {
+	d := &Display{out: out, quiet: quiet, byID: map[image.Digest]*bar{}, life: starttimeout.New()}
 	d.life.Extend()
-	if file, ok := t.stderr.(*os.File); ok && !quiet && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(file.Fd())) {
+	if file, ok := out.(*os.File); ok && !quiet && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(file.Fd())) {
 		d.width = 80
 		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
 			d.width, d.height = width, height
@@ -58,7 +58,7 @@ func (t *tool) display(quiet bool) *display {
 }
 
 // Write shows lines above the bars, whatever registries and images put into them.
-func (d *display) Write(p []byte) (int, error) {
+func (d *Display) Write(p []byte) (int, error) {
 	d.life.Extend()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -71,8 +71,8 @@ func (d *display) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-// watch records the progress of a layer.
-func (d *display) watch(s image.Status) {
+// Update records the progress of a layer.
+func (d *Display) Update(s image.Status) {
 	d.life.Extend()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -100,8 +100,8 @@ func (d *display) watch(s image.Status) {
 	}
 }
 
-// close leaves the bars as they are.
-func (d *display) close() {
+// Close leaves the bars as they are.
+func (d *Display) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.erase()
@@ -110,14 +110,14 @@ func (d *display) close() {
 	d.bars, d.byID, d.drawn = nil, map[image.Digest]*bar{}, 0
 }
 
-func (d *display) erase() {
+func (d *Display) erase() {
 	if d.drawn > 0 {
 		fmt.Fprintf(d.out, "\x1b[%dA\r\x1b[J", d.drawn)
 		d.drawn = 0
 	}
 }
 
-func (d *display) draw(now time.Time) {
+func (d *Display) draw(now time.Time) {
 	if d.width == 0 || d.quiet {
 		return
 	}
@@ -136,7 +136,7 @@ func (d *display) draw(now time.Time) {
 
 // visible returns the bars that there is room for, since what has left the screen
 // can't be erased: active ones come first.
-func (d *display) visible() []*bar {
+func (d *Display) visible() []*bar {
 	most := d.height - 1 // the cursor is on the line below
 	if d.height == 0 || len(d.bars) <= most {
 		return d.bars
