@@ -49,6 +49,8 @@ func bans() []ban {
 		{of: "cmd/clusterctl/...", banned: slices.Concat(etcd, []string{"google.golang.org/grpc/..."}), reason: "clusterctl sees the cluster through the API"},
 		{of: "cmd/clusterctl/...", banned: []string{"engine", "engine/placement/...", "engine/sim/..."}, direct: true, reason: "clusterctl sees the cluster through the API; of a saved one engine/advice answers"},
 		{of: "cmd/clusterctl/...", banned: []string{"registry/server/..."}, reason: "what a list says comes from registry/status, also of a saved cluster"},
+		{of: "cmd/clusterd/...", except: []string{"cmd/clusterd", "cmd/clusterd/node"}, banned: []string{"cmd/clusterd/node", "engine/...", "registry/server/...", "agent/systemd/..."}, reason: "only package node wires clusterd's parts together"},
+		{of: "cmd/clusterd/...", except: []string{"cmd/clusterd"}, banned: []string{"github.com/spf13/cobra"}, direct: true, reason: "flags and subcommands stay in clusterd's main package"},
 		{of: "functional/...", banned: []string{"engine/...", "registry/..."}, reason: "functional tests see only the binaries"},
 		{of: "functional/...", except: []string{"functional/lab/..."}, banned: []string{"agent/runtime/..."}, direct: true, reason: "functional tests see only the binaries"},
 	}

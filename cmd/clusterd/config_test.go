@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterd/node"
+	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/identity"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -70,7 +71,7 @@ func TestKeyPrefix(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
-			must(t, node.WriteIdentity(dir, &node.Identity{KeyPrefix: "/old/", Bootstrap: !c.begun}))
+			must(t, identity.Write(dir, &identity.Identity{KeyPrefix: "/old/", Bootstrap: !c.begun}))
 			path := writeFiles(t, map[string]string{"clusterd.conf": "[Clusterd]\n" + c.file + "\n"})
 			var stdout, stderr bytes.Buffer
 			if code := run([]string{"--config", path, "--data-dir", dir, "--check-config"}, &stdout, &stderr); code != 0 {
@@ -271,14 +272,14 @@ func TestEverySettingCanBeReset(t *testing.T) {
 	}
 	c, err := loadConfig(writeFiles(t, map[string]string{"clusterd.conf": file}), true, nil)
 	must(t, err)
-	if want := (&sourced{Config: node.Defaults()}).String(); c.String() != want {
+	if want := (&sourced{Config: config.Defaults()}).String(); c.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", c, want)
 	}
 }
 
 func TestEndlessFilesAreRefused(t *testing.T) {
-	ca := node.PkiDir(t.TempDir())
-	must(t, node.WriteAuthorities(ca, &node.Identity{Cluster: "test", Machine: "a"}, time.Now()))
+	ca := identity.PKI(t.TempDir())
+	must(t, identity.WriteAuthorities(ca, &identity.Identity{Cluster: "test", Machine: "a"}, time.Now()))
 	const outside = "--check-config --control=yes --etcd-endpoints=127.0.0.1:1 --etcd-key=/dev/zero --etcd-cert=/dev/zero --etcd-ca="
 	for _, args := range []string{
 		"--check-config --config /dev/zero", outside + "/dev/zero", outside + ca.File(pki.CACertificate),

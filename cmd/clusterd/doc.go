@@ -2,7 +2,6 @@
 // local API everywhere; on control machines also the etcd member, the gate, the
 // engine candidate and the API's copy of the cluster's state.
 //
-// This package is wiring: it reads the configuration, connects the packages that
-// do the work and tells systemd how it goes. clusterd init makes a cluster,
-// clusterd join TOKEN brings a machine in.
+// This package has the flags, the table of settings and the subcommands. The daemon is package
+// node; init, join and operator call package identity; restore and recover call package restore.
 package main

@@ -8,14 +8,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterd/node"
+	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/identity"
 	"github.com/clusterd/clusterd/registry/smallfile"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // sourced is a Config with, for each key, where its value came from.
 type sourced struct {
-	node.Config
+	config.Config
 	from map[string]string
 }
 
@@ -23,7 +24,7 @@ type sourced struct {
 // isn't there is only an error with mustExist; an unknown key always is. All
 // errors are returned together.
 func loadConfig(path string, mustExist bool, environ []string) (*sourced, error) {
-	c := &sourced{Config: node.Defaults(), from: map[string]string{}}
+	c := &sourced{Config: config.Defaults(), from: map[string]string{}}
 	var errs []error
 	dropIns, _ := filepath.Glob(path + ".d/*.conf") // sorted; the pattern is valid
 	for i, file := range append([]string{path}, dropIns...) {
@@ -77,7 +78,7 @@ func (c *sourced) reset(s setting, where string) error {
 	if s.key == "OperatorCert" || s.key == "OperatorKey" {
 		return c.set(s, "", where)
 	}
-	base := node.Defaults()
+	base := config.Defaults()
 	defer delete(c.from, s.key)
 	return c.override(s, s.get(&base), where)
 }
@@ -116,7 +117,7 @@ func (c *sourced) override(s setting, value, where string) error {
 
 // settlePrefix makes KeyPrefix= what is in force. It may change until the cluster has
 // begun; its records stay where they are then. The error says that the setting is ignored.
-func (c *sourced) settlePrefix(id *node.Identity) error {
+func (c *sourced) settlePrefix(id *identity.Identity) error {
 	from, set := c.from["KeyPrefix"]
 	if set && id.Bootstrap {
 		id.KeyPrefix = c.KeyPrefix
@@ -125,7 +126,7 @@ func (c *sourced) settlePrefix(id *node.Identity) error {
 	if asked == id.KeyPrefix {
 		return nil
 	}
-	c.KeyPrefix, c.from["KeyPrefix"] = id.KeyPrefix, node.IdentityPath(c.DataDir)
+	c.KeyPrefix, c.from["KeyPrefix"] = id.KeyPrefix, identity.Path(c.DataDir)
 	if !set {
 		return nil
 	}

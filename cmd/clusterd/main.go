@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/signal"
 	"strings"
@@ -13,6 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/node"
 	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/cmd/release"
@@ -50,7 +54,7 @@ func exitCode(err error) int {
 	switch {
 	case errors.As(err, &usage):
 		return api.ExitUsage
-	case errors.Is(err, node.ErrNotRoot):
+	case errors.Is(err, config.ErrNotRoot):
 		return api.ExitRefused
 	}
 	return api.ExitCode(err)
@@ -98,17 +102,13 @@ clusterd example prints one with all settings.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Version:       release.Version(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := o.load(cmd.Flags())
-			if err != nil {
-				return usageError{err}
-			}
+		RunE: o.configured(func(cmd *cobra.Command, c *sourced, _ []string) error {
 			if o.check {
 				return printConfig(c, stdout, stderr)
 			}
 			ensureServices(stderr)
 			return serve(cmd.Context(), c, func() (*sourced, error) { return o.load(cmd.Flags()) }, stderr)
-		},
+		}),
 	}
 	root.SetVersionTemplate("clusterd {{.Version}}\n")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
@@ -125,7 +125,7 @@ clusterd example prints one with all settings.`,
 }
 
 func printConfig(c *sourced, stdout, stderr io.Writer) error {
-	if id, err := node.ReadIdentity(c.DataDir); err == nil { // otherwise there is none, or only root may read it
+	if id, err := identity.Read(c.DataDir); err == nil { // otherwise there is none, or only root may read it
 		if ignored := c.settlePrefix(id); ignored != nil {
 			fmt.Fprintf(stderr, "clusterd: %v\n", ignored)
 		}
@@ -174,7 +174,7 @@ type options struct {
 
 func (o *options) register(flags *pflag.FlagSet) {
 	flags.StringVar(&o.config, "config", defaultConfigPath, "configuration file")
-	base := node.Defaults()
+	base := config.Defaults()
 	for _, s := range settings() {
 		flags.String(s.flag(), s.get(&base), s.help)
 	}
@@ -200,4 +200,58 @@ func (o *options) load(flags *pflag.FlagSet) (*sourced, error) {
 		}
 	}
 	return c, c.Check()
+}
+
+// configured makes the function of a command that needs the configuration.
+func (o *options) configured(run func(cmd *cobra.Command, c *sourced, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := o.load(cmd.Flags())
+		if err != nil {
+			return usageError{err}
+		}
+		return run(cmd, c, args)
+	}
+}
+
+// serve is the daemon: it returns when ctx ends, with units left as they are,
+// or when it can't go on.
+// reload reads the configuration again.
+func serve(ctx context.Context, c *sourced, reload func() (*sourced, error), stderr io.Writer) error {
+	if os.Geteuid() != 0 {
+		return config.ErrNotRoot
+	}
+	level := new(slog.LevelVar)
+	level.Set(c.LogLevel)
+	log := node.NewLog(stderr, level)
+	if err := image.SaveEnvironment(image.PullEnvironment, os.Environ()); err != nil {
+		log.Warn("units that pull images by themselves won't know this proxy", "error", err)
+	}
+	id, err := identity.Read(c.DataDir)
+	if err != nil {
+		return err
+	}
+	if ignored := c.settlePrefix(id); ignored != nil {
+		log.Warn("a setting is ignored", "error", ignored)
+	}
+	return node.Run(ctx, c.Config, id, log, level, func() (config.Config, error) {
+		c, err := reload()
+		if err != nil {
+			return config.Config{}, err
+		}
+		return c.Config, nil
+	})
+}
+
+// volumeCommand is what the daemon runs there.
+func volumeCommand(stdout io.Writer) *cobra.Command {
+	return &cobra.Command{
+		Use: "volume", Short: "copy or remove a volume of this machine, as the daemon asks", Hidden: true, DisableFlagParsing: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			v, err := node.Volumes()
+			if err != nil {
+				return err
+			}
+			return v.Serve(cmd.Context(), args, os.Stdin, stdout)
+		},
+	}
 }

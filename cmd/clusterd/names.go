@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/names"
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/cmd/clusterd/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/node"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -37,7 +38,7 @@ container, at %s.`, names.Near, names.Far),
 		Args:    usage(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := o.load(cmd.Flags())
-			file := filepath.Join(node.Defaults().RunDir, node.NamesFile)
+			file := filepath.Join(config.Defaults().RunDir, node.NamesFile)
 			switch {
 			case withdraw:
 				return names.Withdraw(file)
@@ -46,7 +47,7 @@ container, at %s.`, names.Near, names.Far),
 			case prepare:
 				return names.Zone(dns.Fqdn(c.Domain)).Prepare(file)
 			}
-			return serveNames(cmd.Context(), file, newLog(stderr, slog.LevelInfo))
+			return serveNames(cmd.Context(), file, node.NewLog(stderr, slog.LevelInfo))
 		},
 	}
 	cmd.Flags().BoolVar(&prepare, "prepare", false, "give this machine the address for containers, and tell them")

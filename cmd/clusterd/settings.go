@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"path/filepath"
@@ -11,8 +12,10 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/spf13/cobra"
+
 	"github.com/clusterd/clusterd/agent/machine"
-	"github.com/clusterd/clusterd/cmd/clusterd/node"
+	"github.com/clusterd/clusterd/cmd/clusterd/config"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -22,8 +25,8 @@ import (
 type setting struct {
 	key  string
 	help string
-	set  func(*node.Config, string) error
-	get  func(*node.Config) string
+	set  func(*config.Config, string) error
+	get  func(*config.Config) string
 }
 
 func (s setting) words(join string) string {
@@ -44,87 +47,87 @@ func (s setting) env() string  { return "CLUSTERD_" + strings.ToUpper(s.words("_
 
 func settings() []setting {
 	return []setting{
-		text("Address", "IP address the other machines reach this one at, or an interface or a network where it has one, such as eth1 or 10.0.0.0/8 (default: the one it is known by, then another one on the same network, then the default route's)", func(c *node.Config) *string { return &c.Address }, addressOrPlace),
-		port("APIPort", "TCP port of the API", func(c *node.Config) *int { return &c.APIPort }),
-		port("GatePort", "TCP port of the gate, etcd's API for machines", func(c *node.Config) *int { return &c.GatePort }),
-		port("PeerPort", "TCP port at which etcd members speak to each other", func(c *node.Config) *int { return &c.PeerPort }),
-		port("GossipPort", "TCP and UDP port of gossip", func(c *node.Config) *int { return &c.GossipPort }),
-		text("DataDir", "directory of durable state", func(c *node.Config) *string { return &c.DataDir }, absolute),
-		text("RunDir", "directory of the socket and of state that ends with the boot", func(c *node.Config) *string { return &c.RunDir }, absolute),
-		text("SocketGroup", "group whose members may use clusterctl on this machine, and so are as good as root on all (default: root's)", func(c *node.Config) *string { return &c.SocketGroup }, group),
-		yesNo("MachinesRead", "on control machines: whether root of every machine may look with clusterctl, and change nothing", func(c *node.Config) *bool { return &c.MachinesRead }),
-		yesNo("SocketPublic", "whether everybody on this machine may look with clusterctl, and change nothing", func(c *node.Config) *bool { return &c.SocketPublic }),
+		text("Address", "IP address the other machines reach this one at, or an interface or a network where it has one, such as eth1 or 10.0.0.0/8 (default: the one it is known by, then another one on the same network, then the default route's)", func(c *config.Config) *string { return &c.Address }, addressOrPlace),
+		port("APIPort", "TCP port of the API", func(c *config.Config) *int { return &c.APIPort }),
+		port("GatePort", "TCP port of the gate, etcd's API for machines", func(c *config.Config) *int { return &c.GatePort }),
+		port("PeerPort", "TCP port at which etcd members speak to each other", func(c *config.Config) *int { return &c.PeerPort }),
+		port("GossipPort", "TCP and UDP port of gossip", func(c *config.Config) *int { return &c.GossipPort }),
+		text("DataDir", "directory of durable state", func(c *config.Config) *string { return &c.DataDir }, absolute),
+		text("RunDir", "directory of the socket and of state that ends with the boot", func(c *config.Config) *string { return &c.RunDir }, absolute),
+		text("SocketGroup", "group whose members may use clusterctl on this machine, and so are as good as root on all (default: root's)", func(c *config.Config) *string { return &c.SocketGroup }, group),
+		yesNo("MachinesRead", "on control machines: whether root of every machine may look with clusterctl, and change nothing", func(c *config.Config) *bool { return &c.MachinesRead }),
+		yesNo("SocketPublic", "whether everybody on this machine may look with clusterctl, and change nothing", func(c *config.Config) *bool { return &c.SocketPublic }),
 		{
 			key: "Metadata", help: "key=value words that units can ask for, such as region=eu disk=ssd",
-			set: func(c *node.Config, v string) error { return setMetadata(c.Metadata, v) },
-			get: func(c *node.Config) string { return joinMetadata(c.Metadata) },
+			set: func(c *config.Config, v string) error { return setMetadata(c.Metadata, v) },
+			get: func(c *config.Config) string { return joinMetadata(c.Metadata) },
 		},
 		{
 			key: "Members", help: "how many etcd members the cluster should have: 1, 3 or 5 (clusterd init)",
-			set: func(c *node.Config, v string) (err error) {
+			set: func(c *config.Config, v string) (err error) {
 				if c.Members, err = strconv.Atoi(v); err != nil || !slices.Contains([]int{1, 3, 5}, c.Members) {
 					return fmt.Errorf("%q is not 1, 3 or 5", v)
 				}
 				return nil
 			},
-			get: func(c *node.Config) string { return strconv.Itoa(c.Members) },
+			get: func(c *config.Config) string { return strconv.Itoa(c.Members) },
 		},
-		duration("MachineLease", "how long a silent machine counts as there", 2*time.Second, func(c *node.Config) *time.Duration { return &c.MachineLease }),
-		duration("EngineLease", "how long a silent engine leader keeps its lease", 2*time.Second, func(c *node.Config) *time.Duration { return &c.EngineLease }),
-		duration("Grace", "how much longer a silent machine counts as there when gossip doesn't agree", 0, func(c *node.Config) *time.Duration { return &c.Grace }),
-		duration("AwayLimit", "how long a machine whose clusterd was stopped keeps its units", 0, func(c *node.Config) *time.Duration { return &c.AwayLimit }),
-		duration("RebootLimit", "how long a machine may take to come back when it is rebooted in turn, and its units to leave it before", time.Second, func(c *node.Config) *time.Duration { return &c.RebootLimit }),
-		text("RebootWhen", "needed: this machine is rebooted when its system asks for that, in turn with others (default: only when it is ordered)", func(c *node.Config) *string { return &c.RebootWhen }, func(v string) error {
-			if v != "" && v != node.RebootWhenNeeded {
-				return fmt.Errorf("%q is not supported; write %s, or leave it out", v, node.RebootWhenNeeded)
+		duration("MachineLease", "how long a silent machine counts as there", 2*time.Second, func(c *config.Config) *time.Duration { return &c.MachineLease }),
+		duration("EngineLease", "how long a silent engine leader keeps its lease", 2*time.Second, func(c *config.Config) *time.Duration { return &c.EngineLease }),
+		duration("Grace", "how much longer a silent machine counts as there when gossip doesn't agree", 0, func(c *config.Config) *time.Duration { return &c.Grace }),
+		duration("AwayLimit", "how long a machine whose clusterd was stopped keeps its units", 0, func(c *config.Config) *time.Duration { return &c.AwayLimit }),
+		duration("RebootLimit", "how long a machine may take to come back when it is rebooted in turn, and its units to leave it before", time.Second, func(c *config.Config) *time.Duration { return &c.RebootLimit }),
+		text("RebootWhen", "needed: this machine is rebooted when its system asks for that, in turn with others (default: only when it is ordered)", func(c *config.Config) *string { return &c.RebootWhen }, func(v string) error {
+			if v != "" && v != config.RebootWhenNeeded {
+				return fmt.Errorf("%q is not supported; write %s, or leave it out", v, config.RebootWhenNeeded)
 			}
 			return nil
 		}),
 		{
 			key: "RebootWindow", help: "when that may be, such as Sat 02:00-05:00 or Mon..Fri 23:00-04:00 (default: always)",
-			set: func(c *node.Config, v string) (err error) {
+			set: func(c *config.Config, v string) (err error) {
 				c.RebootWindow, err = machine.ParseWindow(v)
 				return err
 			},
-			get: func(c *node.Config) string { return c.RebootWindow.String() },
+			get: func(c *config.Config) string { return c.RebootWindow.String() },
 		},
-		text("RebootFile", "file that asks for a reboot once it is made or changed, besides /run/reboot-required and needs-restarting", func(c *node.Config) *string { return &c.RebootFile }, absolute),
+		text("RebootFile", "file that asks for a reboot once it is made or changed, besides /run/reboot-required and needs-restarting", func(c *config.Config) *string { return &c.RebootFile }, absolute),
 		{
 			key: "BrakeFraction", help: "share of missing machines, 0 to 1, past which no unit is moved",
-			set: func(c *node.Config, v string) (err error) {
+			set: func(c *config.Config, v string) (err error) {
 				if c.BrakeFraction, err = strconv.ParseFloat(v, 64); err != nil || !(c.BrakeFraction > 0 && c.BrakeFraction <= 1) {
 					return fmt.Errorf("%q is not a number above 0 and up to 1", v)
 				}
 				return nil
 			},
-			get: func(c *node.Config) string { return strconv.FormatFloat(c.BrakeFraction, 'g', -1, 64) },
+			get: func(c *config.Config) string { return strconv.FormatFloat(c.BrakeFraction, 'g', -1, 64) },
 		},
-		text("OperatorCert", "certificate with which operators' calls are forwarded from a machine that is not a control machine", func(c *node.Config) *string { return &c.OperatorCert }, absolute),
-		text("OperatorKey", "key of OperatorCert", func(c *node.Config) *string { return &c.OperatorKey }, absolute),
-		text("NsrunPath", "nsrun as drop-ins of units call it", func(c *node.Config) *string { return &c.NsrunPath }, absolute),
+		text("OperatorCert", "certificate with which operators' calls are forwarded from a machine that is not a control machine", func(c *config.Config) *string { return &c.OperatorCert }, absolute),
+		text("OperatorKey", "key of OperatorCert", func(c *config.Config) *string { return &c.OperatorKey }, absolute),
+		text("NsrunPath", "nsrun as drop-ins of units call it", func(c *config.Config) *string { return &c.NsrunPath }, absolute),
 		{
 			key: "EtcdQuotaMiB", help: "MiB up to which the embedded etcd may grow, 16 to 16384; the same on all control machines",
-			set: func(c *node.Config, v string) (err error) {
+			set: func(c *config.Config, v string) (err error) {
 				if c.EtcdQuotaMiB, err = strconv.Atoi(v); err != nil || c.EtcdQuotaMiB < 16 || c.EtcdQuotaMiB > 16384 {
 					return fmt.Errorf("%q is not a number from 16 to 16384", v)
 				}
 				return nil
 			},
-			get: func(c *node.Config) string { return strconv.Itoa(c.EtcdQuotaMiB) },
+			get: func(c *config.Config) string { return strconv.Itoa(c.EtcdQuotaMiB) },
 		},
 		{
 			key: "EtcdElection", help: "how long members of the embedded etcd wait for a silent leader, 500ms to 50s: ten times the slowest way between control machines, or more; the same on all of them",
-			set: func(c *node.Config, v string) (err error) {
+			set: func(c *config.Config, v string) (err error) {
 				if c.EtcdElection, err = parseDuration(v); err != nil || c.EtcdElection < 500*time.Millisecond || c.EtcdElection > 50*time.Second {
 					return fmt.Errorf("%q is not a duration from 500ms to 50s", v)
 				}
 				return nil
 			},
-			get: func(c *node.Config) string { return c.EtcdElection.String() },
+			get: func(c *config.Config) string { return c.EtcdElection.String() },
 		},
 		{
 			key: "EtcdEndpoints", help: "host:port of each member of an outside etcd, for control machines; empty: etcd is embedded",
-			set: func(c *node.Config, v string) error {
+			set: func(c *config.Config, v string) error {
 				c.EtcdEndpoints = strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
 				for _, e := range c.EtcdEndpoints {
 					if _, _, err := net.SplitHostPort(e); err != nil {
@@ -133,48 +136,48 @@ func settings() []setting {
 				}
 				return nil
 			},
-			get: func(c *node.Config) string { return strings.Join(c.EtcdEndpoints, " ") },
+			get: func(c *config.Config) string { return strings.Join(c.EtcdEndpoints, " ") },
 		},
-		text("EtcdCA", "CA of the outside etcd's certificates", func(c *node.Config) *string { return &c.EtcdCA }, absolute),
-		text("EtcdCert", "certificate to show the outside etcd", func(c *node.Config) *string { return &c.EtcdCert }, absolute),
-		text("EtcdKey", "key of EtcdCert", func(c *node.Config) *string { return &c.EtcdKey }, absolute),
-		text("EtcdUser", "user to log in to the outside etcd as, where it wants one", func(c *node.Config) *string { return &c.EtcdUser }, anything),
-		text("EtcdPasswordFile", "file with the password of EtcdUser, readable by its owner only", func(c *node.Config) *string { return &c.EtcdPassword }, absolute),
+		text("EtcdCA", "CA of the outside etcd's certificates", func(c *config.Config) *string { return &c.EtcdCA }, absolute),
+		text("EtcdCert", "certificate to show the outside etcd", func(c *config.Config) *string { return &c.EtcdCert }, absolute),
+		text("EtcdKey", "key of EtcdCert", func(c *config.Config) *string { return &c.EtcdKey }, absolute),
+		text("EtcdUser", "user to log in to the outside etcd as, where it wants one", func(c *config.Config) *string { return &c.EtcdUser }, anything),
+		text("EtcdPasswordFile", "file with the password of EtcdUser, readable by its owner only", func(c *config.Config) *string { return &c.EtcdPassword }, absolute),
 		controlSetting(),
-		text("Domain", "domain below which units are found by name, see clusterd names", func(c *node.Config) *string { return &c.Domain }, domain),
-		text("KeyPrefix", "prefix of the cluster's records in etcd, for good once it has begun; clusters that share an etcd differ in it", func(c *node.Config) *string { return &c.KeyPrefix }, keyPrefix),
+		text("Domain", "domain below which units are found by name, see clusterd names", func(c *config.Config) *string { return &c.Domain }, domain),
+		text("KeyPrefix", "prefix of the cluster's records in etcd, for good once it has begun; clusters that share an etcd differ in it", func(c *config.Config) *string { return &c.KeyPrefix }, keyPrefix),
 		{
 			key: "LogLevel", help: "debug, info, warn or error",
-			set: func(c *node.Config, v string) error {
+			set: func(c *config.Config, v string) error {
 				if err := c.LogLevel.UnmarshalText([]byte(v)); err != nil {
 					return fmt.Errorf("%q is none of debug, info, warn, error", v)
 				}
 				return nil
 			},
-			get: func(c *node.Config) string { return strings.ToLower(c.LogLevel.String()) },
+			get: func(c *config.Config) string { return strings.ToLower(c.LogLevel.String()) },
 		},
 	}
 }
 
-func text(key, help string, field func(*node.Config) *string, check func(string) error) setting {
+func text(key, help string, field func(*config.Config) *string, check func(string) error) setting {
 	return setting{
 		key: key, help: help,
-		set: func(c *node.Config, v string) error {
+		set: func(c *config.Config, v string) error {
 			if err := check(v); err != nil {
 				return err
 			}
 			*field(c) = v
 			return nil
 		},
-		get: func(c *node.Config) string { return *field(c) },
+		get: func(c *config.Config) string { return *field(c) },
 	}
 }
 
 func controlSetting() setting {
-	is := yesNo("Control", "whether this is a control machine: auto, if the cluster chooses it; no, never; yes, with an outside etcd", func(c *node.Config) *bool { return &c.Control })
+	is := yesNo("Control", "whether this is a control machine: auto, if the cluster chooses it; no, never; yes, with an outside etcd", func(c *config.Config) *bool { return &c.Control })
 	return setting{
 		key: is.key, help: is.help,
-		set: func(c *node.Config, v string) error {
+		set: func(c *config.Config, v string) error {
 			if v == "auto" {
 				c.Control, c.NeverControl = false, false
 				return nil
@@ -185,7 +188,7 @@ func controlSetting() setting {
 			c.NeverControl = !c.Control
 			return nil
 		},
-		get: func(c *node.Config) string {
+		get: func(c *config.Config) string {
 			if !c.Control && !c.NeverControl {
 				return "auto"
 			}
@@ -194,17 +197,17 @@ func controlSetting() setting {
 	}
 }
 
-func yesNo(key, help string, field func(*node.Config) *bool) setting {
+func yesNo(key, help string, field func(*config.Config) *bool) setting {
 	return setting{
 		key: key, help: help,
-		set: func(c *node.Config, v string) error {
+		set: func(c *config.Config, v string) error {
 			yes, no := []string{"yes", "true", "on", "1"}, []string{"no", "false", "off", "0"}
 			if *field(c) = slices.Contains(yes, v); !*field(c) && !slices.Contains(no, v) {
 				return fmt.Errorf("%q is neither yes nor no", v)
 			}
 			return nil
 		},
-		get: func(c *node.Config) string {
+		get: func(c *config.Config) string {
 			if *field(c) {
 				return "yes"
 			}
@@ -213,10 +216,10 @@ func yesNo(key, help string, field func(*node.Config) *bool) setting {
 	}
 }
 
-func port(key, help string, field func(*node.Config) *int) setting {
+func port(key, help string, field func(*config.Config) *int) setting {
 	return setting{
 		key: key, help: help,
-		set: func(c *node.Config, v string) error {
+		set: func(c *config.Config, v string) error {
 			n, err := strconv.Atoi(v)
 			if err != nil || n < 1 || n > 65535 {
 				return fmt.Errorf("%q is not a port; give a number from 1 to 65535", v)
@@ -224,14 +227,14 @@ func port(key, help string, field func(*node.Config) *int) setting {
 			*field(c) = n
 			return nil
 		},
-		get: func(c *node.Config) string { return strconv.Itoa(*field(c)) },
+		get: func(c *config.Config) string { return strconv.Itoa(*field(c)) },
 	}
 }
 
-func duration(key, help string, least time.Duration, field func(*node.Config) *time.Duration) setting {
+func duration(key, help string, least time.Duration, field func(*config.Config) *time.Duration) setting {
 	return setting{
 		key: key, help: help,
-		set: func(c *node.Config, v string) error {
+		set: func(c *config.Config, v string) error {
 			d, err := parseDuration(v)
 			if err != nil {
 				return err
@@ -242,7 +245,7 @@ func duration(key, help string, least time.Duration, field func(*node.Config) *t
 			*field(c) = d
 			return nil
 		},
-		get: func(c *node.Config) string { return field(c).String() },
+		get: func(c *config.Config) string { return field(c).String() },
 	}
 }
 
@@ -282,7 +285,7 @@ func group(v string) error {
 	if v == "" {
 		return nil // root's
 	}
-	_, err := node.GroupID(v)
+	_, err := config.GroupID(v)
 	return err
 }
 
@@ -338,4 +341,23 @@ func joinMetadata(m map[string]string) string {
 	}
 	slices.Sort(words)
 	return strings.Join(words, " ")
+}
+
+// exampleCommand writes the configuration file that packages bring: all settings with
+// their defaults, none in force.
+func exampleCommand(stdout io.Writer) *cobra.Command {
+	return &cobra.Command{
+		Use: "example", Short: "print a configuration file with all settings", Hidden: true, Args: usage(cobra.NoArgs),
+		RunE: func(*cobra.Command, []string) error {
+			base := config.Defaults()
+			_, err := io.WriteString(stdout, "# Settings of clusterd, each with its default. To change one, remove its # and run:\n"+
+				"# clusterd --check-config && systemctl restart clusterd. This stops no unit.\n\n[Clusterd]\n")
+			for _, s := range settings() {
+				if err == nil {
+					_, err = fmt.Fprintf(stdout, "# %s\n#%s=%s\n", s.help, s.key, s.get(&base))
+				}
+			}
+			return err
+		},
+	}
 }

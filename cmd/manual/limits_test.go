@@ -59,7 +59,7 @@ var limitSources = map[string][]string{
 	"a metadata key":                       {"registry/status.metadataKeyMax"},
 	"a metadata value":                     {"registry/status.metadataValueMax"},
 	"the registry":                         {"registry/etcd.DefaultQuotaBytes"},
-	"an operator's certificate":            {"cmd/clusterd.daysMax"},
+	"an operator's certificate":            {"cmd/clusterd/identity.daysMax"},
 	"certificates listed for one operator": {"registry/server.certificatesMax"},
 
 	"a configuration, certificate, key or passphrase file": {"registry/smallfile.SizeMax"},

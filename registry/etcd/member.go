@@ -88,6 +88,25 @@ func Initialised(dir string) bool {
 	return err == nil
 }
 
+// asideSuffix ends the name of the directory with the data of a removed member.
+const asideSuffix = ".removed"
+
+// PutAside renames the data of a removed etcd member. If that happens several times,
+// only the last is kept.
+func PutAside(dir string) (aside string, err error) {
+	if _, err := os.Stat(dir); err != nil {
+		return "", err
+	}
+	aside = dir + asideSuffix
+	return aside, errors.Join(os.RemoveAll(aside), os.Rename(dir, aside))
+}
+
+// WasPutAside says whether a member's data in dir has ever been put aside.
+func WasPutAside(dir string) bool {
+	_, err := os.Stat(dir + asideSuffix)
+	return err == nil
+}
+
 // StartMember starts the member and does not wait for it to have a quorum; that is
 // Ready. A member that joins a cluster, though, needs an answer from it to
 // start: on an error, try again.

@@ -5,5 +5,7 @@
 // next change, one at a time. [Obstacle] plays the plan to its end, to tell an operator
 // at once whether a wish can come true.
 //
-// It does no I/O. Package registry/etcd carries the changes out.
+// [Local.Next] decides what a machine does about its own member while that doesn't run.
+//
+// It does no I/O. Packages registry/etcd and cmd/clusterd/member carry the decisions out.
 package membership

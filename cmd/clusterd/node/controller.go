@@ -7,13 +7,11 @@ import (
 	"os"
 	"runtime/debug"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/clusterd/clusterd/agent/gossip"
+	"github.com/clusterd/clusterd/cmd/clusterd/member"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"
@@ -30,19 +28,16 @@ type controller struct {
 	*daemon
 	conn       *etcd.Connection
 	store      *etcd.Store
-	membership clientv3.Cluster // nil with an outside etcd
-	ended      <-chan struct{}  // closed when the etcd member ended by itself; nil with an outside etcd
+	member     *etcd.Member // nil with an outside etcd
 	stop       context.CancelCauseFunc
-	room       *etcd.Keeper
+	keeper     *etcd.Keeper
 	removed    atomic.Bool // this machine was removed from the cluster, but its etcd member not yet
-	unread     error       // why an outside etcd doesn't serve this machine
-
-	isMember func(context.Context) (bool, error) // what the other control machines say; nil with an outside etcd
+	outsideErr error       // why an outside etcd doesn't serve this machine
 }
 
-func (d *daemon) newController(conn *etcd.Connection, stop context.CancelCauseFunc) *controller {
-	room := &etcd.Keeper{Connection: conn, Log: d.log}
-	return &controller{daemon: d, conn: conn, store: etcd.NewStore(conn, d.id.KeyPrefix), room: room, stop: stop}
+func (d *daemon) newController(conn *etcd.Connection, m *etcd.Member, stop context.CancelCauseFunc) *controller {
+	keeper := &etcd.Keeper{Connection: conn, Member: m, Log: d.log}
+	return &controller{daemon: d, conn: conn, store: etcd.NewStore(conn, d.id.KeyPrefix), member: m, keeper: keeper, stop: stop}
 }
 
 // garbagePercent is how much garbage a control machine lets build up, in percent of
@@ -83,39 +78,42 @@ func (c *controller) run(ctx context.Context) error {
 	}
 	c.engine.Store(eng)
 	defer c.engine.Store(nil)
-	var servers, side sync.WaitGroup
-	servers.Go(func() { c.fail(c.stop, "copy of the registry", copied.Run(serving)) })
-	servers.Go(func() { c.room.Run(serving) })
-	servers.Go(func() {
-		defer context.AfterFunc(serving, g.Stop)()
-		c.fail(c.stop, "gate", g.Serve(listener))
+	waitServing := start(serving, c.stop, []task{
+		{"copy of the registry", copied.Run},
+		{"upkeep of etcd", loop(c.keeper.Run)},
+		{"gate", func(ctx context.Context) error {
+			defer context.AfterFunc(ctx, g.Stop)()
+			return g.Serve(listener)
+		}},
 	})
-	side.Go(func() { c.fail(c.stop, "engine", eng.Run(ctx)) })
-	side.Go(func() { c.tellStatus(ctx, eng, copied) })
-	side.Go(func() { c.watchMember(ctx) })
-	side.Go(func() { c.watchEpoch(ctx, copied) })
-	side.Go(func() {
-		for c.beginCluster(ctx, c.store) != nil {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(time.Second):
+	own := gossip.Control{Gate: c.id.HostPort(c.GatePort), API: c.id.HostPort(c.APIPort), Gossip: c.id.HostPort(c.GossipPort)}
+	waitWork := start(ctx, c.stop, []task{
+		{"engine", eng.Run},
+		{"status", loop(func(ctx context.Context) { c.reportStatus(ctx, eng, copied) })},
+		{"etcd member", loop(func(ctx context.Context) {
+			if c.member != nil {
+				c.stop(c.supervisor.AwaitRemoval(ctx, c.member))
 			}
-		}
+		})},
+		{"epoch", loop(func(ctx context.Context) { c.stop(c.peers.WatchEpoch(ctx, copied, own)) })},
+		{"cluster record", loop(func(ctx context.Context) {
+			for c.beginCluster(ctx, c.store) != nil && registry.Sleep(ctx, time.Second) {
+			}
+		})},
 	})
 	err = a.Run(ctx)
-	if errors.Is(err, registry.ErrRemoved) && c.ended != nil {
+	if errors.Is(err, registry.ErrRemoved) && c.member != nil {
 		// The others may need its etcd member until the leader takes that out, which
 		// ends this role.
 		c.removed.Store(true)
 		<-ctx.Done()
 	}
-	c.fail(c.stop, "agent", err)
+	stopOnError(c.stop, "agent", err)
 	c.stop(nil)
-	side.Wait()
+	waitWork()
 	_ = c.server.SetControl(nil) // only a Control that lacks something is refused
 	endServing()
-	servers.Wait()
+	waitServing()
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}
@@ -124,15 +122,15 @@ func (c *controller) run(ctx context.Context) error {
 
 // serveState lets the API answer from the registry's copy.
 func (c *controller) serveState(copied *registry.Copy) error {
-	authority, err := c.pki.Authority()
+	authority, err := c.id.PKI.Authority()
 	if err != nil {
 		return err
 	}
-	peerAuthority, err := c.pki.PeerAuthority()
+	peerAuthority, err := c.id.PKI.PeerAuthority()
 	if err != nil {
 		return err
 	}
-	key, err := c.pki.Read(pki.GossipKey)
+	key, err := c.id.PKI.Read(pki.GossipKey)
 	if err != nil {
 		return err
 	}
@@ -142,7 +140,7 @@ func (c *controller) serveState(copied *registry.Copy) error {
 		Explain: func(ctx context.Context, name unit.Name, src []byte, systemd int, after ...api.Move) (api.Explanation, error) {
 			return advice.Explain(ctx, c.engine.Load(), name, src, systemd, after...)
 		},
-		Notice: func() string { return c.room.Space().Notice() },
+		Notice: func() string { return c.keeper.Space().Notice() },
 		Lost:   func(m registry.MachineID) bool { return c.gossip.State(m) == gossip.Dead },
 		Suspected: func(m registry.MachineID) bool {
 			s := c.gossip.State(m)
@@ -165,11 +163,11 @@ func (c *controller) newGate(ctx context.Context, copied *registry.Copy) (*gate.
 	g, err := gate.New(gate.Config{
 		Backend: c.conn,
 		Prefix:  c.id.KeyPrefix,
-		TLS:     c.credentials.ServerTLS(pki.Machine, pki.Control),
+		TLS:     c.id.Credentials.ServerTLS(pki.Machine, pki.Control),
 		Identify: func(state tls.ConnectionState) (registry.MachineID, error) {
 			id, err := pki.IdentityOf(state.PeerCertificates[0])
 			if err == nil {
-				err = c.letIn(ctx, copied, registry.MachineID(id.Name))
+				err = c.admit(ctx, copied, registry.MachineID(id.Name))
 			}
 			return registry.MachineID(id.Name), err
 		},
@@ -189,10 +187,10 @@ func (c *controller) newGate(ctx context.Context, copied *registry.Copy) (*gate.
 	return g, nil
 }
 
-// letIn refuses a machine that was removed: its certificate is still valid. The
+// admit refuses a machine that was removed: its certificate is still valid. The
 // copy may be behind, and the machine may have joined again, so the registry is
 // asked.
-func (c *controller) letIn(ctx context.Context, copied *registry.Copy, m registry.MachineID) error {
+func (c *controller) admit(ctx context.Context, copied *registry.Copy, m registry.MachineID) error {
 	mark := registry.RemovedKey(m)
 	if _, marked := copied.Get(mark); !marked {
 		return nil
@@ -214,10 +212,10 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 		},
 		Metrics: c.metrics,
 		WhileLeading: func(ctx context.Context, guard registry.Guard) {
-			if c.membership == nil {
+			if c.member == nil {
 				return
 			}
-			m := etcd.Membership{Store: c.store, Cluster: c.membership, Machine: c.id.Machine, Guard: guard, Log: c.log}
+			m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log}
 			if err := m.Run(ctx); err != nil && ctx.Err() == nil {
 				c.log.Error("membership of etcd is not kept", "error", err)
 			}
@@ -238,4 +236,81 @@ func (l liveness) Liveness(m registry.MachineID) engine.Liveness {
 		return engine.Dead
 	}
 	return engine.Unknown
+}
+
+// reportStatus keeps systemd's status line and the list of control machines up to date.
+func (c *controller) reportStatus(ctx context.Context, e *engine.Engine, copied *registry.Copy) {
+	shown := ""
+	for seconds := 0; ; seconds++ {
+		if copied.Revision() > 0 {
+			if seconds%10 == 0 || len(c.id.Around) < member.GossipAddressesMax { // few are read in no time, and each counts
+				c.peers.SeekMachines(copied.View())
+			}
+			c.peers.Learn(copied.View())
+		}
+		if c.member == nil && seconds%10 == 0 {
+			c.probeOutside(ctx)
+		}
+		if status := c.status(e); status != shown && ctx.Err() == nil {
+			notifySystemd(c.log, "STATUS="+status)
+			shown = status
+		}
+		if !registry.Sleep(ctx, time.Second) {
+			return
+		}
+	}
+}
+
+// status returns this control machine's status in one line.
+func (c *controller) status(e *engine.Engine) string {
+	status := "control machine of cluster " + c.id.Cluster
+	if c.removed.Load() {
+		status = "removed from the cluster; its etcd member runs until the others can do without it"
+	}
+	frozen := e.Frozen()
+	switch {
+	case !c.conn.HasLeader():
+		status += "; etcd has no quorum: units stay as they are, nothing can be changed"
+	case c.outsideErr != nil:
+		status += "; units stay as they are, nothing can be changed: " + c.outsideErr.Error()
+	case frozen != "":
+		status += "; the engine decides nothing: " + frozen
+	case e.Leading():
+		status += "; its engine leads"
+	}
+	if notice := c.keeper.Space().Notice(); notice != "" {
+		status += "; " + notice
+	}
+	return status
+}
+
+// ordinaryStatus returns the one-line status of a machine without a running etcd member.
+func (d *daemon) ordinaryStatus(read bool) string {
+	status := "machine of cluster " + d.id.Cluster
+	if !read {
+		status = "machine; looking for the cluster's gates"
+	}
+	if why := d.supervisor.Fault().Reason; why != "" {
+		status += "; its etcd member is down: " + why
+	}
+	return status
+}
+
+// probeOutside finds out whether an outside etcd serves this machine, and logs when that
+// changes: nothing else would show it, since watches wait for it silently.
+func (c *controller) probeOutside(ctx context.Context) {
+	_, err := c.store.Range(ctx, registry.Single(registry.ClusterKey))
+	if ctx.Err() != nil {
+		return
+	}
+	before := c.outsideErr
+	c.outsideErr = err
+	if (err == nil) == (before == nil) && errors.Is(err, registry.ErrRefused) == errors.Is(before, registry.ErrRefused) {
+		return
+	}
+	if err != nil {
+		c.log.Warn("outside etcd doesn't serve this machine; units stay as they are", "error", err)
+	} else {
+		c.log.Info("outside etcd serves this machine again")
+	}
 }

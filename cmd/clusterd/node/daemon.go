@@ -3,15 +3,12 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
-	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -27,6 +24,9 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/systemd"
 	"github.com/clusterd/clusterd/agent/volume"
+	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/member"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
@@ -40,49 +40,42 @@ import (
 // daemon is what stays the same while this machine's role in the cluster
 // changes from an ordinary machine to a control machine.
 type daemon struct {
-	Config
-	id          *Identity
-	pki         pki.Dir
-	credentials *pki.Credentials
-	bootID      string
-	booted      time.Time // when the first clusterd of this boot began; zero in later ones
-	driver      *systemd.Driver
-	volumes     volume.Outside
-	gossip      *gossip.Gossip
-	server      *server.Server
-	log         *slog.Logger
-	engine      atomic.Pointer[engine.Engine] // while this is a control machine
-	metrics     *engine.Metrics               // of all engines that ran here
-	reloaded    atomic.Pointer[Config]        // the settings in force from the files, for those that can change
-	agent       atomic.Pointer[agent.Agent]   // of the machine's present role
-
-	mu          sync.Mutex
-	members     map[registry.MachineID]*registry.Member // control machines as last heard of
-	sought      []string                                // the gossip addresses of the machines being looked for
-	fault       fault                                   // of this machine's etcd member
-	diskPercent uint32                                  // as the cluster is told
+	config.Config
+	id           *identity.Store
+	certificates *identity.Certificates
+	peers        *member.Peers
+	supervisor   *member.Supervisor
+	bootID       string
+	booted       time.Time // when the first clusterd of this boot began; zero in later ones
+	driver       *systemd.Driver
+	volumes      volume.Outside
+	gossip       *gossip.Gossip
+	server       *server.Server
+	log          *slog.Logger
+	engine       atomic.Pointer[engine.Engine] // while this is a control machine
+	metrics      *engine.Metrics               // of all engines that ran here
+	reloaded     atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
+	agent        atomic.Pointer[agent.Agent]   // of the machine's present role
 }
 
-// goodbye is the longest time that a stopping machine spends getting into the
+// leaveMax is the longest time that a stopping machine spends getting into the
 // cluster, before it leaves.
-const goodbye = 5 * time.Second
+const leaveMax = 5 * time.Second
 
 // serveAt does all that a daemon does for as long as this machine has one address.
-func serveAt(ctx context.Context, c Config, id *Identity, log *slog.Logger, level *slog.LevelVar, reload func() (Config, error)) error {
+func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *slog.Logger, level *slog.LevelVar, reload func() (config.Config, error)) error {
 	d, err := newDaemon(ctx, c, id, log)
 	if err != nil {
 		return err
 	}
-	local, err := d.listenLocal()
+	local, err := listenLocal(c)
 	if err != nil {
 		return err
 	}
-	crashed, err := d.keepCrashes()
-	if err != nil {
+	if err := d.supervisor.RecordCrashes(); err != nil {
 		return err
 	}
-	d.setFault(crashed)
-	forNames, err := d.listenForNames()
+	forNames, err := listenUnix(filepath.Join(c.RunDir, NamesSocket), 0, 0o666)
 	if err != nil {
 		return err
 	}
@@ -94,28 +87,33 @@ func serveAt(ctx context.Context, c Config, id *Identity, log *slog.Logger, leve
 	defer stop(nil)
 	// The API answers until everything else has ended: a stop is visible.
 	rest, endAPI := context.WithCancel(context.WithoutCancel(ctx))
-	var apis sync.WaitGroup
-	apis.Go(func() { d.fail(stop, "local API", d.server.ServeUnix(rest, local)) })
-	apis.Go(func() { d.fail(stop, "local API for names", d.server.ServeNames(rest, forNames)) })
-	apis.Go(func() { d.fail(stop, "API", d.server.ServeTLS(rest, remote)) })
-	apis.Go(func() { d.server.Run(rest) })
-	apis.Go(func() { d.reloadOnHangup(rest, reload, level) })
-	apis.Go(func() { d.watchAddress(rest, stop) })
-	apis.Go(func() { d.watchReboots(rest) })
-	apis.Go(func() { d.watchDisk(rest) })
-	notify(log, sd.SdNotifyReady)
+	waitLocal := start(rest, stop, []task{
+		{"local API", func(ctx context.Context) error { return d.server.ServeUnix(ctx, local) }},
+		{"local API for names", func(ctx context.Context) error { return d.server.ServeNames(ctx, forNames) }},
+		{"API", func(ctx context.Context) error { return d.server.ServeTLS(ctx, remote) }},
+		{"upkeep of the API", loop(d.server.Run)},
+		{"reload", loop(func(ctx context.Context) { d.reloadOnHangup(ctx, reload, level) })},
+		{"address changes", loop(func(ctx context.Context) { d.watchAddress(ctx, stop) })},
+		{"reboots", loop(d.watchReboots)},
+		{"disk", loop(d.supervisor.WatchDisk)},
+	})
+	notifySystemd(log, sd.SdNotifyReady)
 
-	if err = d.checkIdentity(ctx); err == nil {
-		apis.Go(func() { d.gossip.Run(rest) })
-		apis.Go(func() { d.tellAddress(ctx) })
-		apis.Go(func() { d.keepCertificates(rest, func() { stop(nil) }) })
+	waitCluster := func() {}
+	if err = d.checkNotClone(ctx); err == nil { // a clone would speak in the original's name
+		waitCluster = start(rest, stop, []task{
+			{"gossip", loop(d.gossip.Run)},
+			{"own address", loop(func(context.Context) { d.publishAddress(ctx) })},
+			{"certificates", loop(func(ctx context.Context) { d.certificates.Run(ctx, func() { stop(nil) }) })},
+		})
 		err = d.roles(ctx)
 	}
 	if !errors.Is(err, registry.ErrRemoved) && !errors.Is(err, agent.ErrDuplicate) && !moved(ctx) {
-		notify(log, sd.SdNotifyStopping)
+		notifySystemd(log, sd.SdNotifyStopping)
 	}
 	endAPI()
-	apis.Wait()
+	waitLocal()
+	waitCluster()
 	return d.end(ctx, err)
 }
 
@@ -134,7 +132,7 @@ func (d *daemon) end(ctx context.Context, err error) error {
 	cause := context.Cause(ctx)
 	switch {
 	case cause == nil && errors.Is(err, registry.ErrRemoved):
-		d.stayOut(ctx)
+		d.stayRemoved(ctx)
 		return nil
 	case cause == nil && clone:
 		d.stayClone(ctx, err)
@@ -149,22 +147,16 @@ func (d *daemon) end(ctx context.Context, err error) error {
 	return cause
 }
 
-func (d *daemon) fail(stop context.CancelCauseFunc, what string, err error) {
-	if err != nil && !errors.Is(err, context.Canceled) {
-		stop(fmt.Errorf("%s: %w", what, err))
-	}
-}
-
-func newDaemon(ctx context.Context, c Config, id *Identity, log *slog.Logger) (*daemon, error) {
-	d := &daemon{Config: c, id: id, pki: PkiDir(c.DataDir), log: log, members: map[registry.MachineID]*registry.Member{}}
-	err := d.alone()
+func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log *slog.Logger) (*daemon, error) {
+	d := &daemon{Config: c, log: log}
+	err := d.CheckNotRunning()
 	if err != nil {
 		return nil, err
 	}
-	if err := d.checkPorts(); err != nil {
+	if err := checkPorts(c, id); err != nil {
 		return nil, err
 	}
-	if d.credentials, err = d.pki.Machine(); err != nil {
+	if d.id, err = identity.Open(c.DataDir, id); err != nil {
 		return nil, err
 	}
 	d.driver = systemd.New(systemd.Config{Nsrun: d.NsrunPath, Log: log})
@@ -177,6 +169,7 @@ func newDaemon(ctx context.Context, c Config, id *Identity, log *slog.Logger) (*
 	if d.gossip, err = d.newGossip(); err != nil {
 		return nil, err
 	}
+	d.connectMember()
 	if d.volumes, err = Volumes(); err != nil {
 		return nil, err
 	}
@@ -185,28 +178,44 @@ func newDaemon(ctx context.Context, c Config, id *Identity, log *slog.Logger) (*
 	own.MustRegister(d.metrics)
 	d.server, err = server.New(server.Config{
 		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine,
-		Credentials: d.credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Volumes: d.volumes, Newest: systemd.NewAsker(d.NsrunPath), Peers: server.NewPeers(d.credentials),
+		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Volumes: d.volumes, Newest: systemd.NewAsker(d.NsrunPath), Peers: server.NewPeers(d.id.Credentials),
 		Forward: server.Forward{
-			Endpoints: d.apis,
-			CA:        d.pki.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,
+			Endpoints: d.peers.APIs,
+			CA:        d.id.PKI.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,
 		},
 		Metrics: own,
 		Gather:  prometheus.DefaultGatherer, // etcd's metrics, Go's and this process's
-		Keep:    d.pki,
+		Keep:    d.id.PKI,
 		Log:     log,
 
-		MachineAt: d.gossip.At, MemberFault: func() string { return d.memberFault().why },
+		MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
 	})
 	return d, err
 }
 
+// connectMember makes the parts that keep this machine in the cluster. They need id and gossip.
+func (d *daemon) connectMember() {
+	d.peers = &member.Peers{Self: d.id, Gossip: d.gossip, GatePort: d.GatePort, Log: d.log}
+	d.certificates = &identity.Certificates{Self: d.id, APIs: d.peers.APIs, APIPort: d.APIPort, Log: d.log}
+	d.supervisor = &member.Supervisor{
+		Etcd: member.EtcdConfig(d.Config, d.id.Identity), DataDir: d.DataDir, RunDir: d.RunDir,
+		Peers: d.peers, Certificates: d.certificates, Log: d.log,
+		Starting: func() { notifySystemd(d.log, "STATUS=control machine; starting its etcd member") },
+		Report: func(c agent.Condition) {
+			if a := d.agent.Load(); a != nil {
+				a.SetCondition(c)
+			}
+		},
+	}
+}
+
 func (d *daemon) newGossip() (*gossip.Gossip, error) {
-	key, err := d.pki.Read(pki.GossipKey)
+	key, err := d.id.PKI.Read(pki.GossipKey)
 	if err != nil {
 		return nil, err
 	}
 	g, err := gossip.New(gossip.Config{
-		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.Address, Port: d.GossipPort, Key: key, Boot: d.bootID, Moved: d.id.moved,
+		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.Address, Port: d.GossipPort, Key: key, Boot: d.bootID, Moved: d.id.Moved,
 		Changed: func(registry.MachineID) {
 			if e := d.engine.Load(); e != nil {
 				e.Wake()
@@ -234,67 +243,6 @@ func (d *daemon) bootOf(m registry.MachineID) string {
 // meetLimit is how long machines that boot together may need to hear of each other.
 const meetLimit = 10 * time.Second
 
-func (c Config) Socket() string { return filepath.Join(c.RunDir, "clusterd.sock") }
-
-// alone refuses to start a second clusterd while one is running.
-func (c Config) alone() error {
-	other, err := net.Dial("unix", c.Socket())
-	if err != nil {
-		return nil
-	}
-	other.Close()
-	return fmt.Errorf("another clusterd runs here already and answers at %s; see systemctl status clusterd", c.Socket())
-}
-
-// roles runs this machine's role, and the next one when that changes.
-func (d *daemon) roles(ctx context.Context) error {
-	if len(d.EtcdEndpoints) > 0 {
-		return d.outside(ctx)
-	}
-	var member *etcd.Member
-	for ctx.Err() == nil {
-		var err error
-		switch {
-		case member != nil:
-			id := member.ID()
-			switch err = d.control(ctx, member); {
-			case errors.Is(err, errSuperseded):
-				err = d.standBack(err)
-			case errors.Is(err, errMemberEnded) && !d.id.Bootstrap:
-				if err = d.outvoted(ctx, id, err); err != nil { // the others may not have written it down yet
-					d.log.Debug("etcd member ended", "error", err)
-					d.setFault(fault{since: time.Now(), unfit: true})
-					err = nil
-				}
-			default:
-				return err
-			}
-			member = nil
-		case d.id.Bootstrap || etcd.Initialised(etcdDir(d.DataDir)):
-			if err = d.supersededBefore(ctx); err != nil {
-				err = d.standBack(err)
-				break
-			}
-			member, err = d.resumeMember(ctx)
-		default:
-			member, err = d.ordinary(ctx)
-		}
-		if errors.Is(err, registry.ErrRestored) {
-			d.log.Warn("the cluster goes on with a restored registry; this machine begins again with that")
-			err = nil
-		}
-		if err = ignoreCanceled(err); err != nil {
-			return err
-		}
-	}
-	if member != nil {
-		return d.stopMember(member)
-	}
-	return nil
-}
-
-func etcdDir(dataDir string) string { return filepath.Join(dataDir, "etcd") }
-
 // newAgent makes the agent over a store of this machine's.
 func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error) {
 	record, err := d.record(control)
@@ -310,19 +258,19 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
 		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, BesideDir: bundle.Dir,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Pull: systemd.NewPuller(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
-		Checks: d.checks, Secrets: d.secretsOf, Nsrun: d.NsrunPath, Volumes: d.volumes, Fence: fenced, End: fence.KillNow,
+		Checks: d.watchHealth, Secrets: d.secretsOf, Nsrun: d.NsrunPath, Volumes: d.volumes, Fence: fenced, End: fence.KillNow,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: d.MachineLease * 3 / 10, Log: d.log,
 	})
 	if err == nil {
 		d.agent.Store(a)
-		d.tellMetadata() // it may have changed meanwhile
-		d.tellCondition()
+		d.updateMetadata() // it may have changed meanwhile
+		d.supervisor.ReportCondition()
 	}
 	return a, err
 }
 
-// tellMetadata gives the agent the metadata that was read last, if any was since the start.
-func (d *daemon) tellMetadata() {
+// updateMetadata gives the agent the metadata that was read last, if any was since the start.
+func (d *daemon) updateMetadata() {
 	c, a := d.reloaded.Load(), d.agent.Load()
 	if c == nil || a == nil {
 		return
@@ -335,8 +283,8 @@ func (d *daemon) tellMetadata() {
 	a.SetMetadata(record.Metadata)
 }
 
-// checks tells an agent what the checks of units' containers say.
-func (d *daemon) checks(ctx context.Context, changed func(unit.Name, agent.Health)) {
+// watchHealth tells an agent what the checks of units' containers say.
+func (d *daemon) watchHealth(ctx context.Context, changed func(unit.Name, agent.Health)) {
 	dir, err := runtime.SystemDir()
 	if err != nil {
 		d.log.Warn("health of containers not followed", "error", err)
@@ -353,22 +301,22 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	record.Api = HostPort(d.id.Address, d.APIPort)
-	record.Gossip = HostPort(d.id.Address, d.GossipPort)
+	record.Api = d.id.HostPort(d.APIPort)
+	record.Gossip = d.id.HostPort(d.GossipPort)
 	record.RebootNeeded = machine.RebootNeeded("")
 	if !d.NeverControl {
-		record.EtcdPeer = HostPort(d.id.Address, d.PeerPort)
+		record.EtcdPeer = d.id.HostPort(d.PeerPort)
 	}
 	if control {
-		record.Gate = HostPort(d.id.Address, d.GatePort)
+		record.Gate = d.id.HostPort(d.GatePort)
 	}
-	record.CertificateSha256 = pki.Pin(d.credentials.Certificate())
-	record.KeySha256 = pki.KeyPin(d.credentials.Certificate())
+	record.CertificateSha256 = pki.Pin(d.id.Credentials.Certificate())
+	record.KeySha256 = pki.KeyPin(d.id.Credentials.Certificate())
 	return record, nil
 }
 
 // reloadOnHangup applies what can change while running: the log level, and metadata.
-func (d *daemon) reloadOnHangup(ctx context.Context, reload func() (Config, error), level *slog.LevelVar) {
+func (d *daemon) reloadOnHangup(ctx context.Context, reload func() (config.Config, error), level *slog.LevelVar) {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	defer signal.Stop(hangup)
@@ -385,19 +333,16 @@ func (d *daemon) reloadOnHangup(ctx context.Context, reload func() (Config, erro
 		}
 		level.Set(c.LogLevel)
 		d.reloaded.Store(&c)
-		d.tellMetadata()
+		d.updateMetadata()
 		d.log.Info("configuration reloaded; everything but LogLevel= and Metadata= waits for a restart, as do the passwords and certificates in files that it names", "level", c.LogLevel)
 	}
 }
 
-func notify(log *slog.Logger, state string) {
+func notifySystemd(log *slog.Logger, state string) {
 	if _, err := sd.SdNotify(false, state); err != nil {
 		log.Debug("systemd not told", "state", state, "error", err)
 	}
 }
-
-// shutdownMax bounds how long one part of clusterd may take to end.
-const shutdownMax = 5 * time.Second
 
 // Volumes are this machine's. The daemon may read them; changes are made by this program
 // in a separate service.
@@ -410,10 +355,10 @@ func Volumes() (volume.Outside, error) {
 	return volume.Outside{Store: volume.New(dir.Dir), Program: []string{self, "volume"}}, err
 }
 
-// RunNode runs this machine's part in the cluster until ctx ends.
-func RunNode(ctx context.Context, c Config, id *Identity, log *slog.Logger, level *slog.LevelVar, reload func() (Config, error)) error {
+// Run runs this machine's part in the cluster until ctx ends.
+func Run(ctx context.Context, c config.Config, id *identity.Identity, log *slog.Logger, level *slog.LevelVar, reload func() (config.Config, error)) error {
 	for {
-		if err := c.settleAddress(ctx, id, log); err != nil {
+		if err := id.SettleAddress(ctx, c, log); err != nil {
 			return err
 		}
 		err := serveAt(ctx, c, id, log, level, reload)
@@ -426,7 +371,20 @@ func RunNode(ctx context.Context, c Config, id *Identity, log *slog.Logger, leve
 		if ctx.Err() != nil { // told to stop meanwhile: it has to be in the cluster to tell the others
 			var end context.CancelFunc
 			ctx, end = context.WithCancel(context.WithoutCancel(ctx))
-			defer time.AfterFunc(goodbye, end).Stop()
+			defer time.AfterFunc(leaveMax, end).Stop()
 		}
 	}
+}
+
+// incarnation names this boot of the machine, be it a soft one.
+func (d *daemon) incarnation(ctx context.Context) (string, error) {
+	bootID, err := machine.BootID("")
+	if err != nil {
+		return "", err
+	}
+	userspace, err := d.driver.Userspace(ctx)
+	if err != nil {
+		d.log.Warn("systemd does not say whether there was a soft reboot; if there was, restart clusterd", "error", err)
+	}
+	return agent.Incarnation(d.RunDir, d.driver.UnitDir(), bootID, userspace)
 }

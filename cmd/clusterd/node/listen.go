@@ -5,18 +5,19 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strconv"
 	"syscall"
 
+	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/identity"
 	"github.com/clusterd/clusterd/registry/etcd"
 )
 
 // listen opens one of clusterd's TCP ports. The error says what to do about a
 // port that is taken and an address that this machine doesn't have.
 func listen(what, key, address string, port int) (net.Listener, error) {
-	l, err := net.Listen("tcp", HostPort(address, port))
+	l, err := net.Listen("tcp", net.JoinHostPort(address, strconv.Itoa(port)))
 	if err != nil {
 		return nil, listenError(what, key, address, port, err)
 	}
@@ -38,67 +39,53 @@ func listenError(what, key, address string, port int, err error) error {
 // checkPorts finds out before this machine says that it is ready whether it can
 // have the ports that are opened later. Only control machines have a gate and,
 // with embedded etcd, a member.
-func (d *daemon) checkPorts() error {
+func checkPorts(c config.Config, id *identity.Identity) error {
 	type port struct {
 		what, key string
 		number    int
 	}
-	ports := []port{{"gossip", "GossipPort", d.GossipPort}}
-	member := d.id.Bootstrap || etcd.Initialised(etcdDir(d.DataDir))
-	if member || d.Control {
-		ports = append(ports, port{"the gate", "GatePort", d.GatePort})
+	ports := []port{{"gossip", "GossipPort", c.GossipPort}}
+	member := id.Bootstrap || etcd.Initialised(c.EtcdDir())
+	if member || c.Control {
+		ports = append(ports, port{"the gate", "GatePort", c.GatePort})
 	}
-	if member && !d.Control {
-		ports = append(ports, port{"the etcd member", "PeerPort", d.PeerPort})
+	if member && !c.Control {
+		ports = append(ports, port{"the etcd member", "PeerPort", c.PeerPort})
 	}
 	for _, p := range ports {
-		l, err := listen(p.what, p.key, d.id.Address, p.number)
+		l, err := listen(p.what, p.key, id.Address, p.number)
 		if err != nil {
 			return err
 		}
 		l.Close()
 	}
-	packets, err := net.ListenPacket("udp", HostPort(d.id.Address, d.GossipPort))
+	packets, err := net.ListenPacket("udp", id.HostPort(c.GossipPort))
 	if err != nil {
-		return listenError("gossip", "GossipPort", d.id.Address, d.GossipPort, err)
+		return listenError("gossip", "GossipPort", id.Address, c.GossipPort, err)
 	}
 	return packets.Close()
 }
 
 // listenLocal makes the socket that clusterctl on this machine uses. Its owner and mode
 // say who may do what there.
-func (d *daemon) listenLocal() (*net.UnixListener, error) {
+func listenLocal(c config.Config) (*net.UnixListener, error) {
 	mode := os.FileMode(0o660)
-	if d.SocketPublic {
+	if c.SocketPublic {
 		mode = 0o666
 	}
 	gid := 0
-	if d.SocketGroup != "" {
+	if c.SocketGroup != "" {
 		var err error
-		if gid, err = GroupID(d.SocketGroup); err != nil {
+		if gid, err = config.GroupID(c.SocketGroup); err != nil {
 			return nil, fmt.Errorf("listen locally: SocketGroup=: %w", err)
 		}
 	}
-	return d.listenUnix(d.Socket(), gid, mode)
-}
-
-// GroupID is the number of a group of this machine.
-func GroupID(name string) (int, error) {
-	g, err := user.LookupGroup(name)
-	if err != nil {
-		return 0, fmt.Errorf("this machine has no group %q; make it with groupadd --system %s, or name another", name, name)
-	}
-	return strconv.Atoi(g.Gid)
-}
-
-// listenForNames makes the socket at which everybody may ask where names lead.
-func (d *daemon) listenForNames() (*net.UnixListener, error) {
-	return d.listenUnix(filepath.Join(d.RunDir, NamesSocket), 0, 0o666)
+	return listenUnix(c.Socket(), gid, mode)
 }
 
 // listenUnix makes a socket in place of one that a crashed clusterd left.
-func (d *daemon) listenUnix(path string, gid int, mode os.FileMode) (*net.UnixListener, error) {
-	if err := os.MkdirAll(d.RunDir, 0o755); err != nil {
+func listenUnix(path string, gid int, mode os.FileMode) (*net.UnixListener, error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, fmt.Errorf("listen locally: %w", err)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/identity"
 	"github.com/clusterd/clusterd/registry/storetest"
 )
 
@@ -52,51 +54,39 @@ func TestCheckPortsTriesAll(t *testing.T) {
 	defer taken.Close()
 	for _, c := range []struct {
 		key  string
-		take func(*Config) *int
+		take func(*config.Config) *int
 	}{
-		{"GatePort", func(c *Config) *int { return &c.GatePort }},
-		{"PeerPort", func(c *Config) *int { return &c.PeerPort }},
-		{"GossipPort", func(c *Config) *int { return &c.GossipPort }},
+		{"GatePort", func(c *config.Config) *int { return &c.GatePort }},
+		{"PeerPort", func(c *config.Config) *int { return &c.PeerPort }},
+		{"GossipPort", func(c *config.Config) *int { return &c.GossipPort }},
 	} {
 		t.Run(c.key, func(t *testing.T) {
-			d := &daemon{
-				Config: Config{DataDir: t.TempDir(), GatePort: storetest.FreePort(), PeerPort: storetest.FreePort(), GossipPort: storetest.FreePort()},
-				id:     &Identity{Address: "127.0.0.1", Bootstrap: true},
-			}
-			if err := d.checkPorts(); err != nil {
+			conf := config.Config{DataDir: t.TempDir(), GatePort: storetest.FreePort(), PeerPort: storetest.FreePort(), GossipPort: storetest.FreePort()}
+			id := &identity.Identity{Address: "127.0.0.1", Bootstrap: true}
+			if err := checkPorts(conf, id); err != nil {
 				t.Fatalf("with free ports: %v", err)
 			}
-			*c.take(&d.Config) = taken.Addr().(*net.TCPAddr).Port
-			if err := d.checkPorts(); err == nil || !strings.Contains(err.Error(), c.key+"=") {
+			*c.take(&conf) = taken.Addr().(*net.TCPAddr).Port
+			if err := checkPorts(conf, id); err == nil || !strings.Contains(err.Error(), c.key+"=") {
 				t.Errorf("%v, want an error that names %s=", err, c.key)
 			}
 		})
 	}
 }
 
-// An address that is another machine's is found out before a token is spent.
-func TestJoinWithAnotherMachinesAddress(t *testing.T) {
-	if err := ownAddress("127.0.0.1"); err != nil {
-		t.Error(err)
-	}
-	if err := ownAddress("192.0.2.1"); err == nil || !strings.Contains(err.Error(), "has no address 192.0.2.1; ip address shows") {
-		t.Errorf("192.0.2.1: %v", err)
-	}
-}
-
 // The socket and the identity are only for root, and for those whom root lets in.
 func TestFilesAreNobodyElses(t *testing.T) {
-	d := &daemon{Config: Config{RunDir: t.TempDir()}}
-	l, err := d.listenLocal()
+	conf := config.Config{RunDir: t.TempDir()}
+	l, err := listenLocal(conf)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
 	data := t.TempDir()
-	if err := WriteIdentity(data, &Identity{Cluster: "c1"}); err != nil {
+	if err := identity.Write(data, &identity.Identity{Cluster: "c1"}); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]os.FileMode{d.Socket(): 0o660, IdentityPath(data): 0o600} {
+	for path, want := range map[string]os.FileMode{conf.Socket(): 0o660, identity.Path(data): 0o600} {
 		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != want {
 			t.Errorf("%s: %v, %v, want mode %v", path, info, err, want)
 		}
@@ -106,23 +96,26 @@ func TestFilesAreNobodyElses(t *testing.T) {
 // The socket is its group's, and everybody's only where that is said.
 func TestLocalSocketsOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
+		if testing.Short() {
+			t.Skip("changing the group of a socket needs root")
+		}
 		t.Fatal("this needs root, as clusterd does")
 	}
 	for _, c := range []struct {
-		config Config
+		config config.Config
 		want   string
 	}{
-		{Config{}, "-rw-rw---- root"},
-		{Config{SocketGroup: "adm"}, "-rw-rw---- adm"},
-		{Config{SocketGroup: "adm", SocketPublic: true}, "-rw-rw-rw- adm"},
+		{config.Config{}, "-rw-rw---- root"},
+		{config.Config{SocketGroup: "adm"}, "-rw-rw---- adm"},
+		{config.Config{SocketGroup: "adm", SocketPublic: true}, "-rw-rw-rw- adm"},
 	} {
 		c.config.RunDir = t.TempDir()
-		d := &daemon{Config: c.config}
-		l, err := d.listenLocal()
+		conf := c.config
+		l, err := listenLocal(conf)
 		if err != nil {
 			t.Fatal(err)
 		}
-		info, err := os.Stat(d.Socket())
+		info, err := os.Stat(conf.Socket())
 		if err != nil {
 			t.Fatal(err)
 		}

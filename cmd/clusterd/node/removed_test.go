@@ -10,6 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/member"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/mem"
@@ -30,23 +33,16 @@ func must(t *testing.T, err error) {
 func newControl(t *testing.T) (*controller, *daemon) {
 	t.Helper()
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
-	config := Defaults()
-	config.DataDir, config.PeerPort, config.GatePort = t.TempDir(), storetest.FreePort(), storetest.FreePort()
-	d := &daemon{Config: config, pki: PkiDir(config.DataDir), log: log, id: &Identity{
-		Cluster: "test", Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1", KeyPrefix: "/clusterd/",
-	}}
-	must(t, WriteAuthorities(d.pki, d.id, time.Now()))
-	var err error
-	d.credentials, err = d.pki.Machine()
+	dir, id := t.TempDir(), &identity.Identity{Cluster: "test", Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1", KeyPrefix: "/clusterd/"}
+	must(t, identity.WriteAuthorities(identity.PKI(dir), id, time.Now()))
+	d := newMachine(t, dir, id, log)
+	running, err := d.supervisor.Resume(t.Context())
 	must(t, err)
-	member, err := d.startMember(t.Context(), nil)
-	must(t, err)
-	t.Cleanup(func() { must(t, d.stopMember(member)) })
-	<-member.Ready()
+	t.Cleanup(func() { must(t, member.Stop(running)) })
+	<-running.Ready()
 
 	ctx, cancel := context.WithCancel(t.Context())
-	c := d.newController(member.Connection(), func(error) {})
-	c.room.Member = member
+	c := d.newController(running.Connection(), running, func(error) {})
 	copied := registry.NewCopy(c.store, server.CopyRanges(), log)
 	l, err := listen("the gate", "GatePort", d.id.Address, d.GatePort)
 	must(t, err)
@@ -57,21 +53,29 @@ func newControl(t *testing.T) (*controller, *daemon) {
 	go func() { followed <- copied.Run(ctx) }()
 	t.Cleanup(func() { cancel(); g.Stop(); must(t, <-served); <-followed })
 
-	other := &daemon{Config: Defaults(), log: log, members: map[registry.MachineID]*registry.Member{}, id: &Identity{
+	dir, id = t.TempDir(), &identity.Identity{
 		Cluster: "test", Machine: "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb", Address: "127.0.0.2", KeyPrefix: "/clusterd/",
 		Gates: []string{l.Addr().String()},
-	}}
-	other.DataDir = t.TempDir()
-	other.pki = PkiDir(other.DataDir)
-	authority, err := d.pki.Authority()
+	}
+	authority, err := d.id.PKI.Authority()
 	must(t, err)
-	cert, key, err := authority.NewCertificate(other.controlIdentity(), []string{"127.0.0.2"}, time.Now())
+	cert, key, err := authority.NewCertificate(pki.Identity{Cluster: "test", Role: pki.Control, Name: string(id.Machine)}, []string{id.Address}, time.Now())
 	must(t, err)
-	must(t, errors.Join(other.pki.Write(pki.CACertificate, authority.CertificatePEM()),
-		other.pki.Write(pki.MachineCertificate, cert), other.pki.Write(pki.MachineKey, key), WriteIdentity(other.DataDir, other.id)))
-	other.credentials, err = other.pki.Machine()
+	files := identity.PKI(dir)
+	must(t, errors.Join(files.Write(pki.CACertificate, authority.CertificatePEM()),
+		files.Write(pki.MachineCertificate, cert), files.Write(pki.MachineKey, key), identity.Write(dir, id)))
+	return c, newMachine(t, dir, id, log)
+}
+
+// newMachine is a daemon without systemd, gossip and API, over the credentials in a data directory.
+func newMachine(t *testing.T, dataDir string, id *identity.Identity, log *slog.Logger) *daemon {
+	t.Helper()
+	self, err := identity.Open(dataDir, id)
 	must(t, err)
-	return c, other
+	d := &daemon{Config: config.Defaults(), id: self, log: log}
+	d.DataDir, d.RunDir, d.PeerPort, d.GatePort = dataDir, t.TempDir(), storetest.FreePort(), storetest.FreePort()
+	d.connectMember()
+	return d
 }
 
 // Only the word that a machine was removed makes it give up its etcd data and its
@@ -79,16 +83,16 @@ func newControl(t *testing.T) (*controller, *daemon) {
 func TestRemovalIsCertain(t *testing.T) {
 	control, d := newControl(t)
 	ctx := t.Context()
-	must(t, os.Mkdir(etcdDir(d.DataDir), 0o700))
+	must(t, os.Mkdir(d.EtcdDir(), 0o700))
 	kept := func(why string) {
 		t.Helper()
-		if err := d.outvoted(ctx, 7, errMemberEnded); !errors.Is(err, errMemberEnded) {
+		if err := d.supervisor.PutAsideIfRemoved(ctx, 7, member.ErrEnded); !errors.Is(err, member.ErrEnded) {
 			t.Errorf("%s: its member ended: %v", why, err)
 		}
-		if _, err := os.Stat(etcdDir(d.DataDir)); err != nil {
+		if _, err := os.Stat(d.EtcdDir()); err != nil {
 			t.Errorf("%s: %v", why, err)
 		}
-		if wasRemoved(ctx, d.DataDir) {
+		if identity.WasRemoved(ctx, d.DataDir) {
 			t.Errorf("%s: it counts as removed", why)
 		}
 	}
@@ -101,20 +105,20 @@ func TestRemovalIsCertain(t *testing.T) {
 	kept("a member")
 	for why, prefix := range map[string]string{"refused for another reason": "/other/", "a member still": d.id.KeyPrefix} {
 		d.id.KeyPrefix = prefix
-		must(t, WriteIdentity(d.DataDir, d.id))
+		must(t, identity.Write(d.DataDir, d.id.Identity))
 		kept(why)
 	}
 
 	write(registry.Op{Key: registry.RemovedKey(d.id.Machine), Value: registry.Encode(&registry.Removed{Who: "admin"})})
-	for deadline := time.Now().Add(10 * time.Second); !wasRemoved(ctx, d.DataDir); {
+	for deadline := time.Now().Add(10 * time.Second); !identity.WasRemoved(ctx, d.DataDir); {
 		if time.Now().After(deadline) {
 			t.Fatal("removed: it isn't told")
 		}
 	}
-	if err := d.outvoted(ctx, 7, errMemberEnded); err != nil {
+	if err := d.supervisor.PutAsideIfRemoved(ctx, 7, member.ErrEnded); err != nil {
 		t.Errorf("removed: %v", err)
 	}
-	must(t, forget(d.DataDir))
+	must(t, identity.Forget(d.Config))
 	left, err := os.ReadDir(d.DataDir)
 	must(t, err)
 	for _, entry := range left {
@@ -128,7 +132,7 @@ func TestRemovalIsCertain(t *testing.T) {
 // learns nothing more of the cluster.
 func TestRemovedMachineIsCutOff(t *testing.T) {
 	control, d := newControl(t)
-	conn, err := etcd.Dial(d.id.Gates, d.credentials.ClientTLS(pki.Control))
+	conn, err := etcd.Dial(d.id.Gates, d.id.Credentials.ClientTLS(pki.Control))
 	must(t, err)
 	defer conn.Close()
 	store := etcd.NewStore(conn, d.id.KeyPrefix)
@@ -175,40 +179,37 @@ func TestJoinedAgainAtAGateThatIsBehind(t *testing.T) {
 		}
 	}()
 	_ = behind.Run(ctx)
-	if err := control.letIn(t.Context(), behind, d.id.Machine); !errors.Is(err, registry.ErrRemoved) {
+	if err := control.admit(t.Context(), behind, d.id.Machine); !errors.Is(err, registry.ErrRemoved) {
 		t.Errorf("removed: %v", err)
 	}
 	_, err = control.store.Commit(t.Context(), nil, []registry.Op{{Delete: registry.Single(mark)}})
 	must(t, err)
-	if err := control.letIn(t.Context(), behind, d.id.Machine); err != nil {
+	if err := control.admit(t.Context(), behind, d.id.Machine); err != nil {
 		t.Errorf("joined again: %v", err)
 	}
 }
 
 // A machine that was removed waits, also while it has no identity at all, and goes on
 // as what it has joined, even if it joined before it began to wait.
-func TestStayOut(t *testing.T) {
+func TestRemovedMachineWaitsUntilItJoinsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		d := &daemon{Config: Config{DataDir: dir}, pki: PkiDir(dir), log: slog.New(slog.DiscardHandler)}
 		join := func(cluster string) {
-			id := &Identity{Cluster: cluster, Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}
-			must(t, errors.Join(WriteAuthorities(d.pki, id, time.Now()), WriteIdentity(dir, id)))
+			id := &identity.Identity{Cluster: cluster, Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}
+			must(t, errors.Join(identity.WriteAuthorities(identity.PKI(dir), id, time.Now()), identity.Write(dir, id)))
 		}
 		join("old")
-		var err error
-		d.credentials, err = d.pki.Machine()
-		must(t, err)
+		d := newMachine(t, dir, &identity.Identity{}, slog.New(slog.DiscardHandler))
 		time.AfterFunc(time.Hour, func() {
-			if d.pki.Has(pki.CAKey) || !d.pki.Has(pki.MachineKey) {
+			if d.id.PKI.Has(pki.CAKey) || !d.id.PKI.Has(pki.MachineKey) {
 				t.Error("it keeps the key of its former cluster's authority, or has none to join again with")
 			}
-			must(t, forget(dir))
+			must(t, identity.Forget(d.Config))
 		})
 		time.AfterFunc(2*time.Hour, func() { join("new") })
 		for _, after := range []time.Duration{2 * time.Hour, 0} {
 			began := time.Now()
-			d.stayOut(t.Context())
+			d.stayRemoved(t.Context())
 			if took := time.Since(began) - after; took < 0 || took > 2*time.Second {
 				t.Errorf("it went on %v after it had joined again", took)
 			}
@@ -220,7 +221,7 @@ func TestStayOut(t *testing.T) {
 // control machines again: it could not join again then.
 func TestRemovedMachineOverAnOutsideEtcd(t *testing.T) {
 	store := mem.New(mem.Options{})
-	d := &daemon{id: &Identity{Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"}, log: slog.New(slog.DiscardHandler)}
+	d := &daemon{id: &identity.Store{Identity: &identity.Identity{Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"}}, log: slog.New(slog.DiscardHandler)}
 	_, err := store.Commit(t.Context(), nil, []registry.Op{{Key: registry.RemovedKey(d.id.Machine)}})
 	must(t, err)
 	if err := d.becomeControl(t.Context(), store); !errors.Is(err, registry.ErrRemoved) {
@@ -237,14 +238,14 @@ func TestRegistryOfAnotherCluster(t *testing.T) {
 	store := mem.New(mem.Options{})
 	made := func(cluster string) *daemon {
 		return &daemon{
-			id:     &Identity{Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Cluster: cluster, Bootstrap: true},
-			Config: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler),
+			id:  &identity.Store{DataDir: t.TempDir(), Identity: &identity.Identity{Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Cluster: cluster, Bootstrap: true}},
+			log: slog.New(slog.DiscardHandler),
 		}
 	}
 	must(t, made("theirs").beginCluster(t.Context(), store))
 	ours := made("ours")
 	for _, remedy := range []string{"EtcdEndpoints= or KeyPrefix=", "EtcdEndpoints="} {
-		if err := ours.becomeControl(t.Context(), store); !errors.Is(err, errForeign) || !strings.HasSuffix(err.Error(), "correct "+remedy) {
+		if err := ours.becomeControl(t.Context(), store); !errors.Is(err, errOtherCluster) || !strings.HasSuffix(err.Error(), "correct "+remedy) {
 			t.Errorf("it became one: %v", err)
 		}
 		ours.id.Bootstrap = false // as after it was begun elsewhere
@@ -257,7 +258,7 @@ func TestRegistryOfAnotherCluster(t *testing.T) {
 // Where an etcd's user has no rights for the cluster's prefix, both are named.
 func TestRefusedKeyPrefix(t *testing.T) {
 	_, d := newControl(t)
-	conn, err := etcd.Dial(d.id.Gates, d.credentials.ClientTLS(pki.Control))
+	conn, err := etcd.Dial(d.id.Gates, d.id.Credentials.ClientTLS(pki.Control))
 	must(t, err)
 	defer conn.Close()
 	d.id.KeyPrefix, d.EtcdUser = "/theirs/", "clusterd"

@@ -46,17 +46,17 @@ func TestStatus(t *testing.T) {
 	must(t, err)
 	shows("its engine leads")
 
-	conn, err := etcd.Dial(other.id.Gates, other.credentials.ClientTLS(pki.Control))
+	conn, err := etcd.Dial(other.id.Gates, other.id.Credentials.ClientTLS(pki.Control))
 	must(t, err)
 	defer conn.Close()
 	c.store = etcd.NewStore(conn, "/others/")
-	c.askOutside(ctx)
+	c.probeOutside(ctx)
 	shows("units stay as they are, nothing can be changed: read cluster/id: refused: ")
 
 	var told bytes.Buffer
 	refused := &controller{daemon: &daemon{log: slog.New(slog.NewTextHandler(&told, nil))}}
 	for _, refused.store = range []*etcd.Store{c.store, c.store, etcd.NewStore(conn, "/clusterd/"), etcd.NewStore(conn, "/clusterd/")} {
-		refused.askOutside(ctx)
+		refused.probeOutside(ctx)
 	}
 	if got := told.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "doesn't serve") || !strings.Contains(got, "serves this machine again") {
 		t.Errorf("refused twice, then served twice: logged\n%s", got)

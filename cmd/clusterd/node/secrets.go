@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/cmd/clusterd/identity"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -11,14 +12,7 @@ import (
 // secretsOf asks a control machine for the values of the secrets of a unit here. A
 // control machine asks in the same way.
 func (d *daemon) secretsOf(ctx context.Context, u unit.Name) (map[string]agent.Secret, error) {
-	client, err := d.controlClient()
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, controlAnswerMax)
-	defer cancel()
-	got, err := client.UnitSecrets(ctx, api.UnitSecretsRequest{Unit: u})
+	got, err := identity.CallControl(ctx, d.certificates, (*api.Client).UnitSecrets, api.UnitSecretsRequest{Unit: u})
 	if err != nil {
 		return nil, err
 	}

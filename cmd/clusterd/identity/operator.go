@@ -1,0 +1,99 @@
+package identity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+)
+
+// daysMax is the largest value of --days. Everybody forgets about rights that last longer.
+const daysMax = 3650
+
+// Operator is whom a certificate is for, and what it gives.
+type Operator struct {
+	Cluster, Name string
+	Role          pki.Role
+	Lifetime      time.Duration
+}
+
+// Check refuses what can't be in a certificate, and names that are not good file names.
+func (o Operator) Check() error {
+	ok := func(c rune) bool {
+		return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.ContainsRune("._@-", c)
+	}
+	days := int(o.Lifetime / (24 * time.Hour))
+	switch {
+	case o.Name == "" || len(o.Name) > 64 || o.Name[0] == '.' || o.Name[0] == '-' || strings.ContainsFunc(o.Name, func(c rune) bool { return !ok(c) }):
+		return fmt.Errorf("%q is not a name for an operator; use up to 64 letters, digits and ._@-, such as ada", o.Name)
+	case !slices.Contains(pki.People(), o.Role):
+		return fmt.Errorf("--role=%s is unknown; use viewer, operator or admin", o.Role)
+	case days < 1 || days > daysMax:
+		return fmt.Errorf("--days=%d: a certificate is good for 1 to %d days", days, daysMax)
+	}
+	return nil
+}
+
+// WriteOperator makes an operator's credentials with the authority in from, and returns
+// the certificate in PEM.
+func WriteOperator(from, to pki.Dir, o Operator, now time.Time) ([]byte, error) {
+	ca, err := from.Authority()
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("this is not a control machine, or not yet; run it on one, see clusterctl list-machines")
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range []string{o.Name + ".crt", o.Name + ".key", o.Name + "-ca.crt"} {
+		if to.Has(file) {
+			return nil, fmt.Errorf("%s: %w; take another name, or remove it first", file, os.ErrExist)
+		}
+	}
+	cert, key, err := ca.NewCertificateUntil(pki.Identity{Cluster: o.Cluster, Role: o.Role, Name: o.Name}, nil, now, now.Add(o.Lifetime))
+	if err != nil {
+		return nil, err
+	}
+	return cert, errors.Join(to.Write(o.Name+".key", key), to.Write(o.Name+".crt", cert), to.Write(o.Name+"-ca.crt", ca.CertificatePEM()))
+}
+
+// askLocal calls this machine's clusterd. That may not be running: an operator's certificate is
+// valid without it.
+func askLocal(ctx context.Context, socket string, do func(context.Context, *api.Client) error) error {
+	client, err := api.Dial("unix://"+socket, nil)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	return do(ctx, client)
+}
+
+// NotBefore is when o's certificate is to be issued: now, but after all of o's that were
+// revoked, by whatever clock. socket is that of this machine's clusterd.
+func (o Operator) NotBefore(ctx context.Context, socket string, now time.Time) time.Time {
+	_ = askLocal(ctx, socket, func(ctx context.Context, client *api.Client) error { // without an answer nothing can be revoked either
+		known, err := client.Operators(ctx)
+		for _, k := range known.Operators {
+			if next := k.Revoked.Truncate(time.Second).Add(time.Second); k.Name == o.Name && next.After(now) {
+				now = next
+			}
+		}
+		return err
+	})
+	return now
+}
+
+// RegisterOperator adds a new certificate to the cluster's list of operators.
+func RegisterOperator(ctx context.Context, socket string, cert []byte) error {
+	return askLocal(ctx, socket, func(ctx context.Context, client *api.Client) error {
+		return client.NoteOperator(ctx, api.OperatorMade{Certificate: cert})
+	})
+}

@@ -1,0 +1,202 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/clusterd/clusterd/cmd/clusterd/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/restore"
+	"github.com/clusterd/clusterd/cmd/prompt"
+	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/smallfile"
+)
+
+func restoreCommand(o *options, stdout, stderr io.Writer) *cobra.Command {
+	key := backupKey{stderr: stderr}
+	var yes, check bool
+	cmd := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "restore a lost cluster on this machine, from a backup",
+		Long: `Use restore when all control machines are lost. While one is left, use clusterd recover.
+
+restore makes this machine the first control machine of the cluster that clusterctl
+backup saved in FILE. This machine must be in no cluster. Other machines that are up find
+it by themselves, and become control machines as before.
+
+No unit stops. Units that run and are not in the backup continue; clusterctl adopt adds
+them to the cluster again.
+
+With --check it restores into a scratch directory in TMPDIR and deletes that again. This
+works on any machine, without root, and changes nothing.`,
+		Example: `  clusterd restore --key /root/backup.key /mnt/monday && systemctl enable --now clusterd
+  clusterd restore --passphrase-file /root/phrase /mnt/monday`,
+		Args: usage(cobra.ExactArgs(1)),
+	}
+	cmd.Flags().StringVar(&key.keyFile, "key", "", "the private key that opens it: an age key file, or an ssh key")
+	cmd.Flags().StringVar(&key.phraseFile, "passphrase-file", "", "a file whose first line is the passphrase of the key, or else of the backup (default: asked for)")
+	cmd.Flags().BoolVar(&check, "check", false, "only prove that it restores, in a scratch directory")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if check {
+			saved, err := key.open(cmd.Context(), args[0])
+			if err == nil {
+				err = restore.Check(cmd.Context(), saved, stdout, stderr)
+			}
+			if err != nil {
+				return fmt.Errorf("check backup %s: %w", args[0], err)
+			}
+			return nil
+		}
+		c, err := o.load(cmd.Flags())
+		if err != nil {
+			return usageError{err}
+		}
+		saved, err := key.open(cmd.Context(), args[0])
+		if err != nil {
+			return fmt.Errorf("restore %s: %w", args[0], err)
+		}
+		id, err := identity.New(c.Config, false)
+		if err != nil {
+			return fmt.Errorf("restore: %w", err)
+		}
+		fmt.Fprintf(stdout, "This machine, %s at %s, becomes the only control machine of cluster %s, as it was at %s (%d records).\nAll its former control machines must be off, or lost.\n",
+			id.Machine.Short(), id.Address, saved.ID, saved.Taken.Local().Format(time.DateTime), len(saved.Records))
+		if err := agreed(cmd.Context(), stdout, yes); err != nil {
+			return fmt.Errorf("restore: %w", err)
+		}
+		if err := restore.Restore(cmd.Context(), c.Config, id, saved); err != nil {
+			return fmt.Errorf("restore: %w", err)
+		}
+		fmt.Fprintf(stdout, "cluster %s is restored here\n  start it:             systemctl enable --now clusterd\n  its other machines:   find this one by themselves, if they are up; nothing is to be done there\n  what isn't in it:     clusterctl list-units names it as unclaimed; clusterctl adopt keeps it\n  destroyed since:      starts again, and so may what was stopped; destroy or stop it again\n  people revoked since: have their rights again until a machine that remembers becomes a control machine; to be sure: clusterctl operator revoke NAME\n", saved.ID)
+		noteMissingUnits(stdout, unitPath)
+		restore.NoteQuota(stderr, c.Config, saved)
+		return nil
+	}
+	return cmd
+}
+
+func recoverCommand(o *options, stdout io.Writer) *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "continue with this control machine alone, when most of them are lost",
+		Long: `Use recover when most control machines are lost for good. Until then the cluster runs
+its units, but takes no changes. recover makes this control machine the only one, with
+the data that it has. Stop clusterd here first.
+
+No unit stops. The other machines find this one by themselves, and become control
+machines as before. So do lost machines that come back after all.`,
+		Example: "  systemctl stop clusterd && clusterd recover && systemctl start clusterd",
+		Args:    usage(cobra.NoArgs),
+	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask")
+	cmd.RunE = o.configured(func(cmd *cobra.Command, c *sourced, _ []string) error {
+		if err := restore.Recover(cmd.Context(), c.Config, stdout, func() error { return agreed(cmd.Context(), stdout, yes) }); err != nil {
+			return fmt.Errorf("recover: %w", err)
+		}
+		return nil
+	})
+	return cmd
+}
+
+// agreed asks on a terminal; elsewhere --yes is required.
+func agreed(ctx context.Context, stdout io.Writer, yes bool) error {
+	if yes {
+		return nil
+	}
+	if !term.IsTerminal(int(os.Stdin.Fd())) {
+		return usageError{errors.New("there is nobody to ask; read what it would do, then write --yes")}
+	}
+	fmt.Fprint(stdout, "Do that? [y/N] ")
+	answers := make(chan string, 1)
+	go func() { // ends with the program
+		line, _ := bufio.NewReader(os.Stdin).ReadString('\n')
+		answers <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case answer := <-answers:
+		if answer != "y" && answer != "yes" {
+			return errors.New("nothing is changed")
+		}
+	}
+	return nil
+}
+
+// backupKey is what the user names to open a backup.
+type backupKey struct {
+	keyFile    string    // a private key; empty: the backup has a passphrase
+	phraseFile string    // the passphrase of the key, or else of the backup; empty: it is asked for
+	stderr     io.Writer // where it is asked for
+}
+
+// open reads a backup into memory.
+func (k backupKey) open(ctx context.Context, name string) (backup.Cluster, error) {
+	identities, err := k.identities(ctx)
+	if ctx.Err() != nil {
+		return backup.Cluster{}, ctx.Err()
+	}
+	if err != nil {
+		return backup.Cluster{}, usageError{err}
+	}
+	return prompt.Interruptible(ctx, func() (backup.Cluster, error) {
+		file, err := os.Open(name)
+		if err != nil {
+			return backup.Cluster{}, err
+		}
+		defer file.Close()
+		return backup.Open(file, identities...)
+	})
+}
+
+func (k backupKey) identities(ctx context.Context) ([]age.Identity, error) {
+	if k.keyFile == "" {
+		phrase, err := k.passphrase(ctx, "Passphrase of the backup (for a key, use --key): ", "name what opens the backup: --key FILE, or --passphrase-file FILE")
+		if err != nil {
+			return nil, err
+		}
+		one, err := age.NewScryptIdentity(phrase)
+		return []age.Identity{one}, err
+	}
+	text, err := prompt.Interruptible(ctx, func() ([]byte, error) { return smallfile.Read(k.keyFile) })
+	if err != nil {
+		return nil, fmt.Errorf("--key: %w", err)
+	}
+	all, err := backup.ParseKey(text, func() (string, error) {
+		return k.passphrase(ctx, "Passphrase of "+k.keyFile+": ", "the key has a passphrase, and there is no terminal to ask for it; add --passphrase-file FILE")
+	})
+	if err != nil {
+		return nil, fmt.Errorf("--key=%s: %w", k.keyFile, err)
+	}
+	return all, nil
+}
+
+// passphrase reads the file, or asks the question. missing is the error if neither is possible.
+func (k backupKey) passphrase(ctx context.Context, question, missing string) (string, error) {
+	if k.phraseFile != "" {
+		phrase, err := prompt.FirstLine(ctx, k.phraseFile)
+		if err != nil {
+			return "", fmt.Errorf("--passphrase-file: %w", err)
+		}
+		return phrase, nil
+	}
+	if !term.IsTerminal(int(os.Stdin.Fd())) {
+		return "", errors.New(missing)
+	}
+	typed, err := prompt.Hidden(ctx, k.stderr, question)
+	if err == nil && len(typed) == 0 {
+		err = errors.New("nothing was typed")
+	}
+	return string(typed), err
+}
