@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/pki"
@@ -89,14 +90,26 @@ const (
 // Stranger is the role of a TLS client whose certificate is not the cluster's.
 const Stranger pki.Role = "stranger"
 
-// List returns the roles in the set.
-func (r Roles) List() (list []pki.Role) {
-	for bit, role := range [...]pki.Role{pki.Viewer, pki.Operator, pki.Admin, pki.Machine, pki.Control, Stranger} {
-		if r&(1<<bit) != 0 {
-			list = append(list, role)
+// roleOrder is the role of each bit.
+func roleOrder() []pki.Role {
+	return []pki.Role{pki.Viewer, pki.Operator, pki.Admin, pki.Machine, pki.Control, Stranger}
+}
+
+// Has reports whether a role is in the set.
+func (r Roles) Has(role pki.Role) bool {
+	bit := slices.Index(roleOrder(), role)
+	return bit >= 0 && r&(1<<bit) != 0
+}
+
+// String lists the roles, with "or" between them.
+func (r Roles) String() string {
+	var words []string
+	for _, role := range roleOrder() {
+		if r.Has(role) {
+			words = append(words, string(role))
 		}
 	}
-	return list
+	return strings.Join(words, " or ")
 }
 
 // At returns the call with the next parameter of its path filled in.

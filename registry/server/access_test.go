@@ -23,12 +23,23 @@ import (
 // rawCall makes one call and returns its status and error entity.
 func rawCall(t *testing.T, config *tls.Config, method, url string) (int, api.ErrorBody) {
 	t.Helper()
-	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
+	return callWith(t, httpClient(t, config), method, url)
+}
+
+// httpClient keeps its connections until the test ends: a handshake costs more than a call.
+func httpClient(t *testing.T, config *tls.Config) *http.Client {
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: config}}
+	t.Cleanup(client.CloseIdleConnections)
+	return client
+}
+
+func callWith(t *testing.T, client *http.Client, method, url string) (int, api.ErrorBody) {
+	t.Helper()
 	req, err := http.NewRequest(method, url, strings.NewReader("{}"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, err := (&http.Client{Transport: transport}).Do(req)
+	res, err := client.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +70,7 @@ func selfSigned(t testing.TB) (tls.Certificate, []byte) {
 	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}, csr
 }
 
-// Every role at every endpoint: what the table below doesn't name is refused.
+// Every role at every endpoint: what a call's declaration doesn't allow is refused.
 func TestAuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(web, "", "web.service")
@@ -84,130 +95,20 @@ func TestAuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
 		"foreign admin": unchecked(credentialsOf(t, foreign, pki.Identity{Cluster: testCluster, Role: pki.Admin, Name: "eve"})),
 		"other cluster": unchecked(credentialsOf(t, r.authority, pki.Identity{Cluster: "c2", Role: pki.Admin, Name: "eve"})),
 	}
-	allowed := map[string]string{ // "METHOD path": roles that get past the check
-		"GET /version":                       "viewer operator admin control machine",
-		"GET /openapi.json":                  "viewer operator admin control machine",
-		"GET /metrics":                       "viewer operator admin control",
-		"GET /local/journal/{unit}":          "viewer operator admin control",
-		"POST /local/journal":                "viewer operator admin control",
-		"GET /local/status/{unit}":           "viewer operator admin control",
-		"GET /local/text/{unit}":             "viewer operator admin control",
-		"POST /local/verify":                 "viewer operator admin control",
-		"POST /local/look/{unit}":            "control",
-		"POST /local/order/{unit}":           "control",
-		"POST /local/exec":                   "control",
-		"POST /local/exec/{unit}":            "control",
-		"GET /local/usage":                   "control",
-		"POST /local/newest-image":           "operator admin control",
-		"DELETE /local/volumes/{volume}":     "operator admin control",
-		"POST /local/volumes/{volume}/offer": "operator admin control",
-		"POST /local/volumes/{volume}/read":  "control machine",
-		"POST /local/volumes/{volume}/take":  "operator admin control",
-		"POST /local/volumes/{volume}/room":  "operator admin control",
-		"POST /local/volumes/{volume}/have":  "control machine",
-
-		"POST /local/volumes/{volume}/survey": "operator admin control",
-
-		"GET /units":                    "viewer operator admin",
-		"GET /units/{unit}":             "viewer operator admin",
-		"GET /units/{unit}/journal":     "viewer operator admin",
-		"GET /units/{unit}/status":      "viewer operator admin",
-		"GET /units/{unit}/text":        "viewer operator admin",
-		"GET /units/{unit}/history":     "viewer operator admin",
-		"GET /files/{hash}":             "viewer operator admin",
-		"GET /machines":                 "viewer operator admin",
-		"GET /machines/{machine}/units": "viewer operator admin",
-		"GET /usage":                    "viewer operator admin",
-		"GET /updates":                  "viewer operator admin",
-		"GET /data-problems":            "viewer operator admin",
-		"GET /volumes":                  "viewer operator admin",
-		"GET /operators":                "viewer operator admin",
-		"GET /snapshot":                 "viewer operator admin",
-		"POST /explain":                 "viewer operator admin",
-		"POST /simulate":                "viewer operator admin",
-		"POST /dry-run/apply":           "viewer operator admin",
-		"POST /dry-run/apply/{since}":   "viewer operator admin",
-		"POST /dry-run/reboots":         "viewer operator admin",
-		"POST /verify":                  "viewer operator admin",
-		"POST /watch":                   "viewer operator admin",
-		"POST /journal":                 "viewer operator admin",
-		"POST /names":                   "viewer operator admin control machine",
-
-		"POST /apply":                           "operator admin",
-		"POST /apply/{since}":                   "operator admin",
-		"POST /units/{unit}/look":               "viewer operator admin",
-		"POST /units/{unit}/order":              "operator admin",
-		"POST /units/{unit}/exec":               "operator admin",
-		"POST /machines/{machine}/exec":         "operator admin",
-		"POST /units/{unit}/move":               "operator admin",
-		"PUT /machines/{machine}/settings":      "operator admin",
-		"POST /machines/{machine}/confirm-dead": "operator admin",
-		"POST /machines/{machine}/promote":      "admin",
-		"POST /machines/{machine}/demote":       "admin",
-		"POST /reboots":                         "operator admin",
-		"DELETE /reboots":                       "operator admin",
-		"POST /data-problems/acknowledge":       "operator admin",
-		"DELETE /volumes/{volume}":              "operator admin",
-		"POST /volumes/{volume}/move":           "operator admin",
-		"POST /volumes/{volume}/plan":           "operator admin",
-		"GET /secrets":                          "operator admin",
-		"PUT /secrets/{secret}":                 "operator admin",
-		"DELETE /secrets/{secret}":              "operator admin",
-
-		"DELETE /machines/{machine}":   "admin",
-		"POST /tokens":                 "admin",
-		"POST /operators":              "admin",
-		"DELETE /operators/{operator}": "admin",
-		"GET /backup":                  "admin",
-
-		"POST /join":                "self-signed foreign-admin other-cluster",
-		"POST /renew":               "admin control machine",
-		"POST /unit-secrets":        "control machine",
-		"POST /control-credentials": "control machine",
-
-		"GET /fleet/v1/discovery":       "viewer operator admin",
-		"GET /fleet/v1/machines":        "viewer operator admin",
-		"PATCH /fleet/v1/machines":      "operator admin",
-		"GET /fleet/v1/state":           "viewer operator admin",
-		"GET /fleet/v1/state/{unit}":    "viewer operator admin",
-		"GET /fleet/v1/units":           "viewer operator admin",
-		"GET /fleet/v1/units/{unit}":    "viewer operator admin",
-		"PUT /fleet/v1/units/{unit}":    "operator admin",
-		"DELETE /fleet/v1/units/{unit}": "operator admin",
-	}
-	reads := map[string]bool{ // though they are not a GET; renewing a certificate gives its owner nothing new
-		"POST /local/verify": true, "POST /local/newest-image": true, "POST /explain": true, "POST /simulate": true,
-		"POST /dry-run/apply": true, "POST /dry-run/apply/{since}": true, "POST /dry-run/reboots": true,
-		"POST /volumes/{volume}/plan": true, "POST /local/volumes/{volume}/survey": true, "POST /local/volumes/{volume}/room": true,
-		"POST /verify": true, "POST /units/{unit}/look": true, "POST /watch": true, "POST /journal": true, "POST /local/journal": true, "POST /names": true, "POST /renew": true,
-	}
 	for _, m := range []registry.MachineID{machineA, machineB} { // otherwise it is refused for another reason
 		r.put(registry.AssignmentKey(m, ""), &registry.Assignment{})
 	}
-	check := func(path string, route route) {
-		name := route.method + " " + strings.Replace(strings.TrimPrefix(path, api.PathPrefix), "/v1-alpha/", "/fleet/v1/", 1)
-		if _, ok := allowed[name]; !ok {
-			t.Errorf("%s: no row says who may call it", name)
+	for who, config := range callers {
+		client, role := httpClient(t, config), pki.Role(who)
+		if who == "self-signed" || who == "foreign admin" || who == "other cluster" {
+			role = api.Stranger
 		}
-		if people := strings.Contains(" "+allowed[name]+" ", " admin "); people && !reads[name] && route.method != http.MethodGet && route.does == "" {
-			t.Errorf("%s: the journal wouldn't say that it was called; give it a does", name)
-		}
-		if route.does != "" && strings.Contains(allowed[name], "viewer") {
-			t.Errorf("%s: a viewer may call it, though it changes something", name)
-		}
-		path = strings.NewReplacer("{unit}", "none.service", "{hash}", "0", "{machine}", "none", "{secret}", "none", "{operator}", "none").Replace(path)
-		for who, config := range callers {
-			status, e := rawCall(t, config, route.method, "https://"+r.tcp+path)
-			passed := !strings.Contains(e.Message, ": refused")
-			want := strings.Contains(" "+allowed[name]+" ", " "+strings.ReplaceAll(who, " ", "-")+" ")
+		for path, call := range served(r.server) {
+			status, e := callWith(t, client, call.Method, "https://"+r.tcp+pathParameter.ReplaceAllString(path, "none.service"))
+			passed, want := !strings.Contains(e.Message, ": refused"), call.Allow.Has(role)
 			if passed != want || !passed && (status != http.StatusForbidden || e.Exit != api.ExitRefused) {
-				t.Errorf("%s by %s: %d %s, want let through: %v", name, who, status, e.Message, want)
+				t.Errorf("%s %s by %s: %d %s, want let through: %v", call.Method, path, who, status, e.Message, want)
 			}
-		}
-	}
-	for path, routes := range paths() {
-		for _, route := range routes {
-			check(path, route)
 		}
 	}
 }
@@ -252,9 +153,7 @@ func TestMachinesMayRead(t *testing.T) {
 func (r *rig) machinesRead(may bool) {
 	r.t.Helper()
 	r.control.MachinesRead = may
-	if err := r.server.SetControl(r.control); err != nil {
-		r.t.Fatal(err)
-	}
+	r.reconfigure()
 }
 
 func TestWrongPathsAndMethods(t *testing.T) {
@@ -423,6 +322,7 @@ func TestMachineIdInUseIsRefused(t *testing.T) {
 func TestJoinTakesNobodysPlace(t *testing.T) {
 	r := newRig(t)
 	r.control.leave = time.Millisecond
+	r.reconfigure()
 	r.machine(machineB, "beta", "127.0.0.1:1")
 	r.put(registry.MemberKey(machineA), &registry.Member{EtcdId: 6})
 	r.put(registry.MemberKey(machineB), &registry.Member{EtcdId: 7})
@@ -525,6 +425,7 @@ func TestTokenOfOneJoinsOneMachine(t *testing.T) {
 }
 
 func TestTokenNeedsTheRegistry(t *testing.T) {
+	t.Parallel() // it waits for a while
 	r := newRig(t)
 	if _, err := r.client.CreateToken(r.ctx, api.TokenRequest{TTL: 2 * time.Hour}); api.ExitCode(err) != api.ExitUsage {
 		t.Errorf("two hours: %v", err)

@@ -241,19 +241,16 @@ func TestApplyLargeFiles(t *testing.T) {
 		a.Files[unit.HashOf(src)] = src
 		a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("u%d.service", i)), File: unit.HashOf(src)})
 	}
-	want, err := checkApply(a)
+	before, err := r.control.Fresh(r.ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
-	steps, err := want.plan(r.copy.View(), "me", r.clock.now())
+	applied, err := r.client.Apply(r.ctx, a)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := len(want.batches(r.copy.View(), steps, registry.OpsMin)); n != 4 {
+	if n := applied.Revision - before.View.Revision(); n != 4 {
 		t.Errorf("%d transactions, want one for each file", n)
-	}
-	if _, err := r.client.Apply(r.ctx, a); err != nil {
-		t.Fatal(err)
 	}
 }
 

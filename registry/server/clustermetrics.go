@@ -38,22 +38,22 @@ func (m *clusterMetrics) Collect(to chan<- prometheus.Metric) {
 	if c == nil || c.Copy.Revision() == 0 {
 		return
 	}
-	counts := c.tally.Count(func() *status.Picture { return c.picture(c.Copy.View(), m.server.Now()) })
-	tell := func(d *prometheus.Desc, n int, labels ...string) {
+	counts := c.tally.Count(c.Cached)
+	gauge := func(d *prometheus.Desc, n int, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n), labels...)
 	}
 	for _, state := range status.UnitStates() {
-		tell(m.units, counts.Units[state], state)
+		gauge(m.units, counts.Units[state], state)
 	}
 	for _, state := range status.MachineStates() {
-		tell(m.machines, counts.Machines[state], state)
+		gauge(m.machines, counts.Machines[state], state)
 	}
-	tell(m.pending, counts.Pending[status.HeldRule], status.HeldRule)
+	gauge(m.pending, counts.Pending[status.HeldRule], status.HeldRule)
 	for rule, n := range counts.Pending {
 		if rule != status.HeldRule {
-			tell(m.pending, n, rule)
+			gauge(m.pending, n, rule)
 		}
 	}
-	tell(m.unhealthy, counts.Unhealthy)
-	tell(m.cordoned, counts.Cordoned)
+	gauge(m.unhealthy, counts.Unhealthy)
+	gauge(m.cordoned, counts.Cordoned)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -29,7 +30,7 @@ func (r *rig) wantMetrics(prefix, want string) {
 func (r *rig) metricsOf(prefix string) string {
 	r.t.Helper()
 	w := httptest.NewRecorder()
-	if err := r.server.serveMetrics(w, httptest.NewRequest("GET", "/metrics", nil)); err != nil {
+	if err := r.server.serveMetrics(&route.Request{Writer: w, Request: httptest.NewRequest("GET", "/metrics", nil)}); err != nil {
 		r.t.Fatal(err)
 	}
 	var out strings.Builder

@@ -11,8 +11,11 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/names"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/units"
+	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/unit"
 )
 
 // Control is what the API of a control machine works with. Its fields are set
@@ -32,9 +35,8 @@ type Control struct {
 	// Notice is what operators should know of the registry's etcd, such as that
 	// it runs out of room; nil, or empty: nothing.
 	Notice func() string
-	// Explain says why a unit is where it is, or would be with the file src, which needs
-	// that version of systemd; a src of nil means as it is now. Nil: there is no engine to ask.
-	Explain func(ctx context.Context, name unit.Name, src []byte, systemd int, after ...api.Move) (api.Explanation, error)
+	// Explain says why a unit is where it is; nil: there is no engine to ask.
+	Explain units.Explainer
 	// Suspected says whether gossip can't reach a machine; nil: it always can.
 	Suspected func(registry.MachineID) bool
 	// Boot is the boot that a machine is in, empty if gossip doesn't know; nil: it never does.
@@ -58,14 +60,18 @@ type Control struct {
 	// available.
 	Foresee func(ctx context.Context, f api.Foreseen) (api.Prospect, error)
 	// ForeseeMove does the same for a move of volumes; nil: placement is not checked.
-	ForeseeMove func(ctx context.Context, m api.ForeseenMove) (api.Prospect, error)
+	ForeseeMove volumes.MovePlanner
 
-	wait  time.Duration // how long a reader waits; 0 means freshWait, tests wait less
-	leave time.Duration // how long it takes at most until etcd has let a machine go; 0 means leaveWait
-	beat  time.Duration // of watches; 0 means watchBeat
+	// Tests lower these limits.
+	wait         time.Duration // how long a reader waits; 0 means freshWait
+	leave        time.Duration // how long etcd may take to let a machine go; 0 means machines.LeaveWait
+	beat         time.Duration // of streams; 0 means api.WatchBeat
+	journalBytes int           // see journal.Routes
+
+	now   func() time.Time
 	files *status.Files
 	// directory holds the state for clients that follow names.
-	directory Directory
+	directory *names.Directory
 	tally     *status.Tally // for the metrics
 	mu        sync.Mutex
 	// absences are of machines that are missing or away.
@@ -79,34 +85,24 @@ const (
 	freshWait = 2 * time.Second
 	// freshAgain is how soon a registry that did not answer is asked again.
 	freshAgain = 100 * time.Millisecond
-	// foreseeWait is how long the simulation of a scenario may take.
-	foreseeWait = 30 * time.Second
-	// writeWait is how long a change waits; etcd itself gives up a little sooner.
-	writeWait = 10 * time.Second
-	// explainMax is how long an engine may take to explain something.
-	explainMax = 10 * time.Second
 )
 
 // CopyRanges is what Control.Copy must mirror.
 func CopyRanges() []registry.Range { return []registry.Range{registry.Everything()} }
 
 // prepare fills in what was left zero, once.
-func (c *Control) prepare() error {
+func (c *Control) prepare(now func() time.Time) error {
 	if c.files != nil {
 		return nil // it was used before, and may still be read
 	}
 	if c.Store == nil || c.Copy == nil {
 		return errors.New("serve the API as control machine: no registry given")
 	}
-	if c.DeadAfter == 0 {
-		c.DeadAfter = status.DeadAfter
-	}
+	c.DeadAfter = cmp.Or(c.DeadAfter, status.DeadAfter)
 	c.Settle = cmp.Or(c.Settle, status.Settle)
-	if c.AwayLimit == 0 {
-		c.AwayLimit = status.AwayLimit
-	}
-	c.files = status.NewFiles()
-	c.directory = NewDirectory()
+	c.AwayLimit = cmp.Or(c.AwayLimit, status.AwayLimit)
+	c.now, c.files = now, status.NewFiles()
+	c.directory = names.NewDirectory()
 	c.tally = status.NewTally()
 	c.Copy.Tell(func(news registry.Changes) {
 		c.directory.Update(news, c.Copy.View())
@@ -118,17 +114,12 @@ func (c *Control) prepare() error {
 
 // watchMissing notes when machines lose their lease, until ctx ends: nothing in
 // the registry says how long ago that was.
-func (c *Control) watchMissing(ctx context.Context, now func() time.Time) {
+func (c *Control) watchMissing(ctx context.Context) {
 	for {
 		changed := c.Copy.Changed()
-		c.noteMissing(c.Copy.View(), now())
+		c.noteMissing(c.Copy.View(), c.now())
 		// Changes come in bursts; one look each second is enough.
-		pause := time.NewTimer(time.Second)
-		select {
-		case <-ctx.Done():
-		case <-pause.C:
-		}
-		pause.Stop()
+		registry.Sleep(ctx, time.Second)
 		select {
 		case <-ctx.Done():
 			return
@@ -193,17 +184,12 @@ func (c *Control) health(now time.Time) status.Health {
 	}
 }
 
-// fresh makes sure that the copy is as the registry is now. During a change of
+// catchUp makes sure that the copy is as the registry is now. During a change of
 // leader etcd fails at once, so it is asked again until ctx ends.
-func (c *Control) fresh(ctx context.Context) error {
+func (c *Control) catchUp(ctx context.Context) error {
 	for {
 		err := c.Copy.Fresh(ctx)
-		if err == nil || !errors.Is(err, registry.ErrNoAnswer) {
-			return err
-		}
-		select {
-		case <-time.After(freshAgain):
-		case <-ctx.Done():
+		if !errors.Is(err, registry.ErrNoAnswer) || !registry.Sleep(ctx, freshAgain) {
 			return err
 		}
 	}
@@ -217,71 +203,55 @@ const elseWait = 500 * time.Millisecond
 func (c *Control) registrySilent(ctx context.Context) bool {
 	limited, cancel := context.WithTimeout(ctx, elseWait)
 	defer cancel()
-	return c.fresh(limited) != nil && ctx.Err() == nil
+	return c.catchUp(limited) != nil && ctx.Err() == nil
 }
 
-// freshView is the registry as it is now, or ErrNoAnswer.
-func (c *Control) freshView(ctx context.Context) (registry.View, error) {
+// Fresh implements route.Registry.
+func (c *Control) Fresh(ctx context.Context) (*status.Picture, error) {
 	wait := cmp.Or(c.wait, freshWait)
 	limited, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if err := c.fresh(limited); err != nil {
+	if err := c.catchUp(limited); err != nil {
 		if ctx.Err() != nil {
-			return registry.View{}, ctx.Err()
+			return nil, ctx.Err()
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = fmt.Errorf("%w in %v; a majority of the control machines must be up", registry.ErrNoAnswer, wait)
 		}
-		return registry.View{}, err
+		return nil, err
 	}
-	return c.Copy.View(), nil
+	return c.Cached(), nil
 }
 
-// write commits a transaction, or says in time that there was no answer. It
-// writes nothing if the cluster's own record comes from newer software.
-func (c *Control) write(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+// Commit implements route.Registry. It writes nothing if the cluster's own record
+// comes from newer software.
+func (c *Control) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
 	if rec, ok := c.Copy.Get(registry.ClusterKey); ok {
 		if _, err := registry.Decode[registry.Cluster](rec); err != nil {
 			return 0, api.Conflict("nothing is changed in a cluster that this machine's clusterd can't read: %v", err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, writeWait)
+	ctx, cancel := context.WithTimeout(ctx, route.WriteWait)
 	defer cancel()
 	return c.Store.Commit(ctx, guards, ops)
 }
 
-// read reads one record as it is now; false when it isn't there.
-func (c *Control) read(ctx context.Context, key string) (registry.Record, bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, writeWait)
-	defer cancel()
-	found, err := c.Store.Range(ctx, registry.Single(key))
-	if err != nil || len(found.Records) == 0 {
-		return registry.Record{}, false, err
-	}
-	return found.Records[0], true, nil
-}
-
-// recentView is the registry as it is now or, when it does not answer, as it
-// was a while ago. A copy that has never been complete can't answer at all.
-func (c *Control) recentView(ctx context.Context) (registry.View, time.Duration, error) {
-	view, err := c.freshView(ctx)
+// Recent implements route.Registry. A copy that has never been complete can't answer at all.
+func (c *Control) Recent(ctx context.Context) (*status.Picture, error) {
+	p, err := c.Fresh(ctx)
 	if err == nil {
-		return view, 0, nil
+		return p, nil
 	}
 	if ctx.Err() != nil || c.Copy.Revision() == 0 {
-		return view, 0, fmt.Errorf("read the registry: %w", err)
+		return nil, fmt.Errorf("read the registry: %w", err)
 	}
-	return c.Copy.View(), max(c.Copy.Age(), 1), nil
+	p = c.Cached()
+	p.Stale = max(c.Copy.Age(), 1)
+	return p, nil
 }
 
-func (c *Control) notice() string {
-	if c.Notice == nil {
-		return ""
-	}
-	return c.Notice()
-}
-
-// picture makes a picture from a view.
-func (c *Control) picture(view registry.View, now time.Time) *status.Picture {
-	return status.New(view, c.files, c.health(now), now)
+// Cached implements route.Registry.
+func (c *Control) Cached() *status.Picture {
+	now := c.now()
+	return status.New(c.Copy.View(), c.files, c.health(now), now)
 }

@@ -1,11 +1,10 @@
-// Package server serves the cluster's state over HTTP, on every machine. A control machine
-// answers from its copy of the registry; any other sends calls on to one.
+// Package server serves the API over HTTP, on every machine: it listens, finds out who calls,
+// checks the caller's rights, and writes the audit log. A control machine answers from its
+// copy of the registry; any other forwards calls to one.
 //
-// The package declares an interface for what the API needs from a machine (its
-// journal, its systemd's answers); cmd/clusterd wires it.
+// The answers are left to the packages below this one, one for each subject. To add a call,
+// declare an [api.Call], return it with its handler from the Routes of its subject's package
+// (see package route), and add a new subject to the list in routes.go.
 //
-// A unit file that is new is checked before anything is written: by package unit, for the
-// systemd of the machines the unit may be placed on, and then by the real systemd of one
-// of these, whose version is kept with the unit. A machine with another version does its
-// own check before the unit starts; see package agent.
+// Code that exists only for other releases of clusterd is marked "Older release:".
 package server

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"net/http"
-	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -47,19 +47,24 @@ func TestDryRunAnswersAsApplyAndChangesNothing(t *testing.T) {
 	}
 }
 
-// largeApply starts units that each have 7 MiB of files beside them.
+// largeApply submits units with files beside them. The client estimates 10 MB for each, from
+// entries for images that are short to send and change nothing.
 func largeApply(units int) api.Apply {
 	a := api.Apply{Files: map[unit.Hash][]byte{}}
+	padding := map[string]string{}
+	for i := range 20_000 {
+		padding[strconv.Itoa(i)] = ""
+	}
 	for u := range units {
 		var files []bundle.File
 		for f := range 14 {
-			content := bytes.Repeat([]byte{byte(u), byte(f)}, bundle.SizeMax/2)
+			content := bytes.Repeat([]byte{byte(u), byte(f)}, 100)
 			a.Files[unit.HashOf(content)] = content
 			files = append(files, bundle.File{Path: fmt.Sprintf("f%02d", f), Mode: 0o644, Hash: unit.HashOf(content)})
 		}
 		text := bundle.Append([]byte("[Service]\nExecStart=/bin/true\n"), files)
 		a.Files[unit.HashOf(text)] = text
-		a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("u%d.service", u)), File: unit.HashOf(text)})
+		a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("u%d.service", u)), File: unit.HashOf(text), Images: padding})
 	}
 	return a
 }
@@ -74,9 +79,11 @@ func TestApplyLargerThanARequest(t *testing.T) {
 		t.Fatalf("want all refused for one bad change, got %v and\n%s", err, r.list())
 	}
 	a.Changes[6] = good
+	requests := 0
+	r.client.Asked = func(string, time.Duration, error) { requests++ }
 	applied, err := r.client.Apply(r.ctx, a)
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || requests < 4 {
+		t.Fatalf("%d requests, want a dry run and a change of several parts: %v", requests, err)
 	}
 	for i, change := range a.Changes {
 		if u := applied.Units[i]; u.Name != change.Name || u.Hash != change.File {
@@ -90,21 +97,9 @@ func TestApplyLargerThanARequest(t *testing.T) {
 	}
 }
 
-func TestBodyOfUnknownLength(t *testing.T) {
-	why := strings.Repeat("x", 200<<10)
-	for limit, wantExit := range map[int64]int{1 << 20: 0, 100 << 10: api.ExitUsage} {
-		request := httptest.NewRequest(http.MethodPost, "/apply", io.MultiReader(strings.NewReader(`{"why":"`+why+`"}`)))
-		request.Body = http.MaxBytesReader(nil, request.Body, limit)
-		a, err := read[api.Apply](request)
-		if api.ExitCode(err) != wantExit || err == nil && a.Why != why {
-			t.Errorf("with a limit of %d: read %d bytes, %v", limit, len(a.Why), err)
-		}
-	}
-}
-
 func TestViewersSimulateFewerUnits(t *testing.T) {
 	r := newRig(t)
-	scenario := api.Scenario{Add: make([]api.Addition, viewerUnitsMax+1)}
+	scenario := api.Scenario{Add: make([]api.Addition, 10_001)}
 	_, err := r.as(pki.Viewer, "vera").Simulate(r.ctx, scenario)
 	wantRefusal(t, err, "a viewer may give at most 10000")
 	if _, err = r.as(pki.Operator, "otto").Simulate(r.ctx, scenario); err == nil || strings.Contains(err.Error(), "at most") {

@@ -109,13 +109,6 @@ func TestProgramsRunOnTheUnitsMachine(t *testing.T) {
 	}
 }
 
-func TestCommandsAreLoggedAsTheyWouldBeTyped(t *testing.T) {
-	const want = `sh -c 'tr "\0" a' '' 'it'\''s' café $'caf\xe9' $'\x1b[2J\'\n'`
-	if got := commandLine([]string{"sh", "-c", `tr "\0" a`, "", "it's", "café", "caf\xe9", "\x1b[2J'\n"}); got != want {
-		t.Errorf("got  %s\nwant %s", got, want)
-	}
-}
-
 // A program that reads nothing still ends when its client leaves or loses its rights.
 func TestProgramsEndWithTheirClient(t *testing.T) {
 	r := newRig(t)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
 )
 
 // Forward is what a machine that isn't a control machine needs to pass its
@@ -59,19 +60,19 @@ func (s *Server) useControl() string {
 
 // forward passes a call on with the operator's certificate, whose rights then apply, or
 // with the machine's own if the call only reads. The caller's identity is sent along.
-func (s *Server) forward(w http.ResponseWriter, r *http.Request, who Caller, reads bool) error {
-	forWhom := fmt.Sprintf("%s (uid %d) on machine %s", who.ID.Name, who.UID, s.Machine)
+func (s *Server) forward(r *route.Request, reads bool) error {
+	forWhom := fmt.Sprintf("%s (uid %d) on machine %s", r.Caller.ID.Name, r.Caller.UID, s.Machine)
 	credentials, err := pki.ReadCredentials(s.Forward.CA, s.Forward.Certificate, s.Forward.Key)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && reads && s.Credentials != nil:
-		return s.forwardWith(s.Credentials, w, r, forWhom,
+		return s.forwardWith(s.Credentials, r, forWhom,
 			s.wantsOperator("control machines let nobody look from here without an operator's certificate (MachinesRead=no, or an older clusterd)"))
 	case errors.Is(err, fs.ErrNotExist):
 		return s.wantsOperator("this is not a control machine: without an operator's certificate it only looks")
 	case err != nil:
 		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitRefused, Err: err, Message: err.Error()}
 	}
-	return s.forwardWith(credentials, w, r, forWhom, nil)
+	return s.forwardWith(credentials, r, forWhom, nil)
 }
 
 // wantsOperator refuses a call that an operator's certificate here would let pass. A client
@@ -84,12 +85,12 @@ func (s *Server) wantsOperator(why string) error {
 // forwardWith passes a call on with somebody's rights; who is the original caller. If the
 // rights are not enough, the answer is refused, or the control machine's own answer if
 // refused is nil.
-func (s *Server) forwardWith(credentials *pki.Credentials, w http.ResponseWriter, r *http.Request, who string, refused error) error {
+func (s *Server) forwardWith(credentials *pki.Credentials, r *route.Request, who string, refused error) error {
 	endpoints := s.Forward.endpoints()
 	if len(endpoints) == 0 {
 		return api.NoAnswer("no control machine is known on this machine; is it in the cluster? systemctl status clusterd")
 	}
-	ctx, cancel := streamContext(r)
+	ctx, cancel := r.StreamContext()
 	defer cancel()
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(p *httputil.ProxyRequest) {
@@ -112,7 +113,7 @@ func (s *Server) forwardWith(credentials *pki.Credentials, w http.ResponseWriter
 			s.fail(w, r, api.Unreached("the control machines ("+strings.Join(endpoints, ", ")+")", err))
 		},
 	}
-	proxy.ServeHTTP(w, r.WithContext(ctx))
+	proxy.ServeHTTP(r.Writer, r.WithContext(ctx))
 	return nil
 }
 

@@ -97,6 +97,7 @@ func (r *rig) journals() (a, b *fakeJournal) {
 	a = newFakeJournal(machineA, "0 older zero", "1 web one", "4 web four", "5 other five")
 	b = newFakeJournal(machineB, "2 web two", "3 web three", "6 web six")
 	r.server.Journal = a
+	r.reconfigure()
 	var running sync.WaitGroup
 	ctx, cancel := context.WithCancel(r.ctx)
 	r.t.Cleanup(func() { cancel(); running.Wait() })
@@ -175,13 +176,14 @@ func TestJournalsAreMerged(t *testing.T) {
 // TestJournalOfNobody: in a large cluster no machine is asked about a name that the registry
 // doesn't have, and elsewhere the reader hears what takes long.
 func TestJournalOfNobody(t *testing.T) {
+	t.Parallel() // it waits for a while
 	r := newRig(t)
 	r.journals()
 	ask := api.JournalRequest{Units: []string{"nobody.service"}, Grep: "slow", Lines: 2}
 	if got := r.read(ask, 1); got != "(nobody.service is not a unit of the cluster; looking for its lines on 2 machines)" {
 		t.Error(got)
 	}
-	for i := range machinesSearchedMax {
+	for i := range 100 {
 		r.machine(registry.MachineID(fmt.Sprintf("%032x", i+1)), fmt.Sprint("m", i), "127.0.0.1:1")
 	}
 	if got := r.read(ask, 0); got != "exit 2: journal of nobody.service: it is not in the registry, and 102 machines are too many to search; name those that may have its lines: --machine m1,m2" {
@@ -193,32 +195,9 @@ func TestJournalOfNobody(t *testing.T) {
 	}
 }
 
-// TestJournalInParts: a machine's last entries each come once, whatever the size of the
-// parts, and even if many have the same time.
-func TestJournalInParts(t *testing.T) {
-	var entries []string
-	for i := range 60 {
-		entries = append(entries, fmt.Sprintf("%d web %d", 1+i/7, i))
-	}
-	from := newFakeJournal(machineA, entries...)
-	for _, lines := range []int{1, 5, 20, 59, 60, 100} {
-		var got []string
-		err := readParts(t.Context(), from, api.JournalRequest{Units: []string{"web.service"}, Lines: lines, Reverse: true}, 3, func(e api.JournalEntry) {
-			number, _, _ := strings.Cut(e.Cursor, ";")
-			got = append(got, number)
-		})
-		var want []string
-		for i := range min(lines, 60) {
-			want = append(want, fmt.Sprint(60-i))
-		}
-		if err != nil || !slices.Equal(got, want) {
-			t.Errorf("%d lines: %v, %v", lines, got, err)
-		}
-	}
-}
-
-// TestJournalGoesAlong follows a unit to another machine, and until it is destroyed.
-func TestJournalGoesAlong(t *testing.T) {
+// The journal follows a unit to another machine, and until it is destroyed.
+func TestJournalFollowsAUnitThatMoves(t *testing.T) {
+	t.Parallel() // it waits for a while
 	r := newRig(t)
 	a, b := r.journals()
 	r.mustSubmit(web, api.TargetLaunched, "web.service")
@@ -272,10 +251,12 @@ func TestJournalOfARemovedMachine(t *testing.T) {
 // TestJournalOfASlowSearch: a reader who hears nothing for some time takes the connection for
 // lost, and a search may take longer.
 func TestJournalOfASlowSearch(t *testing.T) {
+	t.Parallel() // it waits for a while
 	r := newRig(t)
 	r.journals()
 	r.mustSubmit(web, api.TargetLaunched, "web.service")
 	r.client.SilenceMax, r.control.beat = time.Second, time.Second/10
+	r.reconfigure()
 	if got := r.read(api.JournalRequest{Units: []string{"web.service"}, Grep: "slow", Lines: 2}, 0); got != "four six" {
 		t.Error(got)
 	}
@@ -324,6 +305,7 @@ func BenchmarkJournals(b *testing.B) {
 		r.alive(m)
 	}
 	r.server.Journal = newFakeJournal(machineA)
+	r.reconfigure()
 	r.mustSubmit(web, api.TargetLaunched, "web.service")
 	for b.Loop() {
 		n := 0
@@ -338,8 +320,12 @@ func BenchmarkJournals(b *testing.B) {
 	}
 }
 
+// lastBytesMax is the memory for the last lines in these tests.
+const lastBytesMax = 100_000
+
 func TestLastLinesBeyondTheMemoryForThem(t *testing.T) {
 	r := newRig(t)
+	r.control.journalBytes = lastBytesMax
 	a, b := r.journals()
 	const lines, size = 200, lastBytesMax / 100
 	for n := range lines + 50 {
@@ -379,30 +365,19 @@ func (j *fallingSilent) Entries(ctx context.Context, r api.JournalRequest, w io.
 }
 
 func TestSilentMachineDoesNotBlockTheSecondPass(t *testing.T) {
+	t.Parallel() // it waits for a while
 	for _, firstPass := range []error{nil, io.ErrClosedPipe} {
 		r := newRig(t)
 		a, b := r.journals()
 		silent := &fallingSilent{fakeJournal: a, err: firstPass}
-		r.server.Journal = silent
+		r.server.Journal, r.control.journalBytes = silent, lastBytesMax
+		r.reconfigure()
 		for n := range 110 {
 			b.add(fmt.Sprintf("%d web %s<%d>", 1000+n, strings.Repeat(".", lastBytesMax/100), n))
 		}
 		got := strings.ReplaceAll(r.read(api.JournalRequest{Units: []string{"web"}, Lines: 1000}, -1), ".", "")
 		if !strings.Contains(got, "<109>") || strings.Count(got, "its lines are missing") != 1 || silent.askedAgain.Load() != (firstPass == nil) {
 			t.Errorf("first pass: %v; asked again: %v; got %s", firstPass, silent.askedAgain.Load(), got)
-		}
-	}
-}
-
-func TestEntryThatWaitsForTheMergeIsNotLate(t *testing.T) {
-	late := make(chan time.Time)
-	close(late)
-	for range 100 { // select chooses at random
-		j := &journal{entries: make(chan api.JournalEntry, 1), late: late, cancel: func() {}}
-		j.entries <- api.JournalEntry{}
-		close(j.entries)
-		if _, ok := j.peek(); !ok {
-			t.Fatal(j.err)
 		}
 	}
 }

@@ -145,6 +145,7 @@ func (o order) give(ctx context.Context, client *api.Client, name unit.Name, fil
 // What each of them is told has to be what a single machine that does one thing after the
 // other could have said.
 func TestHistoriesAreLinearizable(t *testing.T) {
+	t.Parallel() // it waits for a while
 	r := newRig(t)
 	clients := []*api.Client{r.client, r.secondControl()}
 	r.control.Store = forgetful{r.store}

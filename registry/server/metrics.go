@@ -1,10 +1,10 @@
 package server
 
 import (
-	"net/http"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/clusterd/clusterd/registry/server/route"
 )
 
 type metrics struct {
@@ -53,15 +53,15 @@ func newMetrics(s *Server) (*metrics, error) {
 	return m, nil
 }
 
-func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) error {
+func (s *Server) serveMetrics(r *route.Request) error {
 	expiry := prometheus.NewRegistry()
-	if err := expiry.Register(expiryMetrics{s, callerOf(r.Context()).Cert}); err != nil {
+	if err := expiry.Register(expiryMetrics{s, r.Caller.Cert}); err != nil {
 		return err
 	}
 	all := prometheus.Gatherers{s.Metrics, expiry}
 	if s.Gather != nil {
 		all = append(all, s.Gather)
 	}
-	promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(r.Writer, r.Request)
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
 )
 
 func TestMetricsOfOthersAreServed(t *testing.T) {
@@ -25,7 +26,7 @@ func TestMetricsOfOthersAreServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := httptest.NewRecorder()
-	if err := s.serveMetrics(w, httptest.NewRequest("GET", "/metrics", nil)); err != nil {
+	if err := s.serveMetrics(&route.Request{Writer: w, Request: httptest.NewRequest("GET", "/metrics", nil)}); err != nil {
 		t.Fatal(err)
 	}
 	for _, line := range []string{"clusterd_control 0", "clusterd_copy_revision 0", "etcd_server_is_leader 1"} {
@@ -41,7 +42,7 @@ func TestMetricsSayWhenCertificatesExpire(t *testing.T) {
 	r.put(registry.OperatorKey("ada"), &registry.Operator{Certificates: certificates})
 	r.put(registry.OperatorKey("bob"), &registry.Operator{Certificates: certificates, RevokedUnixMs: 1500})
 	r.put(registry.OperatorKey("eve"), &registry.Operator{Certificates: certificates, RevokedUnixMs: 2500})
-	if _, err := r.control.freshView(r.ctx); err != nil {
+	if _, err := r.control.Fresh(r.ctx); err != nil {
 		t.Fatal(err)
 	}
 	viewer := r.credentials(pki.Viewer, "prometheus")

@@ -12,14 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
-// Peers reaches the clusterds of other machines.
-type Peers interface {
-	// Client returns a client for machine m, whose API is at host:port. The
-	// client belongs to the Peers; the caller does not close it.
-	Client(m registry.MachineID, hostPort string) (*api.Client, error)
-}
-
-// PeerClients is Peers with a machine's own certificate. Use NewPeers.
+// PeerClients is route.Peers with a machine's own certificate. Use NewPeers.
 type PeerClients struct {
 	credentials *pki.Credentials
 	mu          sync.Mutex
@@ -43,7 +36,7 @@ func NewPeers(credentials *pki.Credentials) *PeerClients {
 	return &PeerClients{credentials: credentials, clients: map[registry.MachineID]*peerClient{}}
 }
 
-// Client implements Peers.
+// Client implements route.Peers.
 func (p *PeerClients) Client(m registry.MachineID, hostPort string) (*api.Client, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

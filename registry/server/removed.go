@@ -9,17 +9,13 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
 )
-
-func removedError(m registry.MachineID) error {
-	return api.Refused("refused: machine %s was removed from the cluster; join it again: clusterd join TOKEN", m)
-}
 
 // refuseRemoved is the check, before every route, that the caller is not a machine which was
 // removed from the cluster and still holds its certificate.
-func (s *Server) refuseRemoved(ctx context.Context, who Caller) error {
+func (s *Server) refuseRemoved(ctx context.Context, who route.Caller) error {
 	if !who.IsMachine() {
 		return nil
 	}
@@ -28,18 +24,18 @@ func (s *Server) refuseRemoved(ctx context.Context, who Caller) error {
 		if _, marked := c.Copy.Get(registry.RemovedKey(m)); !marked {
 			return nil
 		}
-		return c.removed(ctx, m) // the copy may not know yet that it has joined again
+		return c.env.RefuseRemoved(ctx, m) // the copy may not know yet that it has joined again
 	}
 	s.rights.mu.Lock()
 	defer s.rights.mu.Unlock()
 	if s.rights.removed.Has(who.ID.Name, who.Cert) {
-		return removedError(m)
+		return route.RemovedError(m)
 	}
 	return nil
 }
 
 // learnRemoved reads which machines were removed, and ends their calls. The view of an
-// ordinary machine has only the copies under registry.FormerKey. An older control machine
+// ordinary machine has only the copies under registry.FormerKey. Older release: it
 // doesn't delete these when a machine joins again, so they count only for certificates
 // from before the removal.
 func (s *Server) learnRemoved(view registry.View) {
@@ -69,14 +65,14 @@ func (s *Server) learnRemoved(view registry.View) {
 		}
 		m := registry.MachineID(call.who.ID.Name)
 		if _, marked := view.Get(registry.RemovedKey(m)); marked || removed.Has(call.who.ID.Name, call.who.Cert) {
-			call.cutOff(removedError(m))
+			call.cutOff(route.RemovedError(m))
 		}
 	}
 }
 
-// copyRemovals writes the copies under registry.FormerKey that an older control machine left out
-// when it removed a machine. It returns whether none is left to write.
-func (s *Server) copyRemovals(ctx context.Context, c *Control, view registry.View) bool {
+// copyRemovals writes the copies under registry.FormerKey that are missing, and returns whether
+// none is left to write. Older release: it leaves them out when it removes a machine.
+func (s *Server) copyRemovals(ctx context.Context, c *binding, view registry.View) bool {
 	for mark := range view.Range(registry.Prefix(registry.SettingsPrefix)) {
 		m, _, _ := registry.CutMachineUnit(strings.TrimPrefix(mark.Key, registry.SettingsPrefix))
 		if mark.Key != registry.RemovedKey(m) {
@@ -86,7 +82,7 @@ func (s *Server) copyRemovals(ctx context.Context, c *Control, view registry.Vie
 		if there && bytes.Equal(former.Value, mark.Value) {
 			continue
 		}
-		_, err := c.write(ctx,
+		_, err := c.Commit(ctx,
 			[]registry.Guard{{Key: mark.Key, Modified: mark.Modified}, {Key: registry.FormerKey(m), Modified: former.Modified}},
 			[]registry.Op{{Key: registry.FormerKey(m), Value: mark.Value, Lease: mark.Lease}})
 		if err != nil && !errors.Is(err, registry.ErrGuard) { // a failed guard is a change, which brings us here again

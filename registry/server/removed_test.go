@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"net/http"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
 )
 
 // removeB takes machine B out of the cluster, and waits until the copy knows.
@@ -40,15 +40,13 @@ func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
 	ordinary, _, ordinaryAt := serve(t, ctx, &running, Config{Cluster: testCluster, Machine: machineC, Credentials: r.credentials(pki.Machine, string(machineC))})
 	ordinary.LearnOperators(r.copy.View())
 
-	parameter := regexp.MustCompile(`\{[^}]*\}`)
-	for path, routes := range paths() {
-		for _, route := range routes {
-			for kind, at := range map[string]string{"a control machine": r.tcp, "an ordinary machine": ordinaryAt} {
-				for _, credentials := range held {
-					status, e := rawCall(t, credentials.ClientTLS(pki.Machine, pki.Control), route.method, "https://"+at+parameter.ReplaceAllString(path, "none.service"))
-					if status != http.StatusForbidden || !strings.Contains(e.Message, "was removed from the cluster") {
-						t.Errorf("%s %s with role %s at %s: %d %s", route.method, path, credentials.Identity().Role, kind, status, e.Message)
-					}
+	for kind, at := range map[string]string{"a control machine": r.tcp, "an ordinary machine": ordinaryAt} {
+		for _, credentials := range held {
+			client := httpClient(t, credentials.ClientTLS(pki.Machine, pki.Control))
+			for path, call := range served(r.server) {
+				status, e := callWith(t, client, call.Method, "https://"+at+pathParameter.ReplaceAllString(path, "none.service"))
+				if status != http.StatusForbidden || !strings.Contains(e.Message, "was removed from the cluster") {
+					t.Errorf("%s %s with role %s at %s: %d %s", call.Method, path, credentials.Identity().Role, kind, status, e.Message)
 				}
 			}
 		}
@@ -86,7 +84,7 @@ func TestNamesForMachinesThatMayNotRead(t *testing.T) {
 	until := follow(t, onB, "web")
 	until("web [web.service : it is on no machine]")
 	r.removeB()
-	until(removedError(machineB).Error())
+	until(route.RemovedError(machineB).Error())
 }
 
 func TestClientsOfMachinesThatLeftAreDropped(t *testing.T) {

@@ -28,6 +28,7 @@ func TestATokenReplacesOneSilentMachine(t *testing.T) {
 	r.write(registry.Op{Delete: registry.Single(registry.AwayKey(machineC))})
 	// The join fails after the removal, so the token is not spent.
 	r.control.leave = 1
+	r.reconfigure()
 	r.put(registry.MemberKey(machineA), &registry.Member{EtcdId: 6, Promoted: true})
 	r.put(registry.MemberKey(machineB), &registry.Member{EtcdId: 7})
 	refused(api.JoinRequest{Machine: machineB, Hostname: "beta"}, "is still being taken out")

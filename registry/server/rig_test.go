@@ -3,10 +3,12 @@ package server
 import (
 	"context"
 	"crypto/tls"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -26,6 +28,13 @@ const (
 	machineB    = registry.MachineID("bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb")
 	machineC    = registry.MachineID("cccccccccccccccccccccccccccccccc")
 )
+
+// TestMain lets all parallel tests run at once: they are the ones that wait in real time.
+func TestMain(m *testing.M) {
+	testing.Init()
+	_ = flag.Set("test.parallel", "32") // the flag exists
+	os.Exit(m.Run())
+}
 
 // rig is a control machine A's API over real sockets, on a registry in memory.
 type rig struct {
@@ -94,6 +103,15 @@ func newRig(t testing.TB) *rig {
 	r.alive(machineA)
 	r.client = r.dial(r.socket, nil)
 	return r
+}
+
+// reconfigure makes the server's routes take up changes of its Config and its Control.
+func (r *rig) reconfigure() {
+	r.t.Helper()
+	r.server.table = r.server.bind(&Control{}).routes
+	if err := r.server.SetControl(r.control); err != nil {
+		r.t.Fatal(err)
+	}
 }
 
 // serve starts a server on a unix socket and a TLS port.

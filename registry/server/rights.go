@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"net"
 	"net/http"
@@ -13,6 +12,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/operators"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 const (
@@ -53,7 +55,7 @@ func (s *Server) loadRevoked() error {
 
 // openCall is a call that isn't answered yet.
 type openCall struct {
-	who    Caller
+	who    route.Caller
 	conn   net.Conn
 	cancel context.CancelCauseFunc
 	expiry *time.Timer // nil for a machine's own call
@@ -70,10 +72,11 @@ func (c *openCall) cutOff(why error) {
 }
 
 // trackCall starts a call, unless its caller's certificate was revoked or has expired. The
-// request it returns ends when the caller's rights do; call done after the call. A machine
-// that reads does so for a person, its root user. Its other calls end only with its removal.
-func (s *Server) trackCall(r *http.Request, who Caller, looks bool) (_ *http.Request, done func(), err error) {
-	personal := who.ID.Role.IsPerson() || looks
+// request it returns ends when the caller's rights do; call done after the call. With asViewer,
+// a machine reads for its root user, and counts as a person. Its other calls end only when it is
+// removed.
+func (s *Server) trackCall(r *http.Request, who route.Caller, asViewer bool) (_ *http.Request, done func(), err error) {
+	personal := who.ID.Role.IsPerson() || asViewer
 	if who.Cert == nil || !personal && !who.IsMachine() {
 		return r, func() {}, nil
 	}
@@ -112,30 +115,13 @@ func (s *Server) trackCall(r *http.Request, who Caller, looks bool) (_ *http.Req
 	}, nil
 }
 
-func revokedError(who Caller) error {
+func revokedError(who route.Caller) error {
 	return api.Refused("refused: the certificate of %s was revoked; ask those who operate the cluster for another one", who.ID.Name)
 }
 
-func expiredError(who Caller) error {
+func expiredError(who route.Caller) error {
 	return api.Refused("refused: the certificate of %s ended on %s; have another one made on a control machine: clusterd operator %s",
 		who.ID.Name, who.Cert.NotAfter.UTC().Format(time.DateTime), who.ID.Name)
-}
-
-// lostRights says why a call's caller has lost all rights meanwhile; nil if it has not.
-func lostRights(ctx context.Context) error {
-	var p *api.Problem
-	if ctx.Err() != nil && errors.As(context.Cause(ctx), &p) {
-		return p
-	}
-	return nil
-}
-
-// cutShort says why a call has ended before it was answered in full.
-func cutShort(ctx context.Context) error {
-	if lost := lostRights(ctx); lost != nil {
-		return lost
-	}
-	return api.NoAnswer("this machine's clusterd stops") // or the caller left, and hears nothing
 }
 
 // LearnOperators reads whose certificates were revoked from the registry, or from a
@@ -186,21 +172,19 @@ func (s *Server) learnRevoked(known pki.Revoked) {
 // followOperators learns who is revoked until ctx ends. If the registry lacks a
 // revocation that this machine knows, because it was restored from a backup, it is
 // written again. So are the records by which ordinary machines know of removals.
-func (s *Server) followOperators(ctx context.Context, c *Control) {
+func (s *Server) followOperators(ctx context.Context, c *binding) {
 	for {
 		changed := c.Copy.Changed()
 		view := c.Copy.View()
 		s.LearnOperators(view)
 		var again <-chan time.Time
 		if view.Revision() > 0 {
-			if reminded, copied := s.restoreRevocations(ctx, c, view), s.copyRemovals(ctx, c, view); !reminded || !copied {
+			if restored, copied := s.restoreRevocations(ctx, c, view), s.copyRemovals(ctx, c, view); !restored || !copied {
 				again = time.After(rightsAgain)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !registry.Sleep(ctx, rightsPause) { // changes come in bursts
 			return
-		case <-time.After(rightsPause): // changes come in bursts
 		}
 		select {
 		case <-ctx.Done():
@@ -213,10 +197,10 @@ func (s *Server) followOperators(ctx context.Context, c *Control) {
 
 // restoreRevocations writes revocations that the registry has lost. It returns whether the registry now
 // has all of them.
-func (s *Server) restoreRevocations(ctx context.Context, c *Control, view registry.View) bool {
+func (s *Server) restoreRevocations(ctx context.Context, c *binding, view registry.View) bool {
 	for name, until := range s.lostRevocations(view) {
-		_, err := c.retry(ctx, func(view registry.View) ([]registry.Guard, []registry.Op, error) {
-			_, guards, ops, err := PlanRevocation(view, name, "", "known to a machine from before the registry was restored", until)
+		_, err := c.env.Update(ctx, func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+			_, guards, ops, err := operators.PlanRevocation(p.View, name, "", "known to a machine from before the registry was restored", until)
 			return guards, ops, err
 		})
 		if err != nil {
@@ -234,7 +218,7 @@ func (s *Server) lostRevocations(view registry.View) pki.Revoked {
 	defer s.rights.mu.Unlock()
 	lost := pki.Revoked{}
 	for name, until := range s.rights.revoked {
-		record, _, err := Record(view, name)
+		record, _, err := operators.Record(view, name)
 		if err == nil && record.GetRevokedUnixMs() < until.UnixMilli() {
 			lost[name] = until
 		}
@@ -242,13 +226,13 @@ func (s *Server) lostRevocations(view registry.View) pki.Revoked {
 	return lost
 }
 
-// noteFirstUse lists a certificate that older software made, or that was made while the
-// registry didn't answer.
-func (s *Server) noteFirstUse(ctx context.Context, c *Control, who Caller) {
+// noteFirstUse lists a certificate that was made while the registry didn't answer.
+// Older release: it lists none of those that it makes.
+func (s *Server) noteFirstUse(ctx context.Context, c *binding, who route.Caller) {
 	if who.Cert == nil || !who.ID.Role.IsPerson() {
 		return
 	}
-	serial := SerialOf(who)
+	serial := operators.SerialOf(who)
 	s.rights.mu.Lock()
 	tried := s.rights.noted[serial]
 	due := tried.IsZero() || s.Now().Sub(tried) > rightsAgain
@@ -256,12 +240,12 @@ func (s *Server) noteFirstUse(ctx context.Context, c *Control, who Caller) {
 		s.rights.noted[serial] = s.Now()
 	}
 	s.rights.mu.Unlock()
-	if record, _, err := Record(c.Copy.View(), who.ID.Name); !due || err != nil || IsListed(record, who) {
+	if record, _, err := operators.Record(c.Copy.View(), who.ID.Name); !due || err != nil || operators.IsListed(record, who) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteWait)
 	defer cancel()
-	if err := c.noteCertificate(ctx, who, ""); err != nil {
+	if err := operators.List(ctx, c.env, who, ""); err != nil {
 		s.Log.Debug("an operator's certificate is not listed yet", "operator", who.ID.Name, "error", err)
 	}
 }

@@ -167,6 +167,7 @@ func TestOnlyTheMachineOfAUnitGetsItsSecrets(t *testing.T) {
 		}
 	}
 	r.control.Authority = nil
+	r.reconfigure()
 	if got := r.setSecret("db", text); !strings.Contains(got, "ask another control machine") || strings.Contains(got, "horse") {
 		t.Errorf("without the authority: %s", got)
 	}

@@ -1,21 +1,31 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/clusterd/clusterd/registry/server/exec"
+	"github.com/clusterd/clusterd/registry/server/journal"
+	"github.com/clusterd/clusterd/registry/server/machines"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/volumes"
 )
 
 // Config is what a Server needs on every machine.
@@ -26,13 +36,13 @@ type Config struct {
 	// Credentials are this machine's; nil: ServeTLS is not available.
 	Credentials *pki.Credentials
 	// Local answers for this machine's units; nil: it has none.
-	Local Local
+	Local route.Local
 	// Journal is this machine's; nil: it can't be read.
-	Journal LocalJournal
-	// Executor do something with this machine's units; nil: it has none.
+	Journal journal.Reader
+	// Executor runs commands for this machine's units; nil: it has none.
 	Executor Executor
 	// Volumes are this machine's; nil: it has none.
-	Volumes LocalVolumes
+	Volumes volumes.Store
 	// Newest looks up new images for this machine's units; nil: it has none.
 	Newest api.ImageAsker
 	// MachineAt says which machine has an address, as far as this one knows; nil: none has.
@@ -40,7 +50,7 @@ type Config struct {
 	// MemberFault says why this machine's etcd member doesn't run; nil or empty: no such fault.
 	MemberFault func() string
 	// Peers reaches the clusterds of other machines; nil: none can be reached.
-	Peers Peers
+	Peers route.Peers
 	// Forward is where calls go while this isn't a control machine.
 	Forward Forward
 	// Metrics is served, with the API's own added; nil makes a new one.
@@ -56,19 +66,27 @@ type Config struct {
 	Now func() time.Time
 }
 
+// Executor runs commands on the machine that the API runs on, and measures it.
+type Executor interface {
+	exec.Executor
+	machines.Meter
+}
+
 // Server answers the API's calls. It only ever listens on unix sockets and
 // with mutual TLS. It is safe for concurrent use.
 type Server struct {
 	Config
+	// table has the routes with an empty Control. Only those for each machine are handled
+	// from here; the others by the route of the same index in control.
+	table   []route.Route
 	handler http.Handler
 	metrics *metrics
-	control atomic.Pointer[Control]
+	control atomic.Pointer[binding]
 	// ordinary says that this machine is not a control machine, though its certificate may
 	// still be that of one.
 	ordinary atomic.Bool
-	offers   offers
 	rights   rights
-	wake     chan struct{} // tells watchControl of SetControl
+	wake     chan struct{} // tells Run of SetControl
 }
 
 // New makes a server that forwards until SetControl.
@@ -93,7 +111,8 @@ func New(c Config) (*Server, error) {
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("make API server: %w", err)
 	}
-	s.handler = s.routes()
+	s.table = s.bind(&Control{}).routes
+	s.handler = s.mux()
 	return s, nil
 }
 
@@ -104,12 +123,14 @@ func (s *Server) SetOrdinary(ordinary bool) { s.ordinary.Store(ordinary) }
 // SetControl makes the server answer from this machine's registry; nil makes
 // it forward again. It may be called at any time.
 func (s *Server) SetControl(c *Control) error {
+	var bound *binding
 	if c != nil {
-		if err := c.prepare(); err != nil {
+		if err := c.prepare(s.Now); err != nil {
 			return err
 		}
+		bound = s.bind(c)
 	}
-	s.control.Store(c)
+	s.control.Store(bound)
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -125,7 +146,7 @@ func (s *Server) Run(ctx context.Context) {
 	for {
 		inner, cancel := context.WithCancel(ctx)
 		if c := s.control.Load(); c != nil {
-			running.Go(func() { c.watchMissing(inner, s.Now) })
+			running.Go(func() { c.watchMissing(inner) })
 			running.Go(func() { s.followOperators(inner, c) })
 		}
 		select {
@@ -142,10 +163,10 @@ func (s *Server) Run(ctx context.Context) {
 // calls. It closes the listener.
 func (s *Server) ServeUnix(ctx context.Context, l *net.UnixListener) error {
 	path := l.Addr().String()
-	return s.serve(ctx, l, s.handler, withConnection(func(conn net.Conn) Caller {
+	return s.serve(ctx, l, s.handler, withConnection(func(conn net.Conn) route.Caller {
 		socket, err := socketAt(path)
 		if err != nil {
-			return Caller{Local: true, Err: fmt.Errorf("look at the socket's owner: %w", err)}
+			return route.Caller{Local: true, Err: fmt.Errorf("look at the socket's owner: %w", err)}
 		}
 		return unixCaller(conn, socket)
 	}))
@@ -159,9 +180,45 @@ func (s *Server) ServeTLS(ctx context.Context, l net.Listener) error {
 		l.Close()
 		return errors.New("serve the API over TLS: this machine has no certificate; see clusterd init and clusterd join")
 	}
-	return s.serve(ctx, tls.NewListener(l, s.Credentials.OpenServerTLS()), s.handler, withConnection(func(conn net.Conn) Caller {
+	return s.serve(ctx, tls.NewListener(l, s.Credentials.OpenServerTLS()), s.handler, withConnection(func(conn net.Conn) route.Caller {
 		return tlsCaller(s.Credentials, conn)
 	}))
+}
+
+// ServeNames answers on a unix socket where names lead, and nothing else, so that the
+// name server for programs needs no rights. It closes the listener.
+func (s *Server) ServeNames(ctx context.Context, l *net.UnixListener) error {
+	mux := http.NewServeMux()
+	path := api.PathPrefix + api.NamesCall.Path
+	i := slices.IndexFunc(s.table, func(r route.Route) bool { return r.Spec == api.Spec(api.NamesCall) })
+	lookUp := func(w http.ResponseWriter, r *http.Request) {
+		r.Body = http.MaxBytesReader(w, r.Body, api.BodyMax)
+		request := &route.Request{Request: r, Writer: w, Media: api.NamesCall.Media}
+		var err error
+		if c := s.control.Load(); c != nil {
+			err = c.routes[i].Handle(request)
+		} else {
+			err = s.forwardWith(s.Credentials, request, "programs on machine "+string(s.Machine), nil)
+		}
+		if err != nil {
+			s.fail(w, r, err)
+		}
+	}
+	mux.HandleFunc(api.NamesCall.Method+" "+path, lookUp)
+	mux.HandleFunc(api.NamesAtCall.Method+" "+api.PathPrefix+api.NamesAtCall.Path, func(w http.ResponseWriter, r *http.Request) {
+		address := r.PathValue("address")
+		machine, ok := s.MachineAt(address)
+		if !ok {
+			return // most addresses are not the cluster's, and cost no control machine anything
+		}
+		// Older release: it looks for a unit named like the address, and finds none.
+		body, _ := json.Marshal(api.NamesRequest{Machine: machine, Names: []string{address}}) // it always has a JSON form
+		asked := r.Clone(r.Context())
+		asked.Method, asked.URL.Path, asked.ContentLength = api.NamesCall.Method, path, int64(len(body))
+		asked.Body = io.NopCloser(bytes.NewReader(body))
+		lookUp(w, asked)
+	})
+	return s.serve(ctx, l, mux, nil)
 }
 
 // shutdownWait is how long calls in progress may go on when the server stops.
@@ -177,7 +234,7 @@ func (s *Server) serve(ctx context.Context, l net.Listener, handler http.Handler
 		IdleTimeout:       2 * time.Minute,
 		ErrorLog:          slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug),
 		ConnContext:       connContext,
-		BaseContext:       func(net.Listener) context.Context { return context.WithValue(context.Background(), stopKey{}, streams) },
+		BaseContext:       func(net.Listener) context.Context { return route.BaseContext(streams) },
 	}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
@@ -194,17 +251,4 @@ func (s *Server) serve(ctx context.Context, l net.Listener, handler http.Handler
 	}
 	<-served
 	return nil
-}
-
-type stopKey struct{}
-
-// streamContext is a call's context that also ends when the server stops.
-func streamContext(r *http.Request) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(r.Context())
-	stop, ok := r.Context().Value(stopKey{}).(context.Context)
-	if !ok {
-		return ctx, cancel
-	}
-	unhook := context.AfterFunc(stop, cancel)
-	return ctx, func() { unhook(); cancel() }
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -196,15 +197,15 @@ func TestMachineWithoutALeaseIsDeadWhenGossipAgrees(t *testing.T) {
 	for _, agrees := range []bool{false, true} {
 		r := newRig(t)
 		r.machine(machineB, "beta", "127.0.0.1:1")
-		view, err := r.control.freshView(r.ctx)
+		p, err := r.control.Fresh(r.ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
 		r.control.Lost = func(registry.MachineID) bool { return agrees }
 		start := r.clock.now()
-		r.control.noteMissing(view, start)
+		r.control.noteMissing(p.View, start)
 		at := func(later time.Duration) string {
-			return r.control.picture(view, start.Add(later)).Machine(machineB).State
+			return status.New(p.View, p.Files, r.control.health(start.Add(later)), start.Add(later)).Machine(machineB).State
 		}
 		want := map[bool]string{false: "silent silent dead", true: "silent dead dead"}[agrees]
 		if got := at(time.Second) + " " + at(3*time.Second) + " " + at(time.Minute); got != want {
@@ -316,8 +317,8 @@ func TestRemoveControlMachine(t *testing.T) {
 	if _, err := r.client.RemoveMachine(r.ctx, "beta", false); err == nil || strings.Contains(err.Error(), "stop its clusterd") || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("one of three: %v", err)
 	}
-	plan := func(name string) *Removal {
-		gone, err := PlanRemoval(r.control.picture(r.copy.View(), time.Now()), name, true, registry.Op{})
+	plan := func(name string) *machines.Removal {
+		gone, err := machines.PlanRemoval(r.control.Cached(), name, true, registry.Op{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -411,6 +412,7 @@ func TestListWaitsForARegistryThatComesBack(t *testing.T) {
 }
 
 func TestStaleListWhenTheRegistryIsSilent(t *testing.T) {
+	t.Parallel() // it waits for a while
 	r := newRig(t)
 	r.mustSubmit(web, "", "web.service")
 	r.store.Cut()
@@ -439,6 +441,7 @@ func TestStaleListWhenTheRegistryIsSilent(t *testing.T) {
 
 // A copy that never was complete is an error, never an empty list.
 func TestNoListBeforeTheRegistryWasRead(t *testing.T) {
+	t.Parallel() // it waits for a while
 	r := newRig(t)
 	r.store.Cut()
 	if err := r.server.SetControl(&Control{Store: r.store, Copy: registry.NewCopy(r.store, CopyRanges(), r.server.Log)}); err != nil {

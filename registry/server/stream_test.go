@@ -216,6 +216,7 @@ func TestForwarding(t *testing.T) {
 
 // A call at boot waits for the registry, if its caller wants to.
 func TestCallsWaitForTheRegistry(t *testing.T) {
+	t.Parallel() // it waits for a while
 	r := newRig(t)
 	if err := r.server.SetControl(nil); err != nil {
 		t.Fatal(err)
@@ -276,11 +277,13 @@ func TestRemoteCallersAreNotForwarded(t *testing.T) {
 // TestWatchOverADeadConnection: a control machine that hangs, or is cut off, says nothing
 // to a watcher; one whose units don't change does.
 func TestWatchOverADeadConnection(t *testing.T) {
+	t.Parallel() // it waits for a while
 	r := newRig(t)
 	r.mustSubmit(web, "", "web.service")
 	r.client.SilenceMax = time.Second
 	for beat, want := range map[time.Duration]int{time.Hour: api.ExitNoAnswer, time.Second / 50: 0} {
 		r.control.beat = beat
+		r.reconfigure()
 		ctx, cancel := context.WithTimeout(r.ctx, 2*r.client.SilenceMax)
 		var ended error
 		for _, err := range r.client.Watch(ctx, "web.service") {

@@ -3,48 +3,19 @@ package server
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// TestVolumeOffers: a volume is read by the machine that it was offered to, once, and soon.
-func TestVolumeOffers(t *testing.T) {
-	var made offers
-	now := time.Unix(1000, 0)
-	reads := func(name string, m registry.MachineID) bool {
-		return made.use(name, Caller{ID: pki.Identity{Name: string(m)}}, now, true, func(*offer) {}) == nil
-	}
-	if reads("pgdata", machineB) {
-		t.Error("it was offered to nobody")
-	}
-	made.extend("pgdata", machineB, now)
-	if reads("pgdata", machineA) || reads("wal", machineB) {
-		t.Error("another machine may read it, or another volume is read")
-	}
-	if !reads("pgdata", machineB) || reads("pgdata", machineB) {
-		t.Error("it is to be read once")
-	}
-	made.extend("pgdata", machineB, now)
-	now = now.Add(offerLasts + time.Second)
-	if reads("pgdata", machineB) {
-		t.Error("the offer has ended")
-	}
-	if made.expire(now); len(made.made) > 0 {
-		t.Error("an offer that has ended is kept")
-	}
-}
-
-// sizedVolumes is a machine on which each volume has 60 MiB, with room for 100 MiB. What it
-// sends is the number of files that the receiver has.
-type sizedVolumes struct{ LocalVolumes }
+// sizedVolumes is a machine on which each volume has 60 MiB, with room for 100 MiB.
+type sizedVolumes struct{ volumes.Store }
 
 func (sizedVolumes) Survey(context.Context, string) (api.VolumeSurvey, error) {
 	return api.VolumeSurvey{Bytes: 60 << 20, DiskBytes: 60 << 20}, nil
@@ -52,11 +23,6 @@ func (sizedVolumes) Survey(context.Context, string) (api.VolumeSurvey, error) {
 
 func (sizedVolumes) Room(context.Context, string, []string) (api.VolumeRoom, error) {
 	return api.VolumeRoom{FreeBytes: 100 << 20, FreeFiles: -1}, nil
-}
-
-func (sizedVolumes) Send(_ context.Context, _ string, read api.VolumeRead, w io.Writer) error {
-	_, err := fmt.Fprint(w, len(read.Have))
-	return err
 }
 
 // withVolumes starts a machine that has sizedVolumes, and returns the address of its API.
@@ -68,32 +34,6 @@ func (r *rig) withVolumes(m registry.MachineID, hostname string) string {
 	r.machine(m, hostname, tcp)
 	r.alive(m)
 	return tcp
-}
-
-func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
-	r := newRig(t)
-	from, err := r.server.Peers.Client(machineB, r.withVolumes(machineB, "beta"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	have, path := make([]api.VolumeFile, 1100), strings.Repeat("d", api.BodyMax/1024)
-	for i := range have {
-		have[i].Path = path
-	}
-	if err := from.LocalOfferVolume(r.ctx, "mail", api.VolumeOffer{To: machineA}); err != nil {
-		t.Fatal(err)
-	}
-	if err := from.LocalHaveVolume(r.ctx, "mail", api.VolumeHave{Have: have[:1]}); err != nil { // of an earlier attempt
-		t.Fatal(err)
-	}
-	var got strings.Builder
-	format, err := agreeOnFormat(r.ctx, from, "mail")
-	if err == nil {
-		err = fetchVolume(r.ctx, from, "mail", format, have, &got)
-	}
-	if err != nil || got.String() != "1100" {
-		t.Errorf("the sender knows of %s files: %v", &got, err)
-	}
 }
 
 func TestPlanOfAVolumeMove(t *testing.T) {
@@ -149,6 +89,7 @@ func TestPlanOfAVolumeMove(t *testing.T) {
 				c.after.Moves = append(c.after.Moves, api.Move{Unit: unit.Name(name), To: []registry.MachineID{machineC}})
 			}
 			r.control.ForeseeMove = func(context.Context, api.ForeseenMove) (api.Prospect, error) { return c.after, nil }
+			r.reconfigure()
 			names := strings.Fields(c.move)
 			plan, err := r.client.PlanVolumeMove(r.ctx, names[0], api.VolumePlanRequest{VolumeMove: api.VolumeMove{Machine: "gamma"}, With: names[1:], Stop: true})
 			got := fmt.Sprintf("stop %v move %v %v", plan.Stop, plan.Move, plan.Notes)

@@ -24,9 +24,10 @@ func TestSimulate(t *testing.T) {
 		seen = f
 		return api.Prospect{Moves: []api.Move{{Unit: "a.service", From: []registry.MachineID{machineA}}}, Pending: []api.WouldDefer{{Unit: "a.service", Text: "no machine fits"}}}, nil
 	}
+	r.reconfigure()
 	change := api.SettingsChange{Drain: &yes, Cordon: &no, Metadata: map[string]string{"gpu": "1"}, Reset: []string{"rack"}}
 	p, err := r.client.Simulate(r.ctx, api.Scenario{Lose: []registry.MachineID{machineB}, Settings: map[registry.MachineID]api.SettingsChange{machineA: change}})
-	if got := fmt.Sprint(p, err); got != "{[{a.service ["+string(machineA)+"] [] }] [{a.service false no machine fits []}] [] []} <nil>" {
+	if got := fmt.Sprint(p, err); got != "{[{a.service ["+string(machineA)+"] []  []}] [{a.service false no machine fits []}] [] []} <nil>" {
 		t.Errorf("prospect: %s", got)
 	}
 	if got := fmt.Sprint(seen); got != fmt.Sprintf("{[%s] [{%s false true map[disk:ssd gpu:1 hostname:alpha]}] [] [] []}", machineB, machineA) {
@@ -57,6 +58,7 @@ func TestSimulateUnits(t *testing.T) {
 		seen = f
 		return api.Prospect{}, nil
 	}
+	r.reconfigure()
 	other := web + "MemoryMax=1G\n"
 	hash := unit.HashOf([]byte(other))
 	files := map[unit.Hash][]byte{hash: []byte(other)}

@@ -16,15 +16,15 @@ import (
 // r asks for, in the API's types.
 func Answers() map[string]func(p *Picture, r *http.Request) (any, error) {
 	return map[string]func(*Picture, *http.Request) (any, error){
-		"/data-problems":            (*Picture).listDataProblems,
-		"/machines":                 (*Picture).listMachines,
-		"/machines/{machine}/units": (*Picture).machineUnits,
-		"/operators":                (*Picture).listOperators,
-		"/secrets":                  (*Picture).listSecrets,
-		"/units":                    (*Picture).listUnits,
-		"/units/{unit}":             (*Picture).getUnit,
-		"/units/{unit}/history":     (*Picture).unitHistory,
-		"/volumes":                  (*Picture).listVolumes,
+		api.DataProblemsCall.Path: (*Picture).listDataProblems,
+		api.MachinesCall.Path:     (*Picture).listMachines,
+		api.MachineUnitsCall.Path: (*Picture).machineUnits,
+		api.OperatorsCall.Path:    (*Picture).listOperators,
+		api.SecretsCall.Path:      (*Picture).listSecrets,
+		api.UnitsCall.Path:        (*Picture).listUnits,
+		api.UnitCall.Path:         (*Picture).getUnit,
+		api.HistoryCall.Path:      (*Picture).unitHistory,
+		api.VolumesCall.Path:      (*Picture).listVolumes,
 	}
 }
 

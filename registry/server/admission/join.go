@@ -1,0 +1,275 @@
+package admission
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"errors"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+func (h handlers) createToken(r *route.Request, request api.TokenRequest) (*api.TokenReply, error) {
+	ttl := request.TTL
+	switch {
+	case ttl == 0:
+		ttl = pki.TokenTTL
+	case ttl < time.Second || ttl > pki.TokenTTL:
+		return nil, api.BadRequest("make token: it can't live for %v; give 1s to %v", ttl, pki.TokenTTL)
+	}
+	if h.Authority == nil {
+		return nil, api.Conflict("make token: this machine doesn't hold the cluster's authority; ask another control machine")
+	}
+	endpoints, err := h.firstContacts(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	secret, err := pki.NewSecret()
+	if err != nil {
+		return nil, err
+	}
+	reply := api.TokenReply{Expires: h.Now().Add(ttl)}
+	reply.Token, err = pki.FormatToken(pki.Token{Endpoints: endpoints.APIs, Pin: pki.Pin(h.Authority.Certificate), Secret: secret})
+	if err != nil {
+		return nil, err
+	}
+	who := r.Caller.ID.Name
+	if err := h.keepToken(r.Context(), secret, reply.Expires, ttl, who); err != nil {
+		return nil, err
+	}
+	r.Audit.Add("expires", reply.Expires)
+	return &reply, nil
+}
+
+// keepToken puts the token into the registry until it expires.
+func (h handlers) keepToken(ctx context.Context, secret string, expires time.Time, ttl time.Duration, who string) error {
+	lease, err := h.Store.Grant(ctx, 0, ttl)
+	if err != nil {
+		return err
+	}
+	key := registry.TokenKey(pki.SecretHash(secret))
+	_, err = h.Commit(ctx, []registry.Guard{{Key: key}}, []registry.Op{{
+		Key: key, Lease: lease, Value: registry.Encode(&registry.Token{ExpiresUnixMs: expires.UnixMilli(), Who: who}),
+	}})
+	return err
+}
+
+// firstContacts are the contacts, once there are some: the first control machine of a new
+// cluster writes down its address a moment after it has begun to answer.
+func (h handlers) firstContacts(ctx context.Context) (api.Joined, error) {
+	changed := h.Copy.Changed()
+	p, err := h.Fresh(ctx)
+	if err != nil {
+		return api.Joined{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, route.WriteWait)
+	defer cancel()
+	for {
+		if found := contacts(p.View, h.Machine); len(found.APIs) > 0 {
+			return found, nil
+		}
+		select {
+		case <-changed:
+			changed, p = h.Copy.Changed(), h.Cached()
+		case <-ctx.Done():
+			return api.Joined{}, api.Conflict("make token: no control machine has registered its address yet; try again when clusterctl list-machines shows one")
+		}
+	}
+}
+
+// contacts are the addresses a new machine begins with, this machine's first.
+func contacts(view registry.View, self registry.MachineID) api.Joined {
+	var j api.Joined
+	add := func(rec registry.Record) {
+		m, err := registry.Decode[registry.Machine](rec)
+		if err != nil {
+			return
+		}
+		if m.GetGate() != "" {
+			j.Gates = append(j.Gates, m.GetGate())
+			if m.GetApi() != "" {
+				j.APIs = append(j.APIs, m.GetApi())
+			}
+		}
+		if m.GetGossip() != "" && len(j.Gossip) < gossipPeersMax {
+			j.Gossip = append(j.Gossip, m.GetGossip())
+		}
+	}
+	if rec, ok := view.Get(registry.MachineKey(self)); ok {
+		add(rec)
+	}
+	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
+		if rec.Key != registry.MachineKey(self) {
+			add(rec)
+		}
+	}
+	return j
+}
+
+// joined is the part of the answer to a join that is the same for all machines.
+func (h handlers) joined(view registry.View) api.Joined {
+	j := contacts(view, h.Machine)
+	j.Cluster, j.CA, j.GossipKey, j.KeyPrefix = h.Cluster, h.Authority.CertificatePEM(), h.GossipKey, h.KeyPrefix
+	return j
+}
+
+// gossipPeersMax is enough peers to find the others.
+const gossipPeersMax = 10
+
+func (h handlers) join(r *route.Request, request api.JoinRequest) (*api.Joined, error) {
+	key, err := checkJoin(request, r.Caller)
+	if err != nil {
+		return nil, err
+	}
+	if h.Authority == nil {
+		return nil, api.Conflict("join: this machine doesn't hold the cluster's authority; ask another control machine")
+	}
+	if len(request.Certificate) > 0 {
+		if renewed, err := h.renewByJoin(r.Context(), request, key); renewed != nil || err != nil {
+			return renewed, err
+		}
+	}
+	// This comes first, so that a caller without a token learns nothing about the cluster.
+	token, err := h.findToken(r.Context(), request.Secret, h.Now())
+	if err != nil {
+		return nil, err
+	}
+	if _, away := h.Copy.Get(registry.AwayKey(request.Machine)); away { // its lease outlasts its clusterd by some seconds
+		h.Await(r.Context(), registry.AliveKey(request.Machine), false, h.Wait)
+	}
+	var replaced registry.MachineID
+	if request.Replace {
+		from, _, _ := net.SplitHostPort(r.RemoteAddr)
+		if replaced, err = h.removePredecessor(r.Context(), request, token, from); err != nil {
+			return nil, err
+		}
+		if token, err = h.findToken(r.Context(), request.Secret, h.Now()); err != nil { // it has changed
+			return nil, err
+		}
+	}
+	p, err := h.pictureForJoin(r.Context(), request.Machine)
+	if err != nil {
+		return nil, err
+	}
+	if err := mayJoin(p, request.Machine); err != nil {
+		return nil, err
+	}
+	id := pki.Identity{Cluster: h.Cluster, Role: pki.Machine, Name: string(request.Machine)}
+	cert, err := h.Authority.Issue(key, id, []string{request.Address, request.Hostname}, h.Now())
+	if err != nil {
+		return nil, api.BadRequest("join: %v", err)
+	}
+	reply := h.joined(p.View)
+	reply.Replaced = replaced
+	if old := predecessor(p, request); old != "" && !p.Machine(old).Reachable() {
+		reply.Namesake = old
+	}
+	reply.Certificate = pki.EncodeCertificate(cert)
+	// Last of all, so that a token is only spent on a machine that gets its answer.
+	if err := h.spendToken(r.Context(), token, request.Machine); err != nil {
+		return nil, err
+	}
+	if mark, removed := p.View.Get(registry.RemovedKey(request.Machine)); removed {
+		h.DropLease(r.Context(), mark.Lease)
+	}
+	h.Log.Info("machine let into the cluster", "machine", request.Machine, "hostname", request.Hostname, "address", request.Address)
+	return &reply, nil
+}
+
+// pictureForJoin is the cluster as it is now. For a control machine that was removed a moment
+// ago it waits until its member is out of etcd, which takes some seconds.
+func (h handlers) pictureForJoin(ctx context.Context, m registry.MachineID) (*status.Picture, error) {
+	p, err := h.Fresh(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_, registered := p.View.Get(registry.MachineKey(m))
+	if _, member := p.View.Get(registry.MemberKey(m)); registered || !member {
+		return p, nil
+	}
+	h.Log.Info("join waits until the machine's former member is out of etcd", "machine", m)
+	h.AwaitLeaving(ctx, m)
+	return h.Fresh(ctx)
+}
+
+// checkJoin returns the key that the new machine has shown to hold: it is that
+// of the connection, so that nobody else can use what goes back over it.
+func checkJoin(request api.JoinRequest, who route.Caller) (*ecdsa.PublicKey, error) {
+	key, err := pki.ParseCSR(request.CSR)
+	if err != nil {
+		return nil, api.BadRequest("join: %v", err)
+	}
+	if who.Cert == nil || !key.Equal(who.Cert.PublicKey) {
+		return nil, api.Refused("join: the connection's certificate has a different key than the certificate request")
+	}
+	if id := string(request.Machine); len(id) != 32 || strings.Trim(id, "0123456789abcdef") != "" {
+		return nil, api.BadRequest("join: machine id %q is not the 32 hexadecimal digits of machine-id(5); see /etc/machine-id", id)
+	}
+	if net.ParseIP(request.Address) == nil {
+		return nil, api.BadRequest("join: %q is not an IP address; set the one other machines reach this one at", request.Address)
+	}
+	if request.Hostname == "" || len(request.Hostname) > 253 {
+		return nil, api.BadRequest("join: host name %q; set one with hostnamectl", request.Hostname)
+	}
+	return key, nil
+}
+
+// mayJoin refuses an id that is another machine's: a machine that joined under it
+// would be taken for that machine, with all its rights.
+func mayJoin(p *status.Picture, m registry.MachineID) error {
+	const own = "give this machine one of its own: " + api.OwnIdentity
+	info := p.Machine(m)
+	name, address := info.Record.GetHostname(), info.Record.GetAddress()
+	if _, alive := p.View.Get(registry.AliveKey(m)); alive {
+		return api.Conflict("join: machine id %s is in use by %s (%s); if that was this machine until a moment ago, try again in ten seconds; if not, %s", m, name, address, own)
+	}
+	if _, registered := p.View.Get(registry.MachineKey(m)); registered {
+		return api.Conflict("join: machine id %s is that of %s (%s), which is %s; if this is that machine, set up again, take the old one out first: "+
+			"clusterctl machine remove %s, or do both at once: clusterd join --replace TOKEN; if not, %s", m, name, address, info.State, m, own)
+	}
+	if _, member := p.View.Get(registry.MemberKey(m)); member {
+		return api.Conflict("join: the etcd member of machine %s, which was removed, is still being taken out; try again in a while", m)
+	}
+	return nil
+}
+
+func badToken() error {
+	return api.Refused("join: the token is not good: it was used, has expired, or was never made here; make a new one on a control machine: clusterctl token create")
+}
+
+// findToken returns the record of a valid token.
+func (h handlers) findToken(ctx context.Context, secret string, now time.Time) (registry.Record, error) {
+	rec, found, err := h.Read(ctx, registry.TokenKey(pki.SecretHash(secret)))
+	if err != nil {
+		return rec, err
+	}
+	if !found {
+		return rec, badToken()
+	}
+	token, err := registry.Decode[registry.Token](rec)
+	if err != nil {
+		return rec, err
+	}
+	if now.UnixMilli() >= token.GetExpiresUnixMs() {
+		return rec, badToken()
+	}
+	return rec, nil
+}
+
+// spendToken deletes a token and lets a machine in for it; if two machines try,
+// only one succeeds.
+func (h handlers) spendToken(ctx context.Context, token registry.Record, m registry.MachineID) error {
+	_, err := h.Commit(ctx,
+		[]registry.Guard{{Key: token.Key, Modified: token.Modified}, {Key: registry.MachineKey(m)}, {Key: registry.MemberKey(m)}},
+		[]registry.Op{{Delete: registry.Single(token.Key)}, {Delete: registry.Single(registry.RemovedKey(m))}, {Delete: registry.Single(registry.FormerKey(m))}})
+	if errors.Is(err, registry.ErrGuard) {
+		return badToken()
+	}
+	return err
+}

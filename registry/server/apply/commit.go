@@ -1,0 +1,241 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// batch is one transaction.
+type batch struct {
+	steps  []step
+	guards map[string]registry.Guard
+	ops    []registry.Op
+	bytes  int
+}
+
+// batches groups the steps, in their order, into transactions that fit. The
+// first transaction that needs a file writes it; later ones are guarded by the
+// revision at which it was written, see commit.
+func (c *changeSet) batches(view registry.View, steps []step, opsMax int) []batch {
+	var out []batch
+	var b batch
+	put := map[unit.Hash]bool{}
+	for _, s := range steps {
+		if s.record == nil {
+			continue
+		}
+		file, stored := view.Get(registry.FileKey(s.file))
+		brings := s.file != "" && !stored && !put[s.file]
+		value := registry.Encode(s.record)
+		size := len(value) + 2*len(registry.UnitKey(s.name)) // a guard and an operation
+		if brings {
+			size += len(c.Files[s.file])
+		}
+		// A step adds at most two operations, and a guard for its file besides its own.
+		if len(b.steps) > 0 && (len(b.ops)+2+len(s.touch) > opsMax || len(b.guards)+len(s.guards)+1 > opsMax || b.bytes+size > batchBytes) {
+			out = append(out, b)
+			b = batch{}
+		}
+		b.add(s, value)
+		b.bytes += size
+		if key := registry.FileKey(s.file); s.file != "" {
+			b.guards[key] = registry.Guard{Key: key, Modified: file.Modified}
+			if brings {
+				b.ops = append(b.ops, registry.Op{Key: key, Value: c.Files[s.file]})
+				put[s.file] = true
+			}
+		}
+	}
+	if len(b.steps) > 0 {
+		out = append(out, b)
+	}
+	return out
+}
+
+func (b *batch) add(s step, value []byte) {
+	if b.guards == nil {
+		b.guards = map[string]registry.Guard{}
+	}
+	for _, g := range s.guards {
+		if _, ok := b.guards[g.Key]; !ok {
+			b.guards[g.Key] = g
+		}
+	}
+	b.steps = append(b.steps, s)
+	b.ops = append(b.ops, registry.Op{Key: registry.UnitKey(s.name), Value: value})
+	for _, rec := range s.touch {
+		if !slices.ContainsFunc(b.ops, func(op registry.Op) bool { return op.Key == rec.Key }) {
+			b.ops = append(b.ops, registry.Op{Key: rec.Key, Value: rec.Value})
+		}
+	}
+}
+
+// commitError says how far an unfinished call got.
+type commitError struct {
+	done, all int
+	err       error
+}
+
+func (e *commitError) Error() string {
+	unanswered := errors.Is(e.err, registry.ErrNoAnswer) || errors.Is(e.err, context.DeadlineExceeded)
+	switch {
+	case unanswered && e.done == 0:
+		return fmt.Sprintf("apply: %v; it is not known whether anything changed, the same command once more is safe", e.err)
+	case unanswered:
+		return fmt.Sprintf("apply: %v; at least %d of %d units are changed, the same command once more is safe", e.err, e.done, e.all)
+	case errors.Is(e.err, registry.ErrRefused):
+		return fmt.Sprintf("apply: %v", e.err)
+	case e.done == 0:
+		return fmt.Sprintf("apply: %v; nothing was changed, try again", e.err)
+	}
+	return fmt.Sprintf("apply: %v; %d of %d units are changed, the same command once more does the rest", e.err, e.done, e.all)
+}
+
+func (e *commitError) Unwrap() error { return e.err }
+
+// Write validates the changes together and carries them out in the caller's name.
+func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error) {
+	ctx, who := r.Context(), r.Caller.ID.Name
+	want, err := checkApply(a)
+	if err != nil {
+		return nil, err
+	}
+	results := map[unit.Name]*registry.Unit{}
+	defer func() {
+		if err != nil { // some units may have changed anyway
+			auditUnits(r, slices.DeleteFunc(slices.Clone(a.Changes), func(change api.Change) bool { return results[change.Name] == nil }))
+		}
+	}()
+	var revision registry.Revision
+	for try := 0; ; try++ {
+		p, err := h.Fresh(ctx)
+		if err != nil {
+			return nil, &commitError{len(results), len(a.Changes), err}
+		}
+		var steps []step
+		if try == 0 {
+			steps, err = h.prepare(ctx, want, p, who)
+		} else {
+			steps, err = h.planRest(want, p, who, results)
+		}
+		if err != nil && len(results) > 0 { // somebody else changed one meanwhile
+			return nil, fmt.Errorf("%w; %d of %d units were changed before that", err, len(results), len(a.Changes))
+		}
+		if err != nil {
+			return nil, err
+		}
+		if try == 0 {
+			for _, ops := range want.contents(p.View, h.Store.OpsMax()) {
+				if _, err := h.Commit(ctx, nil, ops); err != nil {
+					return nil, &commitError{0, len(a.Changes), err}
+				}
+			}
+		}
+		committed, err := h.commit(ctx, want.batches(p.View, steps, h.Store.OpsMax()), results)
+		revision = max(revision, committed)
+		if err == nil {
+			for _, s := range steps {
+				results[s.name] = s.result
+			}
+			break
+		}
+		if !errors.Is(err, registry.ErrGuard) || !route.MayRetry(ctx, try+1) {
+			return nil, &commitError{len(results), len(a.Changes), err}
+		}
+	}
+	return h.applied(ctx, want, results, revision), nil
+}
+
+// prepare makes every check of the changes, and plans them. It is all that a dry run does, so
+// a new check belongs here.
+func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Picture, who string) ([]step, error) {
+	if want.brings(p.View) {
+		hosts := liveHosts(p.View)
+		if err := want.check(p.View, hosts); err != nil {
+			return nil, err
+		}
+		if err := want.verify(ctx, h.Env, p, hosts); err != nil {
+			return nil, err
+		}
+	}
+	steps, err := h.planRest(want, p, who, nil)
+	if err == nil {
+		want.noteDependents(p, steps)
+	}
+	return steps, err
+}
+
+// planRest plans the changes of the units that are not among done.
+func (h Applier) planRest(want *changeSet, p *status.Picture, who string, done map[unit.Name]*registry.Unit) ([]step, error) {
+	rest := *want
+	rest.Changes = slices.DeleteFunc(slices.Clone(want.Changes), func(change api.Change) bool { return done[change.Name] != nil })
+	steps, err := rest.plan(p.View, who, h.Now())
+	if err != nil {
+		return nil, err
+	}
+	return steps, h.Names.Claim(p, func(yield func(unit.Name, []byte) bool) {
+		for _, s := range steps {
+			stays := s.record != nil && s.record.GetTarget() != registry.Target_GONE
+			if stays && s.name.Type() == "service" && !yield(s.name, want.text(p.View, s.file)) {
+				return
+			}
+		}
+	})
+}
+
+// commit writes the batches one after the other and notes what is done.
+func (h Applier) commit(ctx context.Context, batches []batch, results map[unit.Name]*registry.Unit) (registry.Revision, error) {
+	var last registry.Revision
+	written := map[string]registry.Revision{}
+	for _, b := range batches {
+		guards := make([]registry.Guard, 0, len(b.guards))
+		for key, g := range b.guards {
+			if at, ok := written[key]; ok {
+				g.Modified = at
+			}
+			guards = append(guards, g)
+		}
+		slices.SortFunc(guards, func(x, y registry.Guard) int { return strings.Compare(x.Key, y.Key) })
+		revision, err := h.Commit(ctx, guards, b.ops)
+		if err != nil {
+			return last, err
+		}
+		last = revision
+		for _, op := range b.ops {
+			written[op.Key] = revision
+		}
+		for _, s := range b.steps {
+			results[s.name] = s.result
+		}
+	}
+	return last, nil
+}
+
+// applied is the answer: the units as they are after the changes.
+func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.Name]*registry.Unit, revision registry.Revision) *api.Applied {
+	// Best effort: without an answer, states are as old as the copy.
+	p, err := h.Fresh(ctx)
+	if err != nil {
+		p = h.Cached()
+	}
+	names := make([]unit.Name, len(want.Changes))
+	for i, change := range want.Changes {
+		names[i] = change.Name
+	}
+	units := p.Several(names)
+	for i := range units {
+		// Use what was written here, in case the copy is behind or already ahead.
+		u, r := &units[i], results[names[i]]
+		u.Known, u.Hash, u.Target, u.Generation = true, unit.Hash(r.GetFile()), status.TargetWords[r.GetTarget()], r.GetGeneration()
+	}
+	return &api.Applied{Units: units, Revision: max(revision, p.View.Revision()), Notes: want.notes}
+}

@@ -1,0 +1,113 @@
+package apply
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Applier changes units.
+type Applier struct {
+	*route.Env
+	Names Names
+}
+
+// Names knows by which names units are found.
+type Names interface {
+	// Claim refuses these services with these texts if two units would have the same name.
+	Claim(p *status.Picture, services iter.Seq2[unit.Name, []byte]) error
+}
+
+// Routes are the calls that change units, or check such changes.
+func (h Applier) Routes() []route.Route {
+	return []route.Route{
+		route.JSON(api.ApplyCall, h.Apply),
+		route.JSON(api.ApplySinceCall, withRevision(h.Apply)),
+		route.JSON(api.DryRunApplyCall, h.dryRun),
+		route.JSON(api.DryRunApplySinceCall, withRevision(h.dryRun)),
+		route.Stream(api.VerifyCall, h.verify),
+		route.Stream(api.LocalVerifyCall, h.localVerify),
+	}
+}
+
+// withRevision makes the revision in a call's path the condition of its changes.
+func withRevision[Out any](handle func(*route.Request, api.Apply) (*Out, error)) func(*route.Request, api.Apply) (*Out, error) {
+	return func(r *route.Request, a api.Apply) (*Out, error) {
+		since := r.PathValue("since")
+		n, err := strconv.ParseUint(since, 10, 63)
+		if err != nil || n == 0 {
+			return nil, api.BadRequest("apply: %s is not a revision", since)
+		}
+		a.Since = registry.Revision(n)
+		return handle(r, a)
+	}
+}
+
+// Apply is Write with an entry in the audit log for each unit.
+func (h Applier) Apply(r *route.Request, a api.Apply) (*api.Applied, error) {
+	r.Audit.Because(a.Why)
+	applied, err := h.Write(r, a)
+	if err == nil {
+		auditUnits(r, a.Changes)
+	}
+	return applied, err
+}
+
+// dryRun answers as Apply would, up to the first write.
+func (h Applier) dryRun(r *route.Request, a api.Apply) (*api.DryRun, error) {
+	want, err := checkApply(a)
+	if err != nil {
+		return nil, err
+	}
+	want.hidesSecrets = !r.Caller.Operates()
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return nil, &commitError{0, len(a.Changes), err}
+	}
+	if _, err := h.prepare(r.Context(), want, p, r.Caller.ID.Name); err != nil {
+		return nil, err
+	}
+	return &api.DryRun{Notes: want.notes}, nil
+}
+
+// unitsAudited is how many units of one call get an entry each. The others share entries,
+// because journald drops messages that come in large numbers.
+const (
+	unitsAudited = 100
+	unitsShared  = 500
+)
+
+// auditUnits writes an entry for each unit that was changed, with what was asked for.
+func auditUnits(r *route.Request, changes []api.Change) {
+	own := changes[:min(len(changes), unitsAudited)]
+	for _, c := range own {
+		about := []any{"unit", c.Name}
+		if c.Target != "" {
+			about = append(about, "target", c.Target)
+		}
+		if c.Restart {
+			about = append(about, "restart", true)
+		}
+		if c.File != "" {
+			about = append(about, "file", c.File)
+		}
+		if c.Version != 0 {
+			about = append(about, "version", c.Version)
+		}
+		r.Audit.Add(about...)
+	}
+	for some := range slices.Chunk(changes[len(own):], unitsShared) {
+		names := make([]string, len(some))
+		for i, c := range some {
+			names[i] = string(c.Name)
+		}
+		r.Audit.Add("units", strings.Join(names, " "))
+	}
+}

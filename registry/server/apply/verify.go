@@ -1,0 +1,245 @@
+package apply
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
+)
+
+// parseFiles parses the files of a request, and completes their names in it.
+func parseFiles(in api.VerifyRequest) ([]*unit.File, error) {
+	if len(in.Files) == 0 {
+		return nil, api.BadRequest("verify: no files are given")
+	}
+	var parsed []*unit.File
+	seen := map[unit.Name]bool{}
+	for i := range in.Files {
+		file := &in.Files[i]
+		full, err := unit.ParseName(string(file.Name))
+		if err != nil {
+			return nil, api.BadRequest("%v", err)
+		}
+		if seen[full] {
+			return nil, api.BadRequest("verify: %s is named twice", full)
+		}
+		seen[full], file.Name = true, full
+		f, err := unit.Parse(string(full), file.File)
+		if err != nil {
+			return nil, api.BadRequest("%v", err)
+		}
+		parsed = append(parsed, f)
+	}
+	return parsed, nil
+}
+
+// verify refuses what submitting would, then asks a machine's systemd to check:
+// the named machine, or those that would check if the files were submitted.
+func (h Applier) verify(r *route.Request, in api.VerifyRequest) error {
+	parsed, err := parseFiles(in)
+	if err != nil {
+		return err
+	}
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return err
+	}
+	hosts := liveHosts(p.View)
+	notes, err := verifyNotes(in, parsed, hosts)
+	if err != nil {
+		return err
+	}
+	tasks := []verifyTask{{to: host{id: h.Machine}, request: in}}
+	if in.Machine != "" {
+		if tasks[0].to.id, err = p.Find(string(in.Machine)); err != nil {
+			return err
+		}
+	} else if split := hosts.split(in, parsed, h.Machine); len(split) > 0 {
+		tasks = split
+	} else if h.Local == nil {
+		return route.RunsNothing()
+	}
+	known := func(name unit.Name) bool {
+		_, ok := p.View.Get(registry.UnitKey(name))
+		return ok
+	}
+	out := r.Open()
+	_, _ = io.WriteString(out, notes) // if the caller left, that shows below
+	exit := 0
+	for _, e := range tasks {
+		others := []host{e.to}
+		if in.Machine == "" {
+			others = hosts.like(e.to)
+		}
+		var first error
+		for _, m := range others {
+			var said bytes.Buffer
+			code, err := h.Ask(p, m.id, func(at route.Local) (int, error) { return at.Verify(r.Context(), e.request, &said) })
+			if err != nil {
+				first = cmp.Or(first, err)
+				continue
+			}
+			first, exit = nil, max(exit, code)
+			_, _ = io.WriteString(out, withSiblings(said.String(), known)) // if the caller left, that shows below
+			break
+		}
+		if first != nil {
+			out.End(exit, first)
+			return nil
+		}
+	}
+	out.End(exit, nil)
+	return nil
+}
+
+// verifyNotes returns the problems that some machines' systemd would find in
+// the files and the newest would not, one per line. The error is the one that
+// submitting would give.
+func verifyNotes(in api.VerifyRequest, parsed []*unit.File, hosts hosts) (string, error) {
+	var notes strings.Builder
+	for i, f := range parsed {
+		name := in.Files[i].Name
+		problems := checkFile(name, f, hosts, in.AllowUnknown)
+		if err := unit.Errors(problems); err != nil {
+			return "", api.BadRequest("%v", err)
+		}
+		anywhere := checkFile(name, f, hostsOf(nil), in.AllowUnknown) // the caller has seen that
+		for _, p := range problems {
+			if !slices.Contains(anywhere, p) {
+				fmt.Fprintln(&notes, p)
+			}
+		}
+	}
+	return notes.String(), nil
+}
+
+func (h Applier) localVerify(r *route.Request, in api.VerifyRequest) error {
+	_, err := parseFiles(in)
+	if err != nil {
+		return err
+	}
+	if h.Local == nil {
+		return route.RunsNothing()
+	}
+	out := r.Open()
+	out.End(h.Local.Verify(r.Context(), in, out))
+	return nil
+}
+
+// verifyWait is how long a change waits for machines' systemds to check its
+// files, and askWait how long for one of them. After that the check is left to
+// the machines that get the units.
+const (
+	verifyWait = 20 * time.Second
+	askWait    = 6 * time.Second
+)
+
+// verify asks systemd to check the files that are new to their units, each on a
+// machine that the unit may be placed on: this machine, if possible. What
+// systemd would refuse or ignore is the error. If it can't be asked, that is
+// noted.
+func (c *changeSet) verify(ctx context.Context, env *route.Env, p *status.Picture, hosts hosts) error {
+	request := api.VerifyRequest{AllowUnknown: c.AllowUnknown, Alone: true}
+	var parsed []*unit.File
+	asked := map[unit.Hash]bool{} // instances of a template have one file
+	for _, change := range c.fresh {
+		if !asked[change.File] {
+			asked[change.File] = true
+			request.Files = append(request.Files, api.VerifyFile{Name: change.Name, File: c.Files[change.File]})
+			parsed = append(parsed, c.parsed[change.Name])
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, verifyWait)
+	defer cancel()
+	var bad []string
+	for _, e := range hosts.split(request, parsed, env.Machine) {
+		var said []string
+		var first error
+		for _, m := range hosts.like(e.to) {
+			var err error
+			if said, err = c.ask(ctx, env, p, m, e.request); err == nil {
+				first = nil
+				break
+			}
+			first = cmp.Or(first, err)
+		}
+		if err := first; err != nil {
+			c.notes = append(c.notes, fmt.Sprintf("systemd has not looked at the files yet, and will before the units start: %v", err))
+			continue
+		}
+		bad = append(bad, said...)
+	}
+	if len(bad) > 0 {
+		return api.BadRequest("%s", strings.Join(bad, "\n"))
+	}
+	return nil
+}
+
+// ask asks one machine's systemd to check files. What is wrong with them is
+// returned, a line each; what is worth a warning is noted.
+func (c *changeSet) ask(ctx context.Context, env *route.Env, p *status.Picture, m host, r api.VerifyRequest) (bad []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askWait)
+	defer cancel()
+	var out bytes.Buffer
+	if _, err := env.Ask(p, m.id, func(at route.Local) (int, error) { return at.Verify(ctx, r, &out) }); err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines(out.String()) {
+		line = strings.TrimSpace(line)
+		text, warning := strings.CutPrefix(line, "warning: ")
+		said, where := m.attribute(text)
+		known := func(note string) bool { return strings.Contains(where, ":") && strings.HasPrefix(note, where+":") }
+		if warning && !slices.ContainsFunc(c.notes, known) { // we have already warned about this line ourselves
+			c.notes = append(c.notes, said)
+		} else if line != "" && !warning {
+			bad = append(bad, said)
+		}
+	}
+	for _, f := range r.Files {
+		// Older release: its machine must find out for itself that it can't place these files.
+		if !container.PlacesFiles(f.Name, f.File) {
+			c.verifiedBy[unit.HashOf(f.File)] = m.version
+		}
+	}
+	return bad, nil
+}
+
+// attribute adds the machine to a message from its systemd, "name:line: what" or
+// "name: what"; where is the part before the space.
+func (m host) attribute(text string) (said, where string) {
+	where, what, ok := strings.Cut(text, ": ")
+	if !ok || strings.ContainsAny(where, " ") {
+		return fmt.Sprintf("systemd %d on %s: %s", m.systemd, m.machine, text), text
+	}
+	return fmt.Sprintf("%s: systemd %d on %s: %s", where, m.systemd, m.machine, what), where
+}
+
+// withSiblings adds what the cluster knows about required units that a machine's
+// systemd did not find: a unit that the cluster has is placed on the same machine.
+func withSiblings(said string, known func(unit.Name) bool) string {
+	var b strings.Builder
+	for line := range strings.Lines(said) {
+		before, what, found := strings.Cut(line, ": Failed to create ")
+		_, name, missing := strings.Cut(strings.TrimSpace(what), "/start: Unit ")
+		name, ends := strings.CutSuffix(name, " not found.")
+		if !found || !missing || !ends {
+			b.WriteString(line)
+			continue
+		}
+		if template, ok := unit.Name(name).Template(); !known(unit.Name(name)) && !(ok && known(template)) {
+			fmt.Fprintf(&b, "%s: it requires %s, which neither the cluster nor this machine has; submit it, too\n", before, name)
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,131 @@
+package apply
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// backTo is the version that a change brings back; nil when it brings none back. The
+// change then has that version's text. One that the unit has already is not a change.
+func (c *changeSet) backTo(view registry.View, change *api.Change, old *registry.Unit) (*registry.UnitVersion, error) {
+	if change.Version == 0 {
+		return nil, nil
+	}
+	kept := registry.Versions(old)
+	i := slices.IndexFunc(kept, func(v *registry.UnitVersion) bool { return v.GetNumber() == change.Version })
+	if i < 0 {
+		return nil, api.NotFound("%s: it has no version %d%s", change.Name, change.Version, keptNumbers(kept))
+	}
+	change.File, change.Replace = unit.Hash(kept[i].GetFile()), true
+	if i == 0 {
+		return nil, nil
+	}
+	if _, there := view.Get(registry.FileKey(change.File)); !there {
+		return nil, api.Conflict("%s: the text of version %d is no longer in the registry: an older clusterd deleted it; submit it from where you have it", change.Name, change.Version)
+	}
+	return kept[i], nil
+}
+
+func keptNumbers(kept []*registry.UnitVersion) string {
+	if len(kept) == 0 {
+		return ""
+	}
+	first, last := kept[len(kept)-1].GetNumber(), kept[0].GetNumber()
+	if first == last {
+		return fmt.Sprintf("; it has only version %d", last)
+	}
+	return fmt.Sprintf("; those from %d to %d are kept", first, last)
+}
+
+// newVersion makes the file of next a new version. next is old with the requested change
+// applied. If back is not nil, that version is brought back. images are the new digests;
+// nil leaves them unchanged. alike says that both texts mean the same to machines.
+func (c *changeSet) newVersion(next, old *registry.Unit, alike bool, back *registry.UnitVersion, images map[string]string, who string, now time.Time) {
+	v := &registry.UnitVersion{File: next.File, Secrets: next.Secrets, AllowUnknown: next.AllowUnknown, VerifiedBy: next.VerifiedBy, NeedsSystemd: next.NeedsSystemd}
+	why := c.Why
+	if alike { // only the values of its secrets are new, or what it asks of the engine
+		v.Images = old.Images
+	}
+	if images != nil {
+		v.Images = images
+	}
+	if back != nil {
+		v = proto.CloneOf(back)
+		v.AllowUnknown = v.AllowUnknown || c.AllowUnknown
+		why = strings.TrimSuffix(fmt.Sprintf("back to version %d: %s", back.GetNumber(), c.Why), ": ")
+	}
+	v.SubmittedUnixMs, v.Who, v.Why = now.UnixMilli(), who, why
+	before := proto.CloneOf(old)
+	registry.AddVersion(before, v)
+	next.File, next.Number, next.History, next.Images, next.Secrets = before.File, before.Number, before.History, before.Images, before.Secrets
+	next.AllowUnknown, next.VerifiedBy, next.NeedsSystemd = before.AllowUnknown, before.VerifiedBy, before.NeedsSystemd
+	next.Why = why
+	restarts := next.File == old.File || alike && !registry.SameExtras(next, old)
+	if (back != nil || images != nil) && restarts && next.Target == registry.Target_LAUNCHED {
+		next.RestartGeneration = next.Generation // machines only notice a change of the text
+	}
+}
+
+// staysFinished reports whether a change leaves a finished job finished: a user who
+// submits a new text only wants it stored. Applying it with its directory runs the job,
+// unless the new text means the same to machines as the old one.
+func staysFinished(old *registry.Unit, change api.Change, alike bool) bool {
+	return registry.IsFinished(old) && change.Target == "" && !change.Restart && (change.Set == "" || alike)
+}
+
+// takesNewest reports whether a change without a file makes an instance take its template's
+// newest text. A change that starts the instance does, unless the instance is running or
+// was rolled back from that text.
+func takesNewest(p *status.Picture, change api.Change, old *registry.Unit) bool {
+	template := p.Template(change.Name)
+	if change.File != "" || !status.Behind(template, old.GetFile()) {
+		return false
+	}
+	inVain := func(v *registry.UnitVersion) bool { return v.GetFile() == template.GetFile() && v.GetFailed() != "" }
+	if slices.ContainsFunc(old.GetHistory(), inVain) {
+		return false
+	}
+	switch {
+	case change.Restart:
+		return true
+	case change.Target == api.TargetLaunched:
+		return old.GetTarget() != registry.Target_LAUNCHED || !p.Runs(change.Name)
+	case change.Target == api.TargetLoaded:
+		return old.GetTarget() == registry.Target_INACTIVE
+	}
+	return false
+}
+
+// newImages are the digests of a unit's images after a change that brings some; nil when
+// it brings none, or none that is new.
+func (c *changeSet) newImages(change api.Change, old *registry.Unit) (map[string]string, error) {
+	images := maps.Clone(registry.Present(old).GetImages())
+	for name, digest := range change.Images {
+		if digest == "" {
+			delete(images, name)
+			continue
+		}
+		if err := run.CheckDigest(digest); err != nil {
+			return nil, api.BadRequest("%s: image %s: %v", change.Name, name, err)
+		}
+		if images == nil {
+			images = map[string]string{}
+		}
+		images[name] = digest
+	}
+	if maps.Equal(images, registry.Present(old).GetImages()) {
+		return nil, nil
+	}
+	return images, nil
+}

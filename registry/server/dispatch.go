@@ -1,0 +1,162 @@
+package server
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
+)
+
+// strangerBodyMax is how many bytes the body of a call may have from a caller that
+// isn't in the cluster.
+const strangerBodyMax = 64 << 10
+
+// byPath returns the indexes of the routes of each path that is served.
+func byPath(routes []route.Route) map[string][]int {
+	all := map[string][]int{}
+	for i, r := range routes {
+		for _, prefix := range r.Prefixes {
+			all[prefix+r.Path] = append(all[prefix+r.Path], i)
+		}
+	}
+	return all
+}
+
+// mux builds the handler: every path answers in JSON, wrong paths and
+// methods too.
+func (s *Server) mux() http.Handler {
+	mux := http.NewServeMux()
+	for path, routes := range byPath(s.table) {
+		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) { s.dispatch(routes, path, w, r) })
+	}
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		s.fail(w, r, &api.Problem{Status: http.StatusNotFound, Exit: api.ExitFailed,
+			Message: r.URL.Path + api.NoSuchPath})
+	})
+	return mux
+}
+
+// dispatch finds the route of the call's method among those of its path.
+func (s *Server) dispatch(routes []int, path string, w http.ResponseWriter, r *http.Request) {
+	var allowed []string
+	for _, i := range routes {
+		if method := s.table[i].Method; method != r.Method {
+			allowed = append(allowed, method)
+			continue
+		}
+		s.metrics.requests.WithLabelValues(r.Method, path).Inc() // only these, so that strangers can't invent more
+		s.admit(i, &route.Request{Request: r, Writer: w, Media: s.table[i].Media, Caller: callerOf(r.Context())})
+		return
+	}
+	w.Header().Set("Allow", strings.Join(allowed, ", "))
+	s.fail(w, r, &api.Problem{Status: http.StatusMethodNotAllowed, Exit: api.ExitFailed,
+		Message: fmt.Sprintf("%s %s: this path takes %s", r.Method, r.URL.Path, strings.Join(allowed, ", "))})
+}
+
+// admit checks the caller of route i and the size of the body, and answers.
+func (s *Server) admit(i int, r *route.Request) {
+	call, who, w := &s.table[i].Spec, r.Caller, r.Writer
+	asViewer := s.mayRead(call, who)
+	tracked, done, err := s.trackCall(r.Request, who, asViewer)
+	if err != nil {
+		s.fail(w, r.Request, fmt.Errorf("%s %s: %w", call.Method, call.Path, err))
+		return
+	}
+	defer done()
+	r.Request = tracked
+	// After trackCall, so that a removal in between still ends the call.
+	if err = s.refuseRemoved(r.Context(), who); err == nil && !asViewer {
+		err = authorise(call, who)
+	}
+	limit := int64(api.BodyMax)
+	if who.ID.Role == api.Stranger {
+		limit = strangerBodyMax
+	}
+	if err == nil && r.ContentLength > limit {
+		err = api.TooLarge(r.URL.Path, limit)
+	}
+	if err == nil {
+		r.Body = http.MaxBytesReader(w, r.Body, limit)
+		if err = s.serveRoute(i, r); err != nil {
+			err = cmp.Or(route.LostRights(r.Context()), err)
+		}
+	}
+	if err != nil {
+		s.fail(w, r.Request, err)
+	}
+}
+
+// serveRoute answers a call that the caller may make, or passes it on.
+func (s *Server) serveRoute(i int, r *route.Request) error {
+	call, who := &s.table[i], r.Caller
+	c, fault := s.control.Load(), ""
+	if c == nil && s.MemberFault != nil && who.ID.Role != api.Stranger {
+		fault = s.MemberFault()
+	}
+	switch {
+	case call.Scope == api.EachMachine:
+		return s.audited(call, r)
+	case c != nil && r.Header.Get(api.HeaderElse) != "" && c.registrySilent(r.Context()):
+		// Nothing was begun, so that another control machine may be asked, whatever the call.
+		r.Writer.Header().Set(api.HeaderElse, "yes")
+		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitNoAnswer,
+			Message: "the registry does not answer this control machine"}
+	case c != nil:
+		s.noteFirstUse(r.Context(), c, who)
+		return s.audited(&c.routes[i], r)
+	case s.Credentials != nil && s.Credentials.Identity().Role == pki.Control && !s.ordinary.Load():
+		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitNoAnswer, // as above
+			Message: "this control machine has no registry yet; is it still starting? systemctl status clusterd"}
+	case fault != "" && (!who.Local || !call.Allow.Has(pki.Viewer) && !s.Forward.hasOperator()):
+		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitNoAnswer, // as above
+			Message: fmt.Sprintf("the etcd member of control machine %s is down: %s; ask another one, or see clusterctl help registry", s.Machine.Short(), fault)}
+	case who.Local && call.Scope == api.Forwarded:
+		return s.forward(r, call.Allow.Has(pki.Viewer))
+	}
+	return s.misdirected()
+}
+
+// mayRead says whether a machine may make a call as a viewer. Its certificate gives it no
+// right to change anything: units run as root, so one bad machine would soon have all.
+func (s *Server) mayRead(call *api.Spec, who route.Caller) bool {
+	c := s.control.Load()
+	if !who.IsMachine() || call.Scope == api.EachMachine || !call.Allow.Has(pki.Viewer) {
+		return false
+	}
+	if c == nil { // it is only told to ask elsewhere; a refusal would end its search
+		return !who.Local
+	}
+	return c.MachinesRead
+}
+
+// authorise is nil when the caller may make the call.
+func authorise(call *api.Spec, who route.Caller) error {
+	if who.Err != nil {
+		return api.Refused("%s %s: refused: %v", call.Method, call.Path, who.Err)
+	}
+	if call.Allow.Has(who.ID.Role) {
+		return nil
+	}
+	if call.Allow == api.ForStrangers {
+		return api.Refused("%s %s: refused to %s: it is for machines that aren't in the cluster yet", call.Method, call.Path, who)
+	}
+	return api.Refused("%s %s: refused to %s; it takes role %s", call.Method, call.Path, who, call.Allow)
+}
+
+// fail answers with an error, unless an answer has begun.
+func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
+	p := api.ProblemOf(err)
+	if p.Status >= 500 {
+		s.Log.Debug("API call failed", "method", r.Method, "path", r.URL.Path, "status", p.Status, "error", p.Message)
+	}
+	s.metrics.problems.WithLabelValues(strconv.Itoa(p.Status)).Inc()
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(p.Status)
+	_ = json.NewEncoder(w).Encode(api.Error{Error: p.Body()}) // the client is gone then
+}

@@ -1,0 +1,412 @@
+package journal
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	// machinesSearchedMax is the largest cluster in which all machines are asked for a unit's
+	// journal, since the unit may have run on any of them. In a larger cluster only its
+	// current machines are asked, and a unit that the registry doesn't know is not searched
+	// for.
+	machinesSearchedMax = 100
+	// firstEntryTimeout is how long a machine may take to send its first entry, and
+	// searchPatience if it has to look through all of them.
+	firstEntryTimeout = 5 * time.Second
+	searchTimeout     = time.Minute
+	searchSilence     = time.Second // before the reader is told what takes so long
+	partMin           = 20          // the fewest entries that a machine is asked for
+	// lastBytesMax limits the memory for the last lines, which arrive newest first. If they
+	// are more, the journals are read a second time, forwards.
+	lastBytesMax = 8 << 20
+	// allLines is a number of lines from which on all are meant. journalctl takes no more.
+	allLines = 1 << 30
+)
+
+// linesOrAll is a number of lines as journalctl takes it; -1 is all.
+func linesOrAll(n int) int {
+	if n >= allLines {
+		return -1
+	}
+	return n
+}
+
+// journalQuery is one reader's request for journals of the cluster.
+type journalQuery struct {
+	handlers
+	api.JournalRequest
+	out     *route.Output
+	writing sync.Mutex // to out
+	now     time.Time  // when it began
+	// last are the newest entries that were read of each machine.
+	last     map[registry.MachineID]string
+	reported map[registry.MachineID]bool // the machines that were already reported as not answering
+	// searching describes the search for a unit that the registry doesn't know, while it lasts.
+	searching atomic.Pointer[string]
+}
+
+// readJournals merges the journals of the cluster's machines.
+func (h handlers) readJournals(r *route.Request, request api.JournalRequest) error {
+	if len(request.Units) == 0 {
+		return api.BadRequest("journal: no unit given")
+	}
+	request.Lines = linesOrAll(request.Lines)
+	q := &journalQuery{handlers: h, JournalRequest: request, now: h.Now(), last: map[registry.MachineID]string{}, reported: map[registry.MachineID]bool{}}
+	maps.Copy(q.last, request.After)
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return err
+	}
+	places, unknown, err := q.places(p)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := r.StreamContext()
+	defer cancel()
+	q.out = r.Open()
+	if unknown != "" && !q.Control {
+		searching := fmt.Sprintf("%s is not a unit of the cluster; looking for its lines on %d machines", unknown, len(places))
+		q.searching.Store(&searching)
+	}
+	stop := q.startHeartbeat(h.Heartbeat)
+	found, err := q.sendPast(ctx, p, places)
+	if err == nil && !found && unknown != "" && request.After == nil && !q.Control && !q.hasAnyEntry(ctx, p, places) {
+		err = api.NoSuchUnit.Errorf("journal of %s: no such unit is in the registry, and no machine has lines of one", unknown)
+	}
+	q.searching.Store(nil)
+	if err == nil && q.Follow {
+		err = q.follow(ctx, places)
+	}
+	if ctx.Err() != nil {
+		err = route.CutShort(ctx)
+	}
+	stop()
+	q.out.End(0, err)
+	return nil
+}
+
+// units are the names that were asked for, and the first of them that the registry
+// doesn't know. Patterns only match units that it knows.
+func (q *journalQuery) units(p *status.Picture) (known []api.Unit, unknown []string, err error) {
+	for _, text := range q.Units {
+		if isPattern(text) {
+			matching := p.Units([]string{text, text + ".service"})
+			if len(matching) == 0 && !q.Follow {
+				return nil, nil, api.NotFound("journal: no unit matches %s; see clusterctl list-unit-files", text)
+			}
+			known = append(known, matching...)
+			continue
+		}
+		name, err := unit.ParseName(text)
+		if err != nil {
+			return nil, nil, api.BadRequest("journal: %v", err)
+		}
+		if u, ok := p.Unit(name); ok {
+			known = append(known, u)
+		} else {
+			unknown = append(unknown, string(name))
+		}
+	}
+	return known, unknown, nil
+}
+
+func isPattern(name string) bool { return strings.ContainsAny(name, `*?[`) }
+
+// machines are the machines whose journals were asked for, and whether that leaves any out.
+func (q *journalQuery) machines(p *status.Picture) (machines []registry.MachineID, chosen bool, err error) {
+	for _, text := range q.Machines {
+		m, err := p.Find(text)
+		if err != nil {
+			return nil, true, err
+		}
+		machines = append(machines, m)
+	}
+	if len(machines) > 0 {
+		return machines, true, nil
+	}
+	all := p.AllMachines(map[registry.MachineID]int{})
+	ordinary := func(m api.Machine) bool {
+		info := p.Machine(m.ID)
+		return !m.Member && !(info.Record.GetWasControl() && info.Reachable())
+	}
+	if q.Control && !slices.ContainsFunc(all, func(m api.Machine) bool { return m.Member }) {
+		ordinary = func(api.Machine) bool { return false } // etcd is external, and any machine may be a control machine
+	}
+	for _, m := range all {
+		if !q.Control || !ordinary(m) {
+			machines = append(machines, m.ID)
+		}
+	}
+	return machines, q.Control, nil
+}
+
+// places are the machines to ask, each for which units.
+func (q *journalQuery) places(p *status.Picture) (places map[registry.MachineID][]string, unknown string, err error) {
+	known, others, err := q.units(p)
+	if err != nil {
+		return nil, "", err
+	}
+	among, chosen, err := q.machines(p)
+	if err != nil {
+		return nil, "", err
+	}
+	places = map[registry.MachineID][]string{}
+	names := slices.Clone(others)
+	for _, u := range known {
+		names = append(names, string(u.Name))
+	}
+	if len(others) > 0 {
+		unknown = others[0]
+	}
+	if unknown != "" && !chosen && len(among) > machinesSearchedMax {
+		return nil, "", api.BadRequest("journal of %s: it is not in the registry, and %d machines are too many to search; name those that may have its lines: --machine m1,m2", unknown, len(among))
+	}
+	if chosen || len(among) <= machinesSearchedMax {
+		for _, m := range among {
+			places[m] = names
+		}
+		return places, unknown, nil
+	}
+	for _, u := range known {
+		for _, s := range u.States {
+			places[s.Machine] = append(places[s.Machine], string(u.Name))
+		}
+	}
+	return places, unknown, nil
+}
+
+// sendPast sends what the journals have now, and says whether there was anything.
+func (q *journalQuery) sendPast(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string) (found bool, err error) {
+	newestFirst := q.Lines >= 0 // read no more from each machine than is shown
+	var journals []*journal
+	var dead []string
+	for _, m := range slices.Sorted(maps.Keys(places)) {
+		if p.Machine(m).State == api.StateDead && len(q.Machines) == 0 {
+			q.reported[m] = true
+			dead = append(dead, q.hostname(m))
+			continue
+		}
+		r := q.on(m, places[m])
+		r.Reverse = newestFirst
+		if q.Lines == 0 {
+			r.Lines = 1 // only to learn where to resume
+		}
+		j := open(ctx, m, q.journalOf(p, m), r, partMin+2*q.Lines/len(places), q.timeout())
+		defer j.close()
+		journals = append(journals, j)
+	}
+	if len(dead) > 0 {
+		q.note("the lines of dead machines are missing: %s", strings.Join(dead, ", "))
+	}
+	if newestFirst {
+		return q.sendLast(ctx, p, places, journals)
+	}
+	for e := range merged(journals, false) {
+		if found = true; q.send(e.JSON) != nil {
+			return true, nil // the reader left
+		}
+	}
+	return found, q.ended(p, journals)
+}
+
+// sendLast sends the last lines of journals that are read newest first, in the order of time.
+func (q *journalQuery) sendLast(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string, journals []*journal) (found bool, err error) {
+	var newest [][]byte
+	oldest := map[registry.MachineID]api.JournalEntry{} // of those that are to be sent
+	counts := map[registry.MachineID]int{}
+	count, size := 0, 0
+	for e := range merged(journals, true) {
+		if found = true; count == q.Lines {
+			break
+		}
+		count, size, oldest[e.Machine] = count+1, size+len(e.JSON), e
+		counts[e.Machine]++
+		if size <= q.memoryBytes {
+			newest = append(newest, e.JSON)
+		}
+	}
+	if err = q.ended(p, journals); err == nil && size > q.memoryBytes {
+		for _, j := range journals {
+			if j.failed() { // the reader was told that its lines are missing
+				count -= counts[j.machine]
+				delete(oldest, j.machine)
+			}
+		}
+		return true, q.sendFrom(ctx, p, places, oldest, count)
+	}
+	if size > q.memoryBytes {
+		return true, err
+	}
+	slices.Reverse(newest)
+	for some := range slices.Chunk(newest, 1000) {
+		_ = q.send(some...) // an error means that the reader left
+	}
+	return found, err
+}
+
+// sendFrom sends count lines, beginning with the given entry of each machine.
+func (q *journalQuery) sendFrom(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string, first map[registry.MachineID]api.JournalEntry, count int) error {
+	var journals []*journal
+	for _, m := range slices.Sorted(maps.Keys(first)) {
+		r := q.on(m, places[m])
+		r.Lines, r.Reverse, r.After = -1, false, map[registry.MachineID]string{m: first[m].Cursor}
+		j := open(ctx, m, q.journalOf(p, m), r, 0, q.timeout())
+		defer j.close()
+		j.head, j.has = first[m], true
+		journals = append(journals, j)
+	}
+	for e := range merged(journals, false) {
+		if count--; q.send(e.JSON) != nil || count == 0 {
+			break
+		}
+	}
+	return q.ended(p, journals)
+}
+
+// ended notes how far each journal was read, and reports those that are missing. It returns
+// an error if all are.
+func (q *journalQuery) ended(p *status.Picture, journals []*journal) error {
+	var failed []*journal
+	for _, j := range journals {
+		if j.last == "" && j.has && q.Lines >= 0 {
+			j.last = j.head.Cursor // its newest entry is older than those that were asked for
+		}
+		if j.last != "" {
+			q.last[j.machine] = j.last
+		}
+		if j.failed() {
+			failed = append(failed, j)
+		}
+	}
+	all := len(failed) > 0 && len(failed) == len(journals)
+	if i := slices.IndexFunc(failed, func(j *journal) bool { return api.ExitCode(j.err) == api.ExitUsage }); all && i >= 0 {
+		return failed[i].err // they all say the same
+	}
+	for _, j := range failed {
+		q.missing(p, j.machine, j.err)
+	}
+	if all {
+		last := failed[len(failed)-1]
+		return fmt.Errorf("journal of machine %s: %w", q.hostname(last.machine), last.err)
+	}
+	return nil
+}
+
+// hasAnyEntry says whether any journal has a line of these units, from any time and of any kind.
+func (q *journalQuery) hasAnyEntry(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string) bool {
+	if q.Since+q.Until+q.Priority+q.Grep+q.Boot == "" && len(q.Fields) == 0 {
+		return false // the query already asked that
+	}
+	var journals []*journal
+	for m, units := range places {
+		if p.Machine(m).State != api.StateDead {
+			j := open(ctx, m, q.journalOf(p, m), api.JournalRequest{Units: units, Lines: 1}, 1, firstEntryTimeout)
+			defer j.close()
+			journals = append(journals, j)
+		}
+	}
+	for range merged(journals, false) {
+		return true
+	}
+	return false
+}
+
+// missing tells the reader that a machine's entries are not shown.
+func (q *journalQuery) missing(p *status.Picture, m registry.MachineID, why error) {
+	q.reported[m] = true
+	if info := p.Machine(m); !info.Reachable() {
+		q.note("machine %s is %s and doesn't answer: its lines are missing", q.hostname(m), info.State)
+		return
+	}
+	q.note("machine %s: its lines are missing: %v", q.hostname(m), why)
+}
+
+// on returns the request for one machine. When a reader resumes over a new connection, a
+// machine that had sent nothing is asked for entries newer than everything the reader has.
+func (q *journalQuery) on(m registry.MachineID, units []string) api.JournalRequest {
+	r := q.JournalRequest
+	r.Units, r.Machines, r.Follow, r.After = units, nil, false, nil
+	if last := q.last[m]; last != "" {
+		r.After = map[registry.MachineID]string{m: last}
+		return r
+	}
+	var newest time.Time
+	for _, cursor := range q.After {
+		if t := timeOfCursor(cursor); t.After(newest) {
+			newest = t
+		}
+	}
+	if !newest.IsZero() {
+		r.Since = journalTime(newest)
+	}
+	return r
+}
+
+func (q *journalQuery) timeout() time.Duration {
+	if q.Grep != "" {
+		return searchTimeout
+	}
+	return firstEntryTimeout
+}
+
+// send writes lines; without any it writes an empty line.
+func (q *journalQuery) send(lines ...[]byte) error {
+	q.writing.Lock()
+	defer q.writing.Unlock()
+	_, err := q.out.Write(append(bytes.Join(lines, []byte{'\n'}), '\n'))
+	return err
+}
+
+func (q *journalQuery) note(format string, args ...any) {
+	_ = q.send(bytes.TrimSuffix(api.NoteLine(fmt.Sprintf(format, args...)), []byte{'\n'})) // an error means that the reader left
+}
+
+// startHeartbeat keeps telling the reader that the server is still there, until stop is called:
+// machines may search for a long time, or have nothing to send. If that takes a while, it
+// says once what is being done.
+func (q *journalQuery) startHeartbeat(each time.Duration) (stop func()) {
+	ended := make(chan struct{})
+	var beating sync.WaitGroup
+	beating.Go(func() {
+		tick := time.NewTicker(each)
+		defer tick.Stop()
+		long := time.After(searchSilence)
+		for {
+			select {
+			case <-tick.C:
+				_ = q.send()
+			case <-long:
+				if searching := q.searching.Load(); searching != nil {
+					q.note("%s", *searching)
+				}
+			case <-ended:
+				return
+			}
+		}
+	})
+	return func() { close(ended); beating.Wait() }
+}
+
+// hostname is what people call a machine.
+func (q *journalQuery) hostname(m registry.MachineID) string {
+	rec, _ := q.Copy.Get(registry.MachineKey(m))
+	record, err := registry.Decode[registry.Machine](rec)
+	if err != nil || record.GetHostname() == "" {
+		return m.Short()
+	}
+	return record.GetHostname()
+}

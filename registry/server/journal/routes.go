@@ -1,0 +1,128 @@
+package journal
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// Reader reads the journal of the machine that the API runs on.
+type Reader interface {
+	// Entries copies entries to w, a line of JSON each; with Follow, until ctx ends.
+	Entries(ctx context.Context, r api.JournalRequest, w io.Writer) error
+}
+
+type handlers struct {
+	*route.Env
+	reader      Reader
+	memoryBytes int
+}
+
+// Routes are the calls for journals. The reader is nil if this machine's can't be read.
+// memoryBytes limits the memory of one call for the last lines; 0 means lastBytesMax.
+func Routes(e *route.Env, reader Reader, memoryBytes int) []route.Route {
+	h := handlers{e, reader, cmp.Or(memoryBytes, lastBytesMax)}
+	return []route.Route{
+		route.Stream(api.ReadJournalCall, h.readJournals),
+		route.Stream(api.LocalEntriesCall, h.localEntries),
+		// Older release: it knows only these two.
+		route.Raw(api.JournalCall, h.unitJournal),
+		route.Raw(api.LocalJournalCall, h.localJournal),
+	}
+}
+
+// source is Reader.Entries of some machine.
+type source func(context.Context, api.JournalRequest, io.Writer) error
+
+// journalOf is how to read a machine's journal.
+func (h handlers) journalOf(p *status.Picture, m registry.MachineID) source {
+	if m == h.Machine && h.reader != nil {
+		return h.reader.Entries
+	}
+	client, unreachable := h.Peer(p, m)
+	return func(ctx context.Context, r api.JournalRequest, w io.Writer) error {
+		if unreachable != nil {
+			return unreachable
+		}
+		err := client.LocalEntries(ctx, r, w)
+		if p := (*api.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
+			return olderEntries(ctx, client, r, w) // Older release: it has no such call.
+		}
+		return err
+	}
+}
+
+// localEntries answers for this machine's journal.
+func (h handlers) localEntries(r *route.Request, request api.JournalRequest) error {
+	if h.reader == nil {
+		return route.RunsNothing()
+	}
+	return r.Stream(func(ctx context.Context, out io.Writer) (_ int, err error) {
+		if request.Lines < 0 || request.Follow || request.Grep != "" {
+			err = h.reader.Entries(ctx, request, out)
+		} else { // they come all at once, and cost less in large pieces
+			all := bufio.NewWriterSize(out, 64<<10)
+			err = cmp.Or(h.reader.Entries(ctx, request, all), all.Flush())
+		}
+		return 0, endOfFollowing(ctx, err)
+	})
+}
+
+func journalOptions(r *route.Request) (api.JournalOptions, error) {
+	q := r.URL.Query()
+	o := api.JournalOptions{Lines: -1, Output: q.Get("output"), Since: q.Get("since"), Follow: q.Get("follow") == "true"}
+	if text := q.Get("lines"); text != "" {
+		n, err := strconv.Atoi(text)
+		if err != nil {
+			return o, api.BadRequest("journal: lines=%s is not a number", text)
+		}
+		o.Lines = linesOrAll(n)
+	}
+	return o, nil
+}
+
+func (h handlers) localJournal(r *route.Request) error {
+	name, err := h.LocalUnit(r)
+	if err != nil {
+		return err
+	}
+	o, err := journalOptions(r)
+	if err != nil {
+		return err
+	}
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		return 0, endOfFollowing(ctx, h.Local.Journal(ctx, name, o, out))
+	})
+}
+
+func (h handlers) unitJournal(r *route.Request) error {
+	o, err := journalOptions(r)
+	if err != nil {
+		return err
+	}
+	u, err := h.LocateOne(r, "journal of")
+	if err != nil {
+		return err
+	}
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		_, err := h.Ask(u.Picture, u.On[0].Machine, func(from route.Local) (int, error) { return 0, from.Journal(ctx, u.Name, o, out) })
+		return 0, endOfFollowing(ctx, err)
+	})
+}
+
+// endOfFollowing drops the error of a stream whose reader has left, or whose server stops.
+func endOfFollowing(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return route.LostRights(ctx)
+	}
+	return err
+}

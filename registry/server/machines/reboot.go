@@ -1,0 +1,145 @@
+package machines
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// rebootsMax is how many machines are written together.
+const rebootsMax = registry.OpsMin / 3
+
+func (h handlers) orderReboots(r *route.Request, request api.RebootRequest) error {
+	if len(request.Machines) == 0 {
+		return api.BadRequest("reboot: no machine is named")
+	}
+	order := registry.Reboot{Who: r.Caller.ID.Name, OrderedUnixMs: h.Now().UnixMilli()}
+	for part := range slices.Chunk(request.Machines, rebootsMax) {
+		if _, err := h.Update(r.Context(), func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+			return planReboots(p, part, &order)
+		}); err != nil {
+			return err
+		}
+		order.Turn += uint32(len(part))
+	}
+	for _, m := range request.Machines {
+		r.Audit.Add("machine", m)
+	}
+	return nil
+}
+
+// planReboots writes down which machines are to be rebooted. A machine that is already
+// waiting keeps its turn.
+func planReboots(p *status.Picture, machines []registry.MachineID, order *registry.Reboot) (guards []registry.Guard, ops []registry.Op, err error) {
+	if p.Leader == "" {
+		return nil, nil, api.Conflict("reboot: no control machine leads the engine just now; try again in a moment")
+	}
+	if !p.Reboots {
+		return nil, nil, api.Conflict("reboot: %s leads the engine, and its clusterd is too old for that; upgrade it first",
+			cmp.Or(p.Machine(p.Leader).Record.GetHostname(), p.Leader.Short()))
+	}
+	missing, controls := missingMachines(p)
+	for i, text := range machines {
+		m, err := p.Find(string(text))
+		if err != nil {
+			return nil, nil, err
+		}
+		info := p.Machine(m)
+		called := cmp.Or(info.Record.GetHostname(), m.Short())
+		_, control := p.View.Get(registry.MemberKey(m))
+		switch {
+		case !info.Reachable():
+			return nil, nil, api.Conflict("reboot %s: it is %s, and can't be reached for that; see clusterctl status %[1]s", called, info.State)
+		case !info.Record.GetTakesReboots():
+			return nil, nil, api.Conflict("reboot %s: its clusterd is too old for that; upgrade it first", called)
+		case control && !p.MemberDown(m) && len(controls) > 0:
+			return nil, nil, api.Conflict("reboot %s: it is a control machine, and so is %s, which is missing or has no working etcd member; two are never away together", called, controls[0])
+		}
+		old, _ := p.View.Get(registry.RebootKey(m))
+		if was, err := registry.Decode[registry.Reboot](old); old.Key != "" && err == nil && was.Failed == "" {
+			continue
+		}
+		if slices.ContainsFunc(ops, func(op registry.Op) bool { return op.Key == registry.RebootKey(m) }) {
+			continue // it was named twice
+		}
+		rec, _ := p.View.Get(registry.AliveKey(m))
+		alive, err := registry.Decode[registry.Alive](rec)
+		if err != nil {
+			return nil, nil, api.Conflict("reboot %s: it keeps no lease just now; try again in a moment", called)
+		}
+		guards = append(guards, route.Unchanged(p, registry.RebootKey(m)), route.Unchanged(p, registry.MachineKey(m)))
+		ops = append(ops, registry.Op{Key: registry.RebootKey(m), Value: registry.Encode(&registry.Reboot{
+			Incarnation: alive.GetIncarnation(), Turn: order.Turn + uint32(i), OrderedUnixMs: order.OrderedUnixMs, Who: order.Who, Without: missing,
+		})})
+	}
+	return guards, ops, nil
+}
+
+// missingMachines are the ids of those that aren't there, and the names of the control
+// machines among them.
+func missingMachines(p *status.Picture) (ids, controls []string) {
+	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
+		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
+		info := p.Machine(m)
+		if !info.Reachable() {
+			ids = append(ids, string(m))
+		}
+		if p.MemberDown(m) {
+			controls = append(controls, cmp.Or(info.Record.GetHostname(), m.Short()))
+		}
+	}
+	return ids, controls
+}
+
+func (h handlers) cancelReboots(r *route.Request, _ api.None) error {
+	for more := true; more; {
+		if _, err := h.Update(r.Context(), func(p *status.Picture) (guards []registry.Guard, ops []registry.Op, err error) {
+			guards, ops, more = planCancel(p.View)
+			return guards, ops, nil
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// planCancel forgets the reboots of machines that weren't told yet. more says that there
+// are others.
+func planCancel(view registry.View) (guards []registry.Guard, ops []registry.Op, more bool) {
+	for rec := range view.Range(registry.Prefix(registry.SettingsPrefix)) {
+		m, _, _ := registry.CutMachineUnit(strings.TrimPrefix(rec.Key, registry.SettingsPrefix))
+		if rec.Key != registry.RebootKey(m) {
+			continue
+		}
+		is, err := registry.Decode[registry.Reboot](rec)
+		if err == nil && is.Failed == "" && is.Phase != registry.RebootPhase_REBOOT_WAITING && is.Phase != registry.RebootPhase_REBOOT_LEAVING {
+			continue
+		}
+		if len(ops) == rebootsMax {
+			return guards, ops, true
+		}
+		guards = append(guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})
+		ops = append(ops, registry.Op{Delete: registry.Single(rec.Key)})
+	}
+	return guards, ops, false
+}
+
+// dryRunReboots answers as orderReboots would, up to the first write.
+func (h handlers) dryRunReboots(r *route.Request, request api.RebootRequest) error {
+	if len(request.Machines) == 0 {
+		return api.BadRequest("reboot: no machine is named")
+	}
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return err
+	}
+	if _, _, err := planReboots(p, request.Machines, &registry.Reboot{}); err != nil {
+		return err
+	}
+	return nil
+}

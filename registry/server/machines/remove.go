@@ -1,0 +1,188 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// LeaveWait is the usual Remover.Wait.
+const LeaveWait = 15 * time.Second
+
+// Remover takes machines out of the cluster.
+type Remover struct {
+	*route.Env
+	Credentials *pki.Credentials // this machine's; may be nil
+	Wait        time.Duration    // how long an answer waits for etcd to let a removed machine go
+}
+
+func (h handlers) removeMachine(r *route.Request, _ api.None) (*api.Removal, error) {
+	force := r.URL.Query().Get("force") == "true"
+	gone, err := h.Remove(r.Context(), r.PathValue("machine"), force, r.Caller.ID.Name, nil)
+	if err != nil {
+		return nil, err
+	}
+	r.Audit.Add("machine", gone.machine)
+	return &api.Removal{Leaving: gone.leaves && !h.AwaitLeaving(r.Context(), gone.machine)}, nil
+}
+
+// Remove takes a machine out of the cluster. amend, if not nil, adds to the transaction.
+func (h Remover) Remove(ctx context.Context, machine string, force bool, who string, amend func(*status.Picture, *Removal)) (*Removal, error) {
+	limited, cancel := context.WithTimeout(ctx, route.WriteWait)
+	defer cancel()
+	// The machine's certificate can't be taken from it, so it is remembered as
+	// removed for as long as one lasts.
+	lease, err := h.Store.Grant(limited, 0, pki.Validity)
+	if err != nil {
+		return nil, err
+	}
+	var gone *Removal
+	_, err = h.Update(ctx, func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+		gone = nil
+		next, err := PlanRemoval(p, machine, force, registry.Op{
+			Lease: lease, Value: registry.Encode(&registry.Removed{Who: who, RemovedUnixMs: h.Now().UnixMilli()}),
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+		if gone = next; amend != nil {
+			amend(p, next)
+		}
+		return next.Guards, next.Ops, nil
+	})
+	switch {
+	case err == nil:
+	case gone == nil || registry.Undone(err):
+		h.DropLease(ctx, lease)
+		return nil, err
+	case !h.wasDone(ctx, gone, lease): // it may still happen: then the machine's mark must last
+		return nil, err
+	}
+	return gone, nil
+}
+
+// wasDone says whether a removal whose answer was lost was carried out.
+func (h Remover) wasDone(ctx context.Context, gone *Removal, lease registry.LeaseID) bool {
+	mark, ok, err := h.Read(context.WithoutCancel(ctx), registry.RemovedKey(gone.machine))
+	return err == nil && ok && mark.Lease == lease
+}
+
+// AwaitLeaving waits until the engine leader has taken the machine's member out of etcd, whose
+// quorum may need it until then. A machine that removes itself doesn't hear of that.
+func (h Remover) AwaitLeaving(ctx context.Context, m registry.MachineID) bool {
+	if h.Credentials != nil && h.Credentials.Identity().Name == string(m) {
+		return false
+	}
+	return h.Await(ctx, registry.MemberKey(m), false, h.Wait)
+}
+
+// Removal is what removes a machine.
+type Removal struct {
+	machine registry.MachineID
+	leaves  bool // it leaves etcd, of which it is a running member
+	Guards  []registry.Guard
+	Ops     []registry.Op
+}
+
+// PlanRemoval deletes a machine's own records and leaves mark in their place, which
+// keeps the machine from writing them again. Its assignments are deleted when the
+// engine sees the mark; if the leader is removed, another machine's engine does
+// that. A simulation passes the machines that would have been removed before.
+func PlanRemoval(p *status.Picture, text string, force bool, mark registry.Op, before ...registry.MachineID) (*Removal, error) {
+	m, err := p.Find(text)
+	if err != nil {
+		return nil, err
+	}
+	rec, _ := p.View.Get(registry.MachineKey(m))
+	leader, led := p.View.Get(registry.LeaderKey)
+	mark.Key = registry.RemovedKey(m)
+	plan := &Removal{machine: m,
+		Guards: []registry.Guard{{Key: rec.Key, Modified: rec.Modified}, {Key: registry.LeaderKey, Modified: leader.Modified}},
+		Ops: []registry.Op{
+			mark,
+			{Key: registry.FormerKey(m), Value: mark.Value, Lease: mark.Lease},
+			{Delete: registry.Single(registry.MachineKey(m))},
+			{Delete: registry.Single(registry.SettingsKey(m))},
+			{Delete: registry.Single(registry.AwayKey(m))},
+			{Delete: registry.Single(registry.RebootKey(m))},
+			{Delete: registry.Single(registry.AliveKey(m))},
+			{Delete: registry.Prefix(registry.VolumesOf(m))}, // what is in them is lost to the cluster
+		}}
+	guards, ops := p.PlanLoss(m)
+	plan.Guards, plan.Ops = append(plan.Guards, guards...), append(plan.Ops, ops...)
+	if led && p.Leader == m {
+		plan.Ops = append(plan.Ops, registry.Op{Delete: registry.Single(registry.LeaderKey)})
+	}
+	info := p.Machine(m)
+	called := cmp.Or(info.Record.GetHostname(), m.Short())
+	then := "stop its clusterd (there: systemctl disable --now clusterd), or give --force"
+	if rec, ok := p.View.Get(registry.MemberKey(m)); ok {
+		// With an embedded etcd, the engine leader takes its member out first.
+		member, err := registry.Decode[registry.Member](rec)
+		switch embedded := err != nil || member.GetEtcdId() != 0; {
+		case !embedded:
+			plan.Ops = append(plan.Ops, registry.Op{Delete: registry.Single(rec.Key)})
+		case member.GetPromoted() || err != nil:
+			others, err := mayLeaveEtcd(p, called, append(slices.Clip(before), m))
+			if err != nil {
+				return nil, err
+			}
+			plan.Guards = append(plan.Guards, others...)
+			plan.leaves = info.Reachable()
+			then = "give --force, and leave its clusterd running until it is removed: etcd needs it"
+		}
+	}
+	if info.Reachable() && !force {
+		return nil, api.Conflict("%s is %s; move its units away first (clusterctl machine drain %s), then %s", called, info.State, called, then)
+	}
+	// Without the away mark the engine would not know that such a unit goes on there.
+	if fenced := p.FencedOn(m); fenced != "" && info.State == api.StateAway && !force {
+		return nil, api.Conflict("only the clusterd of %s is stopped, and %s, which has Fencing=, may still run there; once the machine is off or rebooted: clusterctl machine confirm-dead %[1]s", called, fenced)
+	}
+	_, living := p.View.Get(registry.AliveKey(m))
+	switch left, away := p.View.Get(registry.AwayKey(m)); {
+	case force:
+	case living && away: // its clusterd has stopped; the records under its lease are out of date
+		plan.Guards = append(plan.Guards, registry.Guard{Key: left.Key, Modified: left.Modified})
+	default:
+		plan.Guards = append(plan.Guards, registry.Guard{Key: registry.AliveKey(m)})
+	}
+	return plan, nil
+}
+
+// mayLeaveEtcd refuses to remove the machine of an etcd member that the others can't do
+// without: the engine leader would never take it out, and turning it off would lose the
+// quorum. Otherwise it returns the guards for this answer: if two were removed at once,
+// each might count on the other.
+func mayLeaveEtcd(p *status.Picture, called string, removed []registry.MachineID) ([]registry.Guard, error) {
+	var guards []registry.Guard
+	others, living := 0, 0
+	for rec := range p.View.Range(registry.Prefix(registry.MembersPrefix)) {
+		id := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MembersPrefix))
+		if member, err := registry.Decode[registry.Member](rec); slices.Contains(removed, id) || err == nil && !member.GetPromoted() {
+			continue
+		}
+		others++
+		if !p.MemberDown(id) {
+			living++
+			alive, _ := p.View.Get(registry.AliveKey(id))
+			guards = append(guards, registry.Guard{Key: alive.Key, Modified: alive.Modified}, registry.Guard{Key: registry.AwayKey(id)})
+		}
+	}
+	switch {
+	case others == 0:
+		return nil, api.Conflict("%s holds the only etcd member, and with it all that the cluster knows; it can go once there are other control machines", called)
+	case living < others/2+1:
+		return nil, api.Conflict("etcd can't do without %s now: %d of its %d other members are alive; "+
+			"if one is just being taken out, try again in a while; if not, bring the dead ones back or remove them first", called, living, others)
+	}
+	return guards, nil
+}

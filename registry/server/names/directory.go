@@ -1,0 +1,292 @@
+package names
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Directory knows for each name that somebody follows which units have it and where they
+// were seen, so that a change only costs work for the names it affects, not a look at
+// all machines.
+type Directory struct {
+	mu         sync.Mutex
+	names      map[string]*followedName
+	machines   map[registry.MachineID]*followedMachine
+	declared   nameIndex // by Name=
+	lowercased nameIndex // of files whose names have capitals
+	aliases    aliases
+	locations  locations
+	checked    time.Time // when all these machines were looked at last
+}
+
+// followedName is one name that is followed.
+type followedName struct {
+	name      string
+	followers map[*follower]bool
+	units     map[unit.Name][]registry.MachineID
+	line      []byte // what it leads to, as it was last found
+	version   int    // of line; 0: not computed yet
+	stale     bool   // something has changed since
+}
+
+// followedMachine is a machine where units with such names were seen.
+type followedMachine struct {
+	names map[*followedName]int // how many units of each
+	state string                // as these names last saw it; empty: not computed yet
+}
+
+// follower is one call.
+type follower struct {
+	sent    map[*followedName]int // the version that it has of each of its names
+	pending map[*followedName]bool
+	wake    chan struct{}
+}
+
+// NewDirectory makes an empty one; Update fills it.
+func NewDirectory() *Directory {
+	return &Directory{names: map[string]*followedName{}, machines: map[registry.MachineID]*followedMachine{},
+		declared: newNameIndex(), lowercased: newNameIndex(), aliases: newAliases(), locations: newLocations()}
+}
+
+func newFollower() *follower {
+	return &follower{sent: map[*followedName]int{}, pending: map[*followedName]bool{}, wake: make(chan struct{}, 1)}
+}
+
+// Update notes what has changed in the registry, which view has already.
+func (d *Directory) Update(news registry.Changes, view registry.View) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, e := range news.Events {
+		prefix, rest, _ := strings.Cut(e.Key, "/")
+		switch prefix + "/" {
+		case registry.UnitsPrefix:
+			d.index(unit.Name(rest), e, view)
+			d.unitChanged(unit.Name(rest), view)
+		case registry.AssignmentsPrefix, registry.ObservedPrefix:
+			m, name, _ := registry.CutMachineUnit(rest)
+			d.locations.update(name, m, e.Deleted, view)
+			if len(d.names) > 0 {
+				d.unitChanged(name, view)
+			}
+		case registry.AlivePrefix, registry.MachinesPrefix, registry.SettingsPrefix:
+			m, _, _ := strings.Cut(rest, "/")
+			if h := d.machines[registry.MachineID(m)]; h != nil {
+				h.changed()
+			}
+		}
+	}
+}
+
+// index notes the names that a unit's changed record gives it.
+func (d *Directory) index(name unit.Name, e registry.Event, view registry.View) {
+	var file registry.Record
+	if u, err := registry.Decode[registry.Unit](e.Record); err == nil && !e.Deleted && u.GetTarget() != registry.Target_GONE {
+		file, _ = view.Get(registry.FileKey(unit.Hash(u.GetFile())))
+	}
+	before := d.declared.of[name]
+	d.declared.set(name, status.FurtherName(name, file.Value))
+	if n := d.names[before]; n != nil && d.declared.of[name] != before {
+		d.untrack(n, name)
+		n.changed()
+	}
+	if called, ok := name.Called(); ok && called != name.Prefix() {
+		if e.Deleted {
+			called = ""
+		}
+		d.lowercased.set(name, called)
+	}
+	for _, network := range d.aliases.set(name, file, d.namesOf(name)) {
+		if n := d.names[api.NetworkName(network)]; n != nil {
+			n.changed()
+		}
+	}
+}
+
+// namesOf are the names that a unit has in the whole cluster.
+func (d *Directory) namesOf(name unit.Name) (names []string) {
+	if called, ok := name.Called(); ok {
+		names = append(names, called)
+	}
+	if called := d.declared.of[name]; called != "" {
+		names = append(names, called)
+	}
+	return names
+}
+
+// unitChanged notes a change of a unit, or of its copy on a machine.
+func (d *Directory) unitChanged(name unit.Name, view registry.View) {
+	if stem, ok := strings.CutSuffix(string(name), ".socket"); ok {
+		name = unit.Name(stem + ".service") // which is reached at the socket's ports
+	}
+	for _, called := range d.namesOf(name) {
+		if n := d.names[called]; n != nil {
+			d.track(n, name, view)
+			n.changed()
+		}
+	}
+}
+
+// track notes on which machines a unit with a name has records now. A unit of which nothing
+// is left is forgotten.
+func (d *Directory) track(n *followedName, name unit.Name, view registry.View) {
+	on := d.locations.on(name)
+	if len(on) > 0 && slices.Equal(on, n.units[name]) {
+		return
+	}
+	d.untrack(n, name)
+	if _, known := view.Get(registry.UnitKey(name)); name.IsTemplate() || !known && len(on) == 0 {
+		return
+	}
+	n.units[name] = on
+	for _, m := range on {
+		if d.machines[m] == nil {
+			d.machines[m] = &followedMachine{names: map[*followedName]int{}}
+		}
+		d.machines[m].names[n]++
+	}
+}
+
+// untrack undoes track.
+func (d *Directory) untrack(n *followedName, name unit.Name) {
+	for _, m := range n.units[name] {
+		h := d.machines[m]
+		if h.names[n]--; h.names[n] == 0 {
+			delete(h.names, n)
+		}
+		if len(h.names) == 0 {
+			delete(d.machines, m)
+		}
+	}
+	delete(n.units, name)
+}
+
+func (n *followedName) changed() {
+	n.stale = true
+	for f := range n.followers {
+		f.pending[n] = true
+		select {
+		case f.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (h *followedMachine) changed() {
+	for n := range h.names {
+		n.changed()
+	}
+}
+
+// follow subscribes f to these names. Only the first follower of a name causes a search
+// for its units. That search uses the picture from see, taken after changes of the name
+// are being tracked.
+func (d *Directory) follow(f *follower, names []string, see func() *status.Picture) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var unknown []*followedName
+	for _, name := range names {
+		name = strings.ToLower(name)
+		n := d.names[name]
+		if n == nil {
+			n = &followedName{name: name, followers: map[*follower]bool{}, units: map[unit.Name][]registry.MachineID{}, stale: true}
+			d.names[name] = n
+			unknown = append(unknown, n)
+		}
+		n.followers[f], f.pending[n], f.sent[n] = true, true, 0
+	}
+	if len(unknown) == 0 {
+		return
+	}
+	p := see()
+	for _, n := range unknown {
+		for _, name := range slices.Concat(p.WithName(n.name), d.lowercased.units(n.name), d.declared.units(n.name)) {
+			d.track(n, name, p.View)
+		}
+	}
+}
+
+// leave ends what follow began.
+func (d *Directory) leave(f *follower) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for n := range f.sent {
+		if delete(n.followers, f); len(n.followers) == 0 {
+			delete(d.names, n.name)
+			for name := range n.units {
+				d.untrack(n, name)
+			}
+		}
+	}
+}
+
+// changedLines returns the lines about f's names that f has not been sent yet. With late set,
+// machines are checked as well.
+func (d *Directory) changedLines(f *follower, see func() *status.Picture, late bool) (lines [][]byte) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	see = sync.OnceValue(see) // most followers have no news, and need no picture
+	if late {
+		d.checkMachines(see)
+	}
+	for n := range f.pending {
+		delete(f.pending, n)
+		if n.stale {
+			d.find(n, see())
+		}
+		if f.sent[n] != n.version {
+			f.sent[n] = n.version
+			lines = append(lines, n.line)
+		}
+	}
+	return lines
+}
+
+// checkMachines looks at the machines again, unless that was done a moment ago: news from gossip
+// and the passing of time do not show up as changes in the registry.
+func (d *Directory) checkMachines(see func() *status.Picture) {
+	if time.Since(d.checked) < api.WatchBeat/2 {
+		return
+	}
+	d.checked = time.Now()
+	p := see()
+	for m, h := range d.machines {
+		h.note(p.Machine(m).State)
+	}
+}
+
+// note records the machine's state.
+func (h *followedMachine) note(state string) {
+	if before := h.state; before != state {
+		if h.state = state; before != "" {
+			h.changed()
+		}
+	}
+}
+
+// find finds out where a name leads.
+func (d *Directory) find(n *followedName, p *status.Picture) {
+	for _, on := range n.units {
+		for _, m := range on {
+			d.machines[m].note(p.Machine(m).State)
+		}
+	}
+	found := api.NamedUnits{Name: n.name, Places: p.Named(n.name, n.units)}
+	if network, ok := strings.CutPrefix(n.name, api.NetworkPrefix); ok {
+		found.Aliases = d.aliases.on(network)
+	}
+	line, _ := json.Marshal(found) // it always has a JSON form
+	if line = append(line, '\n'); !bytes.Equal(line, n.line) {
+		n.line = line
+		n.version++
+	}
+	n.stale = false
+}

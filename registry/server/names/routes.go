@@ -1,0 +1,97 @@
+package names
+
+import (
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+)
+
+// namesMax bounds how many names one call may ask for, and nameMax how long each is.
+const (
+	namesMax = 10_000
+	nameMax  = 255
+	// onMachineMax bounds how many names of one machine's units are reported.
+	onMachineMax = 50
+	// updateInterval is the shortest time between two updates to a follower, for a unit that
+	// changes all the time.
+	updateInterval = 100 * time.Millisecond
+)
+
+type handlers struct {
+	*route.Env
+	directory    *Directory
+	machinesRead bool
+}
+
+// Routes are the calls for names. Machines may list names only if machinesRead is set.
+func Routes(e *route.Env, d *Directory, machinesRead bool) []route.Route {
+	return []route.Route{route.Stream(api.NamesCall, handlers{e, d, machinesRead}.names)}
+}
+
+// names answers where names lead.
+func (h handlers) names(r *route.Request, request api.NamesRequest) error {
+	switch {
+	case len(request.Names) > namesMax:
+		return api.BadRequest("names: %d are too many for one call; ask for up to %d", len(request.Names), namesMax)
+	case slices.ContainsFunc(request.Names, func(n string) bool { return len(n) > nameMax || n == "" }):
+		return api.BadRequest("names: a name has 1 to %d characters", nameMax)
+	case request.Follow && len(request.Names) == 0 && request.Machine == "":
+		return api.BadRequest("follow names: none is given")
+	case (len(request.Names) == 0 || request.Machine != "") && !h.machinesRead && r.Caller.IsMachine():
+		return api.Refused("list names: with MachinesRead=no a machine may only ask for names that it knows: clusterctl names NAME")
+	}
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return err
+	}
+	switch {
+	case request.Machine != "":
+		request.Names = h.directory.namesOfUnits(p.On(request.Machine))
+	case len(request.Names) == 0:
+		request.Names = append(p.Names(), h.directory.declaredNames()...)
+		slices.Sort(request.Names)
+		request.Names = slices.Compact(request.Names)
+	}
+	f := newFollower()
+	h.directory.follow(f, request.Names, h.Cached)
+	defer h.directory.leave(f)
+	ctx, cancel := r.StreamContext()
+	defer cancel()
+	out := r.Open()
+	beat := time.NewTicker(api.WatchBeat)
+	defer beat.Stop()
+	var sent time.Time
+	for late := false; ; {
+		lines := h.directory.changedLines(f, h.Cached, late)
+		if len(lines) > 0 {
+			sent = time.Now()
+		} else if late {
+			lines = [][]byte{{'\n'}} // nothing has changed; show that the server is still there
+		}
+		for _, line := range lines {
+			if _, err := out.Write(line); err != nil {
+				return nil // the follower left
+			}
+		}
+		if !request.Follow {
+			if p.Stale > 0 {
+				err = api.NoAnswer("the registry does not answer; this is how things were %v ago", p.Stale.Round(time.Second/10))
+			}
+			out.End(0, err)
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			out.End(0, route.LostRights(ctx))
+			return nil
+		case <-f.wake:
+			late = false
+			registry.Sleep(ctx, time.Until(sent.Add(updateInterval)))
+		case <-beat.C:
+			late = true
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package operators
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// certificatesMax is how many certificates of one person are listed.
+const certificatesMax = 20
+
+type handlers struct {
+	*route.Env
+	credentials *pki.Credentials
+	revoked     func(pki.Revoked)
+}
+
+// Routes are the calls about people's certificates, which are checked with this machine's
+// credentials. revoked is told of a revocation before the caller is.
+func Routes(e *route.Env, credentials *pki.Credentials, revoked func(pki.Revoked)) []route.Route {
+	h := handlers{e, credentials, revoked}
+	return []route.Route{
+		route.Status(e, api.OperatorsCall),
+		route.Action(api.NoteOperatorCall, h.noteOperator),
+		route.JSON(api.RevokeOperatorCall, h.revokeOperator),
+	}
+}
+
+// noteOperator adds a certificate made by clusterd operator to the list.
+func (h handlers) noteOperator(r *route.Request, made api.OperatorMade) error {
+	cert, err := pki.ParseCertificate(made.Certificate)
+	if err != nil {
+		return api.BadRequest("note operator: %v", err)
+	}
+	if h.credentials == nil {
+		return api.Conflict("note operator: this clusterd has no certificate to check it with")
+	}
+	id, err := h.credentials.Verify(cert)
+	if err != nil || !id.Role.IsPerson() {
+		return api.BadRequest("note operator: the certificate is not that of a person who operates this cluster")
+	}
+	who := r.Caller
+	if err := List(r.Context(), h.Env, route.Caller{ID: id, Cert: cert}, who.ID.Name); err != nil {
+		return err
+	}
+	r.Audit.Add("operator", id.Name, "gets", id.Role, "until", cert.NotAfter.UTC().Format(time.RFC3339))
+	return nil
+}
+
+// List writes down that a person has a certificate.
+func List(ctx context.Context, e *route.Env, who route.Caller, madeBy string) error {
+	_, err := e.Update(ctx, func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+		return planCertificate(p.View, who, madeBy)
+	})
+	return err
+}
+
+// SerialOf is the serial number of a person's certificate, as it is listed.
+func SerialOf(who route.Caller) string { return who.Cert.SerialNumber.Text(16) }
+
+// IsListed says whether a person's certificate is in the list.
+func IsListed(record *registry.Operator, who route.Caller) bool {
+	return slices.ContainsFunc(record.GetCertificates(), func(c *registry.OperatorCertificate) bool { return c.GetSerial() == SerialOf(who) })
+}
+
+func planCertificate(view registry.View, who route.Caller, madeBy string) ([]registry.Guard, []registry.Op, error) {
+	record, guard, err := Record(view, who.ID.Name)
+	if err != nil || IsListed(record, who) {
+		return nil, nil, err
+	}
+	record.Certificates = append(record.Certificates, &registry.OperatorCertificate{
+		Serial: SerialOf(who), Role: string(who.ID.Role), MadeBy: madeBy,
+		IssuedUnixMs: pki.IssuedAt(who.Cert).UnixMilli(), ExpiresUnixMs: who.Cert.NotAfter.UnixMilli(),
+	})
+	slices.SortStableFunc(record.Certificates, func(a, b *registry.OperatorCertificate) int { return int(b.IssuedUnixMs - a.IssuedUnixMs) })
+	record.Certificates = record.Certificates[:min(len(record.Certificates), certificatesMax)]
+	return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
+}
+
+// Record is a person's record, to be changed, with the guard of that change.
+func Record(view registry.View, name string) (*registry.Operator, registry.Guard, error) {
+	key := registry.OperatorKey(name)
+	rec, there := view.Get(key)
+	guard := registry.Guard{Key: key, Modified: rec.Modified}
+	if !there {
+		return &registry.Operator{}, guard, nil
+	}
+	old, err := registry.Decode[registry.Operator](rec)
+	if err != nil {
+		return nil, guard, err
+	}
+	return proto.CloneOf(old), guard, nil
+}
+
+func (h handlers) revokeOperator(r *route.Request, _ api.None) (*api.Revocation, error) {
+	name, who := r.PathValue("operator"), r.Caller
+	if err := (pki.Identity{Cluster: h.Cluster, Role: pki.Viewer, Name: name}).Check(); err != nil {
+		return nil, api.BadRequest("revoke operator: %v", err)
+	}
+	var done Revocation
+	if _, err := h.Update(r.Context(), func(p *status.Picture) (guards []registry.Guard, ops []registry.Op, err error) {
+		done, guards, ops, err = PlanRevocation(p.View, name, who.ID.Name, api.ReasonOf(r.Header), h.Now())
+		return guards, ops, err
+	}); err != nil {
+		return nil, err
+	}
+	r.Audit.Add("operator", name)
+	h.revoked(pki.Revoked{name: done.until})
+	return &api.Revocation{Ended: done.ended}, nil
+}
+
+// Revocation is the result of planning a revocation.
+type Revocation struct {
+	until time.Time
+	ended int
+}
+
+// PlanRevocation ends the rights from a person's certificates. It also ends the tokens
+// that the person made, because they let machines in.
+func PlanRevocation(view registry.View, name, who, why string, now time.Time) (done Revocation, guards []registry.Guard, ops []registry.Op, err error) {
+	record, guard, err := Record(view, name)
+	if err != nil {
+		return done, nil, nil, err
+	}
+	done.until = now
+	for _, cert := range record.GetCertificates() {
+		issued := time.UnixMilli(cert.GetIssuedUnixMs())
+		if cert.GetIssuedUnixMs() > record.GetRevokedUnixMs() && now.Before(time.UnixMilli(cert.GetExpiresUnixMs())) {
+			done.ended++
+		}
+		if issued.After(done.until) { // by a machine whose clock is ahead
+			done.until = issued
+		}
+	}
+	record.RevokedUnixMs, record.RevokedBy, record.RevokedWhy = done.until.UnixMilli(), who, why
+	ops = []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}
+	for rec := range view.Range(registry.Prefix(registry.TokensPrefix)) {
+		if token, err := registry.Decode[registry.Token](rec); err == nil && token.GetWho() == name {
+			ops = append(ops, registry.Op{Delete: registry.Single(rec.Key)})
+		}
+	}
+	return done, []registry.Guard{guard}, ops, nil
+}

@@ -1,0 +1,138 @@
+package route
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Request is one call in progress, from a caller that may make it.
+type Request struct {
+	*http.Request
+	Writer http.ResponseWriter
+	Media  string // as the call declares it
+	Caller Caller
+	Audit  Audit
+}
+
+// Caller is the client that makes a call.
+type Caller struct {
+	ID    pki.Identity
+	Local bool              // over the unix socket
+	UID   uint32            // when local
+	From  string            // the address; "local" when local
+	Cert  *x509.Certificate // nil when local
+	Err   error             // why a certificate of ours gives no role; id is then empty
+}
+
+func (c Caller) String() string {
+	switch {
+	case c.Local:
+		return c.ID.Name + " on this machine"
+	case c.ID.Role == api.Stranger:
+		return "a client with a certificate of another authority"
+	}
+	return fmt.Sprintf("%s with role %s", c.ID.Name, c.ID.Role)
+}
+
+// IsMachine says whether the caller has shown the certificate of a machine of the cluster.
+func (c Caller) IsMachine() bool {
+	return c.Err == nil && (c.ID.Role == pki.Machine || c.ID.Role == pki.Control)
+}
+
+// Operates reports whether the caller may change units.
+func (c Caller) Operates() bool { return c.ID.Role == pki.Operator || c.ID.Role == pki.Admin }
+
+// Audit is what the audit log says of a call that changes something. The server adds who
+// made the call, and writes it when the call ends.
+type Audit struct {
+	Why     string
+	Changes [][]any // each a list of names and values, as slog takes them
+	Skip    bool    // nothing was changed after all, or all is written already
+	Write   func()  // nil: the call is not logged
+}
+
+// Add says what the call has changed, in names and values. It may be called for several
+// changes, and counts even if the rest of the call fails.
+func (a *Audit) Add(about ...any) { a.Changes = append(a.Changes, about) }
+
+// AddNow is Add for a call that may take hours: the entry is written at once.
+func (a *Audit) AddNow(about ...any) {
+	if a.Add(about...); a.Write != nil {
+		a.Write()
+	}
+	a.Skip = true
+}
+
+// Because gives a reason from the call's body, in place of the one in its header.
+func (a *Audit) Because(why string) {
+	if why != "" {
+		a.Why = why[:min(len(why), api.ReasonMax)]
+	}
+}
+
+// Decode reads the body into in, which is a pointer.
+func (r *Request) Decode(in any) error {
+	body, err := wholeBody(r.Request)
+	if err == nil {
+		err = json.NewDecoder(body).Decode(in)
+	}
+	var large *http.MaxBytesError
+	switch {
+	case errors.As(err, &large):
+		return api.TooLarge(r.URL.Path, large.Limit)
+	case errors.Is(err, io.EOF):
+		return api.BadRequest("%s: the request has no body", r.URL.Path)
+	case err != nil:
+		return api.BadRequest("%s: the request's body is not understood: %v", r.URL.Path, err)
+	}
+	return nil
+}
+
+// wholeBody returns a request's body once it is known to be within its limit. A body of unknown
+// length is collected in pieces first: a decoder would hold several copies of it until the
+// limit is reached.
+func wholeBody(r *http.Request) (io.Reader, error) {
+	if r.ContentLength >= 0 {
+		return r.Body, nil
+	}
+	var pieces net.Buffers
+	for {
+		piece := bytes.NewBuffer(make([]byte, 0, 64<<10))
+		_, err := io.CopyN(piece, r.Body, int64(piece.Cap()-bytes.MinRead))
+		if pieces = append(pieces, piece.Bytes()); errors.Is(err, io.EOF) {
+			return &pieces, nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// UnitName is the checked name of the unit in the path.
+func (r *Request) UnitName() (unit.Name, error) {
+	name, err := unit.ParseName(r.PathValue("unit"))
+	if err != nil {
+		return "", api.BadRequest("%v", err)
+	}
+	return name, nil
+}
+
+// Content sets the answer's content type, and returns the writer for its body.
+func (r *Request) Content() io.Writer {
+	media := cmp.Or(r.Media, api.MediaJSON)
+	if media == api.MediaText {
+		media = api.MediaText + "; charset=utf-8"
+	}
+	r.Writer.Header().Set("Content-Type", media)
+	return r.Writer
+}

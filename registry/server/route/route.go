@@ -1,0 +1,94 @@
+package route
+
+import (
+	"encoding/json"
+	"net/http"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// Route is a call and its handler.
+type Route struct {
+	api.Spec
+	// Prefixes are the prefixes under which the path is served.
+	Prefixes []string
+	// In and Out are values of the call's types, for its description; nil stands for api.None.
+	In, Out any
+	// Statuses are those of a good answer, for its description; nil: they follow from the call.
+	Statuses []int
+	// Handle answers the call. It returns an error only if it has not begun an answer.
+	Handle func(*Request) error
+}
+
+// JSON is the route of a call that is answered with one value.
+func JSON[In, Out any](call api.Call[In, Out], handle func(*Request, In) (*Out, error)) Route {
+	return Stream(call, func(r *Request, in In) error {
+		out, err := handle(r, in)
+		if err != nil {
+			return err
+		}
+		return r.answer(out)
+	})
+}
+
+// Action is the route of a call whose answer has no content.
+func Action[In any](call api.Call[In, api.None], handle func(*Request, In) error) Route {
+	return Stream(call, func(r *Request, in In) error {
+		err := handle(r, in)
+		if err == nil {
+			r.Writer.WriteHeader(http.StatusNoContent)
+		}
+		return err
+	})
+}
+
+// Stream is the route of a call whose handler writes the answer, or takes the connection over.
+func Stream[In, Out any](call api.Call[In, Out], handle func(*Request, In) error) Route {
+	return Raw(call, func(r *Request) error {
+		var in In
+		if _, none := any(&in).(*api.None); !none {
+			if err := r.Decode(&in); err != nil {
+				return err
+			}
+		}
+		return handle(r, in)
+	})
+}
+
+// Raw is the route of a call whose handler also reads the body.
+func Raw[In, Out any](call api.Call[In, Out], handle func(*Request) error) Route {
+	return Route{Spec: api.Spec(call), Prefixes: []string{api.PathPrefix}, In: example[In](), Out: example[Out](), Handle: handle}
+}
+
+func example[T any]() any {
+	var zero T
+	if _, none := any(zero).(api.None); none {
+		return nil
+	}
+	return zero
+}
+
+// Status is the route of a call that package status answers, from a recent picture.
+func Status[Out any](e *Env, call api.Call[api.None, Out]) Route {
+	show := status.Answers()[call.Path]
+	return Raw(call, func(r *Request) error {
+		p, err := e.Recent(r.Context())
+		if err != nil {
+			return err
+		}
+		if e.Notice != nil {
+			p.Notice = e.Notice()
+		}
+		out, err := show(p, r.Request)
+		if err != nil {
+			return err
+		}
+		return r.answer(out)
+	})
+}
+
+func (r *Request) answer(value any) error {
+	_ = json.NewEncoder(r.Content()).Encode(value) // past this, only the client can be gone
+	return nil
+}

@@ -1,0 +1,114 @@
+package snapshots
+
+import (
+	"context"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/admission"
+	"github.com/clusterd/clusterd/registry/server/machines"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/snapshot"
+)
+
+// Handlers answer these calls.
+type Handlers struct {
+	*route.Env
+	Keys      admission.Keys
+	Version   string // of this software
+	AwayLimit time.Duration
+	// Foresee computes the result of a scenario; nil: there is no engine to ask.
+	Foresee func(ctx context.Context, f api.Foreseen) (api.Prospect, error)
+}
+
+// Routes are the calls about the cluster's whole state.
+func (h Handlers) Routes() []route.Route {
+	return []route.Route{
+		route.Raw(api.SnapshotCall, h.snapshot),
+		route.Raw(api.BackupCall, h.backup),
+		route.JSON(api.SimulateCall, h.simulate),
+	}
+}
+
+func (h Handlers) header(view registry.View) snapshot.Header {
+	return snapshot.Header{ID: h.Cluster, Taken: h.Now(), Revision: view.Revision(), Version: h.Version, AwayLimit: h.AwayLimit}
+}
+
+// snapshot sends the registry as it is now, as package snapshot writes it. A
+// reader can tell from the file if it was cut short.
+func (h Handlers) snapshot(r *route.Request) error {
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return err
+	}
+	if err := snapshot.Write(r.Content(), h.header(p.View), p.View.Range(registry.Everything())); err != nil {
+		h.Log.Debug("snapshot not sent", "error", err)
+	}
+	return nil
+}
+
+// foreseeWait is how long the simulation of a scenario may take.
+const foreseeWait = 30 * time.Second
+
+// viewerUnitsMax is how many units a viewer may add or remove in one simulation. Each takes about
+// 6 KiB of the control machine's memory. Operators may simulate as many as they may change.
+const viewerUnitsMax = 10_000
+
+func (h Handlers) simulate(r *route.Request, scenario api.Scenario) (*api.Prospect, error) {
+	if units := len(scenario.Add) + len(scenario.Remove); units > viewerUnitsMax && !r.Caller.Operates() {
+		return nil, api.BadRequest("simulate: %d units at once; a viewer may give at most %d, an operator %d", units, viewerUnitsMax, api.ChangesMax)
+	}
+	if h.Foresee == nil {
+		return nil, api.NoAnswer("simulate: this machine runs no engine to ask")
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), foreseeWait)
+	defer cancel()
+	p, err := h.Fresh(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var lost []api.DataProblem
+	for i, m := range scenario.RemoveMachines {
+		if _, err := machines.PlanRemoval(p, string(m), scenario.Force, registry.Op{}, scenario.RemoveMachines[:i]...); err != nil {
+			return nil, err
+		}
+		lost = append(lost, p.LostWith(m)...)
+	}
+	f, err := p.Foresee(scenario)
+	if err != nil {
+		return nil, err
+	}
+	prospect, err := h.Foresee(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	prospect.Removed, prospect.Lost = scenario.RemoveMachines, lost
+	return &prospect, nil
+}
+
+// backup sends a backup. A reader can tell from the data if it was cut short.
+func (h Handlers) backup(r *route.Request) error {
+	keys := backup.Keys{GossipKey: h.Keys.GossipKey, KeyPrefix: h.Keys.KeyPrefix}
+	for _, a := range []struct {
+		*pki.Authority
+		certificate, key *[]byte
+	}{{h.Keys.Authority, &keys.CA, &keys.CAKey}, {h.Keys.PeerAuthority, &keys.PeerCA, &keys.PeerCAKey}} {
+		key, err := a.KeyPEM()
+		if err != nil {
+			return err
+		}
+		*a.certificate, *a.key = a.CertificatePEM(), key
+	}
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return err
+	}
+	r.Audit.Add("revision", p.View.Revision())
+	if err := backup.Write(r.Content(), keys, h.header(p.View), p.View.Range(registry.Everything())); err != nil {
+		h.Log.Warn("backup not sent", "error", err)
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+package units
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Changes that come in a burst go out together: after a look at the units there
+// is a pause, in proportion to what the look took, so that watching a thousand
+// units does not take the processor from starting them. Clients that watch one
+// unit hear of a change within a millisecond.
+const watchPauseMax = 200 * time.Millisecond
+
+func (h handlers) watch(r *route.Request, request api.WatchRequest) error {
+	if len(request.Names) == 0 {
+		return api.BadRequest("watch units: no names are given")
+	}
+	if _, err := h.Recent(r.Context()); err != nil {
+		return err
+	}
+	ctx, cancel := r.StreamContext()
+	defer cancel()
+	out := r.Open()
+	beat := time.NewTicker(h.Heartbeat)
+	defer beat.Stop()
+	names := slices.Compact(slices.Sorted(slices.Values(request.Names)))
+	sent := newWatched(names)
+	for {
+		changed := h.Copy.Changed()
+		begun := time.Now()
+		if text := sent.changedLines(h.Cached()); len(text) > 0 {
+			if _, err := out.Write(text); err != nil {
+				return nil // the watcher left
+			}
+		}
+		registry.Sleep(ctx, min(10*time.Since(begun), watchPauseMax))
+		for quiet := true; quiet; {
+			select {
+			case <-ctx.Done():
+				out.End(0, route.LostRights(ctx))
+				return nil
+			case <-changed:
+				quiet = false
+			case <-beat.C:
+				if _, err := out.Write([]byte{'\n'}); err != nil {
+					return nil
+				}
+			}
+		}
+	}
+}
+
+// watched is what a watcher was told.
+type watched struct {
+	names []unit.Name
+	marks []uint64
+	sent  [][]byte
+}
+
+func newWatched(names []unit.Name) *watched {
+	return &watched{names: names, marks: make([]uint64, len(names)), sent: make([][]byte, len(names))}
+}
+
+// changedLines is a line for each unit that has changed since it was last sent.
+func (w *watched) changedLines(p *status.Picture) []byte {
+	var out bytes.Buffer
+	machines := p.MachinesWithUnits()
+	base := newMark()
+	if p.Settles {
+		base = base.add(1)
+	}
+	for _, m := range machines {
+		base = base.text(string(m)).text(p.Machine(m).State).text(p.Machine(m).Incarnation)
+	}
+	for i, name := range w.names {
+		mark := uint64(markUnit(p, base, machines, name))
+		if w.sent[i] != nil && w.marks[i] == mark {
+			continue
+		}
+		w.marks[i] = mark
+		u, _ := p.Unit(name)
+		line, err := json.Marshal(u)
+		if err != nil || bytes.Equal(line, w.sent[i]) {
+			continue // a Unit always has a JSON form
+		}
+		w.sent[i] = line
+		out.Write(line)
+		out.WriteByte('\n')
+	}
+	return out.Bytes()
+}
+
+// mark is a number that differs when a unit's records do: looking at their
+// revisions is much cheaper than reading them.
+type mark uint64
+
+// FNV-1a's parameters.
+func newMark() mark { return 14695981039346656037 }
+
+func (m mark) add(n uint64) mark { return (m ^ mark(n)) * 1099511628211 }
+
+func (m mark) text(s string) mark {
+	for i := range len(s) {
+		m = m.add(uint64(s[i]))
+	}
+	return m.add(256)
+}
+
+func markUnit(p *status.Picture, m mark, machines []registry.MachineID, name unit.Name) mark {
+	add := func(key string) {
+		rec, _ := p.View.Get(key)
+		m = m.add(uint64(rec.Modified))
+	}
+	add(registry.UnitKey(name))
+	add(registry.PendingKey(name))
+	if template, ok := name.Template(); ok {
+		add(registry.UnitKey(template))
+	}
+	for _, machine := range machines {
+		add(registry.AssignmentKey(machine, name))
+		add(registry.ObservedKey(machine, name))
+	}
+	return m
+}

@@ -1,0 +1,6 @@
+// Package volumes lists, removes and moves named volumes, and the problems with units' data.
+//
+// A control machine directs a move, and the target fetches the data from the machine that has
+// offered it. What a move needs is decided by package volumemove. Reading and writing the files
+// is left to each machine's [Store].
+package volumes

@@ -1,0 +1,240 @@
+package volumes
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// Store is what the API needs of the volumes of the machine it runs on.
+type Store interface {
+	// Survey says what a copy of a volume needs, and Room what this machine has for one.
+	Survey(ctx context.Context, name string) (api.VolumeSurvey, error)
+	Room(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error)
+	// Send writes a volume to w, except for the parts that the receiver already has.
+	Send(ctx context.Context, name string, read api.VolumeRead, w io.Writer) error
+	// Take makes a volume of what fetch gets from another machine's Send.
+	Take(ctx context.Context, name string, take api.VolumeTake, format api.VolumeFormat, fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
+	Remove(name string) error
+}
+
+// offers are the volumes that other machines may read, and until when they may begin.
+type offers struct {
+	mu   sync.Mutex
+	made map[string]*offer // by the volume's name
+}
+
+type offer struct {
+	to    registry.MachineID
+	until time.Time
+	have  []api.VolumeFile // what the reader has sent ahead
+}
+
+const offerLasts = time.Minute
+
+// extend makes an offer, or makes it last longer.
+func (o *offers) extend(name string, to registry.MachineID, now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.made[name] == nil || o.made[name].to != to {
+		o.made[name] = &offer{to: to}
+	}
+	o.made[name].until = now.Add(offerLasts)
+}
+
+// expire forgets the offers that have ended.
+func (o *offers) expire(now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	maps.DeleteFunc(o.made, func(_ string, made *offer) bool { return now.After(made.until) })
+}
+
+// use calls f with the offer of a volume to a caller, and ends the offer if last is set.
+func (o *offers) use(name string, who route.Caller, now time.Time, last bool, f func(*offer)) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	made := o.made[name]
+	if made == nil || string(made.to) != who.ID.Name || now.After(made.until) {
+		return api.Refused("volume %s: refused to %s: it was not offered to it; clusterctl volume move does that", name, who)
+	}
+	if f(made); last {
+		delete(o.made, name)
+	}
+	return nil
+}
+
+func (h handlers) offerVolume(r *route.Request, in api.VolumeOffer) error {
+	h.offers.extend(r.PathValue("volume"), in.To, h.Now())
+	time.AfterFunc(offerLasts+time.Second, func() { h.offers.expire(h.Now()) })
+	return nil
+}
+
+func (h handlers) haveVolume(r *route.Request, in api.VolumeHave) error {
+	name, err := h.localVolume(r)
+	if err != nil {
+		return err
+	}
+	return h.offers.use(name, r.Caller, h.Now(), false, func(o *offer) {
+		if o.have = append(o.have, in.Have...); len(in.Have) == 0 {
+			o.have = nil
+		}
+	})
+}
+
+func (h handlers) readVolume(r *route.Request, in api.VolumeRead) error {
+	name := r.PathValue("volume")
+	if h.store == nil {
+		return route.RunsNothing()
+	}
+	if err := h.offers.use(name, r.Caller, h.Now(), true, func(o *offer) { in.Have = append(o.have, in.Have...) }); err != nil {
+		return err
+	}
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return 0, h.store.Send(ctx, name, in, out) })
+}
+
+// localVolume is the name of a volume in the path of a local endpoint.
+func (h handlers) localVolume(r *route.Request) (string, error) {
+	switch name := r.PathValue("volume"); {
+	case h.store == nil:
+		return "", route.RunsNothing()
+	case !run.IsName(name):
+		return "", api.BadRequest("volume %q: that is not the name of a volume", name)
+	default:
+		return name, nil
+	}
+}
+
+// answerSlowly sends the header at once, and the value when it is there: clients don't wait
+// long for a header.
+func answerSlowly[Out any](r *route.Request, get func(context.Context) (Out, error)) error {
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		value, err := get(ctx)
+		if err != nil {
+			return 0, err
+		}
+		return 0, json.NewEncoder(out).Encode(value)
+	})
+}
+
+func (h handlers) surveyVolume(r *route.Request) error {
+	name, err := h.localVolume(r)
+	if err != nil {
+		return err
+	}
+	return answerSlowly(r, func(ctx context.Context) (api.VolumeSurvey, error) { return h.store.Survey(ctx, name) })
+}
+
+func (h handlers) volumeRoom(r *route.Request, in api.VolumeRoomRequest) error {
+	name, err := h.localVolume(r)
+	if err != nil {
+		return err
+	}
+	return answerSlowly(r, func(ctx context.Context) (api.VolumeRoom, error) { return h.store.Room(ctx, name, in.Attributes) })
+}
+
+// agreeOnFormat finds the format in which a machine can send the volume that it has offered.
+func agreeOnFormat(ctx context.Context, from *api.Client, name string) (api.VolumeFormat, error) {
+	err := from.LocalHaveVolume(ctx, name, api.VolumeHave{})
+	if isOlder(err) { // Older release: it knows only the first format.
+		return api.VolumeFormat1, nil
+	}
+	return api.VolumeFormat2, err
+}
+
+func isOlder(err error) bool { return err != nil && api.ProblemOf(err).ID == api.OlderClusterd }
+
+// fetchVolume reads a volume from the machine that has offered it, in requests of at most bodyMax
+// bytes. Older release: it learns only of as many files as fit one request, and sends the others again.
+func fetchVolume(ctx context.Context, from *api.Client, name string, format api.VolumeFormat, have []api.VolumeFile, bodyMax int, w io.Writer) error {
+	for format >= api.VolumeFormat2 && len(have) > 0 {
+		part := fitting(have, bodyMax/16)
+		if err := from.LocalHaveVolume(ctx, name, api.VolumeHave{Have: part}); err != nil {
+			return err
+		}
+		have = have[len(part):]
+	}
+	return from.LocalReadVolume(ctx, name, api.VolumeRead{Have: fitting(have, bodyMax-1024), Format: format}, w)
+}
+
+// fitting returns the first files of a list, as many as fit a number of bytes in JSON, and at
+// least one.
+func fitting(files []api.VolumeFile, bytes int) []api.VolumeFile {
+	for i, f := range files {
+		text, _ := json.Marshal(f) // it has only strings and numbers
+		if bytes -= len(text) + 1; bytes < 0 && i > 0 {
+			return files[:i]
+		}
+	}
+	return files
+}
+
+func (h handlers) takeVolume(r *route.Request, in api.VolumeTake) error {
+	name, err := h.localVolume(r)
+	switch {
+	case err != nil:
+		return err
+	case h.Peers == nil:
+		return route.RunsNothing()
+	}
+	from, err := h.Peers.Client(in.From, in.Address)
+	if err != nil {
+		return err
+	}
+	format, err := agreeOnFormat(r.Context(), from, name)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := r.StreamContext()
+	defer cancel()
+	out := r.Open()
+	var arrived atomic.Int64
+	stop := reportProgress(out, &arrived)
+	err = h.store.Take(ctx, name, in, format, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+		return fetchVolume(ctx, from, name, format, have, api.BodyMax, w)
+	}, func(bytes int64) { arrived.Add(bytes) })
+	stop()
+	if err == nil {
+		r.Audit.Add("volume", name, "machine", in.From)
+	} else {
+		r.Audit.Skip = true
+	}
+	out.End(0, err)
+	return nil
+}
+
+// progressBeat is how often a client hears how far a copy is.
+const progressBeat = 300 * time.Millisecond
+
+// reportProgress tells a client how many bytes have arrived, also when that has not changed,
+// and a last time when stop is called.
+func reportProgress(out io.Writer, arrived *atomic.Int64) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var reporting sync.WaitGroup
+	reporting.Go(func() {
+		for more := true; more; {
+			more = registry.Sleep(ctx, progressBeat)
+			_ = json.NewEncoder(out).Encode(api.VolumeProgress{Bytes: arrived.Load(), Alive: true}) // without a reader the call ends by itself
+		}
+	})
+	return func() { cancel(); reporting.Wait() }
+}
+
+func (h handlers) dropVolume(r *route.Request, _ api.None) error {
+	if h.store == nil {
+		return route.RunsNothing()
+	}
+	if err := h.store.Remove(r.PathValue("volume")); err != nil {
+		return api.Conflict("%v", err)
+	}
+	r.Audit.Add("volume", r.PathValue("volume"))
+	return nil
+}

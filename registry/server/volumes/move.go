@@ -1,0 +1,221 @@
+package volumes
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volumemove"
+)
+
+// transfer is the copying of volumes to a machine.
+type transfer struct {
+	p       *status.Picture
+	request api.VolumeMove
+	volumes []api.Volume
+	to      registry.MachineID
+	peer    func(registry.MachineID) (*api.Client, error)
+}
+
+// newTransfer finds the volumes and machines that a request means. Of several volumes, it
+// leaves out those that are at the target already, so that an interrupted move can be repeated.
+func (h handlers) newTransfer(ctx context.Context, names []string, request api.VolumeMove) (*transfer, error) {
+	p, err := h.Fresh(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t := &transfer{p: p, request: request, peer: func(m registry.MachineID) (*api.Client, error) { return h.Peer(p, m) }}
+	if t.to, err = p.Find(request.Machine); err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if all := p.Volumes(name); len(names) > 1 && len(all) == 1 && all[0].Machine == t.to {
+			continue
+		}
+		v, err := p.FindVolume(name, request.From, t.to)
+		switch whole, partial := v.PartialOf(); {
+		case err != nil:
+			return nil, err
+		case partial:
+			return nil, api.BadRequest("%s is only a partial copy; to finish its move: clusterctl volume move %s %s", name, whole, v.Called())
+		case v.Machine == t.to:
+			return nil, api.Conflict("volume %s is on %s already", v.Name, v.Called())
+		}
+		for _, m := range []registry.MachineID{v.Machine, t.to} {
+			if info := p.Machine(m); !info.Reachable() {
+				return nil, api.Conflict("%s can't go from %s to %s: %s is %s; try again once it is back", name, v.Called(), t.target(), volumemove.Called(p, m), info.State)
+			}
+		}
+		t.volumes = append(t.volumes, v)
+	}
+	if len(t.volumes) == 0 {
+		return nil, api.Conflict("volumes %s are on %s already", strings.Join(names, ", "), t.target())
+	}
+	return t, nil
+}
+
+func (t *transfer) target() string { return volumemove.Called(t.p, t.to) }
+
+// check asks the machines whether the copies can succeed. It corrects the volumes' sizes, and
+// returns what the user should know. Older release: it can't be asked, and is not checked.
+func (t *transfer) check(ctx context.Context) (notes []string, err error) {
+	taker, err := t.peer(t.to)
+	if err != nil {
+		return nil, err
+	}
+	var copies []volumemove.Copy
+	for i, v := range t.volumes {
+		from, err := t.peer(v.Machine)
+		if err != nil {
+			return nil, err
+		}
+		one := volumemove.Copy{Volume: v}
+		var ask api.VolumeRoomRequest
+		if survey, err := from.LocalSurveyVolume(ctx, v.Name); err == nil {
+			one.Survey, ask.Attributes, t.volumes[i].Bytes = &survey, slices.Sorted(maps.Keys(survey.Attributes)), uint64(survey.Bytes)
+		} else if !isOlder(err) {
+			return nil, fmt.Errorf("machine %s: %w", v.Called(), err)
+		}
+		if room, err := taker.LocalVolumeRoom(ctx, v.Name, ask); err == nil {
+			one.Room = &room
+		} else if !isOlder(err) {
+			return nil, t.targetError(v, err)
+		} else if other, has := t.otherCopy(v); has && other.Bytes > 0 {
+			return nil, t.targetError(v, fmt.Errorf("there is a volume %s already, and it isn't empty", v.Name))
+		}
+		copies = append(copies, one)
+	}
+	return volumemove.CheckCopies(copies, t.target(), t.request.DropAttributes)
+}
+
+// otherCopy returns the target's own volume of the same name.
+func (t *transfer) otherCopy(v api.Volume) (api.Volume, bool) {
+	for _, other := range t.p.Volumes(v.Name) {
+		if other.Machine == t.to {
+			return other, true
+		}
+	}
+	return api.Volume{}, false
+}
+
+// targetError names the target in its error. If that has a volume of the same name, it adds
+// advice.
+func (t *transfer) targetError(v api.Volume, err error) error {
+	if other, has := t.otherCopy(v); has {
+		inUse := func(v api.Volume) bool { return volumemove.CheckIdle(t.p, v) != nil }
+		return api.Conflict("%s: %v; %s", t.target(), err, volumemove.DuplicateAdvice(v, other, inUse))
+	}
+	return fmt.Errorf("%s: %w", t.target(), err)
+}
+
+// copy makes the target fetch a volume.
+func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.VolumeProgress)) error {
+	from, err := t.peer(v.Machine)
+	if err != nil {
+		return err
+	}
+	taker, err := t.peer(t.to)
+	if err != nil {
+		return err
+	}
+	offer := api.VolumeOffer{To: t.to}
+	if err := from.LocalOfferVolume(ctx, v.Name, offer); err != nil {
+		return fmt.Errorf("machine %s: %w", v.Called(), err)
+	}
+	// The target reads its partial copy before it asks for the rest, which may take longer
+	// than an offer lasts.
+	waiting, begun := context.WithCancel(ctx)
+	var renewing sync.WaitGroup
+	defer renewing.Wait()
+	defer begun()
+	renewing.Go(func() {
+		for registry.Sleep(waiting, offerLasts/4) {
+			_ = from.LocalOfferVolume(waiting, v.Name, offer) // if it ends, the target says so
+		}
+	})
+	take := api.VolumeTake{From: v.Machine, Address: t.p.Machine(v.Machine).Record.GetApi(), DropAttributes: t.request.DropAttributes}
+	for _, u := range v.Units {
+		take.Units = append(take.Units, string(u))
+	}
+	err = taker.LocalTakeVolume(ctx, v.Name, take, func(now api.VolumeProgress) {
+		if now.Bytes > 0 {
+			begun()
+		}
+		now.Of = int64(v.Bytes)
+		progress(now)
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", t.target(), err)
+	}
+	return nil
+}
+
+// planVolumeMove makes all checks of a move, and says which units are to be stopped for it.
+func (h handlers) planVolumeMove(r *route.Request, in api.VolumePlanRequest) error {
+	names := slices.Compact(slices.Sorted(slices.Values(append(in.With, r.PathValue("volume")))))
+	t, err := h.newTransfer(r.Context(), names, in.VolumeMove)
+	if err != nil {
+		return err
+	}
+	units, err := volumemove.PlanUnits(t.p, t.volumes, t.to, in.Stop)
+	if err != nil {
+		return err
+	}
+	return answerSlowly(r, func(ctx context.Context) (api.VolumePlan, error) {
+		if h.engine != nil {
+			prospect, err := h.engine(ctx, api.ForeseenMove{VolumePlan: units.Plan, To: t.to})
+			if err == nil {
+				err = units.CheckPlacement(prospect)
+			}
+			if err != nil {
+				return api.VolumePlan{}, err
+			}
+		}
+		notes, err := t.check(ctx)
+		plan := units.Plan
+		plan.Volumes, plan.Notes = t.volumes, append(plan.Notes, notes...)
+		return plan, err
+	})
+}
+
+// moveVolume makes a machine fetch a volume from the one that has it, and removes it there
+// once all of it has arrived.
+func (h handlers) moveVolume(r *route.Request, in api.VolumeMove) error {
+	t, err := h.newTransfer(r.Context(), []string{r.PathValue("volume")}, in)
+	if err == nil {
+		err = volumemove.CheckIdle(t.p, t.volumes[0])
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := r.StreamContext()
+	defer cancel()
+	out := r.Open()
+	lines := json.NewEncoder(out)
+	_, err = t.check(ctx) // the caller may have asked for no plan, and the volume may have grown
+	v := t.volumes[0]
+	if err == nil {
+		err = t.copy(ctx, v, func(now api.VolumeProgress) { _ = lines.Encode(now) })
+	}
+	if err != nil {
+		r.Audit.Skip = true
+		out.End(0, err)
+		return nil
+	}
+	ctx = context.WithoutCancel(ctx) // even if the client has just left: there must not be two copies
+	h.Await(ctx, registry.VolumeKey(t.to, v.Name), true, route.WriteWait)
+	r.Audit.Add("volume", v.Name, "machine", v.Machine, "to", t.to)
+	if !in.Keep {
+		err = h.removeFrom(ctx, t.p, v)
+	}
+	out.End(0, err)
+	return nil
+}
