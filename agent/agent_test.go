@@ -4,6 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/bundle"
+	"github.com/clusterd/clusterd/agent/hook/paths"
+	"github.com/clusterd/clusterd/agent/hook/pull"
+	"github.com/clusterd/clusterd/agent/hook/secrets"
+	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -34,10 +40,10 @@ type world struct {
 	stop    func() error
 	down    bool         // the machine shuts down
 	told    atomic.Int64 // how often the agent was told of changes
-	pull    Puller
+	pull    pull.Puller
 	checks  func(context.Context, func(unit.Name, Health))
-	secrets Secrets
-	volumes Volumes
+	secrets secrets.Source
+	volumes volumes.Store
 	fence   *fence.Switch
 }
 
@@ -79,15 +85,26 @@ func (w *world) agent() *Agent {
 	}
 	a, err := New(Config{
 		Store: heardStore{slowStore{w.store, w.slow}, &w.told}, Manager: w.manager, ID: me, Machine: &w.machine, Incarnation: boot, ClusterID: w.cluster,
-		RunDir: w.dir, Log: slog.New(slog.DiscardHandler), Stopping: func(context.Context) bool { return w.down }, Pull: w.pull, Checks: w.checks,
-		Version: w.manager.version, Secrets: w.secrets,
-		Volumes: w.volumes, IsNsrun: func(program string) bool { return program == "nsrun" },
+		RunDir: w.dir, Log: slog.New(slog.DiscardHandler), Stopping: func(context.Context) bool { return w.down }, Hooks: w.hooks, Checks: w.checks,
+		Version: w.manager.version, IsNsrun: func(program string) bool { return program == "nsrun" },
 		Fence: w.fence, End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
 	})
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	return a
+}
+
+// hooks are clusterd's, in its order, without those that the test has no stand-in for.
+func (w *world) hooks(env hook.Env) hook.List {
+	list := hook.List{secrets.New(env, w.secrets, ""), bundle.New(env, filepath.Join(w.dir, "beside")), paths.New(env)}
+	if w.pull != nil {
+		list = append(list, pull.New(env, w.pull))
+	}
+	if w.volumes != nil {
+		list = append(list, volumes.New(env, w.volumes))
+	}
+	return list
 }
 
 // slowStore takes its time to read some keys.
@@ -97,7 +114,7 @@ type slowStore struct {
 }
 
 func (s slowStore) Range(ctx context.Context, r registry.Range) (registry.Snapshot, error) {
-	if d := s.takes[r.From]; d > 0 && r == registry.Single(r.From) && !wait(ctx, d) {
+	if d := s.takes[r.From]; d > 0 && r == registry.Single(r.From) && !registry.Sleep(ctx, d) {
 		return registry.Snapshot{}, ctx.Err()
 	}
 	return s.Store.Range(ctx, r)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -57,7 +58,7 @@ func (c *clusterCheck) remember(id string, epoch uint64) {
 	c.id, c.epoch = id, epoch
 	b, err := json.Marshal(map[string]any{"ID": id, "Epoch": epoch})
 	if err == nil {
-		_ = replaceFile(c.path, b)
+		_ = atomicfile.Write(c.path, b, 0o644)
 	}
 }
 

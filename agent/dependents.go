@@ -9,14 +9,14 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// recordDependents records, before a unit is stopped to get a new text, which others
+// addDependents records, before a unit is stopped to get a new text, which others
 // stop with it. Those of an earlier stop whose start never came stay in the list.
-func (a *Agent) recordDependents(u unit.Name, units []unit.Name) error {
-	e, _ := a.ledger.get(u)
+func (l *ledger) addDependents(u unit.Name, units []unit.Name) error {
+	e, _ := l.get(u)
 	e.Unit = u
-	kept := slices.DeleteFunc(slices.Clone(e.Dependents), func(l dependent) bool { return slices.Contains(units, l.Unit) })
+	kept := slices.DeleteFunc(slices.Clone(e.Dependents), func(d dependent) bool { return slices.Contains(units, d.Unit) })
 	for _, name := range units {
-		if other, ours := a.ledger.get(name); ours {
+		if other, ours := l.get(name); ours {
 			kept = append(kept, dependent{Unit: name, Begun: other.Begun, At: time.Now()})
 		}
 	}
@@ -24,15 +24,15 @@ func (a *Agent) recordDependents(u unit.Name, units []unit.Name) error {
 		return nil
 	}
 	e.Dependents = kept
-	return a.ledger.put(e)
+	return l.put(e)
 }
 
-// stoppedDependents are the units that stopped with u and were not started again yet.
-func (a *Agent) stoppedDependents(u unit.Name) []unit.Name {
-	e, _ := a.ledger.get(u)
+// dependents are the units that stopped with u and were not started again yet.
+func (l *ledger) dependents(u unit.Name) []unit.Name {
+	e, _ := l.get(u)
 	var names []unit.Name
-	for _, l := range e.Dependents {
-		names = append(names, l.Unit)
+	for _, d := range e.Dependents {
+		names = append(names, d.Unit)
 	}
 	return names
 }
@@ -112,7 +112,7 @@ func (a *Agent) markForRestart(u unit.Name, l dependent) bool {
 // noteStatus takes note of a unit that begins to run: others may wait for it, and it
 // need not be started again itself.
 func (a *Agent) noteStatus(u unit.Name, m *managed, s Status) {
-	if (s.Active == "active" || s.Active == "activating") && !running(m.state.Active) {
+	if s.up() && !running(m.state.Active) {
 		m.ran = s.Since // not now: the report may be from before it was stopped
 	}
 	if e, _ := a.ledger.get(u); s.Active == "active" && len(e.Dependents) > 0 {

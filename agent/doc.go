@@ -1,10 +1,13 @@
 // Package agent runs one machine's share of the cluster's units.
 //
 // [Plan] compares the units assigned to this machine with those it has and
-// returns the steps between the two. [Agent] is the shell around it: it follows
-// the assignments and the service manager, carries the steps out, each unit by
-// itself, and reports what it sees. What it has done is kept under its run
-// directory, so that another clusterd goes on where this one ended.
+// returns all steps between the two, including those of hooks. [Agent] is the shell
+// around it: it follows the assignments and the service manager, carries the steps
+// out, each unit by itself, and reports what it sees. What it has done is kept under
+// its run directory, so that another clusterd goes on where this one ended.
+//
+// Secrets, images, volumes and whatever else a unit needs on its machine are left to
+// the packages below agent/hook, which the agent knows only as a [hook.List].
 //
 // A file that no systemd of this machine's version has looked at is shown to it
 // before anything else is done. What it would refuse or ignore makes the machine

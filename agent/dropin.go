@@ -2,9 +2,13 @@ package agent
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/schedule"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 	docker "github.com/clusterd/clusterd/unit/run"
@@ -18,10 +22,46 @@ const (
 	dropInHead = dropInNote + "[Service]\n"
 )
 
-// DropIn returns what the cluster adds to a unit on a machine, empty when that
-// is nothing, and notes a person should see. isNsrun says whether a program of
-// the unit, as written in it, is nsrun on that machine.
-func DropIn(name unit.Name, f *unit.File, isNsrun func(program string) bool) (dropIn []byte, notes []string) {
+// dropIn puts together a unit's whole drop-in, empty for none, and returns notes that a person
+// should see. Its text must stay the same from release to release: a unit whose drop-in is out
+// of date is stopped and written again where it would have been restarted or reloaded.
+func (a *Agent) dropIn(u hook.Unit, hooks []byte, placed uint64, timer *schedule.Start) (text []byte, notes []string) {
+	add := func(head, lines string) {
+		if len(text) == 0 && lines != "" {
+			text = []byte(head)
+		}
+		text = append(text, lines...)
+	}
+	text, notes = serviceDropIn(u.Name, u.File, a.IsNsrun)
+	if lines := replacedSettings(u, text, registry.SystemdNumber(a.Machine.Facts[registry.FactSystemd])); len(lines) > 0 {
+		add(dropInNote+"["+u.Name.Section()+"]\n", strings.Join(lines, "\n")+"\n")
+	}
+	add(dropInHead, string(hooks))
+	if kind := fencingOf(u.Name, u.File); kind >= unit.FencingLease && a.Fence != nil {
+		add(dropInNote, a.Fence.DropIn(u.Name, kind, placed))
+	}
+	if timer != nil {
+		add(dropInNote, timer.DropIn)
+	}
+	return text, notes
+}
+
+// replacedSettings are current settings for those that this version of systemd no longer
+// takes from the unit file, such as MemoryLimit=.
+func replacedSettings(u hook.Unit, dropIn []byte, systemd int) []string {
+	lines := u.File.Succeeded(u.Name.Section(), systemd)
+	if len(lines) > 0 && len(dropIn) > 0 {
+		// A container's --memory is in the drop-in, and wins over MemoryLimit=.
+		if both, err := unit.Parse(string(u.Name), slices.Concat(u.File.Bytes(), []byte("\n\n"), dropIn)); err == nil {
+			return both.Succeeded(u.Name.Section(), systemd)
+		}
+	}
+	return lines
+}
+
+// serviceDropIn is the part of a drop-in that makes a service stop cleanly and run its
+// container. isNsrun says whether a program, as the unit names it, is nsrun on this machine.
+func serviceDropIn(name unit.Name, f *unit.File, isNsrun func(program string) bool) (dropIn []byte, notes []string) {
 	if !strings.HasSuffix(string(name), ".service") {
 		return nil, nil
 	}
@@ -98,7 +138,7 @@ func notifyAccess(f *unit.File, isNsrun func(string) bool) string {
 	access := "main"
 	for _, key := range controls {
 		for _, v := range f.Values("Service", key) {
-			_, verb, _ := nsrunVerb(v.Text, isNsrun)
+			_, verb, _ := hook.NsrunVerb(v.Text, isNsrun)
 			switch {
 			case verb == "pull":
 				access = "exec"
@@ -114,27 +154,34 @@ func notifyAccess(f *unit.File, isNsrun func(string) bool) string {
 // returns the program as written there and the arguments of run.
 func nsrunCommand(f *unit.File, isNsrun func(string) bool) (program string, args []string, ok bool) {
 	for _, v := range f.Values("Service", "ExecStart") {
-		if program, verb, args := nsrunVerb(v.Text, isNsrun); verb == "run" {
+		if program, verb, args := hook.NsrunVerb(v.Text, isNsrun); verb == "run" {
 			return program, args, true
 		}
 	}
 	return "", nil, false
 }
 
-// nsrunVerb takes apart a command that is nsrun itself; the verb is empty when it
-// is another program.
-func nsrunVerb(command string, isNsrun func(string) bool) (program, verb string, args []string) {
-	prefixes, argv, err := unit.SplitCommand(command)
-	if err != nil || !isNsrun(argv[0]) {
-		return "", "", nil
+// ResolveNsrun returns a function that says whether a program, as written in a
+// unit, is nsrun by its real path on this machine: links such as
+// /usr/bin/docker are followed, and a bare name is looked up where systemd does.
+func ResolveNsrun(nsrun string) func(program string) bool {
+	return func(program string) bool {
+		real, err := filepath.EvalSymlinks(nsrun)
+		if err != nil {
+			return false
+		}
+		candidates := []string{program}
+		if !strings.HasPrefix(program, "/") {
+			candidates = nil
+			for _, dir := range []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"} {
+				candidates = append(candidates, filepath.Join(dir, program))
+			}
+		}
+		for _, c := range candidates {
+			if path, err := filepath.EvalSymlinks(c); err == nil {
+				return path == real
+			}
+		}
+		return false
 	}
-	program, args = argv[0], argv[1:]
-	if strings.Contains(prefixes, "@") && len(args) > 0 {
-		args = args[1:] // the program's argv[0]
-	}
-	at := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
-	if at < 0 {
-		return program, "", nil
-	}
-	return program, args[at], args[at+1:]
 }

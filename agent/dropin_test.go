@@ -5,7 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/schedule"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
 func TestDropIn(t *testing.T) {
@@ -105,7 +109,7 @@ func TestDropIn(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, notes := DropIn(name, f, isNsrun)
+			got, notes := serviceDropIn(name, f, isNsrun)
 			_, body, _ := strings.Cut(string(got), "[Service]\n")
 			if strings.TrimSpace(body) != tt.want {
 				t.Errorf("drop-in:\n%s\nwant:\n%s", body, tt.want)
@@ -117,13 +121,69 @@ func TestDropIn(t *testing.T) {
 	}
 }
 
-func TestFollows(t *testing.T) {
+func TestInstallSectionNamesWhoPullsAUnitIn(t *testing.T) {
 	f, err := unit.Parse("side@.service", []byte("[Install]\nWantedBy=a.service multi-user.target\nWantedBy=b@%i.service\nRequiredBy=%p-c.service\nAlias=d.service\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantedBy, requiredBy := Follows("side@7.service", f)
+	install := f.Install("side@7.service")
+	wantedBy, requiredBy := install.WantedBy, install.RequiredBy
 	if fmt.Sprint(wantedBy, requiredBy) != "[a.service multi-user.target b@7.service] [side-c.service]" {
 		t.Errorf("wanted by %v, required by %v", wantedBy, requiredBy)
+	}
+}
+
+func TestOldLimitsHoldOnNewSystemds(t *testing.T) {
+	const (
+		service = "[Service]\nExecStart=/bin/true\nMemoryLimit=1G\nKillMode=none\n"
+		flags   = "[Service]\nType=notify\nNotifyAccess=all\nExecStart=nsrun run --memory 2g app\nExecStop=/bin/true\nMemoryLimit=1G\nCPUShares=512\n"
+	)
+	for _, tt := range []struct {
+		name, src, systemd, want string
+	}{
+		{"web.service", service, "252.39-1", dropInHead + "KillMode=mixed\n"},
+		{"web.service", service, "262~rc1", dropInHead + "KillMode=mixed\nMemoryMax=1G\n"},
+		{"shop.slice", "[Slice]\nMemoryLimit=1G\n", "257", ""},
+		{"shop.slice", "[Slice]\nMemoryLimit=1G\n", "262", dropInNote + "[Slice]\nMemoryMax=1G\n"},
+		{"web.timer", "[Timer]\nOnBootSec=1\n", "262", ""},
+		{"flags.service", flags, "262", dropInHead + "MemoryMax=2G\nEnvironment=NSRUN_SYSTEMD_DOES=1\nOOMPolicy=continue\nExecStopPost=-nsrun cleanup --unit %n\nCPUWeight=50\n"},
+	} {
+		f, err := unit.Parse(tt.name, []byte(tt.src))
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := &Agent{Config: Config{IsNsrun: func(program string) bool { return program == "nsrun" }, Machine: &registry.Machine{Facts: map[string]string{registry.FactSystemd: tt.systemd}}}}
+		if got, _ := a.dropIn(hook.Unit{Name: unit.Name(tt.name), Loaded: container.Loaded{File: f}}, nil, 0, nil); string(got) != tt.want {
+			t.Errorf("%s on systemd %s:\n%swant\n%s", tt.name, tt.systemd, got, tt.want)
+		}
+	}
+}
+
+// The parts and their order are released: see dropIn.
+func TestPartsOfADropInKeepTheirOrder(t *testing.T) {
+	w := newWorld(t)
+	w.fences()
+	a := w.agent()
+	w.machine.Facts[registry.FactSystemd] = "262"
+	const secret, fenced = "LoadCredential=db:/db\n", "[X-Cluster]\nFencing=lease\n"
+	fence, timer := w.fence.DropIn(web, unit.FencingLease, 7), &schedule.Start{DropIn: "[Timer]\nOnActiveSec=1\n"}
+	for _, tt := range []struct {
+		name       unit.Name
+		src, hooks string
+		timer      *schedule.Start
+		want       string
+	}{
+		{web, "[Service]\nKillMode=none\nMemoryLimit=1G\n" + fenced, secret, nil, dropInHead + "KillMode=mixed\nMemoryMax=1G\n" + secret + fence},
+		{web, "[Service]\n", secret, nil, dropInHead + secret},
+		{web, fenced, "", nil, dropInNote + fence},
+		{"web.timer", "[Timer]\n", "", timer, dropInNote + timer.DropIn},
+		{"web.timer", "[Timer]\n", "", &schedule.Start{}, ""},
+	} {
+		u, err := load(tt.name, Desired{}, []byte(tt.src))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, _ := a.dropIn(u, []byte(tt.hooks), 7, tt.timer)
+		w.want(tt.src, string(got), tt.want)
 	}
 }

@@ -104,7 +104,7 @@ func (f *fakeManager) set(u unit.Name, active, sub string) {
 	f.note(u)
 }
 
-func (f *fakeManager) Do(ctx context.Context, s Action) error {
+func (f *fakeManager) Do(ctx context.Context, s Request) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.gone || f.refuses != "" && strings.HasPrefix(s.String(), f.refuses) {
@@ -143,8 +143,8 @@ func (f *fakeManager) Do(ctx context.Context, s Action) error {
 				along = append(along, u)
 			}
 		}
-		if s.Along != nil {
-			if err := s.Along(along); err != nil {
+		if s.Dependents != nil {
+			if err := s.Dependents(along); err != nil {
 				return err
 			}
 		}
@@ -157,7 +157,7 @@ func (f *fakeManager) Do(ctx context.Context, s Action) error {
 	return nil
 }
 
-func (f *fakeManager) start(ctx context.Context, s Action, x *fakeUnit) error {
+func (f *fakeManager) start(ctx context.Context, s Request, x *fakeUnit) error {
 	if s.Verb == Restart && strings.Contains(string(x.File), "stubborn") {
 		return &Failure{s.Unit, "refused"}
 	}

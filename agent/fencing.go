@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -23,7 +23,7 @@ type fencing struct {
 	ledger  *ledger
 	cluster string // the file of the clusterCheck
 	end     fence.Kill
-	stop    func(context.Context, Action) error
+	manager Manager
 	revive  func() // called when those that were ended may run again
 	log     *slog.Logger
 }
@@ -37,7 +37,7 @@ func (a *Agent) newFencing() *fencing {
 	}
 	a.Machine.Facts[registry.FactFencing] = a.Fence.Promise().String()
 	return &fencing{
-		Switch: a.Fence, store: a.Store, id: a.ID, ledger: a.ledger, cluster: a.cluster.path, end: a.End, stop: a.Manager.Do, log: a.Log,
+		Switch: a.Fence, store: a.Store, id: a.ID, ledger: a.ledger, cluster: a.cluster.path, end: a.End, manager: a.Manager, log: a.Log,
 		revive: func() {},
 	}
 }
@@ -185,7 +185,7 @@ func (f *fencing) gone(ctx context.Context, units []unit.Name) ([]unit.Name, err
 	if len(units) == 0 {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	cluster, _, err := readRecord[registry.Cluster](ctx, f.store, registry.ClusterKey)
 	if err != nil {
@@ -248,28 +248,6 @@ func fencingOf(u unit.Name, f *unit.File) unit.Fencing {
 	return o.Fencing
 }
 
-// bind adds to a drop-in what fences the unit.
-func (a *Agent) bind(dropIn []byte, u unit.Name, f *unit.File, placed uint64) []byte {
-	kind := fencingOf(u, f)
-	if kind < unit.FencingLease || a.Fence == nil {
-		return dropIn
-	}
-	if len(dropIn) == 0 {
-		dropIn = []byte(dropInNote)
-	}
-	return append(bytes.Clone(dropIn), a.Fence.DropIn(u, kind, placed)...)
-}
-
-// withFence marks the starts of a unit that needs a permission for them.
-func withFence(steps []Action, f *unit.File) {
-	if len(steps) == 0 || fencingOf(steps[0].Unit, f) != unit.FencingLease {
-		return
-	}
-	for i := range steps {
-		steps[i].Fenced = steps[i].Verb == Start || steps[i].Verb == Restart
-	}
-}
-
 // reviveFenced starts again the units that were ended while the cluster was out of
 // reach, and are still to run here.
 func (a *Agent) reviveFenced(ctx context.Context) {
@@ -297,7 +275,7 @@ func (a *Agent) reviveFenced(ctx context.Context) {
 			}
 		})
 		// Otherwise it counts as failed for as long as no fenced unit comes here.
-		if err := a.Manager.Do(ctx, Action{Verb: ResetFailed, Unit: fence.Service}); err != nil {
+		if err := a.Manager.Do(ctx, Request{Action: Action{Verb: ResetFailed, Unit: fence.Service}}); err != nil {
 			a.Log.Debug("end of fenced units stays a failure", "error", err)
 		}
 	})

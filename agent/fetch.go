@@ -3,35 +3,42 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// content is the wanted file; nil when it has to be fetched first.
-func (a *Agent) content(m *managed) ([]byte, error) {
+// fileCache holds the unit files that were fetched for the next round. Only the loop touches it.
+type fileCache struct {
+	content map[unit.Hash][]byte
+	asked   map[unit.Hash]bool  // to be fetched; true while that is under way
+	missing map[unit.Hash]error // that the registry does not have
+}
+
+// wanted is the file that a unit is to have; nil when it has to be fetched first.
+func (c *fileCache) wanted(m *managed) ([]byte, error) {
 	h := m.want.File
 	switch {
 	case m.hash == h:
 		return m.source, nil
-	case a.files[h] != nil:
-		return a.files[h], nil
-	case a.missing[h] != nil:
-		return nil, a.missing[h]
+	case c.content[h] != nil:
+		return c.content[h], nil
+	case c.missing[h] != nil:
+		return nil, c.missing[h]
 	}
-	if _, ok := a.asked[h]; !ok {
-		a.asked[h] = false
+	if _, ok := c.asked[h]; !ok {
+		c.asked[h] = false
 	}
 	return nil, nil
 }
 
 // fetching says that a file is on its way.
-func (a *Agent) fetching() bool {
-	for _, underWay := range a.asked {
+func (c *fileCache) fetching() bool {
+	for _, underWay := range c.asked {
 		if underWay {
 			return true
 		}
@@ -41,15 +48,15 @@ func (a *Agent) fetching() bool {
 
 // fetch gets the files that were asked for.
 func (a *Agent) fetch(ctx context.Context) {
-	for h, underWay := range a.asked {
+	for h, underWay := range a.files.asked {
 		if underWay {
 			continue
 		}
-		a.asked[h] = true
+		a.files.asked[h] = true
 		a.workers.Go(func() {
-			content, err := fetchFile(ctx, a.Store, h)
+			content, err := hook.FetchFile(ctx, a.Store, h)
 			if err == nil {
-				err = layOut(ctx, a.Store, a.BesideDir, content)
+				err = a.hooks.Notify(ctx, hook.Fetched, hook.Unit{Hash: h, Source: content})
 			}
 			a.post(ctx, func() { a.fetched(ctx, h, content, err) })
 		})
@@ -57,24 +64,24 @@ func (a *Agent) fetch(ctx context.Context) {
 }
 
 func (a *Agent) fetched(ctx context.Context, h unit.Hash, content []byte, err error) {
-	delete(a.asked, h)
+	delete(a.files.asked, h)
 	if err == nil {
-		a.files[h] = content
+		a.files.content[h] = content
 	} else {
 		level, pause := slog.LevelWarn, retryMax
 		var disk *fs.PathError
 		switch {
 		case errors.Is(err, registry.ErrNotFound) || errors.Is(err, registry.ErrUnreadable) || errors.As(err, &disk):
-			a.missing[h] = err
+			a.files.missing[h] = err
 		case errors.Is(err, registry.ErrNoAnswer) || errors.Is(err, context.DeadlineExceeded): // as while etcd's leader changes
 			level, pause = slog.LevelDebug, time.Second+registry.Jitter(time.Second)
 		}
 		a.Log.Log(ctx, level, "unit file not fetched", "file", h, "error", err)
 		time.AfterFunc(pause, func() {
-			a.post(ctx, func() { delete(a.missing, h); a.markUnitsWanting(h) })
+			a.post(ctx, func() { delete(a.files.missing, h); a.markUnitsWanting(h) })
 		})
 	}
-	if err == nil || a.missing[h] != nil {
+	if err == nil || a.files.missing[h] != nil {
 		a.markUnitsWanting(h)
 	}
 }
@@ -86,22 +93,4 @@ func (a *Agent) markUnitsWanting(h unit.Hash) {
 			a.dirty[u] = true
 		}
 	}
-}
-
-// fetchFile reads a unit file and makes sure that it is the one asked for.
-func fetchFile(ctx context.Context, store registry.Records, h unit.Hash) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerMax)
-	defer cancel()
-	snapshot, err := store.Range(ctx, registry.Single(registry.FileKey(h)))
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("fetch unit file %s: %w", h.Short(), err)
-	case len(snapshot.Records) == 0:
-		return nil, fmt.Errorf("fetch unit file %s: %w; submit the unit again", h.Short(), registry.ErrNotFound)
-	}
-	content := snapshot.Records[0].Value
-	if got := unit.HashOf(content); got != h {
-		return nil, fmt.Errorf("fetch unit file %s: %w: its content has the hash %s; submit the unit again", h.Short(), registry.ErrUnreadable, got.Short())
-	}
-	return content, nil
 }

@@ -27,7 +27,7 @@ func CheckIdentity(ctx context.Context, c Config, silence time.Duration) error {
 		return nil // this boot has held it
 	}
 	var other rival
-	for giveUp := time.Now().Add(silence); time.Now().Before(giveUp) && ctx.Err() == nil; wait(ctx, lookEach) {
+	for giveUp := time.Now().Add(silence); time.Now().Before(giveUp) && ctx.Err() == nil; registry.Sleep(ctx, lookEach) {
 		asking, cancel := context.WithDeadline(ctx, giveUp)
 		lives, err := p.checkHolder(asking, &other)
 		cancel()
@@ -56,7 +56,7 @@ func (p *presence) verify(ctx context.Context) error {
 			return err
 		}
 		p.log.Debug("machine not verified", "error", err)
-		if !wait(ctx, pause) {
+		if !registry.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 	}

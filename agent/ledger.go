@@ -13,19 +13,21 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // entry is what the agent durably knows of a unit it has put on this machine.
 type entry struct {
-	Unit      unit.Name `json:"unit"`
-	File      unit.Hash `json:"file"`              // written, or about to be
-	Done      uint64    `json:"done"`              // last generation carried out
-	Restarted uint64    `json:"restarted"`         // last restart carried out
-	Begun     uint64    `json:"begun"`             // last generation whose start was accepted
-	Cut       bool      `json:"cut,omitempty"`     // its run was ended from here, and not by itself
-	Secrets   Revisions `json:"secrets,omitempty"` // of the last generation begun or carried out
-	Outlived  bool      `json:"before,omitempty"`  // a restore of the registry, since Done was carried out
+	Unit      unit.Name      `json:"unit"`
+	File      unit.Hash      `json:"file"`              // written, or about to be
+	Done      uint64         `json:"done"`              // last generation carried out
+	Restarted uint64         `json:"restarted"`         // last restart carried out
+	Begun     uint64         `json:"begun"`             // last generation whose start was accepted
+	Cut       bool           `json:"cut,omitempty"`     // its run was ended from here, and not by itself
+	Secrets   hook.Revisions `json:"secrets,omitempty"` // of the last generation begun or carried out
+	Outlived  bool           `json:"before,omitempty"`  // a restore of the registry, since Done was carried out
 	// Reason is why the last generation failed, Failed when that was.
 	Reason     string      `json:"reason,omitempty"`
 	Failed     time.Time   `json:"failed,omitzero"`
@@ -222,7 +224,7 @@ func (l *ledger) renew() error {
 			return err
 		}
 	}
-	if err := replaceFile(l.path(), text.Bytes()); err != nil {
+	if err := atomicfile.Write(l.path(), text.Bytes(), 0o644); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(l.path(), os.O_WRONLY, 0)
@@ -238,14 +240,3 @@ func (l *ledger) renew() error {
 }
 
 func (l *ledger) path() string { return filepath.Join(l.dir, "ledger") }
-
-// replaceFile writes a file so that a reader, and the next process after a crash,
-// sees either the old or the new one. The directories it is used for live in
-// memory, so nothing is synced.
-func replaceFile(path string, content []byte) error {
-	temporary := path + ".new"
-	if err := os.WriteFile(temporary, content, 0o644); err != nil {
-		return err
-	}
-	return os.Rename(temporary, path)
-}

@@ -18,10 +18,27 @@ type Manager interface {
 	// way at once, one for each unit. A *Failure in the error's chain is the
 	// unit's own: trying again would not help. An *Unfit comes from
 	// Verify, a *Missing from a start.
-	Do(ctx context.Context, step Action) error
+	Do(ctx context.Context, step Request) error
 	// Watch calls changed for each unit whose Status may have changed, until ctx
 	// ends. It makes up for what was missed while the manager did not answer.
 	Watch(ctx context.Context, changed func(unit.Name, Status)) error
+}
+
+// Request is a step for the Manager, with the calls by which it tells of the step's progress
+// before Do returns. Each may be nil.
+type Request struct {
+	Action
+	// Begun is called once the service manager has accepted a Start or Restart.
+	Begun func()
+	// Dependents is called by a Stop with the running units that stop with the unit: those
+	// that require it, or are part of it. Nothing was stopped yet, and nothing is after an error.
+	Dependents func([]unit.Name) error
+	// Interrupts is called with true by a Stop that finds the unit running or about to, before
+	// it stops it; and afterwards with false if that run had ended by itself after all.
+	Interrupts func(bool)
+	// Ended is called by a Stop when the unit's last start, whose result nobody awaited, had
+	// ended well before it: a job had done its work.
+	Ended func()
 }
 
 // Failure says that the service manager did what it was asked and the unit
@@ -78,3 +95,5 @@ type Status struct {
 
 // Loaded says whether the service manager has the unit in memory.
 func (s Status) Loaded() bool { return s.Active != "" }
+
+func (s Status) up() bool { return s.Active == "active" || s.Active == "activating" }

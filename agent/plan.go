@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-	"sync/atomic"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/schedule"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -17,6 +16,22 @@ type Wanted struct {
 	// Frozen says why nothing may be done now; empty when all is well.
 	Frozen string
 	Units  map[unit.Name]Desired
+	Needs  map[unit.Name]Needs
+}
+
+// Needs is what a unit's file and the hooks contribute to its plan.
+type Needs struct {
+	// Source is the file as it was submitted. File and DropIn are what systemd gets.
+	Source, File, DropIn []byte
+	// WantedBy and RequiredBy are from the file's [Install] section.
+	WantedBy, RequiredBy []unit.Name
+	Hooks                []hook.Step
+	// Fenced says that the unit may run only once in the cluster.
+	Fenced bool
+	// Schedule says where a timer continues; nil for other units.
+	Schedule *schedule.Start
+	// Service is the unit that a moving timer is to stop; empty: none.
+	Service unit.Name
 }
 
 // Desired is what the cluster wants of one unit here.
@@ -31,7 +46,7 @@ type Desired struct {
 	// when it was submitted; empty when none was asked.
 	VerifiedBy string
 	// Secrets are the revisions of its secrets, for those that the cluster has.
-	Secrets Revisions
+	Secrets hook.Revisions
 	// Reload is the generation that brought nothing new but Secrets; 0 none.
 	Reload uint64
 	// TimerMoves says, with GONE, that the unit is a timer that goes on elsewhere.
@@ -68,7 +83,7 @@ type Observed struct {
 	// the last one whose start or restart the service manager has accepted.
 	Done, Restarted, Begun uint64
 	// Secrets are those of the last generation begun or carried out.
-	Secrets Revisions
+	Secrets hook.Revisions
 	// Reloads says that a reload gives it the current values of its secrets.
 	Reloads bool
 	// Outlived says that the registry was restored since Done was carried out, and may
@@ -77,6 +92,8 @@ type Observed struct {
 	// Again says why it is to be started once more, though its generation is
 	// carried out or begun; empty when it isn't.
 	Again string
+	// Worked says that its run of the generation that is to be gone has ended well.
+	Worked bool
 }
 
 func (o Observed) running() bool { return running(o.Active) }
@@ -98,10 +115,8 @@ const (
 	Stop          Verb = "stop"           // and wait until that is done
 	ResetFailed   Verb = "reset-failed"   // so that a failed unit can be unloaded
 	AwaitUnloaded Verb = "await-unloaded" // a bounded time; what is still referred to stays, Check then reloads
-	Verify        Verb = "verify"         // that this machine's systemd accepts the file as it is, unless the same version did; the agent puts it first of all
-	Look          Verb = "look"           // that the machine has the paths its container binds; the agent puts it first of all
-	Pull          Verb = "pull"           // images; the agent puts it first where a plan starts a container
-	GetSecrets    Verb = "get-secrets"    // and write them; the agent puts it before what stops or starts the unit
+	Verify        Verb = "verify"         // that this machine's systemd accepts the file as it is, unless the same version did
+	RunHook       Verb = "hook"           // have a hook carry out its step
 	Write         Verb = "write"          // unit file and drop-in
 	Check         Verb = "check"          // that this file is what is loaded; reloads if it is not
 	Start         Verb = "start"          // and wait for the result
@@ -118,51 +133,31 @@ type Action struct {
 	Unit    unit.Name
 	Desired Desired
 	Reason  string
-	// Images are what Pull gets, with Refresh as their registry has them now.
-	// Env is what the unit sets, and EnvFiles are files in which it sets more.
-	Images   []string
-	Refresh  bool
-	Env      []string
-	EnvFiles []string
-	// Bound are the paths that Look looks for.
-	Bound []string
-	// File and DropIn are what Write writes; the agent adds them to the plan.
-	// An empty DropIn means none. WantedBy and RequiredBy are the units that
-	// are to pull this one in, unless they are the machine's own. Verify looks
-	// at File, as it was submitted.
+	// Hook is the step that RunHook stands for.
+	Hook hook.Step
+	// File and DropIn are what Write writes; an empty DropIn means none. WantedBy and
+	// RequiredBy are the units that are to pull this one in, unless they are the machine's
+	// own. Verify looks at File, as it was submitted.
 	File, DropIn         []byte
 	WantedBy, RequiredBy []unit.Name
-	// Fenced says, for a Start or Restart, that the unit may run only once in the cluster.
-	Fenced bool
-	// Volumes are the named ones that the unit has, for a Start, Restart or Stop.
-	Volumes []string
-	// Begun, if set, is called once the service manager has accepted a Start or
-	// Restart; its result comes later.
-	Begun func()
-	// Schedule, if set, says for the Start or Restart of a timer where it continues.
+	// Fenced and Schedule are those of the unit's Needs, for a Start or Restart.
+	Fenced   bool
 	Schedule *schedule.Start
-	// Interrupts, if set, is called with true by a Stop that finds the unit running or about
-	// to, before it stops it; and afterwards with false if that run had ended by itself after all.
-	Interrupts func(bool)
-	// Along, if set, is called by a Stop with the running
-	// units that it takes along: those that require the unit, or are part of it.
-	// Nothing was stopped yet then, and nothing is after an error.
-	Along func([]unit.Name) error
-	// Ended, if set, is called by a Stop when the unit's last start, whose result nobody
-	// awaited, had ended well before it: a job had done its work.
-	Ended func()
 	// Cuts says, for a Stop, that the unit ran when it was planned.
 	Cuts bool
-	// Worked, if set, says, for a Gone, whether the unit's run had ended well by then.
-	Worked *atomic.Bool
+	// AskResult says, for a Stop, to find out whether the unit's last start had ended well
+	// before: a job that has done its work isn't run again where it goes.
+	AskResult bool
+	// Worked says, for a Gone, that this was known when it was planned.
+	Worked bool
 }
 
 func (a Action) String() string {
 	switch a.Verb {
 	case Write:
 		return fmt.Sprintf("%s %s@%s", a.Verb, a.Unit, a.Desired.File.Short())
-	case Pull:
-		return fmt.Sprintf("%s %s for %s", a.Verb, strings.Join(a.Images, " "), a.Unit)
+	case RunHook:
+		return a.Hook.Name
 	case Done:
 		return fmt.Sprintf("%s %s generation %d", a.Verb, a.Unit, a.Desired.Generation)
 	default:
@@ -181,9 +176,12 @@ func Plan(wanted Wanted, observed map[unit.Name]Observed) []Action {
 	}
 	var steps []Action
 	for _, name := range slices.Sorted(maps.Keys(wanted.Units)) {
-		p := planner{name: name, want: wanted.Units[name], has: observed[name], steps: steps, first: len(steps)}
-		p.plan()
-		steps = p.steps
+		own := planUnit(name, wanted.Units[name], observed[name], wanted.Needs[name])
+		if steps == nil {
+			steps = own
+			continue
+		}
+		steps = append(steps, own...)
 	}
 	return steps
 }
@@ -209,20 +207,83 @@ func Fresh(want Desired, has Observed) bool {
 	return want.Generation > has.Done || want.Generation < has.Done && want.File != has.File && !has.Outlived
 }
 
+// planUnit is Plan for one unit.
+func planUnit(name unit.Name, want Desired, has Observed, needs Needs) []Action {
+	p := planner{name: name, want: want, has: has, needs: needs}
+	p.plan()
+	p.prepare()
+	return p.steps
+}
+
+// indexOf is the place of the first step with one of the verbs, or -1.
+func indexOf(steps []Action, verbs ...Verb) int {
+	for i := range steps {
+		if slices.Contains(verbs, steps[i].Verb) {
+			return i
+		}
+	}
+	return -1
+}
+
 type planner struct {
 	name  unit.Name
 	want  Desired
 	has   Observed
-	steps []Action // of all units
-	first int      // the first of this one
+	needs Needs
+	steps []Action
 }
 
-func (p *planner) add(v Verb, reason string) {
+func (p *planner) add(v Verb, reason string) *Action { return p.insert(len(p.steps), v, reason) }
+
+// insert returns the new step, for the caller to complete before it adds another.
+func (p *planner) insert(at int, v Verb, reason string) *Action {
 	if p.steps == nil {
 		p.steps = make([]Action, 0, 4) // what a new unit takes
 	}
-	p.steps = append(p.steps, Action{Verb: v, Unit: p.name, Desired: p.want, Reason: reason})
+	s := Action{Verb: v, Unit: p.name, Desired: p.want, Reason: reason}
+	switch n := &p.needs; v {
+	case Verify:
+		s.File = n.Source
+	case Write:
+		s.File, s.DropIn, s.WantedBy, s.RequiredBy = n.File, n.DropIn, n.WantedBy, n.RequiredBy
+	case Start, Restart:
+		s.Fenced, s.Schedule = n.Fenced, n.Schedule
+	}
+	p.steps = slices.Insert(p.steps, at, s)
+	return &p.steps[at]
 }
+
+// prepare puts the hooks' steps and the verification of a new file in their places. All of
+// them come before the unit is stopped, so that one that fails leaves it running.
+func (p *planner) prepare() {
+	if len(p.steps) == 0 {
+		p.insertHooks(0, hook.Idle)
+		return
+	}
+	p.insertHooks(max(0, slices.IndexFunc(p.steps, func(s Action) bool { return s.Verb != Write })), hook.AnyChange)
+	if start := indexOf(p.steps, Start, Restart); start >= 0 {
+		if indexOf(p.steps, Stop, Restart) >= 0 {
+			start = 0
+		}
+		p.insertHooks(start, hook.BeforeStart)
+		p.insertHooks(0, hook.Precondition)
+	}
+	if indexOf(p.steps, Write) >= 0 {
+		p.insert(0, Verify, "its file is new here")
+	}
+}
+
+func (p *planner) insertHooks(at int, when hook.When) {
+	for _, s := range p.needs.Hooks {
+		if s.When == when {
+			p.insert(at, RunHook, s.Reason).Hook = s
+			at++
+		}
+	}
+}
+
+// cuts says that a stop now would end a run.
+func (p *planner) cuts() bool { return p.has.running() && p.has.Active != "deactivating" }
 
 func (p *planner) plan() {
 	if p.want.Target == registry.Target_GONE {
@@ -266,7 +327,7 @@ func (p *planner) onlySecrets() bool {
 // again starts a unit that was stopped because of another one.
 func (p *planner) again() {
 	stopped := !p.has.running() || p.has.Active == "deactivating"
-	itsFile := p.has.File == p.want.File || len(p.steps) > p.first // it is to be written
+	itsFile := p.has.File == p.want.File || len(p.steps) > 0 // it is to be written
 	// Since a restore of the registry, the file may be a newer one than is wanted. The unit
 	// goes on as it was.
 	if p.want.Target == registry.Target_LAUNCHED && stopped && (itsFile || p.has.Outlived) {
@@ -279,14 +340,21 @@ func (p *planner) gone() {
 	const reason = "it should be gone from here"
 	if p.has.Ours {
 		if p.has.toStop() {
-			p.add(Stop, reason)
+			stop := p.add(Stop, reason)
+			stop.AskResult = p.has.Begun != 0 && p.has.Begun == p.want.Generation
+			stop.Cuts = stop.AskResult && p.cuts()
 		}
 		if p.has.Loaded {
 			p.add(ResetFailed, reason)
 		}
 		p.add(Remove, reason)
+		// A timer that moves stops its own service, once it can't start it any more: only
+		// then is it known whether the run is to be repeated, and the two never overlap.
+		if p.needs.Service != "" {
+			p.add(Stop, "its timer moves").Unit = p.needs.Service
+		}
 	}
-	p.add(Gone, reason)
+	p.add(Gone, reason).Worked = p.has.Worked
 }
 
 func (p *planner) loaded() {
@@ -345,8 +413,7 @@ func (p *planner) launched() {
 // reload of everything.
 func (p *planner) rewrite(reason string) {
 	if p.has.toStop() {
-		p.add(Stop, reason)
-		p.steps[len(p.steps)-1].Cuts = p.has.running() && p.has.Active != "deactivating"
+		p.add(Stop, reason).Cuts = p.cuts()
 	}
 	if p.has.Loaded {
 		p.add(ResetFailed, reason)

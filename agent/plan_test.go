@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -47,9 +48,9 @@ func TestPlan(t *testing.T) {
 		plan string
 	}{
 		{"new unit is written and started", launched("v1", 1), Observed{},
-			"write web.service@v1; start web.service; done web.service generation 1"},
+			"verify web.service; write web.service@v1; start web.service; done web.service generation 1"},
 		{"new unit is only loaded", loaded("v1", 1), Observed{},
-			"write web.service@v1; check web.service; done web.service generation 1"},
+			"verify web.service; write web.service@v1; check web.service; done web.service generation 1"},
 		{"running as wanted", launched("v1", 1), running, ""},
 		{"adopted: a new generation asks for what already runs", launched("v1", 2), running,
 			"done web.service generation 2"},
@@ -74,15 +75,15 @@ func TestPlan(t *testing.T) {
 		{"a restart that came after what was begun", restart("v1", 3), with(running, func(o *Observed) { o.Begun = 2 }),
 			"restart web.service; done web.service generation 3"},
 		{"begun with another file", launched("v2", 2), with(unloaded, func(o *Observed) { o.Begun = 2 }),
-			"stop web.service; write web.service@v2; check web.service; start web.service; done web.service generation 2"},
+			"verify web.service; stop web.service; write web.service@v2; check web.service; start web.service; done web.service generation 2"},
 		{"changed file unloads first", launched("v2", 2), running,
-			"stop web.service; reset-failed web.service; await-unloaded web.service; write web.service@v2; check web.service; start web.service; done web.service generation 2"},
+			"verify web.service; stop web.service; reset-failed web.service; await-unloaded web.service; write web.service@v2; check web.service; start web.service; done web.service generation 2"},
 		{"changed file after a failure", launched("v2", 2), failed,
-			"reset-failed web.service; await-unloaded web.service; write web.service@v2; check web.service; start web.service; done web.service generation 2"},
+			"verify web.service; reset-failed web.service; await-unloaded web.service; write web.service@v2; check web.service; start web.service; done web.service generation 2"},
 		{"changed file of a unit that isn't in memory", launched("v2", 2), unloaded,
-			"write web.service@v2; check web.service; start web.service; done web.service generation 2"},
+			"verify web.service; write web.service@v2; check web.service; start web.service; done web.service generation 2"},
 		{"changed file, only loaded", loaded("v2", 2), running,
-			"stop web.service; reset-failed web.service; await-unloaded web.service; write web.service@v2; check web.service; done web.service generation 2"},
+			"verify web.service; stop web.service; reset-failed web.service; await-unloaded web.service; write web.service@v2; check web.service; done web.service generation 2"},
 		{"restart", restart("v1", 2), running,
 			"restart web.service; done web.service generation 2"},
 		{"restart of a unit that isn't running", restart("v1", 2), unloaded,
@@ -93,9 +94,9 @@ func TestPlan(t *testing.T) {
 			"done web.service generation 3"},
 		{"old drop-in alone changes nothing", launched("v1", 1), with(running, func(o *Observed) { o.StaleDropIn = true }), ""},
 		{"old drop-in is rewritten at the next start", launched("v1", 2), with(unloaded, func(o *Observed) { o.StaleDropIn = true }),
-			"write web.service@v1; check web.service; start web.service; done web.service generation 2"},
+			"verify web.service; write web.service@v1; check web.service; start web.service; done web.service generation 2"},
 		{"old drop-in is rewritten at a restart", restart("v1", 2), with(running, func(o *Observed) { o.StaleDropIn = true }),
-			"stop web.service; reset-failed web.service; await-unloaded web.service; write web.service@v1; check web.service; start web.service; done web.service generation 2"},
+			"verify web.service; stop web.service; reset-failed web.service; await-unloaded web.service; write web.service@v1; check web.service; start web.service; done web.service generation 2"},
 		{"its secrets changed", secrets(launched("v1", 2), 2), running,
 			"restart web.service; done web.service generation 2"},
 		{"its secrets changed, and it can reload them", secrets(launched("v1", 2), 2), with(running, func(o *Observed) { o.Reloads = true }),
@@ -130,11 +131,11 @@ func TestPlan(t *testing.T) {
 			"done web.service generation 1"},
 		{"lost file of a running unit stops nothing", launched("v1", 1), with(running, func(o *Observed) { o.File = "" }), ""},
 		{"lost file of a stopped unit is written again", loaded("v1", 1), with(unloaded, func(o *Observed) { o.File = "" }),
-			"write web.service@v1"},
+			"verify web.service; write web.service@v1"},
 		{"generation went back with the same file: counted on from there", launched("v1", 1), with(unloaded, func(o *Observed) { o.Done = 7 }),
 			"done web.service generation 1"},
 		{"generation went back with another file: made again", launched("v2", 1), with(running, func(o *Observed) { o.Done = 7 }),
-			"stop web.service; reset-failed web.service; await-unloaded web.service; write web.service@v2; check web.service; start web.service; done web.service generation 1"},
+			"verify web.service; stop web.service; reset-failed web.service; await-unloaded web.service; write web.service@v2; check web.service; start web.service; done web.service generation 1"},
 		{"gone while running", gone, running,
 			"stop web.service; reset-failed web.service; remove web.service; gone web.service"},
 		{"gone while its start waits for its turn", gone, with(unloaded, func(o *Observed) { o.Loaded, o.Active, o.Begun = true, "inactive", 2 }),
@@ -158,6 +159,61 @@ func TestPlan(t *testing.T) {
 				t.Errorf("plan:\n got %s\nwant %s", got, tt.plan)
 			}
 		})
+	}
+}
+
+// hookSteps has a step for each place in a plan, in another order than theirs.
+var hookSteps = []hook.Step{
+	{Name: "repair", When: hook.Idle}, {Name: "secrets", When: hook.AnyChange}, {Name: "pull", When: hook.BeforeStart},
+	{Name: "paths", When: hook.Precondition}, {Name: "address", When: hook.BeforeStart},
+}
+
+func TestPlanPutsHookStepsInTheirPlaces(t *testing.T) {
+	const launched, loaded, gone = registry.Target_LAUNCHED, registry.Target_LOADED, registry.Target_GONE
+	running := Observed{File: "v1", Ours: true, Loaded: true, Active: "active", Done: 1}
+	stopped := Observed{File: "v1", Ours: true, Done: 1}
+	for _, tt := range []struct {
+		name string
+		want Desired
+		has  Observed
+		plan string
+	}{
+		{"a new unit's file is written before slow steps", Desired{File: "v1", Target: launched, Generation: 1}, Observed{},
+			"verify paths write secrets pull address start done"},
+		{"a running unit is stopped after them", Desired{File: "v2", Target: launched, Generation: 2}, running,
+			"verify paths pull address secrets stop reset-failed await-unloaded write check start done"},
+		{"and restarted after them", Desired{File: "v1", Target: launched, Generation: 2, Restart: 2}, running,
+			"paths pull address secrets restart done"},
+		{"a stopped unit gets its new file first", Desired{File: "v2", Target: launched, Generation: 2}, stopped,
+			"verify paths write secrets check pull address start done"},
+		{"a unit that is only loaded needs nothing for a start", Desired{File: "v1", Target: loaded, Generation: 1}, Observed{},
+			"verify write secrets check done"},
+		{"nor does a reload", Desired{File: "v1", Target: launched, Generation: 2, Reload: 2, Secrets: "db=2"},
+			Observed{File: "v1", Ours: true, Loaded: true, Active: "active", Done: 1, Reloads: true}, "secrets reload done"},
+		{"a lost file", Desired{File: "v1", Target: loaded, Generation: 1}, Observed{Ours: true, Done: 1}, "verify secrets write"},
+		{"an idle unit is repaired", Desired{File: "v1", Target: launched, Generation: 1}, running, "repair"},
+		{"a unit that leaves", Desired{Target: gone, Generation: 2}, stopped, "secrets remove gone"},
+	} {
+		wanted := Wanted{Units: map[unit.Name]Desired{web: tt.want}, Needs: map[unit.Name]Needs{web: {Hooks: hookSteps}}}
+		var got []string
+		for _, s := range Plan(wanted, map[unit.Name]Observed{web: tt.has}) {
+			got = append(got, strings.Fields(s.String())[0])
+		}
+		if strings.Join(got, " ") != tt.plan {
+			t.Errorf("%s:\n got %s\nwant %s", tt.name, strings.Join(got, " "), tt.plan)
+		}
+	}
+}
+
+func TestMovingTimerStopsItsServiceLast(t *testing.T) {
+	const timer = unit.Name("web.timer")
+	wanted := Wanted{
+		Units: map[unit.Name]Desired{timer: {Target: registry.Target_GONE, Generation: 2, TimerMoves: true}},
+		Needs: map[unit.Name]Needs{timer: {Service: web}},
+	}
+	got := text(Plan(wanted, map[unit.Name]Observed{timer: {File: "v1", Ours: true, Loaded: true, Active: "active", Done: 1}}))
+	if want := "stop web.timer; reset-failed web.timer; remove web.timer; stop web.service; gone web.timer"; got != want {
+		t.Errorf("plan:\n got %s\nwant %s", got, want)
 	}
 }
 
@@ -237,13 +293,14 @@ func model(t *testing.T, has map[unit.Name]Observed, steps []Action) {
 func TestPlanReachesItsGoal(t *testing.T) {
 	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		wanted := Wanted{Units: map[unit.Name]Desired{}}
+		wanted := Wanted{Units: map[unit.Name]Desired{}, Needs: map[unit.Name]Needs{}}
 		has := map[unit.Name]Observed{}
 		for i := range 1 + r.IntN(5) {
 			name := unit.Name(fmt.Sprintf("u%d.service", i))
 			has[name] = randomObserved(r)
 			if r.IntN(5) > 0 {
 				wanted.Units[name] = randomDesired(r)
+				wanted.Needs[name] = randomNeeds(r)
 			}
 		}
 		before := maps.Clone(has)
@@ -254,15 +311,54 @@ func TestPlanReachesItsGoal(t *testing.T) {
 		model(t, has, steps)
 		for name, o := range has {
 			want, ok := wanted.Units[name]
+			own := slices.DeleteFunc(slices.Clone(steps), func(a Action) bool { return a.Unit != name })
+			if err := meetsNeeds(wanted.Needs[name], own); err != nil {
+				t.Fatalf("seed %d: %s: %v\nplan %v", seed, name, err, own)
+			}
 			if err := atGoal(want, ok, before[name], o, name); err != nil {
 				t.Fatalf("seed %d: %s: %v\nwant   %+v\nbefore %+v\nafter  %+v\nplan %v", seed, name, err, want, before[name], o, steps)
 			}
 		}
-		rest := slices.DeleteFunc(Plan(wanted, has), func(a Action) bool { return a.Verb == Gone })
+		rest := slices.DeleteFunc(Plan(wanted, has), func(a Action) bool {
+			leaves := a.Desired.Target == registry.Target_GONE
+			return a.Verb == Gone || a.Verb == RunHook && (leaves || a.Hook.When == hook.Idle)
+		})
 		if len(rest) != 0 {
 			t.Fatalf("seed %d: a second pass still wants %v", seed, rest)
 		}
 	}
+}
+
+// meetsNeeds checks one unit's steps: each hook's step is there once if it applies, and comes
+// before whatever stops or starts the unit; and the steps carry what they need.
+func meetsNeeds(n Needs, steps []Action) error {
+	starts := indexOf(steps, Start, Restart) >= 0
+	acts := slices.ContainsFunc(steps, func(a Action) bool { return a.Verb != RunHook })
+	applies := map[hook.When]bool{hook.Precondition: starts, hook.BeforeStart: starts, hook.AnyChange: acts, hook.Idle: !acts}
+	runs := map[hook.Step]int{}
+	for i, s := range steps {
+		switch {
+		case s.Verb == RunHook && indexOf(steps[:i], Stop, Start, Restart, Reload, Remove, Done) >= 0:
+			return fmt.Errorf("%s comes too late", s)
+		case s.Verb == RunHook:
+			runs[s.Hook]++
+		case s.Verb == Write && (steps[0].Verb != Verify || string(steps[0].File) != "source"):
+			return fmt.Errorf("its file is not verified first of all")
+		case s.Verb == Write && string(s.File)+string(s.DropIn) != "file drop-in", (s.Verb == Start || s.Verb == Restart) && s.Fenced != n.Fenced:
+			return fmt.Errorf("%s lacks what it needs", s)
+		}
+	}
+	for _, s := range n.Hooks {
+		if runs[s] > 1 || applies[s.When] != (runs[s] == 1) {
+			return fmt.Errorf("%s runs %d times", s.Name, runs[s])
+		}
+	}
+	return nil
+}
+
+func randomNeeds(r *rand.Rand) Needs {
+	steps := slices.DeleteFunc(slices.Clone(hookSteps), func(hook.Step) bool { return r.IntN(2) == 0 })
+	return Needs{Source: []byte("source"), File: []byte("file "), DropIn: []byte("drop-in"), Hooks: steps, Fenced: r.IntN(2) == 0}
 }
 
 func atGoal(want Desired, wanted bool, before, after Observed, name unit.Name) error {

@@ -14,6 +14,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -46,14 +48,15 @@ func (a *Agent) askVersion(ctx context.Context) {
 	if a.Version == nil {
 		return
 	}
-	version, err := a.Version(ctx)
-	for pause := retryFirst; err != nil && wait(ctx, pause); pause = min(2*pause, retryMax) {
-		a.Log.Warn("service manager does not answer", "error", fmt.Errorf("ask for its version: %w", err))
-		version, err = a.Version(ctx)
-	}
-	if err == nil {
-		a.Machine.Facts[registry.FactSystemd] = version
-	}
+	retry(ctx, func() bool {
+		version, err := a.Version(ctx)
+		if err == nil {
+			a.Machine.Facts[registry.FactSystemd] = version
+		} else if ctx.Err() == nil {
+			a.Log.Warn("service manager does not answer", "error", fmt.Errorf("ask for its version: %w", err))
+		}
+		return err == nil
+	})
 }
 
 // hold keeps an earlier clusterd's lease until this one does so itself. Before that it
@@ -229,12 +232,8 @@ func (a *Agent) SetCondition(c Condition) {
 	a.presence.recheck()
 }
 
-func (p *presence) recheck() {
-	select {
-	case p.again <- struct{}{}:
-	default:
-	}
-}
+// recheck has the machine's records compared with the registry's again.
+func (p *presence) recheck() { hook.Signal(p.again) }
 
 // register writes those of the machine's records that are not as they should be.
 func (p *presence) register(ctx context.Context) error {
@@ -355,7 +354,7 @@ func (p *presence) keepLease(id registry.LeaseID) error {
 	if err := os.MkdirAll(filepath.Dir(p.leasePath), 0o755); err != nil {
 		return err
 	}
-	return replaceFile(p.leasePath, []byte(strconv.FormatInt(int64(id), 16)+"\n"))
+	return atomicfile.Write(p.leasePath, []byte(strconv.FormatInt(int64(id), 16)+"\n"), 0o644)
 }
 
 // readRecord reads one record; nil without an error when it is not there.
@@ -363,7 +362,7 @@ func readRecord[T any, P interface {
 	*T
 	registry.Message
 }](ctx context.Context, store registry.Records, key string) (P, registry.Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	snapshot, err := store.Range(ctx, registry.Single(key))
 	if err != nil {

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"sync/atomic"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -17,10 +16,8 @@ type unitRun struct {
 // readPreviousBoot reads what this machine told the cluster of its units before it was rebooted:
 // its ledger knows nothing of that. The engine may not have seen it yet.
 func (r *reporter) readPreviousBoot(ctx context.Context, incarnation string) map[unit.Name]*registry.Observed {
-	for pause := retryFirst; r.read(ctx) != nil; pause = min(2*pause, retryMax) {
-		if !wait(ctx, pause) {
-			return nil
-		}
+	if !retry(ctx, func() bool { return r.read(ctx) == nil }) {
+		return nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -42,7 +39,7 @@ func (a *Agent) restorePreviousBoot(past map[unit.Name]*registry.Observed) {
 		if m := a.units[u]; m == nil || m.want == nil {
 			continue
 		}
-		a.schedules.Rebooted(u, o)
+		a.timers.schedules.Rebooted(u, o)
 		if !o.Gone && o.Active == "inactive" && o.Reason == "" && (o.Result == "" || o.Result == "success") {
 			a.finishedBeforeBoot[u] = unitRun{o.Generation, unit.Hash(o.File)}
 		}
@@ -56,7 +53,7 @@ func (a *Agent) wantedNow(u unit.Name, m *managed) (Desired, bool) {
 	if want.Target != registry.Target_LAUNCHED || a.finishedBeforeBoot[u] != (unitRun{want.Generation, want.File}) {
 		return want, true
 	}
-	src, err := a.content(m)
+	src, err := a.files.wanted(m)
 	if err != nil { // that is reported by the steps that need the file
 		return want, true
 	}
@@ -69,31 +66,17 @@ func (a *Agent) wantedNow(u unit.Name, m *managed) (Desired, bool) {
 	return want, true
 }
 
-// noteWorked records, for a unit that is to be gone, whether its run for that generation has
-// ended well: where it goes, a job isn't run again then. Its end may have come with the
-// order to be gone; a stop reports that. An earlier clusterd may have removed it from the machine.
-func (a *Agent) noteWorked(u unit.Name, m *managed, steps []Action) {
-	e, _ := a.ledger.get(u)
-	gone := a.ledger.hasWorked(u)
-	if e.Begun != m.want.Generation && gone != m.want.Generation {
-		return
+// noteWorked says, of a unit that is to be gone, whether its run for that generation has ended
+// well: where it goes, a job isn't run again then. An earlier clusterd may have removed it from
+// the machine. If its end comes with the order to be gone, the stop finds that out.
+func (a *Agent) noteWorked(u unit.Name, m *managed) bool {
+	switch e, _ := a.ledger.get(u); m.want.Generation {
+	case a.ledger.hasWorked(u):
+		m.worked = true
+	case e.Begun:
+		m.worked = m.worked || !e.Cut && (e.Done == e.Begun || m.resumed) && e.Reason == "" && (m.state.Active == "" || m.state.Active == "inactive")
+	default:
+		return false
 	}
-	if m.worked == nil {
-		m.worked = &atomic.Bool{}
-	}
-	worked := m.worked
-	steps[len(steps)-1].Worked = worked
-	if gone == m.want.Generation {
-		worked.Store(true)
-		return
-	}
-	if !e.Cut && (e.Done == e.Begun || m.resumed) && e.Reason == "" && (m.state.Active == "" || m.state.Active == "inactive") {
-		worked.Store(true)
-	}
-	for i := range steps {
-		if steps[i].Verb == Stop {
-			steps[i].Ended = func() { worked.Store(true) }
-			steps[i].Cuts = running(m.state.Active) && m.state.Active != "deactivating"
-		}
-	}
+	return m.worked
 }

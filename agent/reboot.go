@@ -12,69 +12,76 @@ const (
 	rebootRetry = 5 * time.Second  // the same, for a machine that refused
 )
 
-// hearOfReboot records that this machine is to be rebooted, or isn't any more.
-func (a *Agent) hearOfReboot(e registry.Event) {
-	a.toReboot = false
+// rebooter reboots the machine when the cluster orders it.
+type rebooter struct {
+	*Config
+	ordered bool      // what the registry says, trusted or not; only the loop touches it
+	orders  chan bool // whether the machine is to reboot, as last heard
+}
+
+// handleOrder records that this machine is to be rebooted, or isn't any more.
+func (b *rebooter) handleOrder(e registry.Event, trusted bool) {
+	b.ordered = false
 	if !e.Deleted {
 		r, err := registry.Decode[registry.Reboot](e.Record)
 		if err != nil {
-			a.Log.Warn("order to reboot not understood", "error", err)
+			b.Log.Warn("order to reboot not understood", "error", err)
 		}
-		a.toReboot = a.isToReboot(r)
+		b.ordered = b.isToReboot(r)
 	}
-	a.passOnReboot()
+	b.passOn(trusted)
 }
 
-func (a *Agent) isToReboot(r *registry.Reboot) bool {
-	return r.GetPhase() == registry.RebootPhase_REBOOT_DOWN && r.GetFailed() == "" && r.GetIncarnation() == a.Incarnation
+func (b *rebooter) isToReboot(r *registry.Reboot) bool {
+	return r.GetPhase() == registry.RebootPhase_REBOOT_DOWN && r.GetFailed() == "" && r.GetIncarnation() == b.Incarnation
 }
 
-// passOnReboot tells rebootWhenTold. A reboot stops all units, so a registry that may not
+// passOn tells run. A reboot stops all units, so a registry that may not
 // stop one may not order it either.
-func (a *Agent) passOnReboot() {
+func (b *rebooter) passOn(trusted bool) {
 	select {
-	case <-a.reboots: // the one before, which was not looked at
+	case <-b.orders: // the one before, which was not looked at
 	default:
 	}
-	a.reboots <- a.toReboot && a.frozen == "" // nobody else sends
+	b.orders <- b.ordered && trusted // nobody else sends
 }
 
-// rebootWhenTold reboots the machine for as long as the cluster says so.
-func (a *Agent) rebootWhenTold(ctx context.Context) {
-	if a.Reboot == nil {
+// run reboots the machine for as long as the cluster says so.
+func (b *rebooter) run(ctx context.Context) {
+	if b.Reboot == nil {
 		return
 	}
 	again := time.NewTimer(0)
 	again.Stop()
 	defer again.Stop()
-	for told := ""; ; {
+	for logged := ""; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-a.reboots:
+		case now := <-b.orders:
 			if again.Stop(); !now {
-				told = ""
+				logged = ""
 				continue
 			}
 		case <-again.C:
 		}
 		// The order may have ended while this machine was out of reach, and another machine may
 		// be rebooting now.
-		r, _, err := readRecord[registry.Reboot](ctx, a.Store, registry.RebootKey(a.ID))
-		if err == nil && !a.isToReboot(r) {
+		r, _, err := readRecord[registry.Reboot](ctx, b.Store, registry.RebootKey(b.ID))
+		if err == nil && !b.isToReboot(r) {
 			continue
 		}
 		if err == nil {
-			err = a.Reboot(ctx)
+			err = b.Reboot(ctx)
 		}
 		if err == nil {
-			a.Log.Info("machine reboots, as the cluster has ordered", "machine", a.ID)
+			b.Log.Info("machine reboots, as the cluster has ordered", "machine", b.ID)
 			again.Reset(rebootAgain)
 			continue
 		}
-		if err.Error() != told && ctx.Err() == nil {
-			told = err.Error()
-			a.Log.Warn("machine's reboot", "machine", a.ID, "hostname", a.Machine.Hostname, "state", "waits: "+told, registry.EventKey, registry.EventMachine)
+		if err.Error() != logged && ctx.Err() == nil {
+			logged = err.Error()
+			b.Log.Warn("machine's reboot", "machine", b.ID, "hostname", b.Machine.Hostname, "state", "waits: "+logged, registry.EventKey, registry.EventMachine)
 		}
 		again.Reset(rebootRetry)
 	}

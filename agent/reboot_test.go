@@ -11,10 +11,10 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// rebooter is a machine that reboots when it is told to, unless a program holds that back.
-type rebooter struct{ held, done atomic.Bool }
+// fakeReboot is a machine that reboots when it is told to, unless a program holds that back.
+type fakeReboot struct{ held, done atomic.Bool }
 
-func (r *rebooter) reboot(context.Context) error {
+func (r *fakeReboot) reboot(context.Context) error {
 	if r.held.Load() {
 		return errors.New("a program holds it back")
 	}
@@ -33,16 +33,16 @@ func TestAMachineRebootsOnlyOnAnOrderThatCounts(t *testing.T) {
 	}
 	for _, test := range []struct {
 		name    string
-		story   func(w *world, r *rebooter)
+		story   func(w *world, r *fakeReboot)
 		reboots bool
 	}{
-		{"of its cluster", func(w *world, _ *rebooter) { order(w, "boot1") }, true},
-		{"for an earlier boot", func(w *world, _ *rebooter) { order(w, "boot0") }, false},
-		{"of another cluster", func(w *world, _ *rebooter) { cluster(w, "c2", 1); order(w, "boot1") }, false},
-		{"of an older registry", func(w *world, _ *rebooter) { cluster(w, "c1", 2); cluster(w, "c1", 1); order(w, "boot1") }, false},
-		{"of a registry that is trusted again", func(w *world, _ *rebooter) { cluster(w, "c2", 1); order(w, "boot1"); cluster(w, "c1", 1) }, true},
-		{"once it is no longer held back", func(w *world, r *rebooter) { r.held.Store(true); order(w, "boot1"); r.held.Store(false) }, true},
-		{"not while it can't ask whether the order stands", func(w *world, r *rebooter) {
+		{"of its cluster", func(w *world, _ *fakeReboot) { order(w, "boot1") }, true},
+		{"for an earlier boot", func(w *world, _ *fakeReboot) { order(w, "boot0") }, false},
+		{"of another cluster", func(w *world, _ *fakeReboot) { cluster(w, "c2", 1); order(w, "boot1") }, false},
+		{"of an older registry", func(w *world, _ *fakeReboot) { cluster(w, "c1", 2); cluster(w, "c1", 1); order(w, "boot1") }, false},
+		{"of a registry that is trusted again", func(w *world, _ *fakeReboot) { cluster(w, "c2", 1); order(w, "boot1"); cluster(w, "c1", 1) }, true},
+		{"once it is no longer held back", func(w *world, r *fakeReboot) { r.held.Store(true); order(w, "boot1"); r.held.Store(false) }, true},
+		{"not while it can't ask whether the order stands", func(w *world, r *fakeReboot) {
 			r.held.Store(true)
 			order(w, "boot1")
 			w.store.Cut()
@@ -51,7 +51,7 @@ func TestAMachineRebootsOnlyOnAnOrderThatCounts(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, r := newWorld(t), &rebooter{}
+				w, r := newWorld(t), &fakeReboot{}
 				a := w.agent()
 				a.Reboot = r.reboot
 				ctx, cancel := context.WithCancel(t.Context())

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -55,7 +57,7 @@ func report(name unit.Name, v view, incarnation string) *registry.Observed {
 			o.Generation = v.want.Generation
 		}
 	}
-	o.Reason = firstOf(v.broken, v.reason)
+	o.Reason = cmp.Or(v.broken, v.reason)
 	if taken != "" {
 		o.Reason = registry.RefusalReason(registry.RuleNameTaken, taken)
 		return o // what runs under this name is not the cluster's
@@ -67,12 +69,12 @@ func report(name unit.Name, v view, incarnation string) *registry.Observed {
 	o.File, o.Load, o.Active, o.Sub = string(v.has.File), s.Load, s.Active, s.Sub
 	if !s.Loaded() && v.has.File != "" {
 		// systemd forgets a unit that is neither running nor failed.
-		o.Load, o.Active, o.Sub = firstOf(s.Load, "loaded"), "inactive", "dead"
+		o.Load, o.Active, o.Sub = cmp.Or(s.Load, "loaded"), "inactive", "dead"
 	}
 	if v.again && !running(o.Active) { // otherwise a new version would be blamed for it
 		o.Active, o.Sub = "activating", "start"
 		if v.tried != v.want.Generation { // it is not the unit's fault either that it waits
-			o.Reason = firstOf(v.broken, v.frozen)
+			o.Reason = cmp.Or(v.broken, v.frozen)
 		}
 	}
 	o.Images = v.images
@@ -83,15 +85,6 @@ func report(name unit.Name, v view, incarnation string) *registry.Observed {
 	}
 	o.MainStartUnixUs, o.SinceUnixUs = micros(s.MainStart), micros(s.Since)
 	return o
-}
-
-func firstOf(texts ...string) string {
-	for _, t := range texts {
-		if t != "" {
-			return t
-		}
-	}
-	return ""
 }
 
 func micros(t time.Time) int64 {
@@ -145,37 +138,22 @@ func (r *reporter) set(u unit.Name, o *registry.Observed, atOnce bool) {
 		return
 	}
 	r.waiting[u] = registry.Encode(o)
-	signal(r.wake)
+	hook.Signal(r.wake)
 	if atOnce {
-		signal(r.urgent)
-	}
-}
-
-// signal wakes the goroutine that waits on c, unless a wake-up is pending.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		hook.Signal(r.urgent)
 	}
 }
 
 // reportFirst reports the state of all units, before the machine counts as alive: a registry
 // that was restored may not know that they run here, and would start them elsewhere.
 func (a *Agent) reportFirst(ctx context.Context) {
-	published := make(chan struct{})
-	a.post(ctx, func() {
+	published := a.call(ctx, func() {
 		for u, m := range a.units {
 			a.publish(u, m)
 		}
-		close(published)
 	})
-	select {
-	case <-published:
-	case <-ctx.Done():
-		return
-	}
-	for pause := retryFirst; a.reporter.flush(ctx) != nil && wait(ctx, pause); {
-		pause = min(2*pause, retryMax)
+	if published {
+		retry(ctx, func() bool { return a.reporter.flush(ctx) == nil })
 	}
 }
 
@@ -187,17 +165,13 @@ func (r *reporter) forget() {
 }
 
 const (
-	coalesce   = 100 * time.Millisecond
-	retryFirst = 250 * time.Millisecond
-	retryMax   = 5 * time.Second
-	answerMax  = 5 * time.Second // how long one call to the registry may take
+	coalesce = 100 * time.Millisecond
 	// lateMax is how long a write that nobody waits for any more may still be on its way:
 	// an earlier clusterd's, or one that was not answered.
 	lateMax = 10 * time.Second
 )
 
 func (r *reporter) run(ctx context.Context) {
-	pause := retryFirst
 	for {
 		select {
 		case <-ctx.Done():
@@ -215,10 +189,7 @@ func (r *reporter) run(ctx context.Context) {
 		case <-r.urgent:
 		case <-time.After(coalesce):
 		}
-		for r.flush(ctx) != nil && wait(ctx, pause) {
-			pause = min(2*pause, retryMax)
-		}
-		pause = retryFirst
+		retry(ctx, func() bool { return r.flush(ctx) == nil })
 		select {
 		case <-ctx.Done():
 			return
@@ -239,7 +210,7 @@ func (r *reporter) flush(ctx context.Context) error {
 		if len(ops) == 0 {
 			return nil
 		}
-		call, cancel := context.WithTimeout(ctx, answerMax)
+		call, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 		_, err := r.store.Commit(call, nil, ops)
 		cancel()
 		if err != nil {
@@ -285,7 +256,7 @@ func (r *reporter) read(ctx context.Context) error {
 
 // list returns what the registry has of this machine's units.
 func (r *reporter) list(ctx context.Context) (map[unit.Name][]byte, error) {
-	call, cancel := context.WithTimeout(ctx, answerMax)
+	call, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	snapshot, err := r.store.Range(call, registry.Prefix(registry.ObservedOf(r.machine)))
 	if err != nil {
@@ -316,7 +287,7 @@ func (r *reporter) repairLateWrites(ctx context.Context) error {
 		if r.waiting[u] == nil {
 			r.waiting[u] = told
 		}
-		signal(r.wake)
+		hook.Signal(r.wake)
 	}
 	return nil
 }
@@ -345,16 +316,4 @@ func (r *reporter) batch() ([]unit.Name, []registry.Op) {
 		ops = append(ops, registry.Op{Key: registry.ObservedKey(r.machine, u), Value: value})
 	}
 	return names, ops
-}
-
-// wait returns false when ctx ended first.
-func wait(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }

@@ -1,15 +1,14 @@
 package agent
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -50,11 +49,11 @@ func (a *Agent) roundBy(at time.Time) {
 
 // due takes from the dirty units those to be looked at now. One that is to be
 // started stays for a while if files are on their way: it may require another
-// one that comes with it. It also stays as long as the machine is in doubt.
+// one that comes with it. It also stays as long as the cluster may have given this machine up.
 func (a *Agent) due() []unit.Name {
 	now := time.Now()
 	until := a.presence.leaseWatch.holdUntil(now)
-	if until.IsZero() && (!a.fetching() || !a.heldUntil.IsZero() && !now.Before(a.heldUntil)) {
+	if until.IsZero() && (!a.files.fetching() || !a.heldUntil.IsZero() && !now.Before(a.heldUntil)) {
 		a.heldUntil = time.Time{}
 		names := slices.Sorted(maps.Keys(a.dirty))
 		clear(a.dirty)
@@ -90,7 +89,7 @@ func (a *Agent) isAboutToStart(u unit.Name) bool {
 		return false
 	}
 	e, _ := a.ledger.get(u)
-	return Fresh(*m.want, Observed{File: m.hash, Done: e.Done, Outlived: e.Outlived}) && (m.hash == m.want.File || a.files[m.want.File] != nil)
+	return Fresh(*m.want, Observed{File: m.hash, Done: e.Done, Outlived: e.Outlived}) && (m.hash == m.want.File || a.files.content[m.want.File] != nil)
 }
 
 // round plans each dirty unit and sets its steps going.
@@ -98,10 +97,10 @@ func (a *Agent) round(ctx context.Context) {
 	a.roundAt = time.Time{}
 	a.later.Stop()
 	a.restartDependents()
-	held := a.fetching() // if files are on their way, those to be started have waited
+	held := a.files.fetching() // if files are on their way, those to be started have waited
 	names := a.due()
 	var unknown []unit.Name
-	work := map[unit.Name][]Action{}
+	work := map[unit.Name]*task{}
 	for _, u := range names {
 		m := a.units[u]
 		switch {
@@ -113,31 +112,31 @@ func (a *Agent) round(ctx context.Context) {
 		case a.dropIfUnused(u, m):
 			continue
 		}
-		if steps := a.plan(u, m); len(steps) > 0 {
-			work[u] = steps
+		if t := a.plan(ctx, u, m); t != nil {
+			work[u] = t
 		}
 		a.publish(u, m)
-		a.keepTimer(ctx, u, m)
+		a.guardTimer(ctx, u)
 		a.recheckTaken(ctx, u, m)
 	}
 	a.observe(ctx, unknown)
 	a.fetch(ctx)
-	if !held && a.fetching() {
+	if !held && a.files.fetching() {
 		a.postponeStarts(work)
 	}
 	barrier := newBarrier(len(work))
 	for _, u := range slices.Sorted(maps.Keys(work)) {
 		a.begin(ctx, a.units[u], work[u], barrier)
 	}
-	if len(a.asked) == 0 {
-		clear(a.files)
+	if len(a.files.asked) == 0 {
+		clear(a.files.content)
 	}
-	a.dropBeside()
+	a.sweep()
 }
 
 // postponeStarts puts off the starts among what is to be done: a file that was found missing
 // in the same round may be that of a unit they require.
-func (a *Agent) postponeStarts(work map[unit.Name][]Action) {
+func (a *Agent) postponeStarts(work map[unit.Name]*task) {
 	for u := range work {
 		if a.isAboutToStart(u) {
 			delete(work, u)
@@ -161,7 +160,7 @@ func (a *Agent) dropIfUnused(u unit.Name, m *managed) bool {
 		}
 	}
 	delete(a.units, u)
-	a.schedules.Forget(u)
+	a.timers.schedules.Forget(u)
 	a.reporter.set(u, nil, false)
 	return true
 }
@@ -178,92 +177,11 @@ func (a *Agent) recheckTaken(ctx context.Context, u unit.Name, m *managed) {
 	})
 }
 
-// plan returns a unit's steps, including what is to be written; none while
-// something for them is missing. Nothing is begun before everything is available.
-func (a *Agent) plan(u unit.Name, m *managed) []Action {
-	if m.want == nil || m.gone {
-		return nil
-	}
-	m.want.Secrets = a.secretsNow(u, m)
-	want, known := a.wantedNow(u, m)
-	if !known {
-		return nil
-	}
-	wanted := Wanted{Frozen: a.frozen, Units: map[unit.Name]Desired{u: want}}
-	steps := Plan(wanted, map[unit.Name]Observed{u: a.observed(u, m)})
-	if len(steps) == 0 {
-		return a.lostSecrets(u, *m.want)
-	}
-	if writes := func(s Action) bool { return s.Verb == Write }; m.state.Taken != "" && slices.ContainsFunc(steps, writes) {
-		// What runs goes on: its new file could not be written.
-		m.failed(fmt.Errorf("write %s: the machine has a unit of that name, %s; rename one of them", u, m.state.Taken))
-		return nil
-	}
-	if want.Target == registry.Target_GONE {
-		a.noteWorked(u, m, steps)
-		steps = a.withInterruptions(u, m, steps)
-	}
-	here, err := load(u, m.source, m.want.Images) // what it is now, for steps that leave it so
-	if err != nil {
-		here = loadable{}
-	}
-	var written []byte
-	for i := range steps {
-		if steps[i].Verb != Write {
-			continue
-		}
-		src, err := a.content(m)
-		if err != nil {
-			m.failed(err)
-			return nil
-		}
-		if src == nil {
-			return nil // it is being fetched
-		}
-		written = src
-		if here, err = load(u, src, m.want.Images); err != nil {
-			m.failed(err)
-			return nil
-		}
-		steps[i].File = here.text
-		steps[i].WantedBy, steps[i].RequiredBy = Follows(u, here.file)
-		var notes []string
-		steps[i].DropIn, notes = a.dropIn(u, here.file)
-		steps[i].DropIn = a.credentials(steps[i].DropIn, u, here.file, m.want.Secrets)
-		steps[i].DropIn = a.bind(steps[i].DropIn, u, here.file, m.placed)
-		for _, note := range notes {
-			a.Log.Warn("unit changed by its drop-in", "unit", u, "note", note)
-		}
-	}
-	starts := func(s Action) bool { return s.Verb == Start || s.Verb == Restart }
-	if slices.ContainsFunc(steps, starts) && here.file != nil {
-		if err := unset(u, here.file, m.want.Secrets); err != nil {
-			m.failed(err)
-			return nil
-		}
-	}
-	a.resumeTimer(u, m, steps, here.file)
-	a.withVolumes(u, steps, here)
-	withFence(steps, here.file)
-	return withVerify(withLook(a.withPull(withSecrets(steps), here), here), written)
-}
-
-// withVerify adds a check by this machine's systemd before the steps of a unit
-// that gets a file, unless the same version has accepted that file. It comes first
-// of all: a file that is refused stops nothing.
-func withVerify(steps []Action, src []byte) []Action {
-	if src == nil {
-		return steps
-	}
-	verify := Action{Verb: Verify, Unit: steps[0].Unit, Desired: steps[0].Desired, Reason: "its file is new here", File: src}
-	return append([]Action{verify}, steps...)
-}
-
 // failed notes why a unit's steps can't be done for now.
 func (m *managed) failed(err error) {
 	var unfit *Unfit
 	var missing *Missing
-	var noPath *NoPath
+	var refusal *hook.Refusal
 	if m.reason = err.Error(); !errors.Is(err, fence.ErrNoLease) { // otherwise it hasn't begun yet, and a new version isn't to blame
 		m.tried = m.want.Generation
 	}
@@ -272,38 +190,9 @@ func (m *managed) failed(err error) {
 		m.reason = unfit.Error()
 	case errors.As(err, &missing):
 		m.reason = missing.Error()
-	case errors.As(err, &noPath):
-		m.reason = noPath.Error()
+	case errors.As(err, &refusal):
+		m.reason = refusal.Error()
 	}
-}
-
-func (a *Agent) observed(u unit.Name, m *managed) Observed {
-	e, ours := a.ledger.get(u)
-	o := Observed{
-		File: m.hash, Ours: ours, Taken: m.state.Taken,
-		Loaded: m.state.Loaded(), Active: m.state.Active,
-		Done: e.Done, Outlived: e.Outlived, Restarted: e.Restarted, Begun: e.Begun, Again: e.Again, Secrets: e.Secrets,
-	}
-	if e.Cut && e.Outlived && o.Again == "" {
-		o.Again = "it was stopped for a change that was lost with the registry"
-	}
-	if m.want != nil && m.want.File == o.File && Fresh(*m.want, o) {
-		if l, err := load(u, m.source, m.want.Images); err == nil {
-			o.Reloads = a.reloads(u, l.file)
-			dropIn, _ := a.dropIn(u, l.file)
-			dropIn = a.credentials(dropIn, u, l.file, m.want.Secrets)
-			dropIn = withSchedule(a.bind(dropIn, u, l.file, m.placed), a.timerStart(u, *m.want, l.file))
-			text := l.text
-			if o.Reloads && m.want.Reload == m.want.Generation && m.want.Images != "" && !bytes.Equal(text, m.state.File) {
-				// Its image was not known yet when it started. For a reload that is as good.
-				if first, err := load(u, m.source, ""); err == nil {
-					text = first.text
-				}
-			}
-			o.StaleDropIn = !bytes.Equal(dropIn, m.state.DropIn) || !bytes.Equal(text, m.state.File)
-		}
-	}
-	return o
 }
 
 // publish tells the cluster a unit's state.
@@ -317,7 +206,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 	e, _ := a.ledger.get(u)
 	v := view{
 		want: m.want, has: a.observed(u, m), status: m.state.Status, unitDir: a.UnitDir,
-		frozen: a.frozen, broken: m.broken, reason: m.reason, tried: m.tried, gone: m.gone, worked: m.worked != nil && m.worked.Load(), health: a.health[u],
+		frozen: a.frozen, broken: m.broken, reason: m.reason, tried: m.tried, gone: m.gone, worked: m.worked, health: a.health[u],
 	}
 	if m.want != nil && m.want.Target == registry.Target_LAUNCHED {
 		v.again = e.Again != "" || a.Fence != nil && a.Fence.Revives(u)
@@ -332,13 +221,13 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		// A start is waited for until its end; what happens on the way to it can
 		// wait; otherwise the end would wait for its own turn.
 		done := m.want == nil || o.Generation == m.want.Generation
-		runEnded := a.reportTimer(u, m, o)
+		runEnded := a.timers.report(u, m, o)
 		repeats := m.changesUnattended(u) && o.Generation == m.reported
 		m.reported = o.Generation
 		a.reporter.setThrottled(u, m.changesUnattended(u))
 		a.reporter.set(u, o, runEnded || done && !m.working && !repeats)
 		if runEnded || e.Begun == o.Generation && o.Active == "inactive" && o.Reason == "" {
-			signal(a.reporter.ended)
+			hook.Signal(a.reporter.ended)
 		}
 	}
 }
@@ -374,47 +263,49 @@ func (a *Agent) observe(ctx context.Context, names []unit.Name) {
 func (m *managed) set(s State) {
 	m.state, m.known, m.hash, m.source = s, true, "", nil
 	if s.File != nil {
-		m.source = SourceOf(s.File)
+		m.source = sourceOf(s.File)
 		m.hash = unit.HashOf(m.source)
 	}
 }
 
 // begin sets a unit's steps going.
-func (a *Agent) begin(ctx context.Context, m *managed, steps []Action, barrier *barrier) {
-	u := steps[0].Unit
+func (a *Agent) begin(ctx context.Context, m *managed, t *task, barrier *barrier) {
+	u := t.unit.Name
 	work, cancel := context.WithCancel(ctx)
 	m.working, m.cancel, m.planned = true, cancel, *m.want
 	m.resumed = m.resumed && m.want.Target == registry.Target_GONE
-	for _, s := range steps {
-		a.schedules.Starting(u, s.Schedule)
+	for _, s := range t.steps {
+		a.timers.schedules.Starting(u, s.Schedule)
 	}
 	a.workers.Go(func() {
 		defer cancel()
-		reason, err := a.carryOut(work, u, steps, barrier)
-		along := a.stoppedDependents(u)
-		states, seen := a.Manager.Observe(ctx, append(along, u))
+		err := a.executor.carryOut(work, t, barrier)
+		dependents := a.ledger.dependents(u)
+		states, seen := a.Manager.Observe(ctx, append(dependents, u))
 		a.post(ctx, func() {
 			m.working = false
 			if seen == nil {
 				m.set(states[u])
-				a.updateDependents(along, states)
+				a.updateDependents(dependents, states)
 			}
-			a.finish(ctx, u, m, steps, reason, err)
+			a.finish(ctx, m, t, err)
 		})
 	})
 }
 
 // finish records how a unit's steps ended.
-func (a *Agent) finish(ctx context.Context, u unit.Name, m *managed, steps []Action, reason string, err error) {
+func (a *Agent) finish(ctx context.Context, m *managed, t *task, err error) {
+	u := t.unit.Name
 	a.dirty[u] = true
-	a.leftovers = a.leftovers || slices.ContainsFunc(steps, func(s Action) bool { return s.Verb == Write || s.Verb == Remove })
+	a.leftovers = a.leftovers || indexOf(t.steps, Write, Remove) >= 0
 	current := m.want != nil && m.want.same(m.planned)
+	m.worked = m.worked || current && t.worked
 	switch {
 	case err == nil:
 		m.reason, m.retry = "", 0
-		m.gone = current && steps[len(steps)-1].Verb == Gone
-		if reason != "" {
-			a.Log.Warn("unit failed", "unit", u, "machine", a.ID, "reason", reason)
+		m.gone = current && t.steps[len(t.steps)-1].Verb == Gone
+		if t.failure != "" {
+			a.Log.Warn("unit failed", "unit", u, "machine", a.ID, "reason", t.failure)
 		}
 		if current && !running(m.state.Active) {
 			a.publish(u, m) // the next round may be a while away, and a job's end is to be known before the machine dies
@@ -426,9 +317,6 @@ func (a *Agent) finish(ctx context.Context, u unit.Name, m *managed, steps []Act
 		m.failed(err)
 		delete(a.dirty, u)
 		a.publish(u, m)
-		if noPath := (*NoPath)(nil); errors.As(err, &noPath) {
-			a.await(ctx, u, noPath.Path)
-		}
 		if unfit := (*Unfit)(nil); !errors.As(err, &unfit) { // systemd's verdict won't change by itself
 			a.retryLater(ctx, u, m)
 		}

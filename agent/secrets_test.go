@@ -7,13 +7,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -21,12 +21,12 @@ import (
 // vault is a control machine as far as secrets go.
 type vault struct {
 	mu    sync.Mutex
-	says  map[string]Secret
+	says  map[string]secrets.Secret
 	gone  bool
 	asked int
 }
 
-func (v *vault) secrets(context.Context, unit.Name) (map[string]Secret, error) {
+func (v *vault) secrets(context.Context, unit.Name) (map[string]secrets.Secret, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.asked++; v.gone {
@@ -38,7 +38,7 @@ func (v *vault) secrets(context.Context, unit.Name) (map[string]Secret, error) {
 func (v *vault) set(name string, revision uint64, text string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.says[name] = Secret{revision, []byte(text)}
+	v.says[name] = secrets.Secret{Revision: revision, Text: []byte(text)}
 }
 
 func (v *vault) goAway(gone bool) {
@@ -48,10 +48,10 @@ func (v *vault) goAway(gone bool) {
 }
 
 // assignSecret assigns a service that names secrets.
-func (w *world) assignSecret(lines string, target registry.Target, generation uint64, secrets map[string]uint64, reload uint64) {
+func (w *world) assignSecret(lines string, target registry.Target, generation uint64, revisions map[string]uint64, reload uint64) {
 	b := []byte("[Service]\nExecStart=/bin/true\n" + lines)
 	w.commit(registry.Op{Key: registry.FileKey(unit.HashOf(b)), Value: b})
-	w.put(registry.AssignmentKey(me, web), &registry.Assignment{File: string(unit.HashOf(b)), Target: target, Generation: generation, Secrets: secrets, ReloadGeneration: reload})
+	w.put(registry.AssignmentKey(me, web), &registry.Assignment{File: string(unit.HashOf(b)), Target: target, Generation: generation, Secrets: revisions, ReloadGeneration: reload})
 }
 
 // secretFiles are the files of the unit's secrets, with their modes and their content.
@@ -81,7 +81,7 @@ func (w *world) secretFiles() string {
 
 func TestSecretsLieOnAMachineWithTheirUnit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, v := newWorld(t), &vault{says: map[string]Secret{}}
+		w, v := newWorld(t), &vault{says: map[string]secrets.Secret{}}
 		w.secrets = v.secrets
 		w.start()
 		const db = "ExecStartPost=/usr/bin/nsrun run --secret db busybox\n"
@@ -144,7 +144,7 @@ func TestSecretsLieOnAMachineWithTheirUnit(t *testing.T) {
 // them. A service that names the secret that it had still starts with it.
 func TestAnOlderLeaderTakesNoSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, v := newWorld(t), &vault{says: map[string]Secret{"db": {1, []byte("one")}}}
+		w, v := newWorld(t), &vault{says: map[string]secrets.Secret{"db": {Revision: 1, Text: []byte("one")}}}
 		w.secrets = v.secrets
 		w.start()
 		const names = "LoadCredential=db\n"
@@ -172,45 +172,20 @@ func TestAnOlderLeaderTakesNoSecrets(t *testing.T) {
 	})
 }
 
-func TestSecretsOfTheMachineAreLeftAlone(t *testing.T) {
-	a := &Agent{Config: Config{RunDir: "/run/clusterd"}}
-	f, err := unit.Parse(string(web), []byte("[Service]\nLoadCredential=a\nLoadCredential=b:key\nExecStart=/usr/bin/nsrun run --secret c busybox\nLoadCredential=d:/etc/d\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := string(a.credentials(nil, web, f, revisionsOf(map[string]uint64{"key": 3, "c": 1})))
-	want := dropInHead + "LoadCredential=c:/run/clusterd/secrets/web.service/c\nLoadCredential=b:/run/clusterd/secrets/web.service/key\n"
-	if got != want {
-		t.Errorf("got\n%swant\n%s", got, want)
-	}
-	if names := slices.Sorted(maps.Keys(revisionsOf(map[string]uint64{"key": 3, "c": 1}).names())); fmt.Sprint(names) != "[c key]" {
-		t.Errorf("names read back: %v", names)
-	}
-}
-
-func TestReloadBeginsWithNewFiles(t *testing.T) {
-	a := &Agent{Config: Config{RunDir: "/run/clusterd", Nsrun: "/usr/bin/nsrun", IsNsrun: func(program string) bool { return program == "/usr/bin/nsrun" }}}
-	for _, test := range []struct{ name, service, want string }{
-		{"a program that reads credentials", "LoadCredential=pw:db\nExecReload=/bin/check\nExecReload=-/bin/kill -HUP $MAINPID\n", `ExecReload=
-ExecReload=+/usr/bin/nsrun refresh-secret --in 1 /run/clusterd/secrets/%n/db /run/credentials/%n/pw
-ExecReload=/bin/check
-ExecReload=-/bin/kill -HUP $MAINPID
-`},
-		{"a container", "ExecStart=/usr/bin/nsrun run --secret db,target=/etc/pw busybox\nExecReload=/bin/kill -HUP $MAINPID\n", `ExecReload=
-ExecReload=+/usr/bin/nsrun refresh-secret --in 1 /run/clusterd/secrets/%n/db /run/credentials/%n/db
-ExecReload=+/usr/bin/nsrun refresh-secret --in $MAINPID /run/clusterd/secrets/%n/db /etc/pw
-ExecReload=/bin/kill -HUP $MAINPID
-`},
-		{"a variable can't change", "ExecStart=/usr/bin/nsrun run --secret db,type=env busybox\nExecReload=/bin/kill -HUP $MAINPID\n", ""},
-		{"no way to reload", "LoadCredential=pw:db\n", ""},
-	} {
-		f, err := unit.Parse(string(web), []byte("[Service]\n"+test.service))
-		if err != nil {
+func TestLostSecretsAreFetchedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.secrets = (&vault{says: map[string]secrets.Secret{"db": {Revision: 1, Text: []byte("one")}}}).secrets
+		w.start()
+		w.assignSecret("LoadCredential=db\n", registry.Target_LAUNCHED, 1, map[string]uint64{"db": 1}, 0)
+		w.settle()
+		_, _ = w.stop(), w.manager.took()
+		if err := os.RemoveAll(filepath.Join(w.dir, "secrets")); err != nil {
 			t.Fatal(err)
 		}
-		_, got, _ := strings.Cut(string(a.credentials(nil, web, f, "db=1")), "/secrets/web.service/db\n")
-		if got != test.want || a.reloads(web, f) != (test.want != "") {
-			t.Errorf("%s: got\n%swant\n%s", test.name, got, test.want)
-		}
-	}
+		w.start()
+		w.want("files", w.secretFiles(), "-rwx------; db -r-------- one")
+		w.want("steps", w.manager.took(), "")
+		_ = w.stop()
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/fence"
 )
 
@@ -20,10 +21,11 @@ type softBoot struct {
 
 // Incarnation returns the Config.Incarnation of a machine whose kernel has this boot id, and
 // whose user space has this name for its present start; empty: that is not known. After a soft
-// reboot it first takes from runDir what a boot would have taken. No agent may run meanwhile.
+// reboot it first takes from runDir what a boot would have taken, with the files there
+// that hooks keep for one boot only. No agent may run meanwhile.
 //
 // The first name that it sees is no reboot: an upgrade from software that kept none isn't one.
-func Incarnation(runDir, unitDir, bootID, userspace string) (string, error) {
+func Incarnation(runDir, unitDir, bootID, userspace string, hookFiles ...string) (string, error) {
 	path := filepath.Join(runDir, "boot")
 	var b softBoot
 	text, err := os.ReadFile(path)
@@ -35,14 +37,14 @@ func Incarnation(runDir, unitDir, bootID, userspace string) (string, error) {
 	}
 	if userspace != "" && userspace != b.Userspace {
 		if b.Userspace != "" {
-			if err := forgetBoot(runDir, unitDir); err != nil {
+			if err := forgetBoot(runDir, unitDir, hookFiles); err != nil {
 				return "", fmt.Errorf("begin anew after a soft reboot: %w", err)
 			}
 			b.Reboots++
 		}
 		b.Userspace = userspace
 		text, err := json.Marshal(b)
-		if err = errors.Join(err, os.MkdirAll(runDir, 0o755), replaceFile(path, text)); err != nil {
+		if err = errors.Join(err, os.MkdirAll(runDir, 0o755), atomicfile.Write(path, text, 0o644)); err != nil {
 			return "", fmt.Errorf("note this boot: %w", err)
 		}
 	}
@@ -53,14 +55,15 @@ func Incarnation(runDir, unitDir, bootID, userspace string) (string, error) {
 }
 
 // forgetBoot removes what holds for one boot only. It can be repeated after a crash.
-func forgetBoot(runDir, unitDir string) error {
+func forgetBoot(runDir, unitDir string, hookFiles []string) error {
 	l, err := openLedger(ledgerDir(runDir))
 	if err != nil {
 		return err
 	}
 	err = errors.Join(l.rebooted(), fence.Clear(FenceDir(runDir), unitDir))
-	for _, path := range []string{leasePath(runDir), timersDir(runDir), filepath.Join(runDir, "cluster"), filepath.Join(runDir, "awaited")} {
-		err = errors.Join(err, os.RemoveAll(path))
+	err = errors.Join(err, os.RemoveAll(leasePath(runDir)), os.RemoveAll(timersDir(runDir)))
+	for _, name := range append([]string{"cluster"}, hookFiles...) {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(runDir, name)))
 	}
 	return errors.Join(err, l.file.Close())
 }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -63,7 +64,7 @@ func (r *reporter) holdBack(u unit.Name, written, now []byte) bool {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.later = false
-			signal(r.wake)
+			hook.Signal(r.wake)
 		})
 	}
 	return true

@@ -9,47 +9,55 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// keepTimer keeps a timer from starting anything while this machine is cut off, unless it is
-// meant to. A unit that is to run all the time may start again even so; therefore this is
-// also called for units that timers start.
-func (a *Agent) keepTimer(ctx context.Context, u unit.Name, m *managed) {
-	if timer, ok := a.timers[u]; ok && u.Type() != "timer" {
-		u, m = timer, a.units[timer]
+// fenceTimer keeps a timer from starting anything while this machine is cut off, unless it is
+// meant to, and returns the timer that it has fenced, if any. A unit that is to run all the time
+// may start again even so; therefore u may also be a unit that a timer starts.
+func (t *timers) fenceTimer(u unit.Name) (fenced unit.Name) {
+	if timer, ok := t.byService[u]; ok && u.Type() != "timer" {
+		u = timer
 	}
-	if u.Type() != "timer" || a.Fence == nil || m == nil || m.want == nil || m.source == nil {
-		return
+	m := t.units[u]
+	if u.Type() != "timer" || t.fencing == nil || m == nil || m.want == nil || m.source == nil {
+		return ""
 	}
 	f, err := unit.Parse(string(u), m.source)
 	if err != nil {
-		return
+		return ""
 	}
 	starts, ok := f.Activated(u)
-	a.timers[starts] = u
-	if !ok || a.runsAnyway(starts) || fencingOf(u, f) != unit.FencingTimer || m.want.Target != registry.Target_LAUNCHED {
-		a.presence.fence.forgetTimer(u)
+	t.byService[starts] = u
+	if !ok || t.runsAnyway(starts) || fencingOf(u, f) != unit.FencingTimer || m.want.Target != registry.Target_LAUNCHED {
+		t.fencing.forgetTimer(u)
+		return ""
+	}
+	if err := t.fencing.KeepTimer(u, starts); err != nil {
+		t.Log.Warn("timer may elapse here and elsewhere, should this machine be cut off", "unit", u, "error", err)
+	}
+	return u
+}
+
+// guardTimer fences a timer, and starts the service that holds fenced timers back.
+func (a *Agent) guardTimer(ctx context.Context, u unit.Name) {
+	timer := a.timers.fenceTimer(u)
+	if timer == "" || a.timers.guarded {
 		return
 	}
-	if err := a.Fence.KeepTimer(u, starts); err != nil {
-		a.Log.Warn("timer may elapse here and elsewhere, should this machine be cut off", "unit", u, "error", err)
-	}
-	if a.keeping {
-		return
-	}
-	a.keeping = true // an earlier clusterd may have been killed before it did so
+	a.timers.guarded = true // an earlier clusterd may have been killed before it did so
+	m := a.units[timer]
 	a.workers.Go(func() {
-		err := a.Manager.Do(ctx, Action{Verb: Start, Unit: fence.TimersService, Begun: func() {}})
+		err := a.Manager.Do(ctx, Request{Action: Action{Verb: Start, Unit: fence.TimersService}, Begun: func() {}})
 		if err == nil || ctx.Err() != nil {
 			return
 		}
 		a.Log.Warn("timers may elapse here and elsewhere, should this machine be cut off", "error", err)
-		a.post(ctx, func() { a.keeping = false; a.retryLater(ctx, u, m) })
+		a.post(ctx, func() { a.timers.guarded = false; a.retryLater(ctx, timer, m) })
 	})
 }
 
 // runsAnyway says that the cluster wants a unit to run all the time, and not only once, as a
 // job that an operator started.
-func (a *Agent) runsAnyway(u unit.Name) bool {
-	m := a.units[u]
+func (t *timers) runsAnyway(u unit.Name) bool {
+	m := t.units[u]
 	if m == nil || m.want == nil || m.want.Target != registry.Target_LAUNCHED {
 		return false
 	}
@@ -87,7 +95,7 @@ func (f *fencing) stopTimers(ctx context.Context) error {
 		return err
 	}
 	for _, u := range gone {
-		if err := f.stop(ctx, Action{Verb: Stop, Unit: u, Reason: "it went elsewhere while this machine was away"}); err != nil {
+		if err := f.manager.Do(ctx, Request{Action: Action{Verb: Stop, Unit: u, Reason: "it went elsewhere while this machine was away"}}); err != nil {
 			return fmt.Errorf("stop a timer that went elsewhere: %w", err)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -13,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -26,15 +25,15 @@ type fakeVolumes struct {
 	gone  bool // their disk is not mounted
 }
 
-func (f *fakeVolumes) List() ([]Volume, error) {
+func (f *fakeVolumes) List() ([]volumes.Volume, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.gone {
 		return nil, errors.New("no such directory")
 	}
-	var list []Volume
+	var list []volumes.Volume
 	for _, name := range slices.Sorted(maps.Keys(f.sizes)) {
-		list = append(list, Volume{Name: name, Units: f.units[name]})
+		list = append(list, volumes.Volume{Name: name, Units: f.units[name]})
 	}
 	return list, nil
 }
@@ -70,31 +69,6 @@ func (w *world) volumesTold() string {
 	return strings.Join(lines, "; ")
 }
 
-// forgetful is a registry that is lost and found again with each commit.
-type forgetful struct {
-	registry.Store
-	keeper  *volumeKeeper
-	commits int
-}
-
-func (f *forgetful) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	if f.commits++; f.commits > 10 {
-		return 0, errors.New("that is enough")
-	}
-	defer f.keeper.forget()
-	return f.Store.Commit(ctx, guards, ops)
-}
-
-// TestVolumesAreToldOnce even if the registry is read again meanwhile.
-func TestVolumesAreToldOnce(t *testing.T) {
-	store := &forgetful{Store: mem.New(mem.Options{})}
-	store.keeper = newVolumeKeeper(Config{Store: store, ID: me, Volumes: &fakeVolumes{}, Log: slog.New(slog.DiscardHandler)})
-	store.keeper.note("db.service", []string{"pgdata", "logs"}, time.Now())
-	if err := store.keeper.flush(t.Context()); err != nil || store.commits != 1 {
-		t.Errorf("two volumes took %d commits", store.commits)
-	}
-}
-
 func TestVolumesAreTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -127,6 +101,21 @@ func TestVolumesAreTold(t *testing.T) {
 		v.change(func() { v.gone = false; delete(v.sizes, "old") })
 		time.Sleep(time.Hour)
 		w.want("one that was removed", w.volumesTold(), "pgdata 3000 of db.service other.service")
+		_ = w.stop()
+	})
+}
+
+func TestVolumeOfAServiceThatATimerStartsIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.volumes = &fakeVolumes{}
+		w.start()
+		w.assign("dump.service", "\nExecStart=nsrun run -v dumps:/data postgres", registry.Target_LOADED, 1)
+		w.settle()
+		w.want("before its first run", w.volumesTold(), "")
+		w.manager.set("dump.service", "activating", "start")
+		w.settle()
+		w.want("in it", w.volumesTold(), "dumps 0 of dump.service")
 		_ = w.stop()
 	})
 }

@@ -169,7 +169,7 @@ func (d *Driver) Version(ctx context.Context) (string, error) {
 }
 
 // Do implements agent.Manager.
-func (d *Driver) Do(ctx context.Context, s agent.Action) error {
+func (d *Driver) Do(ctx context.Context, s agent.Request) error {
 	switch s.Verb {
 	case agent.Gone:
 		d.untrack(s.Unit)
@@ -192,7 +192,7 @@ func (d *Driver) Do(ctx context.Context, s agent.Action) error {
 	case agent.Write:
 		d.forgetKills(s.Unit)
 		links := d.wantedLinks(s.Unit, s.WantedBy, s.RequiredBy)
-		return d.changeLinks(ctx, b, s.Unit, links, func(had []link) error { return d.write(s, had, links) })
+		return d.changeLinks(ctx, b, s.Unit, links, func(had []link) error { return d.write(s.Action, had, links) })
 	case agent.Remove:
 		d.forgetKills(s.Unit)
 		return d.changeLinks(ctx, b, s.Unit, nil, func(had []link) error { return d.remove(s.Unit, had) })
@@ -221,7 +221,7 @@ func (d *Driver) Do(ctx context.Context, s agent.Action) error {
 
 // verify makes sure that this machine's systemd accepts a unit's file, unless the same
 // version has done so already.
-func (d *Driver) verify(ctx context.Context, s agent.Action) error {
+func (d *Driver) verify(ctx context.Context, s agent.Request) error {
 	version, err := d.Version(ctx)
 	if err != nil || version == s.Desired.VerifiedBy {
 		return err
@@ -237,7 +237,7 @@ func (d *Driver) verify(ctx context.Context, s agent.Action) error {
 // job makes a job and waits for its result. The number of jobs being waited for is
 // not bounded, since some hang; the number being made at once is. A start's Begun is
 // called once it is made.
-func (d *Driver) job(ctx context.Context, b *bus, method string, s agent.Action) (string, error) {
+func (d *Driver) job(ctx context.Context, b *bus, method string, s agent.Request) (string, error) {
 	u, mode := s.Unit, "replace"
 	if s.Schedule != nil && s.Schedule.Alone {
 		mode = "ignore-requirements"
@@ -270,14 +270,14 @@ func (d *Driver) job(ctx context.Context, b *bus, method string, s agent.Action)
 // again, because another unit that requires it is being restarted.
 const stopTries = 5
 
-func (d *Driver) stop(ctx context.Context, b *bus, s agent.Action) error {
+func (d *Driver) stop(ctx context.Context, b *bus, s agent.Request) error {
 	u := s.Unit
-	if s.Along != nil {
-		units, err := b.takenAlong(ctx, u)
+	if s.Dependents != nil {
+		units, err := b.dependents(ctx, u)
 		if err != nil {
 			return err
 		}
-		if err := s.Along(units); err != nil {
+		if err := s.Dependents(units); err != nil {
 			return err
 		}
 	}
@@ -307,9 +307,9 @@ func (d *Driver) stop(ctx context.Context, b *bus, s agent.Action) error {
 	return nil
 }
 
-// takenAlong returns the running units that stop when u does, and that systemd
+// dependents returns the running units that stop when u does, and that systemd
 // would start again if it restarted u.
-func (b *bus) takenAlong(ctx context.Context, u unit.Name) ([]unit.Name, error) {
+func (b *bus) dependents(ctx context.Context, u unit.Name) ([]unit.Name, error) {
 	found := []unit.Name{u}
 	for i := 0; i < len(found); i++ {
 		for _, property := range []string{"RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf"} {
@@ -329,7 +329,7 @@ func (b *bus) takenAlong(ctx context.Context, u unit.Name) ([]unit.Name, error) 
 	return found[1:], nil
 }
 
-func (d *Driver) start(ctx context.Context, b *bus, method string, s agent.Action) error {
+func (d *Driver) start(ctx context.Context, b *bus, method string, s agent.Request) error {
 	u := s.Unit
 	if path := d.taken(u); path != "" && method == "RestartUnit" { // it would stop ours for another
 		return &agent.Failure{Unit: u, Why: fmt.Sprintf("the machine has a unit of that name, %s; rename one of them", path)}
@@ -373,8 +373,8 @@ func (d *Driver) showAgain(u unit.Name) bool {
 }
 
 // reloadUnit restarts a unit that can't reload.
-func (d *Driver) reloadUnit(ctx context.Context, b *bus, s agent.Action) error {
-	switch result, err := d.job(ctx, b, "ReloadUnit", agent.Action{Unit: s.Unit}); {
+func (d *Driver) reloadUnit(ctx context.Context, b *bus, s agent.Request) error {
+	switch result, err := d.job(ctx, b, "ReloadUnit", agent.Request{Action: agent.Action{Unit: s.Unit}}); {
 	case err != nil && !answered(err):
 		return fmt.Errorf("reload %s: %w", s.Unit, err)
 	case result == "done":

@@ -85,7 +85,7 @@ func TestNothingIsWrittenWithoutSystemd(t *testing.T) {
 	defer d.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // before it has connected
-	err := d.Do(ctx, agent.Action{Verb: agent.Write, Unit: "side.service", File: []byte("v1"), WantedBy: []unit.Name{"main.service"}})
+	err := d.Do(ctx, agent.Request{Action: agent.Action{Verb: agent.Write, Unit: "side.service", File: []byte("v1"), WantedBy: []unit.Name{"main.service"}}})
 	if err == nil || tree(t, dir) != "" {
 		t.Errorf("written: %s, %v", tree(t, dir), err)
 	}

@@ -23,7 +23,7 @@ const (
 // endedWell says whether a unit's last start, which nobody awaits any more, had ended well
 // before the unit was stopped (a stop cancels a start that is under way). Only a stop that
 // wants to know asks; before is the unit's state at that time.
-func (d *Driver) endedWell(ctx context.Context, b *bus, stop agent.Action, before string) bool {
+func (d *Driver) endedWell(ctx context.Context, b *bus, stop agent.Request, before string) bool {
 	d.mu.Lock()
 	done := d.starts[stop.Unit]
 	delete(d.starts, stop.Unit)

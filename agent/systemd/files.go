@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -98,7 +99,7 @@ func (d *Driver) write(s agent.Action, had, links []link) error {
 	if err := d.writeLinks(u, had, links); err != nil {
 		return fmt.Errorf("write %s: %w", u, err)
 	}
-	if err := replaceFile(d.path(u), s.File); err != nil {
+	if err := atomicfile.WritePublic(d.path(u), s.File); err != nil {
 		return fmt.Errorf("write %s: %w", u, err)
 	}
 	return nil
@@ -112,7 +113,7 @@ func (d *Driver) writeDropIn(u unit.Name, content []byte) error {
 	if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil {
 		return err
 	}
-	return replaceFile(d.dropIn(u), content)
+	return atomicfile.WritePublic(d.dropIn(u), content)
 }
 
 func (d *Driver) removeDropIn(u unit.Name) error {
@@ -131,15 +132,4 @@ func (d *Driver) remove(u unit.Name, had []link) error {
 		return fmt.Errorf("remove %s: %w", u, err)
 	}
 	return nil
-}
-
-// replaceFile writes a file so that systemd sees the old or the new one, never
-// half of it. The directory lives in memory, so nothing is synced.
-func replaceFile(path string, content []byte) error {
-	temporary := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".new")
-	if err := os.WriteFile(temporary, content, 0o644); err != nil {
-		return err
-	}
-	// Whatever umask clusterd has, people may read units, as everywhere.
-	return errors.Join(os.Chmod(temporary, 0o644), os.Rename(temporary, path))
 }

@@ -64,7 +64,7 @@ func (r *rig) track(u unit.Name) {
 	r.t.Cleanup(func() {
 		ctx := context.Background()
 		for _, v := range []agent.Verb{agent.Stop, agent.ResetFailed, agent.Remove, agent.Gone} {
-			if err := r.Do(ctx, agent.Action{Verb: v, Unit: u}); err != nil {
+			if err := r.Do(ctx, agent.Request{Action: agent.Action{Verb: v, Unit: u}}); err != nil {
 				r.t.Errorf("clean up: %v", err)
 			}
 		}
@@ -74,7 +74,7 @@ func (r *rig) track(u unit.Name) {
 func (r *rig) do(u unit.Name, verbs ...agent.Verb) {
 	r.t.Helper()
 	for _, v := range verbs {
-		if err := r.Do(r.t.Context(), agent.Action{Verb: v, Unit: u}); err != nil {
+		if err := r.Do(r.t.Context(), agent.Request{Action: agent.Action{Verb: v, Unit: u}}); err != nil {
 			r.t.Fatal(err)
 		}
 	}
@@ -82,7 +82,7 @@ func (r *rig) do(u unit.Name, verbs ...agent.Verb) {
 
 func (r *rig) put(u unit.Name, text string) {
 	r.t.Helper()
-	if err := r.Do(r.t.Context(), agent.Action{Verb: agent.Write, Unit: u, File: []byte(text)}); err != nil {
+	if err := r.Do(r.t.Context(), agent.Request{Action: agent.Action{Verb: agent.Write, Unit: u, File: []byte(text)}}); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -227,7 +227,7 @@ func TestStopTellsWhatItTakesAlong(t *testing.T) {
 	}
 	r.do("drv-ended.service", agent.Stop)
 	var along []unit.Name
-	err := r.Do(t.Context(), agent.Action{Verb: agent.Stop, Unit: "drv-base.service", Along: func(units []unit.Name) error { along = units; return nil }})
+	err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Stop, Unit: "drv-base.service"}, Dependents: func(units []unit.Name) error { along = units; return nil }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -248,7 +248,9 @@ func TestStopOutlastsAStartForAnother(t *testing.T) {
 	r.put(needs, "[Unit]\nRequires=drv-slow.service\nAfter=drv-slow.service\n"+service("/bin/sleep 1002"))
 	r.do(base, agent.Start)
 	stopped := make(chan error, 1)
-	go func() { stopped <- r.Do(t.Context(), agent.Action{Verb: agent.Stop, Unit: base}) }()
+	go func() {
+		stopped <- r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Stop, Unit: base}})
+	}()
 	r.await(base, "stopping", func(s agent.Status) bool { return s.Active == "deactivating" })
 	if out, err := exec.Command("systemctl", "start", "--no-block", string(needs)).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -283,7 +285,7 @@ func TestNextClusterdKnowsThatAJobEndedWell(t *testing.T) {
 			}
 			first.put(u, service(run.command, "Type=oneshot"))
 			ctx, kill := context.WithCancel(t.Context())
-			err := first.Do(ctx, agent.Action{Verb: agent.Start, Unit: u, Begun: kill})
+			err := first.Do(ctx, agent.Request{Action: agent.Action{Verb: agent.Start, Unit: u}, Begun: kill})
 			if !errors.Is(err, context.Canceled) {
 				t.Fatalf("start that nobody awaits any more: %v", err)
 			}
@@ -295,7 +297,7 @@ func TestNextClusterdKnowsThatAJobEndedWell(t *testing.T) {
 			}
 			next, ended := newRig(t), false
 			next.track(u)
-			if err := next.Do(t.Context(), agent.Action{Verb: agent.Stop, Unit: u, Ended: func() { ended = true }}); err != nil {
+			if err := next.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Stop, Unit: u}, Ended: func() { ended = true }}); err != nil {
 				t.Fatal(err)
 			}
 			if ended != run.want {
@@ -311,8 +313,8 @@ func TestSidekickFollowsItsUnit(t *testing.T) {
 	r.track(main)
 	r.track(side)
 	r.put(main, service("/bin/sleep 1001"))
-	err := r.Do(t.Context(), agent.Action{Verb: agent.Write, Unit: side, WantedBy: []unit.Name{main, "multi-user.target"},
-		File: []byte("[Unit]\nBindsTo=drv-lead.service\nAfter=drv-lead.service\n" + service("/bin/sleep 1002"))})
+	err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Write, Unit: side, WantedBy: []unit.Name{main, "multi-user.target"},
+		File: []byte("[Unit]\nBindsTo=drv-lead.service\nAfter=drv-lead.service\n" + service("/bin/sleep 1002"))}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -351,14 +353,14 @@ func TestLinksAreSeenByUnitsInMemory(t *testing.T) {
 		{Verb: agent.Write, Unit: side, File: text, WantedBy: []unit.Name{main}},
 		{Verb: agent.Write, Unit: side, File: text, RequiredBy: []unit.Name{main}},
 	} {
-		if err := r.Do(t.Context(), late); err != nil {
+		if err := r.Do(t.Context(), agent.Request{Action: late}); err != nil {
 			t.Fatal(err)
 		}
 		r.do(main, agent.Stop, agent.Start)
 		r.await(side, "started with its unit", active)
 	}
 	before := r.begun
-	if err := r.Do(t.Context(), agent.Action{Verb: agent.Write, Unit: side, File: text, RequiredBy: []unit.Name{main}}); err != nil || r.begun != before {
+	if err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Write, Unit: side, File: text, RequiredBy: []unit.Name{main}}}); err != nil || r.begun != before {
 		t.Errorf("nothing new: %v, %d reloads", err, r.begun-before)
 	}
 	r.do(main, agent.Stop)
@@ -405,13 +407,13 @@ func TestLinksAreSeenAfterNoAnswer(t *testing.T) {
 	} {
 		write := tt.link
 		write.Verb, write.Unit, write.File = agent.Write, side, text
-		if err := r.Do(unanswered, write); !errors.Is(err, context.Canceled) {
+		if err := r.Do(unanswered, agent.Request{Action: write}); !errors.Is(err, context.Canceled) {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
 		if s := r.files(side); string(s.File) != string(text) {
 			t.Fatalf("%s: not written", tt.name)
 		}
-		if err := tt.by.Do(t.Context(), agent.Action{Verb: tt.next, Unit: side}); err != nil {
+		if err := tt.by.Do(t.Context(), agent.Request{Action: agent.Action{Verb: tt.next, Unit: side}}); err != nil {
 			t.Fatal(err)
 		}
 		r.do(side, agent.Stop)
@@ -421,7 +423,7 @@ func TestLinksAreSeenAfterNoAnswer(t *testing.T) {
 		r.await(side, "started with its unit, "+tt.name, active)
 		r.do(main, agent.Stop)
 		r.await(side, "stopped", inactive)
-		if err := r.Do(unanswered, agent.Action{Verb: agent.Remove, Unit: side}); !errors.Is(err, context.Canceled) {
+		if err := r.Do(unanswered, agent.Request{Action: agent.Action{Verb: agent.Remove, Unit: side}}); !errors.Is(err, context.Canceled) {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
 		r.do(side, agent.Remove)
@@ -446,7 +448,7 @@ func TestFailuresSayWhy(t *testing.T) {
 		u := unit.Name(tt.name)
 		r.track(u)
 		r.put(u, tt.text)
-		err := r.Do(t.Context(), agent.Action{Verb: agent.Start, Unit: u})
+		err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Start, Unit: u}})
 		var failure *agent.Failure
 		if !errors.As(err, &failure) || !strings.HasPrefix(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %s", u, err, tt.want)
@@ -454,12 +456,12 @@ func TestFailuresSayWhy(t *testing.T) {
 	}
 	r.track("drv-need.service")
 	r.put("drv-need.service", "[Unit]\nRequires=drv-missing.service\nAfter=drv-missing.service\n"+service("/bin/sleep 9"))
-	err := r.Do(t.Context(), agent.Action{Verb: agent.Start, Unit: "drv-need.service"})
+	err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Start, Unit: "drv-need.service"}})
 	var missing *agent.Missing
 	if !errors.As(err, &missing) || missing.Unit != "drv-missing.service" {
 		t.Errorf("a required unit that isn't there: %v", err)
 	}
-	err = r.Do(t.Context(), agent.Action{Verb: agent.Check, Unit: "drv-bad.service"})
+	err = r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Check, Unit: "drv-bad.service"}})
 	var failure *agent.Failure
 	if !errors.As(err, &failure) || !strings.Contains(err.Error(), "systemd-analyze verify") {
 		t.Errorf("check: %v", err)
@@ -473,7 +475,7 @@ func TestHangingStartIsGivenUpAndStopped(t *testing.T) {
 	r.put(u, service("/bin/sleep 9", "ExecStartPre=/bin/sleep 1000", "TimeoutStartSec=0"))
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- r.Do(ctx, agent.Action{Verb: agent.Start, Unit: u}) }()
+	go func() { ended <- r.Do(ctx, agent.Request{Action: agent.Action{Verb: agent.Start, Unit: u}}) }()
 	r.await(u, "starting", func(s agent.Status) bool { return s.Active == "activating" })
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
@@ -497,7 +499,7 @@ func TestNameTaken(t *testing.T) {
 		if err != nil || states[u].Taken != path {
 			t.Errorf("%s: taken by %q, %v", u, states[u].Taken, err)
 		}
-		if err := r.Do(t.Context(), agent.Action{Verb: agent.Write, Unit: u, File: []byte("x")}); err == nil || !strings.Contains(err.Error(), path) {
+		if err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Write, Unit: u, File: []byte("x")}}); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: written: %v", u, err)
 		}
 	}
@@ -550,7 +552,7 @@ func TestReloadOfSystemd(t *testing.T) {
 	failed := unit.Name("drv-reload-failed.service")
 	r.track(failed)
 	r.put(failed, service("/bin/false", "Type=oneshot"))
-	if err := r.Do(t.Context(), agent.Action{Verb: agent.Start, Unit: failed}); err == nil {
+	if err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Start, Unit: failed}}); err == nil {
 		t.Fatal("it did not fail")
 	}
 	before := map[unit.Name]agent.Status{}

@@ -72,7 +72,7 @@ func stamp(u unit.Name, last time.Time) error {
 
 // noteInterruption tells a stop that wants to know whether it is about to cut a run short. It
 // returns whether the unit is still starting, as a job is until it has done its work.
-func (b *bus) noteInterruption(ctx context.Context, stop agent.Action) (starting bool, err error) {
+func (b *bus) noteInterruption(ctx context.Context, stop agent.Request) (starting bool, err error) {
 	if stop.Interrupts == nil {
 		return false, nil
 	}

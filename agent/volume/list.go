@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent"
+	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Store is the volumes of a machine. It implements agent.Volumes.
+// Store is the volumes of a machine. It is the Store of the hook that reports them.
 type Store struct {
 	dir     *store.Dir
 	changed chan struct{}
@@ -57,14 +57,14 @@ func (s *Store) receive(name string) (done func()) {
 
 // abandoned lists the partial copies that no move is writing to, under their directories'
 // names. No unit can name such a volume, so no release places a unit by it.
-func (s *Store) abandoned() ([]agent.Volume, error) {
+func (s *Store) abandoned() ([]volumehook.Volume, error) {
 	names, err := s.dir.PartialCopies()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var list []agent.Volume
+	var list []volumehook.Volume
 	for _, name := range names {
 		if s.receiving[name] == 0 {
-			list = append(list, agent.Volume{Name: store.PartialPrefix + name})
+			list = append(list, volumehook.Volume{Name: store.PartialPrefix + name})
 		}
 	}
 	return list, err
@@ -72,7 +72,7 @@ func (s *Store) abandoned() ([]agent.Volume, error) {
 
 // List returns the volumes that have a name of their own, and the partial copies of
 // interrupted moves.
-func (s *Store) List() ([]agent.Volume, error) {
+func (s *Store) List() ([]volumehook.Volume, error) {
 	if _, err := os.Stat(s.dir.Path("volumes")); err != nil {
 		return nil, fmt.Errorf("list volumes: %w", err)
 	}
@@ -88,7 +88,7 @@ func (s *Store) List() ([]agent.Volume, error) {
 		if store.Anonymous(v.Name) {
 			continue
 		}
-		one := agent.Volume{Name: v.Name}
+		one := volumehook.Volume{Name: v.Name}
 		users, err := s.users(v.Name)
 		if err != nil {
 			return nil, err

@@ -84,7 +84,7 @@ var limitSources = map[string][]string{
 	"the zstd window of a layer":           {"agent/image/unpack.windowBytesMax"},
 	"user and group ids in a layer":        {"agent/image/unpack.idMax"},
 	"entries of an image archive":          {"agent/image/archive.entriesMax"},
-	"images pulled at once on a machine":   {"agent/systemd.pullsMax"},
+	"images pulled at once on a machine":   {"agent/hook/pull.pullsMax"},
 
 	"DNS queries of one container in a second":                 {"agent/names.questionsMax"},
 	"DNS queries of one container that wait for other servers": {"agent/names.passedMax"},

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/agent"
+	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -112,11 +112,11 @@ func (v *volumes) make() {
 	v.names = map[string]bool{volumeName: true}
 }
 
-func (v *volumes) List() (list []agent.Volume, _ error) {
+func (v *volumes) List() (list []volumehook.Volume, _ error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(v.names)) {
-		list = append(list, agent.Volume{Name: name})
+		list = append(list, volumehook.Volume{Name: name})
 	}
 	return list, nil
 }

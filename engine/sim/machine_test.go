@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/hook"
+	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
 )
@@ -106,7 +108,8 @@ func (m *machine) start() {
 		KeepAlive: m.by(1500 * time.Millisecond), LeaseTTL: machineLease, Fence: m.newSwitch(), End: m.systemd.killNow,
 	}
 	if m.hasData {
-		config.Volumes, config.IsNsrun = &m.volumes, func(string) bool { return true }
+		config.Hooks = func(env hook.Env) hook.List { return hook.List{volumehook.New(env, &m.volumes)} }
+		config.IsNsrun = func(string) bool { return true }
 	}
 	if m.years != nil {
 		config.Reboot, config.Stopping = l.reboot, func(context.Context) bool { return c.stopping.Load() }

@@ -259,7 +259,7 @@ func (w *world) machineOf(id registry.MachineID) *machine {
 }
 
 // startsFor is told of each start: a machine runs only what it was told to, and no job twice.
-func (s *systemd) startsFor(u unit.Name, r *running, step agent.Action) {
+func (s *systemd) startsFor(u unit.Name, r *running, step agent.Request) {
 	generation := r.generation
 	if s.restores > 0 {
 		generation = anyGeneration // it goes on as it was, and counts on from what the backup says
@@ -296,7 +296,7 @@ func (s *systemd) worked(u unit.Name, r *running) {
 
 // endsFor is told of each run that the agent ends: it needs a reason. A restart comes twice
 // if clusterd died before it knew of the first.
-func (s *systemd) endsFor(u unit.Name, r *running, step agent.Action) {
+func (s *systemd) endsFor(u unit.Name, r *running, step agent.Request) {
 	to := step.Desired
 	if _, drained := s.book.drained[s.machine.id]; r.outlives && !drained && s.book.wished[u].IsZero() {
 		s.broken("%s stops %s, which ran when the registry was restored: %s", s.machine.name, u, step.Reason)

@@ -164,7 +164,7 @@ func shut(c chan struct{}) {
 	}
 }
 
-func (s *systemd) Do(ctx context.Context, step agent.Action) error {
+func (s *systemd) Do(ctx context.Context, step agent.Request) error {
 	u := step.Unit
 	switch step.Verb {
 	case agent.Write:
@@ -185,7 +185,7 @@ func (s *systemd) Do(ctx context.Context, step agent.Action) error {
 	return nil
 }
 
-func (s *systemd) stop(ctx context.Context, step agent.Action) error {
+func (s *systemd) stop(ctx context.Context, step agent.Request) error {
 	var r *running
 	ended := false
 	err := s.tell(ctx, step.String(), func() {
@@ -210,7 +210,7 @@ func (s *systemd) stop(ctx context.Context, step agent.Action) error {
 }
 
 // end ends a run, which takes a while.
-func (s *systemd) end(r *running, step agent.Action) {
+func (s *systemd) end(r *running, step agent.Request) {
 	if !r.alive() || r.active == "deactivating" {
 		return
 	}
@@ -225,7 +225,7 @@ func (s *systemd) end(r *running, step agent.Action) {
 	s.later(u, time.Second, func() { s.becomes(u, r, end) })
 }
 
-func (s *systemd) launch(ctx context.Context, step agent.Action) error {
+func (s *systemd) launch(ctx context.Context, step agent.Request) error {
 	var r *running
 	asked := time.Now()
 	if err := s.tell(ctx, step.String(), func() { s.wasTold(step.Unit, asked); r = s.start(step) }); err != nil {
@@ -249,7 +249,7 @@ func (s *systemd) launch(ctx context.Context, step agent.Action) error {
 }
 
 // start returns the run that comes of a start or restart.
-func (s *systemd) start(step agent.Action) *running {
+func (s *systemd) start(step agent.Request) *running {
 	u := step.Unit
 	before := s.runs[u]
 	if before != nil && (before.active == "activating" || before.active == "active" && step.Verb == agent.Start) {

@@ -13,10 +13,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
 // Config is what a Runner works with.
@@ -76,8 +76,11 @@ func (t *Runner) Text(_ context.Context, u unit.Name, w io.Writer) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("text of %s: this machine has no file of the cluster's for it: %w", u, registry.ErrNotFound)
 	}
+	if src, rendered := container.Source(text); rendered {
+		text = src
+	}
 	if err == nil {
-		_, err = w.Write(agent.SourceOf(text))
+		_, err = w.Write(text)
 	}
 	return err
 }

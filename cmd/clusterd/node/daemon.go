@@ -20,6 +20,8 @@ import (
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
+	"github.com/clusterd/clusterd/agent/hook/paths"
+	"github.com/clusterd/clusterd/agent/hook/pull"
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/systemd"
@@ -34,7 +36,6 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // daemon is what stays the same while this machine's role in the cluster
@@ -178,7 +179,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	own.MustRegister(d.metrics)
 	d.server, err = server.New(server.Config{
 		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine,
-		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Volumes: d.volumes, Newest: systemd.NewAsker(d.NsrunPath), Peers: server.NewPeers(d.id.Credentials),
+		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: server.NewPeers(d.id.Credentials),
 		Forward: server.Forward{
 			Endpoints: d.peers.APIs,
 			CA:        d.id.PKI.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,
@@ -256,9 +257,9 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 	}
 	a, err := agent.New(agent.Config{
 		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
-		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, BesideDir: bundle.Dir,
-		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Pull: systemd.NewPuller(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
-		Checks: d.watchHealth, Secrets: d.secretsOf, Nsrun: d.NsrunPath, Volumes: d.volumes, Fence: fenced, End: fence.KillNow,
+		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir,
+		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
+		Checks: d.watchHealth, Hooks: d.hooks, Fence: fenced, End: fence.KillNow,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: d.MachineLease * 3 / 10, Log: d.log,
 	})
 	if err == nil {
@@ -386,5 +387,5 @@ func (d *daemon) incarnation(ctx context.Context) (string, error) {
 	if err != nil {
 		d.log.Warn("systemd does not say whether there was a soft reboot; if there was, restart clusterd", "error", err)
 	}
-	return agent.Incarnation(d.RunDir, d.driver.UnitDir(), bootID, userspace)
+	return agent.Incarnation(d.RunDir, d.driver.UnitDir(), bootID, userspace, paths.StateFile)
 }

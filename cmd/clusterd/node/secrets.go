@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/cmd/clusterd/identity"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -11,14 +11,14 @@ import (
 
 // secretsOf asks a control machine for the values of the secrets of a unit here. A
 // control machine asks in the same way.
-func (d *daemon) secretsOf(ctx context.Context, u unit.Name) (map[string]agent.Secret, error) {
+func (d *daemon) secretsOf(ctx context.Context, u unit.Name) (map[string]secrets.Secret, error) {
 	got, err := identity.CallControl(ctx, d.certificates, (*api.Client).UnitSecrets, api.UnitSecretsRequest{Unit: u})
 	if err != nil {
 		return nil, err
 	}
-	secrets := map[string]agent.Secret{}
+	values := map[string]secrets.Secret{}
 	for name, s := range got.Secrets {
-		secrets[name] = agent.Secret{Revision: s.Revision, Text: s.Text}
+		values[name] = secrets.Secret{Revision: s.Revision, Text: s.Text}
 	}
-	return secrets, nil
+	return values, nil
 }

@@ -196,7 +196,7 @@ func (m *instant) Observe(_ context.Context, names []unit.Name) (map[unit.Name]a
 	return all, nil
 }
 
-func (m *instant) Do(_ context.Context, step agent.Action) error {
+func (m *instant) Do(_ context.Context, step agent.Request) error {
 	m.mu.Lock()
 	s := m.units[step.Unit]
 	switch step.Verb {

@@ -211,7 +211,7 @@ func (s *manager) Watch(ctx context.Context, changed func(unit.Name, agent.Statu
 	}
 }
 
-func (s *manager) Do(ctx context.Context, step agent.Action) error {
+func (s *manager) Do(ctx context.Context, step agent.Request) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u := step.Unit

@@ -37,7 +37,7 @@ func (s *manager) isStopping(context.Context) bool {
 }
 
 // doTimer carries out a step of a timer; it is called with the lock held.
-func (s *manager) doTimer(step agent.Action) error {
+func (s *manager) doTimer(step agent.Request) error {
 	u := step.Unit
 	switch step.Verb {
 	case agent.Write:

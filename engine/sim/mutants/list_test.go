@@ -122,7 +122,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "a start under way is not kept for the next clusterd",
-		file: "agent/worker.go",
+		file: "agent/executor.go",
 		old:  "	e.File, e.Begun, e.Secrets, e.Again, e.Cut = d.File, d.Generation, d.Secrets,",
 		new:  "	e.File, e.Secrets, e.Again, e.Cut = d.File, d.Secrets,",
 		seed: 60,
@@ -151,8 +151,8 @@ var mutants = []mutant{
 	{
 		what: "a moved unit isn't stopped where it was",
 		file: "agent/plan.go",
-		old:  "		if p.has.toStop() {\n			p.add(Stop, reason)\n		}\n		if p.has.Loaded {\n			p.add(ResetFailed, reason)\n		}\n		p.add(Remove, reason)",
-		new:  "		if p.has.Loaded {\n			p.add(ResetFailed, reason)\n		}\n		p.add(Remove, reason)",
+		old:  "		if p.has.toStop() {\n			stop := p.add(Stop, reason)",
+		new:  "		if false {\n			stop := p.add(Stop, reason)",
 		seed: 4,
 	},
 	{

@@ -1,7 +1,6 @@
-package agent
+package bundle
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,16 +8,50 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
 
-// What comes with a unit's text is kept in a directory for that text, which is complete
-// or not there. It is written when the text is fetched, before the unit's file can be.
+// Hook keeps the bundled files of this machine's units. Make it with New.
+type Hook struct {
+	hook.Nop
+	env hook.Env
+	dir string
+}
 
-// layOut fetches what comes with a text and writes it below dir, unless it is there.
-func layOut(ctx context.Context, store registry.Records, dir string, text []byte) error {
+var _ hook.Sweeper = (*Hook)(nil)
+
+// New returns the hook. Rendered units expect dir to be unit/bundle's Dir.
+func New(env hook.Env, dir string) *Hook { return &Hook{env: env, dir: dir} }
+
+// Notify writes the bundle of a unit file that was fetched.
+func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
+	if e != hook.Fetched {
+		return nil
+	}
+	return install(ctx, h.env.Store, h.dir, u.Source)
+}
+
+// Sweep removes the bundles that no unit uses.
+func (h *Hook) Sweep(inUse func(unit.Hash) bool) {
+	there, err := os.ReadDir(h.dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		h.env.Log.Warn("files beside units not checked", "error", err)
+	}
+	for _, e := range there {
+		if inUse(unit.Hash(e.Name())) {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(h.dir, e.Name())); err != nil {
+			h.env.Log.Warn("files beside a unit not removed", "file", e.Name(), "error", err)
+		}
+	}
+}
+
+// install fetches the files that a unit file lists and writes them below dir, unless they are there.
+func install(ctx context.Context, store registry.Records, dir string, text []byte) error {
 	_, files := bundle.Cut(text)
 	if len(files) == 0 {
 		return nil
@@ -39,11 +72,11 @@ func layOut(ctx context.Context, store registry.Records, dir string, text []byte
 	for _, f := range files {
 		var content []byte
 		if f.Hash != "" {
-			if content, err = fetchFile(ctx, store, f.Hash); err != nil {
+			if content, err = hook.FetchFile(ctx, store, f.Hash); err != nil {
 				return fmt.Errorf("%s, which comes with unit file %s: %w", f.Path, h.Short(), err)
 			}
 		}
-		if err := writeBeside(temporary, f, content); err != nil {
+		if err := writeFile(temporary, f, content); err != nil {
 			return fmt.Errorf("write %s, which comes with unit file %s: %w", f.Path, h.Short(), err)
 		}
 	}
@@ -53,8 +86,8 @@ func layOut(ctx context.Context, store registry.Records, dir string, text []byte
 	return nil
 }
 
-// writeBeside writes one file or directory; its parents need not be listed.
-func writeBeside(dir string, f bundle.File, content []byte) error {
+// writeFile writes one file or directory; its parents need not be listed.
+func writeFile(dir string, f bundle.File, content []byte) error {
 	to := filepath.Join(dir, filepath.FromSlash(f.Path))
 	if f.Hash == "" {
 		return errors.Join(os.MkdirAll(to, 0o755), os.Chmod(to, f.Mode))
@@ -79,44 +112,4 @@ func intact(dir string, files []bundle.File) bool {
 		}
 	}
 	return true
-}
-
-// dropBeside removes what came with texts that no unit here has any more, once that is
-// known of all units.
-func (a *Agent) dropBeside() {
-	if !a.leftovers || !a.synced || len(a.asked) > 0 {
-		return
-	}
-	there, err := os.ReadDir(a.BesideDir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		a.Log.Warn("files beside units not checked", "error", err)
-	}
-	used := map[string]bool{}
-	for _, m := range a.units {
-		if !m.known || m.working {
-			return // it is looked at again soon
-		}
-		if m.want != nil && m.want.Target != registry.Target_GONE {
-			used[string(m.want.File)] = true
-		}
-	}
-	a.leftovers = false
-	for _, e := range there {
-		if used[e.Name()] || a.namesBeside(e.Name()) {
-			continue
-		}
-		if err := os.RemoveAll(filepath.Join(a.BesideDir, e.Name())); err != nil {
-			a.Log.Warn("files beside a unit not removed", "file", e.Name(), "error", err)
-		}
-	}
-}
-
-// namesBeside says whether what systemd has of some unit names a directory here.
-func (a *Agent) namesBeside(name string) bool {
-	for _, m := range a.units {
-		if bytes.Contains(m.state.File, []byte(name)) {
-			return true
-		}
-	}
-	return false
 }

@@ -1,4 +1,4 @@
-package systemd
+package pull
 
 import (
 	"bytes"
@@ -15,7 +15,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 )
@@ -23,11 +22,11 @@ import (
 // pullsMax is how many images are pulled at once.
 const pullsMax = 4
 
-// NewPuller returns an agent.Puller that runs `nsrun pull`, in a service of its
+// NewPuller returns a Puller that runs `nsrun pull`, in a service of its
 // own: the daemon's service may not write where images are. Units that want the same
 // image by the same way share a pull. A pull that is given up goes on in its service;
 // what it got is not lost.
-func NewPuller(nsrun string) agent.Puller {
+func NewPuller(nsrun string) Puller {
 	p := &puller{
 		have: have, digest: digest, own: os.Environ(), slots: make(chan struct{}, pullsMax), flights: map[pullRequest]*flight{},
 		run: func(ctx context.Context, o pullRequest, progress func(string)) error {

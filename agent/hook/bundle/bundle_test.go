@@ -1,4 +1,4 @@
-package agent
+package bundle
 
 import (
 	"os"
@@ -11,9 +11,9 @@ import (
 	"github.com/clusterd/clusterd/unit/bundle"
 )
 
-// TestFilesOfAText: what comes with a text is there unchanged, or nothing is; what
+// TestBundleIsCompleteOrAbsent: what comes with a text is there unchanged, or nothing is; what
 // was spoiled is written again.
-func TestFilesOfAText(t *testing.T) {
+func TestBundleIsCompleteOrAbsent(t *testing.T) {
 	store := mem.New(mem.Options{})
 	env := []byte("A=1\n")
 	text := bundle.Append([]byte("[Container]\n"), []bundle.File{
@@ -23,7 +23,7 @@ func TestFilesOfAText(t *testing.T) {
 	})
 	dir := filepath.Join(t.TempDir(), "files")
 	there := filepath.Join(dir, string(unit.HashOf(text)))
-	if err := layOut(t.Context(), store, dir, text); err == nil {
+	if err := install(t.Context(), store, dir, text); err == nil {
 		t.Error("files that the registry doesn't have are not an error")
 	}
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
@@ -40,7 +40,7 @@ func TestFilesOfAText(t *testing.T) {
 		if err := spoil(); err != nil {
 			t.Fatal(err)
 		}
-		if err := layOut(t.Context(), store, dir, text); err != nil {
+		if err := install(t.Context(), store, dir, text); err != nil {
 			t.Fatal(err)
 		}
 		for name, mode := range map[string]os.FileMode{"app.env": 0o600, "conf/app.env": 0o644} {

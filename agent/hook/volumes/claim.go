@@ -1,4 +1,4 @@
-package agent
+package volumes
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -21,28 +22,28 @@ var errReassigned = errors.New("the unit is no longer to run here")
 // succeed before the start: data that the cluster doesn't know of would be left behind. It is
 // written only while the unit is assigned here, so that a unit which has just been moved
 // elsewhere makes no second volume.
-func (k *volumeKeeper) claim(ctx context.Context, u unit.Name, names []string) error {
-	if len(k.unknown(names)) == 0 {
+func (h *Hook) claim(ctx context.Context, u unit.Name, names []string) error {
+	if len(h.unknown(names)) == 0 {
 		return nil
 	}
 	select {
-	case k.turn <- struct{}{}:
-		defer func() { <-k.turn }()
+	case h.turn <- struct{}{}:
+		defer func() { <-h.turn }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if err := k.read(ctx); err != nil {
+	if err := h.read(ctx); err != nil {
 		return err
 	}
-	if names = k.unknown(names); len(names) == 0 {
+	if names = h.unknown(names); len(names) == 0 {
 		return nil
 	}
-	guard, err := k.assignedHere(ctx, u)
+	guard, err := h.assignedHere(ctx, u)
 	if err != nil {
 		return err
 	}
 	now := time.Now()
-	list, _ := k.here.List() // without a place for volumes there are none
+	list, _ := h.here.List() // without a place for volumes there are none
 	records := map[string]*registry.Volume{}
 	for _, name := range names {
 		records[name] = withUser(nil, u, now)
@@ -53,35 +54,35 @@ func (k *volumeKeeper) claim(ctx context.Context, u unit.Name, names []string) e
 	for some := range slices.Chunk(names, registry.OpsMin) {
 		var ops []registry.Op
 		for _, name := range some {
-			ops = append(ops, registry.Op{Key: registry.VolumeKey(k.machine, name), Value: registry.Encode(records[name])})
+			ops = append(ops, registry.Op{Key: registry.VolumeKey(h.env.Machine, name), Value: registry.Encode(records[name])})
 		}
-		if _, err := k.store.Commit(ctx, []registry.Guard{guard}, ops); err != nil {
-			k.forget() // it may have been written
+		if _, err := h.env.Store.Commit(ctx, []registry.Guard{guard}, ops); err != nil {
+			h.ReportAgain() // it may have been written
 			return err
 		}
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	for name, v := range records {
-		k.known[name], k.coming[name] = v, now
-		if k.written != nil {
-			k.written[name] = registry.Encode(v)
+		h.known[name], h.coming[name] = v, now
+		if h.written != nil {
+			h.written[name] = registry.Encode(v)
 		}
 	}
 	return nil
 }
 
-// unknown returns the named volumes that the keeper has no record of.
-func (k *volumeKeeper) unknown(names []string) []string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return unit.IsDirectory(name) || k.known[name] != nil })
+// unknown returns the named volumes that the hook has no record of.
+func (h *Hook) unknown(names []string) []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return unit.IsDirectory(name) || h.known[name] != nil })
 }
 
 // assignedHere returns the guard that a unit is still assigned to this machine.
-func (k *volumeKeeper) assignedHere(ctx context.Context, u unit.Name) (registry.Guard, error) {
-	key := registry.AssignmentKey(k.machine, u)
-	snapshot, err := k.store.Range(ctx, registry.Single(key))
+func (h *Hook) assignedHere(ctx context.Context, u unit.Name) (registry.Guard, error) {
+	key := registry.AssignmentKey(h.env.Machine, u)
+	snapshot, err := h.env.Store.Range(ctx, registry.Single(key))
 	if err != nil {
 		return registry.Guard{}, err
 	}
@@ -95,82 +96,62 @@ func (k *volumeKeeper) assignedHere(ctx context.Context, u unit.Name) (registry.
 	return registry.Guard{Key: key, Modified: snapshot.Records[0].Modified}, err
 }
 
-// starts reports the volumes and directories that a unit is about to use. For those that the
+// reportStart reports the volumes and directories that a unit is about to use. For those that the
 // cluster knows already, a registry that doesn't answer delays the start by a moment, and is
 // told later.
-func (k *volumeKeeper) starts(ctx context.Context, u unit.Name, names []string) error {
-	if k == nil || len(names) == 0 {
+func (h *Hook) reportStart(ctx context.Context, u unit.Name, names []string) error {
+	if len(names) == 0 {
 		return nil
 	}
-	k.loads(u, names)
+	h.noteDirectories(u, names)
 	if !slices.ContainsFunc(names, func(name string) bool { return !unit.IsDirectory(name) }) {
-		k.note(u, names, time.Now())
+		h.note(u, names, time.Now())
 		return nil
 	}
-	claiming, cancel := context.WithTimeout(ctx, answerMax)
+	claiming, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	// Control machines that are too old for volumes refuse the report.
-	if err := k.claim(claiming, u, names); err != nil && !errors.Is(err, registry.ErrRefused) {
+	if err := h.claim(claiming, u, names); err != nil && !errors.Is(err, registry.ErrRefused) {
 		return fmt.Errorf("report its new volumes to the registry: %w", err)
 	}
 	telling, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	err := k.read(telling)
-	k.note(u, names, time.Now())
+	err := h.read(telling)
+	h.note(u, names, time.Now())
 	if err == nil {
-		err = k.flush(telling)
+		err = h.flush(telling)
 	}
 	if err != nil {
-		k.log.Debug("volumes not told before the start", "unit", u, "error", err)
+		h.env.Log.Debug("volumes not told before the start", "unit", u, "error", err)
 	}
 	return ctx.Err() // the unit may have got other orders meanwhile
 }
 
-// loads notes the directories of a unit that has come to this machine, and which of them are
+// noteDirectories notes the directories of a unit that has come to this machine, and which of them are
 // empty. It doesn't wait for a start: that of a timer's service is systemd's own.
-func (k *volumeKeeper) loads(u unit.Name, names []string) {
-	if k == nil {
-		return
-	}
+func (h *Hook) noteDirectories(u unit.Name, names []string) {
 	for _, name := range names {
 		if !unit.IsDirectory(name) {
 			continue
 		}
 		empty, now := isEmpty(name), time.Now()
-		k.note(u, []string{name}, now)
-		k.mu.Lock()
-		if v := k.known[name]; empty && v != nil {
+		h.note(u, []string{name}, now)
+		h.mu.Lock()
+		if v := h.known[name]; empty && v != nil {
 			v.BeganEmptyUnixMs = now.UnixMilli()
 		}
-		k.mu.Unlock()
+		h.mu.Unlock()
 	}
 }
 
 // left notes that a unit is no longer on this machine. The record of a directory that it has left
 // empty is dropped: no data stays behind there.
-func (k *volumeKeeper) left(u unit.Name) {
-	if k == nil {
-		return
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.named[u] != nil {
-		delete(k.named, u)
-		signal(k.wake)
-	}
-}
-
-// noteForeignStart reports the volumes of a unit that systemd starts for another, as for a timer.
-// The agent can't hold such a start back, so the report follows it.
-func (a *Agent) noteForeignStart(u unit.Name, m *managed, now Status) {
-	up := func(s Status) bool { return s.Active == "active" || s.Active == "activating" }
-	if a.volumes == nil || m.source == nil || m.want == nil || m.want.Target != registry.Target_LOADED || up(m.state.Status) || !up(now) {
-		return
-	}
-	if l, err := load(u, m.source, ""); err == nil {
-		if names := volumesOf(u, l.file, a.IsNsrun); len(names) > 0 {
-			a.volumes.note(u, names, time.Now())
-		}
+func (h *Hook) left(u unit.Name) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.named[u] != nil {
+		delete(h.named, u)
+		hook.Signal(h.wake)
 	}
 }
 

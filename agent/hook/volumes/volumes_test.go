@@ -1,4 +1,4 @@
-package agent
+package volumes
 
 import (
 	"context"
@@ -7,20 +7,32 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
+	"time"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
 )
 
-// keeperWith returns a keeper whose machine has an assignment of db.service.
-func keeperWith(t *testing.T, store registry.Store, target registry.Target) *volumeKeeper {
+const me = registry.MachineID("11111111111111111111111111111111")
+
+// noVolumes is a machine without any.
+type noVolumes struct{ Store }
+
+func (noVolumes) List() ([]Volume, error) { return nil, nil }
+
+func newHook(store registry.Store) *Hook {
+	return New(hook.Env{Store: store, Machine: me, Log: slog.New(slog.DiscardHandler)}, noVolumes{})
+}
+
+// hookWith returns a hook whose machine has an assignment of db.service.
+func hookWith(t *testing.T, store registry.Store, target registry.Target) *Hook {
 	t.Helper()
 	op := registry.Op{Key: registry.AssignmentKey(me, "db.service"), Value: registry.Encode(&registry.Assignment{Target: target})}
 	if _, err := store.Commit(t.Context(), nil, []registry.Op{op}); err != nil {
 		t.Fatal(err)
 	}
-	return newVolumeKeeper(Config{Store: store, ID: me, Volumes: &fakeVolumes{}, Log: slog.New(slog.DiscardHandler)})
+	return newHook(store)
 }
 
 func volumeRecord(t *testing.T, store registry.Store, name string) *registry.Volume {
@@ -48,10 +60,10 @@ func (f *failing) Commit(ctx context.Context, guards []registry.Guard, ops []reg
 
 func TestNewVolumeIsReportedBeforeTheStart(t *testing.T) {
 	store := &failing{Store: mem.New(mem.Options{})}
-	k := keeperWith(t, store, registry.Target_LAUNCHED)
+	k := hookWith(t, store, registry.Target_LAUNCHED)
 	starts := func(volume string, answer error) error {
 		store.err = answer
-		return k.starts(t.Context(), "db.service", []string{volume})
+		return k.reportStart(t.Context(), "db.service", []string{volume})
 	}
 	if err := starts("pgdata", registry.ErrNoAnswer); !errors.Is(err, registry.ErrNoAnswer) {
 		t.Errorf("a first start without a registry: %v", err)
@@ -69,7 +81,7 @@ func TestNewVolumeIsReportedBeforeTheStart(t *testing.T) {
 
 func TestUnitThatHasMovedMakesNoVolume(t *testing.T) {
 	store := mem.New(mem.Options{})
-	err := keeperWith(t, store, registry.Target_GONE).starts(t.Context(), "db.service", []string{"pgdata"})
+	err := hookWith(t, store, registry.Target_GONE).reportStart(t.Context(), "db.service", []string{"pgdata"})
 	if v := volumeRecord(t, store, "pgdata"); !errors.Is(err, errReassigned) || v != nil {
 		t.Errorf("got %v, and the record %v", err, v)
 	}
@@ -82,11 +94,11 @@ func TestEmptyDirectoriesAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	k := keeperWith(t, store, registry.Target_LOADED)
+	k := hookWith(t, store, registry.Target_LOADED)
 	for name, empty := range map[string]bool{"missing": true, "empty": true, "formatted": true, "full": false} {
 		path := filepath.Join(root, name)
-		k.loads("db.service", []string{path})
-		k.look()
+		k.noteDirectories("db.service", []string{path})
+		k.scan()
 		if err := k.flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -94,24 +106,34 @@ func TestEmptyDirectoriesAreReported(t *testing.T) {
 			t.Errorf("%s is reported as %v", name, v)
 		}
 		k.left("db.service")
-		k.look()
+		k.scan()
 		if err := k.flush(t.Context()); err != nil || (volumeRecord(t, store, path) == nil) != empty {
 			t.Errorf("once its unit has left, %s is reported as %v, %v", name, volumeRecord(t, store, path), err)
 		}
 	}
 }
 
-func TestVolumeOfAServiceThatATimerStartsIsReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.volumes = &fakeVolumes{}
-		w.start()
-		w.assign("dump.service", "\nExecStart=nsrun run -v dumps:/data postgres", registry.Target_LOADED, 1)
-		w.settle()
-		w.want("before its first run", w.volumesTold(), "")
-		w.manager.set("dump.service", "activating", "start")
-		w.settle()
-		w.want("in it", w.volumesTold(), "dumps 0 of dump.service")
-		_ = w.stop()
-	})
+// forgetful is a registry that is lost and found again with each commit.
+type forgetful struct {
+	registry.Store
+	hook    *Hook
+	commits int
+}
+
+func (f *forgetful) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+	if f.commits++; f.commits > 10 {
+		return 0, errors.New("that is enough")
+	}
+	defer f.hook.ReportAgain()
+	return f.Store.Commit(ctx, guards, ops)
+}
+
+// TestVolumesAreToldOnce even if the registry is read again meanwhile.
+func TestVolumesAreToldOnce(t *testing.T) {
+	store := &forgetful{Store: mem.New(mem.Options{})}
+	store.hook = newHook(store)
+	store.hook.note("db.service", []string{"pgdata", "logs"}, time.Now())
+	if err := store.hook.flush(t.Context()); err != nil || store.commits != 1 {
+		t.Errorf("two volumes took %d commits", store.commits)
+	}
 }

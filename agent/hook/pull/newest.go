@@ -1,4 +1,4 @@
-package systemd
+package pull
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -28,11 +27,11 @@ func NewAsker(nsrun string) api.ImageAsker {
 		if up.Policy == "local" {
 			return localImage(ctx, nsrun, up)
 		}
-		env, err := agent.ServiceEnvironment(u, src)
+		loaded, err := container.Load(u, src)
 		if err != nil {
 			return found, err
 		}
-		o := pullRequest{ref: up.Image, env: pullEnvironment(own, env)}
+		o := pullRequest{ref: up.Image, env: pullEnvironment(own, environment(u, loaded.File))}
 		if err := runPull(ctx, nsrun, o, func(line string) { found.Digest = line }, "--dry-run"); err != nil {
 			return found, err
 		}

@@ -26,12 +26,12 @@ func TestAwaitsAfterRestart(t *testing.T) {
 		_ = w.stop()
 
 		w.start()
-		time.Sleep(3 * awaitEvery)
+		time.Sleep(9 * time.Second)
 		w.want("still missing", w.observed(web), "nothing")
 		if err := os.Mkdir(path, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * awaitEvery)
+		time.Sleep(6 * time.Second)
 		w.settle()
 		w.want("found", w.observed(web), "// generation 0: found")
 		_ = w.stop()

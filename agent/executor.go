@@ -1,0 +1,224 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/schedule"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// executor carries out the steps of plans and keeps the ledger of them. It works outside the
+// agent's loop, with a goroutine for each task, and touches nothing of the loop's.
+type executor struct {
+	*Config
+	ledger    *ledger
+	fencing   *fencing
+	hooks     hook.List
+	schedules *schedule.Tracker
+}
+
+// task is one unit's plan, and what came of it.
+type task struct {
+	unit    hook.Unit
+	steps   []Action
+	failure string // why the unit itself failed
+	worked  bool   // a stop found that its run had ended well
+}
+
+// carryOut runs one unit's steps in order. Units go side by side, so that a
+// broken one blocks no other; the next pass plans again what is left undone.
+func (x *executor) carryOut(ctx context.Context, t *task, barrier *barrier) error {
+	written := sync.OnceFunc(barrier.written)
+	defer written()
+	for i, s := range t.steps {
+		if indexOf(t.steps[i:], Write) < 0 { // not at a hook's step before: others would start with what is to be replaced
+			written()
+		}
+		if s.Verb == Start || s.Verb == Restart {
+			if t.failure != "" {
+				continue // what was loaded can't be started
+			}
+			barrier.await(ctx)
+			if err := x.fencing.awaitRelease(ctx, s.Unit); err != nil {
+				return fmt.Errorf("%s: %w", s, err)
+			}
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		var failure *Failure
+		switch err := x.do(ctx, t, s); {
+		case errors.As(err, &failure):
+			if x.Stopping(ctx) { // the shutdown cut it off: it is to run again
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			t.failure = failure.Why
+		case err != nil:
+			return fmt.Errorf("%s: %w", s, err)
+		}
+	}
+	return nil
+}
+
+// do carries out one step and keeps the record of it.
+func (x *executor) do(ctx context.Context, t *task, s Action) error {
+	u := t.unit.Name
+	e, _ := x.ledger.get(u)
+	e.Unit = u
+	switch s.Verb {
+	case Start, Stop, Restart, Reload, Remove:
+		x.Log.Info("step", "unit", u, "machine", x.ID, "step", s.String(), "reason", s.Reason)
+	}
+	switch s.Verb {
+	case Start, Restart:
+		return x.start(ctx, t, s, e)
+	case Stop:
+		return x.stop(ctx, t, s, e)
+	case Write:
+		// First of all it is known to be ours, so that no crash leaves a file
+		// that nobody owns.
+		e.File = s.Desired.File
+		if err := x.ledger.put(e); err != nil {
+			return err
+		}
+		if err := x.hooks.Notify(ctx, hook.Writing, t.unit); err != nil {
+			return err
+		}
+	case RunHook:
+		return x.hooks.Do(ctx, s.Hook, t.unit)
+	case Done:
+		_ = x.hooks.Notify(ctx, hook.Done, t.unit) // which can't fail
+		return x.done(e, s.Desired, t.failure)
+	case Gone:
+		return x.gone(ctx, t, s)
+	}
+	return x.send(ctx, u, Request{Action: s})
+}
+
+// send hands a step of a unit's plan to the service manager.
+func (x *executor) send(ctx context.Context, u unit.Name, r Request) error {
+	err := x.Manager.Do(ctx, r)
+	if missing := (*Missing)(nil); errors.As(err, &missing) {
+		x.notBegun(u)
+	}
+	return err
+}
+
+// start starts or restarts a unit whose entry is e.
+func (x *executor) start(ctx context.Context, t *task, s Action, e entry) error {
+	if s.Fenced {
+		if err := x.fencing.allow(ctx, s.Unit); err != nil {
+			return err
+		}
+	}
+	if err := x.hooks.Notify(ctx, hook.Starting, t.unit); err != nil {
+		return err
+	}
+	err := x.send(ctx, s.Unit, Request{Action: s, Begun: func() { x.begun(e, s.Desired) }})
+	if failure := (*Failure)(nil); s.Fenced && errors.As(err, &failure) && !x.Fence.Held() {
+		// That is not the unit's fault: it has to be tried again.
+		return cmp.Or(x.ledger.put(e), fence.ErrNoLease)
+	}
+	return err
+}
+
+// stop stops the task's unit, whose entry is e, or the service of that timer.
+func (x *executor) stop(ctx context.Context, t *task, s Action, e entry) error {
+	if s.Cuts { // otherwise the next clusterd would think that a job had done its work
+		e.Cut = true
+		if err := x.ledger.put(e); err != nil {
+			return err
+		}
+	}
+	r := Request{Action: s}
+	if s.AskResult {
+		r.Ended = func() { t.worked = true }
+	}
+	switch s.Desired.Target {
+	case registry.Target_LAUNCHED:
+		r.Dependents = func(units []unit.Name) error { return x.ledger.addDependents(s.Unit, units) }
+	case registry.Target_GONE: // the timers that move must know which of their runs are cut short
+		if len(x.schedules.TimersOf(s.Unit)) > 0 {
+			r.Interrupts = func(yes bool) { x.interrupt(yes, s.Unit) }
+		}
+		if x.schedules.AnyUnderWay() {
+			r.Dependents = func(units []unit.Name) error { x.interrupt(true, units...); return nil }
+		}
+	}
+	err := x.send(ctx, t.unit.Name, r)
+	_ = x.hooks.Notify(ctx, hook.Stopped, t.unit) // which can't fail
+	return err
+}
+
+// interrupt notes for the timers of services that their runs are cut short, or weren't after all.
+func (x *executor) interrupt(yes bool, services ...unit.Name) {
+	var at time.Time
+	if yes {
+		at = time.Now()
+	}
+	for _, service := range services {
+		for _, timer := range x.schedules.TimersOf(service) {
+			x.schedules.Interrupt(timer, at)
+		}
+	}
+}
+
+// notBegun removes the note that a unit's start is under way: it has to be tried again.
+func (x *executor) notBegun(u unit.Name) {
+	e, _ := x.ledger.get(u)
+	if e.Begun <= e.Done {
+		return
+	}
+	if e.Begun = 0; x.ledger.put(e) != nil {
+		x.Log.Warn("start not taken back", "unit", u)
+	}
+}
+
+// begun records that a unit's start is under way, so that a job that ends while
+// no clusterd runs is not run twice.
+func (x *executor) begun(e entry, d Desired) {
+	e.File, e.Begun, e.Secrets, e.Again, e.Cut = d.File, d.Generation, d.Secrets, "", false
+	if err := x.ledger.put(e); err != nil {
+		x.Log.Warn("start not kept for a restart of clusterd", "unit", e.Unit, "error", err)
+	}
+}
+
+// done records that a generation is carried out, or why that failed.
+func (x *executor) done(e entry, d Desired, reason string) error {
+	e.Secrets, e.Outlived = d.Secrets, false
+	e.File, e.Done, e.Restarted, e.Reason, e.Failed = d.File, d.Generation, d.Restart, reason, time.Time{}
+	e.Begun = min(e.Begun, e.Done) // it is past that only when the registry was restored
+	if reason != "" {
+		e.Failed = time.Now()
+	}
+	if e.Again = ""; d.Target != registry.Target_LAUNCHED {
+		e.Dependents = nil // an operator's stop stops them for good
+	}
+	return x.ledger.put(e)
+}
+
+// gone ends with a unit that is stopped, and whose file is removed.
+func (x *executor) gone(ctx context.Context, t *task, s Action) error {
+	if err := x.Manager.Do(ctx, Request{Action: s}); err != nil {
+		return err
+	}
+	if err := x.hooks.Notify(ctx, hook.Gone, t.unit); err != nil {
+		return err
+	}
+	x.fencing.forbid(s.Unit)
+	x.fencing.forgetTimer(s.Unit)
+	worked := uint64(0)
+	if s.Worked || t.worked {
+		worked = s.Desired.Generation
+	}
+	return x.ledger.remove(s.Unit, worked)
+}

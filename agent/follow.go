@@ -1,0 +1,178 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// follow keeps the agent's copy of its assignments. It calls stop when that can't
+// go on: the machine was removed, or the registry restored.
+func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
+	assignments, cluster := registry.Prefix(registry.AssignmentsOf(a.ID)), registry.Single(registry.ClusterKey)
+	reboot := registry.Single(registry.RebootKey(a.ID))
+	ranges := []registry.Range{cluster, assignments, reboot}
+	for _, own := range []string{registry.MachineKey(a.ID), registry.AliveKey(a.ID), registry.AwayKey(a.ID)} {
+		ranges = append(ranges, registry.Single(own))
+	}
+	handle := func(r registry.Range, records []registry.Event) {
+		for _, e := range records {
+			switch r {
+			case assignments:
+				a.handleAssignment(e)
+			case cluster:
+				a.handleClusterRecord(e)
+			case reboot:
+				a.rebooter.handleOrder(e, a.frozen == "")
+			default:
+				a.presence.handleRecord(e)
+			}
+		}
+	}
+	err := registry.Follow(ctx, a.Store, ranges, registry.Following{
+		Snapshot: func(r registry.Range, p registry.Part) {
+			var events []registry.Event
+			for _, rec := range p.Records {
+				events = append(events, registry.Event{Record: rec})
+			}
+			if r != assignments && r != cluster && r != reboot {
+				events = nil // presence reads them for itself
+			}
+			if r == cluster && len(events) == 0 {
+				events = []registry.Event{{Record: registry.Record{Key: registry.ClusterKey}, Deleted: true}}
+			}
+			a.post(ctx, func() { handle(r, events); a.synced = a.synced || r == assignments && p.Last; a.updateFrozen(ctx) })
+		},
+		Changes: func(r registry.Range, c registry.Changes) {
+			if len(c.Events) > 0 {
+				a.post(ctx, func() { handle(r, c.Events); a.updateFrozen(ctx) })
+			}
+		},
+		State: func(err error) {
+			switch {
+			case errors.Is(err, registry.ErrRemoved):
+				stop(err)
+			case err != nil:
+				a.Log.Warn("registry can't be followed; units stay as they are", "error", err)
+			default:
+				a.Log.Info("registry followed")
+			}
+		},
+	}, a.Log)
+	stop(err)
+}
+
+// handleClusterRecord handles the cluster's own record.
+func (a *Agent) handleClusterRecord(e registry.Event) {
+	before := a.cluster.frozen
+	a.cluster.take(e)
+	if a.cluster.frozen == before {
+		return
+	}
+	if a.cluster.frozen != "" {
+		if a.cluster.epoch != 0 || a.cluster.foreign {
+			a.Log.Warn("frozen: units stay as they are", "reason", a.cluster.frozen)
+		}
+		return
+	}
+	a.reporter.forget() // the registry may be a different one now
+	hook.Each(a.hooks, hook.Reporter.ReportAgain)
+	if a.verified {
+		a.presence.recheck()
+	}
+}
+
+// reportAgain reports all units again: the leader may have deleted the reports of a
+// machine that it did not know yet.
+func (a *Agent) reportAgain() {
+	a.reporter.forget()
+	hook.Each(a.hooks, hook.Reporter.ReportAgain)
+	for u := range a.units {
+		a.dirty[u] = true
+	}
+}
+
+// reportAbsent reports as gone the units that the registry lists on this machine but that are not
+// here: otherwise a write that came late, after they were destroyed, would stay for ever.
+func (a *Agent) reportAbsent(names []unit.Name) {
+	for _, u := range names {
+		if a.frozen == "" && a.units[u] == nil {
+			a.reporter.set(u, &registry.Observed{Gone: true}, false)
+		}
+	}
+}
+
+// updateFrozen decides whether anything may be done now, and looks at all units again
+// when that changed.
+func (a *Agent) updateFrozen(ctx context.Context) {
+	frozen := ""
+	switch {
+	case !a.synced:
+		frozen = "the registry was not read yet"
+	case a.cluster.foreign:
+		frozen = "frozen: " + a.cluster.frozen
+	case !a.verified:
+		a.admitOnce.Do(func() { close(a.admitted) })
+		frozen = "the machine's identity was not verified yet"
+	case a.cluster.frozen != "":
+		frozen = "frozen: " + a.cluster.frozen
+	}
+	if frozen == a.frozen {
+		return
+	}
+	a.frozen = frozen
+	if a.rebooter.ordered {
+		a.rebooter.passOn(frozen == "")
+	}
+	for u := range a.units {
+		a.dirty[u] = true
+	}
+}
+
+// handleAssignment handles one assignment's change.
+func (a *Agent) handleAssignment(e registry.Event) {
+	_, u, ok := registry.CutMachineUnit(strings.TrimPrefix(e.Key, registry.AssignmentsPrefix))
+	if name, err := unit.ParseName(string(u)); !ok || err != nil || name != u {
+		a.Log.Warn("assignment ignored: its key names no unit", "key", e.Key)
+		return
+	}
+	m := a.units[u]
+	if m == nil {
+		m = &managed{}
+		a.units[u] = m
+	}
+	a.dirty[u] = true
+	m.broken, m.retry = "", 0
+	if e.Deleted {
+		if m.gone {
+			a.timers.schedules.Forget(u)
+		}
+		m.want, m.gone = nil, false
+		delete(a.finishedBeforeBoot, u) // a new unit of that name counts from 1 again
+		return
+	}
+	r, err := registry.Decode[registry.Assignment](e.Record)
+	if err != nil {
+		a.Log.Warn("assignment not readable; the unit stays as it is", "unit", u, "error", err)
+		m.want, m.broken = nil, err.Error()
+		return
+	}
+	want := Desired{
+		File: unit.Hash(r.File), Target: r.Target, Generation: r.Generation, Restart: r.RestartGeneration,
+		AllowUnknown: r.AllowUnknown, VerifiedBy: r.VerifiedBy,
+		Secrets: hook.RevisionsOf(r.Secrets), Reload: r.ReloadGeneration, TimerMoves: r.TimerMoves,
+		Images: digestList(r.Images),
+	}
+	a.timers.track(u, r)
+	if m.want == nil || !m.want.same(want) {
+		m.gone, m.reason, m.tried, m.worked = false, "", 0, false
+	}
+	m.want, m.placed = &want, a.cluster.since(e.Created)
+	if m.working && !m.planned.same(want) {
+		m.cancel() // its steps no longer lead where they should
+	}
+}

@@ -1,0 +1,129 @@
+package hook
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Hook provides something that units need on their machine. Its methods are called from
+// several goroutines.
+type Hook interface {
+	// Needs says what u needs of this hook. It changes nothing and must be quick.
+	Needs(u Unit) Needs
+	// Do carries out one of the hook's steps. After an error the unit's remaining steps
+	// are skipped, and planned again later.
+	Do(ctx context.Context, step Step, u Unit) error
+	// Notify tells the hook of an event in a unit's life.
+	Notify(ctx context.Context, e Event, u Unit) error
+	// Run does background work until ctx ends. It is called once the machine's identity is verified.
+	Run(ctx context.Context)
+}
+
+// Nop is a Hook that does nothing, to embed in one that needs only some methods.
+type Nop struct{}
+
+func (Nop) Needs(Unit) Needs                          { return Needs{} }
+func (Nop) Do(context.Context, Step, Unit) error      { return nil }
+func (Nop) Notify(context.Context, Event, Unit) error { return nil }
+func (Nop) Run(context.Context)                       {}
+
+// Repairer is a Hook that restores what a unit has lost on the machine.
+type Repairer interface {
+	// Repairs returns [Idle] steps for a unit that has no others. u's file is not loaded.
+	Repairs(u Unit) []Step
+}
+
+// Reporter is a Hook that keeps records of this machine in the registry.
+type Reporter interface {
+	// Adopt is given the units that the agent finds on the machine at its start.
+	Adopt(units iter.Seq[Unit])
+	// ReportFirst is called before the machine counts as alive.
+	ReportFirst(ctx context.Context)
+	// ReportAgain says that the registry may have lost the records. It must not block.
+	ReportAgain()
+}
+
+// Sweeper is a Hook that keeps data for each unit file.
+type Sweeper interface {
+	// Sweep removes the data of files that are not in use. No step is under way meanwhile.
+	Sweep(inUse func(unit.Hash) bool)
+}
+
+// Needs is what a unit needs of hooks.
+type Needs struct {
+	Steps []Step
+	// DropIn has whole lines for the [Service] section of the unit's drop-in.
+	DropIn []byte
+	// Reloads says that a reload gives the running unit the current values of its secrets.
+	Reloads bool
+}
+
+// Step is something that a hook does as part of a unit's plan.
+type Step struct {
+	Name   string // as logs and errors show it: "pull app:1 for web.service"
+	When   When
+	Reason string
+	owner  int // index in the List
+}
+
+// When is a step's place in a plan. Steps with the same place run in the order of the List.
+type When int
+
+const (
+	// Precondition comes first in a plan that starts the unit.
+	Precondition When = iota
+	// BeforeStart is for slow steps in a plan that starts the unit. It comes before a running
+	// unit is stopped, so that a failure stops nothing; but after a new unit's file is
+	// written, which other units may need: a timer finds the service it is to start.
+	BeforeStart
+	// AnyChange is part of every plan that is not empty, before anything stops or starts.
+	AnyChange
+	// Idle runs only when there is nothing else to do for the unit.
+	Idle
+)
+
+// Event is a moment in a unit's life on this machine. An error from Notify ends what the
+// agent was doing for the unit.
+type Event int
+
+const (
+	Fetched   Event = iota // a unit file has arrived, and no unit has it yet; only Hash and Source are set
+	Planned                // a start is planned, and no step has begun; must not block
+	Writing                // its file is about to be written
+	Starting               // it is about to be started or restarted, and fencing allows that
+	Triggered              // systemd has started it for another unit, such as a timer; must not block or fail
+	Stopped                // a stop was tried; must not fail
+	Done                   // its generation is carried out; must not fail
+	Gone                   // it is stopped and its file is removed
+)
+
+// Refusal is the error of a step that says that this machine can't have the unit. The engine
+// looks for another machine; see [Agent.WithdrawRefusal].
+type Refusal struct{ Reason string } // made by registry.RefusalReason
+
+func (r *Refusal) Error() string { return r.Reason }
+
+// Env is what every hook gets from the agent.
+type Env struct {
+	Agent   Agent
+	Store   registry.Records
+	Machine registry.MachineID
+	RunDir  string                    // lasts until the machine is rebooted
+	IsNsrun func(program string) bool // whether a program, as a unit names it, is nsrun here
+	Log     *slog.Logger
+}
+
+// Agent is what a hook may ask of the agent, from Do or Run.
+type Agent interface {
+	// ShowProgress reports what a unit's current step is doing; an empty text ends that.
+	ShowProgress(ctx context.Context, u unit.Name, text string)
+	// RecordImages notes the digests, by name, of the images that a unit is about to run.
+	RecordImages(u Unit, digests map[string]string) error
+	// WithdrawRefusal plans the unit again or, if it has left, tells the cluster that it may
+	// come back. It returns false if that can't be done yet.
+	WithdrawRefusal(ctx context.Context, u unit.Name) bool
+}

@@ -1,0 +1,52 @@
+package pull
+
+import (
+	"context"
+	"strings"
+
+	"github.com/clusterd/clusterd/agent/hook"
+)
+
+// Puller makes sure that an image is on this machine: with refresh, as its registry
+// has it now; otherwise any copy will do. env is what the unit sets, NAME=VALUE each:
+// a proxy or a file of logins may be among it. It calls progress with what it is
+// doing. The digest is what the image's registry calls it; it is empty for one that
+// came another way.
+type Puller func(ctx context.Context, image string, refresh bool, env []string, progress func(line string)) (digest string, err error)
+
+// Hook pulls images before their units start. Make it with New.
+type Hook struct {
+	hook.Nop
+	agent hook.Agent
+	pull  Puller
+}
+
+// New returns the hook.
+func New(env hook.Env, pull Puller) *Hook { return &Hook{agent: env.Agent, pull: pull} }
+
+// Needs asks for a pull before a container starts.
+func (h *Hook) Needs(u hook.Unit) (n hook.Needs) {
+	if len(u.Images) > 0 {
+		name := "pull " + strings.Join(u.Images, " ") + " for " + string(u.Name)
+		n.Steps = []hook.Step{{Name: name, When: hook.BeforeStart, Reason: "its container needs it"}}
+	}
+	return n
+}
+
+// Do pulls a unit's images, and records their digests.
+func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
+	env, found := environment(u.Name, u.File), map[string]string{}
+	for _, image := range u.Images {
+		progress := func(line string) { h.agent.ShowProgress(ctx, u.Name, "pulling "+image+": "+line) }
+		digest, err := h.pull(ctx, image, u.Refresh, env, progress)
+		if err != nil {
+			return err
+		}
+		name, _, exact := strings.Cut(image, "@")
+		if digest != "" && (!exact || u.Digests[name] != "") { // otherwise the file says it itself
+			found[name] = digest
+		}
+	}
+	h.agent.ShowProgress(ctx, u.Name, "")
+	return h.agent.RecordImages(u, found)
+}

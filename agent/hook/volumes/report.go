@@ -1,0 +1,298 @@
+package volumes
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// note records that a unit has volumes, and since when it last does; zero: it isn't known.
+func (h *Hook) note(u unit.Name, names []string, used time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, name := range names {
+		if unit.IsDirectory(name) { // they aren't measured: one may be a whole file server
+			if !slices.Contains(h.named[u], name) {
+				h.named[u] = append(h.named[u], name)
+			}
+		} else if !used.IsZero() {
+			h.coming[name], h.measure[name] = used, used.Add(sizeAfterStart)
+		}
+		if h.known == nil {
+			h.known = map[string]*registry.Volume{}
+		}
+		h.known[name] = withUser(h.known[name], u, used)
+	}
+	hook.Signal(h.wake)
+}
+
+// measureSoon schedules a look at the sizes of a unit's volumes.
+func (h *Hook) measureSoon(names []string) {
+	if len(names) == 0 {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, name := range names {
+		if !unit.IsDirectory(name) {
+			h.measure[name] = time.Now()
+		}
+	}
+	hook.Signal(h.wake)
+}
+
+// withUser is a volume's record with one more unit that had it, first of all if it was the last.
+func withUser(v *registry.Volume, u unit.Name, used time.Time) *registry.Volume {
+	if v == nil {
+		v = &registry.Volume{}
+	}
+	at := int64(0)
+	if !used.IsZero() {
+		at = used.UnixMilli()
+	}
+	latest := at > v.UsedUnixMs
+	if !latest && slices.Contains(v.Units, string(u)) {
+		return v
+	}
+	units := slices.DeleteFunc(slices.Clone(v.Units), func(other string) bool { return other == string(u) })
+	if latest {
+		v.UsedUnixMs, units = at, append([]string{string(u)}, units...)
+	} else {
+		units = append(units, string(u))
+	}
+	v.Units = units[:min(len(units), registry.VolumeUsersMax)]
+	return v
+}
+
+// ReportFirst reports the volumes before the machine counts as alive. After a restore, or an upgrade
+// from a release that reported none, the engine would otherwise take the machine to have none. If
+// it fails, Run tries again.
+func (h *Hook) ReportFirst(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+	defer cancel()
+	if h.read(ctx) == nil {
+		h.scan()
+		_ = h.flush(ctx)
+	}
+}
+
+// Run keeps the records until ctx ends.
+func (h *Hook) Run(ctx context.Context) {
+	for pause := retryFirst; ctx.Err() == nil; {
+		err := h.read(ctx)
+		if err == nil {
+			h.scan()
+			err = h.flush(ctx)
+		}
+		next := sizeSeldom
+		switch {
+		case errors.Is(err, registry.ErrRefused):
+			if !h.refused {
+				h.env.Log.Warn("volumes not told: the control machines are older; their units may start elsewhere without their data until those are upgraded", "error", err)
+			}
+			h.refused, next = true, time.Minute
+		case err != nil:
+			h.env.Log.Debug("volumes not told", "error", err)
+			next, pause = pause, min(2*pause, retryMax)
+		default:
+			h.refused, pause = false, retryFirst
+			next = h.measureDue(ctx)
+		}
+		timer := time.NewTimer(next)
+		select {
+		case <-ctx.Done():
+		case <-h.here.Changed():
+		case <-h.wake:
+			registry.Sleep(ctx, coalesce)
+		case <-timer.C:
+		}
+		timer.Stop()
+	}
+}
+
+// ReportAgain makes the hook read again what the registry has.
+func (h *Hook) ReportAgain() {
+	h.mu.Lock()
+	h.written = nil
+	h.mu.Unlock()
+	hook.Signal(h.wake)
+}
+
+// read learns what the registry has, and what it knows that is no longer known here.
+func (h *Hook) read(ctx context.Context) error {
+	h.mu.Lock()
+	known := h.written != nil
+	h.mu.Unlock()
+	if known {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+	defer cancel()
+	snapshot, err := h.env.Store.Range(ctx, registry.Prefix(registry.VolumesOf(h.env.Machine)))
+	if err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.written = map[string][]byte{}
+	if h.known == nil {
+		h.known = map[string]*registry.Volume{}
+	}
+	for _, rec := range snapshot.Records {
+		name := strings.TrimPrefix(rec.Key, registry.VolumesOf(h.env.Machine))
+		h.written[name] = rec.Value
+		was, err := registry.Decode[registry.Volume](rec)
+		if err != nil {
+			continue // it is written again
+		}
+		if now := h.known[name]; now != nil {
+			for _, u := range now.Units {
+				was = withUser(was, unit.Name(u), time.UnixMilli(now.UsedUnixMs))
+			}
+			was.BeganEmptyUnixMs = cmp.Or(was.BeganEmptyUnixMs, now.BeganEmptyUnixMs)
+		}
+		h.known[name] = was
+	}
+	return nil
+}
+
+// scan compares what is known with the volumes that are here. Where there is no place for
+// any, their disk may not be mounted: nothing is taken back then.
+func (h *Hook) scan() {
+	list, err := h.here.List()
+	if err != nil {
+		h.env.Log.Debug("volumes not listed", "error", err)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	here := map[string]bool{}
+	for _, v := range list {
+		here[v.Name] = true
+		delete(h.coming, v.Name)
+		if h.known[v.Name] == nil {
+			h.known[v.Name] = &registry.Volume{}
+		}
+		if _, ok := h.measure[v.Name]; !ok {
+			h.measure[v.Name] = time.Now()
+			if h.known[v.Name].SizeBytes > 0 { // an earlier clusterd looked
+				h.measure[v.Name] = time.Now().Add(sizeOften)
+			}
+		}
+		for _, u := range v.Units {
+			h.known[v.Name] = withUser(h.known[v.Name], u, v.Used)
+		}
+	}
+	for _, directories := range h.named {
+		for _, name := range directories {
+			here[name] = true
+		}
+	}
+	for name := range h.known {
+		if unit.IsDirectory(name) && !here[name] {
+			here[name] = !isEmpty(name)
+		} else if err != nil {
+			continue
+		}
+		if since, coming := h.coming[name]; !here[name] && (!coming || time.Since(since) > makesVolume) {
+			delete(h.known, name)
+			delete(h.coming, name)
+			delete(h.measure, name)
+		}
+	}
+}
+
+// flush writes what the registry doesn't have yet.
+func (h *Hook) flush(ctx context.Context) error {
+	select {
+	case h.turn <- struct{}{}:
+		defer func() { <-h.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for {
+		if err := h.read(ctx); err != nil { // it may have been made to forget meanwhile
+			return err
+		}
+		h.mu.Lock()
+		var ops []registry.Op
+		now := map[string][]byte{}
+		for _, name := range slices.Sorted(maps.Keys(h.known)) {
+			value := registry.Encode(h.known[name])
+			if now[name] = value; !bytes.Equal(value, h.written[name]) && len(ops) < registry.OpsMin {
+				ops = append(ops, registry.Op{Key: registry.VolumeKey(h.env.Machine, name), Value: value})
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(h.written)) {
+			if now[name] == nil && len(ops) < registry.OpsMin {
+				ops = append(ops, registry.Op{Delete: registry.Single(registry.VolumeKey(h.env.Machine, name))})
+			}
+		}
+		h.mu.Unlock()
+		if len(ops) == 0 {
+			return nil
+		}
+		call, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+		_, err := h.env.Store.Commit(call, nil, ops)
+		cancel()
+		if err != nil {
+			return err
+		}
+		h.mu.Lock()
+		for _, op := range ops {
+			switch {
+			case h.written == nil: // it has forgotten
+			case op.Key != "":
+				h.written[strings.TrimPrefix(op.Key, registry.VolumesOf(h.env.Machine))] = op.Value
+			default:
+				delete(h.written, strings.TrimPrefix(op.Delete.From, registry.VolumesOf(h.env.Machine)))
+			}
+		}
+		h.mu.Unlock()
+	}
+}
+
+// measureDue looks at the sizes that are due, one after the other, reports them, and returns when
+// the next one is due.
+func (h *Hook) measureDue(ctx context.Context) time.Duration {
+	changed := false
+	for {
+		h.mu.Lock()
+		next, name := time.Now().Add(sizeSeldom), ""
+		for v, at := range h.measure {
+			if at.Before(next) {
+				next, name = at, v
+			}
+		}
+		due := name != "" && !next.After(time.Now())
+		h.mu.Unlock()
+		if !due {
+			if changed && h.flush(ctx) != nil {
+				return retryMax
+			}
+			return max(time.Until(next), time.Second)
+		}
+		began := time.Now()
+		size, err := h.here.Size(ctx, name)
+		h.mu.Lock()
+		h.measure[name] = time.Now().Add(min(max(sizeShare*time.Since(began), sizeOften), sizeSeldom))
+		switch v := h.known[name]; {
+		case v == nil:
+			delete(h.measure, name)
+		case err == nil && differVisibly(v.SizeBytes, size):
+			v.SizeBytes, changed = size, true
+		}
+		h.mu.Unlock()
+	}
+}
+
+// differVisibly says whether people would write two sizes differently.
+func differVisibly(a, b uint64) bool { return max(a, b)-min(a, b) > max(a, b)/50 }

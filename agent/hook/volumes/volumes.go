@@ -1,0 +1,133 @@
+package volumes
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Store is this machine's named volumes.
+type Store interface {
+	// List returns them all. It is an error if there is no place for volumes yet.
+	List() ([]Volume, error)
+	// Size is how many bytes one takes. It may take long, and disturbs nobody.
+	Size(ctx context.Context, name string) (uint64, error)
+	// Changed receives a value when a volume came or went by something other than a unit's start.
+	Changed() <-chan struct{}
+}
+
+// Volume is a named volume of this machine.
+type Volume struct {
+	Name  string
+	Units []unit.Name // whose containers have it
+	Used  time.Time   // when the latest of those was made; zero: there is none
+}
+
+const (
+	makesVolume    = 10 * time.Minute // how long a start may take until its volumes are there
+	sizeAfterStart = time.Minute      // when a volume's size is looked at
+	sizeShare      = 1000             // and again after this many times as long as that took,
+	sizeOften      = 10 * time.Minute // but not sooner,
+	sizeSeldom     = 24 * time.Hour   // nor later
+
+	coalesce   = 100 * time.Millisecond
+	retryFirst = 250 * time.Millisecond
+	retryMax   = 5 * time.Second
+)
+
+// Hook keeps the registry's records of this machine's volumes. Make it with New.
+type Hook struct {
+	hook.Nop
+	env  hook.Env
+	here Store
+	wake chan struct{}
+	turn chan struct{} // full while a goroutine writes
+
+	mu      sync.Mutex
+	known   map[string]*registry.Volume // what is to be reported; nil until the registry was read
+	written map[string][]byte           // what the registry has
+	coming  map[string]time.Time        // volumes that a start makes, since when
+	measure map[string]time.Time        // when their sizes are to be looked at
+	named   map[unit.Name][]string      // the directories of the units that are here
+	refused bool                        // by an older control machine; that was logged
+}
+
+var _ hook.Reporter = (*Hook)(nil)
+
+// New returns the hook.
+func New(env hook.Env, here Store) *Hook {
+	return &Hook{
+		env: env, here: here, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		coming: map[string]time.Time{}, measure: map[string]time.Time{}, named: map[unit.Name][]string{},
+	}
+}
+
+// Notify follows the use that a unit makes of its volumes.
+func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
+	switch e {
+	case hook.Writing:
+		h.noteDirectories(u.Name, h.volumesOf(u))
+	case hook.Starting:
+		return h.reportStart(ctx, u.Name, h.volumesOf(u))
+	case hook.Triggered: // the agent can't hold such a start back, so the report follows it
+		if names := h.volumesOf(u); len(names) > 0 {
+			h.note(u.Name, names, time.Now())
+		}
+	case hook.Stopped:
+		h.measureSoon(h.volumesOf(u))
+	case hook.Gone:
+		h.left(u.Name)
+	}
+	return nil
+}
+
+// Adopt notes the volumes of the units that are here already: clusterd may be new,
+// or newer than what started them.
+func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
+	list, _ := h.here.List() // if their disk is not mounted, the registry's records stay
+	unmade := func(name string) bool {
+		return !unit.IsDirectory(name) && !slices.ContainsFunc(list, func(v Volume) bool { return v.Name == name })
+	}
+	for u := range units {
+		h.note(u.Name, slices.DeleteFunc(h.volumesOf(u), unmade), time.Time{})
+	}
+}
+
+// volumesOf are the volumes that a unit has by its file on this machine, where nsrun keeps them,
+// and the directories whose data it would miss on another machine.
+func (h *Hook) volumesOf(of hook.Unit) []string {
+	u, f := of.Name, of.File
+	if f == nil {
+		return nil
+	}
+	names := f.Volumes(u)
+	if len(names) > 0 && !runsNsrun(f, h.env.IsNsrun) {
+		names = nil
+	}
+	if directories := f.Directories(u); len(directories) > 0 {
+		if o, err := f.Options(u); err == nil && !o.Global && !o.Fresh {
+			names = append(names, directories...)
+		}
+	}
+	for i, name := range names {
+		names[i], _ = u.Expand(name) // it was tried before
+	}
+	return names
+}
+
+func runsNsrun(f *unit.File, isNsrun func(string) bool) bool {
+	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
+		for _, v := range f.Values("Service", key) {
+			if _, verb, _ := hook.NsrunVerb(v.Text, isNsrun); verb != "" {
+				return true
+			}
+		}
+	}
+	return false
+}

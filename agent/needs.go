@@ -1,0 +1,146 @@
+package agent
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// plan gathers what Plan needs to know of a unit, and returns its task; nil when there is
+// nothing to do, or something is missing. Nothing is begun before everything is available.
+func (a *Agent) plan(ctx context.Context, u unit.Name, m *managed) *task {
+	if m.want == nil || m.gone {
+		return nil
+	}
+	m.want.Secrets = a.secretsNow(u, m)
+	want, known := a.wantedNow(u, m)
+	if !known || a.frozen != "" {
+		return nil
+	}
+	has := a.observed(u, m)
+	if want.Target == registry.Target_GONE {
+		has.Worked = a.noteWorked(u, m)
+	}
+	// A plan without needs shows whether a file must be fetched and read at all.
+	draft := planUnit(u, want, has, Needs{})
+	target, needs := describe(u, want), Needs{}
+	if len(draft) > 0 {
+		var err error
+		if target, needs, err = a.needs(ctx, u, m, has, draft); err != nil {
+			if !errors.Is(err, errFetching) {
+				m.failed(err)
+			}
+			return nil
+		}
+	} else if has.Secrets == want.Secrets { // otherwise it was never given what is wanted
+		needs.Hooks = a.hooks.Repairs(target).Steps
+	}
+	steps := Plan(Wanted{Units: map[unit.Name]Desired{u: want}, Needs: map[unit.Name]Needs{u: needs}}, map[unit.Name]Observed{u: has})
+	if len(steps) == 0 {
+		return nil
+	}
+	return &task{unit: target, steps: steps}
+}
+
+var errFetching = errors.New("its file is being fetched")
+
+// needs returns a unit as it will be after the steps of a draft, and what it needs for them.
+func (a *Agent) needs(ctx context.Context, u unit.Name, m *managed, has Observed, draft []Action) (hook.Unit, Needs, error) {
+	writes := indexOf(draft, Write) >= 0
+	target, err := a.target(u, m, writes)
+	if err != nil {
+		return target, Needs{}, err
+	}
+	hooks := a.hooks.Needs(target)
+	n := Needs{Hooks: hooks.Steps, Fenced: fencingOf(u, target.File) == unit.FencingLease, Service: a.timers.serviceToStop(u, m)}
+	if Fresh(*m.want, has) {
+		n.Schedule = a.timers.planStart(u, *m.want, target.File)
+	}
+	if writes {
+		install := target.File.Install(u) // the rest of that section is inert in a cluster
+		n.Source, n.File, n.WantedBy, n.RequiredBy = target.Source, target.Text, install.WantedBy, install.RequiredBy
+		var notes []string
+		n.DropIn, notes = a.dropIn(target, hooks.DropIn, m.placed, n.Schedule)
+		for _, note := range notes {
+			a.Log.Warn("unit changed by its drop-in", "unit", u, "note", note)
+		}
+	}
+	if indexOf(draft, Start, Restart) >= 0 && target.File != nil {
+		err = a.hooks.Notify(ctx, hook.Planned, target)
+	}
+	return target, n, err
+}
+
+// target loads the file that is to be written or, if none is, the one on the machine.
+func (a *Agent) target(u unit.Name, m *managed, writes bool) (hook.Unit, error) {
+	if !writes {
+		target, _ := load(u, *m.want, m.source) // a unit whose file can't be read can still be stopped
+		return target, nil
+	}
+	if m.state.Taken != "" { // what runs goes on
+		return hook.Unit{}, fmt.Errorf("write %s: the machine has a unit of that name, %s; rename one of them", u, m.state.Taken)
+	}
+	src, err := a.files.wanted(m)
+	if src == nil {
+		return hook.Unit{}, cmp.Or(err, errFetching)
+	}
+	return load(u, *m.want, src)
+}
+
+// secretsNow are the revisions of secrets that a unit is to have. An assignment without any may
+// be from a leader that is too old to know about them. Then the unit keeps those that it had, as
+// far as its file still names them: the cluster removes no secret that a unit names.
+func (a *Agent) secretsNow(u unit.Name, m *managed) hook.Revisions {
+	e, _ := a.ledger.get(u)
+	if m.want.Secrets != "" || e.Secrets == "" || m.want.Target == registry.Target_GONE {
+		return m.want.Secrets
+	}
+	src, _ := a.files.wanted(m)
+	l, err := load(u, *m.want, src)
+	if src == nil || err != nil {
+		return "" // nothing is done without the file
+	}
+	had := e.Secrets.ByName()
+	maps.DeleteFunc(had, func(name, _ string) bool {
+		return !slices.ContainsFunc(l.File.Secrets(u), func(s unit.Secret) bool { return s.Name == name })
+	})
+	return hook.RevisionsOf(had)
+}
+
+// observed is what this machine has of a unit.
+func (a *Agent) observed(u unit.Name, m *managed) Observed {
+	e, ours := a.ledger.get(u)
+	o := Observed{
+		File: m.hash, Ours: ours, Taken: m.state.Taken,
+		Loaded: m.state.Loaded(), Active: m.state.Active,
+		Done: e.Done, Outlived: e.Outlived, Restarted: e.Restarted, Begun: e.Begun, Again: e.Again, Secrets: e.Secrets,
+	}
+	if e.Cut && e.Outlived && o.Again == "" {
+		o.Again = "it was stopped for a change that was lost with the registry"
+	}
+	if m.want == nil || m.want.File != o.File || !Fresh(*m.want, o) {
+		return o
+	}
+	l, err := load(u, *m.want, m.source)
+	if err != nil {
+		return o
+	}
+	hooks := a.hooks.Needs(l)
+	dropIn, _ := a.dropIn(l, hooks.DropIn, m.placed, a.timers.planStart(u, *m.want, l.File))
+	if hooks.Reloads && m.want.Reload == m.want.Generation && m.want.Images != "" && !bytes.Equal(l.Text, m.state.File) {
+		// Its image was not known yet when it started. For a reload that is as good.
+		if unpinned, err := load(u, Desired{}, m.source); err == nil {
+			l = unpinned
+		}
+	}
+	o.Reloads, o.StaleDropIn = hooks.Reloads, !bytes.Equal(dropIn, m.state.DropIn) || !bytes.Equal(l.Text, m.state.File)
+	return o
+}

@@ -1,0 +1,22 @@
+package node
+
+import (
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/bundle"
+	"github.com/clusterd/clusterd/agent/hook/paths"
+	"github.com/clusterd/clusterd/agent/hook/pull"
+	"github.com/clusterd/clusterd/agent/hook/secrets"
+	"github.com/clusterd/clusterd/agent/hook/volumes"
+	unitbundle "github.com/clusterd/clusterd/unit/bundle"
+)
+
+// hooks give units what they need on this machine. Add new ones at the end; see package hook.
+func (d *daemon) hooks(env hook.Env) hook.List {
+	return hook.List{
+		secrets.New(env, d.secretsOf, d.NsrunPath),
+		bundle.New(env, unitbundle.Dir),
+		paths.New(env),
+		pull.New(env, pull.NewPuller(d.NsrunPath)),
+		volumes.New(env, d.volumes),
+	}
+}
