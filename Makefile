@@ -117,6 +117,7 @@ package: build ## make packages for Debian, Red Hat and their kin, in bin/packag
 	@ls bin/packages/*
 
 # One package of what was installed below STAGE, by the tool that most Go projects take.
+# COMPRESSION= names another for the programs than gzip, which takes 20 seconds.
 FORMATS := deb rpm
 TO := bin/packages
 pack: export PACKAGE_VERSION := $(PACKAGE_VERSION)
@@ -126,7 +127,7 @@ pack: export EXAMPLE := $(STAGE).conf
 pack: bin/nfpm
 	@bin/clusterd example >'$(EXAMPLE)'
 	@for format in $(FORMATS); do \
-	  said=$$(bin/nfpm package -f cmd/package/$(PACKAGE).yaml -p $$format -t '$(TO)/' 2>&1) || { echo "$$said" >&2; exit 1; }; done
+	  said=$$(sed '$(if $(COMPRESSION),s/^deb:$$/&\n  compression: "$(COMPRESSION)"/)' cmd/package/$(PACKAGE).yaml | bin/nfpm package -f - -p $$format -t '$(TO)/' 2>&1) || { echo "$$said" >&2; exit 1; }; done
 
 demo: deps build ## boot three machines here, run a unit on them, cut the power of one (root)
 	@functional/demo.sh

@@ -130,7 +130,7 @@ func up(ctx context.Context, o lab.Options) (*lab.Lab, error) {
 	if _, err := lab.Down(o.Name); err != nil {
 		return nil, err
 	}
-	o.Bin = cmp.Or(o.Bin, bin)
+	o.Bin, o.Link = cmp.Or(o.Bin, bin), true
 	o.Machine.Root, o.Machine.CgroupV2 = *system, *v2
 	return lab.Up(ctx, o)
 }

@@ -343,7 +343,7 @@ func pack(t *testing.T, programs, version string) string {
 			}
 		}
 	}
-	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=clusterd", "ARCH=amd64", "FORMATS=deb", "PACKAGE_VERSION="+version, "STAGE="+stage, "TO="+dir)
+	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=clusterd", "ARCH=amd64", "FORMATS=deb", "COMPRESSION=zstd:1", "PACKAGE_VERSION="+version, "STAGE="+stage, "TO="+dir)
 	return filepath.Join(dir, "clusterd_"+version+"_amd64.deb")
 }
 

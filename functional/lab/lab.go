@@ -46,6 +46,9 @@ type Options struct {
 	Machines int
 	// Bin is the directory that holds clusterctl, clusterd, nsrun and its kin.
 	Bin string
+	// Link links the programs where it can, in place of copying them. That saves writing
+	// 80 MB, but nobody may then overwrite those in Bin in place.
+	Link bool
 	// Bare boots the machines and forms no cluster of them.
 	Bare bool
 	// Keep leaves a lab that did not come up as it is, to be looked into.
@@ -149,7 +152,7 @@ func (l *Lab) lay(ctx context.Context, o Options) error {
 	if err := l.removeLeftovers(); err != nil {
 		return err
 	}
-	if err := l.buildLayer(o.Bin); err != nil {
+	if err := l.buildLayer(o.Bin, o.Link); err != nil {
 		return err
 	}
 	if !o.Bare {

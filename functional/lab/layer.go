@@ -54,7 +54,7 @@ var links = map[string]string{
 
 // buildLayer makes the directory that lies between the host's files and each
 // machine's own: our programs, and nothing of what the host would start.
-func (p places) buildLayer(bin string) error {
+func (p places) buildLayer(bin string, link bool) error {
 	l := p.layer()
 	for _, dir := range []string{"usr/bin", "etc"} {
 		if err := os.MkdirAll(filepath.Join(l, dir), 0o755); err != nil {
@@ -62,6 +62,9 @@ func (p places) buildLayer(bin string) error {
 		}
 	}
 	for name, needed := range programs {
+		if link && os.Link(filepath.Join(bin, name), p.program(name)) == nil {
+			continue
+		}
 		err := copyFile(filepath.Join(bin, name), p.program(name))
 		if errors.Is(err, fs.ErrNotExist) && !needed {
 			continue
