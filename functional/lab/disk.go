@@ -90,23 +90,16 @@ func (l *Lab) GiveDisk(machine string, sizeBytes int64) error {
 	if err := checkDisk(sizeBytes); err != nil {
 		return err
 	}
-	unlock, err := l.lock()
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	r, err := l.readRecord(machine)
-	if err != nil {
-		return err
-	}
-	if r.running() {
-		return fmt.Errorf("give machine %s a disk: %w: it is running", machine, ErrState)
-	}
-	if r.DiskBytes != 0 {
-		return fmt.Errorf("give machine %s a disk: %w: it has one", machine, ErrState)
-	}
-	r.DiskBytes = sizeBytes
-	return l.writeRecord(r)
+	return l.withMachine(machine, func(r record) error {
+		if r.running() {
+			return fmt.Errorf("give machine %s a disk: %w: it is running", machine, ErrState)
+		}
+		if r.DiskBytes != 0 {
+			return fmt.Errorf("give machine %s a disk: %w: it has one", machine, ErrState)
+		}
+		r.DiskBytes = sizeBytes
+		return l.writeRecord(r)
+	})
 }
 
 func checkDisk(sizeBytes int64) error {
@@ -119,26 +112,19 @@ func checkDisk(sizeBytes int64) error {
 // Fill takes all the room there is on a machine's disk; Heal gives it back. The
 // machine needs a disk of its own: the others write to the host's.
 func (l *Lab) Fill(machine string) error {
-	unlock, err := l.lock()
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	r, err := l.readRecord(machine)
-	if err != nil {
-		return err
-	}
-	if !r.running() {
-		return fmt.Errorf("fill the disk of machine %s: %w: it is off", machine, ErrState)
-	}
-	if r.DiskBytes == 0 {
-		return fmt.Errorf("fill the disk of machine %s: %w: it shares the host's disk; boot it with one of its own: "+
-			"clusterctl lab kill %[1]s && clusterctl lab start --disk 4G %[1]s", machine, ErrState)
-	}
-	if err := fillUp(l.fill(machine)); err != nil {
-		return fmt.Errorf("fill the disk of machine %s: %w", machine, err)
-	}
-	return nil
+	return l.withMachine(machine, func(r record) error {
+		if !r.running() {
+			return fmt.Errorf("fill the disk of machine %s: %w: it is off", machine, ErrState)
+		}
+		if r.DiskBytes == 0 {
+			return fmt.Errorf("fill the disk of machine %s: %w: it shares the host's disk; boot it with one of its own: "+
+				"clusterctl lab kill %[1]s && clusterctl lab start --disk 4G %[1]s", machine, ErrState)
+		}
+		if err := fillUp(l.fill(machine)); err != nil {
+			return fmt.Errorf("fill the disk of machine %s: %w", machine, err)
+		}
+		return nil
+	})
 }
 
 // fillUp makes the file as long as the filesystem has room for, to the last block.

@@ -153,22 +153,15 @@ func (l *Lab) setPaused(machine string, paused bool) error {
 	if paused {
 		verb = "pause"
 	}
-	unlock, err := l.lock()
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	r, err := l.readRecord(machine)
-	if err != nil {
-		return err
-	}
-	if !r.running() {
-		return fmt.Errorf("%s machine %s: %w: it is off", verb, machine, ErrState)
-	}
-	if err := l.freeze(&r, paused); err != nil {
-		return fmt.Errorf("%s machine %s: %w", verb, machine, err)
-	}
-	return l.writeRecord(r)
+	return l.withMachine(machine, func(r record) error {
+		if !r.running() {
+			return fmt.Errorf("%s machine %s: %w: it is off", verb, machine, ErrState)
+		}
+		if err := l.freeze(&r, paused); err != nil {
+			return fmt.Errorf("%s machine %s: %w", verb, machine, err)
+		}
+		return l.writeRecord(r)
+	})
 }
 
 func (p places) freeze(r *record, paused bool) error {

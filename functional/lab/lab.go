@@ -284,8 +284,8 @@ func (l *Lab) Dir(machine string) string { return filepath.Join(l.machineDir(mac
 // can be reached.
 func (l *Lab) Netns() string { return l.netnsPath() }
 
-// Start boots a machine that is off from the directories it had.
-func (l *Lab) Start(ctx context.Context, machine string) error {
+// withMachine calls do with a machine's record, while the lab is locked.
+func (l *Lab) withMachine(machine string, do func(record) error) error {
 	unlock, err := l.lock()
 	if err != nil {
 		return err
@@ -295,14 +295,21 @@ func (l *Lab) Start(ctx context.Context, machine string) error {
 	if err != nil {
 		return err
 	}
-	if r.running() {
-		return fmt.Errorf("start machine %s: %w: it is running", machine, ErrState)
-	}
-	if err := l.sweep(r); err != nil {
+	return do(r)
+}
+
+// Start boots a machine that is off from the directories it had.
+func (l *Lab) Start(ctx context.Context, machine string) error {
+	return l.withMachine(machine, func(r record) error {
+		if r.running() {
+			return fmt.Errorf("start machine %s: %w: it is running", machine, ErrState)
+		}
+		if err := l.sweep(r); err != nil {
+			return err
+		}
+		_, err := l.places.boot(ctx, r)
 		return err
-	}
-	_, err = l.places.boot(ctx, r)
-	return err
+	})
 }
 
 // killLimit bounds how long the kernel may take to end a machine.
@@ -311,25 +318,18 @@ const killLimit = 10 * time.Second
 // Kill cuts a machine's power: from one moment to the next it is silent, and
 // nothing in it can say or write anything more.
 func (l *Lab) Kill(machine string) error {
-	unlock, err := l.lock()
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	r, err := l.readRecord(machine)
-	if err != nil {
-		return err
-	}
-	if !r.running() {
-		return fmt.Errorf("kill machine %s: %w: it is off", machine, ErrState)
-	}
-	if err := l.unplug(machine); err != nil {
-		return fmt.Errorf("kill machine %s: %w", machine, err)
-	}
-	if err := l.killAndWait(r); err != nil {
-		return fmt.Errorf("kill machine %s: %w", machine, err)
-	}
-	return l.sweep(r)
+	return l.withMachine(machine, func(r record) error {
+		if !r.running() {
+			return fmt.Errorf("kill machine %s: %w: it is off", machine, ErrState)
+		}
+		if err := l.unplug(machine); err != nil {
+			return fmt.Errorf("kill machine %s: %w", machine, err)
+		}
+		if err := l.killAndWait(r); err != nil {
+			return fmt.Errorf("kill machine %s: %w", machine, err)
+		}
+		return l.sweep(r)
+	})
 }
 
 // killAndWait kills a machine's process 1, with which the kernel kills all
