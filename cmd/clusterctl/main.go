@@ -19,6 +19,11 @@ func main() { os.Exit(Run(os.Args[1:], os.Stdout, os.Stderr)) }
 
 // Run executes one command line and returns the exit code.
 func Run(args []string, stdout, stderr io.Writer) int {
+	return cli.ExitCode(execute(args, stdout, stderr))
+}
+
+// execute executes one command line, prints its error, and returns that error.
+func execute(args []string, stdout, stderr io.Writer) error {
 	ctx, stop := cli.Interruptible(stderr)
 	defer stop()
 	results, messages := escape.To(stdout), escape.To(stderr)
@@ -43,7 +48,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	case err == nil, errors.As(err, &exit):
 	case ctx.Err() != nil && !errors.As(err, &told):
 		fmt.Fprintln(messages, "clusterctl: interrupted")
-		return api.ExitCanceled
+		return &api.Problem{Exit: api.ExitCanceled}
 	default:
 		who := "clusterctl"
 		if p.Debug || output.IsTerminal(stderr) { // scripts expect the lines without this
@@ -53,5 +58,5 @@ func Run(args []string, stdout, stderr io.Writer) int {
 			fmt.Fprintf(messages, "%s: %s\n", who, line)
 		}
 	}
-	return cli.ExitCode(err)
+	return err
 }

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -21,6 +20,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/clusterd/clusterd/agent/volume"
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/functional/golden/script"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/mem"
@@ -30,7 +31,17 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"clusterctl": main})
+	testscript.Main(m, map[string]func(){"clusterctl": mainWithErrorID})
+}
+
+// mainWithErrorID is main, and also writes the ID of the error that it printed to the file
+// $ERROR_ID: clusterctl itself shows the ID only on a terminal.
+func mainWithErrorID() {
+	err := execute(os.Args[1:], os.Stdout, os.Stderr)
+	if _, silent := errors.AsType[cli.ExitStatus](err); err != nil && !silent {
+		_ = os.WriteFile(os.Getenv("ERROR_ID"), []byte(api.IDOf(err)), 0o600) // errorID notices a missing file
+	}
+	os.Exit(cli.ExitCode(err))
 }
 
 // TestScripts runs each script against an API of its own over a registry in
@@ -47,6 +58,7 @@ func TestScripts(t *testing.T) {
 			env.Defer(c.stop)
 			env.Values["cluster"] = c
 			env.Setenv("SOCKET", c.socket)
+			env.Setenv("ERROR_ID", filepath.Join(c.dir, "error"))
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("XDG_CONFIG_HOME", "")
 			env.Setenv("GORACE", "atexit_sleep_ms=0") // else each command takes a second with -race
@@ -54,7 +66,7 @@ func TestScripts(t *testing.T) {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"exits": exits,
+			"exits": exits, "errorid": errorID, "message": script.Message("script"),
 			"place": assign, "hold": hold, "copy": holdCopy, "lose": lose,
 			"report":   report,
 			"pending":  pend,
@@ -75,23 +87,28 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// exits CODE COMMAND ARGS... runs a command that must exit with CODE.
+// exits CODE [ID] COMMAND ARGS... runs a command that must exit with CODE. If clusterctl prints an
+// error, it must be of the kind ID.
 func exits(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 {
-		ts.Fatalf("usage: exits CODE COMMAND ARGS...")
+	var id []string
+	if len(args) > 2 && slices.ContainsFunc(api.Kinds(), func(k api.Kind) bool { return string(k.ID) == args[1] }) {
+		id, args = args[1:2], slices.Concat(args[:1], args[2:])
 	}
-	want, err := strconv.Atoi(args[0])
-	ts.Check(err)
-	err = ts.Exec(args[1], args[2:]...)
-	got := 0
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
-		got = exit.ExitCode()
-	} else {
-		ts.Check(err)
+	background := ts.Getenv("ERROR_ID")
+	defer ts.Setenv("ERROR_ID", background)
+	ts.Setenv("ERROR_ID", background+"-exits")
+	script.Exits(ts, neg, args)
+	errorID(ts, false, id)
+}
+
+// errorID is: errorid ID checks the kind of error that a command in the background ended with.
+func errorID(ts *testscript.TestScript, _ bool, args []string) {
+	got, err := os.ReadFile(ts.Getenv("ERROR_ID"))
+	if !errors.Is(err, os.ErrNotExist) {
+		ts.Check(errors.Join(err, os.Remove(ts.Getenv("ERROR_ID"))))
 	}
-	if got != want {
-		ts.Fatalf("%s exited with %d, want %d", strings.Join(args[1:], " "), got, want)
+	if want := strings.Join(args, " "); string(got) != want {
+		ts.Fatalf("the error has the ID %q, want %q", got, want)
 	}
 }
 

@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
+	"encoding/pem"
 	"fmt"
 	"io/fs"
 	"log"
@@ -12,15 +12,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
-	"encoding/pem"
-
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/clusterd/clusterd/functional/golden/script"
 	"github.com/clusterd/clusterd/functional/lab/ociregistry"
 )
 
@@ -69,8 +66,7 @@ func serve(t *testing.T, dir string) (host, caFile string) {
 func TestScripts(t *testing.T) {
 	host, ca := serve(t, t.TempDir())
 	testscript.Run(t, testscript.Params{
-		Dir:           "testdata/script",
-		UpdateScripts: os.Getenv("UPDATE") != "",
+		Dir: "testdata/script",
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOST", host)
 			env.Setenv("GORACE", raceExit)
@@ -78,8 +74,9 @@ func TestScripts(t *testing.T) {
 			return os.WriteFile(filepath.Join(env.WorkDir, "registries.conf"), []byte(conf), 0o600)
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"exits":  exits,
-			"damage": damage,
+			"exits":   script.Exits,
+			"message": script.Message("script"),
+			"damage":  damage,
 		},
 	})
 }
@@ -101,26 +98,6 @@ func damage(ts *testscript.TestScript, neg bool, args []string) {
 	}))
 	if damaged == 0 {
 		ts.Fatalf("%s has nothing to damage", args[0])
-	}
-}
-
-// exits runs a command and checks its exit code: exits CODE COMMAND ARGS…
-func exits(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 {
-		ts.Fatalf("usage: exits CODE COMMAND ARGS...")
-	}
-	want, err := strconv.Atoi(args[0])
-	ts.Check(err)
-	got := 0
-	if err := ts.Exec(args[1], args[2:]...); err != nil {
-		var exit *exec.ExitError
-		if !errors.As(err, &exit) {
-			ts.Fatalf("%s: %v", args[1], err)
-		}
-		got = exit.ExitCode()
-	}
-	if got != want {
-		ts.Fatalf("%s exits %d, want %d", strings.Join(args[1:], " "), got, want)
 	}
 }
 
