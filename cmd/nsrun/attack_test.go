@@ -25,16 +25,9 @@ import (
 func TestExecAttack(t *testing.T) {
 	needRoot(t)
 	dir := t.TempDir()
-	build := func(name, source string) string {
-		file := filepath.Join(dir, name)
-		cmd := exec.Command("go", "build", "-o", file, source)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("build %s: %v\n%s", name, err, out)
-		}
-		return file
-	}
-	nsrun, attack := build("nsrun", "."), build("attack", "./testdata/attack")
+	nsrun, attack := filepath.Join(dir, "nsrun"), filepath.Join(dir, "attack")
+	buildAs(t, nsrun, ".")
+	buildAs(t, attack, "./testdata/attack")
 	before := digest(t, nsrun)
 	for _, row := range []struct {
 		name  string

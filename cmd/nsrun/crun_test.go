@@ -40,6 +40,7 @@ func TestCrunIsNoStricter(t *testing.T) {
 		t.Fatal("crun: not found; install it: make deps")
 	}
 	b := newBench(t)
+	t.Parallel() // it starts thousands of processes, one at a time
 	outside := readReport(t, exec.Command(filepath.Join(b.root(), "bin/inspect"), "quick"))
 	for _, row := range []struct {
 		name  string

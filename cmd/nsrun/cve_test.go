@@ -28,11 +28,7 @@ func realNsrun(t *testing.T) (program, root string) {
 	needRoot(t)
 	dir := t.TempDir()
 	program, root = filepath.Join(dir, "nsrun"), filepath.Join(dir, "root")
-	build := exec.Command("go", "build", "-o", program, ".")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	buildAs(t, program, ".")
 	busybox(t, root)
 	t.Setenv("NSRUN_DIR", filepath.Join(dir, "state"))
 	return program, root

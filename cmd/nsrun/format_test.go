@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -125,9 +125,7 @@ func TestJournalTime(t *testing.T) {
 func TestEveryVerbHasHelp(t *testing.T) {
 	t.Run("without nsrun-image", func(t *testing.T) { everyVerbHasHelp(t, false) })
 	bin := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", bin, "../nsrun-image").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	buildAs(t, filepath.Join(bin, "nsrun-image"), "../nsrun-image")
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Run("with nsrun-image", func(t *testing.T) { everyVerbHasHelp(t, true) })
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/functional/golden/script"
 )
 
 func TestWorkDir(t *testing.T) {
@@ -27,9 +27,7 @@ func TestImageScripts(t *testing.T) {
 	needRoot(t)
 	host := serveImages(t)
 	bin := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", filepath.Join(bin, "nsrun-image"), "../nsrun-image").CombinedOutput(); err != nil {
-		t.Fatalf("build nsrun-image: %v\n%s", err, out)
-	}
+	buildAs(t, filepath.Join(bin, "nsrun-image"), "../nsrun-image")
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/images",
 		Setup: func(e *testscript.Env) error {
@@ -45,6 +43,6 @@ func TestImageScripts(t *testing.T) {
 			}
 			return os.WriteFile(filepath.Join(e.WorkDir, "conf/registries.conf"), []byte(conf), 0o600)
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": script.Exits, "message": script.Message("images", "warning")},
 	})
 }

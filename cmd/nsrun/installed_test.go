@@ -13,9 +13,7 @@ func TestInstalledProgramWorksThroughItsLink(t *testing.T) {
 	needRoot(t)
 	dir := t.TempDir()
 	program := filepath.Join(dir, "nsrun-full")
-	if out, err := exec.Command("go", "build", "-o", filepath.Join(dir, "nsrun"), ".").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	buildAs(t, filepath.Join(dir, "nsrun"), ".")
 	if err := os.Symlink("nsrun", program); err != nil {
 		t.Fatal(err)
 	}

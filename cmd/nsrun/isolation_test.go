@@ -55,11 +55,7 @@ func newBench(t *testing.T) *bench {
 			t.Fatal(err)
 		}
 	}
-	build := exec.Command("go", "build", "-o", filepath.Join(b.root(), "bin/inspect"), "./testdata/inspect")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the inspecting program: %v\n%s", err, out)
-	}
+	buildAs(t, filepath.Join(b.root(), "bin/inspect"), "./testdata/inspect")
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -525,16 +521,25 @@ func TestOwnProfile(t *testing.T) {
 	if err := os.WriteFile(file, fmt.Appendf(nil, text, kin), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	var r report
+	call := func(kind string, number int) string {
+		out, err := b.nsrun("run", "--rm", "--rootfs", b.root(), "--security-opt", "seccomp="+file, "/bin/inspect", kind, fmt.Sprint(number), "-1", "-1", "-1").Output()
+		if err != nil {
+			t.Errorf("%s %d: %v", kind, number, err)
+		}
+		return string(out)
+	}
+	r := b.inspect(nil, "quick")
 	for range 2 {
-		r = b.inspect([]string{"--security-opt", "seccomp=" + file})
-		if got := r.Calls[unix.SYS_MKDIRAT]; got != "EXDEV" {
+		if got := call("call", unix.SYS_MKDIRAT); got != "EXDEV" {
 			t.Errorf("mkdirat: %s, want what the profile says", got)
 		}
-		if got := r.Calls[unix.SYS_UNSHARE]; got != "EINVAL" {
+		if got := call("call", unix.SYS_UNSHARE); got != "EINVAL" {
 			t.Errorf("unshare: %s, want the kernel's own answer", got)
 		}
-		if got := r.Calls32[39]; r.I386 && got != "EXDEV" {
+		if !r.I386 {
+			continue
+		}
+		if got := call("call32", 39); got != "EXDEV" {
 			t.Errorf("i386's mkdir: %s, want what the profile says", got)
 		}
 	}

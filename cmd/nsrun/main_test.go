@@ -1,17 +1,18 @@
 package main
 
 import (
-	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/clusterd/clusterd/functional/golden/script"
 )
 
 func TestMain(m *testing.M) {
@@ -24,7 +25,36 @@ func TestMain(m *testing.M) {
 	main := func(name string) func() {
 		return func() { os.Exit(run(append([]string{name}, os.Args[1:]...), os.Stdout, os.Stderr)) }
 	}
-	testscript.Main(m, map[string]func(){"nsrun": main("nsrun"), "docker": main("docker"), "without": without})
+	testscript.Main(withPrograms{m}, map[string]func(){"nsrun": main("nsrun"), "docker": main("docker"), "without": without})
+}
+
+// withPrograms removes, after the tests, the programs that they built.
+type withPrograms struct{ *testing.M }
+
+func (m withPrograms) Run() int {
+	defer os.RemoveAll(programsDir())
+	return m.M.Run()
+}
+
+func programsDir() string {
+	return filepath.Join(os.TempDir(), fmt.Sprint("nsrun-programs-", os.Getpid()))
+}
+
+// buildAs puts the program of a package at the path to. Linking is slow, so it happens once for
+// all tests; each gets a copy of its own.
+func buildAs(t *testing.T, to, pkg string, flags ...string) {
+	t.Helper()
+	built := filepath.Join(programsDir(), "program"+url.PathEscape(pkg+strings.Join(flags, "")))
+	if _, err := os.Stat(built); err != nil {
+		cmd := exec.Command("go", slices.Concat([]string{"build", "-ldflags=-s -w", "-o", built}, flags, []string{pkg})...)
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("build %s: %v\n%s", pkg, err, out)
+		}
+	}
+	if out, err := exec.Command("cp", built, to).CombinedOutput(); err != nil {
+		t.Fatalf("copy %s: %v\n%s", pkg, err, out)
+	}
 }
 
 // needRoot fails a test that makes namespaces: CI is root, and a test that is
@@ -104,26 +134,8 @@ func runScripts(t *testing.T, dir, overlay, bin string) {
 			}
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": script.Exits, "message": script.Message(filepath.Base(dir), "warning")},
 	})
-}
-
-// exits runs a command and compares its exit code.
-func exits(ts *testscript.TestScript, neg bool, args []string) {
-	want, err := strconv.Atoi(args[0])
-	if err != nil || neg {
-		ts.Fatalf("usage: exits CODE COMMAND…")
-	}
-	got := 0
-	var exit *exec.ExitError
-	if err := ts.Exec(args[1], args[2:]...); errors.As(err, &exit) {
-		got = exit.ExitCode()
-	} else if err != nil {
-		ts.Fatalf("%v", err)
-	}
-	if got != want {
-		ts.Fatalf("exit code %d, want %d", got, want)
-	}
 }
 
 // TestImports keeps the run path small: what is imported is initialised at every

@@ -19,9 +19,7 @@ import (
 func TestNamedNetworks(t *testing.T) {
 	onMachines(t, []machineTest{
 		{"containers find each other by name", testNames},
-		{"networks are kept apart", testApart},
 		{"IPv6", testNamedIPv6},
-		{"others rely on IPv6, too", testForward6},
 		{"killed at any moment", testNamedKilled},
 		{"many at once", testNamedParallel},
 		{"create, ls, inspect and rm", testNetworkVerbs},

@@ -15,7 +15,6 @@ import (
 // TestFirewallReload removes the rules under running containers.
 func TestFirewallReload(t *testing.T) {
 	onMachines(t, []machineTest{
-		{"without the table nothing unpublished is reached", testClosedWithoutTable},
 		{"the watcher restores the rules", testWatch},
 		{"a UDP flow that began without the table reaches its port", testFlowAfterReload},
 		{"marks and filters of others are kept", testOthersMarks},

@@ -29,7 +29,6 @@ import (
 func TestNetwork(t *testing.T) {
 	onMachines(t, []machineTest{
 		{"a container reaches others and the machine", testReach},
-		{"published ports", testPublish},
 		{"a port answers or refuses at once", testAtOnce},
 		{"a published port from inside", testHairpin},
 		{"callers by IPv6", testIPv6},
@@ -39,11 +38,28 @@ func TestNetwork(t *testing.T) {
 		{"all exposed ports", testPublishAll},
 		{"another container's network", testContainerNetwork},
 		{"a network namespace by its file", testFileNetwork},
-		{"others' packets are left alone", testForward},
 		{"killed at any moment", testKilled},
 		{"a hundred at once", testParallel},
 		{"where there can be no bridge", testUnavailable},
 	})
+}
+
+// TestNetworkDropsPackets has the tests that mostly wait to see that a packet does not arrive.
+// They run side by side.
+func TestNetworkDropsPackets(t *testing.T) {
+	bin := networkPrograms(t)
+	for _, test := range []machineTest{
+		{"published ports", testPublish},
+		{"others' packets are left alone", testForward},
+		{"networks are kept apart", testApart},
+		{"others rely on IPv6, too", testForward6},
+		{"without the table nothing unpublished is reached", testClosedWithoutTable},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			test.do(newMachine(t, bin))
+		})
+	}
 }
 
 type machineTest struct {
@@ -51,14 +67,15 @@ type machineTest struct {
 	do   func(*machine)
 }
 
+func networkPrograms(t *testing.T) (bin string) {
+	bin = filepath.Dir(build(t))
+	buildAs(t, filepath.Join(bin, "nsrun-network"), "../nsrun-network")
+	buildAs(t, filepath.Join(bin, "udpecho"), "./testdata/udpecho")
+	return bin
+}
+
 func onMachines(t *testing.T, tests []machineTest) {
-	needRoot(t)
-	bin := t.TempDir()
-	build := exec.Command("go", "build", "-o", bin, ".", "../nsrun-network", "./testdata/udpecho")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	bin := networkPrograms(t)
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) { test.do(newMachine(t, bin)) })
 	}
@@ -245,7 +262,7 @@ func (m *machine) state() string {
 	forward := m.must("sh", "-c", "grep -s . /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv4/conf/*/forwarding; true")
 	return m.must("ip", "-o", "link") + m.must("ip", "-4", "route", "show", "table", "all") + m.must("nft", "list", "ruleset") + forward +
 		m.must("ip", "-4", "rule") + m.must("ip", "-6", "rule") +
-		m.must("sh", "-c", fmt.Sprintf("cd %s/network && find . -path './%d*'; cd %s/run && find .", network.RunDir, ns.Ino, m.dir))
+		m.must("sh", "-c", fmt.Sprintf("cd %s/network && for own in %d*; do [ ! -e $own ] || find $own; done; cd %s/run && find .", network.RunDir, ns.Ino, m.dir))
 }
 
 // clean waits until everything is as it was before.

@@ -16,6 +16,7 @@ func TestWithoutAssembly(t *testing.T) {
 	b := newBench(t)
 	plain := *b
 	plain.by = build(t, "-tags=purego")
+	t.Parallel() // it starts thousands of processes, one at a time
 	for _, row := range []struct{ name, flags, args string }{
 		{"with all its system calls", "--network=none", ""},
 		{"as another user", "--network=none --user=7:8 --group-add=9", "quick"},

@@ -27,9 +27,7 @@ func build(t *testing.T, flags ...string) (program string) {
 	t.Helper()
 	needRoot(t)
 	program = filepath.Join(t.TempDir(), "nsrun")
-	if out, err := exec.Command("go", append(append([]string{"build"}, flags...), "-o", program, ".")...).CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	buildAs(t, program, ".", flags...)
 	return program
 }
 

@@ -24,6 +24,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/clusterd/clusterd/functional/golden/script"
 )
 
 // ordinaryID is a user that has nothing to do with this machine.
@@ -42,9 +44,7 @@ func TestWithoutRootScripts(t *testing.T) {
 	needRoot(t)
 	host := serveImages(t)
 	dir := ordinaryDir(t)
-	if out, err := exec.Command("go", "build", "-o", filepath.Join(dir, "bin", "nsrun-image"), "../nsrun-image").CombinedOutput(); err != nil {
-		t.Fatalf("build nsrun-image: %v\n%s", err, out)
-	}
+	buildAs(t, filepath.Join(dir, "bin", "nsrun-image"), "../nsrun-image")
 	copyTree(t, "testdata/user", filepath.Join(dir, "scripts"))
 	itself := filepath.Join(dir, "itself") // see TestScripts
 	if err := errors.Join(os.Mkdir(itself, 0o755), os.Link(build(t), filepath.Join(itself, "nsrun"))); err != nil {
@@ -124,7 +124,7 @@ func runUserScripts(t *testing.T, dir string) {
 			conf := fmt.Sprintf("[Registry docker.io]\nLocation=%s\n[Registry %[1]s]\nInsecure=plaintext\n", os.Getenv("REGISTRY"))
 			return os.WriteFile(filepath.Join(config, "registries.conf"), []byte(conf), 0o600)
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": script.Exits},
 	})
 }
 

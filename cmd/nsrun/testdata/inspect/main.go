@@ -139,7 +139,9 @@ func i386() bool {
 
 // child makes a call in a process of its own, with arguments that mean nothing.
 func child(kind string, n int) string {
-	out, err := exec.Command("/proc/self/exe", kind, strconv.Itoa(n), "-1", "-1", "-1", "-1", "-1", "-1").Output()
+	cmd := exec.Command("/proc/self/exe", kind, strconv.Itoa(n), "-1", "-1", "-1", "-1", "-1", "-1")
+	cmd.Env = []string{"GOMAXPROCS=1"} // starts fewer threads
+	out, err := cmd.Output()
 	var exit *exec.ExitError
 	switch {
 	case errors.As(err, &exit) && exit.Sys().(syscall.WaitStatus).Signaled():
