@@ -18,7 +18,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit test-simulated test-functional lab-programs test-images test-systems faults fuzz soak mutants bench bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems faults fuzz soak mutants bench bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -158,6 +158,11 @@ lint-arches: ## vet nsrun for other processors; that compiles the standard libra
 
 test-unit: bin/gotestsum ## unit tests, most of them with the race detector (root)
 	@functional/tests.sh unit
+
+# All tests of these packages run, because a message that no test asks for is dropped.
+golden: export TMPDIR ?= $(if $(filter tmpfs,$(shell stat -f -c %T /tmp)),/var/tmp,/tmp)
+golden: deps ## rewrite the messages that tests expect, after rewording some; then review the diff (root)
+	$(GO) test -vet=off -timeout 20m -p 2 $(addprefix ./,$(sort $(dir $(shell git grep -l --untracked -e '/functional/golden[/"]' -e 'Bool("update"' -- '*_test.go')))) -update
 
 test-simulated: ## 10,000 simulated clusters in which everything goes wrong
 	GOGC=400 $(GO) test -vet=off -timeout 20m -run '^TestCluster$$' ./engine/sim/ -seeds 10000
