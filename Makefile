@@ -162,7 +162,7 @@ test-unit: bin/gotestsum ## unit tests, most of them with the race detector (roo
 # All tests of these packages run, because a message that no test asks for is dropped.
 golden: export TMPDIR ?= $(if $(filter tmpfs,$(shell stat -f -c %T /tmp)),/var/tmp,/tmp)
 golden: deps ## rewrite the messages that tests expect, after rewording some; then review the diff (root)
-	$(GO) test -vet=off -timeout 20m -p 2 $(addprefix ./,$(sort $(dir $(shell git grep -l --untracked -e '/functional/golden[/"]' -e 'Bool("update"' -- '*_test.go')))) -update
+	$(GO) test -vet=off -timeout 20m -p 2 $(addprefix ./,$(sort $(dir $(shell git grep -l --untracked -e '/functional/golden[/"]' -e 'flag.Bool."update"' -- '*_test.go')))) -update
 
 test-simulated: ## 10,000 simulated clusters in which everything goes wrong
 	GOGC=400 $(GO) test -vet=off -timeout 20m -run '^TestCluster$$' ./engine/sim/ -seeds 10000
