@@ -40,7 +40,7 @@ func (m mirror) tell(x *index, revision int64, ops ...registry.Op) {
 		changes[i].Entry = packedmap.Entry{Key: op.Key, Value: op.Value, Created: revision, Modified: revision}
 	}
 	m.Apply(changes)
-	x.see(m)
+	x.records.setView(m)
 	for _, op := range ops {
 		at := registry.Revision(revision)
 		e := registry.Event{Record: registry.Record{Key: op.Key, Value: op.Value, Created: at, Modified: at}}
@@ -104,7 +104,7 @@ func BenchmarkDecide(b *testing.B) {
 			b.Fatalf("%d changes once all is written", len(changes))
 		}
 		changes, ops = nil, nil
-		x.see(m)
+		x.records.setView(m)
 		both := heap()
 		runtime.KeepAlive(x)
 		copied := heap() - before
@@ -134,7 +134,7 @@ func BenchmarkLearn(b *testing.B) {
 	m.tell(x, 3, ops...)
 	x.decided(start)
 	for b.Loop() {
-		second := x.second()
+		second := x.clone()
 		if err := second.fill(b.Context(), start); err != nil {
 			b.Fatal(err)
 		}

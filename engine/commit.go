@@ -123,7 +123,7 @@ func (k *committer) write(ctx context.Context, batch []change) outcome {
 	switch {
 	case err == nil:
 		for _, c := range batch {
-			k.tell(c)
+			k.logChange(c)
 		}
 		return outcome{written: []registry.Revision{revision}}
 	case errors.Is(err, registry.ErrGuard) && !k.leads(ctx):
@@ -171,8 +171,8 @@ func (k *committer) leads(ctx context.Context) bool {
 	return len(now.Records) == 1 && now.Records[0].Modified == k.leader.Modified
 }
 
-// tell logs what changed in the world.
-func (k *committer) tell(c change) {
+// logChange logs what changed in the world.
+func (k *committer) logChange(c change) {
 	level := slog.LevelInfo
 	if c.unit == "" {
 		level = slog.LevelDebug

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -14,9 +15,9 @@ import (
 // But nothing of a part can be written until all of it is decided, and it takes a
 // kilobyte per unit.
 const (
-	partLeast      = 30_000       // units that are decided at once
-	partPerMachine = 30           // or this many per machine, if that is more
-	partFirst      = recalledMost // the first part is smaller: nothing is written until it is decided
+	partMin        = 30_000   // units that are decided at once
+	partPerMachine = 30       // or this many per machine, if that is more
+	partFirst      = cacheMax // the first part is smaller: nothing is written until it is decided
 )
 
 // partSize is how many units are decided at once, at most.
@@ -24,7 +25,7 @@ func (x *index) partSize() int {
 	if x.part > 0 {
 		return x.part
 	}
-	return max(partLeast, partPerMachine*len(x.machines))
+	return max(partMin, partPerMachine*len(x.machines.byID))
 }
 
 // decide yields what has to be written at this moment, for all that changed
@@ -33,27 +34,25 @@ func (x *index) partSize() int {
 // When the registry isn't this cluster's, it decides nothing.
 func (x *index) decide(now time.Time) iter.Seq[[]change] {
 	return func(yield func([]change) bool) {
-		if x.identity.frozen != "" {
+		if x.frozen != "" {
 			return
 		}
 		x.judgeMachines(now)
 		todo := x.syncDirty()
-		turns, versions := x.rollOn(now)
+		turns, versions := x.rollouts.decide(now)
 		if len(turns) > 0 { // what their new versions ask for counts from now on
-			for _, name := range turns {
-				x.dirty[name] = true
-			}
+			x.queue.mark(turns...)
 			todo = x.syncDirty()
 		}
-		todo = x.withDue(todo)
-		x.dirty = emptied(x.dirty)
+		todo = x.queue.withDue(todo)
+		x.queue.dirty = emptied(x.queue.dirty)
 		x.late = false
 		if len(todo) > 0 {
 			x.limit.refill(now)
 		}
 		todo = slices.DeleteFunc(todo, func(name unit.Name) bool {
 			later := x.postpone(name)
-			setMember(x.dirty, name, later)
+			setMember(x.queue.dirty, name, later)
 			return later
 		})
 		most := x.partSize()
@@ -68,9 +67,7 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 			}
 		}
 		if len(versions) > 0 && !yield(versions) {
-			for _, name := range todo {
-				x.dirty[name] = true
-			}
+			x.queue.mark(todo...)
 			return
 		}
 		for rest := todo; len(rest) > 0; size = min(2*size, most) {
@@ -78,9 +75,7 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 			rest = rest[len(part):]
 			changes := x.decidePart(part, written)
 			if len(changes) > 0 && !yield(changes) {
-				for _, name := range rest {
-					x.dirty[name] = true
-				}
+				x.queue.mark(rest...)
 				return
 			}
 			if len(rest) > 0 {
@@ -89,29 +84,14 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 				}
 			}
 		}
-		x.sweepOn()
-		if changes := x.rebootOn(now); len(changes) > 0 && !yield(changes) {
+		x.queue.sweepOn(x.records)
+		if changes := x.reboots.decide(now); len(changes) > 0 && !yield(changes) {
 			return
 		}
-		if changes := x.collectFiles(now); len(changes) > 0 {
+		if changes := x.files.collect(now); len(changes) > 0 {
 			yield(changes)
 		}
 	}
-}
-
-// withDue adds what was due when this engine was elected. It was synced then.
-func (x *index) withDue(todo []unit.Name) []unit.Name {
-	if len(x.due) == 0 {
-		return todo
-	}
-	for name := range x.due {
-		if !x.dirty[name] {
-			todo = append(todo, name)
-		}
-	}
-	x.due = emptied(x.due)
-	slices.Sort(todo)
-	return todo
 }
 
 // decidePart decides some units that were synced. Too little is known about
@@ -123,8 +103,8 @@ func (x *index) decidePart(names []unit.Name, written map[unit.Name]bool) []chan
 	for _, name := range names {
 		switch {
 		case written[name]:
-			x.dirty[name] = true
-		case x.decidable(name):
+			x.queue.dirty[name] = true
+		case x.records.decidable(name):
 			decidable = append(decidable, name)
 		default:
 			others[name] = true
@@ -132,44 +112,39 @@ func (x *index) decidePart(names []unit.Name, written map[unit.Name]bool) []chan
 	}
 	var changes []change
 	made := map[unit.Name]bool{}
-	for _, d := range x.withHandlers(x.cluster.Plan(decidable)) {
+	for _, d := range x.handlers.addTo(x.cluster.Plan(decidable)) {
 		if written[d.Unit] {
-			x.dirty[d.Unit] = true
+			x.queue.dirty[d.Unit] = true
 			continue
 		}
 		setMember(x.unplaced, d.Unit, (len(d.On) == 0 || len(d.Refusals) > 0) && x.cluster.Wanted(d.Unit))
-		x.keep(d)
-		if x.noteObstacle(d) {
+		x.kept.setInstance(d.Unit, len(d.Refusals) > 0 && placement.Keeps(d.Refusals[0].Rule))
+		if x.rollouts.noteObstacle(d) {
 			continue
 		}
 		if instances := x.instantiate(d.Unit, made); len(instances) > 0 {
 			changes = append(changes, instances...)
-			x.dirty[d.Unit] = true // it is placed with them
+			x.queue.dirty[d.Unit] = true // it is placed with them
 			continue
 		}
-		changes = append(changes, x.changesOf(x.recall(d.Unit), d)...)
+		changes = append(changes, x.changesOf(x.records.unit(d.Unit), d)...)
 		delete(others, d.Unit) // it follows one that moved
 	}
 	for name := range others {
-		changes = append(changes, x.changesOf(x.recall(name), placement.Decision{Unit: name})...)
+		changes = append(changes, x.changesOf(x.records.unit(name), placement.Decision{Unit: name})...)
 	}
 	slices.SortStableFunc(changes, func(a, b change) int { return cmp.Compare(a.unit, b.unit) })
 	return changes
 }
 
-// decidable says whether placement can be asked about a unit that was synced.
-func (x *index) decidable(name unit.Name) bool {
-	return x.trouble[name] == "" && !x.unrecorded[name]
-}
-
 // postpone says that the limit on evictions keeps a unit on its lost machine a
 // little longer.
 func (x *index) postpone(name unit.Name) bool {
-	if x.trouble[name] != "" || x.globals[name] || !x.cluster.Wanted(name) {
+	if x.records.trouble[name] != "" || x.globals[name] || !x.cluster.Wanted(name) {
 		return false
 	}
 	for id, p := range x.cluster.Where(name) {
-		if m := x.machines[id]; !p.Leaving && m != nil && m.known.State == placement.Lost && m.registered() && !x.limit.take() {
+		if m := x.machines.byID[id]; !p.Leaving && m != nil && m.known.State == placement.Lost && m.registered() && !x.limit.allow() {
 			x.late = true
 			return true
 		}
@@ -181,27 +156,46 @@ func (x *index) postpone(name unit.Name) bool {
 // index matches the registry again.
 func (x *index) revert(names []unit.Name) {
 	for _, name := range names {
-		x.syncUnit(x.recall(name))
+		x.syncUnit(x.records.unit(name))
 	}
 }
 
 // deadline is the earliest moment at which time alone changes an answer; zero
 // when there is none.
 func (x *index) deadline(now time.Time) time.Time {
-	if x.identity.frozen != "" {
+	if x.frozen != "" {
 		return time.Time{}
 	}
-	if x.sweeping {
+	if x.queue.sweeping {
 		return now
 	}
-	next := earlier(earlier(x.nextJudgement(now), x.nextRoll()), x.rebootAt)
+	next := earlier(earlier(x.machines.nextJudgement(now), x.rollouts.deadline()), x.reboots.due)
 	if x.late {
 		next = earlier(next, now.Add(time.Second/time.Duration(x.timing.EvictionsPerSecond)*10))
 	}
-	for _, since := range x.unused {
-		if !since.IsZero() {
-			next = earlier(next, since.Add(x.timing.FileGrace))
-		}
+	return earlier(next, x.files.deadline())
+}
+
+// departure is what becomes of a unit on a machine that units are to leave.
+type departure int
+
+const (
+	unconcerned   departure = iota // nothing of it runs, or it goes with the units that name it as their handler
+	staysPut                       // no other machine takes it
+	leavesSoon                     // it is leaving, or has yet to be decided
+	keptAvailable                  // MinAvailable= keeps it there
+)
+
+func (x *index) departureOf(id registry.MachineID, name unit.Name) departure {
+	switch u := x.records.unit(name); {
+	case u.finished(), x.handlers.follows(u):
+		return unconcerned
+	case x.globals[name], x.records.trouble[name] != "":
+		return staysPut
+	case x.queue.dirty[name] || !x.unplaced[name] || x.cluster.Places(name)[id].Leaving:
+		return leavesSoon
+	case x.kept.siblings(name)[name]:
+		return keptAvailable
 	}
-	return next
+	return staysPut
 }

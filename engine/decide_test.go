@@ -607,8 +607,8 @@ func TestFilesGoWithTheirUnits(t *testing.T) {
 		now = now.Add(time.Minute)
 		settle(t, w, x, now, func() string { return "all are destroyed" })
 	}
-	if n := files(); n != 0 || len(x.files) != 0 {
-		t.Fatalf("%d files are left, %d known", n, len(x.files))
+	if n := files(); n != 0 || len(x.files.byHash) != 0 {
+		t.Fatalf("%d files are left, %d known", n, len(x.files.byHash))
 	}
 }
 

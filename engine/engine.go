@@ -104,15 +104,15 @@ type Config struct {
 
 // Engine is a candidate for the cluster's leadership, and leads when elected.
 type Engine struct {
-	config  Config
-	timing  Timing
-	log     *slog.Logger
-	loop    *loop
-	wake    chan struct{}
-	looks   chan look
-	second  chan struct{} // full while a second index exists
-	leading atomic.Bool
-	frozen  atomic.Value // string
+	config      Config
+	timing      Timing
+	log         *slog.Logger
+	loop        *loop
+	wake        chan struct{}
+	inspections chan inspection
+	cloning     chan struct{} // full while a clone of the index exists
+	leading     atomic.Bool
+	frozen      atomic.Value // string
 }
 
 type silent struct{}
@@ -131,12 +131,12 @@ func New(config Config) (*Engine, error) {
 		config.Metrics = NewMetrics()
 	}
 	e := &Engine{
-		config: config,
-		timing: config.Timing.withDefaults(),
-		log:    slog.New(counted{config.Log.Handler(), config.Metrics}),
-		wake:   make(chan struct{}, 1),
-		looks:  make(chan look),
-		second: make(chan struct{}, 1),
+		config:      config,
+		timing:      config.Timing.withDefaults(),
+		log:         slog.New(counted{config.Log.Handler(), config.Metrics}),
+		wake:        make(chan struct{}, 1),
+		inspections: make(chan inspection),
+		cloning:     make(chan struct{}, 1),
 	}
 	e.loop = newLoop(e)
 	return e, nil
@@ -198,7 +198,7 @@ func (e *Engine) stand(ctx context.Context, l *loop) error {
 	}
 }
 
-// lead reigns until the leadership or ctx ends.
+// lead leads until the leadership or ctx ends.
 func (e *Engine) lead(ctx context.Context, l *loop, leadership *registry.Leadership) {
 	work, cancel := leadership.Context(ctx)
 	defer cancel()
@@ -206,7 +206,7 @@ func (e *Engine) lead(ctx context.Context, l *loop, leadership *registry.Leaders
 	if also := e.config.WhileLeading; also != nil {
 		side.Go(func() { also(work, leadership.Guard()) })
 	}
-	l.reign(work, newReign(e, leadership))
+	l.lead(work, newTerm(e, leadership))
 	cancel()
 	side.Wait()
 	rest, done := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
@@ -222,25 +222,25 @@ func (e *Engine) lead(ctx context.Context, l *loop, leadership *registry.Leaders
 // slow. The index may be behind the registry by the changes that are still on their way. The error
 // says that nothing is known yet, as before the registry was first read, or is ctx's.
 func (e *Engine) Look(ctx context.Context, f func(*placement.Cluster)) error {
-	return e.look(ctx, func(x *index) { f(x.cluster) })
+	return e.inspect(ctx, func(x *index) { f(x.cluster) })
 }
 
-func (e *Engine) look(ctx context.Context, f func(*index)) error {
-	l := look{f, make(chan error, 1)}
+func (e *Engine) inspect(ctx context.Context, f func(*index)) error {
+	l := inspection{f, make(chan error, 1)}
 	select {
-	case e.looks <- l:
+	case e.inspections <- l:
 		return <-l.done
 	case <-ctx.Done():
 		return fmt.Errorf("look at the engine's index: %w", ctx.Err())
 	}
 }
 
-type look struct {
+type inspection struct {
 	f    func(*index)
 	done chan error
 }
 
-func (l look) at(x *index) {
+func (l inspection) run(x *index) {
 	if !x.listed {
 		l.done <- errUnread
 		return

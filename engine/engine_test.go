@@ -435,7 +435,7 @@ func TestNothingIsDecidedBesideAnUnsureWrite(t *testing.T) {
 	w.feed(x, start)
 	store := &belated{Store: w.store, late: make(chan error, 10)}
 	k.store = store
-	r := &reign{commit: k, own: map[registry.Revision]bool{}, undone: map[unit.Name]bool{}}
+	r := &term{commit: k, own: map[registry.Revision]bool{}, undone: map[unit.Name]bool{}}
 	next, deposed := r.act(t.Context(), x, start)
 	if !r.unsure || deposed || next.After(start) {
 		t.Errorf("unsure %v, deposed %v, goes on at %v", r.unsure, deposed, next)

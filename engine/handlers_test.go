@@ -136,11 +136,11 @@ func TestHandlersStayWithANewLeader(t *testing.T) {
 		assigned m1 alert.service loaded global
 		assigned m1 b.service launched`)
 	x, all := w.index(nil), w.records(registry.Everything())
-	x.see(snapshot(all))
+	x.records.setView(snapshot(all))
 	for _, rec := range all {
-		x.learn(rec, start)
+		x.load(rec, start)
 	}
-	x.learnt(start)
+	x.finishLoad(start)
 	if got := w.carryOut(x.decided(start)); got != "" {
 		t.Errorf("it writes\n%s", got)
 	}

@@ -29,7 +29,8 @@ func (x *index) noteImages(u *unitEntry) change {
 	if maps.Equal(known, found) {
 		return c
 	}
-	newest := x.wantsNewest(u)
+	loaded, err := container.Load(u.name, x.records.text(unit.Hash(u.rec.File)))
+	newest := err == nil && loaded.Refresh // it asks for its registry's newest image at each start
 	if len(known) > 0 && !newest {
 		return c // it was found when the version first ran
 	}
@@ -49,16 +50,9 @@ func (x *index) imagesOf(u *unitEntry) map[string]string {
 			continue
 		}
 		ran := o.Active == "active" || o.Active == "inactive" && o.Reason == "" && o.Result == "success" // as a job does
-		if ran && x.counts(id, o) && x.alike(o.File, u.rec.File) && o.Generation >= u.rec.Generation {
+		if ran && x.machines.isCurrent(id, o) && x.files.alike(o.File, u.rec.File) && o.Generation >= u.rec.Generation {
 			found, on = o.Images, id
 		}
 	}
 	return found
-}
-
-// wantsNewest says that a unit asks for its registry's newest image at each start.
-func (x *index) wantsNewest(u *unitEntry) bool {
-	src, _ := x.records.Get(registry.FileKey(unit.Hash(u.rec.File)))
-	l, err := container.Load(u.name, src.Value)
-	return err == nil && l.Refresh
 }

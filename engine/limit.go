@@ -22,8 +22,8 @@ func (l *limiter) refill(now time.Time) {
 	l.filled = now
 }
 
-// take takes one token if there is one.
-func (l *limiter) take() bool {
+// allow takes one token if there is one.
+func (l *limiter) allow() bool {
 	if l.tokens < 1 {
 		return false
 	}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -12,18 +13,18 @@ import (
 // begins at once; while it leads, it decides. Nothing is decided before the
 // registry was listed completely.
 type loop struct {
-	engine  *Engine
-	index   *index
-	inbox   inbox
-	seen    registry.Revision // what the index has been told up to
-	reports *reports          // nil unless the index's view is ahead of seen
-	reigns  chan leading
-	now     *leading // nil: another engine leads, or none
+	engine *Engine
+	index  *index
+	inbox  inbox
+	seen   registry.Revision // what the index has been told up to
+	states stateLog
+	terms  chan activeTerm
+	term   *activeTerm // nil: another engine leads, or none
 }
 
-// leading is a reign, and how long it lasts.
-type leading struct {
-	*reign
+// activeTerm is a term, and how long it lasts.
+type activeTerm struct {
+	*term
 	ctx   context.Context
 	over  chan struct{} // closed by the loop once it has ended
 	begun bool
@@ -33,18 +34,19 @@ func newLoop(e *Engine) *loop {
 	l := &loop{
 		engine: e,
 		index:  newIndex(e.log, e.timing, e.config.Gossip),
+		states: stateLog{log: e.log, failing: map[string]failure{}},
 		inbox:  inbox{arrived: make(chan struct{}, 1)},
-		reigns: make(chan leading),
+		terms:  make(chan activeTerm),
 	}
 	e.config.Copy.Tell(l.inbox.add)
 	return l
 }
 
-// reign lets the loop decide until ctx ends or another engine leads.
-func (l *loop) reign(ctx context.Context, r *reign) {
-	now := leading{reign: r, ctx: ctx, over: make(chan struct{})}
+// lead lets the loop decide until ctx ends or another engine leads.
+func (l *loop) lead(ctx context.Context, r *term) {
+	now := activeTerm{term: r, ctx: ctx, over: make(chan struct{})}
 	select {
-	case l.reigns <- now:
+	case l.terms <- now:
 		<-now.over
 	case <-ctx.Done():
 	}
@@ -66,128 +68,123 @@ func (l *loop) run(ctx context.Context) {
 		case <-l.engine.wake:
 		case <-timer.C:
 		case <-l.ended():
-		case now := <-l.reigns:
-			l.now = &now
-		case look := <-l.engine.looks:
-			look.at(l.index)
+		case now := <-l.terms:
+			l.term = &now
+		case i := <-l.engine.inspections:
+			i.run(l.index)
 		}
 	}
-	l.endReign()
+	l.endTerm()
 }
 
-// ended is closed when the reign has to end; nil when there is none.
+// ended is closed when the term has to end; nil when there is none.
 func (l *loop) ended() <-chan struct{} {
-	if l.now == nil {
+	if l.term == nil {
 		return nil
 	}
-	return l.now.ctx.Done()
+	return l.term.ctx.Done()
 }
 
-// endReign leaves what the reign did not finish for the next one, be it here or
+// endTerm leaves what the term did not finish for the next one, be it here or
 // elsewhere.
-func (l *loop) endReign() {
-	if l.now == nil {
+func (l *loop) endTerm() {
+	if l.term == nil {
 		return
 	}
-	l.index.rest()
-	clear(l.index.failing)
+	l.index.pause()
+	clear(l.states.failing)
 	l.engine.config.Metrics.waiting(0, 0)
-	for name := range l.now.undone {
-		l.index.dirty[name] = true
-	}
-	close(l.now.over)
-	l.now = nil
+	maps.Copy(l.index.queue.dirty, l.term.undone)
+	close(l.term.over)
+	l.term = nil
 }
 
 // pass takes in what arrived, and acts on it if this engine leads. It returns
 // when to look again at the latest; zero: when something happens.
 func (l *loop) pass(ctx context.Context) (next time.Time) {
 	now := time.Now()
-	failing := l.takeIn(now)
+	failing := l.receive(now)
 	if l.index.listed {
-		l.engine.frozen.Store(l.index.identity.frozen)
+		l.engine.frozen.Store(l.index.frozen)
 	}
-	if l.now != nil && l.now.ctx.Err() != nil {
-		l.endReign()
+	if l.term != nil && l.term.ctx.Err() != nil {
+		l.endTerm()
 	}
 	switch {
 	case !l.index.listed || failing:
 		return time.Time{}
-	case l.now == nil:
-		l.index.keepUp(now)
+	case l.term == nil:
+		l.index.followAsStandby(now)
 		return l.index.deadline(now)
-	case l.seen < l.now.await:
+	case l.seen < l.term.await:
 		// The watch is behind. In case it stays behind, ask it for progress.
 		_ = l.engine.config.Store.Progress(ctx)
 		return now.Add(l.engine.timing.Retry)
 	}
-	if !l.now.begun {
-		l.index.keepUp(now)
-		l.index.begin()
-		l.now.begun = true
+	if !l.term.begun {
+		l.index.followAsStandby(now)
+		l.index.resume()
+		l.term.begun = true
 	}
 	next, deposed := l.act(now)
-	next = earlier(next, l.index.tellFailures(now))
+	next = earlier(next, l.states.logFailures(now))
 	if deposed {
 		l.engine.log.Warn("another engine leads: this one's late writes were refused")
-		l.endReign()
+		l.endTerm()
 	}
 	return next
 }
 
-// act lets the reign decide and write, and reports how much there was to do.
+// act lets the term decide and write, and reports how much there was to do.
 func (l *loop) act(now time.Time) (next time.Time, deposed bool) {
 	m := l.engine.config.Metrics
-	waiting := len(l.index.dirty)
-	m.waiting(waiting+len(l.now.undone), len(l.index.rolls))
-	next, deposed = l.now.act(l.now.ctx, l.index, now)
-	m.waiting(len(l.index.dirty)+len(l.now.undone), len(l.index.rolls))
+	waiting := len(l.index.queue.dirty)
+	m.waiting(waiting+len(l.term.undone), len(l.index.rollouts.byFamily))
+	next, deposed = l.term.act(l.term.ctx, l.index, now)
+	m.waiting(len(l.index.queue.dirty)+len(l.term.undone), len(l.index.rollouts.byFamily))
 	if waiting > 0 {
 		m.decisions.Observe(time.Since(now).Seconds())
 	}
 	return next, deposed
 }
 
-// takeIn applies what arrived to the index. It reports whether the registry
+// receive applies what arrived to the index. It reports whether the registry
 // can't be followed just now: then the index may be old.
-func (l *loop) takeIn(now time.Time) (failing bool) {
-	arrived, failing := l.inbox.take()
+func (l *loop) receive(now time.Time) (failing bool) {
+	arrived, failing := l.inbox.drain()
 	if len(arrived) > 0 {
-		before, view := l.index.records, l.engine.config.Copy.View()
-		l.index.see(view)
-		if l.now != nil && l.index.listed {
-			if l.reports == nil {
-				l.reports = &reports{before, map[string]*registry.Observed{}}
-			}
-			l.engine.config.Metrics.restarts.Add(float64(l.index.tellStates(l.reports, arrived, now)))
+		before, view := l.index.records.view, l.engine.config.Copy.View()
+		l.index.records.setView(view)
+		if l.term != nil && l.index.listed {
+			l.engine.config.Metrics.restarts.Add(float64(l.states.logChanges(before, arrived, now)))
 		}
 		for _, c := range arrived {
-			l.hear(c, now)
+			l.apply(c, now)
 		}
 		// A view may have changes that have not arrived yet. Compared with it, they would look like none.
-		if l.now == nil || l.seen >= view.Revision() {
-			l.reports = nil
+		if l.term == nil || l.seen >= view.Revision() {
+			l.states.before, l.states.since = nil, nil
 		}
 	}
-	if l.now != nil && l.seen >= l.now.await {
-		clear(l.now.own)
+	if l.term != nil && l.seen >= l.term.await {
+		clear(l.term.own)
 	}
 	return failing
 }
 
-// hear applies changes to the index. Only the last part of the first list has a
+// apply applies changes to the index. Only the last part of the first list has a
 // revision.
-func (l *loop) hear(c registry.Changes, now time.Time) {
+func (l *loop) apply(c registry.Changes, now time.Time) {
 	for _, e := range c.Events {
 		switch {
 		case !l.index.listed && !e.Deleted:
-			l.index.learn(e.Record, now)
-		case l.now == nil || !l.now.own[e.Modified] || !l.index.confirm(e):
+			l.index.load(e.Record, now)
+		case l.term == nil || !l.term.own[e.Modified] || !l.index.confirm(e):
 			l.index.apply(e, now)
 		}
 	}
 	l.seen = max(l.seen, c.Revision)
 	if !l.index.listed && l.seen > 0 {
-		l.index.learnt(now)
+		l.index.finishLoad(now)
 	}
 }

@@ -10,15 +10,15 @@ import (
 
 // perMachine holds something for some machines, sorted by their ids. Most units
 // are on one machine, where a map would take several times as much memory.
-type perMachine[T any] []held[T]
+type perMachine[T any] []machineValue[T]
 
-type held[T any] struct {
+type machineValue[T any] struct {
 	id   registry.MachineID
 	what T
 }
 
 func (p perMachine[T]) find(id registry.MachineID) (int, bool) {
-	return slices.BinarySearchFunc(p, id, func(h held[T], id registry.MachineID) int { return cmp.Compare(h.id, id) })
+	return slices.BinarySearchFunc(p, id, func(h machineValue[T], id registry.MachineID) int { return cmp.Compare(h.id, id) })
 }
 
 func (p perMachine[T]) get(id registry.MachineID) (what T, ok bool) {
@@ -44,7 +44,7 @@ func (p *perMachine[T]) set(id registry.MachineID, what T) {
 	if *p == nil {
 		*p = make(perMachine[T], 0, 1)
 	}
-	*p = slices.Insert(*p, i, held[T]{id, what})
+	*p = slices.Insert(*p, i, machineValue[T]{id, what})
 }
 
 // all goes through it in the order of the ids.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -12,6 +13,36 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
+
+// reboots takes machines through their reboots, one after the other. Package reboot decides
+// each step; reboots gathers its input, and turns the step into a change.
+type reboots struct {
+	log      *slog.Logger
+	timing   Timing
+	cluster  *placement.Cluster
+	records  *records
+	machines *machines
+	// departure says what becomes of a unit on a machine that units are to leave.
+	departure func(registry.MachineID, unit.Name) departure
+
+	ordered map[registry.MachineID]bool // machines that are to be rebooted
+	wanted  map[registry.MachineID]bool // machines that may be rebooted by themselves now
+	due     time.Time                   // when to decide again at the latest; zero: when something changes
+}
+
+func newReboots(log *slog.Logger, timing Timing, cluster *placement.Cluster, records *records, machines *machines,
+	departure func(registry.MachineID, unit.Name) departure) *reboots {
+	return &reboots{
+		log: log, timing: timing, cluster: cluster, records: records, machines: machines, departure: departure,
+		ordered: map[registry.MachineID]bool{}, wanted: map[registry.MachineID]bool{},
+	}
+}
+
+// noteWanted reads from a machine's record whether it wants a reboot now.
+func (rb *reboots) noteWanted(m *machineEntry) { setMember(rb.wanted, m.id, m.rec.GetRebootsNow()) }
+
+// pause is called when another engine decides: a time in the past would wake the loop without end.
+func (rb *reboots) pause() { rb.due = time.Time{} }
 
 // rebootEntry is what is known of a machine's reboot.
 type rebootEntry struct {
@@ -31,10 +62,11 @@ var rebootStates = map[registry.RebootPhase]string{
 	registry.RebootPhase_REBOOT_BACK:    "is back from its reboot",
 }
 
-func (x *index) applyReboot(m *machineEntry, e registry.Event, now time.Time) {
+// apply takes a machine's reboot record. news is false while the registry is first listed.
+func (rb *reboots) apply(m *machineEntry, e registry.Event, news bool, now time.Time) {
 	was := m.reboot.rec
-	m.reboot.rec, m.reboot.modified = news[registry.Reboot](x, e), modified(e)
-	setMember(x.reboots, m.id, !e.Deleted)
+	m.reboot.rec, m.reboot.modified = readEvent[registry.Reboot](rb.records, e), modified(e)
+	setMember(rb.ordered, m.id, !e.Deleted)
 	is := m.reboot.rec
 	if is == nil || was != nil && was.Phase == is.Phase && was.Failed == is.Failed {
 		return
@@ -44,16 +76,16 @@ func (x *index) applyReboot(m *machineEntry, e registry.Event, now time.Time) {
 	if is.Failed != "" {
 		state = "was not rebooted as asked: " + is.Failed
 	}
-	if x.listed && state != "" {
-		x.log.Info("machine's reboot", "machine", m.id, "hostname", m.name(), "state", state, registry.EventKey, registry.EventMachine)
+	if news && state != "" {
+		rb.log.Info("machine's reboot", "machine", m.id, "hostname", m.name(), "state", state, registry.EventKey, registry.EventMachine)
 	}
 }
 
 // guests are the units that are healthy on a machine, sorted.
-func (x *index) guests(m *machineEntry) []string {
+func (rb *reboots) guests(m *machineEntry) []string {
 	var well []string
-	for name := range x.cluster.Units(m.id) {
-		if x.holdsOn(x.recall(name), m.id, attained) {
+	for name := range rb.cluster.Units(m.id) {
+		if rb.machines.holdsOn(rb.records.unit(name), m.id, attained) {
 			well = append(well, string(name))
 		}
 	}
@@ -61,17 +93,17 @@ func (x *index) guests(m *machineEntry) []string {
 	return well
 }
 
-// rebootOn returns what has to be written so that machines are rebooted one after the other.
-func (x *index) rebootOn(now time.Time) []change {
-	x.rebootAt = time.Time{}
-	if len(x.reboots) == 0 {
-		return x.rebootByItself(now)
+// decide returns what has to be written so that machines are rebooted one after the other.
+func (rb *reboots) decide(now time.Time) []change {
+	rb.due = time.Time{}
+	if len(rb.ordered) == 0 {
+		return rb.decideAutomatic(now)
 	}
 	var orders []*machineEntry
-	for id := range x.reboots {
-		m := x.machines[id]
+	for id := range rb.ordered {
+		m := rb.machines.byID[id]
 		if m == nil || !m.registered() || m.reboot.rec == nil { // removed, or not readable
-			rec, _ := x.records.Get(registry.RebootKey(id))
+			rec, _ := rb.records.Get(registry.RebootKey(id))
 			c := change{machine: id, note: "reboot forgotten"}
 			c.delete(rec.Key, rec.Modified)
 			return []change{c}
@@ -84,40 +116,40 @@ func (x *index) rebootOn(now time.Time) []change {
 	})
 	all := make([]reboot.Machine, len(orders))
 	for i, m := range orders {
-		all[i] = x.toReboot(m)
+		all[i] = rb.stateOf(m)
 	}
-	step := reboot.Next(all, x.missing(), x.timing.Reboot, now)
+	step := reboot.Next(all, rb.missing(), rb.timing.Reboot, now)
 	if step.Machine != "" || !step.At.IsZero() {
-		x.rebootAt = now.Add(x.timing.Retry) // in case something is missed
+		rb.due = now.Add(rb.timing.Retry) // in case something is missed
 	}
 	switch {
 	case step.Machine != "":
-		return []change{x.rebootStep(step, orders, now)}
+		return []change{rb.changeFor(step, orders, now)}
 	case step.Waits != "":
 		return nil
 	}
-	return x.rebootByItself(now)
+	return rb.decideAutomatic(now)
 }
 
-// rebootByItself orders the reboot of a machine whose system wants one, in its window. The
+// decideAutomatic orders the reboot of a machine whose system wants one, in its window. The
 // next such machine is chosen when this one is back, so that nobody waits for others'
 // windows.
-func (x *index) rebootByItself(now time.Time) []change {
+func (rb *reboots) decideAutomatic(now time.Time) []change {
 	var next *machineEntry
-	if len(x.wishes) == 0 {
+	if len(rb.wanted) == 0 {
 		return nil
 	}
-	fewest, missing := 0, x.missing()
-	for id := range x.wishes {
-		m := x.machines[id]
+	fewest, missing := 0, rb.missing()
+	for id := range rb.wanted {
+		m := rb.machines.byID[id]
 		if !m.registered() || !m.there() || !m.rec.GetTakesReboots() || m.reboot.rec != nil {
 			continue
 		}
-		if (reboot.Machine{ID: id, Control: x.isControl(id)}).Held(missing) != "" {
+		if (reboot.Machine{ID: id, Control: rb.isControl(id)}).Held(missing) != "" {
 			continue
 		}
 		units := 0 // the fewer units it has, the fewer move twice
-		for range x.cluster.Units(id) {
+		for range rb.cluster.Units(id) {
 			units++
 		}
 		if next == nil || cmp.Or(cmp.Compare(units, fewest), cmp.Compare(id, next.id)) < 0 {
@@ -135,42 +167,40 @@ func (x *index) rebootByItself(now time.Time) []change {
 }
 
 // missing are the machines that aren't there, or whose etcd member isn't.
-func (x *index) missing() []reboot.Missing {
+func (rb *reboots) missing() []reboot.Missing {
 	var missing []reboot.Missing
-	for _, m := range x.machines {
-		rec, _ := x.records.Get(registry.MemberKey(m.id))
+	for _, m := range rb.machines.byID {
+		rec, _ := rb.records.Get(registry.MemberKey(m.id))
 		member, _ := registry.Decode[registry.Member](rec) // nil without one
 		sick := m.there() && registry.MemberDown(m.rec, member)
 		if m.registered() && (!m.there() || sick) {
-			missing = append(missing, reboot.Missing{ID: m.id, Name: m.name(), Control: x.isControl(m.id), OnlyMember: sick})
+			missing = append(missing, reboot.Missing{ID: m.id, Name: m.name(), Control: rb.isControl(m.id), OnlyMember: sick})
 		}
 	}
 	slices.SortFunc(missing, func(a, b reboot.Missing) int { return cmp.Compare(a.Name, b.Name) })
 	return missing
 }
 
-func (m *machineEntry) there() bool { return m.living && m.away == nil }
-
-func (x *index) isControl(id registry.MachineID) bool {
-	_, is := x.records.Get(registry.MemberKey(id))
+func (rb *reboots) isControl(id registry.MachineID) bool {
+	_, is := rb.records.Get(registry.MemberKey(id))
 	return is
 }
 
-// toReboot returns the state of a machine that is to be rebooted.
-func (x *index) toReboot(m *machineEntry) reboot.Machine {
+// stateOf returns the state of a machine that is to be rebooted.
+func (rb *reboots) stateOf(m *machineEntry) reboot.Machine {
 	rec := m.reboot.rec
 	r := reboot.Machine{
-		ID: m.id, Name: m.name(), Phase: rec.Phase, Since: m.reboot.since, Control: x.isControl(m.id),
+		ID: m.id, Name: m.name(), Phase: rec.Phase, Since: m.reboot.since, Control: rb.isControl(m.id),
 		Alive: m.there(), Back: m.living && m.alive.GetIncarnation() != rec.Incarnation,
-		Failed: rec.Failed != "", Without: rec.Without, Closed: rec.ByItself && !x.wishes[m.id],
+		Failed: rec.Failed != "", Without: rec.Without, Closed: rec.ByItself && !rb.wanted[m.id],
 	}
 	switch {
 	case r.Failed:
 	case rec.Phase == registry.RebootPhase_REBOOT_LEAVING:
-		x.lookAtLeaving(m, &r)
+		rb.findLeaving(m, &r)
 	case rec.Phase == registry.RebootPhase_REBOOT_BACK:
 		for _, name := range rec.Guests {
-			if u := x.recall(unit.Name(name)); u != nil && !x.isWell(u, m.id) {
+			if u := rb.records.unit(unit.Name(name)); u != nil && !rb.isWell(u, m.id) {
 				r.Unwell = append(r.Unwell, name)
 			}
 		}
@@ -179,63 +209,49 @@ func (x *index) toReboot(m *machineEntry) reboot.Machine {
 }
 
 // isWell says whether a unit works again as it did before its machine was rebooted.
-func (x *index) isWell(u *unitEntry, id registry.MachineID) bool {
+func (rb *reboots) isWell(u *unitEntry, id registry.MachineID) bool {
 	if u.rec.GetTarget() != registry.Target_LAUNCHED {
 		return true
 	}
-	if x.globals[u.name] {
-		return x.holdsOn(u, id, attained)
+	if is := rb.cluster.Unit(u.name); is.Wanted && is.Options.Global {
+		return rb.machines.holdsOn(u, id, attained)
 	}
-	return x.reached(u)
+	return rb.machines.reached(u)
 }
 
-// lookAtLeaving finds out which units have yet to leave a machine. Those that no other
+// findLeaving finds out which units have yet to leave a machine. Those that no other
 // machine takes stay, and stop with it.
-func (x *index) lookAtLeaving(m *machineEntry, r *reboot.Machine) {
+func (rb *reboots) findLeaving(m *machineEntry, r *reboot.Machine) {
 	var stay []unit.Name
-	for name := range x.cluster.Units(m.id) {
-		switch {
-		case x.recall(name).finished(): // nothing of it runs, or will
-		case x.isLent(x.recall(name)): // it goes or stays with the units that name it
-		case x.globals[name], x.trouble[name] != "":
+	for name := range rb.cluster.Units(m.id) {
+		switch rb.departure(m.id, name) {
+		case staysPut:
 			stay = append(stay, name)
-		case x.dirty[name] || !x.unplaced[name] || x.leaves(m.id, name):
+		case leavesSoon:
 			r.Leaving = append(r.Leaving, string(name))
-		case x.isHeld(name):
-			r.Needed, r.Final = x.heldBy(name)
-		default:
-			stay = append(stay, name)
+		case keptAvailable:
+			r.Needed, r.Final = rb.heldBy(name)
 		}
 	}
 	slices.Sort(r.Leaving)
 	slices.Sort(stay)
 	if r.Needed == "" {
-		r.Needed, r.Final = x.cluster.Needed(stay)
+		r.Needed, r.Final = rb.cluster.Needed(stay)
 	}
 }
 
-func (x *index) leaves(id registry.MachineID, name unit.Name) bool {
-	return x.cluster.Places(name)[id].Leaving
-}
-
-// isHeld says that MinAvailable= keeps a unit where it is.
-func (x *index) isHeld(name unit.Name) bool {
-	template, _ := name.Template()
-	return x.kept[template][name]
-}
-
 // heldBy says what keeps a unit where it is, and whether that won't change by itself.
-func (x *index) heldBy(name unit.Name) (why string, final bool) {
-	refusals := x.recall(name).pending.GetRefusals()
+func (rb *reboots) heldBy(name unit.Name) (why string, final bool) {
+	refusals := rb.records.unit(name).pending.GetRefusals()
 	if len(refusals) == 0 {
 		return string(name) + " has to stay for now", false
 	}
 	return string(name) + " can't leave: " + refusals[0].Detail, refusals[0].Rule == placement.RuleTooFew
 }
 
-// rebootStep is what is written for a step.
-func (x *index) rebootStep(step reboot.Step, orders []*machineEntry, now time.Time) change {
-	m := x.machines[step.Machine]
+// changeFor is what is written for a step.
+func (rb *reboots) changeFor(step reboot.Step, orders []*machineEntry, now time.Time) change {
+	m := rb.machines.byID[step.Machine]
 	c := change{machine: m.id, note: "reboot goes on"}
 	if step.Done {
 		for _, other := range orders { // now it may be their turn
@@ -247,7 +263,7 @@ func (x *index) rebootStep(step reboot.Step, orders []*machineEntry, now time.Ti
 	next := proto.CloneOf(m.reboot.rec)
 	if next.Failed = step.Failed; step.Failed == "" {
 		if next.Phase = step.To; step.To == registry.RebootPhase_REBOOT_LEAVING {
-			next.Guests = x.guests(m)
+			next.Guests = rb.guests(m)
 		}
 		c.put(registry.RebootKey(m.id), next, m.reboot.modified)
 		return c
@@ -256,7 +272,7 @@ func (x *index) rebootStep(step reboot.Step, orders []*machineEntry, now time.Ti
 		if other == m || !other.reboot.awaits() {
 			continue
 		}
-		if c.delete(registry.RebootKey(other.id), other.reboot.modified); len(c.ops) == concludedMost {
+		if c.delete(registry.RebootKey(other.id), other.reboot.modified); len(c.ops) == concludedMax {
 			return c // the rest, and the failure itself, come next
 		}
 	}

@@ -47,7 +47,7 @@ func TestAllMachinesAreRebootedInTurn(t *testing.T) {
 			w.say(fmt.Sprintf("reboot m%d waiting", m))
 		}
 		w.feed(x, now)
-		for round := 0; len(x.reboots) > 0; round++ {
+		for round := 0; len(x.reboots.ordered) > 0; round++ {
 			if round > 2000 {
 				t.Fatalf("%s: it doesn't end: %v", tell(), boots)
 			}

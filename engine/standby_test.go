@@ -38,7 +38,7 @@ func (c *candidates) see(i int, now time.Time) {
 	c.world.known = c.known[i]
 	c.feed(c.indexes[i], now)
 	if i != c.leader {
-		c.indexes[i].keepUp(now)
+		c.indexes[i].followAsStandby(now)
 	}
 }
 
@@ -47,21 +47,21 @@ func (c *candidates) beginAgain(i int, now time.Time) {
 	x := c.world.index(nil)
 	c.indexes[i], c.known[i] = x, map[string]registry.Revision{}
 	all := c.records(registry.Everything())
-	x.see(snapshot(all))
+	x.records.setView(snapshot(all))
 	for _, rec := range all {
 		c.known[i][rec.Key] = rec.Modified
-		x.learn(rec, now)
+		x.load(rec, now)
 	}
-	x.learnt(now)
+	x.finishLoad(now)
 }
 
 // elect makes another candidate the leader.
 func (c *candidates) elect(i int, now time.Time) {
-	c.indexes[c.leader].rest()
+	c.indexes[c.leader].pause()
 	c.leader = -1
 	c.see(i, now)
 	c.leader = i
-	c.indexes[i].begin()
+	c.indexes[i].resume()
 }
 
 // settle lets all work until nothing is to be done. Leaders come and go in the
@@ -81,7 +81,7 @@ func (c *candidates) settle(r *rand.Rand, now time.Time, story string) {
 			c.see(c.leader, now)
 			c.indexes[c.leader].revert(lost)
 			for _, name := range lost {
-				c.indexes[c.leader].dirty[name] = true
+				c.indexes[c.leader].queue.dirty[name] = true
 			}
 			next := r.IntN(len(c.indexes))
 			if c.restart && r.IntN(3) == 0 {
@@ -95,7 +95,7 @@ func (c *candidates) settle(r *rand.Rand, now time.Time, story string) {
 		x := c.indexes[c.leader]
 		changes := x.decided(now)
 		c.carryOut(changes)
-		if !machinesWork(c.world) && len(changes) == 0 && !x.sweeping && round >= 60 {
+		if !machinesWork(c.world) && len(changes) == 0 && !x.queue.sweeping && round >= 60 {
 			return
 		}
 	}
@@ -154,12 +154,12 @@ func TestStandbyKnowsWhatIsDue(t *testing.T) {
 		machinesWork(w)
 	}
 	c.see(1, start)
-	if n := len(c.indexes[1].due); n != 0 {
-		t.Fatalf("%d units are due, want none: %v", n, c.indexes[1].due)
+	if n := len(c.indexes[1].queue.due); n != 0 {
+		t.Fatalf("%d units are due, want none: %v", n, c.indexes[1].queue.due)
 	}
 	w.say("unit new.service launched\nunit a.service inactive g2")
 	c.elect(1, start)
-	if got, want := fmt.Sprint(c.indexes[1].due), "map[a.service:true new.service:true]"; got != want {
+	if got, want := fmt.Sprint(c.indexes[1].queue.due), "map[a.service:true new.service:true]"; got != want {
 		t.Fatalf("decided first: %s, want %s", got, want)
 	}
 	w.say("dies m1")
@@ -263,12 +263,12 @@ func TestElectedWhileFrozen(t *testing.T) {
 	w := newWorld(t, "machine m1\nmachine m2")
 	x := w.index(nil)
 	w.feed(x, start)
-	x.keepUp(start)
+	x.followAsStandby(start)
 	w.put(registry.ClusterKey, &registry.Cluster{Id: "c1"}) // an epoch of the past
 	w.say("unit a.service launched\nassigned m2 a.service launched")
 	w.feed(x, start)
-	x.keepUp(start)
-	x.begin()
+	x.followAsStandby(start)
+	x.resume()
 	w.put(registry.ClusterKey, &registry.Cluster{Id: "c1", Epoch: 1})
 	w.say("unit b.service inactive")
 	for range 5 {

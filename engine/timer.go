@@ -14,19 +14,16 @@ import (
 // state along.
 func (u *unitEntry) isTimer() bool { return u.name.Type() == "timer" }
 
-// noteInterrupted is the note of a change that keeps a timer's run as unfinished.
-const noteInterrupted = "timer's run interrupted"
-
 // keepTrigger writes into a timer's record where it stood on a machine that it has left:
 // that machine's report is deleted then.
-func (x *index) keepTrigger(u *unitEntry) change {
+func (js *jobs) keepTrigger(u *unitEntry) change {
 	c := change{unit: u.name, note: "timer's last run kept"}
 	if !u.isTimer() || u.rec == nil {
 		return c
 	}
 	next := proto.CloneOf(u.rec)
 	for id, o := range u.observed.all() {
-		if o.Observed == nil || !x.hasLeft(u, id) {
+		if o.Observed == nil || !js.hasLeft(u, id) {
 			continue
 		}
 		next.LastTriggerUnixUs = max(next.LastTriggerUnixUs, o.LastTriggerUnixUs)
@@ -49,14 +46,14 @@ func (x *index) keepTrigger(u *unitEntry) change {
 // hasLeft says whether a machine's report of a timer is its last one, and still counts. A
 // machine that returns after the timer was started elsewhere has nothing to add: what elapsed
 // there meanwhile started nothing.
-func (x *index) hasLeft(u *unitEntry, id registry.MachineID) bool {
+func (js *jobs) hasLeft(u *unitEntry, id registry.MachineID) bool {
 	for other, a := range u.assigned.all() {
 		if other != id && a.GetTarget() == registry.Target_LAUNCHED {
 			return false
 		}
 	}
 	_, assigned := u.assigned.get(id)
-	return !assigned || u.observed.at(id).Gone || !x.mayRun(id, x.cluster.Unit(u.name).Options.Fencing)
+	return !assigned || u.observed.at(id).Gone || !js.machines.mayRun(id, js.cluster.Unit(u.name).Options.Fencing)
 }
 
 // carryTimer adds to an assignment where a timer stood before it was started on that machine.

@@ -16,7 +16,7 @@ func (x *index) applyVolume(rest string, e registry.Event) {
 		return
 	}
 	before := x.cluster.VolumeUsers(volume)
-	rec := news[registry.Volume](x, e)
+	rec := readEvent[registry.Volume](x.records, e)
 	switch {
 	case e.Deleted:
 		x.cluster.DropVolume(registry.MachineID(id), volume)
@@ -34,7 +34,7 @@ func (x *index) applyVolume(rest string, e registry.Event) {
 	}
 	for _, name := range append(before, x.cluster.VolumeUsers(volume)...) {
 		if _, known := x.cluster.Standing(name); known {
-			x.dirty[name] = true
+			x.queue.dirty[name] = true
 		}
 	}
 }

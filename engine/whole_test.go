@@ -157,11 +157,11 @@ func (o *ordeal) compare() {
 	before := time.Now().Add(-24 * time.Hour)
 	o.feed(fresh, before)
 	fresh.judgeMachines(before) // since then it has waited for those that are missing
-	fresh.keepUp(time.Now())
-	want := fresh.tell()
+	fresh.followAsStandby(time.Now())
+	want := fresh.describe()
 	for i, e := range o.engines {
 		err := e.Look(o.t.Context(), func(*placement.Cluster) {
-			if got := e.loop.index.tell(); got != want {
+			if got := e.loop.index.describe(); got != want {
 				o.t.Errorf("engine %d, which leads: %v, knows\n%s\nwant\n%s\n%s", i, e.Leading(), without(got, want), without(want, got), o.story())
 			}
 		})
@@ -195,9 +195,9 @@ func (o *ordeal) destroy() {
 		err := e.Look(o.t.Context(), func(*placement.Cluster) {
 			x := e.loop.index
 			for what, n := range map[string]int{
-				"due": len(x.due), "unplaced": len(x.unplaced), "globals": len(x.globals), "lacking": len(x.lacking), "unused": len(x.unused),
-				"files": len(x.files), "taken": len(x.taken), "absent": len(x.absent), "required": len(x.required), "kept": len(x.kept), "heard": len(x.heard), "strays": len(x.strays),
-				"pended": len(x.pended), "trouble": len(x.trouble), "unfit": len(x.unfit), "unreadable": len(x.unreadable),
+				"due": len(x.queue.due), "unplaced": len(x.unplaced), "globals": len(x.globals), "lacking": len(x.files.lacking), "unused": len(x.files.unused),
+				"files": len(x.files.byHash), "taken": len(x.refusals.byMachine), "absent": len(x.refusals.absent), "required": len(x.queue.resync), "kept": len(x.kept), "heard": len(x.records.reported), "strays": len(x.records.strays),
+				"pended": len(x.records.pended), "trouble": len(x.records.trouble), "unfit": len(x.refusals.unfit), "unreadable": len(x.records.unreadable),
 			} {
 				if n > 0 {
 					o.t.Errorf("engine %d, which leads: %v, still keeps %d of %s; seed %d", i, e.Leading(), n, what, o.seed)
@@ -234,8 +234,8 @@ func nastySentences(r *rand.Rand) string {
 	return b.String()
 }
 
-// tell puts what an index knows in words, except for what machines said long ago.
-func (x *index) tell() string {
+// describe puts what an index knows in words, except for what machines said long ago.
+func (x *index) describe() string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	for i := range 16 {
@@ -247,20 +247,20 @@ func (x *index) tell() string {
 		if _, known := x.cluster.Standing(name); known || len(places) > 0 {
 			add("%s drawn %v", name, u.Drawn)
 			add("%s wanted %v launched %v active %v changed %v running on %v wish %q on %v",
-				name, u.Wanted, u.Launched, u.Active, u.Changed, u.Running, u.Wish, places)
+				name, u.Wanted, u.Launched, u.Active, u.Changed, u.Running, u.MoveTo, places)
 		}
 		if u.Wanted {
 			add("%s asks %v %v %v %v, reached %v, of %s", name, u.Requires, u.Options.MachineOf, u.Options.Conflicts, u.Options.Requirements, u.Reached, u.Source)
 		}
 	}
-	for id, m := range x.machines {
+	for id, m := range x.machines.byID {
 		add("machine %s registered %v living %v away %v strays %v", id, m.registered(), m.living, m.away != nil, sortedKeys(m.strays))
 	}
-	for h, f := range x.files {
+	for h, f := range x.files.byHash {
 		add("file %s there %v used %v", h.Short(), f.modified != 0, f.refs > 0)
 	}
-	add("strays %v pended %v trouble %v globals %v", x.strays, x.pended, x.trouble, x.globals)
-	add("%d heard of, %d dirty", len(x.heard), len(x.dirty))
+	add("strays %v pended %v trouble %v globals %v", x.records.strays, x.records.pended, x.records.trouble, x.globals)
+	add("%d heard of, %d dirty", len(x.records.reported), len(x.queue.dirty))
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")
 }

@@ -320,7 +320,7 @@ func (w *world) feed(x *index, now time.Time) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	x.see(snapshot(s.Records))
+	x.records.setView(snapshot(s.Records))
 	there := map[string]bool{}
 	for _, rec := range s.Records {
 		there[rec.Key] = true

@@ -18,17 +18,17 @@ const (
 type audit struct {
 	*follower
 	timer   *time.Timer
-	span    int    // which one is looked at
-	from    string // the key to start from
-	looks   int    // of this round
-	round   int    // looks of the last round, at first by estimate
-	now     *look  // nil while there is none
+	span    int         // which one is looked at
+	from    string      // the key to start from
+	looks   int         // of this round
+	round   int         // looks of the last round, at first by estimate
+	now     *comparison // nil while there is none
 	touched map[string]bool
 }
 
-// look is one comparison. Keys delivered since it began are left out: they are
+// comparison is one comparison. Keys delivered since it began are left out: they are
 // known to be changing.
-type look struct {
+type comparison struct {
 	span      *span
 	part      Range
 	took      time.Duration
@@ -74,11 +74,11 @@ func (a *audit) due(ctx context.Context) {
 			break
 		}
 	}
-	a.look(ctx, &look{span: s, part: part})
+	a.request(ctx, &comparison{span: s, part: part})
 }
 
-// look asks the registry for a part; the answer arrives at take.
-func (a *audit) look(ctx context.Context, l *look) {
+// request asks the registry for a part; the answer arrives at take.
+func (a *audit) request(ctx context.Context, l *comparison) {
 	clear(a.touched)
 	a.timer.Stop()
 	a.now = l
@@ -108,7 +108,7 @@ func (a *audit) touch(s *span, events []Event) {
 	}
 }
 
-func (a *audit) take(ctx context.Context, l *look) {
+func (a *audit) receive(ctx context.Context, l *comparison) {
 	if l.err != nil {
 		a.log.Debug("audit of the registry put off", "error", l.err)
 		a.now = nil
@@ -140,18 +140,18 @@ func (a *audit) proceed(ctx context.Context) {
 		}
 	}
 	if differ = differ[:n]; n > 0 && !l.confirmed {
-		a.look(ctx, &look{span: l.span, part: l.part, confirmed: true})
+		a.request(ctx, &comparison{span: l.span, part: l.part, confirmed: true})
 		return
 	}
 	if n > 0 {
-		a.mend(l, differ)
+		a.repair(l, differ)
 	}
 	a.next(l)
 	a.wait(l.took)
 }
 
-// mend delivers what was missed, or was delivered wrongly.
-func (a *audit) mend(l *look, differ []Event) {
+// repair delivers what was missed, or was delivered wrongly.
+func (a *audit) repair(l *comparison, differ []Event) {
 	known := map[string]Revision{}
 	for key, modified := range l.span.known(l.part) {
 		known[key] = modified
@@ -168,11 +168,11 @@ func (a *audit) mend(l *look, differ []Event) {
 		a.log.Warn("the copy of the registry was wrong, though it was watched; corrected", "key", e.Key,
 			"known_revision", int64(had), "registry_revision", int64(has), "listed_at", int64(l.revision))
 	}
-	a.tell(l.span, Changes{Events: differ, Revision: l.span.revision})
+	a.deliver(l.span, Changes{Events: differ, Revision: l.span.revision})
 }
 
 // next moves on to the keys after a look.
-func (a *audit) next(l *look) {
+func (a *audit) next(l *comparison) {
 	a.looks++
 	if a.from = l.part.To; l.part.To != l.span.To {
 		return

@@ -195,7 +195,7 @@ func (c *candidate) lead(lease LeaseID, won Record, asked time.Time) *Leadership
 		cancel()
 	})
 	l.ended.Go(func() {
-		c.watchOver(ctx, won)
+		c.watchLeaderKey(ctx, won)
 		cancel()
 	})
 	return l
@@ -229,9 +229,9 @@ func (c *candidate) keep(ctx context.Context, lease LeaseID, asked time.Time) {
 	}
 }
 
-// watchOver returns when the leader's record is no longer the one it won. While
+// watchLeaderKey returns when the leader's record is no longer the one it won. While
 // the lease is kept, that only happens if somebody else deletes the record.
-func (c *candidate) watchOver(ctx context.Context, won Record) {
+func (c *candidate) watchLeaderKey(ctx context.Context, won Record) {
 	for ctx.Err() == nil {
 		for changes := range c.store.Watch(ctx, Single(LeaderKey), won.Modified) {
 			for _, e := range changes.Events {

@@ -14,10 +14,10 @@ import (
 // Copy mirrors ranges of the registry in memory, for callers that read a lot. It
 // compares itself with the registry now and then. It is safe for use by many goroutines.
 type Copy struct {
-	store  Store
-	ranges []Range
-	log    *slog.Logger
-	told   []func(Changes) // see Tell
+	store       Store
+	ranges      []Range
+	log         *slog.Logger
+	subscribers []func(Changes) // see Tell
 
 	mu       sync.Mutex
 	records  *packedmap.Map
@@ -43,10 +43,10 @@ func NewCopy(store Store, ranges []Range, log *slog.Logger) *Copy {
 // them. The initial contents come in parts, and only the last part has a Revision.
 // If Err is set, the copy can't be kept up to date just now; the next call without
 // Err says that it can again. Call Tell before Run. The copy waits while f runs.
-func (c *Copy) Tell(f func(Changes)) { c.told = append(c.told, f) }
+func (c *Copy) Tell(f func(Changes)) { c.subscribers = append(c.subscribers, f) }
 
-func (c *Copy) tell(news Changes) {
-	for _, f := range c.told {
+func (c *Copy) notify(news Changes) {
+	for _, f := range c.subscribers {
 		f(news)
 	}
 }
@@ -64,12 +64,12 @@ func (c *Copy) Run(ctx context.Context) error {
 				told = p.Revision
 			}
 			c.apply(r, changes, told)
-			if len(c.told) > 0 {
+			if len(c.subscribers) > 0 {
 				news := Changes{Events: make([]Event, len(p.Records)), Revision: told}
 				for i, rec := range p.Records {
 					news.Events[i].Record = rec
 				}
-				c.tell(news)
+				c.notify(news)
 			}
 		},
 		Changes: func(r Range, news Changes) {
@@ -78,7 +78,7 @@ func (c *Copy) Run(ctx context.Context) error {
 				changes[i] = packedmap.Change{Entry: entry(e.Record), Delete: e.Deleted}
 			}
 			c.apply(r, changes, news.Revision)
-			c.tell(news)
+			c.notify(news)
 		},
 		Known: func(r Range) iter.Seq2[string, Revision] {
 			view := c.View()
@@ -95,7 +95,7 @@ func (c *Copy) Run(ctx context.Context) error {
 			c.mu.Lock()
 			c.err = err
 			c.mu.Unlock()
-			c.tell(Changes{Err: err})
+			c.notify(Changes{Err: err})
 		},
 	}, c.log)
 }

@@ -71,7 +71,7 @@ func Follow(ctx context.Context, store Reader, ranges []Range, to Following, log
 		case <-f.audit.timer.C:
 			f.audit.due(ctx)
 		case a := <-f.arrived:
-			if err := f.take(ctx, a); err != nil {
+			if err := f.handle(ctx, a); err != nil {
 				return fmt.Errorf("follow the registry: %w", err)
 			}
 		}
@@ -95,7 +95,7 @@ type arrival struct {
 	span    *span
 	watch   int // which watch of the span
 	changes Changes
-	look    *look // of an audit; then the rest is empty
+	look    *comparison // of an audit; then the rest is empty
 }
 
 // begin lists a range for the first time, as often as it takes; records already
@@ -108,7 +108,7 @@ func (f *follower) begin(ctx context.Context, s *span) error {
 			if p.Last {
 				s.revision = p.Revision
 			}
-			s.learn(p)
+			s.addPart(p)
 			if f.to.Snapshot != nil {
 				f.to.Snapshot(s.Range, p)
 			}
@@ -132,7 +132,7 @@ func (f *follower) beginLate(ctx context.Context, s *span, rest Range) error {
 	if err != nil {
 		return err
 	}
-	f.tell(s, c)
+	f.deliver(s, c)
 	if f.to.Snapshot != nil {
 		f.to.Snapshot(s.Range, Part{Range: rest, Revision: c.Revision, Last: true})
 	}
@@ -163,10 +163,10 @@ func (f *follower) watch(ctx context.Context, s *span) {
 	})
 }
 
-// take handles what arrived; an error ends the following.
-func (f *follower) take(ctx context.Context, a arrival) error {
+// handle handles what arrived; an error ends the following.
+func (f *follower) handle(ctx context.Context, a arrival) error {
 	if a.look != nil {
-		f.audit.take(ctx, a.look)
+		f.audit.receive(ctx, a.look)
 		return nil
 	}
 	if a.watch != a.span.watches {
@@ -176,7 +176,7 @@ func (f *follower) take(ctx context.Context, a arrival) error {
 		f.pause.Reset()
 		a.span.compacts.Reset()
 		f.state(nil)
-		f.tell(a.span, a.changes)
+		f.deliver(a.span, a.changes)
 		f.audit.proceed(ctx)
 		return nil
 	}
@@ -194,14 +194,14 @@ func (f *follower) take(ctx context.Context, a arrival) error {
 	if err != nil {
 		return err
 	}
-	f.tell(a.span, c)
+	f.deliver(a.span, c)
 	f.state(nil)
 	f.watch(ctx, a.span)
 	f.audit.proceed(ctx)
 	return nil
 }
 
-func (f *follower) tell(s *span, c Changes) {
+func (f *follower) deliver(s *span, c Changes) {
 	if c.Revision < s.revision {
 		return // the answer is older than what is known
 	}

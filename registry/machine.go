@@ -41,3 +41,10 @@ func MemberDown(m *Machine, member *Member) bool {
 
 // VolumeUsersMax is how many units a volume's record names.
 const VolumeUsersMax = 8
+
+// Serves says whether a unit does what it is for, as its machine sees it: it is
+// active, and healthy if that is checked.
+func (o *Observed) Serves() bool {
+	up := o.Active == "active" || o.Active == "reloading" || o.Active == "refreshing"
+	return up && (o.Health == "" || o.Health == "healthy")
+}

@@ -49,7 +49,7 @@ func (s *span) known(r Range) iter.Seq2[string, Revision] {
 	}
 }
 
-func (s *span) learn(p Part) {
+func (s *span) addPart(p Part) {
 	s.told += len(p.Records)
 	for _, rec := range p.Records {
 		s.note(Event{Record: rec})

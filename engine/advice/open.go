@@ -34,7 +34,7 @@ func Open(ctx context.Context, from snapshot.Cluster) (client *api.Client, close
 	var running sync.WaitGroup
 	running.Go(func() { _ = copied.Run(ctx) })
 	running.Go(func() { _ = eng.Run(ctx) })
-	p := &past{Cluster: from, engine: eng, copy: copied, files: status.NewFiles()}
+	p := &savedCluster{Cluster: from, engine: eng, copy: copied, files: status.NewFiles()}
 	return api.Within("the saved cluster", p.calls()), running.Wait, await(ctx, eng, copied)
 }
 

@@ -47,7 +47,7 @@ func moveVolumes(c *placement.Cluster, m api.ForeseenMove) (s placement.Scenario
 			u.Launched, u.Active = false, false
 		}
 		if slices.Contains(m.Move, name) {
-			u.Wish = m.To
+			u.MoveTo = m.To
 		}
 		if u.Wanted {
 			s.Add = append(s.Add, u)

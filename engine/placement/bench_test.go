@@ -68,7 +68,7 @@ func BenchmarkDecide(b *testing.B) {
 					spent += computed(b)
 					for _, name := range names {
 						for _, id := range c.PlacedOn(name) {
-							c.Take(id, name)
+							c.Remove(id, name)
 						}
 					}
 					next = 0
@@ -155,7 +155,7 @@ func BenchmarkScores(b *testing.B) {
 			spent := -computed(b)
 			for b.Loop() {
 				for _, d := range c.Plan(names) {
-					c.Take(d.On[0], d.Unit)
+					c.Remove(d.On[0], d.Unit)
 				}
 			}
 			spent += computed(b)

@@ -95,7 +95,7 @@ type changeable interface {
 	DropUnit(name unit.Name)
 	Places(name unit.Name) map[registry.MachineID]Place
 	Put(id registry.MachineID, name unit.Name, p Place)
-	Take(id registry.MachineID, name unit.Name)
+	Remove(id registry.MachineID, name unit.Name)
 	SetTaken(id registry.MachineID, name unit.Name, path string)
 }
 
@@ -111,7 +111,7 @@ func (ch Change) applyTo(c changeable) (undo func()) {
 		return func() { c.SetTaken(ch.Machine, ch.Unit, ch.Value) }
 	case AwaitUnit:
 		was := c.Places(ch.Other)[ch.Machine]
-		c.Take(ch.Machine, ch.Other)
+		c.Remove(ch.Machine, ch.Other)
 		return func() { c.Put(ch.Machine, ch.Other, was) }
 	case SubmitUnit:
 		c.SetUnit(Unit{Name: ch.Other, Wanted: true, Drawn: true})
@@ -119,7 +119,7 @@ func (ch Change) applyTo(c changeable) (undo func()) {
 	case UnloadUnit:
 		was, places := c.Unit(ch.Other), c.Places(ch.Other)
 		for id := range places {
-			c.Take(id, ch.Other)
+			c.Remove(id, ch.Other)
 		}
 		c.DropUnit(ch.Other)
 		return func() {

@@ -49,8 +49,8 @@ type Unit struct {
 	// Reached says that it is active, or has done its work: units that come after
 	// it may go ahead.
 	Reached bool
-	// Wish is where an operator wants it, this once; empty: anywhere.
-	Wish registry.MachineID
+	// MoveTo is where an operator wants it, this once; empty: anywhere.
+	MoveTo registry.MachineID
 	// Source is data that the caller stores here. It means nothing to placement, and
 	// costs no memory if units that ask for the same things have the same Source.
 	Source string
@@ -86,7 +86,7 @@ type Cluster struct {
 	absent                    map[unit.Name]map[*machine]bool // machines without a unit that others require
 	group                     []*member                       // those that are being decided together
 	volumes                   volumes
-	doors                     map[door]*tally
+	ports                     map[portKey]*tally
 	parked                    map[*class]map[*member]bool // units that wait for something
 
 	adrift int    // how many units are adrift; see member.adrift
@@ -132,8 +132,8 @@ type extras struct {
 	places  map[*machine]*spot // beyond the first
 	unfit   map[string]string
 	running []registry.MachineID
-	wish    registry.MachineID
-	// declined holds the reasons against the wish from the unit's last decision.
+	moveTo  registry.MachineID
+	// declined holds the reasons against moveTo from the unit's last decision.
 	declined []string
 }
 
@@ -169,7 +169,7 @@ func New() *Cluster {
 		awaited:   map[unit.Name]int{},
 		absent:    map[unit.Name]map[*machine]bool{},
 		volumes:   newVolumes(),
-		doors:     map[door]*tally{},
+		ports:     map[portKey]*tally{},
 		parked:    map[*class]map[*member]bool{},
 	}
 	c.blank = c.classOf(wants{})
@@ -264,7 +264,7 @@ func (c *Cluster) leave(u *member) {
 // SetUnit makes a unit known or changes what is known of it.
 func (c *Cluster) SetUnit(to Unit) {
 	u := c.unit(to.Name)
-	c.adrift -= u.adrift()
+	c.adrift -= u.countsAsUnplaced()
 	k := c.classOf(to.wants())
 	if k == u.class {
 		c.release(k)
@@ -279,18 +279,18 @@ func (c *Cluster) SetUnit(to Unit) {
 	u.wanted, u.drawn, u.changed, u.reached, u.stopped = to.Wanted, to.Drawn, to.Changed, to.Reached, to.Stopped
 	u.updating = to.Updating
 	u.serve(to.Launched, to.Active)
-	if u.more != nil || len(to.Unfit) > 0 || len(to.Running) > 0 || to.Wish != "" {
+	if u.more != nil || len(to.Unfit) > 0 || len(to.Running) > 0 || to.MoveTo != "" {
 		e := u.extra()
-		e.unfit, e.running, e.wish = to.Unfit, to.Running, to.Wish
-		if len(e.places) == 0 && len(e.unfit) == 0 && len(e.running) == 0 && e.wish == "" {
+		e.unfit, e.running, e.moveTo = to.Unfit, to.Running, to.MoveTo
+		if len(e.places) == 0 && len(e.unfit) == 0 && len(e.running) == 0 && e.moveTo == "" {
 			u.more = nil
 		}
 	}
-	c.adrift += u.adrift()
+	c.adrift += u.countsAsUnplaced()
 }
 
-// adrift is 1 for a unit that is to be on one machine and has no place to stay, else 0.
-func (u *member) adrift() int {
+// countsAsUnplaced is 1 for a unit that is to be on one machine and has no place to stay, else 0.
+func (u *member) countsAsUnplaced() int {
 	if !u.wanted || u.class.options.Global || u.place.m != nil && !u.place.leaving {
 		return 0
 	}
@@ -363,7 +363,7 @@ func (c *Cluster) Put(id registry.MachineID, name unit.Name, p Place) {
 }
 
 func (c *Cluster) put(m *machine, u *member, p Place) {
-	c.adrift -= u.adrift()
+	c.adrift -= u.countsAsUnplaced()
 	s := u.on(m)
 	if s != nil {
 		c.count(u, *s, -1)
@@ -382,12 +382,12 @@ func (c *Cluster) put(m *machine, u *member, p Place) {
 	}
 	s.since, s.leaving = p.Since, p.Leaving
 	c.count(u, *s, 1)
-	c.adrift += u.adrift()
+	c.adrift += u.countsAsUnplaced()
 }
 
-// Date says since when a unit has had its place on a machine. It returns false
+// SetSince says since when a unit has had its place on a machine. It returns false
 // when it has none there.
-func (c *Cluster) Date(id registry.MachineID, name unit.Name, since registry.Revision) bool {
+func (c *Cluster) SetSince(id registry.MachineID, name unit.Name, since registry.Revision) bool {
 	m, u := c.machines[id], c.units.get(name)
 	if m == nil || u == nil {
 		return false
@@ -399,8 +399,8 @@ func (c *Cluster) Date(id registry.MachineID, name unit.Name, since registry.Rev
 	return s != nil
 }
 
-// Take takes a unit's place on a machine away.
-func (c *Cluster) Take(id registry.MachineID, name unit.Name) {
+// Remove takes a unit's place on a machine away.
+func (c *Cluster) Remove(id registry.MachineID, name unit.Name) {
 	m, u := c.machines[id], c.units.get(name)
 	if m == nil || u == nil {
 		return
@@ -409,7 +409,7 @@ func (c *Cluster) Take(id registry.MachineID, name unit.Name) {
 	if s == nil {
 		return
 	}
-	c.adrift -= u.adrift()
+	c.adrift -= u.countsAsUnplaced()
 	c.count(u, *s, -1)
 	last := m.units[len(m.units)-1]
 	last.on(m).index, m.units[s.index] = s.index, last
@@ -420,7 +420,7 @@ func (c *Cluster) Take(id registry.MachineID, name unit.Name) {
 	} else {
 		delete(u.more.places, m)
 	}
-	c.adrift += u.adrift()
+	c.adrift += u.countsAsUnplaced()
 	c.forget(m)
 	c.leave(u)
 }

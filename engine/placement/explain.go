@@ -320,9 +320,9 @@ func (c *Cluster) valuesFor(k *class, key string) []string {
 		case need.Op == unit.Exists:
 			values = append(values, "yes")
 		case need.Op == unit.Greater:
-			values = append(values, nudge(need.Values[0], 1))
+			values = append(values, stepNumber(need.Values[0], 1))
 		case need.Op == unit.Less:
-			values = append(values, nudge(need.Values[0], -1))
+			values = append(values, stepNumber(need.Values[0], -1))
 		}
 	}
 	return slices.DeleteFunc(values, func(value string) bool {
@@ -333,9 +333,9 @@ func (c *Cluster) valuesFor(k *class, key string) []string {
 	})
 }
 
-// nudge changes the last digits of a number or version: 5.10 and 1 give 5.11,
+// stepNumber changes the last digits of a number or version: 5.10 and 1 give 5.11,
 // 16G and -1 give 15G.
-func nudge(number string, by int) string {
+func stepNumber(number string, by int) string {
 	end := len(strings.TrimRight(number, "KMGT"))
 	start := strings.LastIndexByte(number[:end], '.') + 1
 	n, err := strconv.Atoi(number[start:end])

@@ -195,7 +195,7 @@ func settleAll(c *Cluster) {
 	for _, name := range all(c) {
 		for id, place := range c.Places(name) {
 			if place.Leaving {
-				c.Take(id, name)
+				c.Remove(id, name)
 			}
 		}
 	}

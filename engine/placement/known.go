@@ -80,7 +80,7 @@ func (c *Cluster) Unit(name unit.Name) Unit {
 	to := Unit{Name: name, Options: k.options, Needs: k.needs, Ports: k.ports, Systemd: k.systemd, Source: k.source, Requires: k.needed(), Volumes: k.volumes, Wanted: u.wanted, Drawn: u.drawn, Reached: u.reached, Changed: u.changed, Launched: u.launched, Active: u.active}
 	to.Updating, to.Stopped, to.Destroyed = u.updating, u.stopped, u.known && !u.owns
 	if u.more != nil {
-		to.Unfit, to.Running, to.Wish = u.more.unfit, u.more.running, u.more.wish
+		to.Unfit, to.Running, to.MoveTo = u.more.unfit, u.more.running, u.more.moveTo
 	}
 	return to
 }
@@ -113,9 +113,9 @@ func (c *Cluster) IsOn(id registry.MachineID, name unit.Name) bool {
 	return m != nil && u != nil && u.on(m) != nil
 }
 
-// Strangers yields the units that have places without being known. The index must
+// Unrecorded yields the units that have places without being known. The index must
 // not be changed meanwhile.
-func (c *Cluster) Strangers() iter.Seq[unit.Name] {
+func (c *Cluster) Unrecorded() iter.Seq[unit.Name] {
 	return func(yield func(unit.Name) bool) {
 		for u := range c.units.all() {
 			if !u.known && !yield(u.name) {

@@ -128,7 +128,7 @@ func (c *Cluster) DropMachine(id registry.MachineID) {
 		return
 	}
 	c.unregister(m)
-	c.untake(m)
+	c.clearRefusals(m)
 	c.forget(m)
 }
 
@@ -146,7 +146,7 @@ func (c *Cluster) forget(m *machine) {
 	if m.registered || len(m.units) > 0 {
 		return
 	}
-	c.untake(m)
+	c.clearRefusals(m)
 	delete(c.machines, m.ID)
 	if m.slot >= 0 {
 		c.bySlot[m.slot] = nil
@@ -219,7 +219,7 @@ func (t *table) change(slot int32) {
 // settle does what was put off until something is to be decided.
 func (c *Cluster) settle() {
 	if len(c.joining) > 0 {
-		c.seat()
+		c.assignSlots()
 	}
 	for _, r := range c.relations() {
 		if len(r.fresh) > 0 {
@@ -228,10 +228,10 @@ func (c *Cluster) settle() {
 	}
 }
 
-// seat gives the machines that joined their slots. Unless they come last, the
+// assignSlots gives the machines that joined their slots. Unless they come last, the
 // others have to move to other slots: that takes a while, which is why it is
 // put off until all that join at once are here.
-func (c *Cluster) seat() {
+func (c *Cluster) assignSlots() {
 	joining := c.joining
 	c.joining = nil
 	c.seated++
@@ -250,7 +250,7 @@ func (c *Cluster) seat() {
 		c.note(m, true)
 		for _, u := range m.units {
 			c.tally(u, *u.on(m), 1)
-			c.openDoors(u, m, 1)
+			c.countPorts(u, m, 1)
 		}
 	}
 }
@@ -278,7 +278,7 @@ func (c *Cluster) makeRoom(joining []*machine) {
 	}
 	c.bySlot = all
 	c.table.move(to)
-	for _, t := range c.doors {
+	for _, t := range c.ports {
 		t.move(to)
 	}
 	for _, r := range c.relations() {
@@ -383,14 +383,14 @@ func (c *Cluster) SetRefused(id registry.MachineID, name unit.Name, rule, detail
 	c.taken[name][m] = true
 }
 
-// Untake forgets the names of all of a machine's own units.
-func (c *Cluster) Untake(id registry.MachineID) {
+// ClearRefusals forgets the names of all of a machine's own units.
+func (c *Cluster) ClearRefusals(id registry.MachineID) {
 	if m := c.machines[id]; m != nil {
-		c.untake(m)
+		c.clearRefusals(m)
 	}
 }
 
-func (c *Cluster) untake(m *machine) {
+func (c *Cluster) clearRefusals(m *machine) {
 	for name := range m.taken {
 		c.free(m, name)
 	}

@@ -124,8 +124,8 @@ func absentThere(u, other *member) string {
 	return text
 }
 
-// picky says whether u requires a unit in a way that the search's sets don't know.
-func (c *Cluster) picky(u *member) bool {
+// hasSpecialRequirement says whether u requires a unit in a way that the search's sets don't know.
+func (c *Cluster) hasSpecialRequirement(u *member) bool {
 	return slices.ContainsFunc(u.class.requires, func(t *tie) bool {
 		other := c.units.get(u.name.Companion(t.to))
 		return other != nil && other.class.options.Global
@@ -151,7 +151,7 @@ func (r *refusals) missing() []Refusal {
 			said = append(said, Refusal{Rule: RuleMissing, Detail: lacks(name), Machines: r.c.ids(&on), Missing: name})
 		}
 	}
-	if !r.c.picky(r.u) && !r.u.class.options.Global {
+	if !r.c.hasSpecialRequirement(r.u) && !r.u.class.options.Global {
 		return said
 	}
 	for _, t := range r.u.class.requires {

@@ -190,7 +190,7 @@ func (p *oplanning) again(u *omember, on []registry.MachineID) {
 					continue
 				}
 				for at := range c.Places(other.Name) {
-					c.Take(at, other.Name)
+					c.Remove(at, other.Name)
 				}
 				for at, place := range p.was[other.Name] {
 					c.Put(at, other.Name, place)

@@ -201,8 +201,8 @@ func (c *oracle) Put(id registry.MachineID, name unit.Name, p Place) {
 	}
 }
 
-// Take takes a unit's place on a machine away.
-func (c *oracle) Take(id registry.MachineID, name unit.Name) {
+// Remove takes a unit's place on a machine away.
+func (c *oracle) Remove(id registry.MachineID, name unit.Name) {
 	u := c.units[name]
 	if u == nil {
 		return

@@ -204,7 +204,7 @@ func (p *planning) conclude(u *member, v verdict) {
 		}
 		c.trial.noteLeft(u.name, left)
 	}
-	c.take(u, v)
+	c.applyVerdict(u, v)
 	c.park(u, u.wanted && (len(v.on) == 0 || len(v.refusals) > 0 || v.on[0].Drained || // a unit adopted on a drained machine has to move
 		u.class.options.Global && len(v.on) < c.registered.n))
 	p.decisions = append(p.decisions, Decision{
@@ -236,8 +236,8 @@ func (p *planning) list(machines []*machine) []registry.MachineID {
 	return p.ids[first:len(p.ids):len(p.ids)]
 }
 
-// take applies a decision to the index.
-func (c *Cluster) take(u *member, v verdict) {
+// applyVerdict applies a decision to the index.
+func (c *Cluster) applyVerdict(u *member, v verdict) {
 	for _, m := range v.off {
 		c.put(m, u, Place{Since: u.on(m).since, Leaving: true})
 		u.serve(u.launched, false)
@@ -287,15 +287,15 @@ func (c *Cluster) everywhere(u *member) verdict {
 
 // somewhere decides about a unit that is to be on one machine.
 func (c *Cluster) somewhere(u *member, placed []*machine) verdict {
-	if u.more != nil && u.more.wish != "" {
-		if v, granted := c.wish(u, placed); granted {
+	if u.more != nil && u.more.moveTo != "" {
+		if v, granted := c.decideMove(u, placed); granted {
 			return v
 		}
 	}
-	return c.unwished(u, placed)
+	return c.decideUnrequested(u, placed)
 }
 
-func (c *Cluster) unwished(u *member, placed []*machine) verdict {
+func (c *Cluster) decideUnrequested(u *member, placed []*machine) verdict {
 	switch len(placed) {
 	case 0:
 		return c.fresh(u)
@@ -362,7 +362,7 @@ func (c *Cluster) keepOrMove(u *member, here []*machine) verdict {
 		to, _ = c.takeOver(u, m)
 	}
 	if to != nil && hold == drains {
-		if why := c.spared(u); why != nil {
+		if why := c.mustStay(u); why != nil {
 			return c.kept(u, here, why)
 		}
 	}

@@ -122,7 +122,7 @@ func addUnit(t testing.TB, c *Cluster, since registry.Revision, name string, wor
 		case "least":
 			u.Options.MinAvailable.Count = int(number(t, arg))
 		case "wish":
-			u.Wish = registry.MachineID(arg)
+			u.MoveTo = registry.MachineID(arg)
 		case "global", "changed", "unwanted", "up", "ended", "fresh", "destroyed", "starting", "new":
 			u.Destroyed, u.Stopped = u.Destroyed || words[0] == "destroyed", u.Stopped || words[0] == "starting"
 			u.Launched = u.Launched || words[0] == "starting" || words[0] == "new"

@@ -9,14 +9,14 @@ import (
 // Most units want a single port number on all addresses. Sets record where such
 // ports are taken; all other ports are compared with what the machine has.
 
-// door is a port number of a protocol, on all addresses.
-type door struct {
+// portKey is a port number of a protocol, on all addresses.
+type portKey struct {
 	protocol string
 	number   uint16
 }
 
-func simplePort(p unit.Port) (door, bool) {
-	return door{p.Protocol, p.Number}, p.Address == "" && p.Last == p.Number
+func simplePort(p unit.Port) (portKey, bool) {
+	return portKey{p.Protocol, p.Number}, p.Address == "" && p.Last == p.Number
 }
 
 // occupy notes a unit's ports on a machine, or takes that back.
@@ -29,10 +29,10 @@ func (c *Cluster) occupy(u *member, m *machine, by int) {
 	} else if i := slices.Index(m.listening, u); i >= 0 {
 		m.listening = slices.Delete(m.listening, i, i+1)
 	}
-	c.openDoors(u, m, by)
+	c.countPorts(u, m, by)
 }
 
-func (c *Cluster) openDoors(u *member, m *machine, by int) {
+func (c *Cluster) countPorts(u *member, m *machine, by int) {
 	if m.slot < 0 {
 		return
 	}
@@ -41,13 +41,13 @@ func (c *Cluster) openDoors(u *member, m *machine, by int) {
 		if !ok {
 			continue
 		}
-		t := c.doors[d]
+		t := c.ports[d]
 		if t == nil {
 			t = &tally{set: set{long: true}}
-			c.doors[d] = t
+			c.ports[d] = t
 		}
 		if t.change(m.slot, by); t.total == 0 {
-			delete(c.doors, d)
+			delete(c.ports, d)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (p *pair) event() {
 	case 15:
 		if p.r.IntN(3) == 0 {
 			p.say("untake %s", id)
-			p.c.Untake(id)
+			p.c.ClearRefusals(id)
 			p.o.Untake(id)
 		}
 	}
@@ -102,8 +102,8 @@ func (p *pair) take(name unit.Name) {
 	for id, place := range p.c.Places(name) {
 		if place.Leaving || p.r.IntN(4) == 0 {
 			p.say("take %s off %s", name, id)
-			p.c.Take(id, name)
-			p.o.Take(id, name)
+			p.c.Remove(id, name)
+			p.o.Remove(id, name)
 			return
 		}
 	}
@@ -252,7 +252,7 @@ func TestSettles(t *testing.T) {
 			for _, name := range p.units {
 				for id, place := range p.c.Places(name) {
 					if place.Leaving {
-						p.c.Take(id, name)
+						p.c.Remove(id, name)
 					}
 				}
 			}

@@ -53,7 +53,7 @@ func (b *balancer) add(m *machine) {
 			continue
 		}
 		b.load[m]++
-		changing := u.changed || u.updating || u.more != nil && (u.more.wish != "" || len(u.more.places) > 0)
+		changing := u.changed || u.updating || u.more != nil && (u.more.moveTo != "" || len(u.more.places) > 0)
 		if !changing && b.c.groupOf(u) == nil && b.c.content(u) {
 			b.movable[m] = append(b.movable[m], u)
 		}

@@ -225,7 +225,7 @@ type before struct {
 func (c *Cluster) restore(u *member, places map[registry.MachineID]Place) {
 	for s := range u.spots() {
 		if _, ok := places[s.m.ID]; !ok {
-			c.Take(s.m.ID, u.name)
+			c.Remove(s.m.ID, u.name)
 		}
 	}
 	for id, place := range places {

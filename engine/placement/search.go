@@ -117,8 +117,8 @@ func (s *search) withoutRivals() {
 		s.without(&k.shortage.all)
 	}
 	for _, p := range k.ports {
-		if d, ok := simplePort(p); ok && c.doors[d] != nil {
-			s.without(&c.doors[d].set)
+		if d, ok := simplePort(p); ok && c.ports[d] != nil {
+			s.without(&c.ports[d].set)
 		}
 	}
 }
@@ -352,7 +352,7 @@ func (c *Cluster) best(u *member, not *machine) *machine {
 	followers := c.Followers(u.name)
 	var best *machine
 	left := 0 // how many followers would be left behind
-	picky := c.picky(u)
+	picky := c.hasSpecialRequirement(u)
 	s.climb(c.ladders(u), func(m *machine) bool {
 		if m == not || picky && !c.hasRequired(&checks{first: true}, u, m) {
 			return false

@@ -231,7 +231,7 @@ func (c *Cluster) restless() (todo map[unit.Name]bool, waiting []*member) {
 	adrift := 0
 	for _, units := range c.parked {
 		for u := range units {
-			if adrift += u.adrift(); u.wanted {
+			if adrift += u.countsAsUnplaced(); u.wanted {
 				waiting = append(waiting, u)
 			}
 		}
@@ -240,7 +240,7 @@ func (c *Cluster) restless() (todo map[unit.Name]bool, waiting []*member) {
 		return todo, waiting
 	}
 	for u := range c.units.all() { // another engine decides, or there was no time yet
-		if u.adrift() > 0 && !u.waits {
+		if u.countsAsUnplaced() > 0 && !u.waits {
 			waiting = append(waiting, u)
 		}
 	}
@@ -305,7 +305,7 @@ func (c *Cluster) finish(todo map[unit.Name]bool, round int) {
 			case place.Since == newest && !place.Leaving:
 				c.Put(id, name, Place{Since: newest - roundsMax + registry.Revision(round)})
 			case place.Leaving && c.machines[id].registered: // otherwise it is in nobody's way
-				c.Take(id, name)
+				c.Remove(id, name)
 			}
 		}
 	}

@@ -162,7 +162,7 @@ func (c *Cluster) state() []string {
 			}
 		}
 	}
-	for d, t := range c.doors {
+	for d, t := range c.ports {
 		add("door", d, t.members(), t.more)
 	}
 	for u := range c.units.all() {

@@ -29,7 +29,7 @@ func (c *Cluster) unite() []verdict {
 	if len(homes) == 1 && c.atRest(homes[0]) {
 		return c.gather(homes[0].m, "")
 	}
-	if verdicts := c.wishAll(homes); verdicts != nil {
+	if verdicts := c.decideGroupMove(homes); verdicts != nil {
 		return verdicts
 	}
 	for _, h := range homes {
@@ -119,7 +119,7 @@ func (c *Cluster) atRest(h home) bool {
 		return false
 	}
 	for _, u := range c.group {
-		if hold := c.hold(u, h.m); u.more != nil && u.more.wish != "" || hold != stays && hold != waits {
+		if hold := c.hold(u, h.m); u.more != nil && u.more.moveTo != "" || hold != stays && hold != waits {
 			return false
 		}
 	}
@@ -251,7 +251,7 @@ func (c *Cluster) isCompanion(p *pattern, u *member) bool {
 	return len(c.group) > 0 && slices.ContainsFunc(c.group, func(other *member) bool { return other != u && p.matches(other.name) })
 }
 
-// lead is the member by whose wishes a machine is chosen among those that fit.
+// lead is the member by whose preferences a machine is chosen among those that fit.
 func (c *Cluster) lead() *member {
 	weight := func(u *member) int {
 		o := &u.class.options
@@ -280,7 +280,7 @@ func (c *Cluster) gather(to *machine, reason string) []verdict {
 		case len(v.off) > 0:
 			from := v.off[0]
 			if v.reason = c.leaves(u, from); from.State == Ready {
-				if why := c.spared(u); why != nil {
+				if why := c.mustStay(u); why != nil {
 					return c.waitFor(why)
 				}
 			}
@@ -317,7 +317,7 @@ func (c *Cluster) leaves(u *member, m *machine) string {
 // the machine that holds the group, if one does, are refused by the others.
 func (c *Cluster) wait(home *machine) []verdict {
 	verdicts := make([]verdict, len(c.group))
-	said := grievances{c: c, home: home}
+	said := groupRefusals{c: c, home: home}
 	for i, u := range c.group {
 		v := &verdicts[i]
 		placed := u.placed(nil)
@@ -358,14 +358,14 @@ func (c *Cluster) waitFor(why *problem) []verdict {
 
 func (m *machine) alone() []*machine { return []*machine{m} }
 
-// wishAll grants the wish to have a member on some machine to the whole group; nil
-// if there is no wish, or it can't be granted.
-func (c *Cluster) wishAll(homes []home) []verdict {
+// decideGroupMove grants the request to have a member on some machine to the whole group; nil
+// if there is no request, or it can't be granted.
+func (c *Cluster) decideGroupMove(homes []home) []verdict {
 	for _, u := range c.group {
-		if u.more == nil || u.more.wish == "" {
+		if u.more == nil || u.more.moveTo == "" {
 			continue
 		}
-		m := c.machines[u.more.wish]
+		m := c.machines[u.more.moveTo]
 		u.more.declined = nil
 		switch i := slices.IndexFunc(homes, func(h home) bool { return c.holdsAny(h) }); {
 		case m == nil || !m.registered:

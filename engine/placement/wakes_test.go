@@ -38,8 +38,8 @@ func TestWakes(t *testing.T) {
 				}
 				name := on[p.r.IntN(len(on))]
 				p.say("take %s off %s", name, id)
-				p.c.Take(id, name)
-				p.o.Take(id, name)
+				p.c.Remove(id, name)
+				p.o.Remove(id, name)
 				before[name] = true
 				for _, f := range p.c.Followers(name) {
 					before[f] = true
@@ -81,7 +81,7 @@ func TestGlobalWakes(t *testing.T) {
 	if names := c.Wakes("m1"); len(names) > 0 {
 		t.Errorf("woken by nothing: %s", names)
 	}
-	c.Take("m1", "a.service")
+	c.Remove("m1", "a.service")
 	if got := c.Wakes("m1"); !slices.Equal(got, []unit.Name{"g.service"}) {
 		t.Errorf("woken: %s", got)
 	}

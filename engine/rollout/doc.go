@@ -9,5 +9,6 @@
 // [Next] is asked again whenever something changed. It keeps nothing in between: what a
 // copy was told is in the registry, so that another leader goes on where the last one
 // was. The caller only supplies the time since when a copy is healthy, and may restart
-// that count.
+// that count. [Judge] reads a machine's report about a copy, and [TakeBack] returns a
+// unit's record after a failure. Package engine writes the records.
 package rollout

@@ -24,9 +24,9 @@ func (s State) String() string {
 	return [...]string{"away", "unplaced", "changing", "well", "finished", "failing", "failed"}[s]
 }
 
-// Patience is how long a copy may be Failing: a pull is tried again, and a unit that
+// FailingTimeout is how long a copy may be Failing: a pull is tried again, and a unit that
 // was stopped along with another one is started again.
-const Patience = 3 * time.Second
+const FailingTimeout = 3 * time.Second
 
 // Copy is one of those that get the new version.
 type Copy struct {
@@ -89,7 +89,7 @@ func Next(g Group, now time.Time) Step {
 	for _, c := range g.Copies {
 		until := c.Since.Add(g.settle())
 		if c.State == Failing {
-			until = c.Since.Add(Patience)
+			until = c.Since.Add(FailingTimeout)
 		}
 		over := !now.Before(until)
 		if c.New && !g.Back && (c.State == Failed || c.State == Failing && over) {
@@ -100,7 +100,7 @@ func Next(g Group, now time.Time) Step {
 		}
 		n.add(c, over)
 	}
-	s.Take = g.take(n)
+	s.Take = g.pick(n)
 	s.Done = n.old == 0 && n.fresh == 0 && n.settled > 0 || g.Back && n.old == 0 && len(g.Copies) > 0
 	return s
 }
@@ -133,11 +133,11 @@ func (n *count) add(c Copy, over bool) {
 	}
 }
 
-// take returns which copies may change: all that aren't well, since nobody misses
+// pick returns which copies may change: all that aren't well, since nobody misses
 // them, and of the others as many as can be spared. The first goes alone: what is
 // wrong with the new version shows there. An unplaced copy doesn't count as the
 // first, as it may stay so.
-func (g Group) take(n count) []int {
+func (g Group) pick(n count) []int {
 	var take []int
 	first := n.fresh
 	for i, c := range g.Copies {

@@ -32,7 +32,7 @@ func (p *Picture) Explain(in api.ExplainRequest, ask func(file []byte, systemd i
 	if waits := p.pending(in.Unit); wanted && !e.Pending && waits != nil {
 		e.Waits = waits.Text
 	}
-	e.Unhealthy = p.ailments(in.Unit)
+	e.Unhealthy = p.healthProblems(in.Unit)
 	return e, nil
 }
 
@@ -47,8 +47,8 @@ func (p *Picture) systemdFor(name unit.Name, src []byte) int {
 	return would.Systemd
 }
 
-// ailments returns the reasons why a unit is unhealthy where it runs.
-func (p *Picture) ailments(name unit.Name) (list []api.Ailment) {
+// healthProblems returns the reasons why a unit is unhealthy where it runs.
+func (p *Picture) healthProblems(name unit.Name) (list []api.Ailment) {
 	u, _ := p.Unit(name)
 	for _, s := range u.States {
 		if s.HealthReason != "" {

@@ -82,12 +82,12 @@ func (p *Picture) state(m registry.MachineID) (state, why, incarnation string) {
 		}
 		presence.Drained = p.drained(m)
 	}
-	state, why = p.words(m, p.Health.Timeouts.Judge(presence, p.Now), presence.Away)
+	state, why = p.describeVerdict(m, p.Health.Timeouts.Judge(presence, p.Now), presence.Away)
 	return state, why, incarnation
 }
 
-// words says what was found about a machine.
-func (p *Picture) words(m registry.MachineID, v Verdict, away *registry.Away) (state, why string) {
+// describeVerdict says what was found about a machine.
+func (p *Picture) describeVerdict(m registry.MachineID, v Verdict, away *registry.Away) (state, why string) {
 	left := "clusterd stopped at " + clock(v.Since)
 	switch v.Cause {
 	case Present:

@@ -33,7 +33,7 @@ func (p *Picture) Named(called string, units map[unit.Name][]registry.MachineID)
 				place.LeftOut = "the name belongs to " + owner + "; set Name="
 			}
 			if place.LeftOut == "" {
-				if place.LeftOut = p.doubt(m); place.LeftOut != "" {
+				if place.LeftOut = p.whyAvoided(m); place.LeftOut != "" {
 					doubtful = append(doubtful, len(places))
 				} else {
 					led = true
@@ -156,8 +156,8 @@ func (p *Picture) notReady(s api.UnitState) string {
 	return ""
 }
 
-// doubt returns why units elsewhere are preferred to one on this machine.
-func (p *Picture) doubt(m registry.MachineID) string {
+// whyAvoided returns why units elsewhere are preferred to one on this machine.
+func (p *Picture) whyAvoided(m registry.MachineID) string {
 	info := p.Machine(m)
 	switch {
 	case info.State != api.StateAlive:

@@ -166,12 +166,12 @@ func TestOlderLeadersChangesAreNotJudgedLater(t *testing.T) {
 			w.say(fmt.Sprintf("assigned m%d web@%[1]d.service launched g2\nobserved m%[1]d web@%[1]d.service active g2", i+1))
 		}
 		w.feed(x, start)
-		x.keepUp(start)
+		x.followAsStandby(start)
 		w.say("observed m2 web@2.service failed g2 reason=exit-code")
 		w.remove(registry.LeaderKey)
 		w.feed(x, start.Add(time.Hour))
-		x.keepUp(start.Add(time.Hour))
-		x.begin()
+		x.followAsStandby(start.Add(time.Hour))
+		x.resume()
 		want := "put units/web@1.service + put units/web@2.service + put units/web@3.service"
 		if !older {
 			want = "put units/web@1.service g3 taken back: web@2.service: exit-code + put units/web@2.service g3 taken back: web@2.service: exit-code + put units/web@3.service g3 taken back: web@2.service: exit-code"

@@ -6,24 +6,24 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// grievances are what keeps the units of a group from coming together. They are
+// groupRefusals are what keeps the units of a group from coming together. They are
 // found once for the whole group, which may have many units of few classes.
-type grievances struct {
+type groupRefusals struct {
 	c    *Cluster
 	home *machine // holds the group: only what keeps the others off it counts
-	all  []grievance
+	all  []classRefusals
 	made bool
 }
 
-// grievance is what machines have against units of a class.
-type grievance struct {
+// classRefusals is what machines have against units of a class.
+type classRefusals struct {
 	of       *member // one of them; nil: the whole group
 	refusals []Refusal
 }
 
 // of returns why u waits: what machines have against u itself, then what they
 // have against those that must be with it.
-func (g *grievances) of(u *member) []Refusal {
+func (g *groupRefusals) of(u *member) []Refusal {
 	if g.c.quiet {
 		return []Refusal{{}}
 	}
@@ -59,7 +59,7 @@ func (g *grievances) of(u *member) []Refusal {
 	return said
 }
 
-func (g *grievances) gather() {
+func (g *groupRefusals) gather() {
 	c := g.c
 	if g.home != nil {
 		g.atHome()
@@ -76,7 +76,7 @@ func (g *grievances) gather() {
 				covered[id] = true
 			}
 		}
-		g.all = append(g.all, grievance{u, refusals})
+		g.all = append(g.all, classRefusals{u, refusals})
 	}
 	at := map[problem]int{}
 	var together []Refusal // what keeps the whole group off machines that would take each unit alone
@@ -95,11 +95,11 @@ func (g *grievances) gather() {
 			together[i].Machines = append(together[i].Machines, m.ID)
 		}
 	}
-	g.all = append(g.all, grievance{nil, together})
+	g.all = append(g.all, classRefusals{nil, together})
 }
 
 // atHome says what keeps the others off the machine that holds the group.
-func (g *grievances) atHome() {
+func (g *groupRefusals) atHome() {
 	c := g.c
 	var said []Refusal
 	if p := c.takesAll(g.home); p != nil {
@@ -110,7 +110,7 @@ func (g *grievances) atHome() {
 	if others.n > 0 {
 		said = append(said, Refusal{Rule: RuleTogether, Detail: c.togetherOn(g.home), Machines: c.ids(&others)})
 	}
-	g.all = append(g.all, grievance{nil, said})
+	g.all = append(g.all, classRefusals{nil, said})
 }
 
 // togetherOn says that others of the group are on a machine.

@@ -8,27 +8,27 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Voluntary moves: a drain, and an operator's wish. They leave as many instances
+// Voluntary moves: a drain, and an operator's request. They leave as many instances
 // of a template active as MinAvailable= says, and wait until a moved one is
 // active again. A dead machine, and a rule that says no, don't wait.
 
-// stock is how many instances of a template are to run, and how many do.
-type stock struct{ launched, active int }
+// instanceCount is how many instances of a template are to run, and how many do.
+type instanceCount struct{ launched, active int }
 
-// stockOf counts the instances of u's template. It is counted once, then kept up to date.
-func (c *Cluster) stockOf(u *member) *stock {
+// instanceCountOf counts the instances of u's template. It is counted once, then kept up to date.
+func (c *Cluster) instanceCountOf(u *member) *instanceCount {
 	f, typ := u.family, u.name.Type()
 	if s := f.stocks[typ]; s != nil {
 		return s
 	}
-	s := &stock{}
+	s := &instanceCount{}
 	for _, other := range f.members {
 		if other.name.Type() == typ {
 			s.count(other, 1)
 		}
 	}
 	if f.stocks == nil {
-		f.stocks = map[string]*stock{}
+		f.stocks = map[string]*instanceCount{}
 	}
 	f.stocks[typ] = s
 	return s
@@ -41,11 +41,11 @@ func (c *Cluster) Instances(name unit.Name) (launched, active int) {
 	if u == nil {
 		return 0, 0
 	}
-	s := c.stockOf(u)
+	s := c.instanceCountOf(u)
 	return s.launched, s.active
 }
 
-func (s *stock) count(u *member, by int) {
+func (s *instanceCount) count(u *member, by int) {
 	if u.launched {
 		s.launched += by
 	}
@@ -59,7 +59,7 @@ func (u *member) serve(launched, active bool) {
 	if u.launched == launched && u.active == active {
 		return
 	}
-	var s *stock
+	var s *instanceCount
 	if len(u.family.stocks) > 0 {
 		s = u.family.stocks[u.name.Type()]
 	}
@@ -72,8 +72,8 @@ func (u *member) serve(launched, active bool) {
 	}
 }
 
-// spared says why u may not be moved just now; nil when it may.
-func (c *Cluster) spared(u *member) *problem {
+// mustStay says why u may not be moved just now; nil when it may.
+func (c *Cluster) mustStay(u *member) *problem {
 	least := u.class.options.MinAvailable
 	if !least.IsSet() || !u.launched || !u.active && !c.resting {
 		return nil
@@ -84,13 +84,13 @@ func (c *Cluster) spared(u *member) *problem {
 // Needed says which unit may not stop now, if all of the given units stopped together,
 // and whether that won't change by itself; empty when all may.
 func (c *Cluster) Needed(names []unit.Name) (why string, final bool) {
-	together := map[*stock]int{}
+	together := map[*instanceCount]int{}
 	for _, name := range names {
 		u := c.units.get(name)
 		if u == nil || !u.class.options.MinAvailable.IsSet() || !u.launched || !u.active {
 			continue
 		}
-		s := c.stockOf(u)
+		s := c.instanceCountOf(u)
 		together[s]++
 		if p := c.short(u, together[s]); p != nil {
 			return fmt.Sprintf("%s can't stop: %s", u.name, p.detail), p.rule == RuleTooFew
@@ -103,7 +103,7 @@ func (c *Cluster) Needed(names []unit.Name) (why string, final bool) {
 // would stop; nil when it may.
 func (c *Cluster) short(u *member, together int) *problem {
 	least := u.class.options.MinAvailable
-	s := c.stockOf(u)
+	s := c.instanceCountOf(u)
 	need, template := least.Of(s.launched), templateOf(u.name)
 	switch {
 	case s.launched-together < need:
@@ -128,20 +128,20 @@ func (c *Cluster) kept(u *member, here []*machine, why *problem) verdict {
 	return verdict{on: here, refusals: []Refusal{{Rule: why.rule, Detail: why.detail, Machines: []registry.MachineID{here[0].ID}}}}
 }
 
-// Declined says why a unit's wish is declined, as Plan found when it decided the
+// Declined says why a unit's requested move is declined, as Plan found when it decided the
 // unit last; empty when it is granted, or waits for MinAvailable=.
 func (c *Cluster) Declined(name unit.Name) []string {
-	if u := c.units.get(name); u != nil && u.more != nil && u.more.wish != "" {
+	if u := c.units.get(name); u != nil && u.more != nil && u.more.moveTo != "" {
 		return u.more.declined
 	}
 	return nil
 }
 
-// wish decides about a unit that an operator wishes on another machine. Where it
+// decideMove decides about a unit that an operator wants on another machine. Where it
 // can't be there, that is declined, with the reasons, and the unit is decided
 // like any other.
-func (c *Cluster) wish(u *member, placed []*machine) (v verdict, granted bool) {
-	m := c.machines[u.more.wish]
+func (c *Cluster) decideMove(u *member, placed []*machine) (v verdict, granted bool) {
+	m := c.machines[u.more.moveTo]
 	u.more.declined = nil
 	switch {
 	case m == nil || !m.registered:
@@ -159,7 +159,7 @@ func (c *Cluster) wish(u *member, placed []*machine) (v verdict, granted bool) {
 		return v, false
 	}
 	if len(placed) == 1 && placed[0].State == Ready {
-		if why := c.spared(u); why != nil {
+		if why := c.mustStay(u); why != nil {
 			return c.kept(u, placed, why), true
 		}
 	}

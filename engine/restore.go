@@ -10,40 +10,54 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// restore holds units back after the registry was restored from a backup, or recovered.
+//
 // A restored registry knows which units exist, but not where they run. A machine reports
 // what it has before it counts as alive; see agent. Until all machines have reported or
 // are lost, a unit that seems to run nowhere may be running on one of the others.
+type restore struct {
+	cluster  *placement.Cluster
+	queue    *queue
+	machines *machines
+
+	// revision is when a backup's records had been written, or the registry was recovered;
+	// 0: it never was. Older records may not know what was done since.
+	revision  registry.Revision
+	unheard   []registry.MachineID // not heard of since then, sorted
+	unheardAs string               // what was known of them
+	awaiting  map[unit.Name]bool   // units that wait for one of them
+}
 
 // unheardFor names a machine that may run a unit, and says what is wrong with it; empty: none
 // does, and the unit may be placed, or forgotten if it is to be gone.
-func (x *index) unheardFor(u *unitEntry) string {
-	delete(x.awaiting, u.name)
+func (re *restore) unheardFor(u *unitEntry) string {
+	delete(re.awaiting, u.name)
 	target := u.rec.GetTarget()
-	if len(x.unheard) == 0 || len(u.assigned) > 0 || target == registry.Target_INACTIVE {
+	if len(re.unheard) == 0 || len(u.assigned) > 0 || target == registry.Target_INACTIVE {
 		return ""
 	}
-	options := x.cluster.Unit(u.name).Options
-	if options.Global || u.finished() || len(x.runningUnclaimed(u)) > 0 {
+	options := re.cluster.Unit(u.name).Options
+	if options.Global || u.finished() || len(re.machines.runningUnclaimed(u)) > 0 {
 		return ""
 	}
 	fencing := options.Fencing
 	if target == registry.Target_GONE {
 		fencing = unit.FencingNone
 	}
-	for _, id := range x.unheard {
-		if m := x.machines[id]; x.mayHave(u, m, fencing) {
-			x.awaiting[u.name] = true
+	for _, id := range re.unheard {
+		if m := re.machines.byID[id]; re.mayHave(u, m, fencing) {
+			re.awaiting[u.name] = true
 			return fmt.Sprintf("%s %s, and may run it: the restored registry doesn't know; once that is off, confirm it: clusterctl machine confirm-dead %s", m.name(), m.known.Why, m.name())
 		}
 	}
-	if target == registry.Target_GONE || u.created > x.identity.restored {
+	if target == registry.Target_GONE || u.created > re.revision {
 		return ""
 	}
 	// Its volume may have been made or moved since the backup, so only an operator can give it up.
-	missing := x.cluster.MissingVolume(u.name)
-	for _, id := range x.unheard {
-		if m := x.machines[id]; missing != "" && m.known.Sure < unit.FencingManual {
-			x.awaiting[u.name] = true
+	missing := re.cluster.MissingVolume(u.name)
+	for _, id := range re.unheard {
+		if m := re.machines.byID[id]; missing != "" && m.known.Sure < unit.FencingManual {
+			re.awaiting[u.name] = true
 			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; if that is lost for good, and the unit may start empty: clusterctl machine remove %s", m.name(), m.known.Why, missing, m.name())
 		}
 	}
@@ -53,15 +67,15 @@ func (x *index) unheardFor(u *unitEntry) string {
 // staysAsChanged says why a unit stays where no one assigned it, though the backup would have
 // it elsewhere, or not started: it was changed since, and runs. That ends when anyone changes
 // it again, or makes it leave that machine; empty: it doesn't stay.
-func (x *index) staysAsChanged(u *unitEntry, d placement.Decision) string {
-	if x.identity.restored == 0 || u.modified > x.identity.restored || len(u.assigned) > 0 || len(d.On) != 1 {
+func (re *restore) staysAsChanged(u *unitEntry, d placement.Decision) string {
+	if re.revision == 0 || u.modified > re.revision || len(u.assigned) > 0 || len(d.On) != 1 {
 		return ""
 	}
-	running := x.runningUnclaimed(u)
+	running := re.machines.runningUnclaimed(u)
 	if len(running) == 0 {
 		return ""
 	}
-	m := x.machines[running[0]]
+	m := re.machines.byID[running[0]]
 	switch {
 	case m.known.State != placement.Ready || m.known.Drained:
 		return ""
@@ -74,10 +88,10 @@ func (x *index) staysAsChanged(u *unitEntry, d placement.Decision) string {
 }
 
 // mayHave says whether a machine that was not heard of may run a unit.
-func (x *index) mayHave(u *unitEntry, m *machineEntry, fencing unit.Fencing) bool {
+func (re *restore) mayHave(u *unitEntry, m *machineEntry, fencing unit.Fencing) bool {
 	switch {
-	case u.created <= x.identity.restored: // it came with the backup
-		return m.known.State == placement.Held || fencing > unit.FencingNone && x.mayRun(m.id, fencing)
+	case u.created <= re.revision: // it came with the backup
+		return m.known.State == placement.Held || fencing > unit.FencingNone && re.machines.mayRun(m.id, fencing)
 	case fencing > unit.FencingNone: // it is new, or was given the name of one that the backup lacks
 		return m.known.Sure < unit.FencingLease
 	case u.rec.GetTarget() == registry.Target_GONE: // the same
@@ -89,20 +103,20 @@ func (x *index) mayHave(u *unitEntry, m *machineEntry, fencing unit.Fencing) boo
 // findUnheard looks for machines that were not heard of since the registry was restored,
 // as far as is known: an away mark is younger than the backup. Units that wait for one are
 // decided again whenever anything about these machines changes.
-func (x *index) findUnheard() {
-	x.unheard = x.unheard[:0]
-	if x.identity.restored == 0 {
+func (re *restore) findUnheard() {
+	re.unheard = re.unheard[:0]
+	if re.revision == 0 {
 		return
 	}
 	seen := ""
-	for _, id := range slices.Sorted(maps.Keys(x.restless)) {
-		if m := x.machines[id]; m.registered() && !m.living && m.away == nil {
-			x.unheard = append(x.unheard, id)
+	for _, id := range slices.Sorted(maps.Keys(re.machines.unsettled)) {
+		if m := re.machines.byID[id]; m.registered() && !m.living && m.away == nil {
+			re.unheard = append(re.unheard, id)
 			seen += fmt.Sprintln(id, m.known.State, m.known.Sure)
 		}
 	}
-	if seen != x.unheardAs {
-		x.unheardAs = seen
-		maps.Copy(x.dirty, x.awaiting)
+	if seen != re.unheardAs {
+		re.unheardAs = seen
+		maps.Copy(re.queue.dirty, re.awaiting)
 	}
 }

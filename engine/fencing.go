@@ -9,11 +9,11 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// sure says up to which kind of fencing the units of a lost machine have surely ended
+// fencedUpTo says up to which kind of fencing the units of a lost machine have surely ended
 // there, and when that changes by itself; zero: it doesn't. The machine's promise counts
 // from when this engine saw that the lease was gone, which is later than when it really
 // ended.
-func sure(m *machineEntry, now time.Time) (unit.Fencing, time.Time) {
+func fencedUpTo(m *machineEntry, now time.Time) (unit.Fencing, time.Time) {
 	if m.away.GetConfirmedBy() != "" {
 		return unit.FencingManual, time.Time{}
 	}
@@ -36,41 +36,20 @@ func sure(m *machineEntry, now time.Time) (unit.Fencing, time.Time) {
 	return unit.FencingLease, time.Time{}
 }
 
-// outlives says that a machine which was removed may still run units that must never
-// run twice at once. They stay with it until it has surely ended them.
-func (x *index) outlives(m *machineEntry, now time.Time) bool {
-	if ended, _ := sure(m, now); m.known.ID == "" || m.promise.Within == 0 || ended >= unit.FencingLease {
-		return false
-	}
-	for name := range x.cluster.Units(m.id) {
-		if x.cluster.Unit(name).Options.Fencing == unit.FencingNone {
-			continue
-		}
-		if !m.removed {
-			m.removed = true
-			m.known.State, m.known.Why, m.known.Sure = placement.Lost, "was removed a moment ago", unit.FencingNone
-			x.cluster.SetMachine(m.known)
-			x.markMachine(m)
-		}
-		return true
-	}
-	return false
-}
-
 // mayRun says that a machine may still run a unit of this kind that it should no longer have.
-func (x *index) mayRun(id registry.MachineID, kind unit.Fencing) bool {
-	m := x.machine(id)
+func (ms *machines) mayRun(id registry.MachineID, kind unit.Fencing) bool {
+	m := ms.entry(id)
 	return m.known.ID != "" && (m.known.State != placement.Lost || kind > m.known.Sure)
 }
 
 // runsApart reports whether a unit that must never run twice at once may be running on a
 // machine that it isn't assigned to and isn't moving to.
-func (x *index) runsApart(u *unitEntry, to registry.MachineID, kind unit.Fencing) bool {
+func (ms *machines) runsApart(u *unitEntry, to registry.MachineID, kind unit.Fencing) bool {
 	if kind == unit.FencingNone {
 		return false
 	}
 	for id, o := range u.observed.all() {
-		if _, assigned := u.assigned.get(id); !assigned && id != to && o.Observed != nil && holdsUnit(o) && x.mayRun(id, kind) {
+		if _, assigned := u.assigned.get(id); !assigned && id != to && o.Observed != nil && holdsUnit(o) && ms.mayRun(id, kind) {
 			return true
 		}
 	}
@@ -78,14 +57,14 @@ func (x *index) runsApart(u *unitEntry, to registry.MachineID, kind unit.Fencing
 }
 
 // heldText says why a unit stays on a machine that is lost; empty when it doesn't.
-func (x *index) heldText(u *unitEntry) string {
-	m, held := x.cluster.AwaitsEnd(u.name)
+func (ms *machines) heldText(u *unitEntry) string {
+	m, held := ms.cluster.AwaitsEnd(u.name)
 	if !held {
 		return ""
 	}
-	name := x.machine(m.ID).name()
+	name := ms.entry(m.ID).name()
 	confirm := "once that is off, confirm it: clusterctl machine confirm-dead " + name
-	kind := x.cluster.Unit(u.name).Options.Fencing
+	kind := ms.cluster.Unit(u.name).Options.Fencing
 	switch {
 	case kind == unit.FencingManual:
 		return fmt.Sprintf("%s %s, and may still run it; %s", name, m.Why, confirm)

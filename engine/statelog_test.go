@@ -30,7 +30,7 @@ func TestBecameOf(t *testing.T) {
 		{"healthy again", &registry.Observed{Active: "active", Health: "unhealthy"}, &registry.Observed{Active: "active", Health: "healthy"}, "health: healthy again"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if event, reason := becameOf(c.was, c.now); event+": "+reason != c.want {
+			if event, reason := transition(c.was, c.now); event+": "+reason != c.want {
 				t.Errorf("got %q, want %q", event+": "+reason, c.want)
 			}
 		})

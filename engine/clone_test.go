@@ -10,9 +10,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// TestASecondIndexForetellsTheSame asks a leader's index and a copy of it what would come
+// TestAClonedIndexPredictsTheSame asks a leader's index and a copy of it what would come
 // of the loss, the drain and the end of a cordon of each machine, in random clusters.
-func TestASecondIndexForetellsTheSame(t *testing.T) {
+func TestAClonedIndexPredictsTheSame(t *testing.T) {
 	moves, otherwise := 0, 0
 	for seed := range uint64(150) {
 		r := rand.New(rand.NewPCG(seed, 11))
@@ -26,8 +26,8 @@ func TestASecondIndexForetellsTheSame(t *testing.T) {
 			now = now.Add(time.Hour)
 			settle(t, w, x, now, func() string { return fmt.Sprintf("seed %d:\n%s", seed, said) })
 		}
-		second := x.second()
-		if err := second.fill(t.Context(), now); err != nil {
+		clone := x.clone()
+		if err := clone.fill(t.Context(), now); err != nil {
 			t.Fatal(err)
 		}
 		for i := range 4 {
@@ -37,7 +37,7 @@ func TestASecondIndexForetellsTheSame(t *testing.T) {
 			} {
 				want := x.cluster.Simulate(s)
 				moves += len(want.Moves)
-				if got := second.cluster.Simulate(s); fmt.Sprint(got) != fmt.Sprint(want) {
+				if got := clone.cluster.Simulate(s); fmt.Sprint(got) != fmt.Sprint(want) {
 					otherwise++
 					t.Logf("seed %d: %+v\ngot  %v\nwant %v\n%s", seed, s, got, want, said)
 				}
@@ -59,11 +59,11 @@ func TestASecondIndexKnowsThatAFinishedJobIsStopped(t *testing.T) {
 	x := w.index(nil)
 	w.say("machine m1\n unit a.service launched Type=oneshot\n assigned m1 a.service launched\n observed m1 a.service inactive")
 	settle(t, w, x, start, func() string { return "a job that has ended" })
-	second := x.second()
-	if err := second.fill(t.Context(), start); err != nil {
+	clone := x.clone()
+	if err := clone.fill(t.Context(), start); err != nil {
 		t.Fatal(err)
 	}
-	if first, copied := x.cluster.Unit("a.service").Stopped, second.cluster.Unit("a.service").Stopped; !first || !copied {
+	if first, copied := x.cluster.Unit("a.service").Stopped, clone.cluster.Unit("a.service").Stopped; !first || !copied {
 		t.Errorf("stopped in the index: %v, and in its copy: %v", first, copied)
 	}
 }

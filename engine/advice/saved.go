@@ -12,16 +12,16 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// past answers the API's calls about a saved cluster.
-type past struct {
+// savedCluster answers the API's calls about a saved cluster.
+type savedCluster struct {
 	snapshot.Cluster
 	engine *engine.Engine
 	copy   *registry.Copy
 	files  *status.Files
 }
 
-// says is what one call is told: values in JSON, and what went wrong before or after them.
-type says func(*http.Request) ([]any, error)
+// answer is what one call is told: values in JSON, and what went wrong before or after them.
+type answer func(*http.Request) ([]any, error)
 
 func unchanging(*http.Request) ([]any, error) {
 	return nil, api.Refused("refused: this is a saved cluster, which can't be changed; leave out --snapshot")
@@ -31,8 +31,8 @@ func absent(*http.Request) ([]any, error) {
 	return nil, api.NoAnswer("this is a saved cluster, whose machines can't be asked; leave out --snapshot")
 }
 
-func (p *past) calls() http.Handler {
-	calls := map[string]says{
+func (p *savedCluster) calls() http.Handler {
+	calls := map[string]answer{
 		"GET /version": func(*http.Request) ([]any, error) {
 			return []any{api.Version{Version: p.Version, Cluster: p.ID}}, nil
 		},
@@ -58,7 +58,7 @@ func (p *past) calls() http.Handler {
 }
 
 // ServeHTTP implements http.Handler.
-func (s says) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s answer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	said, err := s(r)
 	if err != nil {
 		problem := api.ProblemOf(err)
@@ -71,7 +71,7 @@ func (s says) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // draw is the cluster as it was. A silent machine counts as dead.
-func (p *past) draw() *status.Picture {
+func (p *savedCluster) draw() *status.Picture {
 	return status.New(p.copy.View(), p.files, status.Health{
 		Timeouts: status.Timeouts{AwayLimit: p.AwayLimit},
 		Seen: func(_ registry.MachineID, living bool, _ registry.Revision) status.Presence {
@@ -80,11 +80,11 @@ func (p *past) draw() *status.Picture {
 	}, p.Taken)
 }
 
-func (p *past) file(w http.ResponseWriter, r *http.Request) {
+func (p *savedCluster) file(w http.ResponseWriter, r *http.Request) {
 	hash := unit.Hash(r.PathValue("hash"))
 	rec, ok := p.copy.Get(registry.FileKey(hash))
 	if !ok {
-		says(func(*http.Request) ([]any, error) {
+		answer(func(*http.Request) ([]any, error) {
 			return nil, api.NotFound("file %s: not in the registry", hash.Short())
 		}).ServeHTTP(w, r)
 		return
@@ -92,7 +92,7 @@ func (p *past) file(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(rec.Value) // into memory
 }
 
-func (p *past) explain(r *http.Request) ([]any, error) {
+func (p *savedCluster) explain(r *http.Request) ([]any, error) {
 	var in api.ExplainRequest
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (p *past) explain(r *http.Request) ([]any, error) {
 	return []any{e}, err
 }
 
-func (p *past) simulate(r *http.Request) ([]any, error) {
+func (p *savedCluster) simulate(r *http.Request) ([]any, error) {
 	var scenario api.Scenario
 	if err := json.NewDecoder(r.Body).Decode(&scenario); err != nil {
 		return nil, err
@@ -116,7 +116,7 @@ func (p *past) simulate(r *http.Request) ([]any, error) {
 	return []any{prospect}, err
 }
 
-func (p *past) names(r *http.Request) (all []any, err error) {
+func (p *savedCluster) names(r *http.Request) (all []any, err error) {
 	var in api.NamesRequest
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (p *past) names(r *http.Request) (all []any, err error) {
 }
 
 // watch tells how units were. None ever changes.
-func (p *past) watch(r *http.Request) (all []any, err error) {
+func (p *savedCluster) watch(r *http.Request) (all []any, err error) {
 	var in api.WatchRequest
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 		return nil, err

@@ -2,8 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"slices"
-	"strings"
 	"syscall"
 
 	"google.golang.org/protobuf/proto"
@@ -13,30 +11,22 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// jobs decides about units that end by themselves, and about timers. All their state is in
+// the registry.
+//
 // A job does its work once each time an operator starts it, that is, once per
 // generation. When a machine reports that the run has ended, that is written into the
 // unit's record, and from then on the unit is only to be loaded: any agent then leaves
 // it as it is, also after a reboot or on another machine.
-
-// ending says how a unit with this file ends by itself.
-type ending uint8
-
-const (
-	unasked  ending = iota
-	never           // it is to go on until it is stopped
-	idle            // it may find that there is nothing to do, by a condition
-	jobOnce         // it is a job
-	jobAgain        // a job whose file restarts it: a failure does not end it
-)
-
-// finished says that the unit is a job that has had its run.
-func (u *unitEntry) finished() bool {
-	return registry.IsFinished(u.rec)
+type jobs struct {
+	cluster  *placement.Cluster
+	machines *machines
+	files    *files
 }
 
 // targetOn is what a unit is to be on a machine that it is placed on.
-func (x *index) targetOn(u *unitEntry, id registry.MachineID) registry.Target {
-	if u.finished() || x.cluster.Unit(u.name).Options.Global && x.ranOn(u, id) {
+func (js *jobs) targetOn(u *unitEntry, id registry.MachineID) registry.Target {
+	if u.finished() || js.cluster.Unit(u.name).Options.Global && js.ranOn(u, id) {
 		return registry.Target_LOADED
 	}
 	return max(u.rec.Target, registry.Target_LOADED)
@@ -45,28 +35,28 @@ func (x *index) targetOn(u *unitEntry, id registry.MachineID) registry.Target {
 // ranOn says whether a unit that runs on each machine, and is a job, has had its run on
 // one of them. The machine's own records show that: there is no record for all machines
 // together.
-func (x *index) ranOn(u *unitEntry, id registry.MachineID) bool {
+func (js *jobs) ranOn(u *unitEntry, id registry.MachineID) bool {
 	if u.rec.Target != registry.Target_LAUNCHED {
 		return false
 	}
 	a := u.assigned.at(id)
-	if a.GetTarget() == registry.Target_LOADED && a.Generation == u.rec.Generation && x.alike(a.File, u.rec.File) {
+	if a.GetTarget() == registry.Target_LOADED && a.Generation == u.rec.Generation && js.files.alike(a.File, u.rec.File) {
 		return true
 	}
-	_, ended := x.runEnded(u, id, u.observed.at(id))
-	return ended && x.isJob(u)
+	_, ended := js.runEnded(u, id, u.observed.at(id))
+	return ended && js.files.isJob(u)
 }
 
 // finish writes that a job has had its run, together with what its machine is to do
 // with it.
-func (x *index) finish(u *unitEntry) change {
+func (js *jobs) finish(u *unitEntry) change {
 	c := change{unit: u.name, note: "job finished"}
-	if u.rec.GetTarget() != registry.Target_LAUNCHED || u.finished() || x.cluster.Unit(u.name).Options.Global {
+	if u.rec.GetTarget() != registry.Target_LAUNCHED || u.finished() || js.cluster.Unit(u.name).Options.Global {
 		return c
 	}
 	for id, o := range u.observed.all() {
-		failure, ended := x.runEnded(u, id, o)
-		if !ended || !x.isJob(u) {
+		failure, ended := js.runEnded(u, id, o)
+		if !ended || !js.files.isJob(u) {
 			continue
 		}
 		next := proto.CloneOf(u.rec)
@@ -89,37 +79,37 @@ func (x *index) finish(u *unitEntry) change {
 // awaitsEnd says that a unit is to go to another machine, and the one it leaves may still
 // run it. The last run of a job or timer is known only once the unit is gone there; other
 // units wait if they must not run twice.
-func (x *index) awaitsEnd(u *unitEntry, d placement.Decision) bool {
+func (js *jobs) awaitsEnd(u *unitEntry, d placement.Decision) bool {
 	if len(d.On) != 1 || u.rec.Target != registry.Target_LAUNCHED || u.finished() {
 		return false
 	}
 	if a := u.assigned.at(d.On[0]); a.GetTarget() == registry.Target_LAUNCHED {
 		return false
 	}
-	options := x.cluster.Unit(u.name).Options
+	options := js.cluster.Unit(u.name).Options
 	for id := range u.assigned.all() {
-		if id != d.On[0] && x.mayRun(id, options.Fencing) {
-			return !options.Global && (options.Fencing > unit.FencingNone || u.isTimer() || x.isJob(u))
+		if id != d.On[0] && js.machines.mayRun(id, options.Fencing) {
+			return !options.Global && (options.Fencing > unit.FencingNone || u.isTimer() || js.files.isJob(u))
 		}
 	}
-	return x.runsApart(u, d.On[0], options.Fencing)
+	return js.machines.runsApart(u, d.On[0], options.Fencing)
 }
 
 // runEnded says whether a machine has reported the end of a unit's run for its present
 // generation, and why the run failed, if it did. Success counts even if the machine has
 // gone since then. A failure doesn't: the run may have been cut off with the machine.
-func (x *index) runEnded(u *unitEntry, id registry.MachineID, o observation) (failure string, ended bool) {
+func (js *jobs) runEnded(u *unitEntry, id registry.MachineID, o observation) (failure string, ended bool) {
 	if o.Observed == nil || o.Generation != u.rec.Generation {
 		return "", false
 	}
 	switch {
 	case o.Gone:
 		return "", o.Result == "success"
-	case !x.alike(o.File, u.rec.File):
+	case !js.files.alike(o.File, u.rec.File):
 		return "", false
 	case o.Active == "inactive":
 		return "", o.Reason == "" && (o.Result == "" || o.Result == "success")
-	case o.Active == "failed" && !cutOff(o) && x.counts(id, o) && x.machines[id].away == nil && x.endingOf(u.name, u.rec.File) != jobAgain:
+	case o.Active == "failed" && !cutOff(o) && js.machines.isCurrent(id, o) && js.machines.byID[id].away == nil && js.files.endingOf(u.name, u.rec.File) != jobAgain:
 		return cmp.Or(o.Reason, o.Result, "failed"), true
 	}
 	return "", false
@@ -128,39 +118,4 @@ func (x *index) runEnded(u *unitEntry, id registry.MachineID, o observation) (fa
 // cutOff says that a run was ended from outside, as by a machine that goes down.
 func cutOff(o observation) bool {
 	return o.Result == "signal" && syscall.Signal(o.ExitStatus) == syscall.SIGTERM
-}
-
-// isJob says whether a unit's file is a job's.
-func (x *index) isJob(u *unitEntry) bool { return x.endingOf(u.name, u.rec.File) >= jobOnce }
-
-// endingOf says how a unit with this file ends.
-func (x *index) endingOf(name unit.Name, file string) ending {
-	h := unit.Hash(file)
-	f := x.files[h]
-	if f == nil || f.modified == 0 {
-		return never
-	}
-	if f.ends == unasked {
-		src, there := x.records.Get(registry.FileKey(h))
-		if !there { // it was just deleted, and that event has not arrived yet
-			return never
-		}
-		f.ends = endingIn(parse(name, src.Value).runs)
-	}
-	return f.ends
-}
-
-func endingIn(f *unit.File) ending {
-	switch {
-	case f == nil: // it can't be read
-		return never
-	case f.IsJob():
-		if restart, ok := f.Last("Service", "Restart"); ok && restart.Text != "no" {
-			return jobAgain
-		}
-		return jobOnce
-	case slices.ContainsFunc(f.Keys("Unit"), func(key string) bool { return strings.HasPrefix(key, "Condition") }):
-		return idle
-	}
-	return never
 }

@@ -19,53 +19,46 @@ import (
 // memory as the first, so only one exists at a time.
 func (e *Engine) LookAtCopy(ctx context.Context, f func(*placement.Cluster)) error {
 	select {
-	case e.second <- struct{}{}:
-		defer func() { <-e.second }()
+	case e.cloning <- struct{}{}:
+		defer func() { <-e.cloning }()
 	case <-ctx.Done():
 		return fmt.Errorf("look at a copy of the engine's index: %w", ctx.Err())
 	}
-	var second *index
-	if err := e.look(ctx, func(x *index) { second = x.second() }); err != nil {
+	var clone *index
+	if err := e.inspect(ctx, func(x *index) { clone = x.clone() }); err != nil {
 		return err
 	}
-	if err := second.fill(ctx, time.Now()); err != nil {
+	if err := clone.fill(ctx, time.Now()); err != nil {
 		return err
 	}
-	f(second.cluster)
+	f(clone.cluster)
 	return nil
 }
 
-// second returns an index for fill, with all that this one knows and can't be read in
+// clone returns an index for fill, with all that this one knows and can't be read in
 // the registry's records. Machines are few, so this only takes a moment.
-func (x *index) second() *index {
-	to := newIndex(slog.New(slog.DiscardHandler), x.timing, x.gossip)
-	to.records, to.identity, to.braked = x.records, x.identity, x.braked
-	for id, m := range x.machines {
+func (x *index) clone() *index {
+	to := newIndex(slog.New(slog.DiscardHandler), x.timing, x.machines.gossip)
+	to.identity, to.frozen = x.identity, x.frozen
+	to.records.view, to.machines.braked, to.restore.revision = x.records.view, x.machines.braked, x.restore.revision
+	for id, m := range x.machines.byID {
 		is := *m
 		is.strays = nil // fill finds them
-		to.machines[id] = &is
+		to.machines.byID[id] = &is
 	}
-	for name, by := range x.taken {
-		to.taken[name] = maps.Clone(by)
-	}
-	for name, by := range x.unfit {
-		to.unfit[name] = maps.Clone(by)
-	}
-	for name, on := range x.absent {
-		to.absent[name] = maps.Clone(on)
-	}
+	to.refusals.copyFrom(x.refusals)
 	to.unplaced = maps.Clone(x.unplaced)
 	return to
 }
 
-// fill reads the registry's records into a second index.
+// fill reads the registry's records into a clone.
 func (x *index) fill(ctx context.Context, now time.Time) error {
-	for _, m := range x.machines {
+	for _, m := range x.machines.byID {
 		if m.known.ID != "" {
 			x.cluster.SetMachine(m.known)
 		}
 	}
-	for name, on := range x.absent {
+	for name, on := range x.refusals.absent {
 		for id := range on {
 			x.cluster.SetAbsent(id, name, true)
 		}
@@ -81,20 +74,16 @@ func (x *index) fill(ctx context.Context, now time.Time) error {
 		switch kind, _, _ := strings.Cut(rec.Key, "/"); kind + "/" {
 		case registry.ClusterPrefix, registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix: // known
 		default:
-			x.learn(rec, now)
+			x.load(rec, now)
 		}
 	}
-	x.learnt(now)
-	for name := range x.taken {
-		x.dirty[name] = true
-	}
-	for name := range x.unfit {
-		x.dirty[name] = true
-	}
+	x.finishLoad(now)
+	x.queue.markAll(maps.Keys(x.refusals.byMachine))
+	x.queue.markAll(maps.Keys(x.refusals.unfit))
 	x.syncDirty()
 	var waiting []unit.Name
 	for name := range x.unplaced {
-		if x.decidable(name) {
+		if x.records.decidable(name) {
 			waiting = append(waiting, name)
 		}
 	}

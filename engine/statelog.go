@@ -3,40 +3,28 @@ package engine
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 )
 
-// eventOf is the kind of event that a change is, by its note; empty for a change that
-// only cleans up after an event.
-var eventOf = map[string]string{
-	"unit placed":              registry.EventPlaced,
-	"unit placed again":        registry.EventPlaced,
-	"unit moved":               registry.EventMoved,
-	"unit taken off":           registry.EventTakenOff,
-	"unclaimed unit taken off": registry.EventTakenOff,
-	"unit pending":             registry.EventPending,
-	"unit can't be decided":    registry.EventPending,
-	"assignment updated":       registry.EventUpdated,
-	"new version settled":      registry.EventSettled,
-	"new version taken back":   registry.EventTakenBack,
-	noteInterrupted:            registry.EventInterrupted,
-	"unit destroyed":           registry.EventDestroyed,
+// stateLog logs what happens to units on their machines, from the machines' reports.
+type stateLog struct {
+	log     *slog.Logger
+	failing map[string]failure            // by machine and unit; logged if they last
+	before  view                          // the reports before the changes that arrive next; nil: the index's view has them
+	since   map[string]*registry.Observed // what has arrived since that view, by key
 }
 
-// reports are what machines had reported before the changes that arrive next.
-type reports struct {
-	view  records
-	since map[string]*registry.Observed // what has arrived since that view, by key
-}
-
-// tellStates logs what happened to units on their machines, from the changes that arrived. Only the
+// logChanges logs what happened to units on their machines, from the changes that arrived. Only the
 // leader does so; otherwise it would be logged several times. It returns how often units restarted
 // by themselves.
-func (x *index) tellStates(known *reports, arrived []registry.Changes, at time.Time) (restarts uint64) {
-	before, last := known.view, known.since
+func (s *stateLog) logChanges(before view, arrived []registry.Changes, at time.Time) (restarts uint64) {
+	if s.before == nil {
+		s.before, s.since = before, map[string]*registry.Observed{}
+	}
 	for _, c := range arrived {
 		for _, e := range c.Events {
 			rest, ok := strings.CutPrefix(e.Key, registry.ObservedPrefix)
@@ -47,23 +35,23 @@ func (x *index) tellStates(known *reports, arrived []registry.Changes, at time.T
 			if err != nil {
 				continue // it is reported elsewhere
 			}
-			was, seen := last[e.Key]
+			was, seen := s.since[e.Key]
 			if !seen {
-				rec, _ := before.Get(e.Key)
+				rec, _ := s.before.Get(e.Key)
 				was, _ = registry.Decode[registry.Observed](rec) // nil without one
 			}
-			last[e.Key] = now
-			delete(x.failing, rest)
+			s.since[e.Key] = now
+			delete(s.failing, rest)
 			restarts += restartsBetween(was, now)
 			if reason := killsBetween(was, now); reason != "" {
-				x.tellState(rest, registry.EventOOM, reason)
+				s.logEvent(rest, registry.EventOOM, reason)
 			}
-			switch event, reason := becameOf(was, now); event {
+			switch event, reason := transition(was, now); event {
 			case "":
 			case registry.EventFailed:
-				x.failing[rest] = failure{reason, at}
+				s.failing[rest] = failure{reason, at}
 			default:
-				x.tellState(rest, event, reason)
+				s.logEvent(rest, event, reason)
 			}
 		}
 	}
@@ -89,7 +77,7 @@ func killsBetween(was, now *registry.Observed) string {
 	}
 	pause := time.Duration(now.LastOomUnixUs-was.GetLastOomUnixUs()) * time.Microsecond
 	switch {
-	case now.OomKills <= before, now.OomKills > always && pause < quiet && !worthTelling(before, now.OomKills):
+	case now.OomKills <= before, now.OomKills > always && pause < quiet && !isMilestone(before, now.OomKills):
 		return ""
 	case now.OomKills == 1:
 		return "the kernel killed a process"
@@ -104,37 +92,37 @@ type failure struct {
 	at     time.Time
 }
 
-// failedFor is how long a failure has to last to be logged.
-const failedFor = time.Second
+// failureDelay is how long a failure has to last to be logged.
+const failureDelay = time.Second
 
-// tellFailures logs failures that have lasted. It returns when to look again; zero: there
+// logFailures logs failures that have lasted. It returns when to look again; zero: there
 // are no others.
-func (x *index) tellFailures(now time.Time) (next time.Time) {
-	for _, place := range sortedKeys(x.failing) {
-		f := x.failing[place]
-		if due := f.at.Add(failedFor); now.Before(due) {
+func (s *stateLog) logFailures(now time.Time) (next time.Time) {
+	for _, place := range sortedKeys(s.failing) {
+		f := s.failing[place]
+		if due := f.at.Add(failureDelay); now.Before(due) {
 			next = earlier(next, due)
 			continue
 		}
-		delete(x.failing, place)
-		x.tellState(place, registry.EventFailed, f.reason)
+		delete(s.failing, place)
+		s.logEvent(place, registry.EventFailed, f.reason)
 	}
 	return next
 }
 
-// tellState logs an event of a unit on a machine, by the rest of their keys.
-func (x *index) tellState(place, event, reason string) {
+// logEvent logs an event of a unit on a machine, by the rest of their keys.
+func (s *stateLog) logEvent(place, event, reason string) {
 	m, name, _ := registry.CutMachineUnit(place)
 	attrs := []any{"unit", name, "machine", m}
 	if reason != "" {
 		attrs = append(attrs, "reason", reason)
 	}
-	x.log.Info("unit "+event, append(attrs, registry.EventKey, event)...)
+	s.log.Info("unit "+event, append(attrs, registry.EventKey, event)...)
 }
 
-// becameOf returns the difference between two reports of a machine about a unit, as far
+// transition returns the difference between two reports of a machine about a unit, as far
 // as people want to know it; was is nil for the first report.
-func becameOf(was, now *registry.Observed) (event, reason string) {
+func transition(was, now *registry.Observed) (event, reason string) {
 	if was == nil || was.Incarnation != now.Incarnation {
 		was = &registry.Observed{}
 	}
@@ -149,7 +137,7 @@ func becameOf(was, now *registry.Observed) (event, reason string) {
 	case now.Active == "failed" && was.Active != "failed":
 		return registry.EventFailed, endOf(now)
 	case now.Restarts > was.Restarts:
-		if !worthTelling(was.Restarts, now.Restarts) {
+		if !isMilestone(was.Restarts, now.Restarts) {
 			return "", ""
 		}
 		return registry.EventRestarted, strings.TrimSuffix(fmt.Sprintf("%s; %d times so far", endOf(now), now.Restarts), "; 1 times so far")
@@ -166,9 +154,9 @@ func becameOf(was, now *registry.Observed) (event, reason string) {
 	return "", ""
 }
 
-// worthTelling says whether a count has passed one of 1, 2, 5, 10, 20, 50, 100 …: a unit
+// isMilestone says whether a count has passed one of 1, 2, 5, 10, 20, 50, 100 …: a unit
 // that fails all night doesn't fill the journal.
-func worthTelling(was, now uint32) bool {
+func isMilestone(was, now uint32) bool {
 	for step := uint64(1); step <= uint64(now); step *= 10 {
 		for _, n := range []uint64{step, 2 * step, 5 * step} {
 			if uint64(was) < n && n <= uint64(now) {

@@ -1,0 +1,192 @@
+package engine
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// refusals remembers why machines have refused units, and passes that on to placement.
+// A refusal outlasts the unit's stay on the machine, so that it isn't sent back.
+type refusals struct {
+	cluster  *placement.Cluster
+	queue    *queue
+	machines *machines
+	files    *files
+
+	byMachine map[unit.Name]map[registry.MachineID]refusal // those that hold for one machine
+	// unfit is what systemds of these versions were seen to reject in a unit's
+	// file. What one machine said holds for all of the same version.
+	unfit map[unit.Name]map[string]refusal
+	// absent are the units that machines were seen to lack though others require
+	// them, with the revision of the record that said so.
+	absent map[unit.Name]map[registry.MachineID]registry.Revision
+}
+
+func newRefusals(cluster *placement.Cluster, queue *queue, machines *machines, files *files) *refusals {
+	return &refusals{
+		cluster: cluster, queue: queue, machines: machines, files: files,
+		byMachine: map[unit.Name]map[registry.MachineID]refusal{},
+		unfit:     map[unit.Name]map[string]refusal{},
+		absent:    map[unit.Name]map[registry.MachineID]registry.Revision{},
+	}
+}
+
+// copyFrom takes over what the refusals of another index hold.
+func (rf *refusals) copyFrom(other *refusals) {
+	for name, by := range other.byMachine {
+		rf.byMachine[name] = maps.Clone(by)
+	}
+	for name, by := range other.unfit {
+		rf.unfit[name] = maps.Clone(by)
+	}
+	for name, on := range other.absent {
+		rf.absent[name] = maps.Clone(on)
+	}
+}
+
+// refusal is what a machine said of a unit; empty once it was taken back.
+type refusal struct {
+	rule       string
+	detail     string
+	generation uint64
+}
+
+// note remembers why a machine refuses a unit. The refusal is withdrawn by
+// an operator's next change of the unit, or by the machine when it carries out
+// its assignment. Reports about the unit while it is leaving don't withdraw it.
+func (rf *refusals) note(m *machineEntry, u *unitEntry, o observation) {
+	a := u.assigned.at(m.id)
+	rule, detail, _ := registry.CutRefusal(o.Reason)
+	switch {
+	case o.Reason == registry.ReasonFound:
+		if rf.byMachine[u.name] != nil {
+			rf.byMachine[u.name][m.id] = refusal{}
+		}
+	case rule == registry.RuleNameTaken, rule == registry.RuleNoPath, rule == registry.RuleUnfit && rf.files.placesFiles(u):
+		setInner(rf.byMachine, u.name, m.id, refusal{rule, detail, o.Generation})
+	case rule == registry.RuleUnfit:
+		setInner(rf.unfit, u.name, m.rec.GetFacts()[registry.FactSystemd], refusal{rule, detail, o.Generation})
+	case rf.byMachine[u.name][m.id].detail != "" && a.live() &&
+		o.Generation >= a.Generation && o.File == a.File:
+		rf.byMachine[u.name][m.id] = refusal{}
+	}
+}
+
+// sync tells placement which machines refuse a unit. An
+// operator's next change of the unit makes the engine try again, as does a new
+// unit of that name.
+func (rf *refusals) sync(u *unitEntry, before, after placement.Unit) {
+	rf.forgetMissing(before)
+	rf.retryMissing(after, u.modified)
+	rf.noteMissing(u, after)
+	if u.nothing() {
+		delete(rf.unfit, u.name)
+	}
+	for id, t := range rf.byMachine[u.name] {
+		if t.detail == "" || u.rec.GetGeneration() > t.generation || u.nothing() {
+			delete(rf.byMachine[u.name], id)
+			t.detail = ""
+		}
+		rf.cluster.SetRefused(id, u.name, t.rule, t.detail)
+	}
+	if len(rf.byMachine[u.name]) == 0 {
+		delete(rf.byMachine, u.name)
+	}
+}
+
+// forgetMachine forgets what a machine refused before it was rebooted.
+func (rf *refusals) forgetMachine(id registry.MachineID) {
+	rf.cluster.ClearRefusals(id)
+	for name, machines := range rf.absent {
+		if _, ok := machines[id]; ok {
+			rf.forgetAbsent(id, name)
+		}
+	}
+	for name, machines := range rf.byMachine {
+		if _, ok := machines[id]; ok {
+			delete(machines, id)
+			rf.queue.dirty[name] = true
+		}
+	}
+}
+
+// unfitNow returns what each version of systemd rejects in the unit as it is now.
+func (rf *refusals) unfitNow(u *unitEntry) map[string]string {
+	var now map[string]string
+	for version, r := range rf.unfit[u.name] {
+		if u.rec.GetGeneration() > r.generation {
+			delete(rf.unfit[u.name], version)
+			continue
+		}
+		if now == nil {
+			now = map[string]string{}
+		}
+		now[version] = r.detail
+	}
+	return now
+}
+
+// noteMissing remembers which machines haven't got a unit of their own that u
+// requires. A required unit that the cluster has is already on its way there.
+func (rf *refusals) noteMissing(u *unitEntry, is placement.Unit) {
+	if len(is.Requires) == 0 {
+		return
+	}
+	for id, o := range u.observed.all() {
+		if o.Observed == nil { // its record can't be read
+			continue
+		}
+		rule, detail, _ := registry.CutRefusal(o.Reason)
+		name := unit.Name(detail)
+		requires := func(required unit.Name) bool { return u.name.Companion(required) == name }
+		if rule != registry.RuleMissing || !rf.machines.isCurrent(id, o) || o.modified < u.modified || rf.cluster.Has(name) || !slices.ContainsFunc(is.Requires, requires) {
+			continue
+		}
+		setInner(rf.absent, name, id, o.modified)
+		rf.cluster.SetAbsent(id, name, true)
+	}
+}
+
+// retryMissing lets machines be tried again for a unit's requirements once an
+// operator has changed the unit: they may have them by now.
+func (rf *refusals) retryMissing(u placement.Unit, changed registry.Revision) {
+	if len(rf.absent) == 0 {
+		return
+	}
+	for _, required := range u.Requires {
+		name := u.Name.Companion(required)
+		for id, at := range rf.absent[name] {
+			if at < changed {
+				rf.forgetAbsent(id, name)
+				rf.queue.mark(rf.cluster.Wakes(id)...)
+			}
+		}
+	}
+}
+
+// forgetMissing forgets which machines lack a unit that nobody requires any more.
+func (rf *refusals) forgetMissing(u placement.Unit) {
+	if len(rf.absent) == 0 {
+		return
+	}
+	for _, required := range u.Requires {
+		name := u.Name.Companion(required)
+		if rf.absent[name] == nil || rf.cluster.AnyRequires(name) {
+			continue
+		}
+		for id := range rf.absent[name] {
+			rf.forgetAbsent(id, name)
+		}
+	}
+}
+
+func (rf *refusals) forgetAbsent(id registry.MachineID, name unit.Name) {
+	rf.cluster.SetAbsent(id, name, false)
+	if delete(rf.absent[name], id); len(rf.absent[name]) == 0 {
+		delete(rf.absent, name)
+	}
+}
