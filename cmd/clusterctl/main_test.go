@@ -47,6 +47,8 @@ func mainWithErrorID() {
 // TestScripts runs each script against an API of its own over a registry in
 // memory. There is no engine and no machine: scripts say themselves what those
 // would write.
+//
+//test:norace it starts programs
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: filepath.Join("testdata", "script"),

@@ -63,6 +63,7 @@ func serve(t *testing.T, dir string) (host, caFile string) {
 	return listener.Addr().String(), filepath.Join(dir, "ca.crt")
 }
 
+//test:norace it starts programs
 func TestScripts(t *testing.T) {
 	host, ca := serve(t, t.TempDir())
 	testscript.Run(t, testscript.Params{

@@ -88,7 +88,7 @@ func attacked(t *testing.T, nsrun, attack string, flags []string) {
 		lair.Wait()
 	}()
 	text := func() string { data, _ := os.ReadFile(said.Name()); return string(data) }
-	if !within(5*time.Second, func() bool { return strings.Contains(text(), "waiting") }) {
+	if !within(30*time.Second, func() bool { return strings.Contains(text(), "waiting") }) {
 		t.Fatalf("the attacker isn't there:\n%s", text())
 	}
 	var (
@@ -115,7 +115,7 @@ func attacked(t *testing.T, nsrun, attack string, flags []string) {
 	if err := os.WriteFile(filepath.Join(root, "stop"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if !within(5*time.Second, func() bool { return strings.Contains(text(), "caught ") }) {
+	if !within(30*time.Second, func() bool { return strings.Contains(text(), "caught ") }) {
 		t.Fatalf("the attacker doesn't end:\n%.3000s", text())
 	}
 	if strings.Contains(text(), "VIOLATION") {

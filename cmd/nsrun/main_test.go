@@ -1,3 +1,5 @@
+//test:root its tests start containers
+//test:norace its tests start programs
 package main
 
 import (

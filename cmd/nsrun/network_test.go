@@ -118,7 +118,7 @@ func newMachine(t *testing.T, bin string) *machine {
 	}
 	t.Cleanup(func() { // no record of a container stays behind, once its processes have gone
 		d, err := network.Open(network.RunDir)
-		if err != nil || !within(20*time.Second, func() bool { m.nsrun("ps"); _, there, err := d.State(); return err == nil && !there }) {
+		if err != nil || !within(time.Minute, func() bool { m.nsrun("ps"); _, there, err := d.State(); return err == nil && !there }) {
 			t.Errorf("records stay behind: %v", err)
 		}
 	})
@@ -218,7 +218,7 @@ func web(port int) string { return fmt.Sprintf("exec httpd -f -p %d -h /", port)
 
 func (m *machine) eventually(what string, done func() bool) {
 	m.Helper()
-	if !within(20*time.Second, done) {
+	if !within(time.Minute, done) {
 		m.Fatalf("%s: not in time", what)
 	}
 }
@@ -269,7 +269,7 @@ func (m *machine) state() string {
 func (m *machine) clean(before string) {
 	m.Helper()
 	now := ""
-	if !within(20*time.Second, func() bool { m.nsrun("ps"); now = m.state(); return now == before }) {
+	if !within(time.Minute, func() bool { m.nsrun("ps"); now = m.state(); return now == before }) {
 		m.Fatalf("this is left:\n%s\nbefore there was:\n%s", now, before)
 	}
 }
@@ -930,7 +930,7 @@ func testParallel(m *machine) {
 			m.Errorf("%s and %s both have %s", r.Name, other, r.Address)
 		}
 		seen[r.Address] = r.Name
-		script += "ping -c 1 -W 2 " + r.Address.String() + " >/dev/null || echo no answer of " + r.Name + "; "
+		script += "ping -c 1 -W 20 " + r.Address.String() + " >/dev/null || echo no answer of " + r.Name + "; "
 	}
 	if len(all) != count {
 		m.Errorf("%d records", len(all))

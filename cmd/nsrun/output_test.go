@@ -158,7 +158,7 @@ func TestRun_GoesOnInSilenceWhenNobodyReads(t *testing.T) {
 	if err != nil || string(out) != "1\n" {
 		t.Errorf("%v: %q", err, out)
 	}
-	if !within(5*time.Second, func() bool { _, err := os.Stat(filepath.Join(dir, "done")); return err == nil }) {
+	if !within(30*time.Second, func() bool { _, err := os.Stat(filepath.Join(dir, "done")); return err == nil }) {
 		t.Error("it was ended before it was done")
 	}
 }

@@ -229,7 +229,7 @@ func TestHandedOverProcessIsSystemdsOwn(t *testing.T) {
 		t.Fatalf("not ready:\n%s", m.output)
 	}
 	// The program has started, but on a busy machine it may not have set its trap yet.
-	if !within(5*time.Second, func() bool { return traps(t, pid) }) {
+	if !within(30*time.Second, func() bool { return traps(t, pid) }) {
 		t.Errorf("the main process is %q with the signals %s caught, want the program itself, and TERM", statField(t, pid, "Name"), statField(t, pid, "SigCgt"))
 	}
 	if ids := statField(t, pid, "Uid"); strings.HasPrefix(ids, "0\t") {

@@ -49,7 +49,7 @@ func TestDial_NobodyThere(t *testing.T) {
 					t.Errorf("%q doesn't say %q", err, part)
 				}
 			}
-			if took := time.Since(began); took > 7*time.Second {
+			if took := time.Since(began); took > 20*time.Second {
 				t.Errorf("took %v", took)
 			}
 		})

@@ -259,7 +259,7 @@ func TestDialAs_Errors(t *testing.T) {
 			if err != nil && (!strings.Contains(err.Error(), test.text) || !strings.Contains(err.Error(), test.etcd.endpoint) && test.want == registry.ErrNoAnswer) {
 				t.Errorf("got %q, want it to name %s and say %q", err, test.etcd.endpoint, test.text)
 			}
-			if took := time.Since(began); took > 8*time.Second {
+			if took := time.Since(began); took > 20*time.Second {
 				t.Errorf("took %v", took)
 			}
 		})

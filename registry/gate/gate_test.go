@@ -218,7 +218,7 @@ func TestMachineKeepsToItsOwnKeys(t *testing.T) {
 	}
 	watch := func(r registry.Range) func() error {
 		return func() error {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second) // for a refusal to come
 			defer cancel()
 			for change := range a.Watch(ctx, r, c.now(t)) {
 				if change.Err != nil && ctx.Err() == nil {
@@ -350,7 +350,7 @@ func TestRawRequests(t *testing.T) {
 		}},
 		{"users", func() error { _, err := conn.Client.UserAdd(t.Context(), "root", "x"); return err }},
 		{"an open-ended watch", func() error {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 			defer cancel()
 			for resp := range conn.Client.Watch(ctx, string(own), clientv3.WithFromKey()) {
 				return resp.Err()

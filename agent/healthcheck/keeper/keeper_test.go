@@ -31,7 +31,7 @@ func newBench(t testing.TB) *bench {
 	}
 	b := &bench{t: t, dir: t.TempDir()}
 	b.nsrun = filepath.Join(b.dir, "nsrun")
-	if out, err := exec.Command("go", "build", "-o", b.nsrun, "../../../cmd/nsrun").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", b.nsrun, "../../../cmd/nsrun").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	busybox, err := exec.LookPath("busybox")
@@ -119,6 +119,7 @@ func (b *bench) run() (stop func()) {
 	return func() { cancel(); <-done }
 }
 
+//test:root it starts containers
 func TestKeeper(t *testing.T) {
 	b := newBench(t)
 	b.start("before", "--health-cmd", "true")

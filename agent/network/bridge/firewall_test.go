@@ -1,3 +1,4 @@
+//test:root its tests make networks
 package bridge
 
 import (

@@ -70,6 +70,7 @@ func TestRecoverWithManyReboots(t *testing.T) {
 	}
 }
 
+//test:root clusterd recover refuses other users
 func TestRecoverIsRefusedOnALearner(t *testing.T) {
 	if os.Geteuid() != 0 && testing.Short() {
 		t.Skip("clusterd recover needs root")
