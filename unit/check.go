@@ -137,8 +137,8 @@ func (c *checker) knows(section string) bool {
 	return slices.Contains(c.sections(), section)
 }
 
-// someoneElses says whether a section is not one of systemd's.
-func someoneElses(section string) bool {
+// isForeignSection says whether a section is not one of systemd's.
+func isForeignSection(section string) bool {
 	return strings.HasPrefix(section, "X-") || isQuadletSection(section)
 }
 
@@ -148,7 +148,7 @@ func (c *checker) meantForCluster(section string) string {
 	best := suggest.Word(section, slices.Values([]string{clusterSection, fleetSection}))
 	longer := len(section) > len(best)+2 // such as X-FleetMonitor, which is not a typo
 	if best == "" || best == section || longer || !slices.ContainsFunc(c.file.assignments, func(a assignment) bool {
-		return a.section == section && slices.Contains(optionKeys, canonical(a.key))
+		return a.section == section && optionKeys().find(canonical(a.key)) != nil
 	}) {
 		return ""
 	}
@@ -156,10 +156,10 @@ func (c *checker) meantForCluster(section string) string {
 }
 
 func (c *checker) section(h header) {
-	if best := c.meantForCluster(h.name); best != "" && someoneElses(h.name) {
+	if best := c.meantForCluster(h.name); best != "" && isForeignSection(h.name) {
 		c.ignored(h.line, fmt.Sprintf("the cluster doesn't read [%s]", excerpt(h.name)), "write ["+best+"]")
 	}
-	if c.knows(h.name) || someoneElses(h.name) {
+	if c.knows(h.name) || isForeignSection(h.name) {
 		return
 	}
 	all := "[" + strings.Join(c.sections(), "], [") + "]"
@@ -192,7 +192,7 @@ func (c *checker) assignment(a assignment) {
 		c.unknown(a.Line, fmt.Sprintf("systemd no longer knows %s=", a.key), "take it out")
 	case s.since > c.Systemd:
 		c.unknown(a.Line, fmt.Sprintf("%s= came with systemd %d, and %d ignores it", a.key, s.since, c.Systemd), "take it out, or run the unit where systemd is newer")
-	case slices.Contains(inertFor[a.key], c.name.Type()):
+	case slices.Contains(ignoredInTypes[a.key], c.name.Type()):
 		c.fail(a.Line, fmt.Sprintf("systemd ignores %s= in a .%s", a.key, c.name.Type()), "take it out")
 	default:
 		before := len(c.problems)
@@ -202,14 +202,14 @@ func (c *checker) assignment(a assignment) {
 			c.pasted(a, s.useOf(), before)
 		}
 		if s.until > 0 && len(c.problems) == before {
-			c.outlived(s, a)
+			c.deprecated(s, a)
 		}
 	}
 }
 
-// inertFor are settings that sections share, and that systemd ignores in units
+// ignoredInTypes are settings that sections share, and that systemd ignores in units
 // of these types, with a line in its journal.
-var inertFor = map[string][]string{
+var ignoredInTypes = map[string][]string{
 	"Delegate":                            {"socket", "mount", "swap", "slice"},
 	"ManagedOOMSwap":                      {"socket", "mount", "swap"},
 	"ManagedOOMMemoryPressure":            {"socket", "mount", "swap"},
@@ -226,7 +226,7 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		}
 	}
 	what := fmt.Sprintf("[%s] has no setting %s=", a.section, excerpt(a.key))
-	if slices.Contains(optionKeys, a.key) {
+	if optionKeys().find(a.key) != nil {
 		c.unknown(a.Line, what, "move it to ["+clusterSection+"]")
 		return
 	}
@@ -234,7 +234,7 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		c.unknown(a.Line, fmt.Sprintf("%s= belongs in [%s], which a .%s doesn't have", a.key, strings.Join(elsewhere, "], ["), c.name.Type()), "take it out")
 		return
 	}
-	if word := meant(a.key); word != "" {
+	if word := correctionOf(a.key); word != "" {
 		if _, _, ok := lookUp(a.section, word); ok {
 			c.unknown(a.Line, what, "write "+word+"=")
 			return

@@ -31,7 +31,7 @@ func (c *checker) units(s setting, a assignment) {
 		if _, quadlet := serviceOfQuadlet(text); quadlet {
 			name, known = text, true // wrong on any machine, and the fix keeps the specifiers
 		}
-		if !known || c.name.IsTemplate() && instanced(text[strings.LastIndexByte(text, '.')+1:]) {
+		if !known || c.name.IsTemplate() && variesByInstance(text[strings.LastIndexByte(text, '.')+1:]) {
 			continue // it becomes a name on the machine, or gets its type from the instance
 		}
 		if what, fix := c.unitName(s, name); what != "" {

@@ -18,7 +18,7 @@ func (c *checker) wholeUnit() {
 	if c.file.isQuadlet() {
 		return // what is to run becomes known when it is rendered
 	}
-	c.isolates()
+	c.checkIsolate()
 	c.pam()
 	switch c.name.Type() {
 	case "service":
@@ -145,8 +145,8 @@ func commandCount(values []Value) int {
 	return n
 }
 
-// isolates checks that a failure of the unit has one unit to leave running.
-func (c *checker) isolates() {
+// checkIsolate checks that a failure of the unit has one unit to leave running.
+func (c *checker) checkIsolate() {
 	mode, _ := c.file.Last("Unit", "OnFailureJobMode")
 	names := 0
 	for _, d := range c.file.Dependencies(c.name) {

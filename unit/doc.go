@@ -21,24 +21,8 @@
 // %j %J and %% are expanded. [X-Fleet] and fleet's older names of the keys mean
 // the same; what is unknown there is a warning.
 //
-//	Global=yes                 one on every machine that fits
-//	MachineID=m1               this machine only: host name, or the beginning of its id
-//	MachineOf=db.service       where this unit is; patterns such as db@*.service will do
-//	After=db.service           once this unit is active, on whatever machine
-//	Conflicts=web@*.service    never where one of these is, both ways
-//	Replaces=old.service       takes the machine of this one, which goes elsewhere
-//	MachineMetadata=key=value  what the machine's metadata must be: see [ParseRequirements]
-//	Prefer=disk=ssd            the same, if possible
-//	Spread=rack                units of one template evenly over this metadata's values
-//	Fencing=lease              never two copies: a machine that is cut off ends its own before another starts
-//	Fencing=manual             stays with a lost machine until an operator confirms that this is dead
-//	Priority=10                the larger goes first where there isn't room for all
-//	Requests=cpu=0.5 memory=1G tasks=50   needs, where the unit's own limits don't say
-//	Start=no                   submitted only, when its directory is applied
-//	Instances=3                of a template: how many run when its directory is applied
-//	Data=fresh                 it may start where its named volumes are not, with empty ones
-//	MinAvailable=2             or 50%: how many instances of the template stay active in a drain or an update; all but one in an update unless said
-//	UpdateSettle=10s           how long a changed unit has to stay active, and healthy, before its new version counts as good
+// [OptionKeys] lists the keys. They stand in one table, in optionkeys.go; package
+// unit/option says how to add one.
 //
 // # What systemd accepts and this package refuses
 //

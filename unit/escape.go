@@ -26,11 +26,11 @@ func Unescape(s string) (string, error) {
 			b.WriteByte('/')
 		case '\\':
 			if i+4 > len(s) || s[i+1] != 'x' || !isHex(s[i+2]) || !isHex(s[i+3]) {
-				return "", fmt.Errorf(`unescape %s: the backslash begins no \xHH; write \x5c for a backslash`, clip(s))
+				return "", fmt.Errorf(`unescape %s: the backslash begins no \xHH; write \x5c for a backslash`, quoteShort(s))
 			}
 			c := hexDigit(s[i+2])<<4 | hexDigit(s[i+3])
 			if c == 0 {
-				return "", fmt.Errorf(`unescape %s: \x00 stands for nothing; take it out`, clip(s))
+				return "", fmt.Errorf(`unescape %s: \x00 stands for nothing; take it out`, quoteShort(s))
 			}
 			b.WriteByte(c)
 			i += 3
@@ -69,7 +69,7 @@ func UnescapePath(s string) (string, error) {
 	}
 	path = "/" + path
 	if SimplifyPath(path) != path || hasDotDot(path) {
-		return "", fmt.Errorf("unescape path %s: %q is not the plain form of a path; use the name that systemd-escape --path prints", clip(s), excerpt(path))
+		return "", fmt.Errorf("unescape path %s: %q is not the plain form of a path; use the name that systemd-escape --path prints", quoteShort(s), excerpt(path))
 	}
 	return path, nil
 }

@@ -107,6 +107,7 @@ func randomText(r *rand.Rand) string {
 
 // TestEscapeAsSystemdDoes compares with the real program.
 func TestEscapeAsSystemdDoes(t *testing.T) {
+	t.Parallel()
 	program, err := exec.LookPath("systemd-escape")
 	if err != nil {
 		t.Fatal("needs systemd-escape; install systemd, as make deps does")
@@ -127,7 +128,11 @@ func TestEscapeAsSystemdDoes(t *testing.T) {
 			t.Errorf("Escape(%q) = %s, systemd-escape says %s", texts[i], escaped[i], want)
 		}
 	}
-	for _, text := range texts[:60] {
+	oneByOne := 60 // each starts four programs
+	if testing.Short() {
+		oneByOne = 2
+	}
+	for _, text := range texts[:oneByOne] {
 		for option, fn := range map[string]func(string) (string, error){
 			"-p": unit.EscapePath, "-u": unit.Unescape, "-up": unit.UnescapePath,
 			"-m": func(s string) (string, error) { n, err := unit.Mangle(s); return string(n), err },

@@ -48,6 +48,6 @@ func (r *optionReader) fencing(text string, a assignment) {
 		return
 	}
 	if r.Fencing = kind; kind == FencingNone {
-		delete(r.lines, "Fencing") // which any unit may say
+		r.use("Fencing").line = 0 // which any unit may say
 	}
 }

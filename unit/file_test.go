@@ -173,9 +173,13 @@ web.service:5: nothing stands before the =; put the setting's name there`,
 
 // Nonsense of the largest size that is read is answered at once.
 func TestHostileFiles(t *testing.T) {
+	size := unit.FileMax - 100
+	if testing.Short() {
+		size /= 32
+	}
 	many := func(line func(i int) string) string {
 		var b strings.Builder
-		for i := 0; b.Len() < unit.FileMax-100; i++ {
+		for i := 0; b.Len() < size; i++ {
 			b.WriteString(line(i))
 		}
 		return b.String()

@@ -33,23 +33,23 @@ func ParseName(s string) (Name, error) {
 	full := s
 	if suffix := s[strings.LastIndexByte(s, '.')+1:]; len(suffix) == len(s) || !slices.Contains(types, suffix) {
 		if len(suffix) < len(s) && slices.Contains(fileless, suffix) {
-			return "", fmt.Errorf("unit name %s: systemd makes .%s units itself, none has a file; use one of .%s", clip(s), suffix, strings.Join(types, ", ."))
+			return "", fmt.Errorf("unit name %s: systemd makes .%s units itself, none has a file; use one of .%s", quoteShort(s), suffix, strings.Join(types, ", ."))
 		}
 		full = s + ".service"
 	}
 	if len(full) > NameMax {
-		return "", fmt.Errorf("unit name %s: it has %d bytes; use at most %d", clip(s), len(full), NameMax)
+		return "", fmt.Errorf("unit name %s: it has %d bytes; use at most %d", quoteShort(s), len(full), NameMax)
 	}
 	for i := 0; i < len(full); i++ {
 		if !nameByte(full[i]) {
-			return "", fmt.Errorf("unit name %s: %s", clip(s), badBegin(full[i:]))
+			return "", fmt.Errorf("unit name %s: %s", quoteShort(s), badBegin(full[i:]))
 		}
 	}
 	switch {
 	case full[0] == '@':
-		return "", fmt.Errorf("unit name %s: nothing stands before the @; use the form template@instance.service", clip(s))
+		return "", fmt.Errorf("unit name %s: nothing stands before the @; use the form template@instance.service", quoteShort(s))
 	case full[0] == '.':
-		return "", fmt.Errorf("unit name %s: it begins with a dot; put a name before it, such as web.service", clip(s))
+		return "", fmt.Errorf("unit name %s: it begins with a dot; put a name before it, such as web.service", quoteShort(s))
 	}
 	if err := Name(full).checkType(); err != nil {
 		return "", err
@@ -62,9 +62,9 @@ func (n Name) checkType() error {
 	typ, stem := n.Type(), n.stem()
 	switch {
 	case strings.Contains(stem, "@") && !slices.Contains(templated, typ):
-		return fmt.Errorf("unit name %s: systemd has no templates of type .%s; take the @ out, or write it as \\x40", clip(string(n)), typ)
+		return fmt.Errorf("unit name %s: systemd has no templates of type .%s; take the @ out, or write it as \\x40", quoteShort(string(n)), typ)
 	case typ == "slice" && stem != "-" && (stem[0] == '-' || stem[len(stem)-1] == '-' || strings.Contains(stem, "--")):
-		return fmt.Errorf("unit name %s: the dashes of a slice's name stand between the slices it lies in; write it as parent-child.slice", clip(string(n)))
+		return fmt.Errorf("unit name %s: the dashes of a slice's name stand between the slices it lies in; write it as parent-child.slice", quoteShort(string(n)))
 	}
 	return nil
 }
@@ -83,8 +83,8 @@ func badBegin(rest string) string {
 	return fmt.Sprintf(`it contains %q; use letters, digits and :-_.\@ only, systemd-escape(1) turns other text into a name`, c)
 }
 
-// clip quotes s for an error where it could be mistaken, and shortens it.
-func clip(s string) string {
+// quoteShort quotes s for an error where it could be mistaken, and shortens it.
+func quoteShort(s string) string {
 	const shown = 60
 	if len(s) > shown {
 		return fmt.Sprintf("%q...", s[:shown])

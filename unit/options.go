@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -8,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/clusterd/clusterd/unit/option"
 )
 
 // Options are what a unit file's [X-Cluster] section asks of the cluster, its
@@ -65,7 +68,8 @@ type Options struct {
 	// Warnings are about what was ignored, in the form "name:line: what; fix".
 	Warnings []string
 
-	warnings []SyntaxError // the same, for Check
+	warnings []SyntaxError  // the same, for Check
+	features map[string]any // by key; OptionValue restores the type
 }
 
 // The sections that are the cluster's. The second is fleet's: in it, what is
@@ -75,8 +79,7 @@ const (
 	fleetSection   = "X-Fleet"
 )
 
-// optionKeys are the keys of [X-Cluster].
-var optionKeys = []string{"Global", "MachineID", "MachineOf", "MachineMetadata", "After", "Conflicts", "Replaces", "Fencing", "Spread", "Prefer", "Priority", "Requests", "MinAvailable", "UpdateSettle", "Start", "Instances", "Data", "Name"}
+func isClusterSection(name string) bool { return name == clusterSection || name == fleetSection }
 
 // settleDefault is UpdateSettle= where a file has none.
 const settleDefault = 10 * time.Second
@@ -87,35 +90,26 @@ const wordsMax = 256
 // priorityMax bounds Priority=, both ways.
 const priorityMax = 1000
 
-// canonical returns the present name of a key, which may be one of fleet's old ones.
-func canonical(key string) string {
-	switch key {
-	case "X-ConditionMachineID", "X-ConditionMachineBootID":
-		return "MachineID"
-	case "X-ConditionMachineOf":
-		return "MachineOf"
-	case "X-ConditionMachineMetadata":
-		return "MachineMetadata"
-	case "X-Conflicts":
-		return "Conflicts"
-	}
-	return key
-}
-
 // Options reads the file's [X-Cluster] and [X-Fleet] sections for the unit n.
 // Where n is a template, %i stands for an instance not yet known: the options
 // are then only good for being checked. The error joins a *SyntaxError for
 // each thing wrong.
-func (f *File) Options(n Name) (Options, error) {
-	r := optionReader{file: f, unit: n, lines: map[string]int{}, words: map[string]int{}}
+func (f *File) Options(n Name) (Options, error) { return f.options(n, optionKeys()) }
+
+func (f *File) options(n Name, keys optionTable) (Options, error) {
+	if !slices.ContainsFunc(f.headers, func(h header) bool { return isClusterSection(h.name) }) {
+		return Options{UpdateSettle: settleDefault, Fencing: fencingDefault(n)}, nil // without allocating a reader
+	}
+	r := optionReader{file: f, unit: n, keys: keys}
+	r.uses = r.usesRoom[:0]
 	r.UpdateSettle, r.Fencing = settleDefault, fencingDefault(n)
 	for _, a := range f.assignments {
 		if len(r.errs) >= errorsMax {
 			break
 		}
-		if a.section == clusterSection || a.section == fleetSection {
+		if isClusterSection(a.section) {
 			r.fleet = a.section == fleetSection
-			r.assign(canonical(a.key), a)
+			r.assign(a)
 		}
 	}
 	r.Requirements, r.Prefer = r.required.sorted(), r.preferred.sorted()
@@ -134,11 +128,41 @@ type optionReader struct {
 	file  *File
 	unit  Name
 	fleet bool
-	words map[string]int // how many are in force, by canonical key
-	lines map[string]int // of the first assignment in force, by canonical key
+	keys  optionTable
+	uses  []keyUse
 	errs  []error
 
 	required, preferred requirements
+
+	// Room for the usual file, so that it needs no further allocation.
+	usesRoom  [6]keyUse
+	textsRoom [4]string
+}
+
+// keyUse is what a file has assigned to a key since its last empty assignment.
+type keyUse struct {
+	key   string
+	line  int // of the first assignment; 0: the key is not in force
+	words int
+}
+
+// use returns the use of a key, which is valid until the next call.
+func (r *optionReader) use(key string) *keyUse {
+	i := slices.IndexFunc(r.uses, func(u keyUse) bool { return u.key == key })
+	if i < 0 {
+		i, r.uses = len(r.uses), append(r.uses, keyUse{key: key})
+	}
+	return &r.uses[i]
+}
+
+// line is where a key is first assigned; 0 if it is not in force.
+func (r *optionReader) line(key string) int {
+	for _, u := range r.uses {
+		if u.key == key {
+			return u.line
+		}
+	}
+	return 0
 }
 
 func (r *optionReader) fail(line int, what, fix string) {
@@ -164,61 +188,56 @@ func (r *optionReader) warn(line int, what, fix string) {
 }
 
 // assign carries out one assignment. An empty one takes back those before it.
-func (r *optionReader) assign(key string, a assignment) {
-	if !slices.Contains(optionKeys, key) {
+func (r *optionReader) assign(a assignment) {
+	switch key := r.keys.find(canonical(a.key)); {
+	case key == nil:
 		if len(r.warnings) < errorsMax {
-			r.lenient(a.Line, fmt.Sprintf("[%s] has no setting %s=", a.section, excerpt(a.key)), "use "+suggestOption(a.key))
+			r.lenient(a.Line, fmt.Sprintf("[%s] has no setting %s=", a.section, excerpt(a.key)), "use "+r.keys.suggest(a.key))
 		}
-		return
+	case a.Text == "":
+		*r.use(key.Name) = keyUse{key: key.Name}
+		key.reset(r)
+	case key.Syntax&option.WholeValue != 0:
+		key.parse(r, append(r.textsRoom[:0], a.Text), a)
+	default:
+		r.assignWords(key, a)
 	}
-	if a.Text == "" {
-		r.reset(key)
-		return
-	}
-	if key == "UpdateSettle" { // which may be several words
-		r.updateSettle(a)
-		return
-	}
+}
+
+func (r *optionReader) assignWords(key *optionKey, a assignment) {
 	words, err := splitWords(a.Text, false)
 	if err != nil {
 		r.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "as systemd.syntax(7) has it")
 		return
 	}
-	if _, ok := r.lines[key]; !ok {
-		r.lines[key] = a.Line
-	}
-	if r.words[key] += len(words); r.words[key] > wordsMax {
+	use := r.use(key.Name)
+	use.line = cmp.Or(use.line, a.Line)
+	if use.words += len(words); use.words > wordsMax {
 		r.fail(a.Line, fmt.Sprintf("%s= has more than %d words", a.key, wordsMax), "use a pattern, or a metadata key of its own")
 		return
 	}
-	if slices.Contains([]string{"Global", "MachineID", "Fencing", "Priority", "MinAvailable", "Start", "Instances", "Data", "Name"}, key) && len(words) != 1 {
+	if key.Syntax&option.OneWord != 0 && len(words) != 1 {
 		r.fail(a.Line, fmt.Sprintf("%s= has %d words", a.key, len(words)), "give one")
 		return
 	}
-	texts := make([]string, 0, len(words))
+	texts := r.textsRoom[:0]
 	for _, w := range words {
-		if key == "Requests" || key == "MinAvailable" { // their percent signs are just that
-			texts = append(texts, w.text)
-			continue
+		if key.Syntax&option.Literal == 0 {
+			if w.text, err = r.unit.Expand(w.text); err != nil {
+				r.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), specifierFix)
+				continue
+			}
 		}
-		text, err := r.unit.Expand(w.text)
-		if err != nil {
-			r.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), specifierFix)
-			continue
-		}
-		texts = append(texts, text)
+		texts = append(texts, w.text)
 	}
-	switch key {
-	case "MachineMetadata":
-		r.requirements(&r.required, texts, a)
-	case "Prefer":
-		r.requirements(&r.preferred, texts, a)
-	default:
-		for _, text := range texts {
-			r.word(key, text, a)
-		}
-	}
+	key.parse(r, texts, a)
 }
+
+func (r *optionReader) machineMetadata(words []string, a assignment) {
+	r.requirements(&r.required, words, a)
+}
+
+func (r *optionReader) prefer(words []string, a assignment) { r.requirements(&r.preferred, words, a) }
 
 func (r *optionReader) requirements(to *requirements, words []string, a assignment) {
 	if err := to.read(words, a.Line); err != nil {
@@ -226,102 +245,59 @@ func (r *optionReader) requirements(to *requirements, words []string, a assignme
 	}
 }
 
-func (r *optionReader) reset(key string) {
-	delete(r.lines, key)
-	delete(r.words, key)
-	switch key {
-	case "Global":
-		r.Global = false
-	case "MachineID":
-		r.MachineID = ""
-	case "MachineOf":
-		r.MachineOf = nil
-	case "MachineMetadata":
-		r.required = nil
-	case "Prefer":
-		r.preferred = nil
-	case "Spread":
-		r.Spread = nil
-	case "Fencing":
-		r.Fencing = fencingDefault(r.unit)
-	case "Priority":
-		r.Priority = 0
-	case "Requests":
-		r.Requests = Resources{}
-	case "MinAvailable":
-		r.MinAvailable = Available{}
-	case "UpdateSettle":
-		r.UpdateSettle = settleDefault
-	case "Start":
-		r.Submitted = false
-	case "Instances":
-		r.Instances = 0
-	case "Data":
-		r.Fresh = false
-	case "Name":
-		r.Name = ""
-	case "After":
-		r.After = nil
-	case "Conflicts":
-		r.Conflicts = nil
-	case "Replaces":
-		r.Replaces = nil
+func (r *optionReader) machineOf(text string, a assignment) {
+	r.MachineOf = r.pattern(r.MachineOf, text, a)
+}
+
+func (r *optionReader) conflicts(text string, a assignment) {
+	r.Conflicts = r.pattern(r.Conflicts, text, a)
+}
+
+func (r *optionReader) replaces(text string, a assignment) {
+	r.Replaces = r.pattern(r.Replaces, text, a)
+}
+
+func (r *optionReader) spread(text string, _ assignment) {
+	r.Spread = appendNew(r.Spread, text)
+}
+
+func (r *optionReader) priority(text string, a assignment) {
+	n, err := strconv.Atoi(text)
+	if err != nil || n < -priorityMax || n > priorityMax {
+		r.fail(a.Line, fmt.Sprintf("%s=%s is not a priority", a.key, excerpt(text)), fmt.Sprintf("give a whole number from %d to %d", -priorityMax, priorityMax))
+	}
+	r.Priority = n
+}
+
+func (r *optionReader) request(text string, a assignment) {
+	if err := r.Requests.request(text, a.Line); err != nil {
+		r.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "take MemoryMax=, CPUQuota= and TasksMax= where the unit should be limited")
 	}
 }
 
-// word takes one expanded word of a value.
-func (r *optionReader) word(key, text string, a assignment) {
-	switch key {
-	case "Global":
-		r.global(text, a)
-	case "MachineID":
-		r.machineID(text, a)
-	case "MachineOf":
-		r.MachineOf = r.pattern(r.MachineOf, text, a)
-	case "After":
-		r.after(text, a)
-	case "Conflicts":
-		r.Conflicts = r.pattern(r.Conflicts, text, a)
-	case "Replaces":
-		r.Replaces = r.pattern(r.Replaces, text, a)
-	case "Spread":
-		r.Spread = appendNew(r.Spread, text)
-	case "Fencing":
-		r.fencing(text, a)
-	case "Priority":
-		n, err := strconv.Atoi(text)
-		if err != nil || n < -priorityMax || n > priorityMax {
-			r.fail(a.Line, fmt.Sprintf("%s=%s is not a priority", a.key, excerpt(text)), fmt.Sprintf("give a whole number from %d to %d", -priorityMax, priorityMax))
-		}
-		r.Priority = n
-	case "Requests":
-		if err := r.Requests.request(text, a.Line); err != nil {
-			r.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "take MemoryMax=, CPUQuota= and TasksMax= where the unit should be limited")
-		}
-	case "MinAvailable":
-		r.minAvailable(text, a)
-	case "Start":
-		yes, ok := parseBool(text)
-		if !ok {
-			r.fail(a.Line, fmt.Sprintf("%s=%s is neither yes nor no", a.key, excerpt(text)), "write one of them")
-		}
-		r.Submitted = !yes
-	case "Instances":
-		r.instances(text, a)
-	case "Data":
-		if text != "fresh" && text != "kept" {
-			r.fail(a.Line, fmt.Sprintf("%s=%s says nothing of the unit's data", a.key, excerpt(text)), "write kept: it stays with its volumes; or fresh: it may start elsewhere with empty ones")
-		}
-		r.Fresh = text == "fresh"
-	case "Name":
-		switch {
-		case !IsLabel(text):
-			r.fail(a.Line, fmt.Sprintf("%s=%s is not a name that others can look up", a.key, excerpt(text)), "write one word of small letters, digits, - and _, such as db")
-		case r.unit.Type() != "service":
-			r.fail(a.Line, a.key+"= is for services, and this is "+string(r.unit), "take it out")
-		}
-		r.Name = text
+func (r *optionReader) start(text string, a assignment) {
+	yes, ok := parseBool(text)
+	if !ok {
+		r.fail(a.Line, fmt.Sprintf("%s=%s is neither yes nor no", a.key, excerpt(text)), "write one of them")
 	}
+	r.Submitted = !yes
+}
+
+func (r *optionReader) data(text string, a assignment) {
+	if text != "fresh" && text != "kept" {
+		r.fail(a.Line, fmt.Sprintf("%s=%s says nothing of the unit's data", a.key, excerpt(text)), "write kept: it stays with its volumes; or fresh: it may start elsewhere with empty ones")
+	}
+	r.Fresh = text == "fresh"
+}
+
+func (r *optionReader) name(text string, a assignment) {
+	switch {
+	case !IsLabel(text):
+		r.fail(a.Line, fmt.Sprintf("%s=%s is not a name that others can look up", a.key, excerpt(text)), "write one word of small letters, digits, - and _, such as db")
+	case r.unit.Type() != "service":
+		r.fail(a.Line, a.key+"= is for services, and this is "+string(r.unit), "take it out")
+	}
+	r.Name = text
 }
 
 // instancesMax bounds Instances=.
@@ -339,10 +315,10 @@ func (r *optionReader) instances(text string, a assignment) {
 	r.Instances = n
 }
 
-func (r *optionReader) updateSettle(a assignment) {
-	settle, ok := ParseSpan(a.Text, time.Second)
+func (r *optionReader) updateSettle(text string, a assignment) {
+	settle, ok := ParseSpan(text, time.Second)
 	if !ok || settle > settleMax {
-		r.fail(a.Line, fmt.Sprintf("%s=%s is not a time that an update may take to settle", a.key, excerpt(a.Text)), "write one such as 30s or 2min, up to a day; 0 for none")
+		r.fail(a.Line, fmt.Sprintf("%s=%s is not a time that an update may take to settle", a.key, excerpt(text)), "write one such as 30s or 2min, up to a day; 0 for none")
 		return
 	}
 	r.UpdateSettle = settle
@@ -358,9 +334,9 @@ func (r *optionReader) global(text string, a assignment) {
 		r.fail(a.Line, fmt.Sprintf("%s=%s is neither yes nor no", a.key, excerpt(text)), "write yes or no")
 	case value:
 		r.Global = true
-		r.lines["Global"] = a.Line
+		r.use("Global").line = a.Line
 	default:
-		r.reset("Global")
+		r.Global, *r.use("Global") = false, keyUse{key: "Global"}
 	}
 }
 
@@ -370,7 +346,7 @@ func (r *optionReader) machineID(text string, a assignment) {
 		return
 	}
 	if r.MachineID != "" && r.MachineID != text {
-		r.fail(a.Line, fmt.Sprintf("%s=%s contradicts MachineID=%s in line %d", a.key, excerpt(text), excerpt(r.MachineID), r.lines["MachineID"]), "keep one of them")
+		r.fail(a.Line, fmt.Sprintf("%s=%s contradicts MachineID=%s in line %d", a.key, excerpt(text), excerpt(r.MachineID), r.line("MachineID")), "keep one of them")
 		return
 	}
 	r.MachineID = text
@@ -416,8 +392,8 @@ func (r *optionReader) pattern(list []string, text string, a assignment) []strin
 // literal is the pattern that means this name alone.
 func literal(name string) string { return strings.ReplaceAll(name, `\`, `\\`) }
 
-// apart are the pairs of keys that contradict each other.
-var apart = [][2]string{
+// exclusiveKeys are the pairs of keys that contradict each other.
+var exclusiveKeys = [][2]string{
 	{"MachineID", "MachineOf"}, {"MachineID", "Conflicts"}, {"MachineID", "Global"}, {"MachineID", "Replaces"}, {"MachineID", "Spread"}, {"MachineID", "Prefer"},
 	{"Global", "MachineOf"}, {"Global", "Replaces"}, {"Global", "Spread"}, {"Global", "Prefer"},
 	{"MachineOf", "Spread"}, {"Conflicts", "Replaces"}, {"Global", "MinAvailable"}, {"Global", "Fencing"},
@@ -425,10 +401,8 @@ var apart = [][2]string{
 
 // combinations refuses settings that contradict each other.
 func (r *optionReader) combinations() {
-	for _, pair := range apart {
-		one, ok := r.lines[pair[0]]
-		other, both := r.lines[pair[1]]
-		if ok && both {
+	for _, pair := range exclusiveKeys {
+		if one, other := r.line(pair[0]), r.line(pair[1]); one != 0 && other != 0 {
 			r.fail(one, fmt.Sprintf("%s= in line %d and %s= in line %d contradict each other", pair[0], one, pair[1], other), "take one of them out")
 		}
 	}
@@ -439,7 +413,7 @@ func (r *optionReader) combinations() {
 		r.peer(peer)
 	}
 	if self := literal(string(r.unit)); slices.Contains(r.Replaces, self) {
-		r.fail(r.lines["Replaces"], "Replaces= names the unit itself", "name another unit, or take it out")
+		r.fail(r.line("Replaces"), "Replaces= names the unit itself", "name another unit, or take it out")
 	}
 	r.requestsWithinLimits()
 }
@@ -447,7 +421,7 @@ func (r *optionReader) combinations() {
 // peer refuses a MachineOf= that no machine can satisfy.
 func (r *optionReader) peer(peer string) {
 	if peer == literal(string(r.unit)) {
-		r.fail(r.lines["MachineOf"], "MachineOf= names the unit itself", "name another unit, or take it out")
+		r.fail(r.line("MachineOf"), "MachineOf= names the unit itself", "name another unit, or take it out")
 	}
 	for _, key := range []string{"Conflicts", "Replaces"} {
 		patterns := r.Conflicts
@@ -456,7 +430,7 @@ func (r *optionReader) peer(peer string) {
 		}
 		for _, pattern := range patterns {
 			if ok, _ := path.Match(pattern, peer); ok || pattern == peer {
-				r.fail(r.lines["MachineOf"], fmt.Sprintf("MachineOf= in line %d and %s=%s in line %d both mean %s", r.lines["MachineOf"], key, pattern, r.lines[key], peer), "take one of them out")
+				r.fail(r.line("MachineOf"), fmt.Sprintf("MachineOf= in line %d and %s=%s in line %d both mean %s", r.line("MachineOf"), key, pattern, r.line(key), peer), "take one of them out")
 			}
 		}
 	}
@@ -464,6 +438,9 @@ func (r *optionReader) peer(peer string) {
 
 // requestsWithinLimits refuses to ask for more than the unit may use.
 func (r *optionReader) requestsWithinLimits() {
+	if r.Requests == (Resources{}) {
+		return
+	}
 	own := r.file.ownLimits(r.unit.Type())
 	for _, pair := range []struct {
 		what       string

@@ -3,16 +3,19 @@ package unit
 import (
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit/option"
 )
 
 // SameOnMachine says that a machine gets the same result from two files: they differ at
 // most in what [X-Cluster] asks of the engine.
-func (f *File) SameOnMachine(other *File) bool { return slices.Equal(f.onMachine(), other.onMachine()) }
+func (f *File) SameOnMachine(other *File) bool {
+	return slices.Equal(f.onMachine(optionKeys()), other.onMachine(optionKeys()))
+}
 
 // onMachine are the lines that count on a machine. Where a section begins is judged as
 // [Parse] does.
-func (f *File) onMachine() []string {
-	engines := func(section string) bool { return section == clusterSection || section == fleetSection }
+func (f *File) onMachine(keys optionTable) []string {
 	var lines []string
 	section, goesOn := "", false
 	for text := string(f.src); text != ""; {
@@ -22,7 +25,7 @@ func (f *File) onMachine() []string {
 		if !goesOn && strings.HasPrefix(shown, "[") {
 			section = strings.Trim(shown, "[]")
 		}
-		if shown != "" && !engines(section) {
+		if shown != "" && !isClusterSection(section) {
 			lines = append(lines, shown)
 		}
 		if strings.HasPrefix(shown, "#") || strings.HasPrefix(shown, ";") {
@@ -35,8 +38,11 @@ func (f *File) onMachine() []string {
 	}
 	timer := slices.Contains(f.Sections(), "Timer") // with Global=yes, it goes on while its machine is cut off
 	for _, a := range f.assignments {
-		if key := canonical(a.key); engines(a.section) && (key == "Fencing" || key == "Global" && timer) {
-			lines = append(lines, key+"="+a.Text)
+		if !isClusterSection(a.section) {
+			continue
+		}
+		if k := keys.find(canonical(a.key)); k != nil && (k.Restart == option.Restarts || k.Restart == option.RestartsTimer && timer) {
+			lines = append(lines, k.Name+"="+a.Text)
 		}
 	}
 	return lines

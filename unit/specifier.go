@@ -70,9 +70,9 @@ func (n Name) specifier(c byte) (string, error) {
 	return "", fmt.Errorf("no specifier %%%c", c)
 }
 
-// instanced says whether text has specifiers whose values differ between the
+// variesByInstance says whether text has specifiers whose values differ between the
 // instances of a template.
-func instanced(text string) bool {
+func variesByInstance(text string) bool {
 	for i := 0; i+1 < len(text); i++ {
 		if text[i] == '%' {
 			i++
@@ -160,7 +160,7 @@ func specifierNotAmong(known, text string) (letter byte, found bool) {
 // are. It is false, and the text as it was, where only the machine can tell, or
 // the instance of a template.
 func (c *checker) expand(text string) (string, bool) {
-	if c.name.IsTemplate() && instanced(text) {
+	if c.name.IsTemplate() && variesByInstance(text) {
 		return text, false
 	}
 	return c.substitute(text)

@@ -7,24 +7,15 @@ import (
 	"github.com/clusterd/clusterd/unit/suggest"
 )
 
-// suggestOption names the setting of [X-Cluster] that key may have been meant
-// to be, or else all of them.
-func suggestOption(key string) string {
-	if best := suggest.Word(key, slices.Values(optionKeys)); best != "" {
-		return best + "="
-	}
-	return strings.Join(optionKeys, "=, ") + "="
-}
-
-// inventions are settings that systemd doesn't have and people write, each
+// commonMistakes are settings that systemd doesn't have and people write, each
 // with the one that does what they mean.
-const inventions = " EnvFile=EnvironmentFile EnvironmentFiles=EnvironmentFile ExecPreStart=ExecStartPre ExecPostStart=ExecStartPost ExecPreStop=ExecStop ExecPostStop=ExecStopPost" +
+const commonMistakes = " EnvFile=EnvironmentFile EnvironmentFiles=EnvironmentFile ExecPreStart=ExecStartPre ExecPostStart=ExecStartPost ExecPreStop=ExecStop ExecPostStop=ExecStopPost" +
 	" RestartInterval=RestartSec RestartDelay=RestartSec StartTimeout=TimeoutStartSec StopTimeout=TimeoutStopSec Username=User MaxMemory=MemoryMax MaxTasks=TasksMax" +
 	" ConditionFileExists=ConditionPathExists WorkDir=WorkingDirectory Cwd=WorkingDirectory Command=ExecStart Depends=Requires DependsOn=Requires Device=What MountPoint=Where "
 
-// meant is the setting meant by an invention; empty when key is not one.
-func meant(key string) string {
-	_, rest, ok := strings.Cut(inventions, " "+key+"=")
+// correctionOf is the setting meant by a common mistake; empty when key is not one.
+func correctionOf(key string) string {
+	_, rest, ok := strings.Cut(commonMistakes, " "+key+"=")
 	if !ok {
 		return ""
 	}

@@ -40,6 +40,10 @@ func verify(t *testing.T, name, src string) (said string, lines map[int]bool) {
 	return said, lines
 }
 
+// sampled says whether case i of a comparison with systemd runs. Each case starts a program, so
+// -short keeps one in 25.
+func sampled(i int) bool { return !testing.Short() || i%25 == 0 }
+
 // strict are parts of bad files that systemd-analyze verify accepts,
 // each with why we don't.
 var strict = map[string]string{
@@ -59,6 +63,7 @@ var strict = map[string]string{
 }
 
 func TestBadFilesAreBadToSystemd(t *testing.T) {
+	t.Parallel()
 	archives, err := filepath.Glob("testdata/bad/*.txtar")
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +74,10 @@ func TestBadFilesAreBadToSystemd(t *testing.T) {
 		if filepath.Base(path) == "cluster.txtar" {
 			continue
 		}
-		for _, b := range badFiles(t, path) {
+		for i, b := range badFiles(t, path) {
+			if !sampled(i) {
+				continue
+			}
 			ours := ""
 			for part, why := range strict {
 				if strings.Contains(b.src, part) {
@@ -86,7 +94,8 @@ func TestBadFilesAreBadToSystemd(t *testing.T) {
 // TestValuesAsSystemdSeesThem makes values up, good ones and bad, and compares
 // line by line which of them systemd takes.
 func TestValuesAsSystemdSeesThem(t *testing.T) {
-	for _, tt := range []struct{ key, parts string }{
+	t.Parallel()
+	for i, tt := range []struct{ key, parts string }{
 		{"RestartSec", "1 20 5 . .5 s ms min m M h d w y us usec infinity - + x sec minutes month , 0"},
 		{"TimeoutStopSec", "1 2 s 3min 4h infinity 0 -1 1.5"},
 		{"TimerSlackNSec", "1 5 ns us ms s . nsec x"},
@@ -120,7 +129,9 @@ func TestValuesAsSystemdSeesThem(t *testing.T) {
 		{"SuccessExitStatus", "1 255 256 SIGTERM SIGFOO TERM -1 0"},
 		{"IPAddressAllow", "any localhost 10.0.0.1 /8 /33 10.0.0.0/24 ::1 x fe80::/10 link-local"},
 	} {
-		compareLines(t, "web.service", "[Service]\nExecStart=/bin/true\n", tt.key, tt.parts)
+		if sampled(i) {
+			compareLines(t, "web.service", "[Service]\nExecStart=/bin/true\n", tt.key, tt.parts)
+		}
 	}
 	for key, parts := range map[string]string{
 		"ListenStream":   "1 80 0 : 1.2.3.4 ::1 [::1] [ ] + 0x50 65535 65536 /a @a a vsock:: 2 * %i",

@@ -66,7 +66,7 @@ func run(dir *runtime.Dir, c *runtime.Container, h *store.Health) (health.Result
 	if target.ID != c.ID {
 		return r, fmt.Errorf("%s: %w", c.Name, runtime.ErrStopped)
 	}
-	r.Exit, r.Output, err = target.Probe(command, limit, health.OutputMost)
+	r.Exit, r.Output, err = target.Probe(command, limit, health.OutputBytesMax)
 	r.End = time.Now()
 	if !c.Live.Alive() {
 		return r, fmt.Errorf("%s: %w", c.Name, runtime.ErrStopped)

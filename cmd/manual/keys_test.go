@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/unit/container"
 )
 
-var update = flag.Bool("update", false, "write the page of keys again")
+var update = flag.Bool("update", false, "write the generated pages and tables again")
 
 const keysBegin = `# Quadlet key reference
 

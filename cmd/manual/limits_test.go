@@ -71,7 +71,7 @@ var limitSources = map[string][]string{
 	"groups of a container's user":                    {"agent/runtime.groupsMax"},
 	"a seccomp profile":                               {"agent/runtime.profileMax"},
 	"instructions of a compiled seccomp profile":      {"agent/runtime/seccomp.instructionsMax"},
-	"output kept of a health check":                   {"unit/health.OutputMost"},
+	"output kept of a health check":                   {"unit/health.OutputBytesMax"},
 	"clients of a forwarded UDP port":                 {"agent/network/proxy.callersMax"},
 
 	"an image's repository name":           {"unit/run.repositoryBytesMax"},

@@ -10,7 +10,7 @@ import (
 // container adds what runs a container.
 func (r *renderer) container() {
 	r.identity()
-	r.together()
+	r.checkCombinations()
 	if pod, ok := r.f.Last(r.Section, "Pod"); ok {
 		r.podNeeds(pod)
 	}

@@ -156,7 +156,7 @@ func (c *converter) image(rest []string) error {
 
 // finish writes the unit and renders it, to see whether it can run.
 func (c *converter) finish(name unit.Name) (string, []string, error) {
-	c.left().Finish()
+	c.delegateToSystemd().Finish()
 	if len(c.errs) > 0 {
 		return "", nil, errors.Join(c.errs...)
 	}

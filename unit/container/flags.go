@@ -25,8 +25,8 @@ func (c *converter) flag(g run.Given) {
 	case c.own(f, g):
 	case f.Value == "" && isOff(g.Value) && f.Name != "read-only-tmpfs": // it asks for the default
 	case f.Setting != "":
-		c.left().Add(f, g)
-	case c.cannot(f, g):
+		c.delegateToSystemd().Add(f, g)
+	case c.unsupported(f, g):
 	case f.Left != "":
 		if !f.Quiet {
 			c.note(g.As, f.Left)
@@ -60,9 +60,9 @@ func flagText(f *run.Flag, value string) string {
 	return "--" + f.Name + "=" + value
 }
 
-// cannot says why nsrun doesn't do what a flag asks for, where no key of
+// unsupported says why nsrun doesn't do what a flag asks for, where no key of
 // [Container] is left to judge that.
-func (c *converter) cannot(f *run.Flag, g run.Given) bool {
+func (c *converter) unsupported(f *run.Flag, g run.Given) bool {
 	if f.Key != "" && c.pass == nil || f.Left != "" && f.Check == nil {
 		return false
 	}
@@ -151,7 +151,7 @@ func (r *renderer) podmanArgs(key string, values []unit.Value) {
 	for _, v := range values {
 		c := &converter{tool: "podman"}
 		if memory, ok := r.f.Last(r.Section, "Memory"); ok { // --memory-swap includes this amount
-			c.left().Memory, _ = run.ParseSize(bare(memory.Text))
+			c.delegateToSystemd().Memory, _ = run.ParseSize(bare(memory.Text))
 		}
 		c.pass = func(f *run.Flag, g run.Given) { r.flags = append(r.flags, part{flagText(f, g.Value), v.Line}) }
 		var args []string
@@ -164,7 +164,7 @@ func (r *renderer) podmanArgs(key string, values []unit.Value) {
 			r.fail(v.Line, key+"="+clip(rest[0])+" is not a flag", "write it as --flag=value")
 			continue
 		}
-		c.left().Finish()
+		c.delegateToSystemd().Finish()
 		if c.name != "" {
 			r.name = c.name
 		}

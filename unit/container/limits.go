@@ -10,15 +10,15 @@ import (
 // for and nsrun leaves to systemd, such as --memory and --restart.
 func Service(args []string) (lines []string, err error) {
 	c := &converter{}
-	c.left().All(args)
+	c.delegateToSystemd().All(args)
 	for _, s := range c.settings {
 		lines = append(lines, s.key+"="+s.value)
 	}
 	return lines, errors.Join(c.errs...)
 }
 
-// left writes what systemd does instead of docker into [Service].
-func (c *converter) left() *run.Settings {
+// delegateToSystemd writes what systemd does instead of docker into [Service].
+func (c *converter) delegateToSystemd() *run.Settings {
 	if c.systemds == nil {
 		c.systemds = &run.Settings{
 			Set:    func(key, value string) { c.set("Service", key, value) },

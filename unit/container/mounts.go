@@ -29,7 +29,7 @@ func (r *renderer) refuse(v unit.Value, key string, err error) {
 func (r *renderer) volume(key string, values []unit.Value) {
 	for _, v := range values {
 		text := bare(v.Text)
-		if from, rest, _ := strings.Cut(text, ":"); ownAnyway(from) && (rest == from || strings.HasPrefix(rest, from+":")) {
+		if from, rest, _ := strings.Cut(text, ":"); isProvidedByRuntime(from) && (rest == from || strings.HasPrefix(rest, from+":")) {
 			r.note(v.Line, key+"="+clip(text)+" is left out", "a container has a view of "+from+" of its own")
 			continue
 		}
@@ -42,7 +42,7 @@ func (r *renderer) volume(key string, values []unit.Value) {
 		if volume.Source != "" {
 			var ok bool
 			given := text
-			if text, ok = r.volumeBeside(v, key, text, volume); !ok {
+			if text, ok = r.bundledVolume(v, key, text, volume); !ok {
 				continue
 			}
 			if text == given && r.bind(volume.Source) {
@@ -110,9 +110,9 @@ func asMount(text string, v run.Volume) (string, bool) {
 	return word, true
 }
 
-// ownAnyway says whether a container sees a path of the machine's kernel without being
+// isProvidedByRuntime says whether a container sees a path of the machine's kernel without being
 // given it.
-func ownAnyway(from string) bool {
+func isProvidedByRuntime(from string) bool {
 	top, _, _ := strings.Cut(strings.TrimPrefix(from, "/"), "/")
 	return strings.HasPrefix(from, "/") && (top == "sys" || top == "proc")
 }
@@ -131,7 +131,7 @@ func (r *renderer) tmpfs(key string, values []unit.Value) {
 // there, as with podman.
 func (r *renderer) mount(key string, values []unit.Value) {
 	r.words(key, values, func(v unit.Value, word string) {
-		word, ok := r.mountBeside(v, key, word)
+		word, ok := r.bundledMount(v, key, word)
 		if !ok {
 			return
 		}

@@ -34,18 +34,18 @@ func pathIn(key, value string) int {
 	return -1
 }
 
-// placing is a plain unit whose files are given their places.
-type placing struct {
+// pathRewriter is a plain unit whose files are given their places.
+type pathRewriter struct {
 	name  unit.Name
 	f     *unit.File
 	came  []bundle.File
-	named []Named
+	named []BundledFile
 	dots  []int // offsets of the dots that stand for a directory on the machine
 	wrong []unit.SyntaxError
 }
 
-func place(name unit.Name, f *unit.File) *placing {
-	p := &placing{name: name, f: f}
+func place(name unit.Name, f *unit.File) *pathRewriter {
+	p := &pathRewriter{name: name, f: f}
 	if src := f.Bytes(); !bytes.Contains(src, []byte("./")) {
 		return p // most have none
 	}
@@ -57,14 +57,14 @@ func place(name unit.Name, f *unit.File) *placing {
 		_, value, _ := strings.Cut(l.text, "=")
 		value = strings.Trim(value, blank)
 		if at := pathIn(l.key(), value); at >= 0 {
-			p.take(l, value, at)
+			p.rewrite(l, value, at)
 		}
 	}
 	return p
 }
 
-// take looks at one path; it begins at a place of the line's value.
-func (p *placing) take(l line, value string, at int) {
+// rewrite looks at one path; it begins at a place of the line's value.
+func (p *pathRewriter) rewrite(l line, value string, at int) {
 	file := value[at:]
 	expanded, what, fix := expandPath(p.name, file)
 	clean := path.Clean(expanded)
@@ -86,7 +86,7 @@ func (p *placing) take(l line, value string, at int) {
 		fail("is not written plainly", "write ./"+clean+", on one line")
 	default:
 		optional := strings.HasPrefix(value, "-")
-		named := Named{Path: clean, Line: l.first, Optional: optional}
+		named := BundledFile{Path: clean, Line: l.first, Optional: optional}
 		if l.key() == "EnvironmentFile" {
 			named.Use = SystemdEnvironment
 		}
@@ -105,7 +105,7 @@ func (p *placing) take(l line, value string, at int) {
 
 // text is what systemd gets. What has no place is left as it is: in a text that the
 // cluster accepted before it knew such paths, systemd still ignores them.
-func (p *placing) text() []byte {
+func (p *pathRewriter) text() []byte {
 	src := p.f.Bytes()
 	if len(p.dots) == 0 {
 		return src

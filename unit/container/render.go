@@ -128,9 +128,9 @@ type renderer struct {
 	mounted  []string          // the images of Mount=
 	digests  map[string]string // that images are to have, by their names; see LoadPinned
 	refresh  bool
-	beside   []Named  // what comes along
-	binds    []string // paths of the machine that must be there before the start
-	pinned   bool     // the image has a digest from the map digests
+	bundled  []BundledFile // what comes along
+	binds    []string      // paths of the machine that must be there before the start
+	pinned   bool          // the image has a digest from the map digests
 	notes    []unit.SyntaxError
 	errs     []*unit.SyntaxError
 }

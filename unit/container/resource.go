@@ -49,8 +49,8 @@ func (r *renderer) imageUnit() {
 	r.once("pull", slices.Concat([]part{alias}, r.quotedFlags(), r.program)...)
 }
 
-// nothing is a key that is looked at elsewhere, or asks for what happens anyway.
-func nothing(*renderer, string, []unit.Value) {}
+// noOp is a key that is looked at elsewhere, or asks for what happens anyway.
+func noOp(*renderer, string, []unit.Value) {}
 
 // leftOut is a key that changes nothing here; the fix says what there is instead.
 func leftOut(fix string) key {
@@ -213,7 +213,7 @@ func imageKeys() map[string]key {
 	const registries = "write it into /etc/nsrun/registries.conf on the machines"
 	return map[string]key{
 		"Image":                {do: (*renderer).image},
-		"ImageTag":             {do: nothing}, // by which podman finds an image of an archive; ours has the file's name
+		"ImageTag":             {do: noOp}, // by which podman finds an image of an archive; ours has the file's name
 		"AllTags":              {do: func(r *renderer, name string, values []unit.Value) { r.boolean(name, values) }},
 		"Arch":                 leftOut("the machine's own is taken"),
 		"OS":                   leftOut("the machine's own is taken"),

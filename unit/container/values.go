@@ -267,8 +267,8 @@ func (r *renderer) environmentFile(key string, values []unit.Value) {
 	}
 }
 
-// together looks at keys that only make sense with others.
-func (r *renderer) together() {
+// checkCombinations looks at keys that only make sense with others.
+func (r *renderer) checkCombinations() {
 	last, _ := r.f.Last(r.Section, "Network")
 	network := bare(last.Text)
 	r.networkNeeds(network)

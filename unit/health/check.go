@@ -157,7 +157,7 @@ func (c *Check) number(name string) *number {
 	case "max-log-count":
 		return &number{&c.LogMax, logMost} // podman's 0 means no limit
 	case "max-log-size":
-		return &number{&c.LogBytesMax, OutputMost}
+		return &number{&c.LogBytesMax, OutputBytesMax}
 	}
 	return nil
 }

@@ -50,8 +50,8 @@ const (
 	logMost            = 100 // this many results are kept where no limit is asked for
 )
 
-// OutputMost is how much of a check's output is of any use.
-const OutputMost = 64 << 10
+// OutputBytesMax is how much of a check's output is of any use.
+const OutputBytesMax = 64 << 10
 
 // First is how a container begins.
 func (c Check) First() State {
@@ -79,7 +79,7 @@ func (c Check) counts() time.Duration {
 // Next is the state after a result of a container that was started at that time,
 // and what is to be done with the container: Kill, Restart, Stop, or nothing.
 func (c Check) Next(s State, r Result, started time.Time) (next State, act string) {
-	r.Output = clip(r.Output, min(cmp.Or(c.LogBytesMax, logBytesUsual), OutputMost))
+	r.Output = truncate(r.Output, min(cmp.Or(c.LogBytesMax, logBytesUsual), OutputBytesMax))
 	keep := min(cmp.Or(c.LogMax, logUsual), logMost)
 	s.Log = append(slices.Clone(s.Log[max(len(s.Log)+1-keep, 0):]), r)
 	if s.Startup {
@@ -115,8 +115,8 @@ func (c Check) startup(s State, passed bool) (next State, act string) {
 	return s, ""
 }
 
-// soon is the shortest pause between two checks of a container that starts.
-const soon = 250 * time.Millisecond
+// startPauseMin is the shortest pause between two checks of a container that starts.
+const startPauseMin = 250 * time.Millisecond
 
 // Due is when to look next at a container that was started at that time; zero is
 // never. While failures don't count, it is soon at first and then later and later, so
@@ -126,7 +126,7 @@ func (c Check) Due(s State, started time.Time) time.Time {
 	if n := len(s.Log); n > 0 {
 		last = s.Log[n-1].End
 	}
-	growing := func(most time.Duration) time.Duration { return min(max(last.Sub(started)/2, soon), most) }
+	growing := func(most time.Duration) time.Duration { return min(max(last.Sub(started)/2, startPauseMin), most) }
 	interval := cmp.Or(c.Interval, intervalUsual)
 	if s.Startup {
 		interval = cmp.Or(c.Startup.Interval, intervalUsual)
@@ -164,16 +164,16 @@ func (s State) Why() string {
 	lines := strings.FieldsFunc(r.Output, func(c rune) bool { return c == '\n' || c == '\r' })
 	for i := len(lines) - 1; i >= 0; i-- {
 		if line := strings.TrimSpace(lines[i]); line != "" {
-			return fmt.Sprintf("exit %d: %s", r.Exit, clip(line, lineMost))
+			return fmt.Sprintf("exit %d: %s", r.Exit, truncate(line, lineBytesMax))
 		}
 	}
 	return fmt.Sprintf("exit %d", r.Exit)
 }
 
-const lineMost = 200 // bytes of a line for people
+const lineBytesMax = 200 // bytes of a line for people
 
-// clip cuts text off after that many bytes, between two characters.
-func clip(text string, most int) string {
+// truncate cuts text off after that many bytes, between two characters.
+func truncate(text string, most int) string {
 	if len(text) <= most {
 		return text
 	}

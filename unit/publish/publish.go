@@ -47,12 +47,12 @@ func Parse(s string) (Port, error) {
 			}
 		}
 		var ok bool
-		if p.First, p.Last, ok = Row(outside); !ok && outside != "" {
+		if p.First, p.Last, ok = ParseRange(outside); !ok && outside != "" {
 			return Port{}, fmt.Errorf("%q is not a port of the machine; %w", outside, errForm)
 		}
 	}
 	var ok bool
-	if p.Inside, p.InsideLast, ok = Row(rest); !ok {
+	if p.Inside, p.InsideLast, ok = ParseRange(rest); !ok {
 		return Port{}, errForm
 	}
 	if p.First != 0 && p.Inside != p.InsideLast && p.Last-p.First != p.InsideLast-p.Inside {
@@ -69,7 +69,7 @@ func ParseExpose(s string) (Port, error) {
 		return Port{}, err
 	}
 	var ok bool
-	if p.Inside, p.InsideLast, ok = Row(ports); !ok {
+	if p.Inside, p.InsideLast, ok = ParseRange(ports); !ok {
 		return Port{}, errors.New("write PORT or PORT-PORT, with /udp after it if needed")
 	}
 	return p, nil
@@ -107,9 +107,9 @@ func (p *Port) checkAddress() error {
 	return nil
 }
 
-// Row reads a port, or a range of them written with a dash; false where it is
+// ParseRange reads a port, or a range of them written with a dash; false where it is
 // neither. No port is zero.
-func Row(s string) (first, last uint16, ok bool) {
+func ParseRange(s string) (first, last uint16, ok bool) {
 	a, b, row := strings.Cut(s, "-")
 	if !row {
 		b = a
@@ -139,14 +139,14 @@ func IsAddress(s string) bool {
 
 // String is p as --publish takes it.
 func (p Port) String() string {
-	s := row(p.Inside, p.InsideLast) + "/" + p.Protocol
+	s := formatRange(p.Inside, p.InsideLast) + "/" + p.Protocol
 	address := p.Address
 	if strings.Contains(address, ":") {
 		address = "[" + address + "]"
 	}
 	switch {
 	case p.First != 0:
-		s = row(p.First, p.Last) + ":" + s
+		s = formatRange(p.First, p.Last) + ":" + s
 	case address != "":
 		s = ":" + s
 	}
@@ -156,7 +156,7 @@ func (p Port) String() string {
 	return s
 }
 
-func row(first, last uint16) string {
+func formatRange(first, last uint16) string {
 	if first == last {
 		return strconv.Itoa(int(first))
 	}

@@ -11,7 +11,7 @@ import (
 // Mount reads a value of --mount, docker's long way to write a volume, an image or a
 // tmpfs; the result that applies has a Target. What it binds must be there, unlike with --volume.
 func (r Reader) Mount(s string) (Volume, Tmpfs, error) {
-	m := mounting{Reader: r, kind: "volume"} // docker's default
+	m := mountParser{Reader: r, kind: "volume"} // docker's default
 	if r.open(s) && !strings.Contains(s, ",") {
 		return Volume{Target: s}, Tmpfs{}, nil // the whole value is filled in later
 	}
@@ -26,8 +26,8 @@ func (r Reader) Mount(s string) (Volume, Tmpfs, error) {
 	return m.finish()
 }
 
-// mounting is a --mount as far as it is read.
-type mounting struct {
+// mountParser is a --mount as far as it is read.
+type mountParser struct {
 	Reader
 	Volume
 	kind, source string
@@ -36,7 +36,7 @@ type mounting struct {
 	writable     bool // it was asked for: an image is read-only otherwise
 }
 
-func (m *mounting) option(option string) error {
+func (m *mountParser) option(option string) error {
 	key, value, given := strings.Cut(option, "=")
 	on, known := ParseBool(value)
 	if !given {
@@ -73,7 +73,7 @@ func (m *mounting) option(option string) error {
 	return nil
 }
 
-func (m *mounting) size(value string) error {
+func (m *mountParser) size(value string) error {
 	if m.open(value) {
 		m.tmpfs = append(m.tmpfs, "size="+value)
 		return nil
@@ -87,7 +87,7 @@ func (m *mounting) size(value string) error {
 }
 
 // toggle takes an option that is either on or off.
-func (m *mounting) toggle(option, key string, on bool) error {
+func (m *mountParser) toggle(option, key string, on bool) error {
 	switch key {
 	case "readonly", "ro":
 		m.ReadOnly, m.writable = on, !on
@@ -120,7 +120,7 @@ func (m *mounting) toggle(option, key string, on bool) error {
 }
 
 // finish puts the options together, which may come in any order.
-func (m *mounting) finish() (Volume, Tmpfs, error) {
+func (m *mountParser) finish() (Volume, Tmpfs, error) {
 	fail := func(format string, args ...any) (Volume, Tmpfs, error) {
 		return m.Volume, Tmpfs{}, fmt.Errorf(format, args...)
 	}
@@ -163,7 +163,7 @@ func (m *mounting) finish() (Volume, Tmpfs, error) {
 }
 
 // image finishes a mount of an image.
-func (m *mounting) image() error {
+func (m *mountParser) image() error {
 	switch {
 	case m.source == "":
 		return errors.New("it does not say which image; write source=IMAGE")

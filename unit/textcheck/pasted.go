@@ -89,13 +89,13 @@ func misplaced(kind int, before, after rune, quoted bool, use Use) bool {
 	case kind == blank:
 		return use == Command || !quoted
 	case kind == dash: // an option's, not one between words
-		return use == Command && (edge(before) || isDash(before)) && !edge(after)
+		return use == Command && (isWordBoundary(before) || isDash(before)) && !isWordBoundary(after)
 	}
-	return !quoted && (edge(before) || edge(after)) // not within a word, as in it's
+	return !quoted && (isWordBoundary(before) || isWordBoundary(after)) // not within a word, as in it's
 }
 
-// edge says whether a word may begin after r, or end before it. The lack of a character is an edge, too.
-func edge(r rune) bool {
+// isWordBoundary says whether a word may begin after r, or end before it. The lack of a character is a boundary, too.
+func isWordBoundary(r rune) bool {
 	kind, _, _ := known(r)
 	return kind == blank || r == utf8.RuneError || strings.ContainsRune(" \t=\"'", r)
 }

@@ -177,7 +177,7 @@ func (l *lister) read(u *found) {
 		return
 	}
 	u.text = f
-	for _, named := range container.Beside(u.name, f) {
+	for _, named := range container.BundledFiles(u.name, f) {
 		// With Volume=.:/www the whole directory travels, and its units remain units.
 		if at := filepath.Join(filepath.Dir(u.real), named.Path); named.Path != "." && at != u.real {
 			l.travels[at] = u

@@ -28,7 +28,7 @@ func (d *Source) withFiles() error {
 	if err != nil {
 		return nil // reported when the text is checked
 	}
-	named := container.Beside(d.checkedAs(f), f)
+	named := container.BundledFiles(d.checkedAs(f), f)
 	if len(named) == 0 {
 		return nil
 	}

@@ -18,7 +18,7 @@ import (
 
 // checkTravelling looks at the files that one line of the unit has just added to c, as the
 // programs that read them on a machine will.
-func (d *Source) checkTravelling(c *collection, n container.Named) {
+func (d *Source) checkTravelling(c *collection, n container.BundledFile) {
 	onLine := func(what, fix string) unit.SyntaxError {
 		return d.locate(unit.SyntaxError{Line: n.Line, What: what, Fix: fix})
 	}
@@ -71,7 +71,7 @@ func (d *Source) report(name string, found []envfile.Error) {
 }
 
 // checkMounted looks at a file or a directory that the container gets as it is.
-func (d *Source) checkMounted(c *collection, n container.Named, onLine func(what, fix string) unit.SyntaxError) {
+func (d *Source) checkMounted(c *collection, n container.BundledFile, onLine func(what, fix string) unit.SyntaxError) {
 	var closed []string
 	for _, name := range slices.Sorted(maps.Keys(c.files)) {
 		if n.Path != "." && !strings.HasPrefix(name+"/", n.Path+"/") {

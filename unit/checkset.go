@@ -32,12 +32,12 @@ func (c *checker) set(s setting, a assignment) {
 			c.tooNew(a, fmt.Sprintf("%s=: %s", a.key, excerpt(w.text)), since)
 			continue
 		}
-		c.fail(a.Line, fmt.Sprintf("%s=: %s is not a value that systemd knows", a.key, excerpt(w.text)), s.instead(w.text, c.Systemd))
+		c.fail(a.Line, fmt.Sprintf("%s=: %s is not a value that systemd knows", a.key, excerpt(w.text)), s.alternative(w.text, c.Systemd))
 	}
 }
 
-// instead says what to write in place of a word that isn't allowed.
-func (s setting) instead(word string, version int) string {
+// alternative says what to write in place of a word that isn't allowed.
+func (s setting) alternative(word string, version int) string {
 	for _, prefix := range []string{"CAP_", "AF_", "@"} {
 		if full := prefix + strings.ToUpper(word); slices.Contains(s.words, full) {
 			return "write " + full

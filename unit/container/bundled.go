@@ -11,11 +11,11 @@ import (
 	"github.com/clusterd/clusterd/unit/run"
 )
 
-// Paths of the files next to a unit file. They come along with the text, see package
-// beside, and have a directory of its own on a machine.
+// The files next to a unit file are submitted with it as a bundle, see package bundle, and
+// get a directory of their own on a machine.
 
-// Named is a file next to a unit file that the unit names.
-type Named struct {
+// BundledFile is a file next to a unit file that the unit names.
+type BundledFile struct {
 	Path     string // from the directory of the unit file
 	Line     int
 	Optional bool // it need not be there
@@ -47,9 +47,9 @@ func useOf(key string) Use {
 	return Mounted
 }
 
-// Beside returns the files next to a unit file that it names. The client that submits the file
+// BundledFiles returns the files next to a unit file that it names. The client that submits the file
 // reads them.
-func Beside(name unit.Name, f *unit.File) []Named {
+func BundledFiles(name unit.Name, f *unit.File) []BundledFile {
 	if !Has(f) {
 		return place(name, f).named
 	}
@@ -64,12 +64,12 @@ func Beside(name unit.Name, f *unit.File) []Named {
 			user = given
 		}
 	}
-	for i := range r.beside {
-		if r.beside[i].Use == Mounted {
-			r.beside[i].User = user
+	for i := range r.bundled {
+		if r.bundled[i].Use == Mounted {
+			r.bundled[i].User = user
 		}
 	}
-	return r.beside
+	return r.bundled
 }
 
 // expandPath replaces the specifiers in the path of a file beside the unit file. Only those
@@ -106,7 +106,7 @@ func (r *renderer) onMachine(v unit.Value, key, file string) (string, bool) {
 	case file == "" || !fs.ValidPath(clean):
 		what, fix = "is not in the directory of the unit file", "put it there, or write the whole path on the machine"
 	default:
-		r.beside = append(r.beside, Named{Path: clean, Line: v.Line, Optional: open, Use: useOf(key)})
+		r.bundled = append(r.bundled, BundledFile{Path: clean, Line: v.Line, Optional: open, Use: useOf(key)})
 		if _, files := bundle.Cut(r.f.Bytes()); slices.ContainsFunc(files, func(f bundle.File) bool { return f.Path == clean }) {
 			return literal(path.Join(bundle.DirOf(r.f.Hash()), clean)), true
 		}
@@ -130,9 +130,9 @@ func (r *renderer) bound(v unit.Value, key string, volume run.Volume) (source st
 	return source, came, ok
 }
 
-// volumeBeside is the value of a Volume= with the place on the machine of what it
+// bundledVolume is the value of a Volume= with the place on the machine of what it
 // binds.
-func (r *renderer) volumeBeside(v unit.Value, key, text string, volume run.Volume) (string, bool) {
+func (r *renderer) bundledVolume(v unit.Value, key, text string, volume run.Volume) (string, bool) {
 	source, came, ok := r.bound(v, key, volume)
 	if !came {
 		return text, ok
@@ -141,8 +141,8 @@ func (r *renderer) volumeBeside(v unit.Value, key, text string, volume run.Volum
 	return source + ":" + part[1] + ":" + readOnly(part[2]), true
 }
 
-// mountBeside is a word of Mount= likewise.
-func (r *renderer) mountBeside(v unit.Value, key, word string) (string, bool) {
+// bundledMount is a word of Mount= likewise.
+func (r *renderer) bundledMount(v unit.Value, key, word string) (string, bool) {
 	options := strings.Split(word, ",")
 	volume := run.Volume{Target: "/DIR"}
 	at := -1

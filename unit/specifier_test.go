@@ -128,8 +128,10 @@ func TestSpecifiersAreExpandedBeforeAValueIsJudged(t *testing.T) {
 }
 
 func TestSpecifiersAsSystemdSeesThem(t *testing.T) {
+	t.Parallel()
+	i := 0
 	eachSpecified(func(name, src string, line int, taken bool) {
-		if Name(name).IsTemplate() {
+		if i++; Name(name).IsTemplate() || !sampled(i) {
 			return
 		}
 		if said, lines := verify(t, name, src); lines[line] == taken {

@@ -106,8 +106,8 @@ func asSuccessor(key, value string) (string, bool) {
 	return value[:at] + strconv.FormatUint(min(max(n*100/usual, 1), 10000), 10), ok
 }
 
-// outlived warns of a setting that newer systemds ignore, where that matters.
-func (c *checker) outlived(s setting, a assignment) {
+// deprecated warns of a setting that newer systemds ignore, where that matters.
+func (c *checker) deprecated(s setting, a assignment) {
 	better := successors[a.key]
 	fix := "write " + better + "="
 	if value, ok := asSuccessor(a.key, a.Text); ok && usualWeight[a.key] > 0 {
