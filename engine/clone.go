@@ -14,10 +14,10 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// LookAtCopy is like Look, with a second index that is made for it: the engine goes on
+// InspectClone is like Inspect, with a second index that is made for it: the engine goes on
 // deciding. Reading the registry for it takes some microseconds a unit, and as much
 // memory as the first, so only one exists at a time.
-func (e *Engine) LookAtCopy(ctx context.Context, f func(*placement.Cluster)) error {
+func (e *Engine) InspectClone(ctx context.Context, f func(*placement.Cluster)) error {
 	select {
 	case e.cloning <- struct{}{}:
 		defer func() { <-e.cloning }()

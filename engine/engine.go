@@ -216,12 +216,12 @@ func (e *Engine) lead(ctx context.Context, l *loop, leadership *registry.Leaders
 	}
 }
 
-// Look calls f with the placement index of this engine, whether or not it leads, and returns when f
+// Inspect calls f with the placement index of this engine, whether or not it leads, and returns when f
 // does. f may change the index as long as it takes all of it back, as Cluster.ExplainUnit and
-// Simulate do, and must not keep it. Nothing is decided meanwhile: use LookAtCopy for anything
+// Simulate do, and must not keep it. Nothing is decided meanwhile: use InspectClone for anything
 // slow. The index may be behind the registry by the changes that are still on their way. The error
 // says that nothing is known yet, as before the registry was first read, or is ctx's.
-func (e *Engine) Look(ctx context.Context, f func(*placement.Cluster)) error {
+func (e *Engine) Inspect(ctx context.Context, f func(*placement.Cluster)) error {
 	return e.inspect(ctx, func(x *index) { f(x.cluster) })
 }
 

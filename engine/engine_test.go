@@ -212,7 +212,7 @@ func TestUnreadableSettings(t *testing.T) {
 		defer e.stop()
 		synctest.Wait()
 		var help string
-		if err := e.Look(t.Context(), func(c *placement.Cluster) {
+		if err := e.Inspect(t.Context(), func(c *placement.Cluster) {
 			if found, _ := c.ExplainUnit("a.service"); found.Change != nil {
 				help = found.Change.String()
 			}

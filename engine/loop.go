@@ -38,7 +38,7 @@ func newLoop(e *Engine) *loop {
 		inbox:  inbox{arrived: make(chan struct{}, 1)},
 		terms:  make(chan activeTerm),
 	}
-	e.config.Copy.Tell(l.inbox.add)
+	e.config.Copy.Subscribe(l.inbox.add)
 	return l
 }
 

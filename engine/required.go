@@ -27,7 +27,7 @@ func (x *index) markRequired(before, after placement.Unit) {
 	}
 }
 
-// syncRequired syncs what draw found, and returns it.
+// syncRequired syncs what markRequired found, and returns it.
 func (x *index) syncRequired() []unit.Name {
 	var all []unit.Name
 	for len(x.queue.resync) > 0 {

@@ -189,7 +189,7 @@ func TestWithoutAPlaceIsSaidWithin2s(t *testing.T) {
 		}
 		for _, e := range []running{leader, standby} {
 			var why placement.Explanation
-			if err := e.Look(t.Context(), func(c *placement.Cluster) { why, _ = c.ExplainUnit("a.service") }); err != nil {
+			if err := e.Inspect(t.Context(), func(c *placement.Cluster) { why, _ = c.ExplainUnit("a.service") }); err != nil {
 				t.Fatal(err)
 			}
 			if !why.Pending || len(why.Machines) != 2 || why.Machines[0].Problems[0].Rule != placement.RuleMachineID {
@@ -221,7 +221,7 @@ func TestLookWhileAssignmentsAreWritten(t *testing.T) {
 		synctest.Wait()
 		soon, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		if err := leader.Look(soon, func(c *placement.Cluster) {
+		if err := leader.Inspect(soon, func(c *placement.Cluster) {
 			if !c.IsOn("m1", "a.service") || w.assignments() != "" {
 				t.Error("the unit is not on its way to the machine")
 			}
@@ -239,18 +239,18 @@ func TestLookBeforeTheRegistryAnswers(t *testing.T) {
 		w.store.Cut()
 		e := w.run(w.store, "m1", nil)
 		defer e.stop()
-		err := e.Look(t.Context(), func(*placement.Cluster) { t.Error("there is something to look at") })
+		err := e.Inspect(t.Context(), func(*placement.Cluster) { t.Error("there is something to look at") })
 		if err == nil || !strings.Contains(err.Error(), "not read yet") {
 			t.Errorf("error: %v", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := e.Look(ctx, func(*placement.Cluster) {}); err == nil {
+		if err := e.Inspect(ctx, func(*placement.Cluster) {}); err == nil {
 			t.Error("no error after the context ended")
 		}
 		w.store.Heal()
 		time.Sleep(10 * time.Second)
-		if err := e.Look(t.Context(), func(*placement.Cluster) {}); err != nil {
+		if err := e.Inspect(t.Context(), func(*placement.Cluster) {}); err != nil {
 			t.Error(err)
 		}
 	})

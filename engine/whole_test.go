@@ -160,7 +160,7 @@ func (o *ordeal) compare() {
 	fresh.followAsStandby(time.Now())
 	want := fresh.describe()
 	for i, e := range o.engines {
-		err := e.Look(o.t.Context(), func(*placement.Cluster) {
+		err := e.Inspect(o.t.Context(), func(*placement.Cluster) {
 			if got := e.loop.index.describe(); got != want {
 				o.t.Errorf("engine %d, which leads: %v, knows\n%s\nwant\n%s\n%s", i, e.Leading(), without(got, want), without(want, got), o.story())
 			}
@@ -192,7 +192,7 @@ func (o *ordeal) destroy() {
 	}
 	o.calm()
 	for i, e := range o.engines {
-		err := e.Look(o.t.Context(), func(*placement.Cluster) {
+		err := e.Inspect(o.t.Context(), func(*placement.Cluster) {
 			x := e.loop.index
 			for what, n := range map[string]int{
 				"due": len(x.queue.due), "unplaced": len(x.unplaced), "globals": len(x.globals), "lacking": len(x.files.lacking), "unused": len(x.files.unused),

@@ -17,7 +17,7 @@ type Copy struct {
 	store       Store
 	ranges      []Range
 	log         *slog.Logger
-	subscribers []func(Changes) // see Tell
+	subscribers []func(Changes) // see Subscribe
 
 	mu       sync.Mutex
 	records  *packedmap.Map
@@ -39,11 +39,11 @@ func NewCopy(store Store, ranges []Range, log *slog.Logger) *Copy {
 	}
 }
 
-// Tell registers f to be called with all changes, in order, once the copy has
+// Subscribe registers f to be called with all changes, in order, once the copy has
 // them. The initial contents come in parts, and only the last part has a Revision.
 // If Err is set, the copy can't be kept up to date just now; the next call without
-// Err says that it can again. Call Tell before Run. The copy waits while f runs.
-func (c *Copy) Tell(f func(Changes)) { c.subscribers = append(c.subscribers, f) }
+// Err says that it can again. Call Subscribe before Run. The copy waits while f runs.
+func (c *Copy) Subscribe(f func(Changes)) { c.subscribers = append(c.subscribers, f) }
 
 func (c *Copy) notify(news Changes) {
 	for _, f := range c.subscribers {

@@ -12,5 +12,5 @@
 //
 // The DNS itself is the work of github.com/miekg/dns. Which units a name has, and which of
 // them are healthy, is decided at the control machine, see
-// [github.com/clusterd/clusterd/registry/status.Picture.Named].
+// [github.com/clusterd/clusterd/registry/status.Snapshot.Named].
 package names

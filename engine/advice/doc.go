@@ -5,6 +5,6 @@
 // reads it, and a client of the API gets its answers from it. So the answers about
 // a saved cluster come from the code that decides in a live one.
 //
-// Packages placement and picture have the answers; package api has the types in which
+// Packages placement and status have the answers; package api has the types in which
 // they are sent.
 package advice

@@ -25,7 +25,7 @@ func Explain(ctx context.Context, eng *engine.Engine, name unit.Name, src []byte
 		moves[i] = placement.Move{Unit: m.Unit, To: m.To}
 	}
 	if src == nil {
-		err := eng.Look(ctx, func(c *placement.Cluster) { c.Suppose(moves, func() { e, known = c.ExplainUnit(name) }) })
+		err := eng.Inspect(ctx, func(c *placement.Cluster) { c.Suppose(moves, func() { e, known = c.ExplainUnit(name) }) })
 		if err == nil && !known {
 			err = &api.Problem{Status: http.StatusServiceUnavailable, Exit: api.ExitNoAnswer,
 				Message: "explain: the engine does not know " + string(name) + " yet; try again"}
@@ -36,7 +36,7 @@ func Explain(ctx context.Context, eng *engine.Engine, name unit.Name, src []byte
 	if err != nil {
 		return api.Explanation{}, &api.Problem{Status: http.StatusBadRequest, Exit: api.ExitUsage, Message: "explain: " + err.Error(), Err: err}
 	}
-	if err := eng.Look(ctx, func(c *placement.Cluster) { c.Suppose(moves, func() { e = c.ExplainAs(would) }) }); err != nil {
+	if err := eng.Inspect(ctx, func(c *placement.Cluster) { c.Suppose(moves, func() { e = c.ExplainAs(would) }) }); err != nil {
 		return api.Explanation{}, err
 	}
 	return explanation(e), nil

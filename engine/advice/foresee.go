@@ -42,12 +42,12 @@ func Foresee(ctx context.Context, eng *engine.Engine, f api.Foreseen) (api.Prosp
 		}
 	}
 	var begun time.Time
-	err := eng.Look(ctx, func(c *placement.Cluster) {
+	err := eng.Inspect(ctx, func(c *placement.Cluster) {
 		begun = time.Now()
 		simulate(func(units int) bool { return units > heldUnits || time.Since(begun) > heldTime })(c)
 	})
 	if err == nil && !done {
-		err = eng.LookAtCopy(ctx, simulate(func(int) bool {
+		err = eng.InspectClone(ctx, simulate(func(int) bool {
 			runtime.Gosched() // yield to the engine's own work
 			return ctx.Err() != nil
 		}))
@@ -61,7 +61,7 @@ func Foresee(ctx context.Context, eng *engine.Engine, f api.Foreseen) (api.Prosp
 // rebalance asks placement for the moves that even out the machines.
 func rebalance(ctx context.Context, eng *engine.Engine) (api.Prospect, error) {
 	var o placement.Outcome
-	err := eng.LookAtCopy(ctx, func(c *placement.Cluster) {
+	err := eng.InspectClone(ctx, func(c *placement.Cluster) {
 		for move := range c.Rebalance() {
 			if o.Moves = append(o.Moves, move); ctx.Err() != nil {
 				return

@@ -43,7 +43,7 @@ func await(ctx context.Context, eng *engine.Engine, copied *registry.Copy) error
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
-		err := eng.Look(ctx, func(*placement.Cluster) {})
+		err := eng.Inspect(ctx, func(*placement.Cluster) {})
 		if err == nil {
 			return copied.Fresh(ctx)
 		}

@@ -45,7 +45,7 @@ func (p *savedCluster) calls() http.Handler {
 	}
 	for path, shown := range status.Answers() {
 		calls["GET "+path] = func(r *http.Request) ([]any, error) {
-			said, err := shown(p.draw(), r)
+			said, err := shown(p.status(), r)
 			return []any{said}, err
 		}
 	}
@@ -70,8 +70,8 @@ func (s answer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// draw is the cluster as it was. A silent machine counts as dead.
-func (p *savedCluster) draw() *status.Picture {
+// status is the cluster as it was. A silent machine counts as dead.
+func (p *savedCluster) status() *status.Snapshot {
 	return status.New(p.copy.View(), p.files, status.Health{
 		Timeouts: status.Timeouts{AwayLimit: p.AwayLimit},
 		Seen: func(_ registry.MachineID, living bool, _ registry.Revision) status.Presence {
@@ -97,7 +97,7 @@ func (p *savedCluster) explain(r *http.Request) ([]any, error) {
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 		return nil, err
 	}
-	e, err := p.draw().Explain(in, func(file []byte, systemd int) (api.Explanation, error) {
+	e, err := p.status().Explain(in, func(file []byte, systemd int) (api.Explanation, error) {
 		return Explain(r.Context(), p.engine, in.Unit, file, systemd, in.After...)
 	})
 	return []any{e}, err
@@ -108,7 +108,7 @@ func (p *savedCluster) simulate(r *http.Request) ([]any, error) {
 	if err := json.NewDecoder(r.Body).Decode(&scenario); err != nil {
 		return nil, err
 	}
-	would, err := p.draw().Foresee(scenario)
+	would, err := p.status().Foresee(scenario)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (p *savedCluster) names(r *http.Request) (all []any, err error) {
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 		return nil, err
 	}
-	for _, leads := range p.draw().Lead(in.Names) {
+	for _, leads := range p.status().Resolve(in.Names) {
 		all = append(all, leads)
 	}
 	return all, nil
@@ -133,7 +133,7 @@ func (p *savedCluster) watch(r *http.Request) (all []any, err error) {
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 		return nil, err
 	}
-	for _, u := range p.draw().Several(in.Names) {
+	for _, u := range p.status().UnitsNamed(in.Names) {
 		all = append(all, u)
 	}
 	return all, nil

@@ -17,7 +17,7 @@ func ForeseeMove(ctx context.Context, eng *engine.Engine, m api.ForeseenMove) (a
 	}
 	var o placement.Outcome
 	done := false
-	err := eng.LookAtCopy(ctx, func(c *placement.Cluster) {
+	err := eng.InspectClone(ctx, func(c *placement.Cluster) {
 		o, done = c.SimulateUnless(moveVolumes(c, m), func(int) bool { return ctx.Err() != nil })
 	})
 	if err == nil && !done {

@@ -1,5 +1,7 @@
 package api
 
+import "github.com/clusterd/clusterd/registry"
+
 // The server, and the cluster as a whole.
 var (
 	VersionCall = Call[None, Version]{Method: "GET", Path: "/version", Allow: ForViewers | ForMachines, Scope: EachMachine,
@@ -24,7 +26,7 @@ var (
 	UnitTextCall = Call[None, None]{Method: "GET", Path: "/units/{unit}/text", Query: "machine", Allow: ForViewers, Media: MediaText,
 		Summary: "A unit's file as a machine has it"}
 	MoveCall = Call[MoveRequest, Unit]{Method: "POST", Path: "/units/{unit}/move", Allow: ForOperators,
-		Summary: "Move a unit to a machine, once", Audit: "move asked for"}
+		Summary: "Move a unit to a machine, once", Audit: registry.ChangeMove}
 	FileCall  = Call[None, None]{Method: "GET", Path: "/files/{hash}", Allow: ForViewers, Media: MediaText, Summary: "A unit file, byte for byte"}
 	WatchCall = Call[WatchRequest, Unit]{Method: "POST", Path: "/watch", Allow: ForViewers, Media: MediaLines,
 		Summary: "Units, and again whenever one changes; empty lines between"}

@@ -23,7 +23,7 @@ func TestWeek_ErrorsHaveIDs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	code := source(t, ".", "../picture", "../server", "../../cmd/clusterctl")
+	code := source(t, ".", "../status", "../server", "../../cmd/clusterctl")
 	named := 0
 	for _, decl := range file.Decls {
 		consts, ok := decl.(*ast.GenDecl)

@@ -104,7 +104,7 @@ func (c *Control) prepare(now func() time.Time) error {
 	c.now, c.files = now, status.NewFiles()
 	c.directory = names.NewDirectory()
 	c.tally = status.NewTally()
-	c.Copy.Tell(func(news registry.Changes) {
+	c.Copy.Subscribe(func(news registry.Changes) {
 		c.directory.Update(news, c.Copy.View())
 		c.tally.Note(news)
 	})
@@ -207,7 +207,7 @@ func (c *Control) registrySilent(ctx context.Context) bool {
 }
 
 // Fresh implements route.Registry.
-func (c *Control) Fresh(ctx context.Context) (*status.Picture, error) {
+func (c *Control) Fresh(ctx context.Context) (*status.Snapshot, error) {
 	wait := cmp.Or(c.wait, freshWait)
 	limited, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -237,7 +237,7 @@ func (c *Control) Commit(ctx context.Context, guards []registry.Guard, ops []reg
 }
 
 // Recent implements route.Registry. A copy that has never been complete can't answer at all.
-func (c *Control) Recent(ctx context.Context) (*status.Picture, error) {
+func (c *Control) Recent(ctx context.Context) (*status.Snapshot, error) {
 	p, err := c.Fresh(ctx)
 	if err == nil {
 		return p, nil
@@ -251,7 +251,7 @@ func (c *Control) Recent(ctx context.Context) (*status.Picture, error) {
 }
 
 // Cached implements route.Registry.
-func (c *Control) Cached() *status.Picture {
+func (c *Control) Cached() *status.Snapshot {
 	now := c.now()
 	return status.New(c.Copy.View(), c.files, c.health(now), now)
 }

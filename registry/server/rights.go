@@ -199,7 +199,7 @@ func (s *Server) followOperators(ctx context.Context, c *binding) {
 // has all of them.
 func (s *Server) restoreRevocations(ctx context.Context, c *binding, view registry.View) bool {
 	for name, until := range s.lostRevocations(view) {
-		_, err := c.env.Update(ctx, func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+		_, err := c.env.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 			_, guards, ops, err := operators.PlanRevocation(p.View, name, "", "known to a machine from before the registry was restored", until)
 			return guards, ops, err
 		})

@@ -12,19 +12,19 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Answers are the read-only calls that a picture can answer, by path. Each returns what
+// Answers are the read-only calls that a snapshot can answer, by path. Each returns what
 // r asks for, in the API's types.
-func Answers() map[string]func(p *Picture, r *http.Request) (any, error) {
-	return map[string]func(*Picture, *http.Request) (any, error){
-		api.DataProblemsCall.Path: (*Picture).listDataProblems,
-		api.MachinesCall.Path:     (*Picture).listMachines,
-		api.MachineUnitsCall.Path: (*Picture).machineUnits,
-		api.OperatorsCall.Path:    (*Picture).listOperators,
-		api.SecretsCall.Path:      (*Picture).listSecrets,
-		api.UnitsCall.Path:        (*Picture).listUnits,
-		api.UnitCall.Path:         (*Picture).getUnit,
-		api.HistoryCall.Path:      (*Picture).unitHistory,
-		api.VolumesCall.Path:      (*Picture).listVolumes,
+func Answers() map[string]func(p *Snapshot, r *http.Request) (any, error) {
+	return map[string]func(*Snapshot, *http.Request) (any, error){
+		api.DataProblemsCall.Path: (*Snapshot).listDataProblems,
+		api.MachinesCall.Path:     (*Snapshot).listMachines,
+		api.MachineUnitsCall.Path: (*Snapshot).machineUnits,
+		api.OperatorsCall.Path:    (*Snapshot).listOperators,
+		api.SecretsCall.Path:      (*Snapshot).listSecrets,
+		api.UnitsCall.Path:        (*Snapshot).listUnits,
+		api.UnitCall.Path:         (*Snapshot).getUnit,
+		api.HistoryCall.Path:      (*Snapshot).unitHistory,
+		api.VolumesCall.Path:      (*Snapshot).listVolumes,
 	}
 }
 
@@ -33,7 +33,7 @@ func UnknownUnit(name unit.Name) error {
 	return api.NoSuchUnit.Errorf("%s: not in the registry; submit it first: clusterctl submit %s", name, name)
 }
 
-func (p *Picture) listUnits(r *http.Request) (any, error) {
+func (p *Snapshot) listUnits(r *http.Request) (any, error) {
 	globs := r.URL.Query()["name"]
 	for _, g := range globs {
 		if _, err := path.Match(g, ""); err != nil {
@@ -41,12 +41,12 @@ func (p *Picture) listUnits(r *http.Request) (any, error) {
 		}
 	}
 	if set := r.URL.Query().Get("set"); set != "" {
-		return api.Units{Units: p.Several(p.OfSet(set)), Stale: p.Stale, Notice: p.Notice}, nil
+		return api.Units{Units: p.UnitsNamed(p.OfSet(set)), Stale: p.Stale, Notice: p.Notice}, nil
 	}
 	return api.Units{Units: p.Units(globs), Stale: p.Stale, Notice: p.Notice}, nil
 }
 
-func (p *Picture) getUnit(r *http.Request) (any, error) {
+func (p *Snapshot) getUnit(r *http.Request) (any, error) {
 	name := unit.Name(r.PathValue("unit"))
 	u, ok := p.Unit(name)
 	if !ok {
@@ -56,7 +56,7 @@ func (p *Picture) getUnit(r *http.Request) (any, error) {
 	return u, nil
 }
 
-func (p *Picture) unitHistory(r *http.Request) (any, error) {
+func (p *Snapshot) unitHistory(r *http.Request) (any, error) {
 	name := unit.Name(r.PathValue("unit"))
 	rec, ok := p.View.Get(registry.UnitKey(name))
 	if !ok {
@@ -69,7 +69,7 @@ func (p *Picture) unitHistory(r *http.Request) (any, error) {
 	return api.History{Name: name, Versions: history(p.View, u), Stale: p.Stale}, nil
 }
 
-func (p *Picture) listMachines(r *http.Request) (any, error) {
+func (p *Snapshot) listMachines(r *http.Request) (any, error) {
 	var counts map[registry.MachineID]int
 	if r.URL.Query().Get("count") != "no" {
 		counts = p.UnitCounts()
@@ -81,7 +81,7 @@ func (p *Picture) listMachines(r *http.Request) (any, error) {
 	return api.Machines{Machines: list, Stale: p.Stale, Notice: p.Notice}, nil
 }
 
-func (p *Picture) machineUnits(r *http.Request) (any, error) {
+func (p *Snapshot) machineUnits(r *http.Request) (any, error) {
 	m, err := p.Find(r.PathValue("machine"))
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (p *Picture) machineUnits(r *http.Request) (any, error) {
 }
 
 // unitsOn are the units assigned to a machine, or running there, by name.
-func (p *Picture) unitsOn(m registry.MachineID) []api.Unit {
+func (p *Snapshot) unitsOn(m registry.MachineID) []api.Unit {
 	var names []unit.Name
 	seen := map[unit.Name]bool{}
 	for _, prefix := range []string{registry.AssignmentsOf(m), registry.ObservedOf(m)} {
@@ -102,7 +102,7 @@ func (p *Picture) unitsOn(m registry.MachineID) []api.Unit {
 		}
 	}
 	units := []api.Unit{}
-	for _, u := range p.Several(names) {
+	for _, u := range p.UnitsNamed(names) {
 		if u.On(m) != nil {
 			units = append(units, u)
 		}
@@ -110,11 +110,11 @@ func (p *Picture) unitsOn(m registry.MachineID) []api.Unit {
 	return units
 }
 
-func (p *Picture) listVolumes(*http.Request) (any, error) {
+func (p *Snapshot) listVolumes(*http.Request) (any, error) {
 	return api.Volumes{Volumes: p.Volumes(""), Stale: p.Stale, Notice: p.Notice}, nil
 }
 
-func (p *Picture) listSecrets(*http.Request) (any, error) {
+func (p *Snapshot) listSecrets(*http.Request) (any, error) {
 	users := p.SecretUsers()
 	list := api.Secrets{Secrets: []api.Secret{}, Stale: p.Stale, Notice: p.Notice}
 	for rec := range p.View.Range(registry.Prefix(registry.SecretsPrefix)) {
@@ -135,7 +135,7 @@ func (p *Picture) listSecrets(*http.Request) (any, error) {
 	return list, nil
 }
 
-func (p *Picture) listOperators(*http.Request) (any, error) {
+func (p *Snapshot) listOperators(*http.Request) (any, error) {
 	list := api.Operators{Operators: []api.Operator{}, Stale: p.Stale}
 	for rec := range p.View.Range(registry.Prefix(registry.OperatorsPrefix)) {
 		record, err := registry.Decode[registry.Operator](rec)

@@ -16,7 +16,7 @@ import (
 // largest first. They have to fit one record.
 const LossesMax = 1000
 
-func (p *Picture) listDataProblems(r *http.Request) (any, error) {
+func (p *Snapshot) listDataProblems(r *http.Request) (any, error) {
 	list := api.DataProblems{Problems: []api.DataProblem{}}
 	of := unit.Name(r.URL.Query().Get("unit"))
 	if of == "" {
@@ -36,9 +36,9 @@ func (p *Picture) listDataProblems(r *http.Request) (any, error) {
 func anyName(string) bool { return true }
 
 // DataProblems are the volumes and directories that need attention.
-func (p *Picture) DataProblems() []api.DataProblem { return p.dataProblems(anyName) }
+func (p *Snapshot) DataProblems() []api.DataProblem { return p.dataProblems(anyName) }
 
-func (p *Picture) dataProblems(wanted func(name string) bool) []api.DataProblem {
+func (p *Snapshot) dataProblems(wanted func(name string) bool) []api.DataProblem {
 	var losses []datacheck.Loss
 	for rec := range p.View.Range(registry.Prefix(registry.LossesPrefix)) {
 		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.LossesPrefix))
@@ -57,7 +57,7 @@ func (p *Picture) dataProblems(wanted func(name string) bool) []api.DataProblem 
 }
 
 // loss is what was given up with a machine. It is empty if the record is missing or unreadable.
-func (p *Picture) loss(m registry.MachineID) *registry.Loss {
+func (p *Snapshot) loss(m registry.MachineID) *registry.Loss {
 	rec, _ := p.View.Get(registry.LossKey(m))
 	if l, err := registry.Decode[registry.Loss](rec); err == nil {
 		return l
@@ -66,7 +66,7 @@ func (p *Picture) loss(m registry.MachineID) *registry.Loss {
 }
 
 // copies are the volumes and directories of all machines.
-func (p *Picture) copies(wanted func(name string) bool) []datacheck.Copy {
+func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
 	var all []datacheck.Copy
 	var on registry.MachineID
 	var named map[string][]unit.Name
@@ -107,7 +107,7 @@ func (p *Picture) copies(wanted func(name string) bool) []datacheck.Copy {
 }
 
 // settings are those of a machine; nil if it has none, or they are unreadable.
-func (p *Picture) settings(m registry.MachineID) *registry.Settings {
+func (p *Snapshot) settings(m registry.MachineID) *registry.Settings {
 	rec, _ := p.View.Get(registry.SettingsKey(m))
 	s, _ := registry.Decode[registry.Settings](rec)
 	return s
@@ -115,7 +115,7 @@ func (p *Picture) settings(m registry.MachineID) *registry.Settings {
 
 // dataNamedOn returns the units that are assigned to a machine, by the volumes and directories
 // that they name.
-func (p *Picture) dataNamedOn(m registry.MachineID) map[string][]unit.Name {
+func (p *Snapshot) dataNamedOn(m registry.MachineID) map[string][]unit.Name {
 	named := map[string][]unit.Name{}
 	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsOf(m))) {
 		name := unit.Name(strings.TrimPrefix(rec.Key, registry.AssignmentsOf(m)))
@@ -128,11 +128,11 @@ func (p *Picture) dataNamedOn(m registry.MachineID) map[string][]unit.Name {
 	return named
 }
 
-func (p *Picture) need(name unit.Name, volume string) datacheck.Need { return p.needs(name)[volume] }
+func (p *Snapshot) need(name unit.Name, volume string) datacheck.Need { return p.needs(name)[volume] }
 
 // needs returns the volumes and directories of a unit's present file, with those of the .volume
 // files that it uses.
-func (p *Picture) needs(name unit.Name) map[string]datacheck.Need {
+func (p *Snapshot) needs(name unit.Name) map[string]datacheck.Need {
 	about := p.aboutNow(name)
 	if len(about.makers) == 0 {
 		return about.data
@@ -151,7 +151,7 @@ func (p *Picture) needs(name unit.Name) map[string]datacheck.Need {
 }
 
 // aboutNow is what a unit's present file says; nothing if the unit is destroyed.
-func (p *Picture) aboutNow(name unit.Name) About {
+func (p *Snapshot) aboutNow(name unit.Name) About {
 	rec, _ := p.View.Get(registry.UnitKey(name))
 	u, err := registry.Decode[registry.Unit](rec)
 	if err != nil || u.Target == registry.Target_GONE {
@@ -180,7 +180,7 @@ func dataIn(name unit.Name, f *unit.File, o *unit.Options) map[string]datacheck.
 }
 
 // LostWith returns the data that units would miss if a machine were removed.
-func (p *Picture) LostWith(m registry.MachineID) []api.DataProblem {
+func (p *Snapshot) LostWith(m registry.MachineID) []api.DataProblem {
 	var all []api.DataProblem
 	for _, c := range datacheck.Lost(p.copies(anyName), m) {
 		lost := api.DataProblem{Kind: api.DataLost, Volume: c.Name, Bytes: c.Bytes, From: &c.Machine}
@@ -194,7 +194,7 @@ func (p *Picture) LostWith(m registry.MachineID) []api.DataProblem {
 
 // PlanLoss returns what records the data that is given up with a machine, for the transaction
 // that removes it; nothing if no unit would miss any.
-func (p *Picture) PlanLoss(m registry.MachineID) ([]registry.Guard, []registry.Op) {
+func (p *Snapshot) PlanLoss(m registry.MachineID) ([]registry.Guard, []registry.Op) {
 	lost := p.LostWith(m)
 	if len(lost) == 0 {
 		return nil, nil
@@ -218,13 +218,13 @@ func (p *Picture) PlanLoss(m registry.MachineID) ([]registry.Guard, []registry.O
 	return []registry.Guard{p.guard(registry.LossKey(m))}, []registry.Op{{Key: registry.LossKey(m), Value: registry.Encode(next)}}
 }
 
-func (p *Picture) guard(key string) registry.Guard {
+func (p *Snapshot) guard(key string) registry.Guard {
 	rec, _ := p.View.Get(key)
 	return registry.Guard{Key: key, Modified: rec.Modified}
 }
 
 // PlanAcknowledgement returns the transaction that acknowledges one problem.
-func (p *Picture) PlanAcknowledgement(problem api.DataProblem) (guards []registry.Guard, ops []registry.Op, err error) {
+func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (guards []registry.Guard, ops []registry.Op, err error) {
 	if problem.Kind == api.DataLost {
 		key, next := registry.LossKey(problem.From.Machine), p.loss(problem.From.Machine)
 		next.Volumes = slices.DeleteFunc(next.Volumes, func(v *registry.LostVolume) bool { return v.Name == problem.Volume })

@@ -2,7 +2,7 @@
 // registry's records, from gossip, and from the time.
 //
 // [Timeouts.Judge] decides whether a machine that is missing is dead. The engine moves
-// units by it, and the API shows it, so that both say the same. [Picture] holds units
+// units by it, and the API shows it, so that both say the same. [Snapshot] holds units
 // and machines in the API's types. [Answers] are the calls that it answers by itself,
 // both for a running cluster and for a saved one.
 package status

@@ -9,7 +9,7 @@ import (
 // Explain says why a unit is where it is, or where it would be. It asks an engine for the
 // reasons. It passes nil for a unit that is to run with the file that the cluster has, and
 // otherwise a file and the oldest systemd that supports it.
-func (p *Picture) Explain(in api.ExplainRequest, ask func(file []byte, systemd int) (api.Explanation, error)) (e api.Explanation, err error) {
+func (p *Snapshot) Explain(in api.ExplainRequest, ask func(file []byte, systemd int) (api.Explanation, error)) (e api.Explanation, err error) {
 	if full, err := unit.ParseName(string(in.Unit)); err != nil || full != in.Unit {
 		return e, api.BadRequest("explain: unit name %q is not a full one, such as web.service", in.Unit)
 	}
@@ -38,7 +38,7 @@ func (p *Picture) Explain(in api.ExplainRequest, ask func(file []byte, systemd i
 
 // systemdFor is the oldest systemd that a unit would be placed on with a file, as simulate has
 // it. A file with a setting that no known systemd has is explained as with --allow-unknown.
-func (p *Picture) systemdFor(name unit.Name, src []byte) int {
+func (p *Snapshot) systemdFor(name unit.Name, src []byte) int {
 	hash := unit.HashOf(src)
 	would, err := p.planUnit(api.Addition{Unit: name, File: hash}, map[unit.Hash][]byte{hash: src})
 	if err != nil || would.Systemd > unit.Newest { // the engine says what is wrong with a file
@@ -48,7 +48,7 @@ func (p *Picture) systemdFor(name unit.Name, src []byte) int {
 }
 
 // healthProblems returns the reasons why a unit is unhealthy where it runs.
-func (p *Picture) healthProblems(name unit.Name) (list []api.Ailment) {
+func (p *Snapshot) healthProblems(name unit.Name) (list []api.Ailment) {
 	u, _ := p.Unit(name)
 	for _, s := range u.States {
 		if s.HealthReason != "" {
@@ -60,7 +60,7 @@ func (p *Picture) healthProblems(name unit.Name) (list []api.Ailment) {
 
 // fileToExplain returns the file of a unit that is not to run now, and the systemd that it
 // needs. It returns no file for a unit that is to run, because the engine knows that file.
-func (p *Picture) fileToExplain(name unit.Name) (src []byte, systemd int, err error) {
+func (p *Snapshot) fileToExplain(name unit.Name) (src []byte, systemd int, err error) {
 	rec, ok := p.View.Get(registry.UnitKey(name))
 	if !ok {
 		return nil, 0, api.NoSuchUnit.Errorf("explain: no unit %s; submit it first, or give its file: clusterctl explain ./%s", name, name)

@@ -12,8 +12,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// pictureOf draws a registry that has some records.
-func pictureOf(t *testing.T, records ...registry.Op) *Picture {
+// snapshotOf reads a registry that has some records.
+func snapshotOf(t *testing.T, records ...registry.Op) *Snapshot {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	store := mem.New(mem.Options{})
@@ -37,7 +37,7 @@ func TestExplainKnowsTheSystemdThatAFileNeeds(t *testing.T) {
 	submitted := func(name unit.Name, needs uint32) registry.Op {
 		return registry.Op{Key: registry.UnitKey(name), Value: registry.Encode(&registry.Unit{File: string(hash), Target: registry.Target_INACTIVE, NeedsSystemd: needs})}
 	}
-	p := pictureOf(t, registry.Op{Key: registry.FileKey(hash), Value: []byte(modern)}, submitted("strict.service", 257), submitted("lax@.service", 0))
+	p := snapshotOf(t, registry.Op{Key: registry.FileKey(hash), Value: []byte(modern)}, submitted("strict.service", 257), submitted("lax@.service", 0))
 	for _, tt := range []struct {
 		name string
 		unit unit.Name

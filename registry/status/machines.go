@@ -42,7 +42,7 @@ type Machine struct {
 
 // Machine looks a machine up; one without a record is not known, but may be
 // alive all the same.
-func (p *Picture) Machine(m registry.MachineID) *Machine {
+func (p *Snapshot) Machine(m registry.MachineID) *Machine {
 	if info, ok := p.machines[m]; ok {
 		return info
 	}
@@ -63,7 +63,7 @@ func (p *Picture) Machine(m registry.MachineID) *Machine {
 // state returns the machine's state word, any details, and its incarnation
 // while it holds a lease. An away mark takes precedence over the lease, because
 // the lease lasts some seconds longer than the clusterd that left the mark.
-func (p *Picture) state(m registry.MachineID) (state, why, incarnation string) {
+func (p *Snapshot) state(m registry.MachineID) (state, why, incarnation string) {
 	away, isAway := p.View.Get(registry.AwayKey(m))
 	rec, living := p.View.Get(registry.AliveKey(m))
 	presence := p.Health.Seen(m, living, away.Modified)
@@ -87,7 +87,7 @@ func (p *Picture) state(m registry.MachineID) (state, why, incarnation string) {
 }
 
 // describeVerdict says what was found about a machine.
-func (p *Picture) describeVerdict(m registry.MachineID, v Verdict, away *registry.Away) (state, why string) {
+func (p *Snapshot) describeVerdict(m registry.MachineID, v Verdict, away *registry.Away) (state, why string) {
 	left := "clusterd stopped at " + clock(v.Since)
 	switch v.Cause {
 	case Present:
@@ -118,7 +118,7 @@ func (p *Picture) describeVerdict(m registry.MachineID, v Verdict, away *registr
 
 // drained says whether units are to leave a machine that is away: an operator said so, or
 // it is to be rebooted.
-func (p *Picture) drained(m registry.MachineID) bool {
+func (p *Snapshot) drained(m registry.MachineID) bool {
 	rec, _ := p.View.Get(registry.SettingsKey(m))
 	settings, err := registry.Decode[registry.Settings](rec)
 	if err == nil && settings.GetDrain() {
@@ -130,14 +130,14 @@ func (p *Picture) drained(m registry.MachineID) bool {
 }
 
 // bootOf returns the boot in which a machine holds its lease; empty if it holds none.
-func (p *Picture) bootOf(m registry.MachineID) string {
+func (p *Snapshot) bootOf(m registry.MachineID) string {
 	rec, _ := p.View.Get(registry.AliveKey(m))
 	alive, _ := registry.Decode[registry.Alive](rec) // nil without one
 	return alive.GetIncarnation()
 }
 
 // rebootOf returns a machine's pending reboot; nil if there is none.
-func (p *Picture) rebootOf(m registry.MachineID) *api.Reboot {
+func (p *Snapshot) rebootOf(m registry.MachineID) *api.Reboot {
 	rec, ok := p.View.Get(registry.RebootKey(m))
 	if !ok {
 		return nil
@@ -168,7 +168,7 @@ func (i *Machine) heard() bool { return i.lives() && i.State != api.StateSilent 
 func (i *Machine) Reachable() bool { return i.State == api.StateAlive || i.State == api.StateSuspect }
 
 // MemberDown says that etcd waits for a machine's member, which doesn't vote just now.
-func (p *Picture) MemberDown(m registry.MachineID) bool {
+func (p *Snapshot) MemberDown(m registry.MachineID) bool {
 	rec, has := p.View.Get(registry.MemberKey(m))
 	info := p.Machine(m)
 	if !info.Reachable() {
@@ -179,7 +179,7 @@ func (p *Picture) MemberDown(m registry.MachineID) bool {
 }
 
 // FencedOn returns a unit of a machine that must never run twice; empty: it has none.
-func (p *Picture) FencedOn(m registry.MachineID) unit.Name {
+func (p *Snapshot) FencedOn(m registry.MachineID) unit.Name {
 	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsOf(m))) {
 		name := unit.Name(strings.TrimPrefix(rec.Key, registry.AssignmentsOf(m)))
 		a, err := registry.Decode[registry.Assignment](rec)
@@ -191,7 +191,7 @@ func (p *Picture) FencedOn(m registry.MachineID) unit.Name {
 }
 
 // UnitCounts is how many units each machine has. It reads all assignments.
-func (p *Picture) UnitCounts() map[registry.MachineID]int {
+func (p *Snapshot) UnitCounts() map[registry.MachineID]int {
 	counts := map[registry.MachineID]int{}
 	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsPrefix)) {
 		m, _, ok := registry.CutMachineUnit(strings.TrimPrefix(rec.Key, registry.AssignmentsPrefix))
@@ -204,7 +204,7 @@ func (p *Picture) UnitCounts() map[registry.MachineID]int {
 }
 
 // AllMachines are the machines of the cluster, by id, with these counts of units.
-func (p *Picture) AllMachines(counts map[registry.MachineID]int) []api.Machine {
+func (p *Snapshot) AllMachines(counts map[registry.MachineID]int) []api.Machine {
 	var out []api.Machine
 	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
 		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
@@ -213,7 +213,7 @@ func (p *Picture) AllMachines(counts map[registry.MachineID]int) []api.Machine {
 	return out
 }
 
-func (p *Picture) describeMachine(id registry.MachineID, units int) api.Machine {
+func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine {
 	info := p.Machine(id)
 	r := info.Record
 	m := api.Machine{
@@ -254,7 +254,7 @@ func (p *Picture) describeMachine(id registry.MachineID, units int) api.Machine 
 
 // Find returns the machine meant by its id, an unambiguous prefix of it, or
 // its host name.
-func (p *Picture) Find(text string) (registry.MachineID, error) {
+func (p *Snapshot) Find(text string) (registry.MachineID, error) {
 	if _, ok := p.View.Get(registry.MachineKey(registry.MachineID(text))); ok {
 		return registry.MachineID(text), nil
 	}

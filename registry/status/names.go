@@ -15,7 +15,7 @@ import (
 
 // Named are the places that a name leads to, given the units that have the name and the
 // machines where they were seen.
-func (p *Picture) Named(called string, units map[unit.Name][]registry.MachineID) []api.Place {
+func (p *Snapshot) Named(called string, units map[unit.Name][]registry.MachineID) []api.Place {
 	var places []api.Place
 	var doubtful []int
 	led, owner, unpublished := false, "", map[unit.Hash]bool{}
@@ -67,7 +67,7 @@ func spelling(name unit.Name, called string) string {
 
 // place describes a service's copy on a machine; false: there is none. The ports of its
 // socket unit count as its own. unpublished saves parsing a file for each of its instances.
-func (p *Picture) place(name unit.Name, m registry.MachineID, unpublished map[unit.Hash]bool) (api.Place, bool) {
+func (p *Snapshot) place(name unit.Name, m registry.MachineID, unpublished map[unit.Hash]bool) (api.Place, bool) {
 	s, file, ok := p.copyOn(name, m)
 	if !ok {
 		return api.Place{}, false
@@ -94,7 +94,7 @@ func (p *Picture) place(name unit.Name, m registry.MachineID, unpublished map[un
 }
 
 // copyOn returns the state of a unit's copy on a machine, and its file there.
-func (p *Picture) copyOn(name unit.Name, m registry.MachineID) (api.UnitState, unit.Hash, bool) {
+func (p *Snapshot) copyOn(name unit.Name, m registry.MachineID) (api.UnitState, unit.Hash, bool) {
 	assigned, _ := p.View.Get(registry.AssignmentKey(m, name))
 	observed, _ := p.View.Get(registry.ObservedKey(m, name))
 	s, ok := p.unitState(m, assigned, observed)
@@ -106,7 +106,7 @@ func (p *Picture) copyOn(name unit.Name, m registry.MachineID) (api.UnitState, u
 
 // fileOfCopy is the file of a unit's copy. During an update that is not the unit's newest
 // file: it is the one that the machine has loaded, or else the one assigned to it.
-func (p *Picture) fileOfCopy(name unit.Name, loaded unit.Hash, assigned registry.Record) unit.Hash {
+func (p *Snapshot) fileOfCopy(name unit.Name, loaded unit.Hash, assigned registry.Record) unit.Hash {
 	if _, there := p.View.Get(registry.FileKey(loaded)); there {
 		return loaded
 	}
@@ -120,7 +120,7 @@ func (p *Picture) fileOfCopy(name unit.Name, loaded unit.Hash, assigned registry
 
 // outOfTouch reports whether most machines are silent. Then they are probably running and
 // have not found this registry yet, for example just after a recovery.
-func (p *Picture) outOfTouch() bool {
+func (p *Snapshot) outOfTouch() bool {
 	if p.touch != nil {
 		return *p.touch
 	}
@@ -136,7 +136,7 @@ func (p *Picture) outOfTouch() bool {
 }
 
 // notReady returns why no client should be sent to a unit, even if there is no other.
-func (p *Picture) notReady(s api.UnitState) string {
+func (p *Snapshot) notReady(s api.UnitState) string {
 	switch {
 	case s.MachineIs == api.StateDead:
 		return "its machine is dead"
@@ -145,7 +145,7 @@ func (p *Picture) notReady(s api.UnitState) string {
 	case s.Assigned == api.TargetGone:
 		return "it is leaving this machine"
 	case s.Active == api.Unknown && s.Assigned == api.TargetLaunched:
-		return "" // doubt handles this case
+		return "" // whyAvoided handles this case
 	case s.Active == "activating" || !s.Reported && s.Assigned == api.TargetLaunched:
 		return "it is starting"
 	case s.Active != "active" && s.Active != "reloading":
@@ -157,7 +157,7 @@ func (p *Picture) notReady(s api.UnitState) string {
 }
 
 // whyAvoided returns why units elsewhere are preferred to one on this machine.
-func (p *Picture) whyAvoided(m registry.MachineID) string {
+func (p *Snapshot) whyAvoided(m registry.MachineID) string {
 	info := p.Machine(m)
 	switch {
 	case info.State != api.StateAlive:
@@ -186,7 +186,7 @@ const portsMax = 64
 
 // WithName returns the units that have this name because of their file names, except
 // those with capitals, whose keys sort elsewhere.
-func (p *Picture) WithName(name string) (units []unit.Name) {
+func (p *Snapshot) WithName(name string) (units []unit.Name) {
 	for _, some := range []string{name + ".service", name + "@"} {
 		for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix + some)) {
 			u := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix))
@@ -199,7 +199,7 @@ func (p *Picture) WithName(name string) (units []unit.Name) {
 }
 
 // On are the units that are to be on a machine.
-func (p *Picture) On(m registry.MachineID) (units []unit.Name) {
+func (p *Snapshot) On(m registry.MachineID) (units []unit.Name) {
 	prefix := registry.AssignmentsPrefix + string(m) + "/"
 	for rec := range p.View.Range(registry.Prefix(prefix)) {
 		units = append(units, unit.Name(strings.TrimPrefix(rec.Key, prefix)))
@@ -208,7 +208,7 @@ func (p *Picture) On(m registry.MachineID) (units []unit.Name) {
 }
 
 // Names are all names of files that lead to a unit which is to run.
-func (p *Picture) Names() []string {
+func (p *Snapshot) Names() []string {
 	var names []string
 	for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix)) {
 		name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix))
@@ -223,9 +223,9 @@ func (p *Picture) Names() []string {
 	return names
 }
 
-// FurtherName returns the additional name that a unit's file gives it. Few files give
+// ExtraName returns the additional name that a unit's file gives it. Few files give
 // one, and nothing else in the file matters here, so the other files aren't parsed.
-func FurtherName(name unit.Name, text []byte) string {
+func ExtraName(name unit.Name, text []byte) string {
 	if !bytes.Contains(text, []byte("[X-Cluster]")) || !bytes.Contains(text, []byte("Name")) {
 		return ""
 	}
@@ -253,9 +253,9 @@ func NetworkNames(name unit.Name, text []byte) map[string][]string {
 	return loaded.File.NetworkNames(name)
 }
 
-// Lead says where each of these names leads. With no names it does so for all names
+// Resolve says where each of these names leads. With no names it does so for all names
 // that units have.
-func (p *Picture) Lead(names []string) (all []api.NamedUnits) {
+func (p *Snapshot) Resolve(names []string) (all []api.NamedUnits) {
 	on := map[unit.Name][]registry.MachineID{}
 	for _, m := range p.MachinesWithUnits() {
 		for _, name := range append(p.On(m), p.Reported(m)...) {
@@ -271,7 +271,7 @@ func (p *Picture) Lead(names []string) (all []api.NamedUnits) {
 		if !ok {
 			own = ""
 		}
-		for _, called := range []string{own, FurtherName(name, text.Value)} {
+		for _, called := range []string{own, ExtraName(name, text.Value)} {
 			if called == "" || name.IsTemplate() {
 				continue
 			}

@@ -28,7 +28,7 @@ func SecretsIn(name unit.Name, text []byte) (names []string) {
 
 // SecretUsers are the units that name each secret, sorted. Until a new version has
 // settled, the previous one counts too, because the unit may go back to it.
-func (p *Picture) SecretUsers() map[string][]unit.Name {
+func (p *Snapshot) SecretUsers() map[string][]unit.Name {
 	users := map[string][]unit.Name{}
 	for name, u := range p.StoredUnits() {
 		named := p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets
@@ -48,7 +48,7 @@ func (p *Picture) SecretUsers() map[string][]unit.Name {
 }
 
 // StoredUnits yields the units that aren't being destroyed, by name.
-func (p *Picture) StoredUnits() func(func(unit.Name, *registry.Unit) bool) {
+func (p *Snapshot) StoredUnits() func(func(unit.Name, *registry.Unit) bool) {
 	return func(yield func(unit.Name, *registry.Unit) bool) {
 		for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix)) {
 			u, err := registry.Decode[registry.Unit](rec)

@@ -30,7 +30,7 @@ func ReadSettings(m registry.MachineID, rec registry.Record) (*registry.Settings
 
 // PlanSettings returns the change of a machine's settings that an operator asks for, and the
 // conditions under which it may be written.
-func (p *Picture) PlanSettings(text string, change api.SettingsChange) (guard registry.Guard, op registry.Op, err error) {
+func (p *Snapshot) PlanSettings(text string, change api.SettingsChange) (guard registry.Guard, op registry.Op, err error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return guard, op, err

@@ -14,7 +14,7 @@ import (
 // unitState returns a unit's state on one machine from its records there. A record
 // without a key does not exist. The result is false if the unit is neither assigned
 // nor seen there.
-func (p *Picture) unitState(m registry.MachineID, assignment, observation registry.Record) (api.UnitState, bool) {
+func (p *Snapshot) unitState(m registry.MachineID, assignment, observation registry.Record) (api.UnitState, bool) {
 	info := p.Machine(m)
 	s := api.UnitState{Machine: m, Hostname: info.Record.GetHostname(), Address: info.Record.GetAddress(), MachineIs: info.State}
 	assigned := readAssignment(&s, assignment)
@@ -85,7 +85,7 @@ func fromMicros(us int64) time.Time {
 }
 
 // statesByUnit returns the states of units on the machines that have them.
-func (p *Picture) statesByUnit(names filter) map[unit.Name][]api.UnitState {
+func (p *Snapshot) statesByUnit(names filter) map[unit.Name][]api.UnitState {
 	states := map[unit.Name][]api.UnitState{}
 	begin := names.begin()
 	add := func(name unit.Name, s api.UnitState) { states[name] = append(states[name], s) }
@@ -104,14 +104,14 @@ func (p *Picture) statesByUnit(names filter) map[unit.Name][]api.UnitState {
 // walk reports the states of the units whose keys (machine and name) start with begin.
 // It reads assignments and observations in step, since both are sorted by these keys:
 // looking each one up would take longer.
-func (p *Picture) walk(begin string, names filter, tell func(unit.Name, api.UnitState)) {
+func (p *Snapshot) walk(begin string, names filter, yield func(unit.Name, api.UnitState)) {
 	add := func(at string, assigned, observed registry.Record) {
 		m, name, ok := registry.CutMachineUnit(at)
 		if !ok || !names.takes(name) {
 			return
 		}
 		if s, ok := p.unitState(m, assigned, observed); ok {
-			tell(name, s)
+			yield(name, s)
 		}
 	}
 	next, stop := iter.Pull(p.View.Range(registry.Prefix(registry.ObservedPrefix + begin)))
@@ -137,7 +137,7 @@ func (p *Picture) walk(begin string, names filter, tell func(unit.Name, api.Unit
 
 // MachinesWithUnits are the machines that have assignments or observations,
 // found by skipping from one to the next, sorted.
-func (p *Picture) MachinesWithUnits() []registry.MachineID {
+func (p *Snapshot) MachinesWithUnits() []registry.MachineID {
 	if p.loaded != nil {
 		return p.loaded
 	}

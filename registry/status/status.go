@@ -28,9 +28,9 @@ func ParseTarget(word string) (registry.Target, bool) {
 	return registry.Target_TARGET_UNSPECIFIED, false
 }
 
-// Picture is the cluster as one view of the registry shows it, in the API's
+// Snapshot is the cluster as one view of the registry shows it, in the API's
 // types. It reads no clock and asks nobody.
-type Picture struct {
+type Snapshot struct {
 	View     registry.View
 	Files    *Files
 	Now      time.Time
@@ -49,14 +49,14 @@ type Picture struct {
 	templates map[unit.Name]*registry.Unit
 }
 
-func New(view registry.View, files *Files, h Health, now time.Time) *Picture {
+func New(view registry.View, files *Files, h Health, now time.Time) *Snapshot {
 	if h.Seen == nil {
 		h.Timeouts = Timeouts{Grace: DeadAfter, Settle: Settle, AwayLimit: AwayLimit}
 		h.Seen = func(_ registry.MachineID, living bool, _ registry.Revision) Presence {
 			return Presence{Living: living, Missing: now}
 		}
 	}
-	p := &Picture{View: view, Files: files, Now: now, Health: h, machines: map[registry.MachineID]*Machine{}, Settles: true}
+	p := &Snapshot{View: view, Files: files, Now: now, Health: h, machines: map[registry.MachineID]*Machine{}, Settles: true}
 	if rec, ok := view.Get(registry.LeaderKey); ok {
 		if l, err := registry.Decode[registry.Leader](rec); err == nil {
 			p.Leader, p.Settles, p.Reboots = registry.MachineID(l.GetMachine()), l.GetRollouts(), l.GetReboots()
@@ -67,7 +67,7 @@ func New(view registry.View, files *Files, h Health, now time.Time) *Picture {
 }
 
 // Units are the units whose names match one of the globs, or all, by name.
-func (p *Picture) Units(globs []string) []api.Unit {
+func (p *Snapshot) Units(globs []string) []api.Unit {
 	wanted := newFilter(globs)
 	states := p.statesByUnit(wanted)
 	begin := wanted.begin()
@@ -99,7 +99,7 @@ func (p *Picture) Units(globs []string) []api.Unit {
 }
 
 // OfSet are the names of the units that belong to a set.
-func (p *Picture) OfSet(set string) []unit.Name {
+func (p *Snapshot) OfSet(set string) []unit.Name {
 	var names []unit.Name
 	for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix)) {
 		if u, err := registry.Decode[registry.Unit](rec); err == nil && u.GetSet() == set && u.GetTarget() != registry.Target_GONE {
@@ -111,7 +111,7 @@ func (p *Picture) OfSet(set string) []unit.Name {
 }
 
 // Known are the names of all units that were submitted, sorted.
-func (p *Picture) Known() []unit.Name {
+func (p *Snapshot) Known() []unit.Name {
 	var names []unit.Name
 	for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix)) {
 		names = append(names, unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)))
@@ -121,7 +121,7 @@ func (p *Picture) Known() []unit.Name {
 
 // Reported returns the sorted names of all units that a machine has reported, or that any
 // machine has reported if none is given.
-func (p *Picture) Reported(on registry.MachineID) []unit.Name {
+func (p *Snapshot) Reported(on registry.MachineID) []unit.Name {
 	begin := registry.ObservedPrefix
 	if on != "" {
 		begin += string(on) + "/"
@@ -135,9 +135,9 @@ func (p *Picture) Reported(on registry.MachineID) []unit.Name {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// Several returns the units with these names, known or not, in this order.
+// UnitsNamed returns the units with these names, known or not, in this order.
 // Above a few thousand lookups, reading everything once is cheaper.
-func (p *Picture) Several(names []unit.Name) []api.Unit {
+func (p *Snapshot) UnitsNamed(names []unit.Name) []api.Unit {
 	const looksMost = 10_000
 	var states map[unit.Name][]api.UnitState
 	if len(names)*len(p.MachinesWithUnits()) > looksMost {
@@ -160,7 +160,7 @@ func (p *Picture) Several(names []unit.Name) []api.Unit {
 }
 
 // Unit returns one unit; false if there is no record of it.
-func (p *Picture) Unit(name unit.Name) (api.Unit, bool) {
+func (p *Snapshot) Unit(name unit.Name) (api.Unit, bool) {
 	var states []api.UnitState
 	for _, m := range p.MachinesWithUnits() {
 		assigned, _ := p.View.Get(registry.AssignmentKey(m, name))

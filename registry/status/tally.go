@@ -79,8 +79,8 @@ func (t *Tally) Note(news registry.Changes) {
 	}
 }
 
-// Count counts from the picture that draw returns, which must include everything noted so far.
-func (t *Tally) Count(draw func() *Picture) Counts {
+// Count counts from the snapshot that current returns, which must include everything noted so far.
+func (t *Tally) Count(current func() *Snapshot) Counts {
 	t.counting.Lock()
 	defer t.counting.Unlock()
 	t.mu.Lock()
@@ -88,7 +88,7 @@ func (t *Tally) Count(draw func() *Picture) Counts {
 	t.touched, t.pended = map[registry.MachineID]bool{}, false
 	t.mu.Unlock()
 
-	p := draw()
+	p := current()
 	out := Counts{Units: map[string]int{}, Machines: map[string]int{}}
 	for m := range touched {
 		t.machines[m] = p.countOn(m)
@@ -114,7 +114,7 @@ func (t *Tally) Count(draw func() *Picture) Counts {
 	return out
 }
 
-func (p *Picture) countOn(m registry.MachineID) onMachine {
+func (p *Snapshot) countOn(m registry.MachineID) onMachine {
 	info := p.Machine(m)
 	on := onMachine{state: info.State, incarnation: info.Incarnation, units: map[string]int{}}
 	known := UnitStates()
@@ -134,7 +134,7 @@ func (p *Picture) countOn(m registry.MachineID) onMachine {
 	return on
 }
 
-func (p *Picture) countPending() map[string]int {
+func (p *Snapshot) countPending() map[string]int {
 	counts := map[string]int{}
 	for rec := range p.View.Range(registry.Prefix(registry.PendingPrefix)) {
 		r, err := registry.Decode[registry.Pending](rec)
@@ -152,7 +152,7 @@ func (p *Picture) countPending() map[string]int {
 	return counts
 }
 
-func (p *Picture) countMachines(out *Counts) {
+func (p *Snapshot) countMachines(out *Counts) {
 	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
 		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
 		out.Machines[p.Machine(m).State]++

@@ -54,14 +54,14 @@ func BenchmarkCount(b *testing.B) {
 				}
 				return c
 			}
-			draw := func() *Picture { return New(copied.View(), NewFiles(), Health{}, time.Now()) }
+			current := func() *Snapshot { return New(copied.View(), NewFiles(), Health{}, time.Now()) }
 			t.Note(news(all))
-			if got := t.Count(draw).Units["active"]; got != machines*each {
+			if got := t.Count(current).Units["active"]; got != machines*each {
 				b.Fatalf("%d units counted", got)
 			}
 			for b.Loop() {
 				t.Note(news(all[:changed]))
-				t.Count(draw)
+				t.Count(current)
 			}
 		})
 	}

@@ -21,7 +21,7 @@ func Behind(template *registry.Unit, file string) bool {
 }
 
 // Template is the record of an instance's template; nil when there is none that can be read.
-func (p *Picture) Template(name unit.Name) *registry.Unit {
+func (p *Snapshot) Template(name unit.Name) *registry.Unit {
 	of, ok := name.Template()
 	if !ok {
 		return nil
@@ -40,12 +40,12 @@ func (p *Picture) Template(name unit.Name) *registry.Unit {
 }
 
 // Runs says whether a machine has the unit running, as far as is known.
-func (p *Picture) Runs(name unit.Name) bool { return len(p.RunsOn(name)) > 0 }
+func (p *Snapshot) Runs(name unit.Name) bool { return len(p.RunsOn(name)) > 0 }
 
 // RunsOn are the machines that have the unit running, as far as is known. A machine that
 // is temporarily missing may still run it; a unit that failed and waits for its next start
 // doesn't run.
-func (p *Picture) RunsOn(name unit.Name) map[registry.MachineID]bool {
+func (p *Snapshot) RunsOn(name unit.Name) map[registry.MachineID]bool {
 	on := map[registry.MachineID]bool{}
 	for _, m := range p.MachinesWithUnits() {
 		rec, there := p.View.Get(registry.ObservedKey(m, name))

@@ -10,7 +10,7 @@ import (
 
 // describe adds what the unit's own record says, if that record exists (has a
 // key).
-func (p *Picture) describe(name unit.Name, rec registry.Record, states []api.UnitState) api.Unit {
+func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.UnitState) api.Unit {
 	u := api.Unit{Name: name, States: states, Template: name.IsTemplate()}
 	if rec.Key == "" {
 		return u
@@ -58,7 +58,7 @@ func (p *Picture) describe(name unit.Name, rec registry.Record, states []api.Uni
 	return u
 }
 
-func (p *Picture) pending(name unit.Name) *api.Pending {
+func (p *Snapshot) pending(name unit.Name) *api.Pending {
 	rec, ok := p.pended[name]
 	if p.pended == nil {
 		rec, ok = p.View.Get(registry.PendingKey(name))
@@ -82,7 +82,7 @@ func (p *Picture) pending(name unit.Name) *api.Pending {
 }
 
 // wishOf returns a unit's wish in the API's types.
-func (p *Picture) wishOf(r *registry.Unit) *api.Wish {
+func (p *Snapshot) wishOf(r *registry.Unit) *api.Wish {
 	w := r.GetWish()
 	if w == nil {
 		return nil

@@ -12,7 +12,7 @@ import (
 )
 
 // Volumes lists the volumes of a name, or all, by name.
-func (p *Picture) Volumes(name string) []api.Volume {
+func (p *Snapshot) Volumes(name string) []api.Volume {
 	list := []api.Volume{}
 	for rec := range p.View.Range(registry.Prefix(registry.VolumesPrefix)) {
 		id, volume, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.VolumesPrefix), "/")
@@ -48,7 +48,7 @@ func (p *Picture) Volumes(name string) []api.Volume {
 
 // usersOf are the units on a machine whose containers have the volume of a .volume file. The
 // machine knows it as the volume of the unit that makes it.
-func (p *Picture) usersOf(maker unit.Name, m registry.MachineID) (users []unit.Name) {
+func (p *Snapshot) usersOf(maker unit.Name, m registry.MachineID) (users []unit.Name) {
 	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsOf(m))) {
 		name := unit.Name(strings.TrimPrefix(rec.Key, registry.AssignmentsOf(m)))
 		a, err := registry.Decode[registry.Assignment](rec)
@@ -61,7 +61,7 @@ func (p *Picture) usersOf(maker unit.Name, m registry.MachineID) (users []unit.N
 
 // FindVolume returns the volume with this name: the one on machine if that is given,
 // else one that is not on the machine passed as but.
-func (p *Picture) FindVolume(name, machine string, but registry.MachineID) (api.Volume, error) {
+func (p *Snapshot) FindVolume(name, machine string, but registry.MachineID) (api.Volume, error) {
 	all := p.Volumes(name)
 	if len(all) == 0 {
 		return api.Volume{}, api.NotFound("no machine has a volume %s; see clusterctl volume list", name)
@@ -96,7 +96,7 @@ func (p *Picture) FindVolume(name, machine string, but registry.MachineID) (api.
 }
 
 // Reachable returns an error if a volume's machine can't be asked.
-func (p *Picture) Reachable(v api.Volume) error {
+func (p *Snapshot) Reachable(v api.Volume) error {
 	if info := p.Machine(v.Machine); !info.Reachable() {
 		return api.Conflict("volume %s: it is on %s, which is %s; it can be reached once that is back", v.Name, v.Called(), info.State)
 	}

@@ -13,7 +13,7 @@ import (
 const ChangesMax = api.ChangesMax
 
 // Foresee says how machines would be, by the rules that a real change has.
-func (p *Picture) Foresee(scenario api.Scenario) (api.Foreseen, error) {
+func (p *Snapshot) Foresee(scenario api.Scenario) (api.Foreseen, error) {
 	f := api.Foreseen{Lose: scenario.Lose, RemoveMachines: scenario.RemoveMachines, Rebalance: scenario.Rebalance}
 	if f.Rebalance && len(f.Lose)+len(f.RemoveMachines)+len(scenario.Settings)+len(scenario.Add)+len(scenario.Remove) > 0 {
 		return f, api.BadRequest("simulate: rebalance can't be combined with other changes; ask for it alone")
@@ -44,7 +44,7 @@ func (p *Picture) Foresee(scenario api.Scenario) (api.Foreseen, error) {
 
 // planUnits finds the files of units that would run, and checks that the units
 // that would be removed exist.
-func (p *Picture) planUnits(scenario api.Scenario, f *api.Foreseen) error {
+func (p *Snapshot) planUnits(scenario api.Scenario, f *api.Foreseen) error {
 	if len(scenario.Add)+len(scenario.Remove) > ChangesMax {
 		return api.BadRequest("simulate: %d units at once; give at most %d", len(scenario.Add)+len(scenario.Remove), ChangesMax)
 	}
@@ -67,7 +67,7 @@ func (p *Picture) planUnits(scenario api.Scenario, f *api.Foreseen) error {
 	return nil
 }
 
-func (p *Picture) planUnit(add api.Addition, files map[unit.Hash][]byte) (api.ForeseenUnit, error) {
+func (p *Snapshot) planUnit(add api.Addition, files map[unit.Hash][]byte) (api.ForeseenUnit, error) {
 	to := api.ForeseenUnit{Name: add.Unit}
 	names := []unit.Name{add.Unit}
 	if template, ok := add.Unit.Template(); ok {

@@ -22,7 +22,7 @@ import (
 type Units struct {
 	Plan api.VolumePlan
 
-	p     *status.Picture
+	p     *status.Snapshot
 	to    registry.MachineID
 	units map[unit.Name]*candidate
 	users []*candidate // that name one of the volumes, by name
@@ -50,7 +50,7 @@ func (c *candidate) inService() bool {
 
 // PlanUnits finds the units that have to stop while volumes move to a machine. It is an error
 // if any does and stop is false, or if a unit in service has further volumes that would stay behind.
-func PlanUnits(p *status.Picture, volumes []api.Volume, to registry.MachineID, stop bool) (*Units, error) {
+func PlanUnits(p *status.Snapshot, volumes []api.Volume, to registry.MachineID, stop bool) (*Units, error) {
 	u := &Units{Plan: api.VolumePlan{Volumes: volumes}, p: p, to: to, units: candidates(p, volumes)}
 	stopping := map[unit.Name]bool{}
 	for _, v := range volumes {
@@ -82,7 +82,7 @@ func PlanUnits(p *status.Picture, volumes []api.Volume, to registry.MachineID, s
 }
 
 // CheckIdle returns an error if a unit runs with a volume.
-func CheckIdle(p *status.Picture, v api.Volume) error {
+func CheckIdle(p *status.Snapshot, v api.Volume) error {
 	return (&Units{units: candidates(p, []api.Volume{v})}).checkIdle(v)
 }
 
@@ -100,7 +100,7 @@ func (u *Units) checkIdle(v api.Volume) error {
 }
 
 // candidates reads the units that are on the volumes' machines, or on none.
-func candidates(p *status.Picture, volumes []api.Volume) map[unit.Name]*candidate {
+func candidates(p *status.Snapshot, volumes []api.Volume) map[unit.Name]*candidate {
 	all, files := map[unit.Name]*candidate{}, fileCache{}
 	requires := map[*candidate][]unit.Name{}
 	for _, u := range p.Units(nil) {
@@ -143,7 +143,7 @@ func candidates(p *status.Picture, volumes []api.Volume) map[unit.Name]*candidat
 type fileCache map[[2]string]*unit.File
 
 // load returns nil for a file that can't be read.
-func (c fileCache) load(p *status.Picture, u api.Unit) *unit.File {
+func (c fileCache) load(p *status.Snapshot, u api.Unit) *unit.File {
 	template, _ := u.Name.Template()
 	key := [2]string{string(cmp.Or(template, u.Name)), string(u.Hash)}
 	if _, known := c[key]; !known {
@@ -286,7 +286,7 @@ func unplaceable(format string, args ...any) error {
 }
 
 // Called is what people call a machine.
-func Called(p *status.Picture, m registry.MachineID) string {
+func Called(p *status.Snapshot, m registry.MachineID) string {
 	return cmp.Or(p.Machine(m).Record.GetHostname(), m.Short())
 }
 

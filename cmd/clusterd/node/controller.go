@@ -176,7 +176,7 @@ func (c *controller) newGate(ctx context.Context, copied *registry.Copy) (*gate.
 	if err != nil {
 		return nil, err
 	}
-	copied.Tell(func(news registry.Changes) {
+	copied.Subscribe(func(news registry.Changes) {
 		for _, e := range news.Events {
 			rest, about := strings.CutPrefix(e.Key, registry.SettingsPrefix)
 			if m, _, _ := registry.CutMachineUnit(rest); about && !e.Deleted && e.Key == registry.RemovedKey(m) {
@@ -291,7 +291,7 @@ func (d *daemon) ordinaryStatus(read bool) string {
 		status = "machine; looking for the cluster's gates"
 	}
 	if why := d.supervisor.Fault().Reason; why != "" {
-		status += "; its etcd member is down: " + why
+		status += "; " + registry.StatusMemberDown + why
 	}
 	return status
 }

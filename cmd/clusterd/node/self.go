@@ -129,7 +129,7 @@ func (d *daemon) checkNotClone(ctx context.Context) error {
 func (d *daemon) stayClone(ctx context.Context, why error) {
 	const fix = "to make it a machine of its own: " + api.OwnIdentity + "; if the other one is off for good: systemctl restart clusterd"
 	d.log.Error("this machine is a clone, and stays out of the cluster; "+fix, "error", why)
-	notifySystemd(d.log, "STATUS=a clone: "+why.Error()+"; "+fix)
+	notifySystemd(d.log, "STATUS="+registry.StatusClone+why.Error()+"; "+fix)
 	d.certificates.AwaitJoin(ctx)
 }
 

@@ -133,7 +133,7 @@ func (c *control) standby() (elect func(known unit.Name) time.Time) {
 	c.Cleanup(stop)
 	return func(known unit.Name) time.Time {
 		waitFor(c, "units known to the standby", 1, time.Minute, func() (n int) {
-			_ = e.Look(context.Background(), func(all *placement.Cluster) {
+			_ = e.Inspect(context.Background(), func(all *placement.Cluster) {
 				if all.Wanted(known) {
 					n = 1
 				}

@@ -127,7 +127,7 @@ func TestHandOverAndOneChangeCounted(t *testing.T) {
 	c.until("the unit is placed", func() bool { return c.count(registry.AssignmentsPrefix) == 1 })
 	c.until("the standby knows where", func() bool {
 		on := 0
-		_ = second.Look(t.Context(), func(all *placement.Cluster) { on = len(all.PlacedOn(nameOf(1))) })
+		_ = second.Inspect(t.Context(), func(all *placement.Cluster) { on = len(all.PlacedOn(nameOf(1))) })
 		return on == 1
 	})
 

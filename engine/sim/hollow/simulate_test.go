@@ -41,7 +41,7 @@ func BenchmarkScaleSimulate(b *testing.B) {
 			var held []time.Duration
 			for ctx.Err() == nil {
 				begun := time.Now()
-				_ = leader.Look(context.Background(), func(*placement.Cluster) {})
+				_ = leader.Inspect(context.Background(), func(*placement.Cluster) {})
 				held = append(held, time.Since(begun))
 				time.Sleep(time.Millisecond)
 			}
@@ -67,7 +67,7 @@ func BenchmarkScaleSimulate(b *testing.B) {
 	took := time.Since(begun)
 	during("nobody asks", func() { time.Sleep(took) })
 	during("its own index is used", func() {
-		check(b, leader.Look(b.Context(), func(all *placement.Cluster) { all.Simulate(placement.Scenario{Lose: lost}) }))
+		check(b, leader.Inspect(b.Context(), func(all *placement.Cluster) { all.Simulate(placement.Scenario{Lose: lost}) }))
 	})
 	t.print(b)
 	b.ReportMetric(float64(held.Microseconds())/1000, "ms-held")

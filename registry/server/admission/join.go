@@ -184,7 +184,7 @@ func (h handlers) join(r *route.Request, request api.JoinRequest) (*api.Joined, 
 
 // pictureForJoin is the cluster as it is now. For a control machine that was removed a moment
 // ago it waits until its member is out of etcd, which takes some seconds.
-func (h handlers) pictureForJoin(ctx context.Context, m registry.MachineID) (*status.Picture, error) {
+func (h handlers) pictureForJoin(ctx context.Context, m registry.MachineID) (*status.Snapshot, error) {
 	p, err := h.Fresh(ctx)
 	if err != nil {
 		return nil, err
@@ -222,7 +222,7 @@ func checkJoin(request api.JoinRequest, who route.Caller) (*ecdsa.PublicKey, err
 
 // mayJoin refuses an id that is another machine's: a machine that joined under it
 // would be taken for that machine, with all its rights.
-func mayJoin(p *status.Picture, m registry.MachineID) error {
+func mayJoin(p *status.Snapshot, m registry.MachineID) error {
 	const own = "give this machine one of its own: " + api.OwnIdentity
 	info := p.Machine(m)
 	name, address := info.Record.GetHostname(), info.Record.GetAddress()

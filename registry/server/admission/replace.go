@@ -13,7 +13,7 @@ import (
 
 // predecessor is the machine that a joining one may have been before it was set up again:
 // the one with its id, or else the only one with its host name. Empty: there is none.
-func predecessor(p *status.Picture, request api.JoinRequest) registry.MachineID {
+func predecessor(p *status.Snapshot, request api.JoinRequest) registry.MachineID {
 	if _, registered := p.View.Get(registry.MachineKey(request.Machine)); registered {
 		return request.Machine
 	}
@@ -57,7 +57,7 @@ func (h handlers) removePredecessor(ctx context.Context, request api.JoinRequest
 		return "", api.Refused("join: this token has replaced a machine already; make a new one on a control machine: clusterctl token create")
 	}
 	token.Replaced = string(old)
-	_, err = h.Remove(ctx, string(old), false, token.Who, func(p *status.Picture, plan *machines.Removal) {
+	_, err = h.Remove(ctx, string(old), false, token.Who, func(p *status.Snapshot, plan *machines.Removal) {
 		plan.Guards = append(plan.Guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})
 		plan.Ops = append(plan.Ops, registry.Op{Key: rec.Key, Lease: rec.Lease, Value: registry.Encode(token)})
 		said, _ := p.View.Get(registry.SettingsKey(old))

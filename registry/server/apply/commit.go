@@ -157,7 +157,7 @@ func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error
 
 // prepare makes every check of the changes, and plans them. It is all that a dry run does, so
 // a new check belongs here.
-func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Picture, who string) ([]step, error) {
+func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapshot, who string) ([]step, error) {
 	if want.brings(p.View) {
 		hosts := liveHosts(p.View)
 		if err := want.check(p.View, hosts); err != nil {
@@ -175,7 +175,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Picture
 }
 
 // planRest plans the changes of the units that are not among done.
-func (h Applier) planRest(want *changeSet, p *status.Picture, who string, done map[unit.Name]*registry.Unit) ([]step, error) {
+func (h Applier) planRest(want *changeSet, p *status.Snapshot, who string, done map[unit.Name]*registry.Unit) ([]step, error) {
 	rest := *want
 	rest.Changes = slices.DeleteFunc(slices.Clone(want.Changes), func(change api.Change) bool { return done[change.Name] != nil })
 	steps, err := rest.plan(p.View, who, h.Now())
@@ -231,7 +231,7 @@ func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.
 	for i, change := range want.Changes {
 		names[i] = change.Name
 	}
-	units := p.Several(names)
+	units := p.UnitsNamed(names)
 	for i := range units {
 		// Use what was written here, in case the copy is behind or already ahead.
 		u, r := &units[i], results[names[i]]

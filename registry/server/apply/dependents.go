@@ -14,7 +14,7 @@ import (
 
 // noteDependents notes which running units stop or restart along with those that the steps
 // stop or restart: systemd does that on their machine, and nobody asked for it.
-func (c *changeSet) noteDependents(p *status.Picture, steps []step) {
+func (c *changeSet) noteDependents(p *status.Snapshot, steps []step) {
 	var stopping []unit.Name
 	changed, restarts := map[unit.Name]bool{}, map[unit.Name]bool{}
 	for _, s := range steps {

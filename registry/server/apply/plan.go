@@ -131,7 +131,7 @@ func (c *changeSet) plan(view registry.View, who string, now time.Time) ([]step,
 	return steps, nil
 }
 
-func (c *changeSet) planChange(p *status.Picture, change api.Change, known trace, who string, now time.Time) (step, error) {
+func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trace, who string, now time.Time) (step, error) {
 	view := p.View
 	rec, present := view.Get(registry.UnitKey(change.Name))
 	s := step{name: change.Name, guards: []registry.Guard{{Key: registry.UnitKey(change.Name), Modified: rec.Modified}}}
@@ -285,7 +285,7 @@ func acceptedOf(u *registry.Unit) accepted {
 }
 
 // resolveFile says which file the unit has after the change.
-func (c *changeSet) resolveFile(p *status.Picture, change api.Change, old *registry.Unit, known bool, s *step) (accepted, error) {
+func (c *changeSet) resolveFile(p *status.Snapshot, change api.Change, old *registry.Unit, known bool, s *step) (accepted, error) {
 	view, present := p.View, unit.Hash(old.GetFile())
 	switch {
 	case known && change.Target == api.TargetGone:

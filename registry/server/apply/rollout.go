@@ -15,7 +15,7 @@ import (
 // Older release: as the leader it changes all at once, whatever is written here. No rollout is
 // written for it, so that a newer leader, maybe days later, does not judge that change by what
 // has happened to the unit since.
-func (c *changeSet) rollout(p *status.Picture, change api.Change, old, next *registry.Unit, alike bool) *registry.Rollout {
+func (c *changeSet) rollout(p *status.Snapshot, change api.Change, old, next *registry.Unit, alike bool) *registry.Rollout {
 	if !p.Settles || old.GetTarget() != registry.Target_LAUNCHED || next.GetTarget() != registry.Target_LAUNCHED || old.GetFile() == "" {
 		return nil
 	}

@@ -22,7 +22,7 @@ type Applier struct {
 // Names knows by which names units are found.
 type Names interface {
 	// Claim refuses these services with these texts if two units would have the same name.
-	Claim(p *status.Picture, services iter.Seq2[unit.Name, []byte]) error
+	Claim(p *status.Snapshot, services iter.Seq2[unit.Name, []byte]) error
 }
 
 // Routes are the calls that change units, or check such changes.

@@ -149,7 +149,7 @@ const (
 // machine that the unit may be placed on: this machine, if possible. What
 // systemd would refuse or ignore is the error. If it can't be asked, that is
 // noted.
-func (c *changeSet) verify(ctx context.Context, env *route.Env, p *status.Picture, hosts hosts) error {
+func (c *changeSet) verify(ctx context.Context, env *route.Env, p *status.Snapshot, hosts hosts) error {
 	request := api.VerifyRequest{AllowUnknown: c.AllowUnknown, Alone: true}
 	var parsed []*unit.File
 	asked := map[unit.Hash]bool{} // instances of a template have one file
@@ -188,7 +188,7 @@ func (c *changeSet) verify(ctx context.Context, env *route.Env, p *status.Pictur
 
 // ask asks one machine's systemd to check files. What is wrong with them is
 // returned, a line each; what is worth a warning is noted.
-func (c *changeSet) ask(ctx context.Context, env *route.Env, p *status.Picture, m host, r api.VerifyRequest) (bad []string, err error) {
+func (c *changeSet) ask(ctx context.Context, env *route.Env, p *status.Snapshot, m host, r api.VerifyRequest) (bad []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askWait)
 	defer cancel()
 	var out bytes.Buffer

@@ -87,7 +87,7 @@ func staysFinished(old *registry.Unit, change api.Change, alike bool) bool {
 // takesNewest reports whether a change without a file makes an instance take its template's
 // newest text. A change that starts the instance does, unless the instance is running or
 // was rolled back from that text.
-func takesNewest(p *status.Picture, change api.Change, old *registry.Unit) bool {
+func takesNewest(p *status.Snapshot, change api.Change, old *registry.Unit) bool {
 	template := p.Template(change.Name)
 	if change.File != "" || !status.Behind(template, old.GetFile()) {
 		return false

@@ -62,7 +62,7 @@ func discovery(r *route.Request) error {
 
 // picture returns the cluster for a list. If the registry does not answer, the age
 // of the data is given in the usual HTTP way.
-func (h handlers) picture(r *route.Request) (*status.Picture, error) {
+func (h handlers) picture(r *route.Request) (*status.Snapshot, error) {
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func (h handlers) states(r *route.Request, _ api.None) (*fleetv1.StatePage, erro
 	}
 	var seen []fleetv1.Seen // from enough units to fill the page, and to know that it is not the last
 	for some := range slices.Chunk(names, fleetv1.PageMost) {
-		if seen = append(seen, fleetv1.AfterPage(query, fleetv1.SeenOf(query, p.Several(some)))...); len(seen) > fleetv1.PageMost {
+		if seen = append(seen, fleetv1.AfterPage(query, fleetv1.SeenOf(query, p.UnitsNamed(some)))...); len(seen) > fleetv1.PageMost {
 			break
 		}
 	}
@@ -149,7 +149,7 @@ func (h handlers) units(r *route.Request, _ api.None) (*fleetv1.UnitPage, error)
 		return nil, err
 	}
 	out := fleetv1.UnitPage{Units: []fleetv1.Unit{}, NextPageToken: next}
-	for _, u := range p.Several(page) {
+	for _, u := range p.UnitsNamed(page) {
 		if fleetv1.Has(u) {
 			out.Units = append(out.Units, fleetv1.UnitOf(u, textOf(p.View, u.Hash)))
 		}
@@ -166,7 +166,7 @@ func (h handlers) unit(r *route.Request, _ api.None) (*fleetv1.Unit, error) {
 }
 
 // known is the unit that a call names.
-func (h handlers) known(r *route.Request) (*status.Picture, api.Unit, error) {
+func (h handlers) known(r *route.Request) (*status.Snapshot, api.Unit, error) {
 	p, err := h.picture(r)
 	if err != nil {
 		return nil, api.Unit{}, err

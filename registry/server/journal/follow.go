@@ -137,7 +137,7 @@ func (f *journalFollower) trackUnits(ctx context.Context) error {
 
 // startReaders begins to read on machines that a unit has moved to, and says whether there is
 // anything left to follow.
-func (f *journalFollower) startReaders(ctx context.Context, p *status.Picture, first bool) (there bool, err error) {
+func (f *journalFollower) startReaders(ctx context.Context, p *status.Snapshot, first bool) (there bool, err error) {
 	known, unknown, err := f.units(p)
 	if err != nil {
 		return false, err

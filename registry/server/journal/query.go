@@ -101,7 +101,7 @@ func (h handlers) readJournals(r *route.Request, request api.JournalRequest) err
 
 // units are the names that were asked for, and the first of them that the registry
 // doesn't know. Patterns only match units that it knows.
-func (q *journalQuery) units(p *status.Picture) (known []api.Unit, unknown []string, err error) {
+func (q *journalQuery) units(p *status.Snapshot) (known []api.Unit, unknown []string, err error) {
 	for _, text := range q.Units {
 		if isPattern(text) {
 			matching := p.Units([]string{text, text + ".service"})
@@ -127,7 +127,7 @@ func (q *journalQuery) units(p *status.Picture) (known []api.Unit, unknown []str
 func isPattern(name string) bool { return strings.ContainsAny(name, `*?[`) }
 
 // machines are the machines whose journals were asked for, and whether that leaves any out.
-func (q *journalQuery) machines(p *status.Picture) (machines []registry.MachineID, chosen bool, err error) {
+func (q *journalQuery) machines(p *status.Snapshot) (machines []registry.MachineID, chosen bool, err error) {
 	for _, text := range q.Machines {
 		m, err := p.Find(text)
 		if err != nil {
@@ -155,7 +155,7 @@ func (q *journalQuery) machines(p *status.Picture) (machines []registry.MachineI
 }
 
 // places are the machines to ask, each for which units.
-func (q *journalQuery) places(p *status.Picture) (places map[registry.MachineID][]string, unknown string, err error) {
+func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID][]string, unknown string, err error) {
 	known, others, err := q.units(p)
 	if err != nil {
 		return nil, "", err
@@ -190,7 +190,7 @@ func (q *journalQuery) places(p *status.Picture) (places map[registry.MachineID]
 }
 
 // sendPast sends what the journals have now, and says whether there was anything.
-func (q *journalQuery) sendPast(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string) (found bool, err error) {
+func (q *journalQuery) sendPast(ctx context.Context, p *status.Snapshot, places map[registry.MachineID][]string) (found bool, err error) {
 	newestFirst := q.Lines >= 0 // read no more from each machine than is shown
 	var journals []*journal
 	var dead []string
@@ -224,7 +224,7 @@ func (q *journalQuery) sendPast(ctx context.Context, p *status.Picture, places m
 }
 
 // sendLast sends the last lines of journals that are read newest first, in the order of time.
-func (q *journalQuery) sendLast(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string, journals []*journal) (found bool, err error) {
+func (q *journalQuery) sendLast(ctx context.Context, p *status.Snapshot, places map[registry.MachineID][]string, journals []*journal) (found bool, err error) {
 	var newest [][]byte
 	oldest := map[registry.MachineID]api.JournalEntry{} // of those that are to be sent
 	counts := map[registry.MachineID]int{}
@@ -259,7 +259,7 @@ func (q *journalQuery) sendLast(ctx context.Context, p *status.Picture, places m
 }
 
 // sendFrom sends count lines, beginning with the given entry of each machine.
-func (q *journalQuery) sendFrom(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string, first map[registry.MachineID]api.JournalEntry, count int) error {
+func (q *journalQuery) sendFrom(ctx context.Context, p *status.Snapshot, places map[registry.MachineID][]string, first map[registry.MachineID]api.JournalEntry, count int) error {
 	var journals []*journal
 	for _, m := range slices.Sorted(maps.Keys(first)) {
 		r := q.on(m, places[m])
@@ -279,7 +279,7 @@ func (q *journalQuery) sendFrom(ctx context.Context, p *status.Picture, places m
 
 // ended notes how far each journal was read, and reports those that are missing. It returns
 // an error if all are.
-func (q *journalQuery) ended(p *status.Picture, journals []*journal) error {
+func (q *journalQuery) ended(p *status.Snapshot, journals []*journal) error {
 	var failed []*journal
 	for _, j := range journals {
 		if j.last == "" && j.has && q.Lines >= 0 {
@@ -307,7 +307,7 @@ func (q *journalQuery) ended(p *status.Picture, journals []*journal) error {
 }
 
 // hasAnyEntry says whether any journal has a line of these units, from any time and of any kind.
-func (q *journalQuery) hasAnyEntry(ctx context.Context, p *status.Picture, places map[registry.MachineID][]string) bool {
+func (q *journalQuery) hasAnyEntry(ctx context.Context, p *status.Snapshot, places map[registry.MachineID][]string) bool {
 	if q.Since+q.Until+q.Priority+q.Grep+q.Boot == "" && len(q.Fields) == 0 {
 		return false // the query already asked that
 	}
@@ -326,7 +326,7 @@ func (q *journalQuery) hasAnyEntry(ctx context.Context, p *status.Picture, place
 }
 
 // missing tells the reader that a machine's entries are not shown.
-func (q *journalQuery) missing(p *status.Picture, m registry.MachineID, why error) {
+func (q *journalQuery) missing(p *status.Snapshot, m registry.MachineID, why error) {
 	q.reported[m] = true
 	if info := p.Machine(m); !info.Reachable() {
 		q.note("machine %s is %s and doesn't answer: its lines are missing", q.hostname(m), info.State)

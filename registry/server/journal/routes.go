@@ -44,7 +44,7 @@ func Routes(e *route.Env, reader Reader, memoryBytes int) []route.Route {
 type source func(context.Context, api.JournalRequest, io.Writer) error
 
 // journalOf is how to read a machine's journal.
-func (h handlers) journalOf(p *status.Picture, m registry.MachineID) source {
+func (h handlers) journalOf(p *status.Snapshot, m registry.MachineID) source {
 	if m == h.Machine && h.reader != nil {
 		return h.reader.Entries
 	}

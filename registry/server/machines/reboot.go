@@ -20,7 +20,7 @@ func (h handlers) orderReboots(r *route.Request, request api.RebootRequest) erro
 	}
 	order := registry.Reboot{Who: r.Caller.ID.Name, OrderedUnixMs: h.Now().UnixMilli()}
 	for part := range slices.Chunk(request.Machines, rebootsMax) {
-		if _, err := h.Update(r.Context(), func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+		if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 			return planReboots(p, part, &order)
 		}); err != nil {
 			return err
@@ -35,7 +35,7 @@ func (h handlers) orderReboots(r *route.Request, request api.RebootRequest) erro
 
 // planReboots writes down which machines are to be rebooted. A machine that is already
 // waiting keeps its turn.
-func planReboots(p *status.Picture, machines []registry.MachineID, order *registry.Reboot) (guards []registry.Guard, ops []registry.Op, err error) {
+func planReboots(p *status.Snapshot, machines []registry.MachineID, order *registry.Reboot) (guards []registry.Guard, ops []registry.Op, err error) {
 	if p.Leader == "" {
 		return nil, nil, api.Conflict("reboot: no control machine leads the engine just now; try again in a moment")
 	}
@@ -82,7 +82,7 @@ func planReboots(p *status.Picture, machines []registry.MachineID, order *regist
 
 // missingMachines are the ids of those that aren't there, and the names of the control
 // machines among them.
-func missingMachines(p *status.Picture) (ids, controls []string) {
+func missingMachines(p *status.Snapshot) (ids, controls []string) {
 	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
 		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
 		info := p.Machine(m)
@@ -98,7 +98,7 @@ func missingMachines(p *status.Picture) (ids, controls []string) {
 
 func (h handlers) cancelReboots(r *route.Request, _ api.None) error {
 	for more := true; more; {
-		if _, err := h.Update(r.Context(), func(p *status.Picture) (guards []registry.Guard, ops []registry.Op, err error) {
+		if _, err := h.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
 			guards, ops, more = planCancel(p.View)
 			return guards, ops, nil
 		}); err != nil {

@@ -35,7 +35,7 @@ func (h handlers) removeMachine(r *route.Request, _ api.None) (*api.Removal, err
 }
 
 // Remove takes a machine out of the cluster. amend, if not nil, adds to the transaction.
-func (h Remover) Remove(ctx context.Context, machine string, force bool, who string, amend func(*status.Picture, *Removal)) (*Removal, error) {
+func (h Remover) Remove(ctx context.Context, machine string, force bool, who string, amend func(*status.Snapshot, *Removal)) (*Removal, error) {
 	limited, cancel := context.WithTimeout(ctx, route.WriteWait)
 	defer cancel()
 	// The machine's certificate can't be taken from it, so it is remembered as
@@ -45,7 +45,7 @@ func (h Remover) Remove(ctx context.Context, machine string, force bool, who str
 		return nil, err
 	}
 	var gone *Removal
-	_, err = h.Update(ctx, func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+	_, err = h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		gone = nil
 		next, err := PlanRemoval(p, machine, force, registry.Op{
 			Lease: lease, Value: registry.Encode(&registry.Removed{Who: who, RemovedUnixMs: h.Now().UnixMilli()}),
@@ -96,7 +96,7 @@ type Removal struct {
 // keeps the machine from writing them again. Its assignments are deleted when the
 // engine sees the mark; if the leader is removed, another machine's engine does
 // that. A simulation passes the machines that would have been removed before.
-func PlanRemoval(p *status.Picture, text string, force bool, mark registry.Op, before ...registry.MachineID) (*Removal, error) {
+func PlanRemoval(p *status.Snapshot, text string, force bool, mark registry.Op, before ...registry.MachineID) (*Removal, error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func PlanRemoval(p *status.Picture, text string, force bool, mark registry.Op, b
 // without: the engine leader would never take it out, and turning it off would lose the
 // quorum. Otherwise it returns the guards for this answer: if two were removed at once,
 // each might count on the other.
-func mayLeaveEtcd(p *status.Picture, called string, removed []registry.MachineID) ([]registry.Guard, error) {
+func mayLeaveEtcd(p *status.Snapshot, called string, removed []registry.MachineID) ([]registry.Guard, error) {
 	var guards []registry.Guard
 	others, living := 0, 0
 	for rec := range p.View.Range(registry.Prefix(registry.MembersPrefix)) {

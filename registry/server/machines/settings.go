@@ -16,7 +16,7 @@ import (
 // one. The engine leader carries that out afterwards.
 func (h handlers) choose(choice registry.Choice) func(*route.Request, api.None) error {
 	return func(r *route.Request, _ api.None) error {
-		if _, err := h.Update(r.Context(), func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+		if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 			return planChoice(p, r.PathValue("machine"), choice)
 		}); err != nil {
 			return err
@@ -28,7 +28,7 @@ func (h handlers) choose(choice registry.Choice) func(*route.Request, api.None) 
 
 // planChoice writes the choice down, unless it can't come true as things are: it would then
 // come true some later day, to everybody's surprise.
-func planChoice(p *status.Picture, text string, choice registry.Choice) ([]registry.Guard, []registry.Op, error) {
+func planChoice(p *status.Snapshot, text string, choice registry.Choice) ([]registry.Guard, []registry.Op, error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return nil, nil, err
@@ -65,7 +65,7 @@ func planChoice(p *status.Picture, text string, choice registry.Choice) ([]regis
 
 func (h handlers) confirmDead(r *route.Request, _ api.None) error {
 	who := r.Caller.ID.Name
-	if _, err := h.Update(r.Context(), func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		return planConfirm(p, r.PathValue("machine"), who)
 	}); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (h handlers) confirmDead(r *route.Request, _ api.None) error {
 
 // planConfirm writes into a silent machine's away mark that it is dead. The
 // machine takes the mark back if it comes back.
-func planConfirm(p *status.Picture, text, who string) ([]registry.Guard, []registry.Op, error) {
+func planConfirm(p *status.Snapshot, text, who string) ([]registry.Guard, []registry.Op, error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return nil, nil, err
@@ -107,7 +107,7 @@ func (h handlers) setMachine(r *route.Request, change api.SettingsChange) error 
 // don't fit in one transaction, they are changed in parts.
 func ChangeSettings(e *route.Env, r *route.Request, changes []fleetv1.MachineChange) error {
 	for some := range slices.Chunk(changes, registry.OpsMin) {
-		if _, err := e.Update(r.Context(), func(p *status.Picture) (guards []registry.Guard, ops []registry.Op, err error) {
+		if _, err := e.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
 			for _, to := range some {
 				guard, op, err := p.PlanSettings(string(to.Machine), to.Change)
 				if err != nil {

@@ -93,7 +93,7 @@ func (d *Directory) index(name unit.Name, e registry.Event, view registry.View) 
 		file, _ = view.Get(registry.FileKey(unit.Hash(u.GetFile())))
 	}
 	before := d.declared.of[name]
-	d.declared.set(name, status.FurtherName(name, file.Value))
+	d.declared.set(name, status.ExtraName(name, file.Value))
 	if n := d.names[before]; n != nil && d.declared.of[name] != before {
 		d.untrack(n, name)
 		n.changed()
@@ -189,7 +189,7 @@ func (h *followedMachine) changed() {
 // follow subscribes f to these names. Only the first follower of a name causes a search
 // for its units. That search uses the picture from see, taken after changes of the name
 // are being tracked.
-func (d *Directory) follow(f *follower, names []string, see func() *status.Picture) {
+func (d *Directory) follow(f *follower, names []string, see func() *status.Snapshot) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var unknown []*followedName
@@ -230,7 +230,7 @@ func (d *Directory) leave(f *follower) {
 
 // changedLines returns the lines about f's names that f has not been sent yet. With late set,
 // machines are checked as well.
-func (d *Directory) changedLines(f *follower, see func() *status.Picture, late bool) (lines [][]byte) {
+func (d *Directory) changedLines(f *follower, see func() *status.Snapshot, late bool) (lines [][]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	see = sync.OnceValue(see) // most followers have no news, and need no picture
@@ -252,7 +252,7 @@ func (d *Directory) changedLines(f *follower, see func() *status.Picture, late b
 
 // checkMachines looks at the machines again, unless that was done a moment ago: news from gossip
 // and the passing of time do not show up as changes in the registry.
-func (d *Directory) checkMachines(see func() *status.Picture) {
+func (d *Directory) checkMachines(see func() *status.Snapshot) {
 	if time.Since(d.checked) < api.WatchBeat/2 {
 		return
 	}
@@ -273,7 +273,7 @@ func (h *followedMachine) note(state string) {
 }
 
 // find finds out where a name leads.
-func (d *Directory) find(n *followedName, p *status.Picture) {
+func (d *Directory) find(n *followedName, p *status.Snapshot) {
 	for _, on := range n.units {
 		for _, m := range on {
 			d.machines[m].note(p.Machine(m).State)

@@ -23,10 +23,10 @@ type cluster struct {
 func following(t *testing.T, name string) cluster {
 	c := cluster{T: t, Directory: NewDirectory(), store: mem.New(mem.Options{})}
 	c.copy = registry.NewCopy(c.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
-	c.copy.Tell(func(news registry.Changes) { c.Update(news, c.copy.View()) })
+	c.copy.Subscribe(func(news registry.Changes) { c.Update(news, c.copy.View()) })
 	go func() { _ = c.copy.Run(t.Context()) }()
 	synctest.Wait()
-	c.follow(newFollower(), []string{name}, func() *status.Picture {
+	c.follow(newFollower(), []string{name}, func() *status.Snapshot {
 		return status.New(c.copy.View(), status.NewFiles(), status.Health{}, time.Now())
 	})
 	return c

@@ -61,14 +61,14 @@ func (d *Directory) namesOfUnits(units []unit.Name) (names []string) {
 }
 
 // Claim refuses services with these texts if that would give the same name to units of two different files.
-func (d *Directory) Claim(p *status.Picture, services iter.Seq2[unit.Name, []byte]) error {
+func (d *Directory) Claim(p *status.Snapshot, services iter.Seq2[unit.Name, []byte]) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	claimed := map[string]unit.Name{} // by these changes
 	for service, text := range services {
 		own, _ := service.Called() // it needs no DNS name of its own to take another's by Name=
 		wanted := []string{own}
-		if declared := status.FurtherName(service, text); declared != "" && declared != own {
+		if declared := status.ExtraName(service, text); declared != "" && declared != own {
 			wanted = append(wanted, declared)
 		}
 		for _, called := range wanted {

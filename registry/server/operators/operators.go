@@ -57,7 +57,7 @@ func (h handlers) noteOperator(r *route.Request, made api.OperatorMade) error {
 
 // List writes down that a person has a certificate.
 func List(ctx context.Context, e *route.Env, who route.Caller, madeBy string) error {
-	_, err := e.Update(ctx, func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+	_, err := e.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		return planCertificate(p.View, who, madeBy)
 	})
 	return err
@@ -106,7 +106,7 @@ func (h handlers) revokeOperator(r *route.Request, _ api.None) (*api.Revocation,
 		return nil, api.BadRequest("revoke operator: %v", err)
 	}
 	var done Revocation
-	if _, err := h.Update(r.Context(), func(p *status.Picture) (guards []registry.Guard, ops []registry.Op, err error) {
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
 		done, guards, ops, err = PlanRevocation(p.View, name, who.ID.Name, api.ReasonOf(r.Header), h.Now())
 		return guards, ops, err
 	}); err != nil {

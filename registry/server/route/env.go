@@ -15,11 +15,11 @@ import (
 // Registry is the cluster's state, as a control machine has it.
 type Registry interface {
 	// Fresh is the cluster as it is now, or registry.ErrNoAnswer.
-	Fresh(ctx context.Context) (*status.Picture, error)
+	Fresh(ctx context.Context) (*status.Snapshot, error)
 	// Recent is Fresh or, if the registry does not answer, Cached with Stale set.
-	Recent(ctx context.Context) (*status.Picture, error)
+	Recent(ctx context.Context) (*status.Snapshot, error)
 	// Cached is the cluster as this machine's copy has it.
-	Cached() *status.Picture
+	Cached() *status.Snapshot
 	// Commit writes a transaction, or says in time that there was no answer.
 	Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error)
 }
@@ -58,7 +58,7 @@ const commitTries = 40
 
 // Update plans one transaction on a fresh picture and commits it, and tries again if the
 // registry has changed meanwhile. It returns the revision after it.
-func (e *Env) Update(ctx context.Context, plan func(*status.Picture) ([]registry.Guard, []registry.Op, error)) (registry.Revision, error) {
+func (e *Env) Update(ctx context.Context, plan func(*status.Snapshot) ([]registry.Guard, []registry.Op, error)) (registry.Revision, error) {
 	for try := 1; ; try++ {
 		p, err := e.Fresh(ctx)
 		if err != nil {
@@ -82,7 +82,7 @@ func MayRetry(ctx context.Context, try int) bool {
 }
 
 // Unchanged is the condition that a record is as it is in the picture.
-func Unchanged(p *status.Picture, key string) registry.Guard {
+func Unchanged(p *status.Snapshot, key string) registry.Guard {
 	rec, _ := p.View.Get(key)
 	return registry.Guard{Key: key, Modified: rec.Modified}
 }

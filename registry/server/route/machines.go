@@ -68,7 +68,7 @@ func (e *Env) LocalUnit(r *Request) (unit.Name, error) {
 }
 
 // Peer is the clusterd of another machine.
-func (e *Env) Peer(p *status.Picture, m registry.MachineID) (*api.Client, error) {
+func (e *Env) Peer(p *status.Snapshot, m registry.MachineID) (*api.Client, error) {
 	info := p.Machine(m)
 	switch {
 	case e.Peers == nil:
@@ -80,7 +80,7 @@ func (e *Env) Peer(p *status.Picture, m registry.MachineID) (*api.Client, error)
 }
 
 // Ask calls ask with the Local of a machine, this one or another. Its error names the machine.
-func (e *Env) Ask(p *status.Picture, m registry.MachineID, ask func(Local) (exit int, err error)) (exit int, err error) {
+func (e *Env) Ask(p *status.Snapshot, m registry.MachineID, ask func(Local) (exit int, err error)) (exit int, err error) {
 	from := e.Local
 	if m != e.Machine || from == nil {
 		client, err := e.Peer(p, m)
@@ -94,7 +94,7 @@ func (e *Env) Ask(p *status.Picture, m registry.MachineID, ask func(Local) (exit
 }
 
 // MachineError adds the machine to an error, and its state unless it is alive. Nil stays nil.
-func MachineError(p *status.Picture, m registry.MachineID, err error) error {
+func MachineError(p *status.Snapshot, m registry.MachineID, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -108,7 +108,7 @@ func MachineError(p *status.Picture, m registry.MachineID, err error) error {
 // Located is the unit in a call's path, with the machines to ask about it.
 type Located struct {
 	api.Unit
-	Picture *status.Picture
+	Picture *status.Snapshot
 	// On is the machine that the caller chose, else all that the unit is assigned to, else all
 	// that report it.
 	On []api.UnitState

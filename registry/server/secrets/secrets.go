@@ -71,7 +71,7 @@ func (h handlers) setSecret(r *route.Request, given api.SecretText) (*api.Secret
 		return nil, err
 	}
 	var set api.SecretSet
-	if _, err := h.Update(r.Context(), func(p *status.Picture) (guards []registry.Guard, ops []registry.Op, err error) {
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
 		set, guards, ops, err = planSecret(p, box, name, given.Text, who)
 		return guards, ops, err
 	}); err != nil {
@@ -90,7 +90,7 @@ func (h handlers) setSecret(r *route.Request, given api.SecretText) (*api.Secret
 
 // planSecret says what has to be written to give a secret the value text; nothing if
 // it already has it.
-func planSecret(p *status.Picture, box *secret.Box, name string, text []byte, who string) (set api.SecretSet, guards []registry.Guard, ops []registry.Op, err error) {
+func planSecret(p *status.Snapshot, box *secret.Box, name string, text []byte, who string) (set api.SecretSet, guards []registry.Guard, ops []registry.Op, err error) {
 	guards = []registry.Guard{route.Unchanged(p, registry.SecretKey(name))}
 	old := &registry.Secret{}
 	if rec, ok := p.View.Get(registry.SecretKey(name)); ok {
@@ -121,7 +121,7 @@ func planSecret(p *status.Picture, box *secret.Box, name string, text []byte, wh
 }
 
 // neededRevisions are those that some version of a unit has, to which it may go back.
-func neededRevisions(p *status.Picture, name string) map[uint64]bool {
+func neededRevisions(p *status.Snapshot, name string) map[uint64]bool {
 	needed := map[uint64]bool{}
 	for _, u := range p.StoredUnits() {
 		needed[u.GetSecrets()[name]] = true
@@ -179,7 +179,7 @@ func (h handlers) removeSecret(r *route.Request, _ api.None) error {
 	if err := checkSecretName(name); err != nil {
 		return err
 	}
-	if _, err := h.Update(r.Context(), func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		if _, ok := p.View.Get(registry.SecretKey(name)); !ok {
 			return nil, nil, api.NotFound("secret %s: there is none; see clusterctl secret list", name)
 		}

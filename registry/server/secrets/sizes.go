@@ -43,7 +43,7 @@ func CheckSizes(name unit.Name, text []byte, size func(secret string) int) error
 // checkUsers refuses a new value of a secret if a unit that names the secret could not start
 // with it. A value that is no larger than the present one always passes, so that secrets which
 // are too large together can be made smaller one by one.
-func checkUsers(p *status.Picture, name string, size int) error {
+func checkUsers(p *status.Snapshot, name string, size int) error {
 	sizes := Sizes{}
 	present := func(name string) int {
 		rec, _ := p.View.Get(registry.SecretKey(name))

@@ -13,7 +13,7 @@ import (
 func (h handlers) moveUnit(r *route.Request, request api.MoveRequest) (*api.Unit, error) {
 	name, who := unit.Name(r.PathValue("unit")), r.Caller.ID.Name
 	var moved api.Unit
-	at, err := h.Update(r.Context(), func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+	at, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		guards, ops, err := planMove(p, name, request.Machine, who)
 		if err == nil {
 			moved, _ = p.Unit(name)
@@ -28,7 +28,7 @@ func (h handlers) moveUnit(r *route.Request, request api.MoveRequest) (*api.Unit
 	return &moved, nil
 }
 
-func planMove(p *status.Picture, name unit.Name, machine, who string) ([]registry.Guard, []registry.Op, error) {
+func planMove(p *status.Snapshot, name unit.Name, machine, who string) ([]registry.Guard, []registry.Op, error) {
 	to, err := p.Find(machine)
 	if err != nil {
 		return nil, nil, err

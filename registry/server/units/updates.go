@@ -82,7 +82,7 @@ func recordAnswer(u *api.Update, found api.ImageAnswer, err error) {
 }
 
 // imageQueries lists the launched units with AutoUpdate=, and what to ask for them.
-func (h handlers) imageQueries(p *status.Picture, globs []string) ([]api.Update, []*imageQuery) {
+func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update, []*imageQuery) {
 	all := []api.Update{}
 	var questions []*imageQuery
 	open := map[string]*imageQuery{}
@@ -125,7 +125,7 @@ func (h handlers) imageQueries(p *status.Picture, globs []string) ([]api.Update,
 
 // presentImage is the digest that an image of a unit's present version has. Until that is
 // noted, it is what the unit's machine says.
-func presentImage(p *status.Picture, name unit.Name, on registry.MachineID, image string) string {
+func presentImage(p *status.Snapshot, name unit.Name, on registry.MachineID, image string) string {
 	rec, _ := p.View.Get(registry.UnitKey(name))
 	if u, err := registry.Decode[registry.Unit](rec); err == nil {
 		if digest := registry.Present(u).GetImages()[image]; digest != "" {
@@ -138,7 +138,7 @@ func presentImage(p *status.Picture, name unit.Name, on registry.MachineID, imag
 }
 
 // asker asks the machine that a unit is on.
-func (h handlers) asker(p *status.Picture, at api.UnitState, name unit.Name, file []byte) func(context.Context) (api.ImageAnswer, error) {
+func (h handlers) asker(p *status.Snapshot, at api.UnitState, name unit.Name, file []byte) func(context.Context) (api.ImageAnswer, error) {
 	if at.Machine == h.Machine && h.newest != nil {
 		return func(ctx context.Context) (api.ImageAnswer, error) { return h.newest(ctx, name, file) }
 	}

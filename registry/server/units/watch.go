@@ -70,7 +70,7 @@ func newWatched(names []unit.Name) *watched {
 }
 
 // changedLines is a line for each unit that has changed since it was last sent.
-func (w *watched) changedLines(p *status.Picture) []byte {
+func (w *watched) changedLines(p *status.Snapshot) []byte {
 	var out bytes.Buffer
 	machines := p.MachinesWithUnits()
 	base := newMark()
@@ -114,7 +114,7 @@ func (m mark) text(s string) mark {
 	return m.add(256)
 }
 
-func markUnit(p *status.Picture, m mark, machines []registry.MachineID, name unit.Name) mark {
+func markUnit(p *status.Snapshot, m mark, machines []registry.MachineID, name unit.Name) mark {
 	add := func(key string) {
 		rec, _ := p.View.Get(key)
 		m = m.add(uint64(rec.Modified))

@@ -18,7 +18,7 @@ import (
 
 // transfer is the copying of volumes to a machine.
 type transfer struct {
-	p       *status.Picture
+	p       *status.Snapshot
 	request api.VolumeMove
 	volumes []api.Volume
 	to      registry.MachineID

@@ -69,7 +69,7 @@ var errAcknowledged = errors.New("nothing is left to write")
 // acknowledge takes more than one transaction only for a duplicate on very many machines.
 func (h handlers) acknowledge(ctx context.Context, problem api.DataProblem) error {
 	for range 1 + len(problem.On)/registry.OpsMin {
-		_, err := h.Update(ctx, func(p *status.Picture) ([]registry.Guard, []registry.Op, error) {
+		_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 			guards, ops, err := p.PlanAcknowledgement(problem)
 			if err == nil && len(ops) == 0 {
 				err = errAcknowledged
@@ -106,7 +106,7 @@ func (h handlers) removeVolume(r *route.Request, _ api.None) error {
 }
 
 // removeFrom removes a volume from its machine, and waits until the cluster knows that.
-func (h handlers) removeFrom(ctx context.Context, p *status.Picture, v api.Volume) error {
+func (h handlers) removeFrom(ctx context.Context, p *status.Snapshot, v api.Volume) error {
 	client, err := h.Peer(p, v.Machine)
 	if err != nil {
 		return err
