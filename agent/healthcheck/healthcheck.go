@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"os/exec"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/unit/health"
 )
 
@@ -103,4 +106,32 @@ func command(argv ...string) error {
 		return fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, strings.TrimSpace(string(out)))
 	}
 	return nil
+}
+
+// SetUp makes sure that something runs the checks of this machine's containers: one
+// service for all, which the first container with a check starts after a boot. Where there
+// is no systemd nothing runs them, and that is not an error.
+func SetUp(dir *runtime.Dir) error {
+	err := service.Health().Ensure(service.Options{Running: func() bool {
+		unlock, err := lock(dir, unix.LOCK_SH|unix.LOCK_NB)
+		if err == nil {
+			unlock()
+		}
+		return errors.Is(err, unix.EWOULDBLOCK)
+	}})
+	if errors.Is(err, service.ErrNoSystemd) {
+		return nil
+	}
+	return err
+}
+
+// Lock is held by the process that runs the checks of a machine's containers. It waits for the one
+// before to end.
+func Lock(dir *runtime.Dir) (unlock func(), err error) { return lock(dir, unix.LOCK_EX) }
+
+func lock(dir *runtime.Dir, how int) (unlock func(), err error) {
+	if err := os.MkdirAll(dir.HealthDir(), 0o700); err != nil {
+		return nil, err
+	}
+	return kvfile.Lock(dir.HealthDir(), unix.O_RDONLY|unix.O_DIRECTORY, how)
 }

@@ -69,10 +69,6 @@ func (s *Store) collectLocked(o Collection) (removed Removed, gone string, err e
 	return removed, gone, err
 }
 
-// Prune removes what no reference and no container uses, and partial blobs. It
-// waits for pulls to end.
-func (s *Store) Prune(ctx context.Context) (Removed, error) { return s.Collect(ctx, Collection{}) }
-
 // KeepBudget removes images that p says are too old or too many, but none that a
 // container holds, that was pulled or used just now, or that keep names. It never
 // waits: the next pull does the rest.

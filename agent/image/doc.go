@@ -16,7 +16,7 @@
 //	tmp/  lock  locks/              work in progress; advisory locks
 //
 // Everything is written to a temporary file, synced and renamed: a process killed at any
-// moment leaves only garbage in tmp/, which the next [Store.Prune] finds. Whiteouts are
+// moment leaves only garbage in tmp/, which the next [Store.Collect] finds. Whiteouts are
 // overlay's own: character devices 0:0 and the xattr trusted.overlay.opaque
 // (user.overlay.opaque when the store belongs to an ordinary user).
 //

@@ -48,7 +48,7 @@ func SaveEnvironment(file string, environ []string) error {
 	return atomicfile.WritePrivate(file, []byte(kept.String()))
 }
 
-// LoadEnvironment sets in this process what [KeepEnvironment] has written, except for
+// LoadEnvironment sets in this process what [SaveEnvironment] has written, except for
 // the kinds of which a variable is already set, even if it is empty.
 func LoadEnvironment(file string) error {
 	data, err := os.ReadFile(file)

@@ -143,22 +143,6 @@ func (s *Store) Holders() ([]string, error) {
 	return holders, nil
 }
 
-// Held returns the image that holder holds, whatever its tag stands for by now.
-func (s *Store) Held(holder string) (*Image, error) {
-	path, err := s.leasePath(holder)
-	if err != nil {
-		return nil, err
-	}
-	l, err := readLease(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("image of %s: %w", holder, ErrNoImage)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return s.build(l.Ref, l.record)
-}
-
 // lease is what a file in leases/ says: it is a hard link to a file in refs/, or a
 // symbolic link with the same text as its target. It is made in one call, so it is
 // there as a whole or not at all.

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/kvfile"
-
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -154,10 +154,7 @@ func parsePlace(s string) (place, error) {
 
 // File returns the name of the file the settings came from.
 func (r *Registries) File() string {
-	if r.file == "" {
-		return RegistriesFile
-	}
-	return r.file
+	return cmp.Or(r.file, RegistriesFile)
 }
 
 // Sources returns where to ask for ref, in order: the mirrors of its registry,

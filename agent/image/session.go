@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -200,4 +201,41 @@ func (s *Store) emptyTmp() error {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(tmp, e.Name())))
 	}
 	return err
+}
+
+func (x *Session) remember(path string) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.made = append(x.made, path)
+}
+
+// Undo removes the layers and blobs that came with this session and that
+// nothing uses: nothing may remain of an image that turned out to be
+// untrusted. When others are using the store it leaves that to
+// [Store.Collect]. The session can only be closed then.
+func (x *Session) Undo() {
+	if x.lock.change(unix.LOCK_EX) != nil {
+		return
+	}
+	live, err := x.store.live()
+	if err != nil {
+		return
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, path := range x.made {
+		if live[Digest(digestPrefix+filepath.Base(path))] {
+			continue
+		}
+		// Renamed away first, so that no half-removed layer can be found.
+		away := filepath.Join(x.store.dir, "tmp", "undone-"+filepath.Base(path))
+		if os.Rename(path, away) != nil || os.RemoveAll(away) != nil {
+			continue // for Collect
+		}
+		if beside, err := filepath.Glob(path + ".*"); err == nil && strings.Contains(path, "layers") {
+			for _, b := range beside {
+				os.Remove(b)
+			}
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -179,7 +180,7 @@ func TestRemoveTakesOnlyWhatNobodyUses(t *testing.T) {
 	if _, err := store.Remove(t.Context(), "two", true); err != nil {
 		t.Error(err)
 	}
-	held, err := store.Held("web")
+	held, err := store.held("web")
 	if err != nil || held.Digest != two.Digest || layersHere(t, store) != "base two" && layersHere(t, store) != "two base" {
 		t.Errorf("held %v, %v, layers %s", held, err, layersHere(t, store))
 	}
@@ -189,7 +190,7 @@ func TestRemoveTakesOnlyWhatNobodyUses(t *testing.T) {
 	if err := store.Release("web"); err != nil {
 		t.Errorf("again: %v", err)
 	}
-	if removed, err := store.Prune(t.Context()); err != nil || len(removed.Layers) != 2 {
+	if removed, err := store.Collect(t.Context(), Collection{}); err != nil || len(removed.Layers) != 2 {
 		t.Errorf("pruned %+v, %v", removed, err)
 	}
 	if err := store.Hold(t.Context(), "late", two); !errors.Is(err, ErrDamaged) {
@@ -224,7 +225,7 @@ func TestNothingIsRemovedDuringAPullOrFromADamagedStore(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := store.Prune(ctx); !errors.Is(err, context.Canceled) {
+	if _, err := store.Collect(ctx, Collection{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("pruned during a pull: %v", err)
 	}
 	x.Close()
@@ -232,7 +233,7 @@ func TestNothingIsRemovedDuringAPullOrFromADamagedStore(t *testing.T) {
 	if err := os.WriteFile(store.blobPath(b.ConfigID), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if removed, err := store.Prune(t.Context()); !errors.Is(err, ErrDamaged) || len(removed.Layers) != 0 {
+	if removed, err := store.Collect(t.Context(), Collection{}); !errors.Is(err, ErrDamaged) || len(removed.Layers) != 0 {
 		t.Errorf("pruned %+v, %v", removed, err)
 	}
 	if got := layersHere(t, store); got != "x y" && got != "y x" {
@@ -291,7 +292,7 @@ func TestDamagedLayerIsMadeAgain(t *testing.T) {
 		t.Error("the mark outlives the repair")
 	}
 	x.Close()
-	if _, err := store.Prune(t.Context()); err != nil {
+	if _, err := store.Collect(t.Context(), Collection{}); err != nil {
 		t.Fatal(err)
 	}
 	if data, err := inUse.ReadFile("x"); err != nil || string(data) != "rubbish" {
@@ -345,14 +346,30 @@ func TestALeaseKeepsWhatTheNameStoodFor(t *testing.T) {
 		t.Errorf("the lease is not a further name: %v, %v", info, err)
 	}
 	put("a", "y")
-	held, err := store.Held("web")
+	held, err := store.held("web")
 	if err != nil || held.ConfigID != old.ConfigID {
 		t.Errorf("held %+v, %v, want what was held", held, err)
 	}
 	if err := store.Hold(t.Context(), "late", old); err != nil { // found before the name changed
 		t.Fatal(err)
 	}
-	if held, err := store.Held("late"); err != nil || held.ConfigID != old.ConfigID {
+	if held, err := store.held("late"); err != nil || held.ConfigID != old.ConfigID {
 		t.Errorf("held late %+v, %v, want what was asked for", held, err)
 	}
+}
+
+// held returns the image that holder holds, whatever its tag stands for by now.
+func (s *Store) held(holder string) (*Image, error) {
+	path, err := s.leasePath(holder)
+	if err != nil {
+		return nil, err
+	}
+	l, err := readLease(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("image of %s: %w", holder, ErrNoImage)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.build(l.Ref, l.record)
 }

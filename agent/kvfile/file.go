@@ -51,3 +51,20 @@ func WriteFile(name string, data []byte, mode uint32) error {
 	}
 	return nil
 }
+
+// Lock opens a file or directory with these flags and takes its advisory lock; how is as for
+// flock(2). The lock ends with unlock, or with the process.
+func Lock(name string, flags, how int) (unlock func(), err error) {
+	fd, err := unix.Open(name, flags|unix.O_CLOEXEC, 0o600)
+	if err != nil {
+		return nil, &os.PathError{Op: "open", Path: name, Err: err}
+	}
+	for err = unix.EINTR; err == unix.EINTR; {
+		err = unix.Flock(fd, how)
+	}
+	if err != nil {
+		unix.Close(fd)
+		return nil, &os.PathError{Op: "lock", Path: name, Err: err}
+	}
+	return func() { unix.Close(fd) }, nil
+}

@@ -50,7 +50,7 @@ func redirectTo(server netip.Addr) []expr.Any {
 	}
 }
 
-// endRedirect ends passOn.
+// endRedirect ends redirectQueries.
 func endRedirect() error {
 	c, err := nftables.New()
 	if err != nil {

@@ -204,9 +204,7 @@ func Summary(ports []Forward, exposed []publish.Port, six bool) string {
 func Lookup(ports []Forward, ask string) ([]Forward, error) {
 	text, protocol, _ := strings.Cut(ask, "/")
 	n, err := strconv.ParseUint(text, 10, 16)
-	if protocol = strings.ToLower(protocol); protocol == "" {
-		protocol = "tcp"
-	}
+	protocol = cmp.Or(strings.ToLower(protocol), "tcp")
 	if err != nil {
 		return nil, fmt.Errorf("%q is not a port; write for example 80 or 53/udp", ask)
 	}

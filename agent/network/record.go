@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // Record is a container's place on the bridge.
@@ -129,20 +130,7 @@ func (d *Dir) Lock() (unlock func(), err error) {
 	if err := os.MkdirAll(d.root, 0o700); err != nil {
 		return nil, fmt.Errorf("make a place for records: %w", err)
 	}
-	fd, err := unix.Open(filepath.Join(d.root, "lock"), unix.O_RDWR|unix.O_CREAT|unix.O_CLOEXEC, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("open %s/lock: %w", d.root, err)
-	}
-	for {
-		if err = unix.Flock(fd, unix.LOCK_EX); err != unix.EINTR {
-			break
-		}
-	}
-	if err != nil {
-		unix.Close(fd)
-		return nil, fmt.Errorf("lock %s/lock: %w", d.root, err)
-	}
-	return func() { unix.Close(fd) }, nil
+	return kvfile.Lock(filepath.Join(d.root, "lock"), unix.O_RDWR|unix.O_CREAT, unix.LOCK_EX)
 }
 
 // Records returns those of this network namespace, by id. One that can't be read

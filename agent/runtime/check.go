@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -13,12 +14,8 @@ import (
 
 // check fills in what spec leaves open and refuses what is impossible.
 func check(s *Spec, host Host) error {
-	if s.Network == "" {
-		s.Network = NetworkNone
-	}
-	if s.WorkDir == "" {
-		s.WorkDir = "/"
-	}
+	s.Network = cmp.Or(s.Network, NetworkNone)
+	s.WorkDir = cmp.Or(s.WorkDir, "/")
 	switch {
 	case !store.ValidName(s.Name):
 		return fmt.Errorf("name %q: letters, digits, _ . and - only, two at least, a letter or digit first", s.Name)

@@ -87,7 +87,7 @@
 //
 // Debian 12 (Linux 6.1) and Ubuntu 24.04 (6.8) have all that is needed; Ubuntu
 // 22.04 (5.15) with --userns=host. What is there is found out by trying, never
-// from the version; see [LookAtHost], and [Dir.Features], which nsrun info shows.
+// from the version; see [InspectHost], and [Dir.Features], which nsrun info shows.
 //
 //	call or feature                      since  without it
 //	open_tree, move_mount, fsopen          5.2  nothing starts; the message names 5.12

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -63,9 +64,7 @@ func MakeExec(spec ExecSpec, j Joined) (*ExecPlan, error) {
 	if len(spec.Argv) == 0 || spec.Argv[0] == "" {
 		return nil, errors.New("no command: write one after the container's name")
 	}
-	if spec.User == "" {
-		spec.User = j.Details.User
-	}
+	spec.User = cmp.Or(spec.User, j.Details.User)
 	if spec.WorkDir == "" {
 		spec.WorkDir = path.Join("/", j.Details.WorkDir)
 	}
@@ -73,7 +72,7 @@ func MakeExec(spec ExecSpec, j Joined) (*ExecPlan, error) {
 		return nil, fmt.Errorf("--workdir=%s: must begin with a slash", spec.WorkDir)
 	}
 	if !j.Root && spec.User != j.Details.User && !(isRoot(spec.User) && isRoot(j.Details.User)) {
-		return nil, fmt.Errorf("--user=%s: without root the container has one id, %s's; leave --user out", spec.User, orRoot(j.Details.User))
+		return nil, fmt.Errorf("--user=%s: without root the container has one id, %s's; leave --user out", spec.User, cmp.Or(j.Details.User, "root"))
 	}
 	p := &ExecPlan{Spec: spec, Joined: j, Caps: capSet(j.Details.Caps)}
 	for _, entry := range slices.Concat(j.Details.Env, j.SecretEnv) {
@@ -81,7 +80,7 @@ func MakeExec(spec ExecSpec, j Joined) (*ExecPlan, error) {
 			p.Env = SetEnv(p.Env, name, value)
 		}
 	}
-	if spec.TTY && !hasEnv(p.Env, "TERM") {
+	if spec.TTY && !HasEnv(p.Env, "TERM") {
 		p.Env = SetEnv(p.Env, "TERM", "xterm") // which every image knows, as in docker
 	}
 	for _, entry := range spec.Env {

@@ -69,7 +69,7 @@ func (d *Dir) Hold(name string) (*Target, error) {
 }
 
 // inspect finds out what a plan needs. All of it is about one process: at the end,
-// look checks that the process still exists.
+// it checks that the process still exists.
 func (t *Target) inspect() error {
 	t.Root = os.Geteuid() == 0 && wholeIDs()
 	t.Outlets = inspectOutlets(t.Root, false).byHand()
@@ -219,7 +219,7 @@ func (t *Target) lookUpUser(p *ExecPlan, step lookUpUser, m *gateMessage) error 
 		return err
 	}
 	m.uid, m.gid, m.groups = ids.uid, ids.gid, int32(copy(m.list[:], ids.groups))
-	if !hasEnv(p.Env, "HOME") {
+	if !HasEnv(p.Env, "HOME") {
 		p.Env = append(p.Env, "HOME="+ids.home)
 	}
 	return nil

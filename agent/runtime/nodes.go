@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -47,12 +48,7 @@ func (takeNodes) String() string { return "take the container's own device nodes
 
 // ownNodes says whether there are any to make.
 func (s *Spec) ownNodes() bool {
-	for _, d := range s.Devices {
-		if d.own {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.Devices, func(d Device) bool { return d.own })
 }
 
 // do makes the nodes in a file system in memory that is mounted nowhere yet.

@@ -71,11 +71,7 @@ func notifyMainPID(notify, pid int) error {
 func waitReadable(fd int, limit time.Duration) error {
 	until := time.Now().Add(limit)
 	for {
-		left := time.Until(until)
-		if left < 0 {
-			left = 0
-		}
-		left = min(left, time.Hour) // poll takes 31 bits of milliseconds
+		left := min(max(time.Until(until), 0), time.Hour) // poll takes 31 bits of milliseconds
 		poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 		n, err := unix.Poll(poll, int((left+time.Millisecond-1)/time.Millisecond))
 		switch {

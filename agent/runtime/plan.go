@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
-// Host is what a plan has to know about the machine. [LookAtHost] finds it out.
+// Host is what a plan has to know about the machine. [InspectHost] finds it out.
 type Host struct {
 	Root      bool               // we may map id ranges and make mounts
 	UID, GID  int                // who we are otherwise

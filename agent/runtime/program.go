@@ -43,10 +43,10 @@ func (s program) compile(b *builder, in *inputs) {
 }
 
 // environment lays out the program's environment. HOME is known only after the
-// gate, so its slot points into the mail, unless somebody has set it.
+// gate, so its slot points into the gate message, unless somebody has set it.
 func (b *builder) environment(in *inputs) uint64 {
 	list := in.env
-	if !hasEnv(list, "HOME") {
+	if !HasEnv(list, "HOME") {
 		list = append([]string{""}, list...)
 	}
 	v := make([]uintptr, len(list)+1)
@@ -59,15 +59,6 @@ func (b *builder) environment(in *inputs) uint64 {
 	}
 	b.Keep(in.message)
 	return b.Words(v)
-}
-
-func hasEnv(list []string, name string) bool {
-	for _, entry := range list {
-		if k, _, _ := strings.Cut(entry, "="); k == name {
-			return true
-		}
-	}
-	return false
 }
 
 // candidates returns the files a command name without a slash may stand for.

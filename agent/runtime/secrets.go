@@ -77,7 +77,7 @@ func (t *Target) lookUpSecrets(proc string) {
 		if !found {
 			environ, _ := os.ReadFile(proc + "/environ")
 			first := strings.Split(string(environ), "\x00")
-			value, found = env(first, name), hasEnv(first, name)
+			value, found = env(first, name), HasEnv(first, name)
 		}
 		if found {
 			t.SecretEnv = append(t.SecretEnv, name+"="+value)

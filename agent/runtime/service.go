@@ -108,13 +108,13 @@ func (s *Service) Become(spec ExecSpec) (exit int, err error) {
 		name, value, _ := strings.Cut(entry, "=")
 		vars = SetEnv(vars, name, value)
 	}
-	if !hasEnv(vars, "PATH") {
+	if !HasEnv(vars, "PATH") {
 		vars = SetEnv(vars, "PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
 	}
-	if !hasEnv(vars, "HOME") {
+	if !HasEnv(vars, "HOME") {
 		vars = SetEnv(vars, "HOME", ids.home)
 	}
-	if spec.TTY && !hasEnv(vars, "TERM") {
+	if spec.TTY && !HasEnv(vars, "TERM") {
 		vars = SetEnv(vars, "TERM", "xterm") // as in containers
 	}
 	if err := s.enter(spec.WorkDir); err != nil {

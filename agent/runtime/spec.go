@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -129,6 +130,11 @@ func env(list []string, name string) string {
 		}
 	}
 	return value
+}
+
+// HasEnv reports whether a NAME=value list has name.
+func HasEnv(list []string, name string) bool {
+	return slices.ContainsFunc(list, func(entry string) bool { k, _, _ := strings.Cut(entry, "="); return k == name })
 }
 
 // SetEnv returns list with name set to value, in the place it had.

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -142,7 +143,7 @@ func mapped(yes bool) string {
 }
 
 func (s lookUpUser) String() string {
-	who := "user " + orRoot(s.User)
+	who := "user " + cmp.Or(s.User, "root")
 	if len(s.Groups) > 0 {
 		who += ", with groups " + strings.Join(s.Groups, " ") + " too,"
 	}
@@ -318,7 +319,7 @@ func (s dropBounding) String() string { return fmt.Sprintf("bounding set: %s", s
 func (s mapUser) String() string {
 	return fmt.Sprintf("make a user namespace in the user namespace: the caller's own id is user %s there", s.User)
 }
-func (s becomeUser) String() string { return "become user " + orRoot(s.User) }
+func (s becomeUser) String() string { return "become user " + cmp.Or(s.User, "root") }
 func (s keepCaps) String() string {
 	return "permitted and effective: the same for root, none for others; inheritable and ambient: none"
 }
@@ -355,11 +356,4 @@ func (s program) String() string {
 		return text + "; execve init, to run it"
 	}
 	return text + "; execve"
-}
-
-func orRoot(user string) string {
-	if user == "" {
-		return "root"
-	}
-	return user
 }

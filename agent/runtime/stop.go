@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -102,7 +103,7 @@ func kill(pidfd int, name string, sig unix.Signal) error {
 }
 
 // afterExit is called when a process of c's is gone. If that was the nsrun that set c
-// up, it may have opened the gate first, and c runs: then after returns c again.
+// up, it may have opened the gate first, and c runs: then afterExit returns c again.
 func (d *Dir) afterExit(c *Container) *Container {
 	if c.Running() {
 		return nil
@@ -175,9 +176,7 @@ func (d *Dir) Stop(name, signal string, limit time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if signal == "" {
-		signal = c.StopSignal
-	}
+	signal = cmp.Or(signal, c.StopSignal)
 	sig := unix.SIGTERM
 	if signal != "" {
 		if sig, err = ParseSignal(signal); err != nil {
@@ -185,9 +184,7 @@ func (d *Dir) Stop(name, signal string, limit time.Duration) error {
 		}
 	}
 	if limit < 0 {
-		if limit = c.StopTimeout; limit == 0 {
-			limit = 10 * time.Second
-		}
+		limit = cmp.Or(c.StopTimeout, 10*time.Second)
 	}
 	if c.Live == nil {
 		return nil
@@ -308,3 +305,35 @@ func sameNamespace(a, b string) bool {
 	y, err := os.Stat(b)
 	return err == nil && os.SameFile(x, y)
 }
+
+// Wait waits until a container has ended and returns its exit code. Whatever
+// started it records that code: its nsrun at once, a unit's ExecStopPost= when the
+// unit has stopped; limit is how long that may take after the end.
+func (d *Dir) Wait(name string, limit time.Duration) (code int, err error) {
+	c, err := d.Get(name)
+	if err != nil {
+		return 0, err
+	}
+	for running := c; running != nil && running.Live != nil; running = d.afterExit(running) {
+		fd, err := running.Live.Open()
+		if err == nil {
+			err = waitReadable(fd, forever)
+			unix.Close(fd)
+		}
+		if err != nil && !errors.Is(err, unix.ESRCH) {
+			return 0, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	for until := time.Now().Add(limit); ; time.Sleep(10 * time.Millisecond) {
+		now, err := d.Read(c.Name)
+		if err == nil && now.ID == c.ID && !now.Ended.IsZero() {
+			return now.Code, nil
+		}
+		if err != nil || now.ID != c.ID || time.Now().After(until) {
+			return 0, fmt.Errorf("%s: has ended, and nobody noted its exit code; its unit tells: systemctl status %s", name, cmp.Or(c.Unit, "UNIT"))
+		}
+	}
+}
+
+// forever is longer than any container runs.
+const forever = 100 * 365 * 24 * time.Hour

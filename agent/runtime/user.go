@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -42,9 +43,7 @@ func findUser(user string, groups []string, read func(file string) ([]byte, erro
 // a group is given.
 func lookUp(spec string, passwd, group []byte) (userIDs, error) {
 	name, groupName, _ := strings.Cut(spec, ":")
-	if name == "" {
-		name = "0"
-	}
+	name = cmp.Or(name, "0")
 	u := userIDs{home: "/"}
 	uid, isNumber := numeric(name)
 	u.uid = uid
@@ -129,7 +128,7 @@ func (u *userIDs) mapped(spec string) error {
 	for _, id := range append([]int32{u.uid, u.gid}, u.groups...) {
 		if id >= store.IDsPerContainer {
 			return fmt.Errorf("user %s: id %d: a container has ids 0 to %d; choose among those, or give up the user namespace: --userns=host",
-				orRoot(spec), id, store.IDsPerContainer-1)
+				cmp.Or(spec, "root"), id, store.IDsPerContainer-1)
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // UnitDir holds units until the next boot. It exists only where systemd runs.
@@ -56,17 +57,11 @@ func (s Service) ensure(o Options, dir string, systemctl func(...string) error) 
 			return nil
 		}
 	}
-	lock, err := os.OpenFile(marker, os.O_RDWR|os.O_CREATE, 0o600)
+	unlock, err := kvfile.Lock(marker, unix.O_RDWR|unix.O_CREAT, unix.LOCK_EX)
 	if err != nil {
 		return err
 	}
-	defer lock.Close()
-	for err = unix.EINTR; err == unix.EINTR; {
-		err = unix.Flock(int(lock.Fd()), unix.LOCK_EX)
-	}
-	if err != nil {
-		return &os.PathError{Op: "lock", Path: marker, Err: err}
-	}
+	defer unlock()
 	if done() {
 		return nil
 	}

@@ -30,13 +30,13 @@ func (o *runOptions) environment(image []string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !has(env, "PATH") {
+	if !runtime.HasEnv(env, "PATH") {
 		env = runtime.SetEnv(env, "PATH", defaultPath)
 	}
-	if !has(env, "container") {
+	if !runtime.HasEnv(env, "container") {
 		env = runtime.SetEnv(env, "container", "docker") // every program that checks knows this value, systemd-detect-virt too
 	}
-	if !has(env, "HOSTNAME") {
+	if !runtime.HasEnv(env, "HOSTNAME") {
 		name := o.spec.Hostname
 		if name == "" {
 			name = o.spec.ID[:12]
@@ -87,13 +87,4 @@ func isOwnVariable(name string) bool {
 		return true
 	}
 	return strings.HasPrefix(name, "LISTEN_") || strings.HasPrefix(name, "WATCHDOG_") || strings.HasPrefix(name, "NSRUN_")
-}
-
-func has(env []string, name string) bool {
-	for _, entry := range env {
-		if strings.HasPrefix(entry, name+"=") {
-			return true
-		}
-	}
-	return false
 }

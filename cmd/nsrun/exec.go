@@ -1,7 +1,10 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"os/exec"
+	"strconv"
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
@@ -108,11 +111,53 @@ func (a *app) terminal(s *runtime.Spec, handOver bool) error {
 		fmt.Fprintf(a.stderr, "%s: run: note: --tty does nothing in a unit: output goes to the journal; for a terminal of the machine's set StandardInput=tty, StandardOutput=tty and TTYPath=\n", a.name)
 		return nil
 	}
-	if !has(s.Env, "TERM") {
+	if !runtime.HasEnv(s.Env, "TERM") {
 		s.Env = runtime.SetEnv(s.Env, "TERM", "xterm") // which every image knows, as in docker
 	}
 	if s.Stdin && s.TTY {
 		return runtime.CheckTerminal()
 	}
 	return nil
+}
+
+// execUnit is exec for a unit of systemd: in the container that it runs, or
+// else next to its main process.
+func (a *app) execUnit(args []string) error {
+	o, unit, err := a.parseExec("exec-unit", "UNIT", args)
+	if err != nil {
+		return err
+	}
+	all, err := a.dir.List()
+	if err != nil {
+		return err
+	}
+	for _, c := range all {
+		if c.Unit == unit && c.Running() && !c.Hold {
+			return a.execIn(c.Name, o)
+		}
+	}
+	pid, err := mainProcess(unit)
+	if err != nil {
+		return err
+	}
+	service, err := runtime.InspectService(pid)
+	if err != nil {
+		return fmt.Errorf("%s: %w", unit, err)
+	}
+	code, err := service.Become(o.spec)
+	fmt.Fprintf(a.stderr, "%s: exec: %s: %v\n", a.name, unit, err)
+	return exitError(code)
+}
+
+// mainProcess asks systemd for a unit's main process.
+func mainProcess(unit string) (int, error) {
+	out, err := exec.Command("systemctl", "show", "--property=MainPID", "--value", "--", unit).Output()
+	if err != nil {
+		return 0, fmt.Errorf("ask systemd for the main process of %s: %w", unit, err)
+	}
+	pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
+	if err != nil || pid == 0 {
+		return 0, errors.New(unit + " has no process that runs")
+	}
+	return pid, nil
 }

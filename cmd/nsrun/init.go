@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"path"
 	"slices"
 
@@ -20,9 +21,7 @@ func (o *runOptions) prepareInit() {
 		return
 	}
 	s.Boots = true
-	if s.StopSignal == "" {
-		s.StopSignal = "SIGRTMIN+3"
-	}
+	s.StopSignal = cmp.Or(s.StopSignal, "SIGRTMIN+3")
 	for _, t := range []runtime.Tmpfs{{Target: "/run", Options: "mode=755,exec"}, {Target: "/run/lock", Options: "mode=1777"}, {Target: "/tmp", Options: "mode=1777,exec"}} {
 		taken := slices.ContainsFunc(s.Tmpfs, func(other runtime.Tmpfs) bool { return path.Clean(other.Target) == t.Target }) ||
 			slices.ContainsFunc(s.Volumes, func(v runtime.Volume) bool { return path.Clean(v.Target) == t.Target })

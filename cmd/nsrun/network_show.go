@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -39,10 +40,7 @@ func networkSettings(c *runtime.Container) object {
 	}
 	networks := object{}
 	for _, e := range r.Endpoints {
-		name := e.Name
-		if name == "" {
-			name = runtime.NetworkBridge
-		}
+		name := cmp.Or(e.Name, runtime.NetworkBridge)
 		networks = append(networks, object{{name, object{
 			{"NetworkID", e.Network}, {"IPAddress", e.Address.String()}, {"Gateway", e.Gateway.String()}, {"MacAddress", e.Hardware},
 			{"GlobalIPv6Address", e.IPv6}, {"Aliases", e.Aliases}, {"DNSNames", append([]string{r.Name}, e.Aliases...)},

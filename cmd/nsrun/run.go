@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -159,12 +160,8 @@ func (o *runOptions) complete(dir *runtime.Dir, img *image.Image, command []stri
 	if s.WorkDir == "" {
 		s.WorkDir = workDir(config)
 	}
-	if s.User == "" {
-		s.User = config.User
-	}
-	if s.StopSignal == "" {
-		s.StopSignal = config.StopSignal
-	}
+	s.User = cmp.Or(s.User, config.User)
+	s.StopSignal = cmp.Or(s.StopSignal, config.StopSignal)
 	if s.Network == runtime.NetworkHost && s.Hostname == "" {
 		s.Hostname, _ = os.Hostname()
 	}

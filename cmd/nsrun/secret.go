@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
@@ -69,4 +70,23 @@ func readSecret(name string) (value, file string, err error) {
 		}
 	}
 	return "", "", fmt.Errorf("no such secret; put it into %s, or have the unit load it: LoadCredential=%s:/PATH", filepath.Join(credentialStores[0], name), name)
+}
+
+// refreshSecret gives a running unit what a secret says now: clusterd puts it before the
+// unit's own ExecReload=. With --in, the file is that of a container's process.
+func (a *app) refreshSecret(args []string) error {
+	pid := 0
+	number := func(s string) (err error) { pid, err = strconv.Atoi(s); return err }
+	names, err := parse([]flag{{long: "in", text: number}}, args, false)
+	if err != nil {
+		return err
+	}
+	if len(names) != 2 {
+		return usageError{errors.New("it takes the file to read and the one to write")}
+	}
+	text, err := os.ReadFile(names[0])
+	if err != nil {
+		return err
+	}
+	return runtime.Refresh(pid, names[1], text)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -262,9 +263,7 @@ func (a *app) logs(args []string) error {
 	if follow {
 		query = append(query, "--follow")
 	}
-	if tail == "" {
-		tail = "all"
-	}
+	tail = cmp.Or(tail, "all")
 	query = append(query, "--lines="+tail)
 	if since != "" {
 		query = append(query, "--since="+journalTime(since, time.Now()))

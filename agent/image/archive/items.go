@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/image"
@@ -60,12 +61,7 @@ func (it *item) isCalled(ref string) bool {
 	if err != nil {
 		return false
 	}
-	for _, own := range it.refs {
-		if own == parsed {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(it.refs, parsed)
 }
 
 // list returns the images that from has. A file of docker's newer versions is both: then the

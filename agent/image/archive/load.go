@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,9 +38,7 @@ func New(cfg Config) *Loader {
 	if cfg.Platform == (image.Platform{}) {
 		cfg.Platform = image.Here()
 	}
-	if cfg.LayersAtOnce == 0 {
-		cfg.LayersAtOnce = 2
-	}
+	cfg.LayersAtOnce = cmp.Or(cfg.LayersAtOnce, 2)
 	if cfg.Progress == nil {
 		cfg.Progress = io.Discard
 	}

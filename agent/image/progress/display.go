@@ -25,11 +25,11 @@ const (
 // elsewhere. Lines that are written to it appear above the bars. A start that waits for the
 // image is told that it goes on.
 type Display struct {
-	out    io.Writer
-	quiet  bool
-	width  int // of the terminal; 0: none
-	height int // 0: unknown
-	life   *starttimeout.Extender
+	out      io.Writer
+	quiet    bool
+	width    int // of the terminal; 0: none
+	height   int // 0: unknown
+	extender *starttimeout.Extender
 
 	mu    sync.Mutex
 	bars  []*bar
@@ -46,8 +46,8 @@ type bar struct {
 
 // New returns a Display that draws on out; a quiet one draws nothing.
 func New(out io.Writer, quiet bool) *Display {
-	d := &Display{out: out, quiet: quiet, byID: map[image.Digest]*bar{}, life: starttimeout.New()}
-	d.life.Extend()
+	d := &Display{out: out, quiet: quiet, byID: map[image.Digest]*bar{}, extender: starttimeout.New()}
+	d.extender.Extend()
 	if file, ok := out.(*os.File); ok && !quiet && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(file.Fd())) {
 		d.width = 80
 		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
@@ -59,7 +59,7 @@ func New(out io.Writer, quiet bool) *Display {
 
 // Write shows lines above the bars, whatever registries and images put into them.
 func (d *Display) Write(p []byte) (int, error) {
-	d.life.Extend()
+	d.extender.Extend()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.quiet {
@@ -73,7 +73,7 @@ func (d *Display) Write(p []byte) (int, error) {
 
 // Update records the progress of a layer.
 func (d *Display) Update(s image.Status) {
-	d.life.Extend()
+	d.extender.Extend()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()

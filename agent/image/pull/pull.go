@@ -1,6 +1,7 @@
 package pull
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,15 +56,11 @@ func New(cfg Config) *Puller {
 	if !chosen {
 		cfg.Platform = image.Here()
 	}
-	if cfg.LayersAtOnce == 0 {
-		cfg.LayersAtOnce = 4
-	}
+	cfg.LayersAtOnce = cmp.Or(cfg.LayersAtOnce, 4)
 	if cfg.Progress == nil {
 		cfg.Progress = io.Discard
 	}
-	if cfg.Stall == 0 {
-		cfg.Stall = stallTimeout
-	}
+	cfg.Stall = cmp.Or(cfg.Stall, stallTimeout)
 	if cfg.Watch == nil {
 		cfg.Watch = func(image.Status) {}
 	}
@@ -210,4 +207,28 @@ func (p *Puller) find(ctx context.Context, session *image.Session, from *reposit
 		return chosen{}, err
 	}
 	return chosen{top: top, digest: desc.Digest, doc: doc}, nil
+}
+
+// Newest asks what ref stands for at its registry now, and fetches nothing. The digest is
+// the one that [Puller.Pull] would give the image.
+func (p *Puller) Newest(ctx context.Context, ref string) (image.Digest, error) {
+	r, err := image.ParseReference(ref)
+	if err != nil || r.Digest != "" {
+		return r.Digest, err
+	}
+	var failed []error
+	for _, src := range p.cfg.Registries.Sources(r) {
+		from, err := connect(ctx, src, p.hosts, p.cfg.Keychain)
+		if err == nil {
+			var d image.Digest
+			if d, err = from.digest(ctx, r.Tag); err == nil {
+				return d, nil
+			}
+		}
+		if ctx.Err() != nil {
+			return "", fmt.Errorf("ask for %s: %w", ref, context.Cause(ctx))
+		}
+		failed = append(failed, explain(err, r, src, p.cfg.Registries))
+	}
+	return "", fmt.Errorf("ask for %s: %w", ref, errors.Join(failed...))
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -78,9 +79,7 @@ func rowOf(store *image.Store, img *image.Image, whole bool, now time.Time) Row 
 	if ref.FamiliarName() == archive.Untagged {
 		r.Repository = none
 	}
-	if r.Tag == "" {
-		r.Tag = none
-	}
+	r.Tag = cmp.Or(r.Tag, none)
 	if fromRegistry(img) {
 		r.Digest = img.Digest.String()
 	}

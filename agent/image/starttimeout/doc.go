@@ -5,7 +5,7 @@
 // with each sign of life, so that it may take hours, and one that hangs still ends.
 //
 // systemd listens to the unit's main process, which is nsrun, not to the nsrun-image that
-// it started: that writes into a pipe, and nsrun passes it on. See [Life] and [Run].
+// it started: that writes into a pipe, and nsrun passes it on. See [Extender] and [Run].
 //
 // When systemd reads its units again, it forgets the extra time: see [onReload].
 package starttimeout

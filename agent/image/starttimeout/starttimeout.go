@@ -24,29 +24,29 @@ const (
 // Extender passes on signs of life. A nil one does nothing; it may be used by several
 // goroutines at once.
 type Extender struct {
-	tell func()
+	notify func()
 
 	mu   sync.Mutex
 	last time.Time
 }
 
-// New returns a Life set up from the environment; nil means that nobody is waiting.
+// New returns an Extender set up from the environment; nil means that nobody is waiting.
 func New() *Extender {
 	if fd, err := strconv.Atoi(os.Getenv(pipeVariable)); err == nil && fd == pipeFD {
 		unix.CloseOnExec(fd)
-		return &Extender{tell: func() { _, _ = unix.Write(fd, []byte{'.'}) }}
+		return &Extender{notify: func() { _, _ = unix.Write(fd, []byte{'.'}) }}
 	}
 	if socket := os.Getenv(socketVariable); socket != "" {
-		life, _ := direct(socket) // as long as the process lives
-		return life
+		extender, _ := direct(socket) // as long as the process lives
+		return extender
 	}
 	return nil
 }
 
-// direct is a Life that tells systemd itself, until stop is called.
-func direct(socket string) (life *Extender, stop func()) {
-	life = &Extender{tell: func() { _ = send(socket) }} // if this fails, the start only times out sooner
-	return life, onReload(filepath.Dir(socket), life.repeat)
+// direct is an Extender that tells systemd itself, until stop is called.
+func direct(socket string) (extender *Extender, stop func()) {
+	extender = &Extender{notify: func() { _ = send(socket) }} // if this fails, the start only times out sooner
+	return extender, onReload(filepath.Dir(socket), extender.repeat)
 }
 
 // Extend says that there was progress.
@@ -58,7 +58,7 @@ func (l *Extender) Extend() {
 	defer l.mu.Unlock()
 	if now := time.Now(); l.last.IsZero() || now.Sub(l.last) >= every {
 		l.last = now
-		l.tell()
+		l.notify()
 	}
 }
 
@@ -67,11 +67,11 @@ func (l *Extender) repeat() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Since(l.last) < most {
-		l.tell()
+		l.notify()
 	}
 }
 
-// Run is cmd.Run for a program that has a [Life]: its signs reach systemd as this
+// Run is cmd.Run for a program that has an [Extender]: its signs reach systemd as this
 // process's own. cmd has no ExtraFiles.
 func Run(cmd *exec.Cmd) error {
 	socket := os.Getenv(socketVariable)
@@ -90,7 +90,7 @@ func Run(cmd *exec.Cmd) error {
 		signs.Close()
 		return err
 	}
-	life, stop := direct(socket)
+	extender, stop := direct(socket)
 	defer stop()
 	var passing sync.WaitGroup
 	passing.Go(func() {
@@ -98,7 +98,7 @@ func Run(cmd *exec.Cmd) error {
 			if _, err := signs.Read(buf); err != nil {
 				return
 			}
-			life.Extend()
+			extender.Extend()
 		}
 	})
 	err = cmd.Wait()

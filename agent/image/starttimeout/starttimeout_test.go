@@ -155,7 +155,7 @@ func TestNobodyWaits(t *testing.T) {
 func TestSignsAreFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		told := 0
-		life := &Extender{tell: func() { told++ }}
+		life := &Extender{notify: func() { told++ }}
 		for range 600 {
 			life.Extend()
 			time.Sleep(100 * time.Millisecond)

@@ -111,7 +111,7 @@ func (k *kernel) enableForwarding(s network.State, live []network.Record, again 
 	return nil
 }
 
-// closeLinks takes passOn back. Links that somebody else set stay as they are, and so
+// closeLinks takes enableForwarding back. Links that somebody else set stay as they are, and so
 // do all where the machine has become a router.
 func closeLinks() error {
 	if on, err := isRouter(); err != nil || on {

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
@@ -23,16 +22,16 @@ func hasIPv6() bool {
 	return err == nil
 }
 
-// settleSix brings the IPv6 setup up to date: the table, while a
+// reconcileIPv6 brings the IPv6 setup up to date: the table, while a
 // network needs it, and forwarding. again is as for apply.
-func (k *kernel) settleSix(d *network.Dir, s network.State, live []network.Record, again bool) error {
+func (k *kernel) reconcileIPv6(d *network.Dir, s network.State, live []network.Record, again bool) error {
 	rules := network.Rules(s, network.LeaveOthers, live)
 	wanted := rules.Chains6() != nil && hasIPv6()
 	switch {
 	case !wanted && !s.Six:
 		return nil
 	case !wanted:
-		if err := k.removeSix(); err != nil {
+		if err := k.removeIPv6(); err != nil {
 			return err
 		}
 		s.Six = false
@@ -52,12 +51,12 @@ func (k *kernel) settleSix(d *network.Dir, s network.State, live []network.Recor
 	if !slices.ContainsFunc(rules.Nets, func(n network.Named) bool { return n.Subnet6 != "" && !n.Internal }) {
 		return nil
 	}
-	return routeSix()
+	return forwardIPv6()
 }
 
-// routeSix makes the machine forward packets, permanently: IPv6 has one setting for
+// forwardIPv6 makes the machine forward packets, permanently: IPv6 has one setting for
 // all links, and somebody who finds it on and relies on it leaves no trace.
-func routeSix() error {
+func forwardIPv6() error {
 	on, err := setting(forwarding6)
 	if err != nil || on != "0" {
 		return err
@@ -76,8 +75,8 @@ func routeSix() error {
 	return set(forwarding6, "1")
 }
 
-// removeSix removes the table and the routing policy for IPv6.
-func (k *kernel) removeSix() error {
+// removeIPv6 removes the table and the routing policy for IPv6.
+func (k *kernel) removeIPv6() error {
 	if err := k.setPolicies(unix.AF_INET6, nil); err != nil {
 		return err
 	}
@@ -139,21 +138,6 @@ func apply6(r network.Ruleset, again bool) error {
 	}
 	_ = admitBridges(c, t.Family, r.Nets) // as for IPv4: if possible
 	return nil
-}
-
-// within6 is within for IPv6.
-func within6(offset uint32, op expr.CmpOp, p netip.Prefix) []expr.Any {
-	const size = 16
-	mask := make([]byte, size)
-	for i := range p.Bits() {
-		mask[i/8] |= 0x80 >> (i % 8)
-	}
-	base := p.Masked().Addr().As16()
-	return []expr.Any{
-		&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: size},
-		&expr.Bitwise{SourceRegister: reg, DestRegister: reg, Len: size, Mask: mask, Xor: make([]byte, size)},
-		&expr.Cmp{Op: op, Register: reg, Data: base[:]},
-	}
 }
 
 // address6 gives e its IPv6 address, the one that was asked for or the one that goes

@@ -81,9 +81,7 @@ func (k *kernel) choose(c network.Config, named network.Definitions) (s network.
 	if err != nil {
 		return s, err
 	}
-	if s.MTU = c.MTU; s.MTU == 0 {
-		s.MTU = mtu
-	}
+	s.MTU = cmp.Or(c.MTU, mtu)
 	others, err := named.List()
 	if err != nil {
 		return s, err
@@ -91,9 +89,7 @@ func (k *kernel) choose(c network.Config, named network.Definitions) (s network.
 	for _, n := range others {
 		taken = append(taken, n.Subnet)
 	}
-	if s.MTU == 0 {
-		s.MTU = 1500
-	}
+	s.MTU = cmp.Or(s.MTU, 1500)
 	if s.Subnet, err = c.ChooseSubnet(taken); err != nil {
 		return s, err
 	}
@@ -402,7 +398,7 @@ func (k *kernel) dismantle(s network.State, dead []network.Record) error {
 		}
 	}
 	if s.Six {
-		if err := k.removeSix(); err != nil {
+		if err := k.removeIPv6(); err != nil {
 			return err
 		}
 	}

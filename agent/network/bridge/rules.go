@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/google/nftables"
@@ -164,12 +166,10 @@ func addMap(c *nftables.Conn, t *nftables.Table, name string, targets []network.
 		return nil, err
 	}
 	const atOnce = 500
-	for len(elements) > 0 {
-		n := min(atOnce, len(elements))
-		if err := c.SetAddElements(m, elements[:n]); err != nil {
+	for some := range slices.Chunk(elements, atOnce) {
+		if err := c.SetAddElements(m, some); err != nil {
 			return nil, err
 		}
-		elements = elements[n:]
 	}
 	return m, nil
 }
@@ -239,12 +239,12 @@ func match(m network.Match, o objects) []expr.Any {
 		return link(expr.MetaKeyOIFNAME, op, value)
 	case "ip6":
 		if p, err := netip.ParsePrefix(value); err == nil {
-			return within6(map[string]uint32{"saddr": source6, "daddr": destination6}[words[1]], op, p)
+			return within(map[string]uint32{"saddr": source6, "daddr": destination6}[words[1]], op, p.Masked().Addr().AsSlice(), p.Bits())
 		}
 	case "ip":
 		offset := map[string]uint32{"saddr": source, "daddr": destination}[words[1]]
 		if p, err := network.ParsePrefix(value); err == nil && offset > 0 {
-			return within(offset, op, p)
+			return within(offset, op, p.Base.Bytes(), p.Bits)
 		}
 	}
 	panic("a condition of no rule: " + string(m))
@@ -256,12 +256,13 @@ func link(key expr.MetaKey, op expr.CmpOp, is string) []expr.Any {
 	return []expr.Any{&expr.Meta{Key: key, Register: reg}, &expr.Cmp{Op: op, Register: reg, Data: name}}
 }
 
-func within(offset uint32, op expr.CmpOp, p network.Prefix) []expr.Any {
-	mask := ^network.Address(0) << (32 - p.Bits)
+// within compares the first bits of the address at offset with those of base, for IPv4 or IPv6.
+func within(offset uint32, op expr.CmpOp, base []byte, bits int) []expr.Any {
+	size := uint32(len(base))
 	return []expr.Any{
-		&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: 4},
-		&expr.Bitwise{SourceRegister: reg, DestRegister: reg, Len: 4, Mask: mask.Bytes(), Xor: make([]byte, 4)},
-		&expr.Cmp{Op: op, Register: reg, Data: p.Base.Bytes()},
+		&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: size},
+		&expr.Bitwise{SourceRegister: reg, DestRegister: reg, Len: size, Mask: net.CIDRMask(bits, 8*len(base)), Xor: make([]byte, size)},
+		&expr.Cmp{Op: op, Register: reg, Data: base},
 	}
 }
 

@@ -253,7 +253,7 @@ func (k *kernel) reconcile(d *network.Dir, live, dead []network.Record, fresh ne
 	if err := k.install(s, live, dead, fresh); err != nil {
 		return err
 	}
-	if err := errors.Join(k.settleSix(d, s, live, false), k.dropBridges(d, s, live)); err != nil {
+	if err := errors.Join(k.reconcileIPv6(d, s, live, false), k.dropBridges(d, s, live)); err != nil {
 		return err
 	}
 	_ = d.PutAttached(s, live) // like /etc/hosts, it must not fail a start

@@ -65,7 +65,7 @@ func (k *kernel) damage(s network.State, live []network.Record) (string, error) 
 	}
 	defer c.CloseLasting()
 	if r.Others == network.AskForOthers && !sealed(c, table(), r.String()) {
-		r.Others = network.DropOthers // what passOn falls back to
+		r.Others = network.DropOthers // what enableForwarding falls back to
 	}
 	problem, err := tableDamage(c, table(), r.String(), r.Chains())
 	if problem != "" || err != nil {

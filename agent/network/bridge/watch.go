@@ -137,7 +137,7 @@ func Repair(d *network.Dir, alive Alive) (problem string, err error) {
 			return err
 		}
 		damaged := problem != ""
-		if err := errors.Join(k.installRules(s, live, damaged), k.settleSix(d, s, live, damaged)); err != nil {
+		if err := errors.Join(k.installRules(s, live, damaged), k.reconcileIPv6(d, s, live, damaged)); err != nil {
 			return err
 		}
 		readmit(network.Rules(s, network.LeaveOthers, live))

@@ -68,30 +68,18 @@ func (d *Dir) liveFile(name string) string  { return filepath.Join(d.run, "live"
 // result to unlock. What is done under it takes milliseconds; nothing waits for
 // a container there.
 func (d *Dir) Lock() (unlock func(), err error) {
-	const flags = unix.O_RDWR | unix.O_CREAT | unix.O_CLOEXEC
-	fd, err := unix.Open(filepath.Join(d.data, "lock"), flags, 0o600)
-	if unix.Access(d.run+"/ids", unix.F_OK) != nil || err != nil { // the last to be made; gone after a reboot
-		if err == nil {
-			unix.Close(fd)
-		}
-		if err := d.makeDirs(); err != nil {
-			return nil, err
-		}
-		fd, err = unix.Open(filepath.Join(d.data, "lock"), flags, 0o600)
+	lock := func() (func(), error) {
+		return kvfile.Lock(filepath.Join(d.data, "lock"), unix.O_RDWR|unix.O_CREAT, unix.LOCK_EX)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("open %s/lock: %w", d.data, err)
-	}
-	for {
-		if err = unix.Flock(fd, unix.LOCK_EX); err != unix.EINTR {
-			break
+	if unix.Access(d.run+"/ids", unix.F_OK) == nil { // the last to be made; gone after a reboot
+		if unlock, err = lock(); err == nil {
+			return unlock, nil
 		}
 	}
-	if err != nil {
-		unix.Close(fd)
-		return nil, fmt.Errorf("lock %s/lock: %w", d.data, err)
+	if err := d.makeDirs(); err != nil {
+		return nil, err
 	}
-	return func() { unix.Close(fd) }, nil
+	return lock()
 }
 
 func (d *Dir) makeDirs() error {
