@@ -28,7 +28,7 @@ const (
 	// two processors for itself.
 	soon = 2 * time.Minute
 	// lag is how long what an ended program has said may take to be in the log.
-	lag = 2 * time.Second
+	lag = 15 * time.Second
 	// scriptLimit bounds each command on the machine.
 	scriptLimit = time.Minute
 	// stopLimit is how long it may take to stop; docker kills after ten seconds.
@@ -45,12 +45,15 @@ func TestImages(t *testing.T) {
 	}
 	l := boot(t)
 	cache := DefaultCache()
+	turns := make(chan struct{}, 2) // they share one machine, and have to stop in time
 	for i, s := range standIns {
 		if !s.quick && !*all {
 			continue
 		}
 		t.Run(s.Name+s.variant, func(t *testing.T) {
 			t.Parallel()
+			turns <- struct{}{}
+			defer func() { <-turns }()
 			m := machine{t, l}
 			begun := time.Now()
 			m.load(cache, s.Recipe)
