@@ -33,6 +33,8 @@ func bans() []ban {
 		{of: "unit/...", banned: []string{"registry/...", "engine/...", "agent/...", "cmd/...", "functional/..."}, reason: "imports run cmd, engine and agent, registry, unit, and never back"},
 		{of: "registry/...", banned: []string{"engine/...", "agent/...", "cmd/...", "functional/..."}, reason: "the registry declares the interfaces it needs, and cmd/clusterd wires them"},
 		{of: "registry/...", except: []string{"registry/etcd/...", "registry/gate/..."}, banned: etcd, reason: "what uses the Store must run on any of them"},
+		{of: "registry/server/...", except: []string{"registry/server"}, banned: []string{"registry/server"}, reason: "handlers get a route.Env, never the Server"},
+		{of: "registry/api/...", banned: []string{"registry/server/..."}, reason: "a client declares and makes calls without the server"},
 		{of: "engine/...", except: []string{"engine/sim/..."}, banned: []string{"agent/..."}, reason: "engine and agent meet in the registry"},
 		{of: "engine/...", banned: etcd, reason: "the engine knows the Store only"},
 		{of: "engine/...", banned: dbus, reason: "the engine never speaks to a systemd"},

@@ -31,7 +31,7 @@ func (c *Client) Apply(ctx context.Context, a Apply) (Applied, error) {
 	if len(parts) == 1 {
 		return call.Do(ctx, c, a)
 	}
-	if _, err := c.DryRunApply(ctx, a); err != nil && IDOf(err) != OlderClusterd {
+	if _, err := c.DryRunApply(ctx, a); err != nil && IDOf(err) != OlderClusterd { // Older release: it has no dry run.
 		return Applied{}, err
 	}
 	var all Applied

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"io"
 	"iter"
+	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -322,3 +324,70 @@ func (o JournalOptions) addTo(call Call[None, None]) Call[None, None] {
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	return download(ctx, c, BackupCall, w)
 }
+
+// headerWhy says why a call is made. A header can only hold ASCII, so the value is escaped.
+const headerWhy = "Clusterd-Why"
+
+// ReasonMax is how many bytes of a reason are kept.
+const ReasonMax = 1000
+
+type whyKey struct{}
+
+// WithReason returns a context whose calls say why they change something.
+func WithReason(ctx context.Context, why string) context.Context {
+	return context.WithValue(ctx, whyKey{}, why)
+}
+
+type sinceKey struct{}
+
+// WithSince returns a context in which an Apply is refused if one of its units has changed
+// after this revision of the registry; see Unit.Revision.
+func WithSince(ctx context.Context, since registry.Revision) context.Context {
+	return context.WithValue(ctx, sinceKey{}, since)
+}
+
+func setReason(ctx context.Context, header http.Header) {
+	if why, _ := ctx.Value(whyKey{}).(string); why != "" {
+		header.Set(headerWhy, url.QueryEscape(why))
+	}
+}
+
+// ReasonOf is why a call is made, if the caller said so.
+func ReasonOf(header http.Header) string {
+	why, err := url.QueryUnescape(header.Get(headerWhy))
+	if err != nil {
+		return ""
+	}
+	return why[:min(len(why), ReasonMax)]
+}
+
+// Within returns a client whose calls are answered by a handler in this process, without
+// streaming. Its errors use name for the endpoint.
+func Within(name string, handler http.Handler) *Client {
+	answered := new(atomic.Bool)
+	answered.Store(true) // it is there
+	here := endpoint{name: name, base: "http://clusterd", http: &http.Client{Transport: within{handler}}, answered: answered}
+	return &Client{endpoints: []endpoint{here}, SilenceMax: 5 * WatchBeat}
+}
+
+type within struct{ http.Handler }
+
+// RoundTrip implements http.RoundTripper.
+func (h within) RoundTrip(r *http.Request) (*http.Response, error) {
+	a := &answer{status: http.StatusOK, header: http.Header{}}
+	h.ServeHTTP(a, r)
+	return &http.Response{StatusCode: a.status, Header: a.header, Trailer: a.header, Body: io.NopCloser(&a.body), Request: r}, nil
+}
+
+// answer is an http.ResponseWriter that keeps what it is given.
+type answer struct {
+	status int
+	header http.Header
+	body   bytes.Buffer
+}
+
+func (a *answer) Header() http.Header { return a.header }
+
+func (a *answer) WriteHeader(status int) { a.status = status }
+
+func (a *answer) Write(p []byte) (int, error) { return a.body.Write(p) }

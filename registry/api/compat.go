@@ -12,7 +12,7 @@ import (
 // journal entries that they wrote. This file reads those words as an answer is decoded, and
 // fills in the fields, so that no other code depends on them.
 
-// UnmarshalJSON also fills in KeepsVersion and Blocker for an older release.
+// UnmarshalJSON also fills in KeepsVersion and Blocker. Older release: it sends only the words.
 func (p *Pending) UnmarshalJSON(text []byte) error {
 	type plain Pending
 	if err := json.Unmarshal(text, (*plain)(p)); err != nil || p.KeepsVersion || p.Blocker != "" {
@@ -31,7 +31,7 @@ func (p *Pending) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// UnmarshalJSON also fills in Failure for an older release.
+// UnmarshalJSON also fills in Failure. Older release: it sends only the words.
 func (r *Rollout) UnmarshalJSON(text []byte) error {
 	type plain Rollout
 	if err := json.Unmarshal(text, (*plain)(r)); err != nil || r.Failed == "" || r.Failure != (RolloutFailure{}) {
@@ -43,7 +43,7 @@ func (r *Rollout) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// UnmarshalJSON also fills in DataLeft for an older release.
+// UnmarshalJSON also fills in DataLeft. Older release: it sends only the words.
 func (m *Move) UnmarshalJSON(text []byte) error {
 	type plain Move
 	if err := json.Unmarshal(text, (*plain)(m)); err != nil || m.DataLeft != nil {

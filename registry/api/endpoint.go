@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -18,6 +19,9 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -112,10 +116,8 @@ func (c *Client) ask(ctx context.Context, method, path, protocol string, in any)
 			c.Starting()
 			told = true
 		}
-		select {
-		case <-ctx.Done():
+		if !registry.Sleep(ctx, startAgain) {
 			return nil, fmt.Errorf("%v: %w", err, ctx.Err())
-		case <-time.After(startAgain):
 		}
 	}
 }
@@ -144,7 +146,7 @@ func (c *Client) askEach(ctx context.Context, method, path, protocol string, bod
 		}
 		return res, err
 	}
-	deaf := -1 // a control machine that gets no answer from the registry; it has an old view
+	noRegistry := -1 // a control machine that gets no answer from the registry; it has an old view
 	for i := range c.endpoints {
 		n := (start + i) % len(c.endpoints)
 		res, err := ask(n, len(c.endpoints) > 1)
@@ -155,7 +157,7 @@ func (c *Client) askEach(ctx context.Context, method, path, protocol string, bod
 			return nil, false, fmt.Errorf("ask %s: %w", c.endpoints[n].name, ctx.Err())
 		}
 		if errors.Is(err, errNoRegistry) {
-			deaf = n
+			noRegistry = n
 			continue
 		}
 		failed = append(failed, err)
@@ -164,8 +166,8 @@ func (c *Client) askEach(ctx context.Context, method, path, protocol string, bod
 		}
 		starting = starting || errors.Is(err, errStarting)
 	}
-	if deaf >= 0 {
-		res, err = ask(deaf, false)
+	if noRegistry >= 0 {
+		res, err = ask(noRegistry, false)
 		return res, errors.Is(err, errStarting), err
 	}
 	return nil, starting, joinFailures(failed)
@@ -364,15 +366,11 @@ func readProblem(name string, res *http.Response) error {
 		return &Problem{Status: res.StatusCode, Exit: ExitFailed,
 			Message: fmt.Sprintf("%s answered %s, which clusterd never does; is it clusterd's endpoint?", name, res.Status)}
 	}
-	exit := e.Error.Exit
-	if exit == 0 {
-		exit = ExitFailed
-	}
-	if path, ok := strings.CutSuffix(e.Error.Message, NoSuchPath); ok {
+	if path, ok := strings.CutSuffix(e.Error.Message, NoSuchPath); ok { // Older release: it lacks the call.
 		e.Error.ID = OlderClusterd
 		e.Error.Message = fmt.Sprintf("the clusterd that answered is older than this program and doesn't know %s; upgrade the control machines", path)
 	}
-	p := &Problem{ID: e.Error.ID, Status: res.StatusCode, Exit: exit, Message: e.Error.Message}
+	p := &Problem{ID: e.Error.ID, Status: res.StatusCode, Exit: cmp.Or(e.Error.Exit, ExitFailed), Message: e.Error.Message}
 	if p.Status == http.StatusMisdirectedRequest && p.Exit == ExitNoAnswer {
 		p.Err = errStarting
 	}
@@ -413,4 +411,31 @@ func trailerError(res *http.Response) error {
 		return &Problem{Status: http.StatusInternalServerError, Exit: ExitFailed, Message: text}
 	}
 	return &Problem{ID: body.ID, Status: body.Status, Exit: body.Exit, Message: body.Message}
+}
+
+// unacknowledgedMax is how long a machine may leave packets from this kernel unanswered.
+const unacknowledgedMax = 5 * time.Second
+
+// Dialer connects to other machines within the given time. A connection to a machine that
+// has lost power ends soon, even if nothing reports the loss and the connection is a
+// reused one.
+func Dialer(wait time.Duration) *net.Dialer {
+	return &net.Dialer{
+		Timeout: wait,
+		// These probes are the only traffic while an answer is awaited.
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: unacknowledgedMax / 2, Interval: unacknowledgedMax / 5, Count: 3},
+		Control: func(network, _ string, conn syscall.RawConn) error {
+			if network == "unix" {
+				return nil
+			}
+			var failed error
+			err := conn.Control(func(fd uintptr) {
+				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unacknowledgedMax/time.Millisecond))
+			})
+			if err == nil {
+				err = failed
+			}
+			return err
+		},
+	}
 }

@@ -8,7 +8,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -293,4 +296,103 @@ func (s *Session) sendInput(stdin io.Reader, room *window, ended <-chan struct{}
 			return
 		}
 	}
+}
+
+// ExecBytes has the strings of an Exec of which some are not UTF-8, which JSON would mangle.
+// The client's methods and [Exec.Decoded] convert.
+type ExecBytes struct {
+	Argv    [][]byte `json:"argv,omitempty"`
+	Env     [][]byte `json:"env,omitempty"`
+	User    []byte   `json:"user,omitempty"`
+	WorkDir []byte   `json:"workDir,omitempty"`
+}
+
+// EmptyProgram is a server's error for an Exec whose first argument is empty.
+const EmptyProgram = "the program has an empty name"
+
+// encoded returns e as it is sent. Older release: it ignores Bytes, so the program's name is
+// left empty, and it refuses the call instead of running something else.
+func (e Exec) encoded() Exec {
+	if !slices.ContainsFunc(slices.Concat(e.Argv, e.Env, []string{e.User, e.WorkDir}), func(s string) bool { return !utf8.ValidString(s) }) {
+		return e
+	}
+	e.Bytes = &ExecBytes{Argv: convert[[]byte](e.Argv), Env: convert[[]byte](e.Env), User: []byte(e.User), WorkDir: []byte(e.WorkDir)}
+	e.Argv, e.Env, e.User, e.WorkDir = []string{""}, nil, "", ""
+	return e
+}
+
+// Decoded returns e with the strings that were sent as Bytes.
+func (e Exec) Decoded() Exec {
+	if b := e.Bytes; b != nil {
+		e.Argv, e.Env, e.User, e.WorkDir, e.Bytes = convert[string](b.Argv), convert[string](b.Env), string(b.User), string(b.WorkDir), nil
+	}
+	return e
+}
+
+// explain replaces an error for an Exec with Bytes. Older release: it says that the name is empty.
+func (e Exec) explain(err error) error {
+	if e.Bytes == nil || !strings.HasSuffix(err.Error(), EmptyProgram) || len(e.Bytes.Argv) > 0 && len(e.Bytes.Argv[0]) == 0 {
+		return err
+	}
+	return OlderClusterd.Errorf("an argument is not UTF-8, which an older clusterd can't pass on; upgrade the control machines, and the machine that is to run it")
+}
+
+func convert[To, From string | []byte](list []From) (converted []To) {
+	for _, s := range list {
+		converted = append(converted, To(s))
+	}
+	return converted
+}
+
+// Order is one of systemctl's verbs for a unit, to be carried out on the machine it is on.
+type Order struct {
+	Verb       string   `json:"verb"`                 // show, list-dependencies; kill, reload, reset-failed, freeze, thaw
+	Properties []string `json:"properties,omitempty"` // of show; empty: all
+	Signal     string   `json:"signal,omitempty"`     // of kill; empty: SIGTERM
+	Whom       string   `json:"whom,omitempty"`       // of kill: main, control or all; empty: all
+	// Also are further units of the same machine for show, which prints an empty line before
+	// each. Older release: it ignores them.
+	Also []unit.Name `json:"also,omitempty"`
+}
+
+// OrderUnitsMax is how many units one order may be about.
+const OrderUnitsMax = 100
+
+// Looks reports whether the order is read-only.
+func (o Order) Looks() bool { return o.Verb == "show" || o.Verb == "list-dependencies" }
+
+// Check returns an error for an order that no machine would carry out.
+func (o Order) Check() error {
+	if !o.Looks() && !slices.Contains([]string{"kill", "reload", "reset-failed", "freeze", "thaw"}, o.Verb) {
+		return BadRequest("%q is not one of systemctl's verbs that can be passed on", o.Verb)
+	}
+	if len(o.Also) > 0 && o.Verb != "show" || len(o.Also) >= OrderUnitsMax {
+		return BadRequest("%s of %d units: only show takes several, and at most %d", o.Verb, len(o.Also)+1, OrderUnitsMax)
+	}
+	for _, name := range o.Also {
+		if full, err := unit.ParseName(string(name)); err != nil || full != name {
+			return BadRequest("%s: %q is not the full name of a unit", o.Verb, name)
+		}
+	}
+	return nil
+}
+
+// Order asks a unit's machine to carry out an order, and copies the output of systemctl
+// to w. It returns that command's exit code. The machine may be empty if only one has
+// the unit.
+func (c *Client) Order(ctx context.Context, name unit.Name, m registry.MachineID, o Order, w io.Writer) (int, error) {
+	return o.call(LookCall, OrderCall).At(string(name)).With("machine", optional(m)...).Copy(ctx, c, o, w)
+}
+
+// LocalOrder is Order for the machine the client is connected to.
+func (c *Client) LocalOrder(ctx context.Context, name unit.Name, o Order, w io.Writer) (int, error) {
+	return o.call(LocalLookCall, LocalOrderCall).At(string(name)).Copy(ctx, c, o, w)
+}
+
+// call chooses the call for the order. There are two, because a viewer may only read.
+func (o Order) call(reading, changing Call[Order, None]) Call[Order, None] {
+	if o.Looks() {
+		return reading
+	}
+	return changing
 }

@@ -36,7 +36,7 @@ type NamedUnits struct {
 const NetworkPrefix = "network:"
 
 // NetworkName is the name to ask for to get the aliases on a container network, which is
-// given as in Network=. Older control machines report none.
+// given as in Network=. Older release: it reports none.
 func NetworkName(network string) string { return NetworkPrefix + strings.ToLower(network) }
 
 // Place is a unit on one machine, as seen by clients that look it up by name.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 )
@@ -111,4 +112,67 @@ func NoAnswer(format string, args ...any) error {
 // Body is the problem as it is sent.
 func (p *Problem) Body() ErrorBody {
 	return ErrorBody{ID: IDOf(p), Status: p.Status, Exit: p.Exit, Message: p.Message}
+}
+
+// ID names a kind of error, for people to look up and for programs to tell apart. It never
+// changes.
+type ID string
+
+// The IDs that are not the default of an exit code; see Kinds for all.
+const (
+	ChangedSince  ID = "changed-since"
+	OtherText     ID = "other-text"
+	OlderClusterd ID = "older-clusterd"
+	NoSuchUnit    ID = "no-such-unit"
+	NoSuchMachine ID = "no-such-machine"
+	NotReached    ID = "not-reached"
+)
+
+// Kind is what there is to know of an ID.
+type Kind struct {
+	ID     ID
+	Exit   int
+	Means  string
+	Do     string // what to do next
+	status int
+}
+
+// Kinds lists all kinds of errors by exit code. The first kind of each exit code is used
+// for errors that have no ID of their own.
+func Kinds() []Kind {
+	return []Kind{
+		{"failed", ExitFailed, "it was tried, and failed", "look at what happened: clusterctl events", http.StatusInternalServerError},
+		{ChangedSince, ExitFailed, "a unit has changed since the revision of --if-revision", "look at it again, and give its new revision", http.StatusConflict},
+		{OtherText, ExitFailed, "the cluster has the unit with another text", "compare: clusterctl diff; then give --replace", http.StatusConflict},
+		{OlderClusterd, ExitFailed, "the clusterd that answered is too old for this", "upgrade the control machines first", http.StatusNotFound},
+		{"bad-input", ExitUsage, "a flag, an argument or a unit file is wrong; nothing was changed", "correct what the message names", http.StatusBadRequest},
+		{"not-found", ExitUnknown, "there is nothing of that name", "look at the list: clusterctl secret list, volume list", http.StatusNotFound},
+		{NoSuchUnit, ExitUnknown, "the cluster has no unit of that name", "look at the list: clusterctl list-unit-files", http.StatusNotFound},
+		{NoSuchMachine, ExitUnknown, "the cluster has no machine of that id or host name", "look at the list: clusterctl list-machines", http.StatusNotFound},
+		{"not-active", ExitInactive, "the unit is not active, or on no machine", "see where it is, and why: clusterctl status UNIT", http.StatusConflict},
+		{"refused", ExitRefused, "you may not do this, or a rule of the cluster is against it", "use a certificate of the role that the message names", http.StatusForbidden},
+		{"no-machine-fits", ExitUnplaced, "no machine can take the unit", "see what is in the way: clusterctl explain UNIT", http.StatusConflict},
+		{"no-answer", ExitNoAnswer, "the registry or a machine did not answer", "try again, which is safe; most control machines must be up: clusterctl status", http.StatusServiceUnavailable},
+		{NotReached, ExitNoAnswer, "nobody answers at the endpoint", "look there: systemctl status clusterd; or name another with --endpoint", http.StatusServiceUnavailable},
+		{"went-back", ExitWentBack, "a new version failed, and the one before runs again", "see why: clusterctl history UNIT, clusterctl journal UNIT", http.StatusConflict},
+		{"timeout", ExitTimeout, "what was waited for did not come in time; it may still come", "look at it: clusterctl status UNIT; or give a longer --timeout", http.StatusServiceUnavailable},
+		{"interrupted", ExitCanceled, "you ended the command; what it had begun goes on", "look at it: clusterctl status UNIT", http.StatusServiceUnavailable},
+	}
+}
+
+// Errorf makes an error of this kind.
+func (id ID) Errorf(format string, args ...any) error {
+	all := Kinds()
+	kind := all[slices.IndexFunc(all, func(k Kind) bool { return k.ID == id })]
+	return &Problem{ID: id, Status: kind.status, Exit: kind.Exit, Message: fmt.Sprintf(format, args...)}
+}
+
+// IDOf is the ID of an error, or that of its exit code.
+func IDOf(err error) ID {
+	var p *Problem
+	if errors.As(err, &p) && p.ID != "" {
+		return p.ID
+	}
+	all, exit := Kinds(), ExitCode(err)
+	return all[max(0, slices.IndexFunc(all, func(k Kind) bool { return k.Exit == exit }))].ID
 }

@@ -38,7 +38,7 @@ type Prospect struct {
 	Moves []Move `json:"moves,omitempty"` // by unit
 	// Pending are the affected units that would not be where they should be, sorted by unit.
 	Pending []WouldDefer `json:"pending,omitempty"`
-	// Removed are the machines of Scenario.RemoveMachines. An older clusterd ignores those, and leaves this empty.
+	// Removed are the machines of Scenario.RemoveMachines. Older release: it ignores those, and leaves this empty.
 	Removed []registry.MachineID `json:"removed,omitempty"`
 	// Lost is the data that units would miss without these machines.
 	Lost []DataProblem `json:"lost,omitempty"`

@@ -103,23 +103,19 @@ func (s *Server) serveRoute(i int, r *route.Request) error {
 	case call.Scope == api.EachMachine:
 		return s.audited(call, r)
 	case c != nil && r.Header.Get(api.HeaderElse) != "" && c.registrySilent(r.Context()):
-		// Nothing was begun, so that another control machine may be asked, whatever the call.
 		r.Writer.Header().Set(api.HeaderElse, "yes")
-		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitNoAnswer,
-			Message: "the registry does not answer this control machine"}
+		return misdirected(api.ExitNoAnswer, "the registry does not answer this control machine")
 	case c != nil:
 		s.noteFirstUse(r.Context(), c, who)
 		return s.audited(&c.routes[i], r)
 	case s.Credentials != nil && s.Credentials.Identity().Role == pki.Control && !s.ordinary.Load():
-		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitNoAnswer, // as above
-			Message: "this control machine has no registry yet; is it still starting? systemctl status clusterd"}
+		return misdirected(api.ExitNoAnswer, "this control machine has no registry yet; is it still starting? systemctl status clusterd")
 	case fault != "" && (!who.Local || !call.Allow.Has(pki.Viewer) && !s.Forward.hasOperator()):
-		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitNoAnswer, // as above
-			Message: fmt.Sprintf("the etcd member of control machine %s is down: %s; ask another one, or see clusterctl help registry", s.Machine.Short(), fault)}
+		return misdirected(api.ExitNoAnswer, "the etcd member of control machine %s is down: %s; ask another one, or see clusterctl help registry", s.Machine.Short(), fault)
 	case who.Local && call.Scope == api.Forwarded:
 		return s.forward(r, call.Allow.Has(pki.Viewer))
 	}
-	return s.misdirected()
+	return misdirected(api.ExitRefused, "this is not a control machine; %s", s.useControl())
 }
 
 // mayRead says whether a machine may make a call as a viewer. Its certificate gives it no

@@ -47,12 +47,13 @@ func TestDryRunAnswersAsApplyAndChangesNothing(t *testing.T) {
 	}
 }
 
-// largeApply submits units with files beside them. The client estimates 10 MB for each, from
-// entries for images that are short to send and change nothing.
+// largeApply submits units with files beside them, and is cheap to send though the client
+// estimates it as too large: no part gets the file that no unit names, and the entries for
+// images, which end the first part, are short and change nothing.
 func largeApply(units int) api.Apply {
-	a := api.Apply{Files: map[unit.Hash][]byte{}}
+	a := api.Apply{Files: map[unit.Hash][]byte{"unnamed": make([]byte, api.BodyMax*3/4)}}
 	padding := map[string]string{}
-	for i := range 20_000 {
+	for i := range 34_000 {
 		padding[strconv.Itoa(i)] = ""
 	}
 	for u := range units {
@@ -64,8 +65,9 @@ func largeApply(units int) api.Apply {
 		}
 		text := bundle.Append([]byte("[Service]\nExecStart=/bin/true\n"), files)
 		a.Files[unit.HashOf(text)] = text
-		a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("u%d.service", u)), File: unit.HashOf(text), Images: padding})
+		a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("u%d.service", u)), File: unit.HashOf(text)})
 	}
+	a.Changes[0].Images = padding
 	return a
 }
 
@@ -90,6 +92,7 @@ func TestApplyLargerThanARequest(t *testing.T) {
 			t.Errorf("unit %d is %s with %s, want %s with %s", i, u.Name, u.Hash, change.Name, change.File)
 		}
 	}
+	delete(a.Files, "unnamed")
 	for hash := range a.Files {
 		if _, stored := r.copy.Get(registry.FileKey(hash)); !stored {
 			t.Errorf("file %s is not stored", hash.Short())

@@ -38,10 +38,10 @@ func (f Forward) endpoints() []string {
 	return f.Endpoints()
 }
 
-// misdirected says where a call should have gone.
-func (s *Server) misdirected() error {
-	return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitRefused,
-		Message: "this is not a control machine; " + s.useControl()}
+// misdirected refuses a call of which nothing was begun, so that the client may ask another
+// endpoint, whatever the call.
+func misdirected(exit int, format string, args ...any) error {
+	return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: exit, Message: fmt.Sprintf(format, args...)}
 }
 
 // hasOperator says whether there is a certificate with which changes are passed on.
@@ -78,8 +78,7 @@ func (s *Server) forward(r *route.Request, reads bool) error {
 // wantsOperator refuses a call that an operator's certificate here would let pass. A client
 // that knows other endpoints goes on to them.
 func (s *Server) wantsOperator(why string) error {
-	return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitRefused,
-		Message: fmt.Sprintf("%s; put one at %s and %s, or %s", why, s.Forward.Certificate, s.Forward.Key, s.useControl())}
+	return misdirected(api.ExitRefused, "%s; put one at %s and %s, or %s", why, s.Forward.Certificate, s.Forward.Key, s.useControl())
 }
 
 // forwardWith passes a call on with somebody's rights; who is the original caller. If the

@@ -5,15 +5,50 @@ import (
 	"crypto/ecdsa"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 )
+
+// Keys are the cluster's secrets, as far as this machine holds them.
+type Keys struct {
+	Authority, PeerAuthority *pki.Authority
+	GossipKey                []byte
+	KeyPrefix                string // of the cluster's records in etcd
+}
+
+// PEM returns the keys as a backup holds them.
+func (k Keys) PEM() (keys backup.Keys, err error) {
+	keys = backup.Keys{CA: k.Authority.CertificatePEM(), PeerCA: k.PeerAuthority.CertificatePEM(), GossipKey: k.GossipKey, KeyPrefix: k.KeyPrefix}
+	if keys.CAKey, err = k.Authority.KeyPEM(); err == nil {
+		keys.PeerCAKey, err = k.PeerAuthority.KeyPEM()
+	}
+	return keys, err
+}
+
+type handlers struct {
+	machines.Remover
+	Keys
+}
+
+// Routes are the calls that issue tokens and certificates.
+func Routes(remover machines.Remover, keys Keys) []route.Route {
+	h := handlers{remover, keys}
+	return []route.Route{
+		route.JSON(api.CreateTokenCall, h.createToken),
+		route.JSON(api.JoinCall, h.join),
+		route.JSON(api.RenewCall, h.renew),
+		route.JSON(api.ControlCredentialsCall, h.controlCredentials),
+	}
+}
 
 func (h handlers) createToken(r *route.Request, request api.TokenRequest) (*api.TokenReply, error) {
 	ttl := request.TTL
@@ -172,7 +207,9 @@ func (h handlers) join(r *route.Request, request api.JoinRequest) (*api.Joined, 
 	}
 	reply.Certificate = pki.EncodeCertificate(cert)
 	// Last of all, so that a token is only spent on a machine that gets its answer.
-	if err := h.spendToken(r.Context(), token, request.Machine); err != nil {
+	m := request.Machine
+	if err := h.spendToken(r.Context(), token, []registry.Guard{{Key: registry.MachineKey(m)}, {Key: registry.MemberKey(m)}},
+		registry.Op{Delete: registry.Single(registry.RemovedKey(m))}, registry.Op{Delete: registry.Single(registry.FormerKey(m))}); err != nil {
 		return nil, err
 	}
 	if mark, removed := p.View.Get(registry.RemovedKey(request.Machine)); removed {
@@ -262,14 +299,77 @@ func (h handlers) findToken(ctx context.Context, secret string, now time.Time) (
 	return rec, nil
 }
 
-// spendToken deletes a token and lets a machine in for it; if two machines try,
-// only one succeeds.
-func (h handlers) spendToken(ctx context.Context, token registry.Record, m registry.MachineID) error {
-	_, err := h.Commit(ctx,
-		[]registry.Guard{{Key: token.Key, Modified: token.Modified}, {Key: registry.MachineKey(m)}, {Key: registry.MemberKey(m)}},
-		[]registry.Op{{Delete: registry.Single(token.Key)}, {Delete: registry.Single(registry.RemovedKey(m))}, {Delete: registry.Single(registry.FormerKey(m))}})
+// spendToken deletes a token, together with more changes. Of two callers only one succeeds.
+func (h handlers) spendToken(ctx context.Context, token registry.Record, guards []registry.Guard, ops ...registry.Op) error {
+	_, err := h.Commit(ctx, append(guards, registry.Guard{Key: token.Key, Modified: token.Modified}), append(ops, registry.Op{Delete: registry.Single(token.Key)}))
 	if errors.Is(err, registry.ErrGuard) {
 		return badToken()
 	}
 	return err
+}
+
+// predecessor is the machine that a joining one may have been before it was set up again:
+// the one with its id, or else the only one with its host name. Empty: there is none.
+func predecessor(p *status.Snapshot, request api.JoinRequest) registry.MachineID {
+	if _, registered := p.View.Get(registry.MachineKey(request.Machine)); registered {
+		return request.Machine
+	}
+	var found []registry.MachineID
+	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
+		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
+		if p.Machine(m).Record.GetHostname() == request.Hostname {
+			found = append(found, m)
+		}
+	}
+	if len(found) != 1 {
+		return ""
+	}
+	return found[0]
+}
+
+// removePredecessor removes the predecessor of a machine that joins, and returns it. The old
+// machine's settings apply to the new one. The token comes from somebody who may remove
+// machines; it notes which one it has removed, so that its holder can't go on to others.
+// from is the address that the call comes from.
+func (h handlers) removePredecessor(ctx context.Context, request api.JoinRequest, rec registry.Record, from string) (registry.MachineID, error) {
+	p, err := h.Fresh(ctx)
+	if err != nil {
+		return "", err
+	}
+	token, err := registry.Decode[registry.Token](rec)
+	if err != nil {
+		return "", err
+	}
+	old := predecessor(p, request)
+	switch _, alive := p.View.Get(registry.AliveKey(old)); {
+	case old == "":
+		return registry.MachineID(token.Replaced), nil // by an earlier try, if at all
+	case alive:
+		was := p.Machine(old).Record
+		return "", api.Conflict("join: %s (%s) is running, and only a silent machine is replaced; if it has just stopped, try again in ten seconds; if this is a clone of it: %s", was.GetHostname(), was.GetAddress(), api.OwnIdentity)
+	case p.Machine(old).State == api.StateAway && from != p.Machine(old).Record.GetAddress():
+		name := p.Machine(old).Record.GetHostname()
+		return "", api.Conflict("join: %s is away at another address, and its units may run; if it is gone for good: clusterctl machine confirm-dead %[1]s", name)
+	case token.Replaced != "":
+		return "", api.Refused("join: this token has replaced a machine already; make a new one on a control machine: clusterctl token create")
+	}
+	token.Replaced = string(old)
+	_, err = h.Remove(ctx, string(old), false, token.Who, func(p *status.Snapshot, plan *machines.Removal) {
+		plan.Guards = append(plan.Guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})
+		plan.Ops = append(plan.Ops, registry.Op{Key: rec.Key, Lease: rec.Lease, Value: registry.Encode(token)})
+		said, _ := p.View.Get(registry.SettingsKey(old))
+		if settings, err := registry.Decode[registry.Settings](said); err == nil {
+			if settings.Control == registry.Choice_PROMOTED { // a token must not give access to the cluster's keys
+				settings.Control = registry.Choice_CHOICE_UNSPECIFIED
+			}
+			key := registry.SettingsKey(request.Machine)
+			plan.Ops = slices.DeleteFunc(plan.Ops, func(op registry.Op) bool { return op.Delete == registry.Single(key) })
+			plan.Ops = append(plan.Ops, registry.Op{Key: key, Value: registry.Encode(settings)})
+		}
+	})
+	if err != nil {
+		return "", err
+	}
+	h.Log.Info("machine removed for one that takes its place", "machine", old, "hostname", request.Hostname, "who", token.Who, registry.EventKey, registry.EventChange)
+	return old, nil
 }

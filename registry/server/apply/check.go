@@ -2,7 +2,9 @@ package apply
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
@@ -155,4 +157,90 @@ func withAllowUnknownHint(err error, name unit.Name, f *unit.File, hosts hosts) 
 		return err
 	}
 	return fmt.Errorf("%w\nif systemd is to ignore that: --allow-unknown", err)
+}
+
+// checkGroup is a set of changes whose files pass or fail the checks together, so that one of
+// them stands for all. Checking each of 100,000 instances takes half a minute.
+type checkGroup struct {
+	name   unit.Name // the unit, or the template of numbered instances
+	digits int       // of the instances' numbers: names that are made from them have limits
+	file   unit.Hash
+}
+
+// perInstance finds what can make a text mean different things for different instances: a
+// specifier, or the name of a numbered instance. A description may be anything.
+var (
+	perInstance     = regexp.MustCompile(`%[a-zA-Z]|@[0-9]`)
+	descriptionLine = regexp.MustCompile(`(?m)^Description=.*$`)
+)
+
+// groupOf returns the group of a change that brings a file.
+func (c *changeSet) groupOf(change api.Change) checkGroup {
+	template, _ := change.Name.Template()
+	number, _ := change.Name.Instance()
+	if number == "" || strings.Trim(number, "0123456789") != "" {
+		return checkGroup{name: change.Name}
+	}
+	differs, known := c.perInstance[change.File]
+	if !known {
+		differs = perInstance.Match(descriptionLine.ReplaceAll(c.Files[change.File], nil))
+		c.perInstance[change.File] = differs
+	}
+	if differs {
+		return checkGroup{name: change.Name}
+	}
+	return checkGroup{template, len(number), change.File}
+}
+
+// changesByName are the changes of the request.
+func (c *changeSet) changesByName() map[unit.Name]api.Change {
+	changes := map[unit.Name]api.Change{}
+	for _, change := range c.Changes {
+		changes[change.Name] = change
+	}
+	return changes
+}
+
+// handlerNote says why a unit in OnFailure= or OnSuccess= may not be there when it is needed;
+// empty if it will be. A target is taken to be the machine's own.
+func (c *changeSet) handlerNote(view registry.View, changes map[unit.Name]api.Change, user unit.Name, d unit.Dependency) string {
+	has := func(name unit.Name) (target registry.Target, file unit.Hash) {
+		rec, _ := view.Get(registry.UnitKey(name))
+		u, _ := registry.Decode[registry.Unit](rec) // nil without one
+		target, file = u.GetTarget(), unit.Hash(u.GetFile())
+		change := changes[name]
+		if change.File != "" {
+			file = change.File
+		}
+		switch {
+		case change.Target == api.TargetLaunched:
+			target = registry.Target_LAUNCHED
+		case change.Target == api.TargetGone, target == registry.Target_GONE && change.File == "":
+			file = ""
+		case change.Target != "":
+			target = registry.Target_LOADED
+		}
+		return target, file
+	}
+	where := fmt.Sprintf("%s:%d: %s= names %s", user, d.Line, d.Kind, d.Unit)
+	target, file := has(d.Unit)
+	if file == "" {
+		lacking := d.Unit
+		if template, ok := d.Unit.Template(); ok {
+			lacking = template
+			_, file = has(template)
+		}
+		if file != "" || d.Unit.Type() == "target" {
+			return ""
+		}
+		return fmt.Sprintf("%s, which the cluster doesn't have; submit %s, unless each machine has its own", where, lacking)
+	}
+	f, err := unit.Parse(string(d.Unit), c.text(view, file))
+	if err != nil || target != registry.Target_LAUNCHED || f.IsJob() {
+		return ""
+	}
+	if options, _ := f.Options(d.Unit); options.Global {
+		return ""
+	}
+	return fmt.Sprintf("%s, which is started, and so is on one machine only; to have it wherever it is needed: clusterctl unload %s", where, d.Unit)
 }

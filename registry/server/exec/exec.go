@@ -1,7 +1,9 @@
 package exec
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"regexp"
 	"strconv"
@@ -13,6 +15,36 @@ import (
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/unit"
 )
+
+// Executor runs things on the machine that the API runs on.
+type Executor interface {
+	// Order runs one of systemctl's verbs for a unit, writes what that says to w, and
+	// returns its exit code.
+	Order(ctx context.Context, name unit.Name, o api.Order, w io.Writer) (exit int, err error)
+	// Exec runs a program in a unit, or with an empty name on the machine itself, until it
+	// ends or the session or ctx does. It sends all that the program prints.
+	Exec(ctx context.Context, name unit.Name, e api.Exec, s *api.Session) (exit int, err error)
+}
+
+type handlers struct {
+	*route.Env
+	executor Executor
+}
+
+// Routes are the calls that run something. The executor is nil on a machine without units.
+func Routes(e *route.Env, executor Executor) []route.Route {
+	h := handlers{e, executor}
+	return []route.Route{
+		route.Stream(api.LookCall, checkOrder(true, h.unitOrder)),
+		route.Stream(api.OrderCall, checkOrder(false, h.unitOrder)),
+		route.Stream(api.LocalLookCall, checkOrder(true, h.localOrder)),
+		route.Stream(api.LocalOrderCall, checkOrder(false, h.localOrder)),
+		route.Stream(api.ExecCall, checkExec(h.unitExec)),
+		route.Stream(api.ExecOnCall, checkExec(h.machineExec)),
+		route.Stream(api.LocalExecCall, checkExec(h.localExec)),
+		route.Stream(api.LocalExecOnCall, checkExec(h.localExec)),
+	}
+}
 
 // checkExec decodes and checks the request to run a program.
 func checkExec(handle func(*route.Request, api.Exec) error) func(*route.Request, api.Exec) error {
@@ -150,4 +182,68 @@ func openSession(w http.ResponseWriter) (*api.Session, error) {
 		return nil, err
 	}
 	return api.NewSession(conn, buffered.Reader), nil
+}
+
+// checkOrder refuses a bad order, and one that changes something where only reading is allowed.
+func checkOrder(readOnly bool, handle func(*route.Request, api.Order) error) func(*route.Request, api.Order) error {
+	return func(r *route.Request, o api.Order) error {
+		if err := o.Check(); err != nil {
+			return err
+		}
+		if o.Looks() != readOnly {
+			return api.BadRequest("%s is asked for by another path", o.Verb)
+		}
+		return handle(r, o)
+	}
+}
+
+func (h handlers) localOrder(r *route.Request, o api.Order) error {
+	name, err := h.LocalUnit(r)
+	if err != nil {
+		return err
+	}
+	return h.orderHere(r, name, o)
+}
+
+// unitOrder asks the unit's machine to carry out an order.
+func (h handlers) unitOrder(r *route.Request, o api.Order) error {
+	u, err := h.LocateOne(r, o.Verb)
+	if err != nil {
+		return err
+	}
+	m := u.On[0].Machine
+	for _, other := range o.Also { // the machine's own units are not the caller's business
+		if _, there := h.Copy.Get(registry.ObservedKey(m, other)); !there {
+			return api.NotFound("%s %s: it is not on machine %s", o.Verb, other, m.Short())
+		}
+	}
+	if !o.Looks() {
+		about := []any{"unit", u.Name, "machine", m, "verb", o.Verb}
+		if o.Signal != "" {
+			about = append(about, "signal", o.Signal)
+		}
+		r.Audit.Add(about...)
+	}
+	if m == h.Machine {
+		return h.orderHere(r, u.Name, o)
+	}
+	client, err := h.Peer(u.Picture, m)
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", o.Verb, u.Name, err)
+	}
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return client.LocalOrder(ctx, u.Name, o, out) })
+}
+
+// orderHere carries an order out on this machine.
+func (h handlers) orderHere(r *route.Request, name unit.Name, o api.Order) error {
+	if h.executor == nil {
+		return route.RunsNothing()
+	}
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		exit, err := h.executor.Order(ctx, name, o, out)
+		if ctx.Err() != nil {
+			err = route.CutShort(ctx)
+		}
+		return exit, err
+	})
 }

@@ -25,7 +25,7 @@ const (
 	// for.
 	machinesSearchedMax = 100
 	// firstEntryTimeout is how long a machine may take to send its first entry, and
-	// searchPatience if it has to look through all of them.
+	// searchTimeout if it has to look through all of them.
 	firstEntryTimeout = 5 * time.Second
 	searchTimeout     = time.Minute
 	searchSilence     = time.Second // before the reader is told what takes so long

@@ -7,7 +7,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backup"
-	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/route"
@@ -91,16 +90,9 @@ func (h Handlers) simulate(r *route.Request, scenario api.Scenario) (*api.Prospe
 
 // backup sends a backup. A reader can tell from the data if it was cut short.
 func (h Handlers) backup(r *route.Request) error {
-	keys := backup.Keys{GossipKey: h.Keys.GossipKey, KeyPrefix: h.Keys.KeyPrefix}
-	for _, a := range []struct {
-		*pki.Authority
-		certificate, key *[]byte
-	}{{h.Keys.Authority, &keys.CA, &keys.CAKey}, {h.Keys.PeerAuthority, &keys.PeerCA, &keys.PeerCAKey}} {
-		key, err := a.KeyPEM()
-		if err != nil {
-			return err
-		}
-		*a.certificate, *a.key = a.CertificatePEM(), key
+	keys, err := h.Keys.PEM()
+	if err != nil {
+		return err
 	}
 	p, err := h.Fresh(r.Context())
 	if err != nil {

@@ -28,10 +28,7 @@ func (h handlers) localNewest(r *route.Request, in api.VerifyFile) (*api.ImageAn
 		return nil, route.RunsNothing()
 	}
 	found, err := h.newest(r.Context(), in.Name, in.File)
-	if err != nil {
-		return nil, err
-	}
-	return &found, nil
+	return &found, err
 }
 
 // imageQuery is one for a machine, and the updates that wait for the answer: units with one

@@ -2,7 +2,10 @@ package machines
 
 import (
 	"cmp"
+	"context"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -12,27 +15,64 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
+// Meter measures the machine that the API runs on.
+type Meter interface {
+	// Usage says what the machine and its units use.
+	Usage(ctx context.Context) (api.Usage, error)
+}
+
+type handlers struct {
+	Remover
+	meter Meter
+}
+
+// Routes are the calls about machines. The meter is nil on a machine without units.
+func Routes(remover Remover, meter Meter) []route.Route {
+	h := handlers{remover, meter}
+	return []route.Route{
+		route.Status(h.Env, api.MachinesCall),
+		route.Status(h.Env, api.MachineUnitsCall),
+		route.JSON(api.RemoveMachineCall, h.removeMachine),
+		route.Action(api.SetMachineCall, h.setMachine),
+		route.Action(api.ConfirmDeadCall, h.confirmDead),
+		route.Action(api.PromoteCall, h.choose(registry.Choice_PROMOTED)),
+		route.Action(api.DemoteCall, h.choose(registry.Choice_DEMOTED)),
+		route.Action(api.RebootCall, h.orderReboots),
+		route.Action(api.CancelRebootsCall, h.cancelReboots),
+		route.Action(api.DryRunRebootCall, h.dryRunReboots),
+		route.JSON(api.UsageCall, h.usage),
+		route.JSON(api.LocalUsageCall, h.localUsage),
+	}
+}
+
+// change writes what plan says for the machine in a call's path.
+func (h handlers) change(r *route.Request, plan func(*status.Snapshot, registry.MachineID) ([]registry.Guard, []registry.Op, error)) error {
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		m, err := p.Find(r.PathValue("machine"))
+		if err != nil {
+			return nil, nil, err
+		}
+		return plan(p, m)
+	})
+	if err == nil {
+		r.Audit.Add("machine", r.PathValue("machine"))
+	}
+	return err
+}
+
 // choose handles the request to make a machine a control machine, or to stop it being
 // one. The engine leader carries that out afterwards.
 func (h handlers) choose(choice registry.Choice) func(*route.Request, api.None) error {
 	return func(r *route.Request, _ api.None) error {
-		if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-			return planChoice(p, r.PathValue("machine"), choice)
-		}); err != nil {
-			return err
-		}
-		r.Audit.Add("machine", r.PathValue("machine"))
-		return nil
+		return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Guard, []registry.Op, error) {
+			return planChoice(p, m, choice)
+		})
 	}
 }
 
 // planChoice writes the choice down, unless it can't come true as things are: it would then
 // come true some later day, to everybody's surprise.
-func planChoice(p *status.Snapshot, text string, choice registry.Choice) ([]registry.Guard, []registry.Op, error) {
-	m, err := p.Find(text)
-	if err != nil {
-		return nil, nil, err
-	}
+func planChoice(p *status.Snapshot, m registry.MachineID, choice registry.Choice) ([]registry.Guard, []registry.Op, error) {
 	state, err := membership.Read(p.View)
 	if err != nil {
 		return nil, nil, err
@@ -64,23 +104,14 @@ func planChoice(p *status.Snapshot, text string, choice registry.Choice) ([]regi
 }
 
 func (h handlers) confirmDead(r *route.Request, _ api.None) error {
-	who := r.Caller.ID.Name
-	if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		return planConfirm(p, r.PathValue("machine"), who)
-	}); err != nil {
-		return err
-	}
-	r.Audit.Add("machine", r.PathValue("machine"))
-	return nil
+	return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Guard, []registry.Op, error) {
+		return planConfirm(p, m, r.Caller.ID.Name)
+	})
 }
 
 // planConfirm writes into a silent machine's away mark that it is dead. The
 // machine takes the mark back if it comes back.
-func planConfirm(p *status.Snapshot, text, who string) ([]registry.Guard, []registry.Op, error) {
-	m, err := p.Find(text)
-	if err != nil {
-		return nil, nil, err
-	}
+func planConfirm(p *status.Snapshot, m registry.MachineID, who string) ([]registry.Guard, []registry.Op, error) {
 	info := p.Machine(m)
 	called := cmp.Or(info.Record.GetHostname(), m.Short())
 	if _, living := p.View.Get(registry.AliveKey(m)); living {
@@ -127,4 +158,64 @@ func ChangeSettings(e *route.Env, r *route.Request, changes []fleetv1.MachineCha
 		}
 	}
 	return nil
+}
+
+const (
+	// usageTimeout is how long a machine may take to say what it uses.
+	usageTimeout = 2 * time.Second
+	// usageAtOnce is how many machines are asked at a time.
+	usageAtOnce = 64
+)
+
+func (h handlers) localUsage(r *route.Request, _ api.None) (*api.Usage, error) {
+	if h.meter == nil {
+		return nil, route.RunsNothing()
+	}
+	u, err := h.meter.Usage(r.Context())
+	return &u, err
+}
+
+// usage asks all machines that can be reached what they use.
+func (h handlers) usage(r *route.Request, _ api.None) (*[]api.Usage, error) {
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	all := []api.Usage{}
+	for _, m := range p.AllMachines(map[registry.MachineID]int{}) {
+		if m.State != api.StateDead {
+			all = append(all, api.Usage{Machine: m.ID, Hostname: m.Hostname})
+		}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), usageTimeout)
+	defer cancel()
+	slots := make(chan struct{}, usageAtOnce)
+	var asking sync.WaitGroup
+	for i := range all {
+		u := &all[i]
+		asking.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			said, err := h.usageOf(ctx, p, u.Machine)
+			if err != nil {
+				u.Error = err.Error()
+				return
+			}
+			said.Machine, said.Hostname = u.Machine, u.Hostname
+			*u = said
+		})
+	}
+	asking.Wait()
+	return &all, nil
+}
+
+func (h handlers) usageOf(ctx context.Context, p *status.Snapshot, m registry.MachineID) (api.Usage, error) {
+	if m == h.Machine && h.meter != nil {
+		return h.meter.Usage(ctx)
+	}
+	client, err := h.Peer(p, m)
+	if err != nil {
+		return api.Usage{}, err
+	}
+	return client.LocalUsage(ctx)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // Each ID has its line in the list, says what to do, and is used by some error.
-func TestWeek_ErrorsHaveIDs(t *testing.T) {
+func TestErrorsHaveIDs(t *testing.T) {
 	listed := map[ID]Kind{}
 	for _, k := range Kinds() {
 		if listed[k.ID].ID != "" || k.Means == "" || k.Do == "" || k.Exit == 0 || k.status == 0 {
@@ -19,11 +19,11 @@ func TestWeek_ErrorsHaveIDs(t *testing.T) {
 		}
 		listed[k.ID] = k
 	}
-	file, err := parser.ParseFile(token.NewFileSet(), "kind.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "problem.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	code := source(t, ".", "../status", "../server", "../../cmd/clusterctl")
+	code := source(t, ".", "../status", "../server/*", "../../cmd/clusterctl/*")
 	named := 0
 	for _, decl := range file.Decls {
 		consts, ok := decl.(*ast.GenDecl)
@@ -33,6 +33,9 @@ func TestWeek_ErrorsHaveIDs(t *testing.T) {
 		for _, spec := range consts.Specs {
 			constant := spec.(*ast.ValueSpec)
 			name := constant.Names[0].Name
+			if constant.Type == nil {
+				continue // an exit code
+			}
 			if id := ID(strings.Trim(constant.Values[0].(*ast.BasicLit).Value, `"`)); listed[id].ID == "" {
 				t.Errorf("%s is not in the list", id)
 			}
@@ -65,7 +68,7 @@ func source(t *testing.T, dirs ...string) string {
 }
 
 // What a server of an older release sends has no ID: the exit code gives one.
-func TestWeek_ErrorsOfOlderServers(t *testing.T) {
+func TestErrorsOfOlderServers(t *testing.T) {
 	if id := IDOf(&Problem{Exit: ExitRefused}); id != "refused" {
 		t.Errorf("got %s", id)
 	}

@@ -1,0 +1,202 @@
+package units
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+	"google.golang.org/protobuf/proto"
+)
+
+// Explainer says why a unit is where it is, or would be with the file src, which needs that
+// version of systemd. A src of nil means its present file.
+type Explainer func(ctx context.Context, name unit.Name, src []byte, systemd int, after ...api.Move) (api.Explanation, error)
+
+type handlers struct {
+	*route.Env
+	engine Explainer
+	newest api.ImageAsker
+}
+
+// Routes are the calls about units. The engine and the source of the newest images may be nil.
+func Routes(e *route.Env, engine Explainer, newest api.ImageAsker) []route.Route {
+	h := handlers{e, engine, newest}
+	return []route.Route{
+		route.Status(e, api.UnitsCall),
+		route.Status(e, api.UnitCall),
+		route.Status(e, api.HistoryCall),
+		route.Raw(api.FileCall, h.getFile),
+		route.Stream(api.WatchCall, h.watch),
+		route.JSON(api.MoveCall, h.moveUnit),
+		route.JSON(api.ExplainCall, h.explain),
+		route.Raw(api.StatusCall, h.unitStatus),
+		route.Raw(api.LocalStatusCall, h.localStatus),
+		route.Raw(api.UnitTextCall, h.unitText),
+		route.Raw(api.LocalTextCall, h.localText),
+		route.JSON(api.UpdatesCall, h.updates),
+		route.JSON(api.LocalNewestCall, h.localNewest),
+	}
+}
+
+func (h handlers) getFile(r *route.Request) error {
+	hash := unit.Hash(r.PathValue("hash"))
+	// A file never changes, so an old copy's is as good as a new one's.
+	rec, ok := h.Copy.Get(registry.FileKey(hash))
+	if !ok {
+		p, err := h.Fresh(r.Context())
+		if err != nil {
+			return err
+		}
+		if rec, ok = p.View.Get(registry.FileKey(hash)); !ok {
+			return api.NotFound("file %s: not in the registry", hash.Short())
+		}
+	}
+	_, _ = r.Content().Write(rec.Value) // an error means that the client is gone
+	return nil
+}
+
+// explainMax is how long an engine may take to explain something.
+const explainMax = 10 * time.Second
+
+// explain answers from this machine's engine, whether or not it is the leader.
+func (h handlers) explain(r *route.Request, in api.ExplainRequest) (*api.Explanation, error) {
+	if h.engine == nil {
+		return nil, api.NoAnswer("explain: this machine runs no engine to ask")
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), explainMax)
+	defer cancel()
+	p := h.Cached()
+	if len(in.File) == 0 {
+		var err error
+		if p, err = h.Fresh(ctx); err != nil {
+			return nil, err
+		}
+	}
+	e, err := p.Explain(in, func(src []byte, systemd int) (api.Explanation, error) {
+		return h.engine(ctx, in.Unit, src, systemd, in.After...)
+	})
+	return &e, err
+}
+
+func (h handlers) moveUnit(r *route.Request, request api.MoveRequest) (*api.Unit, error) {
+	name, who := unit.Name(r.PathValue("unit")), r.Caller.ID.Name
+	var moved api.Unit
+	at, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		guards, ops, err := planMove(p, name, request.Machine, who)
+		if err == nil {
+			moved, _ = p.Unit(name)
+		}
+		return guards, ops, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	moved.Revision = at
+	r.Audit.Add("unit", name, "machine", request.Machine)
+	return &moved, nil
+}
+
+func planMove(p *status.Snapshot, name unit.Name, machine, who string) ([]registry.Guard, []registry.Op, error) {
+	to, err := p.Find(machine)
+	if err != nil {
+		return nil, nil, err
+	}
+	rec, present := p.View.Get(registry.UnitKey(name))
+	if !present {
+		return nil, nil, status.UnknownUnit(name)
+	}
+	old, err := registry.Decode[registry.Unit](rec)
+	switch {
+	case err != nil:
+		return nil, nil, api.Conflict("move %s: %v; submit the unit again", name, err)
+	case old.GetTarget() == registry.Target_GONE:
+		return nil, nil, status.UnknownUnit(name)
+	case name.IsTemplate():
+		return nil, nil, api.BadRequest("move %s: it is a template; name an instance, such as %s", name, name.InstanceOf("1"))
+	case old.GetTarget() == registry.Target_INACTIVE:
+		return nil, nil, api.Conflict("move %s: it is on no machine, and should not be (target inactive); start it first: clusterctl start %s", name, name)
+	case p.Files.About(p.View, unit.Hash(old.GetFile()), name).Global:
+		return nil, nil, api.BadRequest("move %s: it is global, and on each machine that fits; to keep it off one, give its file a MachineMetadata=", name)
+	}
+	next := proto.CloneOf(old)
+	next.Wish = &registry.Wish{Machine: string(to), Who: who}
+	guards := []registry.Guard{{Key: rec.Key, Modified: rec.Modified}, route.Unchanged(p, registry.MachineKey(to))}
+	return guards, []registry.Op{{Key: rec.Key, Value: registry.Encode(next)}}, nil
+}
+
+func (h handlers) localStatus(r *route.Request) error {
+	name, err := h.LocalUnit(r)
+	if err != nil {
+		return err
+	}
+	out := r.Open()
+	out.End(h.Local.Status(r.Context(), name, out))
+	return nil
+}
+
+func (h handlers) localText(r *route.Request) error {
+	name, err := h.LocalUnit(r)
+	if err != nil {
+		return err
+	}
+	return sendText(r, h.Local, name)
+}
+
+// unitText sends a unit's file as a machine has it.
+func (h handlers) unitText(r *route.Request) error {
+	u, err := h.Locate(r)
+	switch {
+	case err != nil:
+		return err
+	case len(u.On) == 0:
+		return api.Conflict("text of %s: %s", u.Name, route.WhereIs(u.Unit))
+	}
+	_, err = h.Ask(u.Picture, u.On[0].Machine, func(from route.Local) (int, error) { return 0, sendText(r, from, u.Name) })
+	return err
+}
+
+func sendText(r *route.Request, from route.Local, name unit.Name) error {
+	var text bytes.Buffer
+	err := from.Text(r.Context(), name, &text)
+	if err == nil {
+		_, _ = r.Content().Write(text.Bytes()) // past this, only the client can be gone
+	}
+	return err
+}
+
+func (h handlers) unitStatus(r *route.Request) error {
+	u, err := h.Locate(r)
+	if err != nil {
+		return err
+	}
+	out := r.Open()
+	if len(u.On) == 0 {
+		fmt.Fprintf(out, "%s - %s\n     Loaded: not loaded; %s\n", u.Name, u.Description, route.WhereIs(u.Unit))
+		out.End(api.ExitInactive, nil)
+		return nil
+	}
+	exit := 0
+	var last error
+	for i, at := range u.On {
+		if len(u.On) > 1 {
+			fmt.Fprintf(out, "%smachine %s %s (%s)\n", strings.Repeat("\n", min(i, 1)), at.Machine.Short(), at.Hostname, at.MachineIs)
+		}
+		code, err := h.Ask(u.Picture, at.Machine, func(from route.Local) (int, error) { return from.Status(r.Context(), u.Name, out) })
+		if err != nil && len(u.On) > 1 {
+			fmt.Fprintf(out, "%v\n", err)
+		}
+		if err != nil {
+			last = err
+		}
+		exit = max(exit, code)
+	}
+	out.End(exit, last)
+	return nil
+}
