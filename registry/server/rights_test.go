@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
+	"os/user"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -222,11 +225,15 @@ func TestJournalSaysWhoChangedWhatAndWhy(t *testing.T) {
 	if _, err := ann.CreateToken(r.ctx, api.TokenRequest{}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a token made by an operator: %v", err)
 	}
-	hash := string(unit.HashOf([]byte(web)))
+	hash, uid := string(unit.HashOf([]byte(web))), strconv.Itoa(os.Getuid())
+	name := uid
+	if me, err := user.LookupId(uid); err == nil {
+		name = me.Username
+	}
 	want := `level=INFO msg="unit changed" unit=web.service target=launched file=` + hash + ` who=ann role=operator from=127.0.0.1 why="first try" event=change
 level=INFO msg="unit changed" unit=db.service file=` + hash + ` who=ann role=operator from=127.0.0.1 why="first try" event=change
 level=INFO msg="machine settings changed" machine=alpha change=cordon who=ann role=operator from=127.0.0.1 why="a new disk" event=change
-level=INFO msg="secret set" secret=key revision=1 who=root role=admin from=local uid=0 why=begun event=change
+level=INFO msg="secret set" secret=key revision=1 who=` + name + ` role=admin from=local uid=` + uid + ` why=begun event=change
 `
 	if got := regexp.MustCompile(`time=\S+ `).ReplaceAllString(r.log.String(), ""); got != want {
 		t.Errorf("the journal has\n%s\nwant\n%s", got, want)
