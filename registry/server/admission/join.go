@@ -188,7 +188,7 @@ func (h handlers) join(r *route.Request, request api.JoinRequest) (*api.Joined, 
 			return nil, err
 		}
 	}
-	p, err := h.pictureForJoin(r.Context(), request.Machine)
+	p, err := h.snapshotForJoin(r.Context(), request.Machine)
 	if err != nil {
 		return nil, err
 	}
@@ -219,9 +219,9 @@ func (h handlers) join(r *route.Request, request api.JoinRequest) (*api.Joined, 
 	return &reply, nil
 }
 
-// pictureForJoin is the cluster as it is now. For a control machine that was removed a moment
+// snapshotForJoin is the cluster as it is now. For a control machine that was removed a moment
 // ago it waits until its member is out of etcd, which takes some seconds.
-func (h handlers) pictureForJoin(ctx context.Context, m registry.MachineID) (*status.Snapshot, error) {
+func (h handlers) snapshotForJoin(ctx context.Context, m registry.MachineID) (*status.Snapshot, error) {
 	p, err := h.Fresh(ctx)
 	if err != nil {
 		return nil, err

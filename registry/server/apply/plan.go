@@ -119,9 +119,9 @@ func (c *changeSet) plan(view registry.View, who string, now time.Time) ([]step,
 	}
 	known := traces(view, lost)
 	steps := make([]step, 0, len(c.Changes))
-	picture := status.New(view, nil, status.Health{}, now)
+	snapshot := status.New(view, nil, status.Health{}, now)
 	for _, change := range c.Changes {
-		s, err := c.planChange(picture, change, known[change.Name], who, now)
+		s, err := c.planChange(snapshot, change, known[change.Name], who, now)
 		if err != nil {
 			return nil, err
 		}

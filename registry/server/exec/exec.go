@@ -227,7 +227,7 @@ func (h handlers) unitOrder(r *route.Request, o api.Order) error {
 	if m == h.Machine {
 		return h.orderHere(r, u.Name, o)
 	}
-	client, err := h.Peer(u.Picture, m)
+	client, err := h.Peer(u.Snapshot, m)
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", o.Verb, u.Name, err)
 	}

@@ -60,9 +60,9 @@ func discovery(r *route.Request) error {
 	return nil
 }
 
-// picture returns the cluster for a list. If the registry does not answer, the age
+// snapshot returns the cluster for a list. If the registry does not answer, the age
 // of the data is given in the usual HTTP way.
-func (h handlers) picture(r *route.Request) (*status.Snapshot, error) {
+func (h handlers) snapshot(r *route.Request) (*status.Snapshot, error) {
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (h handlers) picture(r *route.Request) (*status.Snapshot, error) {
 }
 
 func (h handlers) machines(r *route.Request, _ api.None) (*fleetv1.MachinePage, error) {
-	p, err := h.picture(r)
+	p, err := h.snapshot(r)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (h handlers) patch(r *route.Request, patches []fleetv1.Patch) error {
 }
 
 func (h handlers) states(r *route.Request, _ api.None) (*fleetv1.StatePage, error) {
-	p, err := h.picture(r)
+	p, err := h.snapshot(r)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (h handlers) state(r *route.Request, _ api.None) (*fleetv1.State, error) {
 }
 
 func (h handlers) units(r *route.Request, _ api.None) (*fleetv1.UnitPage, error) {
-	p, err := h.picture(r)
+	p, err := h.snapshot(r)
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func (h handlers) unit(r *route.Request, _ api.None) (*fleetv1.Unit, error) {
 
 // known is the unit that a call names.
 func (h handlers) known(r *route.Request) (*status.Snapshot, api.Unit, error) {
-	p, err := h.picture(r)
+	p, err := h.snapshot(r)
 	if err != nil {
 		return nil, api.Unit{}, err
 	}

@@ -114,7 +114,7 @@ func (h handlers) unitJournal(r *route.Request) error {
 		return err
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		_, err := h.Ask(u.Picture, u.On[0].Machine, func(from route.Local) (int, error) { return 0, from.Journal(ctx, u.Name, o, out) })
+		_, err := h.Ask(u.Snapshot, u.On[0].Machine, func(from route.Local) (int, error) { return 0, from.Journal(ctx, u.Name, o, out) })
 		return 0, endOfFollowing(ctx, err)
 	})
 }

@@ -187,7 +187,7 @@ func (h *followedMachine) changed() {
 }
 
 // follow subscribes f to these names. Only the first follower of a name causes a search
-// for its units. That search uses the picture from see, taken after changes of the name
+// for its units. That search uses the snapshot from see, taken after changes of the name
 // are being tracked.
 func (d *Directory) follow(f *follower, names []string, see func() *status.Snapshot) {
 	d.mu.Lock()
@@ -233,7 +233,7 @@ func (d *Directory) leave(f *follower) {
 func (d *Directory) changedLines(f *follower, see func() *status.Snapshot, late bool) (lines [][]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	see = sync.OnceValue(see) // most followers have no news, and need no picture
+	see = sync.OnceValue(see) // most followers have no news, and need no snapshot
 	if late {
 		d.checkMachines(see)
 	}

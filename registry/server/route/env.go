@@ -56,7 +56,7 @@ const WriteWait = 10 * time.Second
 // commitTries is how often a transaction is tried whose guards fail.
 const commitTries = 40
 
-// Update plans one transaction on a fresh picture and commits it, and tries again if the
+// Update plans one transaction on a fresh snapshot and commits it, and tries again if the
 // registry has changed meanwhile. It returns the revision after it.
 func (e *Env) Update(ctx context.Context, plan func(*status.Snapshot) ([]registry.Guard, []registry.Op, error)) (registry.Revision, error) {
 	for try := 1; ; try++ {
@@ -81,7 +81,7 @@ func MayRetry(ctx context.Context, try int) bool {
 	return try < commitTries && registry.Sleep(ctx, rand.N(time.Duration(min(try, 10))*5*time.Millisecond))
 }
 
-// Unchanged is the condition that a record is as it is in the picture.
+// Unchanged is the condition that a record is as it is in the snapshot.
 func Unchanged(p *status.Snapshot, key string) registry.Guard {
 	rec, _ := p.View.Get(key)
 	return registry.Guard{Key: key, Modified: rec.Modified}

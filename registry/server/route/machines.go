@@ -108,7 +108,7 @@ func MachineError(p *status.Snapshot, m registry.MachineID, err error) error {
 // Located is the unit in a call's path, with the machines to ask about it.
 type Located struct {
 	api.Unit
-	Picture *status.Snapshot
+	Snapshot *status.Snapshot
 	// On is the machine that the caller chose, else all that the unit is assigned to, else all
 	// that report it.
 	On []api.UnitState
@@ -139,7 +139,7 @@ func (e *Env) Locate(r *Request) (*Located, error) {
 	if assigned := slices.DeleteFunc(slices.Clone(on), unassigned); len(assigned) > 0 {
 		on = assigned
 	}
-	return &Located{Unit: u, Picture: p, On: on}, nil
+	return &Located{Unit: u, Snapshot: p, On: on}, nil
 }
 
 // LocateOne is Locate for a call that needs exactly one machine. Its errors begin with verb.

@@ -69,7 +69,7 @@ func example[T any]() any {
 	return zero
 }
 
-// Status is the route of a call that package status answers, from a recent picture.
+// Status is the route of a call that package status answers, from a recent snapshot.
 func Status[Out any](e *Env, call api.Call[api.None, Out]) Route {
 	show := status.Answers()[call.Path]
 	return Raw(call, func(r *Request) error {

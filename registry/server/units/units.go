@@ -158,7 +158,7 @@ func (h handlers) unitText(r *route.Request) error {
 	case len(u.On) == 0:
 		return api.Conflict("text of %s: %s", u.Name, route.WhereIs(u.Unit))
 	}
-	_, err = h.Ask(u.Picture, u.On[0].Machine, func(from route.Local) (int, error) { return 0, sendText(r, from, u.Name) })
+	_, err = h.Ask(u.Snapshot, u.On[0].Machine, func(from route.Local) (int, error) { return 0, sendText(r, from, u.Name) })
 	return err
 }
 
@@ -188,7 +188,7 @@ func (h handlers) unitStatus(r *route.Request) error {
 		if len(u.On) > 1 {
 			fmt.Fprintf(out, "%smachine %s %s (%s)\n", strings.Repeat("\n", min(i, 1)), at.Machine.Short(), at.Hostname, at.MachineIs)
 		}
-		code, err := h.Ask(u.Picture, at.Machine, func(from route.Local) (int, error) { return from.Status(r.Context(), u.Name, out) })
+		code, err := h.Ask(u.Snapshot, at.Machine, func(from route.Local) (int, error) { return from.Status(r.Context(), u.Name, out) })
 		if err != nil && len(u.On) > 1 {
 			fmt.Fprintf(out, "%v\n", err)
 		}
