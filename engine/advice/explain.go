@@ -13,19 +13,15 @@ import (
 
 // Explain asks an engine about a unit: as it is, or, with a file and the version of
 // systemd that it needs, as it would be.
-// The moves in after count as done. Without an engine there is no answer.
-func Explain(ctx context.Context, eng *engine.Engine, name unit.Name, src []byte, systemd int, after ...api.Move) (api.Explanation, error) {
+// Without an engine there is no answer.
+func Explain(ctx context.Context, eng *engine.Engine, name unit.Name, src []byte, systemd int) (api.Explanation, error) {
 	if err := decides(eng, "explain "+string(name)); err != nil {
 		return api.Explanation{}, err
 	}
 	var e placement.Explanation
 	known := false
-	moves := make([]placement.Move, len(after))
-	for i, m := range after {
-		moves[i] = placement.Move{Unit: m.Unit, To: m.To}
-	}
 	if src == nil {
-		err := eng.Inspect(ctx, func(c *placement.Cluster) { c.Suppose(moves, func() { e, known = c.ExplainUnit(name) }) })
+		err := eng.Inspect(ctx, func(c *placement.Cluster) { e, known = c.ExplainUnit(name) })
 		if err == nil && !known {
 			err = &api.Problem{Status: http.StatusServiceUnavailable, Exit: api.ExitNoAnswer,
 				Message: "explain: the engine does not know " + string(name) + " yet; try again"}
@@ -36,7 +32,7 @@ func Explain(ctx context.Context, eng *engine.Engine, name unit.Name, src []byte
 	if err != nil {
 		return api.Explanation{}, &api.Problem{Status: http.StatusBadRequest, Exit: api.ExitUsage, Message: "explain: " + err.Error(), Err: err}
 	}
-	if err := eng.Inspect(ctx, func(c *placement.Cluster) { c.Suppose(moves, func() { e = c.ExplainAs(would) }) }); err != nil {
+	if err := eng.Inspect(ctx, func(c *placement.Cluster) { e = c.ExplainAs(would) }); err != nil {
 		return api.Explanation{}, err
 	}
 	return explanation(e), nil

@@ -98,7 +98,7 @@ func (p *savedCluster) explain(r *http.Request) ([]any, error) {
 		return nil, err
 	}
 	e, err := p.status().Explain(in, func(file []byte, systemd int) (api.Explanation, error) {
-		return Explain(r.Context(), p.engine, in.Unit, file, systemd, in.After...)
+		return Explain(r.Context(), p.engine, in.Unit, file, systemd)
 	})
 	return []any{e}, err
 }

@@ -137,8 +137,8 @@ func (c *controller) serveState(copied *registry.Copy) error {
 	return c.server.SetControl(&server.Control{
 		Store: c.store, Copy: copied, Authority: authority, PeerAuthority: peerAuthority, GossipKey: key,
 		KeyPrefix: c.id.KeyPrefix, MachinesRead: c.MachinesRead,
-		Explain: func(ctx context.Context, name unit.Name, src []byte, systemd int, after ...api.Move) (api.Explanation, error) {
-			return advice.Explain(ctx, c.engine.Load(), name, src, systemd, after...)
+		Explain: func(ctx context.Context, name unit.Name, src []byte, systemd int) (api.Explanation, error) {
+			return advice.Explain(ctx, c.engine.Load(), name, src, systemd)
 		},
 		Notice: func() string { return c.keeper.Space().Notice() },
 		Lost:   func(m registry.MachineID) bool { return c.gossip.State(m) == gossip.Dead },

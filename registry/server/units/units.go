@@ -17,7 +17,7 @@ import (
 
 // Explainer says why a unit is where it is, or would be with the file src, which needs that
 // version of systemd. A src of nil means its present file.
-type Explainer func(ctx context.Context, name unit.Name, src []byte, systemd int, after ...api.Move) (api.Explanation, error)
+type Explainer func(ctx context.Context, name unit.Name, src []byte, systemd int) (api.Explanation, error)
 
 type handlers struct {
 	*route.Env
@@ -80,7 +80,7 @@ func (h handlers) explain(r *route.Request, in api.ExplainRequest) (*api.Explana
 		}
 	}
 	e, err := p.Explain(in, func(src []byte, systemd int) (api.Explanation, error) {
-		return h.engine(ctx, in.Unit, src, systemd, in.After...)
+		return h.engine(ctx, in.Unit, src, systemd)
 	})
 	return &e, err
 }
