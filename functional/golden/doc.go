@@ -7,9 +7,8 @@
 //
 //	if !errors.Is(err, ErrInUse) || !golden.Matches(t, err, "in-use web") {
 //
-// Only the lines that mention all the data are compared; without data, all lines are. The flag
-// -update accepts any wording, but not missing data. The kind of an error is for the test to
-// assert, with errors.Is or api.IDOf. Package script does the same for scripts.
+// The flag -update accepts any wording, but not missing data. The kind of an error is for the test
+// to assert, with errors.Is or api.IDOf. Package script does the same for scripts.
 //
 // Temporary directories, ports on loopback, hashes, times and durations are masked. Don't pin a
 // message that depends on the host in another way, that a released program parses, or that

@@ -38,11 +38,21 @@ func Matches(t testing.TB, err error, pin string) bool {
 		t.Errorf("no error, want %s", pin)
 		return false
 	}
-	return MatchesText(t, err.Error(), pin)
+	return matches(t, err.Error(), pin)
 }
 
-// MatchesText is [Matches] for a message that is not an error.
-func MatchesText(t testing.TB, text, pin string) bool {
+// Equal reports whether got is want, for tables that have both values and messages. The end of
+// want may be "pin:" and a pin: then got must begin with the rest of want, and be the pinned message.
+func Equal(t testing.TB, got, want string) bool {
+	t.Helper()
+	prefix, pin, pinned := strings.Cut(want, "pin:")
+	if !pinned {
+		return got == want
+	}
+	return strings.HasPrefix(got, prefix) && matches(t, got, pin)
+}
+
+func matches(t testing.TB, text, pin string) bool {
 	t.Helper()
 	test, _, _ := strings.Cut(t.Name(), "/")
 	name, data, _ := strings.Cut(pin, " ")
@@ -53,8 +63,8 @@ func MatchesText(t testing.TB, text, pin string) bool {
 	return err == nil
 }
 
-// Check compares the lines of text that mention all of data with the message of that name in a
-// test or script.
+// Check compares text, which must mention all of data, with the message of that name in a test
+// or script.
 func Check(test, name, text string, data []string) error {
 	f, err := packageFile()
 	if err != nil {
@@ -96,12 +106,10 @@ func open(path string, update, fromScratch bool) (*file, error) {
 func (f *file) check(key, text string, data []string) error {
 	got := ""
 	for line := range strings.Lines(text) {
-		if !slices.ContainsFunc(data, func(word string) bool { return !mentions(line, word) }) {
-			got += mask(strings.TrimSuffix(line, "\n")) + "\n"
-		}
+		got += mask(strings.TrimSuffix(line, "\n")) + "\n"
 	}
-	if got == "" {
-		return fmt.Errorf("%s: no line mentions all of %q in:\n%s", key, data, text)
+	if got == "" || !Mentions(text, data) {
+		return fmt.Errorf("%s: want a message that mentions all of %q, got %q", key, data, text)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -133,9 +141,11 @@ func (f *file) write() error {
 	return os.WriteFile(f.path, content, 0o644)
 }
 
-// mentions reports whether line has the word, and not only as part of a longer name or number.
-func mentions(line, word string) bool {
-	return regexp.MustCompile(`(^|\W)` + regexp.QuoteMeta(word) + `(\W|$)`).MatchString(line)
+// Mentions reports whether text has all the words, and not only as parts of longer names or numbers.
+func Mentions(text string, words []string) bool {
+	return !slices.ContainsFunc(words, func(word string) bool {
+		return !regexp.MustCompile(`(^|\W)` + regexp.QuoteMeta(word) + `(\W|$)`).MatchString(text)
+	})
 }
 
 type replacement struct {
@@ -146,7 +156,7 @@ type replacement struct {
 var masks = sync.OnceValue(func() []replacement {
 	return []replacement{
 		// The directory of a script or of T.TempDir, wherever that is.
-		{regexp.MustCompile(`(/[^/\s:="]+)*/(go-test-script\d+/script-[\w.-]+|(Test|Fuzz)[^/\s]*\d/\d{3})\b`), "<tmp>"},
+		{regexp.MustCompile(`[\w.]*(/[^/\s:="]+)*/(go-test-script\d+/script-[\w.-]+|(Test|Fuzz)[^/\s]*\d/\d{3})\b`), "<tmp>"},
 		{regexp.MustCompile(regexp.QuoteMeta(tempDir) + `/[\w.-]*\d{3,}|<tmp>/\.tmp/[\w.-]+`), "<tmp>"},
 		{regexp.MustCompile(`-test-\d+`), "-test-<pid>"},
 		{regexp.MustCompile(`(127\.0\.0\.1|localhost|\[::1\]):\d{4,5}\b`), "$1:<port>"},

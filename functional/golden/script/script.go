@@ -44,6 +44,7 @@ func Message(suite string, hostDependent ...string) func(*testscript.TestScript,
 			ts.Fatalf("usage: message [-stdout] NAME [DATA...]")
 		}
 		name, data, lines := args[0], args[1:], slices.Collect(strings.Lines(ts.ReadFile(stream)))
+		lines = slices.DeleteFunc(lines, func(line string) bool { return !golden.Mentions(line, data) })
 		for _, word := range hostDependent {
 			if !slices.Contains(data, word) {
 				lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, word) })
