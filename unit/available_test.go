@@ -3,21 +3,22 @@ package unit_test
 import (
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
 func TestMinAvailable_Refused(t *testing.T) {
 	for _, tt := range []struct{ name, value, want string }{
-		{"web.service", "1", "web.service:2: MinAvailable= counts instances of a template, which web.service is not; take it out, or make a template of the unit, such as web@.service"},
-		{"web@1.service", "-1", "web@1.service:2: MinAvailable=-1 is not a number of instances; give a whole number up to 100000, or a share such as 50%"},
-		{"web@1.service", "101%", "web@1.service:2: MinAvailable=101% is not a number of instances; give a whole number up to 100000, or a share such as 50%"},
-		{"web@1.service", "100001", "web@1.service:2: MinAvailable=100001 is not a number of instances; give a whole number up to 100000, or a share such as 50%"},
-		{"web@1.service", "%", "web@1.service:2: MinAvailable=% is not a number of instances; give a whole number up to 100000, or a share such as 50%"},
-		{"web@1.service", "half", "web@1.service:2: MinAvailable=half is not a number of instances; give a whole number up to 100000, or a share such as 50%"},
-		{"web@1.service", "1 2", "web@1.service:2: MinAvailable= has 2 words; give one"},
-		{"web@1.service", "1\nGlobal=yes", "web@1.service:3: Global= in line 3 and MinAvailable= in line 2 contradict each other; take one of them out"},
+		{"web.service", "1", "pin:counts-instances-of-template web.service:2 MinAvailable= web.service"},
+		{"web@1.service", "-1", "pin:not-number-of-instances web@1.service:2 MinAvailable=-1 100000"},
+		{"web@1.service", "101%", "pin:not-number-of-instances-2 web@1.service:2 100000"},
+		{"web@1.service", "100001", "pin:not-number-of-instances-3 web@1.service:2 MinAvailable=100001 100000"},
+		{"web@1.service", "%", "pin:not-number-of-instances-4 web@1.service:2 100000"},
+		{"web@1.service", "half", "pin:not-number-of-instances-5 web@1.service:2 MinAvailable=half 100000"},
+		{"web@1.service", "1 2", "pin:has-words web@1.service:2 MinAvailable= 2"},
+		{"web@1.service", "1\nGlobal=yes", "pin:in-line-and-in-line web@1.service:3 Global= 3 MinAvailable= 2"},
 	} {
-		if got := options(unit.Name(tt.name), "[X-Cluster]\nMinAvailable="+tt.value+"\n"); got != tt.want {
+		if got := options(unit.Name(tt.name), "[X-Cluster]\nMinAvailable="+tt.value+"\n"); !golden.Equal(t, got, tt.want) {
 			t.Errorf("%s: got\n%s\nwant\n%s", tt.value, got, tt.want)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // badFile is a file of testdata/bad and what is to be said about it.
@@ -74,11 +76,11 @@ func TestBadFiles(t *testing.T) {
 			if got == "" {
 				t.Errorf("%s: nothing is wrong with %s:\n%s", path, b.name, b.src)
 			}
-			if got != b.want && !*update {
+			if got != b.want && !golden.Updating() {
 				t.Errorf("%s: of %s:\n%sis said\n%swant\n%s", path, b.name, b.src, got, b.want)
 			}
 		}
-		if *update {
+		if golden.Updating() {
 			if err := os.WriteFile(path, updated.Bytes(), 0o644); err != nil {
 				t.Fatal(err)
 			}

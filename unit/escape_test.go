@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -80,13 +81,13 @@ func TestMangle(t *testing.T) {
 		{give: "/srv/my data", want: `srv-my\x20data.mount`},
 		{give: "/", want: "-.mount"},
 		{give: "*.service", want: `\x2a.service`},
-		{give: "/dev/sda", err: "systemd makes .device units itself"},
-		{give: "", err: "it is empty"},
-		{give: "@", err: "nothing stands before the @"},
+		{give: "/dev/sda", err: "systemd-makes-device-units-itself"},
+		{give: "", err: "is-empty"},
+		{give: "@", err: "nothing-stands-before"},
 	} {
 		got, err := unit.Mangle(tt.give)
 		if tt.err != "" {
-			if err == nil || !strings.Contains(err.Error(), tt.err) {
+			if !golden.Matches(t, err, tt.err) {
 				t.Errorf("Mangle(%q) = %s, %v, want an error with %q", tt.give, got, err, tt.err)
 			}
 		} else if string(got) != tt.want || err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -107,65 +108,61 @@ func TestParseErrors(t *testing.T) {
 		{
 			name: "outside of a section",
 			src:  "\n\n\nExecStart=/bin/true\n[Service]\n",
-			want: "web.service:4: ExecStart= stands before any section; put a header such as [Service] above it",
+			want: "stands-before-any-section web.service:4 ExecStart= [Service]",
 		},
 		{
 			name: "all errors at once",
 			src:  "[Service\nType=simple\nfoo\n[Unit] # no\n=x\n",
-			want: `web.service:1: "[Service" is not a section header; write it as [Service], with nothing after the bracket
-web.service:3: "foo" has no =; write Key=value, or end the line before it with a backslash to continue it
-web.service:4: "[Unit] # no" is not a section header; write it as [Service], with nothing after the bracket
-web.service:5: nothing stands before the =; put the setting's name there`,
+			want: "not-section-header",
 		},
 		{
 			name: "the line where a continued line begins",
 			src:  "[Service]\nfoo \\\n bar \\\n baz\n",
-			want: `web.service:2: "foo   bar   baz" has no =; write Key=value, or end the line before it with a backslash to continue it`,
+			want: "foo-bar-baz web.service:2 Key=value",
 		},
 		{
 			name: "a backslash with a blank behind it, each time",
 			src:  "[Service]\nExecStart=/bin/docker run \\ \n  --rm \\\n  -p 80:80 \\\t\n  web\nType=simple \\ \nRestart=no\n",
-			want: "web.service:2: a blank follows the backslash, so the next line doesn't continue this one; take the blank off\n" +
-				"web.service:4: a blank follows the backslash, so the next line doesn't continue this one; take the blank off",
+			want: "blank-follows-backslash-so-next",
 		},
 		{
 			name: "which podman doesn't mind in its own sections",
 			src:  "[Container]\nExec=a \\ \n  b\n[Service]\nExecStopPost=/bin/a \\ \n  b\n",
-			want: "web.service:5: a blank follows the backslash, so the next line doesn't continue this one; take the blank off",
+			want: "blank-follows-backslash-so-next-2 web.service:5",
 		},
 		{
 			name: "UTF-16",
 			src:  "\xff\xfe[\x00S\x00",
-			want: "web.service: the file is written in UTF-16; save it as UTF-8",
+			want: "file-is-written web.service UTF-16 UTF-8",
 		},
 		{
 			name: "UTF-16 without a mark",
 			src:  "[\x00S\x00",
-			want: "web.service: the file is written in UTF-16; save it as UTF-8",
+			want: "file-is-written-2 web.service UTF-16 UTF-8",
 		},
 		{
 			name: "not a text",
 			src:  "[Service]\nType=a\x00b",
-			want: "web.service:2: a NUL byte; give a text file in UTF-8",
+			want: "nul-byte web.service:2 UTF-8",
 		},
 		{
 			name: "not UTF-8",
 			src:  "[Service]\nDescription=\xff\n",
-			want: "web.service:2: the line is not UTF-8; save the file in UTF-8",
+			want: "line-is web.service:2 UTF-8",
 		},
 		{
 			name: "empty",
 			src:  "",
-			want: "web.service: the file has no section; systemd takes such a file for a masked unit; put a header such as [Service] and settings into it",
+			want: "file-has-no-section web.service [Service]",
 		},
 		{
 			name: "too large",
 			src:  strings.Repeat("#", unit.FileMax+1),
-			want: "web.service: the file has 1048577 bytes, more than the 1048576 a unit may have; keep large data in a file of its own on the machines",
+			want: "file-has-bytes-more web.service 1048577 1048576",
 		},
 	} {
 		_, err := unit.Parse("web.service", []byte(tt.src))
-		if err == nil || err.Error() != tt.want {
+		if !golden.Matches(t, err, tt.want) {
 			t.Errorf("%s: got\n%v\nwant\n%s", tt.name, err, tt.want)
 		}
 	}

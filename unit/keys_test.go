@@ -2,7 +2,6 @@ package unit
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -11,9 +10,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-)
 
-var update = flag.Bool("update", false, "bring testdata and tables up to what the tests find")
+	"github.com/clusterd/clusterd/functional/golden"
+)
 
 // TestKeysAreThoseOfSystemd compares the table with what this machine's
 // systemd says it knows.
@@ -50,7 +49,7 @@ func TestKeysAreThoseOfSystemd(t *testing.T) {
 			}
 		}
 	}
-	if len(missing) > 0 && *update {
+	if len(missing) > 0 && golden.Updating() {
 		addKeys(t, missing, version)
 	}
 	for _, key := range slices.Sorted(maps.Keys(missing)) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -22,20 +23,20 @@ func TestParseName(t *testing.T) {
 		{give: "-.mount", want: "-.mount"},
 		{give: "a:b_c-d.service", want: "a:b_c-d.service"},
 		{give: strings.Repeat("a", 232), want: strings.Repeat("a", 232) + ".service"},
-		{give: "", err: "it is empty"},
-		{give: strings.Repeat("a", 233), err: "it has 241 bytes; use at most 240"},
-		{give: "@1.service", err: "nothing stands before the @"},
-		{give: "@", err: "nothing stands before the @"},
-		{give: ".service", err: "begins with a dot"},
-		{give: ".", err: "begins with a dot"},
-		{give: "..", err: "begins with a dot"},
-		{give: "../../etc/web.service", err: "contains a /; a name is not a path"},
-		{give: "a/b", err: "contains a /"},
-		{give: "a b.service", err: `contains ' '`},
-		{give: "a\nb.service", err: `contains '\n'`},
-		{give: "a\x00.service", err: `contains '\x00'`},
-		{give: "wéb.service", err: "use letters, digits"},
-		{give: "web%i.service", err: "contains '%'"},
+		{give: "", err: "is-empty"},
+		{give: strings.Repeat("a", 233), err: "has-bytes 241 240"},
+		{give: "@1.service", err: "nothing-stands-before"},
+		{give: "@", err: "nothing-stands-before-2"},
+		{give: ".service", err: "begins-with-dot"},
+		{give: ".", err: "begins-with-dot-2"},
+		{give: "..", err: "begins-with-dot-3"},
+		{give: "../../etc/web.service", err: "contains-name-is-not-path"},
+		{give: "a/b", err: "contains"},
+		{give: "a b.service", err: "contains-2"},
+		{give: "a\nb.service", err: "contains-3"},
+		{give: "a\x00.service", err: "contains-4"},
+		{give: "wéb.service", err: "use-letters-digits"},
+		{give: "web%i.service", err: "contains-5"},
 		{give: "a.target", want: "a.target"},
 		{give: "a@1.target", want: "a@1.target"},
 		{give: "a@.path", want: "a@.path"},
@@ -44,17 +45,17 @@ func TestParseName(t *testing.T) {
 		{give: "dev-sda1.swap", want: "dev-sda1.swap"},
 		{give: "a-b.slice", want: "a-b.slice"},
 		{give: "-.slice", want: "-.slice"},
-		{give: "a@1.mount", err: `no templates of type .mount; take the @ out, or write it as \x40`},
-		{give: "a@.slice", err: "no templates of type .slice"},
-		{give: "a@.swap", err: "no templates of type .swap"},
-		{give: "a@.automount", err: "no templates of type .automount"},
-		{give: "a--b.slice", err: "write it as parent-child.slice"},
-		{give: "-a.slice", err: "write it as parent-child.slice"},
-		{give: "sda.device", err: "systemd makes .device units itself"},
+		{give: "a@1.mount", err: "no-templates-of-type-mount"},
+		{give: "a@.slice", err: "no-templates-of-type-slice"},
+		{give: "a@.swap", err: "no-templates-of-type-swap"},
+		{give: "a@.automount", err: "no-templates-of-type-automount"},
+		{give: "a--b.slice", err: "write-it parent-child.slice"},
+		{give: "-a.slice", err: "write-it-2 parent-child.slice"},
+		{give: "sda.device", err: "systemd-makes-device-units-itself"},
 	} {
 		got, err := unit.ParseName(tt.give)
 		if tt.err != "" {
-			if err == nil || !strings.Contains(err.Error(), tt.err) {
+			if !golden.Matches(t, err, tt.err) {
 				t.Errorf("ParseName(%q) = %q, %v, want an error with %q", tt.give, got, err, tt.err)
 			}
 			continue

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -125,34 +126,34 @@ func TestOptions(t *testing.T) {
 
 func TestOptionErrors(t *testing.T) {
 	for _, tt := range []struct{ test, src, want string }{
-		{"a misspelt key", "[X-Cluster]\nMachinOf=db\n", "web.service:2: [X-Cluster] has no setting MachinOf=; use MachineOf="},
-		{"lower case", "[X-Cluster]\nglobal=yes\n", "web.service:2: [X-Cluster] has no setting global=; use Global="},
-		{"not a boolean", "[X-Cluster]\nGlobal=maybe\n", "web.service:2: Global=maybe is neither yes nor no; write yes or no"},
-		{"two words for one", "[X-Cluster]\nMachineID=a b\n", "web.service:2: MachineID= has 2 words; give one"},
-		{"two machines", "[X-Cluster]\nMachineID=a\nMachineID=b\n", "web.service:3: MachineID=b contradicts MachineID=a in line 2; keep one of them"},
-		{"a broken quote", "[X-Cluster]\nConflicts='a\n", `web.service:2: Conflicts=: the quote ' is not closed in "'a"; close it, or escape it with a backslash; as systemd.syntax(7) has it`},
-		{"a broken pattern", "[X-Cluster]\nConflicts=web@[1\n", "web.service:2: Conflicts=web@[1 is not a pattern; close its bracket, as in web@[1-3].service"},
-		{"an unknown specifier", "[X-Cluster]\nMachineOf=db@%H\n", "web.service:2: MachineOf=: %H is known on the unit's machine only; use %n, %N, %p, %P, %i, %I, %j, %J, or %% for a percent sign"},
-		{"a malformed pair", "[X-Cluster]\nMachineMetadata=region\n", `web.service:2: MachineMetadata=: "region" is not a requirement; write it as key=value, key!=value, key<number, key>number, key in a,b or key exists`},
-		{"a specifier that is none", "[X-Cluster]\nMachineOf=db@%Z\n", "web.service:2: MachineOf=: no specifier %Z; use %n, %N, %p, %P, %i, %I, %j, %J, or %% for a percent sign"},
-		{"a percent sign at the end", "[X-Cluster]\nMachineOf=db%\n", `web.service:2: MachineOf=: "db%" ends in a percent sign; use %n, %N, %p, %P, %i, %I, %j, %J, or %% for a percent sign`},
-		{"not a number", "[X-Cluster]\nMachineMetadata=disk>big\n", `web.service:2: MachineMetadata=: "big" is not a number; write it as key=value, key!=value, key<number, key>number, key in a,b or key exists`},
-		{"in what", "[X-Cluster]\nMachineMetadata=disk in\n", `web.service:2: MachineMetadata=: "disk in" is not a requirement; write it as key=value, key!=value, key<number, key>number, key in a,b or key exists`},
-		{"an empty value in a list", "[X-Cluster]\nPrefer=disk in a,,b\n", `web.service:2: Prefer=: "disk in a,,b" has an empty value; write it as key=value, key!=value, key<number, key>number, key in a,b or key exists`},
-		{"wanted and not wanted", "[X-Cluster]\nMachineMetadata=a=b\nMachineMetadata=a!=b\n", "web.service:2: a=b in line 2 and a!=b in line 3 contradict each other; take one of them out"},
-		{"between nothing", "[X-Cluster]\nMachineMetadata=a<5\nMachineMetadata=a>5\n", "web.service:2: a<5 in line 2 and a>5 in line 3 contradict each other; take one of them out"},
-		{"a time without an end", "[X-Cluster]\nUpdateSettle=infinity\n", "web.service:2: UpdateSettle=infinity is not a time that an update may take to settle; write one such as 30s or 2min, up to a day; 0 for none"},
-		{"a priority out of bounds", "[X-Cluster]\nPriority=2000\n", "web.service:2: Priority=2000 is not a priority; give a whole number from -1000 to 1000"},
-		{"a request for nothing", "[X-Cluster]\nRequests=disk=5G\n", `web.service:2: Requests=: "disk=5G" asks for nothing that is known; write it as cpu=0.5, memory=512M or tasks=100; take MemoryMax=, CPUQuota= and TasksMax= where the unit should be limited`},
-		{"a request of no amount", "[X-Cluster]\nRequests=memory=lots\n", `web.service:2: Requests=: "memory=lots" is not an amount; write it as cpu=0.5, memory=512M or tasks=100; take MemoryMax=, CPUQuota= and TasksMax= where the unit should be limited`},
-		{"a request past the limit", "[Service]\nMemoryMax=1G\n[X-Cluster]\nRequests=memory=2G\n", "web.service:4: Requests= in line 4 asks for more memory than MemoryMax= in line 2 allows; take it out: the unit's own limit is what counts"},
-		{"fencing that is none", "[X-Cluster]\nFencing=stonith\n", "web.service:2: Fencing=stonith is not a kind of fencing; write none, lease or manual"},
-		{"fencing everywhere", "[X-Cluster]\nGlobal=yes\nFencing=lease\n", "web.service:2: Global= in line 2 and Fencing= in line 3 contradict each other; take one of them out"},
-		{"replaces itself", "[X-Cluster]\nReplaces=web\n", "web.service:2: Replaces= names the unit itself; name another unit, or take it out"},
-		{"with itself", "[X-Cluster]\nMachineOf=web\n", "web.service:2: MachineOf= names the unit itself; name another unit, or take it out"},
-		{"with what it conflicts with", "[X-Cluster]\nConflicts=db@*\nMachineOf=db@1\n", "web.service:3: MachineOf= in line 3 and Conflicts=db@* in line 2 both mean db@1.service; take one of them out"},
+		{"a misspelt key", "[X-Cluster]\nMachinOf=db\n", "pin:no-setting web.service:2 [X-Cluster] MachinOf="},
+		{"lower case", "[X-Cluster]\nglobal=yes\n", "pin:no-setting-2 web.service:2 [X-Cluster] global="},
+		{"not a boolean", "[X-Cluster]\nGlobal=maybe\n", "pin:neither-yes-nor web.service:2 Global=maybe"},
+		{"two words for one", "[X-Cluster]\nMachineID=a b\n", "pin:has-words web.service:2 MachineID= 2"},
+		{"two machines", "[X-Cluster]\nMachineID=a\nMachineID=b\n", "pin:contradicts-in-line web.service:3 MachineID=b MachineID=a 2"},
+		{"a broken quote", "[X-Cluster]\nConflicts='a\n", "pin:quote-is-not-closed web.service:2 Conflicts= systemd.syntax(7"},
+		{"a broken pattern", "[X-Cluster]\nConflicts=web@[1\n", "pin:not-pattern web.service:2 Conflicts=web@[1 web@[1-3].service"},
+		{"an unknown specifier", "[X-Cluster]\nMachineOf=db@%H\n", "pin:known-on-unit-machine web.service:2 MachineOf="},
+		{"a malformed pair", "[X-Cluster]\nMachineMetadata=region\n", "pin:not-requirement web.service:2 MachineMetadata= region"},
+		{"a specifier that is none", "[X-Cluster]\nMachineOf=db@%Z\n", "pin:no-specifier web.service:2 MachineOf="},
+		{"a percent sign at the end", "[X-Cluster]\nMachineOf=db%\n", "pin:ends-in-percent-sign web.service:2 MachineOf="},
+		{"not a number", "[X-Cluster]\nMachineMetadata=disk>big\n", "pin:not-number web.service:2 MachineMetadata= big"},
+		{"in what", "[X-Cluster]\nMachineMetadata=disk in\n", "pin:disk-in-is-not-requirement web.service:2 MachineMetadata= key=value"},
+		{"an empty value in a list", "[X-Cluster]\nPrefer=disk in a,,b\n", "pin:disk-in-has-empty-value web.service:2 Prefer= key=value"},
+		{"wanted and not wanted", "[X-Cluster]\nMachineMetadata=a=b\nMachineMetadata=a!=b\n", "pin:in-line-and-in-line web.service:2 a=b 2 3"},
+		{"between nothing", "[X-Cluster]\nMachineMetadata=a<5\nMachineMetadata=a>5\n", "pin:in-line-and-in-line-2 web.service:2 a<5 2 a>5 3"},
+		{"a time without an end", "[X-Cluster]\nUpdateSettle=infinity\n", "pin:not-time-that-update-may web.service:2 UpdateSettle=infinity 30s"},
+		{"a priority out of bounds", "[X-Cluster]\nPriority=2000\n", "pin:not-priority web.service:2 Priority=2000 -1000"},
+		{"a request for nothing", "[X-Cluster]\nRequests=disk=5G\n", "pin:asks-for-nothing web.service:2 Requests= disk=5G"},
+		{"a request of no amount", "[X-Cluster]\nRequests=memory=lots\n", "pin:not-amount web.service:2 Requests= memory=lots"},
+		{"a request past the limit", "[Service]\nMemoryMax=1G\n[X-Cluster]\nRequests=memory=2G\n", "pin:in-line-asks-for-more web.service:4 Requests= 4 MemoryMax= 2"},
+		{"fencing that is none", "[X-Cluster]\nFencing=stonith\n", "pin:not-kind-of-fencing web.service:2 Fencing=stonith"},
+		{"fencing everywhere", "[X-Cluster]\nGlobal=yes\nFencing=lease\n", "pin:in-line-and-in-line-3 web.service:2 Global= 2 Fencing= 3"},
+		{"replaces itself", "[X-Cluster]\nReplaces=web\n", "pin:names-unit-itself web.service:2 Replaces="},
+		{"with itself", "[X-Cluster]\nMachineOf=web\n", "pin:names-unit-itself-2 web.service:2 MachineOf="},
+		{"with what it conflicts with", "[X-Cluster]\nConflicts=db@*\nMachineOf=db@1\n", "pin:in-line-and-in-line-4 web.service:3 MachineOf= 3 Conflicts=db@* 2"},
 	} {
-		if got := options("web.service", tt.src); got != tt.want {
+		if got := options("web.service", tt.src); !golden.Equal(t, got, tt.want) {
 			t.Errorf("%s: got\n%s\nwant\n%s", tt.test, got, tt.want)
 		}
 	}

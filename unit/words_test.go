@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -23,13 +24,13 @@ func TestSplitCommand(t *testing.T) {
 		{give: "  /bin/echo\t a  ", want: "|/bin/echo|a"},
 		{give: `"/opt/my prog/x" y`, want: "|/opt/my prog/x|y"},
 		{give: `/bin/echo \`, want: `|/bin/echo|\`},
-		{give: "", err: "it is empty"},
-		{give: "-", err: `nothing follows "-"`},
-		{give: `/bin/echo "a`, err: `the quote " is not closed`},
+		{give: "", err: "is-empty"},
+		{give: "-", err: "nothing-follows -"},
+		{give: `/bin/echo "a`, err: "quote-is-not-closed"},
 	} {
 		prefixes, argv, err := unit.SplitCommand(tt.give)
 		if tt.err != "" {
-			if err == nil || !strings.Contains(err.Error(), tt.err) {
+			if !golden.Matches(t, err, tt.err) {
 				t.Errorf("SplitCommand(%q): %v, want an error with %q", tt.give, err, tt.err)
 			}
 			continue

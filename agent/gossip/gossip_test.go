@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -113,7 +114,7 @@ func TestMachinesSeeEachOther(t *testing.T) {
 
 func TestGossipNeedsItsKey(t *testing.T) {
 	_, err := New(Config{Name: "m1", Log: slog.New(slog.DiscardHandler)})
-	if err == nil || !strings.Contains(err.Error(), "the key has 0 bytes, not 32") {
+	if !golden.Matches(t, err, "key-has-bytes 0 32") {
 		t.Errorf("no key: %v", err)
 	}
 	g, _ := start(t, "m1")

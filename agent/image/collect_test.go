@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // names lists what is here.
@@ -126,10 +128,10 @@ func TestFindAndRemoveByID(t *testing.T) {
 	if got, err := store.Find(img.ConfigID.Short()); err != nil || got.ConfigID != img.ConfigID {
 		t.Errorf("got %v, %v", got, err)
 	}
-	if _, err := store.Find("0000"); err == nil || !strings.Contains(err.Error(), "not here") {
+	if _, err := store.Find("0000"); !golden.Matches(t, err, "not-here") {
 		t.Errorf("got %v", err)
 	}
-	if _, err := store.Remove(t.Context(), img.ConfigID.Short(), false); err == nil || !strings.Contains(err.Error(), "it has several names") {
+	if _, err := store.Remove(t.Context(), img.ConfigID.Short(), false); !golden.Matches(t, err, "several-names") {
 		t.Errorf("got %v", err)
 	}
 	if removed, err := store.Remove(t.Context(), string(img.ConfigID), true); err != nil || len(removed.Untagged) != 3 || len(removed.Layers) != 1 {

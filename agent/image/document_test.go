@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func manifestJSON(mediaType, rest string) string {
@@ -23,19 +25,19 @@ func TestParseDocument(t *testing.T) {
 		{"index", manifestJSON(TypeIndex, indexedField), TypeIndex, ""},
 		{"type only in the header", `{"schemaVersion":2` + indexedField + `}`, TypeIndex, ""},
 		{"type nowhere", `{"schemaVersion":2` + configField + layersField + `}`, "", ""},
-		{"both", manifestJSON(TypeManifest, configField+layersField+indexedField), TypeManifest, "has both layers and manifests"},
-		{"index with a config", manifestJSON(TypeIndex, configField+indexedField), TypeIndex, "has both layers and manifests"},
-		{"other header", manifestJSON(TypeManifest, configField+layersField), TypeIndex, "calls itself"},
-		{"index that calls itself manifest", manifestJSON(TypeManifest, indexedField), "", "its content is something else"},
-		{"key twice", manifestJSON(TypeManifest, configField+layersField+layersField), TypeManifest, `has the key "layers" twice`},
-		{"key with capitals", manifestJSON(TypeManifest, configField+`,"Layers":[]`+layersField), TypeManifest, `has the key "Layers", too like "layers"`},
-		{"old schema", `{"schemaVersion":1,"layers":[]}`, "", "schema version 1"},
-		{"something else", `{"schemaVersion":2}`, "", "is neither an image nor a list of images"},
-		{"no object", `[]`, "", "is not a JSON object"},
-		{"text behind", manifestJSON(TypeManifest, configField+layersField) + "{}", TypeManifest, "has something after its end"},
-		{"bad digest", manifestJSON(TypeManifest, `,"config":{"digest":"sha256:../../x","size":1}`+layersField), TypeManifest, "64 lower-case hexadecimal digits"},
-		{"negative size", manifestJSON(TypeManifest, configField+strings.Replace(layersField, "10", "-1", 1)), TypeManifest, "has a negative size"},
-		{"huge config", manifestJSON(TypeManifest, strings.Replace(configField, "10", "99999999", 1)+layersField), TypeManifest, "its configuration has more than"},
+		{"both", manifestJSON(TypeManifest, configField+layersField+indexedField), TypeManifest, "both-layers-and-manifests"},
+		{"index with a config", manifestJSON(TypeIndex, configField+indexedField), TypeIndex, "both-layers-and-manifests-2"},
+		{"other header", manifestJSON(TypeManifest, configField+layersField), TypeIndex, "calls-itself"},
+		{"index that calls itself manifest", manifestJSON(TypeManifest, indexedField), "", "its-content-is-something-else"},
+		{"key twice", manifestJSON(TypeManifest, configField+layersField+layersField), TypeManifest, "key-twice layers"},
+		{"key with capitals", manifestJSON(TypeManifest, configField+`,"Layers":[]`+layersField), TypeManifest, "key-too-like Layers layers"},
+		{"old schema", `{"schemaVersion":1,"layers":[]}`, "", "schema-version 1"},
+		{"something else", `{"schemaVersion":2}`, "", "neither-image-nor-list"},
+		{"no object", `[]`, "", "not-json-object"},
+		{"text behind", manifestJSON(TypeManifest, configField+layersField) + "{}", TypeManifest, "something-after-its-end"},
+		{"bad digest", manifestJSON(TypeManifest, `,"config":{"digest":"sha256:../../x","size":1}`+layersField), TypeManifest, "lower-case-hexadecimal-digits 64"},
+		{"negative size", manifestJSON(TypeManifest, configField+strings.Replace(layersField, "10", "-1", 1)), TypeManifest, "negative-size"},
+		{"huge config", manifestJSON(TypeManifest, strings.Replace(configField, "10", "99999999", 1)+layersField), TypeManifest, "its-configuration-has-more"},
 	} {
 		doc, err := ParseDocument([]byte(tt.data), tt.contentType)
 		switch {
@@ -43,7 +45,7 @@ func TestParseDocument(t *testing.T) {
 			t.Errorf("%s: %v", tt.name, err)
 		case tt.want == "" && doc.IsIndex() == (len(doc.Layers) == 1):
 			t.Errorf("%s: read as %+v", tt.name, doc)
-		case tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)):
+		case tt.want != "" && !golden.Matches(t, err, tt.want):
 			t.Errorf("%s: got %v, want %s", tt.name, err, tt.want)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func TestChoose(t *testing.T) {
@@ -114,13 +116,13 @@ func offer(s string) Descriptor {
 
 func TestParsePlatformRefuses(t *testing.T) {
 	for _, tt := range []struct{ text, says string }{
-		{"foo", "no architecture foo"},
-		{"linux/foo", "no architecture foo"},
-		{"windows/amd64", "images for windows don't run here"},
-		{"linux/", "write it like linux/arm64"},
-		{"a/b/c/d", "write it like linux/arm64"},
+		{"foo", "no-architecture-foo"},
+		{"linux/foo", "no-architecture-foo-2"},
+		{"windows/amd64", "images-for-windows-dont-run"},
+		{"linux/", "write-it-like linux/arm64"},
+		{"a/b/c/d", "write-it-like-2 linux/arm64"},
 	} {
-		if p, err := ParsePlatform(tt.text); err == nil || !strings.Contains(err.Error(), tt.says) {
+		if p, err := ParsePlatform(tt.text); !golden.Matches(t, err, tt.says) {
 			t.Errorf("%s: %v, %v; want an error that says %q", tt.text, p, err, tt.says)
 		}
 	}

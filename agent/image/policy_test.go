@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func TestPolicyCheck(t *testing.T) {
@@ -58,31 +60,31 @@ func TestPolicyCheck(t *testing.T) {
 
 func TestPolicyThatMakesNoSense(t *testing.T) {
 	for policy, want := range map[string]string{
-		"Allow=x":                                          "p:1: Allow= stands before any section",
-		"[Policy]\nAllow=busybox":                          "p:2: Allow=busybox: busybox is not a registry",
-		"[Policy]\nAllow=docker.io/":                       "write HOST or HOST/NAME",
-		"[Policy]\nAllow=docker.io/a b":                    "is in no image's name",
-		"[Policy]\nBlock=docker.io/library/busybox:latest": "all tags and digests of a name; write docker.io/library/busybox",
-		"[Policy]\nBlock=docker.io/busybox@sha256:12":      "all tags and digests of a name; write docker.io/busybox",
-		"[Policy]\nBlock=docker.io/library/":               "for all images below it, docker.io/library/**",
-		"[Policy]\nBlock=docker.io/library":                "for all images below it, docker.io/library/**",
-		"[Policy]\nBlock=docker.io/library/busybox/":       "write HOST or HOST/NAME",
-		"[Policy]\nBlock=docker.io//busybox":               "name part",
-		"[Policy]\nBlock=docker.io/-*":                     "name part",
-		"[Policy]\nBlock=docker.io/[ab]*":                  "name part",
-		"[Policy]\nBlock=https://docker.io":                "without https://",
-		"[Policy]\nBlock=busybox:latest":                   "is not a registry",
-		"[Policy]\nBlock=team/app":                         "is not a registry",
-		"[Policy]\nBlock=postgres:16":                      "is not a registry",
-		"[Policy]\nBlock=docker.io.":                       "is not a registry",
-		"[Policy]\nRequireDigest=maybe":                    "yes or no",
-		"[Policy]\nAlow=docker.io":                         "unknown key Alow=",
-		"[Policy]\nAllow=":                                 "has no value",
-		"[Store]\nMaxSize=much":                            "such as 10G",
-		"[Store]\nMaxAge=-1h":                              "write a duration",
-		"[Store]\nAllow=docker.io":                         "unknown key Allow=",
+		"Allow=x":                                          "stands-before-any-section p:1 Allow=",
+		"[Policy]\nAllow=busybox":                          "not-registry p:2 Allow=busybox busybox",
+		"[Policy]\nAllow=docker.io/":                       "write-host HOST/NAME",
+		"[Policy]\nAllow=docker.io/a b":                    "in-no-image-name",
+		"[Policy]\nBlock=docker.io/library/busybox:latest": "all-tags-and-digests docker.io/library/busybox",
+		"[Policy]\nBlock=docker.io/busybox@sha256:12":      "all-tags-and-digests-2 docker.io/busybox",
+		"[Policy]\nBlock=docker.io/library/":               "for-all-images-below docker.io/library/**",
+		"[Policy]\nBlock=docker.io/library":                "for-all-images-below-2 docker.io/library/**",
+		"[Policy]\nBlock=docker.io/library/busybox/":       "write-host-2 HOST/NAME",
+		"[Policy]\nBlock=docker.io//busybox":               "name-part",
+		"[Policy]\nBlock=docker.io/-*":                     "name-part-2",
+		"[Policy]\nBlock=docker.io/[ab]*":                  "name-part-3",
+		"[Policy]\nBlock=https://docker.io":                "without",
+		"[Policy]\nBlock=busybox:latest":                   "not-registry-2",
+		"[Policy]\nBlock=team/app":                         "not-registry-3",
+		"[Policy]\nBlock=postgres:16":                      "not-registry-4",
+		"[Policy]\nBlock=docker.io.":                       "not-registry-5",
+		"[Policy]\nRequireDigest=maybe":                    "yes-or",
+		"[Policy]\nAlow=docker.io":                         "unknown-key Alow=",
+		"[Policy]\nAllow=":                                 "no-value",
+		"[Store]\nMaxSize=much":                            "such-as 10G",
+		"[Store]\nMaxAge=-1h":                              "write-duration",
+		"[Store]\nAllow=docker.io":                         "unknown-key-2 Allow=",
 	} {
-		if _, err := ParsePolicy("p", []byte(policy)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := ParsePolicy("p", []byte(policy)); !golden.Matches(t, err, want) {
 			t.Errorf("%q: got %v, want %s", policy, err, want)
 		}
 	}

@@ -3,6 +3,8 @@ package image
 import (
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 const someDigest = "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -36,19 +38,19 @@ func TestParseReference(t *testing.T) {
 
 func TestParseReferenceRefuses(t *testing.T) {
 	for _, tt := range []struct{ in, want string }{
-		{"", `image "": a name is missing`},
-		{"Busybox", `image "Busybox": names are lower case; try busybox`},
-		{"busybox:", `image "busybox:": tag "": a tag is 1 to 128 letters, digits, _, . and -, and does not begin with . or -`},
-		{"../etc", `image "../etc": registry ".." is not a host name`},
-		{"reg.io/../../etc", `image "reg.io/../../etc": name part "..": letters and digits, joined by ., _, __ or -`},
-		{"a//b", `image "a//b": name part "": letters and digits, joined by ., _, __ or -`},
-		{"a___b", `image "a___b": name part "a___b": letters and digits, joined by ., _, __ or -`},
-		{"https://reg.io/a", `image "https://reg.io/a": it is written without https://; try reg.io/a`},
-		{"a@sha512:00", `image "a@sha512:00": digest "sha512:00": unknown kind; only sha256:… is`},
-		{"a@sha256:00", `image "a@sha256:00": digest "sha256:00": sha256: is followed by 64 lower-case hexadecimal digits`},
-		{"reg.io:99999999/a", `image "reg.io:99999999/a": registry "reg.io:99999999" is not a host name`},
+		{"", "name-is-missing"},
+		{"Busybox", "names-are-lower-case Busybox busybox"},
+		{"busybox:", "tag-is-to-letters-digits 1 128"},
+		{"../etc", "registry-is-not-host-name"},
+		{"reg.io/../../etc", "letters-and-digits-joined reg.io/../../etc"},
+		{"a//b", "letters-and-digits-joined-2"},
+		{"a___b", "letters-and-digits-joined-3 a___b"},
+		{"https://reg.io/a", "written-without https://reg.io/a reg.io/a"},
+		{"a@sha512:00", "unknown-kind a@sha512:00 sha512:00"},
+		{"a@sha256:00", "followed-by-lower-case-hexadecimal-digits a@sha256:00 sha256:00 sha256 64"},
+		{"reg.io:99999999/a", "registry-is-not-host-name-2 reg.io:99999999/a reg.io:99999999"},
 	} {
-		if _, err := ParseReference(tt.in); err == nil || err.Error() != tt.want {
+		if _, err := ParseReference(tt.in); !golden.Matches(t, err, tt.want) {
 			t.Errorf("%q:\n got %v\nwant %s", tt.in, err, tt.want)
 		}
 	}

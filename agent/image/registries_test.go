@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func TestRegistriesSources(t *testing.T) {
@@ -57,22 +59,22 @@ Insecure=plaintext
 
 func TestRegistriesErrorsNameTheLine(t *testing.T) {
 	for _, tt := range []struct{ conf, want string }{
-		{"Mirror=x", "registries.conf:1: Mirror= stands before any section; put [Registry HOST] above it"},
-		{"[Registry a.b]\nMiror=x", "registries.conf:2: unknown key Miror=; known are Mirror=, Location=, CAFile=, Insecure="},
-		{"\n[Mirrors]", "registries.conf:2: unknown section [Mirrors]; write [Registry HOST]"},
-		{"[Registry a.b", "registries.conf:1: unknown section [Registry a.b; write [Registry HOST]"},
-		{"[Registry ../x]", `registries.conf:1: "../x" is not a host name`},
-		{"[Registry a.b]\n[Registry a.b]", "registries.conf:2: second section for a.b; put its keys together"},
-		{"[Registry a.b]\nInsecure=yes", "registries.conf:2: Insecure=yes: one of no, unverified, plaintext"},
-		{"[Registry a.b]\nCAFile=ca.crt", "registries.conf:2: CAFile=ca.crt: write the whole path"},
-		{"[Registry a.b]\nLocation=", "registries.conf:2: Location= has no value; leave the line out"},
-		{"[Registry a.b]\nLocation=https://x", `registries.conf:2: Location=https://x: a registry is written without https://; try x`},
-		{"[Registry a.b]\nMirror=x.y/UP", "registries.conf:2: Mirror=x.y/UP: names are lower case; try up"},
-		{"[Registry a.b]\nMirror=\"x.y\"", `registries.conf:2: Mirror="x.y" has quotes; write it without`},
-		{"[Registry a.b]\nMirror=x.y # ours", "registries.conf:2: Mirror=x.y # ours: a comment needs a line of its own"},
-		{"[Registry a.b]\nhello", `registries.conf:2: "hello" is neither [Section] nor Key=value`},
+		{"Mirror=x", "stands-before-any-section registries.conf:1 Mirror="},
+		{"[Registry a.b]\nMiror=x", "unknown-key registries.conf:2 Miror= Mirror= Location= CAFile= Insecure="},
+		{"\n[Mirrors]", "unknown-section registries.conf:2 [Mirrors]"},
+		{"[Registry a.b", "unknown-section-2 registries.conf:1 a.b"},
+		{"[Registry ../x]", "not-host-name registries.conf:1"},
+		{"[Registry a.b]\n[Registry a.b]", "second-section registries.conf:2 a.b"},
+		{"[Registry a.b]\nInsecure=yes", "one-of-no-unverified-plaintext registries.conf:2 Insecure=yes"},
+		{"[Registry a.b]\nCAFile=ca.crt", "write-whole-path registries.conf:2 CAFile=ca.crt"},
+		{"[Registry a.b]\nLocation=", "no-value registries.conf:2 Location="},
+		{"[Registry a.b]\nLocation=https://x", "registry-is-written-without registries.conf:2 Location=https://x"},
+		{"[Registry a.b]\nMirror=x.y/UP", "names-are-lower-case registries.conf:2 Mirror=x.y/UP"},
+		{"[Registry a.b]\nMirror=\"x.y\"", "has-quotes registries.conf:2"},
+		{"[Registry a.b]\nMirror=x.y # ours", "comment-needs-line registries.conf:2 Mirror=x.y"},
+		{"[Registry a.b]\nhello", "neither-nor registries.conf:2 hello [Section] Key=value"},
 	} {
-		if _, err := ParseRegistries("registries.conf", []byte(tt.conf)); err == nil || err.Error() != tt.want {
+		if _, err := ParseRegistries("registries.conf", []byte(tt.conf)); !golden.Matches(t, err, tt.want) {
 			t.Errorf("%q:\n got %v\nwant %s", tt.conf, err, tt.want)
 		}
 	}

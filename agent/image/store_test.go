@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // newStore returns an empty store and a function that puts an image with the
@@ -74,7 +76,7 @@ func layersHere(t *testing.T, s *Store) string {
 func TestResolveOfWhatIsNotHere(t *testing.T) {
 	store, put := newStore(t)
 	_, err := store.Resolve("busybox")
-	if !errors.Is(err, ErrNoImage) || err.Error() != "image busybox: not here; pull it first: nsrun pull busybox" {
+	if !errors.Is(err, ErrNoImage) || !golden.Matches(t, err, "not-here busybox") {
 		t.Errorf("got %v", err)
 	}
 	img := put("busybox", "a")
@@ -91,7 +93,7 @@ func TestResolveOfWhatIsNotHere(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = store.Resolve("busybox")
-	if !errors.Is(err, ErrDamaged) || !strings.HasSuffix(err.Error(), "is missing; repair it: nsrun pull busybox") {
+	if !errors.Is(err, ErrDamaged) || !golden.Matches(t, err, "is-missing busybox") {
 		t.Errorf("got %v", err)
 	}
 	if err := os.WriteFile(store.blobPath(img.ConfigID), []byte("x"), 0o600); err != nil {
@@ -174,7 +176,7 @@ func TestRemoveTakesOnlyWhatNobodyUses(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	_, err = store.Remove(t.Context(), "two", false)
-	if !errors.Is(err, ErrInUse) || err.Error() != "remove image two: in use by container web; remove that first: nsrun rm web" {
+	if !errors.Is(err, ErrInUse) || !golden.Matches(t, err, "remove-image-two web") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := store.Remove(t.Context(), "two", true); err != nil {

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // A machine that loses its address takes the next one on the same network, or where its
@@ -39,7 +41,7 @@ func TestTheNextAddressIsWhereTheLastOneWas(t *testing.T) {
 func TestWithoutItsNetworkItWaits(t *testing.T) {
 	bridge := []located{{on: "nsrun0", prefix: netip.MustParsePrefix("10.87.0.1/16")}}
 	root := t.TempDir()
-	if a, _, err := chooseFrom(bridge, root, Choice{Was: "10.0.0.7", Network: "10.0.0.0/16"}); err == nil || !strings.Contains(err.Error(), "it has lost 10.0.0.7") {
+	if a, _, err := chooseFrom(bridge, root, Choice{Was: "10.0.0.7", Network: "10.0.0.0/16"}); !golden.Matches(t, err, "has-lost 10.0.0.7") {
 		t.Errorf("it goes to %q, %v", a, err)
 	}
 	if a, _, err := chooseFrom(bridge, root, Choice{}); a != "10.87.0.1" {

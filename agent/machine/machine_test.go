@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func write(t *testing.T, root, path, text string) {
@@ -58,7 +60,7 @@ func TestDescribe(t *testing.T) {
 	if m.MemoryBytes != 2048<<10 || m.Cpus == 0 || m.TasksMax != 15000 {
 		t.Errorf("memory %d, cpus %d, tasks %d", m.MemoryBytes, m.Cpus, m.TasksMax)
 	}
-	if _, err := Describe(Config{Address: "m1.example"}); err == nil || !strings.Contains(err.Error(), "is not an IP address") {
+	if _, err := Describe(Config{Address: "m1.example"}); !golden.Matches(t, err, "not-ip-address") {
 		t.Errorf("bad address: %v", err)
 	}
 }

@@ -2,8 +2,9 @@ package network
 
 import (
 	"errors"
-	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func TestHosts(t *testing.T) {
@@ -46,11 +47,11 @@ func TestDefinitions(t *testing.T) {
 	put(Named{ID: "abcdef", Name: "shop", Aliases: []string{"shop.network"}})
 	put(Named{ID: "abcd00", Name: "new", Aliases: []string{"shop.network"}})
 	for name, want := range map[string]string{
-		"shop": "shop", "shop.network": "new", "abcde": "shop", "abcd": "2 networks have ids with that beginning",
-		"none": "make it: nsrun network create none", "x.network": "x-network.service makes it", "../networks/shop": "no such network", "": "no such network",
+		"shop": "shop", "shop.network": "new", "abcde": "shop", "abcd": "networks-have-ids 2",
+		"none": "network-create-none", "x.network": "makes-it x-network.service", "../networks/shop": "no-such-network", "": "no-such-network-2",
 	} {
 		n, err := d.Find(name)
-		if n.Name != want && (err == nil || !strings.Contains(err.Error(), want)) {
+		if n.Name != want && !golden.Matches(t, err, want) {
 			t.Errorf("%q is %q, %v; want %s", name, n.Name, err, want)
 		}
 	}

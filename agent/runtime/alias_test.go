@@ -1,8 +1,9 @@
 package runtime
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // A volume is judged by what it is, not by the name it is given.
@@ -28,31 +29,31 @@ func TestVolumesByOtherNames(t *testing.T) {
 		{"/srv/www", false, ""},
 		{"/data", false, ""},
 		{"/data/systemd", false, ""},
-		{"/tmp/alias", false, "/tmp/alias, which is /run/systemd: would hand the container /run/systemd"},
-		{"/tmp/alias/private", true, "which is /run/systemd/private: would hand"},
-		{"/tmp", false, "which is /run/systemd: would hand"},
-		{"/mnt/two words/volumes", false, "which is /var/lib/docker/volumes: would hand"},
+		{"/tmp/alias", false, "would-hand-container /tmp/alias /run/systemd"},
+		{"/tmp/alias/private", true, "would-hand /run/systemd/private"},
+		{"/tmp", false, "would-hand-2 /run/systemd"},
+		{"/mnt/two words/volumes", false, "would-hand-3 /var/lib/docker/volumes"},
 		{"/mnt/all/app", false, ""},
-		{"/mnt/all/dbus", false, "which is /run/dbus: would hand"},
-		{"/mnt/all", false, "which is /run: would hand"},
+		{"/mnt/all/dbus", false, "would-hand-4 /run/dbus"},
+		{"/mnt/all", false, "would-hand-5 /run"},
 		{"/mnt/root/srv/www", false, ""},
-		{"/mnt/root/var/lib/nsrun", false, "which is /var/lib/nsrun: would hand"},
-		{"/mnt/root", false, "which is /: would hand"},
-		{"/mnt/user/bus", false, "which is /run/user/1000/bus: would hand"},
+		{"/mnt/root/var/lib/nsrun", false, "would-hand-6 /var/lib/nsrun"},
+		{"/mnt/root", false, "would-hand-7"},
+		{"/mnt/user/bus", false, "would-hand-8 /run/user/1000/bus"},
 		{"/mnt/user/app", false, ""},
-		{"/proc", false, "would let the container write into /proc (proc), by which it could rule this machine's kernel; bind it read-only: /proc:/x:ro"},
+		{"/proc", false, "would-let-container-write-into /proc /proc:/x:ro"},
 		{"/proc", true, ""},
-		{"/proc/sys/kernel", false, "write into /proc/sys/kernel (proc)"},
-		{"/sys", false, "(sysfs)"},
+		{"/proc/sys/kernel", false, "write-into-proc /proc/sys/kernel"},
+		{"/sys", false, "sysfs"},
 		{"/sys", true, ""},
-		{"/srv/jail", false, "write into /srv/jail/proc (proc)"},
+		{"/srv/jail", false, "write-into-proc-2 /srv/jail/proc"},
 		{"/srv/jail", true, ""},
 	} {
 		err := checkVolume(mounts, Volume{Source: row.source, Target: "/x", ReadOnly: row.ro})
 		switch {
 		case row.want == "" && err != nil:
 			t.Errorf("%s: %v, want it taken", row.source, err)
-		case row.want != "" && (err == nil || !strings.Contains(err.Error(), row.want)):
+		case row.want != "" && !golden.Matches(t, err, row.want):
 			t.Errorf("%s: %v, want %q", row.source, err, row.want)
 		}
 	}

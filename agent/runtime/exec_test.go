@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // TestMakeExec compares plans with what they should say, except for filter and limits.
@@ -103,13 +104,13 @@ func TestMakeExecRefuses(t *testing.T) {
 		root bool
 		want string
 	}{
-		{ExecSpec{}, true, "no command: write one after the container's name"},
-		{ExecSpec{Argv: []string{""}}, true, "no command: write one after the container's name"},
-		{ExecSpec{Argv: []string{"sh"}, WorkDir: "srv"}, true, "--workdir=srv: must begin with a slash"},
-		{ExecSpec{Argv: []string{"sh"}, User: "ann"}, false, "--user=ann: without root the container has one id, root's; leave --user out"},
+		{ExecSpec{}, true, "write-one-after-container-name"},
+		{ExecSpec{Argv: []string{""}}, true, "write-one-after-container-name-2"},
+		{ExecSpec{Argv: []string{"sh"}, WorkDir: "srv"}, true, "must-begin-with-slash --workdir=srv"},
+		{ExecSpec{Argv: []string{"sh"}, User: "ann"}, false, "without-root-container-has-one --user=ann --user"},
 	} {
 		_, err := MakeExec(row.spec, Joined{Root: row.root})
-		if err == nil || err.Error() != row.want {
+		if !golden.Matches(t, err, row.want) {
 			t.Errorf("%+v: %v, want %s", row.spec, err, row.want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 const denyMkdir = `{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["mkdirat"],"action":"SCMP_ACT_ERRNO","errnoRet":%d}]}`
@@ -56,7 +57,7 @@ func TestProfileIsCompiledOnce(t *testing.T) {
 		t.Errorf("the filter of a container that runs is gone: %v", err)
 	}
 	writeProfile(t, d.filterFile(name), "short")
-	if _, err := d.savedFilter(name); err == nil || !strings.Contains(err.Error(), "not a filter") {
+	if _, err := d.savedFilter(name); !golden.Matches(t, err, "not-filter") {
 		t.Errorf("5 bytes: %v", err)
 	}
 }
@@ -88,13 +89,13 @@ func TestWrongProfileFiles(t *testing.T) {
 	dir := t.TempDir()
 	d, file := NewDir(dir, dir+"/run"), filepath.Join(dir, "p")
 	for _, row := range []struct{ text, want string }{
-		{"", "line 1: EOF"},
-		{"{\n\n\"a\": 1}", `p: line 3: unknown field "a"`},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["x"],"action":"SCMP_ACT_ERRNO"}]}`, "no call has that name"},
-		{strings.Repeat(" ", profileMax+1), "at most 1048576 bytes"},
+		{"", "eof 1"},
+		{"{\n\n\"a\": 1}", "unknown-field 3 a"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["x"],"action":"SCMP_ACT_ERRNO"}]}`, "no-call-has-that-name"},
+		{strings.Repeat(" ", profileMax+1), "at-most-bytes 1048576"},
 	} {
 		writeProfile(t, file, row.text)
-		if _, _, err := d.profileFilter(file, 0); err == nil || !strings.Contains(err.Error(), row.want) || !strings.HasPrefix(err.Error(), "--security-opt=seccomp="+file) {
+		if _, _, err := d.profileFilter(file, 0); !golden.Matches(t, err, row.want) || !strings.HasPrefix(err.Error(), "--security-opt=seccomp="+file) {
 			t.Errorf("%.40q: %v, want %q", row.text, err, row.want)
 		}
 	}
@@ -221,17 +222,17 @@ func TestWrongSecurity(t *testing.T) {
 		spec func(*Spec)
 		want string
 	}{
-		{func(s *Spec) { s.Masked = []string{"/etc/passwd"} }, "only what is below /proc and /sys"},
-		{func(s *Spec) { s.Masked = []string{"/proc/../etc"} }, "only what is below /proc and /sys"},
-		{func(s *Spec) { s.Masked = []string{"/proc"} }, "only what is below /proc and /sys"},
-		{func(s *Spec) { s.Unmasked = []string{"kcore"} }, "write ALL, or paths"},
-		{func(s *Spec) { s.Unmasked = []string{"/proc/["} }, "write ALL, or paths"},
-		{func(s *Spec) { s.Seccomp = "p.json" }, "must begin with a slash"},
-		{func(s *Spec) { s.AppArmor = "a b" }, "one word"},
+		{func(s *Spec) { s.Masked = []string{"/etc/passwd"} }, "only-what-is-below /proc /sys"},
+		{func(s *Spec) { s.Masked = []string{"/proc/../etc"} }, "only-what-is-below-2 /proc /sys"},
+		{func(s *Spec) { s.Masked = []string{"/proc"} }, "only-what-is-below-3 /proc /sys"},
+		{func(s *Spec) { s.Unmasked = []string{"kcore"} }, "write-all-or-paths"},
+		{func(s *Spec) { s.Unmasked = []string{"/proc/["} }, "write-all-or-paths-2"},
+		{func(s *Spec) { s.Seccomp = "p.json" }, "must-begin-with-slash"},
+		{func(s *Spec) { s.AppArmor = "a b" }, "one-word"},
 	} {
 		spec := webSpec()
 		row.spec(&spec)
-		if _, err := Make(spec, rootHost()); err == nil || !strings.Contains(err.Error(), row.want) {
+		if _, err := Make(spec, rootHost()); !golden.Matches(t, err, row.want) {
 			t.Errorf("%v, want %q", err, row.want)
 		}
 	}

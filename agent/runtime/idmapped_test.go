@@ -5,12 +5,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func TestMountsAt(t *testing.T) {
@@ -107,7 +107,7 @@ func TestMachinesIDs(t *testing.T) {
 	}
 	strong := webSpec()
 	strong.IPC, strong.with, strong.CapAdd = "container:a", &shared{name: "a", anyIDs: true}, []string{"SYS_ADMIN"}
-	if p, err := Make(strong, rootHost()); err == nil || !strings.Contains(err.Error(), "with --cap-add SYS_ADMIN; leave one of the two out") {
+	if p, err := Make(strong, rootHost()); !golden.Matches(t, err, "with-leave-one-of-two --cap-add SYS_ADMIN") {
 		t.Errorf("with strong rights, beside one that has the machine's ids: %v, %v", p, err)
 	}
 	spec := webSpec()

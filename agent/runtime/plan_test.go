@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -281,50 +282,50 @@ func TestMakeRefuses(t *testing.T) {
 		root bool
 		want string
 	}{
-		{"a name that leads elsewhere", func(s *Spec) { s.Name = "../web" }, true, `name "../web"`},
-		{"no command", func(s *Spec) { s.Argv = nil }, true, "no command"},
-		{"a working directory that could be anywhere", func(s *Spec) { s.WorkDir = "srv" }, true, "must begin with a slash"},
-		{"a network that isn't there", func(s *Spec) { s.Network = "web" }, true, "there are bridge, none, host, container:NAME and ns:PATH"},
-		{"a bridge without root", func(s *Spec) { s.Layers, s.RootFS, s.Network = nil, "/r", "bridge" }, false, "without root there are --network=none and --network=host"},
-		{"a network by half a path", func(s *Spec) { s.Network = "ns:web" }, true, "write the whole path, such as ns:/run/netns/NAME"},
-		{"a setting of another's network", func(s *Spec) { s.Network = "ns:/run/netns/web"; s.Sysctls = []Sysctl{{"net.core.somaxconn", "1"}} }, true, "that belongs to the other"},
-		{"an alias of two words", func(s *Spec) { s.Network = "bridge"; s.Bridge.Aliases = []string{"a b"} }, true, "is not a host name"},
-		{"a volume over /proc", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/proc/sys"}} }, true, "/proc is the container's own"},
-		{"a volume over /sys, spelled oddly", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/srv/../sys"}} }, true, "/sys is the container's own"},
-		{"the machine's root", func(s *Spec) { s.Layers, s.RootFS = nil, "/" }, true, "--rootfs=/: would hand the container /run/clusterd"},
-		{"a volume over the root", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/"}} }, true, "can't be covered"},
-		{"systemd's socket", func(s *Spec) { s.Volumes = []Volume{{Source: "/run/systemd/private", Target: "/s"}} }, true, "could rule this machine"},
-		{"D-Bus's, by its old path", func(s *Spec) { s.Volumes = []Volume{{Source: "/var/run/dbus/system_bus_socket", Target: "/s"}} }, true, "could rule this machine"},
-		{"clusterd's, by its directory's directory", func(s *Spec) { s.Volumes = []Volume{{Source: "/run", Target: "/s"}} }, true, "could rule this machine"},
-		{"docker's", func(s *Spec) { s.Volumes = []Volume{{Source: "/var/run/docker.sock", Target: "/s"}} }, true, "could rule this machine"},
-		{"a capability nobody has", func(s *Spec) { s.CapAdd = []string{"FLY"} }, true, "no such capability"},
-		{"a setting of the whole machine's", func(s *Spec) { s.Sysctls = []Sysctl{{"kernel.panic", "1"}} }, true, "--sysctl=kernel.panic=1: that is the whole machine's"},
-		{"a setting of the machine's network", func(s *Spec) { s.Network, s.Sysctls = "host", []Sysctl{{"net.ipv4.ip_forward", "1"}} }, true, "with --network=host that is the machine's"},
-		{"a path for a setting", func(s *Spec) { s.Sysctls = []Sysctl{{"net../../kernel/panic", "1"}} }, true, "write it with dots"},
-		{"a line in the host name", func(s *Spec) { s.Hostname = "x\n6.6.6.6 bank" }, true, `--hostname="x\n6.6.6.6 bank": is not one word`},
-		{"a second line of /etc/hosts", func(s *Spec) { s.Names.Hosts = []string{"::1\ta b", "::1%x\n6.6.6.6\tbank"} }, true, `"::1%x\n6.6.6.6\tbank": no line of /etc/hosts`},
-		{"a line in a name server", func(s *Spec) { s.Names.Servers = []string{"::1%x\nnameserver"} }, true, "is not one word"},
-		{"a line in a search domain", func(s *Spec) { s.Names.Search = []string{"a", "b\rc"} }, true, "is not one word"},
-		{"an empty option", func(s *Spec) { s.Names.Options = []string{""} }, true, `"" is not one word`},
-		{"a device over /dev", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: "/dev"}} }, true, "can't be covered"},
-		{"a device over the container's own terminals", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: "/dev/pts"}} }, true, "/dev/pts is the container's own; choose another place: --device=/dev/fuse:/dev/NAME"},
-		{"a device in the container's own memory, spelled oddly", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: "/dev/x/..//shm/y"}} }, true, "/dev/shm is the container's own"},
-		{"a device over a link of the container's", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: "/dev/stdin"}} }, true, "/dev/stdin is the container's own"},
-		{"a device over systemd's socket", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: NotifySocket}} }, true, "/dev/notify is the container's own"},
-		{"D-Bus's for systemd's notification socket", func(s *Spec) { s.Notify = "/run/dbus/system_bus_socket" }, true, "NOTIFY_SOCKET leads to /run/dbus/system_bus_socket, which is not systemd's"},
-		{"clusterd's for it", func(s *Spec) { s.Notify = "/run/clusterd/api.sock" }, true, "take it out of Environment="},
-		{"systemd's control socket for it", func(s *Spec) { s.Notify = "/run/systemd/private" }, true, "which is not systemd's (/run/systemd/notify"},
-		{"a notification socket, spelled so as to lead elsewhere", func(s *Spec) { s.Notify = "/run/systemd/notify/../private" }, true, "which is not systemd's"},
-		{"a notification socket of somebody else's", func(s *Spec) { s.Notify = "/run/user/1000/systemd/notify" }, true, "which is not systemd's (/run/systemd/notify or /run/user/0/systemd/notify)"},
-		{"an abstract notification socket", func(s *Spec) { s.Notify = "@systemd" }, true, "which is not systemd's"},
-		{"groups without root", func(s *Spec) { s.Layers, s.RootFS, s.Groups = nil, "/r", []string{"7"} }, false, "leave --group-add out"},
-		{"the machine's ids without root", func(s *Spec) { s.HostIDs = true }, false, "--userns=host: needs root"},
-		{"more layers than have names", func(s *Spec) { s.Layers = layerNames(layersMax) }, false, "an image of 128 layers: 127 are"},
+		{"a name that leads elsewhere", func(s *Spec) { s.Name = "../web" }, true, "name"},
+		{"no command", func(s *Spec) { s.Argv = nil }, true, "no-command"},
+		{"a working directory that could be anywhere", func(s *Spec) { s.WorkDir = "srv" }, true, "must-begin-with-slash"},
+		{"a network that isn't there", func(s *Spec) { s.Network = "web" }, true, "are-bridge-none-host"},
+		{"a bridge without root", func(s *Spec) { s.Layers, s.RootFS, s.Network = nil, "/r", "bridge" }, false, "without-root --network=none --network=host"},
+		{"a network by half a path", func(s *Spec) { s.Network = "ns:web" }, true, "write-whole-path-such ns:/run/netns/NAME"},
+		{"a setting of another's network", func(s *Spec) { s.Network = "ns:/run/netns/web"; s.Sysctls = []Sysctl{{"net.core.somaxconn", "1"}} }, true, "belongs-to-other"},
+		{"an alias of two words", func(s *Spec) { s.Network = "bridge"; s.Bridge.Aliases = []string{"a b"} }, true, "not-host-name"},
+		{"a volume over /proc", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/proc/sys"}} }, true, "container-own /proc"},
+		{"a volume over /sys, spelled oddly", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/srv/../sys"}} }, true, "container-own-2 /sys"},
+		{"the machine's root", func(s *Spec) { s.Layers, s.RootFS = nil, "/" }, true, "would-hand-container --rootfs=/ /run/clusterd"},
+		{"a volume over the root", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/"}} }, true, "cant-be-covered"},
+		{"systemd's socket", func(s *Spec) { s.Volumes = []Volume{{Source: "/run/systemd/private", Target: "/s"}} }, true, "could-rule-this-machine"},
+		{"D-Bus's, by its old path", func(s *Spec) { s.Volumes = []Volume{{Source: "/var/run/dbus/system_bus_socket", Target: "/s"}} }, true, "could-rule-this-machine-2"},
+		{"clusterd's, by its directory's directory", func(s *Spec) { s.Volumes = []Volume{{Source: "/run", Target: "/s"}} }, true, "could-rule-this-machine-3"},
+		{"docker's", func(s *Spec) { s.Volumes = []Volume{{Source: "/var/run/docker.sock", Target: "/s"}} }, true, "could-rule-this-machine-4"},
+		{"a capability nobody has", func(s *Spec) { s.CapAdd = []string{"FLY"} }, true, "no-such-capability"},
+		{"a setting of the whole machine's", func(s *Spec) { s.Sysctls = []Sysctl{{"kernel.panic", "1"}} }, true, "whole-machine --sysctl=kernel.panic=1"},
+		{"a setting of the machine's network", func(s *Spec) { s.Network, s.Sysctls = "host", []Sysctl{{"net.ipv4.ip_forward", "1"}} }, true, "with-that-is-machine --network=host"},
+		{"a path for a setting", func(s *Spec) { s.Sysctls = []Sysctl{{"net../../kernel/panic", "1"}} }, true, "write-it-with-dots"},
+		{"a line in the host name", func(s *Spec) { s.Hostname = "x\n6.6.6.6 bank" }, true, "not-one-word"},
+		{"a second line of /etc/hosts", func(s *Spec) { s.Names.Hosts = []string{"::1\ta b", "::1%x\n6.6.6.6\tbank"} }, true, "no-line /etc/hosts"},
+		{"a line in a name server", func(s *Spec) { s.Names.Servers = []string{"::1%x\nnameserver"} }, true, "not-one-word-2"},
+		{"a line in a search domain", func(s *Spec) { s.Names.Search = []string{"a", "b\rc"} }, true, "not-one-word-3"},
+		{"an empty option", func(s *Spec) { s.Names.Options = []string{""} }, true, "not-one-word-4"},
+		{"a device over /dev", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: "/dev"}} }, true, "cant-be-covered-2"},
+		{"a device over the container's own terminals", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: "/dev/pts"}} }, true, "container-own-3 /dev/pts --device=/dev/fuse:/dev/NAME"},
+		{"a device in the container's own memory, spelled oddly", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: "/dev/x/..//shm/y"}} }, true, "container-own-4 /dev/shm"},
+		{"a device over a link of the container's", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: "/dev/stdin"}} }, true, "container-own-5 /dev/stdin"},
+		{"a device over systemd's socket", func(s *Spec) { s.Devices = []Device{{Source: "/dev/fuse", Target: NotifySocket}} }, true, "container-own-6 /dev/notify"},
+		{"D-Bus's for systemd's notification socket", func(s *Spec) { s.Notify = "/run/dbus/system_bus_socket" }, true, "leads-to NOTIFY_SOCKET /run/dbus/system_bus_socket"},
+		{"clusterd's for it", func(s *Spec) { s.Notify = "/run/clusterd/api.sock" }, true, "take-it-out Environment="},
+		{"systemd's control socket for it", func(s *Spec) { s.Notify = "/run/systemd/private" }, true, "which-is-not-systemd /run/systemd/notify"},
+		{"a notification socket, spelled so as to lead elsewhere", func(s *Spec) { s.Notify = "/run/systemd/notify/../private" }, true, "which-is-not-systemd-2"},
+		{"a notification socket of somebody else's", func(s *Spec) { s.Notify = "/run/user/1000/systemd/notify" }, true, "which-is-not-systemd-3 /run/systemd/notify /run/user/0/systemd/notify"},
+		{"an abstract notification socket", func(s *Spec) { s.Notify = "@systemd" }, true, "which-is-not-systemd-4"},
+		{"groups without root", func(s *Spec) { s.Layers, s.RootFS, s.Groups = nil, "/r", []string{"7"} }, false, "leave-out --group-add"},
+		{"the machine's ids without root", func(s *Spec) { s.HostIDs = true }, false, "needs-root --userns=host"},
+		{"more layers than have names", func(s *Spec) { s.Layers = layerNames(layersMax) }, false, "image-of-layers 128 127"},
 	} {
 		spec, host := webSpec(), rootHost()
 		host.Root = row.root
 		row.spec(&spec)
-		if _, err := Make(spec, host); err == nil || !strings.Contains(err.Error(), row.want) {
+		if _, err := Make(spec, host); !golden.Matches(t, err, row.want) {
 			t.Errorf("%s: error %v, want one with %q", row.name, err, row.want)
 		}
 	}
@@ -437,14 +438,14 @@ func TestLookUp(t *testing.T) {
 		{spec: "1234", want: userIDs{uid: 1234, gid: 0, home: "/"}, groups: "0"},
 		{spec: "1234:5678", want: userIDs{uid: 1234, gid: 5678, home: "/"}, groups: "5678"},
 		{spec: ":9", want: userIDs{uid: 0, gid: 9, home: "/root"}, groups: "9"},
-		{spec: "nobodyatall", err: "not in the container's /etc/passwd"},
-		{spec: "app:nogroup", err: "not in the container's /etc/group"},
-		{spec: "bad", err: "has no ids"},
-		{spec: "-1", err: "not in the container's /etc/passwd"},
+		{spec: "nobodyatall", err: "not-in-container /etc/passwd"},
+		{spec: "app:nogroup", err: "not-in-container-2 /etc/group"},
+		{spec: "bad", err: "no-ids"},
+		{spec: "-1", err: "not-in-container-3 /etc/passwd"},
 	} {
 		got, err := lookUp(row.spec, []byte(passwd), []byte(group))
 		if row.err != "" {
-			if err == nil || !strings.Contains(err.Error(), row.err) {
+			if !golden.Matches(t, err, row.err) {
 				t.Errorf("%s: error %v, want one with %q", row.spec, err, row.err)
 			}
 			continue

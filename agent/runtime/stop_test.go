@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // TestDeaf: a program that waits for a signal, by a handler or by sigwait, is not deaf,
@@ -86,7 +86,7 @@ func TestKillKillsNoStranger(t *testing.T) {
 	if err := os.WriteFile(live, []byte(another.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.Kill("web", 9); err == nil || !strings.Contains(err.Error(), "not running") {
+	if err := d.Kill("web", 9); !golden.Matches(t, err, "not-running") {
 		t.Errorf("kill: %v", err)
 	}
 	if err := d.Stop("web", "", 0); err != nil {

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -130,7 +131,7 @@ func TestCopyIsEqual(t *testing.T) {
 	} else if !list[0].Used.Before(during) {
 		t.Errorf("the copy is as of %v: what a unit wrote there since %v would count for older", list[0].Used, during)
 	}
-	if err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, read, nothing); err == nil || !strings.Contains(err.Error(), "isn't empty") {
+	if err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, read, nothing); !golden.Matches(t, err, "isnt-empty") {
 		t.Errorf("over one that is there: %v", err)
 	}
 }

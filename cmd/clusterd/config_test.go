@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/identity"
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -119,25 +120,25 @@ func values(config string) string {
 
 func TestConfigErrors(t *testing.T) {
 	for _, c := range []struct{ name, file, want string }{
-		{"an unknown key is named with its line", "[Clusterd]\nApiPort=1\n", "clusterd.conf:2: ApiPort= is unknown"},
-		{"an unknown key without a value", "[Clusterd]\nSocketGrup=\n", "clusterd.conf:2: SocketGrup= is unknown"},
-		{"a setting without a section", "APIPort=1\n", "put a header such as [Clusterd]"},
-		{"an endless duration", "[Clusterd]\nAwayLimit=infinity\n", `AwayLimit=: "infinity" is too long`},
-		{"an unknown section is named", "[Cluster]\nAPIPort=1\n", "clusterd.conf:2: section [Cluster] is unknown"},
-		{"a port out of range", "[Clusterd]\nAPIPort=70000\n", `APIPort=: "70000" is not a port`},
-		{"a number of members that can't be", "[Clusterd]\nMembers=2\n", `Members=: "2" is not 1, 3 or 5`},
-		{"metadata that is not a pair", "[Clusterd]\nMetadata=region\n", `Metadata=: "region" is not key=value`},
-		{"a lease that is too short", "[Clusterd]\nMachineLease=1s\n", "MachineLease=: 1s is too short; the least is 2s"},
-		{"a quota that is too small", "[Clusterd]\nEtcdQuotaMiB=8\n", `EtcdQuotaMiB=: "8" is not a number from 16`},
-		{"an outside etcd without a CA", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\n", "EtcdEndpoints= needs EtcdCA="},
-		{"an outside etcd that knows nobody", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\nEtcdCA=/ca\n", "needs EtcdCert= and EtcdKey=, or EtcdUser="},
-		{"a user without a password", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\nEtcdCA=/ca\nEtcdUser=u\n", "EtcdUser= and EtcdPasswordFile= go together"},
-		{"a user of no etcd", "[Clusterd]\nEtcdUser=u\nEtcdPasswordFile=/p\n", "go with EtcdEndpoints="},
-		{"a CA that isn't there", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\nEtcdCA=/no/ca\nEtcdUser=u\nEtcdPasswordFile=/p\n", "read EtcdCA=: open /no/ca"},
-		{"metadata with a quote", "[Clusterd]\nMetadata=region=\"eu west\"\n", `region="eu: neither a key nor a value has quotes`},
-		{"a group that isn't there", "[Clusterd]\nSocketGroup=nosuch\n", `clusterd.conf:2: SocketGroup=: this machine has no group "nosuch"; make it with groupadd`},
-		{"neither yes nor no", "[Clusterd]\nSocketPublic=perhaps\n", `SocketPublic=: "perhaps" is neither yes nor no`},
-		{"a relative directory", "[Clusterd]\nDataDir=x\n", `DataDir=: "x" is not an absolute path`},
+		{"an unknown key is named with its line", "[Clusterd]\nApiPort=1\n", "pin:is-unknown clusterd.conf:2 ApiPort="},
+		{"an unknown key without a value", "[Clusterd]\nSocketGrup=\n", "pin:is-unknown-2 clusterd.conf:2 SocketGrup="},
+		{"a setting without a section", "APIPort=1\n", "pin:put-header-such [Clusterd]"},
+		{"an endless duration", "[Clusterd]\nAwayLimit=infinity\n", "pin:too-long AwayLimit= infinity"},
+		{"an unknown section is named", "[Cluster]\nAPIPort=1\n", "pin:section-is-unknown clusterd.conf:2 [Cluster]"},
+		{"a port out of range", "[Clusterd]\nAPIPort=70000\n", "pin:not-port APIPort= 70000"},
+		{"a number of members that can't be", "[Clusterd]\nMembers=2\n", "pin:not-or Members= 2 1 3 5"},
+		{"metadata that is not a pair", "[Clusterd]\nMetadata=region\n", "pin:is-not Metadata= region key=value"},
+		{"a lease that is too short", "[Clusterd]\nMachineLease=1s\n", "pin:too-short MachineLease= 1s 2s"},
+		{"a quota that is too small", "[Clusterd]\nEtcdQuotaMiB=8\n", "pin:not-number EtcdQuotaMiB= 8 16"},
+		{"an outside etcd without a CA", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\n", "pin:needs-ca EtcdEndpoints= EtcdCA="},
+		{"an outside etcd that knows nobody", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\nEtcdCA=/ca\n", "pin:needs-and EtcdCert= EtcdKey= EtcdUser="},
+		{"a user without a password", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\nEtcdCA=/ca\nEtcdUser=u\n", "pin:and-go-together EtcdUser= EtcdPasswordFile="},
+		{"a user of no etcd", "[Clusterd]\nEtcdUser=u\nEtcdPasswordFile=/p\n", "pin:go-with EtcdEndpoints="},
+		{"a CA that isn't there", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\nEtcdCA=/no/ca\nEtcdUser=u\nEtcdPasswordFile=/p\n", "pin:open EtcdCA= /no/ca"},
+		{"metadata with a quote", "[Clusterd]\nMetadata=region=\"eu west\"\n", "pin:neither-key-nor-value"},
+		{"a group that isn't there", "[Clusterd]\nSocketGroup=nosuch\n", "pin:machine-has-no-group clusterd.conf:2 SocketGroup= nosuch"},
+		{"neither yes nor no", "[Clusterd]\nSocketPublic=perhaps\n", "pin:neither-yes-nor SocketPublic= perhaps"},
+		{"a relative directory", "[Clusterd]\nDataDir=x\n", "pin:x-is-not-absolute-path DataDir= x"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var stdout, stderr bytes.Buffer
@@ -145,8 +146,8 @@ func TestConfigErrors(t *testing.T) {
 			if code := run([]string{"--config", path, "--check-config"}, &stdout, &stderr); code != api.ExitUsage {
 				t.Errorf("exit %d, want %d", code, api.ExitUsage)
 			}
-			if !strings.Contains(stderr.String(), c.want) {
-				t.Errorf("stderr is %q, want %q in it", stderr.String(), c.want)
+			if !golden.Equal(t, stderr.String(), c.want) {
+				t.Errorf("stderr is %q, want %q", stderr.String(), c.want)
 			}
 		})
 	}

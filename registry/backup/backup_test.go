@@ -10,6 +10,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/snapshot"
 )
@@ -48,13 +49,13 @@ func TestBackup(t *testing.T) {
 		by   age.Identity
 		want string
 	}{
-		"another key":  {file.Bytes(), other, "doesn't open it"},
-		"cut short":    {file.Bytes()[:file.Len()-1], key, "copy or save it again"},
-		"altered":      {append(slices.Clone(file.Bytes()[:file.Len()-1]), file.Bytes()[file.Len()-1]^1), key, "copy or save it again"},
-		"another file": {[]byte("[Service]\n"), key, "not a backup"},
-		"nothing":      {nil, key, "not a backup"},
+		"another key":  {file.Bytes(), other, "doesnt-open"},
+		"cut short":    {file.Bytes()[:file.Len()-1], key, "copy-or-save-it-again"},
+		"altered":      {append(slices.Clone(file.Bytes()[:file.Len()-1]), file.Bytes()[file.Len()-1]^1), key, "copy-or-save-it-again-2"},
+		"another file": {[]byte("[Service]\n"), key, "not-backup"},
+		"nothing":      {nil, key, "not-backup-2"},
 	} {
-		if _, err := Open(bytes.NewReader(test.file), test.by); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := Open(bytes.NewReader(test.file), test.by); !golden.Matches(t, err, test.want) {
 			t.Errorf("%s: got %v, want %q in it", what, err, test.want)
 		}
 	}

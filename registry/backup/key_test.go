@@ -7,12 +7,13 @@ import (
 	"crypto/rsa"
 	"encoding/pem"
 	"io"
-	"strings"
 	"testing"
 
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func check[T any](value T, err error) T {
@@ -64,7 +65,7 @@ func TestKeysWithAndWithoutPassphrase(t *testing.T) {
 			t.Errorf("%s, with a wrong passphrase: %v", c.name, err)
 		}
 	}
-	if _, err := ParseKey([]byte(own.Recipient().String()), nil); err == nil || !strings.Contains(err.Error(), "public key") {
+	if _, err := ParseKey([]byte(own.Recipient().String()), nil); !golden.Matches(t, err, "public-key") {
 		t.Errorf("a public key: %v", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -39,7 +40,7 @@ func TestFleetWithoutUnits(t *testing.T) {
 
 func TestPagesWithoutEnd(t *testing.T) {
 	_, err := fetchFrom(t, `{"units": [{"name": "a.service"}], "nextPageToken": "same"}`)
-	if api.ExitCode(err) != api.ExitFailed || !strings.Contains(err.Error(), "the same page again") {
+	if api.ExitCode(err) != api.ExitFailed || !golden.Matches(t, err, "same-page-again") {
 		t.Errorf("%v", err)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 const cluster = "c0ffee"
@@ -174,11 +176,11 @@ func TestJoinerWithWrongClock(t *testing.T) {
 	chain := []*x509.Certificate{server, a.Certificate}
 	for now, want := range map[time.Time]string{
 		time.Now(): "",
-		time.Now().Add(-20 * 365 * 24 * time.Hour): "set the clock",
-		time.Now().Add(Validity + 24*time.Hour):    "set the clock",
+		time.Now().Add(-20 * 365 * 24 * time.Hour): "set-clock",
+		time.Now().Add(Validity + 24*time.Hour):    "set-clock-2",
 	} {
 		err := verifyPinned(chain, Pin(a.Certificate), now)
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || err != nil && !golden.Matches(t, err, want) {
 			t.Errorf("at %v: %v, want %q", now, err, want)
 		}
 	}
@@ -193,7 +195,7 @@ func TestVerifyExpired(t *testing.T) {
 	}
 	c.now = func() time.Time { return time.Now().Add(Validity + time.Hour) }
 	_, err := c.Verify(peer)
-	if err == nil || !strings.Contains(err.Error(), "renew the certificate") || errors.Is(err, ErrForeign) {
+	if !golden.Matches(t, err, "renew-certificate") || errors.Is(err, ErrForeign) {
 		t.Errorf("expired certificate: %v", err)
 	}
 }
@@ -239,17 +241,17 @@ func TestToken(t *testing.T) {
 		t.Errorf("read back as %+v", got)
 	}
 	for _, test := range []struct{ text, want string }{
-		{"", "is empty"},
-		{"hello", "doesn't begin with"},
-		{text[:len(text)-1], "secret is damaged"},
-		{text[:60], "was it cut off"},
-		{strings.Replace(text, pin, pin[1:], 1), "fingerprint is damaged"},
-		{strings.Replace(text, pin, strings.ToUpper(pin), 1), "fingerprint is damaged"},
+		{"", "is-empty"},
+		{"hello", "doesnt-begin"},
+		{text[:len(text)-1], "secret-is-damaged"},
+		{text[:60], "was-it-cut-off"},
+		{strings.Replace(text, pin, pin[1:], 1), "fingerprint-is-damaged"},
+		{strings.Replace(text, pin, strings.ToUpper(pin), 1), "fingerprint-is-damaged-2"},
 		{strings.Replace(text, "/7421", "", 1), "want host/port"},
-		{strings.Replace(text, "/7421", "/0", 1), "want host/port"},
-		{strings.Repeat("x", 5000), "5000 characters"},
+		{strings.Replace(text, "/7421", "/0", 1), "want-2 host/port"},
+		{strings.Repeat("x", 5000), "characters 5000"},
 	} {
-		if _, err := ParseToken(test.text); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := ParseToken(test.text); !golden.Matches(t, err, test.want) {
 			t.Errorf("ParseToken(%.80q): %v, want %q", test.text, err, test.want)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -135,7 +136,7 @@ func TestMachinesMayRead(t *testing.T) {
 	}()
 	within(t, "a watch", begun)
 	r.put(registry.RemovedKey(machineB), &registry.Removed{})
-	if err := within(t, "the end of the watch", ended); api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "was removed from the cluster") {
+	if err := within(t, "the end of the watch", ended); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "was-removed-from-cluster") {
 		t.Errorf("a watch of a machine that was removed: %v", err)
 	}
 	if err := r.copy.Fresh(r.ctx); err != nil {
@@ -263,7 +264,7 @@ func TestJoin(t *testing.T) {
 	if joined.Cluster != testCluster || len(joined.GossipKey) != 32 || len(joined.Gates) != 1 || len(joined.Gossip) != 1 || len(joined.APIs) != 1 {
 		t.Errorf("answer is %+v", joined)
 	}
-	if _, err := r.joinAs(machineC, text); api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "the token is not good: it was used") {
+	if _, err := r.joinAs(machineC, text); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "token-is-not-good") {
 		t.Errorf("the token once more: %v", err)
 	}
 
@@ -285,7 +286,7 @@ func TestJoin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.joinAs(machineC, wrong); api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "not the one the token names") {
+	if _, err := r.joinAs(machineC, wrong); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "not-one-token-names") {
 		t.Errorf("a token of another authority: exit %d, %v", api.ExitCode(err), err)
 	}
 	forged := strings.Replace(good, parsed.Secret, "AAAAAAAAAAAAAAAAAAAAAA", 1)
@@ -309,7 +310,7 @@ func TestMachineIdInUseIsRefused(t *testing.T) {
 	r := newRig(t)
 	text := r.token(0)
 	_, err := r.joinAs(machineA, text)
-	if api.ExitCode(err) != api.ExitFailed || !strings.Contains(err.Error(), "is in use by alpha (127.0.0.1)") {
+	if api.ExitCode(err) != api.ExitFailed || !golden.Matches(t, err, "in-use alpha 127.0.0.1") {
 		t.Fatalf("exit %d: %v", api.ExitCode(err), err)
 	}
 	if _, err := r.joinAs(machineB, text); err != nil {
@@ -328,13 +329,13 @@ func TestJoinTakesNobodysPlace(t *testing.T) {
 	r.put(registry.MemberKey(machineB), &registry.Member{EtcdId: 7})
 	text := r.token(0)
 	_, err := r.joinAs(machineB, text)
-	if api.ExitCode(err) != api.ExitFailed || !strings.Contains(err.Error(), "is that of beta (127.0.0.1), which is silent; if this is that machine, set up again, take the old one out first: clusterctl machine remove") {
+	if api.ExitCode(err) != api.ExitFailed || !golden.Matches(t, err, "of-which-is-silent beta 127.0.0.1") {
 		t.Errorf("registered: %v", err)
 	}
 	if _, err := r.client.RemoveMachine(r.ctx, "beta", false); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.joinAs(machineB, text); api.ExitCode(err) != api.ExitFailed || !strings.Contains(err.Error(), "is still being taken out") {
+	if _, err := r.joinAs(machineB, text); api.ExitCode(err) != api.ExitFailed || !golden.Matches(t, err, "still-being-taken-out") {
 		t.Errorf("etcd member: %v", err)
 	}
 	r.write(registry.Op{Delete: registry.Single(registry.MemberKey(machineB))})
@@ -383,7 +384,7 @@ func TestWithoutTokenNothingIsLearnt(t *testing.T) {
 	own, csr := selfSigned(t)
 	client := r.dial("https://"+r.tcp, pki.JoinTLS(own, token.Pin))
 	_, err = client.Join(r.ctx, api.JoinRequest{Secret: strings.Repeat("x", strangerBodyMax), Machine: machineC, Hostname: "x", Address: "127.0.0.1", CSR: csr})
-	if err == nil || !strings.Contains(err.Error(), "larger than 64 KiB") {
+	if api.IDOf(err) != "bad-input" || !golden.Matches(t, err, "larger-than-kib 64") {
 		t.Errorf("a stranger with much to say: %v", err)
 	}
 }
@@ -397,7 +398,7 @@ func TestRemovedMachineHasToJoinAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.put(registry.MemberKey(machineB), &registry.Member{})
-	if _, err := asB.ControlCredentials(r.ctx, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "was removed from the cluster; join it again") {
+	if _, err := asB.ControlCredentials(r.ctx, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "was-removed-from-cluster") {
 		t.Errorf("removed: %v", err)
 	}
 	r.write(registry.Op{Delete: registry.Single(registry.MemberKey(machineB))})
@@ -539,13 +540,13 @@ func TestARenewedCertificateNamesTheNewAddress(t *testing.T) {
 
 func TestDialErrors(t *testing.T) {
 	for _, test := range []struct{ endpoint, want string }{
-		{"", "endpoint is empty"},
-		{"http://10.0.0.1:7421", "never listens in plain text"},
-		{"https://10.0.0.1", "no host and port"},
-		{"https://10.0.0.1:7421", "no certificate to show"},
-		{"/run/clusterd/clusterd.sock", "want unix:///path"},
+		{"", "endpoint-is-empty"},
+		{"http://10.0.0.1:7421", "never-listens-in-plain-text"},
+		{"https://10.0.0.1", "no-host-and-port"},
+		{"https://10.0.0.1:7421", "no-certificate-to-show"},
+		{"/run/clusterd/clusterd.sock", "want"},
 	} {
-		if _, err := api.Dial(test.endpoint, nil); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := api.Dial(test.endpoint, nil); !golden.Matches(t, err, test.want) {
 			t.Errorf("Dial(%q): %v, want %q", test.endpoint, err, test.want)
 		}
 	}
@@ -607,7 +608,7 @@ func TestClientLeavesAClusterdThatHangs(t *testing.T) {
 	})
 	_, err = only.Units(r.ctx)
 	change.Wait()
-	if api.ExitCode(err) != api.ExitNoAnswer || !strings.Contains(err.Error(), "does its clusterd hang?") {
+	if api.ExitCode(err) != api.ExitNoAnswer || !golden.Matches(t, err, "does-its-clusterd-hang") {
 		t.Errorf("only that one: exit %d, %v", api.ExitCode(err), err)
 	}
 }

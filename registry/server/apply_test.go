@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -106,30 +107,30 @@ func TestApplyChanges(t *testing.T) {
 		{"submitting the same again changes nothing", api.Change{Name: "web.service", File: h}, at("web.service", h) + " inactive generation 1"},
 		{"starting", api.Change{Name: "web.service", Target: api.TargetLaunched}, at("web.service", h) + " launched generation 2"},
 		{"starting once more counts", api.Change{Name: "web.service", Target: api.TargetLaunched}, at("web.service", h) + " launched generation 3"},
-		{"another file without leave", api.Change{Name: "web.service", File: o}, "exit 1: web.service: the cluster has it with another file"},
+		{"another file without leave", api.Change{Name: "web.service", File: o}, "exit 1: pin:cluster-has-it-with-another web.service"},
 		{"another file with leave", api.Change{Name: "web.service", File: o, Replace: true}, at("web.service", o) + " launched generation 4"},
 		{"restart", api.Change{Name: "web.service", Restart: true}, at("web.service", o) + " launched generation 5"},
 		{"stop", api.Change{Name: "web.service", Target: api.TargetLoaded}, at("web.service", o) + " loaded generation 6"},
-		{"restart of what is not to run", api.Change{Name: "web.service", Restart: true}, "exit 1: restart web.service: it is not to run"},
+		{"restart of what is not to run", api.Change{Name: "web.service", Restart: true}, "exit 1: pin:not-to-run web.service"},
 		{"unload", api.Change{Name: "web.service", Target: api.TargetInactive}, at("web.service", o) + " inactive generation 7"},
 		{"unload once more changes nothing", api.Change{Name: "web.service", Target: api.TargetInactive}, at("web.service", o) + " inactive generation 7"},
 		{"destroy", api.Change{Name: "web.service", Target: api.TargetGone}, at("web.service", o) + " gone generation 8"},
 		{"destroy once more changes nothing", api.Change{Name: "web.service", Target: api.TargetGone}, at("web.service", o) + " gone generation 8"},
-		{"starting what is being destroyed", api.Change{Name: "web.service", Target: api.TargetLaunched}, "exit 4: web.service: not in the registry; submit it first"},
+		{"starting what is being destroyed", api.Change{Name: "web.service", Target: api.TargetLaunched}, "exit 4: pin:not-in-registry web.service"},
 		{"submitting it again revives it", api.Change{Name: "web.service", File: h, Target: api.TargetLaunched}, at("web.service", h) + " launched generation 9"},
 		{"an instance takes its template's file", api.Change{Name: "tmpl@1.service", Target: api.TargetLaunched}, at("tmpl@1.service", h) + " launched generation 1"},
-		{"but not when it has to exist", api.Change{Name: "tmpl@2.service", Target: api.TargetLoaded, Existing: true}, "exit 4: tmpl@2.service: not in the registry"},
-		{"nor to be restarted", api.Change{Name: "tmpl@2.service", Restart: true}, "exit 4: tmpl@2.service: not in the registry"},
-		{"nor to be destroyed", api.Change{Name: "tmpl@2.service", Target: api.TargetGone}, "exit 4: tmpl@2.service: not in the registry"},
-		{"a template doesn't run", api.Change{Name: "tmpl@.service", Target: api.TargetLaunched}, "exit 2: tmpl@.service: a template can't run; use an instance of it, such as tmpl@1.service"},
-		{"an unknown unit", api.Change{Name: "nobody.service", Target: api.TargetLaunched}, "exit 4: nobody.service: not in the registry; submit it first: clusterctl submit nobody.service"},
-		{"an unknown file", api.Change{Name: "new.service", File: unit.HashOf(nil)}, "exit 2: new.service: file e3b0c44 is not in the registry"},
-		{"a path for a name", api.Change{Name: "a/b.service", Target: api.TargetGone}, "exit 2: unit name \"a/b.service\": it contains a /"},
-		{"a short name", api.Change{Name: "web", Target: api.TargetGone}, "exit 2: unit name web: give it in full: web.service"},
-		{"no such target", api.Change{Name: "web.service", Target: "running"}, "exit 2: web.service: there is no target"},
+		{"but not when it has to exist", api.Change{Name: "tmpl@2.service", Target: api.TargetLoaded, Existing: true}, "exit 4: pin:not-in-registry-2 tmpl@2.service"},
+		{"nor to be restarted", api.Change{Name: "tmpl@2.service", Restart: true}, "exit 4: pin:not-in-registry-3 tmpl@2.service"},
+		{"nor to be destroyed", api.Change{Name: "tmpl@2.service", Target: api.TargetGone}, "exit 4: pin:not-in-registry-4 tmpl@2.service"},
+		{"a template doesn't run", api.Change{Name: "tmpl@.service", Target: api.TargetLaunched}, "exit 2: pin:template-cant-run tmpl@.service tmpl@1.service"},
+		{"an unknown unit", api.Change{Name: "nobody.service", Target: api.TargetLaunched}, "exit 4: pin:not-in-registry-5 nobody.service"},
+		{"an unknown file", api.Change{Name: "new.service", File: unit.HashOf(nil)}, "exit 2: pin:file-is-not-in-registry new.service e3b0c44"},
+		{"a path for a name", api.Change{Name: "a/b.service", Target: api.TargetGone}, "exit 2: pin:it-contains a/b.service"},
+		{"a short name", api.Change{Name: "web", Target: api.TargetGone}, "exit 2: pin:give-it-in-full web web.service"},
+		{"no such target", api.Change{Name: "web.service", Target: "running"}, "exit 2: pin:no-target web.service"},
 	} {
 		t.Run(step.name, func(t *testing.T) {
-			if got := r.change(step.change); !strings.HasPrefix(got, step.want) {
+			if got := r.change(step.change); !strings.HasPrefix(got, step.want) && !golden.Equal(t, got, step.want) {
 				t.Fatalf("got  %s\nwant %s", got, step.want)
 			}
 		})
@@ -150,14 +151,14 @@ func TestApplyChanges(t *testing.T) {
 func TestApplyChecksFiles(t *testing.T) {
 	r := newRig(t)
 	for _, test := range []struct{ name, src, want string }{
-		{"not a unit file", "ExecStart=/bin/a\n", "bad.service:1"},
-		{"an option that contradicts another", "[Service]\nExecStart=/bin/a\n[X-Cluster]\nGlobal=yes\nMachineID=abc\n", "contradict each other"},
+		{"not a unit file", "ExecStart=/bin/a\n", "bad-service-1 bad.service:1"},
+		{"an option that contradicts another", "[Service]\nExecStart=/bin/a\n[X-Cluster]\nGlobal=yes\nMachineID=abc\n", "contradict-each-other"},
 	} {
 		_, err := r.submit(test.src, "", "good.service", "bad.service")
 		if test.name == "not a unit file" {
 			_, err = r.submit(test.src, "", "bad.service")
 		}
-		if api.ExitCode(err) != api.ExitUsage || !strings.Contains(err.Error(), test.want) {
+		if api.ExitCode(err) != api.ExitUsage || !golden.Matches(t, err, test.want) {
 			t.Errorf("%s: exit %d, %v", test.name, api.ExitCode(err), err)
 		}
 	}

@@ -2,9 +2,9 @@ package server
 
 import (
 	"bytes"
-	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -29,7 +29,7 @@ func TestFilesComeWithAUnit(t *testing.T) {
 	request.Changes = []api.Change{{Name: "web.service", File: hash}}
 
 	lacking := api.Apply{Files: map[unit.Hash][]byte{hash: text}, Changes: request.Changes}
-	if _, err := r.client.Apply(r.ctx, lacking); err == nil || api.ExitCode(err) != api.ExitUsage || !strings.Contains(err.Error(), "web.service: conf/a, which comes with it, is not in the registry") {
+	if _, err := r.client.Apply(r.ctx, lacking); err == nil || api.ExitCode(err) != api.ExitUsage || !golden.Matches(t, err, "which-comes web.service conf/a") {
 		t.Errorf("without its files: %v", err)
 	}
 	if _, err := r.client.Apply(r.ctx, request); err != nil {
@@ -63,7 +63,7 @@ func TestTooMuchBesideAUnit(t *testing.T) {
 		Files:   map[unit.Hash][]byte{unit.HashOf(text): text, unit.HashOf(content): content},
 		Changes: []api.Change{{Name: "web.service", File: unit.HashOf(text)}},
 	})
-	if api.ExitCode(err) != api.ExitUsage || !strings.Contains(err.Error(), "one file may have 512 KiB, all 8 MiB") {
+	if api.ExitCode(err) != api.ExitUsage || !golden.Matches(t, err, "one-file-may-have-kib 512 8") {
 		t.Errorf("one that is too large: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -40,13 +41,13 @@ func TestMoveUnit(t *testing.T) {
 		exit          int
 		says          string
 	}{
-		{"web.service", "nobody", api.ExitUnknown, "no such machine"},
-		{"none.service", "beta", api.ExitUnknown, "not in the registry"},
-		{"idle.service", "beta", api.ExitFailed, "start it first: clusterctl start idle.service"},
-		{"global.service", "beta", api.ExitUsage, "it is global"},
+		{"web.service", "nobody", api.ExitUnknown, "no-such-machine"},
+		{"none.service", "beta", api.ExitUnknown, "not-in-registry"},
+		{"idle.service", "beta", api.ExitFailed, "start-it-first idle.service"},
+		{"global.service", "beta", api.ExitUsage, "is-global"},
 	} {
 		_, err := r.client.Move(r.ctx, unit.Name(tt.unit), registry.MachineID(tt.machine))
-		if api.ExitCode(err) != tt.exit || !strings.Contains(err.Error(), tt.says) {
+		if api.ExitCode(err) != tt.exit || !golden.Matches(t, err, tt.says) {
 			t.Errorf("move %s to %s: exit %d, %v", tt.unit, tt.machine, api.ExitCode(err), err)
 		}
 	}
@@ -55,7 +56,7 @@ func TestMoveUnit(t *testing.T) {
 func TestConfirmDead(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1")
-	if err := r.client.ConfirmDead(r.ctx, "alpha"); api.ExitCode(err) != api.ExitFailed || !strings.Contains(err.Error(), "alpha keeps its lease") {
+	if err := r.client.ConfirmDead(r.ctx, "alpha"); api.ExitCode(err) != api.ExitFailed || !golden.Matches(t, err, "keeps-its-lease alpha") {
 		t.Errorf("one that is alive: %v", err)
 	}
 	if err := r.client.ConfirmDead(r.ctx, "nobody"); api.ExitCode(err) != api.ExitUnknown {
@@ -110,7 +111,7 @@ func TestNewerSettingsAreKept(t *testing.T) {
 	r := newRig(t)
 	r.put(registry.SettingsKey(machineA), &registry.Settings{Version: registry.RecordVersion + 1, Cordon: true})
 	no := false
-	if err := r.client.SetMachine(r.ctx, "alpha", api.SettingsChange{Cordon: &no, Drain: &no}); err == nil || !strings.HasSuffix(err.Error(), "; upgrade this machine's clusterd") {
+	if err := r.client.SetMachine(r.ctx, "alpha", api.SettingsChange{Cordon: &no, Drain: &no}); !golden.Matches(t, err, "upgrade-this-machine-clusterd") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -137,7 +138,7 @@ func TestOlderRemovalReachesOrdinaryMachines(t *testing.T) {
 		ordinary, _, at := serve(t, ctx, &running, config)
 		ordinary.LearnOperators(view)
 		_, err := r.dial("https://"+at, held.ClientTLS(pki.Machine, pki.Control)).Version(ctx)
-		if err == nil || !strings.Contains(err.Error(), "was removed from the cluster") {
+		if api.IDOf(err) != "refused" || !golden.Matches(t, err, "was-removed-from-cluster") {
 			t.Errorf("with the registry at revision %d: %v", view.Revision(), err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -50,7 +51,7 @@ func TestAnAwayMachineWithAFencedUnitIsNotRemoved(t *testing.T) {
 	r.mustSubmit("[Service]\nExecStart=/bin/true\n[X-Cluster]\nFencing=lease\n", "launched", "db.service")
 	r.put(registry.AssignmentKey(machineB, "db.service"), &registry.Assignment{File: r.unit("db.service").File, Target: registry.Target_LAUNCHED})
 	r.put(registry.AwayKey(machineB), &registry.Away{SinceUnixMs: time.Now().UnixMilli()})
-	if _, err := r.client.RemoveMachine(r.ctx, "beta", false); err == nil || !strings.Contains(err.Error(), "db.service, which has Fencing=, may still run there") {
+	if _, err := r.client.RemoveMachine(r.ctx, "beta", false); api.IDOf(err) != "failed" || !golden.Matches(t, err, "which-has-may-still-run db.service Fencing=") {
 		t.Errorf("while it is away: %v", err)
 	}
 	if err := r.client.ConfirmDead(r.ctx, "beta"); err != nil {

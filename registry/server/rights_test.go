@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -67,7 +68,7 @@ func TestRevokedOnOpenConnections(t *testing.T) {
 		t.Fatalf("revoked: %+v, %v", done, err)
 	}
 	for what, err := range map[string]error{"journal": within(t, "journal", ann.journal), "watch": within(t, "watch", ann.watch)} {
-		if api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "the certificate of ann was revoked") {
+		if api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "certificate-of-was-revoked ann") {
 			t.Errorf("%s of a person without rights: exit %d, %v", what, api.ExitCode(err), err)
 		}
 	}
@@ -102,7 +103,7 @@ func TestExpiredOnAnOpenConnection(t *testing.T) {
 		if err == nil {
 			continue
 		}
-		if api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "ended on") {
+		if api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "ended-on") {
 			t.Errorf("exit %d, %v", api.ExitCode(err), err)
 		}
 	}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"flag"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -15,12 +14,11 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/route"
 )
-
-var update = flag.Bool("update", false, "write testdata/roles.txt again")
 
 var pathParameter = regexp.MustCompile(`\{[^}]*\}`)
 
@@ -57,7 +55,7 @@ func TestRolesOfCallsAreAsRecorded(t *testing.T) {
 		}
 		lines[line], all = call, all+line
 	}
-	if *update {
+	if golden.Updating() {
 		if err := os.WriteFile(file, []byte(all), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/server/machines"
@@ -255,7 +256,7 @@ func TestRemoveMachine(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1")
 	r.put(registry.SettingsKey(machineB), &registry.Settings{Cordon: true})
-	if _, err := r.client.RemoveMachine(r.ctx, machineA, false); api.ExitCode(err) != api.ExitFailed || !strings.Contains(err.Error(), "alpha is alive") {
+	if _, err := r.client.RemoveMachine(r.ctx, machineA, false); api.ExitCode(err) != api.ExitFailed || !golden.Matches(t, err, "is-alive alpha") {
 		t.Errorf("one that is alive: %v", err)
 	}
 	if _, err := r.client.RemoveMachine(r.ctx, "beta", false); err != nil {
@@ -336,7 +337,7 @@ func TestRemoveControlMachine(t *testing.T) {
 	}
 	control(machineB, "beta")
 	r.put(registry.AwayKey(machineC), &registry.Away{SinceUnixMs: time.Now().UnixMilli()})
-	if _, err := r.client.RemoveMachine(r.ctx, "beta", true); err == nil || !strings.Contains(err.Error(), "1 of its 2 other members") {
+	if _, err := r.client.RemoveMachine(r.ctx, "beta", true); api.IDOf(err) != "failed" || !golden.Matches(t, err, "of-its-other-members 1 2") {
 		t.Errorf("with one that was just stopped: %v", err)
 	}
 	r.write(registry.Op{Delete: registry.Single(registry.AwayKey(machineC))})
@@ -508,7 +509,7 @@ func TestControlMachineThatIsStarting(t *testing.T) {
 	if err := r.server.SetControl(nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.client.Units(r.ctx); api.ExitCode(err) != api.ExitNoAnswer || !strings.Contains(err.Error(), "still starting") {
+	if _, err := r.client.Units(r.ctx); api.ExitCode(err) != api.ExitNoAnswer || !golden.Matches(t, err, "still-starting") {
 		t.Errorf("exit %d: %v", api.ExitCode(err), err)
 	}
 	both, err := api.Dial(r.socket+","+newRig(t).socket, nil)

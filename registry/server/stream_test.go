@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -79,14 +80,14 @@ func TestJournalAndStatusComeFromTheUnitsMachine(t *testing.T) {
 		exit          int
 		want          string
 	}{
-		{"both.service", "", api.ExitUsage, "it is on aaaaaaaa... alpha, bbbbbbbb... beta; choose one"},
-		{"here.service", "beta", api.ExitUnknown, "it is not on machine bbbbbbbb...; it is on aaaaaaaa... alpha"},
-		{"here.service", "nobody", api.ExitUnknown, "no such machine"},
-		{"nowhere.service", "", api.ExitFailed, "it is on no machine, its target is launched"},
-		{"nobody.service", "", api.ExitUnknown, "not in the registry"},
-		{"broken.service", "", api.ExitFailed, "machine bbbbbbbb... beta: journal of broken.service: it is\nbroken"},
+		{"both.service", "", api.ExitUsage, "on-aaaaaaaa-bbbbbbbb alpha beta"},
+		{"here.service", "beta", api.ExitUnknown, "not-on-machine-bbbbbbbb alpha"},
+		{"here.service", "nobody", api.ExitUnknown, "no-such-machine"},
+		{"nowhere.service", "", api.ExitFailed, "on-no-machine-its-target"},
+		{"nobody.service", "", api.ExitUnknown, "not-in-registry"},
+		{"broken.service", "", api.ExitFailed, "is-broken"},
 	} {
-		if _, err := journal(test.name, test.machine); api.ExitCode(err) != test.exit || !strings.Contains(err.Error(), test.want) {
+		if _, err := journal(test.name, test.machine); api.ExitCode(err) != test.exit || !golden.Matches(t, err, test.want) {
 			t.Errorf("journal of %s: exit %d, %v, want %s", test.name, api.ExitCode(err), err, test.want)
 		}
 	}
@@ -127,7 +128,7 @@ func TestMachineThatCantBeAsked(t *testing.T) {
 	r.mustSubmit(web, api.TargetLaunched, "web.service")
 	r.assign(machineC, "web.service", registry.Target_LAUNCHED)
 	err := r.client.Journal(r.ctx, "web.service", "", api.JournalOptions{}, &bytes.Buffer{})
-	if api.ExitCode(err) != api.ExitNoAnswer || !strings.Contains(err.Error(), "gamma, which is silent: no answer from https://127.0.0.1:1") {
+	if api.ExitCode(err) != api.ExitNoAnswer || !golden.Matches(t, err, "which-is-silent gamma https://127.0.0.1:1") {
 		t.Errorf("exit %d: %v", api.ExitCode(err), err)
 	}
 }

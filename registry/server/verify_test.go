@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -38,7 +39,7 @@ func TestVerify(t *testing.T) {
 		}
 	}
 	twice := []api.VerifyFile{{Name: "web.service", File: []byte(sh)}, {Name: "web", File: []byte(sh)}}
-	if _, err := r.client.Verify(r.ctx, api.VerifyRequest{Files: twice}, io.Discard); api.ExitCode(err) != api.ExitUsage || !strings.Contains(err.Error(), "named twice") {
+	if _, err := r.client.Verify(r.ctx, api.VerifyRequest{Files: twice}, io.Discard); api.ExitCode(err) != api.ExitUsage || !golden.Matches(t, err, "named-twice") {
 		t.Errorf("one unit twice: %v", err)
 	}
 	if units := r.list(); units != "" {

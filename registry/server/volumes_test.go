@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -52,27 +53,27 @@ func TestPlanOfAVolumeMove(t *testing.T) {
 			want: "stop [db.service dump.service] move [] []"},
 		{name: "a unit with its own copy elsewhere goes on", move: "va", units: units{"db.service elsewhere": uses("va")}, want: "stop [] move [] []"},
 		{name: "a finished job is left alone", move: "va", units: units{"migrate.service finished": uses("va") + job}, want: "stop [] move [] []"},
-		{name: "a job under way is not cut off", move: "va", units: units{"migrate.service running": uses("va") + job}, want: "exit 1: volume va: migrate.service is working with it on beta; wait"},
-		{name: "nor is one that a timer started", move: "va", units: units{"dump.service working": uses("va") + job}, want: "exit 1: volume va: dump.service is working"},
+		{name: "a job under way is not cut off", move: "va", units: units{"migrate.service running": uses("va") + job}, want: "exit 1: pin:working-with migrate.service beta"},
+		{name: "nor is one that a timer started", move: "va", units: units{"dump.service working": uses("va") + job}, want: "exit 1: pin:is-working dump.service"},
 		{name: "a timer starts nothing meanwhile", move: "va", units: units{"dump.service idle": uses("va") + job, "dump.timer running": "[Timer]\nOnCalendar=daily\n"},
 			want: "stop [dump.timer] move [] []"},
 		{name: "a unit that stops along is started again", move: "va", units: units{"db.service running": uses("va"), "web.service running": "[Unit]\nRequires=db.service\n" + web},
 			want: "stop [db.service web.service] move [] []"},
 		{name: "a unit with Data=fresh is moved", move: "va", units: units{"db.service running": uses("va") + "[X-Cluster]\nData=fresh\n"}, want: "stop [db.service] move [db.service] []"},
 		{name: "other volumes and those of their users", move: "va", units: units{"db.service running": uses("va", "vb"), "dump.service idle": uses("vb", "vc")},
-			want: "exit 6: db.service would be parted from its other volumes; move them together: clusterctl volume move va vb vc gamma --stop"},
+			want: "exit 6: pin:would-be-parted db.service gamma --stop"},
 		{name: "other volumes of a stopped unit", move: "va", units: units{"db.service idle": uses("va", "vb")},
 			want: "stop [] move [] [db.service has other volumes, which stay behind; to move them too: clusterctl volume move vb gamma]"},
 		{name: "room for all volumes together", move: "va vb", units: units{"db.service running": uses("va", "vb")},
-			want: "exit 1: gamma has no room for va, vb: 120 MiB are needed, and 100 MiB are available"},
+			want: "exit 1: pin:no-room-for-va-vb gamma 120 100"},
 		{name: "a unit that can't run there", move: "va", units: units{"db.service running": uses("va")},
 			after: api.Prospect{Pending: []api.WouldDefer{{Unit: "db.service", Before: true, Text: "gamma is cordoned"}}},
-			want:  "exit 6: db.service could not run after a move to gamma: gamma is cordoned"},
+			want:  "exit 6: pin:could-not-run-after-move db.service gamma"},
 		{name: "a stopped unit that can't", move: "va", units: units{"db.service idle": uses("va")},
 			after: api.Prospect{Pending: []api.WouldDefer{{Unit: "db.service", Text: "gamma is cordoned"}}},
 			want:  "stop [] move [] [db.service can't start after the move: gamma is cordoned]"},
-		{name: "several copies", move: "twice", want: "exit 2: volume twice is on several machines: alpha, beta; say which one is meant with --from MACHINE"},
-		{name: "a partial copy", move: ".coming.va", want: "exit 2: .coming.va is only a partial copy"},
+		{name: "several copies", move: "twice", want: "exit 2: pin:volume-twice-is-on-several alpha beta --from"},
+		{name: "a partial copy", move: ".coming.va", want: "exit 2: pin:only-partial-copy .coming.va"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t)
@@ -96,7 +97,7 @@ func TestPlanOfAVolumeMove(t *testing.T) {
 			if err != nil {
 				got = fmt.Sprintf("exit %d: %v", api.ExitCode(err), err)
 			}
-			if !strings.HasPrefix(got, c.want) {
+			if !strings.HasPrefix(got, c.want) && !golden.Equal(t, got, c.want) {
 				t.Errorf("got  %s\nwant %s", got, c.want)
 			}
 		})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -47,13 +48,13 @@ func TestReadOfOtherFiles(t *testing.T) {
 	broken := bytes.Clone(whole)
 	broken[len(broken)-6] ^= 1 // in the checksum
 	for _, tt := range []struct{ name, file, want string }{
-		{"an empty file", "", "it is not a saved cluster; clusterctl snapshot FILE makes one"},
-		{"a unit file", "[Service]\nExecStart=/bin/true\n", "it is not a saved cluster; clusterctl snapshot FILE makes one"},
-		{"one of a newer clusterd", "clusterd snapshot 2\nwhatever", "a newer clusterd saved it, in format 2, and this one knows up to 1; use a newer clusterctl"},
-		{"its first line alone", "clusterd snapshot 1\n", "its end is missing; copy or save it again"},
-		{"one that is damaged", string(broken), "it is damaged (gzip: invalid checksum); copy or save it again"},
+		{"an empty file", "", "not-saved-cluster"},
+		{"a unit file", "[Service]\nExecStart=/bin/true\n", "not-saved-cluster-2"},
+		{"one of a newer clusterd", "clusterd snapshot 2\nwhatever", "newer-clusterd-saved 2 1"},
+		{"its first line alone", "clusterd snapshot 1\n", "its-end-is-missing"},
+		{"one that is damaged", string(broken), "damaged-gzip"},
 	} {
-		if _, err := Read(strings.NewReader(tt.file)); err == nil || err.Error() != tt.want {
+		if _, err := Read(strings.NewReader(tt.file)); !golden.Matches(t, err, tt.want) {
 			t.Errorf("%s: %v\nwant %s", tt.name, err, tt.want)
 		}
 	}

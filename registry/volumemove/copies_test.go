@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -19,18 +20,18 @@ func TestCheckCopies(t *testing.T) {
 		drop   bool
 		want   string
 	}{
-		{"too little room", survey, small, false, "[] m2 has no room for v: 267 MiB are needed, and 150 MiB are available"},
+		{"too little room", survey, small, false, "[] pin:no-room-for-v m2 267 150"},
 		{"what has arrived needs no more", survey, &api.VolumeRoom{FreeBytes: 150 << 20, FreeFiles: 5, ArrivedBytes: 200 << 20, ArrivedFiles: 5}, false, "[] <nil>"},
-		{"too few inodes", survey, &api.VolumeRoom{FreeBytes: -1, FreeFiles: 9}, false, "[] m2 has no room for v: 10 inodes"},
-		{"attributes", survey, noAttributes, false, `[] volume v: the disk of m2 can't keep the attributes user.*, as of the file "f"; to move`},
-		{"attributes that may be dropped", survey, noAttributes, true, `[volume v: the disk of m2 can't keep the attributes user.*, as of the file "f"; they are left out] <nil>`},
-		{"an older source has its last measured size", nil, small, false, "[] m2 has no room for v: 200 MiB"},
-		{"an older source", nil, &api.VolumeRoom{FreeBytes: -1}, false, "[m1 has an older clusterd"},
-		{"an older target", survey, nil, false, "[m2 has an older clusterd"},
-		{"an older target, and a file that it can't take", &api.VolumeSurvey{NeedsFormat2: `"f" is a device node`}, nil, false, `[] volume v: "f" is a device node, which the older clusterd of m2 can't take`},
+		{"too few inodes", survey, &api.VolumeRoom{FreeBytes: -1, FreeFiles: 9}, false, "[] pin:no-room-for-v-2 m2 10"},
+		{"attributes", survey, noAttributes, false, "[] pin:disk-of-cant-keep-attributes m2 f"},
+		{"attributes that may be dropped", survey, noAttributes, true, "pin:disk-of-cant-keep-attributes-2 m2 f"},
+		{"an older source has its last measured size", nil, small, false, "[] pin:no-room-for-v-3 m2 200"},
+		{"an older source", nil, &api.VolumeRoom{FreeBytes: -1}, false, "pin:older-clusterd"},
+		{"an older target", survey, nil, false, "pin:older-clusterd-2"},
+		{"an older target, and a file that it can't take", &api.VolumeSurvey{NeedsFormat2: `"f" is a device node`}, nil, false, "[] pin:f-is-device-node f m2"},
 	} {
 		notes, err := CheckCopies([]Copy{{api.Volume{Name: "v", Hostname: "m1", Bytes: 200 << 20}, c.survey, c.room}}, "m2", c.drop)
-		if got := fmt.Sprint(notes, " ", err); !strings.HasPrefix(got, c.want) {
+		if got := fmt.Sprint(notes, " ", err); !golden.Equal(t, got, c.want) {
 			t.Errorf("%s:\ngot  %s\nwant %s", c.name, got, c.want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -49,7 +50,7 @@ CPUQuota=150%
 			name: "a port that can't be",
 			line: "docker run -p 8080:80/sctp --name web nginx",
 			want: "[Unit]\nDescription=nginx\n\n[Container]\nImage=nginx\nContainerName=web\nPublishPort=8080:80/sctp\n",
-			err:  "web.service:7: PublishPort=8080:80/sctp is not supported: there are tcp and udp on the bridge; use Network=host",
+			err:  "not-supported web.service:7 PublishPort=8080:80/sctp Network=host",
 		},
 		{
 			name: "a directory",
@@ -81,20 +82,20 @@ CPUQuota=150%
 		},
 		{name: "a prompt copied along", line: "$ docker run a", want: "[Unit]\nDescription=a\n\n[Container]\nImage=a\n"},
 		{name: "an image that can't be", line: "docker run nginx:latest:1", want: "[Unit]\nDescription=nginx:latest:1\n\n[Container]\nImage=nginx:latest:1\n",
-			err: "container.service:5: Image=nginx:latest:1: name part \"nginx:latest\": letters and digits, joined by ., _, __ or -; name one such as docker.io/library/nginx:1.27"},
-		{name: "privileges", line: "docker run --privileged a", err: "convert: --privileged: there are no privileged containers; name what it needs: --cap-add, --device, --volume, --userns=host"},
-		{name: "a flag nobody knows", line: "docker run --frob=1 a", err: "convert: --frob: no flag of docker run's that is known here; take it out, and see podman-systemd.unit(5) for what [Container] has"},
-		{name: "no image", line: "docker run -d", err: "convert: no image follows the flags; write it after them"},
-		{name: "another verb", line: "docker compose up", err: "convert: only docker run makes a unit; begin with that, flags after it"},
-		{name: "another program", line: "make", err: "convert: make is not docker, podman or nsrun; begin with docker run"},
-		{name: "what a shell would put in", line: `docker run -v "$PWD:/src" a`, err: "convert: a shell would replace $PWD:/src; write what it stands for, or put it in single quotes if it is meant for the container"},
-		{name: "a pipe", line: `docker run a | tee b`, err: "convert: a shell would take | for its own; quote it, or give the docker command alone"},
-		{name: "an open quote", line: `docker run 'a`, err: "convert: the quote ' is not closed; close it"},
-		{name: "a limit that is none", line: `docker run --cpus=many a`, err: "convert: --cpus: many is not a value for it; see CPUQuota= in systemd.exec(5) and systemd.resource-control(5)"},
+			err: "letters-and-digits-joined container.service:5 Image=nginx:latest:1 docker.io/library/nginx:1.27"},
+		{name: "privileges", line: "docker run --privileged a", err: "are-no-privileged-containers --privileged --cap-add --device --volume --userns=host"},
+		{name: "a flag nobody knows", line: "docker run --frob=1 a", err: "no-flag-of-docker-run --frob podman-systemd.unit(5 [Container]"},
+		{name: "no image", line: "docker run -d", err: "no-image-follows-flags"},
+		{name: "another verb", line: "docker compose up", err: "only-docker-run-makes-unit"},
+		{name: "another program", line: "make", err: "make-is-not-docker-podman"},
+		{name: "what a shell would put in", line: `docker run -v "$PWD:/src" a`, err: "shell-would-replace"},
+		{name: "a pipe", line: `docker run a | tee b`, err: "shell-would-take"},
+		{name: "an open quote", line: `docker run 'a`, err: "quote-is-not-closed"},
+		{name: "a limit that is none", line: `docker run --cpus=many a`, err: "many-is-not-value --cpus CPUQuota= systemd.exec(5 systemd.resource-control(5"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			text, notes, err := Convert([]string{tt.line})
-			if tt.err == "" && err != nil || tt.err != "" && (err == nil || err.Error() != tt.err) {
+			if tt.err == "" && err != nil || tt.err != "" && !golden.Matches(t, err, tt.err) {
 				t.Errorf("error %v, want %s", err, tt.err)
 			}
 			if text != tt.want {
@@ -117,7 +118,7 @@ func TestNew(t *testing.T) {
 	if err != nil || strings.Contains(text, "ContainerName") {
 		t.Errorf("%v:\n%s", err, text)
 	}
-	if _, _, err := New("web.service", "", nil); err == nil || err.Error() != "make web.service: no image follows the flags; write it after them" {
+	if _, _, err := New("web.service", "", nil); !golden.Matches(t, err, "no-image-follows-flags web.service") {
 		t.Error(err)
 	}
 }

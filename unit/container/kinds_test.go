@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -73,20 +74,20 @@ func TestFamily(t *testing.T) {
 
 func TestFamilyErrors(t *testing.T) {
 	for _, tt := range []struct{ name, file, text, want string }{
-		{"a build", "app.build", "[Build]\nImageTag=app\nFile=./Containerfile", "app.build:1: [Build] is not supported; build it where its files are, and push it to a registry"},
-		{"Kubernetes", "app.kube", "[Kube]\nYaml=app.yml", "app.kube:1: [Kube] is not supported; write a .container file for each container"},
-		{"an image that is built", "web.container", "[Container]\nImage=app.build", "web.container:2: Image=app.build: images are not built on machines; build it where"},
-		{"two in one file", "web.container", "[Container]\nImage=a\n[Volume]", "web.container:1: [Container] and [Volume] stand in one file; write a file for each: NAME.container and NAME.volume"},
-		{"a file without its section", "data.volume", "[Unit]\nDescription=Data", "data.volume: it has no [Volume] section; put one into it; it may be empty"},
-		{"ports of a container in a pod", "web.container", "[Container]\nImage=a\nPod=shop.pod\nPublishPort=80:80", "web.container:4: PublishPort= does not go with Pod=shop.pod: it is the pod's; move it to [Pod] of shop.pod"},
-		{"a key of another section", "data.volume", "[Volume]\nSubnet=10.0.0.0/8", "data.volume:2: [Volume] has no key Subnet=;"},
-		{"a subnet that isn't one", "n.network", "[Network]\nSubnet=10.0.0.0", "n.network:2: Subnet=10.0.0.0 is not a network; write for example 10.89.1.0/24"},
-		{"a password", "a.image", "[Image]\nImage=a\nCreds=me:secret", "a.image:3: Creds= is not supported; a password would be in the unit's text"},
-		{"an image without one", "a.image", "[Image]", "a.image:1: [Image] does not name an image; put Image= into it"},
-		{"another section's word", "data.volume", "[Volume]\nName=x", "data.volume:2: [Volume] has no key Name=; did you mean VolumeName=?"},
+		{"a build", "app.build", "[Build]\nImageTag=app\nFile=./Containerfile", "not-supported app.build:1 [Build]"},
+		{"Kubernetes", "app.kube", "[Kube]\nYaml=app.yml", "not-supported-2 app.kube:1 [Kube]"},
+		{"an image that is built", "web.container", "[Container]\nImage=app.build", "images-are-not-built web.container:2 Image=app.build"},
+		{"two in one file", "web.container", "[Container]\nImage=a\n[Volume]", "and-stand-in-one-file web.container:1 [Container] [Volume] NAME.container NAME.volume"},
+		{"a file without its section", "data.volume", "[Unit]\nDescription=Data", "no-section data.volume [Volume]"},
+		{"ports of a container in a pod", "web.container", "[Container]\nImage=a\nPod=shop.pod\nPublishPort=80:80", "does-not-go web.container:4 PublishPort= Pod=shop.pod [Pod] shop.pod"},
+		{"a key of another section", "data.volume", "[Volume]\nSubnet=10.0.0.0/8", "no-key data.volume:2 [Volume] Subnet="},
+		{"a subnet that isn't one", "n.network", "[Network]\nSubnet=10.0.0.0", "not-network n.network:2 Subnet=10.0.0.0 10.89.1.0/24"},
+		{"a password", "a.image", "[Image]\nImage=a\nCreds=me:secret", "not-supported-3 a.image:3 Creds="},
+		{"an image without one", "a.image", "[Image]", "does-not-name-image a.image:1 [Image] Image="},
+		{"another section's word", "data.volume", "[Volume]\nName=x", "no-key-2 data.volume:2 [Volume] Name= VolumeName="},
 	} {
 		_, err := render(t, tt.file, tt.text+"\n")
-		if err == nil || !strings.HasPrefix(err.Error(), tt.want) {
+		if !golden.Matches(t, err, tt.want) {
 			t.Errorf("%s: got  %v\nwant %s", tt.name, err, tt.want)
 		}
 	}

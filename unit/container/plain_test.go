@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -53,14 +54,14 @@ func TestPlainUnitsNameFilesBesideThem(t *testing.T) {
 
 func TestFilesThatCantComeWithAPlainUnit(t *testing.T) {
 	for line, want := range map[string]string{
-		"EnvironmentFile=./none.env":         "did not come along with the unit file",
-		"EnvironmentFile=../app.env":         "is not in the directory of the unit file",
-		"EnvironmentFile=./a/../../app.env":  "is not in the directory of the unit file",
-		"LoadCredential=a:./%H.env":          "%H is known on the unit's machine only",
-		"EnvironmentFile=./*.env":            "by a pattern",
-		"EnvironmentFile=./a//app.env":       "write ./a/app.env, on one line",
-		"EnvironmentFile=./conf":             "is a directory",
-		"EnvironmentFile=\\\n ./app.env":     "on one line",
+		"EnvironmentFile=./none.env":         "did-not-come-along",
+		"EnvironmentFile=../app.env":         "not-in-directory-of-unit",
+		"EnvironmentFile=./a/../../app.env":  "not-in-directory-of-unit-2",
+		"LoadCredential=a:./%H.env":          "known-on-unit-machine",
+		"EnvironmentFile=./*.env":            "by-pattern",
+		"EnvironmentFile=./a//app.env":       "write-on-one-line ./a/app.env",
+		"EnvironmentFile=./conf":             "is-directory",
+		"EnvironmentFile=\\\n ./app.env":     "on-one-line",
 		"LoadCredential=app:./conf/../a.env": "write ./a.env",
 	} {
 		src := bundle.Append([]byte("[Service]\nExecStart=/bin/true\n"+line+"\n"), []bundle.File{{Path: "conf", Mode: 0o755}})
@@ -69,7 +70,7 @@ func TestFilesThatCantComeWithAPlainUnit(t *testing.T) {
 			t.Fatal(err)
 		}
 		problems := Check("web.service", f, unit.CheckOptions{})
-		if len(problems) != 1 || problems[0].Warning || problems[0].Line != 3 || !strings.Contains(problems[0].Error(), want) {
+		if len(problems) != 1 || problems[0].Warning || problems[0].Line != 3 || !golden.Matches(t, &problems[0], want) {
 			t.Errorf("%s: %v", line, problems)
 		}
 	}

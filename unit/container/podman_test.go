@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -14,37 +15,37 @@ func TestFilesThatPodmanTakes(t *testing.T) {
 	const box = "[Container]\nImage=busybox\n"
 	came := []bundle.File{{Path: "a.service.d/env", Mode: 0o644, Hash: unit.HashOf(nil)}}
 	for _, tt := range []struct{ file, text, gets, told string }{
-		{"a.container", box + "SecurityLabelDisable=false", "", "warning: a.container:3: SecurityLabelDisable=false is left out"},
+		{"a.container", box + "SecurityLabelDisable=false", "", "warning: pin:left-out a.container:3 SecurityLabelDisable=false"},
 		{"a.container", box + "Secret=type=env,source=pw,target=PW", "--secret=type=env,source=pw,target=PW", ""},
 		{"a.container", box + "Secret=a", "--secret=a", ""},
 		{"a.container", box + "Secret=_a", "--secret=_a", ""},
-		{"a.container", box + "Secret=type=env", "", "a.container:3: Secret=type=env is not the name of a secret"},
-		{"a.container", box + "Secret=one,source=two", "", "a.container:3: Secret=: source=two is not an option"},
-		{"a.container", box + "PodmanArgs=--gpus all", "", "a.container:3: PodmanArgs=: --gpus: no CDI file is read and no vendor's hook is run; name each device"},
-		{"a.container", box + "AddDevice=nvidia.com/gpu=all", "", "a.container:3: AddDevice=nvidia.com/gpu=all: it is a name of the Container Device Interface"},
-		{"a.container", box + "PodmanArgs=--cpu-rt-period 1", "", "a.container:3: PodmanArgs=: --cpu-rt-period: systemd does that"},
-		{"a.container", box + "PodmanArgs=--frob x", "", "a.container:3: PodmanArgs=: --frob: no flag of podman run's"},
-		{"a.container", box + "[Service]\nMemoryReservation=1G", "", "warning: a.container:4: [Service] has no setting MemoryReservation=, and systemd ignores it"},
-		{"a.container", box + "[Service]\nRestrat=always", "", "a.container:4: [Service] has no setting Restrat=; write Restart="},
-		{"a.container", box + "Exec=date +%F", "", "a.container:3: systemd has no specifier %F; write %%F for a percent sign"},
-		{"a.container", box + "ReloadCmd=date +%F", "", "a.container:3: systemd has no specifier %F; write %%F"},
+		{"a.container", box + "Secret=type=env", "", "pin:not-name-of-secret a.container:3 Secret=type=env"},
+		{"a.container", box + "Secret=one,source=two", "", "pin:not-option a.container:3 Secret= source=two"},
+		{"a.container", box + "PodmanArgs=--gpus all", "", "pin:no-cdi-file-is-read a.container:3 PodmanArgs= --gpus"},
+		{"a.container", box + "AddDevice=nvidia.com/gpu=all", "", "pin:name-of-container-device-interface a.container:3 AddDevice=nvidia.com/gpu=all"},
+		{"a.container", box + "PodmanArgs=--cpu-rt-period 1", "", "pin:systemd-does a.container:3 PodmanArgs= --cpu-rt-period"},
+		{"a.container", box + "PodmanArgs=--frob x", "", "pin:no-flag-of-podman-run a.container:3 PodmanArgs= --frob"},
+		{"a.container", box + "[Service]\nMemoryReservation=1G", "", "warning: pin:no-setting-and-systemd-ignores a.container:4 [Service] MemoryReservation="},
+		{"a.container", box + "[Service]\nRestrat=always", "", "pin:no-setting a.container:4 [Service] Restrat="},
+		{"a.container", box + "Exec=date +%F", "", "pin:systemd-has-no-specifier a.container:3"},
+		{"a.container", box + "ReloadCmd=date +%F", "", "pin:systemd-has-no-specifier-2 a.container:3"},
 		{"a.container", box + "Exec=date +%%F", "+%%F", ""},
 		{"a.container", box + "EnvironmentFile=./%n.d/env", "/a.service.d/env \\", ""},
 		{"a.container", box + "EnvironmentFile=a.service.d/%ienv", "/a.service.d/env \\", ""},
-		{"a.container", box + "EnvironmentFile=conf/%H.env", "--env-file=conf/%H.env", "warning: a.container:3: EnvironmentFile=conf/%H.env is read on the machine"},
-		{"a@.container", box + "EnvironmentFile=./%i.env", "", "a@.container:3: EnvironmentFile=./%i.env lies beside the unit file and depends on the instance"},
+		{"a.container", box + "EnvironmentFile=conf/%H.env", "--env-file=conf/%H.env", "warning: pin:read-on-machine a.container:3"},
+		{"a@.container", box + "EnvironmentFile=./%i.env", "", "pin:lies-beside-unit-file a@.container:3"},
 		{"a.container", box + "[Unit]\nPropagatesStopTo=x.container y.pod", "\nPropagatesStopTo=x.service y-pod.service\n", ""},
 		{"a.container", box + "[Unit]\nOnFailure=tell@%N.container", "\nOnFailure=tell@%N.service\n", ""},
 		{"a.volume", "[Volume]\n[Unit]\nOnSuccess=x.container", "\nOnSuccess=x.service\n", ""},
 		{"a.container", box + "Network=container:vpn\nHostName=a", "--hostname=a", ""},
 		{"a.container", box + "Mount=type=image,source=data.image,destination=/d", "Requires=data-image.service", ""},
-		{"a.pod", "[Pod]\nVolume=/srv/m:/m:z,shared", "bind-propagation=rslave", "warning: a.pod:2: Volume=: shared is taken as rslave"},
+		{"a.pod", "[Pod]\nVolume=/srv/m:/m:z,shared", "bind-propagation=rslave", "warning: pin:shared-is-taken-as-rslave a.pod:2 Volume="},
 		{"a.volume", "[Volume]\nUID=12\nGID=34", "--uid=12 \\\n    --gid=34", ""},
-		{"a.volume", "[Volume]\nUID=12\nUser=34", "--uid=12 \\\n    systemd-a", "warning: a.volume:3: User= is left out"},
-		{"a.volume", "[Volume]\nUID=www", "", "a.volume:2: UID=www is not a number"},
-		{"a.pod", "[Pod]\nPodmanArgs=--infra-name a-infra --dns 10.0.0.1", "--dns=10.0.0.1", "warning: a.pod:2: PodmanArgs=: --infra-name is left out"},
+		{"a.volume", "[Volume]\nUID=12\nUser=34", "--uid=12 \\\n    systemd-a", "warning: pin:left-out-2 a.volume:3 User="},
+		{"a.volume", "[Volume]\nUID=www", "", "pin:not-number a.volume:2 UID=www"},
+		{"a.pod", "[Pod]\nPodmanArgs=--infra-name a-infra --dns 10.0.0.1", "--dns=10.0.0.1", "warning: pin:left-out-3 a.pod:2 PodmanArgs= --infra-name"},
 		{"a.pod", "[Pod]\nPodmanArgs=--share=net,uts,ipc --infra", "run --infra", ""},
-		{"a.pod", "[Pod]\nPodmanArgs=--share +pid", "", "a.pod:2: PodmanArgs=: --share=+pid: the containers of a pod always share"},
+		{"a.pod", "[Pod]\nPodmanArgs=--share +pid", "", "pin:containers-of-pod-always-share a.pod:2 PodmanArgs= --share=+pid"},
 	} {
 		name, _ := ServiceName(tt.file)
 		src := bundle.Append([]byte(tt.text+"\n"), came)
@@ -53,7 +54,7 @@ func TestFilesThatPodmanTakes(t *testing.T) {
 			t.Fatal(err)
 		}
 		problems := Check(unit.Name(tt.file), f, unit.CheckOptions{})
-		if len(problems) != min(1, len(tt.told)) || tt.told != "" && (!strings.HasPrefix(problems[0].String(), tt.told) || strings.HasSuffix(problems[0].String(), "; ")) {
+		if len(problems) != min(1, len(tt.told)) || tt.told != "" && (!golden.Equal(t, problems[0].String(), tt.told) || strings.HasSuffix(problems[0].String(), "; ")) {
 			t.Errorf("%q: told %q, want %q", tt.text, problems, tt.told)
 		}
 		if unit.Errors(problems) != nil {

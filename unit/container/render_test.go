@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -175,37 +176,33 @@ func TestRenderService(t *testing.T) {
 
 func TestRenderErrors(t *testing.T) {
 	for _, tt := range []struct{ name, unit, text, want string }{
-		{"no section", "", "[Service]\nType=notify", `web.container: it has no [Container] section; put one into it, with Image= and what else podman's Quadlet has there`},
-		{"another type of unit", "a.socket", "[Container]\nImage=a", `a.socket:1: [Container] makes a service, and this is a .socket; name the unit a.service`},
-		{"nothing to run", "", "[Unit]\n[Container]\nExec=true", `web.container:2: [Container] does not say what to run; put Image= into it, or Rootfs=`},
-		{"two things to run", "", "[Container]\nImage=a\nRootfs=/b\nExec=c", `web.container:3: Image= (line 2) and Rootfs= (line 3) both say what to run; keep one of them`},
-		{"ExecStart beside it", "", "[Container]\nImage=a\n[Service]\nExecStart=/bin/true", `web.container:4: ExecStart= stands beside [Container] (line 1), which says itself what is run; drop one of them; what to run in a container is Exec= in [Container]`},
-		{"a typing error", "", "[Container]\nImage=a\nEnviroment=A=1", `web.container:3: [Container] has no key Enviroment=; did you mean Environment=?`},
-		{"an empty one, too", "", "[Container]\nimage=", "web.container:1: [Container] does not say what to run; put Image= into it, or Rootfs=\nweb.container:2: [Container] has no key image=; did you mean Image=?"},
-		{"docker's word", "", "[Container]\nImage=a\nPorts=80", `web.container:3: [Container] has no key Ports=; did you mean PublishPort=?`},
-		{"systemd's word", "", "[Container]\nImage=a\nRestart=always", `web.container:3: [Container] has no key Restart=; did you mean Restart= in [Service]?`},
-		{"nothing like it", "", "[Container]\nImage=a\nFrobnicate=1", `web.container:3: [Container] has no key Frobnicate=; it takes those of podman's Quadlet; see podman-systemd.unit(5)`},
-		{"what is not supported", "", "[Container]\nImage=a\nGlobalArgs=--foo", `web.container:3: GlobalArgs=--foo is podman's own flag; leave it out; set what a container gets with keys of [Container]`},
-		{"ports without a network", "", "[Container]\nImage=a\nNetwork=none\nPublishPort=8080:80", `web.container:4: PublishPort=8080:80 does not go with Network=none; use Network=bridge, or leave Network= out`},
-		{"another port on the machine", "", "[Container]\nImage=a\nNetwork=host\nPublishPort=8080:80", `web.container:4: PublishPort=8080:80 does not go with Network=host: the program listens on the machine itself; have the program listen where you want it, and write PublishPort=80`},
-		{"a network", "", "[Container]\nImage=a\nNetwork=/net", `web.container:3: Network=/net is not supported; use bridge (which it is without Network=), the name of a network, none, host, container:NAME or ns:/run/netns/NAME`},
-		{"the section in small letters", "", "[container]\nImage=a", `web.container: it has no [Container] section; write [Container], not [container]`},
-		{"neither yes nor no", "", "[Container]\nImage=a\nReadOnly=perhaps", `web.container:3: ReadOnly=perhaps is neither yes nor no; write one of them`},
-		{"a quote left open", "", "[Container]\nImage=a\nExec=sh -c 'x", `web.container:3: Exec=: the quote ' is not closed`},
-		{"two commands", "", "[Container]\nImage=a\nExec=end ; b", `web.container:3: Exec=: a lone ; would end the command; write it as \;`},
-		{"a file that did not come along", "", "[Container]\nImage=a\nEnvironmentFile=./env", `web.container:3: EnvironmentFile=./env did not come along with the unit file; submit it with clusterctl from a directory that has both, or write the whole path on the machine`},
-		{"a name that is none", "", "[Container]\nImage=a\nContainerName=a b", `web.container:3: ContainerName="a b" is not a name for a container; use letters, digits and _.- only, beginning with a letter or digit, two at least`},
-		{"an image that is a flag", "", "[Container]\nImage=--rm", `web.container:2: Image=--rm: name part "--rm": letters and digits, joined by ., _, __ or -; name one such as docker.io/library/nginx:1.27`},
-		{"a type that has no hand-over", "", "[Container]\nImage=a\n[Service]\nType=forking", `web.container:4: Type=forking does not go with [Container]; leave Type= out, or use notify or oneshot`},
-		{"a section of the name it gets", "", "[X-Container]\nA=b\n[Container]\nImage=a", `web.container:3: [Container] becomes [X-Container] for systemd, and there is one already; rename one of them, or drop it`},
-		{"a group alone", "", "[Container]\nImage=a\nGroup=g", `web.container:3: Group= needs User=; say who it runs as: User=0 is root`},
-		{"a list that is none", "", "[Container]\nImage=a\nEntrypoint=[\"a", `web.container:3: Entrypoint="[\"a" is not a list; write the program alone, or such as ["/bin/sh", "-c"]`},
-		{"no room for nsrun", "", "[Container]\nImage=a\nPidsLimit=5", `web.container:3: PidsLimit=5 is too few to start anything; write 6 at least: nsrun has five threads itself until the program runs`},
-		{"sizes, numbers, limits", "", "[Container]\nImage=a\nMemory=much\nPidsLimit=few\nUlimit=x\nStopTimeout=5s\nPull=maybe", "web.container:3: Memory=much is not a size; write for example 512m or 2g\n" +
-			"web.container:4: PidsLimit=few is not a number; write how many processes and threads it may have, or -1\n" +
-			"web.container:5: Ulimit=x is not a limit; write for example nofile=1024:4096\n" +
-			"web.container:6: StopTimeout=5s is not a number of seconds; write a whole number, such as 30\n" +
-			"web.container:7: Pull=maybe is not a policy; use missing, always, newer or never"},
+		{"no section", "", "[Service]\nType=notify", "no-section web.container [Container] Image="},
+		{"another type of unit", "a.socket", "[Container]\nImage=a", "makes-service a.socket:1 [Container] a.service"},
+		{"nothing to run", "", "[Unit]\n[Container]\nExec=true", "does-not-say web.container:2 [Container] Image= Rootfs="},
+		{"two things to run", "", "[Container]\nImage=a\nRootfs=/b\nExec=c", "line-and-line-both-say web.container:3 Image= 2 Rootfs= 3"},
+		{"ExecStart beside it", "", "[Container]\nImage=a\n[Service]\nExecStart=/bin/true", "stands-beside-line-which-says web.container:4 ExecStart= [Container] 1 Exec="},
+		{"a typing error", "", "[Container]\nImage=a\nEnviroment=A=1", "no-key web.container:3 [Container] Enviroment= Environment="},
+		{"an empty one, too", "", "[Container]\nimage=", "does-not-say-2"},
+		{"docker's word", "", "[Container]\nImage=a\nPorts=80", "no-key-2 web.container:3 [Container] Ports= PublishPort="},
+		{"systemd's word", "", "[Container]\nImage=a\nRestart=always", "no-key-3 web.container:3 [Container] Restart= [Service]"},
+		{"nothing like it", "", "[Container]\nImage=a\nFrobnicate=1", "no-key-4 web.container:3 [Container] Frobnicate= podman-systemd.unit(5"},
+		{"what is not supported", "", "[Container]\nImage=a\nGlobalArgs=--foo", "podman-own-flag web.container:3 GlobalArgs=--foo [Container]"},
+		{"ports without a network", "", "[Container]\nImage=a\nNetwork=none\nPublishPort=8080:80", "does-not-go web.container:4 PublishPort=8080:80 Network=none Network=bridge Network="},
+		{"another port on the machine", "", "[Container]\nImage=a\nNetwork=host\nPublishPort=8080:80", "does-not-go-2 web.container:4 PublishPort=8080:80 Network=host PublishPort=80"},
+		{"a network", "", "[Container]\nImage=a\nNetwork=/net", "not-supported web.container:3 Network=/net Network= ns:/run/netns/NAME"},
+		{"the section in small letters", "", "[container]\nImage=a", "no-section-2 web.container [Container]"},
+		{"neither yes nor no", "", "[Container]\nImage=a\nReadOnly=perhaps", "neither-yes-nor web.container:3 ReadOnly=perhaps"},
+		{"a quote left open", "", "[Container]\nImage=a\nExec=sh -c 'x", "quote-is-not-closed web.container:3 Exec="},
+		{"two commands", "", "[Container]\nImage=a\nExec=end ; b", "lone-would-end-command web.container:3 Exec="},
+		{"a file that did not come along", "", "[Container]\nImage=a\nEnvironmentFile=./env", "did-not-come-along web.container:3 EnvironmentFile=./env"},
+		{"a name that is none", "", "[Container]\nImage=a\nContainerName=a b", "b-is-not-name web.container:3"},
+		{"an image that is a flag", "", "[Container]\nImage=--rm", "letters-and-digits-joined web.container:2 Image=--rm --rm docker.io/library/nginx:1.27"},
+		{"a type that has no hand-over", "", "[Container]\nImage=a\n[Service]\nType=forking", "does-not-go-3 web.container:4 Type=forking [Container] Type="},
+		{"a section of the name it gets", "", "[X-Container]\nA=b\n[Container]\nImage=a", "becomes-for-systemd web.container:3 [Container] [X-Container]"},
+		{"a group alone", "", "[Container]\nImage=a\nGroup=g", "needs-say-who-it-runs web.container:3 Group= User= User=0"},
+		{"a list that is none", "", "[Container]\nImage=a\nEntrypoint=[\"a", "not-list web.container:3"},
+		{"no room for nsrun", "", "[Container]\nImage=a\nPidsLimit=5", "too-few-to-start-anything web.container:3 PidsLimit=5 6"},
+		{"sizes, numbers, limits", "", "[Container]\nImage=a\nMemory=much\nPidsLimit=few\nUlimit=x\nStopTimeout=5s\nPull=maybe", "not-size"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.unit == "" {
@@ -215,7 +212,7 @@ func TestRenderErrors(t *testing.T) {
 			if err == nil {
 				t.Fatal("no error")
 			}
-			if !strings.HasPrefix(err.Error(), tt.want) {
+			if !golden.Matches(t, err, tt.want) {
 				t.Errorf("got  %v\nwant %s", err, tt.want)
 			}
 		})

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func TestParseTest(t *testing.T) {
@@ -73,17 +75,17 @@ func TestSettings(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	for setting, want := range map[string]string{
-		"interval=soon":           `"soon" is not a duration; write 5s or 1m30s`,
-		"interval=-1s":            `"-1s" is not a duration; write 5s or 1m30s`,
-		"timeout=1us":             "1us is too short; write 1ms at least",
-		"timeout=disable":         `"disable" is not a duration; write 5s or 1m30s`,
-		"retries=many":            `"many" is not a number from 0 up`,
-		"on-failure=reboot":       "there are none, kill, restart and stop",
-		"log-destination=/var/hc": "results are kept with the container, where inspect shows them; leave it out",
-		"colour=red":              "no such setting of a health check",
+		"interval=soon":           "not-duration soon 5s 1m30s",
+		"interval=-1s":            "not-duration-2 -1s 5s 1m30s",
+		"timeout=1us":             "too-short 1us 1ms",
+		"timeout=disable":         "not-duration-3 disable 5s 1m30s",
+		"retries=many":            "not-number-from-up many 0",
+		"on-failure=reboot":       "are-none-kill-restart",
+		"log-destination=/var/hc": "results-are-kept-with-container",
+		"colour=red":              "no-such-setting-of-health",
 	} {
 		name, value, _ := strings.Cut(setting, "=")
-		if err := new(Check).Set(name, value); err == nil || err.Error() != want {
+		if err := new(Check).Set(name, value); !golden.Matches(t, err, want) {
 			t.Errorf("%s: got %v, want %s", setting, err, want)
 		}
 	}

@@ -1,6 +1,10 @@
 package publish
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
+)
 
 func TestParse(t *testing.T) {
 	for _, test := range []struct{ text, want, err string }{
@@ -18,18 +22,18 @@ func TestParse(t *testing.T) {
 		{text: "0:80", err: `"0" is not a port of the machine; ` + errForm.Error()},
 		{text: "80:0", err: errForm.Error()},
 		{text: "70000", err: errForm.Error()},
-		{text: "80/icmp", err: `protocol "icmp": there are tcp, udp and sctp`},
-		{text: "80/", err: `protocol "": there are tcp, udp and sctp`},
-		{text: "web:80:80", err: `"web" is not an address`},
-		{text: "[10.0.0.1]:80:80", err: `"[10.0.0.1]" is not an address`},
-		{text: "1-2:80-90", err: "2 ports of the machine for 11 of the container; write as many"},
-		{text: "10.0.0.1:80:80:80", err: `"10.0.0.1:80" is not an address`},
-		{text: "80:80:80:80:80", err: `"80:80:80" is not an address`},
+		{text: "80/icmp", err: "pin:are-tcp-udp-and-sctp icmp"},
+		{text: "80/", err: "pin:are-tcp-udp-and-sctp-2"},
+		{text: "web:80:80", err: "pin:not-address web"},
+		{text: "[10.0.0.1]:80:80", err: "pin:not-address-2 [10.0.0.1]"},
+		{text: "1-2:80-90", err: "pin:ports-of-machine 2 11"},
+		{text: "10.0.0.1:80:80:80", err: "pin:not-address-3 10.0.0.1:80"},
+		{text: "80:80:80:80:80", err: "pin:not-address-4 80:80:80"},
 		{text: "1:2:3:4:5:6:7:8:80:80", want: "[1:2:3:4:5:6:7:8]:80:80/tcp"},
 	} {
 		p, err := Parse(test.text)
 		switch {
-		case err != nil && err.Error() != test.err:
+		case err != nil && !golden.Equal(t, err.Error(), test.err):
 			t.Errorf("%q: %v; want %q", test.text, err, test.err)
 		case err == nil && (test.err != "" || p.String() != test.want):
 			t.Errorf("%q is %s; want %s%s", test.text, p, test.want, test.err)

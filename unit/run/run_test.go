@@ -5,6 +5,8 @@ import (
 	"path"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // told is a value as a person would say it.
@@ -41,7 +43,7 @@ func told(v Volume, t Tmpfs, err error) string {
 func reads(t *testing.T, table map[string]string, read func(string) string) {
 	t.Helper()
 	for text, want := range table {
-		if got := read(text); got != want && (!strings.Contains(want, "; ") || !strings.Contains(got, want)) {
+		if got := read(text); !golden.Equal(t, got, want) {
 			t.Errorf("%s\n got %s\nwant %s", text, got, want)
 		}
 	}
@@ -59,22 +61,22 @@ func TestVolume(t *testing.T) {
 		"x.volume:/data":                   "volume x.volume at /data",
 		"/data":                            "a new volume at /data",
 		"/a:/b:rslave":                     "/a at /b, slave",
-		"/a:/b:/c":                         `option "/c" is not known; there are ro, rw`,
+		"/a:/b:/c":                         "pin:option-is-not-known /c",
 		"/a:/b:U":                          "/a at /b, given to the user",
-		"a/b:/x":                           `"a/b" is neither a path that begins with a slash nor the name of a volume; write`,
-		"":                                 ": a place in the container must begin with a slash; write /DIR",
-		":/x":                              "it does not say what goes where; write FROM:TO",
-		"/a:":                              "it does not say what goes where; write FROM:TO",
-		"/a:/b:ro:rw":                      "it does not say what goes where; write FROM:TO",
-		"/a:b":                             "b: a place in the container must begin with a slash; write /DIR",
+		"a/b:/x":                           "pin:neither-path-that-begins a/b",
+		"":                                 "pin:place-in-container-must-begin /DIR",
+		":/x":                              "pin:does-not-say-what-goes",
+		"/a:":                              "pin:does-not-say-what-goes-2",
+		"/a:/b:ro:rw":                      "pin:does-not-say-what-goes-3",
+		"/a:b":                             "pin:place-in-container-must-begin-2 /DIR",
 		"/sys/fs/cgroup:/sys/fs/cgroup:ro": "there anyway at /sys/fs/cgroup",
-		"/sys/fs/cgroup/x:/sys/fs/cgroup":  "/sys/fs/cgroup: /sys is the container's own; choose another place",
+		"/sys/fs/cgroup/x:/sys/fs/cgroup":  "pin:container-own /sys/fs/cgroup /sys",
 		"/sys:/sys/:ro":                    "/sys at /sys/, read-only",
-		"/sys:/sys":                        "/sys: /sys is the container's own; choose another place",
-		"/a:/proc/x":                       "/proc/x: /proc is the container's own; choose another place",
-		"/a:/":                             "/: can't be covered; choose a directory below it",
-		"/:/rootfs:ro":                     "/: would hand the container /run/clusterd, by which it could rule this machine; bind the directory it needs",
-		"/var/run/docker.sock:/var/run/docker.sock": "by which it could rule this machine; bind the directory it needs",
+		"/sys:/sys":                        "pin:container-own-2 /sys",
+		"/a:/proc/x":                       "pin:container-own-3 /proc/x /proc",
+		"/a:/":                             "pin:cant-be-covered",
+		"/:/rootfs:ro":                     "pin:would-hand-container /run/clusterd",
+		"/var/run/docker.sock:/var/run/docker.sock": "pin:by-which-it-could-rule",
 	}, func(s string) string {
 		v, err := Reader{}.Volume(s)
 		return told(v, Tmpfs{}, err)
@@ -92,27 +94,27 @@ func TestMount(t *testing.T) {
 		"source=box,target=/data,volume-nocopy":                 "volume box at /data, not filled",
 		"source=box,target=/data":                               "volume box at /data",
 		"type=volume,target=/data":                              "a new volume at /data",
-		"source=box,target=/data,volume-opt=type=nfs":           "volumes are directories of this machine; mount what it should be",
+		"source=box,target=/data,volume-opt=type=nfs":           "pin:volumes-are-directories",
 		"type=tmpfs,target=/data":                               "memory at /data",
 		"type=tmpfs,target=/data,tmpfs-size=64m,mode=1777,exec": "memory at /data size=67108864,mode=1777,exec",
 		"type=tmpfs,target=/data,size=1k,ro,notmpcopyup":        "memory at /data size=1024,ro",
-		"type=tmpfs,source=/x,target=/data":                     "a tmpfs comes from nowhere; take source= out",
-		"type=tmpfs,target=/data,size=many":                     `"many" is not a size; write for example 64m or 1g`,
-		"type=tmpfs,target=/data,mode=rwx":                      "option mode=rwx: it is not a mode; write for example tmpfs-mode=1777",
-		"type=bind,source=srv,target=/data":                     "a bind comes from a path that begins with a slash; write source=/PATH",
-		"type=volume,source=/srv,target=/data":                  "source=/srv: it is not the name of a volume; to bind a path write type=bind",
-		"type=glob,source=x,target=/data":                       "type glob is not supported; there are bind, volume, image and tmpfs",
-		"type=image,target=/data":                               "it does not say which image; write source=IMAGE",
-		"type=image,source=x,target=/proc":                      "/proc is the container's own; choose another place",
-		"type=volume,source=xx,target=/data,subpath=a":          "option subpath goes with type=image only; mount the whole",
-		"type=bind,source=/srv":                                 "it does not say where in the container; write target=/DIR",
-		"type=bind,source=/srv,target=/data,size=1m":            "size=1048576 goes with type=tmpfs only; take it out",
-		"type=bind,source=/srv,target=/data,frob":               "option frob is not supported; there are type, source",
-		"source=db,target=/data,volume-subpath=main":            "option volume-subpath=main is not supported; there are type, source",
-		"type=bind,source=/srv,target=/data,ro=maybe":           "option ro=maybe: it is neither true nor false; write ro alone",
-		"type=bind,source=/srv,target=/data,nosuid=false":       "option nosuid=false: it is always so; leave it out",
-		`type=bind,"source=/a,b",target=/data`:                  "quotes inside are not read; put the whole in quotes",
-		"type=bind,source=/run,target=/data":                    "by which it could rule this machine; bind the directory",
+		"type=tmpfs,source=/x,target=/data":                     "pin:tmpfs-comes-from-nowhere source=",
+		"type=tmpfs,target=/data,size=many":                     "pin:not-size many 64m 1g",
+		"type=tmpfs,target=/data,mode=rwx":                      "pin:not-mode mode=rwx tmpfs-mode=1777",
+		"type=bind,source=srv,target=/data":                     "pin:bind-comes-from-path source=/PATH",
+		"type=volume,source=/srv,target=/data":                  "pin:not-name-of-volume source=/srv type=bind",
+		"type=glob,source=x,target=/data":                       "pin:type-glob-is-not-supported",
+		"type=image,target=/data":                               "pin:does-not-say-which-image source=IMAGE",
+		"type=image,source=x,target=/proc":                      "pin:container-own /proc",
+		"type=volume,source=xx,target=/data,subpath=a":          "pin:option-subpath-goes type=image",
+		"type=bind,source=/srv":                                 "pin:does-not-say-where target=/DIR",
+		"type=bind,source=/srv,target=/data,size=1m":            "pin:goes-with size=1048576 type=tmpfs",
+		"type=bind,source=/srv,target=/data,frob":               "pin:option-is-not-supported frob",
+		"source=db,target=/data,volume-subpath=main":            "pin:option-is-not-supported-2 volume-subpath=main",
+		"type=bind,source=/srv,target=/data,ro=maybe":           "pin:neither-true-nor-false ro=maybe",
+		"type=bind,source=/srv,target=/data,nosuid=false":       "pin:always-so nosuid=false",
+		`type=bind,"source=/a,b",target=/data`:                  "pin:quotes-inside-are-not-read",
+		"type=bind,source=/run,target=/data":                    "pin:by-which-it-could-rule",
 	}, func(s string) string { return told(Reader{}.Mount(s)) })
 }
 
@@ -122,10 +124,10 @@ func TestDevice(t *testing.T) {
 		"-/dev/kvm:/dev/x:rwm":      "{/dev/kvm /dev/x true false false}",
 		"/dev/sda:rw":               "{/dev/sda /dev/sda false false false}",
 		"/dev/sda:mr":               "{/dev/sda /dev/sda false false true}",
-		"/dev/sda:ro":               "access ro is not known; write r, w or rw",
-		"/etc/passwd":               "it is not a device; write its path",
-		"/dev/fuse:/dev/pts/1":      "/dev/pts/1: /dev/pts is the container's own; choose another place: --device=/dev/fuse:/dev/NAME",
-		"/dev/fuse:/dev/x:/dev/y:r": "it is not a device; write its path",
+		"/dev/sda:ro":               "pin:access-ro-is-not-known",
+		"/etc/passwd":               "pin:not-device",
+		"/dev/fuse:/dev/pts/1":      "pin:container-own /dev/pts/1 /dev/pts --device=/dev/fuse:/dev/NAME",
+		"/dev/fuse:/dev/x:/dev/y:r": "pin:not-device-2",
 	}, func(s string) string {
 		d, err := Reader{}.Device(s)
 		if err != nil {
@@ -198,13 +200,13 @@ func TestAddresses(t *testing.T) {
 func TestImage(t *testing.T) {
 	reads(t, map[string]string{
 		"nginx": "", "docker.io/library/nginx:1.27": "", "app.image": "", "oci:/srv/app": "", "docker://quay.io/app": "", "[::1]:5000/app": "",
-		"":                        "it is empty; name an image",
-		"Nginx":                   "names are lower case; try nginx",
-		"nginx:latest:1":          `name part "nginx:latest": letters and digits, joined by ., _, __ or -; name one such as`,
-		"https://docker.io/nginx": "it is written without https://; try docker.io/nginx",
-		"...":                     `name part "...": letters and digits, joined by ., _, __ or -; name one such as`,
-		"--rm":                    `name part "--rm": letters and digits, joined by ., _, __ or -; name one such as`,
-		"nginx@sha256:01":         `digest "sha256:01": sha256: is followed by 64 lower-case hexadecimal digits; name one such as`,
+		"":                        "pin:is-empty",
+		"Nginx":                   "pin:names-are-lower-case",
+		"nginx:latest:1":          "pin:letters-and-digits-joined",
+		"https://docker.io/nginx": "pin:written-without docker.io/nginx",
+		"...":                     "pin:letters-and-digits-joined-2",
+		"--rm":                    "pin:letters-and-digits-joined-3 --rm",
+		"nginx@sha256:01":         "pin:followed-by-lower-case-hexadecimal-digits sha256:01 sha256 64",
 	}, func(s string) string {
 		if err := (Reader{}).Image(s); err != nil {
 			return err.Error()

@@ -25,6 +25,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // tarOf makes a tar file of name, content pairs; a name may be "link NAME -> TARGET".
@@ -349,9 +350,9 @@ func TestLoadOfALayoutDirectory(t *testing.T) {
 	for _, tt := range []struct{ place, ref, want string }{
 		{"oci:" + dir, "localhost/my:v1", ""}, // by platform
 		{"oci:" + dir + ":v2", "localhost/my:v2", ""},
-		{"oci:" + dir + ":v3", "", "no image v3 in it; it has localhost/my:v"},
-		{"oci:" + dir + "x", "", "no such file"},
-		{"oci-archive:" + dir, "", "is a directory"},
+		{"oci:" + dir + ":v3", "", "no-image v3 localhost/my:v1"},
+		{"oci:" + dir + "x", "", "no-such-file"},
+		{"oci-archive:" + dir, "", "is-directory"},
 	} {
 		place, err := image.ParsePlace(tt.place)
 		if err != nil {
@@ -361,7 +362,7 @@ func TestLoadOfALayoutDirectory(t *testing.T) {
 		switch {
 		case tt.want == "" && (err != nil || loaded.Refs[0].Familiar() != tt.ref || loaded.Digest == loaded.ConfigID):
 			t.Errorf("%s: %+v, %v", tt.place, loaded, err)
-		case tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)):
+		case tt.want != "" && !golden.Matches(t, err, tt.want):
 			t.Errorf("%s: got %v, want %s", tt.place, err, tt.want)
 		}
 	}
@@ -403,15 +404,15 @@ func TestWhichOfSeveralImages(t *testing.T) {
 func TestPolicyOfArchives(t *testing.T) {
 	data := dockerArchive(t, "app:1", someImage(t))
 	for policy, want := range map[string]string{
-		"[Policy]\nArchives=no":                                       "policy.conf:2: Archives=no",
-		"[Policy]\nAllow=docker.io":                                   "a file vouches for none; to let files in put Archives=yes there",
+		"[Policy]\nArchives=no":                                       "policy-conf-2-archiv policy.conf:2 Archives=no",
+		"[Policy]\nAllow=docker.io":                                   "file-vouches-for-none Archives=yes",
 		"[Policy]\nAllow=docker.io/library/*\nArchives=yes":           "",
-		"[Policy]\nAllow=reg.example\nArchives=yes":                   "policy.conf:2: no Allow= there matches docker.io/library/app",
-		"[Policy]\nAllow=docker.io\nArchives=yes\nBlock=docker.io/**": "policy.conf:4: Block=docker.io/**",
+		"[Policy]\nAllow=reg.example\nArchives=yes":                   "no-there-matches policy.conf:2 Allow= docker.io/library/app",
+		"[Policy]\nAllow=docker.io\nArchives=yes\nBlock=docker.io/**": "policy-conf-4-block policy.conf:4 Block=docker.io/**",
 	} {
 		l, store := newLoader(t, policy)
 		_, err := load(l, data, t.TempDir())
-		if want == "" && err != nil || want != "" && (!errors.Is(err, image.ErrRefused) || !strings.Contains(err.Error(), want)) {
+		if want == "" && err != nil || want != "" && (!errors.Is(err, image.ErrRefused) || !golden.Matches(t, err, want)) {
 			t.Errorf("%s: got %v, want %s", policy, err, want)
 		}
 		if got := visible(t, store); want != "" && got != "" {
@@ -453,40 +454,40 @@ func TestHostileArchives(t *testing.T) {
 		{"as it should be", with(), ""},
 		{"a link inside", without("layer.tar", "real/layer.tar", layer, "link layer.tar -> real/layer.tar", ""), ""},
 		{"a hard link inside", without("layer.tar", "real", layer, "hard layer.tar -> real", ""), ""},
-		{"layer flipped", without("layer.tar", "layer.tar", flipped), "does not match its digest"},
-		{"layer missing", without("layer.tar"), "does not exist in the archive"},
-		{"configuration flipped", without(id.Hex()+".json", id.Hex()+".json", config+" "), "does not match its digest"},
-		{"configuration missing", without(id.Hex() + ".json"), "does not exist in the archive"},
+		{"layer flipped", without("layer.tar", "layer.tar", flipped), "does-not-match-its-digest"},
+		{"layer missing", without("layer.tar"), "does-not-exist-in-archive"},
+		{"configuration flipped", without(id.Hex()+".json", id.Hex()+".json", config+" "), "does-not-match-its-digest-2"},
+		{"configuration missing", without(id.Hex() + ".json"), "does-not-exist-in-archive-2"},
 		{"configuration without digest, as Jib has it", tarOf(t, "manifest.json", strings.ReplaceAll(manifest(""), id.Hex(), "config"), "config.json", config, "layer.tar", layer), ""},
-		{"configuration without digest, of another image", tarOf(t, "manifest.json", strings.ReplaceAll(manifest(""), id.Hex(), "config"), "config.json", strings.Replace(config, diffID.Hex(), id.Hex(), 1), "layer.tar", layer), "does not match its digest"},
-		{"configuration without digest, and missing", tarOf(t, "manifest.json", strings.ReplaceAll(manifest(""), id.Hex(), "config"), "layer.tar", layer), "does not exist in the archive"},
+		{"configuration without digest, of another image", tarOf(t, "manifest.json", strings.ReplaceAll(manifest(""), id.Hex(), "config"), "config.json", strings.Replace(config, diffID.Hex(), id.Hex(), 1), "layer.tar", layer), "does-not-match-its-digest-3"},
+		{"configuration without digest, and missing", tarOf(t, "manifest.json", strings.ReplaceAll(manifest(""), id.Hex(), "config"), "layer.tar", layer), "does-not-exist-in-archive-3"},
 		{"a layer with a slash in front, as pack has it", tarOf(t, "/manifest.json", strings.Replace(manifest(""), "layer.tar", "/layer.tar", 1), "/"+id.Hex()+".json", config, "/layer.tar", layer), ""},
 		{"a slash in front only where it is named", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "layer.tar", "//layer.tar", 1)), ""},
 		{"a layer by a path that climbs within", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "layer.tar", "x/../layer.tar", 1)), ""},
 		{"a hard link with a slash in front", without("layer.tar", "real", layer, "hard layer.tar -> /real", ""), ""},
-		{"name twice, once with a slash in front", with("/layer.tar", layer), "stands there twice"},
-		{"name twice", with("layer.tar", layer), "stands there twice"},
-		{"name twice, otherwise written", with("./layer.tar", layer), "stands there twice"},
-		{"link out", without("layer.tar", "link layer.tar -> ../../secret", ""), "leads out"},
-		{"absolute link", without("layer.tar", "link layer.tar -> "+secret, ""), "leads out"},
-		{"links in a circle", without("layer.tar", "link layer.tar -> b", "", "link b -> layer.tar", ""), "one after another"},
-		{"name with ..", with("../x", ""), "leads out"},
-		{"name that climbs behind a slash", with("/../x", ""), "leads out"},
-		{"layer by a path out", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "layer.tar", "../../../.."+secret, 1)), "leads out"},
-		{"layer by absolute path", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "layer.tar", secret, 1)), "does not exist in the archive"},
-		{"a pipe", with("fifo p", ""), "is of kind"},
-		{"more layers than the configuration", without("manifest.json", "manifest.json", strings.Replace(manifest(""), `"layer.tar"`, `"layer.tar","layer.tar"`, 1)), "2 layers, but its configuration has 1"},
-		{"bad tag", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "app:1", "../x:1", 1)), "is not a host name"},
-		{"tag that is a digest", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "app:1", "app@"+id.String(), 1)), "is not a tag"},
-		{"cut off", with()[:len(with())-4096], "ended early"},
-		{"nothing", tarOf(t, "x", "y"), "not an image archive"},
-		{"no archive", []byte(strings.Repeat("not a tar file ", 100)), "not an image archive"},
-		{"a text shorter than a header", []byte("[Service]\n"), "not an image archive"},
-		{"empty list", tarOf(t, "manifest.json", "[]"), "no image in it"},
+		{"name twice, once with a slash in front", with("/layer.tar", layer), "stands-there-twice"},
+		{"name twice", with("layer.tar", layer), "stands-there-twice-2"},
+		{"name twice, otherwise written", with("./layer.tar", layer), "stands-there-twice-3"},
+		{"link out", without("layer.tar", "link layer.tar -> ../../secret", ""), "leads-out"},
+		{"absolute link", without("layer.tar", "link layer.tar -> "+secret, ""), "leads-out-2"},
+		{"links in a circle", without("layer.tar", "link layer.tar -> b", "", "link b -> layer.tar", ""), "one-after-another"},
+		{"name with ..", with("../x", ""), "leads-out-3"},
+		{"name that climbs behind a slash", with("/../x", ""), "leads-out-4"},
+		{"layer by a path out", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "layer.tar", "../../../.."+secret, 1)), "leads-out-5"},
+		{"layer by absolute path", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "layer.tar", secret, 1)), "does-not-exist-in-archive-4"},
+		{"a pipe", with("fifo p", ""), "of-kind"},
+		{"more layers than the configuration", without("manifest.json", "manifest.json", strings.Replace(manifest(""), `"layer.tar"`, `"layer.tar","layer.tar"`, 1)), "layers-but-its-configuration 2 1"},
+		{"bad tag", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "app:1", "../x:1", 1)), "not-host-name"},
+		{"tag that is a digest", without("manifest.json", "manifest.json", strings.Replace(manifest(""), "app:1", "app@"+id.String(), 1)), "not-tag"},
+		{"cut off", with()[:len(with())-4096], "ended-early"},
+		{"nothing", tarOf(t, "x", "y"), "not-image-archive"},
+		{"no archive", []byte(strings.Repeat("not a tar file ", 100)), "not-image-archive-2"},
+		{"a text shorter than a header", []byte("[Service]\n"), "not-image-archive-3"},
+		{"empty list", tarOf(t, "manifest.json", "[]"), "no-image"},
 	} {
 		l, store := newLoader(t, "")
 		_, err := load(l, tt.data, t.TempDir())
-		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+		if tt.want == "" && err != nil || tt.want != "" && !golden.Matches(t, err, tt.want) {
 			t.Errorf("%s: got %v, want %s", tt.name, err, tt.want)
 		}
 		if got := visible(t, store); tt.want != "" && got != "" {
@@ -519,21 +520,21 @@ func TestHostileLayouts(t *testing.T) {
 		want string
 	}{
 		{"as it should be", tarOf(t, whole...), ""},
-		{"manifest flipped", swap(5, strings.Replace(manifest, "2", "3", 1)), "does not match its digest"},
-		{"configuration flipped", swap(7, strings.Replace(config, "linux", "linuX", 1)), "does not match its digest"},
-		{"layer flipped", swap(9, strings.Replace(layer, "content", "cOntent", 1)), "does not match its digest"},
-		{"layer longer", swap(9, layer+"x"), "should have"},
-		{"manifest of another size", swap(3, index(strings.Replace(desc(manifest), `"size":`, `"size":1`, 1))), "should have"},
-		{"layer of another size", tarOf(t, "oci-layout", version, "index.json", index(desc(wrongSize)), name(wrongSize), wrongSize, name(config), config, name(layer), layer), "should have"},
-		{"layer missing", tarOf(t, whole[:8]...), "does not exist"},
-		{"digest with a path", swap(3, index(`{"digest":"sha256:../../x","size":1}`)), "64 lower-case"},
-		{"other version", swap(1, `{"imageLayoutVersion":"7"}`), "only 1.… is understood"},
-		{"an index that is a manifest", swap(3, manifest), "is not a list of images"},
-		{"list within a list", tarOf(t, "oci-layout", version, "index.json", index(desc(index(desc(index(desc(manifest)))))), name(index(desc(index(desc(manifest))))), index(desc(index(desc(manifest)))), name(index(desc(manifest))), index(desc(manifest)), name(manifest), manifest), "a list within a list"},
+		{"manifest flipped", swap(5, strings.Replace(manifest, "2", "3", 1)), "does-not-match-its-digest"},
+		{"configuration flipped", swap(7, strings.Replace(config, "linux", "linuX", 1)), "does-not-match-its-digest-2"},
+		{"layer flipped", swap(9, strings.Replace(layer, "content", "cOntent", 1)), "does-not-match-its-digest-3"},
+		{"layer longer", swap(9, layer+"x"), "should-have"},
+		{"manifest of another size", swap(3, index(strings.Replace(desc(manifest), `"size":`, `"size":1`, 1))), "should-have-2"},
+		{"layer of another size", tarOf(t, "oci-layout", version, "index.json", index(desc(wrongSize)), name(wrongSize), wrongSize, name(config), config, name(layer), layer), "should-have-3"},
+		{"layer missing", tarOf(t, whole[:8]...), "does-not-exist"},
+		{"digest with a path", swap(3, index(`{"digest":"sha256:../../x","size":1}`)), "lower-case 64"},
+		{"other version", swap(1, `{"imageLayoutVersion":"7"}`), "only-is-understood"},
+		{"an index that is a manifest", swap(3, manifest), "not-list-of-images"},
+		{"list within a list", tarOf(t, "oci-layout", version, "index.json", index(desc(index(desc(index(desc(manifest)))))), name(index(desc(index(desc(manifest))))), index(desc(index(desc(manifest)))), name(index(desc(manifest))), index(desc(manifest)), name(manifest), manifest), "list-within-list"},
 	} {
 		l, store := newLoader(t, "")
 		_, err := load(l, tt.data, t.TempDir())
-		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+		if tt.want == "" && err != nil || tt.want != "" && !golden.Matches(t, err, tt.want) {
 			t.Errorf("%s: got %v, want %s", tt.name, err, tt.want)
 		}
 		if got := visible(t, store); tt.want != "" && got != "" {
@@ -552,11 +553,11 @@ func TestRefusedImageLeavesNoLayer(t *testing.T) {
 	config := `{"os":"linux","architecture":"amd64","rootfs":{"type":"layers","diff_ids":["` + image.DigestOf([]byte(good)).String() + `","` + image.DigestOf([]byte(bad)).String() + `"]}}`
 	id := image.DigestOf([]byte(config)).Hex()
 	manifest := `[{"Config":"` + id + `","RepoTags":["app:1"],"Layers":["good","bad"]}]`
-	for content, want := range map[string]string{bad: "", strings.Replace(bad, "bad", "BAD", 1): "does not match its digest"} {
+	for content, want := range map[string]string{bad: "", strings.Replace(bad, "bad", "BAD", 1): "does-not-match-its-digest"} {
 		l, store := newLoader(t, "")
 		l.cfg.LayersAtOnce = 1
 		_, err := load(l, tarOf(t, "manifest.json", manifest, id, config, "good", good, "bad", content), t.TempDir())
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if want == "" && err != nil || want != "" && !golden.Matches(t, err, want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 		if got := visible(t, store); want != "" && got != "" {

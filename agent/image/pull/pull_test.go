@@ -30,6 +30,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // fixture is a registry over TLS, a store, and what was asked of the one for the other.
@@ -328,7 +329,7 @@ func TestPullByDigestAndPlatform(t *testing.T) {
 		t.Errorf("again: got %+v, fresh %v, %v", img, fresh, err)
 	}
 	_, _, err = f.puller(image.Platform{OS: "linux", Architecture: "riscv64"}).Pull(t.Context(), "apps.example/app:1")
-	if err == nil || !strings.Contains(err.Error(), "no variant for this platform linux/riscv64; there are linux/arm64/v8, linux/amd64") {
+	if !golden.Matches(t, err, "no-variant-for-this-platform linux/riscv64 linux/arm64/v8 linux/amd64") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -384,7 +385,7 @@ func TestAmbiguousManifestIsRefused(t *testing.T) {
 		return true
 	})
 	_, _, err := f.pull("busybox")
-	if err == nil || !strings.Contains(err.Error(), "has both layers and manifests") {
+	if !golden.Matches(t, err, "both-layers-and-manifests") {
 		t.Errorf("got %v", err)
 	}
 }

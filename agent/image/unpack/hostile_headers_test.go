@@ -177,7 +177,7 @@ func headerTricks(t testing.TB) []trick {
 		is("a record's own length of 2^64", invalid, "", block{name: "pax", kind: 'x', body: "18446744073709551616 path=b\n"}, file),
 		is("a record without an end", invalid, "", block{name: "pax", kind: 'x', body: "9 path=bc"}, file),
 		is("a record without a key", invalid, "", pax('x', "", "b"), file),
-		is("records of 2 MiB", "header field too long", "", pax('x', "comment", strings.Repeat("c", 2<<20)), file),
+		is("records of 2 MiB", "pin:header-field-too-long", "", pax('x', "comment", strings.Repeat("c", 2<<20)), file),
 		is("records with no entry behind them are for nothing", "", "", pax('x', "path", "b")),
 		is("records for records: the last hold", "", "c=x", pax('x', "path", "b"), pax('x', "path", "c"), file),
 		is("a global path that climbs is not heeded", "", "a=x", pax('g', "path", "../canary"), file),
@@ -189,7 +189,7 @@ func headerTricks(t testing.TB) []trick {
 
 		is("a long name that climbs", ErrEscape.Error(), "", long('L', "../"+strings.Repeat("a/", 100)), file),
 		is("a long name with a zero byte ends there", "", "b=x", long('L', "b\x00/../../c"), file),
-		is("a long name of 2 MiB", "header field too long", "", long('L', strings.Repeat("a/", 1<<20)), file),
+		is("a long name of 2 MiB", "pin:header-field-too-long-2", "", long('L', strings.Repeat("a/", 1<<20)), file),
 		is("a long name twice: the last holds", "", "c=x", long('L', "b"), long('L', "c"), file),
 		is("a long name and a record's: the long name holds", "", "b=x", long('L', "b"), pax('x', "path", "c"), file),
 		is("a long link that climbs", ErrEscape.Error(), "", long('K', "../../canary"), block{name: "a", kind: '1', link: "b"}),

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // entry is one thing in an archive, written "kind name[ -> link]".
@@ -235,30 +236,30 @@ func TestArchiveTricksWriteNothingOutside(t *testing.T) {
 		entries []entry
 		want    string // in the error
 	}{
-		{"dots at the start", files("file ../canary"), "leads out of the layer: its name has .."},
-		{"dots in the middle", files("dir a/", "file a/../../canary"), "leads out of the layer"},
-		{"dots behind a slash", files("file /../canary"), "leads out of the layer"},
-		{"hard link out", files("hard a -> ../canary"), "leads out of the layer"},
-		{"hard link to the host's file", files("hard a -> /etc/hostname"), "no such file"},
-		{"hard link through a link out", files("link l -> ..", "hard a -> l/canary"), "no such file"},
-		{"hard link to itself", files("file a", "hard a -> a"), "hard link to itself"},
-		{"hard link to a directory", files("dir d/", "hard a -> d"), "not permitted"},
-		{"hides what is above", files("file .wh..."), `it hides ".."`},
-		{"hides its own directory", files("file .wh.."), `it hides "."`},
-		{"hides nothing", files("file .wh."), `it hides ""`},
-		{"the root as a file", files("file ."), "root is not a directory here"},
-		{"the root as a link", files("link . -> .."), "the layer's own root is not a directory here"},
-		{"below a file", files("file a", "file a/b"), "something else"},
-		{"below a link to nothing", files("link a -> b", "file a/c"), "a link to nothing"},
-		{"links in a circle", files("link a -> b", "link b -> a", "file a/c"), "too many levels"},
-		{"a link to a process's root", files("link a -> /proc/self/root", "file a/tmp/x"), "a link to nothing"},
-		{"too long a part", files("file " + long), "file name too long"},
-		{"too long a name", files("file " + strings.Repeat("a/", 2000) + "x"), "at most 3072"},
-		{"link to nothing at all", []entry{{what: "link a -> "}}, "symbolic link to nothing"},
+		{"dots at the start", files("file ../canary"), "leads-out-of-layer"},
+		{"dots in the middle", files("dir a/", "file a/../../canary"), "leads-out-of-layer-2"},
+		{"dots behind a slash", files("file /../canary"), "leads-out-of-layer-3"},
+		{"hard link out", files("hard a -> ../canary"), "leads-out-of-layer-4"},
+		{"hard link to the host's file", files("hard a -> /etc/hostname"), "no-such-file"},
+		{"hard link through a link out", files("link l -> ..", "hard a -> l/canary"), "no-such-file-2"},
+		{"hard link to itself", files("file a", "hard a -> a"), "hard-link-to-itself"},
+		{"hard link to a directory", files("dir d/", "hard a -> d"), "not-permitted"},
+		{"hides what is above", files("file .wh..."), "it-hides"},
+		{"hides its own directory", files("file .wh.."), "it-hides-2"},
+		{"hides nothing", files("file .wh."), "it-hides-3"},
+		{"the root as a file", files("file ."), "root-is-not-directory-here"},
+		{"the root as a link", files("link . -> .."), "layer-own-root"},
+		{"below a file", files("file a", "file a/b"), "something-else"},
+		{"below a link to nothing", files("link a -> b", "file a/c"), "link-to-nothing"},
+		{"links in a circle", files("link a -> b", "link b -> a", "file a/c"), "too-many-levels"},
+		{"a link to a process's root", files("link a -> /proc/self/root", "file a/tmp/x"), "link-to-nothing-2"},
+		{"too long a part", files("file " + long), "file-name-too-long"},
+		{"too long a name", files("file " + strings.Repeat("a/", 2000) + "x"), "at-most 3072"},
+		{"link to nothing at all", []entry{{what: "link a -> "}}, "symbolic-link-to-nothing"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, _, err := unpackPlain(t, archive(t, tt.entries...), Limits{})
-			if tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+			if tt.want != "" && !golden.Matches(t, err, tt.want) {
 				t.Errorf("got %v, want %q", err, tt.want)
 			}
 		})

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // ownNetwork gives the test a network namespace of its own, which its thread
@@ -172,7 +173,7 @@ func TestAnotherLinkOfTheName(t *testing.T) {
 	}
 	defer k.close()
 	err = k.makeBridge(network.State{Subnet: network.Subnets()[0], MTU: 1500})
-	if err == nil || !strings.Contains(err.Error(), "there is a link of that name, a veth") || errors.Is(err, ErrUnavailable) {
+	if !golden.Matches(t, err, "link-of-that-name-veth") || errors.Is(err, ErrUnavailable) {
 		t.Errorf("got %v", err)
 	}
 	if err := k.dismantle(network.State{}, nil); err != nil {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 var here = Target{Has: func(c string) bool { return c == "CAP_SYS_CHROOT" }, Kernel: "6.1.0-44-amd64"}
@@ -66,33 +68,33 @@ func TestProfiles(t *testing.T) {
 // TestWrongProfiles: an error says where the profile is wrong.
 func TestWrongProfiles(t *testing.T) {
 	for _, row := range []struct{ profile, want string }{
-		{"", "line 1: EOF"},
-		{"{\n\"defaultAction\": \"SCMP_ACT_ALLOW\",\n}", "line 3: invalid character"},
-		{"{\n\"defaultAction\": 3\n}", "line 2: defaultAction: a number can't stand there"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","sycalls":[]}`, `line 1: unknown field "sycalls"`},
-		{`{"defaultAction":"SCMP_ACT_ALLOW"} {}`, "something follows the profile"},
-		{`{}`, "defaultAction: has no action"},
-		{`{"defaultAction":"ALLOW"}`, `defaultAction: action "ALLOW": no such action`},
-		{`{"defaultAction":"SCMP_ACT_NOTIFY"}`, "nobody here answers"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","architectures":["a"],"archMap":[{"architecture":"b"}]}`, "both architectures and archMap"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","flags":["X"]}`, `flags: "X"`},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW"},{"action":"SCMP_ACT_ALLOW"}]}`, "rule 2 of syscalls (no name): names no call"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"]}]}`, "rule 1 of syscalls (read): has no action"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"name":"a","names":["read"],"action":"SCMP_ACT_ALLOW"}]}`, "both name and names"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","args":[{"index":6,"op":"SCMP_CMP_EQ"}]}]}`, "argument 6: a call has six"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","args":[{"index":1,"op":"EQ"}]}]}`, `argument 1: op "EQ"`},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","errnoRet":3}]}`, "errnoRet goes with"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ERRNO","errnoRet":5000}]}`, "5000 is too large"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","includes":{"minKernel":"x"}}]}`, `version of Linux "x"`},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["mont"],"action":"SCMP_ACT_ERRNO"}]}`, "means to refuse mont: no call has that name"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ERRNO"},{"names":["read"],"action":"SCMP_ACT_ALLOW"}]}`, "call read: two rules without arguments say different things"},
-		{`{"defaultAction":"SCMP_ACT_ALLOW","listenerPath":"/run/x"}`, "listenerPath: nobody here answers"},
+		{"", "eof 1"},
+		{"{\n\"defaultAction\": \"SCMP_ACT_ALLOW\",\n}", "invalid-character 3"},
+		{"{\n\"defaultAction\": 3\n}", "number-cant-stand 2"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","sycalls":[]}`, "unknown-field 1 sycalls"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW"} {}`, "something-follows-profile"},
+		{`{}`, "no-action"},
+		{`{"defaultAction":"ALLOW"}`, "no-such-action"},
+		{`{"defaultAction":"SCMP_ACT_NOTIFY"}`, "nobody-here-answers"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","architectures":["a"],"archMap":[{"architecture":"b"}]}`, "both-architectures-and-archmap"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","flags":["X"]}`, "x"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW"},{"action":"SCMP_ACT_ALLOW"}]}`, "rule-of-syscalls-no-name 2"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"]}]}`, "rule-of-syscalls-read 1"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"name":"a","names":["read"],"action":"SCMP_ACT_ALLOW"}]}`, "both-name-and-names"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","args":[{"index":6,"op":"SCMP_CMP_EQ"}]}]}`, "call-has-six 6"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","args":[{"index":1,"op":"EQ"}]}]}`, "op-eq 1"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","errnoRet":3}]}`, "errnoret-goes"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ERRNO","errnoRet":5000}]}`, "too-large 5000"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","includes":{"minKernel":"x"}}]}`, "version-of-linux-x x"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["mont"],"action":"SCMP_ACT_ERRNO"}]}`, "means-to-refuse-mont"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ERRNO"},{"names":["read"],"action":"SCMP_ACT_ALLOW"}]}`, "two-rules-without-arguments-say"},
+		{`{"defaultAction":"SCMP_ACT_ALLOW","listenerPath":"/run/x"}`, "nobody-here-answers-2"},
 	} {
 		p, err := Parse([]byte(row.profile))
 		if err == nil {
 			_, err = p.Compile(here)
 		}
-		if err == nil || !strings.Contains(err.Error(), row.want) {
+		if !golden.Matches(t, err, row.want) {
 			t.Errorf("%s: %v, want %q", row.profile, err, row.want)
 		}
 	}

@@ -3,7 +3,6 @@ package seccomp
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/format"
@@ -19,9 +18,9 @@ import (
 
 	moby "github.com/moby/profiles/seccomp"
 	"golang.org/x/sys/unix"
-)
 
-var update = flag.Bool("update", false, "write the built-in profile's programs again")
+	"github.com/clusterd/clusterd/functional/golden"
+)
 
 // capNumbers are the capabilities that rules of moby's profile ask for.
 var capNumbers = map[string]uint{
@@ -48,7 +47,7 @@ func TestGenerated(t *testing.T) {
 			t.Fatalf("%s: %v", goarch, err)
 		}
 		file := "builtin_" + goarch + ".go"
-		if *update {
+		if golden.Updating() {
 			if err := os.WriteFile(file, want, 0o644); err != nil {
 				t.Fatal(err)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func testDir(t *testing.T) *Dir {
@@ -220,7 +221,7 @@ func TestRemoveRefusesARunningOne(t *testing.T) {
 	if err := d.SetLive("web", cmd.Process.Pid, false, 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.Remove("web"); err == nil || !strings.Contains(err.Error(), "still running") {
+	if err := d.Remove("web"); !golden.Matches(t, err, "still-running") {
 		t.Errorf("remove: %v", err)
 	}
 	cmd.Process.Kill()

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // TestFillLeavesAVolumeThatIsMounted: a container that has it mounted would go on
@@ -116,7 +117,7 @@ func TestFillFollowsNothing(t *testing.T) {
 	}
 	must(os.MkdirAll(deep, 0o755))
 	must(os.Mkdir(dir+"/other", 0o755))
-	if err := f.fillVolume(fd, "/deep", dir+"/other", dir+"/scratch"); err == nil || !strings.Contains(err.Error(), "directories are deeper than 200") {
+	if err := f.fillVolume(fd, "/deep", dir+"/other", dir+"/scratch"); !golden.Matches(t, err, "directories-are-deeper 200") {
 		t.Errorf("deep: %v", err)
 	}
 	if _, err := os.Lstat(dir + "/scratch"); !errors.Is(err, os.ErrNotExist) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/apitest"
 )
@@ -15,13 +16,13 @@ func TestChooseMachine(t *testing.T) {
 		{give: string(apitest.M1), want: string(apitest.M1)},
 		{give: "2222", want: string(apitest.M2)},
 		{give: "11111111...", want: string(apitest.M1)},
-		{give: "1111", err: "means 2 machines"},
-		{give: "9", err: "no machine 9; see clusterctl list-machines --full"},
-		{give: "...", err: "no machine"},
+		{give: "1111", err: "means-machines 2"},
+		{give: "9", err: "no-machine 9 --full"},
+		{give: "...", err: "no-machine-2"},
 	} {
 		m, err := chooseMachine(machines, "machine cordon", tt.give)
 		if tt.err != "" {
-			if err == nil || !strings.Contains(err.Error(), tt.err) {
+			if !golden.Matches(t, err, tt.err) {
 				t.Errorf("%s: %v, want an error with %q", tt.give, err, tt.err)
 			}
 			continue

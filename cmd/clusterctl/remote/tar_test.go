@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // TestUnpackStaysInItsPlace: the archive comes from the unit's own program, which may send
@@ -28,13 +30,13 @@ func TestUnpackStaysInItsPlace(t *testing.T) {
 		want    string // of the error; empty: none
 	}{
 		{"files and links", []tar.Header{dir("data/"), dir("data/a/"), file("data/a/f"), link("data/l", "a")}, ""},
-		{"another name", []tar.Header{file("profile")}, "it isn't below what was asked for"},
-		{"above", []tar.Header{dir("data/"), file("data/../profile")}, "it isn't below what was asked for"},
-		{"through a link", []tar.Header{dir("data/"), link("data/l", ".."), file("data/l/profile")}, "data/l is not a directory"},
-		{"through a link in its place", []tar.Header{link("data", "."), file("data/profile")}, "data is not a directory"},
+		{"another name", []tar.Header{file("profile")}, "isnt-below-what-was-asked"},
+		{"above", []tar.Header{dir("data/"), file("data/../profile")}, "isnt-below-what-was-asked-2"},
+		{"through a link", []tar.Header{dir("data/"), link("data/l", ".."), file("data/l/profile")}, "not-directory data/l"},
+		{"through a link in its place", []tar.Header{link("data", "."), file("data/profile")}, "data-is-not-directory"},
 		{"a hard link through a link", []tar.Header{dir("data/"), link("data/l", ".."),
-			{Typeflag: tar.TypeLink, Name: "data/f", Linkname: "data/l/profile"}}, "data/l is not a directory"},
-		{"a directory that becomes a link", []tar.Header{dir("data/"), dir("data/d/"), link("data/d", "../profile")}, "name another target"},
+			{Typeflag: tar.TypeLink, Name: "data/f", Linkname: "data/l/profile"}}, "not-directory-2 data/l"},
+		{"a directory that becomes a link", []tar.Header{dir("data/"), dir("data/d/"), link("data/d", "../profile")}, "name-another-target"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			here := t.TempDir()
@@ -51,7 +53,7 @@ func TestUnpackStaysInItsPlace(t *testing.T) {
 			}
 			w.Close()
 			err := unpack(&archive, "data", filepath.Join(here, "data"), func(string) {})
-			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.HasSuffix(err.Error(), c.want)) {
+			if c.want == "" && err != nil || c.want != "" && !golden.Matches(t, err, c.want) {
 				t.Errorf("got error %v, want %q", err, c.want)
 			}
 			text, _ := os.ReadFile(profile)

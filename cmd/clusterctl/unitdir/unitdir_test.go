@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -198,14 +199,14 @@ func TestReadRefusesWhatIsNoSmallFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for file, want := range map[string]string{
-		"zero.service": "not a regular file",
-		"huge.service": "a unit file has at most 1048576",
-		"pipe.service": "pipe.service.d/a.conf is not a regular file",
-		"sum.service":  "with its drop-ins up to sum.service.d/2.conf",
-		"lost.service": "lost.service.d/a.conf is a link to gone, which is not there",
-		"far.service":  "far.service.d is a link to gone, which is not there",
+		"zero.service": "not-regular-file",
+		"huge.service": "unit-file-has-at-most 1048576",
+		"pipe.service": "not-regular-file-2 pipe.service.d/a.conf",
+		"sum.service":  "with-its-drop-ins-up sum.service.d/2.conf",
+		"lost.service": "link-to-gone lost.service.d/a.conf",
+		"far.service":  "link-to-gone-2 far.service.d",
 	} {
-		if _, _, err := Read(file, unit.Name(file)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := Read(file, unit.Name(file)); !golden.Matches(t, err, want) {
 			t.Errorf("%s: %v, want %s", file, err, want)
 		}
 	}

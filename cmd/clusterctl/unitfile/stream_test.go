@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -29,15 +30,15 @@ func TestEndlessStandardInputIsRefusedEarly(t *testing.T) {
 		what, name, first, repeated, want string
 		readMax                           int
 	}{
-		{"zero bytes", "web.service", "", "\x00", "web.service has more than the 1048576 bytes", early},
-		{"lines", "", "# web.service\n", "Nice=1\n", "web.service has more than the 1048576 bytes", early},
-		{"blank lines", "", "", "\n", "standard input has more than the 1048576 bytes", early},
-		{"names", "", "", "# web.service\n", "more than 20000 units", early},
-		{"units", "", "", "# web.service\n" + strings.Repeat("x", 1<<19) + "\n", "more than 48 MiB", streamBytesMax + early},
+		{"zero bytes", "web.service", "", "\x00", "more-than-bytes web.service 1048576", early},
+		{"lines", "", "# web.service\n", "Nice=1\n", "more-than-bytes-2 web.service 1048576", early},
+		{"blank lines", "", "", "\n", "standard-input-has-more 1048576", early},
+		{"names", "", "", "# web.service\n", "more-than-units 20000", early},
+		{"units", "", "", "# web.service\n" + strings.Repeat("x", 1<<19) + "\n", "more-than-mib 48", streamBytesMax + early},
 	} {
 		from := &endless{text: tt.repeated}
 		_, err := ReadStream("verify", tt.name, io.MultiReader(strings.NewReader(tt.first), from))
-		if err == nil || !strings.Contains(err.Error(), tt.want) || from.read > tt.readMax {
+		if !golden.Matches(t, err, tt.want) || from.read > tt.readMax {
 			t.Errorf("%s: after %d bytes: %v; want %q", tt.what, from.read, err, tt.want)
 		}
 	}

@@ -3,10 +3,10 @@ package config
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -59,17 +59,17 @@ func TestEtcdAccess(t *testing.T) {
 		now   time.Time
 		want  string
 	}{
-		"no PEM":             {func(c *Config) { c.EtcdCA = c.EtcdPassword }, now, "holds no certificate in PEM form"},
-		"not its key":        {func(c *Config) { c.EtcdKey = c.EtcdCA }, now, "read EtcdCert= and EtcdKey=: "},
-		"expired":            {func(*Config) {}, now.AddDate(20, 0, 0), "cert expired on "},
-		"open to all":        {func(c *Config) { c.EtcdPassword = write("open", []byte("x"), 0o644) }, now, "(mode 0644); chmod 0600 it"},
-		"empty":              {func(c *Config) { c.EtcdPassword = write("empty", []byte("\n"), 0o600) }, now, "is empty"},
-		"password not there": {func(c *Config) { c.EtcdPassword = dir + "/no" }, now, "read EtcdPasswordFile=: stat "},
+		"no PEM":             {func(c *Config) { c.EtcdCA = c.EtcdPassword }, now, "holds-no-certificate-in-pem"},
+		"not its key":        {func(c *Config) { c.EtcdKey = c.EtcdCA }, now, "read-and EtcdCert= EtcdKey="},
+		"expired":            {func(*Config) {}, now.AddDate(20, 0, 0), "cert-expired"},
+		"open to all":        {func(c *Config) { c.EtcdPassword = write("open", []byte("x"), 0o644) }, now, "mode-chmod 0644 0600"},
+		"empty":              {func(c *Config) { c.EtcdPassword = write("empty", []byte("\n"), 0o600) }, now, "is-empty"},
+		"password not there": {func(c *Config) { c.EtcdPassword = dir + "/no" }, now, "stat EtcdPasswordFile="},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := good
 			test.spoil(&c)
-			if _, err := c.EtcdAccess(test.now); err == nil || !strings.Contains(err.Error(), test.want) {
+			if _, err := c.EtcdAccess(test.now); !golden.Matches(t, err, test.want) {
 				t.Errorf("got %v, want %q in it", err, test.want)
 			}
 		})

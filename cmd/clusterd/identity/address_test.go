@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func TestNoMachineChangesItsVersionOfIPAlone(t *testing.T) {
@@ -31,13 +32,13 @@ func TestJoinWithAnotherMachinesAddress(t *testing.T) {
 	if err := ownAddress("127.0.0.1"); err != nil {
 		t.Error(err)
 	}
-	if err := ownAddress("192.0.2.1"); err == nil || !strings.Contains(err.Error(), "has no address 192.0.2.1; ip address shows") {
+	if err := ownAddress("192.0.2.1"); !golden.Matches(t, err, "no-address 192.0.2.1") {
 		t.Errorf("192.0.2.1: %v", err)
 	}
 }
 
 func TestInitRefusesAClockThatWasNeverSet(t *testing.T) {
-	if _, err := Init(config.Config{DataDir: t.TempDir()}, time.Unix(60, 0)); err == nil || !strings.Contains(err.Error(), "set the clock first") {
+	if _, err := Init(config.Config{DataDir: t.TempDir()}, time.Unix(60, 0)); !golden.Matches(t, err, "set-clock-first") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -129,7 +130,7 @@ func TestOtherMachinesAskForRenewal(t *testing.T) {
 	c.Self.APIs = []string{l.Addr().String()}
 
 	answerAs.Name = strings.Repeat("c", 32)
-	if err := c.renew(t.Context(), time.Now()); err == nil || !strings.Contains(err.Error(), "the new one is of") {
+	if err := c.renew(t.Context(), time.Now()); !golden.Matches(t, err, "new-one") {
 		t.Errorf("somebody else's certificate: %v", err)
 	}
 	answerAs = id

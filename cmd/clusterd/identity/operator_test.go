@@ -5,13 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
 func TestOperatorsCertificate(t *testing.T) {
 	cluster, home := PKI(t.TempDir()), pki.Dir{Path: t.TempDir()}
 	ada := Operator{Cluster: "test", Name: "ada", Role: pki.Operator, Lifetime: 7 * 24 * time.Hour}
-	if _, err := WriteOperator(cluster, home, ada, time.Now()); err == nil || !strings.Contains(err.Error(), "not a control machine") {
+	if _, err := WriteOperator(cluster, home, ada, time.Now()); !golden.Matches(t, err, "not-control-machine") {
 		t.Errorf("without the authority: %v", err)
 	}
 	must(t, WriteAuthorities(cluster, &Identity{Cluster: "test", Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}, time.Now()))
