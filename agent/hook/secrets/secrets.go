@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -180,12 +181,7 @@ func writeSecrets(dir string, want hook.Revisions, secrets map[string]Secret) er
 		return err
 	}
 	for name := range want.ByName() {
-		temporary := filepath.Join(dir, ".new")
-		_ = os.Remove(temporary) // left from an earlier try
-		if err := os.WriteFile(temporary, secrets[name].Text, 0o400); err != nil {
-			return err
-		}
-		if err := os.Rename(temporary, filepath.Join(dir, name)); err != nil {
+		if err := atomicfile.Write(filepath.Join(dir, name), secrets[name].Text, 0o400); err != nil {
 			return err
 		}
 	}
