@@ -42,9 +42,6 @@ type ExplainRequest struct {
 	Unit unit.Name `json:"unit"`
 	// File is what its file would be; empty: what the cluster has.
 	File []byte `json:"file,omitempty"`
-	// After are moves of other units that count as done; only Unit and To of each are read.
-	// Older release: it ignores them.
-	After []Move `json:"after,omitempty"`
 }
 
 // Explanation says for each machine what keeps a unit off it.
