@@ -19,6 +19,9 @@ import (
 // TestEnginesStayTrue lets whole engines follow and lead a registry in which much
 // goes wrong. Afterwards each knows what a newly started engine knows, and no
 // more.
+//
+//test:slow it tries many random histories
+//test:norace it computes for long; TestCluster of package sim shows whole engines to the detector
 func TestEnginesStayTrue(t *testing.T) {
 	for seed := range uint64(60) {
 		synctest.Test(t, func(t *testing.T) {

@@ -105,6 +105,8 @@ func TestKillKillsNoStranger(t *testing.T) {
 
 // TestStopOfOneThatIsSetUp: nsrun may open the gate, and be gone, while the signal
 // that should prevent that is on its way.
+//
+//test:slow it takes ten seconds
 func TestStopOfOneThatIsSetUp(t *testing.T) {
 	for _, signal := range []string{"", "INT"} {
 		d, live := claimed(t)

@@ -12,6 +12,8 @@ import (
 
 // TestWakes changes random clusters: a unit that could be where it should be after
 // a change, and could not before, is woken.
+//
+//test:slow it tries many random clusters
 func TestWakes(t *testing.T) {
 	woken, parked := 0, 0
 	for seed := range uint64(seeds(t)) {

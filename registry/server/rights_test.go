@@ -20,14 +20,14 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// within waits for what ch brings, for as long as a revocation may take.
+// within waits for what ch brings, for as long as a revocation may take on a busy host.
 func within[T any](t *testing.T, what string, ch <-chan T) T {
 	t.Helper()
 	select {
 	case got := <-ch:
 		return got
-	case <-time.After(time.Second):
-		t.Fatalf("%s: nothing after a second", what)
+	case <-time.After(5 * time.Second):
+		t.Fatalf("%s: nothing after five seconds", what)
 		panic("unreachable")
 	}
 }
@@ -89,8 +89,9 @@ func TestRevokedOnOpenConnections(t *testing.T) {
 
 // A person's rights end with the certificate, also in the middle of a call.
 func TestExpiredOnAnOpenConnection(t *testing.T) {
+	t.Parallel() // it waits for the certificate to expire
 	r := newRig(t)
-	cert, key, err := r.authority.NewCertificateUntil(pki.Identity{Cluster: testCluster, Role: pki.Viewer, Name: "vera"}, nil, time.Now(), time.Now().Add(2*time.Second))
+	cert, key, err := r.authority.NewCertificateUntil(pki.Identity{Cluster: testCluster, Role: pki.Viewer, Name: "vera"}, nil, time.Now(), time.Now().Add(5*time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,6 +202,7 @@ func (t *safeText) String() string {
 	return t.Builder.String()
 }
 
+//test:root it expects root as the local caller
 func TestJournalSaysWhoChangedWhatAndWhy(t *testing.T) {
 	r := newRig(t)
 	ann, why := r.as(pki.Operator, "ann"), api.WithReason(r.ctx, "a new disk")

@@ -199,6 +199,8 @@ func harmless(t *testing.T, dir string) {
 
 // TestMaliciousLayers tries them all. Some are taken: then what they name
 // can't hurt, as links are of the container's root and not of ours.
+//
+//test:root only root sets file capabilities
 func TestMaliciousLayers(t *testing.T) {
 	o := newOutside(t)
 	tricks := slices.Concat(o.nameTricks(t), o.linkTricks(t), whiteoutTricks(t), kindTricks(t), o.attributeTricks(t), headerTricks(t), streamTricks(t), bombTricks(t))

@@ -56,6 +56,8 @@ func TestFillLeavesAVolumeThatIsMounted(t *testing.T) {
 
 // TestFillFollowsNothing: an image's directory is copied as it is; its links lead
 // nowhere, its devices are left out, and one without an end is refused.
+//
+//test:root it changes owners
 func TestFillFollowsNothing(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Fatal("these tests change owners: run them as root")

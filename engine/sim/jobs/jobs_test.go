@@ -117,6 +117,9 @@ func (c *cluster) submit(u unit.Name, target registry.Target, takes time.Duratio
 
 // TestJobsSucceedOnce has jobs run while machines are drained, rebooted and cut off
 // from power, clusterds restarted and leaders changed.
+//
+//test:slow it simulates many clusters
+//test:norace it computes for long; TestCluster of package sim shows whole engines to the detector
 func TestJobsSucceedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rand.New(rand.NewPCG(12, 5))
