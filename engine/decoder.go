@@ -6,16 +6,10 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// message is a pointer to a record's type.
-type message[T any] interface {
-	*T
-	registry.Message
-}
-
 // decoder decodes records of one kind. Instances of a template that were started
 // together are neighbours with equal records, so they get the same message: clone
 // it before changing it.
-type decoder[T any, P message[T]] struct {
+type decoder[T any, P registry.MessageOf[T]] struct {
 	value []byte
 	last  P // what value says; nil when it isn't readable
 }

@@ -11,6 +11,11 @@
 // moment. The shell around it ([Engine.Run]) only waits, for events or for the
 // earliest moment at which time alone changes an answer.
 //
+// The index coordinates types that each own one concern and hold only the parts they need:
+// records, machines, files and the queue of dirty units; on top of them refusals, handlers,
+// jobs, restore, rollouts and reboots. None of them refers to the index. A new concern is
+// such a type: newIndex makes it, syncUnit or apply informs it, and decide asks it for changes.
+//
 // Engine never talks to machines. It writes what they are to do, and reads what
 // they observe; package agent does the rest.
 package engine

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 // Liveness is what gossip says of a machine.
@@ -61,25 +63,10 @@ type Timing struct {
 }
 
 func (t Timing) withDefaults() Timing {
-	set := func(d *time.Duration, to time.Duration) {
-		if *d == 0 {
-			*d = to
-		}
-	}
-	set(&t.Lease, 5*time.Second)
-	set(&t.KeepAlive, 1500*time.Millisecond)
-	set(&t.Grace, 30*time.Second)
-	set(&t.Settle, 2*time.Second)
-	set(&t.AwayLimit, 15*time.Minute)
-	set(&t.Reboot, 15*time.Minute)
-	set(&t.FileGrace, time.Minute)
-	set(&t.Retry, time.Second)
-	if t.Brake == 0 {
-		t.Brake = 0.5
-	}
-	if t.EvictionsPerSecond == 0 {
-		t.EvictionsPerSecond = 100
-	}
+	t.Lease, t.KeepAlive = cmp.Or(t.Lease, 5*time.Second), cmp.Or(t.KeepAlive, 1500*time.Millisecond)
+	t.Grace, t.Settle, t.AwayLimit = cmp.Or(t.Grace, status.DeadAfter), cmp.Or(t.Settle, status.Settle), cmp.Or(t.AwayLimit, status.AwayLimit)
+	t.Reboot, t.FileGrace, t.Retry = cmp.Or(t.Reboot, 15*time.Minute), cmp.Or(t.FileGrace, time.Minute), cmp.Or(t.Retry, time.Second)
+	t.Brake, t.EvictionsPerSecond = cmp.Or(t.Brake, 0.5), cmp.Or(t.EvictionsPerSecond, 100)
 	return t
 }
 

@@ -156,7 +156,7 @@ func (rd *records) readAssignment(rec registry.Record) assignment {
 
 // read decodes a record; nil when it is unreadable, which is logged once and
 // stops nothing else.
-func read[T any, P message[T]](rd *records, rec registry.Record) P {
+func read[T any, P registry.MessageOf[T]](rd *records, rec registry.Record) P {
 	m, err := registry.Decode[T, P](rec)
 	rd.logUnreadable(rec, err)
 	return m
@@ -171,7 +171,7 @@ func (rd *records) logUnreadable(rec registry.Record, err error) {
 }
 
 // readEvent is the record after e: nil when it is gone, or unreadable.
-func readEvent[T any, P message[T]](rd *records, e registry.Event) P {
+func readEvent[T any, P registry.MessageOf[T]](rd *records, e registry.Event) P {
 	if e.Deleted {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +24,6 @@ type Copy struct {
 	records  *packedmap.Map
 	revision []Revision // one for each range; 0 until it was listed
 	seen     time.Time  // when it was last known to be complete
-	err      error
 	changed  chan struct{}
 }
 
@@ -91,12 +91,7 @@ func (c *Copy) Run(ctx context.Context) error {
 			}
 		},
 		Audit: AuditTime,
-		State: func(err error) {
-			c.mu.Lock()
-			c.err = err
-			c.mu.Unlock()
-			c.notify(Changes{Err: err})
-		},
+		State: func(err error) { c.notify(Changes{Err: err}) },
 	}, c.log)
 }
 
@@ -134,22 +129,14 @@ func (c *Copy) Get(key string) (Record, bool) {
 func (c *Copy) View() View {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return View{records: c.records.Clone(), revision: c.lowest()}
+	return View{records: c.records.Clone(), revision: slices.Min(c.revision)}
 }
 
 // Revision is the one up to which all ranges are known; 0 before they are.
 func (c *Copy) Revision() Revision {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.lowest()
-}
-
-func (c *Copy) lowest() Revision {
-	lowest := c.revision[0]
-	for _, r := range c.revision {
-		lowest = min(lowest, r)
-	}
-	return lowest
+	return slices.Min(c.revision)
 }
 
 // Age is how long ago the registry last confirmed or changed the copy. In
@@ -158,13 +145,6 @@ func (c *Copy) Age() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Since(c.seen)
-}
-
-// Err says why the copy is not being kept up to date; nil while it is.
-func (c *Copy) Err() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.err
 }
 
 // Changed returns a channel that is closed at the next change or confirmation.
@@ -196,16 +176,13 @@ func (c *Copy) Fresh(ctx context.Context) error {
 		if err := c.store.Progress(ctx); err != nil {
 			return fmt.Errorf("refresh the copy of the registry: %w", err)
 		}
-		timer := time.NewTimer(pause)
 		select {
 		case <-changed:
-		case <-timer.C:
+		case <-time.After(pause):
 			pause = min(pause*2, time.Second)
 		case <-ctx.Done():
-			timer.Stop()
 			return fmt.Errorf("refresh the copy of the registry: it is at revision %d of %d: %w", c.Revision(), now.Revision, ctx.Err())
 		}
-		timer.Stop()
 	}
 }
 

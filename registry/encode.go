@@ -17,6 +17,12 @@ type Message interface {
 	GetVersion() uint32
 }
 
+// MessageOf is *T, for a record type T.
+type MessageOf[T any] interface {
+	*T
+	Message
+}
+
 // Encode returns a record's bytes, equal for equal records. A version of 0 is
 // written as RecordVersion; m is not changed.
 func Encode(m Message) []byte {
@@ -70,10 +76,7 @@ func cleanText(m protoreflect.Message) {
 // Decode reads a record as T, such as Decode[Unit](rec). What doesn't parse, or
 // has a version this software doesn't know, is ErrUnreadable; the error names
 // the key.
-func Decode[T any, P interface {
-	*T
-	Message
-}](rec Record) (P, error) {
+func Decode[T any, P MessageOf[T]](rec Record) (P, error) {
 	m := P(new(T))
 	if err := proto.Unmarshal(rec.Value, m); err != nil {
 		return nil, fmt.Errorf("read record %s: %w: %w", rec.Key, ErrUnreadable, err)
@@ -83,4 +86,12 @@ func Decode[T any, P interface {
 			rec.Key, ErrUnreadable, v, RecordVersion)
 	}
 	return m, nil
+}
+
+// Lookup reads the record under key as T; nil if there is none, or it is unreadable.
+func Lookup[T any, P MessageOf[T]](v View, key string) (m P) {
+	if rec, ok := v.Get(key); ok {
+		m, _ = Decode[T, P](rec)
+	}
+	return m
 }

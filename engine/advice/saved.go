@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 
@@ -23,6 +24,17 @@ type savedCluster struct {
 // answer is what one call is told: values in JSON, and what went wrong before or after them.
 type answer func(*http.Request) ([]any, error)
 
+// withBody makes an answer of a function that takes the request's decoded body.
+func withBody[In any](f func(context.Context, In) ([]any, error)) answer {
+	return func(r *http.Request) ([]any, error) {
+		var in In
+		if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
+			return nil, err
+		}
+		return f(r.Context(), in)
+	}
+}
+
 func unchanging(*http.Request) ([]any, error) {
 	return nil, api.Refused("refused: this is a saved cluster, which can't be changed; leave out --snapshot")
 }
@@ -36,7 +48,7 @@ func (p *savedCluster) calls() http.Handler {
 		"GET /version": func(*http.Request) ([]any, error) {
 			return []any{api.Version{Version: p.Version, Cluster: p.ID}}, nil
 		},
-		"POST /explain": p.explain, "POST /simulate": p.simulate, "POST /names": p.names, "POST /watch": p.watch,
+		"POST /explain": withBody(p.explain), "POST /simulate": withBody(p.simulate), "POST /names": withBody(p.names), "POST /watch": withBody(p.watch),
 		"GET /": absent, "POST /journal": absent, "POST /verify": absent, "POST /units/{unit}/look": absent,
 		"POST /units/{unit}/exec": absent, "POST /machines/{machine}/exec": absent,
 		// Nothing is changed in a saved cluster, so there is no change to check.
@@ -92,35 +104,23 @@ func (p *savedCluster) file(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(rec.Value) // into memory
 }
 
-func (p *savedCluster) explain(r *http.Request) ([]any, error) {
-	var in api.ExplainRequest
-	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
-		return nil, err
-	}
+func (p *savedCluster) explain(ctx context.Context, in api.ExplainRequest) ([]any, error) {
 	e, err := p.status().Explain(in, func(file []byte, systemd int) (api.Explanation, error) {
-		return Explain(r.Context(), p.engine, in.Unit, file, systemd)
+		return Explain(ctx, p.engine, in.Unit, file, systemd)
 	})
 	return []any{e}, err
 }
 
-func (p *savedCluster) simulate(r *http.Request) ([]any, error) {
-	var scenario api.Scenario
-	if err := json.NewDecoder(r.Body).Decode(&scenario); err != nil {
-		return nil, err
-	}
+func (p *savedCluster) simulate(ctx context.Context, scenario api.Scenario) ([]any, error) {
 	would, err := p.status().Foresee(scenario)
 	if err != nil {
 		return nil, err
 	}
-	prospect, err := Foresee(r.Context(), p.engine, would)
+	prospect, err := Foresee(ctx, p.engine, would)
 	return []any{prospect}, err
 }
 
-func (p *savedCluster) names(r *http.Request) (all []any, err error) {
-	var in api.NamesRequest
-	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
-		return nil, err
-	}
+func (p *savedCluster) names(_ context.Context, in api.NamesRequest) (all []any, err error) {
 	for _, leads := range p.status().Resolve(in.Names) {
 		all = append(all, leads)
 	}
@@ -128,11 +128,7 @@ func (p *savedCluster) names(r *http.Request) (all []any, err error) {
 }
 
 // watch tells how units were. None ever changes.
-func (p *savedCluster) watch(r *http.Request) (all []any, err error) {
-	var in api.WatchRequest
-	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
-		return nil, err
-	}
+func (p *savedCluster) watch(_ context.Context, in api.WatchRequest) (all []any, err error) {
 	for _, u := range p.status().UnitsNamed(in.Names) {
 		all = append(all, u)
 	}

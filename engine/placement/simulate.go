@@ -2,10 +2,8 @@ package placement
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -44,28 +42,6 @@ type Pending struct {
 	On       []registry.MachineID // where it would be, though it should not
 	Refusals []Refusal
 	Text     string
-}
-
-// Select returns the machines that text means: all that meet a requirement such
-// as rack=7, or the one with that host name, or whose id begins so; sorted.
-func (c *Cluster) Select(text string) ([]registry.MachineID, error) {
-	c.settle()
-	if strings.ContainsAny(text, "=<> ") {
-		needs, err := unit.ParseRequirements(text)
-		if err != nil {
-			return nil, fmt.Errorf("select machines: %w", err)
-		}
-		found := c.made(&mask{needs: needs})
-		return c.ids(&found), nil
-	}
-	found := c.pinned(&mask{pin: text})
-	switch {
-	case found.n > 0:
-		return c.ids(&found), nil
-	case len(c.called(text)) > 1:
-		return nil, fmt.Errorf("select machines: %s fits several machines; give more of the id", text)
-	}
-	return nil, fmt.Errorf("select machines: no machine is called %s; see clusterctl list-machines --full", text)
 }
 
 // roundsMax bounds how often a scenario is planned: what leaves a machine makes

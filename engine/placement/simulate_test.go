@@ -98,7 +98,7 @@ func scenario(t *testing.T, c *Cluster, text string) Scenario {
 		var ids []registry.MachineID
 		if what == "lose" || what == "cordon" || what == "drain" {
 			var err error
-			if ids, err = c.Select(whom); err != nil {
+			if ids, err = c.selectMachines(whom); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -333,4 +333,26 @@ func TestCloneIsTheSame(t *testing.T) {
 			t.Fatalf("seed %d: got\n%s\nwant\n%s", seed, got, want)
 		}
 	}
+}
+
+// selectMachines returns the machines that text means: all that meet a requirement such
+// as rack=7, or the one with that host name, or whose id begins so; sorted.
+func (c *Cluster) selectMachines(text string) ([]registry.MachineID, error) {
+	c.settle()
+	if strings.ContainsAny(text, "=<> ") {
+		needs, err := unit.ParseRequirements(text)
+		if err != nil {
+			return nil, fmt.Errorf("select machines: %w", err)
+		}
+		found := c.made(&mask{needs: needs})
+		return c.ids(&found), nil
+	}
+	found := c.pinned(&mask{pin: text})
+	switch {
+	case found.n > 0:
+		return c.ids(&found), nil
+	case len(c.called(text)) > 1:
+		return nil, fmt.Errorf("select machines: %s fits several machines; give more of the id", text)
+	}
+	return nil, fmt.Errorf("select machines: no machine is called %s; see clusterctl list-machines --full", text)
 }

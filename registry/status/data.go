@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"slices"
@@ -58,11 +59,7 @@ func (p *Snapshot) dataProblems(wanted func(name string) bool) []api.DataProblem
 
 // loss is what was given up with a machine. It is empty if the record is missing or unreadable.
 func (p *Snapshot) loss(m registry.MachineID) *registry.Loss {
-	rec, _ := p.View.Get(registry.LossKey(m))
-	if l, err := registry.Decode[registry.Loss](rec); err == nil {
-		return l
-	}
-	return &registry.Loss{}
+	return cmp.Or(registry.Lookup[registry.Loss](p.View, registry.LossKey(m)), &registry.Loss{})
 }
 
 // copies are the volumes and directories of all machines.
@@ -108,9 +105,7 @@ func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
 
 // settings are those of a machine; nil if it has none, or they are unreadable.
 func (p *Snapshot) settings(m registry.MachineID) *registry.Settings {
-	rec, _ := p.View.Get(registry.SettingsKey(m))
-	s, _ := registry.Decode[registry.Settings](rec)
-	return s
+	return registry.Lookup[registry.Settings](p.View, registry.SettingsKey(m))
 }
 
 // dataNamedOn returns the units that are assigned to a machine, by the volumes and directories
@@ -152,9 +147,8 @@ func (p *Snapshot) needs(name unit.Name) map[string]datacheck.Need {
 
 // aboutNow is what a unit's present file says; nothing if the unit is destroyed.
 func (p *Snapshot) aboutNow(name unit.Name) About {
-	rec, _ := p.View.Get(registry.UnitKey(name))
-	u, err := registry.Decode[registry.Unit](rec)
-	if err != nil || u.Target == registry.Target_GONE {
+	u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
+	if u == nil || u.Target == registry.Target_GONE {
 		return About{}
 	}
 	return p.Files.About(p.View, unit.Hash(u.File), name)
@@ -201,8 +195,7 @@ func (p *Snapshot) PlanLoss(m registry.MachineID) ([]registry.Guard, []registry.
 	}
 	next := &registry.Loss{}
 	for _, l := range lost {
-		rec, _ := p.View.Get(registry.VolumeKey(m, l.Volume))
-		was, _ := registry.Decode[registry.Volume](rec) // it was read before
+		was := registry.Lookup[registry.Volume](p.View, registry.VolumeKey(m, l.Volume))
 		v := &registry.LostVolume{Name: l.Volume, SizeBytes: l.Bytes, Hostname: l.From.Hostname, RemovedUnixMs: p.Now.UnixMilli(), UsedUnixMs: was.GetUsedUnixMs()}
 		for _, name := range l.Units[:min(len(l.Units), registry.VolumeUsersMax)] {
 			v.Units = append(v.Units, string(name))
@@ -243,9 +236,9 @@ func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (guards []regist
 		}
 		acknowledged := map[string]int64{}
 		for _, name := range append(slices.Collect(maps.Keys(next.Acknowledged)), problem.Volume) {
-			rec, _ := p.View.Get(registry.VolumeKey(on.Machine, name))
+			v := registry.Lookup[registry.Volume](p.View, registry.VolumeKey(on.Machine, name))
 			// Entries of volumes that are gone or were made again are dropped.
-			if v, err := registry.Decode[registry.Volume](rec); err == nil && (name == problem.Volume || next.Acknowledged[name] == v.BeganEmptyUnixMs) {
+			if v != nil && (name == problem.Volume || next.Acknowledged[name] == v.BeganEmptyUnixMs) {
 				acknowledged[name] = v.BeganEmptyUnixMs
 			}
 		}

@@ -119,21 +119,12 @@ func (p *Snapshot) describeVerdict(m registry.MachineID, v Verdict, away *regist
 // drained says whether units are to leave a machine that is away: an operator said so, or
 // it is to be rebooted.
 func (p *Snapshot) drained(m registry.MachineID) bool {
-	rec, _ := p.View.Get(registry.SettingsKey(m))
-	settings, err := registry.Decode[registry.Settings](rec)
-	if err == nil && settings.GetDrain() {
-		return true
-	}
-	rec, _ = p.View.Get(registry.RebootKey(m))
-	reboot, err := registry.Decode[registry.Reboot](rec)
-	return err == nil && registry.LeavesToReboot(reboot, "")
+	return p.settings(m).GetDrain() || registry.LeavesToReboot(registry.Lookup[registry.Reboot](p.View, registry.RebootKey(m)), "")
 }
 
 // bootOf returns the boot in which a machine holds its lease; empty if it holds none.
 func (p *Snapshot) bootOf(m registry.MachineID) string {
-	rec, _ := p.View.Get(registry.AliveKey(m))
-	alive, _ := registry.Decode[registry.Alive](rec) // nil without one
-	return alive.GetIncarnation()
+	return registry.Lookup[registry.Alive](p.View, registry.AliveKey(m)).GetIncarnation()
 }
 
 // rebootOf returns a machine's pending reboot; nil if there is none.

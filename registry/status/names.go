@@ -113,8 +113,7 @@ func (p *Snapshot) fileOfCopy(name unit.Name, loaded unit.Hash, assigned registr
 	if a, err := registry.Decode[registry.Assignment](assigned); err == nil && a.GetFile() != "" {
 		return unit.Hash(a.GetFile())
 	}
-	rec, _ := p.View.Get(registry.UnitKey(name))
-	u, _ := registry.Decode[registry.Unit](rec) // without a record there is no file
+	u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
 	return unit.Hash(u.GetFile())
 }
 

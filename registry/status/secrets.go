@@ -2,6 +2,7 @@ package status
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 	"strings"
 
@@ -48,7 +49,7 @@ func (p *Snapshot) SecretUsers() map[string][]unit.Name {
 }
 
 // StoredUnits yields the units that aren't being destroyed, by name.
-func (p *Snapshot) StoredUnits() func(func(unit.Name, *registry.Unit) bool) {
+func (p *Snapshot) StoredUnits() iter.Seq2[unit.Name, *registry.Unit] {
 	return func(yield func(unit.Name, *registry.Unit) bool) {
 		for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix)) {
 			u, err := registry.Decode[registry.Unit](rec)

@@ -57,11 +57,8 @@ func New(view registry.View, files *Files, h Health, now time.Time) *Snapshot {
 		}
 	}
 	p := &Snapshot{View: view, Files: files, Now: now, Health: h, machines: map[registry.MachineID]*Machine{}, Settles: true}
-	if rec, ok := view.Get(registry.LeaderKey); ok {
-		if l, err := registry.Decode[registry.Leader](rec); err == nil {
-			p.Leader, p.Settles, p.Reboots = registry.MachineID(l.GetMachine()), l.GetRollouts(), l.GetReboots()
-			p.Choices = l.GetChoices()
-		}
+	if l := registry.Lookup[registry.Leader](view, registry.LeaderKey); l != nil {
+		p.Leader, p.Settles, p.Reboots, p.Choices = registry.MachineID(l.Machine), l.Rollouts, l.Reboots, l.Choices
 	}
 	return p
 }
@@ -98,15 +95,14 @@ func (p *Snapshot) Units(globs []string) []api.Unit {
 	return out
 }
 
-// OfSet are the names of the units that belong to a set.
+// OfSet are the names of the units that belong to a set, sorted.
 func (p *Snapshot) OfSet(set string) []unit.Name {
 	var names []unit.Name
-	for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix)) {
-		if u, err := registry.Decode[registry.Unit](rec); err == nil && u.GetSet() == set && u.GetTarget() != registry.Target_GONE {
-			names = append(names, unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)))
+	for name, u := range p.StoredUnits() {
+		if u.GetSet() == set {
+			names = append(names, name)
 		}
 	}
-	slices.Sort(names)
 	return names
 }
 

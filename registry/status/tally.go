@@ -156,8 +156,7 @@ func (p *Snapshot) countMachines(out *Counts) {
 	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
 		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
 		out.Machines[p.Machine(m).State]++
-		rec, _ := p.View.Get(registry.SettingsKey(m))
-		if settings, err := registry.Decode[registry.Settings](rec); err == nil && (settings.GetCordon() || settings.GetDrain()) {
+		if settings := p.settings(m); settings.GetCordon() || settings.GetDrain() {
 			out.Cordoned++
 		}
 	}

@@ -28,9 +28,7 @@ func (p *Snapshot) Template(name unit.Name) *registry.Unit {
 	}
 	t, looked := p.templates[of]
 	if !looked {
-		if rec, there := p.View.Get(registry.UnitKey(of)); there {
-			t, _ = registry.Decode[registry.Unit](rec) // an unreadable template is reported under its own name
-		}
+		t = registry.Lookup[registry.Unit](p.View, registry.UnitKey(of)) // an unreadable template is reported under its own name
 		if p.templates == nil {
 			p.templates = map[unit.Name]*registry.Unit{}
 		}
@@ -48,13 +46,12 @@ func (p *Snapshot) Runs(name unit.Name) bool { return len(p.RunsOn(name)) > 0 }
 func (p *Snapshot) RunsOn(name unit.Name) map[registry.MachineID]bool {
 	on := map[registry.MachineID]bool{}
 	for _, m := range p.MachinesWithUnits() {
-		rec, there := p.View.Get(registry.ObservedKey(m, name))
-		if !there {
+		o := registry.Lookup[registry.Observed](p.View, registry.ObservedKey(m, name))
+		if o == nil {
 			continue
 		}
-		o, err := registry.Decode[registry.Observed](rec)
 		now := p.Machine(m).Incarnation
-		if err != nil || o.GetGone() || now != "" && now != o.GetIncarnation() || o.GetSub() == "auto-restart" {
+		if o.GetGone() || now != "" && now != o.GetIncarnation() || o.GetSub() == "auto-restart" {
 			continue
 		}
 		if active := o.GetActive(); active != "" && active != "inactive" && active != "failed" {
