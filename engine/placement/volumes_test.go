@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -202,6 +203,9 @@ func TestDirectories(t *testing.T) {
 		machine m2 lost
 		unit db.service on m2 up has /srv/db
 		volume /srv/db on m2 of db.service`)
+	if moves := c.Simulate(Scenario{Lose: []registry.MachineID{"m2"}}).Moves; len(moves) != 1 || !slices.Equal(moves[0].DataLeft, []Directory{{"/srv/db", "m2"}}) {
+		t.Errorf("a simulation has the moves %+v, want one that leaves /srv/db on m2", moves)
+	}
 	d := c.Plan(all(c))[0]
 	if want := "m2 is dead; it leaves its data behind in /srv/db on m2"; len(d.On) != 1 || d.On[0] != "m1" || d.Reason != want {
 		t.Errorf("the unit of a dead machine goes to %v because %q, want m1 because %q", d.On, d.Reason, want)
