@@ -78,7 +78,7 @@ func (s setting) allows(word string, version int) bool {
 		if n, err := strconv.ParseUint(word, 0, 64); err == nil {
 			return n <= 255
 		}
-		if parseSignal(word) {
+		if IsSignal(word) {
 			return true
 		}
 	}

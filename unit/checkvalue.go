@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/unit/envfile"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
 
@@ -107,7 +108,7 @@ func (s setting) judge(text string, version int) (what, fix string) {
 	case "rlimit-int", "rlimit-size", "rlimit-span", "rlimit-uspan", "rlimit-nice":
 		return judgeLimit(s.kind, text)
 	case "signal":
-		if !parseSignal(text) {
+		if !IsSignal(text) {
 			return "is not a signal", "use a name such as SIGTERM"
 		}
 	case "mode":
@@ -333,19 +334,10 @@ func (c *checker) environment(a assignment) {
 		if !known && strings.Contains(name, "%") {
 			continue
 		}
-		if !ok || !variableName(name) {
+		if !ok || !envfile.IsName(name) {
 			c.fail(a.Line, fmt.Sprintf("%s=: %q sets no variable", a.key, excerpt(w.text)), `write NAME=value; with blanks in it, quote the whole: "NAME=a b"`)
 		}
 	}
-}
-
-func variableName(name string) bool {
-	for i := 0; i < len(name); i++ {
-		if c := name[i]; !plainByte(c) && c != '_' || i == 0 && '0' <= c && c <= '9' {
-			return false
-		}
-	}
-	return name != ""
 }
 
 func (c *checker) documentation(a assignment) {

@@ -58,16 +58,15 @@ func flagsOf(args []string, see func(f *docker.Flag, g docker.Given)) (rest []st
 	return rest
 }
 
-// published returns the values of -p and --publish of a command that runs a
-// container.
-func published(command string) (ports []string) {
+// flagValues returns the values of one flag of a command that runs a container.
+func flagValues(command, flag string) (values []string) {
 	_, args := startsContainer(command)
 	flagsOf(args, func(f *docker.Flag, g docker.Given) {
-		if f != nil && f.Name == "publish" {
-			ports = append(ports, g.Value)
+		if f != nil && f.Name == flag {
+			values = append(values, g.Value)
 		}
 	})
-	return ports
+	return values
 }
 
 // detaches says whether the arguments of docker run ask for a container in the

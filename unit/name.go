@@ -70,9 +70,7 @@ func (n Name) checkType() error {
 }
 
 // nameByte says whether systemd allows c in a unit's name.
-func nameByte(c byte) bool {
-	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte(`:-_.\@`, c) >= 0
-}
+func nameByte(c byte) bool { return plainByte(c) || strings.IndexByte(`:-_.\@`, c) >= 0 }
 
 // badBegin says what is wrong with the first character of rest.
 func badBegin(rest string) string {

@@ -65,7 +65,7 @@ func (f *File) Ports(n Name) []Port {
 		}
 	case "service":
 		for _, v := range f.Values("Service", "ExecStart") {
-			for _, text := range published(v.Text) {
+			for _, text := range flagValues(v.Text, "publish") {
 				text, err := n.Expand(text)
 				if p, protocol, ok := parsePublish(text); err == nil && ok {
 					add(p, protocol, v.Line)
@@ -73,14 +73,10 @@ func (f *File) Ports(n Name) []Port {
 			}
 		}
 	}
-	sortPorts(ports)
-	return ports
-}
-
-func sortPorts(ports []Port) {
 	slices.SortStableFunc(ports, func(a, b Port) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Number, b.Number))
 	})
+	return ports
 }
 
 // parsePublish returns the ports of the machine that the value of a -p always takes. It is false

@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/bits"
@@ -66,14 +67,7 @@ func (f *File) Resources(n Name) (Resources, error) {
 		return Resources{}, err
 	}
 	own := f.ownLimits(n.Type())
-	return Resources{or(own.Memory, o.Requests.Memory), or(own.CPU, o.Requests.CPU), or(own.Tasks, o.Requests.Tasks)}, nil
-}
-
-func or(a, b Resource) Resource {
-	if a.From != "" {
-		return a
-	}
-	return b
+	return Resources{cmp.Or(own.Memory, o.Requests.Memory), cmp.Or(own.CPU, o.Requests.CPU), cmp.Or(own.Tasks, o.Requests.Tasks)}, nil
 }
 
 // Section is the section with the settings of the unit's type, such as Service; empty for

@@ -56,7 +56,11 @@ func (f *File) Secrets(n Name) []Secret {
 	}
 	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
 		for _, v := range f.Values("Service", key) {
-			for _, s := range secretsOf(v.Text) {
+			for _, value := range flagValues(v.Text, "secret") {
+				s, err := docker.Reader{}.Secret(value)
+				if err != nil {
+					continue
+				}
 				name := n.secretName(s.Name)
 				add(Secret{Name: name, Credential: name, File: s.Target, Variable: s.Variable, Line: v.Line})
 				for i := range found { // loaded for the command, too
@@ -87,18 +91,4 @@ func (n Name) secretName(text string) string {
 		return name
 	}
 	return text
-}
-
-// secretsOf are those that a command gives to --secret, if it runs a container.
-func secretsOf(command string) (found []docker.Secret) {
-	_, args := startsContainer(command)
-	flagsOf(args, func(f *docker.Flag, g docker.Given) {
-		if f == nil || f.Name != "secret" {
-			return
-		}
-		if s, err := (docker.Reader{}).Secret(g.Value); err == nil {
-			found = append(found, s)
-		}
-	})
-	return found
 }

@@ -186,10 +186,7 @@ const signals = " HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE AL
 
 // IsSignal says whether systemd takes s for a signal: a name, with SIG or
 // without, or a number.
-func IsSignal(s string) bool { return parseSignal(s) }
-
-// parseSignal reads a signal's name or number.
-func parseSignal(s string) bool {
+func IsSignal(s string) bool {
 	if n, err := strconv.ParseInt(s, 0, 32); err == nil {
 		return n > 0 && n <= 64
 	}

@@ -242,7 +242,7 @@ func serve(ctx context.Context, c *sourced, reload func() (*sourced, error), std
 	})
 }
 
-// volumeCommand is what the daemon runs there.
+// volumeCommand is run by the daemon, in a separate service: see node.Volumes.
 func volumeCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
 		Use: "volume", Short: "copy or remove a volume of this machine, as the daemon asks", Hidden: true, DisableFlagParsing: true,

@@ -62,16 +62,7 @@ func settings() []setting {
 			set: func(c *config.Config, v string) error { return setMetadata(c.Metadata, v) },
 			get: func(c *config.Config) string { return joinMetadata(c.Metadata) },
 		},
-		{
-			key: "Members", help: "how many etcd members the cluster should have: 1, 3 or 5 (clusterd init)",
-			set: func(c *config.Config, v string) (err error) {
-				if c.Members, err = strconv.Atoi(v); err != nil || !slices.Contains([]int{1, 3, 5}, c.Members) {
-					return fmt.Errorf("%q is not 1, 3 or 5", v)
-				}
-				return nil
-			},
-			get: func(c *config.Config) string { return strconv.Itoa(c.Members) },
-		},
+		number("Members", "how many etcd members the cluster should have: 1, 3 or 5 (clusterd init)", func(c *config.Config) *int { return &c.Members }, func(n int) bool { return n == 1 || n == 3 || n == 5 }, "1, 3 or 5"),
 		duration("MachineLease", "how long a silent machine counts as there", 2*time.Second, func(c *config.Config) *time.Duration { return &c.MachineLease }),
 		duration("EngineLease", "how long a silent engine leader keeps its lease", 2*time.Second, func(c *config.Config) *time.Duration { return &c.EngineLease }),
 		duration("Grace", "how much longer a silent machine counts as there when gossip doesn't agree", 0, func(c *config.Config) *time.Duration { return &c.Grace }),
@@ -105,16 +96,7 @@ func settings() []setting {
 		text("OperatorCert", "certificate with which operators' calls are forwarded from a machine that is not a control machine", func(c *config.Config) *string { return &c.OperatorCert }, absolute),
 		text("OperatorKey", "key of OperatorCert", func(c *config.Config) *string { return &c.OperatorKey }, absolute),
 		text("NsrunPath", "nsrun as drop-ins of units call it", func(c *config.Config) *string { return &c.NsrunPath }, absolute),
-		{
-			key: "EtcdQuotaMiB", help: "MiB up to which the embedded etcd may grow, 16 to 16384; the same on all control machines",
-			set: func(c *config.Config, v string) (err error) {
-				if c.EtcdQuotaMiB, err = strconv.Atoi(v); err != nil || c.EtcdQuotaMiB < 16 || c.EtcdQuotaMiB > 16384 {
-					return fmt.Errorf("%q is not a number from 16 to 16384", v)
-				}
-				return nil
-			},
-			get: func(c *config.Config) string { return strconv.Itoa(c.EtcdQuotaMiB) },
-		},
+		number("EtcdQuotaMiB", "MiB up to which the embedded etcd may grow, 16 to 16384; the same on all control machines", func(c *config.Config) *int { return &c.EtcdQuotaMiB }, func(n int) bool { return n >= 16 && n <= 16384 }, "a number from 16 to 16384"),
 		{
 			key: "EtcdElection", help: "how long members of the embedded etcd wait for a silent leader, 500ms to 50s: ten times the slowest way between control machines, or more; the same on all of them",
 			set: func(c *config.Config, v string) (err error) {
@@ -217,12 +199,17 @@ func yesNo(key, help string, field func(*config.Config) *bool) setting {
 }
 
 func port(key, help string, field func(*config.Config) *int) setting {
+	return number(key, help, field, func(n int) bool { return n >= 1 && n <= 65535 }, "a port; give a number from 1 to 65535")
+}
+
+// number is a whole number; wanted says which ones are valid, after "is not".
+func number(key, help string, field func(*config.Config) *int, valid func(int) bool, wanted string) setting {
 	return setting{
 		key: key, help: help,
 		set: func(c *config.Config, v string) error {
 			n, err := strconv.Atoi(v)
-			if err != nil || n < 1 || n > 65535 {
-				return fmt.Errorf("%q is not a port; give a number from 1 to 65535", v)
+			if err != nil || !valid(n) {
+				return fmt.Errorf("%q is not %s", v, wanted)
 			}
 			*field(c) = n
 			return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/envfile"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -194,7 +195,7 @@ func (r *renderer) stopTimeout(key string, values []unit.Value) {
 func (r *renderer) environment(key string, values []unit.Value) {
 	r.words(key, values, func(v unit.Value, word string) {
 		name, _, given := strings.Cut(word, "=")
-		if name == "" || strings.ContainsAny(name, " \t\n") || !given && !variable(word) && !isVariable(word) {
+		if name == "" || strings.ContainsAny(name, " \t\n") || !given && !variable(word) && !envfile.IsName(word) {
 			r.note(v.Line, key+"=: "+clip(word)+" is left out: it is neither NAME=value nor the name of a variable", `put quotes around a value with white space in it: "NAME=a b"`)
 			return
 		}
@@ -203,12 +204,6 @@ func (r *renderer) environment(key string, values []unit.Value) {
 		}
 		r.flag(v.Line, "env", word)
 	})
-}
-
-// isVariable says whether a word may be the name of a variable that is passed on.
-func isVariable(s string) bool {
-	odd := func(c rune) bool { return !(c == '_' || nameRune(c) && c != '-' && c != '.') }
-	return s != "" && (s[0] < '0' || s[0] > '9') && !strings.ContainsFunc(s, odd)
 }
 
 // environmentHost passes on what nsrun itself has: Environment= of [Service].

@@ -67,7 +67,7 @@ func CheckSystemd(text string) []Error {
 			found = append(found, Error{Line: v.line, What: "the line is not UTF-8", Fix: "save the file in UTF-8"})
 		case v.unclosed:
 			found = append(found, Error{Line: v.line, What: "a quote in the value of " + v.name + " is never closed, so the rest of the file would belong to it", Fix: "close it"})
-		case !isShellName(v.name):
+		case !IsName(v.name):
 			e := badName(v.line, v.name)
 			e.Ignored = true
 			found = append(found, e)
@@ -80,8 +80,8 @@ func CheckSystemd(text string) []Error {
 	return found
 }
 
-// isShellName says whether systemd takes a name for a variable.
-func isShellName(name string) bool {
+// IsName says whether systemd takes a name for a variable.
+func IsName(name string) bool {
 	return name != "" && (name[0] < '0' || name[0] > '9') && !strings.ContainsFunc(name, func(c rune) bool {
 		return c != '_' && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9')
 	})

@@ -60,12 +60,7 @@ func checkAttach(r Reader, v string) error {
 func checkSdnotify(r Reader, v string) error { return oneOf(r, v, "conmon", "container", "healthy") }
 
 func oneOf(r Reader, v string, words ...string) error {
-	for _, w := range words {
-		if v == w {
-			return nil
-		}
-	}
-	if r.open(v) {
+	if slices.Contains(words, v) || r.open(v) {
 		return nil
 	}
 	last := len(words) - 1

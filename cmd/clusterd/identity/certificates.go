@@ -66,15 +66,10 @@ func (c *Certificates) Run(ctx context.Context, startOver func()) {
 	}
 }
 
-// due says whether one of this machine's certificates is to be renewed.
+// due says whether one of this machine's certificates is to be renewed. Our own clients don't
+// check that it names this machine's address; etcd, Prometheus and curl do.
 func (c *Certificates) due(cert *x509.Certificate, now time.Time) bool {
-	return pki.Due(cert, now) || !c.namesAddress(cert)
-}
-
-// namesAddress says that a certificate is good for this machine's address. Our own clients
-// don't look at that; etcd, Prometheus and curl do.
-func (c *Certificates) namesAddress(cert *x509.Certificate) bool {
-	return cert.VerifyHostname(c.Self.Address) == nil
+	return pki.Due(cert, now) || cert.VerifyHostname(c.Self.Address) != nil
 }
 
 // renew renews those that are due or name another address, with the same
@@ -218,6 +213,15 @@ func (c *Certificates) useCertificate(ca, cert []byte) error {
 	if was, is := c.Self.Credentials.Identity(), fresh.Identity(); was != is {
 		return fmt.Errorf("renew certificate: the new one is of %s, not %s", is, was)
 	}
+	return c.install(ca, cert)
+}
+
+// install writes a certificate for this machine's key, and uses it from the next connection on.
+func (c *Certificates) install(ca, cert []byte) error {
+	keyPEM, err := c.Self.PKI.Read(pki.MachineKey)
+	if err != nil {
+		return err
+	}
 	if err := c.Self.PKI.Write(pki.MachineCertificate, cert); err != nil {
 		return err
 	}
@@ -227,10 +231,6 @@ func (c *Certificates) useCertificate(ca, cert []byte) error {
 // Promote asks a control machine for the authorities' keys and
 // keeps them. The machine's own certificate becomes one for role control.
 func (c *Certificates) Promote(ctx context.Context) error {
-	keyPEM, err := c.Self.PKI.Read(pki.MachineKey)
-	if err != nil {
-		return err
-	}
 	csr, err := c.signingRequest()
 	if err != nil {
 		return err
@@ -252,12 +252,11 @@ func (c *Certificates) Promote(ctx context.Context) error {
 		return err
 	}
 	err = errors.Join(c.Self.PKI.WriteAuthority(ca), c.Self.PKI.WritePeerAuthority(peerCA),
-		c.Self.PKI.Write(pki.PeerKey, peerKey), c.Self.PKI.Write(pki.PeerCertificate, peerCert),
-		c.Self.PKI.Write(pki.MachineCertificate, got.Certificate))
+		c.Self.PKI.Write(pki.PeerKey, peerKey), c.Self.PKI.Write(pki.PeerCertificate, peerCert))
 	if err != nil {
 		return err
 	}
-	return c.Self.Credentials.Replace(got.CA, got.Certificate, keyPEM)
+	return c.install(got.CA, got.Certificate)
 }
 
 // Demote gives up what only a control machine may have, on a machine that is no longer
@@ -271,21 +270,13 @@ func (c *Certificates) Demote(now time.Time) error {
 		if err != nil {
 			return err
 		}
-		keyPEM, err := c.Self.PKI.Read(pki.MachineKey)
-		if err != nil {
-			return err
-		}
 		id := c.Self.Credentials.Identity()
 		id.Role = pki.Machine
 		cert, err := authority.IssueUntil(old.PublicKey, id, append(slices.Clone(old.DNSNames), c.Self.Address), now, old.NotAfter)
 		if err != nil {
 			return err
 		}
-		certPEM := pki.EncodeCertificate(cert)
-		if err := c.Self.PKI.Write(pki.MachineCertificate, certPEM); err != nil {
-			return err
-		}
-		if err := c.Self.Credentials.Replace(authority.CertificatePEM(), certPEM, keyPEM); err != nil {
+		if err := c.install(authority.CertificatePEM(), pki.EncodeCertificate(cert)); err != nil {
 			return err
 		}
 	}
