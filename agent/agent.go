@@ -147,14 +147,9 @@ func New(c Config) (*Agent, error) {
 		return nil, err
 	}
 	a := &Agent{
-		Config:   c,
-		ledger:   l,
-		reporter: newReporter(c.Store, c.ID, c.Log),
-		presence: &presence{
-			store: c.Store, id: c.ID, machine: c.Machine, incarnation: c.Incarnation,
-			leasePath: leasePath(c.RunDir), left: c.LeaseLeft, ttl: c.LeaseTTL, every: c.KeepAlive, log: c.Log,
-			again: make(chan struct{}, 1), leaseWatch: leaseWatch{ttl: c.LeaseTTL},
-		},
+		Config:         c,
+		ledger:         l,
+		reporter:       newReporter(c.Store, c.ID, c.Log),
 		cluster:        openClusterCheck(filepath.Join(c.RunDir, "cluster"), c.ClusterID),
 		inbox:          make(chan func()),
 		dirty:          map[unit.Name]bool{},
@@ -168,13 +163,13 @@ func New(c Config) (*Agent, error) {
 	if c.Hooks != nil {
 		a.hooks = c.Hooks(hook.Env{Agent: hookAgent{a}, Store: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log})
 	}
-	a.presence.fence = a.newFencing()
+	a.presence = &presence{Config: &a.Config, again: make(chan struct{}, 1), leaseWatch: leaseWatch{ttl: c.LeaseTTL}, fence: a.newFencing()}
 	a.executor = &executor{Config: &a.Config, ledger: l, fencing: a.presence.fence, hooks: a.hooks, schedules: schedules}
 	a.timers = &timers{Config: &a.Config, ledger: l, fencing: a.presence.fence, schedules: schedules, units: a.units, byService: map[unit.Name]unit.Name{}}
 	a.rebooter = &rebooter{Config: &a.Config, orders: make(chan bool, 1)}
 	a.Machine.TakesReboots = a.Reboot != nil
 	a.leftovers = true // of an earlier boot
-	a.cluster.risen = func() {
+	a.cluster.restored = func() {
 		a.Log.Warn("the registry was restored: units stay as they are, and go on from what it says")
 		if err := l.restored(); err != nil {
 			a.Log.Error("units may go back to what the registry says of them", "error", err)

@@ -13,12 +13,12 @@ import (
 // machine has seen, so that nothing is done for another cluster or from a
 // backup that is older than what runs.
 type clusterCheck struct {
-	path    string
-	id      string // empty: the first one seen
-	epoch   uint64
-	frozen  string
-	risen   func() // called before a later epoch is remembered
-	foreign bool   // the registry is another cluster's: nothing may be written there
+	path     string
+	id       string // empty: the first one seen
+	epoch    uint64
+	frozen   string
+	restored func() // called before a later epoch is remembered
+	foreign  bool   // the registry is another cluster's: nothing may be written there
 }
 
 func openClusterCheck(path, id string) clusterCheck {
@@ -33,7 +33,7 @@ func openClusterCheck(path, id string) clusterCheck {
 	return c
 }
 
-func (c *clusterCheck) take(e registry.Event) {
+func (c *clusterCheck) apply(e registry.Event) {
 	now, err := registry.Identity{ID: c.id, Epoch: c.epoch}.Check(e)
 	c.frozen, c.foreign = "", errors.Is(err, registry.ErrOtherCluster)
 	switch {
@@ -52,8 +52,8 @@ func (c *clusterCheck) remember(id string, epoch uint64) {
 	if c.id == id && c.epoch == epoch && epoch != 0 {
 		return
 	}
-	if c.id == id && epoch > max(c.epoch, 1) && c.risen != nil { // without a file, it was the first
-		c.risen()
+	if c.id == id && epoch > max(c.epoch, 1) && c.restored != nil { // without a file, it was the first
+		c.restored()
 	}
 	c.id, c.epoch = id, epoch
 	b, err := json.Marshal(map[string]any{"ID": id, "Epoch": epoch})

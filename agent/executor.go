@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
@@ -221,4 +222,32 @@ func (x *executor) gone(ctx context.Context, t *task, s Action) error {
 		worked = s.Desired.Generation
 	}
 	return x.ledger.remove(s.Unit, worked)
+}
+
+// barrier holds the starts of a round back until its files are written.
+type barrier struct {
+	writing atomic.Int64 // units
+	open    chan struct{}
+}
+
+func newBarrier(units int) *barrier {
+	b := &barrier{open: make(chan struct{})}
+	b.writing.Store(int64(units))
+	return b
+}
+
+// written says that one unit has nothing more to write. Call it once for each.
+func (b *barrier) written() {
+	if b.writing.Add(-1) == 0 {
+		close(b.open)
+	}
+}
+
+// await waits for the others, but not for one that hangs.
+func (b *barrier) await(ctx context.Context) {
+	select {
+	case <-b.open:
+	case <-time.After(writeMax):
+	case <-ctx.Done():
+	}
 }

@@ -42,25 +42,26 @@ func (a *Agent) newFencing() *fencing {
 	}
 }
 
+func (f *fencing) warn(err error, message string, args ...any) {
+	if err != nil {
+		f.log.Warn(message, append(args, "error", err)...)
+	}
+}
+
 // now is the moment at which something is sent; 0: not known, and then it is ignored.
 func (f *fencing) now() fence.Moment {
 	if f == nil {
 		return 0
 	}
 	now, err := f.Clock()
-	if err != nil {
-		f.log.Warn("fenced units can't be kept going", "error", err)
-	}
+	f.warn(err, "fenced units can't be kept going")
 	return now
 }
 
 // feed is called when the machine's lease was kept, as it was asked at the moment sent.
 func (f *fencing) feed(lease registry.LeaseID, sent fence.Moment) {
-	if f == nil || sent == 0 {
-		return
-	}
-	if err := f.Feed(lease, sent); err != nil {
-		f.log.Warn("fenced units may end", "error", err)
+	if f != nil && sent != 0 {
+		f.warn(f.Feed(lease, sent), "fenced units may end")
 	}
 }
 
@@ -84,7 +85,7 @@ func (f *fencing) saw(u unit.Name, runs bool) {
 		return
 	}
 	if err := f.Saw(u, runs); err != nil {
-		f.log.Warn("not noted whether a unit is to start again after the cluster was out of reach", "unit", u, "error", err)
+		f.warn(err, "not noted whether a unit is to start again after the cluster was out of reach", "unit", u)
 	}
 }
 
@@ -104,11 +105,8 @@ func (f *fencing) back() error {
 
 // leave is called after the cluster was told that clusterd stops.
 func (f *fencing) leave(told fence.Moment, shutdown bool) {
-	if f == nil || told == 0 {
-		return
-	}
-	if err := f.Leave(told, shutdown); err != nil {
-		f.log.Warn("fenced units end soon", "error", err)
+	if f != nil && told != 0 {
+		f.warn(f.Leave(told, shutdown), "fenced units end soon")
 	}
 }
 
@@ -228,11 +226,8 @@ func (f *fencing) allow(ctx context.Context, u unit.Name) error {
 }
 
 func (f *fencing) forbid(u unit.Name) {
-	if f == nil {
-		return
-	}
-	if err := f.Forbid(u); err != nil {
-		f.log.Warn("a unit that is gone may still start", "unit", u, "error", err)
+	if f != nil {
+		f.warn(f.Forbid(u), "a unit that is gone may still start", "unit", u)
 	}
 }
 

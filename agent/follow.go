@@ -69,7 +69,7 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 // handleClusterRecord handles the cluster's own record.
 func (a *Agent) handleClusterRecord(e registry.Event) {
 	before := a.cluster.frozen
-	a.cluster.take(e)
+	a.cluster.apply(e)
 	if a.cluster.frozen == before {
 		return
 	}

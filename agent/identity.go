@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,8 +23,9 @@ func leasePath(runDir string) string { return filepath.Join(runDir, "lease") }
 // for the registry's first answer, since the registry may be waiting for this machine.
 func CheckIdentity(ctx context.Context, c Config, silence time.Duration) error {
 	const lookEach = 250 * time.Millisecond
-	p := &presence{store: c.Store, id: c.ID, incarnation: c.Incarnation, leasePath: leasePath(c.RunDir), ttl: c.LeaseTTL, left: c.LeaseLeft}
-	if p.loadLease(); p.lease != 0 {
+	c.Machine = nil
+	p := &presence{Config: &c}
+	if p.storedLease() != 0 {
 		return nil // this boot has held it
 	}
 	var other rival
@@ -37,7 +39,7 @@ func CheckIdentity(ctx context.Context, c Config, silence time.Duration) error {
 		case lives:
 			return err
 		case errors.Is(err, ErrDuplicate):
-			giveUp = time.Now().Add(max(silence, p.ttl))
+			giveUp = time.Now().Add(max(silence, p.LeaseTTL))
 		}
 	}
 	return ctx.Err()
@@ -45,17 +47,17 @@ func CheckIdentity(ctx context.Context, c Config, silence time.Duration) error {
 
 // verify returns ErrDuplicate when another boot is alive under this machine's identity.
 func (p *presence) verify(ctx context.Context) error {
-	p.loadLease()
+	p.lease = cmp.Or(p.storedLease(), p.lease)
 	var other rival
 	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
 		lives, err := p.checkHolder(ctx, &other)
 		if lives {
-			_ = os.Remove(p.leasePath) // so that CheckIdentity asks again; verify does in any case
+			_ = os.Remove(leasePath(p.RunDir)) // so that CheckIdentity asks again; verify does in any case
 		}
 		if lives || err == nil || errors.Is(err, registry.ErrRemoved) {
 			return err
 		}
-		p.log.Debug("machine not verified", "error", err)
+		p.Log.Debug("machine not verified", "error", err)
 		if !registry.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
@@ -81,10 +83,10 @@ func (p *presence) checkHolder(ctx context.Context, other *rival) (lives bool, e
 	if !other.over.IsZero() && !time.Now().After(other.over) {
 		return false, err
 	}
-	left := p.ttl
-	if p.left != nil {
+	left := p.LeaseTTL
+	if p.LeaseLeft != nil {
 		var unknown error
-		if left, unknown = p.left(ctx, lease); unknown != nil {
+		if left, unknown = p.LeaseLeft(ctx, lease); unknown != nil {
 			*other = rival{}
 			return false, unknown
 		}
@@ -92,24 +94,18 @@ func (p *presence) checkHolder(ctx context.Context, other *rival) (lives bool, e
 	if !other.over.IsZero() && left <= other.left {
 		return true, err
 	}
-	other.left = max(left, p.ttl) + time.Second // etcd counts in whole seconds
-	other.over = time.Now().Add(max(left, p.ttl) + 2*p.ttl)
+	other.left = max(left, p.LeaseTTL) + time.Second // etcd counts in whole seconds
+	other.over = time.Now().Add(max(left, p.LeaseTTL) + 2*p.LeaseTTL)
 	return false, err
 }
 
 // holder returns ErrDuplicate, and that boot's lease, if another boot holds the identity.
 func (p *presence) holder(ctx context.Context) (registry.LeaseID, error) {
-	known, _, err := readRecord[registry.Machine](ctx, p.store, registry.MachineKey(p.id))
-	if errors.Is(err, registry.ErrUnreadable) {
-		known, err = nil, nil // written again by register
-	}
+	known, _, err := readOwn[registry.Machine](ctx, p.Store, registry.MachineKey(p.ID))
 	if err != nil || known == nil {
 		return 0, err
 	}
-	alive, rec, err := readRecord[registry.Alive](ctx, p.store, registry.AliveKey(p.id))
-	if errors.Is(err, registry.ErrUnreadable) {
-		alive, err = nil, nil
-	}
+	alive, rec, err := readOwn[registry.Alive](ctx, p.Store, registry.AliveKey(p.ID))
 	if err != nil {
 		return 0, err
 	}
@@ -119,7 +115,7 @@ func (p *presence) holder(ctx context.Context) (registry.LeaseID, error) {
 // contested is ErrDuplicate if the machine's lease is another boot's. One of this boot that
 // the agent doesn't know is an earlier clusterd's.
 func (p *presence) contested(known *registry.Machine, alive *registry.Alive, rec registry.Record) error {
-	same := alive.GetIncarnation() == p.incarnation && known.GetCertificateSha256() == p.machine.GetCertificateSha256()
+	same := alive.GetIncarnation() == p.Incarnation && known.GetCertificateSha256() == p.Machine.GetCertificateSha256()
 	if alive == nil || rec.Lease == 0 || rec.Lease == p.lease || same {
 		return nil
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// leaseWatch is whether the cluster may have given this machine up. Once the cluster can be
+// leaseWatch knows whether the cluster may have given this machine up. Once the cluster can be
 // reached again, it reports what has changed since, one thing after the other: first that a
 // unit is to run here, and only then that it went elsewhere long ago. So nothing new is
 // started until the machine counts as alive again, and has had time to hear everything.
@@ -18,31 +18,31 @@ type leaseWatch struct {
 }
 
 const (
-	leasePoll = 250 * time.Millisecond // how often a machine in doubt looks whether it still is
+	leasePoll = 250 * time.Millisecond // how often a machine whose lease may have expired checks again
 	catchUp   = 500 * time.Millisecond // how long it takes to hear what has changed
 )
 
 // answered notes that the registry acknowledged a keep-alive that this machine sent at that time.
-func (d *leaseWatch) answered(sent, now time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !d.kept.IsZero() && sent.Sub(d.kept) >= d.ttl {
-		d.back = now
+func (w *leaseWatch) answered(sent, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.kept.IsZero() && sent.Sub(w.kept) >= w.ttl {
+		w.back = now
 	}
-	d.kept = sent
+	w.kept = sent
 }
 
 // holdUntil is when to ask again whether anything new may be started; zero: it may.
-func (d *leaseWatch) holdUntil(now time.Time) time.Time {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (w *leaseWatch) holdUntil(now time.Time) time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	switch {
-	case d.kept.IsZero(): // what this clusterd knows, it has just read
+	case w.kept.IsZero(): // what this clusterd knows, it has just read
 		return time.Time{}
-	case now.Sub(d.kept) >= d.ttl:
+	case now.Sub(w.kept) >= w.ttl:
 		return now.Add(leasePoll)
-	case now.Before(d.back.Add(catchUp)):
-		return d.back.Add(catchUp)
+	case now.Before(w.back.Add(catchUp)):
+		return w.back.Add(catchUp)
 	}
 	return time.Time{}
 }

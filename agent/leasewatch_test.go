@@ -29,8 +29,8 @@ func TestSilentMachineStartsNothingNew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.agent()
-		store := &muteStore{Store: a.presence.store}
-		a.presence.store = store
+		store, muted := &muteStore{Store: a.Store}, a.Config
+		muted.Store, a.presence.Config = store, &muted
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- a.Run(ctx) }()

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -21,24 +19,16 @@ import (
 
 // presence keeps this machine's records and its lease.
 type presence struct {
-	store       registry.Store
-	id          registry.MachineID
-	machine     *registry.Machine
-	incarnation string
-	leasePath   string
-	ttl, every  time.Duration
-	left        func(context.Context, registry.LeaseID) (time.Duration, error) // may be nil
-	log         *slog.Logger
-
+	*Config
 	again chan struct{} // asks to look at the machine's records again
-	// metadata is what the machine says about itself from now on; nil: as it began.
-	metadata atomic.Pointer[map[string]string]
-	// reboot is what was last said about a reboot; nil: as it began.
-	reboot     atomic.Pointer[RebootWish]
-	condition  atomic.Pointer[Condition] // nil: nothing is wrong
-	registered func()                    // called when the registry did not know the machine, and does now
-	lease      registry.LeaseID          // 0: none, or gone
-	logged     registry.LeaseID          // the last lease with which the log says "registered"
+	// What has changed of the machine's record since the agent was made; nil: nothing.
+	metadata  atomic.Pointer[map[string]string]
+	reboot    atomic.Pointer[RebootWish]
+	condition atomic.Pointer[Condition]
+
+	registered func()           // called when the registry did not know the machine, and does now
+	lease      registry.LeaseID // 0: none, or gone
+	logged     registry.LeaseID // the last lease with which the log says "registered"
 	leaseWatch leaseWatch
 	fence      *fencing // nil: this machine has no fenced units
 }
@@ -62,21 +52,20 @@ func (a *Agent) askVersion(ctx context.Context) {
 // hold keeps an earlier clusterd's lease until this one does so itself. Before that it
 // asks systemd, which may be busy for longer than the lease lasts.
 func (p *presence) hold(ctx context.Context, until <-chan struct{}) {
-	earlier := presence{leasePath: p.leasePath}
-	if earlier.loadLease(); earlier.lease == 0 {
+	lease := p.storedLease()
+	if lease == 0 {
 		return
 	}
-	ticker := time.NewTicker(p.every)
+	ticker := time.NewTicker(p.KeepAlive)
 	defer ticker.Stop()
 	for {
 		sent := p.fence.now()
-		asking, cancel := context.WithTimeout(ctx, max(p.every, time.Second))
-		_, err := p.store.KeepAlive(asking, earlier.lease)
-		if cancel(); errors.Is(err, registry.ErrLeaseGone) {
+		err := p.keepAlive(ctx, lease)
+		if errors.Is(err, registry.ErrLeaseGone) {
 			return
 		}
 		if err == nil {
-			p.fence.feedInherited(earlier.lease, sent)
+			p.fence.feedInherited(lease, sent)
 		}
 		select {
 		case <-until:
@@ -101,7 +90,7 @@ func (p *presence) run(ctx context.Context) error {
 	for pause := retryFirst; ; {
 		sent := time.Now()
 		err := p.heartbeat(ctx, &present)
-		next := p.every
+		next := p.KeepAlive
 		if errors.Is(err, ErrDuplicate) {
 			if err := p.verify(ctx); err != nil && ctx.Err() == nil {
 				return err
@@ -111,48 +100,45 @@ func (p *presence) run(ctx context.Context) error {
 			return err
 		}
 		if err != nil {
-			next, pause = pause, min(2*pause, p.every)
-			p.log.Debug("machine not kept alive", "error", err)
+			next, pause = pause, min(2*pause, p.KeepAlive)
+			p.Log.Debug("machine not kept alive", "error", err)
 		} else {
 			pause = retryFirst
 			p.leaseWatch.answered(sent, time.Now())
 		}
-		timer := time.NewTimer(next)
 		select {
 		case <-ctx.Done():
-			timer.Stop()
 			return nil
 		case <-p.again:
-			timer.Stop()
 			present = false
-		case <-timer.C:
+		case <-time.After(next):
 		}
 	}
 }
 
 // heartbeat keeps the lease, and checks the machine's records once for each lease.
 func (p *presence) heartbeat(ctx context.Context, present *bool) error {
-	ctx, cancel := context.WithTimeout(ctx, max(p.ttl/2, time.Second)) // all of it: keep-alives wait meanwhile
+	ctx, cancel := context.WithTimeout(ctx, max(p.LeaseTTL/2, time.Second)) // all of it: keep-alives wait meanwhile
 	defer cancel()
 	sent := p.fence.now()
 	if p.lease != 0 {
-		_, err := p.keepAlive(ctx)
+		err := p.keepAlive(ctx, p.lease)
 		if err != nil && !errors.Is(err, registry.ErrLeaseGone) {
 			return fmt.Errorf("keep lease: %w", err)
 		}
 		if err != nil {
-			p.log.Info("machine's lease ran out", "machine", p.id)
+			p.Log.Info("machine's lease ran out", "machine", p.ID)
 			p.lease, *present = 0, false
 			p.fence.lost()
 		}
 	}
 	if p.lease == 0 {
-		id, err := p.store.Grant(ctx, 0, p.ttl)
+		id, err := p.Store.Grant(ctx, 0, p.LeaseTTL)
 		if err != nil {
 			return fmt.Errorf("make lease: %w", err)
 		}
 		if err := p.keepLease(id); err != nil {
-			p.log.Warn("lease not kept for a restart of clusterd", "error", err)
+			p.Log.Warn("lease not kept for a restart of clusterd", "error", err)
 		}
 	}
 	if *present {
@@ -168,15 +154,16 @@ func (p *presence) heartbeat(ctx context.Context, present *bool) error {
 	*present = true
 	if p.logged != p.lease { // the records are also written when a fact has changed
 		p.logged = p.lease
-		p.log.Info("machine registered", "machine", p.id, "address", p.machine.Address)
+		p.Log.Info("machine registered", "machine", p.ID, "address", p.Machine.Address)
 	}
 	return nil
 }
 
-func (p *presence) keepAlive(ctx context.Context) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, max(p.every, time.Second))
+func (p *presence) keepAlive(ctx context.Context, lease registry.LeaseID) error {
+	ctx, cancel := context.WithTimeout(ctx, max(p.KeepAlive, time.Second))
 	defer cancel()
-	return p.store.KeepAlive(ctx, p.lease)
+	_, err := p.Store.KeepAlive(ctx, lease)
+	return err
 }
 
 // handleRecord handles a change of one of the machine's own records. When they are no
@@ -185,12 +172,12 @@ func (p *presence) keepAlive(ctx context.Context) (time.Duration, error) {
 func (p *presence) handleRecord(e registry.Event) {
 	wrong := e.Deleted
 	switch e.Key {
-	case registry.AwayKey(p.id):
+	case registry.AwayKey(p.ID):
 		wrong = !e.Deleted
-	case registry.AliveKey(p.id):
+	case registry.AliveKey(p.ID):
 		_, err := registry.Decode[registry.Alive](e.Record)
 		wrong = e.Deleted || err != nil
-	case registry.MachineKey(p.id):
+	case registry.MachineKey(p.ID):
 		_, err := registry.Decode[registry.Machine](e.Record)
 		wrong = e.Deleted || err != nil
 	}
@@ -238,40 +225,40 @@ func (p *presence) recheck() { hook.Signal(p.again) }
 // register writes those of the machine's records that are not as they should be.
 func (p *presence) register(ctx context.Context) error {
 	if changed := p.metadata.Load(); changed != nil {
-		p.machine.Metadata = *changed
+		p.Machine.Metadata = *changed
 	}
 	if wish := p.reboot.Load(); wish != nil {
-		p.machine.RebootNeeded, p.machine.RebootsNow = wish.Why, wish.Now
+		p.Machine.RebootNeeded, p.Machine.RebootsNow = wish.Why, wish.Now
 	}
 	if c := p.condition.Load(); c != nil {
-		p.machine.MemberFault, p.machine.MemberLost, p.machine.DiskPercent = c.MemberFault, c.MemberLost, c.DiskPercent
-		p.machine.WasControl = c.WasControl
+		p.Machine.MemberFault, p.Machine.MemberLost, p.Machine.DiskPercent = c.MemberFault, c.MemberLost, c.DiskPercent
+		p.Machine.WasControl = c.WasControl
 	}
-	known, _, err := readRecord[registry.Machine](ctx, p.store, registry.MachineKey(p.id))
-	if err != nil && !errors.Is(err, registry.ErrUnreadable) {
+	known, _, err := readOwn[registry.Machine](ctx, p.Store, registry.MachineKey(p.ID))
+	if err != nil {
 		return err
 	}
-	alive, rec, err := readRecord[registry.Alive](ctx, p.store, registry.AliveKey(p.id))
-	if err != nil && !errors.Is(err, registry.ErrUnreadable) {
+	alive, rec, err := readOwn[registry.Alive](ctx, p.Store, registry.AliveKey(p.ID))
+	if err != nil {
 		return err
 	}
 	if err := p.contested(known, alive, rec); err != nil {
 		return err
 	}
-	_, away, err := readRecord[registry.Away](ctx, p.store, registry.AwayKey(p.id))
-	if err != nil && !errors.Is(err, registry.ErrUnreadable) {
+	_, away, err := readOwn[registry.Away](ctx, p.Store, registry.AwayKey(p.ID))
+	if err != nil {
 		return err
 	}
 	var ops []registry.Op
-	if wanted := withUnknown(p.machine, known); known == nil || !proto.Equal(known, wanted) {
-		ops = append(ops, registry.Op{Key: registry.MachineKey(p.id), Value: registry.Encode(wanted)})
+	if wanted := withUnknown(p.Machine, known); known == nil || !proto.Equal(known, wanted) {
+		ops = append(ops, registry.Op{Key: registry.MachineKey(p.ID), Value: registry.Encode(wanted)})
 	}
-	if alive == nil || alive.Incarnation != p.incarnation || rec.Lease != p.lease {
-		value := registry.Encode(&registry.Alive{Incarnation: p.incarnation})
-		ops = append(ops, registry.Op{Key: registry.AliveKey(p.id), Value: value, Lease: p.lease})
+	if alive == nil || alive.Incarnation != p.Incarnation || rec.Lease != p.lease {
+		value := registry.Encode(&registry.Alive{Incarnation: p.Incarnation})
+		ops = append(ops, registry.Op{Key: registry.AliveKey(p.ID), Value: value, Lease: p.lease})
 	}
 	if away.Key != "" {
-		ops = append(ops, registry.Op{Delete: registry.Single(registry.AwayKey(p.id))})
+		ops = append(ops, registry.Op{Delete: registry.Single(registry.AwayKey(p.ID))})
 	}
 	if len(ops) == 0 {
 		return nil
@@ -282,7 +269,7 @@ func (p *presence) register(ctx context.Context) error {
 		}
 	}
 	if err := p.commit(ctx, rec, ops); err != nil {
-		return fmt.Errorf("register machine %s: %w", p.id, err)
+		return fmt.Errorf("register machine %s: %w", p.ID, err)
 	}
 	if known == nil && p.registered != nil {
 		p.registered()
@@ -294,12 +281,12 @@ func (p *presence) register(ctx context.Context) error {
 // doesn't come back by itself. alive is the record as it was read: of two boots that find the
 // identity free, one gets it.
 func (p *presence) commit(ctx context.Context, alive registry.Record, ops []registry.Op) error {
-	removed := registry.RemovedKey(p.id)
-	_, err := p.store.Commit(ctx, []registry.Guard{{Key: removed}, {Key: registry.AliveKey(p.id), Modified: alive.Modified}}, ops)
+	removed := registry.RemovedKey(p.ID)
+	_, err := p.Store.Commit(ctx, []registry.Guard{{Key: removed}, {Key: registry.AliveKey(p.ID), Modified: alive.Modified}}, ops)
 	if !errors.Is(err, registry.ErrGuard) {
 		return err
 	}
-	if _, mark, _ := readRecord[registry.Removed](ctx, p.store, removed); mark.Key != "" {
+	if _, mark, _ := readRecord[registry.Removed](ctx, p.Store, removed); mark.Key != "" {
 		return registry.ErrRemoved
 	}
 	return err
@@ -318,43 +305,42 @@ func withUnknown(machine, known *registry.Machine) *registry.Machine {
 // leave tells the cluster that this clusterd stops. With shutdown, the machine
 // goes down, and the lease ends at once, so that its units can move.
 func (p *presence) leave(ctx context.Context, shutdown bool) error {
-	away := &registry.Away{SinceUnixMs: time.Now().UnixMilli(), Shutdown: shutdown, Incarnation: p.incarnation}
-	op := registry.Op{Key: registry.AwayKey(p.id), Value: registry.Encode(away)}
+	away := &registry.Away{SinceUnixMs: time.Now().UnixMilli(), Shutdown: shutdown, Incarnation: p.Incarnation}
+	op := registry.Op{Key: registry.AwayKey(p.ID), Value: registry.Encode(away)}
 	told := p.fence.now()
-	_, err := p.store.Commit(ctx, []registry.Guard{{Key: registry.RemovedKey(p.id)}}, []registry.Op{op})
+	_, err := p.Store.Commit(ctx, []registry.Guard{{Key: registry.RemovedKey(p.ID)}}, []registry.Op{op})
 	switch {
 	case errors.Is(err, registry.ErrGuard):
 		return nil // nobody waits for a machine that was removed
 	case err != nil:
-		return fmt.Errorf("mark machine %s away: %w", p.id, err)
+		return fmt.Errorf("mark machine %s away: %w", p.ID, err)
 	}
 	p.fence.leave(told, shutdown)
 	if !shutdown || p.lease == 0 {
 		return nil
 	}
-	if err := p.store.Revoke(ctx, p.lease); err != nil {
-		return fmt.Errorf("end lease of machine %s: %w", p.id, err)
+	if err := p.Store.Revoke(ctx, p.lease); err != nil {
+		return fmt.Errorf("end lease of machine %s: %w", p.ID, err)
 	}
 	return nil
 }
 
-func (p *presence) loadLease() {
-	b, err := os.ReadFile(p.leasePath)
-	if err != nil {
-		return
-	}
+// storedLease is the lease that an earlier clusterd of this boot had; 0: none.
+func (p *presence) storedLease() registry.LeaseID {
+	b, _ := os.ReadFile(leasePath(p.RunDir))
 	id, err := strconv.ParseInt(strings.TrimSpace(string(b)), 16, 64)
-	if err == nil {
-		p.lease = registry.LeaseID(id)
+	if err != nil {
+		return 0
 	}
+	return registry.LeaseID(id)
 }
 
 func (p *presence) keepLease(id registry.LeaseID) error {
 	p.lease = id
-	if err := os.MkdirAll(filepath.Dir(p.leasePath), 0o755); err != nil {
+	if err := os.MkdirAll(p.RunDir, 0o755); err != nil {
 		return err
 	}
-	return atomicfile.Write(p.leasePath, []byte(strconv.FormatInt(int64(id), 16)+"\n"), 0o644)
+	return atomicfile.Write(leasePath(p.RunDir), []byte(strconv.FormatInt(int64(id), 16)+"\n"), 0o644)
 }
 
 // readRecord reads one record; nil without an error when it is not there.
@@ -373,4 +359,17 @@ func readRecord[T any, P interface {
 	}
 	m, err := registry.Decode[T, P](snapshot.Records[0])
 	return m, snapshot.Records[0], err
+}
+
+// readOwn is readRecord for a record of the machine's own, which register writes again if it
+// can't be read.
+func readOwn[T any, P interface {
+	*T
+	registry.Message
+}](ctx context.Context, store registry.Records, key string) (P, registry.Record, error) {
+	m, rec, err := readRecord[T, P](ctx, store, key)
+	if errors.Is(err, registry.ErrUnreadable) {
+		err = nil
+	}
+	return m, rec, err
 }

@@ -108,7 +108,7 @@ type reporter struct {
 	mu          sync.Mutex
 	waiting     map[unit.Name][]byte
 	written     map[unit.Name][]byte      // nil until it was read
-	throttled   map[unit.Name]tokenBucket // of those that go by themselves
+	throttled   map[unit.Name]tokenBucket // of units that change unattended
 	later       bool                      // what is held back of them is going to be written
 	leaving     bool                      // everything is to be written now
 	sending     map[unit.Name]bool        // in the transaction under way, and not forgotten since
@@ -223,7 +223,7 @@ func (r *reporter) flush(ctx context.Context) error {
 			if r.written != nil && r.sending[u] {
 				r.written[u] = ops[i].Value
 			}
-			if w, calm := r.throttled[u]; calm {
+			if w, limited := r.throttled[u]; limited {
 				r.throttled[u] = w.add(time.Now())
 			}
 			if bytes.Equal(r.waiting[u], ops[i].Value) {
@@ -278,14 +278,14 @@ func (r *reporter) repairLateWrites(ctx context.Context) error {
 	r.listed(slices.Collect(maps.Keys(has)))
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for u, told := range r.written {
+	for u, reported := range r.written {
 		value, there := has[u]
-		if !there || bytes.Equal(value, told) {
+		if !there || bytes.Equal(value, reported) {
 			continue // the leader deletes what it no longer needs
 		}
 		r.written[u] = value
 		if r.waiting[u] == nil {
-			r.waiting[u] = told
+			r.waiting[u] = reported
 		}
 		hook.Signal(r.wake)
 	}

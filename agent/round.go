@@ -179,18 +179,15 @@ func (a *Agent) recheckTaken(ctx context.Context, u unit.Name, m *managed) {
 
 // failed notes why a unit's steps can't be done for now.
 func (m *managed) failed(err error) {
-	var unfit *Unfit
-	var missing *Missing
-	var refusal *hook.Refusal
 	if m.reason = err.Error(); !errors.Is(err, fence.ErrNoLease) { // otherwise it hasn't begun yet, and a new version isn't to blame
 		m.tried = m.want.Generation
 	}
-	switch { // for the engine, to the letter
-	case errors.As(err, &unfit):
+	// The engine reads a refusal's reason, so nothing may be added to it.
+	if unfit, ok := errors.AsType[*Unfit](err); ok {
 		m.reason = unfit.Error()
-	case errors.As(err, &missing):
+	} else if missing, ok := errors.AsType[*Missing](err); ok {
 		m.reason = missing.Error()
-	case errors.As(err, &refusal):
+	} else if refusal, ok := errors.AsType[*hook.Refusal](err); ok {
 		m.reason = refusal.Error()
 	}
 }

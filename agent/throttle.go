@@ -12,8 +12,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// What a timer does over and over is written calmWrites times at once, and then once in
-// calmPause. So a timer each second costs little, and a night's run is known at once,
+// What a timer does over and over is written throttleBurst times at once, and then once in
+// throttlePause. So a timer each second costs little, and a night's run is known at once,
 // in case its machine dies.
 const (
 	throttleWindow = time.Minute
@@ -21,9 +21,9 @@ const (
 	throttlePause  = throttleWindow / throttleBurst
 )
 
-// tokenBucket is a token bucket for the reports of a unit that goes by itself.
+// tokenBucket limits the reports of a unit that changes unattended.
 type tokenBucket struct {
-	full time.Time // when it has calmWrites again
+	full time.Time // when it has throttleBurst again
 }
 
 // add counts a write. One that could not wait for a token leaves no debt.
@@ -40,11 +40,11 @@ func (m *managed) changesUnattended(u unit.Name) bool {
 	return u.Type() == "timer" || m.want != nil && m.want.Target == registry.Target_LOADED
 }
 
-// setThrottled says whether a unit goes by itself.
-func (r *reporter) setThrottled(u unit.Name, calm bool) {
+// setThrottled says whether a unit's reports are limited.
+func (r *reporter) setThrottled(u unit.Name, limited bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, ok := r.throttled[u]; !calm {
+	if _, ok := r.throttled[u]; !limited {
 		delete(r.throttled, u)
 	} else if !ok {
 		r.throttled[u] = tokenBucket{}

@@ -18,11 +18,12 @@ const module = "github.com/clusterd/clusterd/"
 // ban says that packages of must not depend on packages like banned. Patterns
 // ending in /... mean a package and all below it.
 type ban struct {
-	of     string
-	except []string
-	banned []string
-	direct bool // only imports of its own count, not those of what it imports
-	reason string
+	of      string
+	except  []string
+	banned  []string
+	allowed []string // of banned
+	direct  bool     // only imports of its own count, not those of what it imports
+	reason  string
 }
 
 func bans() []ban {
@@ -43,6 +44,9 @@ func bans() []ban {
 		{of: "agent/...", banned: etcd, reason: "the agent knows the Store only"},
 		{of: "agent/...", except: []string{"agent/systemd/..."}, banned: dbus, direct: true, reason: "D-Bus stays in agent/systemd"},
 		{of: "agent/...", banned: []string{"cmd/...", "functional/..."}, reason: "imports run one way"},
+		{of: "agent", banned: []string{"agent/hook/..."}, allowed: []string{"agent/hook"}, reason: "the agent knows hooks only as a list, which cmd/clusterd/node makes"},
+		{of: "agent/hook/...", banned: slices.Concat(dbus, []string{"agent", "agent/systemd"}), reason: "a hook reaches the agent only through hook.Env, and starts no unit"},
+		{of: "agent/systemd/tools", banned: slices.Concat(dbus, []string{"agent"}), reason: "it runs systemd's programs; D-Bus and plans are the driver's"},
 		{of: "agent/atomicfile", banned: []string{"agent/...", "registry/...", "unit/...", "golang.org/..."}, reason: "every program replaces files with it"},
 		{of: "agent/service", banned: []string{"registry/...", "agent/runtime/...", "agent/network/...", "net"}, reason: "nsrun, doctor and the lab read declarations without the services' code"},
 		{of: "agent/...", banned: []string{"agent/service/catalog"}, reason: "only clusterd links the code of all services"},
@@ -111,7 +115,7 @@ func chain(graph map[string][]string, from string, b ban) []string {
 			}
 			seen[next] = true
 			longer := append(slices.Clone(way), next)
-			if likeAny(next, b.banned) {
+			if likeAny(next, b.banned) && !likeAny(next, b.allowed) {
 				return longer
 			}
 			if !b.direct {

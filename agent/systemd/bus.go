@@ -67,13 +67,10 @@ func dial(ctx context.Context) (*bus, error) {
 }
 
 func connect() (*bus, error) {
-	private := os.Geteuid() == 0
-	if _, err := os.Stat(privateSocket); err != nil {
-		private = false
-	}
+	_, err := os.Stat(privateSocket)
+	private := err == nil && os.Geteuid() == 0
 	handler := dbus.WithSignalHandler(dbus.NewSequentialSignalHandler())
 	var conn *dbus.Conn
-	var err error
 	if private {
 		conn, err = dbus.Dial("unix:path="+privateSocket, handler)
 	} else {
@@ -84,14 +81,14 @@ func connect() (*bus, error) {
 	}
 	b := &bus{conn: conn, private: private, signals: make(chan *dbus.Signal, 1024), jobs: map[dbus.ObjectPath][]chan string{}, early: map[dbus.ObjectPath]string{}}
 	conn.Signal(b.signals)
-	if err := b.greet(private); err != nil {
+	if err := b.authenticate(private); err != nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("connect to systemd: %w", err)
 	}
 	return b, nil
 }
 
-func (b *bus) greet(private bool) error {
+func (b *bus) authenticate(private bool) error {
 	// The user id in digits: looking a name up needs more than this process has.
 	if err := b.conn.Auth([]dbus.Auth{dbus.AuthExternal(strconv.Itoa(os.Getuid()))}); err != nil {
 		return err
@@ -118,15 +115,14 @@ func (b *bus) subscribe() error {
 	answer := b.manager().Go(managerIface+".Subscribe", 0, make(chan *dbus.Call, 1)).Done
 	nudge := time.NewTicker(20 * time.Millisecond)
 	defer nudge.Stop()
-	deadline := time.NewTimer(answerMax)
-	defer deadline.Stop()
+	deadline := time.After(answerMax)
 	for {
 		select {
 		case call := <-answer:
 			return call.Err
 		case <-nudge.C:
 			b.manager().Go("org.freedesktop.DBus.Peer.Ping", 0, make(chan *dbus.Call, 1))
-		case <-deadline.C:
+		case <-deadline:
 			return fmt.Errorf("systemd did not answer within %v", answerMax)
 		}
 	}

@@ -54,21 +54,21 @@ type Driver struct {
 	tools   *tools.Runner
 	ownDirs atomic.Pointer[[]string] // hostDirs, and what else this systemd reads
 
-	mu      sync.Mutex
-	bus     *bus
-	tracked map[unit.Name]*tracked
-	paths   map[godbus.ObjectPath]unit.Name
-	untold  map[unit.Name]bool   // the units that changed and that Watch has not reported yet
-	news    chan struct{}        // untold is not empty
-	unseen  map[unit.Name][]link // links that changed; see seeLinks
+	mu         sync.Mutex
+	bus        *bus
+	tracked    map[unit.Name]*tracked
+	paths      map[godbus.ObjectPath]unit.Name
+	unreported map[unit.Name]bool   // the units that changed and that Watch has not reported yet
+	news       chan struct{}        // untold is not empty
+	unseen     map[unit.Name][]link // links that changed; see seeLinks
 
 	starts map[unit.Name]<-chan string // of starts that nobody awaits any more
 
 	reloaded chan struct{} // systemd has read all units again
 
-	reloading       sync.Mutex
-	reloadMu        sync.Mutex
-	begun, complete uint64 // reloads
+	reloading sync.Mutex
+	begun     atomic.Uint64 // how many reloads were begun
+	complete  uint64        // the last one that ended well; guarded by reloading
 }
 
 var _ agent.Manager = (*Driver)(nil)
@@ -88,7 +88,7 @@ func New(c Config) *Driver {
 	}
 	d := &Driver{
 		unitDir: c.UnitDir, nsrun: c.Nsrun, log: c.Log, calls: make(chan struct{}, callsMax),
-		tracked: map[unit.Name]*tracked{}, paths: map[godbus.ObjectPath]unit.Name{}, untold: map[unit.Name]bool{}, news: make(chan struct{}, 1),
+		tracked: map[unit.Name]*tracked{}, paths: map[godbus.ObjectPath]unit.Name{}, unreported: map[unit.Name]bool{}, news: make(chan struct{}, 1),
 		unseen: map[unit.Name][]link{}, starts: map[unit.Name]<-chan string{}, reloaded: make(chan struct{}, 1),
 	}
 	d.tools = tools.New(tools.Config{UnitDir: c.UnitDir, Nsrun: c.Nsrun, Restarts: d.restarts, Log: c.Log})
@@ -138,34 +138,6 @@ func (d *Driver) connected(ctx context.Context) (*bus, error) {
 		d.readsAlso(dirs)
 	}
 	return b, nil
-}
-
-// Stopping says whether the machine is going down.
-func (d *Driver) Stopping(ctx context.Context) bool {
-	b, err := d.connected(ctx)
-	if err != nil {
-		return false
-	}
-	var state string
-	err = b.property(ctx, managerPath, managerIface, "SystemState", &state)
-	return err == nil && state == "stopping"
-}
-
-// Version is systemd's version, as systemd reports it.
-func (d *Driver) Version(ctx context.Context) (string, error) {
-	b, err := d.connected(ctx)
-	if err != nil {
-		return "", err
-	}
-	if version := b.version.Load(); version != nil && b.private {
-		return *version, nil
-	}
-	var version string
-	if err := b.property(ctx, managerPath, managerIface, "Version", &version); err != nil {
-		return "", err
-	}
-	b.version.Store(&version)
-	return version, nil
 }
 
 // Do implements agent.Manager.
@@ -266,69 +238,6 @@ func (d *Driver) job(ctx context.Context, b *bus, method string, s agent.Request
 	return result, err
 }
 
-// stopTries bounds how often a unit is stopped again after systemd began to start it
-// again, because another unit that requires it is being restarted.
-const stopTries = 5
-
-func (d *Driver) stop(ctx context.Context, b *bus, s agent.Request) error {
-	u := s.Unit
-	if s.Dependents != nil {
-		units, err := b.dependents(ctx, u)
-		if err != nil {
-			return err
-		}
-		if err := s.Dependents(units); err != nil {
-			return err
-		}
-	}
-	starting, err := b.noteInterruption(ctx, s)
-	if err != nil {
-		return fmt.Errorf("stop %s: %w", u, err)
-	}
-	before := d.activeOf(u)
-	result, err := d.job(ctx, b, "StopUnit", s)
-	for try := 1; result == "canceled" && try < stopTries; try++ {
-		result, err = d.job(ctx, b, "StopUnit", s)
-	}
-	if ended := d.endedWell(ctx, b, s, before); ended {
-		s.Ended()
-	}
-	if starting && d.saidLast(ctx, u) == saidStarted { // it was done between the look and the stop
-		s.Interrupts(false)
-	}
-	switch {
-	case isNoSuchUnit(err):
-		return nil
-	case err != nil:
-		return fmt.Errorf("stop %s: %w", u, err)
-	case result != "done":
-		return fmt.Errorf("stop %s: systemd's job ended as %s", u, result)
-	}
-	return nil
-}
-
-// dependents returns the running units that stop when u does, and that systemd
-// would start again if it restarted u.
-func (b *bus) dependents(ctx context.Context, u unit.Name) ([]unit.Name, error) {
-	found := []unit.Name{u}
-	for i := 0; i < len(found); i++ {
-		for _, property := range []string{"RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf"} {
-			var names []string
-			if err := b.property(ctx, unitPath(found[i]), unitIface, property, &names); err != nil && !isGone(err) {
-				return nil, err
-			}
-			for _, n := range names {
-				var active string
-				err := b.property(ctx, unitPath(unit.Name(n)), unitIface, "ActiveState", &active)
-				if err == nil && active != "inactive" && active != "failed" && !slices.Contains(found, unit.Name(n)) {
-					found = append(found, unit.Name(n))
-				}
-			}
-		}
-	}
-	return found[1:], nil
-}
-
 func (d *Driver) start(ctx context.Context, b *bus, method string, s agent.Request) error {
 	u := s.Unit
 	if path := d.taken(u); path != "" && method == "RestartUnit" { // it would stop ours for another
@@ -340,7 +249,7 @@ func (d *Driver) start(ctx context.Context, b *bus, method string, s agent.Reque
 		}
 	}
 	result, err := d.job(ctx, b, method, s)
-	if isNoSuchUnit(err) && d.showAgain(missing(err)) {
+	if isNoSuchUnit(err) && d.touchUnitDir(missing(err)) {
 		result, err = d.job(ctx, b, method, s)
 	}
 	switch {
@@ -361,10 +270,10 @@ func (d *Driver) start(ctx context.Context, b *bus, method string, s agent.Reque
 	return &agent.Failure{Unit: u, Why: d.whyFailed(ctx, b, u, result)}
 }
 
-// showAgain makes systemd look again for a unit whose file is there. It reads a directory
+// touchUnitDir makes systemd look again for a unit whose file is there. It reads a directory
 // only when its time has changed since the last look, and before Linux 6.13 two
 // changes within some milliseconds may have the same time.
-func (d *Driver) showAgain(u unit.Name) bool {
+func (d *Driver) touchUnitDir(u unit.Name) bool {
 	if _, err := os.Lstat(d.path(u)); err != nil {
 		return false
 	}
@@ -439,8 +348,7 @@ func (d *Driver) whyFailed(ctx context.Context, b *bus, u unit.Name, job string)
 // awaitUnloaded waits until systemd no longer has the unit in memory; it times out
 // when another unit refers to it.
 func (d *Driver) awaitUnloaded(ctx context.Context, b *bus, u unit.Name) error {
-	timeout := time.NewTimer(unloadMax)
-	defer timeout.Stop()
+	timeout := time.After(unloadMax)
 	for {
 		changed := d.changes(u)
 		var path godbus.ObjectPath
@@ -453,7 +361,7 @@ func (d *Driver) awaitUnloaded(ctx context.Context, b *bus, u unit.Name) error {
 		}
 		select {
 		case <-changed:
-		case <-timeout.C:
+		case <-timeout:
 			d.log.Debug("unit stays in systemd's memory", "unit", u)
 			return nil
 		case <-ctx.Done():
@@ -545,26 +453,18 @@ func (d *Driver) checkStarted(ctx context.Context, b *bus, u unit.Name) error {
 // reload makes systemd read all its files again, once for all callers that ask
 // while it waits to begin.
 func (d *Driver) reload(ctx context.Context, b *bus) error {
-	d.reloadMu.Lock()
-	wanted := d.begun + 1
-	d.reloadMu.Unlock()
+	before := d.begun.Load()
 	d.reloading.Lock()
 	defer d.reloading.Unlock()
-	d.reloadMu.Lock()
-	if d.complete >= wanted {
-		d.reloadMu.Unlock()
+	if d.complete > before {
 		return nil
 	}
-	d.begun++
-	mine := d.begun
-	d.reloadMu.Unlock()
+	mine := d.begun.Add(1)
 	d.log.Info("systemd reloads its units")
 	if err := b.call(ctx, "Reload").Err; err != nil {
 		return fmt.Errorf("reload systemd: %w", err)
 	}
-	d.reloadMu.Lock()
 	d.complete = mine
-	d.reloadMu.Unlock()
 	return nil
 }
 

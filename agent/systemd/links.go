@@ -50,8 +50,8 @@ func (d *Driver) wantedLinks(u unit.Name, wantedBy, requiredBy []unit.Name) []li
 // links are those of ours that pull a unit in.
 func (d *Driver) links(u unit.Name) ([]link, error) {
 	dirs, err := os.ReadDir(d.unitDir)
-	if err != nil {
-		return nil, err
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the links to %s: %w", u, err)
 	}
 	var links []link
 	for _, dir := range dirs {
@@ -96,8 +96,8 @@ func (d *Driver) writeLinks(u unit.Name, has, want []link) error {
 // changeLinks writes a unit's links with the function change, and makes systemd see them.
 func (d *Driver) changeLinks(ctx context.Context, b *bus, u unit.Name, want []link, change func(had []link) error) error {
 	had, err := d.links(u)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the links to %s: %w", u, err)
+	if err != nil {
+		return err
 	}
 	d.mu.Lock()
 	unseen := d.unseen[u]
@@ -130,13 +130,13 @@ func (d *Driver) seeLinks(ctx context.Context, b *bus, u unit.Name) error {
 		return nil
 	}
 	has, err := d.links(u)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the links to %s: %w", u, err)
+	if err != nil {
+		return err
 	}
 	for _, l := range append(slices.Clone(has), unseen...) {
 		stale := slices.Contains(unseen, l)
 		if !l.by.IsTemplate() {
-			if stale, err = b.misses(ctx, u, l, slices.Contains(has, l)); err != nil {
+			if stale, err = b.hasStaleLink(ctx, u, l, slices.Contains(has, l)); err != nil {
 				return err
 			}
 		}
@@ -160,9 +160,9 @@ func (d *Driver) forgetLinks(u unit.Name) {
 	delete(d.unseen, u)
 }
 
-// misses says whether systemd has the unit at a link's other end in memory, and
+// hasStaleLink says whether systemd has the unit at a link's other end in memory, and
 // has not seen that there is this link, or that there is none.
-func (b *bus) misses(ctx context.Context, u unit.Name, l link, pulls bool) (bool, error) {
+func (b *bus) hasStaleLink(ctx context.Context, u unit.Name, l link, pulls bool) (bool, error) {
 	var path godbus.ObjectPath
 	err := b.call(ctx, "GetUnit", string(l.by)).Store(&path)
 	if isNoSuchUnit(err) {

@@ -150,8 +150,8 @@ func TestLifeOfAUnit(t *testing.T) {
 			}
 			r.do(u, agent.Stop, agent.Remove)
 			r.await(u, "unloaded", func(s agent.Status) bool { return !s.Loaded() })
-			if r.begun != 0 {
-				t.Errorf("%d reloads", r.begun)
+			if r.begun.Load() != 0 {
+				t.Errorf("%d reloads", r.begun.Load())
 			}
 		})
 	}
@@ -200,8 +200,8 @@ func TestNewTextRunsThoughAnotherUnitNamesIt(t *testing.T) {
 	if got := show(t, "drv-main.service", "ExecStart"); !strings.Contains(got, "1002") {
 		t.Errorf("old text runs: %s", got)
 	}
-	if r.begun != 1 {
-		t.Errorf("%d reloads, want 1", r.begun)
+	if r.begun.Load() != 1 {
+		t.Errorf("%d reloads, want 1", r.begun.Load())
 	}
 }
 
@@ -359,15 +359,15 @@ func TestLinksAreSeenByUnitsInMemory(t *testing.T) {
 		r.do(main, agent.Stop, agent.Start)
 		r.await(side, "started with its unit", active)
 	}
-	before := r.begun
-	if err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Write, Unit: side, File: text, RequiredBy: []unit.Name{main}}}); err != nil || r.begun != before {
-		t.Errorf("nothing new: %v, %d reloads", err, r.begun-before)
+	before := r.begun.Load()
+	if err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Write, Unit: side, File: text, RequiredBy: []unit.Name{main}}}); err != nil || r.begun.Load() != before {
+		t.Errorf("nothing new: %v, %d reloads", err, r.begun.Load()-before)
 	}
 	r.do(main, agent.Stop)
 	r.do(side, agent.Remove)
 	r.do(main, agent.Start)
-	if before += 1; r.begun != before {
-		t.Errorf("%d reloads, want %d", r.begun, before)
+	if before += 1; r.begun.Load() != before {
+		t.Errorf("%d reloads, want %d", r.begun.Load(), before)
 	}
 }
 
@@ -427,11 +427,11 @@ func TestLinksAreSeenAfterNoAnswer(t *testing.T) {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
 		r.do(side, agent.Remove)
-		before := r.begun
+		before := r.begun.Load()
 		r.do(main, agent.Start) // it required the other one
 		r.do(side, agent.Remove)
-		if r.begun != before {
-			t.Errorf("%s: %d reloads for nothing", tt.name, r.begun-before)
+		if r.begun.Load() != before {
+			t.Errorf("%s: %d reloads for nothing", tt.name, r.begun.Load()-before)
 		}
 	}
 }

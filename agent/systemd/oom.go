@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
 	"github.com/clusterd/clusterd/agent/runtime/oom"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -21,14 +22,7 @@ const oomInterval = time.Second
 // watchKills reports OOM kills in running units until ctx ends. Their cgroups are read
 // only when the machine's count has changed.
 func (d *Driver) watchKills(ctx context.Context) {
-	tick := time.NewTicker(oomInterval)
-	defer tick.Stop()
-	for seen := uint64(0); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for seen := uint64(0); registry.Sleep(ctx, oomInterval); {
 		text, _ := os.ReadFile("/proc/vmstat")
 		if kills, _ := tools.Counter(string(text), "oom_kill"); kills != seen {
 			seen = kills
@@ -43,7 +37,7 @@ func (d *Driver) countAllKills() {
 	for u, t := range d.tracked {
 		before := t.kills
 		if t.countKills(u); t.kills != before {
-			d.tell(u)
+			d.markChanged(u)
 		}
 	}
 }
@@ -74,7 +68,7 @@ func (d *Driver) forgetKills(u unit.Name) {
 	}
 	if t := d.tracked[u]; t != nil && t.kills != (oom.Count{}) {
 		t.kills = oom.Count{}
-		d.tell(u)
+		d.markChanged(u)
 	}
 }
 

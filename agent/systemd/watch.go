@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/godbus/dbus/v5"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -27,8 +30,7 @@ func (d *Driver) Observe(ctx context.Context, units []unit.Name) (map[unit.Name]
 	d.mu.Lock()
 	for _, u := range units {
 		if d.tracked[u] == nil {
-			d.tracked[u] = &tracked{changed: make(chan struct{})}
-			d.paths[unitPath(u)] = u
+			d.track(u)
 			fresh = append(fresh, u)
 		}
 	}
@@ -52,6 +54,11 @@ func (d *Driver) Observe(ctx context.Context, units []unit.Name) (map[unit.Name]
 	return states, nil
 }
 
+// track begins to listen to a unit's signals. The lock is held.
+func (d *Driver) track(u unit.Name) {
+	d.tracked[u], d.paths[unitPath(u)] = &tracked{changed: make(chan struct{})}, u
+}
+
 func (d *Driver) untrack(u unit.Name) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -61,7 +68,7 @@ func (d *Driver) untrack(u unit.Name) {
 
 // refresh reads the status of units from systemd. If a signal came for a unit
 // meanwhile, the answer doesn't count, and the unit is read again. For units whose
-// state has not changed, details are read only if all is set.
+// state has not changed, details are not read if asKnown is set.
 func (d *Driver) refresh(ctx context.Context, b *bus, units []unit.Name, asKnown bool) error {
 	for range 10 {
 		if len(units) == 0 {
@@ -75,14 +82,14 @@ func (d *Driver) refresh(ctx context.Context, b *bus, units []unit.Name, asKnown
 		if err != nil {
 			return err
 		}
-		units = d.take(units, seen, statuses)
+		units = d.applyAnswer(units, seen, statuses)
 	}
 	return nil // what changes that fast is reported by signals
 }
 
-// take records what systemd answered. Units that a signal came for since seen are
+// applyAnswer records what systemd answered. Units that a signal came for since seen are
 // returned, and left as the signal reported them: the answer may be older than that.
-func (d *Driver) take(units []unit.Name, seen map[unit.Name]uint64, answer map[unit.Name]agent.Status) (again []unit.Name) {
+func (d *Driver) applyAnswer(units []unit.Name, seen map[unit.Name]uint64, answer map[unit.Name]agent.Status) (again []unit.Name) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, u := range units {
@@ -94,7 +101,7 @@ func (d *Driver) take(units []unit.Name, seen map[unit.Name]uint64, answer map[u
 		case t.status != answer[u]:
 			t.status = answer[u]
 			t.countKills(u)
-			d.tell(u)
+			d.markChanged(u)
 		}
 	}
 	return again
@@ -262,10 +269,7 @@ func (d *Driver) signal(b *bus, s *dbus.Signal) {
 			b.reloading, _ = s.Body[0].(bool)
 		}
 		if !b.reloading {
-			select {
-			case d.reloaded <- struct{}{}:
-			default:
-			}
+			hook.Signal(d.reloaded)
 		}
 	case managerIface + ".UnitNew":
 		if u, ok := unitOf(s); ok {
@@ -299,8 +303,8 @@ func (d *Driver) signal(b *bus, s *dbus.Signal) {
 			for name, v := range properties {
 				apply(s, name, v)
 			}
-			if d.nsrun != "" && mayBeDeaf(before, s.Sub) {
-				go d.endDeaf(u)
+			if d.nsrun != "" && mayIgnoreTerm(before, s.Sub) {
+				go d.stopIgnoringTerm(u)
 			}
 			applyNext(s, properties)
 			s.Load = cmp.Or(s.Load, "loaded")
@@ -330,16 +334,13 @@ func (d *Driver) update(u unit.Name, change func(*agent.Status)) {
 	}
 	t.signals++
 	t.wake()
-	d.tell(u)
+	d.markChanged(u)
 }
 
-// tell makes Watch report a unit. The lock is held.
-func (d *Driver) tell(u unit.Name) {
-	d.untold[u] = true
-	select {
-	case d.news <- struct{}{}:
-	default:
-	}
+// markChanged makes Watch report a unit. The lock is held.
+func (d *Driver) markChanged(u unit.Name) {
+	d.unreported[u] = true
+	hook.Signal(d.news)
 }
 
 // wake wakes the callers that wait for a change.
@@ -352,13 +353,10 @@ func (t *tracked) wake() {
 func (d *Driver) changes(u unit.Name) <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	t := d.tracked[u]
-	if t == nil {
-		t = &tracked{changed: make(chan struct{})}
-		d.tracked[u] = t
-		d.paths[unitPath(u)] = u
+	if d.tracked[u] == nil {
+		d.track(u)
 	}
-	return t.changed
+	return d.tracked[u].changed
 }
 
 // Watch implements agent.Manager.
@@ -376,10 +374,7 @@ func (d *Driver) Watch(ctx context.Context, changed func(unit.Name, agent.Status
 		}
 		// Whatever happened while nobody listened.
 		d.mu.Lock()
-		all := make([]unit.Name, 0, len(d.tracked))
-		for u := range d.tracked {
-			all = append(all, u)
-		}
+		all := slices.Collect(maps.Keys(d.tracked))
 		d.mu.Unlock()
 		if err := d.refresh(ctx, b, all, b == last); err != nil {
 			return err
@@ -396,12 +391,12 @@ func (d *Driver) follow(ctx context.Context, b *bus, changed func(unit.Name, age
 	for {
 		news := map[unit.Name]agent.Status{}
 		d.mu.Lock()
-		for u := range d.untold {
+		for u := range d.unreported {
 			if t := d.tracked[u]; t != nil {
 				news[u] = t.reported()
 			}
 		}
-		clear(d.untold)
+		clear(d.unreported)
 		d.mu.Unlock()
 		for u, s := range news {
 			changed(u, s)

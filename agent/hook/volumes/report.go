@@ -107,15 +107,13 @@ func (h *Hook) Run(ctx context.Context) {
 			h.refused, pause = false, retryFirst
 			next = h.measureDue(ctx)
 		}
-		timer := time.NewTimer(next)
 		select {
 		case <-ctx.Done():
 		case <-h.here.Changed():
 		case <-h.wake:
 			registry.Sleep(ctx, coalesce)
-		case <-timer.C:
+		case <-time.After(next):
 		}
-		timer.Stop()
 	}
 }
 

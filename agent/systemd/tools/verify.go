@@ -25,7 +25,7 @@ import (
 const (
 	verifyMax      = 20 * time.Second // for one run, with the machine's units
 	aloneMax       = 5 * time.Second  // without them
-	blindFor       = time.Minute      // how long systemd-analyze isn't asked again after it failed
+	suspendFor     = time.Minute      // how long systemd-analyze isn't asked again after it failed
 	verifiesMax    = 2                // at once; each has systemd-analyze read units
 	verifyBytesMax = 64 << 10         // of what systemd-analyze prints
 	verifyBatchMax = 200              // files in one run of systemd-analyze
@@ -80,7 +80,7 @@ func (t *Runner) analyze(ctx context.Context, files []api.VerifyFile, allowUnkno
 		return nil, fmt.Errorf("verify %s: %w", named(files), err)
 	}
 	defer os.RemoveAll(dir)
-	there, args, err := layOut(dir, files)
+	there, args, err := writeFiles(dir, files)
 	if err != nil {
 		return nil, err
 	}
@@ -124,8 +124,8 @@ func named(files []api.VerifyFile) string {
 	return text
 }
 
-// layOut puts the files into a directory.
-func layOut(dir string, files []api.VerifyFile) (there []verifiedFile, paths []string, err error) {
+// writeFiles puts the files into a directory.
+func writeFiles(dir string, files []api.VerifyFile) (there []verifiedFile, paths []string, err error) {
 	taken := map[string]bool{}
 	for _, f := range files {
 		runs, err := container.Load(f.Name, f.File)
@@ -331,7 +331,7 @@ func (v *verdicts) put(key [sha256.Size]byte, why string) {
 	v.known[key] = why
 }
 
-func (v *verdicts) blindUntil(until time.Time) {
+func (v *verdicts) suspendUntil(until time.Time) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.until = until
@@ -354,8 +354,8 @@ func (t *Runner) Objections(ctx context.Context, version string, u unit.Name, fi
 		return "", ctx.Err()
 	}
 	if err != nil {
-		t.Log.Warn("unit files not verified on this machine", "unit", u, "for", blindFor, "error", err)
-		t.verdicts.blindUntil(time.Now().Add(blindFor))
+		t.Log.Warn("unit files not verified on this machine", "unit", u, "for", suspendFor, "error", err)
+		t.verdicts.suspendUntil(time.Now().Add(suspendFor))
 		return "", nil
 	}
 	why := reasons(said)

@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"os"
 	"slices"
@@ -60,4 +61,47 @@ func inhibitors(ctx context.Context) ([]inhibitor, error) {
 		return nil, fmt.Errorf("ask systemd-logind for inhibitor locks: %w", ctx.Err())
 	}
 	return locks, nil
+}
+
+// Userspace names the present start of the machine's user space; empty while it has not begun.
+// It changes with a soft reboot, and not with daemon-reexec. It is sysinit.target's invocation,
+// since systemd 254 and 255 have soft reboots, but don't count them.
+func (d *Driver) Userspace(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	defer cancel()
+	b, err := d.connected(ctx)
+	if err != nil {
+		return "", err
+	}
+	var id []byte
+	err = b.property(ctx, unitPath("sysinit.target"), unitIface, "InvocationID", &id)
+	return hex.EncodeToString(id), err
+}
+
+// Stopping says whether the machine is going down.
+func (d *Driver) Stopping(ctx context.Context) bool {
+	b, err := d.connected(ctx)
+	if err != nil {
+		return false
+	}
+	var state string
+	err = b.property(ctx, managerPath, managerIface, "SystemState", &state)
+	return err == nil && state == "stopping"
+}
+
+// Version is systemd's version, as systemd reports it.
+func (d *Driver) Version(ctx context.Context) (string, error) {
+	b, err := d.connected(ctx)
+	if err != nil {
+		return "", err
+	}
+	if version := b.version.Load(); version != nil && b.private {
+		return *version, nil
+	}
+	var version string
+	if err := b.property(ctx, managerPath, managerIface, "Version", &version); err != nil {
+		return "", err
+	}
+	b.version.Store(&version)
+	return version, nil
 }
