@@ -21,7 +21,7 @@ func TestVerifyAloneTakesDebiansUnits(t *testing.T) {
 		t.Fatal("needs systemd-analyze; install systemd, as make deps does")
 	}
 	d := New(Config{Log: slog.New(slog.DiscardHandler)})
-	paths, err := filepath.Glob("../../unit/testdata/corpus/*/*")
+	paths, err := filepath.Glob("../../../unit/testdata/corpus/*/*")
 	if err != nil || len(paths) < 300 {
 		t.Fatalf("%d files, %v", len(paths), err)
 	}
