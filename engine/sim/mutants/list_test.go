@@ -278,7 +278,7 @@ var mutants = []mutant{
 		what: "an update counts on an instance whose machine is away",
 		file: "engine/observed.go",
 		old:  "ms.byID[id].known.State == placement.Ready {",
-		new:  "true {",
+		new:  "(true || ms.byID[id].known.State == placement.Ready) {",
 		seed: 22, tale: updates,
 	},
 }
