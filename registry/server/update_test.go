@@ -47,3 +47,17 @@ func TestNewImagesAreANewVersion(t *testing.T) {
 		}
 	}
 }
+
+// The question about a newer image goes to a machine that has the unit and is alive.
+func TestUpdatesAskNoMachineThatIsDown(t *testing.T) {
+	r := newRig(t)
+	r.mustSubmit("[Container]\nImage=example.org/app\nAutoUpdate=registry\n", "launched", "web.service")
+	r.machine(machineA, "one", "")
+	r.alive(machineA)
+	r.machine(machineB, "two", "")
+	r.assign(machineB, "web.service", registry.Target_LAUNCHED)
+	list, err := r.client.Updates(r.ctx)
+	if err != nil || len(list.Updates) != 1 || !strings.HasPrefix(list.Updates[0].Error, "no machine can be asked") {
+		t.Fatalf("got %v, %v; want that no machine is asked", list, err)
+	}
+}

@@ -96,7 +96,7 @@ func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update
 		}
 		up := api.Update{Unit: u.Name, Container: asks.Container, Image: asks.Image, Policy: asks.Policy, Hash: u.Hash}
 		on := slices.IndexFunc(u.States, func(s api.UnitState) bool {
-			return s.Assigned == api.TargetLaunched && p.Machine(h.Machine).Reachable()
+			return s.Assigned == api.TargetLaunched && p.Machine(s.Machine).Reachable()
 		})
 		switch {
 		case strings.Contains(up.Image, "@"): // it never changes
