@@ -76,9 +76,3 @@ func (u Unit) StoppedForVolumes() []string {
 	}
 	return nil
 }
-
-// SimulationFailed says whether an error of [Client.Simulate] is about the simulation itself,
-// and not a refusal of the change that was to be simulated. Both have the same ID.
-func SimulationFailed(err error) bool {
-	return IDOf(err) == OlderClusterd || strings.HasPrefix(err.Error(), "simulate:")
-}

@@ -92,8 +92,10 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 	}
 	prospect, err := r.plan(ctx, client, m)
 	// A removal needs no engine, so errors of the simulation itself don't stop it.
-	if api.ExitCode(err) == api.ExitFailed && !api.SimulationFailed(err) {
-		return err
+	if api.ExitCode(err) == api.ExitFailed {
+		if _, failsAlways := client.Simulate(ctx, api.Scenario{}); failsAlways == nil {
+			return err
+		}
 	}
 	if err := r.agreeToLose(ctx, m, lostData(ctx, client, prospect, m)); err != nil {
 		return err
