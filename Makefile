@@ -74,7 +74,7 @@ bin/gotestsum bin/nfpm:
 # comes only where there is none.
 install: UNITS = $(DESTDIR)$(PREFIX)/lib/systemd/system
 install: $(if $(wildcard $(BIN)/clusterd),,build) install-clusterd install-docker ## install what was built, or build it first: programs, units for systemd, manual pages, completions; restart our services (root; DESTDIR=, PREFIX=)
-	@[ -n '$(DESTDIR)' ] || PATH='$(PREFIX)/bin':$$PATH cmd/package/installed.sh
+	@[ -n '$(DESTDIR)' ] || PREFIX='$(PREFIX)' cmd/package/installed.sh
 
 # Units name nsrun as /usr/bin/nsrun, so that any machine can run them.
 install-clusterd: UNITS = $(DESTDIR)$(PREFIX)/lib/systemd/system

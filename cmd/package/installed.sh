@@ -10,7 +10,7 @@ may_restart() {
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 	# A clusterd that can't list its services is at least restarted itself.
-	{ clusterd service list 2>/dev/null || echo clusterd.service; } | while read -r unit _ _ upgrade; do
+	{ "${PREFIX:-/usr}/bin/clusterd" service list 2>/dev/null || echo clusterd.service; } | while read -r unit _ _ upgrade; do
 		if [ -z "$upgrade" ]; then
 			systemctl --quiet is-active "$unit" || continue
 			if may_restart "$unit"; then

@@ -4,7 +4,7 @@ set -e
 case "$1" in remove | 0) ;; *) exit 0 ;; esac
 [ -d /run/systemd/system ] || exit 0
 # A clusterd that can't list its services is at least stopped itself.
-services=$(clusterd service list 2>/dev/null) || services="clusterd.service clusterd.service disable"
+services=$(/usr/bin/clusterd service list 2>/dev/null) || services="clusterd.service clusterd.service disable"
 shipped=
 while read -r unit trigger removal _; do
 	case $removal in
