@@ -1,6 +1,7 @@
 package healthcheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,17 +113,20 @@ func command(argv ...string) error {
 // service for all, which the first container with a check starts after a boot. Where there
 // is no systemd nothing runs them, and that is not an error.
 func SetUp(dir *runtime.Dir) error {
+	var lockErr error
 	err := service.Health().Ensure(service.Options{Running: func() bool {
 		unlock, err := lock(dir, unix.LOCK_SH|unix.LOCK_NB)
 		if err == nil {
 			unlock()
+		} else if !errors.Is(err, unix.EWOULDBLOCK) {
+			lockErr = err
 		}
-		return errors.Is(err, unix.EWOULDBLOCK)
+		return err != nil
 	}})
 	if errors.Is(err, service.ErrNoSystemd) {
 		return nil
 	}
-	return err
+	return cmp.Or(err, lockErr)
 }
 
 // Lock is held by the process that runs the checks of a machine's containers. It waits for the one
