@@ -265,10 +265,9 @@ func (a *application) fillRequest(ctx context.Context, cluster deploy.Cluster) e
 			errs.Add(unitfile.Check(a.source(s), a.request.AllowUnknown))
 			a.source(s).Send(a.request.Files)
 		}
-		old := cluster.Units[s.Name].Hash
-		if pair := [2]unit.Hash{old, s.Hash}; s.Action == deploy.Replace && !shown[pair] {
+		if pair := [2]unit.Hash{s.Before, s.Hash}; s.Action == deploy.Replace && !shown[pair] {
 			shown[pair] = true
-			a.diffs[s.Name] = output.Differences(ctx, a.client, cluster.Texts[old], s.Bytes, a.source(s).Contents)
+			a.diffs[s.Name] = output.Differences(ctx, a.client, cluster.Texts[s.Before], s.Bytes, a.source(s).Contents)
 		}
 	}
 	return errs.Joined()

@@ -21,7 +21,7 @@ type Set struct {
 
 // Cluster is what the cluster has.
 type Cluster struct {
-	Units     map[unit.Name]api.Unit // the units of the files; NewPlan adds Instances that follow a template
+	Units     map[unit.Name]api.Unit // the units of the files
 	Instances []api.Unit             // all instances of the templates among the files
 	Members   []api.Unit             // the units of the set
 	Texts     map[unit.Hash][]byte   // the texts that Replaced names
@@ -61,6 +61,7 @@ type Step struct {
 	File   // without a Text for a unit that is removed
 	Action Action
 	Change api.Change // zero if the action is Keep
+	Before unit.Hash  // the text that the unit has now; empty: none
 	Effect Effect     // on the unit, if it runs
 	With   unit.Name  // of RestartsWith: the unit that takes it along
 	Reason string     // of Unplaceable: why no machine fits
@@ -75,11 +76,16 @@ type Plan []Step
 // NewPlan returns the steps that make the cluster match the set.
 func NewPlan(set Set, c Cluster) (Plan, error) {
 	given := namesOf(set.Files)
+	known := make(map[unit.Name]api.Unit, len(c.Units))
+	maps.Copy(known, c.Units)
+	for _, u := range c.Instances {
+		known[u.Name] = u
+	}
 	if err := checkNamesake(set, given, c.Members); err != nil {
 		return nil, err
 	}
 	files := slices.Concat(set.Files, followers(set, given, c))
-	if err := checkOwners(set.Name, files, c.Units); err != nil {
+	if err := checkOwners(set.Name, files, known); err != nil {
 		return nil, err
 	}
 	byOthers := StartedByOthers(files)
@@ -87,7 +93,7 @@ func NewPlan(set Set, c Cluster) (Plan, error) {
 	var same bundle.Alike
 	for _, f := range files {
 		given[f.Name] = true
-		u := c.Units[f.Name]
+		u := known[f.Name]
 		if !exists(u) {
 			u = api.Unit{}
 		}
@@ -110,7 +116,7 @@ func NewPlan(set Set, c Cluster) (Plan, error) {
 			removed[u.Name] = true
 		}
 	}
-	plan.markRestarts(c.Units)
+	plan.markRestarts(known)
 	return plan, checkRemovals(removed, files)
 }
 
@@ -130,7 +136,6 @@ func followers(set Set, given map[unit.Name]bool, c Cluster) (all []File) {
 		if given[u.Name] || !exists(u) || set.Name != "" && u.Set != "" || !u.Behind && u.Hash != c.Units[of].Hash {
 			continue
 		}
-		c.Units[u.Name] = u
 		all = append(all, File{u.Name, templates[of], true})
 	}
 	return all
@@ -139,7 +144,7 @@ func followers(set Set, given map[unit.Name]bool, c Cluster) (all []File) {
 // planUnit says what happens to one unit. u is the unit as it is now, or zero if there is
 // none. alike says that its text and the file's mean the same to machines.
 func planUnit(set string, f File, u api.Unit, alike, starts bool) Step {
-	s := Step{File: f, alike: alike, Change: api.Change{Name: f.Name, Set: set}}
+	s := Step{File: f, Before: u.Hash, alike: alike, Change: api.Change{Name: f.Name, Set: set}}
 	started := u.Target == api.TargetLaunched
 	if starts && started {
 		now := Goal{Verb: "start", Name: u.Name, Generation: u.Generation}.Evaluate(u)
