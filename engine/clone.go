@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -18,6 +19,29 @@ import (
 // deciding. Reading the registry for it takes some microseconds a unit, and as much
 // memory as the first, so only one exists at a time.
 func (e *Engine) InspectClone(ctx context.Context, f func(*placement.Cluster)) error {
+	return e.withClone(ctx, func(x *index) { f(x.cluster) })
+}
+
+// Rebalance returns the moves that would even out the machines' numbers of units.
+func (e *Engine) Rebalance(ctx context.Context) (moves []placement.Move, err error) {
+	err = e.withClone(ctx, func(x *index) {
+		for move := range x.cluster.Rebalance(x.mobility) {
+			if moves = append(moves, move); ctx.Err() != nil {
+				return
+			}
+		}
+	})
+	return moves, cmp.Or(err, ctx.Err())
+}
+
+// mobility adds what placement does not know: handlers follow their users, and a unit
+// stays where it is until its rollout is over.
+func (x *index) mobility(name unit.Name) (counts, moves bool) {
+	u := x.records.unit(name)
+	return !x.handlers.follows(u), u.rec.GetRollout() == nil
+}
+
+func (e *Engine) withClone(ctx context.Context, f func(*index)) error {
 	select {
 	case e.cloning <- struct{}{}:
 		defer func() { <-e.cloning }()
@@ -31,7 +55,7 @@ func (e *Engine) InspectClone(ctx context.Context, f func(*placement.Cluster)) e
 	if err := clone.fill(ctx, time.Now()); err != nil {
 		return err
 	}
-	f(clone.cluster)
+	f(clone)
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package advice
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -21,7 +20,8 @@ func Foresee(ctx context.Context, eng *engine.Engine, f api.Foreseen) (api.Prosp
 		return api.Prospect{}, err
 	}
 	if f.Rebalance {
-		return rebalance(ctx, eng)
+		moves, err := eng.Rebalance(ctx)
+		return api.Prospect{Moves: prospect(placement.Outcome{Moves: moves}).Moves, Rebalanced: true}, err
 	}
 	would := make([]placement.Unit, len(f.Add))
 	for i, add := range f.Add { // done first, because the engine decides nothing while it is looked at
@@ -56,21 +56,6 @@ func Foresee(ctx context.Context, eng *engine.Engine, f api.Foreseen) (api.Prosp
 		err = fmt.Errorf("simulate: %w", ctx.Err())
 	}
 	return prospect(o), err
-}
-
-// rebalance asks placement for the moves that even out the machines.
-func rebalance(ctx context.Context, eng *engine.Engine) (api.Prospect, error) {
-	var o placement.Outcome
-	err := eng.InspectClone(ctx, func(c *placement.Cluster) {
-		for move := range c.Rebalance() {
-			if o.Moves = append(o.Moves, move); ctx.Err() != nil {
-				return
-			}
-		}
-	})
-	p := prospect(o)
-	p.Rebalanced = true
-	return p, cmp.Or(err, ctx.Err())
 }
 
 // While the engine's own index is used it decides nothing. What concerns more units than

@@ -6,18 +6,20 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // Rebalance moves units until no machine that takes units has two more than another, as far
 // as the rules allow, and yields each move. Units that go with others, or that are pending or
 // changing, stay. The moves are not taken back, so the cluster should be a copy.
-func (c *Cluster) Rebalance() iter.Seq[Move] {
+// mobility says whether a unit counts as its machine's load, and whether it may move.
+func (c *Cluster) Rebalance(mobility func(unit.Name) (counts, moves bool)) iter.Seq[Move] {
 	return func(yield func(Move) bool) {
 		c.settle()
 		b := balancer{c: c, load: map[*machine]int{}, movable: map[*machine][]*member{}, refused: map[*member]map[*machine]bool{}}
 		for slot := range c.registered.all() {
 			if m := c.bySlot[slot]; m.State == Ready && !m.Cordoned && !m.Drained {
-				b.add(m)
+				b.add(m, mobility)
 			}
 		}
 		for {
@@ -46,15 +48,16 @@ type balancer struct {
 	refused map[*member]map[*machine]bool
 }
 
-func (b *balancer) add(m *machine) {
+func (b *balancer) add(m *machine, mobility func(unit.Name) (counts, moves bool)) {
 	b.machines = append(b.machines, m)
 	for _, u := range m.units {
-		if !u.wanted || u.class.options.Global || !slices.Contains(u.placed(nil), m) {
+		counts, moves := mobility(u.name)
+		if !counts || !u.wanted || u.class.options.Global || !slices.Contains(u.placed(nil), m) {
 			continue
 		}
 		b.load[m]++
 		changing := u.changed || u.updating || u.more != nil && (u.more.moveTo != "" || len(u.more.places) > 0)
-		if !changing && b.c.groupOf(u) == nil && b.c.content(u) {
+		if moves && !changing && b.c.groupOf(u) == nil && b.c.content(u) {
 			b.movable[m] = append(b.movable[m], u)
 		}
 	}

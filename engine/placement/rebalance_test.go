@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/unit"
 )
 
 func TestRebalance(t *testing.T) {
@@ -18,6 +20,8 @@ func TestRebalance(t *testing.T) {
 		{"global units don't count", "a on m1 global; b on m1", ""},
 		{"units that require each other stay", "a on m1 requires b.service; b on m1", ""},
 		{"a changed unit stays", "a on m1 changed; b on m1", "b m1>m2"},
+		{"so does one in a rollout", "rolling on m1; z on m1", "z m1>m2"},
+		{"a handler doesn't count", "handler on m1; z on m1", ""},
 		{"earlier moves count in conflicts", "web1 on m1 conflicts web*; x on m1; y on m1; web2 on m2 conflicts web*; z1 on m2; z2 on m2", "web2 m2>m3; x m1>m3"},
 	} {
 		text := machines
@@ -25,7 +29,7 @@ func TestRebalance(t *testing.T) {
 			text += "unit " + strings.Replace(u, " ", ".service ", 1) + "\n"
 		}
 		var got []string
-		for m := range cluster(t, text).Rebalance() {
+		for m := range cluster(t, text).Rebalance(func(name unit.Name) (counts, moves bool) { return name != "handler.service", name != "rolling.service" }) {
 			got = append(got, fmt.Sprintf("%s %s>%s", strings.TrimSuffix(string(m.Unit), ".service"), m.From[0], m.To[0]))
 		}
 		if text := strings.Join(got, "; "); text != row.want {

@@ -1,6 +1,7 @@
 package unitcmd
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +11,11 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/snapshot"
 )
 
 func NewRebalance(p *cli.Program) *cobra.Command {
@@ -78,11 +81,31 @@ func planRebalance(ctx context.Context, client *api.Client) ([]api.Move, map[reg
 	}
 	prospect, err := client.Simulate(ctx, api.Scenario{Rebalance: true})
 	if err == nil && !prospect.Rebalanced {
-		err = api.OlderClusterd.Errorf("the clusterd that answered is too old to plan the moves; upgrade the control machines first")
+		prospect, err = rebalanceLocally(ctx, client)
 	}
 	names := map[registry.MachineID]string{}
 	for _, m := range machines.Machines {
 		names[m.ID] = output.MachineName(m)
 	}
 	return prospect.Moves, names, err
+}
+
+// rebalanceLocally asks an engine of our own, which reads a snapshot of the cluster.
+// Older release: its engine does not know the question.
+func rebalanceLocally(ctx context.Context, client *api.Client) (api.Prospect, error) {
+	var file bytes.Buffer
+	if err := client.Snapshot(ctx, &file); err != nil {
+		return api.Prospect{}, err
+	}
+	saved, err := snapshot.Read(&file)
+	if err != nil {
+		return api.Prospect{}, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	local, _, err := advice.Open(ctx, saved)
+	if err != nil {
+		return api.Prospect{}, err
+	}
+	return local.Simulate(ctx, api.Scenario{Rebalance: true})
 }
