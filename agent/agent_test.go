@@ -89,9 +89,7 @@ func (w *world) agent() *Agent {
 		Version: w.manager.version, IsNsrun: func(program string) bool { return program == "nsrun" },
 		Fence: w.fence, End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
 	})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must(w.t, err)
 	return a
 }
 
@@ -164,9 +162,7 @@ func (w *world) settle() {
 func (w *world) observed(u unit.Name) string {
 	w.t.Helper()
 	o, _, err := readRecord[registry.Observed](w.t.Context(), w.store, registry.ObservedKey(me, u))
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must(w.t, err)
 	if o == nil {
 		return "nothing"
 	}
@@ -407,13 +403,9 @@ func TestRestartOfTheAgentTouchesNothing(t *testing.T) {
 		w.settle()
 		pid := w.manager.pidOf("run.service")
 		w.manager.took()
-		if err := w.stop(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, w.stop())
 		before, err := w.store.Range(t.Context(), registry.Prefix(registry.ObservedOf(me)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		w.start()
 		w.settle()
 		w.want("steps", w.manager.took(), "")
@@ -422,9 +414,7 @@ func TestRestartOfTheAgentTouchesNothing(t *testing.T) {
 		}
 		w.want("failed", w.observed("bad.service"), "loaded/failed/failed generation 1: exit-code 3")
 		after, err := w.store.Range(t.Context(), registry.Prefix(registry.ObservedOf(me)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for i := range before.Records {
 			if before.Records[i].Modified != after.Records[i].Modified {
 				t.Errorf("%s was written again", before.Records[i].Key)
@@ -796,9 +786,7 @@ func TestAwayAndBack(t *testing.T) {
 		w.start()
 		w.want("alive", w.alive(), "boot1")
 		lease, err := os.ReadFile(filepath.Join(w.dir, "lease"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		time.Sleep(time.Minute)
 		w.want("alive later", w.alive(), "boot1")
 		_ = w.stop()
@@ -890,9 +878,7 @@ func TestIdleWritesNothing(t *testing.T) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		before, err := w.store.Range(t.Context(), registry.Everything())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		time.Sleep(10 * time.Minute)
 		after, err := w.store.Range(t.Context(), registry.Everything())
 		if err != nil || after.Revision != before.Revision {
@@ -1047,4 +1033,12 @@ func TestNameTakenMeanwhileStopsNothing(t *testing.T) {
 		w.want("steps once it is free", w.manager.took(), "stop web.service; write web.service@"+hashOf("v2")+"; start web.service")
 		w.want("observed then", w.observed(web), "loaded/active/running generation 2")
 	})
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -114,9 +114,7 @@ func TestContainerIsRenderedForSystemd(t *testing.T) {
 // The pull gets those variables of the unit's environment that podman would see.
 func TestPullsKnowTheUnitsEnvironment(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "proxy-web")
-	if err := os.WriteFile(file, []byte("HTTPS_PROXY=http://file:1\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, []byte("HTTPS_PROXY=http://file:1\n"), 0o600))
 	for _, tt := range []struct{ name, service, want string }{
 		{"none", "", ""},
 		{"a file of the machine's, which wins", "EnvironmentFile=-/not/there\nEnvironmentFile=" + filepath.Dir(file) + "/proxy-%N\nEnvironment=HTTPS_PROXY=http://unit:1", "HTTPS_PROXY=http://unit:1|HTTPS_PROXY=http://file:1"},
@@ -229,9 +227,7 @@ func TestImagesAreReportedAndPinned(t *testing.T) {
 		w.start()
 		found := func(u unit.Name) string {
 			o, _, err := readRecord[registry.Observed](t.Context(), w.store, registry.ObservedKey(me, u))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			return digestList(o.GetImages())
 		}
 		h := w.assignContainer(web, "Image=app:1\nPull=newer", registry.Target_LAUNCHED, 1)

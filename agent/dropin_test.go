@@ -106,9 +106,7 @@ func TestDropIn(t *testing.T) {
 				name = unit.Name(tt.unit)
 			}
 			f, err := unit.Parse(string(name), []byte("[Service]\n"+tt.service+"\n"))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			got, notes := serviceDropIn(name, f, isNsrun)
 			_, body, _ := strings.Cut(string(got), "[Service]\n")
 			if strings.TrimSpace(body) != tt.want {
@@ -123,9 +121,7 @@ func TestDropIn(t *testing.T) {
 
 func TestInstallSectionNamesWhoPullsAUnitIn(t *testing.T) {
 	f, err := unit.Parse("side@.service", []byte("[Install]\nWantedBy=a.service multi-user.target\nWantedBy=b@%i.service\nRequiredBy=%p-c.service\nAlias=d.service\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	install := f.Install("side@7.service")
 	wantedBy, requiredBy := install.WantedBy, install.RequiredBy
 	if fmt.Sprint(wantedBy, requiredBy) != "[a.service multi-user.target b@7.service] [side-c.service]" {
@@ -149,9 +145,7 @@ func TestOldLimitsHoldOnNewSystemds(t *testing.T) {
 		{"flags.service", flags, "262", dropInHead + "MemoryMax=2G\nEnvironment=NSRUN_SYSTEMD_DOES=1\nOOMPolicy=continue\nExecStopPost=-nsrun cleanup --unit %n\nCPUWeight=50\n"},
 	} {
 		f, err := unit.Parse(tt.name, []byte(tt.src))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		a := &Agent{Config: Config{IsNsrun: func(program string) bool { return program == "nsrun" }, Machine: &registry.Machine{Facts: map[string]string{registry.FactSystemd: tt.systemd}}}}
 		if got, _ := a.dropIn(hook.Unit{Name: unit.Name(tt.name), Loaded: container.Loaded{File: f}}, nil, 0, nil); string(got) != tt.want {
 			t.Errorf("%s on systemd %s:\n%swant\n%s", tt.name, tt.systemd, got, tt.want)
@@ -180,9 +174,7 @@ func TestPartsOfADropInKeepTheirOrder(t *testing.T) {
 		{"web.timer", "[Timer]\n", "", &schedule.Start{}, ""},
 	} {
 		u, err := load(tt.name, Desired{}, []byte(tt.src))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		got, _ := a.dropIn(u, []byte(tt.hooks), 7, tt.timer)
 		w.want(tt.src, string(got), tt.want)
 	}

@@ -20,9 +20,7 @@ import (
 func (w *world) fences() {
 	w.t.Helper()
 	s, err := fence.New(FenceDir(w.dir), filepath.Join(w.dir, "system"), 5*time.Second, time.Hour)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must(w.t, err)
 	booted := time.Now()
 	s.Clock = func() (fence.Moment, error) { return fence.Moment(time.Since(booted)), nil }
 	w.fence = s
@@ -93,9 +91,7 @@ func TestUnitsToReviveAreStarting(t *testing.T) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		err := errors.Join(w.fence.Allow(web, func() error { return nil }), os.WriteFile(filepath.Join(FenceDir(w.dir), "ended"), nil, 0o644))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		w.manager.refuse("start " + string(web))
 		w.manager.mu.Lock()
 		w.manager.set(web, "failed", "failed")
@@ -143,17 +139,13 @@ func TestHeldBackJobIsStarted(t *testing.T) {
 		w.fences()
 		w.start()
 		held := filepath.Join(FenceDir(w.dir), "held-back", string(web))
-		if err := errors.Join(os.Mkdir(filepath.Dir(held), 0o755), os.WriteFile(held, []byte("1\n"), 0o644)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errors.Join(os.Mkdir(filepath.Dir(held), 0o755), os.WriteFile(held, []byte("1\n"), 0o644)))
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		time.Sleep(time.Minute)
 		if did := w.manager.took(); strings.Contains(did, "start "+string(web)) {
 			t.Errorf("it was started while systemd refuses that: %s", did)
 		}
-		if err := os.Remove(held); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Remove(held))
 		time.Sleep(time.Minute)
 		w.want("afterwards", w.observed(web), "loaded/active/running generation 1")
 		_ = w.stop()

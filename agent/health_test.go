@@ -29,9 +29,7 @@ func TestHealthIsReported(t *testing.T) {
 		defer func() { _ = w.stop() }()
 		said := func() string {
 			o, _, err := readRecord[registry.Observed](t.Context(), w.store, registry.ObservedKey(me, web))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			return o.GetHealth() + ": " + o.GetHealthReason()
 		}
 		news <- Health{Status: "starting"} // before anybody wants the unit here

@@ -54,14 +54,10 @@ func TestOneBootHoldsAnIdentity(t *testing.T) {
 		go func() { ended <- w.agent().Run(t.Context()) }()
 		w.settle()
 		lease, err := w.store.Grant(t.Context(), 0, time.Hour)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		_, own, _ := readRecord[registry.Alive](t.Context(), w.store, registry.AliveKey(me))
 		w.commit(registry.Op{Key: own.Key, Lease: lease, Value: registry.Encode(&registry.Alive{Incarnation: "boot2"})})
-		if err := w.store.Revoke(t.Context(), own.Lease); err != nil {
-			t.Fatal(err)
-		}
+		must(t, w.store.Revoke(t.Context(), own.Lease))
 		select {
 		case err = <-ended:
 		case <-time.After(time.Minute):

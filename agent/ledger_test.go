@@ -18,14 +18,10 @@ import (
 func TestLedgerCutAnywhere(t *testing.T) {
 	dir := t.TempDir()
 	l, err := openLedger(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var states []map[unit.Name]entry // after each change
 	note := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		states = append(states, maps.Clone(l.entries))
 	}
 	note(nil)
@@ -35,30 +31,20 @@ func TestLedgerCutAnywhere(t *testing.T) {
 	note(l.remove("a.service", 0))
 	note(l.put(entry{Unit: "c.service"}))
 	text, err := os.ReadFile(l.path())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for n := range len(text) + 1 {
 		cut := t.TempDir()
-		if err := os.WriteFile(filepath.Join(cut, "ledger"), text[:n], 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(cut, "ledger"), text[:n], 0o644))
 		again, err := openLedger(cut)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		whole := bytes.Count(text[:n], []byte("\n"))
 		atEnd := n == len(text) || text[n] == '\n' // the line is whole except for its end
 		if want := states[whole]; !reflect.DeepEqual(again.entries, want) && !(atEnd && reflect.DeepEqual(again.entries, states[min(whole+1, len(states)-1)])) {
 			t.Fatalf("cut after %d bytes: %v, want %v", n, again.entries, want)
 		}
-		if err := again.put(entry{Unit: "d.service"}); err != nil {
-			t.Fatal(err)
-		}
+		must(t, again.put(entry{Unit: "d.service"}))
 		third, err := openLedger(cut)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if !reflect.DeepEqual(third.entries, again.entries) {
 			t.Fatalf("cut after %d bytes, one more change: %v, want %v", n, third.entries, again.entries)
 		}
@@ -68,12 +54,8 @@ func TestLedgerCutAnywhere(t *testing.T) {
 // TestLedgerKeepsThatAJobHasWorked: its unit is gone, and the cluster may not know yet.
 func TestLedgerKeepsThatAJobHasWorked(t *testing.T) {
 	l, err := openLedger(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(l.put(entry{Unit: "job.service", Done: 7}), l.remove("job.service", 7)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, errors.Join(l.put(entry{Unit: "job.service", Done: 7}), l.remove("job.service", 7)))
 	for range 2 { // the second reads what the first wrote again
 		if l, err = openLedger(l.dir); err != nil {
 			t.Fatal(err)
@@ -90,25 +72,17 @@ func TestLedgerKeepsThatAJobHasWorked(t *testing.T) {
 // TestLedgerStaysSmall: many changes of few units don't fill /run.
 func TestLedgerStaysSmall(t *testing.T) {
 	l, err := openLedger(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for i := range 10_000 {
-		if err := l.put(entry{Unit: unit.Name(fmt.Sprintf("u%d.service", i%5)), Done: uint64(i)}); err != nil {
-			t.Fatal(err)
-		}
+		must(t, l.put(entry{Unit: unit.Name(fmt.Sprintf("u%d.service", i%5)), Done: uint64(i)}))
 	}
 	info, err := os.Stat(l.path())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if info.Size() > 2*ledgerSlack {
 		t.Errorf("%d bytes for 5 units", info.Size())
 	}
 	again, err := openLedger(l.dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if e, _ := again.get("u4.service"); len(again.entries) != 5 || e.Done != 9999 {
 		t.Errorf("%d entries, the last %+v", len(again.entries), e)
 	}

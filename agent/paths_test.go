@@ -28,9 +28,7 @@ func TestAwaitsAfterRestart(t *testing.T) {
 		w.start()
 		time.Sleep(9 * time.Second)
 		w.want("still missing", w.observed(web), "nothing")
-		if err := os.Mkdir(path, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Mkdir(path, 0o755))
 		time.Sleep(6 * time.Second)
 		w.settle()
 		w.want("found", w.observed(web), "// generation 0: found")

@@ -194,9 +194,7 @@ func TestGoneIsToldOfEachTime(t *testing.T) {
 	}
 	for round := range 2 {
 		r.set(web, gone, true)
-		if err := r.flush(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, r.flush(t.Context()))
 		snapshot, err := store.Range(t.Context(), key)
 		if err != nil || len(snapshot.Records) != round {
 			t.Errorf("round %d: %v, %v", round, snapshot.Records, err)

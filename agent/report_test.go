@@ -60,8 +60,6 @@ func TestLateWriteOfAGoneUnitIsSetRight(t *testing.T) {
 func (w *world) revision() registry.Revision {
 	w.t.Helper()
 	all, err := w.store.Range(w.t.Context(), registry.Single(registry.ClusterKey))
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must(w.t, err)
 	return all.Revision
 }

@@ -73,9 +73,7 @@ func (w *world) secretFiles() string {
 		err = errors.Join(err, readErr)
 		found = append(found, fmt.Sprintf("%s %v %s", e.Name(), info.Mode().Perm(), text))
 	}
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must(w.t, err)
 	return strings.Join(found, "; ")
 }
 
@@ -180,9 +178,7 @@ func TestLostSecretsAreFetchedAgain(t *testing.T) {
 		w.assignSecret("LoadCredential=db\n", registry.Target_LAUNCHED, 1, map[string]uint64{"db": 1}, 0)
 		w.settle()
 		_, _ = w.stop(), w.manager.took()
-		if err := os.RemoveAll(filepath.Join(w.dir, "secrets")); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.RemoveAll(filepath.Join(w.dir, "secrets")))
 		w.start()
 		w.want("files", w.secretFiles(), "-rwx------; db -r-------- one")
 		w.want("steps", w.manager.took(), "")

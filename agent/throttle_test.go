@@ -27,9 +27,7 @@ func TestTimerEachSecondIsWrittenNowAndThen(t *testing.T) {
 		}
 		read := func() (*registry.Observed, registry.Record) {
 			o, rec, err := readRecord[registry.Observed](t.Context(), w.store, registry.ObservedKey(me, timer))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			return o, rec
 		}
 		last := elapse()

@@ -55,15 +55,11 @@ func (f *fakeVolumes) change(do func()) {
 func (w *world) volumesTold() string {
 	w.t.Helper()
 	snapshot, err := w.store.Range(w.t.Context(), registry.Prefix(registry.VolumesOf(me)))
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must(w.t, err)
 	var lines []string
 	for _, rec := range snapshot.Records {
 		v, err := registry.Decode[registry.Volume](rec)
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		must(w.t, err)
 		lines = append(lines, fmt.Sprintf("%s %d of %s", strings.TrimPrefix(rec.Key, registry.VolumesOf(me)), v.SizeBytes, strings.Join(v.Units, " ")))
 	}
 	return strings.Join(lines, "; ")

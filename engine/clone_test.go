@@ -27,9 +27,7 @@ func TestAClonedIndexPredictsTheSame(t *testing.T) {
 			settle(t, w, x, now, func() string { return fmt.Sprintf("seed %d:\n%s", seed, said) })
 		}
 		clone := x.clone()
-		if err := clone.fill(t.Context(), now); err != nil {
-			t.Fatal(err)
-		}
+		must(t, clone.fill(t.Context(), now))
 		for i := range 4 {
 			id := []registry.MachineID{registry.MachineID(fmt.Sprint("m", i))}
 			for _, s := range []placement.Scenario{
@@ -60,9 +58,7 @@ func TestASecondIndexKnowsThatAFinishedJobIsStopped(t *testing.T) {
 	w.say("machine m1\n unit a.service launched Type=oneshot\n assigned m1 a.service launched\n observed m1 a.service inactive")
 	settle(t, w, x, start, func() string { return "a job that has ended" })
 	clone := x.clone()
-	if err := clone.fill(t.Context(), start); err != nil {
-		t.Fatal(err)
-	}
+	must(t, clone.fill(t.Context(), start))
 	if first, copied := x.cluster.Unit("a.service").Stopped, clone.cluster.Unit("a.service").Stopped; !first || !copied {
 		t.Errorf("stopped in the index: %v, and in its copy: %v", first, copied)
 	}

@@ -25,9 +25,7 @@ func (w *world) run(store registry.Store, machine registry.MachineID, gossip Gos
 	w.t.Helper()
 	mirror := registry.NewCopy(store, []registry.Range{registry.Everything()}, w.log)
 	e, err := New(Config{Store: store, Copy: mirror, Machine: machine, Incarnation: "boot1", Log: w.log, Gossip: gossip})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must(w.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = mirror.Run(ctx) })
@@ -44,9 +42,7 @@ func (w *world) assignments() string {
 	var lines []string
 	for _, rec := range w.records(registry.Prefix(registry.AssignmentsPrefix)) {
 		a, err := registry.Decode[registry.Assignment](rec)
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		must(w.t, err)
 		lines = append(lines, fmt.Sprintf("%s %s", strings.TrimPrefix(rec.Key, registry.AssignmentsPrefix), strings.ToLower(a.Target.String())))
 	}
 	return strings.Join(lines, ", ")
@@ -108,9 +104,7 @@ func TestWhileLeadingEndsBeforeTheLeadership(t *testing.T) {
 			_, err := w.store.Commit(context.WithoutCancel(ctx), []registry.Guard{guard}, []registry.Op{{Key: "events/1"}})
 			refused <- err
 		}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		ended := make(chan error, 1)
 		go func() { ended <- e.Run(ctx) }()
 		synctest.Wait()
@@ -147,12 +141,8 @@ func TestAnElectionWonWhileStoppingIsGivenUp(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		mirror := registry.NewCopy(w.store, []registry.Range{registry.Everything()}, w.log)
 		e, err := New(Config{Store: late{w.store, stop}, Copy: mirror, Machine: "m1", Log: w.log})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := e.Run(ctx); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
+		must(t, e.Run(ctx))
 		if left := w.records(registry.Single(registry.LeaderKey)); len(left) > 0 {
 			t.Fatal("the leadership was not given up")
 		}
@@ -166,14 +156,10 @@ func TestAnIdleEngineWritesNothing(t *testing.T) {
 		defer e.stop()
 		w.settles("m1/a.service launched")
 		before, err := w.store.Range(context.Background(), registry.Single(registry.LeaderKey))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		time.Sleep(time.Hour)
 		after, err := w.store.Range(context.Background(), registry.Single(registry.LeaderKey))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if before.Revision != after.Revision {
 			t.Fatalf("%d revisions in an idle hour", after.Revision-before.Revision)
 		}
@@ -442,5 +428,13 @@ func TestNothingIsDecidedBesideAnUnsureWrite(t *testing.T) {
 	}
 	if got := w.assignments(); got != "" || store.first == nil {
 		t.Errorf("assignments are %q", got)
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -27,9 +27,7 @@ func TestImagesAreNotedOnce(t *testing.T) {
 			w.say("machine m1\nunit web.service launched file=" + string(h))
 			record := func() *registry.Unit {
 				u, err := registry.Decode[registry.Unit](w.records(registry.Single(registry.UnitKey("web.service")))[0])
-				if err != nil {
-					t.Fatal(err)
-				}
+				must(t, err)
 				return u
 			}
 			pass := func() string {

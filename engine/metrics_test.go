@@ -18,9 +18,7 @@ func figures(t *testing.T, m *Metrics) string {
 	all := prometheus.NewRegistry()
 	all.MustRegister(m)
 	families, err := all.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var out []string
 	for _, f := range families {
 		for _, one := range f.GetMetric() {

@@ -23,9 +23,7 @@ func TestPendingRecordsStaySmall(t *testing.T) {
 		w.carryOut(x.decided(start))
 		rec := w.records(registry.Single(registry.PendingKey("a.service")))[0]
 		p, err := registry.Decode[registry.Pending](rec)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if len(p.Refusals) != 1 || len(p.Refusals[0].Machines) != refusedMax || int(p.Refusals[0].Others) != n-refusedMax {
 			t.Fatalf("%d machines: the record says %v", n, p.Refusals)
 		}

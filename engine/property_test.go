@@ -170,9 +170,7 @@ func checkGoal(t testing.TB, w *world, story string) {
 	for _, rec := range w.records(registry.Prefix(registry.UnitsPrefix)) {
 		name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix))
 		u, err := registry.Decode[registry.Unit](rec)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		wanted := u.Target == registry.Target_LAUNCHED || u.Target == registry.Target_LOADED
 		pending := len(w.records(registry.Single(registry.PendingKey(name)))) > 0
 		if wanted && placed[name] == 0 && !pending {

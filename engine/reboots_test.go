@@ -18,9 +18,7 @@ func (w *world) phaseOfReboot(m registry.MachineID) string {
 		return ""
 	}
 	r, err := registry.Decode[registry.Reboot](there[0])
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must(w.t, err)
 	if r.Failed != "" {
 		return "failed: " + r.Failed
 	}

@@ -269,9 +269,7 @@ func TestManyInstancesEndTogether(t *testing.T) {
 		ends := map[string]int{}
 		for _, rec := range w.records(registry.Prefix(registry.UnitsPrefix)) {
 			u, err := registry.Decode[registry.Unit](rec)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			ends[fmt.Sprintf("g%d %s", u.Generation, u.Rollout.GetFailed())]++
 		}
 		want := map[string]int{"g2 ": instances}
@@ -291,17 +289,13 @@ func (w *world) tryVersions(bad string, r *rand.Rand) int {
 	for _, rec := range w.records(registry.Prefix(registry.AssignmentsPrefix)) {
 		m, name, _ := registry.CutMachineUnit(strings.TrimPrefix(rec.Key, registry.AssignmentsPrefix))
 		a, err := registry.Decode[registry.Assignment](rec)
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		must(w.t, err)
 		o := done(a, "boot1")
 		if a.File == bad {
 			o.Active, o.Result, o.Reason = "failed", "exit-code", "exit-code 1"
 		}
 		has, err := registry.Decode[registry.Observed](w.records(registry.Single(registry.ObservedKey(m, name)))[0])
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		must(w.t, err)
 		changes := has.File != a.File
 		if !proto.Equal(has, o) && r.IntN(2) == 0 {
 			w.put(registry.ObservedKey(m, name), o)

@@ -189,9 +189,7 @@ func TestWithoutAPlaceIsSaidWithin2s(t *testing.T) {
 		}
 		for _, e := range []running{leader, standby} {
 			var why placement.Explanation
-			if err := e.Inspect(t.Context(), func(c *placement.Cluster) { why, _ = c.ExplainUnit("a.service") }); err != nil {
-				t.Fatal(err)
-			}
+			must(t, e.Inspect(t.Context(), func(c *placement.Cluster) { why, _ = c.ExplainUnit("a.service") }))
 			if !why.Pending || len(why.Machines) != 2 || why.Machines[0].Problems[0].Rule != placement.RuleMachineID {
 				t.Errorf("leading %v: %+v", e.Leading(), why)
 			}

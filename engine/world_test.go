@@ -67,9 +67,7 @@ func (w *world) remove(key string) {
 func (w *world) records(r registry.Range) []registry.Record {
 	w.t.Helper()
 	s, err := w.store.Range(context.Background(), r)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must(w.t, err)
 	return s.Records
 }
 
@@ -317,9 +315,7 @@ func (x *index) decided(now time.Time) []change {
 func (w *world) feed(x *index, now time.Time) {
 	w.t.Helper()
 	s, err := w.store.Range(context.Background(), registry.Everything())
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must(w.t, err)
 	x.records.setView(snapshot(s.Records))
 	there := map[string]bool{}
 	for _, rec := range s.Records {
@@ -370,9 +366,7 @@ func (w *world) tell(c change) string {
 		switch prefix, _, _ := strings.Cut(op.Key, "/"); prefix {
 		case "assignments":
 			a, err := registry.Decode[registry.Assignment](rec)
-			if err != nil {
-				w.t.Fatal(err)
-			}
+			must(w.t, err)
 			text := fmt.Sprintf("put %s %s g%d", op.Key, strings.ToLower(a.Target.String()), a.Generation)
 			if a.LastTriggerUnixUs != 0 {
 				text += fmt.Sprintf(" elapsed at %d", a.LastTriggerUnixUs)
@@ -380,15 +374,11 @@ func (w *world) tell(c change) string {
 			parts = append(parts, text)
 		case "pending":
 			p, err := registry.Decode[registry.Pending](rec)
-			if err != nil {
-				w.t.Fatal(err)
-			}
+			must(w.t, err)
 			parts = append(parts, fmt.Sprintf("put %s %s", op.Key, p.Text))
 		case "units":
 			u, err := registry.Decode[registry.Unit](rec)
-			if err != nil {
-				w.t.Fatal(err)
-			}
+			must(w.t, err)
 			text := "put " + op.Key
 			if u.Wish != nil {
 				text += " declined: " + strings.Join(u.Wish.Declined, ", ")

@@ -56,9 +56,7 @@ func TestCampaign_OnlyOneLeads(t *testing.T) {
 			if over(leader) {
 				t.Fatalf("leadership %d ended while it was kept alive", i)
 			}
-			if err := leader.Resign(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			must(t, leader.Resign(t.Context()))
 			if !over(leader) {
 				t.Fatal("Resign returned before Done was closed")
 			}
@@ -90,9 +88,7 @@ func TestLateWriteOfAPausedLeaderFailsItsGuard(t *testing.T) {
 			_, err := store.Commit(t.Context(), []registry.Guard{l.Guard()}, []registry.Op{{Key: "assignments/m1/a.service", Value: []byte(value)}})
 			return err
 		}
-		if err := write(old, "old"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, write(old, "old"))
 		first.paused.Store(true)
 		next := campaign(t, t.Context(), store, "m2")
 		if !over(old) {
@@ -164,9 +160,7 @@ func TestCampaign_RemovedMachineNeverLeads(t *testing.T) {
 			t.Fatal("it leads")
 		case <-time.After(time.Minute):
 		}
-		if err := campaign(t, t.Context(), store, "m2").Resign(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, campaign(t, t.Context(), store, "m2").Resign(t.Context()))
 		write(registry.Op{Delete: registry.Single(mark)}) // it has joined again
 		if leader := <-again; leader != nil {
 			if err := leader.Resign(t.Context()); err != nil {
@@ -225,13 +219,9 @@ func TestFence(t *testing.T) {
 			return err
 		}
 		first := registry.Guard{Key: registry.LeaderKey, Modified: l.Guard().Created}
-		if err := write(first); err != nil {
-			t.Fatal(err)
-		}
+		must(t, write(first))
 		second, err := l.Fence(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if err := write(first); !errors.Is(err, registry.ErrGuard) {
 			t.Errorf("a write from before the fence: %v", err)
 		}
@@ -252,4 +242,12 @@ func TestFence(t *testing.T) {
 			t.Error("the leadership ended")
 		}
 	})
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -17,9 +17,7 @@ import (
 func commit(t *testing.T, store registry.Store, ops ...registry.Op) registry.Revision {
 	t.Helper()
 	revision, err := store.Commit(t.Context(), nil, ops)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return revision
 }
 
@@ -215,18 +213,14 @@ func TestCopy(t *testing.T) {
 		go mirror.Run(ctx)
 		for i := range 100 {
 			commit(t, store, put(fmt.Sprintf("a/%d", i%10), fmt.Sprint(i)))
-			if err := mirror.Fresh(ctx); err != nil {
-				t.Fatal(err)
-			}
+			must(t, mirror.Fresh(ctx))
 			if rec, _ := mirror.Get(fmt.Sprintf("a/%d", i%10)); string(rec.Value) != fmt.Sprint(i) {
 				t.Fatalf("write %d isn't in the copy after Fresh: %+v", i, rec)
 			}
 		}
 		before := mirror.View()
 		commit(t, store, remove("a/"))
-		if err := mirror.Fresh(ctx); err != nil {
-			t.Fatal(err)
-		}
+		must(t, mirror.Fresh(ctx))
 		count := func(v registry.View) (n int) {
 			for range v.Range(registry.Prefix("a/")) {
 				n++

@@ -20,18 +20,14 @@ func newSwitch(t *testing.T) (s *fence.Switch, dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	s, err := fence.New(filepath.Join(dir, "fence"), filepath.Join(dir, "units"), 5*time.Second, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return s, dir
 }
 
 func now(t *testing.T) fence.Moment {
 	t.Helper()
 	now, err := fence.Now()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return now
 }
 
@@ -62,9 +58,7 @@ func TestTheSwitch(t *testing.T) {
 		{"its clusterd stops", func() error { return s.Leave(now(t), false) }, true},
 		{"the machine goes down", func() error { return s.Leave(now(t), true) }, false},
 	} {
-		if err := tt.do(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, tt.do())
 		if got := held(t, s, dir); got != tt.want {
 			t.Errorf("%s: units may run: %v, want %v", tt.test, got, tt.want)
 		}
@@ -88,19 +82,13 @@ func TestPermission(t *testing.T) {
 	if err := s.Allow("a.service", sure); !errors.Is(err, fence.ErrNoLease) {
 		t.Errorf("without a lease: %v", err)
 	}
-	if err := s.Feed(7, now(t)); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Allow("a.service", sure); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.Feed(7, now(t)))
+	must(t, s.Allow("a.service", sure))
 	if err := s.Allow("b.service", func() error { s.Lost(); return nil }); !errors.Is(err, fence.ErrNoLease) {
 		t.Errorf("with a lease that ran out meanwhile: %v", err)
 	}
 	allowed("a.service")
-	if err := s.Forbid("a.service"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.Forbid("a.service"))
 	allowed("")
 }
 
@@ -114,9 +102,7 @@ func TestToRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	again, err := fence.New(filepath.Join(dir, "fence"), filepath.Join(dir, "units"), 5*time.Second, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, s := range []*fence.Switch{s, again} {
 		if got := s.ToRun(); !slices.Equal(got, []unit.Name{"db.service"}) {
 			t.Errorf("to run again: %v, want db.service", got)
@@ -163,16 +149,12 @@ func TestUnits(t *testing.T) {
 // TestWhatIsOverdueIsKilled: a machine that stood still finds its units overdue.
 func TestWhatIsOverdueIsKilled(t *testing.T) {
 	s, _ := newSwitch(t)
-	if err := errors.Join(s.Feed(7, now(t)), s.Allow("db.service", func() error { return nil })); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(s.Feed(7, now(t)), s.Allow("db.service", func() error { return nil })))
 	for _, tt := range []struct {
 		since time.Duration
 		want  string
 	}{{9 * time.Second, ""}, {14 * time.Second, ""}, {16 * time.Second, "db.service"}} {
-		if err := s.Feed(7, now(t)-fence.Moment(tt.since)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, s.Feed(7, now(t)-fence.Moment(tt.since)))
 		killed, overdue, err := s.KillOverdue(t.Context(), func(_ context.Context, units ...unit.Name) ([]unit.Name, error) {
 			return units, nil
 		})
@@ -189,9 +171,7 @@ func TestWhatIsOverdueIsKilled(t *testing.T) {
 func TestKillingHoldsUpNoOne(t *testing.T) {
 	s, _ := newSwitch(t)
 	sure := func() error { return nil }
-	if err := errors.Join(s.Feed(7, now(t)-fence.Moment(16*time.Second)), s.Allow("a.service", sure), s.Allow("b.service", sure)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(s.Feed(7, now(t)-fence.Moment(16*time.Second)), s.Allow("a.service", sure), s.Allow("b.service", sure)))
 	killed, _, err := s.KillOverdue(t.Context(), func(_ context.Context, units ...unit.Name) ([]unit.Name, error) {
 		if err := errors.Join(s.Saw("a.service", false), s.Feed(7, now(t))); err != nil {
 			t.Error(err)
@@ -216,9 +196,7 @@ func TestKillingHoldsUpNoOne(t *testing.T) {
 // that this was because there was no lease.
 func TestEndIsNotedFirst(t *testing.T) {
 	s, dir := newSwitch(t)
-	if err := s.Feed(7, now(t)-fence.Moment(11*time.Second)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.Feed(7, now(t)-fence.Moment(11*time.Second)))
 	if err := exec.Command("/bin/sh", filepath.Join(dir, "fence", "watch")).Run(); err == nil || !s.Ended() {
 		t.Errorf("the service ended with %v; noted: %v", err, s.Ended())
 	}
@@ -228,17 +206,13 @@ func TestEndIsNotedFirst(t *testing.T) {
 // the watchdog of it, or units would end though the machine is in touch again.
 func TestTheClusterComesBackInTime(t *testing.T) {
 	s, dir := newSwitch(t)
-	if err := s.Feed(7, now(t)-fence.Moment(9*time.Second)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.Feed(7, now(t)-fence.Moment(9*time.Second)))
 	log := filepath.Join(dir, "log")
 	for name, text := range map[string]string{
 		"systemd-notify": `echo "${2#*=}" | tr '\n' ' ' >>` + log,
 		"sleep":          `echo "$1" >>` + log + `; PATH=${PATH#*:} exec sleep "$1"`,
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o755))
 	}
 	watch := exec.Command("/bin/sh", filepath.Join(dir, "fence", "watch"))
 	watch.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
@@ -246,9 +220,7 @@ func TestTheClusterComesBackInTime(t *testing.T) {
 		t.Errorf("the switch ended with %v, and noted that: %t", err, s.Ended())
 	}
 	text, err := os.ReadFile(log)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for line := range strings.Lines(string(text)) {
 		var due int
 		var slept float64
@@ -258,5 +230,13 @@ func TestTheClusterComesBackInTime(t *testing.T) {
 		if limit := float64(due) / 1e6; slept > 0.6*limit {
 			t.Errorf("with the watchdog due in %v s, it looks again after %v s", limit, slept)
 		}
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -29,28 +29,18 @@ esac
 // and afterwards they start once what they missed.
 func TestWhatATimerMissedIsMadeUp(t *testing.T) {
 	s, dir := newSwitch(t)
-	if err := os.WriteFile(filepath.Join(dir, "systemctl"), []byte(systemctl), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(dir, "systemctl"), []byte(systemctl), 0o755))
 	for _, name := range []string{"a", "b", "c", "d"} {
-		if err := s.KeepTimer(unit.Name(name+".timer"), unit.Name(name+".service")); err != nil {
-			t.Fatal(err)
-		}
+		must(t, s.KeepTimer(unit.Name(name+".timer"), unit.Name(name+".service")))
 	}
-	if err := errors.Join(s.ForgetTimer("c.timer"), s.ForgetTimer("c.timer")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(s.ForgetTimer("c.timer"), s.ForgetTimer("c.timer")))
 	// An earlier run of the script was killed right before it wrote a.service's drop-in.
 	heldBack := filepath.Join(dir, "fence", "held-back")
-	if err := errors.Join(os.Mkdir(heldBack, 0o755), os.WriteFile(filepath.Join(heldBack, "a.service"), []byte("1\n"), 0o644)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.Mkdir(heldBack, 0o755), os.WriteFile(filepath.Join(heldBack, "a.service"), []byte("1\n"), 0o644)))
 	told := filepath.Join(dir, "told")
 	watch := exec.Command("/bin/sh", filepath.Join(dir, "fence", "timers-watch"))
 	watch.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), "TOLD="+told)
-	if err := watch.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, watch.Start())
 	defer func() { _, _ = watch.Process.Kill(), watch.Wait() }()
 	for _, tt := range []struct {
 		test string
@@ -61,9 +51,7 @@ func TestWhatATimerMissedIsMadeUp(t *testing.T) {
 		{"cut off", time.Hour, "daemon-reload", "a.service.d b.service.d d.service.d"},
 		{"back", 0, "daemon-reload daemon-reload start --no-block -- a.service", ""},
 	} {
-		if err := s.Feed(7, now(t)-fence.Moment(tt.sent)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, s.Feed(7, now(t)-fence.Moment(tt.sent)))
 		var got, held string
 		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 			text, _ := os.ReadFile(told)

@@ -45,9 +45,7 @@ func startAt(t *testing.T, name, address string, moved bool) (*Gossip, *seen) {
 			s.states[m] = append(s.states[m], state)
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	close(ready)
 	ctx, cancel := context.WithCancel(t.Context())
 	var done sync.WaitGroup
@@ -92,9 +90,7 @@ func TestMachinesSeeEachOther(t *testing.T) {
 	if late.Meet(t.Context()); late.Controls()["m0"].Gate != "127.0.0.1:7422" {
 		t.Errorf("after the first answer, one that comes late knows these control machines: %v", late.Controls())
 	}
-	if err := all[2].Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, all[2].Stop())
 	eventually(t, "m2 is dead to both", func() bool {
 		return all[0].State("m2") == Dead && all[1].State("m2") == Dead
 	})
@@ -106,9 +102,7 @@ func TestMachinesSeeEachOther(t *testing.T) {
 			t.Errorf("m%d saw m2 go through %s, want suspect on the way to dead", i, states)
 		}
 	}
-	if err := all[1].Leave(5 * time.Second); err != nil {
-		t.Fatal(err)
-	}
+	must(t, all[1].Leave(5*time.Second))
 	eventually(t, "m1 left", func() bool { return all[0].State("m1") == Dead })
 }
 
@@ -119,9 +113,7 @@ func TestGossipNeedsItsKey(t *testing.T) {
 	}
 	g, _ := start(t, "m1")
 	other, err := New(Config{Name: "m2", Cluster: "c1", BindAddr: "127.0.0.1", Key: bytes.Repeat([]byte{8}, 32), Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer func() { _ = other.Stop() }()
 	other.Peers([]string{g.Addr()})
 	if other.joinSome(false) {
@@ -145,17 +137,11 @@ func TestPortInUse(t *testing.T) {
 func silent(t *testing.T) string {
 	t.Helper()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { _ = unix.Close(fd) })
-	if err := errors.Join(unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}), unix.Listen(fd, 0)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}), unix.Listen(fd, 0)))
 	name, err := unix.Getsockname(fd)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	address := fmt.Sprintf("127.0.0.1:%d", name.(*unix.SockaddrInet4).Port)
 	for range 10 {
 		c, err := net.DialTimeout("tcp", address, 200*time.Millisecond)
@@ -170,9 +156,7 @@ func silent(t *testing.T) string {
 
 func TestEndsWhileDeadMachinesAreAsked(t *testing.T) {
 	g, err := New(Config{Name: "m0", BindAddr: "127.0.0.1", Key: bytes.Repeat([]byte{7}, 32), Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer func() { _ = g.Stop() }()
 	g.Peers([]string{silent(t), silent(t), silent(t)})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -205,9 +189,7 @@ func TestAMachineIsHeardAtItsNextAddress(t *testing.T) {
 			other.Peers([]string{before.Addr()})
 			eventually(t, "they met", func() bool { return heardAt(before) })
 			other.Peers(nil)
-			if err := leave(before); err != nil {
-				t.Fatal(err)
-			}
+			must(t, leave(before))
 			after, _ := start(t, "m1", true)
 			after.Peers([]string{other.Addr()})
 			eventually(t, "it is heard again", func() bool { return heardAt(after) })
@@ -222,12 +204,18 @@ func TestPacketsPassBetweenIPv4AndIPv6(t *testing.T) {
 	for _, way := range [][2]*Gossip{{four, six}, {six, four}} {
 		from, to := way[0], way[1]
 		address, err := net.ResolveUDPAddr("udp", to.Addr())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		eventually(t, to.Addr()+" answers a packet from "+from.Addr(), func() bool {
 			_, err := from.list.Ping(string(to.config.Name), address)
 			return err == nil
 		})
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

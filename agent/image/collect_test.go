@@ -15,15 +15,11 @@ import (
 func names(t *testing.T, s *Store) string {
 	t.Helper()
 	images, err := s.List()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var all []string
 	for _, img := range images {
 		ref, err := ParseReference(img.Ref)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		all = append(all, ref.FamiliarName())
 	}
 	return strings.Join(all, " ")
@@ -50,19 +46,13 @@ func TestCollectGoesByUse(t *testing.T) {
 			put("older", "base", "o")
 			put("old", "base", "p")
 			put("new", "base", "n")
-			if err := store.Hold(t.Context(), "web", held); err != nil {
-				t.Fatal(err)
-			}
+			must(t, store.Hold(t.Context(), "web", held))
 			for name, age := range map[string]time.Duration{"held": 99 * time.Hour, "older": 48 * time.Hour, "old": 24 * time.Hour, "new": time.Hour} {
 				ref, _ := ParseReference(name)
-				if err := os.Chtimes(store.refPath(ref), time.Time{}, now.Add(-age)); err != nil {
-					t.Fatal(err)
-				}
+				must(t, os.Chtimes(store.refPath(ref), time.Time{}, now.Add(-age)))
 			}
 			removed, err := store.Collect(t.Context(), tt.o)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if got := names(t, store); got != tt.want {
 				t.Errorf("left %s, want %s; removed %+v", got, tt.want, removed)
 			}
@@ -77,15 +67,9 @@ func TestReleaseCountsAsUse(t *testing.T) {
 	store, put := newStore(t)
 	img := put("a", "x")
 	ref, _ := ParseReference("a")
-	if err := os.Chtimes(store.refPath(ref), time.Time{}, time.Now().Add(-100*time.Hour)); err != nil {
-		t.Fatal(err)
-	}
-	if err := store.Hold(t.Context(), "web", img); err != nil {
-		t.Fatal(err)
-	}
-	if err := store.Release("web"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Chtimes(store.refPath(ref), time.Time{}, time.Now().Add(-100*time.Hour)))
+	must(t, store.Hold(t.Context(), "web", img))
+	must(t, store.Release("web"))
 	policy := &Policy{MaxAge: 24 * time.Hour}
 	if _, err := store.KeepBudget(t.Context(), policy, time.Now().Add(23*time.Hour)); err != nil || names(t, store) != "a" {
 		t.Errorf("left %q, %v", names(t, store), err)
@@ -106,9 +90,7 @@ func TestBudgetLeavesWhatIsNewOrBeingPulled(t *testing.T) {
 		t.Errorf("just pulled: left %q, %v", names(t, store), err)
 	}
 	x, err := store.Begin(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	removed, err := store.KeepBudget(t.Context(), policy, time.Now().Add(time.Hour))
 	if err != nil || !removed.Later || names(t, store) != "a" {
 		t.Errorf("during a pull: %+v, left %q, %v", removed, names(t, store), err)

@@ -32,9 +32,7 @@ func TestPullEnvironment(t *testing.T) {
 			for name, value := range row.own {
 				os.Setenv(name, value)
 			}
-			if err := errors.Join(SaveEnvironment(file, clusterds), LoadEnvironment(file)); err != nil {
-				t.Fatal(err)
-			}
+			must(t, errors.Join(SaveEnvironment(file, clusterds), LoadEnvironment(file)))
 			for name, want := range row.want {
 				if got := os.Getenv(name); got != want {
 					t.Errorf("%s=%q, want %q", name, got, want)

@@ -34,9 +34,7 @@ func TestDirectoriesLeftOutKeepTheirLooks(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			store, _ := newStore(t)
 			x, err := store.Begin(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			defer x.Close()
 			var ids []Digest
 			for i, text := range tt.layers {
@@ -48,9 +46,7 @@ func TestDirectoriesLeftOutKeepTheirLooks(t *testing.T) {
 			}
 			config := DigestOf([]byte("configuration"))
 			for range 2 { // a second time changes nothing
-				if err := x.putTop(config, ids); err != nil {
-					t.Fatal(err)
-				}
+				must(t, x.putTop(config, ids))
 			}
 			if got := looksOf(t, store.topPath(config)); got != tt.want {
 				t.Errorf("on top: %q, want %q", got, tt.want)

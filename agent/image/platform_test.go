@@ -51,9 +51,7 @@ func TestChoose(t *testing.T) {
 		{"linux/amd64", "attestation", 1, "attestation"},
 	} {
 		want, err := ParsePlatform(tt.want)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		var offered []Descriptor
 		for _, s := range strings.Fields(tt.offered) {
 			offered = append(offered, offer(s))

@@ -48,9 +48,7 @@ func TestPolicyCheck(t *testing.T) {
 			continue
 		}
 		ref, err := ParseReference(tt.ref)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		err = p.Admit(ref, false)
 		if tt.want == "" && err != nil || tt.want != "" && (!errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s, %s: got %v, want %s", tt.policy, tt.ref, err, tt.want)

@@ -25,18 +25,14 @@ CAFile=/etc/nsrun/ca.crt
 Insecure=plaintext
 `
 	r, err := ParseRegistries("registries.conf", []byte(conf))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, tt := range []struct{ ref, want string }{
 		{"busybox", "m1.example/library/busybox m2.example:5000/hub/cache/library/busybox registry.lab:5000/library/busybox"},
 		{"quay.io/a/b", "quay.io/a/b"},
 		{"registry.lab:5000/a", "registry.lab:5000/a"},
 	} {
 		ref, err := ParseReference(tt.ref)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		var got []string
 		for _, s := range r.Sources(ref) {
 			got = append(got, s.String())
@@ -111,9 +107,7 @@ func FuzzParseRegistries(f *testing.F) {
 func TestSectionHoldsHoweverItIsWritten(t *testing.T) {
 	for _, host := range []string{"Docker.io", "index.docker.io"} {
 		r, err := ParseRegistries("r", []byte("[Registry "+host+"]\nLocation=mirror.example\n"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if got := r.Sources(Reference{Registry: "docker.io", Repository: "library/busybox"}); len(got) != 1 || got[0].Host != "mirror.example" {
 			t.Errorf("[Registry %s]: busybox comes from %v", host, got)
 		}

@@ -18,15 +18,11 @@ import (
 func newStore(t *testing.T) (*Store, func(ref string, layers ...string) *Image) {
 	t.Helper()
 	store, err := Open(filepath.Join(t.TempDir(), "images"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return store, func(ref string, layers ...string) *Image {
 		t.Helper()
 		x, err := store.Begin(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		defer x.Close()
 		var ids []string
 		for _, l := range layers {
@@ -39,24 +35,14 @@ func newStore(t *testing.T) (*Store, func(ref string, layers ...string) *Image) 
 			ids = append(ids, fmt.Sprintf("%q", id))
 		}
 		config, err := x.PutBlob([]byte(`{"rootfs":{"diff_ids":[` + strings.Join(ids, ",") + `]}}`))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		manifest, err := x.PutBlob([]byte("manifest of " + strings.Join(ids, ",")))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		r, err := ParseReference(ref)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := x.Tag(r, manifest, manifest, config); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
+		must(t, x.Tag(r, manifest, manifest, config))
 		img, err := store.Get(r)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return img
 	}
 }
@@ -64,9 +50,7 @@ func newStore(t *testing.T) (*Store, func(ref string, layers ...string) *Image) 
 func layersHere(t *testing.T, s *Store) string {
 	t.Helper()
 	dirs, err := filepath.Glob(filepath.Join(s.Dir(), "layers", "*", "*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for i := range dirs {
 		dirs[i] = filepath.Base(dirs[i])
 	}
@@ -89,16 +73,12 @@ func TestResolveOfWhatIsNotHere(t *testing.T) {
 	if pinned, err := store.Resolve("busybox@" + img.Digest.String()); err != nil || pinned.Digest != img.Digest {
 		t.Errorf("got %v", err)
 	}
-	if err := os.RemoveAll(img.Layers[0]); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.RemoveAll(img.Layers[0]))
 	_, err = store.Resolve("busybox")
 	if !errors.Is(err, ErrDamaged) || !golden.Matches(t, err, "is-missing busybox") {
 		t.Errorf("got %v", err)
 	}
-	if err := os.WriteFile(store.blobPath(img.ConfigID), []byte("x"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(store.blobPath(img.ConfigID), []byte("x"), 0o600))
 	if _, err = store.Resolve("busybox"); !errors.Is(err, ErrDamaged) {
 		t.Errorf("got %v", err)
 	}
@@ -113,23 +93,15 @@ func TestPulled(t *testing.T) {
 		t.Errorf("loaded: %s", got)
 	}
 	session, err := store.Begin(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer session.Close()
 	tag := func(name string) Reference {
 		ref, err := ParseReference(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return ref
 	}
-	if err := session.TagPulled(tag("app:1"), img.Digest, img.Manifest, img.ConfigID); err != nil {
-		t.Fatal(err)
-	}
-	if err := session.Retag(img, tag("mine:1")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, session.TagPulled(tag("app:1"), img.Digest, img.Manifest, img.ConfigID))
+	must(t, session.Retag(img, tag("mine:1")))
 	for name, want := range map[string]Digest{"app:1": img.Digest, "mine:1": "", "nothing": "", "app@" + string(img.Digest): img.Digest} {
 		if got := store.Pulled(name); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
@@ -145,9 +117,7 @@ func TestListLeavesOutWhatIsBroken(t *testing.T) {
 	put("reg.example:5000/b/c:2", "a")
 	put("a", "a")
 	broken := put("broken", "b")
-	if err := os.RemoveAll(broken.Layers[0]); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.RemoveAll(broken.Layers[0]))
 	images, err := store.List()
 	if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "image broken:latest") {
 		t.Errorf("error is %v", err)
@@ -165,9 +135,7 @@ func TestRemoveTakesOnlyWhatNobodyUses(t *testing.T) {
 	store, put := newStore(t)
 	put("one", "base", "one")
 	two := put("two", "base", "two")
-	if err := store.Hold(t.Context(), "web", two); err != nil {
-		t.Fatal(err)
-	}
+	must(t, store.Hold(t.Context(), "web", two))
 	removed, err := store.Remove(t.Context(), "one", false)
 	if err != nil || len(removed.Layers) != 1 || len(removed.Blobs) != 2 || fmt.Sprint(removed.Untagged) != "[docker.io/library/one:latest]" {
 		t.Errorf("removed %+v, %v", removed, err)
@@ -186,9 +154,7 @@ func TestRemoveTakesOnlyWhatNobodyUses(t *testing.T) {
 	if err != nil || held.Digest != two.Digest || layersHere(t, store) != "base two" && layersHere(t, store) != "two base" {
 		t.Errorf("held %v, %v, layers %s", held, err, layersHere(t, store))
 	}
-	if err := store.Release("web"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, store.Release("web"))
 	if err := store.Release("web"); err != nil {
 		t.Errorf("again: %v", err)
 	}
@@ -218,9 +184,7 @@ func TestNothingIsRemovedDuringAPullOrFromADamagedStore(t *testing.T) {
 	store, put := newStore(t)
 	img := put("a", "x")
 	x, err := store.Begin(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	removed, err := store.Remove(t.Context(), "a", false)
 	if err != nil || !removed.Later || !x.HasLayer(img.DiffIDs[0]) {
 		t.Errorf("removed %+v, %v", removed, err)
@@ -232,9 +196,7 @@ func TestNothingIsRemovedDuringAPullOrFromADamagedStore(t *testing.T) {
 	}
 	x.Close()
 	b := put("b", "y")
-	if err := os.WriteFile(store.blobPath(b.ConfigID), []byte("x"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(store.blobPath(b.ConfigID), []byte("x"), 0o600))
 	if removed, err := store.Collect(t.Context(), Collection{}); !errors.Is(err, ErrDamaged) || len(removed.Layers) != 0 {
 		t.Errorf("pruned %+v, %v", removed, err)
 	}
@@ -246,9 +208,7 @@ func TestNothingIsRemovedDuringAPullOrFromADamagedStore(t *testing.T) {
 func TestFailedLayerLeavesNothing(t *testing.T) {
 	store, _ := newStore(t)
 	x, err := store.Begin(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer x.Close()
 	boom := errors.New("boom")
 	made, err := x.Layer(t.Context(), DigestOf(nil), func(f Fresh) error {
@@ -267,22 +227,14 @@ func TestDamagedLayerIsMadeAgain(t *testing.T) {
 	store, put := newStore(t)
 	img := put("one", "x")
 	x, err := store.Begin(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer x.Close()
 	file := filepath.Join(img.Layers[0], "x")
-	if err := os.WriteFile(file, []byte("rubbish"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, []byte("rubbish"), 0o600))
 	inUse, err := os.OpenRoot(img.Layers[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer inUse.Close()
-	if err := x.MarkDamaged(img.DiffIDs[0]); err != nil {
-		t.Fatal(err)
-	}
+	must(t, x.MarkDamaged(img.DiffIDs[0]))
 	if x.HasLayer(img.DiffIDs[0]) {
 		t.Error("a damaged layer counts as here")
 	}
@@ -341,9 +293,7 @@ func BenchmarkResolve(b *testing.B) {
 func TestALeaseKeepsWhatTheNameStoodFor(t *testing.T) {
 	store, put := newStore(t)
 	old := put("a", "x")
-	if err := store.Hold(t.Context(), "web", old); err != nil {
-		t.Fatal(err)
-	}
+	must(t, store.Hold(t.Context(), "web", old))
 	if info, err := os.Lstat(filepath.Join(store.dir, "leases", "web")); err != nil || !info.Mode().IsRegular() {
 		t.Errorf("the lease is not a further name: %v, %v", info, err)
 	}
@@ -374,4 +324,12 @@ func (s *Store) held(holder string) (*Image, error) {
 		return nil, err
 	}
 	return s.build(l.Ref, l.record)
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

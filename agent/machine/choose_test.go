@@ -47,13 +47,9 @@ func TestWithoutItsNetworkItWaits(t *testing.T) {
 	if a, _, err := chooseFrom(bridge, root, Choice{}); a != "10.87.0.1" {
 		t.Errorf("a new machine's only address: %q, %v", a, err)
 	}
-	if err := os.MkdirAll(filepath.Join(root, "proc/net"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.MkdirAll(filepath.Join(root, "proc/net"), 0o755))
 	route := "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT\nwlan0 00000000 0100000A 0003 0 0 100 00000000 0 0 0\n"
-	if err := os.WriteFile(filepath.Join(root, "proc/net/route"), []byte(route), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(root, "proc/net/route"), []byte(route), 0o644))
 	two := append(bridge, located{on: "wlan0", prefix: netip.MustParsePrefix("192.168.1.7/24")})
 	if a, network, err := chooseFrom(two, root, Choice{Was: "10.0.0.7", Network: "10.0.0.0/16"}); a != "192.168.1.7" || network != "192.168.1.0/24" {
 		t.Errorf("by its default route: %q in %q, %v", a, network, err)

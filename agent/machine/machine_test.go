@@ -12,12 +12,8 @@ import (
 func write(t *testing.T, root, path, text string) {
 	t.Helper()
 	path = filepath.Join(root, path)
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(t, os.WriteFile(path, []byte(text), 0o644))
 }
 
 func TestID(t *testing.T) {
@@ -48,9 +44,7 @@ func TestDescribe(t *testing.T) {
 	write(t, root, "proc/sys/kernel/threads-max", "15000\n")
 	static := map[string]string{"region": "eu", "hostname": "liar"}
 	m, err := Describe(Config{Root: root, Hostname: "m1", Address: "10.0.0.1", Metadata: static, Systemd: "252", Software: "v1"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if m.Metadata["hostname"] != "m1" || m.Metadata["region"] != "eu" || static["hostname"] != "liar" {
 		t.Errorf("metadata %v, the caller's %v", m.Metadata, static)
 	}
@@ -81,5 +75,13 @@ func TestDefaultInterface(t *testing.T) {
 	}
 	if got := defaultInterface(""); got != "" {
 		t.Errorf("none: got %q", got)
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

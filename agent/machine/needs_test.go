@@ -14,12 +14,8 @@ func TestTheSystemSaysThatItNeedsAReboot(t *testing.T) {
 	}
 	write := func(name, text string) {
 		t.Helper()
-		if err := os.MkdirAll(filepath.Join(root, "run"), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(root, "run", name), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.MkdirAll(filepath.Join(root, "run"), 0o755))
+		must(t, os.WriteFile(filepath.Join(root, "run", name), []byte(text), 0o644))
 	}
 	write("reboot-required", "*** System restart required ***\n")
 	if why := RebootNeeded(root); why != "its system was updated" {
@@ -37,16 +33,12 @@ func TestAnOperatorsFileAsksForAReboot(t *testing.T) {
 	if why := MarkedForReboot(file); why != "" || MarkedForReboot("") != "" {
 		t.Errorf("without a file: %q", why)
 	}
-	if err := os.WriteFile(file, nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, nil, 0o644))
 	if why := MarkedForReboot(file); why != "marked by "+file {
 		t.Errorf("a new file: %q", why)
 	}
 	before := time.Unix(0, 0)
-	if err := os.Chtimes(file, before, before); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Chtimes(file, before, before))
 	if why := MarkedForReboot(file); why != "" {
 		t.Errorf("an old file: %q", why)
 	}

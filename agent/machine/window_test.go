@@ -14,9 +14,7 @@ func TestWindow(t *testing.T) {
 		{"Mon..Wed 12:00-13:00", "Mon 12 Tue 12 Wed 12"},
 	} {
 		w, err := ParseWindow(test.window)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		open, day := "", ""
 		for at := time.Date(2026, 12, 21, 0, 30, 0, 0, time.UTC); at.Day() < 28; at = at.Add(time.Hour) { // a Monday
 			if !w.Open(at) {

@@ -81,9 +81,7 @@ func TestAliasThatIsDownLeadsNowhereElse(t *testing.T) {
 	})
 	const both = "10.0.0.1, 10.0.0.2"
 	r.expect("api.via-search.cluster.internal. A: " + both + ", api.cluster.internal.") // the caller is on no network
-	if err := os.WriteFile(r.attached, []byte("127.0.0.1 front systemd-stg stg.network\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(r.attached, []byte("127.0.0.1 front systemd-stg stg.network\n"), 0o644))
 	r.expect(
 		"api.via-search.cluster.internal. A: NOERROR", "api.corp.example. A: NOERROR", "api. A: NOERROR",
 		"_tcp.api.via-search.cluster.internal. SRV: NOERROR", "api.cluster.internal. A: "+both,
@@ -160,9 +158,7 @@ func TestNetworksAreKnownBeforeAnOutage(t *testing.T) {
 	r := newRig(t)
 	r.directory.change(func() { r.directory.aliases = map[string][]string{"network:stg": {"db"}} })
 	r.expect("api.cluster.internal. A: " + both)
-	if err := os.WriteFile(r.attached, []byte("127.0.0.1 front stg\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(r.attached, []byte("127.0.0.1 front stg\n"), 0o644))
 	r.awaitBook("the networks are known", func() bool {
 		front, stg := r.cache.names["network:front"], r.cache.names["network:stg"]
 		return front != nil && front.known && stg != nil && stg.known

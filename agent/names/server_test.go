@@ -107,9 +107,7 @@ func newRig(t *testing.T) *rig {
 	r.cache = NewCache(r.directory, log)
 	r.resolv = filepath.Join(t.TempDir(), "resolv.conf")
 	r.attached = filepath.Join(t.TempDir(), "networks")
-	if err := os.WriteFile(r.resolv, []byte("nameserver "+Near.String()+"\nnameserver 127.0.0.9\nsearch Corp.Example\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(r.resolv, []byte("nameserver "+Near.String()+"\nnameserver 127.0.0.9\nsearch Corp.Example\n"), 0o644))
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	t.Cleanup(func() { cancel(); running.Wait() })
@@ -131,13 +129,9 @@ func newRig(t *testing.T) *rig {
 func listenAt(t *testing.T, address string) (*net.UDPConn, net.Listener) {
 	t.Helper()
 	stream, err := net.Listen("tcp", address+":0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	packets, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(stream.Addr().(*net.TCPAddr).AddrPort()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return packets, stream
 }
 
@@ -208,9 +202,7 @@ func TestOthersAnswerAsTheyDo(t *testing.T) {
 // Where nobody else can be asked, a name without a domain that no unit has is nobody's.
 func TestNoOtherServers(t *testing.T) {
 	r := newRig(t)
-	if err := os.WriteFile(r.resolv, []byte("nameserver "+Near.String()+"\n# alone\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(r.resolv, []byte("nameserver "+Near.String()+"\n# alone\n"), 0o644))
 	for name, want := range map[string]int{"nobody.": dns.RcodeNameError, "www.example.com.": dns.RcodeServerFailure} {
 		if m := r.ask("udp", name, dns.TypeA); m.Rcode != want {
 			t.Errorf("%s: %s", name, dns.RcodeToString[m.Rcode])
@@ -225,9 +217,7 @@ func TestAnswersStayWhileNobodyTells(t *testing.T) {
 	}
 	r.directory.change(func() { r.directory.away = true })
 	file := filepath.Join(t.TempDir(), "kept")
-	if err := r.cache.save(file); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.cache.save(file))
 	if got := summary(r.ask("udp", "api.", dns.TypeA).Answer); got != "10.0.0.1, 10.0.0.2" {
 		t.Errorf("with control machines away api is at %s", got)
 	}
@@ -236,9 +226,7 @@ func TestAnswersStayWhileNobodyTells(t *testing.T) {
 	}
 	again := newRig(t)
 	again.directory.change(func() { again.directory.away = true })
-	if err := again.cache.Open(file); err != nil {
-		t.Fatal(err)
-	}
+	must(t, again.cache.Open(file))
 	if got := summary(again.ask("udp", "api.", dns.TypeA).Answer); got != "10.0.0.1, 10.0.0.2" {
 		t.Errorf("after a restart api is at %s", got)
 	}
@@ -320,21 +308,15 @@ func TestManyNamesAreAskedForTogether(t *testing.T) {
 func TestEverybodyHasHisTurn(t *testing.T) {
 	at := &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)}
 	conn, err := net.ListenUDP("udp", at)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer conn.Close()
 	all, err := newFairConn(conn, NewCallers(netip.Addr.IsLoopback))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	const many = 200
 	for i, questions := range []int{many, 1} {
 		from := byte(2 + i)
 		sender, err := net.DialUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, from)}, conn.LocalAddr().(*net.UDPAddr))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		defer sender.Close()
 		for range questions {
 			if _, err := sender.Write([]byte{from}); err != nil {
@@ -388,5 +370,13 @@ func testWhoIsAnswered(t *testing.T) {
 	}
 	if _, ok := c.begin(loopback); ok {
 		t.Error("no end of questions is passed on")
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -70,9 +70,7 @@ func TestQuestionsAndTheirAnswers(t *testing.T) {
 func TestReversed(t *testing.T) {
 	for _, address := range []string{"10.0.0.5", "fd00::17:a"} {
 		name, err := dns.ReverseAddr(address)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if got, ok := reversed(name); !ok || got != address {
 			t.Errorf("%s asks for %q", name, got)
 		}

@@ -10,13 +10,9 @@ import (
 
 func TestRecordsComeBack(t *testing.T) {
 	subnet, err := ParsePrefix("10.86.0.0/16")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	address, err := ParseAddress("10.86.0.2")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	whole := Record{
 		ID: "abc", Name: "web", PID: 12, Start: 1 << 63, Address: address, Hardware: "02:42:0a:56:00:02",
 		Aliases: []string{"a", "b"}, Ports: []Forward{{Address: address, Port: 8080, Protocol: "tcp", Inside: 80}, {Port: 53, Protocol: "udp", Inside: 53, IPv6: "::1"}},

@@ -40,9 +40,7 @@ func TestDefinitions(t *testing.T) {
 	put := func(n Named) {
 		t.Helper()
 		n.Subnet, n.Gateway = Subnets()[0], Subnets()[0].Gateway()
-		if err := d.Put(n); err != nil {
-			t.Fatal(err)
-		}
+		must(t, d.Put(n))
 	}
 	put(Named{ID: "abcdef", Name: "shop", Aliases: []string{"shop.network"}})
 	put(Named{ID: "abcd00", Name: "new", Aliases: []string{"shop.network"}})

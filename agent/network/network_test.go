@@ -180,9 +180,7 @@ func TestAssign(t *testing.T) {
 		var wanted []publish.Port
 		for _, text := range strings.Fields(row.wanted) {
 			p, err := publish.Parse(text)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			wanted = append(wanted, p)
 		}
 		got, err := Assign("web", wanted, 100, 102, func(f Forward) error {
@@ -208,9 +206,7 @@ func TestSummaryAndLookup(t *testing.T) {
 	var exposed []publish.Port
 	for _, text := range []string{"81/tcp", "443", "443", "90/tcp"} {
 		p, err := publish.ParseExpose(text)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		exposed = append(exposed, p)
 	}
 	six := []Forward{{0, 8000, "tcp", 80, AllIPv6}, {0, 8001, "tcp", 81, AllIPv6}, {0, 8090, "tcp", 90, "::1"}}
@@ -265,22 +261,16 @@ func TestRulesGoByWhoLives(t *testing.T) {
 
 func TestRecordsOutliveTheirWriter(t *testing.T) {
 	d, err := Open(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	alive := func(pid int, start uint64) bool { return pid == 7 && start == 9 }
 	if d.Stale(alive) {
 		t.Error("nothing there, and stale")
 	}
 	unlock, err := d.Lock()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	want := Record{ID: "a1", Name: "web", PID: 7, Start: 9, Address: 10<<24 | 2, Hardware: "02:6e:0a:00:00:02", Aliases: []string{"www"}, Ports: []Forward{{0, 80, "tcp", 80, ""}}}
 	state := State{Subnet: Subnets()[0], MTU: 1500, Opened: true, Routers: []string{"eth7"}}
-	if err := errors.Join(d.PutState(state), d.Put(want)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(d.PutState(state), d.Put(want)))
 	if got, there, err := d.State(); fmt.Sprint(got) != fmt.Sprint(state) || !there || err != nil {
 		t.Errorf("state %+v, %v, %v", got, there, err)
 	}
@@ -299,22 +289,16 @@ func TestRecordsOutliveTheirWriter(t *testing.T) {
 	}
 	unlock()
 	dead := Record{ID: "a2", PID: 8}
-	if err := d.Put(dead); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.Put(dead))
 	if done, err := d.DropSilent(alive); !done || err != nil || d.Find("a2") != nil || d.Find("a1") == nil {
 		t.Errorf("a record that no rule goes by: dropped %v, %v", done, err)
 	}
 	dead.Ports = want.Ports
-	if err := d.Put(dead); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.Put(dead))
 	if done, err := d.DropSilent(alive); done || err != nil || d.Find("a2") == nil {
 		t.Errorf("a record that rules go by: dropped %v, %v", done, err)
 	}
-	if err := d.Drop("a2"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.Drop("a2"))
 	if done, err := d.DropSilent(func(int, uint64) bool { return false }); done || err != nil || d.Find("a1") == nil {
 		t.Errorf("the last record: dropped %v, %v", done, err)
 	}
@@ -322,9 +306,7 @@ func TestRecordsOutliveTheirWriter(t *testing.T) {
 		t.Errorf("the state alone is not a work to do: %v", err)
 	}
 	d.names = t.TempDir()
-	if err := os.WriteFile(d.AttachedFile(), []byte("10.89.0.2 front\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(d.AttachedFile(), []byte("10.89.0.2 front\n"), 0o644))
 	if err := d.Clear(); err != nil || d.Stale(alive) {
 		t.Errorf("cleared, and stale: %v", err)
 	}
@@ -354,5 +336,13 @@ func TestMarkIsClearedOnEveryPath(t *testing.T) {
 		}) {
 			t.Errorf("the mark is not cleared in %s", hook)
 		}
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -19,9 +19,7 @@ const denyMkdir = `{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["mkdi
 
 func writeProfile(t *testing.T, file, text string) {
 	t.Helper()
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, []byte(text), 0o644))
 }
 
 // TestProfileIsCompiledOnce: a file's filter is kept under a name that identifies
@@ -31,18 +29,14 @@ func TestProfileIsCompiledOnce(t *testing.T) {
 	d, file := NewDir(dir, dir+"/run"), filepath.Join(dir, "profile.json")
 	writeProfile(t, file, fmt.Sprintf(denyMkdir, 1))
 	first, name, err := d.profileFilter(file, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	saved, err := d.savedFilter(name)
 	if err != nil || !slices.Equal(saved.Code, first.Code) || saved.Flags != first.Flags {
 		t.Fatalf("kept: %v, %v; want %v", saved, err, first)
 	}
 	// A mark in what is kept shows that it, and not the file, is read.
 	saved.Code[len(saved.Code)-1].K++
-	if err := d.saveFilter(name, saved); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.saveFilter(name, saved))
 	if again, _, err := d.profileFilter(file, 0); err != nil || !slices.Equal(again.Code, saved.Code) {
 		t.Errorf("compiled again (%v)", err)
 	}
@@ -69,16 +63,12 @@ func TestCompiledProfilesAreBounded(t *testing.T) {
 	d := NewDir(dir, dir+"/run")
 	f := &seccomp.Filter{Code: []unix.SockFilter{{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW}}}
 	for i := range filtersMax {
-		if err := d.saveFilter(fmt.Sprintf("%064x", i), f); err != nil {
-			t.Fatal(err)
-		}
+		must(t, d.saveFilter(fmt.Sprintf("%064x", i), f))
 	}
 	if _, _, err := d.Claim(Record{Name: "web", Security: Security{Seccomp: fmt.Sprintf("%064x", 7)}}, true, true); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.saveFilter("new", f); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.saveFilter("new", f))
 	kept, err := os.ReadDir(filepath.Join(dir, "seccomp"))
 	if err != nil || len(kept) != 2 {
 		t.Errorf("%d are kept (%v), want that in use and the new one", len(kept), err)
@@ -188,9 +178,7 @@ func TestFilterComesLast(t *testing.T) {
 	spec := webSpec()
 	spec.NoNewPrivileges = true
 	p, err := Make(spec, rootHost())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	b := p.compile(&inputs{message: &gateMessage{}, notify: -1})
 	var calls []uintptr
 	for number := range b.Calls {

@@ -121,9 +121,7 @@ func TestMachinesIDs(t *testing.T) {
 func TestOwnersCount(t *testing.T) {
 	dir := t.TempDir()
 	for name, mode := range map[string]os.FileMode{"open": 0o644, "closed": 0o600} {
-		if err := os.WriteFile(filepath.Join(dir, name), nil, mode); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(dir, name), nil, mode))
 	}
 	for _, row := range []struct {
 		file     string

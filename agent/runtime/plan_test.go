@@ -228,9 +228,7 @@ func TestMake(t *testing.T) {
 				row.host(&host)
 			}
 			p, err := Make(spec, host)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			text, at := p.String(), 0
 			for _, line := range row.has {
 				i := strings.Index(text[at:], line)
@@ -348,17 +346,11 @@ func TestControlSocketsAreRefused(t *testing.T) {
 func TestPrepareNotifyFollowsLinks(t *testing.T) {
 	dir := t.TempDir()
 	for link, to := range map[string]string{"run": "/run", "socket": "run/nowhere", "notify": "notify2", "notify2": "target"} {
-		if err := os.Symlink(to, filepath.Join(dir, link)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Symlink(to, filepath.Join(dir, link)))
 	}
-	if err := os.WriteFile(filepath.Join(dir, "target"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(dir, "target"), nil, 0o600))
 	real, err := filepath.EvalSymlinks(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for socket, want := range map[string]string{
 		dir + "/run/dbus/system_bus_socket": "/run/dbus/system_bus_socket",
 		dir + "/notify":                     real + "/target",
@@ -381,9 +373,7 @@ func TestNoLinkSinceTheCheck(t *testing.T) {
 		spec.Layers, spec.Image, spec.RootFS, spec.RootOverlay = nil, "", "/srv/root", overlay
 		spec.Volumes, spec.Notify = []Volume{{Source: "/srv/a", Target: "/a"}}, systemNotify
 		p, err := Make(spec, rootHost())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for _, step := range p.Parent {
 			if s, ok := step.(makeTree); ok && !s.Resolved {
 				t.Errorf("%s: would follow a link", s)
@@ -394,9 +384,7 @@ func TestNoLinkSinceTheCheck(t *testing.T) {
 		}
 	}
 	link := filepath.Join(t.TempDir(), "link")
-	if err := os.Symlink("/", link); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Symlink("/", link))
 	for _, source := range []string{link, link + "/run"} {
 		if _, err := resolvedTree(source, -1, 0); err == nil || !strings.Contains(err.Error(), "put a symbolic link there") {
 			t.Errorf("%s: %v, want it refused for its link", source, err)
@@ -510,4 +498,12 @@ func FuzzLookUp(f *testing.F) {
 			t.Fatalf("%q: %+v", spec, ids)
 		}
 	})
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -20,12 +20,8 @@ func TestUsersRefused(t *testing.T) {
 		{"Ubuntu's AppArmor", "kernel/apparmor_restrict_unprivileged_userns", "1\n", "AppArmor profile that has userns"},
 	} {
 		sys := t.TempDir()
-		if err := os.MkdirAll(filepath.Join(sys, filepath.Dir(row.file)), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(sys, row.file), []byte(row.value), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.MkdirAll(filepath.Join(sys, filepath.Dir(row.file)), 0o755))
+		must(t, os.WriteFile(filepath.Join(sys, row.file), []byte(row.value), 0o644))
 		got := usersRefused(sys)
 		if (row.want == "") != (got == "") || !strings.Contains(got, row.want) {
 			t.Errorf("%s: %q, want %q", row.name, got, row.want)
@@ -38,9 +34,7 @@ func TestUsersRefused(t *testing.T) {
 func TestRefusedUserSaysWhy(t *testing.T) {
 	spec := Spec{Name: "web", RootFS: "/srv", Argv: []string{"true"}, ID: strings.Repeat("0", store.IDLength)}
 	p, err := Make(spec, Host{UID: 1000, GID: 1000, UsersRefused: "kernel.x=1"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	b := p.compile(&inputs{message: &gateMessage{}})
 	for number, text := range b.Calls {
 		if number == unix.SYS_SETHOSTNAME {
@@ -70,12 +64,8 @@ func TestLayerNames(t *testing.T) {
 // TestReadLayers: what an overlay of these layers would show.
 func TestReadLayers(t *testing.T) {
 	write := func(file, content string) {
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file, []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.MkdirAll(filepath.Dir(file), 0o755))
+		must(t, os.WriteFile(file, []byte(content), 0o644))
 	}
 	for _, row := range []struct {
 		name string
@@ -86,33 +76,23 @@ func TestReadLayers(t *testing.T) {
 		{"the upper one's", func(dir string) { write(dir+"/etc/passwd", "upper") }, "upper"},
 		{"whited out", func(dir string) {
 			write(dir+"/etc/x", "")
-			if err := unix.Mknod(dir+"/etc/passwd", unix.S_IFCHR, 0); err != nil {
-				t.Fatal(err)
-			}
+			must(t, unix.Mknod(dir+"/etc/passwd", unix.S_IFCHR, 0))
 		}, ""},
 		{"its directory whited out", func(dir string) {
-			if err := unix.Mknod(dir+"/etc", unix.S_IFCHR, 0); err != nil {
-				t.Fatal(err)
-			}
+			must(t, unix.Mknod(dir+"/etc", unix.S_IFCHR, 0))
 		}, ""},
 		{"its directory opaque", func(dir string) {
 			write(dir+"/etc/x", "")
-			if err := unix.Setxattr(dir+"/etc", "user.overlay.opaque", []byte("y"), 0); err != nil {
-				t.Fatal(err)
-			}
+			must(t, unix.Setxattr(dir+"/etc", "user.overlay.opaque", []byte("y"), 0))
 		}, ""},
 		{"a link that leads out", func(dir string) {
 			write(dir+"/etc/x", "")
-			if err := os.Symlink("/../../../../etc/hostname", dir+"/etc/passwd"); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.Symlink("/../../../../etc/hostname", dir+"/etc/passwd"))
 		}, "lower"},
 	} {
 		dir := t.TempDir()
 		write(dir+"/lower/etc/passwd", "lower")
-		if err := os.Mkdir(dir+"/upper", 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Mkdir(dir+"/upper", 0o755))
 		row.top(dir + "/upper")
 		got, err := readLayers([]string{dir + "/lower", dir + "/upper"}, "/etc/passwd")
 		if err != nil || string(got) != row.want {

@@ -19,9 +19,7 @@ import (
 // and neither is one that ignores it on purpose.
 func TestDeaf(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "init")
-	if err := os.WriteFile(file, rawcall.InitFile(), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, rawcall.InitFile(), 0o700))
 	for _, row := range []struct {
 		name string
 		argv []string
@@ -33,9 +31,7 @@ func TestDeaf(t *testing.T) {
 		{"neither", []string{"/bin/sleep", "sleep", "30"}, true},
 	} {
 		cmd := &exec.Cmd{Path: row.argv[0], Args: row.argv[1:]}
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, cmd.Start())
 		got := !row.want
 		for until := time.Now().Add(5 * time.Second); got != row.want && time.Now().Before(until); {
 			got = ignoresSignal(cmd.Process.Pid, unix.SIGTERM)
@@ -72,9 +68,7 @@ func claimed(t *testing.T) (d *Dir, live string) {
 // sleeper is a process to stand for a container's.
 func sleeper(t *testing.T) *exec.Cmd {
 	cmd := exec.Command("sleep", "1000")
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Start())
 	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
 	return cmd
 }
@@ -83,9 +77,7 @@ func TestKillKillsNoStranger(t *testing.T) {
 	d, live := claimed(t)
 	cmd := sleeper(t)
 	another := store.Live{PID: cmd.Process.Pid, Start: 1}
-	if err := os.WriteFile(live, []byte(another.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(live, []byte(another.String()), 0o600))
 	if err := d.Kill("web", 9); !golden.Matches(t, err, "not-running") {
 		t.Errorf("kill: %v", err)
 	}
@@ -95,9 +87,7 @@ func TestKillKillsNoStranger(t *testing.T) {
 	if cmd.ProcessState != nil || cmd.Process.Signal(syscall.Signal(0)) != nil {
 		t.Error("a stranger was killed")
 	}
-	if err := d.SetLive("web", cmd.Process.Pid, false, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.SetLive("web", cmd.Process.Pid, false, 0))
 	if err := d.Kill("web", 9); err != nil {
 		t.Errorf("kill of its own: %v", err)
 	}
@@ -111,26 +101,18 @@ func TestStopOfOneThatIsSetUp(t *testing.T) {
 	for _, signal := range []string{"", "INT"} {
 		d, live := claimed(t)
 		program, next := sleeper(t), live+".running"
-		if err := d.SetLive("web", program.Process.Pid, false, 0); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Rename(live, next); err != nil {
-			t.Fatal(err)
-		}
+		must(t, d.SetLive("web", program.Process.Pid, false, 0))
+		must(t, os.Rename(live, next))
 		nsrun := exec.Command("sh", "-c", `trap 'mv "$1" "$2"; exit' TERM INT; echo; while :; do sleep 0.01; done`, "nsrun", next, live)
 		stdout, err := nsrun.StdoutPipe()
 		if err == nil {
 			err = nsrun.Start()
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if _, err := stdout.Read(make([]byte, 1)); err != nil { // it has its trap
 			t.Fatal(err)
 		}
-		if err := d.SetLive("web", nsrun.Process.Pid, true, 0); err != nil {
-			t.Fatal(err)
-		}
+		must(t, d.SetLive("web", nsrun.Process.Pid, true, 0))
 		if err := d.Stop("web", signal, 10*time.Second); err != nil {
 			t.Error(err)
 		}

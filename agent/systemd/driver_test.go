@@ -24,9 +24,7 @@ func tree(t *testing.T, dir string) string {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return strings.Join(found, " ")
 }
 
@@ -42,9 +40,7 @@ func TestFilesOfAUnit(t *testing.T) {
 		} else if err == nil {
 			err = d.remove(a.Unit, had)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 	do(agent.Action{Verb: agent.Write, File: []byte("v1"), DropIn: []byte("d1"), WantedBy: []unit.Name{"main.service"}, RequiredBy: []unit.Name{"other.service"}})
 	want := "main.service.wants main.service.wants/side.service other.service.requires other.service.requires/side.service " +
@@ -62,9 +58,7 @@ func TestFilesOfAUnit(t *testing.T) {
 	}
 	// What others put next to it stays.
 	for _, path := range []string{"side.service.d/10-mine.conf", "main.service.wants/mine.service"} {
-		if err := os.WriteFile(filepath.Join(dir, path), nil, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(dir, path), nil, 0o644))
 	}
 	do(agent.Action{Verb: agent.Write, File: []byte("v2")})
 	if got, want := tree(t, dir), "main.service.wants main.service.wants/mine.service side.service side.service.d side.service.d/10-mine.conf"; got != want {
@@ -147,5 +141,13 @@ func TestSignalsCountForMoreThanOlderAnswers(t *testing.T) {
 	seen, _ = d.signalsOf([]unit.Name{u})
 	if again := d.applyAnswer([]unit.Name{u}, seen, nil); len(again) != 0 || d.tracked[u].status.Loaded() {
 		t.Errorf("nothing came since: read again %v; it counts as %+v", again, d.tracked[u].status)
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -74,17 +74,13 @@ func (r *rig) track(u unit.Name) {
 func (r *rig) do(u unit.Name, verbs ...agent.Verb) {
 	r.t.Helper()
 	for _, v := range verbs {
-		if err := r.Do(r.t.Context(), agent.Request{Action: agent.Action{Verb: v, Unit: u}}); err != nil {
-			r.t.Fatal(err)
-		}
+		must(r.t, r.Do(r.t.Context(), agent.Request{Action: agent.Action{Verb: v, Unit: u}}))
 	}
 }
 
 func (r *rig) put(u unit.Name, text string) {
 	r.t.Helper()
-	if err := r.Do(r.t.Context(), agent.Request{Action: agent.Action{Verb: agent.Write, Unit: u, File: []byte(text)}}); err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, r.Do(r.t.Context(), agent.Request{Action: agent.Action{Verb: agent.Write, Unit: u, File: []byte(text)}}))
 }
 
 func (r *rig) await(u unit.Name, what string, ok func(agent.Status) bool) agent.Status {
@@ -107,9 +103,7 @@ func (r *rig) await(u unit.Name, what string, ok func(agent.Status) bool) agent.
 func show(t *testing.T, u unit.Name, property string) string {
 	t.Helper()
 	out, err := exec.Command("systemctl", "show", "--value", "-p", property, "--", string(u)).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return strings.TrimSpace(string(out))
 }
 
@@ -169,13 +163,9 @@ func TestNewFileThatSystemdDidNotSee(t *testing.T) {
 	unseen := func(u unit.Name, text string) {
 		t.Helper()
 		before, err := os.Stat(r.unitDir)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		r.put(u, text)
-		if err := os.Chtimes(r.unitDir, before.ModTime(), before.ModTime()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Chtimes(r.unitDir, before.ModTime(), before.ModTime()))
 	}
 	unseen("drv-late.service", service("/bin/sleep 1002"))
 	if out, err := exec.Command("systemctl", "start", "drv-late.service").CombinedOutput(); err == nil {
@@ -228,9 +218,7 @@ func TestStopTellsWhatItTakesAlong(t *testing.T) {
 	r.do("drv-ended.service", agent.Stop)
 	var along []unit.Name
 	err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Stop, Unit: "drv-base.service"}, Dependents: func(units []unit.Name) error { along = units; return nil }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	slices.Sort(along)
 	if got, want := fmt.Sprint(along), "[drv-bound.service drv-needs.service drv-part.service]"; got != want {
 		t.Errorf("it takes along %s, want %s", got, want)
@@ -297,9 +285,7 @@ func TestNextClusterdKnowsThatAJobEndedWell(t *testing.T) {
 			}
 			next, ended := newRig(t), false
 			next.track(u)
-			if err := next.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Stop, Unit: u}, Ended: func() { ended = true }}); err != nil {
-				t.Fatal(err)
-			}
+			must(t, next.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Stop, Unit: u}, Ended: func() { ended = true }}))
 			if ended != run.want {
 				t.Errorf("it counts as a job that did its work: %t, want %t", ended, run.want)
 			}
@@ -315,9 +301,7 @@ func TestSidekickFollowsItsUnit(t *testing.T) {
 	r.put(main, service("/bin/sleep 1001"))
 	err := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Write, Unit: side, WantedBy: []unit.Name{main, "multi-user.target"},
 		File: []byte("[Unit]\nBindsTo=drv-lead.service\nAfter=drv-lead.service\n" + service("/bin/sleep 1002"))}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	active := func(s agent.Status) bool { return s.Active == "active" }
 	inactive := func(s agent.Status) bool { return s.Active == "" || s.Active == "inactive" }
 	for range 2 {
@@ -353,9 +337,7 @@ func TestLinksAreSeenByUnitsInMemory(t *testing.T) {
 		{Verb: agent.Write, Unit: side, File: text, WantedBy: []unit.Name{main}},
 		{Verb: agent.Write, Unit: side, File: text, RequiredBy: []unit.Name{main}},
 	} {
-		if err := r.Do(t.Context(), agent.Request{Action: late}); err != nil {
-			t.Fatal(err)
-		}
+		must(t, r.Do(t.Context(), agent.Request{Action: late}))
 		r.do(main, agent.Stop, agent.Start)
 		r.await(side, "started with its unit", active)
 	}
@@ -413,9 +395,7 @@ func TestLinksAreSeenAfterNoAnswer(t *testing.T) {
 		if s := r.files(side); string(s.File) != string(text) {
 			t.Fatalf("%s: not written", tt.name)
 		}
-		if err := tt.by.Do(t.Context(), agent.Request{Action: agent.Action{Verb: tt.next, Unit: side}}); err != nil {
-			t.Fatal(err)
-		}
+		must(t, tt.by.Do(t.Context(), agent.Request{Action: agent.Action{Verb: tt.next, Unit: side}}))
 		r.do(side, agent.Stop)
 		r.do(main, agent.Stop)
 		r.await(side, "stopped", inactive)
@@ -491,9 +471,7 @@ func TestNameTaken(t *testing.T) {
 		"/etc/systemd/system/drv-mine.service":  "drv-mine.service",
 		"/etc/systemd/system/drv-tmpl@.service": "drv-tmpl@1.service",
 	} {
-		if err := os.WriteFile(path, []byte(service("/bin/true")), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(path, []byte(service("/bin/true")), 0o644))
 		defer func() { _ = os.Remove(path) }()
 		states, err := r.Observe(t.Context(), []unit.Name{u})
 		if err != nil || states[u].Taken != path {
@@ -565,9 +543,7 @@ func TestReloadOfSystemd(t *testing.T) {
 		}
 		for deadline := time.Now().Add(time.Second); time.Now().Before(deadline); <-time.After(50 * time.Millisecond) {
 			states, err := r.Observe(t.Context(), units)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			for _, u := range units {
 				if s := states[u].Status; s != before[u] {
 					t.Fatalf("%s was %+v, is seen as %+v", u, before[u], s)
@@ -576,9 +552,7 @@ func TestReloadOfSystemd(t *testing.T) {
 		}
 		r.await(failed, "failed still", func(s agent.Status) bool { return s.Active == "failed" && s.Result == "exit-code" })
 	}
-	if err := exec.Command("systemctl", "kill", "-s", "KILL", string(units[running-1])).Run(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, exec.Command("systemctl", "kill", "-s", "KILL", string(units[running-1])).Run())
 	r.await(units[running-1], "killed", func(s agent.Status) bool { return s.Active == "failed" && s.MainPID == 0 })
 }
 
@@ -595,9 +569,7 @@ func TestTools(t *testing.T) {
 	deadline := time.Now().Add(10 * time.Second)
 	for !strings.Contains(out.String(), "hello from inside") && time.Now().Before(deadline) {
 		out.Reset()
-		if err := r.tools.Journal(t.Context(), u, api.JournalOptions{Lines: 10, Output: "cat"}, &out); err != nil {
-			t.Fatal(err)
-		}
+		must(t, r.tools.Journal(t.Context(), u, api.JournalOptions{Lines: 10, Output: "cat"}, &out))
 	}
 	if !strings.Contains(out.String(), "hello from inside") {
 		t.Errorf("journal: %s", out.String())
@@ -636,9 +608,7 @@ func TestAgentOnSystemd(t *testing.T) {
 		d := New(Config{Log: slog.New(slog.DiscardHandler)})
 		a, err := agent.New(agent.Config{Store: store, Manager: d, ID: me, Machine: &registry.Machine{Hostname: "m1"},
 			Incarnation: "boot1", RunDir: dir, Stopping: d.Stopping, Log: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- a.Run(ctx) }()
@@ -686,15 +656,11 @@ func awaitAll(t *testing.T, store *mem.Store, me registry.MachineID, units int, 
 	deadline := time.Now().Add(60 * time.Second)
 	for {
 		s, err := store.Range(t.Context(), registry.Prefix(registry.ObservedOf(me)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		pids, last := map[string]uint32{}, ""
 		for _, rec := range s.Records {
 			o, err := registry.Decode[registry.Observed](rec)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if ok(o) {
 				pids[rec.Key] = o.MainPid
 			} else {

@@ -36,9 +36,7 @@ func fill(t *testing.T, dir string) {
 	}
 	check := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 	check(os.MkdirAll(filepath.Join(dir, "base/1"), 0o700))
 	check(os.WriteFile(filepath.Join(dir, "base/1/rows"), noise, 0o600))
@@ -88,9 +86,7 @@ func look(t *testing.T, dir string) string {
 		b.WriteString("\n")
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return b.String()
 }
 
@@ -100,9 +96,7 @@ func machines(t *testing.T) (from, to *Store, fromDir, toDir string) {
 		t.Skip("needs root, for owners")
 	}
 	one, other := store.New(t.TempDir(), t.TempDir()), store.New(t.TempDir(), t.TempDir())
-	if err := one.CreateVolume("pgdata", store.VolumeInfo{}, 0, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, one.CreateVolume("pgdata", store.VolumeInfo{}, 0, 0))
 	fill(t, one.VolumeDir("pgdata"))
 	return New(one), New(other), one.VolumeDir("pgdata"), other.VolumeDir("pgdata")
 }
@@ -116,9 +110,7 @@ func TestCopyIsEqual(t *testing.T) {
 		during = time.Now()
 		return from.Send(ctx, "pgdata", api.VolumeRead{Have: have, Format: api.VolumeFormat2}, writerFunc(func(p []byte) (int, error) { sent += len(p); return w.Write(p) }))
 	}
-	if err := to.Take(t.Context(), "pgdata", api.VolumeTake{Units: []string{"db.service"}}, api.VolumeFormat2, read, nothing); err != nil {
-		t.Fatal(err)
-	}
+	must(t, to.Take(t.Context(), "pgdata", api.VolumeTake{Units: []string{"db.service"}}, api.VolumeFormat2, read, nothing))
 	if got, want := look(t, toDir), look(t, fromDir); got != want {
 		t.Errorf("the copy is\n%s\nnot\n%s", got, want)
 	}
@@ -141,9 +133,7 @@ func TestCopyIsEqual(t *testing.T) {
 func TestCopyGoesOn(t *testing.T) {
 	from, to, fromDir, toDir := machines(t)
 	var whole bytes.Buffer
-	if err := from.Send(t.Context(), "pgdata", api.VolumeRead{Format: api.VolumeFormat2}, &whole); err != nil {
-		t.Fatal(err)
-	}
+	must(t, from.Send(t.Context(), "pgdata", api.VolumeRead{Format: api.VolumeFormat2}, &whole))
 	cut := errors.New("cut off")
 	for i := range 20 {
 		left := i * whole.Len() / 20
@@ -165,9 +155,7 @@ func TestCopyGoesOn(t *testing.T) {
 			t.Fatalf("there is a volume after a part of it: %v", err)
 		}
 		if i == 15 {
-			if err := errors.Join(os.Remove(filepath.Join(fromDir, "a-empty")), os.WriteFile(filepath.Join(fromDir, "base/new"), []byte("x"), 0o600)); err != nil {
-				t.Fatal(err)
-			}
+			must(t, errors.Join(os.Remove(filepath.Join(fromDir, "a-empty")), os.WriteFile(filepath.Join(fromDir, "base/new"), []byte("x"), 0o600)))
 		}
 	}
 	if _, err := os.Stat(toDir); err != nil {
@@ -188,9 +176,7 @@ func TestCopyGoesOnWithinAFile(t *testing.T) {
 	from, to, fromDir, toDir := machines(t)
 	const size = 4 << 20
 	rows := bytes.Repeat([]byte("0123456789abcdef"), size/16)
-	if err := os.WriteFile(filepath.Join(fromDir, "base/1/rows"), rows, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(fromDir, "base/1/rows"), rows, 0o600))
 	take := func(most int) (sent, told int, err error) {
 		err = to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
 			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have, Format: api.VolumeFormat2}, writerFunc(func(p []byte) (int, error) {
@@ -207,9 +193,7 @@ func TestCopyGoesOnWithinAFile(t *testing.T) {
 		t.Fatal("it wasn't cut off")
 	}
 	sent, told, err := take(2 * size)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if sent > size/2 {
 		t.Errorf("%d bytes were sent again, of %d of which three quarters had arrived", sent, size)
 	}

@@ -38,9 +38,7 @@ func TestStoreOutlivesKills(t *testing.T) {
 	host := serveTwo(t)
 	dir := t.TempDir()
 	conf := filepath.Join(dir, "registries.conf")
-	if err := os.WriteFile(conf, []byte("[Registry docker.io]\nLocation="+host+"\n[Registry "+host+"]\nInsecure=plaintext\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(conf, []byte("[Registry docker.io]\nLocation="+host+"\n[Registry "+host+"]\nInsecure=plaintext\n"), 0o600))
 	root := filepath.Join(dir, "images")
 	command := func(ctx context.Context, args ...string) *exec.Cmd {
 		// By name, so that testscript's wrapper takes it for the command.
@@ -99,9 +97,7 @@ func filesIn(t *testing.T, dir string) string {
 		found = append(found, path)
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return strings.Join(found, " ")
 }
 
@@ -120,9 +116,7 @@ func serveTwo(t *testing.T) (host string) {
 		if err == nil {
 			err = remote.Write(ref, img)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 	return host
 }
@@ -134,22 +128,16 @@ func withLayer(t *testing.T, img v1.Image, seed string) v1.Image {
 	for i := range 40 {
 		content := strings.Repeat(fmt.Sprintf("%s %d ", seed, i), 4000)
 		h := &tar.Header{Typeflag: tar.TypeReg, Name: fmt.Sprintf("%s/%d", seed, i), Mode: 0o644, Size: int64(len(content)), Uid: os.Geteuid(), Gid: os.Getegid()}
-		if err := w.WriteHeader(h); err != nil {
-			t.Fatal(err)
-		}
+		must(t, w.WriteHeader(h))
 		if _, err := io.WriteString(w, content); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, w.Close())
 	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(out.Bytes())), nil })
 	if err == nil {
 		img, err = mutate.AppendLayers(img, layer)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return img
 }

@@ -31,9 +31,7 @@ func TestLogoutLeavesDockerHub(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("DOCKER_CONFIG", dir)
 	file := filepath.Join(dir, "config.json")
-	if err := os.WriteFile(file, []byte(`{"auths":{"https://index.docker.io/v1/":{"auth":"Ym9iOng="}}}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, []byte(`{"auths":{"https://index.docker.io/v1/":{"auth":"Ym9iOng="}}}`), 0o600))
 	var out bytes.Buffer
 	run(context.Background(), []string{"logout", "nosuch"}, strings.NewReader(""), &out, &out)
 	if data, err := os.ReadFile(file); err != nil || !strings.Contains(string(data), "index.docker.io") {

@@ -39,13 +39,9 @@ const busybox = "#!/bin/sh\necho busybox\necho sh\n"
 func serve(t *testing.T, dir string) (host, caFile string) {
 	t.Helper()
 	box := filepath.Join(dir, "busybox")
-	if err := os.WriteFile(box, []byte(busybox), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(box, []byte(busybox), 0o755))
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ready, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
@@ -129,9 +125,7 @@ func TestKilledPullIsRepeated(t *testing.T) {
 		"registries.conf": fmt.Appendf(nil, "[Registry docker.io]\nLocation=%s\n[Registry %s]\nCAFile=%s/ca.crt\n", host, host, dir),
 	}
 	for name, data := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 	}
 	root := filepath.Join(dir, "images")
 	// By name, so that testscript's wrapper takes it for the command.
@@ -141,17 +135,13 @@ func TestKilledPullIsRepeated(t *testing.T) {
 		return cmd
 	}
 	killed := pull()
-	if err := killed.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, killed.Start())
 	select {
 	case <-halfway:
 	case <-time.After(20 * time.Second):
 		t.Error("waited 20s for the layer to be asked for")
 	}
-	if err := killed.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, killed.Process.Kill())
 	_ = killed.Wait()
 	for _, sub := range []string{"refs", "layers"} {
 		if entries, err := os.ReadDir(filepath.Join(root, sub)); err != nil || len(entries) != 0 {
@@ -167,5 +157,13 @@ func TestKilledPullIsRepeated(t *testing.T) {
 	}
 	if left, err := os.ReadDir(filepath.Join(root, "tmp")); err != nil || len(left) != 0 {
 		t.Errorf("afterwards tmp has %v, %v", left, err)
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

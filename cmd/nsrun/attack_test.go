@@ -47,9 +47,7 @@ func TestExecAttack(t *testing.T) {
 
 func digest(t *testing.T, file string) [sha256.Size]byte {
 	data, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return sha256.Sum256(data)
 }
 
@@ -59,9 +57,7 @@ func attacked(t *testing.T, nsrun, attack string, flags []string) {
 	dir := t.TempDir()
 	root := filepath.Join(dir, "root")
 	busybox(t, root)
-	if err := os.Link(attack, filepath.Join(root, "attack")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Link(attack, filepath.Join(root, "attack")))
 	command := func(args ...string) *exec.Cmd {
 		cmd := exec.Command(nsrun, args...)
 		cmd.Env = []string{"PATH=/bin:/usr/bin", "NSRUN_DIR=" + filepath.Join(dir, "state"), "HIDDEN=SECRET-OF-THE-MACHINE"}
@@ -75,14 +71,10 @@ func attacked(t *testing.T, nsrun, attack string, flags []string) {
 	lair := command(args...)
 	// The container's own environment hasn't the secret: --env-host isn't given.
 	said, err := os.Create(filepath.Join(dir, "said"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer said.Close()
 	lair.Stdout, lair.Stderr = said, said
-	if err := lair.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, lair.Start())
 	defer func() {
 		lair.Process.Kill()
 		lair.Wait()
@@ -112,9 +104,7 @@ func attacked(t *testing.T, nsrun, attack string, flags []string) {
 		})
 	}
 	group.Wait()
-	if err := os.WriteFile(filepath.Join(root, "stop"), nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(root, "stop"), nil, 0o644))
 	if !within(30*time.Second, func() bool { return strings.Contains(text(), "caught ") }) {
 		t.Fatalf("the attacker doesn't end:\n%.3000s", text())
 	}

@@ -37,9 +37,7 @@ func TestCgroupLayouts(t *testing.T) {
 		:`
 	link := filepath.Join(m.dir, "root/bin/")
 	for _, applet := range strings.Fields("cut find sed") {
-		if err := os.Symlink("busybox", filepath.Join(link, applet)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Symlink("busybox", filepath.Join(link, applet)))
 	}
 	user := fmt.Sprintf("setpriv --reuid %d --regid %[1]d --clear-groups ", ordinaryID)
 	for _, layout := range cgroupLayouts {
@@ -81,9 +79,7 @@ func TestCgroupLayouts(t *testing.T) {
 func TestCgroupLimitActs(t *testing.T) {
 	m := newManager(t)
 	group := pidsGroup(t)
-	if err := os.WriteFile(filepath.Join(group, "pids.max"), []byte("30"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(group, "pids.max"), []byte("30"), 0o644))
 	const script = `i=0; while [ $i -lt 60 ]; do i=$((i+1)); sleep 20 & done; echo all started`
 	cmd := exec.Command("sh", "-c", `echo $$ >"$0/cgroup.procs" && exec nsrun "$@"`, group)
 	cmd.Args = append(cmd.Args, m.run("--rm", "sh", "-c", script)...)
@@ -121,26 +117,20 @@ func pidsGroup(t *testing.T) string {
 func TestProgramsSeeTheirLimit(t *testing.T) {
 	m := newUserManager(t)
 	for _, applet := range []string{"cut", "find"} {
-		if err := os.Symlink("busybox", filepath.Join(m.dir, "root/bin", applet)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Symlink("busybox", filepath.Join(m.dir, "root/bin", applet)))
 	}
 	at, file := "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
 	if _, err := os.Stat(at); err != nil {
 		at, file = "/sys/fs/cgroup", "memory.max"
 	}
 	group := filepath.Join(at, fmt.Sprintf("nsrun-test-%d", os.Getpid()))
-	if err := os.Mkdir(group, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Mkdir(group, 0o755))
 	t.Cleanup(func() {
 		if err := os.Remove(group); err != nil {
 			t.Errorf("left behind: %v", err)
 		}
 	})
-	if err := os.WriteFile(filepath.Join(group, file), []byte("536870912"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(group, file), []byte("536870912"), 0o644))
 	inside := filepath.Join(at, file)
 	// A JVM wants each of these in its table of mounts, at the root of what it sees.
 	script := `cat ` + inside + `; find /sys/fs/cgroup -mindepth 2 -type d; echo 1G >` + inside + `
@@ -148,9 +138,7 @@ func TestProgramsSeeTheirLimit(t *testing.T) {
 	var mounts []string
 	if file == "memory.limit_in_bytes" {
 		own, err := os.ReadFile("/proc/self/cgroup")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for line := range strings.Lines(string(own)) {
 			name := strings.Split(line, ":")[1]
 			if slices.ContainsFunc(strings.Split(name, ","), func(c string) bool { return strings.HasPrefix(c, "cpu") || c == "memory" }) {

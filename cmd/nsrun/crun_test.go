@@ -83,17 +83,11 @@ func crun(t *testing.T, b *bench, user bool) *exec.Cmd {
 	t.Helper()
 	dir := t.TempDir()
 	for up := dir; up != os.TempDir() && up != "/"; up = filepath.Dir(up) { // the container's root isn't ours
-		if err := os.Chmod(up, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Chmod(up, 0o755))
 	}
 	text, err := json.Marshal(ociConfig(t, b.root(), user))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "config.json"), text, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(dir, "config.json"), text, 0o644))
 	const script = `mount -t cgroup2 none /sys/fs/cgroup; exec crun --root "$0/state" --cgroup-manager=disabled run --bundle "$0" "$1"`
 	return exec.Command("unshare", "--mount", "--propagation", "private", "--", "sh", "-ec", script, dir, fmt.Sprintf("nsrun-test-%d", os.Getpid()))
 }
@@ -136,9 +130,7 @@ func ociConfig(t *testing.T, root string, user bool) *specs.Spec {
 		c.Mounts = append(c.Mounts, specs.Mount{Destination: f[0], Type: f[1], Source: f[1], Options: strings.Split(f[2], ",")})
 	}
 	filter, err := moby.GetDefaultProfile(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	c.Linux.Seccomp = filter
 	return c
 }

@@ -46,19 +46,13 @@ func TestCVE_2019_5736(t *testing.T) {
 		"bin/through-link": "#!/bin/link version\n",
 	}
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(root, name), []byte(text), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o755))
 	}
 	for _, name := range []string{"link", "nsrun"} {
-		if err := os.Symlink("/proc/self/exe", filepath.Join(root, "bin", name)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Symlink("/proc/self/exe", filepath.Join(root, "bin", name)))
 	}
 	before, err := os.ReadFile(program)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, userns := range []string{"--userns=host", "--rm"} {
 		for _, argv := range []string{
 			"/proc/self/exe version", "/proc/1/exe version", "/proc/thread-self/exe version", "/bin/link version", "link version", "nsrun pull x",
@@ -89,9 +83,7 @@ func TestCVE_2020_15257(t *testing.T) {
 	program, root := realNsrun(t)
 	name := fmt.Sprintf("nsrun-test-%d", os.Getpid())
 	listener, err := net.Listen("unix", "@"+name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer listener.Close()
 	if seen, err := os.ReadFile("/proc/net/unix"); err != nil || !strings.Contains(string(seen), name) {
 		t.Fatalf("the machine's own list lacks it: %v", err)
@@ -109,13 +101,9 @@ func TestCVE_2024_45310(t *testing.T) {
 	dir := t.TempDir()
 	shared, away, data := filepath.Join(dir, "shared"), filepath.Join(dir, "away"), filepath.Join(dir, "data")
 	for _, d := range []string{shared, away, data, filepath.Join(shared, "dir")} {
-		if err := os.Mkdir(d, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Mkdir(d, 0o755))
 	}
-	if err := os.Symlink(away, filepath.Join(shared, "link")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Symlink(away, filepath.Join(shared, "link")))
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -166,25 +154,17 @@ func TestCVE_2025_52881(t *testing.T) {
 	}
 	evil := filepath.Join(shared, "evil")
 	for _, d := range []string{filepath.Join(shared, "proc"), filepath.Dir(filepath.Join(evil, setting))} {
-		if err := os.MkdirAll(d, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.MkdirAll(d, 0o755))
 	}
 	decoy, err := os.OpenFile(filepath.Join(evil, setting), os.O_RDWR|os.O_CREATE, 0o666)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer decoy.Close()
 	if _, err := decoy.WriteString("decoy"); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink("evil", filepath.Join(shared, "link")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Symlink("evil", filepath.Join(shared, "link")))
 	machine, err := os.ReadFile("/proc/" + setting)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)

@@ -35,15 +35,11 @@ func (m *manager) lair(flags ...string) (pid int) {
 func (m *manager) inside(script string) (cmd *exec.Cmd, said transcript) {
 	m.t.Helper()
 	file, err := os.CreateTemp(m.dir, "said")
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	must(m.t, err)
 	m.t.Cleanup(func() { file.Close() })
 	cmd, said = m.command(nil, "exec", "web", "sh", "-c", script), transcript{file}
 	cmd.Stdout, cmd.Stderr = file, file
-	if err := cmd.Start(); err != nil {
-		m.t.Fatal(err)
-	}
+	must(m.t, cmd.Start())
 	m.until("the program is up", func() bool { return strings.Contains(said.String(), "up\n") })
 	return cmd, said
 }
@@ -125,9 +121,7 @@ func TestExecWithoutUserNamespace(t *testing.T) {
 			want := "0\nCapEff:\t" + statField(t, first, "CapBnd") + "\n"
 			for _, ns := range strings.Fields("cgroup ipc mnt net pid user uts") {
 				link, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/%s", first, ns))
-				if err != nil {
-					t.Fatal(err)
-				}
+				must(t, err)
 				want += link + "\n"
 			}
 			if code != 0 || !strings.HasPrefix(out, want) {
@@ -149,21 +143,13 @@ type pty struct {
 func newPTY(t *testing.T) *pty {
 	t.Helper()
 	master, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { unix.Close(master) })
-	if err := unix.IoctlSetPointerInt(master, unix.TIOCSPTLCK, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, unix.IoctlSetPointerInt(master, unix.TIOCSPTLCK, 0))
 	number, err := unix.IoctlGetInt(master, unix.TIOCGPTN)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	slave, err := os.OpenFile("/dev/pts/"+strconv.Itoa(number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { slave.Close() })
 	p := &pty{t: t, master: master, slave: slave}
 	p.size(33, 77)
@@ -171,9 +157,7 @@ func newPTY(t *testing.T) *pty {
 }
 
 func (p *pty) size(rows, columns uint16) {
-	if err := unix.IoctlSetWinsize(p.master, unix.TIOCSWINSZ, &unix.Winsize{Row: rows, Col: columns}); err != nil {
-		p.t.Fatal(err)
-	}
+	must(p.t, unix.IoctlSetWinsize(p.master, unix.TIOCSWINSZ, &unix.Winsize{Row: rows, Col: columns}))
 }
 
 func (p *pty) typed(keys string) {
@@ -221,9 +205,7 @@ func TestTerminal(t *testing.T) {
 func TestDevelopersTerminal(t *testing.T) {
 	m := newUserManager(t)
 	work := filepath.Join(m.dir, "work")
-	if err := errors.Join(os.Mkdir(work, 0o755), os.Chown(work, ordinaryID, ordinaryID)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.Mkdir(work, 0o755), os.Chown(work, ordinaryID, ordinaryID)))
 	for _, user := range []string{strconv.Itoa(ordinaryID), "0"} {
 		atTerminal(t, m, []string{
 			"run", "--rm", "-it", "--user", user, "-v", work + ":/workdir", "-w", "/workdir", "--rootfs", filepath.Join(m.dir, "root"),
@@ -241,9 +223,7 @@ func TestDevelopersTerminal(t *testing.T) {
 func TestDevelopersVolumeInRootsSystem(t *testing.T) {
 	m := newUserManager(t)
 	root := filepath.Join(m.dir, "root")
-	if err := os.Chown(root, 0, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Chown(root, 0, 0))
 	work := filepath.Join(m.dir, "state")
 	out, code := m.nsrun("run", "--rm", "--network=none", "-v", work+":/new/workdir", "-w", "/new/workdir", "--rootfs", root, "sh", "-c", "echo fine >made; cat made")
 	if code != 0 || out != "fine\n" {
@@ -265,15 +245,11 @@ func TestDevelopersVolumeInRootsSystem(t *testing.T) {
 func atTerminal(t *testing.T, m *manager, args []string, user string) {
 	p := newPTY(t)
 	before, err := unix.IoctlGetTermios(p.master, unix.TCGETS)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	cmd := m.command([]string{"TERM=strange"}, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = p.slave, p.slave, p.slave
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true, Credential: m.user}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Start())
 	timer := time.AfterFunc(40*time.Second, func() { cmd.Process.Kill() })
 	defer timer.Stop()
 	p.typed("busybox tty; busybox stty size; stat -c %u /dev/pts/0; echo $TERM.\n")
@@ -345,9 +321,7 @@ func TestExecIsInTheUnitsCgroup(t *testing.T) {
 		t.Run(tree, func(t *testing.T) {
 			m := newManager(t)
 			script := filepath.Join(m.dir, "script")
-			if err := os.WriteFile(script, []byte(cgroupScript), 0o755); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.WriteFile(script, []byte(cgroupScript), 0o755))
 			cmd := m.command(nil)
 			cmd.Args = []string{"unshare", "--mount", "sh", "-u", script, tree, filepath.Join(m.dir, "nsrun"), filepath.Join(m.dir, "root")}
 			cmd.Path = "/usr/bin/unshare"

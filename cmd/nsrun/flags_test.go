@@ -125,16 +125,12 @@ func TestFlagsOfRun(t *testing.T) {
 
 func TestAskedMounts(t *testing.T) {
 	here, err := filepath.Abs("data")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	o := &runOptions{
 		volumes: []string{"./data:/a", ".:/here", "box:/b", "/c"}, tmpfs: []string{"/d:size=1m"},
 		mountings: []string{"type=tmpfs,target=/e", "type=bind,source=/srv,target=/f"}, devices: []string{"-/dev/fuse"},
 	}
-	if err := o.parseMounts(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, o.parseMounts())
 	var got []string
 	for _, v := range o.spec.Volumes {
 		got = append(got, fmt.Sprint(v.Source, v.Name, " at ", v.Target, ", exists ", v.Exists, ", fill ", v.Fill))
@@ -212,9 +208,7 @@ func TestUnitOf(t *testing.T) {
 func TestEnvironment(t *testing.T) {
 	t.Setenv("NSRUN_TEST_PASSED", "on")
 	file := filepath.Join(t.TempDir(), "env")
-	if err := os.WriteFile(file, []byte("\ufeffA=file\nB=file\nNSRUN_TEST_PASSED\nNSRUN_TEST_ABSENT\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, []byte("\ufeffA=file\nB=file\nNSRUN_TEST_PASSED\nNSRUN_TEST_ABSENT\n"), 0o600))
 	o := &runOptions{env: []string{"B=flag", "NOT_SET_ANYWHERE"}, envFiles: []string{file}}
 	o.spec.Hostname = "box"
 	got, err := o.environment([]string{"A=image", "PATH=/bin"})

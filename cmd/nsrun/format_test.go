@@ -154,9 +154,7 @@ func everyVerbHasHelp(t *testing.T, imageProgram bool) {
 // TestFullOutputIsAFailure: output that could not be written is an error.
 func TestFullOutputIsAFailure(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer full.Close()
 	for _, args := range [][]string{{"--help"}, {"run", "--help"}, {"version"}} {
 		var said strings.Builder

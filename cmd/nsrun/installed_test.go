@@ -14,9 +14,7 @@ func TestInstalledProgramWorksThroughItsLink(t *testing.T) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "nsrun-full")
 	buildAs(t, filepath.Join(dir, "nsrun"), ".")
-	if err := os.Symlink("nsrun", program); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Symlink("nsrun", program))
 	nsrun := func(args ...string) (string, int) {
 		cmd := exec.Command(program, args...)
 		cmd.Env = []string{"PATH=/usr/bin:/bin", "NSRUN_DIR=" + filepath.Join(dir, "state")}
@@ -28,9 +26,7 @@ func TestInstalledProgramWorksThroughItsLink(t *testing.T) {
 	}
 	busybox(t, filepath.Join(dir, "root"))
 	profile := filepath.Join(dir, "profile.json")
-	if err := os.WriteFile(profile, []byte(`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["sethostname"],"action":"SCMP_ACT_ERRNO"}]}`), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(profile, []byte(`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["sethostname"],"action":"SCMP_ACT_ERRNO"}]}`), 0o644))
 	for _, row := range []struct {
 		args string
 		code int

@@ -44,29 +44,19 @@ func newBench(t *testing.T) *bench {
 	needRoot(t)
 	b := &bench{t: t, dir: t.TempDir()}
 	for up := b.dir; up != os.TempDir() && up != "/"; up = filepath.Dir(up) { // for users other than root
-		if err := os.Chmod(up, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Chmod(up, 0o755))
 	}
 	busybox(t, b.root())
 	// The mount points are there, as crun and an ordinary user can't make them.
 	for _, dir := range []string{"dev", "proc", "sys", "etc", "tmp"} {
-		if err := os.Mkdir(filepath.Join(b.root(), dir), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Mkdir(filepath.Join(b.root(), dir), 0o755))
 	}
 	buildAs(t, filepath.Join(b.root(), "bin/inspect"), "./testdata/inspect")
 	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	copied, err := os.ReadFile(self) // an ordinary user may not get at the test's own directory
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(b.program(), copied, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, os.WriteFile(b.program(), copied, 0o755))
 	return b
 }
 
@@ -84,12 +74,8 @@ func (b *bench) nsrun(args ...string) *exec.Cmd {
 	state := filepath.Join(b.dir, "state")
 	if b.user != nil {
 		state = filepath.Join(b.dir, fmt.Sprint("state-", b.user.Uid))
-		if err := os.MkdirAll(state, 0o700); err != nil {
-			b.t.Fatal(err)
-		}
-		if err := os.Chown(state, int(b.user.Uid), int(b.user.Gid)); err != nil {
-			b.t.Fatal(err)
-		}
+		must(b.t, os.MkdirAll(state, 0o700))
+		must(b.t, os.Chown(state, int(b.user.Uid), int(b.user.Gid)))
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: b.user}
 	}
 	cmd.Env = []string{"PATH=/bin:/usr/bin", raceExit, "NSRUN_DIR=" + state}
@@ -188,9 +174,7 @@ func TestIsolation(t *testing.T) {
 // fixedDir returns a directory on a file system that can't map ids. Overlay can, on newer kernels.
 func fixedDir(t *testing.T) string {
 	dir := t.TempDir()
-	if err := unix.Mount("none", dir, "ramfs", 0, "mode=755"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, unix.Mount("none", dir, "ramfs", 0, "mode=755"))
 	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
 	return dir
 }
@@ -278,18 +262,12 @@ func TestSetuid(t *testing.T) {
 	b := newBench(t)
 	suid := filepath.Join(b.root(), "bin/suid")
 	data, err := os.ReadFile(filepath.Join(b.root(), "bin/inspect"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(suid, data, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, os.WriteFile(suid, data, 0o755))
 	if err := os.Chmod(suid, 0o4755); err != nil { // WriteFile goes through the umask
 		t.Fatal(err)
 	}
-	if err := os.Chmod(suid, 0o755|os.ModeSetuid); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Chmod(suid, 0o755|os.ModeSetuid))
 	for _, row := range []struct {
 		flags string
 		want  string
@@ -327,16 +305,12 @@ func TestFileRights(t *testing.T) {
 	if err == nil {
 		err = os.Chmod(file, 0o755|os.ModeSetgid)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	const version2, effective = 0x02000000, 1
 	capability := make([]byte, 20)
 	binary.LittleEndian.PutUint32(capability, version2|effective)
 	binary.LittleEndian.PutUint32(capability[4:], 1<<unix.CAP_IPC_LOCK)
-	if err := unix.Setxattr(file, "security.capability", capability, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, unix.Setxattr(file, "security.capability", capability, 0))
 	for _, row := range []struct{ flags, caps, gid string }{
 		{"--cap-add=IPC_LOCK", "0000000000004000", "8 5 5 5"},
 		{"--cap-add=IPC_LOCK --security-opt=no-new-privileges", "0000000000000000", "8 8 8 8"},
@@ -362,14 +336,10 @@ func TestFileRights(t *testing.T) {
 func TestRootInsideIsNobodyOutside(t *testing.T) {
 	b := newBench(t)
 	secret := filepath.Join(b.root(), "secret")
-	if err := os.WriteFile(secret, []byte("root's"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(secret, []byte("root's"), 0o600))
 	hold := b.hold("one")
 	uid, err := os.ReadFile("/proc/" + strconv.Itoa(hold) + "/status")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	_, line, _ := strings.Cut(string(uid), "Uid:")
 	first, err := strconv.Atoi(strings.Fields(line)[0])
 	if err != nil || first < 0x80000 {
@@ -389,12 +359,8 @@ func (b *bench) hold(name string) int {
 	b.t.Helper()
 	cmd := b.nsrun("run", "--name", name, "--rm", "--rootfs", b.root(), "/bin/inspect", "hold", strconv.Itoa(sharedKey))
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		b.t.Fatal(err)
-	}
+	must(b.t, err)
+	must(b.t, cmd.Start())
 	b.t.Cleanup(func() {
 		cmd.Process.Kill()
 		cmd.Wait()
@@ -466,30 +432,20 @@ func TestForeignRoots(t *testing.T) {
 	for _, name := range []string{"proc", "sys", "dev"} {
 		for _, to := range []string{"/bin", "../../../../../../etc", "/" + name + "/self"} {
 			at := filepath.Join(b.root(), name)
-			if err := os.Remove(at); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.Symlink(to, at); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.Remove(at))
+			must(t, os.Symlink(to, at))
 			for _, overlay := range []string{"", ":O"} {
 				out, err := b.nsrun("run", "--rm", "--rootfs", b.root()+overlay, "/bin/inspect", "quick").CombinedOutput()
 				if err == nil || !strings.Contains(string(out), "no symbolic link may be there") {
 					t.Errorf("/%s leads to %s: %v\n%.300s", name, to, err, out)
 				}
 			}
-			if err := os.Remove(at); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.Mkdir(at, 0o755); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.Remove(at))
+			must(t, os.Mkdir(at, 0o755))
 		}
 	}
 	// /dev is always a fresh one: what the image has there is never looked at.
-	if err := os.Symlink("/etc", filepath.Join(b.root(), "dev/shm")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Symlink("/etc", filepath.Join(b.root(), "dev/shm")))
 	if m := b.inspect(nil, "quick").Mounts["/dev/shm"]; m.Type != "tmpfs" || !strings.Contains(m.Options, "noexec") {
 		t.Errorf("an image with a link for /dev/shm: %v", m)
 	}
@@ -501,9 +457,7 @@ func TestForeignRoots(t *testing.T) {
 		}
 	}
 	for name, to := range map[string]string{"toproc": "proc", "tosys": "/sys"} {
-		if err := os.Symlink(to, filepath.Join(b.root(), name)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Symlink(to, filepath.Join(b.root(), name)))
 		r := readReport(t, b.nsrun("run", "--rm", "--rootfs", b.root(), "--volume", b.root()+"/etc:/"+name, "/bin/inspect", "quick"))
 		if r.Mounts["/proc"].Type != "proc" || r.Mounts["/sys"].Type != "sysfs" {
 			t.Errorf("a volume on a link to %s: %v, %v", to, r.Mounts["/proc"], r.Mounts["/sys"])
@@ -518,9 +472,7 @@ func TestOwnProfile(t *testing.T) {
 	file := filepath.Join(b.dir, "profile.json")
 	const kin = `"archMap":[{"architecture":"SCMP_ARCH_X86_64","subArchitectures":["SCMP_ARCH_X86"]},{"architecture":"SCMP_ARCH_AARCH64","subArchitectures":["SCMP_ARCH_ARM"]}],`
 	const text = `{%s"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["mkdir","mkdirat"],"action":"SCMP_ACT_ERRNO","errnoRet":18}]}`
-	if err := os.WriteFile(file, fmt.Appendf(nil, text, kin), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, fmt.Appendf(nil, text, kin), 0o644))
 	call := func(kind string, number int) string {
 		out, err := b.nsrun("run", "--rm", "--rootfs", b.root(), "--security-opt", "seccomp="+file, "/bin/inspect", kind, fmt.Sprint(number), "-1", "-1", "-1").Output()
 		if err != nil {
@@ -551,9 +503,7 @@ func TestOwnProfile(t *testing.T) {
 		return
 	}
 	// It makes calls of i386's, too, which this one doesn't list.
-	if err := os.WriteFile(file, fmt.Appendf(nil, text, ""), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, fmt.Appendf(nil, text, ""), 0o644))
 	err = b.nsrun("run", "--rm", "--rootfs", b.root(), "--security-opt", "seccomp="+file, "/bin/inspect").Run()
 	if exit, ok := err.(*exec.ExitError); !ok || exit.ExitCode() != 128+int(unix.SIGSYS) {
 		t.Errorf("a program with calls of an architecture that isn't listed: %v, want it killed by SIGSYS", err)

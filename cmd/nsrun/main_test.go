@@ -101,9 +101,7 @@ func TestScripts(t *testing.T) {
 	program := func(t *testing.T, flags ...string) (bin string) {
 		program := build(t, flags...)
 		bin = filepath.Dir(program)
-		if err := os.Link(program, filepath.Join(bin, "docker")); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Link(program, filepath.Join(bin, "docker")))
 		return bin
 	}
 	t.Run("by descriptor", func(t *testing.T) { runScripts(t, "testdata/script", "", program(t)) })
@@ -166,5 +164,13 @@ func TestImports(t *testing.T) {
 		if slices.Contains(strings.Fields("net net/http crypto/tls regexp math/big encoding/gob text/template"), dep) {
 			t.Errorf("nsrun imports %s: too dear for every start of a container", dep)
 		}
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -95,27 +95,17 @@ const (
 
 func newMachine(t *testing.T, bin string) *machine {
 	goruntime.LockOSThread() // never unlocked: the thread's network goes with it
-	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		t.Fatal(err)
-	}
+	must(t, unix.Unshare(unix.CLONE_NEWNET))
 	m := &machine{T: t, bin: bin, root: filepath.Join(t.TempDir(), "root"), dir: t.TempDir()}
 	busybox(t, m.root)
 	for _, name := range strings.Fields("httpd ip wget nc ping ping6 timeout") {
-		if err := os.Symlink("busybox", filepath.Join(m.root, "bin", name)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Symlink("busybox", filepath.Join(m.root, "bin", name)))
 	}
-	if err := os.MkdirAll(filepath.Join(m.root, "etc"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.MkdirAll(filepath.Join(m.root, "etc"), 0o755))
 	for _, name := range []string{"hosts", "resolv.conf", "hostname"} {
-		if err := os.WriteFile(filepath.Join(m.root, "etc", name), nil, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(m.root, "etc", name), nil, 0o644))
 	}
-	if err := os.WriteFile(filepath.Join(m.root, "index.html"), []byte("hello\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(m.root, "index.html"), []byte("hello\n"), 0o644))
 	t.Cleanup(func() { // no record of a container stays behind, once its processes have gone
 		d, err := network.Open(network.RunDir)
 		if err != nil || !within(time.Minute, func() bool { m.nsrun("ps"); _, there, err := d.State(); return err == nil && !there }) {

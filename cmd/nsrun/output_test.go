@@ -18,29 +18,21 @@ import (
 var outputs = map[string]func(t *testing.T) (file *os.File, came func() string){
 	"a pipe": func(t *testing.T) (*os.File, func() string) {
 		r, w, err := os.Pipe()
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return w, func() string { w.Close(); return all(t, r) }
 	},
 	"a file": func(t *testing.T) (*os.File, func() string) {
 		f, err := os.OpenFile(filepath.Join(t.TempDir(), "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return f, func() string {
 			data, err := os.ReadFile(f.Name())
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			return string(data)
 		}
 	},
 	"a socket": func(t *testing.T) (*os.File, func() string) {
 		pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		near, far := os.NewFile(uintptr(pair[0]), "near"), os.NewFile(uintptr(pair[1]), "far")
 		return near, func() string { near.Close(); return all(t, far) }
 	},
@@ -56,9 +48,7 @@ var outputs = map[string]func(t *testing.T) (file *os.File, came func() string){
 func all(t *testing.T, r *os.File) string {
 	defer r.Close()
 	data, err := io.ReadAll(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return string(data)
 }
 
@@ -120,9 +110,7 @@ func TestRun_OutputThatNobodyReads(t *testing.T) {
 				if kind == "socket" {
 					pair, err = unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 				}
-				if err != nil {
-					t.Fatal(err)
-				}
+				must(t, err)
 				head, near := os.NewFile(uintptr(pair[0]), "head"), os.NewFile(uintptr(pair[1]), "near")
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 				defer cancel()
@@ -130,9 +118,7 @@ func TestRun_OutputThatNobodyReads(t *testing.T) {
 				line := b.nsrun(args...)
 				cmd := exec.CommandContext(ctx, line.Path, line.Args[1:]...)
 				cmd.Env, cmd.Stdout, cmd.Stderr = line.Env, near, near
-				if err := cmd.Start(); err != nil {
-					t.Fatal(err)
-				}
+				must(t, cmd.Start())
 				near.Close()
 				if n, err := head.Read(make([]byte, 2)); n == 0 {
 					t.Error(err)
@@ -168,14 +154,10 @@ func TestRun_OutputThatDoesNotFit(t *testing.T) {
 	needRoot(t)
 	b := newBench(t)
 	dir := t.TempDir()
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"))
 	defer unix.Unmount(dir, unix.MNT_DETACH)
 	file, err := os.Create(filepath.Join(dir, "dump"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer file.Close()
 	var said strings.Builder
 	cmd := b.nsrun("run", "--rm", "--network=none", "--rootfs", b.root(), "sh", "-c", "dd if=/dev/zero bs=1k count=300 2>/dev/null; true")

@@ -36,9 +36,7 @@ func TestWithoutAssembly(t *testing.T) {
 			b.t = t
 			name := strings.ReplaceAll(filepath.Base(b.program()), ".", "-") + "-joined"
 			run := b.nsrun("run", "--rm", "--network=none", "--name", name, "--rootfs", b.root(), "/bin/sleep", "1000")
-			if err := run.Start(); err != nil {
-				t.Fatal(err)
-			}
+			must(t, run.Start())
 			defer run.Wait()
 			defer func() { _ = b.nsrun("kill", name).Run() }()
 			for until := time.Now().Add(20 * time.Second); b.nsrun("exec", name, "/bin/true").Run() != nil; {
@@ -76,12 +74,8 @@ func fieldsOf(t *testing.T, r report) map[string]any {
 		}
 	}
 	data, err := json.Marshal(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var fields map[string]any
-	if err := json.Unmarshal(data, &fields); err != nil {
-		t.Fatal(err)
-	}
+	must(t, json.Unmarshal(data, &fields))
 	return fields
 }

@@ -74,22 +74,16 @@ LogOpt=tag=web
 		"a fresh pull": "[Container]\nImage=a\nPull=always\n",
 	} {
 		f, err := unit.Parse("web.service", []byte(text))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		r, err := container.Render("web.service", f)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if f, err = unit.Parse("web.service", r.Text); err != nil {
 			t.Fatal(err)
 		}
 		for _, key := range []string{"ExecStartPre", "ExecStart", "ExecReload", "ExecStop"} {
 			for _, v := range f.Values("Service", key) {
 				_, argv, err := unit.SplitCommand(v.Text)
-				if err != nil {
-					t.Fatal(err)
-				}
+				must(t, err)
 				if err := takes(argv[1:]); err != nil {
 					t.Errorf("%s: %s=%s: %v", name, key, v.Text, err)
 				}
@@ -130,9 +124,7 @@ func TestUnitsTakeWhatRunTakes(t *testing.T) {
 			continue
 		}
 		l, err := container.Load("web.service", []byte(text))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		start, _ := l.File.Last("Service", "ExecStart")
 		_, argv, err := unit.SplitCommand(start.Text)
 		if err == nil && f.Name != "label-file" && f.Name != "env-file" {
@@ -161,9 +153,7 @@ func TestPortsAreReadAlike(t *testing.T) {
 		"0", "65536", "-1", "+1", "80-", "-80", "80-79", "0-9", "1-2-3", "web", "80/", "80/icmp", "1-65536", "0x50", "8_0", "080",
 	} {
 		f, err := unit.Parse("web.service", []byte("[Container]\nImage=a\nNetwork=host\nPublishPort="+port+"\n"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		_, rendered := container.Render("web.service", f)
 		o := &runOptions{spec: runtime.Spec{Network: "host"}, networking: networkOptions{publish: []string{port}}}
 		if run := o.checkNetwork(); (rendered == nil) != (run == nil) {
@@ -185,9 +175,7 @@ func TestProcessIsReadAlike(t *testing.T) {
 	} {
 		for _, value := range strings.Fields(row.values) {
 			f, err := unit.Parse("web.service", []byte("[Container]\nImage=a\n"+row.key+"="+value+"\n"))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			_, rendered := container.Render("web.service", f)
 			if run := takes([]string{"run", "--" + row.flag + "=" + value, "a"}); (rendered == nil) != (run == nil) {
 				t.Errorf("%s=%s: the unit %v, run %v; want both or neither", row.key, value, rendered, run)

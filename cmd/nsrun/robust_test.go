@@ -36,9 +36,7 @@ func (m *manager) install(program string) {
 	m.t.Helper()
 	to := filepath.Join(m.dir, "nsrun")
 	os.Remove(to)
-	if err := os.Link(program, to); err != nil {
-		m.t.Fatal(err)
-	}
+	must(m.t, os.Link(program, to))
 }
 
 // pull brings an image into the manager's store, as the user that its nsrun is.
@@ -46,13 +44,9 @@ func (m *manager) pull(ref, host string) {
 	m.t.Helper()
 	conf := fmt.Sprintf("[Registry docker.io]\nLocation=%s\n[Registry %[1]s]\nInsecure=plaintext\n", host)
 	registries, err := image.ParseRegistries("test", []byte(conf))
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	must(m.t, err)
 	store, err := image.Open(filepath.Join(m.dir, "state/images"))
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	must(m.t, err)
 	p := pull.New(pull.Config{Store: store, Registries: registries})
 	defer p.Close()
 	if _, _, err := p.Pull(m.t.Context(), ref); err != nil {
@@ -64,9 +58,7 @@ func (m *manager) pull(ref, host string) {
 	err = filepath.WalkDir(store.Dir(), func(file string, _ os.DirEntry, err error) error {
 		return errors.Join(err, os.Lchown(file, int(m.user.Uid), int(m.user.Gid)))
 	})
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	must(m.t, err)
 }
 
 // nothingLeft looks for what dead containers may leave. What the last kill left
@@ -239,9 +231,7 @@ func (m *manager) killAfter(limit time.Duration, env []string, handedOver bool, 
 	}
 	cmd := m.command(env, args...)
 	cmd.Stdout, cmd.Stderr = nil, nil // it may say what it likes
-	if err := cmd.Start(); err != nil {
-		m.t.Fatal(err)
-	}
+	must(m.t, cmd.Start())
 	timer := time.AfterFunc(limit, func() { cmd.Process.Kill() })
 	cmd.Wait()
 	timer.Stop()
@@ -258,9 +248,7 @@ func TestKilledWhileItsChildIsSlow(t *testing.T) {
 	}
 	for range 100 {
 		first := run("sleep", "1000")
-		if err := first.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, first.Start())
 		child := m.stopInSetUp()
 		first.Process.Kill()
 		first.Wait()
@@ -271,9 +259,7 @@ func TestKilledWhileItsChildIsSlow(t *testing.T) {
 			continue
 		}
 		second := run("true")
-		if err := second.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, second.Start())
 		timer := time.AfterFunc(300*time.Millisecond, func() { unix.Kill(child, unix.SIGCONT) })
 		if err := second.Wait(); err != nil {
 			t.Errorf("a start while the child of one that was killed is slow: %v\n%s", err, m.output)
@@ -323,9 +309,7 @@ func TestManyAtOnce(t *testing.T) {
 	m.pull("busybox", host)
 	start := func(i int) *exec.Cmd {
 		cmd := m.command(nil, "run", "--rm", "--network=none", "busybox", "sh", "-c", fmt.Sprintf("exit %d", i%120+1))
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, cmd.Start())
 		return cmd
 	}
 	end := func(i int, cmd *exec.Cmd) {
@@ -363,9 +347,7 @@ func TestManyHandedOverAtOnce(t *testing.T) {
 	var running []*exec.Cmd
 	for i := range parallel {
 		cmd := m.command([]string{"NOTIFY_SOCKET=" + filepath.Join(m.dir, "notify")}, m.run("--rm", "sh", "-c", fmt.Sprintf("exit %d", i%120+1))...)
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, cmd.Start())
 		want[cmd.Process.Pid] = i%120 + 1
 		running = append(running, cmd)
 	}
@@ -377,9 +359,7 @@ func TestManyHandedOverAtOnce(t *testing.T) {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			continue
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if pid, err := strconv.Atoi(strings.TrimPrefix(text, "MAINPID=")); err == nil {
 			mains = append(mains, pid)
 			code[pid] = want[sender]

@@ -19,9 +19,7 @@ func TestAppArmorOption(t *testing.T) {
 		{"N\n", "docker-default", "", "this kernel runs without AppArmor"},
 		{"N\n", "unconfined", "", ""},
 	} {
-		if err := os.WriteFile(on, []byte(row.text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(on, []byte(row.text), 0o644))
 		var s runtime.Spec
 		err := appArmorOpt(&s, row.value, on)
 		if s.AppArmor != row.want || (err == nil) != (row.err == "") || err != nil && !strings.Contains(err.Error(), row.err) {

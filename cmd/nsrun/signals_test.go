@@ -47,31 +47,21 @@ func TestReloadDuringSetUp(t *testing.T) {
 		t.Fatalf("exit %d: %s", code, out)
 	}
 	lock, err := os.Open(filepath.Join(m.dir, "state/lock"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer lock.Close()
 	for _, handedOver := range []bool{false, true} {
-		if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
-			t.Fatal(err)
-		}
+		must(t, unix.Flock(int(lock.Fd()), unix.LOCK_EX))
 		env := []string{}
 		if handedOver {
 			env = append(env, "NOTIFY_SOCKET="+filepath.Join(m.dir, "notify"))
 		}
 		cmd := m.command(env, m.run("--rm", "--name", "web", "sh", "-c", "exit 7")...)
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, cmd.Start())
 		waitsForLock(t, cmd.Process.Pid)
 		for _, sig := range []unix.Signal{unix.SIGHUP, unix.SIGUSR1, unix.SIGUSR2} {
-			if err := unix.Kill(cmd.Process.Pid, sig); err != nil {
-				t.Fatal(err)
-			}
+			must(t, unix.Kill(cmd.Process.Pid, sig))
 		}
-		if err := unix.Flock(int(lock.Fd()), unix.LOCK_UN); err != nil {
-			t.Fatal(err)
-		}
+		must(t, unix.Flock(int(lock.Fd()), unix.LOCK_UN))
 		if !handedOver {
 			if cmd.Wait(); cmd.ProcessState.ExitCode() != 7 {
 				t.Errorf("by hand: %v, want the program's exit 7\n%s", cmd.ProcessState, m.output)
@@ -105,18 +95,12 @@ func TestStopOfSimpleUnitIsClean(t *testing.T) {
 		}
 		cmd.Stdout = nil
 		out, err := cmd.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
+		must(t, cmd.Start())
 		if _, err := out.Read(make([]byte, 3)); err != nil {
 			t.Fatalf("%s: %v\n%s", row.name, err, m.output)
 		}
-		if err := unix.Kill(cmd.Process.Pid, unix.SIGTERM); err != nil {
-			t.Fatal(err)
-		}
+		must(t, unix.Kill(cmd.Process.Pid, unix.SIGTERM))
 		cmd.Wait()
 		status := cmd.ProcessState.Sys().(syscall.WaitStatus)
 		switch {

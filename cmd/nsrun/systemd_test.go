@@ -40,24 +40,16 @@ func newManager(t *testing.T) *manager {
 	m := &manager{t: t, dir: t.TempDir()}
 	busybox(t, filepath.Join(m.dir, "root"))
 	file, err := os.OpenFile(filepath.Join(m.dir, "output"), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { file.Close() })
 	m.output = transcript{file}
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(m.dir, "notify"), Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { socket.Close() })
 	raw, err := socket.SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PASSCRED, 1) })
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	m.socket = socket
 	return m
 }
@@ -66,9 +58,7 @@ func newManager(t *testing.T) *manager {
 func (m *manager) command(env []string, args ...string) *exec.Cmd {
 	m.t.Helper()
 	self, err := os.Executable()
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	must(m.t, err)
 	// The shell becomes nsrun, so that SYSTEMD_EXEC_PID is right. testscript's
 	// main looks at the name it is called by.
 	link := filepath.Join(m.dir, "nsrun")
@@ -116,9 +106,7 @@ func (m *manager) message(limit time.Duration) (text string, sender int, err err
 func (m *manager) handOver(args ...string) (pid int, ready bool) {
 	m.t.Helper()
 	cmd := m.command([]string{"NOTIFY_SOCKET=" + filepath.Join(m.dir, "notify")}, args...)
-	if err := cmd.Start(); err != nil {
-		m.t.Fatal(err)
-	}
+	must(m.t, cmd.Start())
 	return m.takeOver(cmd)
 }
 
@@ -201,9 +189,7 @@ func reap(t *testing.T, pid int) unix.WaitStatus {
 func statField(t *testing.T, pid int, key string) string {
 	t.Helper()
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	_, rest, _ := strings.Cut("\n"+string(data), "\n"+key+":")
 	line, _, _ := strings.Cut(rest, "\n")
 	return strings.TrimSpace(line)
@@ -266,9 +252,7 @@ func TestMissingOrForbiddenProgramFailsTheStart(t *testing.T) {
 		program string
 		want    int
 	}{{"nosuch", 127}, {"/bin/nosuch", 127}, {"/bin", 126}, {"/etc", 126}} {
-		if err := os.MkdirAll(filepath.Join(m.dir, "root/etc"), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.MkdirAll(filepath.Join(m.dir, "root/etc"), 0o755))
 		pid, ready := m.handOver(m.run("--rm", row.program)...)
 		if status := reap(t, pid); ready || status.ExitStatus() != row.want {
 			t.Errorf("%s: ready %v, status %v; want not ready, exit %d", row.program, ready, status, row.want)
@@ -287,12 +271,8 @@ func TestProgramSaysItselfThatItIsReady(t *testing.T) {
 	cmd.Args[2] = "mount -t tmpfs none /run && mkdir /run/systemd && : >/run/systemd/notify && mount --bind '" +
 		filepath.Join(m.dir, "notify") + "' /run/systemd/notify && " + cmd.Args[2]
 	// The socket is everybody's, as systemd's is, and the container can't change that.
-	if err := os.Chmod(filepath.Join(m.dir, "notify"), 0o777); err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Chmod(filepath.Join(m.dir, "notify"), 0o777))
+	must(t, cmd.Start())
 	var said []string
 	pid := 0
 	for until := time.Now().Add(10 * time.Second); time.Now().Before(until); {
@@ -384,13 +364,9 @@ func TestStopWaitsForOneThatIgnoresTheSignal(t *testing.T) {
 func TestNsrunKilledBeforeTheGateLeavesNothing(t *testing.T) {
 	m := newManager(t)
 	cmd := m.command([]string{"NOTIFY_SOCKET=" + filepath.Join(m.dir, "notify")}, m.run("--name", "web", "--rm", "sleep", "100")...)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Start())
 	text, _, err := m.message(10 * time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	pid, _ := strconv.Atoi(strings.TrimPrefix(text, "MAINPID="))
 	cmd.Process.Kill()
 	cmd.Wait()
@@ -421,9 +397,7 @@ func TestStoppedWhileHandedOver(t *testing.T) {
 		{"nsrun and then the main process", nil, unix.SIGTERM, true},
 	} {
 		cmd := m.command([]string{"NOTIFY_SOCKET=" + filepath.Join(m.dir, "notify")}, m.run(append(row.flags, "--name", "web", "--rm", "sleep", "100")...)...)
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, cmd.Start())
 		text, _, err := m.message(10 * time.Second)
 		pid, numberErr := strconv.Atoi(strings.TrimPrefix(text, "MAINPID="))
 		if err != nil || numberErr != nil {
@@ -463,12 +437,8 @@ func TestKillingNsrunInAShellEndsTheProgram(t *testing.T) {
 		cmd := m.command(nil, m.run("--name", "web", "--rm", "--user", user, "sh", "-c", "echo up; sleep 100")...)
 		cmd.Stdout = nil
 		out, err := cmd.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
+		must(t, cmd.Start())
 		if _, err := out.Read(make([]byte, 3)); err != nil {
 			t.Fatalf("%v\n%s", err, m.output)
 		}
@@ -505,12 +475,8 @@ func TestSignalsReachTheProgram(t *testing.T) {
 		cmd.Args[2] = `exec "$0" "$@"` // in a shell; for a unit's main process see EndLike
 		cmd.Stdout = nil
 		out, err := cmd.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
+		must(t, cmd.Start())
 		if _, err := out.Read(make([]byte, 3)); err != nil {
 			t.Fatalf("%v\n%s", err, m.output)
 		}
@@ -541,9 +507,7 @@ func TestCleanupRemovesOnlyWhatWasToGo(t *testing.T) {
 		t.Errorf("ps -a:\n%s", out)
 	}
 	data, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if bytes.Contains(data, []byte(m.dir)) {
 		t.Errorf("mounts are left:\n%s", data)
 	}
@@ -563,13 +527,9 @@ func TestDetachedStaysWithItsUnit(t *testing.T) {
 func TestListenFDsAreHandedOn(t *testing.T) {
 	m := newManager(t)
 	socket := filepath.Join(m.dir, "first")
-	if err := os.WriteFile(socket, []byte("from the third descriptor\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(socket, []byte("from the third descriptor\n"), 0o600))
 	file, err := os.Open(socket)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer file.Close()
 	cmd := m.command(nil, m.run("--rm", "sh", "-c", "echo $LISTEN_FDS $LISTEN_PID $LISTEN_FDNAMES $NOTIFY_SOCKET; cat <&3; ls /proc/self/fd | wc -l")...)
 	cmd.Args[2] = `LISTEN_PID=$$ LISTEN_FDS=1 LISTEN_FDNAMES=web NOTIFY_SOCKET=/nowhere exec "$0" "$@"`

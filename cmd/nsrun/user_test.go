@@ -47,9 +47,7 @@ func TestWithoutRootScripts(t *testing.T) {
 	buildAs(t, filepath.Join(dir, "bin", "nsrun-image"), "../nsrun-image")
 	copyTree(t, "testdata/user", filepath.Join(dir, "scripts"))
 	itself := filepath.Join(dir, "itself") // see TestScripts
-	if err := errors.Join(os.Mkdir(itself, 0o755), os.Link(build(t), filepath.Join(itself, "nsrun"))); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.Mkdir(itself, 0o755), os.Link(build(t), filepath.Join(itself, "nsrun"))))
 	for overlay, bin := range map[string]string{"": "", "paths": itself} {
 		cmd := ordinaryCommand(t, dir, "-test.run=^"+t.Name()+"$", "-test.v")
 		cmd.Env = append(cmd.Env, "NSRUN_TEST_USER="+dir, "REGISTRY="+host, "NSRUN_OVERLAY="+overlay, "NSRUN_TEST_BIN="+bin)
@@ -70,25 +68,15 @@ func ordinaryDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	for up := dir; up != "/tmp" && up != "/"; up = filepath.Dir(up) {
-		if err := os.Chmod(up, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Chmod(up, 0o755))
 	}
 	self, err := os.ReadFile("/proc/self/exe")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, sub := range []string{"bin", "tmp", "home", "scripts"} {
-		if err := os.Mkdir(filepath.Join(dir, sub), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Chown(filepath.Join(dir, sub), ordinaryID, ordinaryID); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Mkdir(filepath.Join(dir, sub), 0o755))
+		must(t, os.Chown(filepath.Join(dir, sub), ordinaryID, ordinaryID))
 	}
-	if err := os.WriteFile(filepath.Join(dir, "bin", "program.test"), self, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(dir, "bin", "program.test"), self, 0o755))
 	return dir
 }
 
@@ -131,17 +119,13 @@ func runUserScripts(t *testing.T, dir string) {
 func copyTree(t *testing.T, from, to string) {
 	t.Helper()
 	files, err := os.ReadDir(from)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, f := range files {
 		data, err := os.ReadFile(filepath.Join(from, f.Name()))
 		if err == nil {
 			err = os.WriteFile(filepath.Join(to, f.Name()), data, 0o644)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 }
 
@@ -156,9 +140,7 @@ func serveBusybox(t *testing.T) (host string, busybox v1.Image) {
 		t.Fatal("busybox: not found; install busybox-static")
 	}
 	data, err := os.ReadFile(program)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	entries := []tar.Header{
 		{Name: "bin/", Typeflag: tar.TypeDir, Mode: 0o755},
 		{Name: "etc/", Typeflag: tar.TypeDir, Mode: 0o755},
@@ -200,9 +182,7 @@ func serveImages(t *testing.T) (host string) {
 		layers = append(layers, makeLayer(t, []tar.Header{{Name: fmt.Sprintf("srv/%d", i), Mode: 0o644}}, nil))
 	}
 	many, err := mutate.AppendLayers(base, layers...) // at once: each time all that is there is hashed
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	push(t, host+"/library/many", many, v1.Config{Cmd: []string{"sh", "-c", "ls /srv | wc -l"}})
 	return host
 }
@@ -210,9 +190,7 @@ func serveImages(t *testing.T) (host string) {
 func appendLayer(t *testing.T, to v1.Image, entries []tar.Header, program []byte) v1.Image {
 	t.Helper()
 	img, err := mutate.AppendLayers(to, makeLayer(t, entries, program))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return img
 }
 
@@ -232,18 +210,12 @@ func makeLayer(t *testing.T, entries []tar.Header, program []byte) v1.Layer {
 		if err == nil && h.Size > 0 {
 			_, err = w.Write(content)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, w.Close())
 	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(archive.Bytes())), nil },
 		tarball.WithCompressedCaching, tarball.WithCompressionLevel(gzip.BestSpeed))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return layer
 }
 
@@ -265,9 +237,7 @@ func newUserManager(t *testing.T) *manager {
 	m := newManager(t)
 	m.user = &syscall.Credential{Uid: ordinaryID, Gid: ordinaryID}
 	for dir := m.dir; dir != "/tmp" && dir != "/"; dir = filepath.Dir(dir) {
-		if err := os.Chmod(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Chmod(dir, 0o755))
 	}
 	// The test binary itself is in a directory that belongs to root.
 	self, err := os.ReadFile("/proc/self/exe")
@@ -280,9 +250,7 @@ func newUserManager(t *testing.T) *manager {
 	for _, file := range []string{"state", "root", "notify"} {
 		err = errors.Join(err, os.Chown(filepath.Join(m.dir, file), ordinaryID, ordinaryID))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return m
 }
 

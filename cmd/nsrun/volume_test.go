@@ -34,23 +34,15 @@ func TestVolumesOfKilledStarts(t *testing.T) {
 	}
 
 	lock, err := os.Open(filepath.Join(m.dir, "state/lock"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer lock.Close()
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
-		t.Fatal(err)
-	}
+	must(t, unix.Flock(int(lock.Fd()), unix.LOCK_EX))
 	cmd := m.command(nil, m.run("--name", "web", "-v", "/unnamed", "true")...)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Start())
 	waitsForLock(t, cmd.Process.Pid)
 	cmd.Process.Kill()
 	cmd.Wait()
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_UN); err != nil {
-		t.Fatal(err)
-	}
+	must(t, unix.Flock(int(lock.Fd()), unix.LOCK_UN))
 	if got := volumes(); got != mine {
 		t.Errorf("killed before there is a record: volumes %q, want %q", got, mine)
 	}
@@ -82,9 +74,7 @@ func waitsForLock(t *testing.T, pid int) {
 	}
 	if !within(10*time.Second, func() bool {
 		data, err := os.ReadFile("/proc/locks")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return slices.ContainsFunc(strings.Split(string(data), "\n"), waits)
 	}) {
 		t.Fatalf("process %d doesn't wait for a lock", pid)
@@ -97,13 +87,9 @@ func TestOptionU(t *testing.T) {
 	m := newManager(t)
 	data, outside := t.TempDir(), filepath.Join(t.TempDir(), "outside")
 	for _, file := range []string{outside, filepath.Join(data, "file")} {
-		if err := os.WriteFile(file, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(file, nil, 0o600))
 	}
-	if err := os.Symlink(outside, filepath.Join(data, "link")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Symlink(outside, filepath.Join(data, "link")))
 	out, code := m.nsrun(m.run("--rm", "-u", "1000:1001", "-v", data+":/data:U", "sh", "-c", "stat -c %u:%g /data /data/file && touch /data/file /data/new")...)
 	if want := "1000:1001\n1000:1001\n"; code != 0 || out != want {
 		t.Errorf("exit %d: %q, want %q", code, out, want)

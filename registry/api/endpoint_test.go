@@ -18,9 +18,7 @@ func serveAt(t *testing.T, calls http.HandlerFunc) (endpoint string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasSuffix(r.URL.Path, "/version") {
 			calls(w, r)
@@ -57,9 +55,7 @@ func TestAChangeIsAskedForOnce(t *testing.T) {
 			c.answer(w)
 		})
 		client, err := Dial(serveAt(t, starts)+","+other, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		client.StartWait = 3 * startAgain
 		if _, err := client.Apply(t.Context(), Apply{}); ExitCode(err) != c.exit || asked.Load() != 1 {
 			t.Errorf("%s: asked %d times, exit %d, %v; want once, exit %d", name, asked.Load(), ExitCode(err), err, c.exit)
@@ -71,9 +67,7 @@ func TestAChangeIsAskedForOnce(t *testing.T) {
 // Ending the wait for a control machine that is starting interrupts the call.
 func TestWaitForAStartIsInterrupted(t *testing.T) {
 	client, err := Dial(serveAt(t, starts), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer client.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	client.StartWait, client.Starting = time.Minute, cancel

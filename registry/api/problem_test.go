@@ -20,9 +20,7 @@ func TestErrorsHaveIDs(t *testing.T) {
 		listed[k.ID] = k
 	}
 	file, err := parser.ParseFile(token.NewFileSet(), "problem.go", nil, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	code := source(t, ".", "../status", "../server/*", "../../cmd/clusterctl/*")
 	named := 0
 	for _, decl := range file.Decls {
@@ -56,9 +54,7 @@ func source(t *testing.T, dirs ...string) string {
 		files, _ := filepath.Glob(filepath.Join(dir, "*.go"))
 		for _, file := range files {
 			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if !strings.HasSuffix(file, "_test.go") {
 				all.Write(text)
 			}

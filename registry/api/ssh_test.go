@@ -41,14 +41,10 @@ func TestSSHSaysWhy(t *testing.T) {
 		{"echo 'clusterctl: connect to unix:///s: permission denied' >&2; exit 5", ExitRefused, "connect to ssh://m1: connect to unix:///s: permission denied"},
 	} {
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte("#!/bin/sh\n"+c.script+"\n"), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(dir, "ssh"), []byte("#!/bin/sh\n"+c.script+"\n"), 0o755))
 		t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 		client, err := Dial("ssh://m1", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		begun := time.Now()
 		if _, err := client.Version(t.Context()); time.Since(begun) > 10*time.Second {
 			t.Errorf("%s: it took %v to say so", c.script, time.Since(begun))
@@ -69,16 +65,20 @@ while read -r line; do
 	[ "$line" != "$end" ] || printf 'HTTP/1.1 200 OK\r\nContent-Length: 17\r\n\r\n{"version":"v99"}'
 done
 `
-	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(script), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(dir, "ssh"), []byte(script), 0o755))
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	client, err := Dial("ssh://m1", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer client.Close()
 	if v, err := client.Version(t.Context()); err != nil || v.Version != "v99" {
 		t.Errorf("%+v, %v", v, err)
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -34,9 +34,7 @@ func TestKeepAlive_OnOneStream(t *testing.T) {
 	conn.Lease = counted
 	store := etcd.NewStore(&conn, etcd.DefaultPrefix)
 	lease, err := store.Grant(t.Context(), 0, time.Minute)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for want := 1; want <= 3; want++ {
 		for range 5 {
 			if left, err := store.KeepAlive(t.Context(), lease); err != nil || left != time.Minute {

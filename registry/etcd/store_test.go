@@ -30,9 +30,7 @@ func (c compactable) Compact(upTo registry.Revision) {
 func startMember(t testing.TB, c etcd.MemberConfig) *etcd.Member {
 	t.Helper()
 	m, err := etcd.StartMember(t.Context(), c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		defer cancel()

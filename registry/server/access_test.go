@@ -37,13 +37,9 @@ func httpClient(t *testing.T, config *tls.Config) *http.Client {
 func callWith(t *testing.T, client *http.Client, method, url string) (int, api.ErrorBody) {
 	t.Helper()
 	req, err := http.NewRequest(method, url, strings.NewReader("{}"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	res, err := client.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer res.Body.Close()
 	var e api.Error
 	if res.StatusCode >= 300 {
@@ -57,17 +53,11 @@ func callWith(t *testing.T, client *http.Client, method, url string) (int, api.E
 func selfSigned(t testing.TB) (tls.Certificate, []byte) {
 	t.Helper()
 	key, err := pki.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	cert, err := pki.SelfSigned(key, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	csr, err := pki.NewCSR(key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}, csr
 }
 
@@ -77,9 +67,7 @@ func TestAuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
 	r.mustSubmit(web, "", "web.service")
 	self, _ := selfSigned(t)
 	foreign, err := pki.NewAuthority(testCluster, "cluster", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	unchecked := func(c *pki.Credentials) *tls.Config {
 		config := c.ClientTLS()
 		config.VerifyConnection = nil
@@ -139,9 +127,7 @@ func TestMachinesMayRead(t *testing.T) {
 	if err := within(t, "the end of the watch", ended); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "was-removed-from-cluster") {
 		t.Errorf("a watch of a machine that was removed: %v", err)
 	}
-	if err := r.copy.Fresh(r.ctx); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.copy.Fresh(r.ctx))
 	if _, err := onB.Units(r.ctx); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("once it was removed: %v", err)
 	}
@@ -186,9 +172,7 @@ func TestNoCertificateIsRefusedInTheHandshake(t *testing.T) {
 		t.Errorf("without a certificate: %v", err)
 	}
 	plain, err := net.Dial("tcp", r.tcp)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer plain.Close()
 	_, _ = io.WriteString(plain, "GET /clusterd/v1/version HTTP/1.1\r\nHost: x\r\n\r\n")
 	answer, _ := io.ReadAll(plain)
@@ -228,9 +212,7 @@ func (r *rig) joinAs(m registry.MachineID, text string) (api.Joined, error) {
 func (r *rig) join(request api.JoinRequest, text string) (api.Joined, error) {
 	r.t.Helper()
 	token, err := pki.ParseToken(text)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, err)
 	own, csr := selfSigned(r.t)
 	client := r.dial("https://"+strings.Join(token.Endpoints, ",https://"), pki.JoinTLS(own, token.Pin))
 	request.Secret, request.Address, request.CSR = token.Secret, "127.0.0.1", csr
@@ -240,9 +222,7 @@ func (r *rig) join(request api.JoinRequest, text string) (api.Joined, error) {
 func (r *rig) token(ttl time.Duration) string {
 	r.t.Helper()
 	reply, err := r.client.CreateToken(r.ctx, api.TokenRequest{TTL: ttl})
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, err)
 	return reply.Token
 }
 
@@ -250,13 +230,9 @@ func TestJoin(t *testing.T) {
 	r := newRig(t)
 	text := r.token(0)
 	joined, err := r.joinAs(machineB, text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	cert, err := pki.ParseCertificate(joined.Certificate)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	id, err := r.credentials(pki.Control, string(machineA)).Verify(cert)
 	if err != nil || id != (pki.Identity{Cluster: testCluster, Role: pki.Machine, Name: string(machineB)}) {
 		t.Errorf("the certificate is of %v, %v", id, err)
@@ -277,15 +253,11 @@ func TestJoin(t *testing.T) {
 	good := r.token(0)
 	parsed, _ := pki.ParseToken(good)
 	other, err := pki.NewAuthority(testCluster, "cluster", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	pin := parsed.Pin
 	parsed.Pin = pki.Pin(other.Certificate)
 	wrong, err := pki.FormatToken(parsed)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, err := r.joinAs(machineC, wrong); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "not-one-token-names") {
 		t.Errorf("a token of another authority: exit %d, %v", api.ExitCode(err), err)
 	}
@@ -370,14 +342,10 @@ func TestJoinWaitsForTheFormerMember(t *testing.T) {
 func TestWithoutTokenNothingIsLearnt(t *testing.T) {
 	r := newRig(t)
 	token, err := pki.ParseToken(r.token(0))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	token.Secret = "AAAAAAAAAAAAAAAAAAAAAA"
 	made, err := pki.FormatToken(token)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, err := r.joinAs(machineA, made); api.ExitCode(err) != api.ExitRefused || strings.Contains(err.Error(), "alpha") {
 		t.Errorf("a stranger asks for a machine: %v", err)
 	}
@@ -472,18 +440,14 @@ func TestControlCredentials(t *testing.T) {
 	}
 	r.put(registry.MemberKey(machineB), &registry.Member{})
 	got, err := asB.ControlCredentials(r.ctx, api.ControlRequest{CSR: csr})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, pair := range [][2][]byte{{got.CA, got.CAKey}, {got.PeerCA, got.PeerCAKey}} {
 		if _, err := pki.ParseAuthority(pair[0], pair[1]); err != nil {
 			t.Error(err)
 		}
 	}
 	cert, err := pki.ParseCertificate(got.Certificate)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if id, err := pki.IdentityOf(cert); err != nil || id.Role != pki.Control || id.Name != string(machineB) {
 		t.Errorf("the certificate is of %v, %v", id, err)
 	}
@@ -501,13 +465,9 @@ func TestRenewKeepsTheIdentity(t *testing.T) {
 	}
 	r.machine(machineB, "beta", "")
 	got, err := asB.Renew(r.ctx, api.RenewRequest{CSR: csr})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	cert, err := pki.ParseCertificate(got.Certificate)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if id, err := pki.IdentityOf(cert); err != nil || id.Role != pki.Machine || id.Name != string(machineB) {
 		t.Errorf("the certificate is of %v, %v", id, err)
 	}
@@ -525,13 +485,9 @@ func TestARenewedCertificateNamesTheNewAddress(t *testing.T) {
 	for address, given := range map[string]bool{"10.0.0.9": true, "fd00::9": true, "10.0.0.1": false} {
 		r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Address: address})
 		got, err := r.as(pki.Machine, string(machineB)).Renew(r.ctx, api.RenewRequest{CSR: csr})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		cert, err := pki.ParseCertificate(got.Certificate)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if (cert.VerifyHostname(address) == nil) != given {
 			t.Errorf("beta says that it is at %s, alpha is at 10.0.0.1, and beta's certificate names %v", address, cert.IPAddresses)
 		}
@@ -572,9 +528,7 @@ func TestClientSaysWhatIsWrong(t *testing.T) {
 		t.Errorf("no certificate: exit %d, %v", api.ExitCode(err), err)
 	}
 	other, err := pki.NewAuthority(testCluster, "cluster", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	foreign := credentialsOf(t, other, pki.Identity{Cluster: testCluster, Role: pki.Admin, Name: "ann"})
 	_, err = r.dial("https://"+r.tcp, foreign.ClientTLS()).Units(r.ctx)
 	if api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "not of this cluster") {
@@ -592,9 +546,7 @@ func TestClientLeavesAClusterdThatHangs(t *testing.T) {
 	r := newRig(t)
 	hanging := filepath.Join(t.TempDir(), "hangs.sock")
 	listener, err := net.Listen("unix", hanging) // only accepts connections
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer listener.Close()
 	client := r.dial("unix://"+hanging+","+r.socket, nil)
 	a := api.Apply{Files: map[unit.Hash][]byte{unit.HashOf([]byte(web)): []byte(web)},

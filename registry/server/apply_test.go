@@ -58,9 +58,7 @@ func TestDestroyWhatIsUnclaimed(t *testing.T) {
 		_, err := r.client.Apply(r.ctx, api.Apply{Changes: []api.Change{{Name: name, Target: api.TargetGone}}})
 		return err
 	}
-	if err := destroy("stray.service"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, destroy("stray.service"))
 	if u, err := r.client.Unit(r.ctx, "stray.service"); err != nil || !u.Known || u.Target != api.TargetGone || u.Hash != "" {
 		t.Errorf("it is %+v, %v", u, err)
 	}
@@ -136,13 +134,9 @@ func TestApplyChanges(t *testing.T) {
 		})
 	}
 	rec, err := r.store.Range(r.ctx, registry.Single(registry.UnitKey("web.service")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	u, err := registry.Decode[registry.Unit](rec.Records[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if u.GetRestartGeneration() != 5 || len(u.GetHistory()) != 3 || u.GetHistory()[0].GetFile() != string(h) || u.GetWho() == "" {
 		t.Errorf("record of web.service: %v", u)
 	}
@@ -243,13 +237,9 @@ func TestApplyLargeFiles(t *testing.T) {
 		a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("u%d.service", i)), File: unit.HashOf(src)})
 	}
 	before, err := r.control.Fresh(r.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	applied, err := r.client.Apply(r.ctx, a)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if n := applied.Revision - before.View.Revision(); n != 4 {
 		t.Errorf("%d transactions, want one for each file", n)
 	}
@@ -365,9 +355,7 @@ func TestSet(t *testing.T) {
 		t.Helper()
 		c.Name = "a.service"
 		applied, err := r.client.Apply(r.ctx, api.Apply{Files: files, Changes: []api.Change{c}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return applied.Units[0]
 	}
 	before := change(api.Change{File: hash})
@@ -393,18 +381,14 @@ func TestSet(t *testing.T) {
 func TestSetOfAnOlderServer(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	listener, err := net.Listen("unix", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, `{"units":[{"name":"db.service"},{"name":"shop.service","set":"shop"}]}`)
 	})}
 	go server.Serve(listener)
 	defer server.Close()
 	client, err := api.Dial("unix://"+socket, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer client.Close()
 	list, err := client.UnitsOfSet(t.Context(), "shop")
 	if err != nil || len(list.Units) != 1 || list.Units[0].Name != "shop.service" {

@@ -30,9 +30,7 @@ func (r *rig) wantMetrics(prefix, want string) {
 func (r *rig) metricsOf(prefix string) string {
 	r.t.Helper()
 	w := httptest.NewRecorder()
-	if err := r.server.serveMetrics(&route.Request{Writer: w, Request: httptest.NewRequest("GET", "/metrics", nil)}); err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, r.server.serveMetrics(&route.Request{Writer: w, Request: httptest.NewRequest("GET", "/metrics", nil)}))
 	var out strings.Builder
 	for line := range strings.Lines(w.Body.String()) {
 		if strings.HasPrefix(line, prefix) && !strings.HasSuffix(line, " 0\n") {

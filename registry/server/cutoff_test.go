@@ -41,9 +41,7 @@ func TestApplyIsCutOff(t *testing.T) {
 	whole := func(a api.Apply) (renewed int) {
 		t.Helper()
 		found, err := r.store.Range(r.ctx, registry.Everything())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		values := map[string][]byte{}
 		for _, rec := range found.Records {
 			values[rec.Key] = rec.Value
@@ -54,9 +52,7 @@ func TestApplyIsCutOff(t *testing.T) {
 				continue
 			}
 			u, err := registry.Decode[registry.Unit](registry.Record{Value: value})
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			text := values[registry.FileKey(unit.Hash(u.File))]
 			for _, h := range bundle.Stored(text) {
 				if values[registry.FileKey(h)] == nil {

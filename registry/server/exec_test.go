@@ -118,9 +118,7 @@ func TestProgramsEndWithTheirClient(t *testing.T) {
 	ctx, leave := context.WithCancel(r.ctx)
 	hang := api.Exec{Argv: []string{"hang"}}
 	s, err := r.client.Exec(ctx, "web.service", "", hang)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	leave()
 	if _, err := s.Play(nil, io.Discard, io.Discard); err == nil {
 		t.Error("it went on without its client")

@@ -42,21 +42,15 @@ func (r *rig) overTLS(config *tls.Config) fleetClient {
 func (c fleetClient) call(method, path, body string) (int, string) {
 	c.t.Helper()
 	req, err := http.NewRequest(method, c.base+"/fleet/v1"+path, strings.NewReader(body))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	must(c.t, err)
 	if body != "" {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	res, err := c.http.Do(req)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	must(c.t, err)
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	must(c.t, err)
 	return res.StatusCode, strings.TrimSpace(string(text))
 }
 
@@ -126,9 +120,7 @@ func TestRestartByFleetctl(t *testing.T) {
 		t.Helper()
 		_, body := c.call("GET", "/units/web.service", "")
 		var u fleetv1.Unit
-		if err := json.Unmarshal([]byte(body), &u); err != nil {
-			t.Fatal(err)
-		}
+		must(t, json.Unmarshal([]byte(body), &u))
 		return u.CurrentState
 	}
 	c.wants(`PUT /units/web.service {"desiredState":"loaded"}`, "204")
@@ -183,14 +175,10 @@ func TestPutsThatAreRefused(t *testing.T) {
 		}
 	}
 	req, err := http.NewRequest("PUT", c.base+"/fleet/v1/units/web.service", strings.NewReader(`{"desiredState":"loaded"}`))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	req.Header.Set("Content-Type", "text/plain")
 	res, err := c.http.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusUnsupportedMediaType {
 		t.Errorf("plain text: %s", res.Status)

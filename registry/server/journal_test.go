@@ -334,9 +334,7 @@ func TestLastLinesBeyondTheMemoryForThem(t *testing.T) {
 	for asked, want := range map[int]int{lines: lines, 1 << 40: lines + 50} {
 		var got []int
 		for e, err := range r.client.ReadJournal(r.ctx, api.JournalRequest{Units: []string{"web"}, Lines: asked}) {
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if second := int(e.Time.Unix()); second >= 1000 {
 				got = append(got, second-1000)
 			}

@@ -228,9 +228,7 @@ func (r *rig) secondControl() *api.Client {
 		Store: store, Copy: registry.NewCopy(store, CopyRanges(), server.Log), Authority: r.authority,
 		PeerAuthority: r.control.PeerAuthority, GossipKey: r.control.GossipKey, wait: r.control.wait,
 	}
-	if err := server.SetControl(control); err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, server.SetControl(control))
 	running.Go(func() { _ = control.Copy.Run(ctx) })
 	running.Go(func() { server.Run(ctx) })
 	r.machine(machineB, "beta", tcp)

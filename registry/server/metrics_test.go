@@ -22,13 +22,9 @@ func TestMetricsOfOthersAreServed(t *testing.T) {
 	others.MustRegister(leads)
 	leads.Set(1)
 	s, err := New(Config{Cluster: testCluster, Machine: machineA, Gather: others, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	w := httptest.NewRecorder()
-	if err := s.serveMetrics(&route.Request{Writer: w, Request: httptest.NewRequest("GET", "/metrics", nil)}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.serveMetrics(&route.Request{Writer: w, Request: httptest.NewRequest("GET", "/metrics", nil)}))
 	for _, line := range []string{"clusterd_control 0", "clusterd_copy_revision 0", "etcd_server_is_leader 1"} {
 		if !strings.Contains(w.Body.String(), "\n"+line+"\n") {
 			t.Errorf("want %q among the metrics, got:\n%s", line, w.Body)
@@ -48,14 +44,10 @@ func TestMetricsSayWhenCertificatesExpire(t *testing.T) {
 	viewer := r.credentials(pki.Viewer, "prometheus")
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: viewer.ClientTLS(), DisableKeepAlives: true}}
 	answer, err := client.Get("https://" + r.tcp + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer answer.Body.Close()
 	body, err := io.ReadAll(answer.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for series, want := range map[string]int64{
 		`clusterd_certificate_expiry_timestamp_seconds{certificate="machine"}`:   r.server.Credentials.Certificate().NotAfter.Unix(),
 		`clusterd_certificate_expiry_timestamp_seconds{certificate="authority"}`: r.authority.Certificate.NotAfter.Unix(),

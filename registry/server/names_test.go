@@ -193,9 +193,7 @@ func TestNamesHaveTheirOwnSocket(t *testing.T) {
 	r := newRig(t)
 	r.server.MachineAt = func(address string) (registry.MachineID, bool) { return machineA, address == "127.0.0.1" }
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(t.TempDir(), "n"), Net: "unix"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- r.server.ServeNames(ctx, l) }()
@@ -219,9 +217,7 @@ func TestNamesHaveTheirOwnSocket(t *testing.T) {
 	for address, want := range map[string]string{"127.0.0.1": "db [postgres.service alpha], postgres [postgres.service alpha]", "192.0.2.1": ""} {
 		var found []string
 		for n, err := range c.NamesAt(t.Context(), address) {
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			found = append(found, told(n))
 		}
 		slices.Sort(found)
@@ -236,9 +232,7 @@ func (r *rig) first(name string) string {
 	r.t.Helper()
 	var found api.NamedUnits
 	for n, err := range r.client.Names(r.ctx, api.NamesRequest{Names: []string{name}}) {
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		must(r.t, err)
 		found = n
 	}
 	return told(found)

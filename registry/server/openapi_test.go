@@ -50,9 +50,7 @@ type inspector struct {
 func inspect(t testing.TB, next http.Handler) http.Handler {
 	t.Helper()
 	doc, err := strictDescription()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	i := &inspector{next: next, doc: doc}
 	t.Cleanup(func() {
 		i.mu.Lock()

@@ -20,9 +20,7 @@ func TestMoveUnit(t *testing.T) {
 	r.mustSubmit(web+"[X-Cluster]\nGlobal=yes\n", api.TargetLaunched, "global.service")
 	r.assign(machineA, "web.service", registry.Target_LAUNCHED)
 	before, err := r.client.Unit(r.ctx, "web.service")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	moved, err := r.client.Move(r.ctx, "web.service", "beta")
 	if err != nil || moved.Generation != before.Generation || moved.Revision <= before.Revision {
 		t.Fatalf("before %+v, after %+v, %v", before, moved, err)
@@ -63,9 +61,7 @@ func TestConfirmDead(t *testing.T) {
 		t.Errorf("an unknown one: %v", err)
 	}
 	for range 2 { // saying so twice is as good as once
-		if err := r.client.ConfirmDead(r.ctx, "beta"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, r.client.ConfirmDead(r.ctx, "beta"))
 	}
 	list, err := r.client.Machines(r.ctx)
 	if err != nil || list.Machines[1].State != api.StateDead || !strings.HasSuffix(list.Machines[1].Why, " confirmed it") {
@@ -75,9 +71,7 @@ func TestConfirmDead(t *testing.T) {
 	r.machine(machineC, "gamma", "127.0.0.1:1")
 	since := time.Now().Add(-time.Minute).UnixMilli()
 	r.put(registry.AwayKey(machineC), &registry.Away{SinceUnixMs: since, Incarnation: "boot7"})
-	if err := r.client.ConfirmDead(r.ctx, "gamma"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.client.ConfirmDead(r.ctx, "gamma"))
 	found, err := r.store.Range(r.ctx, registry.Single(registry.AwayKey(machineC)))
 	if err != nil || len(found.Records) != 1 {
 		t.Fatal(found, err)
@@ -131,13 +125,9 @@ func TestMetadata(t *testing.T) {
 		{api.SettingsChange{Metadata: map[string]string{"disk": "hdd"}, Reset: []string{"rack"}}, "map[disk:hdd hostname:alpha] set map[disk:hdd] unset []"},
 		{api.SettingsChange{Reset: []string{"disk"}}, "map[disk:ssd hostname:alpha] set map[] unset []"},
 	} {
-		if err := r.client.SetMachine(r.ctx, "alpha", step.change); err != nil {
-			t.Fatal(err)
-		}
+		must(t, r.client.SetMachine(r.ctx, "alpha", step.change))
 		list, err := r.client.Machines(r.ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		m := list.Machines[0]
 		if got := fmt.Sprintf("%v set %v unset %v", m.Metadata, m.Set, m.Unset); got != step.want {
 			t.Errorf("after %+v: got %s, want %s", step.change, got, step.want)

@@ -13,9 +13,7 @@ import (
 func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 	const expired, ahead = -400 * 24 * time.Hour, 300 * 24 * time.Hour
 	foreign, err := pki.NewAuthority(testCluster, "cluster", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	type attempt struct {
 		issued           time.Duration // from now
 		token, removed   bool
@@ -70,9 +68,7 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 			}
 			id := pki.Identity{Cluster: testCluster, Role: cmp.Or(c.role, pki.Machine), Name: string(cmp.Or(c.attempt.name, machineB))}
 			old, err := authority.Issue(key, id, nil, time.Now().Add(c.issued))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if !c.removed || c.stillRegistered {
 				pins := map[string]string{"own": pki.KeyPin(old), "other": pki.KeyPin(foreign.Certificate)}
 				r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Address: "127.0.0.1", KeySha256: pins[c.recordedKey]})
@@ -94,9 +90,7 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 				t.Fatalf("want %s; renewed: %t, %v", c.want, got.Renewed, err)
 			}
 			cert, err := pki.ParseCertificate(got.Certificate)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if is, err := r.server.Credentials.Verify(cert); err != nil || is.Role != role || is.Name != string(machineB) {
 				t.Errorf("the new certificate is of %v, %v", is, err)
 			}

@@ -22,9 +22,7 @@ func (r *rig) removeB() {
 	if _, err := r.client.RemoveMachine(r.ctx, machineB, true); err != nil {
 		r.t.Fatal(err)
 	}
-	if err := r.copy.Fresh(r.ctx); err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, r.copy.Fresh(r.ctx))
 }
 
 func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
@@ -56,9 +54,7 @@ func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
 	// An older control machine that lets it in again leaves the copy of the mark behind.
 	left := registry.Encode(&registry.Removed{RemovedUnixMs: time.Now().Add(-time.Minute).UnixMilli()})
 	r.write(registry.Op{Key: registry.FormerKey(machineB), Value: left}, registry.Op{Delete: registry.Single(registry.RemovedKey(machineB))})
-	if err := r.copy.Fresh(r.ctx); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.copy.Fresh(r.ctx))
 	ordinary.LearnOperators(r.copy.View())
 	r.server.LearnOperators(r.copy.View())
 	for _, at := range []string{r.tcp, ordinaryAt} {
@@ -110,9 +106,7 @@ func TestOlderRemovalReachesOrdinaryMachines(t *testing.T) {
 	r := newRig(t)
 	held := r.credentials(pki.Machine, string(machineB))
 	lease, err := r.store.Grant(r.ctx, 0, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	r.write(registry.Op{Key: registry.RemovedKey(machineB), Lease: lease, Value: registry.Encode(&registry.Removed{RemovedUnixMs: time.Now().UnixMilli()})})
 	var running sync.WaitGroup
 	defer running.Wait()

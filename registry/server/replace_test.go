@@ -54,9 +54,7 @@ func TestAnAwayMachineWithAFencedUnitIsNotRemoved(t *testing.T) {
 	if _, err := r.client.RemoveMachine(r.ctx, "beta", false); api.IDOf(err) != "failed" || !golden.Matches(t, err, "which-has-may-still-run db.service Fencing=") {
 		t.Errorf("while it is away: %v", err)
 	}
-	if err := r.client.ConfirmDead(r.ctx, "beta"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.client.ConfirmDead(r.ctx, "beta"))
 	if _, err := r.client.RemoveMachine(r.ctx, "beta", false); err != nil {
 		t.Errorf("once it is dead: %v", err)
 	}

@@ -73,13 +73,9 @@ func (c *clockAt) move(d time.Duration) {
 func newRig(t testing.TB) *rig {
 	t.Helper()
 	authority, err := pki.NewAuthority(testCluster, "cluster", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	peers, err := pki.NewAuthority(testCluster, "etcd peers", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &rig{t: t, ctx: ctx, store: mem.New(mem.Options{}), authority: authority, clock: &clockAt{}, log: &safeText{}}
 	r.copy = registry.NewCopy(r.store, CopyRanges(), slog.New(slog.DiscardHandler))
@@ -93,9 +89,7 @@ func newRig(t testing.TB) *rig {
 		Local: fakeLocal{"A"}, Executor: fakeExecutor{"A"}, Peers: NewPeers(credentials), Now: r.clock.now,
 		Log: slog.New(slog.NewTextHandler(r.log, nil)),
 	})
-	if err := r.server.SetControl(r.control); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.server.SetControl(r.control))
 	running.Go(func() { _ = r.copy.Run(ctx) })
 	running.Go(func() { r.server.Run(ctx) })
 	r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster})
@@ -109,9 +103,7 @@ func newRig(t testing.TB) *rig {
 func (r *rig) reconfigure() {
 	r.t.Helper()
 	r.server.table = r.server.bind(&Control{}).routes
-	if err := r.server.SetControl(r.control); err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, r.server.SetControl(r.control))
 }
 
 // serve starts a server on a unix socket and a TLS port.
@@ -121,21 +113,15 @@ func serve(t testing.TB, ctx context.Context, running *sync.WaitGroup, c Config)
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	s, err := New(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, isTest := t.(*testing.T); isTest {
 		s.handler = inspect(t, s.handler)
 	}
 	path := filepath.Join(t.TempDir(), "s")
 	u, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	running.Go(func() {
 		if err := s.ServeUnix(ctx, u); err != nil {
 			t.Error(err)
@@ -157,22 +143,16 @@ func (r *rig) credentials(role pki.Role, name string) *pki.Credentials {
 func credentialsOf(t testing.TB, a *pki.Authority, id pki.Identity) *pki.Credentials {
 	t.Helper()
 	cert, key, err := a.NewCertificate(id, []string{"127.0.0.1"}, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	c, err := pki.NewCredentials(a.CertificatePEM(), cert, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return c
 }
 
 func (r *rig) dial(endpoints string, config *tls.Config) *api.Client {
 	r.t.Helper()
 	c, err := api.Dial(endpoints, config)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, err)
 	r.t.Cleanup(c.Close)
 	return c
 }
@@ -223,9 +203,7 @@ func (r *rig) unit(name unit.Name) *registry.Unit {
 		r.t.Fatalf("%s: %v, %v", name, found, err)
 	}
 	u, err := registry.Decode[registry.Unit](found.Records[0])
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, err)
 	return u
 }
 
@@ -256,9 +234,7 @@ func (r *rig) submit(src, target string, names ...unit.Name) (api.Applied, error
 func (r *rig) mustSubmit(src, target string, names ...unit.Name) api.Applied {
 	r.t.Helper()
 	applied, err := r.submit(src, target, names...)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, err)
 	return applied
 }
 
@@ -276,9 +252,7 @@ func (r *rig) change(c api.Change) string {
 func (r *rig) list(globs ...string) string {
 	r.t.Helper()
 	units, err := r.client.Units(r.ctx, globs...)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, err)
 	return show(units.Units...)
 }
 
@@ -354,3 +328,11 @@ func (f fakeLocal) Text(_ context.Context, name unit.Name, w io.Writer) error {
 }
 
 const web = "[Unit]\nDescription=Web\n[Service]\nExecStart=/bin/web\n"
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -92,13 +92,9 @@ func TestExpiredOnAnOpenConnection(t *testing.T) {
 	t.Parallel() // it waits for the certificate to expire
 	r := newRig(t)
 	cert, key, err := r.authority.NewCertificateUntil(pki.Identity{Cluster: testCluster, Role: pki.Viewer, Name: "vera"}, nil, time.Now(), time.Now().Add(5*time.Second))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	credentials, err := pki.NewCredentials(r.authority.CertificatePEM(), cert, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	client := r.dial("https://"+r.tcp, credentials.ClientTLS())
 	for _, err := range client.Watch(r.ctx, "web.service") {
 		if err == nil {
@@ -115,9 +111,7 @@ func TestOperatorsAreListed(t *testing.T) {
 	list := func() string {
 		t.Helper()
 		all, err := r.client.Operators(r.ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		var lines []string
 		for _, o := range all.Operators {
 			lines = append(lines, strings.TrimSpace(strings.Join([]string{o.Name, o.Role, o.State, o.MadeBy, o.RevokedWhy}, " ")))
@@ -129,12 +123,8 @@ func TestOperatorsAreListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	made, _, err := r.authority.NewCertificate(pki.Identity{Cluster: testCluster, Role: pki.Viewer, Name: "vera"}, nil, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := r.as(pki.Admin, "ann").NoteOperator(r.ctx, api.OperatorMade{Certificate: made}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, r.as(pki.Admin, "ann").NoteOperator(r.ctx, api.OperatorMade{Certificate: made}))
 	if got, want := list(), "ann admin valid; ann admin valid; vera viewer valid ann"; got != want {
 		t.Errorf("list is %q, want %q", got, want)
 	}
@@ -222,9 +212,7 @@ func TestJournalSaysWhoChangedWhatAndWhy(t *testing.T) {
 		}(), // changes nothing
 		func() error { _, err := ann.Units(r.ctx); return err }(),
 	}
-	if err := errors.Join(calls...); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(calls...))
 	if _, err := ann.CreateToken(r.ctx, api.TokenRequest{}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a token made by an operator: %v", err)
 	}

@@ -44,9 +44,7 @@ func bareServer() (*Server, error) { return New(Config{Log: slog.New(slog.Discar
 func TestRolesOfCallsAreAsRecorded(t *testing.T) {
 	const file = "testdata/roles.txt"
 	s, err := bareServer()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	lines, all := map[string]api.Spec{}, ""
 	for path, call := range served(s) {
 		line := fmt.Sprintf("%s %s: %s\n", call.Method, path, call.Allow)
@@ -56,14 +54,10 @@ func TestRolesOfCallsAreAsRecorded(t *testing.T) {
 		lines[line], all = call, all+line
 	}
 	if golden.Updating() {
-		if err := os.WriteFile(file, []byte(all), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(file, []byte(all), 0o644))
 	}
 	recorded, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for line := range strings.Lines(string(recorded)) {
 		if _, same := lines[line]; !same {
 			t.Errorf("this call has changed or is gone; if that is meant, run with -update: %s", line)
@@ -79,9 +73,7 @@ func TestRolesOfCallsAreAsRecorded(t *testing.T) {
 
 func TestDeclarationsAreSound(t *testing.T) {
 	s, err := bareServer()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	declared := map[string]bool{}
 	for path, call := range served(s) {
 		name := call.Method + " " + path

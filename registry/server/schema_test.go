@@ -15,9 +15,7 @@ func TestNewerSchema(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(web, "inactive", "web.service")
 	r.put(registry.ClusterKey, &registry.Cluster{Version: registry.RecordVersion + 1, Id: testCluster, Epoch: 1})
-	if err := r.copy.Fresh(r.ctx); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.copy.Fresh(r.ctx))
 	_, err := r.submit(web, "launched", "other.service")
 	p := api.ProblemOf(err)
 	if p.Status != http.StatusConflict || !strings.Contains(p.Message, "cluster/id") || !strings.Contains(p.Message, "its version is 2, this software knows 1; upgrade this machine's clusterd") {
@@ -27,8 +25,6 @@ func TestNewerSchema(t *testing.T) {
 		t.Errorf("the list is %q", got)
 	}
 	r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster, Epoch: 1})
-	if err := r.copy.Fresh(r.ctx); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.copy.Fresh(r.ctx))
 	r.mustSubmit(web, "launched", "other.service")
 }

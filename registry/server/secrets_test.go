@@ -63,9 +63,7 @@ func TestSecretMakesNewVersions(t *testing.T) {
 		t.Errorf("gone back to version 2, it has secrets %s", got)
 	}
 	list, err := r.client.Secrets(r.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var got []string
 	for _, s := range list.Secrets {
 		got = append(got, fmt.Sprint(s.Name, " ", s.Revision, " ", s.Units))
@@ -158,9 +156,7 @@ func TestOnlyTheMachineOfAUnitGetsItsSecrets(t *testing.T) {
 	}
 
 	everything, err := r.store.Range(r.ctx, registry.Everything())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, rec := range everything.Records {
 		if bytes.Contains(rec.Value, []byte("horse")) {
 			t.Errorf("%s says what the secret does", rec.Key)

@@ -61,9 +61,7 @@ waits.service inactive
 	}
 	// One at a time gives the same as all at once.
 	units, err := r.client.Units(r.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, u := range units.Units {
 		one, err := r.client.Unit(r.ctx, u.Name)
 		if err != nil || show(one) != show(u) {
@@ -130,9 +128,7 @@ func TestMachines(t *testing.T) {
 	r.assign(machineA, "a.service", registry.Target_LAUNCHED)
 	r.assign(machineA, "b.service", registry.Target_GONE)
 	list, err := r.client.Machines(r.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if a := list.Machines[0]; !a.Leader || !a.Member || a.Units != 1 || a.Metadata["disk"] != "ssd" || a.Gate == "" {
 		t.Errorf("alpha is %+v", a)
 	}
@@ -199,9 +195,7 @@ func TestMachineWithoutALeaseIsDeadWhenGossipAgrees(t *testing.T) {
 		r := newRig(t)
 		r.machine(machineB, "beta", "127.0.0.1:1")
 		p, err := r.control.Fresh(r.ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		r.control.Lost = func(registry.MachineID) bool { return agrees }
 		start := r.clock.now()
 		r.control.noteMissing(p.View, start)
@@ -230,16 +224,10 @@ func TestMachineIsAwayByTheClockHere(t *testing.T) {
 func TestMachineSettings(t *testing.T) {
 	r := newRig(t)
 	yes := true
-	if err := r.client.SetMachine(r.ctx, "alpha", api.SettingsChange{Cordon: &yes, Metadata: map[string]string{"region": "eu", "disk": "hdd"}}); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.client.SetMachine(r.ctx, "aaaa", api.SettingsChange{Unset: []string{"disk"}}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.client.SetMachine(r.ctx, "alpha", api.SettingsChange{Cordon: &yes, Metadata: map[string]string{"region": "eu", "disk": "hdd"}}))
+	must(t, r.client.SetMachine(r.ctx, "aaaa", api.SettingsChange{Unset: []string{"disk"}}))
 	list, err := r.client.Machines(r.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	a := list.Machines[0]
 	if _, has := a.Metadata["disk"]; has || a.Metadata["region"] != "eu" || !a.Cordon || a.Drain {
 		t.Errorf("alpha is %+v", a)
@@ -320,14 +308,10 @@ func TestRemoveControlMachine(t *testing.T) {
 	}
 	plan := func(name string) *machines.Removal {
 		gone, err := machines.PlanRemoval(r.control.Cached(), name, true, registry.Op{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return gone
 	}
-	if err := r.copy.Fresh(r.ctx); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.copy.Fresh(r.ctx))
 	first, second := plan("beta"), plan("gamma")
 	if _, err := r.store.Commit(r.ctx, first.Guards, first.Ops); err != nil {
 		t.Fatal(err)
@@ -363,9 +347,7 @@ func TestRemoveMachineWithoutAnAnswer(t *testing.T) {
 			t.Errorf("late %v: %v", late, err)
 		}
 		if late {
-			if err := mute.rest(); err != nil {
-				t.Fatal(err)
-			}
+			must(t, mute.rest())
 		}
 		mark, err := r.store.Range(r.ctx, registry.Single(registry.RemovedKey(machineB)))
 		if err != nil || len(mark.Records) != 1 {
@@ -445,9 +427,7 @@ func TestNoListBeforeTheRegistryWasRead(t *testing.T) {
 	t.Parallel() // it waits for a while
 	r := newRig(t)
 	r.store.Cut()
-	if err := r.server.SetControl(&Control{Store: r.store, Copy: registry.NewCopy(r.store, CopyRanges(), r.server.Log)}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.server.SetControl(&Control{Store: r.store, Copy: registry.NewCopy(r.store, CopyRanges(), r.server.Log)}))
 	if units, err := r.client.Units(r.ctx); api.ExitCode(err) != api.ExitNoAnswer {
 		t.Errorf("got %+v, %v", units, err)
 	}
@@ -506,23 +486,17 @@ func TestWatchEndsWithItsContext(t *testing.T) {
 // While its registry starts, a control machine asks nobody else.
 func TestControlMachineThatIsStarting(t *testing.T) {
 	r := newRig(t)
-	if err := r.server.SetControl(nil); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.server.SetControl(nil))
 	if _, err := r.client.Units(r.ctx); api.ExitCode(err) != api.ExitNoAnswer || !golden.Matches(t, err, "still-starting") {
 		t.Errorf("exit %d: %v", api.ExitCode(err), err)
 	}
 	both, err := api.Dial(r.socket+","+newRig(t).socket, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer both.Close()
 	if _, err := both.CreateToken(r.ctx, api.TokenRequest{}); err != nil {
 		t.Errorf("a change, which the next can make: %v", err)
 	}
-	if err := r.server.SetControl(r.control); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.server.SetControl(r.control))
 	if _, err := r.client.Units(r.ctx); err != nil {
 		t.Error(err)
 	}
@@ -532,9 +506,7 @@ func TestControlMachineThatIsStarting(t *testing.T) {
 func (r *rig) machines() string {
 	r.t.Helper()
 	list, err := r.client.Machines(r.ctx)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, err)
 	var words []string
 	for _, m := range list.Machines {
 		words = append(words, m.Hostname+" "+m.State)

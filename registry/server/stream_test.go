@@ -139,16 +139,12 @@ func TestPeersKnowWhomTheyTalkTo(t *testing.T) {
 	peers := NewPeers(r.credentials(pki.Control, string(machineA)))
 	defer peers.Close()
 	right, err := peers.Client(machineA, r.tcp)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, err := right.Version(r.ctx); err != nil {
 		t.Error(err)
 	}
 	wrong, err := peers.Client(machineB, r.tcp)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, err := wrong.Version(r.ctx); api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "it is machine "+string(machineA)) {
 		t.Errorf("another machine: %v", err)
 	}
@@ -158,13 +154,9 @@ func TestPeersKnowWhomTheyTalkTo(t *testing.T) {
 func (r *rig) putOperator(dir string) {
 	r.t.Helper()
 	cert, key, err := r.authority.NewCertificate(pki.Identity{Cluster: testCluster, Role: pki.Admin, Name: "ann"}, nil, time.Now())
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	must(r.t, err)
 	for name, data := range map[string][]byte{"ca.crt": r.authority.CertificatePEM(), "operator.crt": cert, "operator.key": key} {
-		if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
-			r.t.Fatal(err)
-		}
+		must(r.t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 	}
 }
 
@@ -199,9 +191,7 @@ func TestForwarding(t *testing.T) {
 	ctx, cancel := context.WithTimeout(r.ctx, 20*time.Second)
 	defer cancel()
 	for u, err := range onB.Watch(ctx, "web.service") {
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if u.Target == api.TargetInactive {
 			break
 		}
@@ -219,9 +209,7 @@ func TestForwarding(t *testing.T) {
 func TestCallsWaitForTheRegistry(t *testing.T) {
 	t.Parallel() // it waits for a while
 	r := newRig(t)
-	if err := r.server.SetControl(nil); err != nil {
-		t.Fatal(err)
-	}
+	must(t, r.server.SetControl(nil))
 	if _, err := r.client.Units(r.ctx); api.ExitCode(err) != api.ExitNoAnswer {
 		t.Errorf("without patience: %v", err)
 	}
@@ -257,13 +245,9 @@ func TestRemoteCallersAreNotForwarded(t *testing.T) {
 	r := newRig(t)
 	r.withB()
 	rec, err := r.store.Range(r.ctx, registry.Single(registry.MachineKey(machineB)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	b, err := registry.Decode[registry.Machine](rec.Records[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	config := r.credentials(pki.Admin, "ann").ClientTLS(pki.Machine, pki.Control)
 	if status, e := rawCall(t, config, http.MethodGet, "https://"+b.GetApi()+api.PathPrefix+"/units"); status != http.StatusMisdirectedRequest || e.Exit != api.ExitRefused {
 		t.Errorf("%d %+v", status, e)

@@ -56,9 +56,7 @@ func TestTemplatesNewText(t *testing.T) {
 			}
 			tt.change.Name = "web@1.service"
 			applied, err := r.client.Apply(r.ctx, api.Apply{Changes: []api.Change{tt.change}})
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if u := applied.Units[0]; u.Hash != unit.HashOf([]byte(tt.want)) || u.Behind != tt.behind {
 				text, _ := r.client.File(r.ctx, u.Hash)
 				t.Errorf("it has %q and behind is %v; want %q, %v", text, u.Behind, tt.want, tt.behind)
@@ -85,9 +83,7 @@ func TestRestartKeepsWhatCameBack(t *testing.T) {
 	back.Generation++
 	r.put(registry.UnitKey("web@1.service"), back)
 	applied, err := r.client.Apply(r.ctx, api.Apply{Changes: []api.Change{{Name: "web@1.service", Restart: true}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if got := applied.Units[0].Hash; got != unit.HashOf([]byte(good)) {
 		t.Errorf("it has file %s, the bad one is %s", got.Short(), hash.Short())
 	}

@@ -47,18 +47,14 @@ func tarOf(t testing.TB, pairs ...string) []byte {
 		} else if kind == "fifo" {
 			h.Typeflag, h.Name, h.Size = tar.TypeFifo, rest, 0
 		}
-		if err := w.WriteHeader(h); err != nil {
-			t.Fatal(err)
-		}
+		must(t, w.WriteHeader(h))
 		if h.Size > 0 {
 			if _, err := io.WriteString(w, pairs[i+1]); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, w.Close())
 	return out.Bytes()
 }
 
@@ -71,14 +67,10 @@ func makeImage(t testing.TB, architecture string, layers ...[]byte) v1.Image {
 		if err == nil {
 			img, err = mutate.AppendLayers(img, layer)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 	config, err := img.ConfigFile()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	config = config.DeepCopy()
 	config.OS, config.Architecture = "linux", architecture
 	config.Config = v1.Config{Cmd: []string{"sh"}, Env: []string{"A=1"}}
@@ -98,13 +90,9 @@ func someImage(t testing.TB) v1.Image {
 func newLoader(t testing.TB, policy string) (*Loader, *image.Store) {
 	t.Helper()
 	store, err := image.Open(filepath.Join(t.TempDir(), "images"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	rules, err := image.ParsePolicy("policy.conf", []byte(policy))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return New(Config{Store: store, Policy: rules}), store
 }
 
@@ -139,13 +127,9 @@ func visible(t *testing.T, s *image.Store) string {
 func dockerArchive(t testing.TB, ref string, img v1.Image) []byte {
 	t.Helper()
 	tag, err := name.NewTag(ref)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var out bytes.Buffer
-	if err := tarball.Write(tag, img, &out); err != nil {
-		t.Fatal(err)
-	}
+	must(t, tarball.Write(tag, img, &out))
 	return out.Bytes()
 }
 
@@ -155,21 +139,15 @@ func TestLoadPlainCompressedAndFromAPipe(t *testing.T) {
 	var zipped, zstandard bytes.Buffer
 	gz := gzip.NewWriter(&zipped)
 	zs, err := zstd.NewWriter(&zstandard)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, w := range []io.WriteCloser{gz, zs} {
 		if _, err := w.Write(plain); err != nil {
 			t.Fatal(err)
 		}
-		if err := w.Close(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, w.Close())
 	}
 	id, err := img.ConfigName()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	check := func(how string, loaded []Loaded, err error) {
 		t.Helper()
 		if err != nil || len(loaded) != 1 || loaded[0].ConfigID.String() != id.String() || loaded[0].Ref != "docker.io/library/app:1" || !loaded[0].Named {
@@ -183,9 +161,7 @@ func TestLoadPlainCompressedAndFromAPipe(t *testing.T) {
 	}
 	l, store := newLoader(t, "")
 	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	go func() {
 		_, _ = w.Write(plain)
 		w.Close()
@@ -201,14 +177,10 @@ func TestSavedArchivesAreReadByOthersAndByUs(t *testing.T) {
 	img := someImage(t)
 	l, store := newLoader(t, "")
 	loaded, err := load(l, dockerArchive(t, "app:1", img), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, form := range []image.Transport{image.DockerArchive, image.OCIArchive} {
 		file := filepath.Join(t.TempDir(), "saved.tar")
-		if err := SaveFile(t.Context(), store, form, []Wanted{{loaded[0].Image, loaded[0].Refs}}, file); err != nil {
-			t.Fatal(err)
-		}
+		must(t, SaveFile(t.Context(), store, form, []Wanted{{loaded[0].Image, loaded[0].Refs}}, file))
 		theirs := readByOthers(t, form, file)
 		if err := checkLayers(theirs); err != nil {
 			t.Errorf("%s: %v", form, err)
@@ -228,9 +200,7 @@ func TestSavedArchivesAreReadByOthersAndByUs(t *testing.T) {
 		}
 		again, fresh := newLoader(t, "")
 		place, err := image.ParsePlace(string(form) + ":" + file + ":app:1")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		ours, err := again.LoadPlace(t.Context(), place)
 		if err != nil || ours.ConfigID != loaded[0].ConfigID || ours.Ref != loaded[0].Ref || !ours.Fresh {
 			t.Fatalf("%s: loaded %+v, %v", form, ours, err)
@@ -239,9 +209,7 @@ func TestSavedArchivesAreReadByOthersAndByUs(t *testing.T) {
 			t.Errorf("%s again: %+v, %v", form, ours, err)
 		}
 		var first, second bytes.Buffer
-		if err := errors.Join(Save(t.Context(), store, form, []Wanted{{loaded[0].Image, loaded[0].Refs}}, &first), Save(t.Context(), fresh, form, []Wanted{{ours.Image, ours.Refs}}, &second)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errors.Join(Save(t.Context(), store, form, []Wanted{{loaded[0].Image, loaded[0].Refs}}, &first), Save(t.Context(), fresh, form, []Wanted{{ours.Image, ours.Refs}}, &second)))
 		if !bytes.Equal(first.Bytes(), second.Bytes()) {
 			t.Errorf("%s: saved again it is another file", form)
 		}
@@ -280,25 +248,17 @@ func readByOthers(t *testing.T, form image.Transport, file string) v1.Image {
 	t.Helper()
 	if form == image.DockerArchive {
 		tag, err := name.NewTag("app:1")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		img, err := tarball.ImageFromPath(file, &tag)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return img
 	}
 	dir := t.TempDir()
 	data, err := os.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer data.Close()
 	root, err := os.OpenRoot(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer root.Close()
 	for in := tar.NewReader(data); ; {
 		h, err := in.Next()
@@ -313,38 +273,28 @@ func readByOthers(t *testing.T, form image.Transport, file string) v1.Image {
 				err = root.WriteFile(h.Name, content, 0o600)
 			}
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 	index, err := layout.ImageIndexFromPath(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	list, err := index.IndexManifest()
 	if err != nil || len(list.Manifests) != 1 || list.Manifests[0].Annotations[refNameAnnotation] != "docker.io/library/app:1" {
 		t.Fatalf("index %+v, %v", list, err)
 	}
 	img, err := index.Image(list.Manifests[0].Digest)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return img
 }
 
 func TestLoadOfALayoutDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "My.layout")
 	path, err := layout.Write(dir, empty.Index)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	other := "riscv64"
 	for arch, tag := range map[string]string{image.Here().Architecture: "v1", other: "v2"} {
 		img := makeImage(t, arch, tarOf(t, "file", arch))
 		err := path.AppendImage(img, layout.WithAnnotations(map[string]string{refNameAnnotation: tag}), layout.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 	l, store := newLoader(t, "")
 	for _, tt := range []struct{ place, ref, want string }{
@@ -355,9 +305,7 @@ func TestLoadOfALayoutDirectory(t *testing.T) {
 		{"oci-archive:" + dir, "", "is-directory"},
 	} {
 		place, err := image.ParsePlace(tt.place)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		loaded, err := l.LoadPlace(t.Context(), place)
 		switch {
 		case tt.want == "" && (err != nil || loaded.Refs[0].Familiar() != tt.ref || loaded.Digest == loaded.ConfigID):
@@ -386,9 +334,7 @@ func TestWhichOfSeveralImages(t *testing.T) {
 			name.MustParseReference("b:1"): makeImage(t, row.second, tarOf(t, "b", "b")),
 		}
 		path := filepath.Join(t.TempDir(), "two.tar")
-		if err := tarball.MultiRefWriteToFile(path, images); err != nil {
-			t.Fatal(err)
-		}
+		must(t, tarball.MultiRefWriteToFile(path, images))
 		l, _ := newLoader(t, "")
 		loaded, err := l.LoadPlace(t.Context(), image.Place{Transport: image.DockerArchive, Path: path, Ref: row.ref})
 		got := fmt.Sprint(err)
@@ -443,9 +389,7 @@ func TestHostileArchives(t *testing.T) {
 	}
 	flipped := strings.Replace(layer, "content", "cOntent", 1)
 	secret := filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(secret, []byte(layer), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(secret, []byte(layer), 0o600))
 	for _, tt := range []struct {
 		name string
 		data []byte
@@ -574,9 +518,7 @@ func TestLoadTellsOfForeignOwners(t *testing.T) {
 	var layer, said bytes.Buffer
 	w := tar.NewWriter(&layer)
 	err := w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "home/", Mode: 0o755, Uid: 1234567, Gid: 0})
-	if err := errors.Join(err, w.Close()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(err, w.Close()))
 	l, _ := newLoader(t, "")
 	l.cfg.Progress = &said
 	if _, err := load(l, dockerArchive(t, "app:1", makeImage(t, image.Here().Architecture, layer.Bytes())), t.TempDir()); err != nil {
@@ -621,9 +563,7 @@ func FuzzLoad(f *testing.F) {
 func TestSaveLeavesNothingOnTheWay(t *testing.T) {
 	l, store := newLoader(t, "")
 	loaded, err := load(l, dockerArchive(t, "app:1", someImage(t)), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "saved.tar")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -635,16 +575,20 @@ func TestSaveLeavesNothingOnTheWay(t *testing.T) {
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
 		t.Errorf("left %v", left)
 	}
-	if err := os.WriteFile(file, []byte("old"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if err := SaveFile(t.Context(), store, image.OCIArchive, wanted, file); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, []byte("old"), 0o644))
+	must(t, SaveFile(t.Context(), store, image.OCIArchive, wanted, file))
 	if left, _ := os.ReadDir(dir); len(left) != 1 || left[0].Name() != "saved.tar" {
 		t.Errorf("left %v", left)
 	}
 	if err := SaveFile(t.Context(), store, image.OCIArchive, wanted, filepath.Join(dir, "none", "saved.tar")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("to a directory that isn't there: %v", err)
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

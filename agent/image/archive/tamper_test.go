@@ -35,18 +35,12 @@ func TestTamperedArchives(t *testing.T) {
 	inMemory(t)
 	img := someImage(t)
 	name, err := img.ConfigName()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var oci bytes.Buffer
 	l, store := newLoader(t, "")
 	loaded, err := load(l, dockerArchive(t, "app:1", img), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := Save(t.Context(), store, image.OCIArchive, []Wanted{{Image: loaded[0].Image, Tags: loaded[0].Refs}}, &oci); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, Save(t.Context(), store, image.OCIArchive, []Wanted{{Image: loaded[0].Image, Tags: loaded[0].Refs}}, &oci))
 	random := rand.New(rand.NewPCG(5, 6))
 	for form, whole := range map[string][]byte{"docker": dockerArchive(t, "app:1", img), "oci": oci.Bytes()} {
 		refused := 0
@@ -88,21 +82,15 @@ func TestTamperedLayout(t *testing.T) {
 	inMemory(t)
 	img := someImage(t)
 	name, err := img.ConfigName()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	dir := t.TempDir()
 	path, err := layout.Write(dir, empty.Index)
 	if err == nil {
 		err = path.AppendImage(img)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	place, err := image.ParsePlace("oci:" + dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	random := rand.New(rand.NewPCG(7, 8))
 	err = filepath.WalkDir(dir, func(file string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -133,9 +121,7 @@ func TestTamperedLayout(t *testing.T) {
 		}
 		return os.WriteFile(file, whole, 0o600)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 }
 
 // inMemory puts a test's directories where syncing hundreds of stores costs nothing.

@@ -16,9 +16,7 @@ func TestOpenZipped(t *testing.T) {
 		"short": base64.StdEncoding.EncodeToString([]byte("an")),
 	} {
 		data, err := base64.StdEncoding.DecodeString(text)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		want := "an archive\n"
 		if name == "short" {
 			want = "an"
@@ -50,9 +48,7 @@ func TestOpenZipped_DamagedXZ(t *testing.T) {
 		return // see TestOpenZipped
 	}
 	in, err := openZipped(t.Context(), strings.NewReader(xzMagic+"and then nothing of the kind"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer in.Close()
 	if _, err := io.ReadAll(in); err == nil || !strings.Contains(err.Error(), "xz: ") {
 		t.Errorf("got %v", err)

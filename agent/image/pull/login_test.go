@@ -29,9 +29,7 @@ func TestLogin(t *testing.T) {
 		return true
 	})
 	registries, err := image.ParseRegistries("registries.conf", []byte(f.conf))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if err := CheckLogin(t.Context(), f.host(), "me", "secret", registries); err != nil {
 		t.Errorf("right password: %v", err)
 	}
@@ -71,18 +69,14 @@ func writeLogins(t *testing.T, file, logins string, more ...string) {
 		auths = append(auths, strconv.Quote(name)+":"+entry)
 	}
 	text := "{" + strings.Join(append(more, `"auths":{`+strings.Join(auths, ",")+"}"), ",") + "}"
-	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)))
 }
 
 // userFor says whose login an image, HOST/NAME, is pulled with; "": nobody's.
 func userFor(t *testing.T, repository string) string {
 	t.Helper()
 	repo, err := name.NewRepository(repository)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	login, err := authn.Resolve(t.Context(), logins{}, repo)
 	if err != nil {
 		t.Fatalf("%s: %v", repository, err)
@@ -161,9 +155,7 @@ func TestLoginsThatProgramsKeep(t *testing.T) {
 	script := "#!/bin/sh\nread -r name\ncase $name in\n" +
 		"r.example | r.example/kept | https://index.docker.io/v1/) echo '{\"ServerURL\":\"x\",\"Username\":\"'$name'\",\"Secret\":\"x\"}' ;;\n" +
 		"*) echo 'credentials not found in native keychain'; exit 1 ;;\nesac\n"
-	if err := os.WriteFile(filepath.Join(programs, "docker-credential-test"), []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(programs, "docker-credential-test"), []byte(script), 0o700))
 	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
 	for _, tt := range []struct{ program, logins, image, want string }{
 		{`"credsStore":"test"`, "r.example=", "r.example/a/b", "r.example"},

@@ -57,14 +57,10 @@ func newFixture(t *testing.T) *fixture {
 	t.Cleanup(f.server.Close)
 	ca := filepath.Join(t.TempDir(), "ca.crt")
 	block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: f.server.Certificate().Raw})
-	if err := os.WriteFile(ca, block, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(ca, block, 0o600))
 	f.conf = fmt.Sprintf("[Registry docker.io]\nLocation=%s\n[Registry %s]\nCAFile=%s\n", f.host(), f.host(), ca)
 	store, err := image.Open(filepath.Join(t.TempDir(), "images"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	f.store = store
 	return f
 }
@@ -127,9 +123,7 @@ func (f *fixture) set(change func(string, []byte) []byte, answer func(http.Respo
 func (f *fixture) puller(platform image.Platform) *Puller {
 	f.t.Helper()
 	registries, err := image.ParseRegistries("registries.conf", []byte(f.conf))
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	must(f.t, err)
 	p := New(Config{Store: f.store, Registries: registries, Keychain: f.keychain(), Platform: platform, Stall: f.stall})
 	p.quick = 0 // the registry is on this machine, and is to seem far away
 	f.t.Cleanup(p.Close)
@@ -155,16 +149,10 @@ func (f *fixture) options() []remote.Option {
 func (f *fixture) push(ref string, img v1.Image) image.Digest {
 	f.t.Helper()
 	r, err := name.ParseReference(f.host() + "/" + ref)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	if err := remote.Write(r, img, f.options()...); err != nil {
-		f.t.Fatal(err)
-	}
+	must(f.t, err)
+	must(f.t, remote.Write(r, img, f.options()...))
 	d, err := img.Digest()
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	must(f.t, err)
 	return image.Digest(d.String())
 }
 
@@ -176,28 +164,20 @@ func makeImage(t *testing.T, architecture string, contents ...string) v1.Image {
 		var out bytes.Buffer
 		w := tar.NewWriter(&out)
 		h := &tar.Header{Typeflag: tar.TypeReg, Name: fmt.Sprintf("file%d", i), Mode: 0o644, Size: int64(len(content)), Uid: os.Geteuid(), Gid: os.Getegid()}
-		if err := w.WriteHeader(h); err != nil {
-			t.Fatal(err)
-		}
+		must(t, w.WriteHeader(h))
 		if _, err := io.WriteString(w, content); err != nil {
 			t.Fatal(err)
 		}
-		if err := w.Close(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, w.Close())
 		layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(out.Bytes())), nil },
 			tarball.WithCompressedCaching, tarball.WithCompressionLevel(gzip.HuffmanOnly))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if img, err = mutate.AppendLayers(img, layer); err != nil {
 			t.Fatal(err)
 		}
 	}
 	config, err := img.ConfigFile()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	config = config.DeepCopy()
 	config.OS, config.Architecture = "linux", architecture
 	config.Config = v1.Config{Cmd: []string{"sh"}, Env: []string{"A=1"}, Labels: map[string]string{"l": "v"}, StopSignal: "SIGINT"}
@@ -218,9 +198,7 @@ func (f *fixture) visible() string {
 			}
 			return nil
 		})
-		if err != nil {
-			f.t.Fatal(err)
-		}
+		must(f.t, err)
 	}
 	return strings.Join(found, " ")
 }
@@ -236,9 +214,7 @@ func TestPullThenResolve(t *testing.T) {
 		t.Errorf("pulled %s %s, want %s", img.Ref, img.Digest, digest)
 	}
 	again, err := f.store.Resolve("docker.io/busybox")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	c := again.Config
 	if got := fmt.Sprintf("%v %v %v %v %v", c.Env, c.Entrypoint, c.Cmd, c.StopSignal, c.Labels); got != "[A=1] [] [sh] SIGINT map[l:v]" {
 		t.Errorf("configuration %s", got)
@@ -301,22 +277,14 @@ func TestPullByDigestAndPlatform(t *testing.T) {
 		mutate.IndexAddendum{Add: arm, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: "arm64", Variant: "v8"}}},
 		mutate.IndexAddendum{Add: amd, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: "amd64"}}})
 	ref, err := name.ParseReference(f.host() + "/app:1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := remote.WriteIndex(ref, index, f.options()...); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, remote.WriteIndex(ref, index, f.options()...))
 	digest, err := index.Digest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	f.conf += fmt.Sprintf("[Registry apps.example]\nLocation=%s\n", f.host())
 	pinned := "apps.example/app@" + digest.String()
 	img, _, err := f.puller(image.Platform{OS: "linux", Architecture: "arm64"}).Pull(t.Context(), pinned)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if img.Platform.Architecture != "arm64" || img.Digest.String() != digest.String() || img.Manifest == img.Digest || img.Ref != pinned {
 		t.Errorf("got %+v", img)
 	}
@@ -337,9 +305,7 @@ func TestPullByDigestAndPlatform(t *testing.T) {
 func TestOneFlippedByteIsRefusedAndNothingUnpacked(t *testing.T) {
 	img := makeImage(t, image.Here().Architecture, strings.Repeat("content ", 500))
 	manifest, err := img.Manifest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	f := newFixture(t)
 	digest := f.push("library/busybox:latest", img)
 	for what, path := range map[string]string{
@@ -528,9 +494,7 @@ func TestBrokenTransferIsTriedAgain(t *testing.T) {
 	img := makeImage(t, image.Here().Architecture, strings.Repeat("x", 1000))
 	f.push("library/busybox:latest", img)
 	manifest, err := img.Manifest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var once sync.Once
 	f.set(nil, func(w http.ResponseWriter, r *http.Request) (done bool) {
 		if strings.HasSuffix(r.URL.Path, manifest.Layers[0].Digest.String()) {
@@ -552,9 +516,7 @@ func TestCancelledPullLeavesNothing(t *testing.T) {
 	img := makeImage(t, image.Here().Architecture, strings.Repeat("x", 1000))
 	f.push("library/busybox:latest", img)
 	manifest, err := img.Manifest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	f.set(nil, func(w http.ResponseWriter, r *http.Request) bool {
@@ -571,5 +533,13 @@ func TestCancelledPullLeavesNothing(t *testing.T) {
 	}
 	if got := f.visible(); got != "" {
 		t.Errorf("left %s", got)
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -89,17 +89,11 @@ func (c *cutting) answer(path string, blob []byte) func(http.ResponseWriter, *ht
 func layerOf(t *testing.T, img v1.Image) (path string, blob []byte) {
 	t.Helper()
 	layers, err := img.Layers()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	d, err := layers[0].Digest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	in, err := layers[0].Compressed()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer in.Close()
 	var out bytes.Buffer
 	if _, err := out.ReadFrom(in); err != nil {
@@ -223,9 +217,7 @@ func TestRubbishOfAnEarlierPullIsFetchedAgain(t *testing.T) {
 		"whole":   blob,
 	} {
 		dir := filepath.Join(f.store.Dir(), "partial")
-		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, strings.TrimPrefix(path, "sha256:")), rubbish, 0o600)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, strings.TrimPrefix(path, "sha256:")), rubbish, 0o600)))
 		c := &cutting{}
 		f.set(nil, c.answer(path, blob))
 		if _, _, err := f.pull("busybox"); err != nil {
@@ -249,16 +241,12 @@ func TestRubbishIsNotGoneOnWithAgain(t *testing.T) {
 	f.push("library/busybox:latest", img)
 	path, blob := layerOf(t, img)
 	other, err := f.store.Begin(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer other.Close()
 	partial := filepath.Join(f.store.Dir(), "partial", strings.TrimPrefix(path, "sha256:"))
 	wrong := append(bytes.Clone(blob[:len(blob)-1]), blob[len(blob)-1]^1)
 	for name, beginning := range map[string][]byte{"none": nil, "good": blob[:1<<20], "bad": make([]byte, 1<<20)} {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(partial), 0o700), os.WriteFile(partial, beginning, 0o600)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errors.Join(os.MkdirAll(filepath.Dir(partial), 0o700), os.WriteFile(partial, beginning, 0o600)))
 		f.set(nil, (&cutting{}).answer(path, wrong))
 		if _, _, err := f.pull("busybox"); !errors.Is(err, image.ErrMismatch) {
 			t.Errorf("%s: %v", name, err)
@@ -276,9 +264,7 @@ func TestGoodBeginningIsNotBlamed(t *testing.T) {
 	f.push("library/busybox:latest", img)
 	path, blob := layerOf(t, img)
 	partial := filepath.Join(f.store.Dir(), "partial", strings.TrimPrefix(path, "sha256:"))
-	if err := errors.Join(os.MkdirAll(filepath.Dir(partial), 0o700), os.WriteFile(partial, blob[:1<<20], 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(partial), 0o700), os.WriteFile(partial, blob[:1<<20], 0o600)))
 	c := &cutting{}
 	f.set(nil, c.answer(path, blob))
 	p := f.puller(image.Platform{})

@@ -54,9 +54,7 @@ func TestRetryAfterIsWaitedFor(t *testing.T) {
 func TestRetryAfterAtEachStep(t *testing.T) {
 	img := makeImage(t, "amd64", "content")
 	manifest, err := img.Manifest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, path := range []string{"/v2/", "/manifests/latest", manifest.Config.Digest.String(), manifest.Layers[0].Digest.String()} {
 		f := newFixture(t)
 		f.push("library/busy:latest", img)

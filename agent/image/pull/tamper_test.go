@@ -47,9 +47,7 @@ func layerArchive(t testing.TB, name, content string) []byte {
 	if err == nil {
 		_, err = io.WriteString(w, content)
 	}
-	if err := errors.Join(err, w.Close()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(err, w.Close()))
 	return out.Bytes()
 }
 
@@ -58,9 +56,7 @@ func gzipped(t testing.TB, data []byte) []byte {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
 	_, err := w.Write(data)
-	if err := errors.Join(err, w.Close()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(err, w.Close()))
 	return out.Bytes()
 }
 
@@ -79,9 +75,7 @@ func newMade(t testing.TB) *made {
 		m.plain = append(m.plain, layerArchive(t, fmt.Sprintf("file%d", i), noise()))
 	}
 	encoder, err := zstd.NewWriter(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	const plain = "application/vnd.oci.image.layer.v1.tar"
 	kinds := []string{plain + "+gzip", plain + "+zstd", plain}
 	var layers, diffs []any
@@ -109,9 +103,7 @@ func (m *made) descriptor(mediaType string, blob []byte) object {
 func text(t testing.TB, v any) []byte {
 	t.Helper()
 	data, err := json.Marshal(v)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return data
 }
 
@@ -446,9 +438,7 @@ func TestLayersThatAreHere(t *testing.T) {
 	_, _, index := honest.build(t, tamper{})
 	f.serve(honest.answer(index))
 	img, _, err := f.pull("made")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	evil := newMade(t)
 	_, _, index = evil.build(t, tamper{manifest: func(m *made) {
 		list(m.manifest, "layers")[0] = m.descriptor("application/vnd.oci.image.layer.v1.tar", layerArchive(t, "file0", "evil"))

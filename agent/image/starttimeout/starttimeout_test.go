@@ -30,9 +30,7 @@ func listen(t *testing.T) func() string {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { conn.Close() })
 	raw, err := conn.SyscallConn()
 	if err == nil {
@@ -42,27 +40,19 @@ func listen(t *testing.T) func() string {
 			}
 		})
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Setenv("NOTIFY_SOCKET", socket)
 	return func() string {
 		text, control := make([]byte, 200), make([]byte, 200)
-		if err := conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, conn.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
 		n, c, _, _, err := conn.ReadMsgUnix(text, control)
 		if err != nil {
 			return "nothing"
 		}
 		messages, err := unix.ParseSocketControlMessage(control[:c])
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		from, err := unix.ParseUnixCredentials(&messages[0])
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if from.Pid != int32(os.Getpid()) {
 			return fmt.Sprintf("%s by another process", text[:n])
 		}
@@ -76,9 +66,7 @@ const extended = "EXTEND_TIMEOUT_USEC=180000000"
 func TestRunPassesSignsOn(t *testing.T) {
 	heard := listen(t)
 	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Setenv("SIGN", "1")
 	cmd := exec.Command(self)
 	if out, err := exec.Command(self).Output(); string(out) != "done" || err == nil {
@@ -107,12 +95,8 @@ func TestReloadIsAnswered(t *testing.T) {
 	dir := filepath.Dir(os.Getenv("NOTIFY_SOCKET"))
 	reload := func() {
 		t.Helper()
-		if err := os.Mkdir(filepath.Join(dir, "generator.early"), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Remove(filepath.Join(dir, "generator.early")); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Mkdir(filepath.Join(dir, "generator.early"), 0o755))
+		must(t, os.Remove(filepath.Join(dir, "generator.early")))
 	}
 	life, stop := direct(os.Getenv("NOTIFY_SOCKET"))
 	reload()
@@ -168,4 +152,12 @@ func TestSignsAreFew(t *testing.T) {
 			t.Errorf("told %d times though nothing went on", told)
 		}
 	})
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -24,9 +24,7 @@ func ownNetwork(t *testing.T) {
 		t.Fatal("these tests make networks: run them as root")
 	}
 	runtime.LockOSThread()
-	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		t.Fatal(err)
-	}
+	must(t, unix.Unshare(unix.CLONE_NEWNET))
 }
 
 func nft(t *testing.T, stdin string, args ...string) string {
@@ -64,9 +62,7 @@ func TestRulesForIPv6(t *testing.T) {
 	list := func() string { return nft(t, "", "list", "table", "ip6", network.Table) }
 	want := list()
 	nft(t, "", "flush", "ruleset")
-	if err := apply6(r, false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, apply6(r, false))
 	if got := sealChain.ReplaceAllString(list(), ""); strings.ReplaceAll(got, "\n", "") != strings.ReplaceAll(want, "\n", "") {
 		t.Errorf("in the kernel there is\n%s\nwant\n%s", got, want)
 	}
@@ -81,22 +77,16 @@ func TestRulesAreWhatIsWritten(t *testing.T) {
 		t.Run(fmt.Sprint(others), func(t *testing.T) {
 			ownNetwork(t)
 			k, err := open()
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			defer k.close()
 			ask, _, err := k.makeProbeLink()
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			r := withNetworks(someRules(others))
 			nft(t, r.String(), "-f", "-")
 			list := func() string { return nft(t, "", "list", "table", "ip", network.Table) }
 			want := list()
 			nft(t, "", "flush", "ruleset")
-			if err := apply(r, ask, false); err != nil {
-				t.Fatal(err)
-			}
+			must(t, apply(r, ask, false))
 			got := list()
 			if !sealChain.MatchString(got) {
 				t.Errorf("no seal in\n%s", got)
@@ -113,9 +103,7 @@ func TestRulesAreWhatIsWritten(t *testing.T) {
 func TestApplyOnlyWhenNeeded(t *testing.T) {
 	ownNetwork(t)
 	handles := func() string { return nft(t, "", "-a", "list", "ruleset") }
-	if err := apply(someRules(network.DropOthers), 0, false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, apply(someRules(network.DropOthers), 0, false))
 	first := handles()
 	if err := apply(someRules(network.DropOthers), 0, false); err != nil || handles() != first {
 		t.Errorf("the same rules were made again: %v", err)
@@ -144,9 +132,7 @@ func TestManyPorts(t *testing.T) {
 	for port := range uint16(4096) {
 		c.Ports = append(c.Ports, network.Forward{Port: 10000 + port, Protocol: "tcp", Inside: port + 1})
 	}
-	if err := apply(network.Rules(network.State{Subnet: network.Subnets()[0]}, network.LeaveOthers, []network.Record{c}), 0, false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, apply(network.Rules(network.State{Subnet: network.Subnets()[0]}, network.LeaveOthers, []network.Record{c}), 0, false))
 	if n := strings.Count(nft(t, "", "list", "map", "ip", network.Table, "ports"), "tcp . "); n != len(c.Ports) {
 		t.Errorf("%d of %d ports", n, len(c.Ports))
 	}
@@ -168,9 +154,7 @@ func TestAnotherLinkOfTheName(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	k, err := open()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer k.close()
 	err = k.makeBridge(network.State{Subnet: network.Subnets()[0], MTU: 1500})
 	if !golden.Matches(t, err, "link-of-that-name-veth") || errors.Is(err, ErrUnavailable) {
@@ -192,9 +176,7 @@ func TestAddressesGoTogether(t *testing.T) {
 	for range 3 { // 3, 4 and 6 of 1 to 6
 		w := Request{Name: "db", Joins: []Join{{Network: "shop"}}}
 		ends, err := w.endpoints([]network.Named{n}, live)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if last := ends[0].Address - n.Subnet.Base; ends[0].IPv6 != fmt.Sprintf("fd00:1::%d", uint32(last)) || last == 5 {
 			t.Errorf("got %s and %s", ends[0].Address, ends[0].IPv6)
 		}
@@ -202,5 +184,13 @@ func TestAddressesGoTogether(t *testing.T) {
 	}
 	if _, err := (Request{Name: "db", Joins: []Join{{Network: "shop"}}}).endpoints([]network.Named{n}, live); !errors.Is(err, network.ErrFull) {
 		t.Errorf("all are taken: %v", err)
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -57,9 +57,7 @@ func TestCallersKeptOut(t *testing.T) {
 			ownNetwork(t)
 			nft(t, row.rules, "-f", "-")
 			c, err := nftables.New()
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if got := firewallWarning(c, ports); (got == "") != (row.want == "") || !strings.Contains(got, row.want) {
 				t.Errorf("the warning is %q, want %q", got, row.want)
 			}

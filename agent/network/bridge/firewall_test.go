@@ -62,22 +62,16 @@ func TestSharedChain(t *testing.T) {
 			ownNetwork(t)
 			nft(t, row.before, "-f", "-")
 			c, err := nftables.New()
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			for range 2 {
-				if err := admitBridges(c, nftables.TableFamilyIPv4, nil); err != nil {
-					t.Fatal(err)
-				}
+				must(t, admitBridges(c, nftables.TableFamilyIPv4, nil))
 			}
 			if got := nft(t, "", "list", "ruleset"); got != row.with {
 				t.Errorf("with ours there is\n%s\nwant\n%s", got, row.with)
 			}
 			nft(t, row.later, "-f", "-")
 			for range 2 {
-				if err := withdrawBridges(c, nftables.TableFamilyIPv4); err != nil {
-					t.Fatal(err)
-				}
+				must(t, withdrawBridges(c, nftables.TableFamilyIPv4))
 			}
 			if got := nft(t, "", "list", "ruleset"); got != row.after {
 				t.Errorf("without ours there is\n%s\nwant\n%s", got, row.after)
@@ -92,9 +86,7 @@ func TestSharedChainOfOthers(t *testing.T) {
 	nft(t, "table ip6 filter {\nchain FORWARD {\ntype filter hook forward priority 0; policy drop;\n}\n}\n", "-f", "-")
 	before := nft(t, "", "list", "ruleset")
 	c, err := nftables.New()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	one, two := network.Named{Link: "nsr1"}, network.Named{Link: "nsr2", Subnet6: "fd00::/64"}
 	for _, row := range []struct {
 		nets []network.Named
@@ -102,9 +94,7 @@ func TestSharedChainOfOthers(t *testing.T) {
 	}{{nil, "nsrun0"}, {[]network.Named{one, two}, "nsrun0 nsr1 nsr2 nsr2"}, {[]network.Named{one}, "nsrun0 nsr1"}} {
 		for range 2 {
 			for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
-				if err := admitBridges(c, family, row.nets); err != nil {
-					t.Fatal(err)
-				}
+				must(t, admitBridges(c, family, row.nets))
 			}
 		}
 		text := nft(t, "", "list", "ruleset")
@@ -118,9 +108,7 @@ func TestSharedChainOfOthers(t *testing.T) {
 		}
 	}
 	for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
-		if err := withdrawBridges(c, family); err != nil {
-			t.Fatal(err)
-		}
+		must(t, withdrawBridges(c, family))
 	}
 	if now := nft(t, "", "list", "ruleset"); now != before {
 		t.Errorf("this is left:\n%s\nbefore there was:\n%s", now, before)
@@ -141,9 +129,7 @@ func TestFirewalldWarning(t *testing.T) {
 		t.Errorf("it runs, and the warning is %q", got)
 	}
 	zone := `<?xml version="1.0" encoding="utf-8"?><zone target="ACCEPT"><interface name="nsrun0"/></zone>`
-	if err := os.WriteFile(filepath.Join(zones, "trusted.xml"), []byte(zone), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(zones, "trusted.xml"), []byte(zone), 0o644))
 	if got := firewalldWarning(zones, []string{"nsrun0"}); got != "" {
 		t.Errorf("it was told, and there is a warning: %s", got)
 	}
@@ -156,9 +142,7 @@ func TestFirewalldWarning(t *testing.T) {
 func TestClosedWarning(t *testing.T) {
 	ownNetwork(t)
 	c, err := nftables.New()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	const chain = "type filter hook forward priority 0; policy "
 	for _, row := range []struct{ name, table, want string }{
 		{"it takes all", "table inet fw {\nchain forward {\n" + chain + "accept;\n}\n}\n", ""},

@@ -19,26 +19,18 @@ func TestFirewallsLetNamesBeAsked(t *testing.T) {
 	nft(t, theirs, "-f", "-")
 	before := nft(t, "", "list", "ruleset")
 	c, err := nftables.New()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for range 2 {
-		if err := admitNames(c); err != nil {
-			t.Fatal(err)
-		}
+		must(t, admitNames(c))
 		nft(t, "flush chain inet own in\nadd rule inet own in reject\n", "-f", "-") // it was loaded again
 	}
-	if err := admitNames(c); err != nil {
-		t.Fatal(err)
-	}
+	must(t, admitNames(c))
 	want := "table ip filter {\n\tchain INPUT {\n\t\ttype filter hook input priority filter; policy drop;\n" + ours + "\t\tct state established accept\n\t}\n}\n" +
 		"table inet own {\n\tchain in {\n\t\ttype filter hook input priority filter; policy accept;\n" + ours + "\t\treject\n\t}\n}\n"
 	if got := nft(t, "", "list", "ruleset"); got != want {
 		t.Errorf("with ours there is\n%s\nwant\n%s", got, want)
 	}
-	if err := withdrawNames(c); err != nil {
-		t.Fatal(err)
-	}
+	must(t, withdrawNames(c))
 	if now := nft(t, "", "list", "ruleset"); now != before {
 		t.Errorf("this is left:\n%s\nbefore there was:\n%s", now, before)
 	}
@@ -49,15 +41,9 @@ func TestFirewallsLetNamesBeAsked(t *testing.T) {
 func TestFirewallsThatComeLater(t *testing.T) {
 	ownNetwork(t)
 	c, err := nftables.New()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := admitNames(c); err != nil {
-		t.Fatal(err)
-	}
-	if err := admitBridges(c, nftables.TableFamilyIPv4, nil); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, admitNames(c))
+	must(t, admitBridges(c, nftables.TableFamilyIPv4, nil))
 	nft(t, "add chain ip filter INPUT { policy drop; }\nadd rule ip filter INPUT ct state established accept\n", "-f", "-")
 	const want = "policy drop;\n\t\tip daddr 169.254.86.53 accept comment \"" + ourNamesChain + "\"\n\t\tct state established accept\n"
 	if got := nft(t, "", "list", "chain", "ip", "filter", "INPUT"); !strings.Contains(got, want) {
@@ -65,12 +51,8 @@ func TestFirewallsThatComeLater(t *testing.T) {
 	}
 	nft(t, "flush chain ip filter INPUT\nadd chain ip filter INPUT { policy accept; }\n", "-f", "-")
 	nft(t, "delete chain ip filter INPUT\n", "-f", "-")
-	if err := admitNames(c); err != nil {
-		t.Fatal(err)
-	}
-	if err := remove(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, admitNames(c))
+	must(t, remove())
 	if left := nft(t, "", "list", "ruleset"); left != "" {
 		t.Errorf("this is left:\n%s", left)
 	}
@@ -81,12 +63,8 @@ func TestNamesRuleIsNotInOurTable(t *testing.T) {
 	ownNetwork(t)
 	nft(t, someRules(network.LeaveOthers).String(), "-f", "-")
 	c, err := nftables.New()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := admitNames(c); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, admitNames(c))
 	if got := nft(t, "", "list", "table", "ip", network.Table); strings.Contains(got, ourNames) {
 		t.Errorf("our table was changed:\n%s", got)
 	}

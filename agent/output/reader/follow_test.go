@@ -15,18 +15,12 @@ import (
 func TestReader_AFileThatHangsHoldsUpItsOwnProgramOnly(t *testing.T) {
 	k := newKeeper(t)
 	name := filepath.Join(t.TempDir(), "disk")
-	if err := unix.Mkfifo(name, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, unix.Mkfifo(name, 0o600))
 	disk, err := os.OpenFile(name, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer disk.Close()
 	stuck, err := unix.Open(name, unix.O_WRONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	out := k.program("stuck-1", stuck)
 	unix.Close(stuck)
 	text := strings.Repeat("a line that waits for the disk\n", 4000)
@@ -60,9 +54,7 @@ func TestReader_AFileThatHangsHoldsUpItsOwnProgramOnly(t *testing.T) {
 	got := make([]byte, 0, len(text))
 	for len(got) < len(text) {
 		n, err := disk.Read(got[len(got):cap(got)])
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		got = got[:len(got)+n]
 	}
 	if err := <-written; err != nil || string(got) != text {

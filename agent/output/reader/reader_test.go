@@ -206,9 +206,7 @@ func TestReader_KilledAtAnyMomentLosesAndDoublesNothing(t *testing.T) {
 			for done := false; !done && kills < 25; kills++ {
 				select {
 				case err := <-written:
-					if err != nil {
-						t.Fatal(err)
-					}
+					must(t, err)
 					done = true
 				case <-time.After(time.Duration(random.IntN(8000)) * time.Microsecond):
 				}
@@ -235,9 +233,7 @@ func TestReader_AsksJournaldToLookAgain(t *testing.T) {
 	if err == nil {
 		err = unix.SetsockoptInt(pair[1], unix.SOL_SOCKET, unix.SO_PASSCRED, 1)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer unix.Close(pair[1])
 	k := newKeeper(t)
 	out := k.program("web-1", pair[0])
@@ -252,9 +248,7 @@ func TestReader_AsksJournaldToLookAgain(t *testing.T) {
 		}{{"\n", k.reader.Process.Pid}, {line, os.Getpid()}} {
 			data, control := make([]byte, 100), make([]byte, 100)
 			n, rn, _, _, err := unix.Recvmsg(pair[1], data, control, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			messages, err := unix.ParseSocketControlMessage(control[:rn])
 			if err != nil || len(messages) != 1 {
 				t.Fatal(messages, err)
@@ -273,16 +267,12 @@ func sinkOf(t *testing.T, kind string) (sink int, finish func() []byte) {
 	if kind == "file" {
 		name := filepath.Join(t.TempDir(), "log")
 		fd, err := unix.Open(name, unix.O_WRONLY|unix.O_APPEND|unix.O_CREAT|unix.O_CLOEXEC, 0o644)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return fd, func() []byte {
 			var last []byte
 			for until := time.Now().Add(20 * time.Second); time.Now().Before(until); {
 				data, err := os.ReadFile(name)
-				if err != nil {
-					t.Fatal(err)
-				}
+				must(t, err)
 				if last = data; bytes.HasSuffix(data, []byte("newline")) {
 					break
 				}
@@ -292,9 +282,7 @@ func sinkOf(t *testing.T, kind string) (sink int, finish func() []byte) {
 		}
 	}
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	all := make(chan []byte)
 	go func() {
 		var got []byte
@@ -344,4 +332,12 @@ func difference(got, want []byte) string {
 		}
 	}
 	return fmt.Sprintf("%d lines, want %d", len(a), len(b))
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -33,9 +33,7 @@ func vm(t testing.TB, code []unix.SockFilter) *bpf.VM {
 		t.Fatal("instructions that nobody knows")
 	}
 	m, err := bpf.NewVM(list)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return m
 }
 
@@ -52,9 +50,7 @@ func judge(t testing.TB, m *bpf.VM, c call) uint32 {
 		binary.BigEndian.PutUint64(data[dataArgs+8*i:], a)
 	}
 	got, err := m.Run(data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return uint32(got)
 }
 
@@ -156,9 +152,7 @@ func TestBuiltinSaysWhatTheProfileSays(t *testing.T) {
 	for _, goarch := range processors {
 		tables := callTables(t, goarch)
 		code, patches, err := compileBuiltin(mobyProfile(t), goarch, tables)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		t.Logf("%s: %d instructions, %d of them filled in", goarch, len(code), len(patches))
 		if goarch == runtime.GOARCH && !slices.Equal(code, builtinCode[:]) {
 			t.Fatal("the program of this architecture is another: see TestGenerated")

@@ -103,17 +103,11 @@ func TestWrongProfiles(t *testing.T) {
 // TestMobysOwnFileCompiles: the profile that people begin with, as a file.
 func TestMobysOwnFileCompiles(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(listModule(t, "Dir", "github.com/moby/profiles/seccomp"), "default.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	p, err := Parse(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	f, err := p.Compile(here)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	own := families(runtime.GOARCH)[0]
 	m, o := vm(t, f.Code), newOracle(runtime.GOARCH, []string{"CAP_SYS_CHROOT"}, tables()[0])
 	for n := range uint32(700) {
@@ -258,5 +252,13 @@ func BenchmarkCompile(b *testing.B) {
 		if _, err := p.Compile(here); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -48,9 +48,7 @@ func TestGenerated(t *testing.T) {
 		}
 		file := "builtin_" + goarch + ".go"
 		if golden.Updating() {
-			if err := os.WriteFile(file, want, 0o644); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.WriteFile(file, want, 0o644))
 		}
 		got, err := os.ReadFile(file)
 		if err != nil || !bytes.Equal(got, want) {
@@ -63,18 +61,14 @@ func TestGenerated(t *testing.T) {
 func mobyProfile(t *testing.T) *Profile {
 	t.Helper()
 	p, err := Parse(mobyJSON(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return p
 }
 
 func mobyJSON(t *testing.T) []byte {
 	t.Helper()
 	text, err := json.Marshal(moby.DefaultProfile())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return text
 }
 
@@ -101,9 +95,7 @@ func callTables(t *testing.T, goarch string) []map[string]uint32 {
 		}
 		file := filepath.Join(listModule(t, "Dir", "golang.org/x/sys"), "unix", "zsysnum_linux_"+arch+".go")
 		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		calls := map[string]uint32{}
 		ast.Inspect(parsed, func(n ast.Node) bool {
 			spec, ok := n.(*ast.ValueSpec)

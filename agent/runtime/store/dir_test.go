@@ -22,9 +22,7 @@ func testDir(t *testing.T) *Dir {
 // sleeper is a process to stand for a container's.
 func sleeper(t *testing.T) *exec.Cmd {
 	cmd := exec.Command("sleep", "1000")
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Start())
 	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
 	return cmd
 }
@@ -46,9 +44,7 @@ func TestClaimLeavesOneThatRunsThoughItsRecordIsDamaged(t *testing.T) {
 	if _, err := claim(t, d, Record{Name: "web"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(d.Container("web")+"/record", []byte("name \"web"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(d.Container("web")+"/record", []byte("name \"web"), 0o600))
 	if _, err := claim(t, d, Record{Name: "web"}); !errors.Is(err, ErrConflict) || !errors.Is(err, kvfile.ErrDamaged) {
 		t.Errorf("%v, want a conflict that tells of the damage", err)
 	}
@@ -78,9 +74,7 @@ func TestClaim(t *testing.T) {
 			t.Fatal(err)
 		}
 		cmd := sleeper(t)
-		if err := d.SetLive("web", cmd.Process.Pid, false, IDsFirst); err != nil {
-			t.Fatal(err)
-		}
+		must(t, d.SetLive("web", cmd.Process.Pid, false, IDsFirst))
 		if !row.running {
 			cmd.Process.Kill()
 			cmd.Wait()
@@ -98,9 +92,7 @@ func TestClaim(t *testing.T) {
 func TestClaimTakesOverWhatACrashLeft(t *testing.T) {
 	d := testDir(t)
 	for _, dir := range []string{d.Container("web"), d.data + "/making/other"} { // no record yet
-		if err := os.MkdirAll(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.MkdirAll(dir, 0o755))
 	}
 	if _, err := claim(t, d, Record{Name: "web"}); err != nil {
 		t.Fatal(err)
@@ -108,9 +100,7 @@ func TestClaimTakesOverWhatACrashLeft(t *testing.T) {
 	if c, err := d.Get("web"); err != nil || c.Running() || c.Live == nil {
 		t.Errorf("%+v, %v; want one being set up", c, err)
 	}
-	if err := d.Reap(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.Reap())
 	for _, dir := range []string{"making", "trash"} {
 		if left, _ := filepath.Glob(filepath.Join(d.data, dir, "*")); len(left) != 0 {
 			t.Errorf("left: %v", left)
@@ -124,9 +114,7 @@ func TestIDRangesAreUsedOnce(t *testing.T) {
 	for i := range 50 {
 		name := "c" + strings.Repeat("x", i+1)
 		ids, err := claim(t, d, Record{Name: name})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if ids < IDsFirst || ids+IDsPerContainer > IDsLast || ids%IDsPerContainer != 0 {
 			t.Fatalf("range %d is not systemd's", ids)
 		}
@@ -136,13 +124,9 @@ func TestIDRangesAreUsedOnce(t *testing.T) {
 		seen[ids] = name
 	}
 	// A dead one's range is free again.
-	if err := os.Remove(d.liveFile("cx")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Remove(d.liveFile("cx")))
 	unlock, err := d.Lock()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer unlock()
 	for ids, name := range seen {
 		if name == "cx" {
@@ -177,16 +161,12 @@ func TestAPidAloneMeansNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := sleeper(t)
-	if err := d.SetLive("web", cmd.Process.Pid, false, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.SetLive("web", cmd.Process.Pid, false, 0))
 	if c, err := d.Get("web"); err != nil || !c.Running() {
 		t.Fatalf("%+v, %v; want running", c, err)
 	}
 	live := Live{PID: cmd.Process.Pid, Start: 1}
-	if err := atomicfile.Write(d.liveFile("web"), []byte(live.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, atomicfile.Write(d.liveFile("web"), []byte(live.String()), 0o600))
 	if c, err := d.Get("web"); err != nil || c.Live != nil {
 		t.Errorf("%+v, %v; want dead: the process started at another time", c, err)
 	}
@@ -218,9 +198,7 @@ func TestRemoveRefusesARunningOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := sleeper(t)
-	if err := d.SetLive("web", cmd.Process.Pid, false, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.SetLive("web", cmd.Process.Pid, false, 0))
 	if err := d.Remove("web"); !golden.Matches(t, err, "still-running") {
 		t.Errorf("remove: %v", err)
 	}
@@ -255,9 +233,7 @@ func TestSweepEndsLeasesOfNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	b[kept], b[lost], b["somebody-else"] = true, true, true
-	if err := d.Reap(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.Reap())
 	if b[lost] || !b[kept] || !b["somebody-else"] {
 		t.Errorf("held: %v; want %s… and somebody-else", b, kept[:12])
 	}
@@ -284,26 +260,24 @@ func TestLiveLineReadsBackTheSame(t *testing.T) {
 func TestSweepRemovesStaleMarks(t *testing.T) {
 	d := testDir(t)
 	ids, err := claim(t, d, Record{Name: "web"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	ended, err := claim(t, d, Record{Name: "ended"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(d.liveFile("ended"), []byte(Live{PID: os.Getpid(), Start: 1, IDs: ended}.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, os.WriteFile(d.liveFile("ended"), []byte(Live{PID: os.Getpid(), Start: 1, IDs: ended}.String()), 0o600))
 	for owner, base := range map[string]uint32{"never-recorded": IDsFirst, "web": IDsFirst + 65536} {
-		if err := os.Symlink(owner, d.mark(base)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Symlink(owner, d.mark(base)))
 	}
-	if err := d.sweep(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.sweep())
 	left, err := filepath.Glob(filepath.Join(d.run, "ids", "*"))
 	if want := d.mark(ids); err != nil || len(left) != 1 || left[0] != want {
 		t.Errorf("marks left: %v, %v; want that of the one that runs, %s", left, err, want)
+	}
+}
+
+// must ends the test if a step that it depends on fails.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -18,30 +18,20 @@ import (
 func TestFillLeavesAVolumeThatIsMounted(t *testing.T) {
 	d := testDir(t)
 	volume, err := d.Volume("data")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, err := claim(t, d, Record{Name: "web", Volumes: []Volume{{Name: "data", Source: volume}}}); err != nil {
 		t.Fatal(err)
 	}
 	root := t.TempDir()
-	if err := errors.Join(os.MkdirAll(root+"/data/sub", 0o750), os.WriteFile(root+"/data/sub/file", nil, 0o640), unix.Chmod(root+"/data", 0o1750)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.MkdirAll(root+"/data/sub", 0o750), os.WriteFile(root+"/data/sub/file", nil, 0o640), unix.Chmod(root+"/data", 0o1750)))
 	held, err := os.Open(volume)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer held.Close()
 	fd, err := unix.Open(root, unix.O_PATH|unix.O_DIRECTORY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer unix.Close(fd)
 	scratch := filepath.Join(d.data, "scratch")
-	if err := (filler{volumes: placer{d, "another"}}).fillVolume(fd, "/data", volume, scratch); err != nil {
-		t.Fatal(err)
-	}
+	must(t, (filler{volumes: placer{d, "another"}}).fillVolume(fd, "/data", volume, scratch))
 	var st unix.Stat_t
 	if err := unix.Fstatat(int(held.Fd()), "sub/file", &st, 0); err != nil || st.Mode != unix.S_IFREG|0o640 {
 		t.Errorf("a container that has it mounted sees sub/file: %v, mode %o", err, st.Mode)
@@ -67,9 +57,7 @@ func TestFillFollowsNothing(t *testing.T) {
 	secret := filepath.Join(dir, "secret")
 	must := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 	must(os.MkdirAll(root+"/data/sub", 0o755))
 	must(os.Mkdir(volume, 0o755))
@@ -134,9 +122,7 @@ func TestFillInPlaceIsSeenWhole(t *testing.T) {
 	const files = 40
 	d := testDir(t)
 	volume, err := d.Volume("data")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, err := claim(t, d, Record{Name: "web", Volumes: []Volume{{Name: "data", Source: volume}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -146,29 +132,21 @@ func TestFillInPlaceIsSeenWhole(t *testing.T) {
 		err = errors.Join(err, os.WriteFile(fmt.Sprintf("%s/data/%d", root, i), []byte("image's"), 0o640))
 	}
 	fd, openErr := unix.Open(root, unix.O_PATH|unix.O_DIRECTORY, 0)
-	if err := errors.Join(err, openErr); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(err, openErr))
 	defer unix.Close(fd)
 	fill := func(id string) error {
 		return filler{volumes: placer{d, id}}.fillVolume(fd, "/data", volume, filepath.Join(d.data, "scratch."+id))
 	}
 	count := func() int {
 		entries, err := os.ReadDir(volume)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return len(entries)
 	}
 	// The first is stopped with one file moved: it holds the lock then.
 	unlock, err := d.Lock()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	half := filling(volume)
-	if err := errors.Join(os.CopyFS(half, os.DirFS(root+"/data")), os.Rename(half+"/0", volume+"/0")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.CopyFS(half, os.DirFS(root+"/data")), os.Rename(half+"/0", volume+"/0")))
 	second := make(chan error)
 	go func() { second <- fill("second") }()
 	select {
@@ -197,18 +175,14 @@ func TestFillAtOnce(t *testing.T) {
 	const files, starts = 20, 8
 	d := testDir(t)
 	volume, err := d.Volume("data")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	root := t.TempDir()
 	err = os.Mkdir(root+"/data", 0o750)
 	for i := range files {
 		err = errors.Join(err, os.WriteFile(fmt.Sprintf("%s/data/%d", root, i), nil, 0o640))
 	}
 	fd, openErr := unix.Open(root, unix.O_PATH|unix.O_DIRECTORY, 0)
-	if err := errors.Join(err, openErr); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(err, openErr))
 	defer unix.Close(fd)
 	fill := func(i int) error {
 		rec := Record{Name: fmt.Sprintf("web%d", i), ID: NewID(), Volumes: []Volume{{Name: "data", Source: volume}}}

@@ -27,18 +27,14 @@ func TestHealthIsKept(t *testing.T) {
 	}
 	set := func() {
 		t.Helper()
-		if err := d.SetHealth("web", want); err != nil {
-			t.Fatal(err)
-		}
+		must(t, d.SetHealth("web", want))
 		if got, err := d.Health(c); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%v\ngot  %+v\nwant %+v", err, got, want)
 		}
 	}
 	set()
 	before, err := os.Stat(d.newsFile("web"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	want.Streak++
 	set()
 	if after, err := os.Stat(d.newsFile("web")); err != nil || !os.SameFile(before, after) {

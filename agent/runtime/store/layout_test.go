@@ -13,22 +13,16 @@ import (
 func mounted(t *testing.T, d *Dir, name string) {
 	t.Helper()
 	volatile := d.Container(name) + "/work/work/incompat/volatile"
-	if err := errors.Join(os.MkdirAll(volatile, 0o700), os.WriteFile(volatile+"/dirty", nil, 0)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.MkdirAll(volatile, 0o700), os.WriteFile(volatile+"/dirty", nil, 0)))
 	for _, dir := range []string{volatile, filepath.Dir(volatile), filepath.Dir(filepath.Dir(volatile))} {
-		if err := os.Chmod(dir, 0); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Chmod(dir, 0))
 	}
 }
 
 func listing(t *testing.T, dir string) string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	text := ""
 	for _, e := range entries {
 		text += " " + e.Name()
@@ -54,9 +48,7 @@ func TestRemovalLeavesNothing(t *testing.T) {
 			} else if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte("mine"), 0o644)); err != nil {
 				t.Fatal(err)
 			}
-			if err := d.Remove("one"); err != nil {
-				t.Fatal(err)
-			}
+			must(t, d.Remove("one"))
 			if got := listing(t, d.data+"/containers") + listing(t, d.data+"/trash") + listing(t, d.data+"/making"); got != "" {
 				t.Errorf("left:%s", got)
 			}
@@ -67,13 +59,9 @@ func TestRemovalLeavesNothing(t *testing.T) {
 func TestSweepDeletesSpareDirectoriesOfEarlierReleases(t *testing.T) {
 	d := testDir(t)
 	for _, dir := range []string{"spare/0/upper", "spare/used.0/work/work", "making/.spare.1/upper"} {
-		if err := os.MkdirAll(d.Path(dir), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.MkdirAll(d.Path(dir), 0o755))
 	}
-	if err := d.sweep(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.sweep())
 	if got := listing(t, d.data) + listing(t, d.data+"/making"); got != " containers lock making trash" {
 		t.Errorf("left:%s", got)
 	}
@@ -82,9 +70,7 @@ func TestSweepDeletesSpareDirectoriesOfEarlierReleases(t *testing.T) {
 // Starts, ends and sweeps at once: each container has all its parts, to the end.
 func TestStartsRemovalsAndSweepsAtOnce(t *testing.T) {
 	d := testDir(t)
-	if err := d.makeDirs(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.makeDirs())
 	var starts, sweeps sync.WaitGroup
 	done := make(chan struct{})
 	sweeps.Go(func() {

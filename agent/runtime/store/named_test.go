@@ -12,9 +12,7 @@ func TestMountHoldsUpNobody(t *testing.T) {
 	data, bin := t.TempDir(), t.TempDir()
 	d := New(data, filepath.Join(data, "run"))
 	mount := "#!/bin/sh\nexec flock --nonblock " + filepath.Join(data, "lock") + " touch " + filepath.Join(bin, "mounted") + "\n"
-	if err := os.WriteFile(filepath.Join(bin, "mount"), []byte(mount), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(bin, "mount"), []byte(mount), 0o755))
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	if err := d.CreateVolume("shared", VolumeInfo{Options: []string{"type=nfs", "device=server:/x"}}, os.Getuid(), os.Getgid()); err != nil {
 		t.Errorf("the lock is held while it is mounted: %v", err)

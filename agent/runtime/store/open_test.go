@@ -12,13 +12,9 @@ import (
 // machine, too.
 func TestOpenIn_WhileOthersRename(t *testing.T) {
 	root, busy := t.TempDir(), t.TempDir()
-	if err := errors.Join(os.MkdirAll(root+"/var", 0o755), os.Mkdir(root+"/run", 0o755), os.Symlink("../run", root+"/var/run"), os.Mkdir(busy+"/a", 0o755)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.MkdirAll(root+"/var", 0o755), os.Mkdir(root+"/run", 0o755), os.Symlink("../run", root+"/var/run"), os.Mkdir(busy+"/a", 0o755)))
 	fd, err := unix.Open(root, unix.O_PATH|unix.O_DIRECTORY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer unix.Close(fd)
 	stop, stopped := make(chan struct{}), make(chan error)
 	go func() {

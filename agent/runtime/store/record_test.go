@@ -73,13 +73,9 @@ func TestADamagedRecordIsRefused(t *testing.T) {
 // containers run. What that release wrote must be read, and be written as it was.
 func TestRecordsOfTheFirstRelease(t *testing.T) {
 	released, err := os.ReadFile("testdata/record")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	r, err := decodeRecord(released)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if got := r.encode(); !bytes.Equal(got, released) {
 		t.Errorf("written again it is\n%s\nwant\n%s", got, released)
 	}
