@@ -170,9 +170,9 @@ func New(c Config) (*Agent, error) {
 	a.Machine.TakesReboots = a.Reboot != nil
 	a.leftovers = true // of an earlier boot
 	a.cluster.restored = func() {
-		a.Log.Warn("the registry was restored: units stay as they are, and go on from what it says")
+		a.Log.Warn("the registry was restored: units stay as they are, and the agent continues from the restored state")
 		if err := l.restored(); err != nil {
-			a.Log.Error("units may go back to what the registry says of them", "error", err)
+			a.Log.Error("units may return to their state in the registry", "error", err)
 		}
 	}
 	for _, u := range schedules.Timers() {

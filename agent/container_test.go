@@ -187,7 +187,7 @@ func TestAPullHoldsUpNobody(t *testing.T) {
 		w.want("slow", w.observed("a-slow.service"), "// generation 0: pulling slow: layer 1 of 2")
 		w.want("missing", w.observed("b-missing.service"), "loaded/inactive/dead generation 1: pull missing for b-missing.service: no such image")
 		w.want("plain", w.observed("c-plain.service"), "loaded/active/running generation 1")
-		w.want("bad", w.observed("d-bad.service"), "// generation 1: d-bad.service:3: [Container] has no key Frob=; it takes those of podman's Quadlet; see podman-systemd.unit(5)")
+		w.want("bad", w.observed("d-bad.service"), "// generation 1: d-bad.service:3: [Container] has no key Frob=; it takes the keys of podman's Quadlet; see podman-systemd.unit(5)")
 		w.want("old", w.observed("e-old.service"), "loaded/active/running generation 1")
 
 		// An update to an image that can't be fetched stops nothing.

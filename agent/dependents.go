@@ -70,7 +70,7 @@ func (a *Agent) restartDependents() {
 		}
 		e.Dependents = rest
 		if err := a.ledger.put(e); err != nil {
-			a.Log.Warn("units that stopped with another one are still on the list", "unit", u, "error", err)
+			a.Log.Warn("list of units stopped along with another unit not cleared", "unit", u, "error", err)
 		}
 	}
 }

@@ -180,7 +180,7 @@ func (x *executor) notBegun(u unit.Name) {
 		return
 	}
 	if e.Begun = 0; x.ledger.put(e) != nil {
-		x.Log.Warn("start not taken back", "unit", u)
+		x.Log.Warn("start not cancelled", "unit", u)
 	}
 }
 
@@ -189,7 +189,7 @@ func (x *executor) notBegun(u unit.Name) {
 func (x *executor) begun(e entry, d Desired) {
 	e.File, e.Begun, e.Secrets, e.Again, e.Cut = d.File, d.Generation, d.Secrets, "", false
 	if err := x.ledger.put(e); err != nil {
-		x.Log.Warn("start not kept for a restart of clusterd", "unit", e.Unit, "error", err)
+		x.Log.Warn("start not saved for a restart of clusterd", "unit", e.Unit, "error", err)
 	}
 }
 

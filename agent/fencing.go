@@ -54,7 +54,7 @@ func (f *fencing) now() fence.Moment {
 		return 0
 	}
 	now, err := f.Clock()
-	f.warn(err, "fenced units can't be kept going")
+	f.warn(err, "deadline of fenced units not extended")
 	return now
 }
 
@@ -85,7 +85,7 @@ func (f *fencing) saw(u unit.Name, runs bool) {
 		return
 	}
 	if err := f.Saw(u, runs); err != nil {
-		f.warn(err, "not noted whether a unit is to start again after the cluster was out of reach", "unit", u)
+		f.warn(err, "not recorded whether a unit must restart after the cluster was unreachable", "unit", u)
 	}
 }
 
@@ -271,7 +271,7 @@ func (a *Agent) reviveFenced(ctx context.Context) {
 		})
 		// Otherwise it counts as failed for as long as no fenced unit comes here.
 		if err := a.Manager.Do(ctx, Request{Action: Action{Verb: ResetFailed, Unit: fence.Service}}); err != nil {
-			a.Log.Debug("end of fenced units stays a failure", "error", err)
+			a.Log.Debug("failed state of fenced units not reset", "error", err)
 		}
 	})
 }
@@ -291,7 +291,7 @@ func (a *Agent) revive(names []unit.Name, states map[unit.Name]State) error {
 		if !m.working {
 			m.set(s)
 		}
-		e.Again = "it was ended while the cluster was out of reach"
+		e.Again = "it was stopped while the cluster was unreachable"
 		a.dirty[u] = true
 		if err := a.ledger.put(e); err != nil {
 			return err

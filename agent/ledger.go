@@ -76,7 +76,7 @@ func ledgerDir(runDir string) string { return filepath.Join(runDir, "units") }
 // what it announces comes after it.
 func openLedger(dir string) (*ledger, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("keep the units' records: %w", err)
+		return nil, fmt.Errorf("save the units' records: %w", err)
 	}
 	l := &ledger{dir: dir, entries: map[unit.Name]entry{}, worked: map[unit.Name]uint64{}}
 	text, err := os.ReadFile(l.path())
@@ -91,7 +91,7 @@ func openLedger(dir string) (*ledger, error) {
 		l.apply(now)
 	}
 	if err := l.renew(); err != nil {
-		return nil, fmt.Errorf("keep the units' records: %w", err)
+		return nil, fmt.Errorf("save the units' records: %w", err)
 	}
 	return l, nil
 }
@@ -119,7 +119,7 @@ func (l *ledger) put(e entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.add(line{entry: e}); err != nil {
-		return fmt.Errorf("keep the record of %s: %w", e.Unit, err)
+		return fmt.Errorf("save the record of %s: %w", e.Unit, err)
 	}
 	return nil
 }

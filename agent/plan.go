@@ -303,7 +303,7 @@ func (p *planner) plan() {
 		case p.has.Again != "":
 			p.again()
 		case p.want.Generation < p.has.Done: // otherwise the next change would look like one that was carried out
-			p.add(Done, "the registry was restored and counts on from there")
+			p.add(Done, "the registry was restored, and generations continue from it")
 		}
 		return
 	}
@@ -337,7 +337,7 @@ func (p *planner) again() {
 }
 
 func (p *planner) gone() {
-	const reason = "it should be gone from here"
+	const reason = "it should be removed from this machine"
 	if p.has.Ours {
 		if p.has.toStop() {
 			stop := p.add(Stop, reason)
@@ -367,13 +367,13 @@ func (p *planner) loaded() {
 	case p.has.toStop() && !p.onlySecrets(): // its timer may have started it
 		p.add(Stop, reason)
 	}
-	p.add(Check, "what is loaded must be its file")
+	p.add(Check, "the loaded unit must match its file")
 }
 
 func (p *planner) launched() {
 	const reason = "it should be launched"
 	begun := p.has.Begun == p.want.Generation && p.has.File == p.want.File
-	restart, why := p.want.Restart > max(p.has.Restarted, p.has.Begun), "a restart is asked for"
+	restart, why := p.want.Restart > max(p.has.Restarted, p.has.Begun), "a restart was requested"
 	if known := p.has.Ours && p.has.Done > 0; known && !restart && p.want.Secrets != p.has.Secrets {
 		restart, why = true, "its secrets changed"
 	}
@@ -423,6 +423,6 @@ func (p *planner) rewrite(reason string) {
 	// Another unit that names this one may make systemd load the old file at
 	// any moment before the new one is written.
 	if (p.has.Loaded || p.has.File != "") && p.want.Target == registry.Target_LAUNCHED {
-		p.add(Check, "what is loaded must be its file")
+		p.add(Check, "the loaded unit must match its file")
 	}
 }

@@ -127,7 +127,7 @@ func (p *presence) heartbeat(ctx context.Context, present *bool) error {
 			return fmt.Errorf("keep lease: %w", err)
 		}
 		if err != nil {
-			p.Log.Info("machine's lease ran out", "machine", p.ID)
+			p.Log.Info("machine's lease expired", "machine", p.ID)
 			p.lease, *present = 0, false
 			p.fence.lost()
 		}
@@ -138,7 +138,7 @@ func (p *presence) heartbeat(ctx context.Context, present *bool) error {
 			return fmt.Errorf("make lease: %w", err)
 		}
 		if err := p.keepLease(id); err != nil {
-			p.Log.Warn("lease not kept for a restart of clusterd", "error", err)
+			p.Log.Warn("lease not saved for a restart of clusterd", "error", err)
 		}
 	}
 	if *present {

@@ -310,7 +310,7 @@ func (a *Agent) finish(ctx context.Context, m *managed, t *task, err error) {
 	case !current:
 		// It was cut short because something else is wanted now.
 	default:
-		a.Log.Warn("unit's steps not done", "unit", u, "machine", a.ID, "error", err)
+		a.Log.Warn("unit's steps not completed", "unit", u, "machine", a.ID, "error", err)
 		m.failed(err)
 		delete(a.dirty, u)
 		a.publish(u, m)

@@ -38,7 +38,7 @@ func Incarnation(runDir, unitDir, bootID, userspace string, hookFiles ...string)
 	if userspace != "" && userspace != b.Userspace {
 		if b.Userspace != "" {
 			if err := forgetBoot(runDir, unitDir, hookFiles); err != nil {
-				return "", fmt.Errorf("begin anew after a soft reboot: %w", err)
+				return "", fmt.Errorf("reset the state after a soft reboot: %w", err)
 			}
 			b.Reboots++
 		}

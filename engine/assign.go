@@ -213,7 +213,7 @@ func (x *index) cleanUp(u *unitEntry, id registry.MachineID, d placement.Decisio
 		c.note = "observation of the past collected"
 		c.delete(registry.ObservedKey(id, u.name), o.modified)
 	case x.unneeded(u, id, d):
-		c.note, c.reason = noteUnclaimedOff, "the registry knows better"
+		c.note, c.reason = noteUnclaimedOff, "the registry takes precedence"
 		c.put(registry.AssignmentKey(id, u.name), x.gone(u), 0)
 		return c.guarded(u)
 	}

@@ -46,7 +46,7 @@ func (e *Engine) withClone(ctx context.Context, f func(*index)) error {
 	case e.cloning <- struct{}{}:
 		defer func() { <-e.cloning }()
 	case <-ctx.Done():
-		return fmt.Errorf("look at a copy of the engine's index: %w", ctx.Err())
+		return fmt.Errorf("read a copy of the engine's index: %w", ctx.Err())
 	}
 	var clone *index
 	if err := e.inspect(ctx, func(x *index) { clone = x.clone() }); err != nil {

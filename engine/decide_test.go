@@ -544,7 +544,7 @@ func TestBrake(t *testing.T) {
 		machine m5
 		unit a.service launched
 		assigned m1 a.service launched`
-	const held = `put pending/a.service m1 is dead, as are too many others: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead`
+	const held = `put pending/a.service m1 is dead, and too many other machines are missing: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead`
 	const moved = `put assignments/m2/a.service launched g1 + delete assignments/m1/a.service + delete pending/a.service`
 	t.Run("until machines return", func(t *testing.T) {
 		story(t, nil, step{given: given},

@@ -199,7 +199,7 @@ func (e *Engine) lead(ctx context.Context, l *loop, leadership *registry.Leaders
 	rest, done := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer done()
 	if err := leadership.Resign(rest); err != nil {
-		e.log.Debug("leadership left to run out", "error", err)
+		e.log.Debug("leadership not resigned; its lease will expire", "error", err)
 	}
 }
 
@@ -218,7 +218,7 @@ func (e *Engine) inspect(ctx context.Context, f func(*index)) error {
 	case e.inspections <- l:
 		return <-l.done
 	case <-ctx.Done():
-		return fmt.Errorf("look at the engine's index: %w", ctx.Err())
+		return fmt.Errorf("read the engine's index: %w", ctx.Err())
 	}
 }
 
@@ -237,4 +237,4 @@ func (l inspection) run(x *index) {
 }
 
 // errUnread says that there is nothing to look at.
-var errUnread = fmt.Errorf("look at the engine's index: the registry was not read yet: %w", registry.ErrNoAnswer)
+var errUnread = fmt.Errorf("read the engine's index: the registry was not read yet: %w", registry.ErrNoAnswer)

@@ -177,7 +177,7 @@ func TestEngineSaysWhyItDecidesNothing(t *testing.T) {
 		}{
 			{1, ""},
 			{0, "the registry is at epoch 0, this machine has seen 1; to continue with this older registry, " +
-				"run clusterd recover on a control machine; with an outside etcd, restore a backup: clusterd restore FILE"},
+				"run clusterd recover on a control machine; with an external etcd, restore a backup: clusterd restore FILE"},
 			{2, ""},
 		} {
 			w.put(registry.ClusterKey, &registry.Cluster{Id: "c1", Epoch: step.epoch})

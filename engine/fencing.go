@@ -63,15 +63,15 @@ func (ms *machines) heldText(u *unitEntry) string {
 		return ""
 	}
 	name := ms.entry(m.ID).name()
-	confirm := "once that is off, confirm it: clusterctl machine confirm-dead " + name
+	confirm := "once that machine is off, confirm it: clusterctl machine confirm-dead " + name
 	kind := ms.cluster.Unit(u.name).Options.Fencing
 	switch {
 	case kind == unit.FencingManual:
 		return fmt.Sprintf("%s %s, and may still run it; %s", name, m.Why, confirm)
 	case kind == unit.FencingNone:
-		return fmt.Sprintf("%s %s, and may still run a unit that it goes with", name, m.Why)
+		return fmt.Sprintf("%s %s, and may still run a unit that must be on the same machine", name, m.Why)
 	case !m.Fences:
-		return fmt.Sprintf("%s %s, and its clusterd was too old to end the unit; %s", name, m.Why, confirm)
+		return fmt.Sprintf("%s %s, and its clusterd was too old to stop the unit; %s", name, m.Why, confirm)
 	}
-	return fmt.Sprintf("%s %s; it starts elsewhere as soon as it has surely ended there", name, m.Why)
+	return fmt.Sprintf("%s %s; it starts elsewhere as soon as it is certain to have stopped there", name, m.Why)
 }

@@ -118,7 +118,7 @@ func (x *index) applyCluster(e registry.Event) {
 	now, err := x.identity.Check(e)
 	if err != nil {
 		if err.Error() != x.frozen {
-			x.log.Warn("engine decides nothing", "reason", err.Error())
+			x.log.Warn("engine paused", "reason", err.Error())
 		}
 		x.frozen = err.Error()
 		return

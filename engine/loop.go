@@ -129,7 +129,7 @@ func (l *loop) pass(ctx context.Context) (next time.Time) {
 	next, deposed := l.act(now)
 	next = earlier(next, l.states.logFailures(now))
 	if deposed {
-		l.engine.log.Warn("another engine leads: this one's late writes were refused")
+		l.engine.log.Warn("another engine leads: this engine's late writes were refused")
 		l.endTerm()
 	}
 	return next

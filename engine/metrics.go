@@ -26,17 +26,17 @@ func NewMetrics() *Metrics {
 	}
 	m := &Metrics{
 		leader:   gauge("clusterd_engine_leader", "1 on the machine that decides for the cluster."),
-		queue:    gauge("clusterd_engine_queue", "Units that wait to be decided about; 0 where the engine doesn't lead."),
+		queue:    gauge("clusterd_engine_queue", "Units that wait for a decision; 0 where the engine doesn't lead."),
 		rollouts: gauge("clusterd_engine_rollouts", "Units and templates whose new version is not everywhere yet; 0 where the engine doesn't lead."),
 		decisions: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "clusterd_engine_decision_seconds", Help: "How long it took to decide about units that changed, and to write that down.",
+			Name: "clusterd_engine_decision_seconds", Help: "Time taken to decide about changed units and to store the decisions.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 8), // up to 16 s
 		}),
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "clusterd_events_total", Help: "What became of units and machines, by the words of clusterctl events.",
+			Name: "clusterd_events_total", Help: "Events of units and machines, by their names in clusterctl events.",
 		}, []string{"event"}),
 		restarts: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "clusterd_unit_restarts_total", Help: "How often units were started again by themselves.",
+			Name: "clusterd_unit_restarts_total", Help: "How often units were restarted automatically.",
 		}),
 	}
 	for _, event := range registry.Events() {

@@ -103,7 +103,7 @@ func TestMinAvailable(t *testing.T) {
 				assigned m1 web@1.service launched
 				observed m1 web@1.service active`},
 			step{given: "machine m1 drained", want: `
-				put pending/web@1.service it should leave m1, but MinAvailable=100% keeps it, and 1 of web@.service should run: it has to be lowered`})
+				put pending/web@1.service it should leave m1, but MinAvailable=100% keeps it, and 1 of web@.service should run: lower MinAvailable=`})
 	})
 	t.Run("a wish waits as well, and is kept", func(t *testing.T) {
 		story(t, nil, step{given: threeWebs + "\nobserved m1 web@3.service failed"},
@@ -136,8 +136,8 @@ func TestAConfirmedDeathMovesUnitsThoughTheBrakeHolds(t *testing.T) {
 			observed m3 b.service active`},
 		step{given: "dies m2\ndies m3"},
 		step{after: time.Hour, want: `
-			put pending/a.service m2 is dead, as are too many others: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead
-			put pending/b.service m3 is dead, as are too many others: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead`},
+			put pending/a.service m2 is dead, and too many other machines are missing: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead
+			put pending/b.service m3 is dead, and too many other machines are missing: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead`},
 		step{after: time.Hour, given: "confirmed m2", want: `
 			put assignments/m1/a.service launched g1 + delete assignments/m2/a.service + delete pending/a.service`},
 		step{after: 2 * time.Hour})

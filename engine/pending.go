@@ -30,7 +30,7 @@ func (x *index) pendingOf(u *unitEntry, d placement.Decision) *registry.Pending 
 		return p
 	case len(d.On) == 1 && x.machines.entry(d.On[0]).braked:
 		m := x.machines.entry(d.On[0])
-		p.Text = fmt.Sprintf("%s %s, as are too many others: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead",
+		p.Text = fmt.Sprintf("%s %s, and too many other machines are missing: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead",
 			m.name(), m.known.Why)
 		return p
 	case len(d.On) == 1 && x.machines.heldText(u) != "":

@@ -47,7 +47,7 @@ func (re *restore) unheardFor(u *unitEntry) string {
 	for _, id := range re.unheard {
 		if m := re.machines.byID[id]; re.mayHave(u, m, fencing) {
 			re.awaiting[u.name] = true
-			return fmt.Sprintf("%s %s, and may run it: the restored registry doesn't know; once that is off, confirm it: clusterctl machine confirm-dead %s", m.name(), m.known.Why, m.name())
+			return fmt.Sprintf("%s %s, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead %s", m.name(), m.known.Why, m.name())
 		}
 	}
 	if target == registry.Target_GONE || u.created > re.revision {
@@ -58,7 +58,7 @@ func (re *restore) unheardFor(u *unitEntry) string {
 	for _, id := range re.unheard {
 		if m := re.machines.byID[id]; missing != "" && m.known.Sure < unit.FencingManual {
 			re.awaiting[u.name] = true
-			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; if that is lost for good, and the unit may start empty: clusterctl machine remove %s", m.name(), m.known.Why, missing, m.name())
+			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; if that machine is permanently lost, and the unit may start empty: clusterctl machine remove %s", m.name(), m.known.Why, missing, m.name())
 		}
 	}
 	return ""
@@ -80,11 +80,11 @@ func (re *restore) staysAsChanged(u *unitEntry, d placement.Decision) string {
 	case m.known.State != placement.Ready || m.known.Drained:
 		return ""
 	case u.rec.GetTarget() == registry.Target_LOADED:
-		return fmt.Sprintf("it runs on %s, but the restored registry has it as loaded only; to keep that: clusterctl adopt %s; to end it: clusterctl stop %s", m.name(), u.name, u.name)
+		return fmt.Sprintf("it runs on %s, but the restored registry has it as loaded only; to keep it running: clusterctl adopt %s; to stop it: clusterctl stop %s", m.name(), u.name, u.name)
 	case slices.Contains(running, d.On[0]):
 		return ""
 	}
-	return fmt.Sprintf("it runs on %s, where the restored registry doesn't allow it; to keep that: clusterctl adopt %s; to have it move: clusterctl restart %s", m.name(), u.name, u.name)
+	return fmt.Sprintf("it runs on %s, where the restored registry doesn't allow it; to keep it running: clusterctl adopt %s; to move it: clusterctl restart %s", m.name(), u.name, u.name)
 }
 
 // mayHave says whether a machine that was not heard of may run a unit.

@@ -329,7 +329,7 @@ func (ro *rollouts) concluded(u *unitEntry, verdict rollout.Step, now time.Time)
 	if ro.files.isJob(u) && !ro.runsEarlierVersion(u, before) { // whatever has run isn't run again
 		next.Finished, next.Failure = next.Generation, ""
 		if !u.rec.Rollout.SucceededBefore {
-			next.Failure = "no version has succeeded; the last: " + strings.TrimPrefix(verdict.Why, string(u.name)+": ")
+			next.Failure = "no version has succeeded; the last failure: " + strings.TrimPrefix(verdict.Why, string(u.name)+": ")
 		}
 	}
 	return next

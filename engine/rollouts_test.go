@@ -89,7 +89,7 @@ func TestRollout(t *testing.T) {
 				observed m1 db.service active g1`},
 			step{given: `unit db.service launched g2 Nice=2 was:Nice=1`, want: `put assignments/m1/db.service launched g2`},
 			step{after: time.Second, given: `observed m1 db.service active g2`},
-			step{after: 9 * time.Second, given: `observed m1 db.service active g2 restarts=1`, want: `put units/db.service g3 taken back: db.service: it ended by itself`},
+			step{after: 9 * time.Second, given: `observed m1 db.service active g2 restarts=1`, want: `put units/db.service g3 taken back: db.service: it exited unexpectedly`},
 			step{after: 9 * time.Second, want: `put assignments/m1/db.service launched g3`},
 		)
 	})

@@ -158,7 +158,7 @@ func TestJobThatNeverSucceededIsNotFinished(t *testing.T) {
 			unit job.service launched g2 Type=oneshot Nice=2 was:Type=oneshot
 			assigned m1 job.service launched g2
 			observed m1 job.service failed g2 reason=exit-code result=exit-code`,
-			want: `put units/job.service failed: no version has succeeded; the last: exit-code g3 taken back: job.service: exit-code`},
+			want: `put units/job.service failed: no version has succeeded; the last failure: exit-code g3 taken back: job.service: exit-code`},
 	)
 }
 

@@ -40,7 +40,7 @@ printf '[Clusterd]\nSocketGroup=cluster\nSocketPublic=yes\n' >/etc/clusterd/clus
 		{"m1", "bob", looks, 0, "running"},
 		{"m1", "bob", changes, 5, "refused to bob on this machine"},
 		{ordinary, "root", looks, 0, "running"},
-		{ordinary, "root", changes, 5, "without an operator's certificate it only looks"},
+		{ordinary, "root", changes, 5, "without an operator's certificate access is read-only"},
 		{ordinary, "bob", looks, 0, "running"},
 	} {
 		if out, code := c.on(who.machine, "su", who.user, "-c", who.command); code != who.code || !strings.Contains(out, who.says) {

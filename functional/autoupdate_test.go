@@ -61,7 +61,7 @@ func TestAutoUpdate(t *testing.T) {
 
 	c.pushWhich("d10/auto:latest", "bad")
 	r = update("a bad image", 1, map[string]string{"web": "rolled back"}, "web")
-	if !strings.Contains(r.stderr, "this one is bad") || !strings.Contains(r.stderr, "the version before is back") {
+	if !strings.Contains(r.stderr, "this one is bad") || !strings.Contains(r.stderr, "the previous version was restored") {
 		t.Errorf("of the bad image it says only\n%s", r.stderr)
 	}
 	runs("after a bad image", "two")

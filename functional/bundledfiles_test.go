@@ -91,7 +91,7 @@ ExecStart=/bin/sh -c 'echo "it says $GREETING $(cat $CREDENTIALS_DIRECTORY/app.c
 		})
 	}
 	write("app.env", "GREETING=hello\n")
-	c.refused(2, []string{":4: ./app.conf is not there"}, "start", file)
+	c.refused(2, []string{":4: ./app.conf doesn't exist"}, "start", file)
 	write("app.conf", "world\n")
 	c.ctl("start", file)
 	machine := c.active(name)[name].Hostname

@@ -39,7 +39,7 @@ func TestClonesAreToldWhatTheyAre(t *testing.T) {
 	for clone, of := range map[string]string{"m5": "m2 at 10.77.0.12", "m6": "m4 at 10.77.0.14"} {
 		c.eventually(clone+" knows what it is", time.Minute, func() (string, bool) {
 			status := c.show(clone, "clusterd.service", "StatusText")["StatusText"]
-			_, fix, _ = strings.Cut(status, "machine of its own: ")
+			_, fix, _ = strings.Cut(status, "its own identity: ")
 			fix, _, _ = strings.Cut(fix, ";")
 			return status, strings.HasPrefix(status, "a clone: its identity is in use by "+of)
 		})

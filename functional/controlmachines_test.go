@@ -122,7 +122,7 @@ func TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
 	maps.DeleteFunc(where, func(_ string, s state) bool { return s.Hostname == sick })
 	var story []string
 	mended := func(reason string) {
-		story = append(story, "no longer a control machine: its etcd member can't go on", reason, "becomes a control machine", "is a control machine")
+		story = append(story, "no longer a control machine: its etcd member can't continue", reason, "becomes a control machine", "is a control machine")
 		c.awaitEvents(sick, story...)
 		c.controls(voters...)
 	}
@@ -130,7 +130,7 @@ func TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
 		if err := c.lab.Restore(t.Context(), sick); err != nil {
 			t.Fatal(err)
 		}
-		mended("its data was set back")
+		mended("its data was restored")
 	})
 
 	for _, m := range c.running() {
@@ -140,7 +140,7 @@ func TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
 	}
 	c.ctl("start", c.file("there.service", sleeper("[X-Cluster]\nMachineMetadata=hostname="+sick+"\n")))
 	for _, harm := range []struct{ command, reason string }{
-		{"cp -a etcd old && systemctl start clusterd && clusterctl token create && systemctl stop clusterd && rm -r etcd && mv old etcd", "its data was set back"},
+		{"cp -a etcd old && systemctl start clusterd && clusterctl token create && systemctl stop clusterd && rm -r etcd && mv old etcd", "its data was restored"},
 		{"shred -n1 etcd/member/snap/db", "invalid database"},
 		{"truncate --size 8K etcd/member/snap/db", "it crashed"},
 		{"rm -r etcd", "its data is gone"},

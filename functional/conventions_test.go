@@ -73,7 +73,7 @@ func TestCommandLineConventions(t *testing.T) {
 		{"6 exit codes", "clusterctl list-units --nosuch", atOnce, 2, "unknown flag"},
 		{"", "clusterctl submit week-nowhere.service; clusterctl is-active week-nowhere", atOnce, 3, "inactive"},
 		{"", "clusterctl status week-nobody", atOnce, 4, "not in the registry"},
-		{"", "clusterctl --endpoint https://10.77.0.11:7421 list-units", atOnce, 5, "no certificate to show there; give one"},
+		{"", "clusterctl --endpoint https://10.77.0.11:7421 list-units", atOnce, 5, "no client certificate; give one"},
 		{"", "clusterctl start week-nowhere", atOnce, 6, "lacks disk=tape"},
 		{"", "clusterctl --endpoint unix://$PWD/none list-units", atOnce, 7, "is clusterd running"},
 		{"", "clusterctl wait --for=active --timeout 200ms week-nowhere", atOnce, 124, "week-nowhere"},

@@ -45,7 +45,7 @@ func TestDataIsNeverLeftInSilence(t *testing.T) {
 
 	before := c.identity("m4", "pg.service")
 	write("pg.container", database+"MachineMetadata=disk=nvme\n")
-	c.refused(9, []string{"can't be placed", "lacks disk=nvme", "the version before is back"}, "apply", "--yes", dir)
+	c.refused(9, []string{"can't be placed", "lacks disk=nvme", "the previous version was restored"}, "apply", "--yes", dir)
 	if now := c.identity("m4", "pg.service"); now != before {
 		t.Errorf("a version that fits no machine has restarted pg: %s, before %s", now, before)
 	}

@@ -94,7 +94,7 @@ func TestMachinesOwnUnits(t *testing.T) {
 		seen := summary(c.units(name))
 		return seen, strings.Contains(seen, usrUnits+"/"+name+" (m2)") && strings.Contains(seen, "(m1, m3)")
 	})
-	c.refused(6, []string{"once a machine has given the name back: clusterctl start " + name}, "start", file)
+	c.refused(6, []string{"once a machine no longer uses the name itself: clusterctl start " + name}, "start", file)
 	untouched("a start that found no machine")
 	c.ctl("stop", name)
 	untouched("a stop")

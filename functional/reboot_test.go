@@ -93,7 +93,7 @@ func TestRebootsEndWithTheFirstThatStaysAway(t *testing.T) {
 	// It goes off instead.
 	c.must(first, "sh", "-c", "mkdir -p /etc/systemd/system/reboot.target.d && ln -sf /usr/lib/systemd/system/poweroff.target /etc/systemd/system/reboot.target && systemctl daemon-reload")
 	r := c.try("machine", "reboot", "--all", "--yes")
-	if r.code != 1 || !strings.Contains(r.stderr, first+": it did not come back, after 8s") || !strings.Contains(r.stderr, "to go on: clusterctl machine reboot m") {
+	if r.code != 1 || !strings.Contains(r.stderr, first+": it did not come back, after 8s") || !strings.Contains(r.stderr, "to continue: clusterctl machine reboot m") {
 		t.Errorf("machine reboot --all: %v", r)
 	}
 	if c.boots() != "m1 1, m2 1, m3 1" {

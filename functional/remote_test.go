@@ -108,7 +108,7 @@ func (c *cluster) rebalances() {
 	if on := c.active("hands-even@*"); !strings.Contains(plan, "would move from m1 to ") || on["hands-even@1.service"].Hostname != "m1" {
 		c.Errorf("a dry run says %s, and leaves %v", plan, on)
 	}
-	c.refused(2, []string{"there is nobody to ask", "--yes"}, "rebalance")
+	c.refused(2, []string{"there is no terminal to ask", "--yes"}, "rebalance")
 	c.ctl("rebalance", "--yes")
 	on := map[string]int{}
 	for _, s := range c.active("hands-even@*") {
@@ -186,7 +186,7 @@ func (c *cluster) copiesKeepModes() {
 		c.in(dir, "cp", unit+":/tmp/new/run", "one")
 		c.refused(1, []string{"nothere"}, "cp", unit+":/tmp/nothere", dir)
 	}
-	c.refused(2, []string{"one of the two has to be in a unit"}, "cp", "a", "b")
+	c.refused(2, []string{"one path must be in a unit"}, "cp", "a", "b")
 }
 
 func (c *cluster) systemctlsVerbs() {

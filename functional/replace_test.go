@@ -127,7 +127,7 @@ func TestReplaceOthers(t *testing.T) {
 		text := brief("Environment=V=2\n")
 		c.keepsUnits("replacing a template", where, func() {
 			dir = filepath.Dir(c.file("a06@.service", text))
-			if r := c.tryIn(dir, "submit", "--replace", "a06@.service"); r.code != 0 || !strings.Contains(r.stderr, "a06@1.service, a06@2.service keep the text they have") {
+			if r := c.tryIn(dir, "submit", "--replace", "a06@.service"); r.code != 0 || !strings.Contains(r.stderr, "a06@1.service, a06@2.service keep their old text") {
 				t.Errorf("want a note about the instances, got %v", r)
 			}
 		})

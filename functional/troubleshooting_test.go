@@ -74,11 +74,11 @@ func (c *cluster) crashLoop() {
 	c.ctl("start", "--no-block", c.file("night-crash.service", "[Unit]\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=100ms\nExecStart=/bin/sh -c 'sleep 0.2; echo oops; exit 3'\n"))
 	c.eventually("status says so", soon, func() (string, bool) {
 		seen := c.try("status", "night-crash").stdout
-		return seen, strings.Contains(seen, "Restarts: ") && strings.Contains(seen, "restarts again and again on m") && strings.Contains(seen, "next: clusterctl journal night-crash")
+		return seen, strings.Contains(seen, "Restarts: ") && strings.Contains(seen, "keeps restarting on m") && strings.Contains(seen, "next: clusterctl journal night-crash")
 	})
 	c.eventually("the cluster's status names it", soon, func() (string, bool) {
 		seen := c.ctl("status")
-		return seen, strings.Contains(seen, "somebody") && strings.Contains(seen, "night-crash restarts again and again")
+		return seen, strings.Contains(seen, "attention") && strings.Contains(seen, "night-crash keeps restarting")
 	})
 	c.eventually("events tell of it", soon, func() (string, bool) {
 		seen := c.ctl("events", "night-crash")

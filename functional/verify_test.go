@@ -53,7 +53,7 @@ func TestMachineVerifiesForItself(t *testing.T) {
 		c.file(either, device+"[X-Cluster]\nMachineMetadata=hostname=m2 hostname=m3\n"),
 	}
 	for _, file := range files {
-		if r := c.try("submit", file); r.code != 0 || !strings.Contains(r.stderr, "systemd has not looked at the files yet") {
+		if r := c.try("submit", file); r.code != 0 || !strings.Contains(r.stderr, "systemd has not checked the files yet") {
 			t.Errorf("submit %s without systemd-analyze: want a note, got %v", file, r)
 		}
 	}

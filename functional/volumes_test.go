@@ -63,7 +63,7 @@ Exec=/bin/sh -c "echo started >>/data/rows; exec sleep infinity"
 	if home == to {
 		to = "m2"
 	}
-	c.refused(1, []string{db + " runs with it on " + home, "clusterctl stop " + db}, "volume", "move", "pgdata", to)
+	c.refused(1, []string{db + " is using it on " + home, "clusterctl stop " + db}, "volume", "move", "pgdata", to)
 	c.ctl("volume", "move", "pgdata", to, "--stop")
 	if now := c.active(db)[db].Hostname; now != to {
 		t.Errorf("db is on %s, its data went to %s", now, to)
@@ -109,7 +109,7 @@ func TestVolumeMoveChecksFirst(t *testing.T) {
 	c.refused(6, []string{"clusterctl volume move mv-a mv-b m2 --stop"}, "volume", "move", "mv-a", "m2", "--stop")
 	c.refused(6, []string{db + " could not run after a move to m3", "hostname"}, "volume", "move", "mv-a", "mv-b", "m3", "--stop")
 	c.must("m2", "sh", "-c", "mkdir -p "+volumes+".coming.mv-a && mount -t tmpfs -o size=2m small "+volumes+".coming.mv-a")
-	c.refused(1, []string{"m2 has no room for mv-a"}, "volume", "move", "mv-a", "mv-b", "m2", "--stop")
+	c.refused(1, []string{"m2 has too little space for mv-a"}, "volume", "move", "mv-a", "mv-b", "m2", "--stop")
 	c.must("m2", "umount", volumes+".coming.mv-a")
 	if plan := c.ctl("volume", "move", "mv-a", "mv-b", "m2", "--stop", "--dry-run"); !strings.Contains(plan, "Would stop "+db) || strings.Contains(plan, job) {
 		t.Errorf("the plan is\n%s", plan)

@@ -110,7 +110,7 @@ func (a *audit) touch(s *span, events []Event) {
 
 func (a *audit) receive(ctx context.Context, l *comparison) {
 	if l.err != nil {
-		a.log.Debug("audit of the registry put off", "error", l.err)
+		a.log.Debug("audit of the registry postponed", "error", l.err)
 		a.now = nil
 		a.wait(l.took)
 		return

@@ -160,7 +160,7 @@ func (c *candidate) dropLease(ctx context.Context, lease LeaseID) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	if err := c.store.Revoke(ctx, lease); err != nil {
-		c.log.Debug("election lease left to run out", "error", err)
+		c.log.Debug("election lease not revoked; it will expire", "error", err)
 	}
 }
 

@@ -30,10 +30,10 @@ func (seen Identity) Check(e Event) (Identity, error) {
 	case err != nil: // garbage, or a newer clusterd's
 		return seen, err
 	case seen.ID != "" && c.Id != seen.ID:
-		return seen, fmt.Errorf("the registry is cluster %s's, this machine belongs to %s; %w", c.Id, seen.ID, ErrOtherCluster)
+		return seen, fmt.Errorf("the registry belongs to cluster %s, this machine belongs to %s; %w", c.Id, seen.ID, ErrOtherCluster)
 	case c.Epoch < seen.Epoch:
 		return seen, fmt.Errorf("the registry is at epoch %d, this machine has seen %d; to continue with this older registry, "+
-			"run clusterd recover on a control machine; with an outside etcd, restore a backup: clusterd restore FILE", c.Epoch, seen.Epoch)
+			"run clusterd recover on a control machine; with an external etcd, restore a backup: clusterd restore FILE", c.Epoch, seen.Epoch)
 	}
 	return Identity{c.Id, c.Epoch}, nil
 }

@@ -22,8 +22,8 @@ func TestWhichClusterRecordFreezes(t *testing.T) {
 		{name: "the same record again", seen: known, event: record("c1", 2), want: known},
 		{name: "a later epoch is remembered", seen: known, event: record("c1", 7), want: Identity{"c1", 7}},
 		{name: "an earlier epoch", seen: known, event: record("c1", 1), want: known, frozen: "clusterd recover"},
-		{name: "another cluster, at a later epoch", seen: known, event: record("c2", 7), want: known, frozen: "cluster c2's", is: ErrOtherCluster},
-		{name: "another cluster, at an earlier epoch", seen: known, event: record("c2", 1), want: known, frozen: "cluster c2's", is: ErrOtherCluster},
+		{name: "another cluster, at a later epoch", seen: known, event: record("c2", 7), want: known, frozen: "belongs to cluster c2", is: ErrOtherCluster},
+		{name: "another cluster, at an earlier epoch", seen: known, event: record("c2", 1), want: known, frozen: "belongs to cluster c2", is: ErrOtherCluster},
 		{name: "no record", seen: known, event: Event{Record: Record{Key: ClusterKey}, Deleted: true}, want: known, frozen: "no cluster record", is: ErrNoCluster},
 		{name: "an unreadable record", seen: known, event: Event{Record: Record{Key: ClusterKey, Value: []byte{0xff}}}, want: known, frozen: ClusterKey},
 	} {

@@ -191,7 +191,7 @@ func (c *checker) assignment(a assignment) {
 	case s.gone:
 		c.unknown(a.Line, fmt.Sprintf("systemd no longer knows %s=", a.key), "take it out")
 	case s.since > c.Systemd:
-		c.unknown(a.Line, fmt.Sprintf("%s= came with systemd %d, and %d ignores it", a.key, s.since, c.Systemd), "take it out, or run the unit where systemd is newer")
+		c.unknown(a.Line, fmt.Sprintf("%s= was added in systemd %d, and version %d ignores it", a.key, s.since, c.Systemd), "take it out, or run the unit where systemd is newer")
 	case slices.Contains(ignoredInTypes[a.key], c.name.Type()):
 		c.fail(a.Line, fmt.Sprintf("systemd ignores %s= in a .%s", a.key, c.name.Type()), "take it out")
 	default:

@@ -39,7 +39,7 @@ func (c *checker) program(a assignment, words []word) {
 	case path == "":
 		is("no program follows "+words[0].text, "write the path of one right after it")
 	case argv0 && len(words) < 2:
-		is("nothing follows the program that @ could name it", "give its argv[0] as the second word")
+		is("the prefix @ needs a name after the program", "give its argv[0] as the second word")
 	case strings.HasPrefix(path, "%"):
 	case strings.ContainsFunc(path, func(c rune) bool { return c < ' ' || c == 0x7f || strings.ContainsRune(`"'\`, c) }):
 		is(fmt.Sprintf("%q: a program's path has no quotes, backslashes or control characters", excerpt(path)), "call it by a link that has none")
@@ -50,7 +50,7 @@ func (c *checker) program(a assignment, words []word) {
 	case path == "." || path == "..":
 		is(excerpt(path)+" is a directory", "write the path of a program")
 	case strings.HasPrefix(path, "$"):
-		is(excerpt(path)+": a variable can't stand for the program", "write its path, or have /bin/sh -c run it")
+		is(excerpt(path)+": the program can't be a variable", "write its path, or have /bin/sh -c run it")
 	}
 }
 
@@ -66,7 +66,7 @@ func cutPrefixes(s string) (path string, argv0, shell bool, bad string) {
 		case strings.IndexByte("@-:+!|", c) < 0 || strings.IndexByte(seen, c) >= 0:
 			return s, argv0, shell, ""
 		case c == '+' && strings.Contains(seen, "!") || c == '!' && strings.Contains(seen, "+"):
-			return s, argv0, shell, "the prefixes + and ! can't stand together"
+			return s, argv0, shell, "the prefixes + and ! can't be combined"
 		}
 		argv0, shell = argv0 || s[0] == '@', shell || s[0] == '|'
 		seen += s[:1]

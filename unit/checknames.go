@@ -16,7 +16,7 @@ func (c *checker) units(s setting, a assignment) {
 	case s.kind == "units" && a.section == "Install":
 		words, err := splitWords(a.Text, false)
 		if err != nil {
-			c.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "as systemd.syntax(7) has it")
+			c.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "as described in systemd.syntax(7)")
 		}
 		names = nil
 		for _, w := range words {
@@ -27,7 +27,7 @@ func (c *checker) units(s setting, a assignment) {
 	}
 	for _, text := range names {
 		if s.key == "Sockets" && strings.Contains(text, `\`) {
-			c.fail(a.Line, fmt.Sprintf("%s=: %s has a backslash, which systemd takes off", a.key, excerpt(text)), "name the service in the socket's Service= instead")
+			c.fail(a.Line, fmt.Sprintf("%s=: %s has a backslash, which systemd removes", a.key, excerpt(text)), "name the service in the socket's Service= instead")
 		}
 		name, known := c.substitute(text)
 		if _, quadlet := serviceOfQuadlet(text); quadlet {
@@ -52,7 +52,7 @@ func (c *checker) onlyOne(s setting, a assignment) {
 		if what, _ := c.unitName(s, name); v.Line >= a.Line || !known || what != "" {
 			continue
 		}
-		c.fail(a.Line, fmt.Sprintf("%s= is there already, in line %d, and systemd ignores this one", a.key, v.Line), "keep one of them")
+		c.fail(a.Line, fmt.Sprintf("%s= is already set in line %d, and systemd ignores this one", a.key, v.Line), "keep one of them")
 		return
 	}
 }
@@ -62,7 +62,7 @@ func (c *checker) unitName(s setting, name string) (what, fix string) {
 	made, quadlet := serviceOfQuadlet(name)
 	switch {
 	case strings.ContainsAny(name, `"'`):
-		return excerpt(name) + " has quotes, which systemd takes for part of the name", "write it without them"
+		return excerpt(name) + " has quotes, which systemd treats as part of the name", "write it without them"
 	case quadlet:
 		return excerpt(name) + " is a Quadlet file, not a unit", "name the unit that it makes: " + excerpt(made)
 	case len(typ) == len(name) || !slices.Contains(types, typ) && !slices.Contains(fileless, typ):

@@ -21,7 +21,7 @@ func (c *checker) set(s setting, a assignment) {
 	}
 	words, err := splitWords(text, true)
 	if err != nil {
-		c.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "as systemd.syntax(7) has it")
+		c.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "as described in systemd.syntax(7)")
 		return
 	}
 	for _, w := range words {

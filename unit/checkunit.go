@@ -92,10 +92,10 @@ func (c *checker) service() {
 	case len(starts) == 0 && kind != "oneshot":
 		c.fail(line, fmt.Sprintf("Type=%s needs an ExecStart=", kind), "add one to [Service], or set Type=oneshot")
 	case len(starts) == 0 && !stays && !acts:
-		c.fail(c.line(), "without ExecStart= the service is over at once", "add RemainAfterExit=yes, so that its ExecStop= runs when it is stopped")
+		c.fail(c.line(), "without ExecStart= the service ends immediately", "add RemainAfterExit=yes, so that its ExecStop= runs when it is stopped")
 	}
 	if n := commandCount(starts); n > 1 && kind != "oneshot" {
-		c.fail(starts[len(starts)-1].Line, fmt.Sprintf("Type=%s takes one ExecStart= command, and these are %d", kind, n), "run the others by ExecStartPre=, set Type=oneshot, or put an empty ExecStart= above the last")
+		c.fail(starts[len(starts)-1].Line, fmt.Sprintf("Type=%s takes one ExecStart= command, but there are %d", kind, n), "run the others by ExecStartPre=, set Type=oneshot, or put an empty ExecStart= above the last")
 	}
 	if kind == "dbus" && !onBus {
 		c.fail(typ.Line, "Type=dbus needs a BusName=", "add it to [Service]")
@@ -155,7 +155,7 @@ func (c *checker) checkIsolate() {
 		}
 	}
 	if mode.Text == "isolate" && names > 1 {
-		c.fail(mode.Line, "OnFailureJobMode=isolate takes one unit in OnFailure=, and these are several", "name one, or choose another mode")
+		c.fail(mode.Line, "OnFailureJobMode=isolate takes one unit in OnFailure=, but there are several", "name one, or choose another mode")
 	}
 }
 
@@ -198,7 +198,7 @@ func (c *checker) socket() {
 		c.fail(service.Line, fmt.Sprintf("Service= in line %d and Accept=yes in line %d contradict each other", service.Line, accept.Line), "take Service= out, and name the template "+c.name.Prefix()+"@.service")
 	}
 	if deaf.Line > 0 {
-		c.fail(accept.Line, fmt.Sprintf("Accept=yes in line %d is for connections, and line %d listens without", accept.Line, deaf.Line), "take it out, or listen by ListenStream=")
+		c.fail(accept.Line, fmt.Sprintf("Accept=yes in line %d is for connections, and line %d listens without connections", accept.Line, deaf.Line), "take it out, or listen by ListenStream=")
 	}
 	if most, ok := c.last("MaxConnections"); ok && most.Text == "0" {
 		c.fail(most.Line, fmt.Sprintf("Accept=yes in line %d and MaxConnections=0 contradict each other", accept.Line), "allow some connections")
@@ -229,7 +229,7 @@ func (c *checker) named(key string) {
 	stem, err := EscapePath(path)
 	if err != nil {
 		if key != "Where" { // which is reported like any other path
-			c.fail(v.Line, fmt.Sprintf("%s=%s has a .. in it", key, excerpt(v.Text)), "write the path without")
+			c.fail(v.Line, fmt.Sprintf("%s=%s has a .. in it", key, excerpt(v.Text)), "write the path without ..")
 		}
 		return
 	}

@@ -70,7 +70,7 @@ func (c *checker) value(s setting, a assignment) {
 
 // tooNew is a value that only a newer systemd knows.
 func (c *checker) tooNew(a assignment, what string, since int) {
-	c.ignored(a.Line, fmt.Sprintf("%s came with systemd %d, and %d ignores it", what, since, c.Systemd), "write another, or run the unit where systemd is newer")
+	c.ignored(a.Line, fmt.Sprintf("%s was added in systemd %d, and version %d ignores it", what, since, c.Systemd), "use another value, or run the unit where systemd is newer")
 }
 
 // empty checks an assignment that is to take back those before it.
@@ -79,7 +79,7 @@ func (c *checker) empty(s setting, a assignment) {
 	case s.filled:
 		c.fail(a.Line, a.key+"= has no value, and systemd ignores it", "give it one, or take the line out: only lists, and few other settings, may be empty")
 	case c.added[a.section+" "+a.key]:
-		c.warn(a.Line, a.key+"= can't be taken back, and systemd keeps what the lines before say", "take those out")
+		c.warn(a.Line, a.key+"= can't be reset, and systemd keeps the values of the earlier lines", "remove those lines")
 	}
 }
 
@@ -125,7 +125,7 @@ func (s setting) judge(text string, version int) (what, fix string) {
 		}
 	case "calendar":
 		if !parseCalendar(text) {
-			return "is not a time of the calendar", "write it as daily, Mon..Fri 08:00 or *-*-01 00:00:00; systemd-analyze calendar explains one"
+			return "is not a calendar expression", "write it as daily, Mon..Fri 08:00 or *-*-01 00:00:00; systemd-analyze calendar explains one"
 		}
 	case "condbool":
 		if _, ok := parseBool(strings.TrimLeft(text, "|! ")); !ok {
@@ -269,7 +269,7 @@ func pathFault(path string, known bool) (what, fix string) {
 	case !absolute(path, known):
 		return "is not an absolute path", "begin it with a /"
 	case hasDotDot(path):
-		return "has a .. in it", "write the path without"
+		return "has a .. in it", "write the path without .."
 	}
 	return "", ""
 }
@@ -284,7 +284,7 @@ func absolute(path string, known bool) bool {
 func (c *checker) words(a assignment) []word {
 	words, err := splitWords(a.Text, true)
 	if err != nil {
-		c.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "as systemd.syntax(7) has it")
+		c.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "as described in systemd.syntax(7)")
 	}
 	return words
 }
@@ -300,7 +300,7 @@ var unprefixed = []string{"RequiresMountsFor", "WantsMountsFor", "TemporaryFileS
 
 func (c *checker) paths(a assignment) {
 	if strings.HasPrefix(a.key, "Bind") && emptyWord.MatchString(quoted.ReplaceAllString(a.Text, "x")) {
-		c.warn(a.Line, a.key+"=: two blanks in a row have a path between them for systemd, which it ignores", "write one; where the line is continued, begin the next one with its path")
+		c.warn(a.Line, a.key+"=: systemd reads two spaces in a row as an empty path, and ignores it", "write one space; where the line is continued, begin the next one with its path")
 	}
 	for _, w := range c.words(a) {
 		path, known := c.expand(w.text)
@@ -335,7 +335,7 @@ func (c *checker) environment(a assignment) {
 			continue
 		}
 		if !ok || !envfile.IsName(name) {
-			c.fail(a.Line, fmt.Sprintf("%s=: %q sets no variable", a.key, excerpt(w.text)), `write NAME=value; with blanks in it, quote the whole: "NAME=a b"`)
+			c.fail(a.Line, fmt.Sprintf("%s=: %q sets no variable", a.key, excerpt(w.text)), `write NAME=value; if it contains spaces, quote the whole assignment: "NAME=a b"`)
 		}
 	}
 }
@@ -348,7 +348,7 @@ func (c *checker) documentation(a assignment) {
 			continue
 		}
 		if !ok || !strings.Contains(" http https file info man ", " "+scheme+" ") {
-			c.warn(a.Line, fmt.Sprintf("%s=: %s is not a URI that systemd takes", a.key, excerpt(w.text)), "begin it with https:, file:, man: or info:")
+			c.warn(a.Line, fmt.Sprintf("%s=: %s is not a URI that systemd accepts", a.key, excerpt(w.text)), "begin it with https:, file:, man: or info:")
 		}
 	}
 }

@@ -164,7 +164,7 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 			if best := suggest.Word(g.Name, docker.Names()); best != "" {
 				fix = "did you mean --" + best + "?"
 			}
-			complain(g.As + " is not a flag of run's; " + fix)
+			complain(g.As + " is not a flag of run; " + fix)
 			return
 		}
 		switch f.Name {
@@ -220,13 +220,13 @@ func (c *checker) fromDirectory(line int, key, flag string, g docker.Given, read
 	if from == "" || strings.HasPrefix(g.Value, "/") || read.Open(from) {
 		return
 	}
-	fix := "write the whole path of a file that the machines have, or " + instead + from + " in a [Container] section, with which it comes along"
+	fix := "write the absolute path of a file that the machines have, or " + instead + from + " in a [Container] section, which bundles the file with the unit"
 	if dir, set := c.last("WorkingDirectory"); set && dir.Text != "" && dir.Text != "/" {
-		c.warn(line, fmt.Sprintf("%s=: %s %s is read on the machine, in %s, and doesn't come with the unit", key, g.As, from, excerpt(dir.Text)), fix)
+		c.warn(line, fmt.Sprintf("%s=: %s %s is read on the machine, in %s, and is not bundled with the unit", key, g.As, from, excerpt(dir.Text)), fix)
 		return
 	}
 	// Not an error: units that are stored may do that and find what they made there.
-	c.warn(line, fmt.Sprintf("%s=: %s %s is looked for in /, where services run, and doesn't come with the unit", key, g.As, from), fix)
+	c.warn(line, fmt.Sprintf("%s=: %s %s is looked for in /, where services run, and is not bundled with the unit", key, g.As, from), fix)
 }
 
 // containerOfUser warns of User= and DynamicUser= where docker run stands for nsrun: there is no
@@ -244,6 +244,6 @@ func (c *checker) containerOfUser(v Value, network string) bool {
 		return false
 	}
 	c.warn(user.Line, fmt.Sprintf("with %s=%s nsrun, which has no daemon, has no root to give the container of line %d a network", key, user.Text, v.Line),
-		"take "+key+"= out; --user of docker run says whom the program runs as")
+		"take "+key+"= out; --user of docker run sets the program's user")
 	return true
 }

@@ -18,7 +18,7 @@ var successors = map[string]string{
 
 // withoutSuccessor says what to do about the other settings that newer systemds ignore.
 var withoutSuccessor = map[string]string{
-	"CPUAccounting":           "take it out: they always count",
+	"CPUAccounting":           "take it out: accounting is always on",
 	"DefaultMemoryLow":        "write MemoryLow= in the units below this one",
 	"DefaultMemoryMin":        "write MemoryMin= in the units below this one",
 	"DefaultStartupMemoryLow": "write StartupMemoryLow= in the units below this one",

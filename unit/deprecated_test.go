@@ -25,7 +25,7 @@ func TestSucceeded(t *testing.T) {
 		{"weights by device", "BlockIODeviceWeight=/dev/sda 1000\nBlockIODeviceWeight=/srv 250\n", 262, "IODeviceWeight=/dev/sda 200 IODeviceWeight=/srv 50"},
 		{"the last weight", "CPUShares=2\nCPUShares=262144\nBlockIOWeight=500\n", 262, "IOWeight=100 CPUWeight=10000"},
 		{"the smallest weight", "StartupCPUShares=2\n", 262, "StartupCPUWeight=1"},
-		{"what was taken back", "MemoryLimit=1G\nMemoryLimit=\nCPUShares=\n", 262, ""},
+		{"what was rolled back", "MemoryLimit=1G\nMemoryLimit=\nCPUShares=\n", 262, ""},
 		{"no old words", "MemoryMax=1G\n", 262, ""},
 	} {
 		f, err := unit.Parse("web.service", []byte("[Service]\nExecStart=/bin/true\n"+tt.settings))

@@ -30,7 +30,7 @@ func Unescape(s string) (string, error) {
 			}
 			c := hexDigit(s[i+2])<<4 | hexDigit(s[i+3])
 			if c == 0 {
-				return "", fmt.Errorf(`unescape %s: \x00 stands for nothing; take it out`, quoteShort(s))
+				return "", fmt.Errorf(`unescape %s: \x00 is not allowed; take it out`, quoteShort(s))
 			}
 			b.WriteByte(c)
 			i += 3
@@ -50,7 +50,7 @@ func EscapePath(path string) (string, error) {
 		return "-", nil
 	}
 	if hasDotDot(simple) {
-		return "", fmt.Errorf("escape path %q: it has a .. in it; give the path without", excerpt(path))
+		return "", fmt.Errorf("escape path %q: it has a .. in it; give the path without ..", excerpt(path))
 	}
 	return Escape(strings.TrimPrefix(simple, "/")), nil
 }

@@ -83,7 +83,7 @@ func (e *SyntaxError) Error() string {
 func Parse(name string, src []byte) (*File, error) {
 	p := parse(name, src)
 	if len(p.errs) == 0 && len(p.file.headers) == 0 {
-		p.fail(0, "the file has no section; systemd takes such a file for a masked unit", "put a header such as [Service] and settings into it")
+		p.fail(0, "the file has no section; systemd treats such a file as a masked unit", "put a header such as [Service] and settings into it")
 	}
 	return p.result()
 }
@@ -267,15 +267,15 @@ func (p *parser) line(n int, line string) {
 	key = trimRight(key)
 	switch {
 	case p.torn > 0 && (!ok || key == "" || key[0] == '-' || strings.ContainsAny(key, " \t")):
-		p.fail(p.torn, "a blank follows the backslash, so the next line doesn't continue this one", "take the blank off")
+		p.fail(p.torn, "a space follows the backslash, so the next line doesn't continue this one", "remove the space")
 	case !ok && strings.Trim(line, "\u00a0\u2007\u202f\u200b\u2060\ufeff ") == "":
-		p.fail(n, fmt.Sprintf("the line looks empty and is %q", excerpt(line)), "delete what is in it")
+		p.fail(n, fmt.Sprintf("the line looks empty, but contains %q", excerpt(line)), "delete these characters")
 	case !ok:
 		p.fail(n, fmt.Sprintf("%q has no =", excerpt(line)), "write Key=value, or end the line before it with a backslash to continue it")
 	case key == "":
-		p.fail(n, "nothing stands before the =", "put the setting's name there")
+		p.fail(n, "there is nothing before the =", "put the setting's name there")
 	case p.section == "":
-		p.fail(n, excerpt(key)+"= stands before any section", "put a header such as [Service] above it")
+		p.fail(n, excerpt(key)+"= comes before any section", "put a header such as [Service] above it")
 	default:
 		p.file.assignments = append(p.file.assignments, assignment{p.section, key, Value{trimLeft(value), n}})
 	}

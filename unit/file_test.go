@@ -108,7 +108,7 @@ func TestParseErrors(t *testing.T) {
 		{
 			name: "outside of a section",
 			src:  "\n\n\nExecStart=/bin/true\n[Service]\n",
-			want: "stands-before-any-section web.service:4 ExecStart= [Service]",
+			want: "before-any-section web.service:4 ExecStart= [Service]",
 		},
 		{
 			name: "all errors at once",

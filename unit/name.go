@@ -47,7 +47,7 @@ func ParseName(s string) (Name, error) {
 	}
 	switch {
 	case full[0] == '@':
-		return "", fmt.Errorf("unit name %s: nothing stands before the @; use the form template@instance.service", quoteShort(s))
+		return "", fmt.Errorf("unit name %s: there is nothing before the @; use the form template@instance.service", quoteShort(s))
 	case full[0] == '.':
 		return "", fmt.Errorf("unit name %s: it begins with a dot; put a name before it, such as web.service", quoteShort(s))
 	}
@@ -64,7 +64,7 @@ func (n Name) checkType() error {
 	case strings.Contains(stem, "@") && !slices.Contains(templated, typ):
 		return fmt.Errorf("unit name %s: systemd has no templates of type .%s; take the @ out, or write it as \\x40", quoteShort(string(n)), typ)
 	case typ == "slice" && stem != "-" && (stem[0] == '-' || stem[len(stem)-1] == '-' || strings.Contains(stem, "--")):
-		return fmt.Errorf("unit name %s: the dashes of a slice's name stand between the slices it lies in; write it as parent-child.slice", quoteShort(string(n)))
+		return fmt.Errorf("unit name %s: the dashes in a slice's name separate its parent slices; write it as parent-child.slice", quoteShort(string(n)))
 	}
 	return nil
 }

@@ -207,7 +207,7 @@ func (r *optionReader) assign(a assignment) {
 func (r *optionReader) assignWords(key *optionKey, a assignment) {
 	words, err := splitWords(a.Text, false)
 	if err != nil {
-		r.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "as systemd.syntax(7) has it")
+		r.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "as described in systemd.syntax(7)")
 		return
 	}
 	use := r.use(key.Name)
@@ -271,7 +271,7 @@ func (r *optionReader) priority(text string, a assignment) {
 
 func (r *optionReader) request(text string, a assignment) {
 	if err := r.Requests.request(text, a.Line); err != nil {
-		r.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "take MemoryMax=, CPUQuota= and TasksMax= where the unit should be limited")
+		r.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "use MemoryMax=, CPUQuota= and TasksMax= where the unit should be limited")
 	}
 }
 
@@ -285,7 +285,7 @@ func (r *optionReader) start(text string, a assignment) {
 
 func (r *optionReader) data(text string, a assignment) {
 	if text != "fresh" && text != "kept" {
-		r.fail(a.Line, fmt.Sprintf("%s=%s says nothing of the unit's data", a.key, excerpt(text)), "write kept: it stays with its volumes; or fresh: it may start elsewhere with empty ones")
+		r.fail(a.Line, fmt.Sprintf("%s=%s is not a data policy", a.key, excerpt(text)), "write kept: it stays with its volumes; or fresh: it may start elsewhere with empty ones")
 	}
 	r.Fresh = text == "fresh"
 }
@@ -293,7 +293,7 @@ func (r *optionReader) data(text string, a assignment) {
 func (r *optionReader) name(text string, a assignment) {
 	switch {
 	case !IsLabel(text):
-		r.fail(a.Line, fmt.Sprintf("%s=%s is not a name that others can look up", a.key, excerpt(text)), "write one word of small letters, digits, - and _, such as db")
+		r.fail(a.Line, fmt.Sprintf("%s=%s is not a name that others can look up", a.key, excerpt(text)), "write one word of lower-case letters, digits, - and _, such as db")
 	case r.unit.Type() != "service":
 		r.fail(a.Line, a.key+"= is for services, and this is "+string(r.unit), "take it out")
 	}
@@ -318,7 +318,7 @@ func (r *optionReader) instances(text string, a assignment) {
 func (r *optionReader) updateSettle(text string, a assignment) {
 	settle, ok := ParseSpan(text, time.Second)
 	if !ok || settle > settleMax {
-		r.fail(a.Line, fmt.Sprintf("%s=%s is not a time that an update may take to settle", a.key, excerpt(text)), "write one such as 30s or 2min, up to a day; 0 for none")
+		r.fail(a.Line, fmt.Sprintf("%s=%s is not a valid settling time for an update", a.key, excerpt(text)), "write one such as 30s or 2min, up to a day; 0 for none")
 		return
 	}
 	r.UpdateSettle = settle
@@ -447,7 +447,7 @@ func (r *optionReader) requestsWithinLimits() {
 		asks, owns Resource
 	}{{"memory", r.Requests.Memory, own.Memory}, {"CPU", r.Requests.CPU, own.CPU}, {"tasks", r.Requests.Tasks, own.Tasks}} {
 		if pair.asks.Amount > pair.owns.Amount && pair.owns.Amount > 0 {
-			r.fail(pair.asks.Line, fmt.Sprintf("Requests= in line %d asks for more %s than %s= in line %d allows", pair.asks.Line, pair.what, pair.owns.From, pair.owns.Line), "take it out: the unit's own limit is what counts")
+			r.fail(pair.asks.Line, fmt.Sprintf("Requests= in line %d asks for more %s than %s= in line %d allows", pair.asks.Line, pair.what, pair.owns.From, pair.owns.Line), "take it out: the unit's own limit applies")
 		}
 	}
 }

@@ -166,7 +166,7 @@ func (rs *Resources) request(text string, line int) error {
 	case "tasks":
 		to, parse = &rs.Tasks, parseTasks
 	default:
-		return fmt.Errorf("%q asks for nothing that is known; %w", excerpt(text), errNoRequest)
+		return fmt.Errorf("%q is not a known resource; %w", excerpt(text), errNoRequest)
 	}
 	r, ok := parse(value)
 	if !ok {

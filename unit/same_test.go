@@ -17,7 +17,7 @@ func TestWhatAMachineMakesOfIt(t *testing.T) {
 		{"another wish", web + "[X-Cluster]\nMinAvailable=1\n", web + "[X-Cluster]\nMinAvailable=2\n# why\nPrefer=disk=ssd\n", true},
 		{"the first wishes", web, "[X-Fleet]\nConflicts=db.service\n\n" + web + "\n[X-Cluster]\nMinAvailable=2\n", true},
 		{"a value that looks like a section", web + "ExecReload=/bin/a \\\n[X-Cluster]\n", web + "ExecReload=/bin/a \\\n[X-Cluster] -v\n", false},
-		{"a section after a backslash that a blank follows", "[X-Cluster]\nPrefer=a=b\\ \n" + web, "[X-Cluster]\nPrefer=a=b\\ \n" + web + "Nice=1\n", false},
+		{"a section after a backslash that a space follows", "[X-Cluster]\nPrefer=a=b\\ \n" + web, "[X-Cluster]\nPrefer=a=b\\ \n" + web + "Nice=1\n", false},
 		{"a section after a backslash that another escapes", "[X-Cluster]\nPrefer=a=b\\\\\n" + web, "[X-Cluster]\nPrefer=a=b\\\\\n" + web + "Nice=1\n", false},
 		{"a timer that is each machine's own", "[Timer]\nOnCalendar=daily\n", "[Timer]\nOnCalendar=daily\n[X-Cluster]\nGlobal=yes\n", false},
 		{"another port", web, "[Service]\nExecStart=/bin/web \\\n  --port 81\n", false},

@@ -59,7 +59,7 @@ func Clocks(said, before, after time.Time) Finding {
 	off := max(before.Sub(said), said.Sub(after), 0)
 	if off > time.Second {
 		f.Is = fmt.Sprintf("%v apart", off.Round(time.Second/10))
-		f.Grade, f.Fix = Doubt, "have one of the two set by time servers: timedatectl set-ntp true"
+		f.Grade, f.Fix = Doubt, "synchronize both clocks with time servers: timedatectl set-ntp true"
 	}
 	if off > 5*time.Minute { // certificates are good from a little before they are made
 		f.Grade = Bad

@@ -25,12 +25,12 @@ func TestJudgements(t *testing.T) {
 		{"an old one", ageOf("systemd 219"), Bad, "219"},
 		{"all controllers", controllers([]string{"cpuset", "cpu", "io", "memory", "pids"}), Good, "limits"},
 		{"a Raspberry Pi as it comes", controllers([]string{"cpu", "pids"}), Doubt, "no controller for memory"},
-		{"a firewall that lets all pass", lets(""), Good, "lets containers through"},
+		{"a firewall that lets all pass", lets(""), Good, "allows containers' traffic"},
 		{"one that doesn't know our bridge", lets("the chain drops them; allow it: nft insert rule"), Doubt, "the chain drops them"},
 		{"Flatcar's files", writable([]string{"/usr"}), Good, "read-only: /usr"},
 		{"a disk that became read-only", writable([]string{"/usr", "/etc", "/var/lib"}), Bad, "/var/lib"},
 		{"no subordinate ids", ids(false, 28000), Good, "no /etc/subuid"},
-		{"users have all ids", ids(true, 0), Doubt, "all ids"},
+		{"users have all ids", ids(true, 0), Doubt, "all the ids"},
 		{"NixOS's programs", programs(func(p string) bool { return p != "/bin/true" }, "", false)[0], Doubt, "no /bin/true"},
 		{"nsrun in /opt", programs(func(p string) bool { return p != "/usr/bin/nsrun" }, "/opt/bin/nsrun", true)[0], Bad, "no /usr/bin/nsrun"},
 		{"units in the store", readsUnits([]string{unitDir, "/nix/store/x/lib/systemd/system"}), Good, "in /nix/store/x/lib/systemd/system, too"},
@@ -40,11 +40,11 @@ func TestJudgements(t *testing.T) {
 		{"a full one", room("/var", 0.999), Bad, "100%"},
 		{"a new certificate", lasts(now.Add(-day), now.Add(364*day), now, false), Good, "2027-04-30"},
 		{"one that wasn't renewed", lasts(now.Add(-300*day), now.Add(65*day), now, false), Doubt, "2026-07-05"},
-		{"one that ended", lasts(now.Add(-365*day), now, now, false), Bad, "ended"},
-		{"a clock that was reset", lasts(now, now.Add(365*day), now.Add(-day), false), Bad, "good only from"},
+		{"one that ended", lasts(now.Add(-365*day), now, now, false), Bad, "expired"},
+		{"a clock that was reset", lasts(now, now.Add(365*day), now.Add(-day), false), Bad, "valid only from"},
 		{"a new authority", authorityLasts(now, now.Add(7000*day), now), Good, "2045"},
 		{"one in its last year", authorityLasts(now.Add(-7000*day), now.Add(300*day), now), Doubt, "2027"},
-		{"one made by a clock that was ahead", authorityLasts(now.Add(day), now.Add(7000*day), now), Bad, "good only from"},
+		{"one made by a clock that was ahead", authorityLasts(now.Add(day), now.Add(7000*day), now), Bad, "valid only from"},
 		{"clocks that agree", Clocks(now.Add(time.Second), now, now.Add(2*time.Second)), Good, "the same"},
 		{"clocks a minute apart", Clocks(now.Add(-time.Minute), now, now), Doubt, "1m0s apart"},
 		{"clocks a day apart", Clocks(now.Add(day), now, now), Bad, "24h0m0s apart"},
@@ -139,7 +139,7 @@ func TestLabels(t *testing.T) {
 }
 
 func TestStockKernelRaisesNoDoubt(t *testing.T) {
-	found := tried("TRIED OUT  WORKS\nasking before execve (AT_EXECVE_CHECK)  no  later\nlayers by descriptor  no  by path\n", true)
+	found := tried("TRIED OUT  WORKS\ncheck before execve (AT_EXECVE_CHECK)  no  later\nlayers by descriptor  no  by path\n", true)
 	if len(found) != 2 || found[0].Grade != Good || found[1].Grade != Good || found[0].Fix+found[1].Fix != "" {
 		t.Errorf("got %+v", found)
 	}

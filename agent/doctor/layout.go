@@ -42,7 +42,7 @@ func writable(readOnly []string) Finding {
 	}
 	f.Is = "read-only: " + strings.Join(readOnly, ", ")
 	if slices.Contains(readOnly, "/var/lib") || slices.Contains(readOnly, unitDir) {
-		f.Grade, f.Fix = Bad, "clusterd writes below /var/lib and /run: mount them writable; journalctl -k tells of a disk with errors"
+		f.Grade, f.Fix = Bad, "clusterd writes below /var/lib and /run: mount them writable; journalctl -k shows disk errors"
 	} else {
 		f.Is += "; clusterd writes nothing there"
 	}
@@ -51,10 +51,10 @@ func writable(readOnly []string) Finding {
 
 // ids judges how many ranges of ids are left for containers besides those that users have.
 func ids(hasFile bool, left int) Finding {
-	f := Finding{About: "ids", Grade: Good, Is: fmt.Sprintf("%d ranges for containers, beside those of /etc/subuid and /etc/subgid", left)}
+	f := Finding{About: "ids", Grade: Good, Is: fmt.Sprintf("%d ranges for containers, apart from those in /etc/subuid and /etc/subgid", left)}
 	switch {
 	case left == 0:
-		f.Grade, f.Is = Doubt, "/etc/subuid or /etc/subgid gives users all ids that containers have, so they can reach into containers"
+		f.Grade, f.Is = Doubt, "/etc/subuid or /etc/subgid gives users all the ids that containers use, so those users can access containers"
 		f.Fix = fmt.Sprintf("leave some of the ids from %d to %d out there", store.IDsFirst, store.IDsLast-1)
 	case !hasFile:
 		f.Is = "no /etc/subuid, and containers need none"
@@ -104,7 +104,7 @@ func programs(has func(program string) bool, nsrun string, usrReadOnly bool) []F
 		}
 	}
 	if len(found) == 0 {
-		return []Finding{{About: "programs", Grade: Good, Is: "all are where they are looked for"}}
+		return []Finding{{About: "programs", Grade: Good, Is: "all are in their expected places"}}
 	}
 	return found
 }
@@ -126,7 +126,7 @@ func readsUnits(dirs []string) Finding {
 	}
 	usual := []string{"/etc/systemd", "/run/systemd", "/usr/local/lib/systemd", "/usr/lib/systemd", "/lib/systemd"}
 	if others := slices.DeleteFunc(dirs, func(dir string) bool { return slices.Contains(usual, filepath.Dir(dir)) }); len(others) > 0 {
-		f.Is = "systemd reads them in " + strings.Join(others, ", ") + ", too; names that are there are the machine's own"
+		f.Is = "systemd reads them in " + strings.Join(others, ", ") + ", too; unit names found there are reserved for the machine"
 	}
 	return f
 }
@@ -136,7 +136,7 @@ func generators() []Finding {
 	var found []Finding
 	for _, dir := range []string{"/etc/systemd/system-generators", "/run/systemd/system-generators", "/usr/local/lib/systemd/system-generators"} {
 		if some, _ := os.ReadDir(dir); len(some) > 0 {
-			found = append(found, Finding{About: "unit files", Grade: Good, Is: "generators in " + dir + "; names that they make are the machine's own"})
+			found = append(found, Finding{About: "unit files", Grade: Good, Is: "generators in " + dir + "; unit names that they generate are reserved for the machine"})
 		}
 	}
 	return found

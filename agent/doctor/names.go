@@ -29,13 +29,13 @@ func names(ctx context.Context) []Finding {
 	case err != nil:
 		f.Is, f.Fix = "the name server is stopped", "systemctl start "+server.TriggerName()
 	case Unasked():
-		f.Is, f.Fix = "programs outside of containers don't ask for units' names", "let /etc/resolv.conf begin with: nameserver "+network.NamesNear.String()
+		f.Is, f.Fix = "programs outside of containers don't resolve units' names", "begin /etc/resolv.conf with: nameserver "+network.NamesNear.String()
 	case resolves(ctx, domain+"."):
 		f.Grade, f.Is = Good, "programs find units by name"
 	case exists(network.ResolvedFile):
 		f.Is, f.Fix = "programs get no answer for "+domain, "systemctl restart "+server.TriggerName()+"; then see resolvectl status clusterd0, and whether /etc/resolv.conf leads to systemd-resolved"
 	default:
-		f.Is, f.Fix = "programs get no answer for "+domain, "see systemctl status "+server.ServiceName()+", and let /etc/resolv.conf begin with: nameserver "+network.NamesNear.String()
+		f.Is, f.Fix = "programs get no answer for "+domain, "see systemctl status "+server.ServiceName()+", and begin /etc/resolv.conf with: nameserver "+network.NamesNear.String()
 	}
 	return []Finding{f}
 }

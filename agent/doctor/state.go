@@ -64,7 +64,7 @@ const FreeImages = "nsrun prune --all removes the images that no container uses"
 func room(dir string, used float64) Finding {
 	f := Finding{About: "disk", Grade: Good, Is: fmt.Sprintf("%s: %.0f%% used", dir, used*100)}
 	if used >= 0.8 {
-		f.Grade, f.Fix = Doubt, "make room: "+FreeImages
+		f.Grade, f.Fix = Doubt, "free disk space: "+FreeImages
 	}
 	if used >= 0.95 {
 		f.Grade = Bad
@@ -80,9 +80,9 @@ func certificatesIn(dir pki.Dir, now time.Time) []Finding {
 	cert, err := dir.Certificate(pki.MachineCertificate)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return []Finding{{About: "cluster", Grade: Doubt, Is: "this machine is in none", Fix: "clusterd init makes one, clusterd join TOKEN goes into one"}}
+		return []Finding{{About: "cluster", Grade: Doubt, Is: "this machine is in no cluster", Fix: "clusterd init makes one, clusterd join TOKEN joins one"}}
 	case errors.Is(err, fs.ErrPermission):
-		return []Finding{{About: "certificate", Grade: Doubt, Is: err.Error(), Fix: "look as root"}}
+		return []Finding{{About: "certificate", Grade: Doubt, Is: err.Error(), Fix: "run the check as root"}}
 	case err != nil:
 		return []Finding{damaged(dir.File(pki.MachineCertificate), err)}
 	}
@@ -95,19 +95,19 @@ func certificatesIn(dir pki.Dir, now time.Time) []Finding {
 
 func damaged(file string, err error) Finding {
 	return Finding{About: "certificate", Grade: Bad, Is: fmt.Sprintf("%s: %v", file, err),
-		Fix: "put a copy of the file back; or stop clusterd, delete " + dataDir + " and run clusterd join --replace TOKEN, which gives up this machine's volumes"}
+		Fix: "put a copy of the file back; or stop clusterd, delete " + dataDir + " and run clusterd join --replace TOKEN, which discards this machine's volumes"}
 }
 
 // lasts judges a machine's certificate by its times. clusterd renews it when a third is left.
 // A control machine can do that at any time; others need a token once it has expired.
 func lasts(from, to, now time.Time, control bool) Finding {
 	const renews = "set this machine's clock if it is wrong; otherwise clusterd renews it while it runs: systemctl start clusterd, and see journalctl -u clusterd"
-	f := Finding{About: "certificate", Grade: Good, Is: "good until " + to.UTC().Format(time.DateOnly)}
+	f := Finding{About: "certificate", Grade: Good, Is: "valid until " + to.UTC().Format(time.DateOnly)}
 	switch left := to.Sub(now); {
 	case now.Before(from):
-		f.Grade, f.Is, f.Fix = Bad, "good only from "+from.UTC().Format(time.RFC3339)+" on", renews
+		f.Grade, f.Is, f.Fix = Bad, "valid only from "+from.UTC().Format(time.RFC3339)+" on", renews
 	case left <= 0:
-		f.Grade, f.Is, f.Fix = Bad, "ended on "+to.UTC().Format(time.DateOnly), renews
+		f.Grade, f.Is, f.Fix = Bad, "expired on "+to.UTC().Format(time.DateOnly), renews
 		if !control {
 			f.Fix = "if this machine's clock is right, " + pki.RenewWithToken
 		}
@@ -120,10 +120,10 @@ func lasts(from, to, now time.Time, control bool) Finding {
 // authorityLasts judges the cluster's authority, which nothing renews.
 func authorityLasts(from, to, now time.Time) Finding {
 	const anew = "set this machine's clock if it is wrong; otherwise move the units to a new cluster: clusterctl help certificates"
-	f := Finding{About: "authority", Grade: Good, Is: "good until " + to.UTC().Format(time.DateOnly)}
+	f := Finding{About: "authority", Grade: Good, Is: "valid until " + to.UTC().Format(time.DateOnly)}
 	switch {
 	case now.Before(from) || now.After(to):
-		f.Grade, f.Is, f.Fix = Bad, "good only from "+from.UTC().Format(time.DateOnly)+" to "+to.UTC().Format(time.DateOnly), anew
+		f.Grade, f.Is, f.Fix = Bad, "valid only from "+from.UTC().Format(time.DateOnly)+" to "+to.UTC().Format(time.DateOnly), anew
 	case to.Sub(now) < pki.Validity:
 		f.Grade, f.Fix = Doubt, anew
 	}

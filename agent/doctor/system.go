@@ -20,11 +20,11 @@ const oldestSystemd = 247
 
 func systemd(ctx context.Context) []Finding {
 	if !exists("/run/systemd/system") {
-		return []Finding{{About: "systemd", Grade: Bad, Is: "doesn't run this machine", Fix: "clusterd hands units to systemd: take a system that boots with it"}}
+		return []Finding{{About: "systemd", Grade: Bad, Is: "is not this machine's init system", Fix: "clusterd runs units through systemd: use a system that boots with it"}}
 	}
 	out, err := exec.CommandContext(ctx, "systemctl", "--version").Output()
 	if err != nil {
-		return []Finding{{About: "systemd", Grade: Bad, Is: fmt.Sprintf("doesn't tell its version: %v", err), Fix: "systemctl --version"}}
+		return []Finding{{About: "systemd", Grade: Bad, Is: fmt.Sprintf("doesn't report its version: %v", err), Fix: "systemctl --version"}}
 	}
 	return []Finding{ageOf(string(out))}
 }
@@ -38,7 +38,7 @@ func ageOf(said string) Finding {
 	number, _, _ := strings.Cut(words[1], ".")
 	version, err := strconv.Atoi(strings.TrimRight(number, "~rc"))
 	if err == nil && version < oldestSystemd {
-		return Finding{About: "systemd", Grade: Bad, Is: words[1], Fix: fmt.Sprintf("upgrade the system: clusterd wants systemd %d or newer", oldestSystemd)}
+		return Finding{About: "systemd", Grade: Bad, Is: words[1], Fix: fmt.Sprintf("upgrade the system: clusterd needs systemd %d or newer", oldestSystemd)}
 	}
 	return Finding{About: "systemd", Grade: Good, Is: words[1]}
 }
@@ -47,7 +47,7 @@ func ageOf(said string) Finding {
 func containers(ctx context.Context) []Finding {
 	out, err := exec.CommandContext(ctx, "nsrun", "info").Output()
 	if err != nil {
-		return []Finding{{About: "containers", Grade: Bad, Is: fmt.Sprintf("nsrun info: %v", err), Fix: "install clusterd's package whole"}}
+		return []Finding{{About: "containers", Grade: Bad, Is: fmt.Sprintf("nsrun info: %v", err), Fix: "install the complete clusterd package"}}
 	}
 	return tried(string(out), os.Geteuid() == 0)
 }
@@ -74,18 +74,18 @@ func tried(table string, root bool) []Finding {
 		case slices.ContainsFunc(optional, func(name string) bool { return strings.Contains(cells[0], name) }):
 			f.Grade = Good
 		case !root:
-			f.Fix = "look again as root, as clusterd does: sudo"
+			f.Fix = "check again as root, which clusterd runs as: sudo"
 		case f.Is == "no journal" || strings.HasPrefix(f.Is, "no journal;"):
 			f.Fix = "systemctl start systemd-journald"
 		case strings.Contains(f.Is, "no space left on device"):
-			f.Fix = "make room on the disk"
+			f.Fix = "free space on the disk"
 		default:
-			f.Fix = "a newer kernel, or the module that it lacks"
+			f.Fix = "install a newer kernel, or the module that it lacks"
 		}
 		found = append(found, f)
 	}
 	if len(found) == 0 {
-		return []Finding{{About: "containers", Grade: Good, Is: "the kernel has all they use"}}
+		return []Finding{{About: "containers", Grade: Good, Is: "the kernel has all required features"}}
 	}
 	return found
 }
@@ -107,7 +107,7 @@ func firewall(ctx context.Context) []Finding {
 // lets judges what nsrun-network says that a firewall must still allow.
 func lets(warning string) Finding {
 	if warning == "" {
-		return Finding{About: "firewall", Grade: Good, Is: "lets containers through"}
+		return Finding{About: "firewall", Grade: Good, Is: "allows containers' traffic"}
 	}
 	is, fix, _ := strings.Cut(warning, "; ")
 	return Finding{About: "firewall", Grade: Doubt, Is: is, Fix: fix}
@@ -125,7 +125,7 @@ func cgroups() Finding {
 	}
 	table, err := os.ReadFile("/proc/cgroups") // name, hierarchy, groups, enabled
 	if err != nil {
-		return Finding{About: "cgroups", Grade: Bad, Is: err.Error(), Fix: "a kernel with cgroups"}
+		return Finding{About: "cgroups", Grade: Bad, Is: err.Error(), Fix: "install a kernel with cgroups"}
 	}
 	var on []string
 	for line := range bytes.Lines(table) {
@@ -144,18 +144,18 @@ func controllers(on []string) Finding {
 		}
 	}
 	if len(missing) > 0 {
-		return Finding{About: "cgroups", Grade: Doubt, Is: "no controller for " + strings.Join(missing, ", ") + ": such limits of units aren't kept",
+		return Finding{About: "cgroups", Grade: Doubt, Is: "no controller for " + strings.Join(missing, ", ") + ": such limits of units aren't enforced",
 			Fix: "boot the kernel with cgroup_enable=" + strings.Join(missing, ",")}
 	}
-	return Finding{About: "cgroups", Grade: Good, Is: "limits of units are kept"}
+	return Finding{About: "cgroups", Grade: Good, Is: "limits of units are enforced"}
 }
 
 func clock() Finding {
 	state, err := unix.Adjtimex(&unix.Timex{})
 	if err == nil && state == unix.TIME_ERROR {
-		return Finding{About: "clock", Grade: Doubt, Is: "set by no time server", Fix: "timedatectl set-ntp true, or install chrony"}
+		return Finding{About: "clock", Grade: Doubt, Is: "not synchronized with a time server", Fix: "timedatectl set-ntp true, or install chrony"}
 	}
-	return Finding{About: "clock", Grade: Good, Is: "set by time servers"}
+	return Finding{About: "clock", Grade: Good, Is: "synchronized with time servers"}
 }
 
 // Unasked says whether this machine has the cluster's name server, and its programs ask others.

@@ -17,7 +17,7 @@ func partialCopies(dir *store.Dir) (found []Finding) {
 		lock.Close()
 		found = append(found, Finding{
 			About: "volumes", Grade: Doubt, Is: fmt.Sprintf("an interrupted move has left a partial copy of %s", name),
-			Fix: fmt.Sprintf("repeat clusterctl volume move, or give it up: clusterctl volume rm %s%s", store.PartialPrefix, name),
+			Fix: fmt.Sprintf("repeat clusterctl volume move, or discard the copy: clusterctl volume rm %s%s", store.PartialPrefix, name),
 		})
 	}
 	return found

@@ -67,7 +67,7 @@ type Switch struct {
 func New(dir, unitDir string, lease, away time.Duration) (*Switch, error) {
 	for _, dir := range []string{filepath.Join(dir, "allowed"), filepath.Join(dir, "timers"), unitDir} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return nil, fmt.Errorf("make the switch of fenced units: %w", err)
+			return nil, fmt.Errorf("set up the watchdog of fenced units: %w", err)
 		}
 	}
 	return NewOn(realDisk{}, dir, unitDir, lease, away)
@@ -81,7 +81,7 @@ func NewOn(disk Disk, dir, unitDir string, lease, away time.Duration) (*Switch, 
 			continue
 		}
 		if err := disk.Replace(path, text); err != nil {
-			return nil, fmt.Errorf("make the switch of fenced units: %w", err)
+			return nil, fmt.Errorf("set up the watchdog of fenced units: %w", err)
 		}
 	}
 	names, err := s.Allowed()
@@ -140,7 +140,7 @@ const hundredth = 10 * time.Millisecond
 func (s *Switch) write(lease registry.LeaseID, until Moment) error {
 	text := fmt.Sprintf("%d %x\n", time.Duration(until)/hundredth, int64(lease))
 	if err := s.disk.Replace(s.path("until"), text); err != nil {
-		return fmt.Errorf("say how long fenced units may run: %w", err)
+		return fmt.Errorf("set the deadline of fenced units: %w", err)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (s *Switch) Lost() {
 }
 
 // ErrNoLease says that the machine doesn't count as alive, so that fenced units can't start.
-var ErrNoLease = errors.New("this machine holds no lease of the cluster's just now")
+var ErrNoLease = errors.New("this machine has no lease from the cluster at the moment")
 
 // Allow lets a unit start here if the function sure, which asks the registry, finds that
 // this is its place, and the machine has counted as alive the whole time.
@@ -255,7 +255,7 @@ func (s *Switch) Forbid(u unit.Name) error {
 	defer s.mu.Unlock()
 	delete(s.runs, u)
 	if err := s.disk.Remove(s.allowed(string(u))); err != nil {
-		return fmt.Errorf("take back that %s may start: %w", u, err)
+		return fmt.Errorf("revoke the permission for %s to start: %w", u, err)
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func (s *Switch) KeepTimer(timer, starts unit.Name) error {
 		return nil
 	}
 	if err := s.disk.Replace(path, text); err != nil {
-		return fmt.Errorf("have %s start nothing while this machine is cut off: %w", timer, err)
+		return fmt.Errorf("prevent %s from starting units while this machine is cut off: %w", timer, err)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (g *Gossip) Announce(c *Control) {
 		return
 	}
 	if err := g.list.UpdateNode(time.Second); err != nil {
-		g.config.Log.Debug("gossip not told that this is a control machine", "error", err)
+		g.config.Log.Debug("control machine role not announced by gossip", "error", err)
 	}
 }
 

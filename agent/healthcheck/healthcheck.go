@@ -52,7 +52,7 @@ func Once(ctx context.Context, dir *runtime.Dir, c *runtime.Container, h *store.
 		h.Because = h.Why()
 	}
 	if err := dir.SetHealth(c.Name, h); err != nil {
-		return act, fmt.Errorf("keep the health of %s: %w", c.Name, err)
+		return act, fmt.Errorf("save the health of %s: %w", c.Name, err)
 	}
 	return act, nil
 }

@@ -45,14 +45,14 @@ func (x *Session) putBlueprint(config Digest) error {
 func (s *Store) blueprint(config Digest) (*Blueprint, error) {
 	data, err := kvfile.ReadFile(s.blueprintPath(config))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: what configuration %s says is missing", ErrDamaged, config)
+		return nil, fmt.Errorf("%w: the summary of configuration %s is missing", ErrDamaged, config)
 	}
 	if err != nil {
 		return nil, err
 	}
 	print, err := decodeBlueprint(data)
 	if err != nil {
-		return nil, fmt.Errorf("%w: what configuration %s says: %w", ErrDamaged, config, err)
+		return nil, fmt.Errorf("%w: the summary of configuration %s: %w", ErrDamaged, config, err)
 	}
 	return print, nil
 }
@@ -73,7 +73,7 @@ func (s *Store) CheckBlueprint(img *Image) error {
 		print.Config.Healthcheck = health.Check{} // written by a release without health checks
 	}
 	if err != nil || string(has) != string(print.encode()) {
-		return fmt.Errorf("%w: what is kept of configuration %s is not what that says", ErrDamaged, img.ConfigID)
+		return fmt.Errorf("%w: the stored summary of configuration %s doesn't match it", ErrDamaged, img.ConfigID)
 	}
 	return nil
 }

@@ -101,13 +101,13 @@ func (d *Document) checkKind(keys map[string]bool, contentType string) error {
 	if known(contentType) {
 		d.MediaType = cmp.Or(d.MediaType, contentType)
 		if d.MediaType != contentType {
-			return fmt.Errorf("calls itself %q but was delivered as %s", d.MediaType, contentType)
+			return fmt.Errorf("declares the type %q but was delivered as %s", d.MediaType, contentType)
 		}
 	}
 	isIndex, isManifest := keys["manifests"], keys["layers"] || keys["config"]
 	switch {
 	case isIndex && isManifest:
-		return errors.New("has both layers and manifests, so that it can be read as two things")
+		return errors.New("has both layers and manifests, so its type is ambiguous")
 	case isIndex && (d.MediaType == TypeIndex || d.MediaType == TypeDockerIndex || d.MediaType == ""):
 		if d.Manifests == nil {
 			d.Manifests = []Descriptor{}
@@ -118,7 +118,7 @@ func (d *Document) checkKind(keys map[string]bool, contentType string) error {
 	case !isIndex && !isManifest:
 		return errors.New("is neither an image nor a list of images")
 	}
-	return fmt.Errorf("calls itself %q but its content is something else", d.MediaType)
+	return fmt.Errorf("declares the type %q but its content doesn't match", d.MediaType)
 }
 
 func known(mediaType string) bool {
@@ -173,7 +173,7 @@ func topLevelKeys(data []byte) (map[string]bool, error) {
 		}
 		for _, ours := range []string{"schemaVersion", "mediaType", "manifests", "layers", "config"} {
 			if key != ours && strings.EqualFold(key, ours) {
-				return nil, fmt.Errorf("has the key %q, too like %q", key, ours)
+				return nil, fmt.Errorf("has the key %q, which is too similar to %q", key, ours)
 			}
 		}
 		keys[key] = true
@@ -186,7 +186,7 @@ func topLevelKeys(data []byte) (map[string]bool, error) {
 		return nil, fmt.Errorf("can't be read: %w", err)
 	}
 	if _, err := dec.Token(); err != io.EOF {
-		return nil, errors.New("has something after its end")
+		return nil, errors.New("has extra data after its end")
 	}
 	return keys, nil
 }

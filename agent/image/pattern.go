@@ -22,7 +22,7 @@ func parsePattern(text string) (pattern, error) {
 	text, _, pinned := strings.Cut(text, "@")
 	for _, c := range text {
 		if !run.IsTag("x"+string(c)) && !strings.ContainsRune("*/:[]", c) {
-			return "", fmt.Errorf("%q is in no image's name; write HOST or HOST/NAME, with * or **", c)
+			return "", fmt.Errorf("%q can't be part of an image's name; write HOST or HOST/NAME, with * or **", c)
 		}
 	}
 	host, name, hasName := strings.Cut(text, "/")
@@ -33,7 +33,7 @@ func parsePattern(text string) (pattern, error) {
 	untagged, _, tagged := strings.Cut(name, ":")
 	switch {
 	case pinned || tagged:
-		return "", fmt.Errorf("a pattern holds for all tags and digests of a name; write %s", strings.TrimSuffix(host+"/"+untagged, "/"))
+		return "", fmt.Errorf("a pattern applies to all tags and digests of a name; write %s", strings.TrimSuffix(host+"/"+untagged, "/"))
 	case !hasName:
 		return pattern(host + "/**"), nil
 	case name == "" || strings.HasSuffix(name, "/") || host == defaultRegistry && name+"/" == officialPrefix:

@@ -60,7 +60,7 @@ func ParsePolicy(file string, data []byte) (*Policy, error) {
 		if line[0] == '[' {
 			section = line
 			if section != "[Policy]" && section != "[Store]" {
-				return fmt.Errorf("unknown section %s; there are [Policy] and [Store]", line)
+				return fmt.Errorf("unknown section %s; the sections are [Policy] and [Store]", line)
 			}
 			return nil
 		}
@@ -98,7 +98,7 @@ func (p *Policy) set(key, value string, line int) (err error) {
 		p.archives, p.archiveLine = value, line
 		_, err = yesNo(key, value)
 	default:
-		err = fmt.Errorf("unknown key %s=; known are Allow=, Block=, RequireDigest=, Archives=", key)
+		err = fmt.Errorf("unknown key %s=; the keys are Allow=, Block=, RequireDigest=, Archives=", key)
 	}
 	return err
 }
@@ -114,7 +114,7 @@ func (p *Policy) setStore(key, value string) (err error) {
 			return fmt.Errorf("%s=%s: %w", key, value, err)
 		}
 	default:
-		err = fmt.Errorf("unknown key %s=; known are MaxSize=, MaxAge=", key)
+		err = fmt.Errorf("unknown key %s=; the keys are MaxSize=, MaxAge=", key)
 	}
 	return err
 }
@@ -209,7 +209,7 @@ func (p *Policy) CheckArchive() error {
 		return nil
 	}
 	if len(p.allow) > 0 {
-		return fmt.Errorf("%w: %s:%d: Allow= names registries, and a file vouches for none; to let files in put Archives=yes there", ErrRefused, p.file, p.allow[0].line)
+		return fmt.Errorf("%w: %s:%d: Allow= names registries, and a file comes from none; to allow files, put Archives=yes there", ErrRefused, p.file, p.allow[0].line)
 	}
 	return nil
 }

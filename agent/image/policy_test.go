@@ -58,7 +58,7 @@ func TestPolicyCheck(t *testing.T) {
 
 func TestPolicyThatMakesNoSense(t *testing.T) {
 	for policy, want := range map[string]string{
-		"Allow=x":                                          "stands-before-any-section p:1 Allow=",
+		"Allow=x":                                          "before-any-section p:1 Allow=",
 		"[Policy]\nAllow=busybox":                          "not-registry p:2 Allow=busybox busybox",
 		"[Policy]\nAllow=docker.io/":                       "write-host HOST/NAME",
 		"[Policy]\nAllow=docker.io/a b":                    "in-no-image-name",

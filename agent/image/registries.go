@@ -119,7 +119,7 @@ func (g *registry) set(line string) error {
 		g.location, err = parsePlace(value)
 	case "CAFile":
 		if !filepath.IsAbs(value) {
-			return fmt.Errorf("CAFile=%s: write the whole path", value)
+			return fmt.Errorf("CAFile=%s: write the absolute path", value)
 		}
 		g.caFile = value
 	case "Insecure":
@@ -128,7 +128,7 @@ func (g *registry) set(line string) error {
 			return fmt.Errorf("Insecure=%s: one of %s, %s, %s", value, Secure, Unverified, Plaintext)
 		}
 	default:
-		return fmt.Errorf("unknown key %s=; known are Mirror=, Location=, CAFile=, Insecure=", key)
+		return fmt.Errorf("unknown key %s=; the keys are Mirror=, Location=, CAFile=, Insecure=", key)
 	}
 	if err != nil {
 		return fmt.Errorf("%s=%s: %w", key, value, err)

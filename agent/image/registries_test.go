@@ -55,7 +55,7 @@ Insecure=plaintext
 
 func TestRegistriesErrorsNameTheLine(t *testing.T) {
 	for _, tt := range []struct{ conf, want string }{
-		{"Mirror=x", "stands-before-any-section registries.conf:1 Mirror="},
+		{"Mirror=x", "before-any-section registries.conf:1 Mirror="},
 		{"[Registry a.b]\nMiror=x", "unknown-key registries.conf:2 Miror= Mirror= Location= CAFile= Insecure="},
 		{"\n[Mirrors]", "unknown-section registries.conf:2 [Mirrors]"},
 		{"[Registry a.b", "unknown-section-2 registries.conf:1 a.b"},

@@ -40,11 +40,11 @@ func setting(line string, inSection bool, sections string) (key, value string, e
 	case !ok:
 		err = fmt.Errorf("%q is neither [Section] nor Key=value", line)
 	case !inSection:
-		err = fmt.Errorf("%s= stands before any section; put %s above it", key, sections)
+		err = fmt.Errorf("%s= comes before any section; put %s above it", key, sections)
 	case value == "":
 		err = fmt.Errorf("%s= has no value; leave the line out", key)
 	case value[0] == '"' || value[0] == '\'':
-		err = fmt.Errorf("%s=%s has quotes; write it without", key, value)
+		err = fmt.Errorf("%s=%s has quotes; remove them", key, value)
 	case strings.Contains(value, " #"):
 		err = fmt.Errorf("%s=%s: a comment needs a line of its own", key, value)
 	}

@@ -52,7 +52,7 @@ func ParsePlace(s string) (Place, error) {
 	p := Place{Transport: Transport(kind), Path: path, Ref: ref}
 	switch {
 	case !IsPlace(s):
-		return p, fmt.Errorf("image %q: unknown place; there are %s:FILE[:REF], %s:FILE[:REF] and %s:DIR[:REF]", s, DockerArchive, OCIArchive, OCILayout)
+		return p, fmt.Errorf("image %q: unknown transport; the transports are %s:FILE[:REF], %s:FILE[:REF] and %s:DIR[:REF]", s, DockerArchive, OCIArchive, OCILayout)
 	case path == "" || cut && ref == "":
 		return p, fmt.Errorf("image %q: write %s:PATH[:REF]", s, kind)
 	}

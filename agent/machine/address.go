@@ -38,7 +38,7 @@ func chooseFrom(has []located, root string, c Choice) (address, network string, 
 	address = choose(has, c)
 	switch {
 	case address == "" && c.Asked != "":
-		return "", "", fmt.Errorf("find this machine's address: Address=%s is neither an address, nor an interface or a network where it has one; ip address shows those it has", c.Asked)
+		return "", "", fmt.Errorf("find this machine's address: Address=%s is neither an address, nor an interface or a network where it has one; ip address shows its addresses", c.Asked)
 	case address == "" && c.Was == "":
 		address, err = first(has, root)
 	case address == "":

@@ -237,7 +237,7 @@ func (b *Cache) consume(ctx context.Context, names []string, caughtUp func()) {
 		if err == nil {
 			err = errors.New("it has stopped")
 		}
-		b.log.Warn("no control machine says where names lead; the last known answers are still given", "error", err)
+		b.log.Warn("no control machine resolves names; the last known answers are still given", "error", err)
 	}
 	b.lost = true
 }
@@ -246,7 +246,7 @@ func (b *Cache) update(n api.NamedUnits) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.lost {
-		b.log.Info("a control machine tells where names lead again")
+		b.log.Info("a control machine resolves names again")
 	}
 	b.lost, b.away = false, false
 	p := b.names[n.Name]

@@ -48,7 +48,7 @@ func (b *Cache) Keep(ctx context.Context, file string) {
 	for last := false; !last; {
 		last = !registry.Sleep(ctx, saveEvery)
 		if err := b.save(file); err != nil {
-			b.log.Warn("a restart won't know what is known of names now", "error", err)
+			b.log.Warn("cache of names not saved for a restart", "error", err)
 		}
 	}
 }

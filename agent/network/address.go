@@ -54,7 +54,7 @@ func ParseHardware(s string) ([]byte, error) {
 		bytes = append(bytes, byte(n))
 	}
 	if bytes[0]&1 != 0 || s == "00:00:00:00:00:00" {
-		return nil, fmt.Errorf("%q is not an address of a single station; the second digit must be even", s)
+		return nil, fmt.Errorf("%q is not a unicast address; the second digit must be even", s)
 	}
 	return bytes, nil
 }
@@ -113,7 +113,7 @@ func (p Prefix) Choose(name string, wanted Address, who func(Address) string) (A
 		case wanted == p.Base || wanted == p.last() || wanted == p.Gateway():
 			return 0, fmt.Errorf("address %s is the bridge's own, or stands for the whole network %s; choose another", wanted, p)
 		case who(wanted) != "":
-			return 0, fmt.Errorf("address %s is container %s's; choose another", wanted, who(wanted))
+			return 0, fmt.Errorf("address %s is used by container %s; choose another", wanted, who(wanted))
 		}
 		return wanted, nil
 	}

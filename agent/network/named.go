@@ -89,7 +89,7 @@ func (d Definitions) Find(name string) (Named, error) {
 	case 1:
 		return found[0], nil
 	}
-	return Named{}, fmt.Errorf("network %s: %d networks have ids with that beginning; write more of it", name, len(found))
+	return Named{}, fmt.Errorf("network %s: %d networks have ids with that prefix; write more of the id", name, len(found))
 }
 
 // missing is the error for a network that is not there, with the way to make it.
@@ -212,7 +212,7 @@ func (n Named) Choose(name string, wanted Address, who func(Address) string) (Ad
 		case reserved(wanted):
 			return 0, fmt.Errorf("address %s is the gateway's, or stands for the whole of network %s; choose another", wanted, n.Name)
 		case who(wanted) != "":
-			return 0, fmt.Errorf("address %s is container %s's; choose another", wanted, who(wanted))
+			return 0, fmt.Errorf("address %s is used by container %s; choose another", wanted, who(wanted))
 		}
 		return wanted, nil
 	}

@@ -90,7 +90,7 @@ func TestChooseWanted(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"10.7.0.8":   "<nil>",
-		"10.7.0.9":   "address 10.7.0.9 is container db's; choose another",
+		"10.7.0.9":   "address 10.7.0.9 is used by container db; choose another",
 		"10.7.0.1":   "address 10.7.0.1 is the bridge's own, or stands for the whole network 10.7.0.0/24; choose another",
 		"10.7.0.255": "address 10.7.0.255 is the bridge's own, or stands for the whole network 10.7.0.0/24; choose another",
 		"10.8.0.1":   "address 10.8.0.1 is not in the bridge's network 10.7.0.0/24; choose one of those, or set Subnet= in /etc/nsrun/network.conf",
@@ -174,7 +174,7 @@ func TestAssign(t *testing.T) {
 		{wanted: "[::1]:80:80 80:80", want: "publish 80:80/tcp: port 80/tcp is published twice"},
 		{wanted: "[::1]:80:80 0.0.0.0:80:80", want: "0.0.0.0:80->80/tcp [::1]:80->80/tcp"},
 		{wanted: "80:80 0.0.0.0:80:80", want: "0.0.0.0:80->80/tcp"},
-		{wanted: "80:80/sctp", want: "publish 80:80/sctp: there are tcp and udp on the bridge; for sctp use --network=host"},
+		{wanted: "80:80/sctp", want: "publish 80:80/sctp: the bridge supports only tcp and udp; for sctp use --network=host"},
 		{wanted: "1-5000:1-5000", want: "publish 1-5000:1-5000/tcp: more than 4096 ports are published; with --network=host each is the machine's"},
 	} {
 		var wanted []publish.Port

@@ -123,7 +123,7 @@ func Assign(name string, wanted []publish.Port, first, last uint16, free func(Fo
 			}
 		}
 		if p.Protocol == "sctp" {
-			return nil, fmt.Errorf("publish %s: there are tcp and udp on the bridge; for sctp use --network=host", p)
+			return nil, fmt.Errorf("publish %s: the bridge supports only tcp and udp; for sctp use --network=host", p)
 		}
 		for inside := int(p.Inside); inside <= int(p.InsideLast); inside++ {
 			f := Forward{Address: address, Protocol: p.Protocol, Inside: uint16(inside), IPv6: byIPv6}

@@ -128,7 +128,7 @@ func Open(run string) (*Dir, error) {
 // to unlock.
 func (d *Dir) Lock() (unlock func(), err error) {
 	if err := os.MkdirAll(d.root, 0o700); err != nil {
-		return nil, fmt.Errorf("make a place for records: %w", err)
+		return nil, fmt.Errorf("make the directory for records: %w", err)
 	}
 	return kvfile.Lock(filepath.Join(d.root, "lock"), unix.O_RDWR|unix.O_CREAT, unix.LOCK_EX)
 }

@@ -114,7 +114,7 @@ var kernelTypes = []string{
 func checkVolume(mounts []mountLine, v Volume) error {
 	check := func(m *mountLine, dir string) error {
 		if slices.Contains(kernelTypes, m.fstype) && !v.ReadOnly {
-			return fmt.Errorf("%s: would let the container write into %s (%s), by which it could rule this machine's kernel; bind it read-only: %s:%s:ro",
+			return fmt.Errorf("%s: would let the container write into %s (%s), which gives control of this machine's kernel; bind it read-only: %s:%s:ro",
 				v.Source, dir, m.fstype, v.Source, v.Target)
 		}
 		for _, name := range names(mounts, m, dir) {

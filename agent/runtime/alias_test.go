@@ -29,7 +29,7 @@ func TestVolumesByOtherNames(t *testing.T) {
 		{"/srv/www", false, ""},
 		{"/data", false, ""},
 		{"/data/systemd", false, ""},
-		{"/tmp/alias", false, "would-hand-container /tmp/alias /run/systemd"},
+		{"/tmp/alias", false, "would-give-container /tmp/alias /run/systemd"},
 		{"/tmp/alias/private", true, "would-hand /run/systemd/private"},
 		{"/tmp", false, "would-hand-2 /run/systemd"},
 		{"/mnt/two words/volumes", false, "would-hand-3 /var/lib/docker/volumes"},

@@ -24,7 +24,7 @@ func check(s *Spec, host Host) error {
 	case !path.IsAbs(s.WorkDir):
 		return fmt.Errorf("working directory %s: must begin with a slash", s.WorkDir)
 	case s.TTY && host.HandOver:
-		return errors.New("--tty: in a unit nobody stays to attend to a terminal; leave it out: output goes to the journal, and StandardInput=tty, StandardOutput=tty and TTYPath= name a terminal of the machine's")
+		return errors.New("--tty: in a unit no process stays to serve a terminal; leave it out: output goes to the journal, and StandardInput=tty, StandardOutput=tty and TTYPath= name a terminal of the machine's")
 	case s.HostIDs && !host.Root:
 		return errors.New("--userns=host: needs root; leave it out")
 	case !host.Root && len(s.Groups) > 0:
@@ -32,7 +32,7 @@ func check(s *Spec, host Host) error {
 	}
 	s.Layers = lastOfEach(s.Layers)
 	if n := len(s.Layers) + 1; n > layersMax && (host.LayersByPath || !host.Root) {
-		return fmt.Errorf("run an image of %d layers: %d are what this kernel takes by path, without root any kernel; build it with fewer", n-1, layersMax-1)
+		return fmt.Errorf("run an image of %d layers: the limit is %d on this kernel, and on any kernel without root; build it with fewer", n-1, layersMax-1)
 	}
 	if err := checkNetwork(s, host); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (s *Spec) checkLines() error {
 	for _, line := range s.Names.Hosts {
 		for _, word := range strings.FieldsFunc(line, func(c rune) bool { return c == ' ' || c == '\t' }) {
 			if !OneWord(word) {
-				return fmt.Errorf("--add-host: %q: no line of /etc/hosts can say that; write NAME:ADDRESS", line)
+				return fmt.Errorf("--add-host: %q: not valid in /etc/hosts; write NAME:ADDRESS", line)
 			}
 		}
 	}
@@ -120,7 +120,7 @@ func checkMounts(s *Spec) error {
 			return fmt.Errorf("--device: %w", err)
 		}
 		if name := run.OwnDevice(d.Target); name != "" {
-			return fmt.Errorf("--device: %s: %s is the container's own; choose another place: --device=%s:/dev/NAME", d.Target, name, d.Source)
+			return fmt.Errorf("--device: %s: %s is reserved in the container; choose another path: --device=%s:/dev/NAME", d.Target, name, d.Source)
 		}
 	}
 	return nil
@@ -139,13 +139,13 @@ func checkSysctl(name, network string) error {
 	}
 	switch {
 	case strings.HasPrefix(name, "net.") && joins(network):
-		return errors.New("with --network=" + network + " that belongs to the other; set it there")
+		return errors.New("with --network=" + network + " that setting belongs to the other container; set it there")
 	case strings.HasPrefix(name, "net.") && network == NetworkHost:
-		return errors.New("with --network=host that is the machine's; set it there, in /etc/sysctl.d")
+		return errors.New("with --network=host that setting applies to the machine; set it there, in /etc/sysctl.d")
 	case strings.HasPrefix(name, "net."), strings.HasPrefix(name, "fs.mqueue."), slices.Contains(ownSysctls, name):
 		return nil
 	}
-	return fmt.Errorf("that is the whole machine's; set it there, in /etc/sysctl.d; a container has its own net.*, fs.mqueue.* and %s", strings.Join(ownSysctls, ", "))
+	return fmt.Errorf("that setting applies to the whole machine; set it there, in /etc/sysctl.d; a container has its own net.*, fs.mqueue.* and %s", strings.Join(ownSysctls, ", "))
 }
 
 // checkNotify lets a container have systemd's notification socket, the system's
@@ -156,7 +156,7 @@ func checkNotify(socket string, uid int) error {
 	if socket == systemNotify || socket == own {
 		return nil
 	}
-	return fmt.Errorf("NOTIFY_SOCKET leads to %s, which is not systemd's (%s or %s); leave that variable to systemd: take it out of Environment= and the like",
+	return fmt.Errorf("NOTIFY_SOCKET leads to %s, which is not systemd's (%s or %s); leave that variable to systemd: take it out of Environment= and similar settings",
 		socket, systemNotify, own)
 }
 

@@ -328,7 +328,7 @@ func (p *process) adopt(pid int) error {
 	}
 	if err := unix.Waitid(unix.P_PIDFD, fd, nil, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil); err != nil {
 		unix.Close(fd)
-		return fmt.Errorf("the new process %d is not what it should be: %w; something in the container has meddled", pid, err)
+		return fmt.Errorf("the new process %d is not what it should be: %w; a process in the container has interfered", pid, err)
 	}
 	p.pid, p.pidfd = pid, fd
 	return nil

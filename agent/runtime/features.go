@@ -34,13 +34,13 @@ type Feature struct {
 func (d *Dir) Features() []Feature {
 	h := InspectHost()
 	list := []Feature{
-		call("clone3", unix.SYS_CLONE3, "clone, and signal handlers taken away one by one"),
+		call("clone3", unix.SYS_CLONE3, "clone, with signal handlers reset one by one"),
 		call("mounts by descriptor (fsopen, open_tree, move_mount)", unix.SYS_FSOPEN, "nothing: no container starts before Linux 5.2", unix.SYS_OPEN_TREE, unix.SYS_MOVE_MOUNT),
 		call("paths that stay inside (openat2)", unix.SYS_OPENAT2, "nothing: no container starts before Linux 5.6"),
 		call("attributes of mounts (mount_setattr)", unix.SYS_MOUNT_SETATTR, "nothing: no container starts before Linux 5.12"),
 		call("process descriptors (pidfd_open)", unix.SYS_PIDFD_OPEN, "nothing: no stop, no kill before Linux 5.3", unix.SYS_PIDFD_SEND_SIGNAL),
 		feature("descriptors closed at once (close_range)", !h.CloseOneByOne, "one by one"),
-		feature("asking before execve (AT_EXECVE_CHECK)", execveChecks(), "a damaged program is noticed after READY=1 only (Linux 6.14)"),
+		feature("check before execve (AT_EXECVE_CHECK)", execveChecks(), "this kernel (before 6.14) reports a damaged program only after the start"),
 		feature("layers by descriptor", !h.LayersByPath, "by path, at most 127 of them (Linux 6.15)"),
 		feature("system call filters (seccomp)", filters(), "nothing: no container starts"),
 		feature("user namespaces", clones(unix.CLONE_NEWUSER) == nil, orElse(usersRefused("/proc/sys"), "--userns=host, for root only")),
@@ -198,7 +198,7 @@ func nftables() error {
 // backport calls to old kernels, and filters take them out of new ones.
 
 // tooOld is appended to "function not implemented".
-const tooOld = ": Linux 5.12 or newer is needed, or a filter of system calls hides what is there; nsrun info says what is missing"
+const tooOld = ": Linux 5.12 or newer is needed, or a system call filter hides the kernel's features; nsrun info says what is missing"
 
 // closesAtOnce reports whether one call closes all descriptors at execve.
 func closesAtOnce() bool {

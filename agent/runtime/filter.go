@@ -129,7 +129,7 @@ func readProfile(file string) ([]byte, error) {
 	info, err := os.Stat(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, errors.New("no such file; name one with a profile of docker's, or write unconfined or builtin")
+		return nil, errors.New("no such file; name a file with a docker seccomp profile, or write unconfined or builtin")
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular() || info.Size() > profileMax:

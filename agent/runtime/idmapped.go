@@ -63,7 +63,7 @@ func (s *Spec) machinesIDs(host Host, caps capSet) (why string, err error) {
 	case s.Hold:
 		return "its containers' ids may be any", nil
 	case s.sharesIPC() && s.with.live.IDs == 0 && against != "":
-		return "", fmt.Errorf("--ipc=%s: container %s has the machine's ids, for the sake of a volume, and this one can't have them with %s; leave one of the two out", s.IPC, s.with.name, against)
+		return "", fmt.Errorf("--ipc=%s: container %s has the machine's ids, because of a volume, and this one can't have them with %s; leave one of the two out", s.IPC, s.with.name, against)
 	case s.sharesIPC() && s.with.live.IDs == 0:
 		return "container " + s.with.name + " has them, too", nil
 	case against != "", s.sharesIPC() && !s.with.anyIDs:
@@ -204,7 +204,7 @@ func cantMap(source string, userns int) string {
 // to do without.
 type unmappable struct{ source, what, without string }
 
-const withoutUsers = "give up the user namespace: --userns=host"
+const withoutUsers = "disable the user namespace: --userns=host"
 
 func (e unmappable) Error() string {
 	return fmt.Sprintf("map ids of %s: %s can't do that; put it on ext4, xfs or btrfs (tmpfs from Linux 6.3 on), or %s", e.source, e.what, e.without)

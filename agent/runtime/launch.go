@@ -300,7 +300,7 @@ func (l *launch) do(step Step) error {
 	case takeTerminal:
 		return l.acceptTerminal()
 	}
-	panic(fmt.Sprintf("a step nobody carries out: %T", step))
+	panic(fmt.Sprintf("unimplemented step: %T", step))
 }
 
 func (l *launch) fill(step makeTree) error {
@@ -378,7 +378,7 @@ func cloneError(err error, namespaces []string) error {
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):
 		why := usersRefused("/proc/sys")
 		if why == "" {
-			why = "this machine lets only root do that, or nobody: a filter of system calls, or AppArmor or SELinux, is in the way"
+			why = "this machine allows that only for root, or not at all: a system call filter, AppArmor or SELinux blocks it"
 		}
 		return fmt.Errorf("make namespaces: %w; %s", err, why)
 	case errors.Is(err, unix.ENOSPC):
@@ -465,7 +465,7 @@ func (l *launch) openGate() error {
 		fds = append(fds, l.fds[name])
 	}
 	if len(fds) > fdsMax {
-		return fmt.Errorf("%d volumes: there is room for %d", len(fds), fdsMax)
+		return fmt.Errorf("%d volumes: the limit is %d", len(fds), fdsMax)
 	}
 	payload := unsafe.Slice((*byte)(unsafe.Pointer(l.message)), unsafe.Sizeof(*l.message))
 	var rights []byte

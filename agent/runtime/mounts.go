@@ -40,7 +40,7 @@ func resolvedTreeAs(source string, userns int, attr, propagation uint64) (fd int
 		Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS,
 	})
 	if errors.Is(err, unix.ELOOP) {
-		return -1, fmt.Errorf("take %s: somebody has just put a symbolic link there; name what it should be", source)
+		return -1, fmt.Errorf("take %s: the path was just replaced by a symbolic link; name the link's target", source)
 	}
 	if err != nil {
 		return -1, fmt.Errorf("take %s: %w", source, err)
@@ -180,7 +180,7 @@ func prepareVolumes(mounts []mountLine, volumes []Volume, make bool) error {
 			return fmt.Errorf("volume %w", err)
 		}
 		if err == nil && info.Mode()&os.ModeSocket != 0 && info.Sys().(*syscall.Stat_t).Nlink > 1 {
-			return fmt.Errorf("volume %s: is a socket with several names, of which another may be one that rules this machine; bind the directory it is in", real)
+			return fmt.Errorf("volume %s: is a socket with several names, one of which may give root access to this machine; bind the directory it is in", real)
 		}
 	}
 	return nil
@@ -197,7 +197,7 @@ func PrepareDevices(devices []Device, hostIDs bool) ([]Device, error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("device %s: this machine hasn't got it: %w", d.Source, err)
+			return nil, fmt.Errorf("device %s: not found on this machine: %w", d.Source, err)
 		}
 		info, err := os.Stat(real)
 		switch {
@@ -206,9 +206,9 @@ func PrepareDevices(devices []Device, hostIDs bool) ([]Device, error) {
 		case !strings.HasPrefix(real, "/dev/"), info.Mode()&os.ModeDevice == 0 && !info.IsDir():
 			return nil, fmt.Errorf("device %s: not a device or a directory below /dev; bind it: --volume", d.Source)
 		case info.IsDir() && !holdsDevices(real, info):
-			return nil, fmt.Errorf("device %s: not a directory of devices but one that the machine's programs share, terminals or memory; a container has its own; leave it out, or name one device in it", d.Source)
+			return nil, fmt.Errorf("device %s: holds terminals or shared memory of the machine's programs, not devices; a container has its own; leave it out, or name one device in it", d.Source)
 		case isMemory(info):
-			return nil, fmt.Errorf("device %s: is the machine's whole memory, or all its ports, and so the machine; name the one device that the program is for", d.Source)
+			return nil, fmt.Errorf("device %s: gives access to all of the machine's memory or I/O ports; name only the device that the program needs", d.Source)
 		}
 		d.Source, d.dir = real, info.IsDir()
 		switch {
@@ -255,7 +255,7 @@ func resolve(file string) (string, error) {
 		return real, err
 	}
 	if _, err := os.Lstat(file); err == nil {
-		return "", errors.New("a symbolic link that leads nowhere")
+		return "", errors.New("a broken symbolic link")
 	}
 	up, err := resolve(filepath.Dir(file))
 	return filepath.Join(up, filepath.Base(file)), err

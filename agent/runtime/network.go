@@ -87,11 +87,11 @@ func checkNetwork(s *Spec, host Host) error {
 	case s.Network == NetworkNone, s.Network == NetworkHost:
 		return nil
 	case s.Network != NetworkBridge && !joins(s.Network):
-		return fmt.Errorf("--network=%s: there are bridge, none, host, container:NAME and ns:PATH", s.Network)
+		return fmt.Errorf("--network=%s: use bridge, none, host, container:NAME or ns:PATH", s.Network)
 	case !host.Root:
-		return fmt.Errorf("--network=%s: needs root; without root there are --network=none and --network=host", s.Network)
+		return fmt.Errorf("--network=%s: needs root; without root use --network=none or --network=host", s.Network)
 	case strings.HasPrefix(s.Network, ofFile) && !path.IsAbs(strings.TrimPrefix(s.Network, ofFile)):
-		return fmt.Errorf("--network=%s: write the whole path, such as ns:/run/netns/NAME", s.Network)
+		return fmt.Errorf("--network=%s: write the absolute path, such as ns:/run/netns/NAME", s.Network)
 	case strings.HasPrefix(s.Network, ofContainer) && s.shared == nil:
 		return fmt.Errorf("--network=%s: its container was not looked up", s.Network)
 	}
@@ -276,7 +276,7 @@ func (l *launch) makeHosts() (err error) {
 // connect begins to connect the container to the bridge.
 func (l *launch) connect() error {
 	if l.dir.network == nil {
-		return errors.New("--network=bridge: nobody is there to connect it")
+		return errors.New("--network=bridge: no helper is available to connect it")
 	}
 	start, _, err := store.StartTime(l.pid)
 	if err != nil {
@@ -302,7 +302,7 @@ func (l *launch) awaitNetwork() error {
 	own, gateway, err := l.connected()
 	l.connected = nil
 	if errors.Is(err, ErrNoBridge) && l.plan.Spec.Bridge.Default {
-		fmt.Fprintf(os.Stderr, "nsrun: run %s: warning: %v; so it has loopback only; write --network=none if that is meant\n", l.plan.Spec.Name, err)
+		fmt.Fprintf(os.Stderr, "nsrun: run %s: warning: %v; so it has loopback only; write --network=none if that is intended\n", l.plan.Spec.Name, err)
 		own, gateway, err = "127.0.1.1", "127.0.0.1", nil
 	}
 	if err != nil {

@@ -352,7 +352,7 @@ func (c *channels) lost() error {
 	}
 	for _, one := range c.list {
 		if one.err != nil && !nobodyReads(one.err) && !errors.Is(one.err, unix.EIO) {
-			return fmt.Errorf("write %s: %w; what it printed is incomplete", [...]string{1: "standard output", 2: "standard error"}[one.sink], one.err)
+			return fmt.Errorf("write %s: %w; its output is incomplete", [...]string{1: "standard output", 2: "standard error"}[one.sink], one.err)
 		}
 	}
 	return nil

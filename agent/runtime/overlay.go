@@ -106,7 +106,7 @@ func buildOverlay(step makeOverlay, base, dir string, from storeMount, owner uin
 	}
 	switch err := create(fs, from.userns >= 0, owner); {
 	case errors.Is(err, unix.EINVAL) && from.userns >= 0:
-		return -1, spent, fmt.Errorf("make overlay: %w%s; layers with mapped ids need Linux 5.19; on an older one give up the user namespace: --userns=host", err, fsLog(fs))
+		return -1, spent, fmt.Errorf("make overlay: %w%s; layers with mapped ids need Linux 5.19; on an older one disable the user namespace: --userns=host", err, fsLog(fs))
 	case err != nil:
 		return -1, spent, fmt.Errorf("make overlay: %w%s", err, fsLog(fs))
 	}

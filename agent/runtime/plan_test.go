@@ -290,7 +290,7 @@ func TestMakeRefuses(t *testing.T) {
 		{"an alias of two words", func(s *Spec) { s.Network = "bridge"; s.Bridge.Aliases = []string{"a b"} }, true, "not-host-name"},
 		{"a volume over /proc", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/proc/sys"}} }, true, "container-own /proc"},
 		{"a volume over /sys, spelled oddly", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/srv/../sys"}} }, true, "container-own-2 /sys"},
-		{"the machine's root", func(s *Spec) { s.Layers, s.RootFS = nil, "/" }, true, "would-hand-container --rootfs=/ /run/clusterd"},
+		{"the machine's root", func(s *Spec) { s.Layers, s.RootFS = nil, "/" }, true, "would-give-container --rootfs=/ /run/clusterd"},
 		{"a volume over the root", func(s *Spec) { s.Volumes = []Volume{{Source: "/srv", Target: "/"}} }, true, "cant-be-covered"},
 		{"systemd's socket", func(s *Spec) { s.Volumes = []Volume{{Source: "/run/systemd/private", Target: "/s"}} }, true, "could-rule-this-machine"},
 		{"D-Bus's, by its old path", func(s *Spec) { s.Volumes = []Volume{{Source: "/var/run/dbus/system_bus_socket", Target: "/s"}} }, true, "could-rule-this-machine-2"},
@@ -354,7 +354,7 @@ func TestPrepareNotifyFollowsLinks(t *testing.T) {
 	for socket, want := range map[string]string{
 		dir + "/run/dbus/system_bus_socket": "/run/dbus/system_bus_socket",
 		dir + "/notify":                     real + "/target",
-		dir + "/socket":                     "leads nowhere",
+		dir + "/socket":                     "broken symbolic link",
 		"/run/systemd/notify":               "/run/systemd/notify",
 		"@systemd":                          "@systemd",
 	} {
@@ -386,7 +386,7 @@ func TestNoLinkSinceTheCheck(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "link")
 	must(t, os.Symlink("/", link))
 	for _, source := range []string{link, link + "/run"} {
-		if _, err := resolvedTree(source, -1, 0); err == nil || !strings.Contains(err.Error(), "put a symbolic link there") {
+		if _, err := resolvedTree(source, -1, 0); err == nil || !strings.Contains(err.Error(), "replaced by a symbolic link") {
 			t.Errorf("%s: %v, want it refused for its link", source, err)
 		}
 	}

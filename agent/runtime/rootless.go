@@ -30,11 +30,11 @@ func isRoot(user string) bool {
 func usersRefused(sys string) string {
 	for _, setting := range []struct{ file, value, fix string }{
 		{"kernel/unprivileged_userns_clone", "0", "set it to 1"},
-		{"user/max_user_namespaces", "0", "set it to 10000, say"},
+		{"user/max_user_namespaces", "0", "set it to 10000, for example"},
 		{"kernel/apparmor_restrict_unprivileged_userns", "1", "set it to 0, or give nsrun an AppArmor profile that has userns"},
 	} {
 		if data, err := kvfile.ReadFile(path.Join(sys, setting.file)); err == nil && strings.TrimSpace(string(data)) == setting.value {
-			return fmt.Sprintf("%s=%s keeps ordinary users from user namespaces: %s, in /etc/sysctl.d, or run it as root",
+			return fmt.Sprintf("%s=%s denies user namespaces to ordinary users: %s, in /etc/sysctl.d, or run it as root",
 				strings.ReplaceAll(setting.file, "/", "."), setting.value, setting.fix)
 		}
 	}

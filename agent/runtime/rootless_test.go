@@ -14,9 +14,9 @@ import (
 func TestUsersRefused(t *testing.T) {
 	for _, row := range []struct{ name, file, value, want string }{
 		{"nothing is in the way", "user/max_user_namespaces", "96364\n", ""},
-		{"Debian's switch", "kernel/unprivileged_userns_clone", "0\n", "kernel.unprivileged_userns_clone=0 keeps"},
+		{"Debian's switch", "kernel/unprivileged_userns_clone", "0\n", "kernel.unprivileged_userns_clone=0 denies"},
 		{"Debian's switch, on", "kernel/unprivileged_userns_clone", "1\n", ""},
-		{"none at all", "user/max_user_namespaces", "0\n", "user.max_user_namespaces=0 keeps"},
+		{"none at all", "user/max_user_namespaces", "0\n", "user.max_user_namespaces=0 denies"},
 		{"Ubuntu's AppArmor", "kernel/apparmor_restrict_unprivileged_userns", "1\n", "AppArmor profile that has userns"},
 	} {
 		sys := t.TempDir()

@@ -43,7 +43,7 @@ func (s *Spec) checkSecurity() error {
 	for i, file := range s.Masked {
 		s.Masked[i] = path.Clean(file)
 		if !strings.HasPrefix(s.Masked[i], "/proc/") && !strings.HasPrefix(s.Masked[i], "/sys/") {
-			return fmt.Errorf("--security-opt=mask=%s: only what is below /proc and /sys can be hidden so; cover it: --tmpfs=%[1]s, or --volume=/dev/null:%[1]s:ro", file)
+			return fmt.Errorf("--security-opt=mask=%s: only paths below /proc and /sys can be masked; cover it: --tmpfs=%[1]s, or --volume=/dev/null:%[1]s:ro", file)
 		}
 	}
 	for i, pattern := range s.Unmasked {

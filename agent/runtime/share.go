@@ -33,7 +33,7 @@ func checkShared(s *Spec, host Host) error {
 		case s.with == nil:
 			return fmt.Errorf("--ipc=%s: its container was not looked up", s.IPC)
 		case s.ShmBytes > 0:
-			return fmt.Errorf("--shm-size: /dev/shm is %s's; say it there", s.with.name)
+			return fmt.Errorf("--shm-size: /dev/shm belongs to %s; set it there", s.with.name)
 		}
 		return nil
 	}
@@ -47,7 +47,7 @@ func checkShared(s *Spec, host Host) error {
 			return errors.New("--ipc=host: needs root; leave it out")
 		}
 	default:
-		return fmt.Errorf("--ipc=%s: there are private (the default), none, host and container:NAME", s.IPC)
+		return fmt.Errorf("--ipc=%s: use private (the default), none, host or container:NAME", s.IPC)
 	}
 	return nil
 }

@@ -163,7 +163,7 @@ func exiting(pid int) bool {
 
 func awaitGone(pidfd int, name string) error {
 	if err := waitReadable(pidfd, killMax); err != nil {
-		return fmt.Errorf("%s: killed, but its process stays: %w; look at what it waits for in /proc/PID/stack", name, err)
+		return fmt.Errorf("%s: killed, but its process stays: %w; see what it waits for in /proc/PID/stack", name, err)
 	}
 	return nil
 }
@@ -330,7 +330,7 @@ func (d *Dir) Wait(name string, limit time.Duration) (code int, err error) {
 			return now.Code, nil
 		}
 		if err != nil || now.ID != c.ID || time.Now().After(until) {
-			return 0, fmt.Errorf("%s: has ended, and nobody noted its exit code; its unit tells: systemctl status %s", name, cmp.Or(c.Unit, "UNIT"))
+			return 0, fmt.Errorf("%s: has ended, and its exit code was not recorded; see its unit: systemctl status %s", name, cmp.Or(c.Unit, "UNIT"))
 		}
 	}
 }

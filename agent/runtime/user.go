@@ -127,7 +127,7 @@ func (u *userIDs) join(names []string, group []byte) error {
 func (u *userIDs) mapped(spec string) error {
 	for _, id := range append([]int32{u.uid, u.gid}, u.groups...) {
 		if id >= store.IDsPerContainer {
-			return fmt.Errorf("user %s: id %d: a container has ids 0 to %d; choose among those, or give up the user namespace: --userns=host",
+			return fmt.Errorf("user %s: id %d: a container has ids 0 to %d; choose among those, or disable the user namespace: --userns=host",
 				cmp.Or(spec, "root"), id, store.IDsPerContainer-1)
 		}
 	}

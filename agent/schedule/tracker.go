@@ -243,7 +243,7 @@ func (t *Tracker) update(u unit.Name, change func(*record)) record {
 	}
 	t.timers[u] = r
 	if err := t.write(u, r); err != nil {
-		t.log.Warn("state of a timer not kept for a restart of clusterd", "unit", u, "error", err)
+		t.log.Warn("state of a timer not saved for a restart of clusterd", "unit", u, "error", err)
 	}
 	return r
 }

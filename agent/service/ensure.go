@@ -79,7 +79,7 @@ func (s Service) expand(o Options) (_ Service, err error) {
 		}
 	}
 	if strings.ContainsAny(o.Program+o.RunDir+o.File, " \t\n%$\"'\\;") {
-		return s, fmt.Errorf("%s: its path has signs that mean something in a unit file; install it in /usr/bin", o.Program)
+		return s, fmt.Errorf("%s: its path has characters that are special in a unit file; install it in /usr/bin", o.Program)
 	}
 	paths := strings.NewReplacer("@PROGRAM@", o.Program, "@RUNDIR@", o.RunDir, "@FILE@", o.File)
 	s.Unit, s.TriggerUnit = paths.Replace(s.Unit), paths.Replace(s.TriggerUnit)

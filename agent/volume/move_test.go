@@ -468,7 +468,7 @@ func TestAttributesAreDroppedOnlyOnRequest(t *testing.T) {
 	if room, err := to.Room(t.Context(), "pgdata", []string{"trusted.*"}); err != nil || len(room.Unsupported) != 1 || found.Attributes["trusted.*"] != `"a-empty"` {
 		t.Errorf("%+v, %v for %+v", room, err, found)
 	}
-	const want = `"a-empty": its attribute "trusted.note" can't be kept here`
+	const want = `"a-empty": its attribute "trusted.note" can't be stored here`
 	if _, err := move(t, from, to, api.VolumeTake{}, api.VolumeFormat2, math.MaxInt); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %s", err, want)
 	}

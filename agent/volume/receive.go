@@ -32,7 +32,7 @@ func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, form
 	defer s.receive(name)()
 	lock, err := s.lockPartial(ctx, name)
 	if err != nil {
-		return fmt.Errorf("take volume %s: %w", name, err)
+		return fmt.Errorf("receive volume %s: %w", name, err)
 	}
 	defer lock.Close()
 	dir := s.dir.PartialDir(name)
@@ -44,10 +44,10 @@ func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, form
 	case err == nil:
 		return syncDir(filepath.Dir(dir)) // the other machine is about to delete its copy
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
-		return errors.Join(store.RemoveTree(dir), fmt.Errorf("take volume %s: %w; the partial copy was removed; make room, or choose another machine", name, err))
+		return errors.Join(store.RemoveTree(dir), fmt.Errorf("receive volume %s: %w; the partial copy was removed; free disk space, or choose another machine", name, err))
 	}
 	_ = unix.Rmdir(dir) // this fails if anything has arrived
-	return fmt.Errorf("take volume %s: %w", name, err)
+	return fmt.Errorf("receive volume %s: %w", name, err)
 }
 
 // lockWait is how long an interrupted attempt may take to end.

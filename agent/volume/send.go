@@ -117,7 +117,7 @@ func (s *Store) idle(name string, since time.Time) error {
 }
 
 func errInUse(volume, container string) error {
-	return fmt.Errorf("volume %s: container %s runs with it; stop that first", volume, container)
+	return fmt.Errorf("volume %s: container %s is using it; stop that container first", volume, container)
 }
 
 // packer makes the archive.
@@ -136,7 +136,7 @@ func (p *packer) add(ctx context.Context, e entry) error {
 	}
 	if p.format < api.VolumeFormat2 {
 		if why := beyondFormat1(e, attributes); why != "" {
-			return fmt.Errorf("it %s, which the older clusterd of the other machine can't take; upgrade that first", why)
+			return fmt.Errorf("it %s, which the older clusterd of the other machine can't receive; upgrade that machine first", why)
 		}
 		if e.kind() == unix.S_IFSOCK { // the program that listens there makes it again
 			return nil

@@ -93,7 +93,7 @@ func (u *unpacker) compare(from io.Reader) error {
 		key := keyOf(u.format, name)
 		if sum, ok := sent[key]; ok && u.seen[name] {
 			if !bytes.Equal(sum, u.sums[name]) {
-				return fmt.Errorf("%q is not the same here as it was there; try again", name)
+				return fmt.Errorf("%q differs from the original; try again", name)
 			}
 			delete(sent, key)
 		}
@@ -270,7 +270,7 @@ func (u *unpacker) setAttributes(e entry, want map[string]string) error {
 	for name, value := range want {
 		if err := unix.Lsetxattr(e.path, name, []byte(value), 0); err != nil && !u.dropAttributes {
 			// Not wrapped: ext4 says ENOSPC of an attribute that is too large for it.
-			return fmt.Errorf("its attribute %q can't be kept here: %v; %s", name, err, api.DropAttributesAdvice)
+			return fmt.Errorf("its attribute %q can't be stored here: %v; %s", name, err, api.DropAttributesAdvice)
 		}
 	}
 	return nil

@@ -40,8 +40,8 @@ func TestCutOffSaysHowFarItCame(t *testing.T) {
 		exit int
 		want string
 	}{
-		{"interrupted", interrupted, context.Canceled, api.ExitCanceled, "interrupted; at least 2 of 3 units are changed, and the same"},
-		{"clusterd was killed", t.Context(), api.Unreached("m1", io.EOF), api.ExitNoAnswer, "\nat least 2 of 3 units are changed, and the same"},
+		{"interrupted", interrupted, context.Canceled, api.ExitCanceled, "interrupted; at least 2 of 3 units are changed; run the same"},
+		{"clusterd was killed", t.Context(), api.Unreached("m1", io.EOF), api.ExitNoAnswer, "\nat least 2 of 3 units are changed; run the same"},
 		{"nothing was sent", t.Context(), api.Unreached("m1", &net.OpError{Op: "dial", Err: io.EOF}), api.ExitNoAnswer, "is clusterd running"},
 		{"it was refused", t.Context(), api.BadRequest("no"), api.ExitUsage, "no"},
 	} {

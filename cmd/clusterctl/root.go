@@ -10,14 +10,14 @@ import (
 	"github.com/clusterd/clusterd/cmd/release"
 )
 
-const rootLong = `clusterctl hands systemd units to a cluster of machines and shows what became of them.
+const rootLong = `clusterctl runs systemd units on a cluster of machines and shows their state.
 
 Exit codes: 0 done, 1 failed, 2 wrong flag, argument or unit file, 3 unit not active,
 4 no such unit or machine, 5 refused, 6 not placeable, 7 registry did not answer,
-8 there would be changes, 9 the version before is back, 124 waited too long, 130 interrupted.
+8 there would be changes, 9 rolled back, 124 timed out, 130 interrupted.
 
-What to do step by step: clusterctl help first-cluster. Other topics: clusterctl help help.
-To have a shell complete commands, and names of units and machines: source <(clusterctl completion bash)
+For a tutorial: clusterctl help first-cluster. Other topics: clusterctl help help.
+To complete commands and the names of units and machines: source <(clusterctl completion bash)
 In bash that needs the package bash-completion.`
 
 // newRoot builds the command tree.
@@ -27,8 +27,8 @@ func newRoot(p *cli.Program) *cobra.Command {
 		Short: "Run systemd units on a cluster of machines",
 		Long:  rootLong,
 		Example: `  clusterctl start ./busybox.service    submit, place and start a unit
-  clusterctl list-units                 where units are and how they do
-  clusterctl journal -f busybox         what it prints`,
+  clusterctl list-units                 where units run, and their state
+  clusterctl journal -f busybox         the unit's output`,
 		Version:       release.Version(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -69,7 +69,7 @@ func shortenUsage(root *cobra.Command) {
 		defer hide(false)
 		err := usage(cmd)
 		if group := cmd.GroupID; group == "units" || group == "look" {
-			fmt.Fprintln(cmd.OutOrStderr(), "\nHow to reach a cluster that is elsewhere (--endpoint and others): clusterctl --help")
+			fmt.Fprintln(cmd.OutOrStderr(), "\nHow to reach a remote cluster (--endpoint and others): clusterctl --help")
 		}
 		return err
 	})

@@ -130,8 +130,8 @@ func TestConfigErrors(t *testing.T) {
 		{"metadata that is not a pair", "[Clusterd]\nMetadata=region\n", "pin:is-not Metadata= region key=value"},
 		{"a lease that is too short", "[Clusterd]\nMachineLease=1s\n", "pin:too-short MachineLease= 1s 2s"},
 		{"a quota that is too small", "[Clusterd]\nEtcdQuotaMiB=8\n", "pin:not-number EtcdQuotaMiB= 8 16"},
-		{"an outside etcd without a CA", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\n", "pin:needs-ca EtcdEndpoints= EtcdCA="},
-		{"an outside etcd that knows nobody", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\nEtcdCA=/ca\n", "pin:needs-and EtcdCert= EtcdKey= EtcdUser="},
+		{"an external etcd without a CA", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\n", "pin:needs-ca EtcdEndpoints= EtcdCA="},
+		{"an external etcd that knows nobody", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\nEtcdCA=/ca\n", "pin:needs-and EtcdCert= EtcdKey= EtcdUser="},
 		{"a user without a password", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\nEtcdCA=/ca\nEtcdUser=u\n", "pin:and-go-together EtcdUser= EtcdPasswordFile="},
 		{"a user of no etcd", "[Clusterd]\nEtcdUser=u\nEtcdPasswordFile=/p\n", "pin:go-with EtcdEndpoints="},
 		{"a CA that isn't there", "[Clusterd]\nControl=yes\nEtcdEndpoints=10.0.0.1:2379\nEtcdCA=/no/ca\nEtcdUser=u\nEtcdPasswordFile=/p\n", "pin:open EtcdCA= /no/ca"},
@@ -167,7 +167,7 @@ func TestHelpVersionAndUnknown(t *testing.T) {
 		{[]string{"nonsense"}, api.ExitUsage, "nonsense"},
 		{[]string{"inti"}, api.ExitUsage, "no command \"inti\"; did you mean init?"},
 		{[]string{"init", "x"}, api.ExitUsage, "\"x\" is one argument too many"},
-		{[]string{"join"}, api.ExitUsage, "no argument given; use it as: clusterd join TOKEN"},
+		{[]string{"join"}, api.ExitUsage, "no argument given; usage: clusterd join TOKEN"},
 		{[]string{"join", "nonsense"}, api.ExitUsage, "join:"},
 	} {
 		var out bytes.Buffer

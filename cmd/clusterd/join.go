@@ -54,7 +54,7 @@ func joinCommand(o *options, stdout io.Writer) *cobra.Command {
 clusterctl token create. Start clusterd afterwards.
 
 A machine that was removed from its cluster joins again in the same way, and so does a
-clone once it has a machine id of its own. If it had data of etcd, that is kept in the
+clone once it has a machine id of its own. If it had etcd data, that data is kept in the
 data directory as etcd.removed.
 
 A machine with a new disk takes its old place with --replace.
@@ -64,7 +64,7 @@ the certificate. The machine keeps its identity, units and volumes.`,
 		Example: "  clusterd join TOKEN && systemctl enable --now clusterd",
 		Args:    usage(cobra.ExactArgs(1)),
 	}
-	cmd.Flags().BoolVar(&replace, "replace", false, "first remove the silent machine that has this machine's id, or else its host name")
+	cmd.Flags().BoolVar(&replace, "replace", false, "first remove the unresponsive machine that has this machine's id, or else its host name")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask before --replace")
 	cmd.RunE = o.configured(func(cmd *cobra.Command, c *sourced, args []string) error {
 		token, err := pki.ParseToken(args[0])
@@ -84,8 +84,8 @@ the certificate. The machine keeps its identity, units and volumes.`,
 			return nil
 		}
 		ask := func() error {
-			fmt.Fprintf(stdout, "If a silent machine has this machine's id, or else the name %s, it will be removed from the cluster.\n"+
-				"Its volumes are then given up: their units start with empty ones. Its metadata, cordon and drain hold for this one.\n", identity.Hostname())
+			fmt.Fprintf(stdout, "If an unresponsive machine has this machine's id, or else the name %s, it will be removed from the cluster.\n"+
+				"Its volumes are then lost: their units start with empty ones. This machine inherits its metadata, cordon and drain.\n", identity.Hostname())
 			return agreed(cmd.Context(), stdout, yes)
 		}
 		id, joined, err := identity.Join(cmd.Context(), c.Config, token, replace, ask)
@@ -99,7 +99,7 @@ the certificate. The machine keeps its identity, units and volumes.`,
 		case replace:
 			fmt.Fprintln(stdout, "  no machine was replaced; if a former one is still listed: clusterctl machine remove")
 		case joined.Namesake != "":
-			fmt.Fprintf(stdout, "  a silent machine is called %s, too; if that was this one: clusterctl machine remove %s\n", identity.Hostname(), joined.Namesake)
+			fmt.Fprintf(stdout, "  an unresponsive machine is also called %s; if that was this machine: clusterctl machine remove %s\n", identity.Hostname(), joined.Namesake)
 		}
 		noteMissingUnits(stdout, unitPath)
 		return nil
@@ -121,22 +121,22 @@ func withoutVerb(err error) error {
 func findCommand(o *options, stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "find ADDRESS...",
-		Short: "say where the cluster is, when all addresses have changed",
+		Short: "set the cluster's address, when all addresses have changed",
 		Long: `find tells this machine the address of a control machine, or of any other that is in
 the cluster. It is for when every address that this machine knows has changed; as
 long as one of them answers, it finds the cluster by itself. Stop clusterd here first.
 
-No unit stops by it.`,
+No unit stops.`,
 		Example: "  systemctl stop clusterd && clusterd find 10.0.0.5 && systemctl start clusterd",
 	}
 	cmd.RunE = o.configured(func(cmd *cobra.Command, c *sourced, args []string) error {
 		if len(args) == 0 {
-			return usageError{fmt.Errorf("no address given; use it as: %s", cmd.UseLine())}
+			return usageError{fmt.Errorf("no address given; usage: %s", cmd.UseLine())}
 		}
 		if err := find(c.Config, args); err != nil {
 			return fmt.Errorf("find: %w", err)
 		}
-		fmt.Fprintln(stdout, "this machine will look there; start it: systemctl start clusterd")
+		fmt.Fprintln(stdout, "this machine will look for the cluster there; start it: systemctl start clusterd")
 		return nil
 	})
 	return cmd

@@ -76,7 +76,7 @@ func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
 				return usageError{fmt.Errorf("%s; did you mean %s?", wrong, strings.Join(similar, " or "))}
 			}
 		}
-		return usageError{fmt.Errorf("%s; use it as: %s", wrong, cmd.UseLine())}
+		return usageError{fmt.Errorf("%s; usage: %s", wrong, cmd.UseLine())}
 	}
 }
 
@@ -84,7 +84,7 @@ func rootCommand(stdout, stderr io.Writer) *cobra.Command {
 	var o options
 	root := &cobra.Command{
 		Use:   "clusterd",
-		Short: "this machine's part in the cluster",
+		Short: "the daemon that makes this machine part of a cluster",
 		Long: `clusterd makes this machine part of a cluster. Without a command it is the daemon,
 which systemd starts (clusterd.service). Stopping it stops no unit.
 
@@ -97,7 +97,7 @@ clusterd example prints one with all settings.`,
   clusterctl token create          # there: a token that lets one machine in
   clusterd join TOKEN              # on the next machine
   systemctl enable --now clusterd
-  clusterd --check-config          # what is in force, and where it came from`,
+  clusterd --check-config          # the effective settings, and their sources`,
 		Args:          usage(cobra.NoArgs),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -118,7 +118,7 @@ clusterd example prints one with all settings.`,
 	shortenUsage(root)
 	root.CompletionOptions.DisableDefaultCmd = true
 	o.register(root.PersistentFlags())
-	root.Flags().BoolVar(&o.check, "check-config", false, "print the settings in force with where each came from, and exit")
+	root.Flags().BoolVar(&o.check, "check-config", false, "print the effective settings and their sources, and exit")
 	root.AddCommand(initCommand(&o, stdout), joinCommand(&o, stdout), operatorCommand(&o, stdout, stderr), restoreCommand(&o, stdout, stderr), recoverCommand(&o, stdout), findCommand(&o, stdout), namesCommand(&o, stderr), versionCommand(stdout), volumeCommand(stdout),
 		serviceCommand(stdout, stderr), exampleCommand(stdout), manual.Command())
 	return root

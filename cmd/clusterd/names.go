@@ -27,12 +27,12 @@ func namesCommand(o *options, stderr io.Writer) *cobra.Command {
 	var prepare, withdraw bool
 	cmd := &cobra.Command{
 		Use:   "names",
-		Short: "tell programs of this machine by DNS where units are",
-		Long: fmt.Sprintf(`names is a DNS server for this machine and its containers. api.cluster.internal, or
-api alone, has the addresses of the machines where api.service runs well. All other
-questions go to the name servers in /etc/resolv.conf.
+		Short: "serve the addresses of units to this machine by DNS",
+		Long: fmt.Sprintf(`names is a DNS server for this machine and its containers. api.cluster.internal, or api
+alone, has the addresses of the machines where api.service is healthy. All other queries
+go to the name servers in /etc/resolv.conf.
 
-systemd starts it (clusterd-names.socket) when somebody asks at %s or, from a
+systemd starts it (clusterd-names.socket) on the first query at %s or, from a
 container, at %s.`, names.Near, names.Far),
 		Example: "  systemctl enable --now clusterd-names.socket    # has systemd start clusterd names",
 		Args:    usage(cobra.NoArgs),
@@ -50,8 +50,8 @@ container, at %s.`, names.Near, names.Far),
 			return serveNames(cmd.Context(), file, node.NewLog(stderr, slog.LevelInfo))
 		},
 	}
-	cmd.Flags().BoolVar(&prepare, "prepare", false, "give this machine the address for containers, and tell them")
-	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "have new containers use the machine's own servers")
+	cmd.Flags().BoolVar(&prepare, "prepare", false, "add the DNS address for containers to this machine, and make them use it")
+	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "make new containers use the machine's own name servers")
 	return cmd
 }
 
@@ -81,7 +81,7 @@ func serveNames(ctx context.Context, file string, log *slog.Logger) error {
 	if dir := os.Getenv("RUNTIME_DIRECTORY"); dir != "" {
 		kept := filepath.Join(dir, node.NamesKept)
 		if err := book.Open(kept); err != nil {
-			log.Warn("names are looked for again", "error", err)
+			log.Warn("retrying to follow the cluster's names", "error", err)
 		}
 		running.Go(func() { book.Keep(ctx, kept) })
 	}

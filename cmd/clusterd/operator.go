@@ -18,23 +18,24 @@ func operatorCommand(o *options, stdout, stderr io.Writer) *cobra.Command {
 	var days int
 	cmd := &cobra.Command{
 		Use:   "operator NAME",
-		Short: "make a certificate with which somebody can use the cluster from elsewhere",
+		Short: "make a certificate for remote access to the cluster",
 		Long: `operator writes NAME.crt, NAME.key and NAME-ca.crt into the current directory. With them
-clusterctl works from any computer, until --days are over or until clusterctl operator
-revoke NAME. The journal names NAME for each change. Only a control machine can make them.
+clusterctl works from any computer, until the certificate expires (--days) or until
+clusterctl operator revoke NAME. The journal names NAME for each change. Only a control
+machine can make them.
 
   viewer    reads everything but secrets, and changes nothing
   operator  also changes units, with secrets and volumes, and cordons and drains machines
   admin     also decides which machines and people belong to the cluster, and takes backups;
-            this is the role without --role
+            this is the default role
 
-A unit may run any program as any user. So an operator is as good as root on the machines.`,
+A unit may run any program as any user. So an operator has root access to the machines.`,
 		Example: `  clusterd operator ada --role operator
   clusterd operator prometheus --role viewer --days 90`,
 		Args: usage(cobra.ExactArgs(1)),
 	}
 	cmd.Flags().StringVar(&role, "role", string(pki.Admin), "what NAME may do: viewer, operator or admin")
-	cmd.Flags().IntVar(&days, "days", int(pki.Validity/(24*time.Hour)), "how many days the certificate is good for")
+	cmd.Flags().IntVar(&days, "days", int(pki.Validity/(24*time.Hour)), "how many days the certificate is valid")
 	cmd.RunE = o.configured(func(cmd *cobra.Command, c *sourced, args []string) error {
 		want.Name, want.Role, want.Lifetime = args[0], pki.Role(role), time.Duration(days)*24*time.Hour
 		if err := want.Check(); err != nil {

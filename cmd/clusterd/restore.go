@@ -42,9 +42,9 @@ works on any machine, without root, and changes nothing.`,
   clusterd restore --passphrase-file /root/phrase /mnt/monday`,
 		Args: usage(cobra.ExactArgs(1)),
 	}
-	cmd.Flags().StringVar(&key.keyFile, "key", "", "the private key that opens it: an age key file, or an ssh key")
-	cmd.Flags().StringVar(&key.phraseFile, "passphrase-file", "", "a file whose first line is the passphrase of the key, or else of the backup (default: asked for)")
-	cmd.Flags().BoolVar(&check, "check", false, "only prove that it restores, in a scratch directory")
+	cmd.Flags().StringVar(&key.keyFile, "key", "", "the private key that decrypts the backup: an age key file, or an ssh key")
+	cmd.Flags().StringVar(&key.phraseFile, "passphrase-file", "", "a file whose first line is the passphrase of the key, or else of the backup (default: prompt for it)")
+	cmd.Flags().BoolVar(&check, "check", false, "only check that the backup can be restored, in a scratch directory")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if check {
@@ -77,7 +77,7 @@ works on any machine, without root, and changes nothing.`,
 		if err := restore.Restore(cmd.Context(), c.Config, id, saved); err != nil {
 			return fmt.Errorf("restore: %w", err)
 		}
-		fmt.Fprintf(stdout, "cluster %s is restored here\n  start it:             systemctl enable --now clusterd\n  its other machines:   find this one by themselves, if they are up; nothing is to be done there\n  what isn't in it:     clusterctl list-units names it as unclaimed; clusterctl adopt keeps it\n  destroyed since:      starts again, and so may what was stopped; destroy or stop it again\n  people revoked since: have their rights again until a machine that remembers becomes a control machine; to be sure: clusterctl operator revoke NAME\n", saved.ID)
+		fmt.Fprintf(stdout, "cluster %s is restored here\n  start it:             systemctl enable --now clusterd\n  its other machines:   find this one by themselves, if they are up; nothing is to be done there\n  units not in backup:  clusterctl list-units shows them as unclaimed; clusterctl adopt keeps them\n  destroyed since:      these units start again, and so may stopped ones; destroy or stop them again\n  people revoked since: have access again until a machine that knows of the revocation becomes a control machine; to be sure: clusterctl operator revoke NAME\n", saved.ID)
 		noteMissingUnits(stdout, unitPath)
 		restore.NoteQuota(stderr, c.Config, saved)
 		return nil
@@ -90,8 +90,8 @@ func recoverCommand(o *options, stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "continue with this control machine alone, when most of them are lost",
-		Long: `Use recover when most control machines are lost for good. Until then the cluster runs
-its units, but takes no changes. recover makes this control machine the only one, with
+		Long: `Use recover when most control machines are permanently lost. Until then the cluster runs
+its units, but accepts no changes. recover makes this control machine the only one, with
 the data that it has. Stop clusterd here first.
 
 No unit stops. The other machines find this one by themselves, and become control
@@ -115,7 +115,7 @@ func agreed(ctx context.Context, stdout io.Writer, yes bool) error {
 		return nil
 	}
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return usageError{errors.New("there is nobody to ask; read what it would do, then write --yes")}
+		return usageError{errors.New("there is no terminal to ask for confirmation; read what it would do, then add --yes")}
 	}
 	fmt.Fprint(stdout, "Do that? [y/N] ")
 	answers := make(chan string, 1)
@@ -162,7 +162,7 @@ func (k backupKey) open(ctx context.Context, name string) (backup.Cluster, error
 
 func (k backupKey) identities(ctx context.Context) ([]age.Identity, error) {
 	if k.keyFile == "" {
-		phrase, err := k.passphrase(ctx, "Passphrase of the backup (for a key, use --key): ", "name what opens the backup: --key FILE, or --passphrase-file FILE")
+		phrase, err := k.passphrase(ctx, "Passphrase of the backup (for a key, use --key): ", "give the backup's key or passphrase: --key FILE, or --passphrase-file FILE")
 		if err != nil {
 			return nil, err
 		}

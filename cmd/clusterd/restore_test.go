@@ -81,11 +81,11 @@ func TestCheckRestoresIntoAScratchDirectory(t *testing.T) {
 		code int
 		want string
 	}{
-		{"--key key --passphrase-file phrase backup", 0, "The backup restores: cluster test"},
+		{"--key key --passphrase-file phrase backup", 0, "The backup can be restored: cluster test"},
 		{"--key key --passphrase-file phrase half", 1, "check backup half: "},
 		{"--key key --passphrase-file phrase /dev/zero", 1, "not a backup"},
-		{"--key key --passphrase-file wrong backup", 2, "--key=key: the passphrase is not the key's"},
-		{"--passphrase-file phrase backup", 1, "doesn't open it"},
+		{"--key key --passphrase-file wrong backup", 2, "--key=key: the passphrase doesn't match the key"},
+		{"--passphrase-file phrase backup", 1, "doesn't decrypt it"},
 	} {
 		var out strings.Builder
 		if code := run(strings.Fields("restore --check "+c.args), &out, &out); code != c.code || !strings.Contains(out.String(), c.want) {

@@ -16,7 +16,7 @@ import (
 // serviceCommand is for the package's scripts, doctor and systemd.
 func serviceCommand(stdout, stderr io.Writer) *cobra.Command {
 	return &cobra.Command{
-		Use: "service {list | run NAME}", Short: "list the per-machine services, or be the process of one", Hidden: true,
+		Use: "service {list | run NAME}", Short: "list the per-machine services, or run one of them", Hidden: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			list := len(args) == 1 && args[0] == "list"
 			for _, s := range catalog.All() {

@@ -50,41 +50,41 @@ func settings() []setting {
 		text("Address", "IP address the other machines reach this one at, or an interface or a network where it has one, such as eth1 or 10.0.0.0/8 (default: the one it is known by, then another one on the same network, then the default route's)", func(c *config.Config) *string { return &c.Address }, addressOrPlace),
 		port("APIPort", "TCP port of the API", func(c *config.Config) *int { return &c.APIPort }),
 		port("GatePort", "TCP port of the gate, etcd's API for machines", func(c *config.Config) *int { return &c.GatePort }),
-		port("PeerPort", "TCP port at which etcd members speak to each other", func(c *config.Config) *int { return &c.PeerPort }),
+		port("PeerPort", "TCP port for traffic between etcd members", func(c *config.Config) *int { return &c.PeerPort }),
 		port("GossipPort", "TCP and UDP port of gossip", func(c *config.Config) *int { return &c.GossipPort }),
-		text("DataDir", "directory of durable state", func(c *config.Config) *string { return &c.DataDir }, absolute),
-		text("RunDir", "directory of the socket and of state that ends with the boot", func(c *config.Config) *string { return &c.RunDir }, absolute),
-		text("SocketGroup", "group whose members may use clusterctl on this machine, and so are as good as root on all (default: root's)", func(c *config.Config) *string { return &c.SocketGroup }, group),
-		yesNo("MachinesRead", "on control machines: whether root of every machine may look with clusterctl, and change nothing", func(c *config.Config) *bool { return &c.MachinesRead }),
-		yesNo("SocketPublic", "whether everybody on this machine may look with clusterctl, and change nothing", func(c *config.Config) *bool { return &c.SocketPublic }),
+		text("DataDir", "directory for persistent state", func(c *config.Config) *string { return &c.DataDir }, absolute),
+		text("RunDir", "directory for the socket and for state that lasts until the next boot", func(c *config.Config) *string { return &c.RunDir }, absolute),
+		text("SocketGroup", "group whose members may use clusterctl on this machine, and so have root access to all machines (default: root's)", func(c *config.Config) *string { return &c.SocketGroup }, group),
+		yesNo("MachinesRead", "on control machines: whether root on every machine has read-only access with clusterctl", func(c *config.Config) *bool { return &c.MachinesRead }),
+		yesNo("SocketPublic", "whether all users of this machine have read-only access with clusterctl", func(c *config.Config) *bool { return &c.SocketPublic }),
 		{
-			key: "Metadata", help: "key=value words that units can ask for, such as region=eu disk=ssd",
+			key: "Metadata", help: "key=value pairs that units can require, such as region=eu disk=ssd",
 			set: func(c *config.Config, v string) error { return setMetadata(c.Metadata, v) },
 			get: func(c *config.Config) string { return joinMetadata(c.Metadata) },
 		},
 		number("Members", "how many etcd members the cluster should have: 1, 3 or 5 (clusterd init)", func(c *config.Config) *int { return &c.Members }, func(n int) bool { return n == 1 || n == 3 || n == 5 }, "1, 3 or 5"),
-		duration("MachineLease", "how long a silent machine counts as there", 2*time.Second, func(c *config.Config) *time.Duration { return &c.MachineLease }),
-		duration("EngineLease", "how long a silent engine leader keeps its lease", 2*time.Second, func(c *config.Config) *time.Duration { return &c.EngineLease }),
-		duration("Grace", "how much longer a silent machine counts as there when gossip doesn't agree", 0, func(c *config.Config) *time.Duration { return &c.Grace }),
+		duration("MachineLease", "how long a machine counts as alive after its last heartbeat", 2*time.Second, func(c *config.Config) *time.Duration { return &c.MachineLease }),
+		duration("EngineLease", "how long the engine's leader keeps its lease after its last heartbeat", 2*time.Second, func(c *config.Config) *time.Duration { return &c.EngineLease }),
+		duration("Grace", "grace period after a machine's lease expires, if gossip doesn't confirm the failure", 0, func(c *config.Config) *time.Duration { return &c.Grace }),
 		duration("AwayLimit", "how long a machine whose clusterd was stopped keeps its units", 0, func(c *config.Config) *time.Duration { return &c.AwayLimit }),
-		duration("RebootLimit", "how long a machine may take to come back when it is rebooted in turn, and its units to leave it before", time.Second, func(c *config.Config) *time.Duration { return &c.RebootLimit }),
-		text("RebootWhen", "needed: this machine is rebooted when its system asks for that, in turn with others (default: only when it is ordered)", func(c *config.Config) *string { return &c.RebootWhen }, func(v string) error {
+		duration("RebootLimit", "in a rolling reboot, how long a machine's units may take to leave, and the machine to come back", time.Second, func(c *config.Config) *time.Duration { return &c.RebootLimit }),
+		text("RebootWhen", "needed: this machine is rebooted when its system needs it, one machine at a time (default: only on request)", func(c *config.Config) *string { return &c.RebootWhen }, func(v string) error {
 			if v != "" && v != config.RebootWhenNeeded {
 				return fmt.Errorf("%q is not supported; write %s, or leave it out", v, config.RebootWhenNeeded)
 			}
 			return nil
 		}),
 		{
-			key: "RebootWindow", help: "when that may be, such as Sat 02:00-05:00 or Mon..Fri 23:00-04:00 (default: always)",
+			key: "RebootWindow", help: "when automatic reboots may happen, such as Sat 02:00-05:00 or Mon..Fri 23:00-04:00 (default: always)",
 			set: func(c *config.Config, v string) (err error) {
 				c.RebootWindow, err = machine.ParseWindow(v)
 				return err
 			},
 			get: func(c *config.Config) string { return c.RebootWindow.String() },
 		},
-		text("RebootFile", "file that asks for a reboot once it is made or changed, besides /run/reboot-required and needs-restarting", func(c *config.Config) *string { return &c.RebootFile }, absolute),
+		text("RebootFile", "file that requests a reboot when it is created or changed, besides /run/reboot-required and needs-restarting", func(c *config.Config) *string { return &c.RebootFile }, absolute),
 		{
-			key: "BrakeFraction", help: "share of missing machines, 0 to 1, past which no unit is moved",
+			key: "BrakeFraction", help: "fraction of missing machines, 0 to 1, above which no unit is moved",
 			set: func(c *config.Config, v string) (err error) {
 				if c.BrakeFraction, err = strconv.ParseFloat(v, 64); err != nil || !(c.BrakeFraction > 0 && c.BrakeFraction <= 1) {
 					return fmt.Errorf("%q is not a number above 0 and up to 1", v)
@@ -95,10 +95,10 @@ func settings() []setting {
 		},
 		text("OperatorCert", "certificate with which operators' calls are forwarded from a machine that is not a control machine", func(c *config.Config) *string { return &c.OperatorCert }, absolute),
 		text("OperatorKey", "key of OperatorCert", func(c *config.Config) *string { return &c.OperatorKey }, absolute),
-		text("NsrunPath", "nsrun as drop-ins of units call it", func(c *config.Config) *string { return &c.NsrunPath }, absolute),
+		text("NsrunPath", "path of nsrun in the drop-ins of units", func(c *config.Config) *string { return &c.NsrunPath }, absolute),
 		number("EtcdQuotaMiB", "MiB up to which the embedded etcd may grow, 16 to 16384; the same on all control machines", func(c *config.Config) *int { return &c.EtcdQuotaMiB }, func(n int) bool { return n >= 16 && n <= 16384 }, "a number from 16 to 16384"),
 		{
-			key: "EtcdElection", help: "how long members of the embedded etcd wait for a silent leader, 500ms to 50s: ten times the slowest way between control machines, or more; the same on all of them",
+			key: "EtcdElection", help: "how long members of the embedded etcd wait for their leader's heartbeat, 500ms to 50s: ten times the highest latency between control machines, or more; the same on all of them",
 			set: func(c *config.Config, v string) (err error) {
 				if c.EtcdElection, err = parseDuration(v); err != nil || c.EtcdElection < 500*time.Millisecond || c.EtcdElection > 50*time.Second {
 					return fmt.Errorf("%q is not a duration from 500ms to 50s", v)
@@ -108,7 +108,7 @@ func settings() []setting {
 			get: func(c *config.Config) string { return c.EtcdElection.String() },
 		},
 		{
-			key: "EtcdEndpoints", help: "host:port of each member of an outside etcd, for control machines; empty: etcd is embedded",
+			key: "EtcdEndpoints", help: "host:port of each member of an external etcd, for control machines; empty: etcd is embedded",
 			set: func(c *config.Config, v string) error {
 				c.EtcdEndpoints = strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
 				for _, e := range c.EtcdEndpoints {
@@ -120,14 +120,14 @@ func settings() []setting {
 			},
 			get: func(c *config.Config) string { return strings.Join(c.EtcdEndpoints, " ") },
 		},
-		text("EtcdCA", "CA of the outside etcd's certificates", func(c *config.Config) *string { return &c.EtcdCA }, absolute),
-		text("EtcdCert", "certificate to show the outside etcd", func(c *config.Config) *string { return &c.EtcdCert }, absolute),
+		text("EtcdCA", "CA of the external etcd's certificates", func(c *config.Config) *string { return &c.EtcdCA }, absolute),
+		text("EtcdCert", "client certificate for the external etcd", func(c *config.Config) *string { return &c.EtcdCert }, absolute),
 		text("EtcdKey", "key of EtcdCert", func(c *config.Config) *string { return &c.EtcdKey }, absolute),
-		text("EtcdUser", "user to log in to the outside etcd as, where it wants one", func(c *config.Config) *string { return &c.EtcdUser }, anything),
+		text("EtcdUser", "user to log in to the external etcd as, if it requires one", func(c *config.Config) *string { return &c.EtcdUser }, anything),
 		text("EtcdPasswordFile", "file with the password of EtcdUser, readable by its owner only", func(c *config.Config) *string { return &c.EtcdPassword }, absolute),
 		controlSetting(),
 		text("Domain", "domain below which units are found by name, see clusterd names", func(c *config.Config) *string { return &c.Domain }, domain),
-		text("KeyPrefix", "prefix of the cluster's records in etcd, for good once it has begun; clusters that share an etcd differ in it", func(c *config.Config) *string { return &c.KeyPrefix }, keyPrefix),
+		text("KeyPrefix", "prefix of the cluster's records in etcd, fixed once the cluster exists; clusters that share an etcd need different prefixes", func(c *config.Config) *string { return &c.KeyPrefix }, keyPrefix),
 		{
 			key: "LogLevel", help: "debug, info, warn or error",
 			set: func(c *config.Config, v string) error {
@@ -156,7 +156,7 @@ func text(key, help string, field func(*config.Config) *string, check func(strin
 }
 
 func controlSetting() setting {
-	is := yesNo("Control", "whether this is a control machine: auto, if the cluster chooses it; no, never; yes, with an outside etcd", func(c *config.Config) *bool { return &c.Control })
+	is := yesNo("Control", "whether this is a control machine: auto, if the cluster chooses it; no, never; yes, with an external etcd", func(c *config.Config) *bool { return &c.Control })
 	return setting{
 		key: is.key, help: is.help,
 		set: func(c *config.Config, v string) error {
@@ -227,7 +227,7 @@ func duration(key, help string, least time.Duration, field func(*config.Config) 
 				return err
 			}
 			if d < least {
-				return fmt.Errorf("%s is too short; the least is %s", d, least)
+				return fmt.Errorf("%s is too short; the minimum is %s", d, least)
 			}
 			*field(c) = d
 			return nil
@@ -262,7 +262,7 @@ func keyPrefix(v string) error {
 func domain(v string) error {
 	for label := range strings.SplitSeq(v, ".") {
 		if !unit.IsLabel(label) {
-			return fmt.Errorf("%q is not a domain; write one such as cluster.internal, in small letters", v)
+			return fmt.Errorf("%q is not a domain; write one such as cluster.internal, in lower case", v)
 		}
 	}
 	return nil

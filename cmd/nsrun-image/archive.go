@@ -30,7 +30,7 @@ func (t *tool) load(ctx context.Context, args []string) error {
 			return fmt.Errorf("load: %w", err)
 		}
 	} else if !ok || term.IsTerminal(int(in.Fd())) {
-		return usageError{errors.New("load: nothing to read: give the archive with -i FILE, or redirect one to here")}
+		return usageError{errors.New("load: nothing to read: give the archive with -i FILE, or on standard input")}
 	}
 	loader, shown, err := t.loader(*quiet, *platform)
 	if err != nil {
@@ -91,7 +91,7 @@ func (t *tool) save(ctx context.Context, args []string) error {
 	}
 	form := image.Transport(*format)
 	if form != image.DockerArchive && form != image.OCIArchive {
-		return usageError{fmt.Errorf("save: --format=%s: there are %s and %s", *format, image.DockerArchive, image.OCIArchive)}
+		return usageError{fmt.Errorf("save: --format=%s: use %s or %s", *format, image.DockerArchive, image.OCIArchive)}
 	}
 	out, isFile := escape.Bypass(t.stdout.To).(*os.File)
 	if *file == "" && isFile && term.IsTerminal(int(out.Fd())) {

@@ -15,7 +15,7 @@ import (
 
 const (
 	aboutRef = "A REF is NAME[:TAG][@DIGEST]; NAME alone is NAME:latest of docker.io.\n"
-	aboutID  = "A REF is NAME[:TAG][@DIGEST], or an image's id or the beginning of one.\n"
+	aboutID  = "A REF is NAME[:TAG][@DIGEST], or an image's id or a prefix of the id.\n"
 
 	aboutPlatform = "take the image for `OS/ARCH[/VARIANT]`, such as linux/arm64, not for this machine"
 
@@ -31,7 +31,7 @@ type verb struct {
 
 func verbs() []verb {
 	return []verb{
-		{"pull", "REF…", "fetch images, or see that they are up to date",
+		{"pull", "REF…", "fetch images, or check that they are up to date",
 			aboutRef + "It may be docker-archive:FILE[:REF], oci-archive:FILE[:REF] or oci:DIR[:REF], too.\n" +
 				"A pull that was interrupted continues where it was.\nExample: pull busybox\n", (*tool).pull},
 		{"load", "", "load the images of an archive, compressed or not",
@@ -42,14 +42,14 @@ func verbs() []verb {
 			"Filters: dangling=true|false, reference=PATTERN, label=NAME[=VALUE], before=REF, since=REF, until=AGE|TIME.\n" +
 				"A template has .ID .Repository .Tag .Digest .CreatedSince .CreatedAt .Size.\nExample: images --filter dangling=true\n", (*tool).images},
 		{"inspect", "REF…", "print everything about images, as docker does", aboutID + "Example: inspect busybox\n", (*tool).inspect},
-		{"history", "REF", "print how an image says it was made, the last step first", aboutID + "Example: history busybox\n", (*tool).history},
+		{"history", "REF", "print an image's build history, the last step first", aboutID + "Example: history busybox\n", (*tool).history},
 		{"rmi", "REF…", "remove images that no container uses", aboutID + "Example: rmi mine\n", (*tool).remove},
 		{"prune", "", "remove images without a name that no container uses",
 			"Filters: until=AGE|TIME (last used before), label=NAME[=VALUE], label!=NAME[=VALUE].\n" +
 				"Images that have a name are removed with --all or --keep-storage only, after a question\non a terminal. Example: prune --all --filter until=30d\n", (*tool).prune},
-		{"login", "[HOST]", "check a password with a registry and keep it where docker would",
+		{"login", "[HOST]", "log in to an image registry, and store the password as docker does",
 			"Without HOST it is docker.io. On a terminal you are asked for what is missing.\nExample: login -u me --password-stdin registry.example:5000 <password\n", (*tool).login},
-		{"logout", "[HOST]", "forget a registry's password", "Without HOST it is docker.io.\nExample: logout registry.example:5000\n", (*tool).logout},
+		{"logout", "[HOST]", "remove an image registry's password", "Without HOST it is docker.io.\nExample: logout registry.example:5000\n", (*tool).logout},
 		{"verify", "[REF…]", "check images, or all of them, against what was pulled", aboutID + "Example: verify busybox\n", (*tool).verify},
 		{"format", "TEMPLATE", "", "", (*tool).format},
 		{"version", "", "print name and version", "", (*tool).version},
@@ -82,7 +82,7 @@ func (t *tool) help(ctx context.Context, args []string) error {
 func (t *tool) helpAll() error {
 	var out strings.Builder
 	fmt.Fprintf(&out, "nsrun-image pulls container images and keeps them on this machine.\n\n"+
-		"Usage: nsrun-image [--root DIR] [--registries FILE] [--policy FILE] VERB [FLAG…] …\n\nVerbs (VERB --help tells more):\n")
+		"Usage: nsrun-image [--root DIR] [--registries FILE] [--policy FILE] VERB [FLAG…] …\n\nVerbs (VERB --help shows details):\n")
 	w := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
 	for _, v := range verbs() {
 		if v.about != "" {

@@ -19,7 +19,7 @@ import (
 func (t *tool) login(ctx context.Context, args []string) error {
 	flags := t.flags("login")
 	userFlag := word(flags, "username", "u", "the user is `NAME`")
-	passwordFlag := word(flags, "password", "p", "everybody on this machine can see `PASSWORD`; better --password-stdin")
+	passwordFlag := word(flags, "password", "p", "all users of this machine can see `PASSWORD`; prefer --password-stdin")
 	email := word(flags, "email", "e", "")
 	fromStdin := flags.Bool("password-stdin", false, "read the password from standard input")
 	rest, err := t.parse(flags, args)
@@ -40,7 +40,7 @@ func (t *tool) login(ctx context.Context, args []string) error {
 		t.say("login: warning: everybody on this machine can see --password; pipe it in with --password-stdin")
 	}
 	if *email != "" {
-		t.say("login: warning: registries want no --email any more; it is left out")
+		t.say("login: warning: registries no longer use --email; it is ignored")
 	}
 	in := bufio.NewReader(t.stdin)
 	if user == "" {

@@ -19,7 +19,7 @@ import (
 // remove takes images' names away, and what nothing needs any more with them.
 func (t *tool) remove(ctx context.Context, args []string) error {
 	flags := t.flags("rmi")
-	force := both(flags, "force", "f", "an image that a container uses, too (its content stays as long); one that isn't here is not an error")
+	force := both(flags, "force", "f", "also remove an image that a container uses (its content stays while in use); ignore missing images")
 	flags.Bool("no-prune", false, "")
 	names, err := t.parseNames(flags, args, 1, 0)
 	if err != nil {
@@ -47,9 +47,9 @@ func (t *tool) prune(ctx context.Context, args []string) error {
 	flags := t.flags("prune")
 	all := both(flags, "all", "a", "all images that no container uses, not only those without a name")
 	force := both(flags, "force", "f", "don't ask")
-	keep := flags.String("keep-storage", "", "as --all, the longest unused first, until `SIZE` is left: 10G, 500M")
+	keep := flags.String("keep-storage", "", "like --all, least recently used first, until `SIZE` is left: 10G, 500M")
 	var filters list
-	flags.Var(&filters, "filter", "only images that `NAME=VALUE` is true of; may be given several times")
+	flags.Var(&filters, "filter", "only images that match `NAME=VALUE`; may be given several times")
 	if rest, err := t.parse(flags, args); err != nil || len(rest) > 0 {
 		return errors.Join(err, tooMany("prune", rest))
 	}
@@ -83,7 +83,7 @@ func (t *tool) sure(force, named bool, warning string) (bool, error) {
 	case force || !terminal && !named:
 		return true, nil
 	case !terminal:
-		return false, errors.New("prune: removes images that have a name, and nobody is there to be asked, so say it: --force")
+		return false, errors.New("prune: removes images that have a name, and there is no terminal to ask for confirmation; add --force")
 	}
 	fmt.Fprintf(t.stderr, "%s\nAre you sure you want to continue? [y/N] ", warning)
 	answer, err := bufio.NewReader(t.stdin).ReadString('\n')
@@ -105,7 +105,7 @@ func (t *tool) removed(r image.Removed) {
 		fmt.Fprintln(t.stdout, "Deleted:", d)
 	}
 	if r.Later {
-		t.say("a pull is under way; what is unused goes with the next removal or %s prune", t.name)
+		t.say("a pull is in progress; unused data is deleted by the next removal or %s prune", t.name)
 	}
 }
 

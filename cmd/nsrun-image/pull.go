@@ -33,7 +33,7 @@ func (t *tool) pull(ctx context.Context, args []string) error {
 		return err
 	}
 	if *allTags {
-		return usageError{errors.New("pull: --all-tags: not done here; name the tags that are needed")}
+		return usageError{errors.New("pull: --all-tags: not supported; name the tags that are needed")}
 	}
 	if *alias != "" && len(names) > 1 {
 		return usageError{errors.New("pull: --alias: it can stand for one image only")}
@@ -72,7 +72,7 @@ func (t *tool) newest(ctx context.Context, names []string, o pullOptions) error 
 			return err
 		}
 		puller := pull.New(cfg)
-		asking, cancel := context.WithTimeoutCause(ctx, askMax, fmt.Errorf("no answer in %v; see if the registry can be reached from here", askMax))
+		asking, cancel := context.WithTimeoutCause(ctx, askMax, fmt.Errorf("no answer in %v; check that the image registry can be reached from here", askMax))
 		digest, err := puller.Newest(asking, name)
 		cancel()
 		puller.Close()

@@ -29,15 +29,15 @@ const help = `nsrun-network connects containers to a bridge of this machine. nsr
       [--gateway NAME]…]
           connect the network namespace on descriptor 3; print the container's
           address and the bridge's. With --join it is on these networks, which
-          --networks defines, and FILE is kept current with who else is;
+          --networks defines, and FILE is kept up to date with their other containers;
           --gateway are names for the machine in it
   nsrun-network reconcile --run DIR
-          remove what is left of containers that have ended; when none lives,
+          clean up after containers that have ended; when none is running,
           the bridge and its rules, too
   nsrun-network rules --run DIR
-          print the rules for the containers that live, as nft would
+          print the rules for the running containers, as nft would
   nsrun-network proxy --run DIR
-          answer callers by IPv6 at published ports until there are none; systemd
+          answer IPv6 clients at published ports until there are none; systemd
           runs it, as nsrun-proxy.service
   nsrun-network repair --run DIR
           restore the rules that a firewall reload has removed or changed
@@ -49,9 +49,9 @@ const help = `nsrun-network connects containers to a bridge of this machine. nsr
   nsrun-network verify --run DIR
           print what is missing of the rules in the kernel, if anything
   nsrun-network routes --run DIR
-          print where the machine has routes to, one a line
+          print where the machine has routes to, one per line
   nsrun-network check
-          say whether this machine can have a bridge, by making one that nobody sees
+          say whether this machine can have a bridge, by making a private one
   nsrun-network firewall
           print what the machine's firewall must still allow, if anything
   nsrun-network version
@@ -184,7 +184,7 @@ func parseJoin(v string) (j bridge.Join, err error) {
 		case "alias":
 			j.Aliases = append(j.Aliases, value)
 		default:
-			err = fmt.Errorf("%s: there are ip=, ip6=, mac= and alias=", option)
+			err = fmt.Errorf("%s: the options are ip=, ip6=, mac= and alias=", option)
 		}
 		if err != nil {
 			return j, err
@@ -238,7 +238,7 @@ func (o *options) up(d *network.Dir, stdout, stderr io.Writer) error {
 	}
 	for _, p := range w.Publish {
 		if strings.Contains(p.Address, ":") && !network.ServesIPv6() {
-			return fmt.Errorf("publish %s: containers have IPv4 only, and callers by IPv6 need a machine with systemd and IPv6; leave the address out", p)
+			return fmt.Errorf("publish %s: containers have IPv4 only, and IPv6 clients need a machine with systemd and IPv6; leave the address out", p)
 		}
 	}
 	config, err := network.LoadConfig(o.config)
@@ -290,7 +290,7 @@ func (o *options) register(d *network.Dir, r network.Record, stderr io.Writer) {
 		return
 	}
 	if err := service.Proxy().Ensure(service.Options{RunDir: o.run, File: d.Proxied()}); err != nil {
-		fmt.Fprintf(stderr, "nsrun-network: up: warning: callers by IPv6 are refused: %v\n", err)
+		fmt.Fprintf(stderr, "nsrun-network: up: warning: IPv6 clients are refused: %v\n", err)
 	}
 }
 

@@ -29,7 +29,7 @@ func (a *app) cleanup(args []string) error {
 	code := exitOfUnit(os.Getenv("EXIT_CODE"), os.Getenv("EXIT_STATUS"))
 	if a.stoppedCleanly(unit, code) {
 		if err := exec.Command("systemctl", "reset-failed", "--", unit).Run(); err != nil {
-			fmt.Fprintf(a.stderr, "%s: cleanup: note: %s was stopped in good order, but will be called failed: systemctl reset-failed: %v\n", a.name, unit, err)
+			fmt.Fprintf(a.stderr, "%s: cleanup: note: %s was stopped cleanly, but will be shown as failed: systemctl reset-failed: %v\n", a.name, unit, err)
 		}
 	}
 	if code == runtime.ExitNotFound {
@@ -149,7 +149,7 @@ func (a *app) noteKills(unit string, code int) (endedRun bool) {
 	}
 	if os.Geteuid() == 0 {
 		if err := oom.SystemNotes.Add(unit, run); err != nil {
-			fmt.Fprintf(a.stderr, "%s: cleanup: warning: the cluster won't learn of that: %v\n", a.name, err)
+			fmt.Fprintf(a.stderr, "%s: cleanup: warning: this is not reported to the cluster: %v\n", a.name, err)
 		}
 	}
 	return run.EndedRun

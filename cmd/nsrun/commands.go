@@ -17,7 +17,7 @@ type verb struct {
 func verbs() []verb {
 	return []verb{
 		{"run", "run a program in a new container", (*app).run},
-		{"exec", "run a program in a container that runs", (*app).exec},
+		{"exec", "run a program in a running container", (*app).exec},
 		{"ps", "list containers", (*app).ps},
 		{"stop", "stop containers, by force if needed", (*app).stop},
 		{"kill", "send containers a signal", (*app).kill},
@@ -34,9 +34,9 @@ func verbs() []verb {
 		{"save", "write images to an archive", imageVerb("save")},
 		{"tag", "give an image another name", imageVerb("tag")},
 		{"history", "show how an image was made", imageVerb("history")},
-		{"login", "keep a registry's password", imageVerb("login")},
-		{"logout", "forget a registry's password", imageVerb("logout")},
-		{"verify", "check that images are what they were when pulled", imageVerb("verify")},
+		{"login", "log in to an image registry", imageVerb("login")},
+		{"logout", "remove an image registry's password", imageVerb("logout")},
+		{"verify", "check that images are unchanged since they were pulled", imageVerb("verify")},
 		{"prune", "remove images that nothing needs: image prune", removesImages("prune")},
 		{"volume", "volumes with names: create, ls, rm, inspect, prune", (*app).volume},
 		{"network", "networks with names: create, ls, rm, inspect, prune", (*app).network},
@@ -100,18 +100,18 @@ func ungroup(name string, args []string) (string, []string) {
 func otherVerbs() map[string]string {
 	list := map[string]string{}
 	for why, names := range map[string]string{
-		"a container begins when run makes it; write what create was told after run, in ExecStart=":      "create",
+		"a container is created by run; give the arguments of create to run, in ExecStart=":              "create",
 		"images are made elsewhere; pull what was built, or load an archive: nsrun load":                 "build buildx builder commit import push",
 		"there are no settings to change; they are the unit's: systemctl set-property UNIT MemoryMax=1G": "update",
 		"systemd does that: systemctl freeze UNIT, systemctl thaw UNIT":                                  "pause unpause",
-		"what a container prints goes where nsrun's output goes; see nsrun logs --follow":                "attach",
-		"the journal tells that: journalctl --follow --unit UNIT":                                        "events",
+		"a container's output goes where nsrun's output goes; see nsrun logs --follow":                   "attach",
+		"events are in the journal: journalctl --follow --unit UNIT":                                     "events",
 		"a container's name is fixed; run it again under another":                                        "rename",
-		"not there yet; systemd-cgtop shows what a unit uses, and ps what runs in it":                    "stats top",
-		"not there yet; bind a directory with --volume, or go by way of nsrun exec NAME cat":             "cp diff export",
-		"not there yet": "search manifest trust plugin context",
-		"there is no daemon to form a swarm; units are placed by the cluster: clusterctl":                            "swarm service stack node secret config",
-		"write one unit per container, and Requires= and After= between them; clusterctl convert makes one of a run": "compose",
+		"not implemented; systemd-cgtop shows what a unit uses, and ps what runs in it":                  "stats top",
+		"not implemented; bind a directory with --volume, or use nsrun exec NAME cat":                    "cp diff export",
+		"not implemented": "search manifest trust plugin context",
+		"there is no daemon to form a swarm; units are placed by the cluster: clusterctl":                                                "swarm service stack node secret config",
+		"write one unit per container, and Requires= and After= between them; clusterctl convert turns a docker run command into a unit": "compose",
 	} {
 		for _, name := range strings.Fields(names) {
 			list[name] = why

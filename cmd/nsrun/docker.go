@@ -45,14 +45,14 @@ func (o *runOptions) ipc(v string) error {
 	case v == runtime.IPCHost || v == runtime.IPCNone || strings.HasPrefix(v, "container:"):
 		o.spec.IPC = v
 	default:
-		return fmt.Errorf("%s: there are private (the default), none, host and container:NAME", v)
+		return fmt.Errorf("%s: use private (the default), none, host or container:NAME", v)
 	}
 	return nil
 }
 
 func (o *runOptions) uts(v string) error {
 	if v != "host" && v != "private" && v != "" {
-		return fmt.Errorf("%s: there are private (the default) and host", v)
+		return fmt.Errorf("%s: use private (the default) or host", v)
 	}
 	o.spec.HostUTS = v == "host"
 	return nil
@@ -60,7 +60,7 @@ func (o *runOptions) uts(v string) error {
 
 func (o *runOptions) cgroupns(v string) error {
 	if v != "host" && v != "private" && v != "" {
-		return fmt.Errorf("%s: there are private (the default) and host", v)
+		return fmt.Errorf("%s: use private (the default) or host", v)
 	}
 	o.spec.HostCgroupNS = v == "host"
 	return nil
@@ -96,7 +96,7 @@ func (o *runOptions) shared(dir *runtime.Dir) error {
 	}
 	if o.readOnlyTmpfs {
 		if !s.ReadOnly {
-			return usageError{errors.New("--read-only-tmpfs: goes with --read-only; without that everything can be written to")}
+			return usageError{errors.New("--read-only-tmpfs: needs --read-only; without it the whole root is writable")}
 		}
 		for _, target := range []string{"/run", "/tmp", "/var/tmp"} {
 			s.Tmpfs = append(s.Tmpfs, runtime.Tmpfs{Target: target, Options: "mode=1777"})
@@ -162,7 +162,7 @@ func (o *runOptions) writeID() (undo func(), err error) {
 	}
 	f, err := os.OpenFile(o.cidFile, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {
-		return nil, fmt.Errorf("--cidfile=%s: is there already; remove it, or choose another", o.cidFile)
+		return nil, fmt.Errorf("--cidfile=%s: already exists; remove it, or choose another", o.cidFile)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--cidfile=%s: %w", o.cidFile, err)

@@ -21,15 +21,15 @@ type execOptions struct {
 func execFlags(o *execOptions) []flag {
 	s := &o.spec
 	return []flag{
-		{long: "interactive", short: 'i', set: boolean(&s.Stdin), about: "pass standard input on"},
-		{long: "tty", short: 't', set: boolean(&s.TTY), about: "a terminal of the container's; with -i for a shell"},
-		{long: "env", short: 'e', text: list(&o.env), arg: "NAME[=VALUE]", about: "set a variable in addition to the container's; without a value, pass on ours"},
-		{long: "env-file", text: list(&o.envFiles), arg: "FILE", about: "set variables from a file, one a line"},
-		{long: "user", short: 'u', text: text(&s.User), arg: "USER[:GROUP]", about: "names from the container's own files, or numbers (default: the container's)"},
+		{long: "interactive", short: 'i', set: boolean(&s.Stdin), about: "pass standard input to the command"},
+		{long: "tty", short: 't', set: boolean(&s.TTY), about: "allocate a terminal in the container; with -i for a shell"},
+		{long: "env", short: 'e', text: list(&o.env), arg: "NAME[=VALUE]", about: "set a variable in addition to the container's; without a value, copy it from nsrun's environment"},
+		{long: "env-file", text: list(&o.envFiles), arg: "FILE", about: "set variables from a file, one per line"},
+		{long: "user", short: 'u', text: text(&s.User), arg: "USER[:GROUP]", about: "user and group, by number or by name in the container (default: the container's)"},
 		{long: "workdir", short: 'w', text: text(&s.WorkDir), arg: "DIR", about: "working directory in the container (default: the container's)"},
 		{long: "explain", set: boolean(&o.explain), about: "print every step and do nothing"},
-		{long: "detach", short: 'd', why: "nobody stays to wait for it; in a shell put & after the command, in a unit give it a unit of its own"},
-		{long: "privileged", why: "there is none: nothing in a container may do more than its first program; name what that needs: run --cap-add"},
+		{long: "detach", short: 'd', why: "no process would wait for the command; in a shell put & after the command, in a unit give it a unit of its own"},
+		{long: "privileged", why: "not supported: no process in a container has more privileges than its first program; add the capabilities to that: run --cap-add"},
 		{long: "detach-keys", takes: true, why: "a program ends with its nsrun exec, so there is no detaching; leave it out"},
 	}
 }
@@ -157,7 +157,7 @@ func mainProcess(unit string) (int, error) {
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
 	if err != nil || pid == 0 {
-		return 0, errors.New(unit + " has no process that runs")
+		return 0, errors.New(unit + " has no running process")
 	}
 	return pid, nil
 }

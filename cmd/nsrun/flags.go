@@ -163,7 +163,7 @@ func usage(flags []flag) string {
 }
 
 func formatFlags(format *string) []flag {
-	return []flag{{long: "format", short: 'f', text: text(format), arg: "TEMPLATE", about: "print by a template of Go's, or json: all of it"}}
+	return []flag{{long: "format", short: 'f', text: text(format), arg: "TEMPLATE", about: "format with a Go template, or json for all fields"}}
 }
 
 func tooMany(rest []string) error {

@@ -35,7 +35,7 @@ func TestParse(t *testing.T) {
 		{"-x busybox", "-x: no such flag"},
 		{"-it busybox", "stdin tty rest=busybox"},
 		{"-d busybox", "-d: a container stays with the program that started it; in a unit make it the only ExecStart=, with Type=notify; in a shell: systemd-run nsrun run …"},
-		{"--network=bridge:name=x busybox", "--network: option name=x: there are ip=, ip6=, mac= and alias="},
+		{"--network=bridge:name=x busybox", "--network: option name=x: the options are ip=, ip6=, mac= and alias="},
 		{"-m 1g busybox", "-m: systemd does that: put MemoryMax= into the unit"},
 		{"--restart always busybox", "--restart=always: systemd does that: put Restart=always into the unit"},
 		{"--stop-timeout x busybox", "--stop-timeout: x: a number of seconds, or -1 for no limit"},
@@ -141,7 +141,7 @@ func TestAskedMounts(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", strings.Join(got, "|"), want)
 	}
 	o = &runOptions{volumes: []string{"/run:/run"}}
-	if err := o.parseMounts(); err == nil || !strings.HasPrefix(err.Error(), "--volume=/run:/run: /run: would hand the container") {
+	if err := o.parseMounts(); err == nil || !strings.HasPrefix(err.Error(), "--volume=/run:/run: /run: would give the container") {
 		t.Error(err)
 	}
 }

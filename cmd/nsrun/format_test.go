@@ -134,7 +134,7 @@ func everyVerbHasHelp(t *testing.T, imageProgram bool) {
 	for _, v := range verbs() {
 		var out, errs strings.Builder
 		if slices.Contains(strings.Fields(imageVerbs), v.name) && !imageProgram {
-			if code := run([]string{"docker", "help", v.name}, &out, &errs); code == 0 || !strings.Contains(errs.String(), "find nsrun-image: not beside nsrun") {
+			if code := run([]string{"docker", "help", v.name}, &out, &errs); code == 0 || !strings.Contains(errs.String(), "find nsrun-image: not in nsrun's directory or") {
 				t.Errorf("help %s: exit code %d: %s%s", v.name, code, out.String(), errs.String())
 			}
 			continue

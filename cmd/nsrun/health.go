@@ -35,7 +35,7 @@ func (o *runOptions) healthCheck(image health.Check) error {
 	c := asked.Over(image)
 	if o.noHealth {
 		if len(asked.Test) > 0 && asked.Exists() {
-			return usageError{errors.New("--no-healthcheck: does not go with --health-cmd; leave one of the two out")}
+			return usageError{errors.New("--no-healthcheck: can't be combined with --health-cmd; leave one of the two out")}
 		}
 		c = health.None()
 	}
@@ -62,7 +62,7 @@ func (a *app) ensureChecker(s runtime.Spec) {
 		return
 	}
 	if err := healthcheck.SetUp(a.dir); err != nil {
-		fmt.Fprintf(a.stderr, "%s: run %s: warning: nobody runs its health check: %v\n", a.name, s.Name, err)
+		fmt.Fprintf(a.stderr, "%s: run %s: warning: its health check is not run: %v\n", a.name, s.Name, err)
 	}
 }
 

@@ -20,7 +20,7 @@ func (a *app) help(args []string) error {
 		}
 		return a.helpFor(name)
 	}
-	fmt.Fprintf(a.stdout, "%s runs containers without a daemon. Started by systemd, it leaves the program to systemd; in a shell it stays beside it.\n\n"+
+	fmt.Fprintf(a.stdout, "%s runs containers without a daemon. Started by systemd, it leaves the program to systemd; in a shell it waits for the program.\n\n"+
 		"  %s run busybox echo hello\n  %s run --rootfs /srv/root /bin/sh -c 'id; mount'\n\nCommands:\n", a.name, a.name, a.name)
 	for _, v := range verbs() {
 		if v.about != "" {
@@ -59,28 +59,28 @@ func helpPages() map[string]helpPage {
 		"wait":        {"NAME…", "Waits until each has ended and prints its exit code.", nil, "wait web"},
 		"info":        {"[FLAG…]", "Shows how many containers there are, and what this machine can do for them.", formatFlags(str), "info"},
 		"version":     {"[FLAG…]", "Prints name and version.", formatFlags(str), "version"},
-		"help":        {"[VERB]", "Prints what there is, or what a verb does.", nil, "help run"},
+		"help":        {"[VERB]", "Lists the commands, or explains one.", nil, "help run"},
 
 		"container prune": {"[FLAG…]", "Removes every container that has ended." + confirmed, pruneFlags(prune)[1:], "container prune --force"},
 		"system prune":    {"[FLAG…]", "Removes every container that has ended, and images that nobody needs." + confirmed, append(pruneFlags(prune), volumesFlag(prune)), "system prune --force"},
 
-		"volume": {"create|ls|rm|inspect|prune …", "A volume is a directory of this machine, kept by a name: run --volume NAME:/DIR.\n" +
-			"One that is empty is filled with what the image has there. volume VERB --help tells more.", nil, "volume create data"},
-		"volume create":  {"[NAME]", "Makes a volume, unless it is there, and prints its name.", volumeCreateFlags(&volumeOptions{}), "volume create data"},
+		"volume": {"create|ls|rm|inspect|prune …", "A volume is a directory of this machine, identified by a name: run --volume NAME:/DIR.\n" +
+			"An empty volume is filled with the image's files at that path. volume VERB --help shows details.", nil, "volume create data"},
+		"volume create":  {"[NAME]", "Makes a volume, unless it exists, and prints its name.", volumeCreateFlags(&volumeOptions{}), "volume create data"},
 		"volume ls":      {"[FLAG…]", "Lists volumes.", volumeLsFlags(yes, new([]string)), "volume ls --quiet"},
-		"volume rm":      {"[FLAG…] NAME…", "Removes volumes that no container has, with what is in them.", volumeRmFlags(yes), "volume rm data"},
+		"volume rm":      {"[FLAG…] NAME…", "Removes volumes that no container uses, with their data.", volumeRmFlags(yes), "volume rm data"},
 		"volume inspect": {"[FLAG…] NAME…", "Shows where volumes are.", formatFlags(str), "volume inspect data"},
-		"volume prune": {"[FLAG…]", "Removes volumes without a name that no container has." + confirmed, []flag{
+		"volume prune": {"[FLAG…]", "Removes volumes without a name that no container uses." + confirmed, []flag{
 			{long: "all", short: 'a', about: "also those with names, except those that units made"}, {long: "force", short: 'f', about: "don't ask"},
 		}, "volume prune --force"},
 
 		"network": {"create|ls|rm|inspect|prune …", "Containers on one network find each other by name, and those of other networks\n" +
-			"don't reach them: run --network NAME. network VERB --help tells more.", nil, "network create shop"},
+			"don't reach them: run --network NAME. network VERB --help shows details.", nil, "network create shop"},
 		"network create":  {"[FLAG…] NAME", "Makes a network and prints its id. It stays until it is removed.", networkCreateFlags(&networkCreate{}), "network create shop"},
 		"network ls":      {"[FLAG…]", "Lists networks.", networkLsFlags(&networkLs{}), "network ls --quiet"},
 		"network rm":      {"[FLAG…] NAME…", "Removes networks that no container is on.", networkRmFlags(yes), "network rm shop"},
 		"network inspect": {"[FLAG…] NAME…", "Shows a network and the containers on it.", formatFlags(str), "network inspect shop"},
-		"network prune":   {"[FLAG…]", "Removes networks that no container has, running or not." + confirmed, pruneFlags(prune)[1:], "network prune --force"},
+		"network prune":   {"[FLAG…]", "Removes networks that no container uses, running or not." + confirmed, pruneFlags(prune)[1:], "network prune --force"},
 	}
 }
 

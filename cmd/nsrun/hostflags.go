@@ -84,14 +84,14 @@ func zone(name string) (string, error) {
 	}
 	info, err := os.Stat(file)
 	if err == nil && (!info.Mode().IsRegular() || info.Size() > zoneMax) {
-		err = errors.New("that is not a file of a time zone")
+		err = errors.New("that is not a time zone file")
 	}
 	if err != nil {
 		return "", fmt.Errorf("--tz=%s: this machine has no such time zone in %s; see timedatectl list-timezones, or install tzdata: %w", name, file, err)
 	}
 	data, err := os.ReadFile(file)
 	if err == nil && !strings.HasPrefix(string(data), "TZif") {
-		err = fmt.Errorf("%s is not a file of a time zone", file)
+		err = fmt.Errorf("%s is not a time zone file", file)
 	}
 	if err != nil {
 		return "", fmt.Errorf("--tz=%s: %w", name, err)
@@ -108,5 +108,5 @@ func (o *runOptions) discarded(arg string) (why string) {
 		return ""
 	}
 	p.Address, p.First = "", 0
-	return fmt.Sprintf("with --network=host the program itself listens on the machine, on %s or where else it likes", p)
+	return fmt.Sprintf("with --network=host the program itself listens on the machine, on %s or any other port it chooses", p)
 }

@@ -88,7 +88,7 @@ func (o *runOptions) checkPull() (err error) {
 	switch o.pull {
 	case "", "missing", "always", "never":
 	default:
-		return usageError{fmt.Errorf("--pull=%s: there are missing, always and never", o.pull)}
+		return usageError{fmt.Errorf("--pull=%s: use missing, always or never", o.pull)}
 	}
 	if o.platform != "" {
 		if o.wanted, err = image.ParsePlatform(o.platform); err != nil {
@@ -103,7 +103,7 @@ func (o *runOptions) checkPull() (err error) {
 func (a *app) imageOfPlace(o *runOptions, policy *image.Policy) (*image.Image, error) {
 	switch {
 	case o.explain || o.pull == "never":
-		return nil, usageError{fmt.Errorf("%s: a file is read to know what is in it, which --explain and --pull=never forbid; load it first (nsrun load), and name the image", o.spec.Image)}
+		return nil, usageError{fmt.Errorf("%s: the archive would have to be read, which --explain and --pull=never forbid; load it first (nsrun load), and name the image", o.spec.Image)}
 	case policy.RequireDigest || o.pinned:
 		return nil, fmt.Errorf("image %s: %w", o.spec.Image, policy.CheckPinned(image.Reference{Registry: "docker.io", Repository: "NAME"}, o.pinned))
 	}
@@ -191,7 +191,7 @@ func sibling(name string) (string, error) {
 	}
 	program, err := exec.LookPath(name)
 	if err != nil {
-		return "", fmt.Errorf("find %s: not beside nsrun and not in PATH; install it there", name)
+		return "", fmt.Errorf("find %s: not in nsrun's directory or in PATH; install it there", name)
 	}
 	return program, nil
 }

@@ -22,7 +22,7 @@ type inspectOptions struct{ format, kind string }
 func inspectFlags(o *inspectOptions) []flag {
 	return []flag{
 		{long: "format", short: 'f', text: text(&o.format), arg: "TEMPLATE", about: "such as {{.State.Pid}} or {{json .Mounts}} (default: everything as JSON)"},
-		{long: "type", text: text(&o.kind), arg: "container|image|volume", about: "what the names are of (default: a container, else an image)"},
+		{long: "type", text: text(&o.kind), arg: "container|image|volume", about: "the type of object to inspect (default: a container, else an image)"},
 		{long: "size", short: 's', why: "sizes are not counted; see du"},
 	}
 }
@@ -41,10 +41,10 @@ func (a *app) inspect(args []string) error {
 		}
 		return a.inspectVolumes(names)
 	default:
-		return usageError{fmt.Errorf("--type=%s: there are container, image and volume", o.kind)}
+		return usageError{fmt.Errorf("--type=%s: use container, image or volume", o.kind)}
 	}
 	if len(names) == 0 {
-		return errors.New("of what? write a name")
+		return errors.New("no name given; write the name of a container or image")
 	}
 	var found []any
 	var errs []error

@@ -452,7 +452,7 @@ func TestForeignRoots(t *testing.T) {
 	// A volume can't be mounted over /proc or /sys, by whatever name.
 	for _, target := range []string{"/proc", "/proc/sys", "/sys/", "/sys/../proc/x", "/etc/../proc"} {
 		out, err := b.nsrun("run", "--rm", "--rootfs", b.root(), "--volume", b.root()+":"+target, "/bin/true").CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "is the container's own") {
+		if err == nil || !strings.Contains(string(out), "is reserved in the container") {
 			t.Errorf("a volume on %s: %v\n%s", target, err, out)
 		}
 	}

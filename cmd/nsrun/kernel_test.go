@@ -118,10 +118,10 @@ func TestInfoSaysWhatIsMissing(t *testing.T) {
 		t.Errorf("a start with mapped layers: exit %d, and %d rows: %v", code, len(all), all)
 	}
 	for _, row := range []struct{ call, name, want string }{
-		{"clone3", "clone3", "no clone, and signal handlers taken away one by one"},
+		{"clone3", "clone3", "no clone, with signal handlers reset one by one"},
 		{"close_range", "descriptors closed at once (close_range)", "no one by one"},
 		{"open_tree_attr", "layers by descriptor", "no by path, at most 127 of them (Linux 6.15)"},
-		{"execveat", "asking before execve (AT_EXECVE_CHECK)", "no a damaged program is noticed after READY=1 only (Linux 6.14)"},
+		{"execveat", "check before execve (AT_EXECVE_CHECK)", "no this kernel (before 6.14) reports a damaged program only after the start"},
 		{"openat2", "paths that stay inside (openat2)", "no nothing: no container starts before Linux 5.6"},
 		{"mount_setattr", "attributes of mounts (mount_setattr)", "no nothing: no container starts before Linux 5.12"},
 	} {

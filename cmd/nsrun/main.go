@@ -45,7 +45,7 @@ func (e exitError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	if runtime.Displaced() {
-		fmt.Fprintln(stderr, "nsrun: a container has only a link of the kernel's to the machine's nsrun as its program; give it a program of its own")
+		fmt.Fprintln(stderr, "nsrun: a container's program is a /proc link to the machine's nsrun; give the container its own program")
 		return runtime.ExitNotExecutable
 	}
 	a := &app{name: "nsrun", stdout: &escape.Results{To: escape.OnTerminal(stdout)}, stderr: escape.To(stderr)}

@@ -59,7 +59,7 @@ func (a *app) chooseNetwork(o *runOptions) {
 		s.Network = runtime.NetworkBridge
 	case runtime.Root():
 		if _, err := sibling(networkProgram); err != nil {
-			fmt.Fprintf(a.stderr, "%s: run %s: warning: %v; so it has loopback only; write --network=none if that is meant\n", a.name, s.Name, err)
+			fmt.Fprintf(a.stderr, "%s: run %s: warning: %v; so it has loopback only; write --network=none if that is intended\n", a.name, s.Name, err)
 			return
 		}
 		s.Network, s.Bridge.Default = runtime.NetworkBridge, true
@@ -71,7 +71,7 @@ func (a *app) chooseNetwork(o *runOptions) {
 
 // withoutRoot is for people whose unit has User= because docker's daemon was root for
 // it.
-const withoutRoot = "the unit's User= leaves nsrun without root; take User= out: --user says whom the program runs as"
+const withoutRoot = "the unit's User= leaves nsrun without root; take User= out: --user sets the program's user"
 
 // ofUnitsUser says whether a unit of the system starts us as a user other than root.
 func ofUnitsUser() bool {
@@ -116,7 +116,7 @@ func (o *runOptions) checkNetwork() error {
 		{len(n.publish) > 0 && s.Network != runtime.NetworkHost, "publish"},
 	} {
 		if flag.given && !onBridge {
-			return usageError{fmt.Errorf("--%s: goes with --network=bridge only; take one of the two out", flag.name)}
+			return usageError{fmt.Errorf("--%s: needs --network=bridge; take one of the two out", flag.name)}
 		}
 	}
 	if other, joined := strings.CutPrefix(s.Network, "container:"); joined {
@@ -125,7 +125,7 @@ func (o *runOptions) checkNetwork() error {
 		case other == "":
 			return usageError{errors.New("--network=container: which one? write container:NAME")}
 		case named || len(n.expose) > 0:
-			return usageError{fmt.Errorf("--network=%s: names and ports are %s's; take --add-host, --dns and --expose out, and say them there", s.Network, other)}
+			return usageError{fmt.Errorf("--network=%s: names and ports belong to %s; take --add-host, --dns and --expose out, and set them there", s.Network, other)}
 		}
 	}
 	if _, err := network.ParseAddress(b.Address); b.Address != "" && err != nil {
@@ -339,7 +339,7 @@ func (a *app) tidyNetwork() {
 		err = tidy.Run()
 	}
 	if err != nil {
-		fmt.Fprintf(a.stderr, "%s: tidy the bridge: %v\n", a.name, err)
+		fmt.Fprintf(a.stderr, "%s: clean up the bridge: %v\n", a.name, err)
 	}
 }
 

@@ -23,12 +23,12 @@ func (o *runOptions) setNetwork(v string) error {
 		return nil
 	case name == runtime.NetworkNone, name == runtime.NetworkHost, given && (name == "container" || name == "ns"):
 		if len(s.Bridge.Joins) > 0 {
-			return fmt.Errorf("%s: does not go together with network %s; take one of the two out", v, s.Bridge.Joins[0].Network)
+			return fmt.Errorf("%s: can't be combined with network %s; take one of the two out", v, s.Bridge.Joins[0].Network)
 		}
 		s.Network = v
 		return nil
 	case s.Network != "" && s.Network != runtime.NetworkBridge:
-		return fmt.Errorf("%s: does not go together with --network=%s; take one of the two out", v, s.Network)
+		return fmt.Errorf("%s: can't be combined with --network=%s; take one of the two out", v, s.Network)
 	}
 	s.Network = runtime.NetworkBridge
 	if strings.HasPrefix(v, "name=") {
@@ -57,9 +57,9 @@ func (o *runOptions) setNetwork(v string) error {
 		case "alias":
 			j.Aliases = append(j.Aliases, value)
 		case "interface_name", "driver-opt", "gw-priority":
-			return fmt.Errorf("option %s: not supported; the interfaces are eth0, eth1 and so on, in the order of --network, and the first that isn't internal leads out", option)
+			return fmt.Errorf("option %s: not supported; the interfaces are eth0, eth1 and so on, in the order of --network, and the first that isn't internal has the default route", option)
 		default:
-			return fmt.Errorf("option %s: there are ip=, ip6=, mac= and alias=", option)
+			return fmt.Errorf("option %s: the options are ip=, ip6=, mac= and alias=", option)
 		}
 	}
 	return o.join(j)
@@ -102,7 +102,7 @@ func (o *runOptions) foldNetworks() error {
 		switch {
 		case row.value == "":
 		case len(b.Joins) > 1:
-			return fmt.Errorf("--%s: there are several networks, so say it with the one it is for: --network=%s:%s=%s", row.flag, first.Network, strings.TrimSuffix(row.flag, "-address"), row.value)
+			return fmt.Errorf("--%s: there are several networks, so give it as an option of one network: --network=%s:%s=%s", row.flag, first.Network, strings.TrimSuffix(row.flag, "-address"), row.value)
 		default:
 			*row.at = row.value
 		}
@@ -161,10 +161,10 @@ func (a *app) findNetworks(o *runOptions) error {
 			continue
 		}
 		if !runtime.Root() {
-			return fmt.Errorf("--network=%s: needs root; without root there are --network=none and --network=host", j.Network)
+			return fmt.Errorf("--network=%s: needs root; without root use --network=none or --network=host", j.Network)
 		}
 		if slices.Contains(rootless, j.Network) {
-			return usageError{fmt.Errorf("--network=%s: there are bridge, none, host, container:NAME and ns:PATH, and networks of nsrun network create; %s is podman's without root", j.Network, j.Network)}
+			return usageError{fmt.Errorf("--network=%s: there are bridge, none, host, container:NAME and ns:PATH, and networks of nsrun network create; %s is podman's rootless networking", j.Network, j.Network)}
 		}
 		n, err := a.definitions().Find(j.Network)
 		if err != nil {

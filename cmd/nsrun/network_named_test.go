@@ -160,7 +160,7 @@ func testNamedIPv6(m *machine) {
 	if out, _ := m.nsrun("exec", "other", "ip", "-6", "route"); strings.Contains(out, "default") {
 		m.Errorf("an internal network leads out: %s", out)
 	}
-	if out, code := m.nsrun("run", "--rm", "--network=six", "--ip6=fd00:9::77", "--rootfs", m.root, "true"); code != 125 || !strings.Contains(out, "address fd00:9::77 is container web's") {
+	if out, code := m.nsrun("run", "--rm", "--network=six", "--ip6=fd00:9::77", "--rootfs", m.root, "true"); code != 125 || !strings.Contains(out, "address fd00:9::77 is used by container web") {
 		m.Errorf("an address that is taken: %d, %s", code, out)
 	}
 	m.nsrun("rm", "-f", "web", "other")
@@ -185,7 +185,7 @@ func testForward6(m *machine) {
 	want := func(when string, passes bool, set string) {
 		m.Helper()
 		if got := m.command("nsenter", "-t", left, "-n", "busybox", "ping6", "-c", "1", "-W", "2", right).Run() == nil; got != passes {
-			m.Errorf("%s: packets are passed on: %v\n%s", when, got, m.must("nft", "list", "ruleset"))
+			m.Errorf("%s: packets are forwarded: %v\n%s", when, got, m.must("nft", "list", "ruleset"))
 		}
 		if got := strings.TrimSpace(settings()); got != set {
 			m.Errorf("%s: forwarding and accept_ra are %s, want %s", when, got, set)
@@ -282,7 +282,7 @@ func testNetworkVerbs(m *machine) {
 	says("network shop.network: no such network; shop-network.service makes it", 125, "run", "--network=shop.network", "--rootfs", m.root, "true")
 	id := strings.TrimSpace(m.must("nsrun", "network", "create", "--subnet=10.99.1.0/24", "--gateway=10.99.1.254", "--ip-range=10.99.1.128/28", "--alias=shop.network", "--label=a=b", "shop"))
 	says("network with name shop already exists", 1, "network", "create", "shop")
-	says("with other settings than these", 0, "network", "create", "--ignore", "shop")
+	says("with different settings", 0, "network", "create", "--ignore", "shop")
 	if out, code := m.nsrun("network", "create", "--ignore", "--subnet=10.99.1.0/24", "--gateway=10.99.1.254", "--ip-range=10.99.1.128/28", "--label=a=b", "shop"); code != 0 || out != id+"\n" {
 		m.Errorf("make the same again: %d, %s", code, out)
 	}
@@ -296,7 +296,7 @@ func testNetworkVerbs(m *machine) {
 	says("10.99.1.1", 0, "inspect", "-f", "{{.NetworkSettings.Networks.shop.IPAddress}} {{.HostConfig.NetworkMode}}", "web")
 	says("web", 0, "ps", "--filter", "network=shop", "--format", "{{.Names}} {{.Networks}}")
 	changed := []string{"network", "create", "--ignore", "--alias=shop.network", "--subnet=10.99.2.0/24", "shop"}
-	says("with other settings than these", 0, changed...) // web is on it
+	says("with different settings", 0, changed...) // web is on it
 	m.nsrun("rm", "-f", "web")
 	if out, code := m.nsrun(changed...); code != 0 || out == id+"\n" {
 		m.Errorf("a unit's network that changed is made again: %d, %s", code, out)

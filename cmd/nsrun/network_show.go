@@ -112,7 +112,7 @@ func (a *app) listNetworks(args []string) error {
 	for _, f := range o.filters {
 		key, value, ok := strings.Cut(f, "=")
 		if !ok || !slices.Contains(strings.Fields("name id driver label type scope"), key) {
-			return usageError{fmt.Errorf("--filter=%s: there are name=, id=, driver=, label= and type=", f)}
+			return usageError{fmt.Errorf("--filter=%s: the filters are name=, id=, driver=, label= and type=", f)}
 		}
 		wanted[key] = append(wanted[key], value)
 	}

@@ -571,7 +571,7 @@ func testIPv6(m *machine) {
 		m.Error("nothing is published, and the proxy goes on")
 	}
 	m.clean(before)
-	if out, code := m.nsrun("run", "--rm", "-p", "[::1]:8080:80", "--rootfs", m.root, "true"); code != 125 || !strings.Contains(out, "callers by IPv6 need a machine with systemd") {
+	if out, code := m.nsrun("run", "--rm", "-p", "[::1]:8080:80", "--rootfs", m.root, "true"); code != 125 || !strings.Contains(out, "IPv6 clients need a machine with systemd") {
 		m.Errorf("published for IPv6 only, where nobody starts the proxy: %d, %s", code, out)
 	}
 }
@@ -642,11 +642,11 @@ func testTaken(m *machine) {
 	}
 	defer l.Close()
 	for _, row := range []struct{ flag, want string }{
-		{"-p=8080:80", "port 8080/tcp of the machine is container web's; choose another, or stop that: nsrun stop web"},
-		{"-p=127.0.0.1:8080:80", "is container web's"},
-		{"-p=9090:80", fmt.Sprintf("(process %d)'s; choose another", os.Getpid())},
+		{"-p=8080:80", "port 8080/tcp of the machine is used by container web; choose another, or stop that container: nsrun stop web"},
+		{"-p=127.0.0.1:8080:80", "is used by container web"},
+		{"-p=9090:80", fmt.Sprintf("(process %d); choose another", os.Getpid())},
 		{"-p=203.0.113.1:80:80", "203.0.113.1 is not an address of this machine"},
-		{"--ip=" + m.record("web").Address.String(), "is container web's; choose another"},
+		{"--ip=" + m.record("web").Address.String(), "is used by container web; choose another"},
 		{"--ip=10.99.0.1", "not in the bridge's network 10.86.0.0/16"},
 	} {
 		before := m.state()
@@ -720,8 +720,8 @@ func testContainerNetwork(m *machine) {
 	m.served("127.0.0.1:8080")
 	for _, row := range []struct{ flags, want string }{
 		{"--network=container:none", "no such container"},
-		{"--network=container:web -p 80:80", "--publish: goes with --network=bridge only"},
-		{"--network=container:web --dns 10.0.0.1", "are web's; take --add-host"},
+		{"--network=container:web -p 80:80", "--publish: needs --network=bridge"},
+		{"--network=container:web --dns 10.0.0.1", "belong to web; take --add-host"},
 		{"--network=container:web --sysctl net.core.somaxconn=1", "belongs to the other"},
 	} {
 		out, code := m.nsrun(append(append([]string{"run", "--rm"}, strings.Fields(row.flags)...), "--rootfs", m.root, "true")...)
@@ -747,7 +747,7 @@ func testFileNetwork(m *machine) {
 	if strings.Contains(out, "         0          0 4294967295") {
 		m.Errorf("the user namespace is gone:\n%s", out)
 	}
-	for file, want := range map[string]string{"/run/netns/none": "make it: ip netns add NAME", "/etc/passwd": "that is not a network namespace", "relative": "write the whole path"} {
+	for file, want := range map[string]string{"/run/netns/none": "make it: ip netns add NAME", "/etc/passwd": "that is not a network namespace", "relative": "write the absolute path"} {
 		out, code := m.nsrun("run", "--rm", "--network=ns:"+file, "--rootfs", m.root, "true")
 		if code != 125 || !strings.Contains(out, want) {
 			m.Errorf("ns:%s: exit code %d, %s; want 125 and %s", file, code, out, want)
@@ -777,7 +777,7 @@ func testForward(m *machine) {
 		m.Helper()
 		// The first packet is what the rules learn by.
 		if got := passes() || want && passes(); got != want {
-			m.Errorf("%s: packets are passed on: %v\n%s", when, got, m.must("nft", "list", "ruleset"))
+			m.Errorf("%s: packets are forwarded: %v\n%s", when, got, m.must("nft", "list", "ruleset"))
 		}
 	}
 	works := func(when string) {

@@ -49,7 +49,7 @@ func (a *app) network(args []string) error {
 	case "connect", "disconnect":
 		return fmt.Errorf("%s: a container is on its networks from its start to its end; name them all: run --network=ONE --network=OTHER", verb)
 	}
-	return usageError{fmt.Errorf("%s: there are create, ls, rm, inspect and prune", verb)}
+	return usageError{fmt.Errorf("%s: the commands are create, ls, rm, inspect and prune", verb)}
 }
 
 type networkCreate struct {
@@ -61,24 +61,24 @@ type networkCreate struct {
 
 func networkCreateFlags(o *networkCreate) []flag {
 	return []flag{
-		{long: "subnet", text: list(&o.subnets), arg: "ADDRESS/BITS", about: "its addresses (default: some that are free); a second one for IPv6"},
+		{long: "subnet", text: list(&o.subnets), arg: "ADDRESS/BITS", about: "the network's address range (default: a free one); a second one for IPv6"},
 		{long: "gateway", text: list(&o.gateways), arg: "ADDRESS", about: "the machine's own address there (default: the first)"},
 		{long: "ip-range", text: text(&o.ipRange), arg: "ADDRESS/BITS", about: "choose containers' addresses from this part only"},
-		{long: "internal", set: boolean(&o.internal), about: "there is no way out of it"},
+		{long: "internal", set: boolean(&o.internal), about: "allow no traffic out of the network"},
 		{long: "ipv6", set: boolean(&o.ipv6), about: "have IPv6 as well"},
-		{long: "label", text: list(&o.labels), arg: "NAME[=VALUE]", about: "keep this with it"},
+		{long: "label", text: list(&o.labels), arg: "NAME[=VALUE]", about: "set a label on the network"},
 		{long: "opt", short: 'o', text: list(&o.options), arg: "NAME=VALUE", about: "mtu=BYTES; others are kept and do nothing"},
-		{long: "driver", short: 'd', text: text(&o.driver), arg: "bridge", about: "there is no other"},
-		{long: "alias", text: list(&o.aliases), arg: "FILE.network", about: "what units call it"},
-		{long: "ignore", set: boolean(&o.ignore), about: "leave one that is there as it is"},
-		{long: "interface-name", text: text(&o.link), arg: "NAME", about: "what its bridge is called on the machine"},
+		{long: "driver", short: 'd', text: text(&o.driver), arg: "bridge", about: "the only supported driver"},
+		{long: "alias", text: list(&o.aliases), arg: "FILE.network", about: "the name by which units refer to it"},
+		{long: "ignore", set: boolean(&o.ignore), about: "do nothing if the network exists"},
+		{long: "interface-name", text: text(&o.link), arg: "NAME", about: "name of its bridge on the machine"},
 		{long: "disable-dns", set: boolean(&o.no)}, // podman's: there is no name server to leave out
 		{long: "attachable", set: boolean(&o.no)},
 		{long: "ipv4", set: boolean(&o.no)},
 		{long: "ipam-driver", text: text(new(string))},
 		{long: "scope", text: text(new(string))},
-		{long: "dns", takes: true, why: "there is no name server on a network; say it to the container: run --dns"},
-		{long: "route", takes: true, why: "not supported; containers have the way out, and no other"},
+		{long: "dns", takes: true, why: "there is no name server on a network; set it for the container: run --dns"},
+		{long: "route", takes: true, why: "not supported; containers have only the default route"},
 	}
 }
 
@@ -96,11 +96,11 @@ func (a *app) createNetwork(args []string) error {
 	case !store.ValidName(names[0]):
 		return usageError{fmt.Errorf("%q: letters, digits, _ . and - only, two at least, a letter or digit first", names[0])}
 	case slices.Contains(kinds, names[0]):
-		return usageError{fmt.Errorf("%s: there is that already, and it is the machine's; choose another name", names[0])}
+		return usageError{fmt.Errorf("%s: that name is reserved for the machine's network; choose another name", names[0])}
 	case o.driver != "" && o.driver != runtime.NetworkBridge:
-		return usageError{fmt.Errorf("--driver=%s: there is bridge only; for the machine's own network run --network=host", o.driver)}
+		return usageError{fmt.Errorf("--driver=%s: only bridge is supported; for the machine's own network run --network=host", o.driver)}
 	case !runtime.Root():
-		return errors.New("networks need root; without root there are --network=none and --network=host")
+		return errors.New("networks need root; without root use --network=none or --network=host")
 	}
 	n := network.Named{ID: store.NewID(), Name: names[0], Aliases: o.aliases, Internal: o.internal, Labels: o.labels, Options: o.options, Created: time.Now()}
 	n.Link = "nsr" + n.ID[:12]
@@ -125,7 +125,7 @@ func (a *app) createNetwork(args []string) error {
 			}
 		}
 		if differs {
-			fmt.Fprintf(a.stderr, "%s: network: note: %s is there, with other settings than these; to have these remove it first: %s network rm %s\n", a.name, n.Name, a.name, n.Name)
+			fmt.Fprintf(a.stderr, "%s: network: note: %s exists with different settings; to change them, remove it first: %s network rm %s\n", a.name, n.Name, a.name, n.Name)
 		}
 		return a.sameNetwork(all[i], o)
 	}
@@ -209,7 +209,7 @@ func (o *networkCreate) shape(n *network.Named, others []network.Named, d *netwo
 			continue
 		}
 		if n.Subnet != (network.Prefix{}) {
-			return usageError{errors.New("--subnet: one for IPv4 and one for IPv6, please")}
+			return usageError{errors.New("--subnet: give at most one for IPv4 and one for IPv6")}
 		}
 		if n.Subnet, err = network.ParsePrefix(text); err != nil {
 			return usageError{fmt.Errorf("--subnet: %w", err)}
@@ -247,7 +247,7 @@ func (o *networkCreate) details(n *network.Named) (err error) {
 	for _, text := range o.gateways {
 		if strings.Contains(text, ":") {
 			if base, _, _ := strings.Cut(n.Subnet6, "/"); base == "" || !docker.IsAddress(text) || !strings.HasPrefix(text, base) {
-				return usageError{fmt.Errorf("--gateway=%s: write an address of the network's --subnet, with the same beginning", text)}
+				return usageError{fmt.Errorf("--gateway=%s: write an address of the network's --subnet, with the same prefix", text)}
 			}
 			n.Gateway6 = text
 			continue
@@ -318,7 +318,7 @@ func (a *app) removeNetworks(args []string) error {
 
 func networkRmFlags(force *bool) []flag {
 	return []flag{
-		{long: "force", short: 'f', set: boolean(force), about: "one that isn't there is not an error"},
+		{long: "force", short: 'f', set: boolean(force), about: "ignore networks that don't exist"},
 		{long: "time", short: 't', text: text(new(string))}, // podman's, for containers that it would stop
 	}
 }
@@ -326,7 +326,7 @@ func networkRmFlags(force *bool) []flag {
 // removeNetwork forgets a network that no container is on.
 func (a *app) removeNetwork(name string) error {
 	if slices.Contains(kinds, name) {
-		return fmt.Errorf("%s: that is the machine's own, and stays", name)
+		return fmt.Errorf("%s: that network is built in, and can't be removed", name)
 	}
 	d, err := network.Open(network.RunDir)
 	if err != nil {
@@ -339,7 +339,7 @@ func (a *app) removeNetwork(name string) error {
 	defer unlock()
 	n, err := a.definitions().Find(name)
 	if errors.Is(err, network.ErrNoNetwork) { // without Find's advice to make it
-		return fmt.Errorf("network %s: %w; see those that there are: nsrun network ls", name, network.ErrNoNetwork)
+		return fmt.Errorf("network %s: %w; list the networks: nsrun network ls", name, network.ErrNoNetwork)
 	}
 	if err != nil {
 		return err

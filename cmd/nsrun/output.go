@@ -32,7 +32,7 @@ func dialReader() (int, error) {
 		return -1, errors.New(strings.TrimPrefix(strings.TrimSpace(string(said)), outputProgram+": "))
 	}
 	if conn, err = output.Dial(output.Socket); err != nil {
-		return -1, fmt.Errorf("%s is set up, and takes nothing: %w", outputProgram, err)
+		return -1, fmt.Errorf("%s is set up, but accepts no output: %w", outputProgram, err)
 	}
 	return conn, nil
 }

@@ -33,7 +33,7 @@ func (a *app) pod(o *runOptions) error {
 	}
 	given := func(flag string, is bool) error {
 		if is {
-			return usageError{fmt.Errorf("--%s: that is the pod's; write it where the pod is made: run --infra", flag)}
+			return usageError{fmt.Errorf("--%s: that setting belongs to the pod; write it where the pod is made: run --infra", flag)}
 		}
 		return nil
 	}
@@ -75,14 +75,14 @@ func (a *app) findPod(name string) (*runtime.Container, error) {
 	case found != nil && found.Running():
 		return found, nil
 	case isFile:
-		return nil, fmt.Errorf("pod %s: not there; %s makes it", name, service)
+		return nil, fmt.Errorf("pod %s: not found; %s makes it", name, service)
 	case found != nil:
 		return nil, fmt.Errorf("pod %s: not running; start it first", name)
 	}
 	if c, err := a.dir.Get(name); err == nil {
-		return nil, fmt.Errorf("%s: not a pod; share what it has by --network=container:%s and --ipc=container:%s", name, c.Name, c.Name)
+		return nil, fmt.Errorf("%s: not a pod; share its namespaces with --network=container:%s and --ipc=container:%s", name, c.Name, c.Name)
 	}
-	return nil, fmt.Errorf("pod %s: not there; make it: nsrun run --infra --name=%s", name, name)
+	return nil, fmt.Errorf("pod %s: not found; make it: nsrun run --infra --name=%s", name, name)
 }
 
 // endWith ends the containers of a pod that is about to end, or has ended. systemd stops

@@ -27,7 +27,7 @@ type pruneOptions struct {
 
 func pruneFlags(o *pruneOptions) []flag {
 	return []flag{
-		{long: "all", short: 'a', set: boolean(&o.all), about: "all images that no container uses; of volumes those with names"},
+		{long: "all", short: 'a', set: boolean(&o.all), about: "all images that no container uses; also named volumes"},
 		{long: "force", short: 'f', set: boolean(&o.force), about: "don't ask"},
 		{long: "filter", text: list(&o.filters), arg: "KEY=VALUE", about: "until=24h, label=NAME[=VALUE], label!=NAME[=VALUE]"},
 	}
@@ -35,7 +35,7 @@ func pruneFlags(o *pruneOptions) []flag {
 
 // volumesFlag is system prune's own.
 func volumesFlag(o *pruneOptions) flag {
-	return flag{long: "volumes", set: boolean(&o.volumes), about: "volumes without a name that no container has, too"}
+	return flag{long: "volumes", set: boolean(&o.volumes), about: "volumes without a name that no container uses, too"}
 }
 
 func (o *pruneOptions) parse(args []string, more ...flag) error {
@@ -110,7 +110,7 @@ func (o *pruneOptions) filter(now time.Time) (func(*runtime.Container) bool, err
 		case ok && (key == "label" || key == "label!"):
 			tests = append(tests, func(c *runtime.Container) bool { return labelled(c.Labels, value) == (key == "label") })
 		default:
-			return nil, usageError{fmt.Errorf("--filter=%s: there are until=, label= and label!=", f)}
+			return nil, usageError{fmt.Errorf("--filter=%s: the filters are until=, label= and label!=", f)}
 		}
 	}
 	return func(c *runtime.Container) bool {
@@ -136,11 +136,11 @@ func (a *app) pruneVolumes(args []string) error {
 	if err := o.parse(args); err != nil {
 		return err
 	}
-	which := "all volumes without a name that no container has"
+	which := "all volumes without a name that no container uses"
 	if o.all {
-		which = "all volumes that no container has and no unit made"
+		which = "all volumes that no container uses and no unit made"
 	}
-	if err := a.confirm(o, "This will remove "+which+", with what is in them, and the partial copies of interrupted moves."); err != nil {
+	if err := a.confirm(o, "This will remove "+which+", with their data, and the partial copies of interrupted moves."); err != nil {
 		return err
 	}
 	bytes, err := a.removeVolumes(o.all, o.filters)
@@ -207,13 +207,13 @@ func (a *app) pruneSystem(args []string) error {
 	if err != nil {
 		return err
 	}
-	what := "This will remove:\n  - all stopped containers\n  - all networks that no container has\n  - all images without a name"
+	what := "This will remove:\n  - all stopped containers\n  - all networks that no container uses\n  - all images without a name"
 	if o.all {
-		what = "This will remove:\n  - all stopped containers\n  - all networks that no container has\n  - all images that no container uses"
+		what = "This will remove:\n  - all stopped containers\n  - all networks that no container uses\n  - all images that no container uses"
 	}
 	what += "\n  - all partial copies of interrupted volume moves"
 	if o.volumes {
-		what += "\n  - all volumes without a name that no container has, with what is in them"
+		what += "\n  - all volumes without a name that no container uses, with their data"
 	}
 	if err := a.confirm(o, what); err != nil {
 		return err
@@ -241,7 +241,7 @@ func (a *app) pruneSystem(args []string) error {
 }
 
 // errSayIt says that nobody is there to be asked.
-var errSayIt = errors.New("nobody is there to be asked, so say it: --force")
+var errSayIt = errors.New("there is no terminal to ask for confirmation; add --force")
 
 // errNo says that the answer was no, which is not a failure.
 var errNo = exitError(0)

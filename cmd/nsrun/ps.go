@@ -22,12 +22,12 @@ type psOptions struct {
 
 func psFlags(o *psOptions) []flag {
 	return []flag{
-		{long: "all", short: 'a', set: boolean(&o.all), about: "those that have ended, too"},
+		{long: "all", short: 'a', set: boolean(&o.all), about: "also list containers that have ended"},
 		{long: "quiet", short: 'q', set: boolean(&o.quiet), about: "ids only"},
 		{long: "no-trunc", set: boolean(&o.full), about: "whole ids and commands"},
 		{long: "filter", short: 'f', text: list(&o.filters), arg: "KEY=VALUE", about: "name=, id=, label=NAME[=VALUE], status=running|exited|created, health=, exited=CODE, ancestor=IMAGE, network=, volume="},
-		{long: "latest", short: 'l', set: boolean(&o.last), about: "the one made last"},
-		{long: "last", short: 'n', text: count(&o.lastN), arg: "N", about: "the N made last"},
+		{long: "latest", short: 'l', set: boolean(&o.last), about: "only the newest container"},
+		{long: "last", short: 'n', text: count(&o.lastN), arg: "N", about: "only the N newest containers"},
 		{long: "format", text: text(&o.format), arg: "TEMPLATE", about: "such as {{.Names}}, table {{.ID}}\\t{{.Status}}, or json"},
 		{long: "size", short: 's', why: "sizes are not counted; see du"},
 	}
@@ -36,7 +36,7 @@ func psFlags(o *psOptions) []flag {
 // reap removes containers that were to be removed at their end, when nobody was there to do it.
 func (a *app) reap(verb string) {
 	if err := a.dir.Reap(); err != nil {
-		fmt.Fprintf(a.stderr, "%s: %s: tidy up: %v\n", a.name, verb, err)
+		fmt.Fprintf(a.stderr, "%s: %s: clean up: %v\n", a.name, verb, err)
 	}
 }
 

@@ -81,7 +81,7 @@ func checkFilter(key, value string, whole bool) error {
 		}
 		return nil
 	case "expose", "publish", "before", "since", "is-task":
-		return errors.New("not there yet; leave it out")
+		return errors.New("not implemented; leave it out")
 	}
 	known := strings.Fields("name id label status health exited ancestor network volume")
 	return fmt.Errorf("no such key%s; there are %s", didYouMean(key, "", slices.Values(known)), strings.Join(known, ", "))
@@ -146,7 +146,7 @@ func (a *app) waitFor(args []string) error {
 		return err
 	}
 	if len(names) == 0 {
-		return errors.New("for which one? write its name")
+		return errors.New("no container given; write its name")
 	}
 	var errs []error
 	for _, name := range names {

@@ -190,12 +190,12 @@ func (o *runOptions) check() error {
 	switch o.userns {
 	case "", "host", "auto", "private":
 	default:
-		return usageError{fmt.Errorf("--userns=%s: there is the default, a range of its own, and host", o.userns)}
+		return usageError{fmt.Errorf("--userns=%s: use host, or leave it out for a separate id range", o.userns)}
 	}
 	switch o.notify {
 	case "", "conmon", "container", "healthy":
 	default:
-		return usageError{fmt.Errorf("--sdnotify=%s: there are conmon (the default), container and healthy", o.notify)}
+		return usageError{fmt.Errorf("--sdnotify=%s: use conmon (the default), container or healthy", o.notify)}
 	}
 	if err := o.checkNetwork(); err != nil {
 		return err

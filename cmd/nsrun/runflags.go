@@ -205,7 +205,7 @@ func parseRun(o *runOptions, args []string) (rest []string, err error) {
 		o.notes = append(o.notes, "--detach: the container stays with its unit, which ends with it")
 	}
 	if err == nil && o.replace && o.spec.Name == "" {
-		err = usageError{errors.New("--replace: goes with --name only, which says what to replace")}
+		err = usageError{errors.New("--replace: needs --name, which says what to replace")}
 	}
 	return rest, err
 }

@@ -25,7 +25,7 @@ import (
 // for which do returns errNothing. None are printed into the log of a unit.
 func (a *app) each(names []string, do func(name string) error) error {
 	if len(names) == 0 {
-		return errors.New("which one? write its name")
+		return errors.New("no container given; write its name")
 	}
 	var errs []error
 	for _, name := range names {
@@ -45,11 +45,11 @@ var errNothing = errors.New("nothing to do")
 
 func stopFlags(limit *time.Duration, signal, unit *string, deaf *bool) []flag {
 	return []flag{
-		{long: "deaf", set: boolean(deaf), about: "only what doesn't hear TERM, for which systemd would wait in vain"},
-		{long: "unit", text: text(unit), arg: "UNIT", about: "what this systemd unit runs, for its ExecStop="},
-		{long: "time", short: 't', text: seconds(limit), arg: "SECONDS", about: "how long to wait before killing (default: as run was told, or 10)"},
+		{long: "deaf", set: boolean(deaf), about: "only containers that ignore TERM, for which systemd would wait until its timeout"},
+		{long: "unit", text: text(unit), arg: "UNIT", about: "the container of this systemd unit, for its ExecStop="},
+		{long: "time", short: 't', text: seconds(limit), arg: "SECONDS", about: "how long to wait before killing (default: as given to run, or 10)"},
 		{long: "timeout", text: seconds(limit)},
-		{long: "signal", short: 's', text: text(signal), arg: "SIGNAL", about: "what to ask with (default: as run was told, or TERM)"},
+		{long: "signal", short: 's', text: text(signal), arg: "SIGNAL", about: "the signal to send (default: as given to run, or TERM)"},
 	}
 }
 
@@ -112,7 +112,7 @@ type cidFiles struct {
 func (c *cidFiles) flags() []flag {
 	return []flag{
 		{long: "cidfile", text: list(&c.files), arg: "FILE", about: "the container whose id run --cidfile wrote there"},
-		{long: "ignore", short: 'i', set: boolean(&c.ignore), about: "a container or file that isn't there is not an error"},
+		{long: "ignore", short: 'i', set: boolean(&c.ignore), about: "ignore a container or file that doesn't exist"},
 	}
 }
 
@@ -157,8 +157,8 @@ func (a *app) kill(args []string) error {
 
 func rmFlags(force, volumes *bool) []flag {
 	return []flag{
-		{long: "force", short: 'f', set: boolean(force), about: "kill one that runs; one that isn't there is not an error"},
-		{long: "volumes", short: 'v', set: boolean(volumes), about: "its volumes without a name, too"},
+		{long: "force", short: 'f', set: boolean(force), about: "kill a running container; ignore one that doesn't exist"},
+		{long: "volumes", short: 'v', set: boolean(volumes), about: "also remove its anonymous volumes"},
 		{long: "link", short: 'l', why: "there are no links"},
 		{long: "time", short: 't', text: func(string) error { return nil }}, // podman's: with --force it is at once
 	}
@@ -227,11 +227,11 @@ func (a *app) remove(name string, force, volumes bool) error {
 
 func logsFlags(follow, stamps *bool, tail, since, until *string) []flag {
 	return []flag{
-		{long: "follow", short: 'f', set: boolean(follow), about: "go on as more comes"},
-		{long: "tail", short: 'n', text: text(tail), arg: "LINES", about: "only the last ones"},
+		{long: "follow", short: 'f', set: boolean(follow), about: "keep printing new lines"},
+		{long: "tail", short: 'n', text: text(tail), arg: "LINES", about: "only the last lines"},
 		{long: "timestamps", short: 't', set: boolean(stamps), about: "with the time of each line"},
-		{long: "since", text: text(since), arg: "TIME", about: "from then on, as journalctl reads it"},
-		{long: "until", text: text(until), arg: "TIME", about: "up to then"},
+		{long: "since", text: text(since), arg: "TIME", about: "only lines since this time, in journalctl's format"},
+		{long: "until", text: text(until), arg: "TIME", about: "only lines until this time"},
 	}
 }
 
@@ -307,7 +307,7 @@ func startAgain(verb string) func(*app, []string) error {
 			return err
 		}
 		if len(names) == 0 {
-			return errors.New("which one? write its name")
+			return errors.New("no container given; write its name")
 		}
 		var errs []error
 		for _, name := range names {

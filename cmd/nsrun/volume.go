@@ -53,7 +53,7 @@ func (a *app) volume(args []string) error {
 }
 
 func volumeRmFlags(force *bool) []flag {
-	return []flag{{long: "force", short: 'f', set: boolean(force), about: "one that isn't there is not an error"}}
+	return []flag{{long: "force", short: 'f', set: boolean(force), about: "ignore networks that don't exist"}}
 }
 
 // volumeOptions is what the flags of volume create say.
@@ -67,15 +67,15 @@ type volumeOptions struct {
 func volumeCreateFlags(o *volumeOptions) []flag {
 	return []flag{
 		{long: "name", text: text(&o.name), arg: "NAME", about: "another way to write the name"},
-		{long: "ignore", set: boolean(&o.ignore), about: "always so: one that is there stays as it is"},
-		{long: "alias", text: list(&o.about.Aliases), arg: "FILE.volume", about: "what units call it"},
-		{long: "label", short: 'l', text: list(&o.about.Labels), arg: "NAME[=VALUE]", about: "keep this with the volume"},
-		{long: "opt", short: 'o', text: volumeOption(&o.about.Options), arg: "NAME=VALUE", about: "type=, device= and o=: mount that there, as mount(8) takes it"},
-		{long: "uid", text: id(&o.uid), arg: "NUMBER", about: "the directory belongs to this user of the container's"},
-		{long: "gid", text: id(&o.gid), arg: "NUMBER", about: "and to this group"},
+		{long: "ignore", set: boolean(&o.ignore), about: "no effect: an existing volume is always left unchanged"},
+		{long: "alias", text: list(&o.about.Aliases), arg: "FILE.volume", about: "the name by which units refer to it"},
+		{long: "label", short: 'l', text: list(&o.about.Labels), arg: "NAME[=VALUE]", about: "set a label on the volume"},
+		{long: "opt", short: 'o', text: volumeOption(&o.about.Options), arg: "NAME=VALUE", about: "type=, device= and o=: mount this file system, as with mount(8)"},
+		{long: "uid", text: id(&o.uid), arg: "NUMBER", about: "the directory belongs to this user in the container"},
+		{long: "gid", text: id(&o.gid), arg: "NUMBER", about: "the directory belongs to this group in the container"},
 		{long: "driver", short: 'd', text: func(v string) error {
 			if v != "local" {
-				return fmt.Errorf("%s: volumes are directories of this machine; have it mount what the driver would: --opt type=… --opt device=… --opt o=…", v)
+				return fmt.Errorf("%s: volumes are directories of this machine; mount the driver's storage with options: --opt type=… --opt device=… --opt o=…", v)
 			}
 			return nil
 		}},
@@ -134,7 +134,7 @@ func volumeLsFlags(quiet *bool, filters *[]string) []flag {
 	return []flag{
 		{long: "quiet", short: 'q', set: boolean(quiet), about: "print names only"},
 		{long: "filter", short: 'f', text: list(filters), arg: "KEY=VALUE", about: "name=, label=NAME[=VALUE], dangling=true"},
-		{long: "format", takes: true, why: "not there yet; leave it out"},
+		{long: "format", takes: true, why: "not implemented; leave it out"},
 	}
 }
 
@@ -155,7 +155,7 @@ func volumeFits(v store.NamedVolume, filters []string) (bool, error) {
 		case "dangling":
 			is = (len(v.Users) == 0) == (value == "true" || value == "1")
 		default:
-			return false, usageError{fmt.Errorf("--filter=%s: there are name=, label=, label!= and dangling=", f)}
+			return false, usageError{fmt.Errorf("--filter=%s: the filters are name=, label=, label!= and dangling=", f)}
 		}
 		fits[key] = fits[key] || is
 	}

@@ -46,7 +46,7 @@ func decides(eng *engine.Engine, what string) error {
 	}
 	if why := eng.Frozen(); why != "" {
 		return &api.Problem{Status: http.StatusConflict, Exit: api.ExitFailed,
-			Message: what + ": units stay as they are, for the engine decides nothing: " + why}
+			Message: what + ": units stay as they are, because the engine is paused: " + why}
 	}
 	return nil
 }

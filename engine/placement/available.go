@@ -109,7 +109,7 @@ func (c *Cluster) short(u *member, together int) *problem {
 	case s.launched-together < need:
 		fix := fmt.Sprintf("one more is needed: clusterctl scale %s %d", template, s.launched+1)
 		if least.Of(s.launched+1) > s.launched {
-			fix = "it has to be lowered"
+			fix = "lower MinAvailable="
 		}
 		return &problem{RuleTooFew, fmt.Sprintf("MinAvailable=%v keeps it, and %d of %s should run: %s", least, s.launched, template, fix)}
 	case !c.resting && s.active-together < need:

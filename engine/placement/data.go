@@ -68,7 +68,7 @@ func (c *Cluster) describeSite(site dataSite) string {
 				apart = copies[0]
 			}
 		}
-		return fmt.Sprintf("its data is on several machines: %s; bring it together: clusterctl volume move %s %s",
+		return fmt.Sprintf("its data is on several machines: %s; move it to one machine: clusterctl volume move %s %s",
 			strings.Join(names, ", "), apart.Name, c.name(c.machines[first.on]))
 	}
 	home, size := site.machines[0], uint64(0)
@@ -215,9 +215,9 @@ func (c *Cluster) explainData(said []Refusal) (text string, ok bool) {
 	case c.machines[home] != nil && c.machines[home].State == Lost:
 		// Not Data=fresh: with it, the unit would start empty each time its machine is away.
 		name := c.name(c.machines[home])
-		text += "; if " + name + " is lost for good, and this data with it: clusterctl machine remove " + name
+		text += "; if " + name + " is permanently lost, and this data with it: clusterctl machine remove " + name
 	case drained:
-		text += "; take it elsewhere: clusterctl volume move " + said[i].Volume + " MACHINE"
+		text += "; to move the data: clusterctl volume move " + said[i].Volume + " MACHINE"
 	}
 	return text, true
 }

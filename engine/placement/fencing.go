@@ -42,7 +42,7 @@ func (c *Cluster) AwaitsEnd(name unit.Name) (Machine, bool) {
 	return Machine{}, false
 }
 
-const lacksFencing = "can't end the unit by itself when it is cut off, as Fencing=lease asks for: its clusterd is too old"
+const lacksFencing = "can't stop the unit by itself when it is cut off, as Fencing=lease requires: its clusterd is too old"
 
 // fencing names the machines that can't end units by themselves.
 func (r *refusals) fencing() {

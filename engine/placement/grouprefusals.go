@@ -120,7 +120,7 @@ func (c *Cluster) togetherOn(m *machine) string {
 			return string(u.name) + ", which has to be on the same machine, is on " + c.name(m)
 		}
 	}
-	return "others that have to be on the same machine run on " + c.name(m)
+	return "other units that have to be on the same machine run on " + c.name(m)
 }
 
 // forOther names the unit that a problem is about, if it isn't u's own.

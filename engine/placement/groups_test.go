@@ -26,8 +26,8 @@ func TestGroups(t *testing.T) {
 			given: `machine m1 GiB=3
 				unit db.service MiB 2048
 				unit web.service requires db.service MiB 2048`,
-			want: `db.service no machine fits: has too little left for db.service and web.service together (m1)
-				web.service no machine fits: has too little left for db.service and web.service together (m1)`,
+			want: `db.service no machine fits: has too few free resources for db.service and web.service together (m1)
+				web.service no machine fits: has too few free resources for db.service and web.service together (m1)`,
 		},
 		{
 			name: "units that exclude each other can't be together",

@@ -119,7 +119,7 @@ func (c *Cluster) meetsThere(u, other *member, m *machine) bool {
 func absentThere(u, other *member) string {
 	text := "hasn't got " + string(other.name) + ", which it requires"
 	if u.class.options.Global && !other.class.options.Global {
-		text += "; with Global=yes in its [X-Cluster] that is on each machine, too"
+		text += "; with Global=yes in its [X-Cluster] that unit is on each machine, too"
 	}
 	return text
 }

@@ -248,15 +248,15 @@ func (c *oracle) reason(u *omember) string {
 	o := u.Options
 	switch by := cmp.Or(len(o.Prefer), 0); {
 	case by > 0 && len(o.Spread) > 0:
-		return "best by Prefer= and Spread= of those that fit"
+		return "it is the best match for Prefer= and Spread="
 	case by > 0:
-		return "best by Prefer= of those that fit"
+		return "it is the best match for Prefer="
 	case len(o.Spread) > 0:
-		return "best by Spread= of those that fit"
+		return "it is the best match for Spread="
 	case u.Needs != unit.Resources{}:
-		return "has most left of those that fit"
+		return "it has the most free resources"
 	}
-	return "least loaded of those that fit"
+	return "it is the least loaded machine that fits"
 }
 
 func bars(o unit.Options, name unit.Name) bool {

@@ -420,13 +420,13 @@ func (c *Cluster) reason(u *member) string {
 	o := &u.class.options
 	switch {
 	case len(o.Prefer) > 0 && len(o.Spread) > 0:
-		return "best by Prefer= and Spread= of those that fit"
+		return "it is the best match for Prefer= and Spread="
 	case len(o.Prefer) > 0:
-		return "best by Prefer= of those that fit"
+		return "it is the best match for Prefer="
 	case len(o.Spread) > 0:
-		return "best by Spread= of those that fit"
+		return "it is the best match for Spread="
 	case u.class.needy:
-		return "has most left of those that fit"
+		return "it has the most free resources"
 	}
-	return "least loaded of those that fit"
+	return "it is the least loaded machine that fits"
 }

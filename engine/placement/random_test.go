@@ -258,7 +258,7 @@ func TestSettles(t *testing.T) {
 			}
 		}
 	}
-	for _, want := range []string{"it takes the place", "best by Prefer=", "best by Spread=", "has most left", "least loaded"} {
+	for _, want := range []string{"it takes the place", "it is the best match for Prefer=", "it is the best match for Spread=", "it has the most free resources", "it is the least loaded machine that fits"} {
 		if !reasons[want] {
 			t.Errorf("no unit was placed because %q", want)
 		}

@@ -195,7 +195,7 @@ func (c *Cluster) firstAgainst(m *machine, over bool) (*member, *problem) {
 			}
 		}
 		if !free.give(u, m) {
-			return nil, &problem{RuleResources, "has too little left for " + c.groupText()}
+			return nil, &problem{RuleResources, "has too few free resources for " + c.groupText()}
 		}
 	}
 	return nil, nil
@@ -285,7 +285,7 @@ func (c *Cluster) gather(to *machine, reason string) []verdict {
 				}
 			}
 		case there != nil:
-			v.reason = "it goes with " + string(there.name)
+			v.reason = "it must be on the same machine as " + string(there.name)
 		case s != nil:
 			v.reason = "it was there last"
 		case u.runsOn(to):
@@ -310,7 +310,7 @@ func (c *Cluster) leaves(u *member, m *machine) string {
 		}
 		return c.name(m) + " " + m.Why
 	}
-	return "it has to be on one machine with others: " + c.groupText()
+	return "it has to be on one machine with other units: " + c.groupText()
 }
 
 // wait leaves all where they are, if they may stay there. Those that are not on

@@ -92,19 +92,19 @@ func (m Machine) goOn(missing []Missing, limit time.Duration, now time.Time) Ste
 	case m.Phase == registry.RebootPhase_REBOOT_BACK && !m.Alive:
 		return m.wait("it was back, and is missing again", limit, now)
 	case m.Phase == registry.RebootPhase_REBOOT_BACK && len(m.Unwell) > 0:
-		return m.wait("it is back, but not well yet: "+some(m.Unwell), limit, now)
+		return m.wait("it is back, but not healthy yet: "+some(m.Unwell), limit, now)
 	case m.Phase == registry.RebootPhase_REBOOT_BACK:
 		return Step{Machine: m.ID, Done: true}
 	case m.Back:
 		return Step{Machine: m.ID, To: registry.RebootPhase_REBOOT_BACK}
 	case m.Phase == registry.RebootPhase_REBOOT_DOWN && m.Alive:
-		return m.wait("it did not go down (clusterctl events says what holds it back)", limit, now)
+		return m.wait("it did not go down (clusterctl events shows what blocks the reboot)", limit, now)
 	case m.Phase == registry.RebootPhase_REBOOT_DOWN:
 		return m.wait("it did not come back", limit, now)
 	case !m.Alive: // after a power cut it comes back in a new boot; after a restart of clusterd, in this one
 		return m.wait("it is missing", limit, now)
 	case len(m.Leaving) > 0:
-		return m.wait("units have yet to leave it: "+some(m.Leaving), limit, now)
+		return m.wait("units have not left it yet: "+some(m.Leaving), limit, now)
 	case m.Needed != "" && m.Final:
 		return Step{Machine: m.ID, Failed: m.Needed}
 	case m.Needed != "":

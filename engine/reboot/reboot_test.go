@@ -74,14 +74,14 @@ func machines(t *testing.T, text string) []Machine {
 func TestNext(t *testing.T) {
 	for _, test := range []struct{ name, machines, missing, want string }{
 		{"the first in turn begins", "m1 waiting, m2 waiting", "", "m1 to leaving"},
-		{"one at a time", "m1 waiting, m2 leaving units=web", "", "wait 15m0s: units have yet to leave it: web"},
+		{"one at a time", "m1 waiting, m2 leaving units=web", "", "wait 15m0s: units have not left it yet: web"},
 		{"it is told once its units have left", "m1 leaving, m2 waiting", "", "m1 to down"},
 		{"it comes back in another boot", "m1 down rebooted, m2 waiting", "", "m1 to back"},
-		{"the next one waits for its units", "m1 back rebooted unwell=a+b+c+d, m2 waiting", "", "wait 15m0s: it is back, but not well yet: a, b, c and 1 more"},
+		{"the next one waits for its units", "m1 back rebooted unwell=a+b+c+d, m2 waiting", "", "wait 15m0s: it is back, but not healthy yet: a, b, c and 1 more"},
 		{"then it is over", "m1 back rebooted, m2 waiting", "", "m1 is done"},
 		{"one that doesn't come back ends it", "m1 down missing long, m2 waiting", "m1", "m1 ends it: it did not come back, after 15m0s"},
 		{"after that nothing is done", "m1 down missing long failed", "m1", "nothing"},
-		{"so does one that stays up", "m1 down long, m2 waiting", "", "m1 ends it: it did not go down (clusterctl events says what holds it back), after 15m0s"},
+		{"so does one that stays up", "m1 down long, m2 waiting", "", "m1 ends it: it did not go down (clusterctl events shows what blocks the reboot), after 15m0s"},
 		{"until it does come back", "m1 down rebooted failed", "", "m1 is done"},
 		{"a reboot by hand counts", "m1 waiting rebooted, m2 waiting", "", "m1 is done"},
 		{"it is missing, but perhaps only its clusterd", "m1 leaving missing units=web", "m1", "wait 15m0s: it is missing"},

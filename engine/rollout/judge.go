@@ -57,7 +57,7 @@ func unhealthy(o *registry.Observed) string {
 // ended says that a unit's program ended, and how, if that is known.
 func ended(o *registry.Observed) string {
 	if o.Result == "" || o.Result == "success" {
-		return "it ended by itself"
+		return "it exited unexpectedly"
 	}
 	return "it ended by itself (" + o.Result + ")"
 }

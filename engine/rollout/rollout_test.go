@@ -153,7 +153,7 @@ func (try *trial) run() (fault string) {
 		fmt.Fprintf(&try.story, "%v %v: %v\n", try.now.Sub(start), try.Copies, next)
 		switch {
 		case next.Why != "" && !try.bad:
-			return "a good version was taken back"
+			return "a good version was rolled back"
 		case next.Why != "":
 			try.Back = true
 			for i := range try.Copies {

@@ -5,9 +5,9 @@ import "github.com/clusterd/clusterd/registry"
 // The server, and the cluster as a whole.
 var (
 	VersionCall = Call[None, Version]{Method: "GET", Path: "/version", Allow: ForViewers | ForMachines, Scope: EachMachine,
-		Summary: "What this clusterd is"}
+		Summary: "Version and identity of this clusterd"}
 	OpenAPICall = Call[None, None]{Method: "GET", Path: "/openapi.json", Allow: ForViewers | ForMachines, Scope: EachMachine, Media: MediaJSON,
-		Summary: "This description"}
+		Summary: "This OpenAPI description"}
 	MetricsCall = Call[None, None]{Method: "GET", Path: "/metrics", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
 		Summary: "Metrics for Prometheus"}
 	SnapshotCall = Call[None, None]{Method: "GET", Path: "/snapshot", Allow: ForViewers, Media: MediaBinary, Summary: "The cluster's state as a file"}
@@ -22,20 +22,20 @@ var (
 	UnitCall    = Call[None, Unit]{Method: "GET", Path: "/units/{unit}", Allow: ForViewers, Summary: "One unit"}
 	HistoryCall = Call[None, History]{Method: "GET", Path: "/units/{unit}/history", Allow: ForViewers, Summary: "A unit's versions"}
 	StatusCall  = Call[None, None]{Method: "GET", Path: "/units/{unit}/status", Query: "machine", Allow: ForViewers, Media: MediaText,
-		Summary: "What systemctl status says of a unit"}
+		Summary: "Output of systemctl status for a unit"}
 	UnitTextCall = Call[None, None]{Method: "GET", Path: "/units/{unit}/text", Query: "machine", Allow: ForViewers, Media: MediaText,
-		Summary: "A unit's file as a machine has it"}
+		Summary: "A unit's file as installed on a machine"}
 	MoveCall = Call[MoveRequest, Unit]{Method: "POST", Path: "/units/{unit}/move", Allow: ForOperators,
 		Summary: "Move a unit to a machine, once", Audit: registry.ChangeMove}
 	FileCall  = Call[None, None]{Method: "GET", Path: "/files/{hash}", Allow: ForViewers, Media: MediaText, Summary: "A unit file, byte for byte"}
 	WatchCall = Call[WatchRequest, Unit]{Method: "POST", Path: "/watch", Allow: ForViewers, Media: MediaLines,
-		Summary: "Units, and again whenever one changes; empty lines between"}
-	ExplainCall     = Call[ExplainRequest, Explanation]{Method: "POST", Path: "/explain", Allow: ForViewers, Summary: "What keeps a unit off each machine"}
-	UpdatesCall     = Call[None, Updates]{Method: "GET", Path: "/updates", Query: "name...", Allow: ForViewers, Summary: "Which images have newer ones"}
+		Summary: "Stream of units, sent again on each change, with empty lines between"}
+	ExplainCall     = Call[ExplainRequest, Explanation]{Method: "POST", Path: "/explain", Allow: ForViewers, Summary: "Why a unit does or doesn't fit each machine"}
+	UpdatesCall     = Call[None, Updates]{Method: "GET", Path: "/updates", Query: "name...", Allow: ForViewers, Summary: "Available image updates"}
 	LocalStatusCall = Call[None, None]{Method: "GET", Path: "/local/status/{unit}", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "What systemctl status says on this machine"}
+		Summary: "Output of systemctl status on this machine"}
 	LocalTextCall = Call[None, None]{Method: "GET", Path: "/local/text/{unit}", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "A unit's file as this machine has it"}
+		Summary: "A unit's file as installed on this machine"}
 	LocalNewestCall = Call[VerifyFile, ImageAnswer]{Method: "POST", Path: "/local/newest-image", Allow: ForOperators | ForControl, Scope: EachMachine,
 		Summary: "The newest images for a unit, as this machine finds them"}
 )
@@ -45,45 +45,45 @@ var (
 	ApplyCall = Call[Apply, Applied]{Method: "POST", Path: "/apply", Allow: ForOperators,
 		Summary: "Change units: submit, load, start, stop, destroy", Audit: "unit changed"}
 	ApplySinceCall = Call[Apply, Applied]{Method: "POST", Path: "/apply/{since}", Allow: ForOperators,
-		Summary: "The same, unless one of the units has changed after that revision of the registry", Audit: "unit changed"}
+		Summary: "Change units, unless one of them has changed after that revision of the registry", Audit: "unit changed"}
 	DryRunApplyCall = Call[Apply, DryRun]{Method: "POST", Path: "/dry-run/apply", Allow: ForViewers,
 		Summary: "Make all checks of POST /apply, and change nothing"}
 	DryRunApplySinceCall = Call[Apply, DryRun]{Method: "POST", Path: "/dry-run/apply/{since}", Allow: ForViewers,
-		Summary: "The same for POST /apply/{since}"}
+		Summary: "Make all checks of POST /apply/{since}, and change nothing"}
 	VerifyCall = Call[VerifyRequest, None]{Method: "POST", Path: "/verify", Allow: ForViewers, Media: MediaText,
-		Summary: "What a machine's systemd says of unit files"}
+		Summary: "Verify unit files with a machine's systemd"}
 	LocalVerifyCall = Call[VerifyRequest, None]{Method: "POST", Path: "/local/verify", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "What this machine's systemd says of unit files"}
+		Summary: "Verify unit files with this machine's systemd"}
 )
 
 // Programs and systemctl's verbs.
 var (
 	LookCall = Call[Order, None]{Method: "POST", Path: "/units/{unit}/look", Query: "machine", Allow: ForViewers, Media: MediaText,
-		Summary: "What systemctl shows of a unit"}
+		Summary: "Read a unit's properties or dependencies with systemctl"}
 	OrderCall = Call[Order, None]{Method: "POST", Path: "/units/{unit}/order", Query: "machine", Allow: ForOperators, Media: MediaText,
-		Summary: "One of systemctl's verbs for a unit", Audit: "order given to a unit"}
+		Summary: "Run a systemctl command on a unit", Audit: "order given to a unit"}
 	ExecCall = Call[Exec, None]{Method: "POST", Path: "/units/{unit}/exec", Query: "machine", Allow: ForOperators, Upgrade: ExecProtocol,
-		Summary: "Run a program beside a unit; the connection changes to " + ExecProtocol, Audit: "program run"}
+		Summary: "Run a program in a unit; the connection is upgraded to " + ExecProtocol, Audit: "program run"}
 	ExecOnCall = Call[Exec, None]{Method: "POST", Path: "/machines/{machine}/exec", Allow: ForOperators, Upgrade: ExecProtocol,
-		Summary: "Run a program on a machine; the connection changes to " + ExecProtocol, Audit: "program run"}
+		Summary: "Run a program on a machine; the connection is upgraded to " + ExecProtocol, Audit: "program run"}
 	LocalLookCall = Call[Order, None]{Method: "POST", Path: "/local/look/{unit}", Allow: ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "What systemctl shows on this machine"}
+		Summary: "Read a unit's properties or dependencies on this machine"}
 	LocalOrderCall = Call[Order, None]{Method: "POST", Path: "/local/order/{unit}", Allow: ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "One of systemctl's verbs on this machine"}
+		Summary: "Run a systemctl command on this machine"}
 	LocalExecOnCall = Call[Exec, None]{Method: "POST", Path: "/local/exec", Allow: ForControl, Scope: EachMachine, Upgrade: ExecProtocol,
-		Summary: "Run a program on this machine; the connection changes to " + ExecProtocol}
+		Summary: "Run a program on this machine; the connection is upgraded to " + ExecProtocol}
 	LocalExecCall = Call[Exec, None]{Method: "POST", Path: "/local/exec/{unit}", Allow: ForControl, Scope: EachMachine, Upgrade: ExecProtocol,
-		Summary: "Run a program beside a unit of this machine; the connection changes to " + ExecProtocol}
+		Summary: "Run a program in a unit of this machine; the connection is upgraded to " + ExecProtocol}
 )
 
 // Journals.
 var (
 	JournalCall = Call[None, None]{Method: "GET", Path: "/units/{unit}/journal", Query: "machine lines output since follow", Allow: ForViewers, Media: MediaText,
-		Summary: "What a unit said"}
+		Summary: "A unit's journal"}
 	ReadJournalCall = Call[JournalRequest, map[string]any]{Method: "POST", Path: "/journal", Allow: ForViewers, Media: MediaLines,
-		Summary: "Entries of all machines' journals, in the order of time"}
+		Summary: "Entries of all machines' journals, sorted by time"}
 	LocalJournalCall = Call[None, None]{Method: "GET", Path: "/local/journal/{unit}", Query: "lines output since follow", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "What a unit said on this machine"}
+		Summary: "A unit's journal on this machine"}
 	LocalEntriesCall = Call[JournalRequest, map[string]any]{Method: "POST", Path: "/local/journal", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaLines,
 		Summary: "Entries of this machine's journal"}
 )
@@ -91,7 +91,7 @@ var (
 // Names. Only the socket for names answers NamesAtCall, without asking who calls.
 var (
 	NamesCall = Call[NamesRequest, NamedUnits]{Method: "POST", Path: "/names", Allow: ForViewers | ForMachines, Media: MediaLines,
-		Summary: "Where the names of units lead"}
+		Summary: "The addresses of units' names"}
 	NamesAtCall = Call[None, NamedUnits]{Method: "GET", Path: "/names/{address}", Media: MediaLines}
 )
 
@@ -99,20 +99,20 @@ var (
 var (
 	MachinesCall      = Call[None, Machines]{Method: "GET", Path: "/machines", Query: "count", Allow: ForViewers, Summary: "Machines"}
 	RemoveMachineCall = Call[None, Removal]{Method: "DELETE", Path: "/machines/{machine}", Query: "force", Allow: ForAdmins,
-		Summary: "Take a machine out for good", Audit: "machine removed"}
+		Summary: "Remove a machine permanently", Audit: "machine removed"}
 	SetMachineCall = Call[SettingsChange, None]{Method: "PUT", Path: "/machines/{machine}/settings", Allow: ForOperators,
 		Summary: "Cordon or drain a machine, or change its metadata", Audit: "machine settings changed"}
 	MachineUnitsCall = Call[None, Units]{Method: "GET", Path: "/machines/{machine}/units", Allow: ForViewers, Summary: "The units of a machine"}
 	ConfirmDeadCall  = Call[None, None]{Method: "POST", Path: "/machines/{machine}/confirm-dead", Allow: ForOperators,
 		Summary: "Move the units of a missing machine at once", Audit: "machine confirmed dead"}
 	PromoteCall = Call[None, None]{Method: "POST", Path: "/machines/{machine}/promote", Allow: ForAdmins,
-		Summary: "Have a machine become a control machine", Audit: "machine promoted"}
+		Summary: "Promote a machine to control machine", Audit: "machine promoted"}
 	DemoteCall = Call[None, None]{Method: "POST", Path: "/machines/{machine}/demote", Allow: ForAdmins,
-		Summary: "Have another machine take a control machine's place", Audit: "machine demoted"}
+		Summary: "Replace a control machine with another machine", Audit: "machine demoted"}
 	RebootCall = Call[RebootRequest, None]{Method: "POST", Path: "/reboots", Allow: ForOperators,
 		Summary: "Reboot machines one after the other", Audit: "machine's reboot asked for"}
 	CancelRebootsCall = Call[None, None]{Method: "DELETE", Path: "/reboots", Allow: ForOperators,
-		Summary: "Forget the reboots that haven't begun", Audit: "machines' reboots cancelled"}
+		Summary: "Cancel the reboots that haven't begun", Audit: "machines' reboots cancelled"}
 	DryRunRebootCall = Call[RebootRequest, None]{Method: "POST", Path: "/dry-run/reboots", Allow: ForViewers,
 		Summary: "Make all checks of POST /reboots, and change nothing"}
 	UsageCall      = Call[None, []Usage]{Method: "GET", Path: "/usage", Allow: ForViewers, Summary: "CPU, memory and restarts, by machine and unit"}
@@ -136,28 +136,28 @@ var (
 	DataProblemsCall = Call[None, DataProblems]{Method: "GET", Path: "/data-problems", Query: "unit", Allow: ForViewers,
 		Summary: "Lost data, directories that stayed behind, and duplicate volumes"}
 	AcknowledgeDataCall = Call[DataAcknowledgement, DataProblems]{Method: "POST", Path: "/data-problems/acknowledge", Allow: ForOperators,
-		Summary: "Take problems off that list", Audit: "data problem acknowledged"}
+		Summary: "Acknowledge data problems", Audit: "data problem acknowledged"}
 	VolumesCall      = Call[None, Volumes]{Method: "GET", Path: "/volumes", Allow: ForViewers, Summary: "Named volumes"}
 	RemoveVolumeCall = Call[None, None]{Method: "DELETE", Path: "/volumes/{volume}", Query: "machine", Allow: ForOperators,
 		Summary: "Remove a volume", Audit: "volume removed"}
 	MoveVolumeCall = Call[VolumeMove, VolumeProgress]{Method: "POST", Path: "/volumes/{volume}/move", Allow: ForOperators,
-		Summary: "Copy a volume to another machine, and tell how far that is", Audit: "volume copied"}
+		Summary: "Copy a volume to another machine, and report the progress", Audit: "volume copied"}
 	PlanVolumeMoveCall = Call[VolumePlanRequest, VolumePlan]{Method: "POST", Path: "/volumes/{volume}/plan", Allow: ForOperators,
-		Summary: "Check a move, and say which units must stop"}
+		Summary: "Check a move, and list which units must stop"}
 	LocalRemoveVolumeCall = Call[None, None]{Method: "DELETE", Path: "/local/volumes/{volume}", Allow: ForOperators | ForControl, Scope: EachMachine,
 		Summary: "Remove this machine's volume", Audit: "volume removed here"}
 	LocalOfferVolumeCall = Call[VolumeOffer, None]{Method: "POST", Path: "/local/volumes/{volume}/offer", Allow: ForOperators | ForControl, Scope: EachMachine,
 		Summary: "Let another machine read a volume", Audit: "volume offered to a machine"}
 	LocalSurveyVolumeCall = Call[None, VolumeSurvey]{Method: "POST", Path: "/local/volumes/{volume}/survey", Allow: ForOperators | ForControl, Scope: EachMachine,
-		Summary: "What a copy of this machine's volume needs"}
+		Summary: "Requirements for a copy of this machine's volume"}
 	LocalVolumeRoomCall = Call[VolumeRoomRequest, VolumeRoom]{Method: "POST", Path: "/local/volumes/{volume}/room", Allow: ForOperators | ForControl, Scope: EachMachine,
-		Summary: "What this machine has for a copy of a volume"}
+		Summary: "This machine's capacity for a copy of a volume"}
 	LocalHaveVolumeCall = Call[VolumeHave, None]{Method: "POST", Path: "/local/volumes/{volume}/have", Allow: ForMachines, Scope: EachMachine,
-		Summary: "For machines: what they have of a volume that was offered"}
+		Summary: "For machines: resume the copy of an offered volume"}
 	LocalReadVolumeCall = Call[VolumeRead, None]{Method: "POST", Path: "/local/volumes/{volume}/read", Allow: ForMachines, Scope: EachMachine, Media: "application/x-tar",
 		Summary: "For machines: a volume that was offered"}
 	LocalTakeVolumeCall = Call[VolumeTake, VolumeProgress]{Method: "POST", Path: "/local/volumes/{volume}/take", Allow: ForOperators | ForControl, Scope: EachMachine,
-		Summary: "Copy a volume from another machine, and tell how far that is", Audit: "volume taken from a machine"}
+		Summary: "Copy a volume from another machine, and report the progress", Audit: "volume taken from a machine"}
 )
 
 // Tokens and certificates.
@@ -167,12 +167,12 @@ var (
 	JoinCall = Call[JoinRequest, Joined]{Method: "POST", Path: "/join", Allow: ForStrangers, Scope: ControlOnly,
 		Summary: "For machines: join with a token"}
 	RenewCall = Call[RenewRequest, Renewed]{Method: "POST", Path: "/renew", Allow: ForAdmins | ForMachines, Scope: ControlOnly,
-		Summary: "Have one's certificate renewed"}
+		Summary: "Renew the caller's certificate"}
 	ControlCredentialsCall = Call[ControlRequest, ControlCredentials]{Method: "POST", Path: "/control-credentials", Allow: ForMachines, Scope: ControlOnly,
 		Summary: "For machines that become control machines: their keys"}
 	OperatorsCall    = Call[None, Operators]{Method: "GET", Path: "/operators", Allow: ForViewers, Summary: "People and their certificates"}
 	NoteOperatorCall = Call[OperatorMade, None]{Method: "POST", Path: "/operators", Allow: ForAdmins,
-		Summary: "List a certificate that was made", Audit: "operator's certificate made"}
+		Summary: "Record a certificate that was issued", Audit: "operator's certificate made"}
 	RevokeOperatorCall = Call[None, Revocation]{Method: "DELETE", Path: "/operators/{operator}", Allow: ForAdmins,
 		Summary: "Revoke an operator's certificates", Audit: "operator revoked"}
 )

@@ -146,7 +146,7 @@ func (c *Client) Watch(ctx context.Context, names ...unit.Name) iter.Seq2[Unit, 
 					err = ctx.Err()
 				} else if listening.Err() != nil {
 					c.forgetAnswers()
-					err = NoAnswer("watch units: nothing was heard for %v; try again", c.SilenceMax)
+					err = NoAnswer("watch units: nothing was received for %v; try again", c.SilenceMax)
 				} else if end := trailerError(res); end != nil {
 					err = end
 				} else {

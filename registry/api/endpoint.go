@@ -81,7 +81,7 @@ func newEndpoint(name string, config *tls.Config) (endpoint, error) {
 			return endpoint{}, BadRequest("endpoint %s: no host and port; write it as https://host:7421", name)
 		}
 		if config == nil {
-			return endpoint{}, Refused("endpoint %s: no certificate to show there; give one with its key and the cluster's CA (clusterctl: --cert, --key and --ca), or use the unix socket of a machine", name)
+			return endpoint{}, Refused("endpoint %s: no client certificate; give one with its key and the cluster's CA (clusterctl: --cert, --key and --ca), or use the unix socket of a machine", name)
 		}
 		transport.TLSClientConfig = config.Clone()
 		return endpoint{name: name, base: "https://" + rest, http: &http.Client{Transport: transport}, answered: new(atomic.Bool), wait: probeWait}, nil
@@ -238,7 +238,7 @@ func (e endpoint) probe(ctx context.Context) error {
 		return nil
 	case limited.Err() != nil && ctx.Err() == nil:
 		return &Problem{ID: NotReached, Status: http.StatusServiceUnavailable, Exit: ExitNoAnswer, Err: errors.Join(errUnreached, err),
-			Message: fmt.Sprintf("no answer from %s in %v, though it takes connections; does its clusterd hang? systemctl status clusterd", e.name, e.wait)}
+			Message: fmt.Sprintf("no answer from %s in %v, though it accepts connections; does its clusterd hang? systemctl status clusterd", e.name, e.wait)}
 	}
 	return e.explain(err)
 }
@@ -310,7 +310,7 @@ func (e endpoint) explain(err error) error {
 		}
 	case errors.As(err, &alert), isRemoteAlert(err):
 		out = &Problem{Status: http.StatusForbidden, Exit: ExitRefused,
-			Message: fmt.Sprintf("connect to %s: the certificate shown was refused (%v); use one of this cluster", e.name, unwrapURL(err))}
+			Message: fmt.Sprintf("connect to %s: the client certificate was refused (%v); use a certificate of this cluster", e.name, unwrapURL(err))}
 	default:
 		out = &Problem{ID: NotReached, Status: http.StatusServiceUnavailable, Exit: ExitNoAnswer,
 			Message: fmt.Sprintf("no answer from %s: %v; is clusterd running%s? systemctl status clusterd", e.name, unwrapURL(err), e.there())}

@@ -198,7 +198,7 @@ func (c *Client) session(ctx context.Context, call Call[Exec, None], e Exec) (*S
 	conn, ok := res.Body.(io.ReadWriteCloser)
 	if !ok || res.StatusCode != http.StatusSwitchingProtocols {
 		res.Body.Close()
-		return nil, NoAnswer("%s: what answered can't pass a program's input and output on", call.Path)
+		return nil, NoAnswer("%s: the server can't forward a program's input and output", call.Path)
 	}
 	s := NewSession(conn, nil)
 	context.AfterFunc(ctx, func() { s.Close() })
@@ -239,7 +239,7 @@ func (s *Session) Play(stdin io.Reader, stdout, stderr io.Writer) (exit int, err
 			return end.Exit, nil
 		}
 		if err != nil {
-			return 0, fmt.Errorf("print what the program says: %w", err)
+			return 0, fmt.Errorf("print the program's output: %w", err)
 		}
 	}
 }
@@ -364,7 +364,7 @@ func (o Order) Looks() bool { return o.Verb == "show" || o.Verb == "list-depende
 // Check returns an error for an order that no machine would carry out.
 func (o Order) Check() error {
 	if !o.Looks() && !slices.Contains([]string{"kill", "reload", "reset-failed", "freeze", "thaw"}, o.Verb) {
-		return BadRequest("%q is not one of systemctl's verbs that can be passed on", o.Verb)
+		return BadRequest("%q is not a systemctl command that can be forwarded", o.Verb)
 	}
 	if len(o.Also) > 0 && o.Verb != "show" || len(o.Also) >= OrderUnitsMax {
 		return BadRequest("%s of %d units: only show takes several, and at most %d", o.Verb, len(o.Also)+1, OrderUnitsMax)

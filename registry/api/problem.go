@@ -141,22 +141,22 @@ type Kind struct {
 // for errors that have no ID of their own.
 func Kinds() []Kind {
 	return []Kind{
-		{"failed", ExitFailed, "it was tried, and failed", "look at what happened: clusterctl events", http.StatusInternalServerError},
-		{ChangedSince, ExitFailed, "a unit has changed since the revision of --if-revision", "look at it again, and give its new revision", http.StatusConflict},
+		{"failed", ExitFailed, "the operation failed", "see what happened: clusterctl events", http.StatusInternalServerError},
+		{ChangedSince, ExitFailed, "a unit has changed since the revision of --if-revision", "check the unit again, and give its new revision", http.StatusConflict},
 		{OtherText, ExitFailed, "the cluster has the unit with another text", "compare: clusterctl diff; then give --replace", http.StatusConflict},
-		{OlderClusterd, ExitFailed, "the clusterd that answered is too old for this", "upgrade the control machines first", http.StatusNotFound},
-		{"bad-input", ExitUsage, "a flag, an argument or a unit file is wrong; nothing was changed", "correct what the message names", http.StatusBadRequest},
-		{"not-found", ExitUnknown, "there is nothing of that name", "look at the list: clusterctl secret list, volume list", http.StatusNotFound},
-		{NoSuchUnit, ExitUnknown, "the cluster has no unit of that name", "look at the list: clusterctl list-unit-files", http.StatusNotFound},
-		{NoSuchMachine, ExitUnknown, "the cluster has no machine of that id or host name", "look at the list: clusterctl list-machines", http.StatusNotFound},
+		{OlderClusterd, ExitFailed, "the clusterd that answered is too old for this request", "upgrade the control machines first", http.StatusNotFound},
+		{"bad-input", ExitUsage, "a flag, an argument or a unit file is wrong; nothing was changed", "correct the mistake that the message names", http.StatusBadRequest},
+		{"not-found", ExitUnknown, "there is nothing of that name", "see the list: clusterctl secret list, volume list", http.StatusNotFound},
+		{NoSuchUnit, ExitUnknown, "the cluster has no unit of that name", "see the list: clusterctl list-unit-files", http.StatusNotFound},
+		{NoSuchMachine, ExitUnknown, "the cluster has no machine of that id or host name", "see the list: clusterctl list-machines", http.StatusNotFound},
 		{"not-active", ExitInactive, "the unit is not active, or on no machine", "see where it is, and why: clusterctl status UNIT", http.StatusConflict},
-		{"refused", ExitRefused, "you may not do this, or a rule of the cluster is against it", "use a certificate of the role that the message names", http.StatusForbidden},
-		{"no-machine-fits", ExitUnplaced, "no machine can take the unit", "see what is in the way: clusterctl explain UNIT", http.StatusConflict},
+		{"refused", ExitRefused, "you may not do this, or a rule of the cluster forbids it", "use a certificate of the role that the message names", http.StatusForbidden},
+		{"no-machine-fits", ExitUnplaced, "no machine can take the unit", "see the reasons: clusterctl explain UNIT", http.StatusConflict},
 		{"no-answer", ExitNoAnswer, "the registry or a machine did not answer", "try again, which is safe; most control machines must be up: clusterctl status", http.StatusServiceUnavailable},
-		{NotReached, ExitNoAnswer, "nobody answers at the endpoint", "look there: systemctl status clusterd; or name another with --endpoint", http.StatusServiceUnavailable},
-		{"went-back", ExitWentBack, "a new version failed, and the one before runs again", "see why: clusterctl history UNIT, clusterctl journal UNIT", http.StatusConflict},
-		{"timeout", ExitTimeout, "what was waited for did not come in time; it may still come", "look at it: clusterctl status UNIT; or give a longer --timeout", http.StatusServiceUnavailable},
-		{"interrupted", ExitCanceled, "you ended the command; what it had begun goes on", "look at it: clusterctl status UNIT", http.StatusServiceUnavailable},
+		{NotReached, ExitNoAnswer, "the endpoint does not answer", "check that machine: systemctl status clusterd; or name another endpoint with --endpoint", http.StatusServiceUnavailable},
+		{"went-back", ExitWentBack, "a new version failed, and the previous version runs again", "see why: clusterctl history UNIT, clusterctl journal UNIT", http.StatusConflict},
+		{"timeout", ExitTimeout, "the expected state was not reached in time; it may still be reached", "check the unit: clusterctl status UNIT; or give a longer --timeout", http.StatusServiceUnavailable},
+		{"interrupted", ExitCanceled, "you interrupted the command; the cluster continues the operation", "check the unit: clusterctl status UNIT", http.StatusServiceUnavailable},
 	}
 }
 

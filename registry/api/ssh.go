@@ -124,7 +124,7 @@ func (c *sshConn) readFirst(b []byte) (int, error) {
 		} else if err != nil {
 			return 0, err
 		} else if len(c.greeting) > greetingMax {
-			return 0, &sshError{said: "the shell there prints without end; have it print only where it is interactive"}
+			return 0, &sshError{said: "the remote shell prints too much output; make it print only in interactive sessions"}
 		}
 	}
 	n := copy(b, c.greeting)

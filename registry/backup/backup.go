@@ -95,7 +95,7 @@ func Open(r io.Reader, identities ...age.Identity) (Cluster, error) {
 	var none *age.NoIdentityMatchError
 	switch {
 	case errors.As(err, &none):
-		return Cluster{}, errors.New("this key or passphrase doesn't open it")
+		return Cluster{}, errors.New("this key or passphrase doesn't decrypt it")
 	case err != nil:
 		return Cluster{}, fmt.Errorf("it is not a backup of a cluster, or damaged: %w", err)
 	}

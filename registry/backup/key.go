@@ -15,7 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-var errWrongPassphrase = errors.New("the passphrase is not the key's")
+var errWrongPassphrase = errors.New("the passphrase doesn't match the key")
 
 // ParseKey reads a file with private keys that open backups: an ssh key, or age's keys.
 // passphrase is called if the file is encrypted, and its error is returned as it is.
@@ -64,7 +64,7 @@ func parseSSH(text []byte, passphrase func() (string, error)) (age.Identity, err
 	case *rsa.PrivateKey:
 		return agessh.NewRSAIdentity(key)
 	}
-	return nil, fmt.Errorf("a key of type %T opens no backup; name an ssh-ed25519 or ssh-rsa key", key)
+	return nil, fmt.Errorf("a key of type %T can't decrypt a backup; name an ssh-ed25519 or ssh-rsa key", key)
 }
 
 // parseEncryptedAge reads what age-keygen | age --passphrase wrote.

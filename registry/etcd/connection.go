@@ -69,8 +69,8 @@ func DialAs(endpoints []string, a Access) (*Connection, error) {
 	ctx, tries := withAttempts(context.Background())
 	conn, err := dial(ctx, endpoints, a)
 	if err == nil {
-		conn.fix += ", and that EtcdCA= and EtcdCert= are good"
-		conn.room = "have its administrator make room and run etcdctl alarm disarm: "
+		conn.fix += ", and that EtcdCA= and EtcdCert= are correct"
+		conn.room = "have its administrator free space and run etcdctl alarm disarm: "
 		return conn, nil
 	}
 	where := strings.Join(endpoints, ", ")
@@ -89,7 +89,7 @@ func dial(ctx context.Context, endpoints []string, a Access, more ...grpc.DialOp
 	for i, e := range endpoints {
 		unix := strings.HasPrefix(e, "unix:")
 		if secure == nil && !unix {
-			return nil, fmt.Errorf("dial etcd at %s: no certificate to show; without TLS only unix:PATH is taken", e)
+			return nil, fmt.Errorf("dial etcd at %s: no client certificate; without TLS only unix:PATH is accepted", e)
 		}
 		if urls[i] = e; !unix && !strings.Contains(e, "://") {
 			urls[i] = "https://" + e

@@ -49,7 +49,7 @@ func removeBroken(dir string, log *slog.Logger) {
 			continue
 		}
 		if err := os.Remove(filepath.Join(wal, e.Name())); err != nil {
-			log.Warn("what etcd left of a repair is not deleted", "error", err)
+			log.Warn("files left by an etcd repair not deleted", "error", err)
 		}
 	}
 }

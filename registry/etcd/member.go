@@ -233,7 +233,7 @@ func inProcess(server *etcdserver.EtcdServer) *Connection {
 		opsMax:    int(server.Cfg.MaxTxnOps),
 		where:     "the etcd member on this machine",
 		fix:       "a majority of the control machines must be up; see clusterctl list-machines",
-		room:      "control machines make room where there is some, else raise EtcdQuotaMiB= there: ",
+		room:      "control machines reclaim unused space, otherwise raise EtcdQuotaMiB= there: ",
 	}
 }
 

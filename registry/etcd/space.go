@@ -53,13 +53,13 @@ func (s Space) Notice() string {
 	}
 	switch {
 	case s.Full && s.Outside:
-		return fmt.Sprintf("etcd is full (%s): units run on, but nothing can be changed; %s, and then run etcdctl alarm disarm", room, fix)
+		return fmt.Sprintf("etcd is full (%s): units keep running, but nothing can be changed; %s, and then run etcdctl alarm disarm", room, fix)
 	case s.Full:
-		return fmt.Sprintf("etcd is full (%s): units run on, but nothing can be changed; room is made where there is some, else %s", room, fix)
+		return fmt.Sprintf("etcd is full (%s): units keep running, but nothing can be changed; unused space is reclaimed automatically, otherwise %s", room, fix)
 	case s.percent() >= spaceAlarm:
-		return fmt.Sprintf("%s are used; when all are, nothing can be changed: %s", room, fix)
+		return fmt.Sprintf("%s are used; when etcd is full, nothing can be changed: %s", room, fix)
 	case s.percent() >= spaceNotice:
-		return fmt.Sprintf("%s are used; before all are, %s", room, fix)
+		return fmt.Sprintf("%s are used; before etcd is full, %s", room, fix)
 	}
 	return ""
 }
@@ -145,7 +145,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		if now := fmt.Sprint(err); err == nil {
 			failed = ""
 		} else if now != failed && ctx.Err() == nil {
-			k.Log.Warn("nobody makes room in etcd", "error", err)
+			k.Log.Warn("space in etcd is not being reclaimed", "error", err)
 			failed = now
 		}
 		select {
@@ -194,9 +194,9 @@ func (k *Keeper) note(now Space) {
 	k.mu.Unlock()
 	switch {
 	case now.level() > before.level():
-		k.Log.Warn("etcd runs out of room", "notice", now.Notice(), "file_bytes", now.FileBytes, "live_bytes", now.LiveBytes, "quota_bytes", now.QuotaBytes)
+		k.Log.Warn("etcd is running out of space", "notice", now.Notice(), "file_bytes", now.FileBytes, "live_bytes", now.LiveBytes, "quota_bytes", now.QuotaBytes)
 	case now.level() < before.level():
-		k.Log.Info("etcd has more room again", "file_bytes", now.FileBytes, "quota_bytes", now.QuotaBytes)
+		k.Log.Info("etcd has more free space again", "file_bytes", now.FileBytes, "quota_bytes", now.QuotaBytes)
 	}
 }
 
@@ -235,7 +235,7 @@ func (k *Keeper) reopen(ctx context.Context) error {
 		if _, err := k.Connection.Client.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: alarm.MemberID, Alarm: alarm.Alarm}); err != nil {
 			return fmt.Errorf("let etcd be written to again: %w", err)
 		}
-		k.Log.Info("etcd has room again and may be written to", "member", alarm.MemberID)
+		k.Log.Info("etcd has free space again and accepts writes", "member", alarm.MemberID)
 	}
 	return nil
 }

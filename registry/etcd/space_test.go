@@ -130,11 +130,11 @@ func TestSpace_Notice(t *testing.T) {
 		want    string
 	}{
 		{59, false, false, ""},
-		{60, false, false, "60 % of etcd's 100 MiB are used; before all are, raise EtcdQuotaMiB= on"},
-		{80, false, false, "80 % of etcd's 100 MiB are used; when all are, nothing can be changed: raise EtcdQuotaMiB= on"},
-		{40, true, false, "etcd is full (40 % of etcd's 100 MiB): units run on, but nothing can be changed; room is made where there is some, else raise EtcdQuotaMiB= on"},
-		{80, false, true, "80 % of etcd's 100 MiB are used; when all are, nothing can be changed: have its administrator compact and defragment it, or raise its --quota-backend-bytes"},
-		{99, true, true, "etcd is full (99 % of etcd's 100 MiB): units run on, but nothing can be changed; have its administrator compact"},
+		{60, false, false, "60 % of etcd's 100 MiB are used; before etcd is full, raise EtcdQuotaMiB= on"},
+		{80, false, false, "80 % of etcd's 100 MiB are used; when etcd is full, nothing can be changed: raise EtcdQuotaMiB= on"},
+		{40, true, false, "etcd is full (40 % of etcd's 100 MiB): units keep running, but nothing can be changed; unused space is reclaimed automatically, otherwise raise EtcdQuotaMiB= on"},
+		{80, false, true, "80 % of etcd's 100 MiB are used; when etcd is full, nothing can be changed: have its administrator compact and defragment it, or raise its --quota-backend-bytes"},
+		{99, true, true, "etcd is full (99 % of etcd's 100 MiB): units keep running, but nothing can be changed; have its administrator compact"},
 	} {
 		s := etcd.Space{FileBytes: test.file << 20, QuotaBytes: 100 << 20, Full: test.full, Outside: test.outside}
 		if got := s.Notice(); !strings.HasPrefix(got, test.want) || (got == "") != (test.want == "") {

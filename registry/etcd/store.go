@@ -224,7 +224,7 @@ func (c call) failed(what string, err error) error {
 		return fmt.Errorf("%s: %w: %s: %s; %s", what, sentinel, c.conn.where, reason(err), c.conn.fix)
 	}
 	if sentinel == registry.ErrFull {
-		return fmt.Errorf("%s: %w: etcd's quota is used up; %sclusterctl list-machines tells more", what, sentinel, c.conn.room)
+		return fmt.Errorf("%s: %w: etcd's quota is used up; %sclusterctl list-machines shows details", what, sentinel, c.conn.room)
 	}
 	if sentinel == registry.ErrRemoved {
 		return fmt.Errorf("%s: %w", what, sentinel)

@@ -26,7 +26,7 @@ func Fetch(ctx context.Context, endpoint string) ([]Unit, error) {
 	at, err := url.Parse(endpoint)
 	local := err == nil && at.Scheme == "unix"
 	if err != nil || local && (at.Host != "" || at.Path == "") || !local && (at.Host == "" || at.Scheme != "http" && at.Scheme != "https") {
-		return nil, api.BadRequest("%s is not where a fleetd answers; write it as unix:///var/run/fleet.sock or http://10.0.0.1:49153", endpoint)
+		return nil, api.BadRequest("%s is not an address of fleetd's API; write it as unix:///var/run/fleet.sock or http://10.0.0.1:49153", endpoint)
 	}
 	client, base := &http.Client{Timeout: pageWait}, strings.TrimSuffix(endpoint, "/")
 	if local {

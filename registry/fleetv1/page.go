@@ -47,6 +47,6 @@ func pageBefore(query url.Values) (last string, err error) {
 		}
 		return last, nil
 	default:
-		return "", api.BadRequest("nextPageToken is given %d times; give the one of the answer before", len(tokens))
+		return "", api.BadRequest("nextPageToken is given %d times; give only the token from the previous answer", len(tokens))
 	}
 }

@@ -77,7 +77,7 @@ type Gate struct {
 // New makes a gate; Serve runs it.
 func New(c Config) (*Gate, error) {
 	if c.TLS == nil || c.TLS.ClientCAs == nil && c.TLS.VerifyConnection == nil {
-		return nil, errors.New("make gate: nothing to verify clients' certificates by")
+		return nil, errors.New("make gate: no CA to verify clients' certificates")
 	}
 	if c.Rights == nil {
 		c.Rights = MachineRights
@@ -193,7 +193,7 @@ func (g *Gate) rights(m registry.MachineID) absolute {
 func (g *Gate) admit(ctx context.Context) (context.Context, registry.MachineID, error) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return nil, "", status.Error(codes.Unauthenticated, etcd.RefusedMark+"a caller it knows nothing of")
+		return nil, "", status.Error(codes.Unauthenticated, etcd.RefusedMark+"an unknown caller")
 	}
 	secure, ok := p.AuthInfo.(credentials.TLSInfo)
 	if !ok {
@@ -274,7 +274,7 @@ type streams struct {
 }
 
 // errExpelled makes a client reconnect, to hear from Identify why it is refused.
-var errExpelled = status.Error(codes.Unavailable, "this machine is to identify itself again")
+var errExpelled = status.Error(codes.Unavailable, "this machine must authenticate again")
 
 // Expel ends the streams of a machine that Identify has begun to refuse.
 func (g *Gate) Expel(m registry.MachineID) {

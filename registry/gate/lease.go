@@ -150,7 +150,7 @@ func (s *leaseServer) LeaseGrant(ctx context.Context, r *etcdserverpb.LeaseGrant
 	if !s.gate.leases.note(resp.GetID(), m, resp.GetTTL()) {
 		revoke := &etcdserverpb.LeaseRevokeRequest{ID: resp.GetID()}
 		if _, err := s.gate.config.Backend.Lease.LeaseRevoke(onward(ctx), revoke); err != nil {
-			s.gate.config.Log.Debug("lease left to run out", "machine", m, "error", err)
+			s.gate.config.Log.Debug("lease not revoked; it will expire", "machine", m, "error", err)
 		}
 		return nil, status.Errorf(codes.ResourceExhausted, "%smachine %s more than %d leases at once", etcd.RefusedMark, m, leasesMax)
 	}

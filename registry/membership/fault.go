@@ -34,7 +34,7 @@ func FaultOf(why string, now time.Time) Fault {
 	case strings.Contains(why, "no space left on device"), strings.Contains(why, "disk quota exceeded"):
 		return Fault{Reason: DiskFull, Since: now, RoomBytes: grownRoom}
 	case strings.Contains(why, "tocommit"): // raft: the leader knows that this member had more entries
-		why = "its data was set back to an older state"
+		why = "its data was restored to an older state"
 	}
 	const whyMax = 200 // bytes; the journal has all of it
 	return Fault{Reason: strings.ToValidUTF8(why[:min(len(why), whyMax)], ""), Since: now, Unfit: true}

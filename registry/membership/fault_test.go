@@ -36,7 +36,7 @@ func TestWhatBecomesOfASickMember(t *testing.T) {
 		{"not on a full disk", Local{Answered: true, Record: learner}, 0, ReportNoRoom},
 		{"a voter never starts empty", Local{Answered: true, Record: voter, HasRoom: true}, 0, GiveUp},
 		{"not after any time", Local{Answered: true, Record: voter, HasRoom: true, Fault: givenUp}, time.Hour, Wait},
-		{"an outside etcd has no members here", Local{Answered: true, Record: &registry.Member{Promoted: true}, HasRoom: true}, 0, Wait},
+		{"an external etcd has no members here", Local{Answered: true, Record: &registry.Member{Promoted: true}, HasRoom: true}, 0, Wait},
 		{"one that doesn't start leaves its place", Local{Answered: true, Record: learner, HasRoom: true, Fault: unfit}, 0, Wait},
 		{"and isn't chosen again at once", Local{Answered: true, HasRoom: true, Fault: unfit}, 0, StayOrdinary},
 		{"but after a while", Local{Answered: true, HasRoom: true, Fault: unfit}, replaceLimit, ClearFault},

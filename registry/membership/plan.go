@@ -162,7 +162,7 @@ func (m members) mustGo(e Member) string {
 	case e.Learner && !c.Alive:
 		return "its machine died before it was a full member"
 	case c.Alive && c.Fault != "" && c.Lost == e.ID, e.Learner && !c.carries(e.ID):
-		return "its etcd member can't go on: " + c.Fault
+		return "its etcd member can't continue: " + c.Fault
 	case c.Choice == registry.Choice_DEMOTED && (e.Learner || !c.carries(e.ID) && len(m.able) > 0):
 		return c.unwanted()
 	}
@@ -196,7 +196,7 @@ func (m members) change() (Step, string) {
 	case unwanted && len(m.able) == 0 && !shrink:
 		return Step{}, fmt.Sprintf("no other machine can take the place of %s; add one first", weakest.Name())
 	case m.living < m.voters:
-		return Step{}, fmt.Sprintf("%d of %d etcd members are down: bring them back, or take them out with clusterctl machine demote or remove", m.voters-m.living, m.voters)
+		return Step{}, fmt.Sprintf("%d of %d etcd members are down: bring them back, or remove them with clusterctl machine demote or remove", m.voters-m.living, m.voters)
 	case shrink && unwanted:
 		return m.remove(weakest), weakest.unwanted()
 	case shrink:
@@ -251,7 +251,7 @@ const nowhere = "https://127.0.0.1:1"
 // an address twice: a member that is to get another's address waits until that one has moved,
 // and two that swap addresses go by way of nowhere.
 func (m members) move() (Step, string) {
-	const why = "its machine has another address"
+	const why = "its machine's address has changed"
 	owner, blocked := map[string]uint64{}, map[uint64]Step{}
 	for _, e := range m.all {
 		owner[e.PeerURL] = e.ID

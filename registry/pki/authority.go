@@ -76,7 +76,7 @@ func ParseAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 		return nil, fmt.Errorf("read authority: %w", err)
 	}
 	if !key.PublicKey.Equal(cert.PublicKey) {
-		return nil, errors.New("read authority: certificate and key don't belong together")
+		return nil, errors.New("read authority: certificate and key don't match")
 	}
 	return &Authority{Certificate: cert, key: key}, nil
 }

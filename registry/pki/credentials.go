@@ -77,7 +77,7 @@ func (c *Credentials) Certificate() *x509.Certificate { return c.current.Load().
 func (c *Credentials) Authority() *x509.Certificate { return c.current.Load().authority }
 
 // ErrForeign says that a certificate isn't of this cluster.
-var ErrForeign = errors.New("the certificate is not of this cluster")
+var ErrForeign = errors.New("the certificate doesn't belong to this cluster")
 
 // Verify returns whom a peer's certificate is about, if the authority issued it
 // for this cluster and it is valid now. Else the error says what is wrong, and
@@ -100,7 +100,7 @@ func (c *Credentials) Verify(peer *x509.Certificate) (Identity, error) {
 		return Identity{}, err
 	}
 	if id.Cluster != h.identity.Cluster {
-		return Identity{}, fmt.Errorf("%w: it is of cluster %s, this is %s", ErrForeign, id.Cluster, h.identity.Cluster)
+		return Identity{}, fmt.Errorf("%w: it belongs to cluster %s, not to %s", ErrForeign, id.Cluster, h.identity.Cluster)
 	}
 	return id, nil
 }
@@ -169,7 +169,7 @@ func (c *Credentials) ClientTLS(roles ...Role) *tls.Config {
 
 func (c *Credentials) verifyRole(state tls.ConnectionState, roles []Role) error {
 	if len(state.PeerCertificates) == 0 {
-		return errors.New("the peer shows no certificate")
+		return errors.New("the peer presented no certificate")
 	}
 	id, err := c.Verify(state.PeerCertificates[0])
 	if err != nil {
@@ -213,7 +213,7 @@ func JoinTLS(own tls.Certificate, pin string) *tls.Config {
 
 func verifyPinned(chain []*x509.Certificate, pin string, now time.Time) error {
 	if len(chain) < 2 || Pin(chain[len(chain)-1]) != pin {
-		return errors.New("the server's authority is not the one the token names; the token is of another cluster, or something stands in between")
+		return errors.New("the server's certificate authority doesn't match the token; the token belongs to another cluster, or the connection is being intercepted")
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(chain[len(chain)-1])

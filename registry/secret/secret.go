@@ -18,7 +18,7 @@ const Purpose = "clusterd secrets, AES-256-GCM, 1"
 
 // ErrUnreadable says that a text was not sealed with this key, for this name and
 // revision, or was changed since.
-var ErrUnreadable = errors.New("it can't be opened with this cluster's key")
+var ErrUnreadable = errors.New("it can't be decrypted with this cluster's key")
 
 // Box seals and opens. It is safe for concurrent use.
 type Box struct{ aead cipher.AEAD }

@@ -531,7 +531,7 @@ func TestClientSaysWhatIsWrong(t *testing.T) {
 	must(t, err)
 	foreign := credentialsOf(t, other, pki.Identity{Cluster: testCluster, Role: pki.Admin, Name: "ann"})
 	_, err = r.dial("https://"+r.tcp, foreign.ClientTLS()).Units(r.ctx)
-	if api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "not of this cluster") {
+	if api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "doesn't belong to this cluster") {
 		t.Errorf("another cluster's server: exit %d, %v", api.ExitCode(err), err)
 	}
 	ended, cancel := context.WithCancel(r.ctx)

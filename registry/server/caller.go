@@ -57,7 +57,7 @@ func callerOf(ctx context.Context) route.Caller {
 	if c, ok := ctx.Value(connectionKey{}).(*connection); ok {
 		return c.caller()
 	}
-	return route.Caller{Err: errors.New("it is not known who calls")}
+	return route.Caller{Err: errors.New("the caller is unknown")}
 }
 
 // tlsCaller reads the caller from the certificate, which the handshake asked
@@ -69,7 +69,7 @@ func tlsCaller(credentials *pki.Credentials, conn net.Conn) route.Caller {
 	}
 	certs := t.ConnectionState().PeerCertificates
 	if len(certs) == 0 {
-		return route.Caller{Err: errors.New("no certificate was shown")}
+		return route.Caller{Err: errors.New("no client certificate was presented")}
 	}
 	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // TCP's always has a port
 	id, err := credentials.Verify(certs[0])

@@ -25,7 +25,7 @@ func (r *rig) file(name unit.Name, src string, a api.Apply) string {
 
 func TestFilesAreChecked(t *testing.T) {
 	r := newRig(t)
-	const wayOn = "\nif systemd is to ignore that: --allow-unknown"
+	const wayOn = "\nto accept lines that systemd ignores: --allow-unknown"
 	unknown := "web.service:3: [Service] has no setting ExecStrat=; write ExecStart="
 	for _, tt := range []struct{ name, src, want, allowed string }{
 		{"a good one", sh, "", ""},
@@ -101,7 +101,7 @@ func TestFilesAreCheckedForTheMachinesTheyMayComeTo(t *testing.T) {
 		t.Errorf("a dead machine doesn't count: %s", got)
 	}
 	r.alive(machineB)
-	const came = "ProtectProc= came with systemd 247, and 245 ignores it; "
+	const came = "ProtectProc= was added in systemd 247, and version 245 ignores it; "
 	for _, tt := range []struct {
 		name, more, want string
 		allow            bool
@@ -109,7 +109,7 @@ func TestFilesAreCheckedForTheMachinesTheyMayComeTo(t *testing.T) {
 		{"one of two is too old", "", "two.service:3: beta runs systemd 245: " + came + "it will not be placed there; to have it ignored there: --allow-unknown", false},
 		{"and may ignore it", "", "two.service:3: beta runs systemd 245: " + came + "take it out, or run the unit where systemd is newer", true},
 		{"it may come to the old one only", "[X-Cluster]\nMachineID=beta\n", "exit 2: two.service:3: beta runs systemd 245: " + came +
-			"take it out, or run the unit where systemd is newer\nif systemd is to ignore that: --allow-unknown", false},
+			"take it out, or run the unit where systemd is newer\nto accept lines that systemd ignores: --allow-unknown", false},
 		{"it may come to the new one only", "[X-Cluster]\nMachineMetadata=systemd=252\n", "", false},
 	} {
 		if got := r.file("two.service", newer+"# "+tt.name+"\n"+tt.more, api.Apply{AllowUnknown: tt.allow}); got != tt.want {

@@ -142,7 +142,7 @@ func authorise(call *api.Spec, who route.Caller) error {
 	if call.Allow == api.ForStrangers {
 		return api.Refused("%s %s: refused to %s: it is for machines that aren't in the cluster yet", call.Method, call.Path, who)
 	}
-	return api.Refused("%s %s: refused to %s; it takes role %s", call.Method, call.Path, who, call.Allow)
+	return api.Refused("%s %s: refused to %s; it requires role %s", call.Method, call.Path, who, call.Allow)
 }
 
 // fail answers with an error, unless an answer has begun.

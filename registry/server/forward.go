@@ -53,9 +53,9 @@ func (f Forward) hasOperator() bool {
 func (s *Server) useControl() string {
 	endpoints := s.Forward.endpoints()
 	if len(endpoints) == 0 {
-		return "ask one, none is known here"
+		return "use a control machine, but none is known here"
 	}
-	return "ask one: https://" + strings.Join(endpoints, ", https://")
+	return "use a control machine: https://" + strings.Join(endpoints, ", https://")
 }
 
 // forward passes a call on with the operator's certificate, whose rights then apply, or
@@ -66,9 +66,9 @@ func (s *Server) forward(r *route.Request, reads bool) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && reads && s.Credentials != nil:
 		return s.forwardWith(s.Credentials, r, forWhom,
-			s.wantsOperator("control machines let nobody look from here without an operator's certificate (MachinesRead=no, or an older clusterd)"))
+			s.wantsOperator("control machines allow no read access from here without an operator's certificate (MachinesRead=no, or an older clusterd)"))
 	case errors.Is(err, fs.ErrNotExist):
-		return s.wantsOperator("this is not a control machine: without an operator's certificate it only looks")
+		return s.wantsOperator("this is not a control machine: without an operator's certificate access is read-only")
 	case err != nil:
 		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitRefused, Err: err, Message: err.Error()}
 	}

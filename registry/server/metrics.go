@@ -69,13 +69,13 @@ type clusterMetrics struct {
 
 func newClusterMetrics(s *Server) *clusterMetrics {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help+" Each control machine tells of the whole cluster.", labels, nil)
+		return prometheus.NewDesc(name, help+" Each control machine reports the whole cluster.", labels, nil)
 	}
 	return &clusterMetrics{
 		server:    s,
-		units:     desc("clusterd_units", "Units on machines, by systemd's ACTIVE state; unknown: the machine says nothing of it.", "state"),
-		unhealthy: desc("clusterd_units_unhealthy", "Units on machines whose own check says that they are unhealthy."),
-		pending:   desc("clusterd_units_pending", "Units that are not where they should be, by the rule that keeps most machines from them.", "rule"),
+		units:     desc("clusterd_units", "Units on machines, by systemd's ACTIVE state; unknown: the machine doesn't report the unit.", "state"),
+		unhealthy: desc("clusterd_units_unhealthy", "Units on machines whose health check fails."),
+		pending:   desc("clusterd_units_pending", "Units that are not where they should be, by the rule that excludes the most machines.", "rule"),
 		machines:  desc("clusterd_machines", "Machines, by the STATE of clusterctl list-machines.", "state"),
 		cordoned:  desc("clusterd_machines_cordoned", "Machines that take no more units, drained ones included."),
 	}
@@ -123,7 +123,7 @@ func (expiryMetrics) Describe(chan<- *prometheus.Desc) {}
 
 func (m expiryMetrics) Collect(to chan<- prometheus.Metric) {
 	own := prometheus.NewDesc("clusterd_certificate_expiry_timestamp_seconds",
-		"When a certificate expires: this machine's, its etcd member's, the cluster authority's, or the client's that asks.", []string{"certificate"}, nil)
+		"When a certificate expires: this machine's, its etcd member's, the cluster authority's, or the requesting client's.", []string{"certificate"}, nil)
 	for name, cert := range m.certificates() {
 		if cert != nil {
 			to <- prometheus.MustNewConstMetric(own, prometheus.GaugeValue, float64(cert.NotAfter.Unix()), name)
@@ -134,7 +134,7 @@ func (m expiryMetrics) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	people := prometheus.NewDesc("clusterd_operator_certificate_expiry_timestamp_seconds",
-		"When the last certificate of an operator expires, revoked ones left out. Each control machine tells of the whole cluster.", []string{"operator"}, nil)
+		"When the last certificate of an operator expires, revoked ones left out. Each control machine reports the whole cluster.", []string{"operator"}, nil)
 	for rec := range c.Copy.View().Range(registry.Prefix(registry.OperatorsPrefix)) {
 		record, err := registry.Decode[registry.Operator](rec)
 		if end := lastExpiryUnixMs(record); err == nil && end != 0 {

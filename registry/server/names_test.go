@@ -116,7 +116,7 @@ func TestOldNamesSaySo(t *testing.T) {
 			lines = append(lines, told(n))
 		}
 	}
-	if len(lines) != 1 || api.ExitCode(last) != api.ExitNoAnswer || !strings.Contains(last.Error(), "this is how things were") {
+	if len(lines) != 1 || api.ExitCode(last) != api.ExitNoAnswer || !strings.Contains(last.Error(), "this is the state of") {
 		t.Errorf("told %q, and then %v", lines, last)
 	}
 }

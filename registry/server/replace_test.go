@@ -22,7 +22,7 @@ func TestATokenReplacesOneSilentMachine(t *testing.T) {
 			t.Errorf("%s: want %q, got %v", request.Hostname, words, err)
 		}
 	}
-	refused(api.JoinRequest{Machine: machineA, Hostname: "alpha"}, "only a silent machine is replaced")
+	refused(api.JoinRequest{Machine: machineA, Hostname: "alpha"}, "only an unresponsive machine can be replaced")
 	r.put(registry.MachineKey(machineC), &registry.Machine{Hostname: "gamma", Address: "10.0.0.3"})
 	r.put(registry.AwayKey(machineC), &registry.Away{SinceUnixMs: time.Now().UnixMilli()})
 	refused(api.JoinRequest{Machine: machineC, Hostname: "gamma"}, "gamma is away at another address")
@@ -32,7 +32,7 @@ func TestATokenReplacesOneSilentMachine(t *testing.T) {
 	r.reconfigure()
 	r.put(registry.MemberKey(machineA), &registry.Member{EtcdId: 6, Promoted: true})
 	r.put(registry.MemberKey(machineB), &registry.Member{EtcdId: 7})
-	refused(api.JoinRequest{Machine: machineB, Hostname: "beta"}, "is still being taken out")
+	refused(api.JoinRequest{Machine: machineB, Hostname: "beta"}, "is still being removed from etcd")
 	refused(api.JoinRequest{Machine: machineC, Hostname: "gamma"}, "has replaced a machine already")
 
 	r.write(registry.Op{Delete: registry.Single(registry.MemberKey(machineB))})

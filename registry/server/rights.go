@@ -118,11 +118,11 @@ func (s *Server) trackCall(r *http.Request, who route.Caller, asViewer bool) (_ 
 }
 
 func revokedError(who route.Caller) error {
-	return api.Refused("refused: the certificate of %s was revoked; ask those who operate the cluster for another one", who.ID.Name)
+	return api.Refused("refused: the certificate of %s was revoked; ask an admin of the cluster for another one", who.ID.Name)
 }
 
 func expiredError(who route.Caller) error {
-	return api.Refused("refused: the certificate of %s ended on %s; have another one made on a control machine: clusterd operator %s",
+	return api.Refused("refused: the certificate of %s expired on %s; have another one made on a control machine: clusterd operator %s",
 		who.ID.Name, who.Cert.NotAfter.UTC().Format(time.DateTime), who.ID.Name)
 }
 
@@ -325,7 +325,7 @@ func (s *Server) copyRemovals(ctx context.Context, c *binding, view registry.Vie
 			[]registry.Guard{{Key: mark.Key, Modified: mark.Modified}, {Key: registry.FormerKey(m), Modified: former.Modified}},
 			[]registry.Op{{Key: registry.FormerKey(m), Value: mark.Value, Lease: mark.Lease}})
 		if err != nil && !errors.Is(err, registry.ErrGuard) { // a failed guard is a change, which brings us here again
-			s.Log.Warn("ordinary machines are not told yet that a machine was removed", "machine", m, "error", err)
+			s.Log.Warn("ordinary machines are not notified yet that a machine was removed", "machine", m, "error", err)
 			return false
 		}
 	}

@@ -72,7 +72,7 @@ func TestSecretMakesNewVersions(t *testing.T) {
 		t.Errorf("listed as %q, want %q", text, want)
 	}
 	for name, want := range map[string]string{
-		"db":   "exit 5: secret db: early.service, late.service name it; change or destroy what names it first",
+		"db":   "exit 5: secret db: early.service, late.service name it; change or destroy those units first",
 		"free": "", "gone": "exit 4: secret gone: there is none; see clusterctl secret list",
 	} {
 		got := ""
@@ -145,9 +145,9 @@ func TestOnlyTheMachineOfAUnitGetsItsSecrets(t *testing.T) {
 		{"in the revision that it has there", map[string]uint64{"db": 1}, registry.Target_LAUNCHED, pki.Machine, machineB, "db 1 older"},
 		{"another machine", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Machine, machineC, "exit 5: secrets of web.service: it is not assigned to machine cccccccc..."},
 		{"another control machine", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Control, machineC, "exit 5: secrets of web.service: it is not assigned to machine cccccccc..."},
-		{"once it is to go", map[string]uint64{"db": 2}, registry.Target_GONE, pki.Machine, machineB, "exit 5: secrets of web.service: it is to be gone from machine bbbbbbbb..."},
+		{"once it is to go", map[string]uint64{"db": 2}, registry.Target_GONE, pki.Machine, machineB, "exit 5: secrets of web.service: it is being removed from machine bbbbbbbb..."},
 		{"what its file doesn't name", map[string]uint64{"other": 1}, registry.Target_LAUNCHED, pki.Machine, machineB, "exit 5: secrets of web.service: its file doesn't name other"},
-		{"an operator", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Admin, "ann", "exit 5: POST /unit-secrets: refused to ann with role admin; it takes role machine or control"},
+		{"an operator", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Admin, "ann", "exit 5: POST /unit-secrets: refused to ann with role admin; it requires role machine or control"},
 	} {
 		assign(step.secrets, step.target)
 		if got := ask(step.role, step.machine); got != step.want {

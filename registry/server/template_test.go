@@ -79,7 +79,7 @@ func TestRestartKeepsWhatCameBack(t *testing.T) {
 	}
 	back := r.unit("web@1.service") // as the engine does it
 	registry.AddVersion(back, registry.Versions(back)[1])
-	back.History[1].Failed = "it ended by itself"
+	back.History[1].Failed = "it exited unexpectedly"
 	back.Generation++
 	r.put(registry.UnitKey("web@1.service"), back)
 	applied, err := r.client.Apply(r.ctx, api.Apply{Changes: []api.Change{{Name: "web@1.service", Restart: true}}})

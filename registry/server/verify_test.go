@@ -106,7 +106,7 @@ func TestMachineThatCannotLook(t *testing.T) {
 	r := newRig(t)
 	r.runs(machineB, "beta", "255.4-1ubuntu8") // nothing answers there
 	got := r.file("a.service", sh+"# Objectionable\n", api.Apply{})
-	if !strings.HasPrefix(got, "systemd has not looked at the files yet, and will before the units start: machine ") {
+	if !strings.HasPrefix(got, "systemd has not checked the files yet, and will before the units start: machine ") {
 		t.Errorf("got %s", got)
 	}
 	if u := r.unit("a.service"); u.VerifiedBy != "" {

@@ -11,7 +11,7 @@ import (
 // otherwise a file and the oldest systemd that supports it.
 func (p *Snapshot) Explain(in api.ExplainRequest, ask func(file []byte, systemd int) (api.Explanation, error)) (e api.Explanation, err error) {
 	if full, err := unit.ParseName(string(in.Unit)); err != nil || full != in.Unit {
-		return e, api.BadRequest("explain: unit name %q is not a full one, such as web.service", in.Unit)
+		return e, api.BadRequest("explain: unit name %q is not a full name, such as web.service", in.Unit)
 	}
 	if in.Unit.IsTemplate() {
 		return e, api.BadRequest("explain: %s is a template; name an instance, such as %s", in.Unit, in.Unit.InstanceOf("1"))

@@ -96,7 +96,7 @@ func (p *Snapshot) describeVerdict(m registry.MachineID, v Verdict, away *regist
 		}
 		return api.StateAlive, ""
 	case Silent:
-		return api.StateSilent, "its lease ran out"
+		return api.StateSilent, "its lease expired"
 	case Leaving:
 		if away.GetShutdown() {
 			return api.StateAway, "shutting down since " + clock(v.Since)
@@ -113,7 +113,7 @@ func (p *Snapshot) describeVerdict(m registry.MachineID, v Verdict, away *regist
 	case Confirmed:
 		return api.StateDead, away.GetConfirmedBy() + " confirmed it"
 	}
-	return api.StateDead, "it keeps no lease"
+	return api.StateDead, "it has no lease"
 }
 
 // drained says whether units are to leave a machine that is away: an operator said so, or

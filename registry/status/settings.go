@@ -77,7 +77,7 @@ func checkMetadata(machine registry.MachineID, change api.SettingsChange) error 
 		case key == "hostname":
 			return api.BadRequest("set machine %s: the metadata hostname is its own, and can't be changed", machine.Short())
 		case registry.IsFact(key):
-			return api.BadRequest("set machine %s: %s is a fact that the machine finds out, and can't be changed", machine.Short(), key)
+			return api.BadRequest("set machine %s: %s is detected by the machine, and can't be changed", machine.Short(), key)
 		case key == "" || len(key) > metadataKeyMax || strings.ContainsFunc(key, notInKey):
 			return api.BadRequest("set machine %s: %q can't be a key of metadata; give up to %d characters, without spaces and =<>!,", machine.Short(), key, metadataKeyMax)
 		case said[key]:
@@ -91,7 +91,7 @@ func checkMetadata(machine registry.MachineID, change api.SettingsChange) error 
 			return err
 		}
 		if value == "" || len(value) > metadataValueMax || strings.ContainsFunc(value, isControl) {
-			return api.BadRequest("set machine %s: %s=%q: a value has 1 to %d printable characters; to take the key away: clusterctl machine unset", machine.Short(), key, value, metadataValueMax)
+			return api.BadRequest("set machine %s: %s=%q: a value has 1 to %d printable characters; to remove the key: clusterctl machine unset", machine.Short(), key, value, metadataValueMax)
 		}
 	}
 	for _, keys := range [][]string{change.Unset, change.Reset} {

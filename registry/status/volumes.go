@@ -92,13 +92,13 @@ func (p *Snapshot) FindVolume(name, machine string, but registry.MachineID) (api
 	if but != "" { // the target of a move
 		flag = "--from"
 	}
-	return api.Volume{}, api.BadRequest("volume %s is on several machines: %s; say which one is meant with %s MACHINE", name, strings.Join(names, ", "), flag)
+	return api.Volume{}, api.BadRequest("volume %s is on several machines: %s; choose one with %s MACHINE", name, strings.Join(names, ", "), flag)
 }
 
 // Reachable returns an error if a volume's machine can't be asked.
 func (p *Snapshot) Reachable(v api.Volume) error {
 	if info := p.Machine(v.Machine); !info.Reachable() {
-		return api.Conflict("volume %s: it is on %s, which is %s; it can be reached once that is back", v.Name, v.Called(), info.State)
+		return api.Conflict("volume %s: it is on %s, which is %s; it can be reached once that machine is back", v.Name, v.Called(), info.State)
 	}
 	return nil
 }

@@ -102,7 +102,7 @@ func (p *Snapshot) planUnit(add api.Addition, files map[unit.Hash][]byte) (api.F
 	}
 	src, ok := files[add.File]
 	if !ok || unit.HashOf(src) != add.File {
-		return to, api.BadRequest("simulate: the bytes of %s's file %s did not come along; send it again", add.Unit, add.File.Short())
+		return to, api.BadRequest("simulate: the content of %s's file %s is missing from the request; send it again", add.Unit, add.File.Short())
 	}
 	parsed, err := unit.Parse(string(add.Unit), src)
 	if err != nil {

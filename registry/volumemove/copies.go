@@ -26,13 +26,13 @@ func CheckCopies(copies []Copy, target string, dropAttributes bool) (notes []str
 		}
 		if c.Room == nil {
 			if survey.NeedsFormat2 != "" {
-				return nil, api.Conflict("volume %s: %s, which the older clusterd of %s can't take; upgrade that first", name, survey.NeedsFormat2, target)
+				return nil, api.Conflict("volume %s: %s, which the older clusterd of %s can't receive; upgrade that machine first", name, survey.NeedsFormat2, target)
 			}
-			notes = append(notes, fmt.Sprintf("%s has an older clusterd: its room for %s is not checked, and sockets, the times of links and attributes that its disk doesn't support are left out", target, name))
+			notes = append(notes, fmt.Sprintf("%s has an older clusterd: its free space for %s is not checked, and sockets, the times of links and attributes that its disk doesn't support are left out", target, name))
 			continue
 		}
 		for _, kind := range c.Room.Unsupported {
-			lost := fmt.Sprintf("volume %s: the disk of %s can't keep the attributes %s, as of the file %s", name, target, kind, survey.Attributes[kind])
+			lost := fmt.Sprintf("volume %s: the disk of %s can't store the attributes %s, for example of the file %s", name, target, kind, survey.Attributes[kind])
 			if !dropAttributes {
 				return nil, api.Conflict("%s; %s", lost, api.DropAttributesAdvice)
 			}
@@ -41,12 +41,12 @@ func CheckCopies(copies []Copy, target string, dropAttributes bool) (notes []str
 		names = append(names, name)
 		bytes += max(0, survey.DiskBytes-c.Room.ArrivedBytes)
 		files += max(0, survey.Files-c.Room.ArrivedFiles)
-		const advice = "make room there, or choose another machine"
+		const advice = "free disk space there, or choose another machine"
 		if free := c.Room.FreeBytes; free >= 0 && bytes > free {
-			return nil, api.Conflict("%s has no room for %s: %d MiB are needed, and %d MiB are available; %s", target, list(names), (bytes+1<<20-1)>>20, free>>20, advice)
+			return nil, api.Conflict("%s has too little space for %s: %d MiB are needed, and %d MiB are available; %s", target, list(names), (bytes+1<<20-1)>>20, free>>20, advice)
 		}
 		if free := c.Room.FreeFiles; free >= 0 && files > free {
-			return nil, api.Conflict("%s has no room for %s: %d inodes are needed, and %d are available; %s", target, list(names), files, free, advice)
+			return nil, api.Conflict("%s has too little space for %s: %d inodes are needed, and %d are available; %s", target, list(names), files, free, advice)
 		}
 	}
 	return notes, nil
@@ -66,5 +66,5 @@ func DuplicateAdvice(source, target api.Volume, inUse func(api.Volume) bool) str
 	case replaces(target, source):
 		return fmt.Sprintf("the copy on %s is the newer one; if an earlier move brought it there, only the older one is left to remove: clusterctl volume rm %s --machine %s", target.Called(), source.Name, source.Called())
 	}
-	return "either copy may have the newest data; look into both before you remove one; see clusterctl volume list"
+	return "either copy may have the newest data; inspect both before you remove one; see clusterctl volume list"
 }

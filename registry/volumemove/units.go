@@ -64,7 +64,7 @@ func PlanUnits(p *status.Snapshot, volumes []api.Volume, to registry.MachineID, 
 			switch {
 			case unit.MakesVolume(c.Name):
 			case c.busy() && (c.job || !c.launched): // starting it again would repeat its work, or is not ours to do
-				return nil, api.Conflict("volume %s: %s is working with it on %s; wait until that has finished, or stop it first: clusterctl stop %[2]s", v.Name, c.Name, v.Called())
+				return nil, api.Conflict("volume %s: %s is using it on %s; wait until that has finished, or stop it first: clusterctl stop %[2]s", v.Name, c.Name, v.Called())
 			default:
 				stopping[c.Name] = true
 			}
@@ -94,7 +94,7 @@ func (u *Units) checkIdle(v api.Volume) error {
 		}
 	}
 	if len(busy) > 0 {
-		return api.Conflict("volume %s: %s runs with it on %s; stop that first: clusterctl stop %s", v.Name, list(busy), v.Called(), words(busy))
+		return api.Conflict("volume %s: %s is using it on %s; stop that unit first: clusterctl stop %s", v.Name, list(busy), v.Called(), words(busy))
 	}
 	return nil
 }
@@ -222,7 +222,7 @@ func (u *Units) checkOtherVolumes() error {
 	switch to := Called(u.p, u.to); {
 	case first == nil:
 	case first.inService():
-		return unplaceable("%s would be parted from its other volumes; move them together: clusterctl volume move %s %s --stop", first.Name, words(names), to)
+		return unplaceable("%s would be separated from its other volumes; move them together: clusterctl volume move %s %s --stop", first.Name, words(names), to)
 	default:
 		u.note("%s has other volumes, which stay behind; to move them too: clusterctl volume move %s %s", first.Name, words(names[moving:]), to)
 	}

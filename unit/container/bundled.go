@@ -78,11 +78,11 @@ func BundledFiles(name unit.Name, f *unit.File) []BundledFile {
 func expandPath(name unit.Name, file string) (expanded, what, fix string) {
 	expanded, err := name.Expand(file)
 	if err != nil {
-		return "", "lies beside the unit file, and " + err.Error(), "name the file, or write the whole path on the machine"
+		return "", "is next to the unit file, and " + err.Error(), "name the file, or write the absolute path on the machine"
 	}
 	if name.IsTemplate() {
 		if other, _ := name.InstanceOf("other").Expand(file); other != expanded {
-			return "", "lies beside the unit file and depends on the instance, but all instances get the template's files", "name each instance's file in a drop-in of that instance, or write the whole path on the machine"
+			return "", "is next to the unit file and depends on the instance, but all instances get the template's files", "name each instance's file in a drop-in of that instance, or write the absolute path on the machine"
 		}
 	}
 	return expanded, "", ""
@@ -102,18 +102,18 @@ func (r *renderer) onMachine(v unit.Value, key, file string) (string, bool) {
 	switch {
 	case what != "":
 	case strings.Contains(file, "$"):
-		what, fix = "lies beside the unit file, and what stands for $ is known on a machine only", "name the file, or write the whole path on the machine"
+		what, fix = "is next to the unit file, and the value of its $ variable is only known on a machine", "name the file, or write the absolute path on the machine"
 	case file == "" || !fs.ValidPath(clean):
-		what, fix = "is not in the directory of the unit file", "put it there, or write the whole path on the machine"
+		what, fix = "is not in the directory of the unit file", "put it there, or write the absolute path on the machine"
 	default:
 		r.bundled = append(r.bundled, BundledFile{Path: clean, Line: v.Line, Optional: open, Use: useOf(key)})
 		if _, files := bundle.Cut(r.f.Bytes()); slices.ContainsFunc(files, func(f bundle.File) bool { return f.Path == clean }) {
 			return literal(path.Join(bundle.DirOf(r.f.Hash()), clean)), true
 		}
-		what, fix = "did not come along with the unit file", "submit it with clusterctl from a directory that has both, or write the whole path on the machine"
+		what, fix = "was not bundled with the unit file", "submit it with clusterctl from a directory that has both, or write the absolute path on the machine"
 	}
 	if open {
-		r.note(v.Line, key+"="+clip(file)+" is read on the machine, from the service's working directory", "put the file beside the unit file and begin its path with ./, or write the whole path on the machine")
+		r.note(v.Line, key+"="+clip(file)+" is read on the machine, from the service's working directory", "put the file next to the unit file and begin its path with ./, or write the absolute path on the machine")
 		return file, true
 	}
 	r.fail(v.Line, key+"="+clip(file)+" "+what, fix)
@@ -125,7 +125,7 @@ func (r *renderer) onMachine(v unit.Value, key, file string) (string, bool) {
 func (r *renderer) bound(v unit.Value, key string, volume run.Volume) (source string, came, ok bool) {
 	source, ok = r.onMachine(v, key, volume.Source)
 	if came = ok && source != volume.Source; came && !volume.ReadOnly {
-		r.note(v.Line, key+"="+clip(volume.Source)+" can only be read in the container, as it comes with the unit", "say so with ro; what a program writes belongs in a volume: Volume=NAME:"+volume.Target)
+		r.note(v.Line, key+"="+clip(volume.Source)+" can only be read in the container, as it is bundled with the unit", "add the option ro; data that a program writes belongs in a volume: Volume=NAME:"+volume.Target)
 	}
 	return source, came, ok
 }

@@ -16,7 +16,7 @@ func (r *renderer) container() {
 	}
 	typ, typed := r.f.Last("Service", "Type")
 	if typed && !slices.Contains([]string{"notify", "oneshot", "simple", "exec"}, typ.Text) {
-		r.fail(typ.Line, "Type="+clip(typ.Text)+" does not go with [Container]", "leave Type= out, or use notify or oneshot")
+		r.fail(typ.Line, "Type="+clip(typ.Text)+" can't be combined with [Container]", "leave Type= out, or use notify or oneshot")
 	}
 	settings := [][2]string{{"Type", "notify"}, {"NotifyAccess", "main"}, {"KillMode", "mixed"}, {"SyslogIdentifier", "%N"}}
 	if typ.Text == "oneshot" { // systemd stops it by a signal alone: nsrun stays, and does the rest
@@ -81,7 +81,7 @@ func (r *renderer) twice(keys ...string) {
 			continue
 		}
 		if before, ok := first[key]; ok {
-			r.note(l.first, fmt.Sprintf("%s= takes the place of the one in line %d", key, before), "keep one of them")
+			r.note(l.first, fmt.Sprintf("%s= overrides the one in line %d", key, before), "keep one of them")
 		}
 		first[key] = l.first
 	}

@@ -100,7 +100,7 @@ func (c *converter) set(section, key, value string) {
 func (c *converter) key(flag, key, value string) {
 	quoted, err := bareQuote(literal(value))
 	if err != nil {
-		c.refuse(flag, err.Error(), "a unit has no place for it")
+		c.refuse(flag, err.Error(), "it has no equivalent in a unit")
 		return
 	}
 	c.set(Section, key, quoted)

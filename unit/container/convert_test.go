@@ -73,7 +73,7 @@ CPUQuota=150%
 			name:  "another container's name and files",
 			line:  "docker run --link db:store --volumes-from=db:ro --ipc=host -P --add-host=a=10.0.0.1 -v /data --replace web",
 			want:  "[Unit]\nDescription=web\nAfter=db.service\n\n[Container]\nImage=web\nPodmanArgs=--link=db:store\nPodmanArgs=--volumes-from=db:ro\nPodmanArgs=--ipc=host\nPodmanArgs=--publish-all\nAddHost=a=10.0.0.1\nVolume=/data\n\n[X-Cluster]\nMachineOf=db.service\n",
-			notes: "--link db:store needs db first, on the same machine: After= and MachineOf= name db.service; if its unit is called otherwise, write that",
+			notes: "--link db:store needs db first, on the same machine: After= and MachineOf= name db.service; if its unit has another name, use that name",
 		},
 		{
 			name: "limits of disks",

@@ -15,11 +15,11 @@ func (c *converter) flag(g run.Given) {
 	f := run.Find(strings.TrimLeft(g.As, "-"))
 	switch {
 	case f == nil:
-		fix := "take it out, and see podman-systemd.unit(5) for what [Container] has"
+		fix := "take it out, and see podman-systemd.unit(5) for the keys of [Container]"
 		if best := suggest.Word(g.Name, run.Names()); best != "" {
 			fix = "did you mean --" + best + "?"
 		}
-		c.refuse(g.As, "no flag of "+c.tool+" run's that is known here", fix)
+		c.refuse(g.As, "not a known flag of "+c.tool+" run", fix)
 	case f.Value != "" && !g.Has && (f.Name != "rootfs" || c.tool == "nsrun"):
 		c.refuse(g.As, "its value is missing", "write it after the flag")
 	case c.own(f, g):
@@ -122,7 +122,7 @@ func (c *converter) after(g run.Given, container string) {
 	}
 	if after := (setting{"Unit", "After", string(name)}); !slices.Contains(c.settings, after) {
 		c.settings = append(c.settings, after, setting{"X-Cluster", "MachineOf", string(name)})
-		c.notes = append(c.notes, g.As+" "+g.Value+" needs "+container+" first, on the same machine: After= and MachineOf= name "+string(name)+"; if its unit is called otherwise, write that")
+		c.notes = append(c.notes, g.As+" "+g.Value+" needs "+container+" first, on the same machine: After= and MachineOf= name "+string(name)+"; if its unit has another name, use that name")
 	}
 }
 

@@ -24,7 +24,7 @@ func TestHealthKeys(t *testing.T) {
 		{keys: "HealthInterval=${EVERY}", want: "--health-interval=${EVERY}"},
 		{keys: "HealthInterval=often", err: `HealthInterval=often: "often" is not a duration; write 5s or 1m30s`},
 		{keys: `HealthCmd=["curl", -f]`, err: `HealthCmd="[\"curl\", -f]": not a list that can be read; write ["program", "argument"]`},
-		{keys: "HealthOnFailure=reboot", err: "HealthOnFailure=reboot: there are none, kill, restart and stop; see HealthOnFailure= in podman-systemd.unit(5)"},
+		{keys: "HealthOnFailure=reboot", err: "HealthOnFailure=reboot: use none, kill, restart or stop; see HealthOnFailure= in podman-systemd.unit(5)"},
 		{keys: "HealthCmd=none\nNotify=healthy", err: "Notify=healthy waits for a health check, and there is none: HealthCmd=none; drop one of the two lines"},
 	} {
 		r, err := render(t, "a.service", "[Container]\nImage=image\n"+tt.keys+"\n")

@@ -85,7 +85,7 @@ func keys() map[string]key {
 	}
 	maps.Copy(all, serviceKeys())
 	all["ServiceName"] = serviceName()
-	ids := leftOut("it has ids of its own anyway, and what it writes into a volume belongs to the same user and group there as in the container")
+	ids := leftOut("the container always has its own ids, and the files it writes into a volume belong to the same user and group there as in the container")
 	for _, name := range strings.Fields("UIDMap GIDMap SubUIDMap SubGIDMap RemapUid RemapGid RemapUidSize RemapUsers") {
 		all[name] = ids
 	}

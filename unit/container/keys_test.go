@@ -51,8 +51,8 @@ func TestServedKeys(t *testing.T) {
 		{keys: "Volume=data:/c:ro", want: "--volume=data:/c:ro"},
 		{keys: "Volume=/data", want: "--volume=/data"},
 		{keys: "Volume=a/b:/data", err: "pin:neither-path-that-begins Volume=a/b:/data a/b /PATH:/DIR"},
-		{keys: "Volume=%t/podman/podman.sock:/run/docker.sock", err: "pin:would-hand-container /run/podman/podman.sock /run/podman"},
-		{keys: "Volume=/:/rootfs:ro", err: "pin:would-hand-container-2 Volume=/:/rootfs:ro"},
+		{keys: "Volume=%t/podman/podman.sock:/run/docker.sock", err: "pin:would-give-container /run/podman/podman.sock /run/podman"},
+		{keys: "Volume=/:/rootfs:ro", err: "pin:would-give-container-2 Volume=/:/rootfs:ro"},
 		{keys: "Volume=./a:/b", err: "pin:did-not-come-along-2 Volume=./a"},
 		{keys: "Volume=/a:data", err: "pin:place-in-container-must-begin Volume=/a:data /DIR"},
 		{keys: "Tmpfs=/tmp:rw,size=64m,mode=1777,notmpcopyup\nTmpfs=/x", want: "--tmpfs=/tmp:rw,size=64m,mode=1777,notmpcopyup --tmpfs=/x"},
@@ -169,7 +169,7 @@ func TestServedKeys(t *testing.T) {
 
 		// podman's own flags.
 		{keys: "PodmanArgs=--hostname=x --shm-size 128m -v %t/x:/x --init", want: "--hostname=x --shm-size=128m --volume=%t/x:/x --init"},
-		{keys: "PodmanArgs=-v /var/run/docker.sock:/x", err: "pin:would-hand-container-3 PodmanArgs= -v /var/run/docker.sock /run/docker"},
+		{keys: "PodmanArgs=-v /var/run/docker.sock:/x", err: "pin:would-give-container-3 PodmanArgs= -v /var/run/docker.sock /run/docker"},
 		{keys: "PodmanArgs=--name xy", want: ""},
 		{keys: "PodmanArgs=--frob", err: "pin:no-flag-of-podman-run PodmanArgs= --frob"},
 		{keys: "PodmanArgs=--privileged", err: "pin:are-no-privileged-containers PodmanArgs= --privileged"},

@@ -193,7 +193,7 @@ func (r *renderer) shared(v unit.Value, key string, volume run.Volume) {
 		r.refuse(v, key, err)
 		return
 	}
-	r.note(v.Line, key+"=: shared is taken as rslave: the container sees what the machine mounts, and the machine never sees what a container mounts", "write rslave")
+	r.note(v.Line, key+"=: shared is treated as rslave: the container sees what the machine mounts, and the machine never sees what a container mounts", "write rslave")
 }
 
 func (r *renderer) device(key string, values []unit.Value) {

@@ -37,7 +37,7 @@ func (r *renderer) network(key string, values []unit.Value) {
 		switch {
 		case kind != "bridge" && len(values) > 1:
 			with := bare(values[(i+1)%len(values)].Text)
-			r.fail(v.Line, key+"="+clip(text)+" does not go together with "+key+"="+clip(with), "take one of the two out")
+			r.fail(v.Line, key+"="+clip(text)+" can't be combined with "+key+"="+clip(with), "take one of the two out")
 			return
 		case strings.HasSuffix(text, ".container"):
 			r.need(v.Line, text)
@@ -49,7 +49,7 @@ func (r *renderer) network(key string, values []unit.Value) {
 				continue
 			}
 		case name == "pasta" || name == "slirp4netns":
-			r.note(v.Line, key+"="+clip(text)+" is left out: it is podman's way without root", "the container is on the machine's bridge")
+			r.note(v.Line, key+"="+clip(text)+" is left out: it is podman's rootless networking", "the container is on the machine's bridge")
 			continue
 		case !containerName(name):
 			r.fail(v.Line, key+"="+clip(text)+" is not supported", networkFix)
@@ -90,16 +90,16 @@ func (r *renderer) publish(v unit.Value, network string) {
 			r.fail(v.Line, "PublishPort="+clip(text)+" is not a port: "+err.Error(), "write for example 8080:80 or 127.0.0.1:53:53/udp")
 			return
 		case p.Protocol == "sctp":
-			r.fail(v.Line, "PublishPort="+clip(text)+" is not supported: there are tcp and udp on the bridge", "use Network=host")
+			r.fail(v.Line, "PublishPort="+clip(text)+" is not supported: the bridge supports only tcp and udp", "use Network=host")
 			return
 		}
 		r.flag(v.Line, "publish", text)
 		return
 	case kind == "container":
-		r.note(v.Line, "PublishPort="+clip(text)+" is left out: the network is another container's", "publish the port there")
+		r.note(v.Line, "PublishPort="+clip(text)+" is left out: the network belongs to another container", "publish the port there")
 		return
 	case kind != "host":
-		r.fail(v.Line, "PublishPort="+clip(text)+" does not go with Network="+clip(network), "use Network=bridge, or leave Network= out")
+		r.fail(v.Line, "PublishPort="+clip(text)+" can't be combined with Network="+clip(network), "use Network=bridge, or leave Network= out")
 		return
 	}
 	ports, _, _ := strings.Cut(text, "/")
@@ -107,7 +107,7 @@ func (r *renderer) publish(v unit.Value, network string) {
 	inside := part[len(part)-1]
 	switch {
 	case len(part) > 2 || len(part) == 2 && part[0] != inside:
-		r.fail(v.Line, "PublishPort="+clip(text)+" does not go with Network=host: the program listens on the machine itself", "have the program listen where you want it, and write PublishPort="+inside)
+		r.fail(v.Line, "PublishPort="+clip(text)+" can't be combined with Network=host: the program listens on the machine itself", "have the program listen where you want it, and write PublishPort="+inside)
 		return
 	case !variable(text) && err != nil:
 		r.fail(v.Line, "PublishPort="+clip(text)+" is not a port", "write for example 80 or 53/udp")
@@ -127,10 +127,10 @@ func (r *renderer) networkNeeds(network string) {
 		return
 	}
 	bad := []string{"IP", "IP6", "NetworkAlias"}
-	why, fix := "does not go with Network="+clip(network), "use Network=bridge, or leave Network= out"
+	why, fix := "can't be combined with Network="+clip(network), "use Network=bridge, or leave Network= out"
 	if kind == "container" {
 		bad = strings.Fields("IP IP6 NetworkAlias AddHost DNS DNSSearch DNSOption ExposeHostPort")
-		why, fix = why+": names, addresses and ports are "+clip(other)+"'s", "say it there"
+		why, fix = why+": names, addresses and ports belong to "+clip(other), "set it there"
 	}
 	for _, key := range bad {
 		if v, ok := r.f.Last(r.Section, key); ok {
@@ -139,7 +139,7 @@ func (r *renderer) networkNeeds(network string) {
 	}
 	for _, v := range r.f.Values(r.Section, "AddHost") {
 		if kind != "host" && kind != "container" && strings.HasSuffix(bare(v.Text), ":host-gateway") {
-			r.fail(v.Line, "AddHost="+clip(v.Text)+" "+why+": there is no way to the machine", fix)
+			r.fail(v.Line, "AddHost="+clip(v.Text)+" "+why+": there is no route to the machine", fix)
 		}
 	}
 }
@@ -161,7 +161,7 @@ func (r *renderer) address6(key string, values []unit.Value) {
 	v := values[len(values)-1]
 	text := bare(v.Text)
 	if addr, err := netip.ParseAddr(text); !variable(text) && (err != nil || addr.Is4()) {
-		r.fail(v.Line, key+"="+clip(text)+" is not an IPv6 address", "write one of the network's, such as fd00:1::9")
+		r.fail(v.Line, key+"="+clip(text)+" is not an IPv6 address", "write an address in the network, such as fd00:1::9")
 		return
 	}
 	r.flag(v.Line, "ip6", text)
@@ -172,7 +172,7 @@ func (r *renderer) address(key string, values []unit.Value) {
 	v := values[len(values)-1]
 	text := bare(v.Text)
 	if addr, err := netip.ParseAddr(text); !variable(text) && (err != nil || !addr.Is4()) {
-		r.fail(v.Line, key+"="+clip(text)+" is not an IPv4 address", "write one of the bridge's network, such as 10.86.0.9")
+		r.fail(v.Line, key+"="+clip(text)+" is not an IPv4 address", "write an address in the bridge's network, such as 10.86.0.9")
 		return
 	}
 	r.flag(v.Line, "ip", text)
@@ -229,11 +229,11 @@ func (r *renderer) sysctl(v unit.Value, network string) {
 		case !ok || name == "" || strings.Contains(name, "/"):
 			r.fail(v.Line, "Sysctl="+clip(word)+" is not a setting", "write for example net.core.somaxconn=1024, in quotes if there is white space in it")
 		case strings.HasPrefix(name, "net.") && joined:
-			r.fail(v.Line, "Sysctl="+clip(word)+" is not supported: with Network="+clip(network)+" it is the other's", "set it there")
+			r.fail(v.Line, "Sysctl="+clip(word)+" is not supported: with Network="+clip(network)+" it belongs to the other container", "set it there")
 		case strings.HasPrefix(name, "net.") && host:
-			r.fail(v.Line, "Sysctl="+clip(word)+" is not supported: with Network=host it is the machine's", "set it there, in /etc/sysctl.d")
+			r.fail(v.Line, "Sysctl="+clip(word)+" is not supported: with Network=host it applies to the machine", "set it there, in /etc/sysctl.d")
 		case !own && !variable(name):
-			r.fail(v.Line, "Sysctl="+clip(word)+" is not supported: it is the whole machine's", "set it there, in /etc/sysctl.d; a container has its own net.*, fs.mqueue.* and "+strings.Join(ownSysctls, ", "))
+			r.fail(v.Line, "Sysctl="+clip(word)+" is not supported: it applies to the whole machine", "set it there, in /etc/sysctl.d; a container has its own net.*, fs.mqueue.* and "+strings.Join(ownSysctls, ", "))
 		default:
 			r.flag(v.Line, "sysctl", word)
 		}

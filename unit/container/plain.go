@@ -79,9 +79,9 @@ func (p *pathRewriter) rewrite(l line, value string, at int) {
 	case what != "":
 		fail(what, fix)
 	case l.key() == "EnvironmentFile" && strings.ContainsAny(file, "*?["):
-		fail("names files beside the unit file by a pattern", "name each in a line of its own")
+		fail("names files next to the unit file by a pattern", "name each in a line of its own")
 	case !fs.ValidPath(clean):
-		fail("is not in the directory of the unit file", "put it there, or write the whole path on the machine")
+		fail("is not in the directory of the unit file", "put it there, or write the absolute path on the machine")
 	case expanded != "./"+clean || l.first != l.last || dot < 0:
 		fail("is not written plainly", "write ./"+clean+", on one line")
 	default:
@@ -94,7 +94,7 @@ func (p *pathRewriter) rewrite(l line, value string, at int) {
 		i := slices.IndexFunc(p.came, func(f bundle.File) bool { return f.Path == clean })
 		switch {
 		case i < 0 && !optional:
-			fail("did not come along with the unit file", "submit it with clusterctl from a directory that has both, or write the whole path on the machine")
+			fail("was not bundled with the unit file", "submit it with clusterctl from a directory that has both, or write the absolute path on the machine")
 		case i >= 0 && p.came[i].Hash == "" && l.key() == "EnvironmentFile":
 			fail("is a directory", "name a file")
 		default:

@@ -76,11 +76,11 @@ func (r *renderer) podNeeds(pod unit.Value) {
 	if v, ok := r.f.Last(r.Section, "ShmSize"); ok {
 		isSize := func(f part) bool { return strings.HasPrefix(f.text, "--shm-size=") }
 		r.flags = slices.DeleteFunc(r.flags, isSize)
-		r.note(v.Line, "ShmSize= is left out: shared memory is the pod's", "move it to [Pod] of "+clip(pod.Text))
+		r.note(v.Line, "ShmSize= is left out: shared memory belongs to the pod", "move it to [Pod] of "+clip(pod.Text))
 	}
 	for _, key := range strings.Fields("Network PublishPort IP IP6 NetworkAlias HostName AddHost DNS DNSSearch DNSOption") {
 		if v, ok := r.f.Last(r.Section, key); ok {
-			r.fail(v.Line, key+"= does not go with Pod="+clip(pod.Text)+": it is the pod's", "move it to [Pod] of "+clip(pod.Text))
+			r.fail(v.Line, key+"= can't be combined with Pod="+clip(pod.Text)+": it belongs to the pod", "move it to [Pod] of "+clip(pod.Text))
 		}
 	}
 }

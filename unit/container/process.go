@@ -145,7 +145,7 @@ func (r *renderer) group(key string, values []unit.Value) {
 		return
 	}
 	if strings.Contains(group, ":") && !variable(group) {
-		r.fail(v.Line, key+"="+clip(group)+" names no group", "write a group of the container's, or a number")
+		r.fail(v.Line, key+"="+clip(group)+" names no group", "write a group that exists in the container, or a number")
 		return
 	}
 	r.isID(v, key, group)
@@ -159,7 +159,7 @@ func (r *renderer) groupAdd(key string, values []unit.Value) {
 			continue
 		}
 		if text == "" || strings.ContainsFunc(text, special) {
-			r.fail(v.Line, key+"="+clip(text)+" names no group", "write a group of the container's, or a number")
+			r.fail(v.Line, key+"="+clip(text)+" names no group", "write a group that exists in the container, or a number")
 			continue
 		}
 		if r.isID(v, key, text) {
@@ -174,7 +174,7 @@ func (r *renderer) isID(v unit.Value, key, text string) bool {
 		return true // a name; only the image knows who that is
 	}
 	const ids = 65536 // of a range that is the container's own
-	fix := "write a number below 65536, or give up its own range of ids: UserNS=host"
+	fix := "write a number below 65536, or disable the user namespace: UserNS=host"
 	if n, err := strconv.ParseInt(text, 10, 32); err == nil && (n < ids || !r.ownIDs()) {
 		return true
 	} else if err != nil {

@@ -176,7 +176,7 @@ func (r *renderer) check() {
 	has := func(section string) bool { return slices.Contains(sections, section) }
 	for _, k := range kinds() {
 		if k.Section != r.Section && has(k.Section) {
-			r.fail(r.header, fmt.Sprintf("[%s] and [%s] stand in one file", r.Section, k.Section), "write a file for each: NAME"+r.Suffix()+" and NAME"+k.Suffix())
+			r.fail(r.header, fmt.Sprintf("[%s] and [%s] are in the same file", r.Section, k.Section), "write a file for each: NAME"+r.Suffix()+" and NAME"+k.Suffix())
 		}
 	}
 	switch {
@@ -202,7 +202,7 @@ func (r *renderer) missing(sections []string) string {
 		}
 	}
 	if r.Section == Section {
-		return "put one into it, with Image= and what else podman's Quadlet has there"
+		return "put one into it, with Image= and other keys of podman's Quadlet"
 	}
 	return "put one into it; it may be empty"
 }
@@ -260,7 +260,7 @@ func (r *renderer) fenceToken() {
 // service looks at [Service], which is the user's, and adds to it.
 func (r *renderer) service() {
 	if v, ok := r.f.Last("Service", "ExecStart"); ok {
-		r.fail(v.Line, fmt.Sprintf("ExecStart= stands beside [%s] (line %d), which says itself what is run", r.Section, r.header), "drop one of them; what to run in a container is Exec= in [Container]")
+		r.fail(v.Line, fmt.Sprintf("ExecStart= conflicts with [%s] (line %d), which already defines the command", r.Section, r.header), "drop one of them; a container's command goes in Exec= in [Container]")
 	}
 	r.kind.render(r)
 }
@@ -286,7 +286,7 @@ func (r *renderer) run(line int, setting, words string, rest ...part) {
 // the user wrote there wins.
 func (r *renderer) set(v unit.Value, from, key, value string) {
 	if own, ok := r.f.Last("Service", key); ok {
-		r.note(v.Line, fmt.Sprintf("%s= is left out: [Service] %s= in line %d says it", from, key, own.Line), "keep one of them")
+		r.note(v.Line, fmt.Sprintf("%s= is left out: [Service] %s= in line %d already sets it", from, key, own.Line), "keep one of them")
 		return
 	}
 	r.settings = append(r.settings, part{key + "=" + value, v.Line})

@@ -263,7 +263,7 @@ func TestNotes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"a.container:4: Retry= is left out; a pull that fails is tried again anyway, until it is done or the unit is not wanted any more"}
+	want := []string{"a.container:4: Retry= is left out; a pull that fails is always retried, until it is done or the unit is not wanted any more"}
 	if !slices.Equal(r.Notes, want) {
 		t.Errorf("notes %q", r.Notes)
 	}

@@ -68,7 +68,7 @@ func volumeOwner(flag, first string) key {
 		winner, given := r.f.Last(r.Section, first)
 		switch _, err := strconv.ParseUint(text, 10, 31); {
 		case name != first && given:
-			r.note(v.Line, name+"= is left out: "+first+"= in line "+strconv.Itoa(winner.Line)+" says it", "keep one of them")
+			r.note(v.Line, name+"= is left out: "+first+"= in line "+strconv.Itoa(winner.Line)+" already sets it", "keep one of them")
 		case name == first && err != nil && !variable(text):
 			r.fail(v.Line, name+"="+clip(text)+" is not a number", "write the id that the container's program has, such as 1000")
 		default:
@@ -138,8 +138,8 @@ func networkKeys() map[string]key {
 		"IPv6":                 onOff("ipv6"),
 		"Internal":             onOff("internal"),
 		"DisableDNS":           {do: func(r *renderer, name string, values []unit.Value) { r.boolean(name, values) }}, // names are in /etc/hosts
-		"DNS":                  leftOut("containers ask the machine's name servers; for others write DNS= in [Container]"),
-		"IPAMDriver":           only("host-local", "leave it out: addresses are given out by the machine"),
+		"DNS":                  leftOut("containers use the machine's name servers; for others write DNS= in [Container]"),
+		"IPAMDriver":           only("host-local", "leave it out: addresses are assigned by the machine"),
 		"InterfaceName":        leftOut("the bridge is named by nsrun"),
 		"Options":              {do: (*renderer).networkOption},
 		"PodmanArgs":           {do: (*renderer).plainArgs},
@@ -215,9 +215,9 @@ func imageKeys() map[string]key {
 		"Image":                {do: (*renderer).image},
 		"ImageTag":             {do: noOp}, // by which podman finds an image of an archive; ours has the file's name
 		"AllTags":              {do: func(r *renderer, name string, values []unit.Value) { r.boolean(name, values) }},
-		"Arch":                 leftOut("the machine's own is taken"),
-		"OS":                   leftOut("the machine's own is taken"),
-		"Variant":              leftOut("the machine's own is taken"),
+		"Arch":                 leftOut("the machine's own platform is used"),
+		"OS":                   leftOut("the machine's own platform is used"),
+		"Variant":              leftOut("the machine's own platform is used"),
 		"Policy":               {do: (*renderer).pullPolicy},
 		"Retry":                retries(),
 		"RetryDelay":           retries(),

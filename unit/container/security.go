@@ -107,7 +107,7 @@ func (r *renderer) appArmor(key string, values []unit.Value) {
 	switch text := bare(v.Text); {
 	case text == "unconfined": // that is the default
 	case text == "" || strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c == 0x7f }):
-		r.fail(v.Line, key+"="+clip(text)+" names no profile", "write that of one the machine has loaded, or unconfined")
+		r.fail(v.Line, key+"="+clip(text)+" names no profile", "write the name of a profile that the machine has loaded, or unconfined")
 	default:
 		r.flag(v.Line, "security-opt", "apparmor="+text)
 	}
@@ -124,7 +124,7 @@ func (r *renderer) mask(key string, values []unit.Value) {
 			return !variable(part) && !strings.HasPrefix(clean, "/proc/") && !strings.HasPrefix(clean, "/sys/")
 		}
 		if i := slices.IndexFunc(strings.Split(list, ":"), bad); i >= 0 {
-			r.fail(v.Line, key+"="+clip(strings.Split(list, ":")[i])+" can't be hidden so: it is not below /proc or /sys", "cover it with something empty: Tmpfs=/DIR, or Volume=/dev/null:/FILE:ro")
+			r.fail(v.Line, key+"="+clip(strings.Split(list, ":")[i])+" can't be masked: it is not below /proc or /sys", "cover it with something empty: Tmpfs=/DIR, or Volume=/dev/null:/FILE:ro")
 			continue
 		}
 		r.flag(v.Line, "security-opt", "mask="+list)

@@ -20,7 +20,7 @@ func shellWords(text string) ([]string, error) {
 			word.WriteByte(c)
 		case c == '\\':
 			if i+1 == len(text) {
-				return nil, fmt.Errorf("a backslash ends the line; take it off")
+				return nil, fmt.Errorf("a backslash ends the line; remove it")
 			}
 			i++
 			if text[i] == '\n' {
@@ -36,9 +36,9 @@ func shellWords(text string) ([]string, error) {
 		case quoted == 0 && (c == '"' || c == '\''):
 			quoted, inWord = c, true
 		case c == '$' || c == '`':
-			return nil, fmt.Errorf("a shell would replace %s; write what it stands for, or put it in single quotes if it is meant for the container", clip(cutWord(text[i:])))
+			return nil, fmt.Errorf("a shell would replace %s; write its value, or put it in single quotes if it is meant for the container", clip(cutWord(text[i:])))
 		case quoted == 0 && strings.IndexByte("|&;<>()", c) >= 0:
-			return nil, fmt.Errorf("a shell would take %c for its own; quote it, or give the docker command alone", c)
+			return nil, fmt.Errorf("a shell would interpret %c; quote it, or give the docker command alone", c)
 		case quoted == 0 && strings.IndexByte(" \t\r\n", c) >= 0:
 			if inWord {
 				words = append(words, word.String())

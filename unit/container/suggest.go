@@ -21,7 +21,7 @@ func didYouMean(section, name string, known map[string]key) string {
 	case other != "":
 		return "did you mean " + other
 	}
-	return "it takes those of podman's Quadlet; see podman-systemd.unit(5)"
+	return "it takes the keys of podman's Quadlet; see podman-systemd.unit(5)"
 }
 
 // elsewhere names the setting for words that docker and systemd use.
@@ -29,7 +29,7 @@ func elsewhere(name string) string {
 	words := map[string]string{
 		"name": "ContainerName=?", "command": "Exec=?", "cmd": "Exec=?", "args": "Exec=?", "envfile": "EnvironmentFile=?",
 		"port": "PublishPort=?", "ports": "PublishPort=?", "volumes": "Volume=?", "workingdirectory": "WorkingDir=?",
-		"capadd": "AddCapability=?", "capdrop": "DropCapability=?", "rm": "leaving it out? Nothing stays of a container that ended", "execstart": "Exec=?",
+		"capadd": "AddCapability=?", "capdrop": "DropCapability=?", "rm": "leaving it out? A container is always removed when it ends", "execstart": "Exec=?",
 		"memorymax": "MemoryMax= in [Service]?", "description": "Description= in [Unit]?", "after": "After= in [Unit]?", "requires": "Requires= in [Unit]?",
 		"privileged": "AddCapability=, Volume= or UserNS=host? There is no privileged container", "restartpolicy": "Restart= in [Service]?", "devices": "AddDevice=?",
 	}

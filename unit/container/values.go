@@ -137,7 +137,7 @@ func (r *renderer) absolute(v unit.Value, key, path string) bool {
 	if strings.HasPrefix(path, "/") || variable(path) && path[0] != '.' {
 		return true
 	}
-	r.fail(v.Line, key+"="+clip(path)+" is not an absolute path, and on a machine the unit is in a directory of its own", "write the whole path on the machine")
+	r.fail(v.Line, key+"="+clip(path)+" is not an absolute path, and on a machine the unit is in a directory of its own", "write the absolute path on the machine")
 	return false
 }
 
@@ -200,7 +200,7 @@ func (r *renderer) environment(key string, values []unit.Value) {
 			return
 		}
 		if name[0] == '-' { // a flag, and so the rest of the previous value
-			r.note(v.Line, key+"=: "+clip(word)+" is taken for a variable of its own", `put quotes around a value with white space in it: "NAME=a b"`)
+			r.note(v.Line, key+"=: "+clip(word)+" is read as a separate variable", `put quotes around a value with white space in it: "NAME=a b"`)
 		}
 		r.flag(v.Line, "env", word)
 	})
@@ -275,7 +275,7 @@ func (r *renderer) checkCombinations() {
 	}
 	if group, ok := r.f.Last(r.Section, "Group"); ok {
 		if _, ok := r.f.Last(r.Section, "User"); !ok {
-			r.fail(group.Line, "Group= needs User=", "say who it runs as: User=0 is root")
+			r.fail(group.Line, "Group= needs User=", "name the user that it runs as: User=0 is root")
 		}
 	}
 	if _, ok := r.f.Last(r.Section, "Image"); !ok || r.pinned {
@@ -353,9 +353,9 @@ func (r *renderer) logDriver(key string, values []unit.Value) {
 	switch bare(v.Text) {
 	case "journald", "passthrough":
 	case "k8s-file", "json-file", "local":
-		r.note(v.Line, key+"="+clip(v.Text)+" is left out", "what it prints is in the journal: clusterctl journal "+string(r.unit))
+		r.note(v.Line, key+"="+clip(v.Text)+" is left out", "its output is in the journal: clusterctl journal "+string(r.unit))
 	default:
-		r.allowed(v, key, bare(v.Text), "leave it out: what it prints is in the journal", nil)
+		r.allowed(v, key, bare(v.Text), "leave it out: its output is in the journal", nil)
 	}
 }
 
@@ -364,7 +364,7 @@ func (r *renderer) logOpt(key string, values []unit.Value) {
 	for _, v := range values {
 		text, ok := strings.CutPrefix(bare(v.Text), "tag=")
 		if !ok || text == "" || strings.Contains(text, "{{") {
-			r.note(v.Line, key+"="+clip(v.Text)+" is left out", "the journal bounds its size itself: SystemMaxUse= in journald.conf; it is searched by SyslogIdentifier= in [Service]")
+			r.note(v.Line, key+"="+clip(v.Text)+" is left out", "the journal limits its own size: SystemMaxUse= in journald.conf; it is searched by SyslogIdentifier= in [Service]")
 			continue
 		}
 		tag, line = text, v.Line
@@ -376,7 +376,7 @@ func (r *renderer) logOpt(key string, values []unit.Value) {
 
 // retries is a key about pulls, which the agent tries again at its own pace.
 func retries() key {
-	return key{do: (*renderer).retry, here: "left out: a pull that fails is tried again anyway"}
+	return key{do: (*renderer).retry, here: "left out: a pull that fails is always retried"}
 }
 
 func (r *renderer) retry(key string, values []unit.Value) {
@@ -385,7 +385,7 @@ func (r *renderer) retry(key string, values []unit.Value) {
 		r.fail(v.Line, key+"="+clip(v.Text)+" is not a number", "write one, or leave it out")
 		return
 	}
-	r.note(v.Line, key+"= is left out", "a pull that fails is tried again anyway, until it is done or the unit is not wanted any more")
+	r.note(v.Line, key+"= is left out", "a pull that fails is always retried, until it is done or the unit is not wanted any more")
 }
 
 // expand puts in what systemd does for specifiers that only depend on the

@@ -42,7 +42,7 @@ func CheckDocker(text string) []Error {
 		case strings.Contains(value, " # "):
 			found = append(found, commentInValue(line, name))
 		case strings.TrimRight(value, " \t") != value:
-			found = append(found, Error{Line: line, What: "the blanks at the end of the line are part of the value of " + name, Fix: "take them out", Warning: true})
+			found = append(found, Error{Line: line, What: "the spaces at the end of the line are part of the value of " + name, Fix: "take them out", Warning: true})
 		}
 	})
 	return append(refused, found...)

@@ -11,7 +11,7 @@ func TestCheck(t *testing.T) {
 		{"a good file", "# a\r\nA=1\r\n\r\n B=x y\r\n", "", ""},
 		{"a value in quotes", `A="x y"`, "warning 1: take them out", ""},
 		{"a shell's export", "A=1\nexport B=2", "error 2: take out export", "error 2: take out export"},
-		{"blanks around the =", "A = 1", "error 1: write NAME=value, without a blank", ""},
+		{"blanks around the =", "A = 1", "error 1: write NAME=value, without a space", ""},
 		{"a comment after a value", "A=1 # one", "warning 1: put a comment", "warning 1: put a comment"},
 		{"blanks after a value", "A=1 ", "warning 1: take them out", ""},
 		{"a name alone", "A", "", "warning 1"},

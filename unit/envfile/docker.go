@@ -36,7 +36,7 @@ func badName(line int, name string) Error {
 	case strings.HasPrefix(name, byteOrderMark):
 		e.Fix = "save the file as UTF-8 without a byte order mark"
 	case len(words) == 1 && words[0] != name:
-		e.Fix = "write NAME=value, without a blank before the ="
+		e.Fix = "write NAME=value, without a space before the ="
 	}
 	return e
 }

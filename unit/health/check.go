@@ -97,7 +97,7 @@ func (c *Check) Set(name, value string) (err error) {
 		if c.OnFailure = value; value == "none" {
 			c.OnFailure = ""
 		} else if !slices.Contains([]string{Kill, Restart, Stop}, value) {
-			err = errors.New("there are none, kill, restart and stop")
+			err = errors.New("use none, kill, restart or stop")
 		}
 	case "log-destination":
 		if value != "local" && value != "events_logger" {
@@ -165,7 +165,7 @@ func (c *Check) number(name string) *number {
 // Check says what doesn't go together.
 func (c Check) Check() error {
 	if len(c.Startup.Test) > 0 && !c.Exists() {
-		return errors.New("a startup check goes with --health-cmd, or an image that has a check")
+		return errors.New("a startup check needs --health-cmd, or an image that has a check")
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (c Check) Check() error {
 func parseNumber(value string) (int, error) {
 	n, err := strconv.Atoi(value)
 	if err != nil || n < 0 || n > 1<<30 {
-		return 0, fmt.Errorf("%q is not a number from 0 up", value)
+		return 0, fmt.Errorf("%q is not a number of 0 or more", value)
 	}
 	return n, nil
 }

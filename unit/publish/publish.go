@@ -56,7 +56,7 @@ func Parse(s string) (Port, error) {
 		return Port{}, errForm
 	}
 	if p.First != 0 && p.Inside != p.InsideLast && p.Last-p.First != p.InsideLast-p.Inside {
-		return Port{}, fmt.Errorf("%d ports of the machine for %d of the container; write as many", int(p.Last-p.First)+1, int(p.InsideLast-p.Inside)+1)
+		return Port{}, fmt.Errorf("%d ports of the machine for %d of the container; write the same number of each", int(p.Last-p.First)+1, int(p.InsideLast-p.Inside)+1)
 	}
 	return p, nil
 }
@@ -85,7 +85,7 @@ func (p *Port) checkProtocol(given bool) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("protocol %q: there are tcp, udp and sctp", p.Protocol)
+	return fmt.Errorf("protocol %q: use tcp, udp or sctp", p.Protocol)
 }
 
 func (p *Port) checkAddress() error {

@@ -64,7 +64,7 @@ func oneOf(r Reader, v string, words ...string) error {
 		return nil
 	}
 	last := len(words) - 1
-	return fmt.Errorf("it is not known; there are %s and %s", strings.Join(words[:last], ", "), words[last])
+	return fmt.Errorf("unknown value; use %s or %s", strings.Join(words[:last], ", "), words[last])
 }
 
 // checkPID refuses to put the container among other processes: any process that is there
@@ -75,7 +75,7 @@ func checkPID(r Reader, v string) error {
 	case v == "" || v == "private" || r.open(v):
 		return nil
 	case v == "host":
-		return errors.New("a container sees its own processes only; to read about the machine's bind them: --userns=host --volume /proc:/host/proc:ro")
+		return errors.New("a container sees its own processes only; to see the machine's processes, bind its /proc: --userns=host --volume /proc:/host/proc:ro")
 	}
 	return fmt.Errorf("a container sees its own processes only; run the command in the other container: nsrun exec %s", strings.TrimPrefix(v, "container:"))
 }
@@ -99,7 +99,7 @@ func checkLogDriver(r Reader, v string) error {
 	if r.open(v) {
 		return nil
 	}
-	return errors.New("what a container prints goes to the journal of its unit, which bounds its size itself (SystemMaxUse= in journald.conf) and can pass it on; leave it out; see nsrun logs")
+	return errors.New("a container's output goes to the journal of its unit, which limits its own size (SystemMaxUse= in journald.conf) and can pass it on; leave it out; see nsrun logs")
 }
 
 // checkLogOption accepts what bounds the log, because the journal is bounded.
@@ -109,9 +109,9 @@ func checkLogOption(r Reader, v string) error {
 	case r.open(v), slices.Contains([]string{"max-size", "max-file", "compress", "mode", "max-buffer-size"}, key):
 		return nil
 	case key == "tag":
-		return fmt.Errorf("systemd names what is in the journal: put SyslogIdentifier=%s into the unit", value)
+		return fmt.Errorf("systemd sets the name in the journal: put SyslogIdentifier=%s into the unit", value)
 	}
-	return errors.New("what a container prints goes to the journal of its unit; leave it out; see nsrun logs")
+	return errors.New("a container's output goes to the journal of its unit; leave it out; see nsrun logs")
 }
 
 func checkRestart(r Reader, v string) error {

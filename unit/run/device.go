@@ -35,7 +35,7 @@ func (r Reader) Device(s string) (Device, error) {
 	case !strings.HasPrefix(rest, "/") && strings.Contains(rest, "/") && strings.Contains(rest, "="): // vendor.com/class=name
 		return d, errors.New("it is a name of the Container Device Interface, and " + devices)
 	case len(part) > 3 || !strings.HasPrefix(d.Source, "/dev/") || d.Target == "":
-		return d, errors.New("it is not a device; write its path, as in /dev/net/tun, or /dev/A:/dev/B; - in front if it need not be there")
+		return d, errors.New("it is not a device; write its path, as in /dev/net/tun, or /dev/A:/dev/B; put - in front if it is optional")
 	case access == "":
 	case strings.Trim(access, "rwm") != "":
 		return d, fmt.Errorf("access %s is not known; write r, w or rw", access)
@@ -46,7 +46,7 @@ func (r Reader) Device(s string) (Device, error) {
 	case name != "" && d.Target == d.Source:
 		return d, fmt.Errorf("%s: each container has its own; leave it out", d.Source)
 	case name != "":
-		return d, fmt.Errorf("%s: %s is the container's own; choose another place: --device=%s:/dev/NAME", d.Target, name, d.Source)
+		return d, fmt.Errorf("%s: %s is reserved in the container; choose another path: --device=%s:/dev/NAME", d.Target, name, d.Source)
 	}
 	return d, r.checkTarget(d.Target)
 }

@@ -33,13 +33,13 @@ func CheckSource(source string) error {
 	}
 	for _, c := range controlPaths {
 		if clean == c || strings.HasPrefix(clean, c+"/") || clean == "/" || strings.HasPrefix(c, clean+"/") {
-			return fmt.Errorf("%s: would hand the container %s, by which it could rule this machine; bind the directory it needs, no more", source, c)
+			return fmt.Errorf("%s: would give the container %s, which gives root access to this machine; bind only the directory that it needs", source, c)
 		}
 	}
 	if rest, ok := strings.CutPrefix(clean, "/run/user"); ok && (rest == "" || rest[0] == '/') {
 		part := strings.Split(rest, "/") // "", UID, what is there
 		if len(part) < 3 || slices.Contains(userControl, part[2]) {
-			return fmt.Errorf("%s: would hand the container sockets by which it could act as a user of this machine; bind the directory it needs, no more", source)
+			return fmt.Errorf("%s: would give the container sockets by which it could act as a user of this machine; bind only the directory that it needs", source)
 		}
 	}
 	return nil
@@ -48,16 +48,16 @@ func CheckSource(source string) error {
 // CheckTarget keeps mounts away from what the container's safety depends on.
 func CheckTarget(target string) error {
 	if !path.IsAbs(target) {
-		return fmt.Errorf("%s: a place in the container must begin with a slash; write /DIR", target)
+		return fmt.Errorf("%s: a path in the container must begin with a slash; write /DIR", target)
 	}
 	clean := path.Clean(target)
 	for _, own := range []string{"/proc", "/sys"} {
 		if clean == own || strings.HasPrefix(clean, own+"/") {
-			return fmt.Errorf("%s: %s is the container's own; choose another place", target, own)
+			return fmt.Errorf("%s: %s is reserved in the container; choose another path", target, own)
 		}
 	}
 	if clean == "/" || clean == "/dev" {
-		return fmt.Errorf("%s: can't be covered; choose a directory below it", target)
+		return fmt.Errorf("%s: can't be mounted over; choose a directory below it", target)
 	}
 	return nil
 }

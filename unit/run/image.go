@@ -168,7 +168,7 @@ func isAlnum(c byte) bool { return isLower(c) || isDigit(c) }
 func CheckDigest(s string) error {
 	digits, ok := strings.CutPrefix(s, "sha256:")
 	if !ok {
-		return fmt.Errorf("digest %q: unknown kind; only sha256:… is", s)
+		return fmt.Errorf("digest %q: unknown algorithm; only sha256:… is supported", s)
 	}
 	if len(digits) != 64 || strings.Trim(digits, "0123456789abcdef") != "" {
 		return fmt.Errorf("digest %q: sha256: is followed by 64 lower-case hexadecimal digits", s)

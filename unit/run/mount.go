@@ -16,7 +16,7 @@ func (r Reader) Mount(s string) (Volume, Tmpfs, error) {
 		return Volume{Target: s}, Tmpfs{}, nil // the whole value is filled in later
 	}
 	if strings.Contains(s, `"`) {
-		return m.Volume, Tmpfs{}, errors.New("quotes inside are not read; put the whole in quotes, and bind a path with a comma in it with --volume")
+		return m.Volume, Tmpfs{}, errors.New("quotes inside are not read; put the whole value in quotes, and bind a path with a comma in it with --volume")
 	}
 	for option := range strings.SplitSeq(s, ",") {
 		if err := m.option(option); err != nil {
@@ -61,7 +61,7 @@ func (m *mountParser) option(option string) error {
 	case "bind-propagation":
 		return propagation(&m.Volume, value)
 	case "volume-opt", "volume-driver":
-		return fmt.Errorf("option %s: volumes are directories of this machine; mount what it should be, by a .mount unit, and bind that", option)
+		return fmt.Errorf("option %s: volumes are directories of this machine; mount the storage with a .mount unit, and bind that directory", option)
 	case "consistency", "relabel": // that is the default, or there is no such thing here
 	default:
 		err := m.toggle(option, key, on || !known)
@@ -100,11 +100,11 @@ func (m *mountParser) toggle(option, key string, on bool) error {
 		m.NoCopy = on
 	case "nosuid", "nodev", "idmap", "notmpcopyup", "z", "Z":
 		if !on {
-			return fmt.Errorf("option %s: it is always so; leave it out", option)
+			return fmt.Errorf("option %s: this is always the case; leave it out", option)
 		}
 	case "bind-nonrecursive":
 		if on {
-			return fmt.Errorf("option %s: what is mounted below comes along; bind a directory without mounts", option)
+			return fmt.Errorf("option %s: mounts below the directory are always included; bind a directory without mounts", option)
 		}
 	case "U", "chown":
 		m.Own = on
@@ -114,7 +114,7 @@ func (m *mountParser) toggle(option, key string, on bool) error {
 		if m.open(option) {
 			return nil
 		}
-		return fmt.Errorf("option %s is not supported; there are type, source, target, readonly, noexec and, for a tmpfs, tmpfs-size and tmpfs-mode", option)
+		return fmt.Errorf("option %s is not supported; the choices are type, source, target, readonly, noexec and, for a tmpfs, tmpfs-size and tmpfs-mode", option)
 	}
 	return nil
 }
@@ -126,11 +126,11 @@ func (m *mountParser) finish() (Volume, Tmpfs, error) {
 	}
 	switch {
 	case m.Target == "":
-		return fail("it does not say where in the container; write target=/DIR")
+		return fail("it has no target path in the container; write target=/DIR")
 	case m.SubPath != "" && m.kind != "image":
-		return fail("option subpath goes with type=image only; mount the whole, or bind the directory by its path")
+		return fail("option subpath needs type=image; mount the whole volume, or bind the directory by its path")
 	case m.kind == "tmpfs" && m.source != "":
-		return fail("a tmpfs comes from nowhere; take source= out")
+		return fail("a tmpfs has no source; take source= out")
 	case m.kind == "tmpfs":
 		if m.ReadOnly {
 			m.tmpfs = append(m.tmpfs, "ro")
@@ -140,14 +140,14 @@ func (m *mountParser) finish() (Volume, Tmpfs, error) {
 		}
 		return Volume{}, Tmpfs{Target: m.Target, Options: strings.Join(m.tmpfs, ",")}, m.checkTarget(m.Target)
 	case m.kind != "bind" && m.kind != "volume" && m.kind != "image":
-		return fail("type %s is not supported; there are bind, volume, image and tmpfs", m.kind)
+		return fail("type %s is not supported; the choices are bind, volume, image and tmpfs", m.kind)
 	case len(m.tmpfs) > 0:
-		return fail("%s goes with type=tmpfs only; take it out", m.tmpfs[0])
+		return fail("%s needs type=tmpfs; take it out", m.tmpfs[0])
 	case m.kind == "image":
 		err := m.image()
 		return m.Volume, Tmpfs{}, err
 	case m.kind == "bind" && !path.IsAbs(m.source) && !m.open(m.source):
-		return fail("a bind comes from a path that begins with a slash; write source=/PATH")
+		return fail("the source of a bind mount must be an absolute path; write source=/PATH")
 	case m.kind == "volume" && m.source != "" && !IsName(m.source) && !m.open(m.source):
 		return fail("source=%s: it is not the name of a volume; to bind a path write type=bind", m.source)
 	}

@@ -75,8 +75,8 @@ func TestVolume(t *testing.T) {
 		"/sys:/sys":                        "pin:container-own-2 /sys",
 		"/a:/proc/x":                       "pin:container-own-3 /proc/x /proc",
 		"/a:/":                             "pin:cant-be-covered",
-		"/:/rootfs:ro":                     "pin:would-hand-container /run/clusterd",
-		"/var/run/docker.sock:/var/run/docker.sock": "pin:by-which-it-could-rule",
+		"/:/rootfs:ro":                     "pin:would-give-container /run/clusterd",
+		"/var/run/docker.sock:/var/run/docker.sock": "pin:gives-root-access",
 	}, func(s string) string {
 		v, err := Reader{}.Volume(s)
 		return told(v, Tmpfs{}, err)
@@ -114,7 +114,7 @@ func TestMount(t *testing.T) {
 		"type=bind,source=/srv,target=/data,ro=maybe":           "pin:neither-true-nor-false ro=maybe",
 		"type=bind,source=/srv,target=/data,nosuid=false":       "pin:always-so nosuid=false",
 		`type=bind,"source=/a,b",target=/data`:                  "pin:quotes-inside-are-not-read",
-		"type=bind,source=/run,target=/data":                    "pin:by-which-it-could-rule",
+		"type=bind,source=/run,target=/data":                    "pin:gives-root-access",
 	}, func(s string) string { return told(Reader{}.Mount(s)) })
 }
 

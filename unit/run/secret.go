@@ -70,7 +70,7 @@ func (r Reader) Secret(s string) (Secret, error) {
 		found.Variable = target
 		return found, nil
 	}
-	return found, fmt.Errorf("type=%s: there are mount and env", kind)
+	return found, fmt.Errorf("type=%s: use mount or env", kind)
 }
 
 // CutSecretName takes a value of --secret apart. The name stands first, or anywhere after

@@ -96,7 +96,7 @@ func (s *Settings) Add(f *Flag, g Given) {
 		text, ok = v, v != "" && !strings.ContainsAny(v, special)
 	}
 	if !ok {
-		s.Refuse(g, "is not a value for it", "see "+key+"= in systemd.exec(5) and systemd.resource-control(5)")
+		s.Refuse(g, "is not a valid value", "see "+key+"= in systemd.exec(5) and systemd.resource-control(5)")
 	} else if text != "" {
 		s.Set(key, text)
 	}
@@ -143,7 +143,7 @@ func (s *Settings) log(g Given) {
 	case tagged && tag != "" && !strings.Contains(tag, "{{"):
 		s.Set("SyslogIdentifier", tag)
 	default:
-		s.Note(g.As+" "+g.Value, "the journal takes what it prints")
+		s.Note(g.As+" "+g.Value, "its output goes to the journal")
 	}
 }
 
@@ -162,7 +162,7 @@ func (s *Settings) restart(g Given) {
 	s.Set("Restart", policy)
 	s.Set("RestartSec", "5") // a pause long enough that systemd doesn't give up
 	if tries != "" {
-		s.Note(fmt.Sprintf("the %s of %s", tries, g.As), "systemd goes on trying; see StartLimitBurst= in systemd.unit(5)")
+		s.Note(fmt.Sprintf("the %s of %s", tries, g.As), "systemd keeps trying; see StartLimitBurst= in systemd.unit(5)")
 	}
 }
 
@@ -182,7 +182,7 @@ func (s *Settings) Finish() {
 	case s.swap == "-1":
 		s.Set("MemorySwapMax", "infinity")
 	case err != nil || s.Memory == 0 || swap < s.Memory:
-		s.Refuse(Given{As: "--memory-swap", Value: s.swap}, "is not a size from --memory up", "give both, as in --memory=1g --memory-swap=2g")
+		s.Refuse(Given{As: "--memory-swap", Value: s.swap}, "is not a size of at least --memory", "give both, as in --memory=1g --memory-swap=2g")
 	default:
 		s.Set("MemorySwapMax", strconv.FormatUint(swap-s.Memory, 10))
 	}

@@ -44,7 +44,7 @@ func (r Reader) Volume(s string) (Volume, error) {
 		return Volume{}, nil // the colons may be part of what is filled in
 	}
 	if len(part) > 3 || part[0] == "" || part[1] == "" {
-		return Volume{}, errors.New("it does not say what goes where; write FROM:TO or FROM:TO:ro")
+		return Volume{}, errors.New("it needs a source and a target; write FROM:TO or FROM:TO:ro")
 	}
 	v := Volume{Target: part[1]}
 	if path.Clean(part[0]) == cgroups && path.Clean(part[1]) == cgroups {
@@ -108,13 +108,13 @@ func propagation(v *Volume, option string) error {
 	case "shared", "rshared":
 		v.Slave, v.Shared = true, true
 	case "O":
-		return errors.New("option O: no layer is put over volumes; copy the directory, or bind it read-only: ro")
+		return errors.New("option O: overlays on volumes are not supported; copy the directory, or bind it read-only: ro")
 	case "dev":
-		return errors.New("option dev: a volume has no devices that work; name each with --device")
+		return errors.New("option dev: device files don't work in a volume; name each with --device")
 	case "suid":
-		return errors.New("option suid: nothing gains privileges by a file of the machine; leave it out")
+		return errors.New("option suid: setuid files of the machine are not honoured; leave it out")
 	default:
-		return fmt.Errorf("option %q is not known; there are ro, rw, noexec, nocopy, rslave and U", option)
+		return fmt.Errorf("option %q is not known; the choices are ro, rw, noexec, nocopy, rslave and U", option)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (r Reader) Tmpfs(s string) (Tmpfs, error) {
 		case strings.Contains(tmpfsOptions, " "+name+" ") || r.open(option):
 			taken = append(taken, option)
 		default:
-			return Tmpfs{}, fmt.Errorf("option %q is not supported; there are size=, mode=, uid=, gid=, ro and exec, and it is empty at the start", option)
+			return Tmpfs{}, fmt.Errorf("option %q is not supported; the choices are size=, mode=, uid=, gid=, ro and exec, and it is empty at the start", option)
 		}
 	}
 	return Tmpfs{Target: target, Options: strings.Join(taken, ",")}, r.checkTarget(target)

@@ -34,7 +34,7 @@ const (
 func known(r rune) (kind int, name, fix string) {
 	switch r {
 	case '\u00a0', '\u2007', '\u202f':
-		return blank, "a no-break space", "type a plain blank"
+		return blank, "a no-break space", "type a plain space"
 	case '\u2010', '\u2011':
 		return dash, "a typographic hyphen", "type a plain -"
 	case '\u2012', '\u2013':
@@ -48,7 +48,7 @@ func known(r rune) (kind int, name, fix string) {
 	case '\u201c', '\u201d':
 		return quote, "a curly quote", `type a plain "`
 	case '\u200b', '\u2060', '\ufeff':
-		return unseen, "a sign that can't be seen", "type the word again"
+		return unseen, "an invisible character", "type the word again"
 	}
 	return 0, "", ""
 }

@@ -20,7 +20,7 @@ func TestFind(t *testing.T) {
 		{"in a name there is none", "on–failure", Plain, `["on–failure": an en dash]`},
 		{"quotes around words", "echo “a b” it’s", Command, `["“a": a curly quote]`},
 		{"quotes in a text", `echo "he said “no”"`, Command, ""},
-		{"what can't be seen", "web\u200b", Prose, `["web\u200b": a sign that can't be seen]`},
+		{"what can't be seen", "web\u200b", Prose, `["web\u200b": an invisible character]`},
 		{"other letters", "grün 東京", Plain, ""},
 		{"no text at all", "\xff\u00a0\xff", Plain, `["\xff\u00a0\xff": a no-break space]`},
 	} {

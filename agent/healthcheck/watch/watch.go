@@ -81,7 +81,7 @@ func Units(ctx context.Context, dir *store.Dir, log *slog.Logger, changed func(u
 			err = Files(ctx, dir.HealthDir(), look)
 		}
 		if ctx.Err() == nil {
-			log.Debug("health of containers not followed", "error", err)
+			log.Debug("health of containers not monitored", "error", err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(time.Second):

@@ -38,14 +38,14 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 func (h *Hook) Sweep(inUse func(unit.Hash) bool) {
 	there, err := os.ReadDir(h.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		h.env.Log.Warn("files beside units not checked", "error", err)
+		h.env.Log.Warn("bundled files not checked", "error", err)
 	}
 	for _, e := range there {
 		if inUse(unit.Hash(e.Name())) {
 			continue
 		}
 		if err := os.RemoveAll(filepath.Join(h.dir, e.Name())); err != nil {
-			h.env.Log.Warn("files beside a unit not removed", "file", e.Name(), "error", err)
+			h.env.Log.Warn("bundled files of a unit not removed", "file", e.Name(), "error", err)
 		}
 	}
 }
@@ -73,11 +73,11 @@ func install(ctx context.Context, store registry.Records, dir string, text []byt
 		var content []byte
 		if f.Hash != "" {
 			if content, err = hook.FetchFile(ctx, store, f.Hash); err != nil {
-				return fmt.Errorf("%s, which comes with unit file %s: %w", f.Path, h.Short(), err)
+				return fmt.Errorf("%s, which is bundled with unit file %s: %w", f.Path, h.Short(), err)
 			}
 		}
 		if err := writeFile(temporary, f, content); err != nil {
-			return fmt.Errorf("write %s, which comes with unit file %s: %w", f.Path, h.Short(), err)
+			return fmt.Errorf("write %s, which is bundled with unit file %s: %w", f.Path, h.Short(), err)
 		}
 	}
 	if err := errors.Join(os.RemoveAll(to), os.Rename(temporary, to)); err != nil {

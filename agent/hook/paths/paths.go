@@ -129,6 +129,6 @@ func (h *Hook) save() {
 		err = atomicfile.Write(filepath.Join(h.env.RunDir, StateFile), text, 0o644)
 	}
 	if err != nil {
-		h.env.Log.Warn("awaited paths not kept", "error", err)
+		h.env.Log.Warn("awaited paths not saved", "error", err)
 	}
 }

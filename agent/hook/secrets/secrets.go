@@ -73,7 +73,7 @@ func (h *Hook) Notify(_ context.Context, e hook.Event, u hook.Unit) error {
 		return checkSet(u)
 	case hook.Done:
 		if err := prune(h.dir(u.Name), u.Secrets); err != nil {
-			h.env.Log.Warn("secrets that a unit no longer has not removed", "unit", u.Name, "error", err)
+			h.env.Log.Warn("unused secrets of a unit not removed", "unit", u.Name, "error", err)
 		}
 	case hook.Gone:
 		if err := os.RemoveAll(h.dir(u.Name)); err != nil {

@@ -122,7 +122,7 @@ func (h *Hook) reportStart(ctx context.Context, u unit.Name, names []string) err
 		err = h.flush(telling)
 	}
 	if err != nil {
-		h.env.Log.Debug("volumes not told before the start", "unit", u, "error", err)
+		h.env.Log.Debug("volumes not reported before the start", "unit", u, "error", err)
 	}
 	return ctx.Err() // the unit may have got other orders meanwhile
 }

@@ -97,11 +97,11 @@ func (h *Hook) Run(ctx context.Context) {
 		switch {
 		case errors.Is(err, registry.ErrRefused):
 			if !h.refused {
-				h.env.Log.Warn("volumes not told: the control machines are older; their units may start elsewhere without their data until those are upgraded", "error", err)
+				h.env.Log.Warn("volumes not reported: the control machines are older; their units may start elsewhere without their data until those are upgraded", "error", err)
 			}
 			h.refused, next = true, time.Minute
 		case err != nil:
-			h.env.Log.Debug("volumes not told", "error", err)
+			h.env.Log.Debug("volumes not reported", "error", err)
 			next, pause = pause, min(2*pause, retryMax)
 		default:
 			h.refused, pause = false, retryFirst

@@ -113,7 +113,7 @@ func (t *tarFile) add(h *tar.Header, at, end int64) error {
 	case tar.TypeReg:
 		for key := range h.PAXRecords {
 			if strings.HasPrefix(key, "GNU.sparse.") {
-				return errors.New("is a sparse file, which an image archive never has")
+				return errors.New("is a sparse file, which an image archive never contains")
 			}
 		}
 		if h.Size > end-at {
@@ -127,13 +127,13 @@ func (t *tarFile) add(h *tar.Header, at, end int64) error {
 	case tar.TypeLink:
 		e.link, err = unpack.Inside(h.Linkname)
 	default:
-		return fmt.Errorf("is of kind %q, which an image archive never has", h.Typeflag)
+		return fmt.Errorf("is of kind %q, which an image archive never contains", h.Typeflag)
 	}
 	if err != nil {
 		return fmt.Errorf("link to %.200q: %w", h.Linkname, err)
 	}
 	if _, twice := t.entries[name]; twice {
-		return errors.New("stands there twice")
+		return errors.New("appears twice")
 	}
 	t.entries[name] = e
 	return nil

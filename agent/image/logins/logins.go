@@ -144,7 +144,7 @@ func credentialProgram(ctx context.Context, name, verb string, in []byte) error 
 	if err != nil {
 		text := strings.TrimSpace(string(out))
 		if bytes.Contains(in, []byte("Secret")) {
-			text = "what it said may be secret"
+			text = "its output is hidden, as it may be secret"
 		}
 		return fmt.Errorf("%s %s: %w: %s", program, verb, err, text)
 	}

@@ -103,7 +103,7 @@ func misbehaviours(t *testing.T, elsewhere string) []misbehaviour {
 		{"it answers with two lengths", hijack(t, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\nhello"), ""},
 		{"it answers with a negative length", hijack(t, "HTTP/1.1 200 OK\r\nContent-Length: -5\r\n\r\nhello"), ""},
 		{"it says there is more to come, again and again", hijack(t, strings.Repeat("HTTP/1.1 103 Early Hints\r\nLink: </x>\r\n\r\n", 10000)), ""},
-		{"it has had enough", status(429, "Retry-After", "99999"), "asked too often"},
+		{"it has had enough", status(429, "Retry-After", "99999"), "rate limit reached"},
 		{"it is broken", status(500), "500"},
 		{"it is overloaded", status(503, "Retry-After", "99999"), "503"},
 		{"it is a teapot", status(418), "418"},

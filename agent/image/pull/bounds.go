@@ -64,7 +64,7 @@ func (b *bounded) Read(p []byte) (int, error) {
 		b.fresh = 0
 	}
 	if b.left -= int64(n); b.left < 0 {
-		return 0, fmt.Errorf("%s sent more than %d bytes where a few belong", b.host, int64(answerBytesMax))
+		return 0, fmt.Errorf("%s sent more than %d bytes for a short answer", b.host, int64(answerBytesMax))
 	}
 	if err != nil && err != io.EOF && b.ctx.Err() != nil {
 		err = context.Cause(b.ctx)

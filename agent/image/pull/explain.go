@@ -40,7 +40,7 @@ func explainIn(err error, ref image.Reference, src image.Source, registries *ima
 	var dns *net.DNSError
 	switch {
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
-		return fmt.Errorf("%s: %w; nothing was kept: make room where images are, such as with nsrun image prune -a", src, err)
+		return fmt.Errorf("%s: %w; nothing was kept: free space in the image store, such as with nsrun image prune -a", src, err)
 	case errors.Is(err, errNoBlob):
 		return fmt.Errorf("%s: %w; nothing was kept: push the image again", src, err)
 	case errors.As(err, &answer):
@@ -48,19 +48,19 @@ func explainIn(err error, ref image.Reference, src image.Source, registries *ima
 	case errors.As(err, &unverified):
 		var authority x509.UnknownAuthorityError
 		if errors.As(err, &authority) {
-			return fmt.Errorf("%s: %w: its certificate is by an unknown authority; put CAFile= with that one's certificate under %s", src.Host, ErrUntrusted, section)
+			return fmt.Errorf("%s: %w: its certificate is signed by an unknown authority; put CAFile= with that authority's certificate under %s", src.Host, ErrUntrusted, section)
 		}
 		return fmt.Errorf("%s: %w: %w; put the right CAFile= under %s", src.Host, ErrUntrusted, unverified.Err, section)
 	case errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):
-		return fmt.Errorf("%s: %w: it speaks no TLS; if that is meant to be so, put Insecure=%s under %s", src.Host, ErrUntrusted, image.Plaintext, section)
+		return fmt.Errorf("%s: %w: it doesn't support TLS; if that is intended, put Insecure=%s under %s", src.Host, ErrUntrusted, image.Plaintext, section)
 	case errors.Is(err, image.ErrMismatch), errors.Is(err, unpack.ErrShort):
-		return fmt.Errorf("%s: %w; nothing was kept: what is there is damaged or was tampered with, push it again", src, err)
+		return fmt.Errorf("%s: %w; nothing was kept: the image in the registry is damaged or was tampered with, push it again", src, err)
 	case errors.Is(err, unpack.ErrBomb), errors.Is(err, unpack.ErrEscape):
 		return fmt.Errorf("%s: %w; nothing was kept: don't use this image", src, err)
 	case errors.As(err, &dns), errors.As(err, &network):
-		return fmt.Errorf("%s: %w: %w; check the network, or name another place under [Registry %s] of %s", src.Host, ErrUnreachable, inner(err), ref.Registry, registries.File())
+		return fmt.Errorf("%s: %w: %w; check the network, or name a mirror under [Registry %s] of %s", src.Host, ErrUnreachable, inner(err), ref.Registry, registries.File())
 	case errors.Is(err, errPlaintext) && errors.Is(inner(err), errPlaintext): // local addresses are tried both ways, and the other failure is the cause
-		return fmt.Errorf("%s: %w: %w; if that is meant to be so, put Insecure=%s under its section of %s", src.Host, ErrUntrusted, inner(err), image.Plaintext, registries.File())
+		return fmt.Errorf("%s: %w: %w; if that is intended, put Insecure=%s under its section of %s", src.Host, ErrUntrusted, inner(err), image.Plaintext, registries.File())
 	}
 	return fmt.Errorf("%s: %w", src, inner(err))
 }
@@ -76,7 +76,7 @@ func explainAnswer(err error, answer *transport.Error, src image.Source) error {
 		if asked := retryAfter(err); asked > 0 {
 			wait += " " + asked.Round(time.Second).String()
 		}
-		return fmt.Errorf("%s: asked too often; %s, or log in: nsrun login %s", src.Host, wait, src.Host)
+		return fmt.Errorf("%s: rate limit reached; %s, or log in: nsrun login %s", src.Host, wait, src.Host)
 	}
 	return fmt.Errorf("%s: %w", src, err)
 }

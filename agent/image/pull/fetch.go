@@ -57,7 +57,7 @@ func (p *Puller) fetch(ctx context.Context, session *image.Session, from *reposi
 	}
 	if f.resumed = f.partial.Size(); f.resumed > 0 {
 		f.replay, f.slow = f.partial.Reader(), true
-		p.logf("layer %s: going on after %s of an earlier pull", blob.Digest.Short(), image.FormatSize(f.resumed))
+		p.logf("layer %s: resuming after %s of an earlier pull", blob.Digest.Short(), image.FormatSize(f.resumed))
 	}
 	return f, nil
 }
@@ -186,7 +186,7 @@ func (f *fetch) shouldRetry(err error) error {
 		return fmt.Errorf("%w; given up after %d attempts at byte %d of %d", err, f.failed, f.at, f.blob.Size)
 	}
 	f.p.cfg.Watch(image.Status{Layer: f.blob.Digest, Phase: image.Retrying, Done: f.at, Total: f.blob.Size})
-	f.p.logf("layer %s: %v; going on from %s", f.blob.Digest.Short(), inner(err), image.FormatSize(f.at))
+	f.p.logf("layer %s: %v; resuming from %s", f.blob.Digest.Short(), inner(err), image.FormatSize(f.at))
 	return backOff(f.ctx, f.failed, err)
 }
 

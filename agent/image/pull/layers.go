@@ -92,7 +92,7 @@ func (p *Puller) layer(ctx context.Context, session *image.Session, from *reposi
 	want := unpack.Want{Blob: blob.Digest, BlobBytes: blob.Size, DiffID: diffID, Busy: p.busy}
 	report, err := unpack.Into(ctx, fresh, f, want, p.cfg.Limits)
 	if errors.Is(err, image.ErrMismatch) && f.resumed > 0 {
-		p.logf("layer %s: what there was of it is damaged; fetching all of it", blob.Digest.Short())
+		p.logf("layer %s: the partial download is damaged; fetching the whole layer", blob.Digest.Short())
 		if err := errors.Join(f.restart(), os.RemoveAll(fresh.Root()), os.Mkdir(fresh.Root(), 0o755)); err != nil {
 			return err
 		}

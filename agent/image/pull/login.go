@@ -38,7 +38,7 @@ func CheckLogin(ctx context.Context, host, user, password string, registries *im
 		})
 	}()
 	if refused(err) {
-		return fmt.Errorf("%s: %w: it doesn't know %s by that password", host, ErrUnauthorized, user)
+		return fmt.Errorf("%s: %w: it refused the password of %s", host, ErrUnauthorized, user)
 	}
 	if err != nil {
 		return explain(err, image.Reference{Registry: host}, src, registries)

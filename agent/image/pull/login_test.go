@@ -33,7 +33,7 @@ func TestLogin(t *testing.T) {
 	if err := CheckLogin(t.Context(), f.host(), "me", "secret", registries); err != nil {
 		t.Errorf("right password: %v", err)
 	}
-	want := f.host() + ": not allowed: it doesn't know me by that password"
+	want := f.host() + ": not allowed: it refused the password of me"
 	if err := CheckLogin(t.Context(), f.host(), "me", "wrong", registries); !errors.Is(err, ErrUnauthorized) || err.Error() != want {
 		t.Errorf("wrong password: got %v, want %s", err, want)
 	}

@@ -201,7 +201,7 @@ func (p *Puller) find(ctx context.Context, session *image.Session, from *reposit
 	case int64(len(data)) != desc.Size:
 		return chosen{}, fmt.Errorf("manifest: %w: %s has %d bytes, its list says %d", image.ErrMismatch, desc.Digest, len(data), desc.Size)
 	case desc.MediaType != "" && desc.MediaType != doc.MediaType:
-		return chosen{}, fmt.Errorf("manifest %s calls itself %q, its list calls it %q", desc.Digest, doc.MediaType, desc.MediaType)
+		return chosen{}, fmt.Errorf("manifest %s declares the type %q, but its list says %q", desc.Digest, doc.MediaType, desc.MediaType)
 	}
 	if _, err := session.PutBlob(data); err != nil {
 		return chosen{}, err

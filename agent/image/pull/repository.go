@@ -217,7 +217,7 @@ func (r *repository) askSmallBlob(ctx context.Context, desc image.Descriptor) ([
 }
 
 // errWrongRange says that a registry sent another part of a blob than it was asked for.
-var errWrongRange = errors.New("sent another part than it was asked for")
+var errWrongRange = errors.New("sent a different range than requested")
 
 // blob begins to fetch a blob. The caller reads no more of it than it should have.
 func (r *repository) blob(ctx context.Context, d image.Digest) (io.ReadCloser, error) {

@@ -279,7 +279,7 @@ func TestGoodBeginningIsNotBlamed(t *testing.T) {
 
 func TestFullDiskIsExplained(t *testing.T) {
 	err := explain(fmt.Errorf("layer x: %w", unix.ENOSPC), image.Reference{}, image.Source{Host: "r.example", Repository: "a"}, &image.Registries{})
-	if want := "r.example/a: layer x: no space left on device; nothing was kept: make room where images are, such as with nsrun image prune -a"; err.Error() != want || interrupted(err) {
+	if want := "r.example/a: layer x: no space left on device; nothing was kept: free space in the image store, such as with nsrun image prune -a"; err.Error() != want || interrupted(err) {
 		t.Errorf("got %v\nwant %s", err, want)
 	}
 }

@@ -310,13 +310,13 @@ func structural(t testing.TB) []tamper {
 		inManifest("CVE-2021-41190: manifests beside layers", both, func(m *made, doc object) { doc["manifests"] = []any{} }),
 		inIndex("CVE-2021-41190: layers beside manifests", both, func(m *made, doc, _ object) { doc["layers"] = m.manifest["layers"] }),
 		inIndex("CVE-2021-41190: a configuration beside manifests", both, func(m *made, doc, _ object) { doc["config"] = m.manifest["config"] }),
-		inManifest("CVE-2021-41190: a manifest that calls itself a list", "its content is something else", func(m *made, doc object) { doc["mediaType"] = image.TypeIndex }),
-		inIndex("CVE-2021-41190: a list that calls itself a manifest", "its content is something else", func(m *made, doc, _ object) { doc["mediaType"] = image.TypeManifest }),
-		inIndex("CVE-2021-41190: a list that its own entry calls a list", "its list calls it", func(m *made, _, own object) { own["mediaType"] = image.TypeIndex }),
-		inIndex("CVE-2021-41190: a manifest that its list calls docker's", "its list calls it", func(m *made, _, own object) { own["mediaType"] = image.TypeDockerManifest }),
+		inManifest("CVE-2021-41190: a manifest that calls itself a list", "its content doesn't match", func(m *made, doc object) { doc["mediaType"] = image.TypeIndex }),
+		inIndex("CVE-2021-41190: a list that calls itself a manifest", "its content doesn't match", func(m *made, doc, _ object) { doc["mediaType"] = image.TypeManifest }),
+		inIndex("CVE-2021-41190: a list that its own entry calls a list", "its list says", func(m *made, _, own object) { own["mediaType"] = image.TypeIndex }),
+		inIndex("CVE-2021-41190: a manifest that its list calls docker's", "its list says", func(m *made, _, own object) { own["mediaType"] = image.TypeDockerManifest }),
 		raw("CVE-2021-41190: layers twice", `has the key "layers" twice`, `"layers":`, `"layers":[],"layers":`),
-		raw("CVE-2021-41190: layers in capitals, too", `has the key "Layers", too like "layers"`, `"layers":`, `"Layers":[],"layers":`),
-		raw("CVE-2021-41190: manifests in capitals", `too like "manifests"`, `"layers":`, `"MANIFESTS":[],"layers":`),
+		raw("CVE-2021-41190: layers in capitals, too", `has the key "Layers", which is too similar to "layers"`, `"layers":`, `"Layers":[],"layers":`),
+		raw("CVE-2021-41190: manifests in capitals", `too similar to "manifests"`, `"layers":`, `"MANIFESTS":[],"layers":`),
 		{name: "something behind the manifest", want: "after its end", raw: func(b []byte) []byte { return append(b, "{}"...) }},
 		{name: "a manifest that is a list of JSON", want: "is not a JSON object", raw: func(b []byte) []byte { return []byte("[" + string(b) + "]") }},
 		{name: "a manifest cut off, with a digest made for that", want: "unexpected EOF", raw: func(b []byte) []byte { return b[:len(b)/2] }},
@@ -381,7 +381,7 @@ func structural(t testing.TB) []tamper {
 		all = append(all,
 			inIndex(fmt.Sprintf("a list that says its manifest has %d bytes", size), map[bool]string{true: "negative size", false: "its list says"}[size < 0], func(m *made, _, own object) { own["size"] = size }),
 			inManifest(fmt.Sprintf("a manifest that says its configuration has %d bytes", size), map[int64]string{-1: "negative size", 1 << 62: "its configuration has more than"}[size], func(m *made, doc object) { doc["config"].(object)["size"] = size }),
-			inManifest(fmt.Sprintf("a manifest that says its layer has %d bytes", size), map[int64]string{-1: "negative size", 0: mismatch, 1: mismatch, 1 << 62: "far too much"}[size], func(m *made, doc object) { at(doc, "layers", 1)["size"] = size }),
+			inManifest(fmt.Sprintf("a manifest that says its layer has %d bytes", size), map[int64]string{-1: "negative size", 0: mismatch, 1: mismatch, 1 << 62: "is too large when unpacked"}[size], func(m *made, doc object) { at(doc, "layers", 1)["size"] = size }),
 		)
 	}
 	for _, digest := range []string{"", "sha256:", "sha512:" + strings.Repeat("0", 128), "md5:" + strings.Repeat("0", 32), "sha256:" + strings.Repeat("A", 64), "sha256:../../../etc/passwd", "sha256:" + strings.Repeat("0", 63) + "/"} {

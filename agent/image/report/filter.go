@@ -56,7 +56,7 @@ func ParseFilter(store *image.Store, filters []string) (Filter, error) {
 			}
 			fits = func(img *image.Image) bool { return img.Created.Before(until) }
 		default:
-			return nil, SyntaxError{fmt.Errorf("--filter=%s: there are dangling, reference, label, before, since and until", f)}
+			return nil, SyntaxError{fmt.Errorf("--filter=%s: the filters are dangling, reference, label, before, since and until", f)}
 		}
 		kinds[key] = append(kinds[key], fits)
 	}
@@ -104,7 +104,7 @@ func Collection(all bool, filters []string, keep string) (o image.Collection, er
 		case key == "dangling" && (value == "true" || value == "false"):
 			all = all || value == "false"
 		default:
-			return o, fmt.Errorf("--filter=%s: there are until=, label= and label!=", f)
+			return o, fmt.Errorf("--filter=%s: the filters are until=, label= and label!=", f)
 		}
 	}
 	if keep != "" {

@@ -29,7 +29,7 @@ func kindTricks(t testing.TB) []trick {
 		is("a file in the place of a device that was left out", "", `null left out: "null": device node`, "char null", "file null"),
 		is("something below a device that was left out", "", `null/ null/x left out: "null": device node`, "char null", "file null/x"),
 		is("a pipe is one, in the container too", "", "p|", "fifo p"),
-		is("something below a pipe", "something else", "", "fifo p", "file p/x"),
+		is("something below a pipe", "another file type", "", "fifo p", "file p/x"),
 		is("a file in the place of a pipe doesn't write into it", "", "p", "fifo p", "file p"),
 	}
 	for _, kind := range []byte("89ABDMNVXZ!\xff") {

@@ -19,7 +19,7 @@ import (
 
 var (
 	// ErrBomb says that a layer unpacks to more than the limits allow.
-	ErrBomb = errors.New("unpacks to far too much")
+	ErrBomb = errors.New("is too large when unpacked")
 	// ErrEscape says that a layer names something outside of itself.
 	ErrEscape = errors.New("leads out of the layer")
 	// ErrShort says that a blob ended early: fetching it again may help.
@@ -86,7 +86,7 @@ const idMax = 65535
 func (r *Report) Remarks() []string {
 	var all []string
 	if r.Left > 0 {
-		all = append(all, fmt.Sprintf("left out %d things of the archive, such as %s", r.Left, r.Skipped[0]))
+		all = append(all, fmt.Sprintf("left out %d entries of the archive, such as %s", r.Left, r.Skipped[0]))
 	}
 	if r.Foreign > 0 {
 		all = append(all, fmt.Sprintf("owners above %d, of %d files or directories such as %s: in a container they are nobody, unless it runs with --userns=host", idMax, r.Foreign, r.foreigner))

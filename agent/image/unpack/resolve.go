@@ -96,7 +96,7 @@ func (t *tree) makeParent(at int, base, prefix string) (int, error) {
 	case err == nil && isWhiteout(&st):
 		err = t.makeDir(at, base, true)
 	case err == nil:
-		err = errors.New("in its place the layer has something else, or a link to nothing")
+		err = errors.New("the layer has another file type or a broken link at this path")
 	}
 	if err != nil {
 		return -1, err

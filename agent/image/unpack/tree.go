@@ -141,7 +141,7 @@ func (t *tree) add(h *tar.Header, body io.Reader) error {
 	switch h.Typeflag {
 	case tar.TypeSymlink:
 		if h.Linkname == "" {
-			return errors.New("symbolic link to nothing")
+			return errors.New("symbolic link without a target")
 		}
 		if err := unix.Symlinkat(h.Linkname, parent, base); err != nil {
 			return err
@@ -235,7 +235,7 @@ func (t *tree) makeDir(parent int, base string, opaque bool) error {
 	}
 	depth := t.depths[above.Ino] + 1
 	if depth > depthMax {
-		return fmt.Errorf("%w: more than %d directories, one in the other", ErrBomb, depthMax)
+		return fmt.Errorf("%w: more than %d nested directories", ErrBomb, depthMax)
 	}
 	if err := unix.Mkdirat(parent, base, 0o700); err != nil {
 		return err

@@ -52,7 +52,7 @@ func CallersWarning(ports []network.Forward) string {
 func firewallWarning(c *nftables.Conn, ports []network.Forward) string {
 	for _, g := range guards {
 		if f := g.firstBlocked(c, ports); f != nil {
-			return fmt.Sprintf("%s is active and was not told of port %d/%s, so others reach it by IPv4 only; for callers by IPv6: %s",
+			return fmt.Sprintf("%s is active and doesn't allow port %d/%s, so others reach it by IPv4 only; for IPv6 clients: %s",
 				g.name, f.Port, f.Protocol, fmt.Sprintf(g.allow, f.Port, f.Protocol))
 		}
 	}
@@ -122,7 +122,7 @@ func ClusterWarning() string {
 	if closed == nil || trustsOthers(c) {
 		return ""
 	}
-	return fmt.Sprintf("firewalld is active and was not told of port %d/%s, so other machines may not reach clusterd; "+
+	return fmt.Sprintf("firewalld is active and doesn't allow port %d/%s, so other machines may not reach clusterd; "+
 		"allow it: firewall-cmd --permanent --add-port=7421-7424/tcp --add-port=7424/udp && firewall-cmd --reload", closed.Port, closed.Protocol)
 }
 

@@ -23,7 +23,7 @@ const forwarding = "ipv4/conf/"
 func isRouter() (bool, error) {
 	on, err := setting("ipv4/ip_forward")
 	if err != nil {
-		return false, fmt.Errorf("read whether packets are passed on: %w", unavailable(err))
+		return false, fmt.Errorf("read whether packets are forwarded: %w", unavailable(err))
 	}
 	return on == "1", nil
 }

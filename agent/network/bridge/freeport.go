@@ -46,7 +46,7 @@ func checkPortFree(f network.Forward) error {
 		if !f.ByIPv4() && strings.HasPrefix(name, "nsrun-network ") {
 			return nil // the proxy is about to close it: that container has ended
 		}
-		return fmt.Errorf("port %d/%s of the machine is %s's; choose another, or stop that", f.Port, f.Protocol, name)
+		return fmt.Errorf("port %d/%s of the machine is used by %s; choose another, or stop that program", f.Port, f.Protocol, name)
 	case errors.Is(err, unix.EADDRNOTAVAIL):
 		return fmt.Errorf("%s is not an address of this machine; see ip address", f.Host())
 	case err != nil:

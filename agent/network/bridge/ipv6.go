@@ -159,7 +159,7 @@ func address6(n network.Named, e *network.Endpoint, wanted string, live []networ
 	}
 	e.IPv6 = address.String()
 	if name := owner6(live, e.IPv6); name != "" {
-		return fmt.Errorf("address %s is container %s's; choose another", e.IPv6, name)
+		return fmt.Errorf("address %s is used by container %s; choose another", e.IPv6, name)
 	}
 	return nil
 }

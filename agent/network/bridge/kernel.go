@@ -28,7 +28,7 @@ type kernel struct {
 func open() (*kernel, error) {
 	links, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
-		return nil, fmt.Errorf("speak to the kernel of links: %w", unavailable(err))
+		return nil, fmt.Errorf("open a netlink socket: %w", unavailable(err))
 	}
 	return &kernel{links: links}, nil
 }
@@ -291,28 +291,28 @@ func (k *kernel) attachVeth(c veth, n network.Named, e network.Endpoint, inside 
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("make the cable %s: %w", attrs.Name, unavailable(err))
+		return fmt.Errorf("make the veth pair %s: %w", attrs.Name, unavailable(err))
 	}
 	// Where the machine looks at packets within the bridge (br_netfilter), a
 	// container's way to its own published port begins and ends at the same link.
 	if c.hairpin {
 		if err := k.links.LinkSetHairpin(veth, true); err != nil {
-			return fmt.Errorf("let the cable %s send back what comes: %w", attrs.Name, err)
+			return fmt.Errorf("enable hairpin mode on %s: %w", attrs.Name, err)
 		}
 	}
 	eth, err := inside.LinkByName(c.inside)
 	if err != nil {
-		return fmt.Errorf("find the container's end of the cable: %w", err)
+		return fmt.Errorf("find the container's end of the veth pair: %w", err)
 	}
 	if err := inside.AddrAdd(eth, &netlink.Addr{IPNet: ipNet(e.Address, n.Subnet.Bits)}); err != nil {
 		return fmt.Errorf("give the container the address %s: %w", e.Address, err)
 	}
 	if err := inside.LinkSetUp(eth); err != nil {
-		return fmt.Errorf("set the container's end of the cable up: %w", err)
+		return fmt.Errorf("set the container's end of the veth pair up: %w", err)
 	}
 	if c.out {
 		if err := inside.RouteAdd(&netlink.Route{LinkIndex: eth.Attrs().Index, Gw: net.IP(n.Gateway.Bytes())}); err != nil {
-			return fmt.Errorf("lead the container out by %s: %w", n.Gateway, err)
+			return fmt.Errorf("set the container's default route via %s: %w", n.Gateway, err)
 		}
 	}
 	if e.IPv6 != "" {
@@ -321,14 +321,14 @@ func (k *kernel) attachVeth(c veth, n network.Named, e network.Endpoint, inside 
 		}
 		if c.out {
 			if err := inside.RouteAdd(&netlink.Route{LinkIndex: eth.Attrs().Index, Gw: net.ParseIP(n.Gateway6)}); err != nil {
-				return fmt.Errorf("lead the container out by %s: %w", n.Gateway6, err)
+				return fmt.Errorf("set the container's default route via %s: %w", n.Gateway6, err)
 			}
 		}
 	}
 	// The kernel may remember another one's hardware address, or that nobody answered.
 	neighbour := &netlink.Neigh{LinkIndex: bridge.Attrs().Index, State: netlink.NUD_REACHABLE, IP: e.Address.Bytes(), HardwareAddr: mac}
 	if err := k.links.NeighSet(neighbour); err != nil {
-		return fmt.Errorf("tell the machine where %s is: %w", e.Address, err)
+		return fmt.Errorf("add the machine's neighbour entry for %s: %w", e.Address, err)
 	}
 	return errors.Join(awaitCarrier(inside, c.inside), awaitCarrier(k.links, attrs.Name), awaitCarrier(k.links, n.Link))
 }

@@ -176,7 +176,7 @@ func (w Request) record(subnet network.Prefix, networks []network.Named, live []
 	}
 	r.Ports, err = network.Assign(w.Name, w.Publish, first, last, func(f network.Forward) error {
 		if name := network.Taken(live, f); name != "" {
-			return fmt.Errorf("port %d/%s of the machine is container %s's; choose another, or stop that: nsrun stop %s", f.Port, f.Protocol, name, name)
+			return fmt.Errorf("port %d/%s of the machine is used by container %s; choose another, or stop that container: nsrun stop %s", f.Port, f.Protocol, name, name)
 		}
 		return checkPortFree(f)
 	})

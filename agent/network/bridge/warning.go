@@ -50,7 +50,7 @@ func closedWarning(c *nftables.Conn, links []string) string {
 		}
 		for _, link := range links {
 			if !slices.ContainsFunc(rules, func(r *nftables.Rule) bool { return mentionsLink(c, r, link) }) {
-				return fmt.Sprintf("the firewall's chain %[1]s %[2]s %[3]s drops what it wasn't told of, and says nothing of the bridge %[4]s, so published ports may not answer, and containers may reach nobody outside; allow it, in /etc/nftables.conf too: "+
+				return fmt.Sprintf("the firewall's chain %[1]s %[2]s %[3]s drops packets by default, and has no rule for the bridge %[4]s, so published ports may not answer, and containers may not reach other hosts; allow it, in /etc/nftables.conf too: "+
 					"nft 'insert rule %[1]s %[2]s %[3]s iifname %[4]s accept; insert rule %[1]s %[2]s %[3]s oifname %[4]s accept'", family, chain.Table.Name, chain.Name, link)
 			}
 		}
@@ -98,5 +98,5 @@ func firewalldWarning(zones string, links []string) string {
 	if t, err := c.ListTableOfFamily("firewalld", nftables.TableFamilyINet); err != nil || t == nil {
 		return "" // it doesn't run
 	}
-	return fmt.Sprintf("firewalld is active and was not told of the bridge %[1]s, so containers may reach nobody outside; allow it: firewall-cmd --permanent --zone=trusted --add-interface=%[1]s && firewall-cmd --reload", links[0])
+	return fmt.Sprintf("firewalld is active and doesn't allow the bridge %[1]s, so containers may not reach other hosts; allow it: firewall-cmd --permanent --zone=trusted --add-interface=%[1]s && firewall-cmd --reload", links[0])
 }

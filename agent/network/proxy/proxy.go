@@ -121,7 +121,7 @@ func (p *proxy) reconcile(wanted []mapping) {
 		shut, err := p.serve(d)
 		if err != nil {
 			if failed[d] = true; !p.failed[d] {
-				fmt.Fprintf(p.log, "nsrun-network: proxy: no caller by IPv6 reaches port %v: %v\n", d, err)
+				fmt.Fprintf(p.log, "nsrun-network: proxy: no IPv6 client reaches port %v: %v\n", d, err)
 			}
 			continue
 		}

@@ -119,7 +119,7 @@ func (r *Reader) admit() {
 	n, rn, flags, _, err := unix.Recvmsg(r.socket, text, rights, unix.MSG_PEEK|unix.MSG_DONTWAIT|unix.MSG_CMSG_CLOEXEC)
 	if err != nil {
 		if !full(err) {
-			fmt.Fprintf(r.log, "take a letter: %v\n", err)
+			fmt.Fprintf(r.log, "receive a message: %v\n", err)
 		}
 		return
 	}
@@ -130,7 +130,7 @@ func (r *Reader) admit() {
 	}
 	switch {
 	case err != nil:
-		fmt.Fprintf(r.log, "a letter that can't be read: %v\n", err)
+		fmt.Fprintf(r.log, "a message can't be read: %v\n", err)
 		closeAll(fds)
 	case r.hasStream(handoff.Name):
 		closeAll(fds)
@@ -218,14 +218,14 @@ func (r *Reader) restore(name string, fds []int) {
 		s.Handoff, err = output.Parse(s.page.handoff())
 	}
 	if err != nil {
-		fmt.Fprintf(r.log, "go on with %s: %v\n", name, err)
+		fmt.Fprintf(r.log, "resume %s: %v\n", name, err)
 		r.store.drop(name)
 		closeAll(fds)
 		return
 	}
 	s.journal = kindOf(s.sink) == aSocket
 	if err := r.add(s); err != nil {
-		fmt.Fprintf(r.log, "go on with %s: %v\n", name, err)
+		fmt.Fprintf(r.log, "resume %s: %v\n", name, err)
 	}
 }
 

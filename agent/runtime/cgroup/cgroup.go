@@ -63,7 +63,7 @@ func Unified(pid string) (string, error) {
 			continue
 		}
 		if g.path == "/" {
-			return "", errors.New("the machine's topmost cgroup can't be given away; run it in a unit")
+			return "", errors.New("the machine's root cgroup can't be delegated; run it in a unit")
 		}
 		for _, top := range []string{Root, Root + "/unified"} {
 			var st unix.Statfs_t

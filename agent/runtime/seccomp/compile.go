@@ -198,7 +198,7 @@ func (p *Profile) known(rules map[string][]rule, tables []map[string]uint32) err
 		return nil
 	}
 	slices.Sort(names)
-	return fmt.Errorf("means to refuse %s: no call has that name here, and all that isn't refused is allowed; correct the name or take it out", strings.Join(names, ", "))
+	return fmt.Errorf("refuses %s, but no system call has that name here, and all other calls are allowed; correct the name or take it out", strings.Join(names, ", "))
 }
 
 // test is a comparison of arguments, all of which must fit, and its outcome.
@@ -233,7 +233,7 @@ func verdictOf(rules []rule, standard uint32) (verdict, error) {
 		}
 		switch {
 		case len(r.Args) == 0 && plain && does != v.action:
-			return v, errors.New("two rules without arguments say different things; take one of them out")
+			return v, errors.New("two rules without arguments contradict each other; take one of them out")
 		case len(r.Args) == 0:
 			v.action, plain = does, true
 		case repeated(r.Args):

@@ -68,7 +68,7 @@ func Parse(text []byte) (*Profile, error) {
 		return nil, located(text, dec.InputOffset(), err)
 	}
 	if dec.More() {
-		return nil, located(text, dec.InputOffset(), errors.New("something follows the profile; take it out"))
+		return nil, located(text, dec.InputOffset(), errors.New("there is extra data after the profile; remove it"))
 	}
 	if len(p.Architectures) > 0 && len(p.ArchMap) > 0 {
 		return nil, errors.New("has both architectures and archMap; leave one of them out")
@@ -80,7 +80,7 @@ func Parse(text []byte) (*Profile, error) {
 		return nil, err
 	}
 	if p.ListenerPath != "" {
-		return nil, errors.New("listenerPath: nobody here answers for calls; take it out")
+		return nil, errors.New("listenerPath: seccomp listeners are not supported; take it out")
 	}
 	for i := range p.Syscalls {
 		if err := p.Syscalls[i].check(); err != nil {
@@ -99,7 +99,7 @@ func located(text []byte, offset int64, err error) error {
 		offset = syntax.Offset
 	case errors.As(err, &kind):
 		offset = kind.Offset
-		err = fmt.Errorf("%s: a %s can't stand there", kind.Field, kind.Value)
+		err = fmt.Errorf("%s: a %s is not allowed there", kind.Field, kind.Value)
 	}
 	offset = min(max(offset, 0), int64(len(text)))
 	return fmt.Errorf("line %d: %s", 1+bytes.Count(text[:offset], []byte("\n")), strings.TrimPrefix(err.Error(), "json: "))
@@ -175,7 +175,7 @@ func action(name string, errno *uint32) (uint32, error) {
 	case "SCMP_ACT_TRACE":
 		return unix.SECCOMP_RET_TRACE | number, nil
 	case actNotify:
-		return 0, errors.New("SCMP_ACT_NOTIFY: nobody here answers for calls; use another action")
+		return 0, errors.New("SCMP_ACT_NOTIFY: seccomp listeners are not supported; use another action")
 	case "":
 		return 0, errors.New("has no action; write SCMP_ACT_ALLOW, SCMP_ACT_ERRNO or another")
 	}

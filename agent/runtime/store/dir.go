@@ -147,7 +147,7 @@ func (d *Dir) Get(name string) (*Container, error) {
 	case 1:
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("%s: %d containers have ids with that beginning; write more of it", name, len(found))
+	return nil, fmt.Errorf("%s: %d containers have ids with that prefix; write more of the id", name, len(found))
 }
 
 // List returns all containers, the newest first. One whose record can't be read

@@ -75,7 +75,7 @@ func (d *Dir) RemoveVolume(name string) error {
 	switch {
 	case err != nil:
 	case c != nil:
-		err = fmt.Errorf("%s: container %s has it; remove that first: nsrun rm %s", name, c.Name, c.Name)
+		err = fmt.Errorf("%s: container %s uses it; remove that container first: nsrun rm %s", name, c.Name, c.Name)
 	default:
 		err = d.dropVolume(name)
 	}

@@ -76,7 +76,7 @@ func (t *Runner) Status(ctx context.Context, u unit.Name, w io.Writer) (exit int
 func (t *Runner) Text(_ context.Context, u unit.Name, w io.Writer) error {
 	text, err := os.ReadFile(filepath.Join(t.UnitDir, string(u)))
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("text of %s: this machine has no file of the cluster's for it: %w", u, registry.ErrNotFound)
+		return fmt.Errorf("text of %s: this machine has no file from the cluster for it: %w", u, registry.ErrNotFound)
 	}
 	if src, rendered := container.Source(text); rendered {
 		text = src

@@ -26,7 +26,7 @@ const CgroupRoot = "/sys/fs/cgroup"
 func (t *Runner) Usage(ctx context.Context) (api.Usage, error) {
 	u, err := machineUsage("/proc")
 	if err != nil {
-		return u, fmt.Errorf("read what the machine uses: %w", err)
+		return u, fmt.Errorf("read the machine's resource usage: %w", err)
 	}
 	restarts := t.Restarts()
 	root := CgroupRoot

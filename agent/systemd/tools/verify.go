@@ -105,7 +105,7 @@ func (t *Runner) analyze(ctx context.Context, files []api.VerifyFile, allowUnkno
 	said, told := verdict(printed.text.String(), there, allowUnknown, alone)
 	switch {
 	case printed.left == 0:
-		return nil, fmt.Errorf("verify %s: systemd-analyze has more to say than %d bytes; give it fewer files at once", named(files), verifyBytesMax)
+		return nil, fmt.Errorf("verify %s: systemd-analyze printed more than %d bytes; give it fewer files at once", named(files), verifyBytesMax)
 	case err != nil && !told:
 		return nil, fmt.Errorf("verify %s: systemd-analyze: %w: %s", named(files), err, cmp.Or(lastOf(printed.text.String()), "it doesn't say why"))
 	}

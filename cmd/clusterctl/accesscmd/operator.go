@@ -17,7 +17,7 @@ A viewer reads everything but secrets, and changes nothing. An operator also cha
 their secrets and volumes, and cordons and drains machines. An admin also decides which machines
 and people belong to the cluster, and takes backups.
 
-A unit may run any program as any user. So an operator is as good as root on the machines.
+A unit may run any program as any user. So an operator has root access to the machines.
 
 Make certificates on a control machine: clusterd operator NAME --role viewer.`
 
@@ -25,8 +25,8 @@ func NewOperator(p *cli.Program) *cobra.Command {
 	cmd := cli.AsGroup(&cobra.Command{
 		Use:     "operator",
 		Aliases: []string{"operators"},
-		Short:   "List the people who may use the cluster, and end their rights",
-		Long:    "List the people who may use the cluster remotely, and end their rights." + operatorLong,
+		Short:   "List the people who may use the cluster, and revoke their access",
+		Long:    "List the people who may use the cluster remotely, and revoke their access." + operatorLong,
 		Example: "  clusterctl operator revoke ada -m \"laptop lost\"",
 	})
 	cmd.AddCommand(newOperatorList(p), cli.With(cli.TakesReason, newOperatorRevoke(p)))
@@ -72,8 +72,8 @@ func newOperatorList(p *cli.Program) *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List the certificates of people, with their roles",
-		Long: `List the certificates of people, with their roles, also those that have ended. One made by an older
-clusterd, without roles, is listed once it is used.`,
+		Long: `List the certificates of people, with their roles, including expired ones. A certificate made by an
+older clusterd, without roles, is listed once it is used.`,
 		Example: "  clusterctl operator list",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -95,14 +95,15 @@ func newOperatorRevoke(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "revoke NAME...",
 		Aliases: []string{"rm", "remove"},
-		Short:   "End all rights of people, at once",
-		Long: `End all rights of people at once, on connections that are open, too: every certificate made for these
+		Short:   "Revoke the access of people immediately",
+		Long: `Revoke the access of people immediately, also on open connections: every certificate made for these
 names until now is refused by all machines. A new one may be made for the same name later.
-Join tokens that these people made are void, too. An admin who has taken a backup has the cluster's keys.`,
+Join tokens that these people made become invalid, too. An admin who has taken a backup has the
+cluster's keys.`,
 		Example: `  clusterctl operator revoke ada -m "laptop lost"`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return cli.UsageError("%snobody named; use it as: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
+				return cli.UsageError("%sno name given; usage: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
 			}
 			return nil
 		},

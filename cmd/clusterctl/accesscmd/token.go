@@ -29,7 +29,7 @@ func NewToken(p *cli.Program) *cobra.Command {
 			return fmt.Errorf("token create: %w", err)
 		}
 		fmt.Fprintln(p.Stdout, reply.Token)
-		p.Note("good for one machine until %s; on it: clusterd join TOKEN", reply.Expires.Local().Format(time.DateTime))
+		p.Note("valid for one machine until %s; on that machine, run: clusterd join TOKEN", reply.Expires.Local().Format(time.DateTime))
 		return nil
 	})
 	cmd.AddCommand(cli.With(cli.TakesReason, create))

@@ -67,7 +67,7 @@ func OfData(p api.DataProblem) Problem {
 		t.What = "started on " + on[0] + " without its newest data"
 	}
 	t.What += fmt.Sprintf(": %s was lost when %s was removed", dataText(p), hostOf(*p.From))
-	t.Next = "restore the data from a backup, or do without it; then: " + acknowledge
+	t.Next = "restore the data from a backup, or accept the loss; then: " + acknowledge
 	return t
 }
 

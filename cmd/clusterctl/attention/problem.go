@@ -60,10 +60,10 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		say("unhealthy", unwell)
 		t.Bad = true
 	case len(looping) > 0:
-		say("restarts again and again", looping)
+		say("keeps restarting", looping)
 		t.What += fmt.Sprintf(" (%d times so far)", restarts)
 	case u.Rollout != nil && u.Rollout.Failed != "":
-		t.What, t.Next = fmt.Sprintf("version %d was taken back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
+		t.What, t.Next = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
 	default:
 		return Problem{}, false
 	}
@@ -98,16 +98,16 @@ func OfMachine(m api.Machine) (Problem, bool) {
 	}
 	switch {
 	case m.State == api.StateDead:
-		t.Next, t.Bad = "bring it back, or if it is gone for good: clusterctl machine remove "+output.MachineName(m), true
+		t.Next, t.Bad = "bring it back, or if it is permanently gone: clusterctl machine remove "+output.MachineName(m), true
 	case m.State == api.StateAway:
-		t.Next = "start clusterd there, or let its units go: clusterctl machine drain " + output.MachineName(m)
+		t.Next = "start clusterd there, or move its units away: clusterctl machine drain " + output.MachineName(m)
 	case m.MemberFault != "":
 		t.What, t.Bad = machinecmd.SickNote(m), true
-		t.Next = "see clusterctl help registry; if it doesn't mend itself, have another machine take over: clusterctl machine demote " + output.MachineName(m)
+		t.Next = "see clusterctl help registry; if it doesn't recover, let another machine take over: clusterctl machine demote " + output.MachineName(m)
 	case m.Member && m.Choice == api.Unwilling:
 		t.What, t.Next = "it has Control=no, and is still a control machine", "add a machine that can take its place: clusterctl token create"
 	case m.DiskPercent != 0:
-		t.What, t.Next = machinecmd.SickNote(m), "make room there; "+doctor.FreeImages
+		t.What, t.Next = machinecmd.SickNote(m), "free disk space there; "+doctor.FreeImages
 	case m.State == api.StateAlive && m.Why == "" && !m.Damaged:
 		return Problem{}, false
 	}

@@ -22,12 +22,12 @@ func TestTroubleOf(t *testing.T) {
 		{"well", on(api.UnitState{Active: "active", Sub: "running"}), ""},
 		{"restarted once", on(api.UnitState{Active: "active", Restarts: 1}), ""},
 		{"failed", on(api.UnitState{Active: "failed", Result: "exit-code", ExitStatus: 3}), "failed on m1: exit status 3 -> clusterctl journal web"},
-		{"a crash loop that runs just now", on(api.UnitState{Active: "active", Restarts: 40, Result: "success", Since: now.Add(-time.Minute)}), "restarts again and again on m1 (40 times so far) -> clusterctl journal web"},
+		{"a crash loop that runs just now", on(api.UnitState{Active: "active", Restarts: 40, Result: "success", Since: now.Add(-time.Minute)}), "keeps restarting on m1 (40 times so far) -> clusterctl journal web"},
 		{"restarted long ago", on(api.UnitState{Active: "active", Restarts: 40, Since: now.Add(-time.Hour)}), ""},
 		{"unhealthy", on(api.UnitState{Active: "active", Health: "unhealthy", HealthReason: "no answer"}), "unhealthy on m1: no answer -> clusterctl journal web"},
 		{"refused", on(api.UnitState{Active: "inactive", Reason: "its file is bad"}), "failed on m1: its file is bad -> clusterctl journal web"},
 		{"pending", api.Unit{Name: "web.service", Pending: &api.Pending{Text: "no machine fits"}}, "pending: no machine fits -> clusterctl explain web"},
-		{"taken back", api.Unit{Name: "web.service", Rollout: &api.Rollout{Failed: "it ended", Number: 4}}, "version 4 was taken back: it ended -> clusterctl history web"},
+		{"taken back", api.Unit{Name: "web.service", Rollout: &api.Rollout{Failed: "it ended", Number: 4}}, "version 4 was rolled back: it ended -> clusterctl history web"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, ok := OfUnit(c.unit, now)

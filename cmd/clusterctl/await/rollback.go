@@ -89,7 +89,7 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		if f.Unplaceable {
 			where, ran = "", false
 		}
-		text := fmt.Sprintf("%s %s: version %d failed%s: %s; the version before is back", first.Command(), failed, first.Back.Number, where, cause)
+		text := fmt.Sprintf("%s %s: version %d failed%s: %s; the previous version was restored", first.Command(), failed, first.Back.Number, where, cause)
 		if len(others) > 0 {
 			text += ", also of " + output.SomeOf(others)
 		}

@@ -200,7 +200,7 @@ func (w *waiter) loop(ctx context.Context, updates <-chan Update, timeout time.D
 			case ctx.Err() != nil:
 				return w.interrupted()
 			case !ok:
-				return cli.Failure(api.ExitNoAnswer, "%s: the connection broke; the cluster continues; try again", w.verb)
+				return cli.Failure(api.ExitNoAnswer, "%s: the connection was lost; the cluster continues the operation; try again", w.verb)
 			case u.Err != nil:
 				return fmt.Errorf("%s: wait for the result: %w", w.verb, u.Err)
 			}
@@ -377,7 +377,7 @@ func (w *waiter) show(now time.Time) {
 }
 
 func (w *waiter) timedOut(timeout time.Duration) error {
-	return cli.Failure(api.ExitTimeout, "%s: not done after %s; last seen: %s\nthe cluster continues; see clusterctl list-units", w.verb, timeout, w.waiting())
+	return cli.Failure(api.ExitTimeout, "%s: not done after %s; last seen: %s\nthe cluster continues the operation; see clusterctl list-units", w.verb, timeout, w.waiting())
 }
 
 func (w *waiter) interrupted() error {

@@ -26,10 +26,10 @@ import (
 func NewBackup(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE|-",
-		Short: "Save the cluster to an encrypted file, to restore it from",
-		Long: `Save everything that is needed to make the cluster again: units with their files and
+		Short: "Save a backup of the cluster to an encrypted file",
+		Long: `Save everything that is needed to restore the cluster: units with their files and
 history, secrets, machines, and the keys of its certificates. clusterd restore FILE does
-that. Data in volumes is not part of the backup. A FILE that is there is overwritten.
+that. Data in volumes is not part of the backup. An existing FILE is overwritten.
 
 The file is encrypted in the format of age: with a passphrase, or for public keys, so that
 a timer needs no secret. A public key is age1..., ssh-ed25519 ... or ssh-rsa ..., or a file
@@ -44,14 +44,14 @@ machine. Name the private key with --key, unless the backup has a passphrase.`,
   clusterctl backup --to-key "$(cat ~/.ssh/id_ed25519.pub)" - | ssh safe "cat > monday"`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return cli.UsageError("backup: %d files given; use it as: %s", len(args), cmd.UseLine())
+				return cli.UsageError("backup: %d files given; usage: %s", len(args), cmd.UseLine())
 			}
 			return nil
 		},
 	}
-	keys := cmd.Flags().StringArray("to-key", nil, "a public key that can open the file, or a file with several")
-	phrase := cmd.Flags().String("passphrase-file", "", "a file whose first line is the passphrase (default: asked for)")
-	check := cmd.Flags().Bool("check", false, "prove that FILE restores, in a scratch directory; --key then names its private key")
+	keys := cmd.Flags().StringArray("to-key", nil, "a public key to encrypt the backup for, or a file with several keys")
+	phrase := cmd.Flags().String("passphrase-file", "", "a file whose first line is the passphrase (default: prompt for it)")
+	check := cmd.Flags().Bool("check", false, "check that FILE can be restored, in a scratch directory; --key then names its private key")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case *check && len(*keys) > 0:
@@ -77,7 +77,7 @@ machine. Name the private key with --key, unless the backup has a passphrase.`,
 			return fmt.Errorf("backup %s: %w", args[0], err)
 		}
 		if replaces {
-			p.Note("clusterctl: note: %s was there already, and is overwritten", name)
+			p.Note("clusterctl: note: %s already existed, and is overwritten", name)
 		}
 		p.Note("Cluster %s saved in %s, with %d records; to restore it: clusterd restore", c.ID, args[0], len(c.Records))
 		return nil
@@ -110,7 +110,7 @@ func checkBackup(file, key, phraseFile string) error {
 func recipients(ctx context.Context, p *cli.Program, keys []string, phraseFile string) ([]age.Recipient, error) {
 	switch {
 	case len(keys) > 0 && phraseFile != "":
-		return nil, cli.UsageError("backup: --to-key and --passphrase-file can't go together; choose one")
+		return nil, cli.UsageError("backup: --to-key and --passphrase-file can't be combined; choose one")
 	case len(keys) > 0:
 		var all []age.Recipient
 		for _, key := range keys {
@@ -134,7 +134,7 @@ func recipients(ctx context.Context, p *cli.Program, keys []string, phraseFile s
 func passphrase(ctx context.Context, p *cli.Program, file string) (string, error) {
 	if file == "" {
 		if !output.IsTerminal(os.Stdin) {
-			return "", cli.UsageError("backup: there is nobody to ask for a passphrase; name a public key with --to-key, or --passphrase-file")
+			return "", cli.UsageError("backup: there is no terminal to ask for a passphrase; name a public key with --to-key, or --passphrase-file")
 		}
 		text, err := p.ReadPassword(ctx, "Passphrase: ")
 		return string(text), err
@@ -156,7 +156,7 @@ func readRecipients(text string) ([]age.Recipient, error) {
 		return nil, cli.FileError(err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("it is neither a public key (age1..., ssh-ed25519 ..., ssh-rsa ...) nor a file with some")
+		return nil, fmt.Errorf("it is neither a public key (age1..., ssh-ed25519 ..., ssh-rsa ...) nor a file of public keys")
 	}
 	var all []age.Recipient
 	for i, line := range strings.Split(string(bytes.TrimSpace(content)), "\n") {

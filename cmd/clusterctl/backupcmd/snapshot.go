@@ -18,15 +18,15 @@ func NewSnapshot(p *cli.Program) *cobra.Command {
 		Long: `Save the present state of the cluster to a file: machines, units with their files, and
 where they are.
 
-With --snapshot FILE, commands that only look answer from it, on any machine and without a
-cluster. The file has no tokens and no secrets, but everything that is in unit files.
-It can't bring a cluster back: for that there is clusterctl backup.`,
+With --snapshot FILE, read-only commands answer from that file, on any machine and without
+a cluster. The file has no tokens and no secrets, but everything that is in unit files.
+It can't restore a cluster: use clusterctl backup for that.`,
 		Example: `  clusterctl snapshot friday.snapshot
   clusterctl simulate --lose m2 --snapshot friday.snapshot
   clusterctl explain web --snapshot friday.snapshot`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return cli.UsageError("snapshot: %d files given; use it as: %s", len(args), cmd.UseLine())
+				return cli.UsageError("snapshot: %d files given; usage: %s", len(args), cmd.UseLine())
 			}
 			return nil
 		},

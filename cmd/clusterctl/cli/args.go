@@ -16,16 +16,16 @@ func CheckArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 		}
 		wrong := "no argument given"
 		if len(args) > 0 {
-			wrong = fmt.Sprintf("it takes no argument, and %q is one", args[0])
+			wrong = fmt.Sprintf("it takes no argument, but %q was given", args[0])
 		}
-		return UsageError("%s%s; use it as: %s", ErrorPrefix(cmd), wrong, cmd.UseLine())
+		return UsageError("%s%s; usage: %s", ErrorPrefix(cmd), wrong, cmd.UseLine())
 	}
 }
 
 // UnitArgs wants at least one unit.
 func UnitArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return UsageError("%sno unit given; use it as: %s", ErrorPrefix(cmd), cmd.UseLine())
+		return UsageError("%sno unit given; usage: %s", ErrorPrefix(cmd), cmd.UseLine())
 	}
 	return nil
 }
@@ -41,7 +41,7 @@ func OneUnit(cmd *cobra.Command, args []string) error {
 // MachineArgs wants at least one machine.
 func MachineArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return UsageError("%sno machine given; use it as: %s", ErrorPrefix(cmd), cmd.UseLine())
+		return UsageError("%sno machine given; usage: %s", ErrorPrefix(cmd), cmd.UseLine())
 	}
 	return nil
 }
@@ -73,11 +73,11 @@ func AsGroup(cmd *cobra.Command) *cobra.Command {
 // AcceptIgnoredFlag accepts a systemctl flag that asks for what clusterctl always does anyway.
 func AcceptIgnoredFlag(cmd *cobra.Command, name, short string) {
 	if cmd.Flags().Lookup(name) == nil {
-		cmd.Flags().BoolP(name, short, false, "as it always is")
+		cmd.Flags().BoolP(name, short, false, "has no effect: this is always the case")
 		cmd.Flags().Lookup(name).Hidden = true
 	}
 }
 
 func AddMessageFlag(cmd *cobra.Command) *string {
-	return cmd.Flags().StringP("message", "m", "", "why, kept with the change")
+	return cmd.Flags().StringP("message", "m", "", "reason for the change, stored with it")
 }

@@ -17,7 +17,7 @@ import (
 // --yes instead.
 func (p *Program) Confirm(ctx context.Context, verb, question string) error {
 	if !output.IsTerminal(os.Stdin) {
-		return UsageError("%s: there is nobody to ask: %s To do it, write --yes", verb, question)
+		return UsageError("%s: there is no terminal to ask for confirmation: %s To confirm, add --yes", verb, question)
 	}
 	fmt.Fprint(p.Stderr, question+" [y/N] ")
 	answers := make(chan string, 1)

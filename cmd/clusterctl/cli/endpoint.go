@@ -40,12 +40,12 @@ type connection struct {
 
 func (c *connection) AddFlags(flags *pflag.FlagSet) {
 	flags.SortFlags = false
-	flags.StringVar(&c.Endpoint, "endpoint", "", "where the cluster answers: unix:///path, ssh://user@host or https://host:7421, several separated by commas (env CLUSTERCTL_ENDPOINT)")
-	flags.StringVar(&c.Cert, "cert", "", "file with the certificate to show an https endpoint (env CLUSTERCTL_CERT)")
+	flags.StringVar(&c.Endpoint, "endpoint", "", "address of the cluster's API: unix:///path, ssh://user@host or https://host:7421, several separated by commas (env CLUSTERCTL_ENDPOINT)")
+	flags.StringVar(&c.Cert, "cert", "", "file with the client certificate for an https endpoint (env CLUSTERCTL_CERT)")
 	flags.StringVar(&c.Key, "key", "", "file with the certificate's key (env CLUSTERCTL_KEY)")
 	flags.StringVar(&c.CA, "ca", "", "file with the cluster's CA certificate (env CLUSTERCTL_CA)")
 	flags.StringVar(&c.config, "config", "", "configuration file (env CLUSTERCTL_CONFIG; default ~/.config/clusterctl/config, then "+systemConfig+")")
-	flags.StringVar(&c.snapshot, "snapshot", "", "ask the cluster that clusterctl snapshot saved in this file")
+	flags.StringVar(&c.snapshot, "snapshot", "", "read from this file, saved by clusterctl snapshot, instead of the live cluster")
 }
 
 // fields are the connection's settings by their name in the configuration file
@@ -96,7 +96,7 @@ func (p *Program) dial() (*api.Client, error) {
 	var config *tls.Config
 	if c.Cert != "" || c.Key != "" || c.CA != "" {
 		if c.Cert == "" || c.Key == "" || c.CA == "" {
-			return nil, UsageError("connect: certificate, key and CA go together; give all of --cert, --key and --ca")
+			return nil, UsageError("connect: certificate, key and CA are needed together; give all of --cert, --key and --ca")
 		}
 		credentials, err := pki.ReadCredentials(c.CA, c.Cert, c.Key)
 		if err != nil {

@@ -21,7 +21,7 @@ type Guard struct {
 }
 
 func (p *Program) AddGuard(cmd *cobra.Command) Guard {
-	return Guard{p, cmd.Flags().BoolP("yes", "y", false, "don't ask before a pattern ends several units")}
+	return Guard{p, cmd.Flags().BoolP("yes", "y", false, "don't ask before a pattern stops or removes several units")}
 }
 
 // Check asks whether everything that the patterns match should stop. A user who named
@@ -69,7 +69,7 @@ func CheckIDPrefix(verb, text string, machines ...api.Machine) error {
 	}
 	for _, m := range machines {
 		if m.Hostname != text && strings.HasPrefix(string(m.ID), begun) {
-			return UsageError("%s: no machine is called %s; the id of %s begins so: write %[3]s, or at least %d letters of the id", verb, text, output.MachineName(m), idLeast)
+			return UsageError("%s: no machine is called %s; the id of %s has this prefix: write %[3]s, or at least %d letters of the id", verb, text, output.MachineName(m), idLeast)
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 
 const MachineLong = `
 
-MACHINE is a machine's host name, its address or the beginning of its id. A requirement such as
+MACHINE is a machine's host name, its address or a prefix of its id. A requirement such as
 rack=7 or 'disk in ssd,nvme' means all machines that meet it.`
 
 // FindMachine returns the machine that text means: its id, an unambiguous
@@ -54,7 +54,7 @@ func chooseMachine(machines []api.Machine, verb, text string) (api.Machine, erro
 	for _, m := range found {
 		ids = append(ids, fmt.Sprintf("%s (%s)", m.ID, m.Hostname))
 	}
-	return api.Machine{}, UsageError("%s: %s means %d machines: %s; give more of the id", verb, text, len(found), strings.Join(ids, ", "))
+	return api.Machine{}, UsageError("%s: %s matches %d machines: %s; give more of the id", verb, text, len(found), strings.Join(ids, ", "))
 }
 
 // ChooseMachines returns the machines that arguments mean, each once, in the
@@ -79,7 +79,7 @@ func ChooseMachines(machines []api.Machine, verb string, args []string) ([]api.M
 		}
 		needs, err := unit.ParseRequirements(arg)
 		if err != nil || len(needs) == 0 {
-			return nil, UsageError("%s: %q means no machines; write a requirement as rack=7, rack!=7, 'disk in ssd,nvme' or 'gpu exists'", verb, arg)
+			return nil, UsageError("%s: %q selects no machines; write a requirement as rack=7, rack!=7, 'disk in ssd,nvme' or 'gpu exists'", verb, arg)
 		}
 		found := false
 		for _, m := range machines {

@@ -48,7 +48,7 @@ func TestChooseMachines(t *testing.T) {
 		{"rack in 7,8", "m1 m2"},
 		{"rack=7 rack!=7", "machine drain: no machine meets rack=7 rack!=7; see clusterctl list-machines"},
 		{"m1|m3", "machine drain: no machine m3; see clusterctl list-machines --full"},
-		{"rack<b", `machine drain: "rack<b" means no machines; write a requirement as rack=7, rack!=7, 'disk in ssd,nvme' or 'gpu exists'`},
+		{"rack<b", `machine drain: "rack<b" selects no machines; write a requirement as rack=7, rack!=7, 'disk in ssd,nvme' or 'gpu exists'`},
 	} {
 		chosen, err := ChooseMachines(machines, "machine drain", strings.Split(tt.give, "|"))
 		var names []string

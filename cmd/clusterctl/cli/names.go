@@ -231,7 +231,7 @@ func NotInRegistry(verb string, name unit.Name) string {
 	case "start", "load", "restart", "scale", "move":
 		return text + "submit it first: clusterctl submit " + string(name)
 	}
-	return text + "clusterctl list-unit-files shows what is"
+	return text + "clusterctl list-unit-files lists all units"
 }
 
 // UnitOfFile is the unit that a file of that name makes: web.container makes

@@ -21,32 +21,32 @@ var habits = map[string]string{
 	"disable":           "a unit runs after a boot unless it was stopped: clusterctl unload UNIT",
 	"mask":              "a unit that was unloaded starts nowhere until somebody starts it: clusterctl unload UNIT",
 	"unmask":            "no unit is ever masked here: clusterctl start UNIT",
-	"daemon-reload":     "it is not needed: a new file counts at once: clusterctl start --replace FILE, or apply DIRECTORY",
+	"daemon-reload":     "it is not needed: a new file takes effect immediately: clusterctl start --replace FILE, or apply DIRECTORY",
 	"daemon-reexec":     "it is not needed: machines do that by themselves when systemd is upgraded",
-	"revert":            "the version before comes back with: clusterctl rollback UNIT",
+	"revert":            "to restore the previous version: clusterctl rollback UNIT",
 	"set-property":      "limits are in the unit's file: clusterctl edit UNIT",
 	"list-sockets":      "see clusterctl list-units '*.socket'",
 	"list-paths":        "see clusterctl list-units '*.path'",
-	"list-jobs":         "what is under way, or waits, has its reason in: clusterctl list-units",
+	"list-jobs":         "to see which units are starting or pending, and why: clusterctl list-units",
 	"clean":             "data is in volumes: clusterctl volume --help",
 	"reboot":            "move its units away first: clusterctl machine drain MACHINE; then clusterctl shell MACHINE -- systemctl reboot",
 	"poweroff":          "move its units away first: clusterctl machine drain MACHINE; then clusterctl shell MACHINE -- systemctl poweroff",
 	"halt":              "move its units away first: clusterctl machine drain MACHINE; then clusterctl shell MACHINE -- systemctl halt",
 	"isolate":           "a cluster has no targets to change to: clusterctl start UNIT",
-	"get-default":       "that is each machine's own: clusterctl shell MACHINE -- systemctl get-default",
-	"set-default":       "that is each machine's own: clusterctl shell MACHINE -- systemctl set-default",
+	"get-default":       "each machine has its own default target: clusterctl shell MACHINE -- systemctl get-default",
+	"set-default":       "each machine has its own default target: clusterctl shell MACHINE -- systemctl set-default",
 	"set-environment":   "variables are in the unit's file, in Environment=: clusterctl edit UNIT",
 	"show-environment":  "variables are in the unit's file, in Environment=: clusterctl cat UNIT",
 	"unset-environment": "variables are in the unit's file, in Environment=: clusterctl edit UNIT",
 	// kubectl
 	"create":        "a unit is a file: clusterctl start FILE, or clusterctl run IMAGE",
-	"expose":        "ports are in the unit's file, in PublishPort=; where its name leads: clusterctl names",
+	"expose":        "ports are in the unit's file, in PublishPort=; to see its addresses: clusterctl names",
 	"label":         "see clusterctl machine set --help",
 	"annotate":      "see clusterctl machine set --help",
 	"taint":         "see clusterctl machine cordon --help",
 	"undrain":       "see clusterctl machine restore --help",
 	"patch":         "see clusterctl edit --help",
-	"attach":        "what a unit prints: clusterctl journal --follow UNIT; a shell beside it: clusterctl exec -it UNIT sh",
+	"attach":        "for a unit's output: clusterctl journal --follow UNIT; for a shell in it: clusterctl exec -it UNIT sh",
 	"debug":         "see clusterctl exec --help",
 	"rollout":       "see clusterctl history, clusterctl rollback and clusterctl restart",
 	"autoscale":     "you set the number of instances: clusterctl scale --help",
@@ -55,26 +55,26 @@ var habits = map[string]string{
 	"api-resources": "there are units, machines, secrets and volumes: clusterctl --help",
 	// docker
 	"pull":        "a machine pulls an image when a unit needs it: clusterctl start UNIT",
-	"push":        "images go to a registry from where they are built, by docker push or skopeo copy",
+	"push":        "push images to an image registry where they are built, with docker push or skopeo copy",
 	"build":       "images are built elsewhere, and named in Image=: clusterctl run IMAGE",
-	"images":      "each machine has its own: clusterctl shell MACHINE -- nsrun images",
-	"rmi":         "each machine clears its own: clusterctl shell MACHINE -- nsrun rmi",
+	"images":      "each machine has its own images: clusterctl shell MACHINE -- nsrun images",
+	"rmi":         "each machine removes its own images: clusterctl shell MACHINE -- nsrun rmi",
 	"port":        "see clusterctl names UNIT",
-	"rename":      "a unit is called as its file: submit it under the new name, and destroy the old one",
+	"rename":      "a unit is named after its file: submit it under the new name, and destroy the old one",
 	"login":       "logins are kept on the machines: nsrun login there",
-	"network":     "a network is a file beside the units: clusterctl apply --help",
+	"network":     "a network is a file next to the unit files: clusterctl apply --help",
 	"service":     "services are units: clusterctl --help",
 	"stack":       "a stack is a directory: clusterctl apply --help",
 	"compose":     "a project is a directory of units: clusterctl apply --help",
 	"up":          "see clusterctl apply --help",
-	"down":        "what a directory had goes with: clusterctl destroy UNIT",
+	"down":        "to remove a directory's units: clusterctl destroy UNIT",
 	"swarm":       "a cluster begins on a machine: clusterd init, then clusterctl token create",
 	"node":        "see clusterctl machine --help",
 	"node ls":     "see clusterctl list-machines",
 	"node drain":  "see clusterctl machine drain MACHINE",
 	"node update": "see clusterctl machine --help",
 	"info":        "see clusterctl list-machines",
-	"commit":      "a container's changes go with it; build an image elsewhere",
+	"commit":      "a container's changes are lost when it ends; build an image elsewhere",
 	// nomad
 	"job":          "jobs are units: clusterctl --help",
 	"alloc status": "see clusterctl status UNIT",
@@ -89,7 +89,7 @@ var habits = map[string]string{
 	"validate":     "see clusterctl verify --help",
 	"eval":         "see clusterctl explain UNIT",
 	"monitor":      "see clusterctl events --follow",
-	"system":       "machines clear up by themselves; see clusterctl machine --help",
+	"system":       "machines clean up automatically; see clusterctl machine --help",
 }
 
 // Destructive are the commands by which something stops running.
@@ -233,7 +233,7 @@ func (p *Program) FlagError(cmd *cobra.Command, err error) error {
 	fix := "see " + cmd.CommandPath() + " --help"
 	switch {
 	case errors.As(err, &invalid):
-		err = fmt.Errorf("--%s %s: not a value for it", invalid.GetFlag().Name, invalid.GetValue())
+		err = fmt.Errorf("--%s %s: invalid value", invalid.GetFlag().Name, invalid.GetValue())
 		switch invalid.GetFlag().Value.Type() {
 		case "int":
 			fix = "give a number"
@@ -244,7 +244,7 @@ func (p *Program) FlagError(cmd *cobra.Command, err error) error {
 		}
 	case errors.As(err, &unknown) && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789") == "" && unknown.GetSpecifiedShortnames() != "":
 		err = fmt.Errorf("-%s is negative", unknown.GetSpecifiedShortnames())
-		fix = "give a number from 0 on"
+		fix = "give 0 or a positive number"
 		if cmd.Flags().Lookup("signal") != nil {
 			err, fix = fmt.Errorf("-%s is not a flag", unknown.GetSpecifiedShortnames()), "write a signal as --signal "+unknown.GetSpecifiedShortnames()
 		}

@@ -30,17 +30,17 @@ const traitsKey = "traits"
 // With gives traits to a command that is otherwise complete, and returns it.
 func With(traits Traits, cmd *cobra.Command) *cobra.Command {
 	if traits&TakesReason != 0 {
-		why, run := cmd.Flags().StringP("message", "m", "", "why, for the journal"), cmd.RunE
+		why, run := cmd.Flags().StringP("message", "m", "", "reason for the change, written to the journal"), cmd.RunE
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			cmd.SetContext(api.WithReason(cmd.Context(), *why))
 			return run(cmd, args)
 		}
 	}
 	if traits&TakesRevision != 0 {
-		since, run := cmd.Flags().Int64("if-revision", 0, "change nothing if a unit has changed after this revision, which list-unit-files --output=json tells"), cmd.RunE
+		since, run := cmd.Flags().Int64("if-revision", 0, "change nothing if a unit has changed after this revision, which list-unit-files --output=json shows"), cmd.RunE
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("if-revision") && *since <= 0 {
-				return UsageError("%s: --if-revision %d is not a revision; give one that list-unit-files --output=json tells", cmd.Name(), *since)
+				return UsageError("%s: --if-revision %d is not a revision; give one that list-unit-files --output=json shows", cmd.Name(), *since)
 			}
 			cmd.SetContext(api.WithSince(cmd.Context(), registry.Revision(*since)))
 			return run(cmd, args)

@@ -39,13 +39,13 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) erro
 		}
 	}
 	if list.Stale > 0 {
-		all = slices.Insert(all, 0, attention.Problem{About: "the registry", What: "it doesn't answer, so all here is of the past", Bad: true,
-			Next: "clusterctl doctor says what is wrong with the control machines; if most are lost for good: clusterd recover --help"})
+		all = slices.Insert(all, 0, attention.Problem{About: "the registry", What: "it doesn't answer, so this information may be out of date", Bad: true,
+			Next: "clusterctl doctor shows what is wrong with the control machines; if most are permanently lost: clusterd recover --help"})
 	}
 	colour := p.Colours()
 	dot, word := output.Green, "all is well"
 	if len(all) > 0 {
-		dot, word = all[0].Colour(), output.Plural(len(all), "thing needs", "things need")+" somebody"
+		dot, word = all[0].Colour(), output.Plural(len(all), "problem needs", "problems need")+" attention"
 	}
 	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), word)
 	fmt.Fprintf(p.Stdout, "   Machines: %s\n", machineCounts(list.Machines))
@@ -109,11 +109,11 @@ func controlText(machines []api.Machine) string {
 	}
 	leader := cmp.Or(machinecmd.MachineNames(machines, func(m api.Machine) bool { return m.Leader }), "nobody")
 	if members == 0 {
-		return leader + " leads; etcd is outside"
+		return leader + " leads; etcd is external"
 	}
 	text := fmt.Sprintf("%d of %d alive (%s); %s leads", living, members, machinecmd.MachineNames(machines, machinecmd.IsControlMachine), leader)
 	if spare := living - members/2 - 1; spare <= 0 && members > 1 {
-		text += "; not one more may fail"
+		text += "; one more failure loses the quorum"
 	}
 	return text
 }

@@ -18,7 +18,7 @@ import (
 // newIs completes a command that answers a question of scripts about units: in a word for
 // each, and with exit 0 if at least one answer is yes.
 func newIs(p *cli.Program, cmd *cobra.Command, no int, answer func(api.Unit) (word string, yes bool)) *cobra.Command {
-	quiet := cmd.Flags().BoolP("quiet", "q", false, "print nothing: the exit code says it")
+	quiet := cmd.Flags().BoolP("quiet", "q", false, "print nothing; only set the exit code")
 	cmd.Args = cli.UnitArgs
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		exit, there := no, false
@@ -65,11 +65,11 @@ func newIs(p *cli.Program, cmd *cobra.Command, no int, answer func(api.Unit) (wo
 func NewIsActive(p *cli.Program) *cobra.Command {
 	return newIs(p, &cobra.Command{
 		Use:   "is-active UNIT...",
-		Short: "Say whether units are active; exit 3 when none is",
+		Short: "Check whether units are active; exit 3 when none is",
 		Long: `Print the state of each unit: active, activating, inactive, failed and so on. Exit 0 if
 one of them is active, 3 if none is, 4 if the cluster knows none of them. A unit on
-several machines is active if it is active on all of them. It is unknown while nothing is
-heard of its machine.`,
+several machines is active if it is active on all of them. Its state is unknown while its
+machine doesn't report.`,
 		Example: "  clusterctl is-active web\n  clusterctl is-active -q web || clusterctl journal web",
 	}, api.ExitInactive, func(u api.Unit) (string, bool) {
 		word := deploy.ActiveState(u)
@@ -80,7 +80,7 @@ heard of its machine.`,
 func NewIsFailed(p *cli.Program) *cobra.Command {
 	return newIs(p, &cobra.Command{
 		Use:     "is-failed UNIT...",
-		Short:   "Say whether units failed; exit 1 when none did",
+		Short:   "Check whether units failed; exit 1 when none did",
 		Long:    "Print the state of each unit as is-active does. Exit 0 if one of them has failed on at\nleast one machine.",
 		Example: "  clusterctl is-failed 'web@*'",
 	}, api.ExitFailed, func(u api.Unit) (string, bool) {
@@ -92,7 +92,7 @@ func NewIsFailed(p *cli.Program) *cobra.Command {
 func NewIsEnabled(p *cli.Program) *cobra.Command {
 	return newIs(p, &cobra.Command{
 		Use:   "is-enabled UNIT...",
-		Short: "Say whether units run again after a boot; exit 1 when none does",
+		Short: "Check whether units run again after a boot; exit 1 when none does",
 		Long: `Print enabled for each unit that was started and not stopped since: after a reboot it
 runs again, here or on another machine. The others are disabled.`,
 		Example: "  clusterctl is-enabled web",
@@ -108,13 +108,13 @@ runs again, here or on another machine. The others are disabled.`,
 func NewIsSystemRunning(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "is-system-running",
-		Short: "Say whether the whole cluster is well; exit 1 when it is not",
+		Short: "Check whether the whole cluster is healthy; exit 1 when it is not",
 		Long: `Print running if clusterctl status finds no problem. Otherwise print degraded, name the
 problems on standard error, and exit with 1.`,
 		Example: "  clusterctl is-system-running",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
-	quiet := cmd.Flags().BoolP("quiet", "q", false, "print nothing: the exit code says it")
+	quiet := cmd.Flags().BoolP("quiet", "q", false, "print nothing; only set the exit code")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		units, err := client.Units(cmd.Context())
 		if err != nil {

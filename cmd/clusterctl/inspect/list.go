@@ -230,7 +230,7 @@ func NewListUnitFiles(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list-unit-files [PATTERN...]",
 		Short:   "List the units the cluster knows",
-		Long:    "DSTATE is what the unit is to be, STATE how far it has come, TARGET the machine it is placed on.",
+		Long:    "DSTATE is the unit's target state, STATE its current state, TARGET the machine it is placed on.",
 		Example: "  clusterctl list-unit-files --full",
 	}
 	flags := output.AddTableFlags(cmd, fileColumns, "unit", "hash", "dstate", "state", "target")

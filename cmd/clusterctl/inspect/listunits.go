@@ -27,14 +27,14 @@ type unitFilter struct {
 	states, types, machines []string
 }
 
-const listUnitsHelp = `Print a line for each unit and machine. A unit that should be on a machine and is on none
-has a line, too, with the reason.
+const listUnitsHelp = `Print a line for each unit and machine. A unit that should be on a machine and is not
+placed has a line, too, with the reason.
 
 HEALTH is the result of a container's health check. RESTARTS, on a terminal, is how often
 systemd started the unit again. (behind) marks instances whose template has a newer text; a
 restart gives it to them.
 
---state takes the words of ACTIVE, SUB and HEALTH, and pending.`
+--state takes the values of ACTIVE, SUB and HEALTH, and pending.`
 
 func NewListUnits(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
@@ -52,8 +52,8 @@ func NewListUnits(p *cli.Program) *cobra.Command {
 	flags.BoolVar(&only.failed, "failed", false, "only units that have failed")
 	flags.StringSliceVar(&only.states, "state", nil, "only units in one of these states, such as failed or auto-restart")
 	flags.StringSliceVarP(&only.types, "type", "t", nil, "only units of these types, such as service or timer")
-	flags.StringSliceVar(&only.machines, "machine", nil, "only on these machines: ids, beginnings of them, or host names")
-	flags.BoolVarP(&only.all, "all", "a", false, "also units that should be on no machine")
+	flags.StringSliceVar(&only.machines, "machine", nil, "only on these machines: ids, id prefixes, or host names")
+	flags.BoolVarP(&only.all, "all", "a", false, "also list units whose target state is inactive")
 	flags.BoolVarP(&watch, "watch", "w", false, "show the list again whenever it changes")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !watch {
@@ -115,7 +115,7 @@ func noteNone(ctx context.Context, p *cli.Program, args []string) error {
 		p.Note("%v", err)
 		return nil
 	}
-	p.Note("no unit is like that; clusterctl list-unit-files shows all")
+	p.Note("no unit matches; clusterctl list-unit-files shows all units")
 	return nil
 }
 
@@ -136,7 +136,7 @@ func checkMachines(ctx context.Context, p *cli.Program, words []string) error {
 		if more := len(list.Machines) - len(names); more > 0 {
 			names = append(names, fmt.Sprintf("and %d more", more))
 		}
-		return api.NoSuchMachine.Errorf("machine %s: no such machine; there are %s", word, strings.Join(names, ", "))
+		return api.NoSuchMachine.Errorf("machine %s: no such machine; the machines are %s", word, strings.Join(names, ", "))
 	}
 	return nil
 }

@@ -60,12 +60,12 @@ func nameColumns(full bool) []output.Column[namedPlace] {
 func NewNames(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "names [NAME]...",
-		Short: "Show which addresses the names of units have",
+		Short: "Show the addresses that the names of units resolve to",
 		Long: `Show which addresses programs get when they look up a unit by its name.
 
 api is the name of api.service and of all instances api@…; 2.api is one instance. Programs
 on every machine find it as api.cluster.internal, and containers also as api. The addresses
-are those of the machines where it runs well; ANSWERED says why one is left out.
+are those of the machines where it is healthy; ANSWERED says why an address is left out.
 
 Case doesn't matter. A unit with a dot in its name, such as shop.api.service, has a name
 only if Name= in [X-Cluster] gives it one.`,
@@ -115,7 +115,7 @@ only if Name= in [X-Cluster] gives it one.`,
 			return &api.Problem{Exit: api.ExitUnknown, Message: errors.Join(nobodys...).Error()}
 		}
 		if doctor.Unasked() {
-			p.Note("clusterctl: programs on this machine don't ask for these names; let /etc/resolv.conf begin with: nameserver %s", network.NamesNear)
+			p.Note("clusterctl: programs on this machine don't resolve these names; begin /etc/resolv.conf with: nameserver %s", network.NamesNear)
 		}
 		if old != nil {
 			return old

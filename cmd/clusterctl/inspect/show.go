@@ -31,7 +31,7 @@ func NewCat(p *cli.Program) *cobra.Command {
 			}
 			for _, u := range units {
 				if !u.Known || u.Hash == "" {
-					return cli.Failure(api.ExitUnknown, "cat %s: the cluster has no file of it; it only runs on a machine, see clusterctl status %s", u.Name, u.Name)
+					return cli.Failure(api.ExitUnknown, "cat %s: the cluster has no file for this unit; it only runs on a machine, see clusterctl status %s", u.Name, u.Name)
 				}
 				text, err := client.File(cmd.Context(), u.Hash)
 				if err != nil {
@@ -60,7 +60,7 @@ func elsewhere(u api.Unit) string {
 	var b strings.Builder
 	b.WriteString("○ " + titleOf(u))
 	if slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Active == api.Unknown }) {
-		fmt.Fprintf(&b, "\n     Loaded: unknown (target %s)\n     Active: unknown (nothing is heard of its machine)\n", u.Target)
+		fmt.Fprintf(&b, "\n     Loaded: unknown (target %s)\n     Active: unknown (its machine doesn't report)\n", u.Target)
 	} else {
 		fmt.Fprintf(&b, "\n     Loaded: not-found (on no machine; target %s)\n     Active: inactive (dead)\n", u.Target)
 	}

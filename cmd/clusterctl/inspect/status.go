@@ -24,12 +24,12 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-const statusHelp = `Show the state of units and machines: what systemd says, the last events and lines, and
-what to type next if something is wrong. Without an argument, show the whole cluster on
-one screen.
+const statusHelp = `Show the state of units and machines: systemd's status, the last events and log lines,
+and the command to run next if something is wrong. Without an argument, show the whole
+cluster on one screen.
 
-If a pattern matches more than 30 units, only those with a problem get all of that, and
-the others just their state. --full and --lines show everything of every unit.
+If a pattern matches more than 30 units, only units with a problem are shown in full,
+and the others with just their state. --full and --lines show every unit in full.
 
 The exit code is 3 if a unit is not active, or a machine can't be reached.`
 
@@ -39,13 +39,13 @@ func NewStatus(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "status [UNIT|MACHINE]...",
 		SuggestFor: []string{"describe", "inspect"},
-		Short:      "Show how units, machines or the whole cluster are; exit 3 when one is not active",
+		Short:      "Show the state of units, machines or the whole cluster; exit 3 when one is not active",
 		Long:       statusHelp,
 		Example:    "  clusterctl status\n  clusterctl status busybox m2",
 	}
-	cmd.Flags().StringVar(&machine, "machine", "", "units only on this machine: its id, the beginning of it, or its host name")
-	cmd.Flags().IntVarP(&lines, "lines", "n", 10, "how many of a unit's last lines to show")
-	full := cmd.Flags().BoolP("full", "l", false, "cut no line, not even on a terminal, and shorten no unit")
+	cmd.Flags().StringVar(&machine, "machine", "", "units only on this machine: its id, an id prefix, or its host name")
+	cmd.Flags().IntVarP(&lines, "lines", "n", 10, "how many of a unit's last log lines to show")
+	full := cmd.Flags().BoolP("full", "l", false, "don't truncate lines, even on a terminal, and show every unit in full")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if lines < 0 {
 			return cli.UsageError("status: --lines=%d: write 0 or more", lines)
@@ -145,7 +145,7 @@ func (s *statusOf) showUnit(ctx context.Context, u api.Unit, brief bool) error {
 	on := func(at api.UnitState) bool { return at.Reported && (s.machine == "" || at.Machine == s.machine) }
 	if u.Behind {
 		template, _ := u.Name.Template()
-		defer s.Note("clusterctl: note: %s has an earlier text of %s; to give it the new one: clusterctl restart %s", u.Name, template, u.Name)
+		defer s.Note("clusterctl: note: %s has an earlier text of %s; to update it: clusterctl restart %s", u.Name, template, u.Name)
 	}
 	exit := api.ExitInactive
 	reported := slices.DeleteFunc(slices.Clone(u.States), func(at api.UnitState) bool { return !on(at) })
@@ -188,7 +188,7 @@ func (s *statusOf) showUnit(ctx context.Context, u api.Unit, brief bool) error {
 // lastHeard is what the cluster knows about a unit whose machine can't be asked, as
 // systemctl would say it.
 func lastHeard(u api.Unit, s api.UnitState) string {
-	return fmt.Sprintf("● %s\n     Active: %s (%s) when %s was last heard\n", titleOf(u), s.Active, s.Sub, output.MachineOf(&s))
+	return fmt.Sprintf("● %s\n     Active: %s (%s) when %s last reported\n", titleOf(u), s.Active, s.Sub, output.MachineOf(&s))
 }
 
 // otherLines prints the requested number of journal lines after systemctl's output, in
@@ -280,7 +280,7 @@ func ofCluster(u api.Unit, s api.UnitState) string {
 		line("Version", "%s", text)
 	}
 	if s.Restarts > 0 {
-		line("Restarts", "%d, by itself", s.Restarts)
+		line("Restarts", "%d, automatic", s.Restarts)
 	}
 	if text := outOfMemory(s); text != "" {
 		line("OOM", "%s", text)

@@ -70,7 +70,7 @@ it was started.`,
 		Example: "  clusterctl top\n  clusterctl top --once --sort memory 'web@*'",
 	}
 	flags := output.AddTableFlags(cmd, usedColumns, "unit", "machine", "cpu", "memory", "tasks", "restarts")
-	once := cmd.Flags().Bool("once", false, "print a list, and end")
+	once := cmd.Flags().Bool("once", false, "print one list and exit")
 	by := cmd.Flags().String("sort", "cpu", "sort by cpu, memory, tasks, restarts, unit or machine")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if _, ok := usedOrders[*by]; !ok {

@@ -37,13 +37,13 @@ func NewWait(p *cli.Program) *cobra.Command {
 		Use:   "wait UNIT...",
 		Short: "Wait until units are active, healthy, gone or in another state",
 		Long: `Wait until all units are in the state that --for names: active, healthy, inactive, failed,
-placed (on a machine) or gone. A unit on several machines must be so on all of them. A unit
-without a health check is healthy when it is active.`,
+placed (on a machine) or gone. A unit on several machines must be in that state on all of
+them. A unit without a health check is healthy when it is active.`,
 		Example: "  clusterctl wait --for=healthy --timeout 1m web\n  clusterctl wait --for=gone web",
 		Args:    cli.UnitArgs,
 	}
-	wanted := cmd.Flags().String("for", "active", "what to wait for")
-	timeout := cmd.Flags().Duration("timeout", 0, "how long, such as 30s; 0: no limit")
+	wanted := cmd.Flags().String("for", "active", "the state to wait for")
+	timeout := cmd.Flags().Duration("timeout", 0, "how long to wait, such as 30s; 0: no limit")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		word := strings.ToLower(*wanted)
 		if ours, ok := kubectls[word]; ok {

@@ -21,7 +21,7 @@ import (
 )
 
 const eventsHelp = `Print what happened to units and machines, by whom and why: changes that people made,
-units placed, moved, started, failed or restarted, new versions kept or taken back,
+units placed, moved, started, failed or restarted, new versions kept or rolled back,
 machines dead and alive again.
 
 This comes from the journals of the control machines, and goes back as far as they do.`
@@ -38,9 +38,9 @@ func NewEvents(p *cli.Program) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.IntVarP(&ask.Lines, "lines", "n", 30, "how many of the last events to print; -1 is all")
-	flags.BoolVarP(&ask.Follow, "follow", "f", false, "go on printing as things happen")
-	flags.StringVarP(&ask.Since, "since", "S", "", "only events since then, such as -1h or 03:00")
-	flags.StringVarP(&ask.Until, "until", "U", "", "only events until then")
+	flags.BoolVarP(&ask.Follow, "follow", "f", false, "keep printing new events")
+	flags.StringVarP(&ask.Since, "since", "S", "", "only events since this time, such as -1h or 03:00")
+	flags.StringVarP(&ask.Until, "until", "U", "", "only events until this time")
 	flags.StringVarP(&format, "output", "o", "text", "text, or json: a line for each event")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if format != "text" && format != "json" {
@@ -69,7 +69,7 @@ func NewEvents(p *cli.Program) *cobra.Command {
 				return err
 			})
 			if err == nil && !some && output.IsTerminal(p.Stdout) {
-				p.Note("the control machines' journals tell of no such event")
+				p.Note("the control machines' journals contain no such event")
 			}
 			return err
 		})

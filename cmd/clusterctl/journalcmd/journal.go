@@ -48,15 +48,15 @@ func NewJournal(p *cli.Program) *cobra.Command {
 	}
 	flags, named := cmd.Flags(), asJournalctl(cmd)
 	flags.IntVarP(&ask.Lines, "lines", "n", 10, "how many of the last lines to print; -1 is all")
-	flags.BoolVarP(&ask.Follow, "follow", "f", false, "go on printing as lines come, wherever the units go")
-	flags.StringVarP(&output, "output", "o", "", "form of the lines, as of journalctl: "+strings.Join(entryForms(), ", "))
-	flags.StringVarP(&ask.Since, "since", "S", "", "only lines since then")
-	flags.StringVarP(&ask.Until, "until", "U", "", "only lines until then")
-	flags.StringVarP(&ask.Priority, "priority", "p", "", "only lines as bad as this or worse: emerg, alert, crit, err, warning, notice, info, debug, or a range such as err..info")
+	flags.BoolVarP(&ask.Follow, "follow", "f", false, "keep printing new lines, also when the units move")
+	flags.StringVarP(&output, "output", "o", "", "output format, as in journalctl: "+strings.Join(entryForms(), ", "))
+	flags.StringVarP(&ask.Since, "since", "S", "", "only lines since this time")
+	flags.StringVarP(&ask.Until, "until", "U", "", "only lines until this time")
+	flags.StringVarP(&ask.Priority, "priority", "p", "", "only lines of this priority or a more severe one: emerg, alert, crit, err, warning, notice, info, debug, or a range such as err..info")
 	flags.StringVarP(&ask.Grep, "grep", "g", "", "only lines that match a regular expression")
-	flags.StringVarP(&ask.Boot, "boot", "b", "", "only lines since the machine booted; -1 is the boot before")
+	flags.StringVarP(&ask.Boot, "boot", "b", "", "only lines since the machine booted; -1 is the previous boot")
 	flags.Lookup("boot").NoOptDefVal = "0"
-	flags.StringSliceVar(&machines, "machine", nil, "only of these machines: ids, beginnings of them, or host names")
+	flags.StringSliceVar(&machines, "machine", nil, "only from these machines: ids, id prefixes, or host names")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if ask.Lines < -1 {
 			return cli.UsageError("journal: --lines %d is negative; give a number, or -1 for all", ask.Lines)
@@ -108,7 +108,7 @@ func NewJournal(p *cli.Program) *cobra.Command {
 // units that are named by such a flag.
 func asJournalctl(cmd *cobra.Command) *[]string {
 	flags := cmd.Flags()
-	named := flags.StringArrayP("unit", "u", nil, "UNIT, as journalctl has it")
+	named := flags.StringArrayP("unit", "u", nil, "the same as UNIT, as in journalctl")
 	flags.Lookup("unit").Hidden = true
 	cli.AcceptIgnoredFlag(cmd, "pager-end", "e")
 	cli.AcceptIgnoredFlag(cmd, "catalog", "x")

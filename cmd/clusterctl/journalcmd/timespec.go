@@ -18,7 +18,7 @@ func absolute(now time.Time, moments ...*string) error {
 		}
 		t, ok := momentOf(*text, now)
 		if !ok {
-			return fmt.Errorf(`%q is not a moment; write one such as 03:00, -1h, yesterday or "2026-12-24 03:00"`, *text)
+			return fmt.Errorf(`%q is not a time; write one such as 03:00, -1h, yesterday or "2026-12-24 03:00"`, *text)
 		}
 		*text = fmt.Sprintf("@%d.%06d", t.Unix(), t.Nanosecond()/1000)
 	}

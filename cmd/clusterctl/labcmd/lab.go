@@ -108,15 +108,15 @@ func (l *labProgram) up() *cobra.Command {
 	cmd.Flags().StringVar(&o.Bin, "bin", "", "directory with the programs (default: that of this program)")
 	cmd.Flags().StringVar(&disk, "disk", "", "give each machine a disk of its own for /var, of that size, such as 4G; lab fill needs it (default: the host's disk)")
 	addKind(cmd, &o.Machine)
-	cmd.Flags().BoolVar(&o.Keep, "keep", false, "keep a lab that did not come up, to look into it")
-	cmd.Flags().BoolVar(&o.Bare, "bare", false, "boot the machines only, form no cluster of them")
+	cmd.Flags().BoolVar(&o.Keep, "keep", false, "keep a lab that failed to start, for debugging")
+	cmd.Flags().BoolVar(&o.Bare, "bare", false, "only boot the machines; don't form a cluster")
 	return cmd
 }
 
 // addKind adds flags that say what machines are like.
 func addKind(cmd *cobra.Command, kind *lab.Kind) {
-	cmd.Flags().StringVar(&kind.Root, "root", "", "boot the system in this directory, such as debootstrap makes one (default: this host's)")
-	cmd.Flags().Var(cgroups{&kind.CgroupV2}, "cgroups", "v2: show machines nothing but cgroup v2, though this host has v1, too (default: as this host)")
+	cmd.Flags().StringVar(&kind.Root, "root", "", "boot the system in this directory, such as one made by debootstrap (default: this host's)")
+	cmd.Flags().Var(cgroups{&kind.CgroupV2}, "cgroups", "v2: give machines only cgroup v2, even if this host also has v1 (default: the same as this host)")
 }
 
 // cgroups is a flag that takes v2 only.
@@ -190,7 +190,7 @@ func (l *labProgram) start() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&disk, "disk", "", "first give it a disk of its own for /var, of that size, such as 4G; what it has there is kept")
+	cmd.Flags().StringVar(&disk, "disk", "", "first give it a disk of its own for /var, of that size, such as 4G; the files in /var are kept")
 	return cmd
 }
 
@@ -294,7 +294,7 @@ func (l *labProgram) status() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:     "status",
-		Short:   "List the lab's machines, and what is wrong with them",
+		Short:   "List the lab's machines, and their faults",
 		Example: "  clusterctl lab status",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {

@@ -13,7 +13,7 @@ func (l *labProgram) snapshot() *cobra.Command {
 	return &cobra.Command{
 		Use:     "snapshot MACHINE...",
 		Short:   "Keep a copy of the disk of machines",
-		Long:    "Keep a copy of the machines' disks, in place of an earlier one. A machine that runs stands still for a moment.",
+		Long:    "Keep a copy of the machines' disks, replacing an earlier copy. A running machine is paused for a moment.",
 		Example: "  clusterctl lab snapshot m2",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -25,8 +25,8 @@ func (l *labProgram) snapshot() *cobra.Command {
 func (l *labProgram) restore() *cobra.Command {
 	return &cobra.Command{
 		Use:     "restore MACHINE...",
-		Short:   "Set the disk of machines back to their snapshot",
-		Long:    "Cut the machines' power, set their disks back to what clusterctl lab snapshot kept, and boot them.",
+		Short:   "Restore the disks of machines from their snapshots",
+		Long:    "Cut the machines' power, restore their disks from the copy made by clusterctl lab snapshot, and boot them.",
 		Example: "  clusterctl lab restore m2",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {

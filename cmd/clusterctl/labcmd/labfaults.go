@@ -14,12 +14,12 @@ func (l *labProgram) partition() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "partition MACHINE...",
 		Short: "Cut machines off from all others",
-		Long: `Cut the machines off from all others; among themselves they reach each other.
+		Long: `Cut the machines off from all others; they can still reach each other.
 Replaces an earlier partition. clusterctl lab heal ends it.
 
-With --one-way the machines that are named hear nothing of the others, while what
-they send arrives. For the other direction name all the others: of the machines m1,
-m2 and m3, "lab partition --one-way m1 m3" loses what m2 sends.`,
+With --one-way the named machines receive nothing from the others, but their own packets
+arrive. For the other direction name all the others: of the machines m1, m2 and m3, "lab
+partition --one-way m1 m3" drops the packets that m2 sends.`,
 		Example: `  clusterctl lab partition m1
   clusterctl lab partition m2 --one-way`,
 		Args: cli.CheckArgs(cobra.MinimumNArgs(1)),
@@ -34,7 +34,7 @@ m2 and m3, "lab partition --one-way m1 m3" loses what m2 sends.`,
 			return labError(opened.Partition(args...))
 		},
 	}
-	cmd.Flags().BoolVar(&oneWay, "one-way", false, "lose only what is sent to these machines; what they send arrives")
+	cmd.Flags().BoolVar(&oneWay, "one-way", false, "drop only packets sent to these machines; their own packets arrive")
 	return cmd
 }
 
@@ -59,8 +59,8 @@ func (l *labProgram) fill() *cobra.Command {
 	return &cobra.Command{
 		Use:   "fill MACHINE...",
 		Short: "Fill the disk of machines",
-		Long: `Take all the room on the disk that holds the machines' /var. It takes a disk of
-their own: clusterctl lab up --disk 4G. clusterctl lab heal gives the room back.`,
+		Long: `Use up all space on the disk that holds the machines' /var. Each machine needs its own
+disk: clusterctl lab up --disk 4G. clusterctl lab heal frees the space.`,
 		Example: "  clusterctl lab fill m2",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -73,8 +73,8 @@ func (l *labProgram) heal() *cobra.Command {
 	return &cobra.Command{
 		Use:   "heal [MACHINE...]",
 		Short: "End partitions, delays, full disks and pauses",
-		Long: `End what lab partition, slow, fill and pause did to the machines, or to all where none
-is named. Machines that are off stay off: clusterctl lab start boots them.`,
+		Long: `Undo lab partition, slow, fill and pause on the named machines, or on all if none is
+named. Machines that are off stay off: clusterctl lab start boots them.`,
 		Example: "  clusterctl lab heal",
 		RunE: func(_ *cobra.Command, args []string) error {
 			opened, err := l.open()

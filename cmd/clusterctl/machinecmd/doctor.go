@@ -48,21 +48,21 @@ func NewDoctor(p *cli.Program) *cobra.Command {
 versions, and whether machines reach each other. Each finding has its fix. Without a name, all
 machines are checked. With --here it is only this machine, which may be in no cluster yet.
 
-The grade is bad or doubt. A doubt works now, but may not always. The exit code is 1 if
-something is bad.`,
+The grade is bad or doubt. A doubt is a warning: it works now, but may fail later. The exit
+code is 1 if something is bad.`,
 		Example: "  clusterctl doctor\n  clusterctl doctor --here      before clusterd init or join",
 	}
 	flags := output.AddTableFlags(cmd, checkupColumns, "machine", "grade", "about", "is", "fix")
-	here := cmd.Flags().Bool("here", false, "look at this machine only, without the cluster")
-	all := cmd.Flags().BoolP("all", "a", false, "show what is good, too")
+	here := cmd.Flags().Bool("here", false, "check this machine only, without the cluster")
+	all := cmd.Flags().BoolP("all", "a", false, "also show the checks that passed")
 	reach := cmd.Flags().StringSlice("reach", nil, "host:port that this machine has to reach, with --here")
-	raw := cmd.Flags().Bool("raw", false, "print what was seen for another clusterctl, with --here")
+	raw := cmd.Flags().Bool("raw", false, "print the raw results for another clusterctl, with --here")
 	cmd.Flags().Lookup("raw").Hidden = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var found []checkup
 		switch {
 		case *here && len(args) > 0:
-			return cli.UsageError("doctor: --here is this machine; leave out %s", strings.Join(args, " "))
+			return cli.UsageError("doctor: --here checks only this machine; leave out %s", strings.Join(args, " "))
 		case *here:
 			seen := doctor.Look(cmd.Context(), *reach)
 			if *raw {
@@ -163,7 +163,7 @@ func wrapWords(text string, width int) []string {
 func checkAll(ctx context.Context, client *api.Client, args []string) ([]checkup, error) {
 	list, err := client.Machines(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("doctor: %w; clusterctl doctor --here looks at this machine alone", err)
+		return nil, fmt.Errorf("doctor: %w; clusterctl doctor --here checks only this machine", err)
 	}
 	chosen := list.Machines
 	if len(args) > 0 {
@@ -220,7 +220,7 @@ func toReach(m api.Machine, all []api.Machine) []string {
 func checkOne(ctx context.Context, client *api.Client, m api.Machine, reach []string) []checkup {
 	tell := func(f doctor.Finding) []checkup { return []checkup{{output.MachineName(m), f}} }
 	if m.State != "alive" {
-		return tell(doctor.Finding{About: "machine", Grade: doctor.Bad, Is: m.State, Fix: "clusterctl machine remove " + output.MachineName(m) + ", if it is gone for good"})
+		return tell(doctor.Finding{About: "machine", Grade: doctor.Bad, Is: m.State, Fix: "clusterctl machine remove " + output.MachineName(m) + ", if it is permanently gone"})
 	}
 	argv := []string{"clusterctl", "doctor", "--here", "--raw"}
 	for _, address := range reach {
@@ -241,10 +241,10 @@ func checkOne(ctx context.Context, client *api.Client, m api.Machine, reach []st
 	}
 	switch {
 	case err != nil:
-		return tell(doctor.Finding{About: "machine", Grade: doctor.Doubt, Is: "can't be looked at: " + err.Error(), Fix: "run clusterctl doctor --here there"})
+		return tell(doctor.Finding{About: "machine", Grade: doctor.Doubt, Is: "can't be checked: " + err.Error(), Fix: "run clusterctl doctor --here there"})
 	case exit != 0 || json.Unmarshal(out.Bytes(), &seen) != nil:
 		said, _, _ = strings.Cut(said, "\n")
-		return tell(doctor.Finding{About: "machine", Grade: doctor.Doubt, Is: "its clusterctl doesn't know how to look: " + said, Fix: "install this version there"})
+		return tell(doctor.Finding{About: "machine", Grade: doctor.Doubt, Is: "its clusterctl can't run the checks: " + said, Fix: "install this version there"})
 	}
 	var found []checkup
 	for _, f := range append(seen.Findings, doctor.Clocks(seen.Time, before, time.Now())) {

@@ -22,8 +22,8 @@ import (
 func newMachineDrain(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain MACHINE...",
-		Short: "Move all units off machines, and place none there any more",
-		Long: `Move all units off machines, place none there any more, and wait until they run elsewhere.
+		Short: "Move all units off machines, and keep new units away",
+		Long: `Move all units off machines, keep new units away, and wait until they run elsewhere.
 A unit starts on its new machine while it still stops on the old one.
 
 Instances of a template with MinAvailable= move one after the other. A unit that no other
@@ -34,7 +34,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 		Example: "  clusterctl machine drain m2 --deadline 10m\n  clusterctl machine drain rack=7 --no-block",
 		Args:    cli.MachineArgs,
 	}
-	deadline := cmd.Flags().Duration("deadline", 0, "how long to wait, such as 10m, also for units that can't leave; 0: as long as it makes sense")
+	deadline := cmd.Flags().Duration("deadline", 0, "how long to wait, such as 10m, also for units that can't leave; 0: until only such units are left")
 	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until the units have left")
 	dry := addDryRun(cmd)
 	guard := p.AddGuard(cmd)
@@ -94,7 +94,7 @@ func newMachineRestore(p *cli.Program) *cobra.Command {
 		Use: "restore MACHINE...", Short: "End a drain: place units on machines again",
 		Long: `End a drain, and a cordon with it: machines get units again. Those that left stay where they are.
 
-If a machine's settings can't be read any more, they are written again from what is left.` + cli.MachineLong,
+If a machine's settings are damaged, they are rewritten from the readable part.` + cli.MachineLong,
 		Example: "  clusterctl machine restore m2", Args: cli.MachineArgs,
 	}
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
@@ -108,7 +108,7 @@ If a machine's settings can't be read any more, they are written again from what
 		for _, m := range machines {
 			fmt.Fprintf(p.Stdout, "Machine %s restored\n", output.MachineName(m))
 			if m.Damaged {
-				p.Note("clusterctl: note: the settings of %s could not be read in full, and were written again from the rest; to see its metadata: clusterctl machine show %s", output.MachineName(m), output.MachineName(m))
+				p.Note("clusterctl: note: the settings of %s could not be read in full, and were rewritten from the readable part; to see its metadata: clusterctl machine show %s", output.MachineName(m), output.MachineName(m))
 			}
 		}
 		return nil
@@ -175,7 +175,7 @@ func runDrain(ctx context.Context, p *cli.Program, client *api.Client, machines 
 		case errors.Is(err, errEnded):
 			return cli.Failure(api.ExitFailed, "%s: the drain was ended too early; %d moved, %d left", d.verb(), len(d.moved), len(d.open))
 		case errors.Is(err, errStuck):
-			return d.failure(api.ExitUnplaced, "no machine can take the units that are left", "the drain stays in force: they leave as soon as one can")
+			return d.failure(api.ExitUnplaced, "no machine can take the remaining units", "the drain stays in force: they leave as soon as one can")
 		default:
 			return fmt.Errorf("%s: wait for the result: %w\nthe drain stays in force; to end it: %s", d.verb(), err, d.undo())
 		}
@@ -238,7 +238,7 @@ func (d *drain) left(ctx context.Context, client *api.Client) ([]unit.Name, erro
 }
 
 var (
-	errStuck = errors.New("no machine can take the units that are left")
+	errStuck = errors.New("no machine can take the remaining units")
 	errEnded = errors.New("the drain was ended")
 )
 
@@ -419,7 +419,7 @@ func (d *drain) done(machines []api.Machine) error {
 	d.p.Note("%s moved; to place units there again: %s", output.Plural(len(d.moved), "unit", "units"), d.undo())
 	d.noteStay()
 	if len(d.failed) > 0 {
-		return cli.Failure(api.ExitFailed, "%s: %s not as it should be where it came to:\n  %s",
+		return cli.Failure(api.ExitFailed, "%s: %s not in the target state after the move:\n  %s",
 			d.verb(), output.Plural(len(d.failed), "unit is", "units are"), strings.Join(d.failed, "\n  "))
 	}
 	return nil
@@ -433,7 +433,7 @@ func (d *drain) noteStay() {
 	if more := len(d.stay) - output.NamesMax; more > 0 {
 		named += fmt.Sprintf(" and %d more", more)
 	}
-	d.p.Note("clusterctl: note: global units, and those that are not the cluster's, stay: %s", named)
+	d.p.Note("clusterctl: note: global units, and units that the cluster doesn't manage, stay: %s", named)
 }
 
 // failure says what is left, unit by unit, and how to end the drain.
@@ -445,7 +445,7 @@ func (d *drain) failure(exit int, what, then string) error {
 		if l.Blocked != "" {
 			lines = append(lines, fmt.Sprintf("  %s can't leave: %s", name, l.Blocked))
 		} else {
-			lines = append(lines, fmt.Sprintf("  %s is on its way: %s", name, l.Waiting))
+			lines = append(lines, fmt.Sprintf("  %s is still moving: %s", name, l.Waiting))
 		}
 	}
 	for _, text := range d.failed {

@@ -13,7 +13,7 @@ import (
 )
 
 func addDryRun(cmd *cobra.Command) *bool {
-	return cmd.Flags().Bool("dry-run", false, "say which units would move, and change nothing")
+	return cmd.Flags().Bool("dry-run", false, "show which units would move, and change nothing")
 }
 
 // withSettings is the scenario in which machines' settings change.

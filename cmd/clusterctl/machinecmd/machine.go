@@ -14,7 +14,7 @@ import (
 func NewMachine(p *cli.Program) *cobra.Command {
 	cmd := cli.AsGroup(&cobra.Command{
 		Use:     "machine",
-		Short:   "Look at machines, and change what the cluster does with them",
+		Short:   "Show machines, and change how the cluster uses them",
 		Example: "  clusterctl machine drain m2",
 	})
 	yes, no := true, false
@@ -22,12 +22,12 @@ func NewMachine(p *cli.Program) *cobra.Command {
 	for _, changing := range []*cobra.Command{
 		newMachineSettings(p, &cobra.Command{
 			Use: "cordon MACHINE...", Short: "Place no further units on machines",
-			Long:    "Place no further units on machines; those they have stay." + cli.MachineLong,
+			Long:    "Place no further units on machines; their current units stay." + cli.MachineLong,
 			Example: "  clusterctl machine cordon m2\n  clusterctl machine cordon rack=7",
 		}, api.SettingsChange{Cordon: &yes}, "cordoned"),
 		newMachineSettings(p, &cobra.Command{
 			Use: "uncordon MACHINE...", Short: "Place units on machines again",
-			Long: "Place units on machines again that were cordoned. A drain is ended by restore." + cli.MachineLong, Example: "  clusterctl machine uncordon m2",
+			Long: "Place units on cordoned machines again. To end a drain, use clusterctl machine restore." + cli.MachineLong, Example: "  clusterctl machine uncordon m2",
 		}, api.SettingsChange{Cordon: &no}, "uncordoned"),
 		newMachineDrain(p),
 		newMachineRestore(p),
@@ -42,13 +42,13 @@ func NewMachine(p *cli.Program) *cobra.Command {
 func newMachineConfirmDead(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "confirm-dead MACHINE...",
-		Short: "Say that missing machines are dead, so that their units move at once",
-		Long: `Say that machines which have lost their lease are dead for certain, so that their units move at once:
-without waiting for the grace or AwayLimit=, and also while so many machines are missing that nothing
-moves. Only these machines' units move; others that are missing are waited for.
+		Short: "Confirm that missing machines are dead, so that their units move at once",
+		Long: `Confirm that machines which have lost their lease are dead, so that their units move at once:
+without waiting for the grace period or AwayLimit=, and also while so many machines are missing that
+nothing moves. Only these machines' units move; the cluster still waits for other missing machines.
 
 Turn the machine off first. If it still runs, its units run twice until it is back in the cluster.
-A machine that comes back is as good as before.` + cli.MachineLong,
+A machine that comes back is used as before.` + cli.MachineLong,
 		Example: "  clusterctl machine confirm-dead m3 m4",
 		Args:    cli.MachineArgs,
 	}
@@ -84,7 +84,7 @@ func noteHomeless(p *cli.Program, units []api.Unit, m api.Machine) {
 		}
 	}
 	if move > 0 {
-		p.Note("clusterctl: note: %s off %s now; where to: clusterctl list-units", output.Plural(move, "unit moves", "units move"), output.MachineName(m))
+		p.Note("clusterctl: note: %s off %s now; to see where: clusterctl list-units", output.Plural(move, "unit moves", "units move"), output.MachineName(m))
 	}
 }
 

@@ -21,8 +21,8 @@ import (
 func newMachineShow(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "show MACHINE...",
-		Short:   "Show machines, with each of their metadata and where it comes from",
-		Long:    "Show machines, with each of their metadata and where it comes from." + cli.MachineLong,
+		Short:   "Show machines, with their metadata and the source of each key",
+		Long:    "Show machines, with their metadata and the source of each key." + cli.MachineLong,
 		Example: "  clusterctl machine show m2",
 		Args:    cli.MachineArgs,
 	}
@@ -82,9 +82,9 @@ func metadataLines(m api.Machine) []string {
 		_, inForce := m.Metadata[key]
 		switch {
 		case !inForce:
-			lines = append(lines, fmt.Sprintf("%s (taken away by an operator; the machine says %s)", key, own))
+			lines = append(lines, fmt.Sprintf("%s (removed by an operator; the machine's own value is %s)", key, own))
 		case set && has:
-			lines = append(lines, fmt.Sprintf("%s=%s (set by an operator; the machine says %s)", key, all[key], own))
+			lines = append(lines, fmt.Sprintf("%s=%s (set by an operator; the machine's own value is %s)", key, all[key], own))
 		case set:
 			lines = append(lines, fmt.Sprintf("%s=%s (set by an operator)", key, all[key]))
 		default:
@@ -96,15 +96,15 @@ func metadataLines(m api.Machine) []string {
 
 const metadataLong = `
 
-The machine's own metadata, of its clusterd.conf, stays as it is below what operators say, and is in
-force again after reset. What operators say outlives the machine's restarts. Units that no longer fit
-their machine move.` + cli.MachineLong
+Values set by operators override the machine's own metadata from its clusterd.conf, which applies
+again after reset. They are kept when the machine restarts. Units that no longer fit their machine
+move.` + cli.MachineLong
 
 func newMachineSet(p *cli.Program) *cobra.Command {
 	return newMetadata(p, &cobra.Command{
 		Use:     "set MACHINE KEY=VALUE...",
-		Short:   "Set or replace metadata of machines, for units to ask for",
-		Long:    "Set or replace metadata of machines, for units to ask for." + metadataLong,
+		Short:   "Set or replace metadata of machines, which units can require",
+		Long:    "Set or replace metadata of machines, which units can require." + metadataLong,
 		Example: "  clusterctl machine set m2 rack=7 disk=ssd\n  clusterctl machine set rack=7 power=new",
 	}, func(words []string) (api.SettingsChange, error) {
 		change := api.SettingsChange{Metadata: map[string]string{}}
@@ -129,8 +129,8 @@ func newMachineSet(p *cli.Program) *cobra.Command {
 func newMachineUnset(p *cli.Program) *cobra.Command {
 	return newMetadata(p, &cobra.Command{
 		Use:     "unset MACHINE KEY...",
-		Short:   "Remove metadata from machines, also what they say themselves",
-		Long:    "Take metadata away from machines, their own too." + metadataLong,
+		Short:   "Remove metadata from machines, including their own",
+		Long:    "Remove metadata from machines, including keys from their own clusterd.conf." + metadataLong,
 		Example: "  clusterctl machine unset m2 rack",
 	}, func(words []string) (api.SettingsChange, error) {
 		return api.SettingsChange{Unset: words}, checkKeys("machine unset", words)
@@ -140,8 +140,8 @@ func newMachineUnset(p *cli.Program) *cobra.Command {
 func newMachineReset(p *cli.Program) *cobra.Command {
 	return newMetadata(p, &cobra.Command{
 		Use:     "reset MACHINE [KEY...]",
-		Short:   "Set metadata of machines back to what they say themselves",
-		Long:    "Let metadata of machines be again what they say themselves: forget what was set, or taken away; without keys, all of it." + metadataLong,
+		Short:   "Reset metadata of machines to their own configuration",
+		Long:    "Reset metadata of machines to their own configuration: undo set and unset for these keys, or for all keys if none is given." + metadataLong,
 		Example: "  clusterctl machine reset m2 rack\n  clusterctl machine reset m2",
 	}, func(words []string) (api.SettingsChange, error) {
 		return api.SettingsChange{Reset: words}, checkKeys("machine reset", words)
@@ -170,7 +170,7 @@ func newMetadata(p *cli.Program, cmd *cobra.Command, change func(words []string)
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) < least {
-			return cli.UsageError("%sname a machine and what to change; use it as: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
+			return cli.UsageError("%sname a machine and what to change; usage: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
 		}
 		return nil
 	}

@@ -16,11 +16,11 @@ import (
 func newMachinePromote(p *cli.Program) *cobra.Command {
 	return choosing(p, &cobra.Command{
 		Use:   "promote MACHINE...",
-		Short: "Make machines control machines",
-		Long: `Make machines control machines, and wait until they are. No unit stops.
+		Short: "Promote machines to control machines",
+		Long: `Promote machines to control machines, and wait until that is done. No unit stops.
 
 The number of control machines stays as it is, so another one becomes an ordinary machine:
-of those that nobody promoted, the one that is up for the shortest time.` + cli.MachineLong,
+among those that nobody promoted, the one with the shortest uptime.` + cli.MachineLong,
 		Example: "  clusterctl machine promote m4",
 	}, true)
 }
@@ -28,8 +28,8 @@ of those that nobody promoted, the one that is up for the shortest time.` + cli.
 func newMachineDemote(p *cli.Program) *cobra.Command {
 	return choosing(p, &cobra.Command{
 		Use:   "demote MACHINE...",
-		Short: "Have other machines be control machines in place of these",
-		Long: `Have other machines be control machines in place of these, and wait until they are. No unit
+		Short: "Replace these control machines with other machines",
+		Long: `Replace these control machines with other machines, and wait until that is done. No unit
 stops. A demoted machine is not chosen again until clusterctl machine promote.
 
 This also works for a control machine that is off, or whose etcd member is down.` + cli.MachineLong,
@@ -87,9 +87,9 @@ func awaitControl(ctx context.Context, client *api.Client, wanted func([]api.Mac
 		}
 		select {
 		case <-ctx.Done():
-			return nil, cli.Failure(api.ExitCanceled, "interrupted; the cluster goes on with the change")
+			return nil, cli.Failure(api.ExitCanceled, "interrupted; the cluster continues the change")
 		case <-tick.C:
 		}
 	}
-	return nil, cli.Failure(api.ExitTimeout, "not done after %v, and the cluster goes on trying; see clusterctl events, and clusterctl doctor for control machines that are too old", limit)
+	return nil, cli.Failure(api.ExitTimeout, "not done after %v, and the cluster keeps trying; see clusterctl events, and clusterctl doctor for control machines that are too old", limit)
 }

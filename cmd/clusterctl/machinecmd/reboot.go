@@ -23,9 +23,9 @@ func newMachineReboot(p *cli.Program) *cobra.Command {
 	var w rebootSelection
 	cmd := &cobra.Command{
 		Use:   "reboot MACHINE... | --all | --needed",
-		Short: "Reboot machines one after the other, without their units",
+		Short: "Reboot machines one at a time, moving their units away first",
 		Long: `Reboot machines one after the other. A machine's units leave it first, as in a drain. The
-next machine follows when this one is back and its units run well.
+next machine follows when this one is back and its units are healthy.
 
 First the command shows what would happen, and asks. Units that no other machine can take,
 such as those with data, stop while their machine reboots. If a machine doesn't come back,
@@ -35,11 +35,11 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 		Example: "  clusterctl machine reboot m2 m3\n  clusterctl machine reboot --all --dry-run",
 	}
 	cmd.Flags().BoolVar(&w.all, "all", false, "reboot all machines")
-	cmd.Flags().BoolVar(&w.needed, "needed", false, "reboot machines that ask for it, for example after an update of the kernel")
-	cmd.Flags().BoolVar(&w.cancel, "cancel", false, "reboot no more machines")
+	cmd.Flags().BoolVar(&w.needed, "needed", false, "reboot machines that need it, for example after an update of the kernel")
+	cmd.Flags().BoolVar(&w.cancel, "cancel", false, "cancel the reboots that have not begun")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
-	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until they are back")
-	dry := cmd.Flags().Bool("dry-run", false, "say what would happen, and change nothing")
+	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until the machines are back")
+	dry := cmd.Flags().Bool("dry-run", false, "show what would happen, and change nothing")
 	cmd.Args = func(cmd *cobra.Command, args []string) error { return w.check(cmd, args) }
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		if w.cancel && *dry {
@@ -70,7 +70,7 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 			return fmt.Errorf("machine %w", err)
 		}
 		if *noBlock {
-			p.Note("%s to reboot; how far they are: clusterctl list-machines", output.Plural(len(machines), "machine is", "machines are"))
+			p.Note("%s to reboot; to see the progress: clusterctl list-machines", output.Plural(len(machines), "machine is", "machines are"))
 			return nil
 		}
 		return followReboots(cmd.Context(), p, client, machines)
@@ -290,7 +290,7 @@ func (r *reboots) print(m api.Machine) {
 	text := ""
 	switch m.Reboot.Phase {
 	case api.RebootLeaving:
-		text = fmt.Sprintf("%s: units leave it, and it has %d", output.MachineName(m), m.Units)
+		text = fmt.Sprintf("%s: units are leaving it, %d left", output.MachineName(m), m.Units)
 	case api.RebootDown:
 		text = output.MachineName(m) + ": it reboots"
 	case api.RebootBack:
@@ -315,19 +315,19 @@ func (r *reboots) end() error {
 	if r.failed != "" {
 		text += fmt.Sprintf("%s: %s", r.failed, r.why)
 	} else {
-		text += "it was ended before all had their turn"
+		text += "it was ended before all machines were rebooted"
 	}
 	if len(r.done) > 0 {
 		text += "\nrebooted: " + strings.Join(r.done, " ")
 	}
 	if len(r.left) > 0 {
-		text += "\nnot touched: " + strings.Join(r.left, " ")
+		text += "\nnot rebooted: " + strings.Join(r.left, " ")
 	}
 	if r.failed != "" {
-		text += "\nhow it is: clusterctl machine show " + r.failed
+		text += "\nto see its state: clusterctl machine show " + r.failed
 	}
 	if len(r.left) > 0 {
-		text += "\nto go on: clusterctl machine reboot " + strings.Join(r.left, " ")
+		text += "\nto continue: clusterctl machine reboot " + strings.Join(r.left, " ")
 	}
 	return cli.Failure(api.ExitFailed, "%s", text)
 }

@@ -17,21 +17,21 @@ import (
 func newMachineRemove(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove MACHINE...",
-		Short: "Take machines that are gone for good out of the cluster",
-		Long: `Take machines that are gone for good out of the cluster.
+		Short: "Remove permanently lost machines from the cluster",
+		Long: `Remove permanently lost machines from the cluster.
 
-Their units move to other machines; those with named volumes start there with empty ones, as the data
-is lost to the cluster. status shows such units until clusterctl volume acknowledge.
+Their units move to other machines; those with named volumes start there with empty ones, as the
+data is lost to the cluster. status shows such units until clusterctl volume acknowledge.
 A removed machine can come back with clusterd join TOKEN.
-Drain a machine that is alive first, and stop its clusterd; with --force it is removed all the same,
-and what runs there goes on running while it is started elsewhere. A control machine always takes
---force while it is alive: leave clusterd running there until it is removed, since etcd needs it.` + cli.MachineLong,
+Drain a machine that is alive first, and stop its clusterd; with --force it is removed anyway, and
+its units keep running there while they also start elsewhere. A control machine always needs --force
+while it is alive: leave clusterd running there until it is removed, since etcd needs it.` + cli.MachineLong,
 		Example: "  clusterctl machine remove 113f16a7",
 		Args:    cli.MachineArgs,
 	}
 	r := &removal{Program: p}
-	cmd.Flags().BoolVar(&r.force, "force", false, "remove one that is alive, too")
-	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "don't ask before data is given up")
+	cmd.Flags().BoolVar(&r.force, "force", false, "remove a machine even if it is alive")
+	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "don't ask for confirmation when data would be lost")
 	dry := addDryRun(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *dry {
@@ -74,7 +74,7 @@ func (r *removal) foresee(ctx context.Context, args []string) error {
 		return fmt.Errorf("%s: %w", verb, err)
 	}
 	if len(prospect.Removed) == 0 {
-		r.Note("clusterctl: warning: the control machine is too old to foresee a removal; this is what would happen if the machines were only lost, and their volumes kept")
+		r.Note("clusterctl: warning: the control machine is too old to simulate a removal; this is what would happen if the machines were only lost, and their volumes kept")
 	}
 	for _, m := range machines {
 		if lost := lostData(ctx, client, prospect, m); lost != "" {

@@ -49,7 +49,7 @@ type Column[T any] struct {
 
 func AddTableFlags[T any](cmd *cobra.Command, columns func(full bool) []Column[T], shown ...string) *TableFlags {
 	t := &TableFlags{}
-	cmd.Flags().BoolVar(&t.Full, "full", false, "print ids and hashes in full, and long reasons on a terminal, too")
+	cmd.Flags().BoolVar(&t.Full, "full", false, "don't shorten ids, hashes or long reasons")
 	cmd.Flags().BoolVar(&t.noLegend, "no-legend", false, "print no header")
 	cmd.Flags().StringSliceVar(&t.Fields, "fields", shown, "columns to print, of "+strings.Join(namesOf(columns(false)), ","))
 	cmd.Flags().StringVarP(&t.Output, "output", "o", "table", "table, wide (all columns), name, json, yaml, jsonpath=EXPRESSION such as jsonpath='{[*].name}', or template=TEMPLATE with a Go template")

@@ -20,32 +20,32 @@ import (
 func NewCp(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cp FROM TO",
-		Short: "Copy files between here and a unit",
-		Long: `Copy a file or directory out of a unit or into one, with its modes. Write the unit's
-side as UNIT:PATH, as the unit sees it, and the other side as a path here. If the target
-is a directory that exists, the copy goes into it. DIRECTORY/. means what is in the
+		Short: "Copy files between this machine and a unit",
+		Long: `Copy a file or directory out of a unit or into one, with its modes. Write the unit's side
+as UNIT:PATH, as the unit sees it, and the other side as a local path. If the target is a
+directory that exists, the copy goes into it. DIRECTORY/. means the contents of the
 directory. With - the copy is a tar archive on standard output or input.
 
 A target that is a device or a pipe, such as /dev/stdout, is written to. So is a link or a
 mounted file in the unit. Any other target that is not a plain file is refused.
 
-Files that come into a unit belong to its root. The unit needs a tar program.`,
+Files copied into a unit belong to its root user. The unit needs a tar program.`,
 		Example: `  clusterctl cp web:/etc/nginx.conf .
   clusterctl cp ./site web:/srv
   clusterctl cp db:/var/lib/data - | gzip >data.tgz`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return cli.UsageError("cp: write from where and to where; use it as: clusterctl cp UNIT:PATH PATH, or PATH UNIT:PATH")
+				return cli.UsageError("cp: give a source and a target; usage: clusterctl cp UNIT:PATH PATH, or PATH UNIT:PATH")
 			}
 			return nil
 		},
 	}
-	machine := cmd.Flags().String("machine", "", "which machine, if the unit is on several: its id, the beginning of it, or its host name")
+	machine := cmd.Flags().String("machine", "", "which machine, if the unit is on several: its id, an id prefix, or its host name")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		from, inFrom, comes := inUnit(args[0])
 		to, inTo, goes := inUnit(args[1])
 		if comes == goes {
-			return cli.UsageError("cp: one of the two has to be in a unit, and one here: write the first as UNIT:PATH")
+			return cli.UsageError("cp: one path must be in a unit, and the other local: write the unit's path as UNIT:PATH")
 		}
 		client, err := p.Client()
 		if err != nil {

@@ -22,27 +22,28 @@ func NewExec(p *cli.Program) *cobra.Command {
 	var e api.Exec
 	cmd := &cobra.Command{
 		Use:   "exec UNIT COMMAND...",
-		Short: "Run a command in a unit: in its container, or beside its program",
+		Short: "Run a command in a unit: in its container, or in its program's environment",
 		Long: `Run a command in a unit, on the machine where the unit runs. The exit code is the
 command's.
 
-In a unit with a container it works as docker exec. In others the command gets what the
-unit's program has: user, environment, working directory, limits, network and files.`,
+In a unit with a container it works as docker exec. In other units the command runs with
+the settings of the unit's program: user, environment, working directory, limits,
+network and files.`,
 		Example: `  clusterctl exec web cat /etc/hosts
   clusterctl exec -it web sh
   clusterctl exec -i db psql <dump.sql`,
 	}
 	flags := cmd.Flags()
 	flags.SetInterspersed(false) // everything after UNIT belongs to the command
-	flags.BoolVarP(&e.Stdin, "interactive", "i", false, "pass standard input on")
-	flags.BoolVarP(&e.TTY, "tty", "t", false, "on a terminal; with -i for a shell")
+	flags.BoolVarP(&e.Stdin, "interactive", "i", false, "pass standard input to the command")
+	flags.BoolVarP(&e.TTY, "tty", "t", false, "allocate a terminal; use with -i for a shell")
 	flags.StringArrayVarP(&e.Env, "env", "e", nil, "set a variable: NAME=value")
-	flags.StringVarP(&e.User, "user", "u", "", "as USER[:GROUP], names or numbers there (default: the unit's own)")
-	flags.StringVarP(&e.WorkDir, "workdir", "w", "", "in this directory (default: the unit's own)")
-	machine := flags.String("machine", "", "which machine, if the unit is on several: its id, the beginning of it, or its host name")
+	flags.StringVarP(&e.User, "user", "u", "", "run as USER[:GROUP], by name or number in the unit (default: the unit's own)")
+	flags.StringVarP(&e.WorkDir, "workdir", "w", "", "run in this directory (default: the unit's own)")
+	machine := flags.String("machine", "", "which machine, if the unit is on several: its id, an id prefix, or its host name")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) < 2 {
-			return cli.UsageError("exec: write a unit and a command; use it as: clusterctl exec [-it] UNIT COMMAND...")
+			return cli.UsageError("exec: write a unit and a command; usage: clusterctl exec [-it] UNIT COMMAND...")
 		}
 		return nil
 	}
@@ -99,7 +100,7 @@ func oneTarget(cmd *cobra.Command, client *api.Client, arg, machine string) (Tar
 			choice = append(choice, string(t.Name))
 		}
 	}
-	return Target{}, cli.UsageError("%s %s: that means %d; choose one: %s", cmd.Name(), arg, len(all), strings.Join(choice, ", "))
+	return Target{}, cli.UsageError("%s %s: that matches %d; choose one: %s", cmd.Name(), arg, len(all), strings.Join(choice, ", "))
 }
 
 func NewShell(p *cli.Program) *cobra.Command {

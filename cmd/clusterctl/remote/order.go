@@ -68,7 +68,7 @@ func Everywhere(cmd *cobra.Command, client *api.Client, args []string, machine s
 }
 
 func addMachine(cmd *cobra.Command) *string {
-	return cmd.Flags().String("machine", "", "only on this machine: its id, the beginning of it, or its host name")
+	return cmd.Flags().String("machine", "", "only on this machine: its id, an id prefix, or its host name")
 }
 
 // newOrder completes a command that runs systemctl for units on their machines.
@@ -132,7 +132,7 @@ func NewKill(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kill UNIT...",
 		Short: "Send a signal to the processes of units",
-		Long: `Send a signal to the processes of units, where they run. If a unit ends by it, its
+		Long: `Send a signal to the processes of units, where they run. If the signal ends a unit, its
 Restart= decides whether it starts again. To stop a unit, use clusterctl stop.`,
 		Example: "  clusterctl kill -s HUP web\n  clusterctl kill -s USR1 --kill-whom main 'web@*'",
 	}
@@ -170,8 +170,8 @@ restart. To give a unit a new unit file, use apply or start --replace.`,
 func NewResetFailed(p *cli.Program) *cobra.Command {
 	return newOrder(p, &cobra.Command{
 		Use:     "reset-failed UNIT...",
-		Short:   "Forget that units failed, and how often they were restarted",
-		Long:    "Forget that units failed, and how often they were restarted. That starts none: clusterctl start does.",
+		Short:   "Reset the failed state and the restart counter of units",
+		Long:    "Reset the failed state and the restart counter of units. This starts no unit: use clusterctl start for that.",
 		Example: "  clusterctl reset-failed web\n  clusterctl reset-failed '*'",
 	}, "reset", func() api.Order { return api.Order{Verb: "reset-failed"} })
 }
@@ -200,13 +200,13 @@ func NewShow(p *cli.Program) *cobra.Command {
 	var value bool
 	cmd := &cobra.Command{
 		Use:   "show UNIT...",
-		Short: "Print properties of units as systemd has them",
-		Long: `Print properties of units as systemd has them on their machines, one a line. An empty
-line is between two units, and between two machines of the same unit.`,
+		Short: "Print systemd's properties of units",
+		Long: `Print systemd's properties of units on their machines, one per line. An empty line
+separates units, and the machines of one unit.`,
 		Example: "  clusterctl show -p MainPID web\n  clusterctl show -p NRestarts --value web",
 		Args:    cli.UnitArgs,
 	}
-	cmd.Flags().StringSliceVarP(&properties, "property", "p", nil, "only these, such as MainPID,NRestarts")
+	cmd.Flags().StringSliceVarP(&properties, "property", "p", nil, "only these properties, such as MainPID,NRestarts")
 	cmd.Flags().BoolVar(&value, "value", false, "print the values without their names")
 	machine := addMachine(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -223,7 +223,7 @@ line is between two units, and between two machines of the same unit.`,
 func NewListDependencies(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list-dependencies UNIT...",
-		Short:   "Show what units need on their machines",
+		Short:   "Show the dependencies of units on their machines",
 		Example: "  clusterctl list-dependencies web",
 		Args:    cli.UnitArgs,
 	}

@@ -28,10 +28,10 @@ port.`,
 		Example: `  clusterctl port-forward db 5432
   clusterctl port-forward web 8080:80`,
 	}
-	machine := cmd.Flags().String("machine", "", "which machine, if the unit is on several: its id, the beginning of it, or its host name")
+	machine := cmd.Flags().String("machine", "", "which machine, if the unit is on several: its id, an id prefix, or its host name")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) < 2 {
-			return cli.UsageError("port-forward: write a unit and its port; use it as: clusterctl port-forward UNIT [HERE:]PORT...")
+			return cli.UsageError("port-forward: write a unit and its port; usage: clusterctl port-forward UNIT [HERE:]PORT...")
 		}
 		return nil
 	}
@@ -74,7 +74,7 @@ func parseForwarded(arg string) (f forwarded, err error) {
 	}{{here, &f.here}, {there, &f.there}} {
 		n, err := strconv.ParseUint(port.text, 10, 16)
 		if err != nil || n == 0 {
-			return f, cli.UsageError("port-forward: %q is not a port; write 80, or 8080:80 for another one here", arg)
+			return f, cli.UsageError("port-forward: %q is not a port; write 80, or 8080:80 for a different local port", arg)
 		}
 		*port.into = uint16(n)
 	}
@@ -90,7 +90,7 @@ func forward(ctx context.Context, p *cli.Program, client *api.Client, at Target,
 	for _, port := range ports {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", port.here))
 		if err != nil {
-			return cli.Failure(api.ExitFailed, "port-forward: %v; choose another port here, such as %d:%d", err, 10000+port.there%10000, port.there)
+			return cli.Failure(api.ExitFailed, "port-forward: %v; choose another local port, such as %d:%d", err, 10000+port.there%10000, port.there)
 		}
 		context.AfterFunc(ctx, func() { l.Close() })
 		fmt.Fprintf(p.Stdout, "127.0.0.1:%d leads to port %d of %s\n", port.here, port.there, at)

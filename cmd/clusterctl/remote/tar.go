@@ -121,7 +121,7 @@ func (u *unpacking) next() error {
 		return io.EOF
 	}
 	if err != nil {
-		return fmt.Errorf("read what came: %w", err)
+		return fmt.Errorf("read the archive: %w", err)
 	}
 	file, err := u.place(header.Name)
 	if err == nil {
@@ -138,7 +138,7 @@ func (u *unpacking) next() error {
 func (u *unpacking) place(name string) (string, error) {
 	below, err := filepath.Rel(u.name, path.Clean("/"+name))
 	if err != nil || !filepath.IsLocal(below) {
-		return "", errors.New("it isn't below what was asked for")
+		return "", errors.New("it is outside the requested path")
 	}
 	file := filepath.Join(u.as, below)
 	for dir := filepath.Dir(file); dir != "."; dir = filepath.Dir(dir) {

@@ -24,7 +24,7 @@ import (
 
 const secretLong = `
 
-A unit names a secret with Secret=NAME in [Container], --secret NAME of docker run, or
+A unit uses a secret with Secret=NAME in [Container], --secret NAME of docker run, or
 LoadCredential=NAME in [Service]. A machine gets the secret while such a unit is assigned to
 it, and keeps it in memory. No command prints a secret.`
 
@@ -32,8 +32,8 @@ func NewSecret(p *cli.Program) *cobra.Command {
 	cmd := cli.AsGroup(&cobra.Command{
 		Use:     "secret",
 		Aliases: []string{"secrets"},
-		Short:   "Keep passwords and keys for units",
-		Long:    "Keep passwords and keys for units." + secretLong,
+		Short:   "Store passwords and keys for units",
+		Long:    "Store passwords and keys for units." + secretLong,
 		Example: "  clusterctl secret set db-password password.txt",
 	})
 	cmd.AddCommand(newSecretSet(p), newSecretList(p), cli.With(cli.TakesReason, newSecretRemove(p)), newSecretInspect(p))
@@ -44,9 +44,9 @@ func newSecretSet(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "set NAME [FILE|-]",
 		Aliases: []string{"create"},
-		Short:   "Make or change a secret, from a file or standard input",
-		Long: `Make or change a secret. Its text comes from a file or from standard input, byte for
-byte; on a terminal you are asked for it. Units that name the secret are restarted if
+		Short:   "Create or change a secret, from a file or standard input",
+		Long: `Create or change a secret. Its text comes from a file or from standard input, byte for
+byte; on a terminal you are asked for it. Units that use the secret are restarted if
 the text is new.` + secretLong,
 		Example: `  clusterctl secret set db-password
   clusterctl secret set tls.key ./tls.key
@@ -54,9 +54,9 @@ the text is new.` + secretLong,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0:
-				return cli.UsageError("%sno secret named; use it as: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
+				return cli.UsageError("%sno secret named; usage: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
 			case len(args) > 2:
-				return cli.UsageError("%s%d arguments given; use it as: %s", cli.ErrorPrefix(cmd), len(args), cmd.UseLine())
+				return cli.UsageError("%s%d arguments given; usage: %s", cli.ErrorPrefix(cmd), len(args), cmd.UseLine())
 			}
 			return checkSecretNames(cmd, args[:1])
 		},
@@ -141,13 +141,13 @@ func readSecret(ctx context.Context, p *cli.Program, name, file string) ([]byte,
 func secretNotes(text []byte) (notes []string) {
 	switch {
 	case isUTF16(text):
-		return []string{"the secret seems to be in UTF-16, and is stored so; most programs expect UTF-8: iconv -f UTF-16 -t UTF-8 FILE"}
+		return []string{"the secret seems to be in UTF-16, and is stored unchanged; most programs expect UTF-8: iconv -f UTF-16 -t UTF-8 FILE"}
 	case bytes.HasPrefix(text, []byte("\ufeff")):
 		notes = append(notes, "the byte order mark at its beginning is part of the secret; to leave it out: tail -c +4 FILE")
 	}
 	if bytes.IndexByte(text, '\n') == len(text)-1 {
 		end := len(text) - len(bytes.TrimSuffix(text[:len(text)-1], []byte("\r")))
-		notes = append(notes, fmt.Sprintf("the end of the line is part of the secret; to leave it out: printf '%%s' TEXT, or head -c -%d FILE", end))
+		notes = append(notes, fmt.Sprintf("the final newline is part of the secret; to leave it out: printf '%%s' TEXT, or head -c -%d FILE", end))
 	}
 	return notes
 }
@@ -197,7 +197,7 @@ func newSecretList(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the secrets and the units that name them",
+		Short:   "List the secrets and the units that use them",
 		Example: "  clusterctl secret list",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -253,7 +253,7 @@ func newSecretRemove(p *cli.Program) *cobra.Command {
 	return &cobra.Command{
 		Use:     "rm NAME...",
 		Aliases: []string{"remove"},
-		Short:   "Remove secrets that no unit names",
+		Short:   "Remove secrets that no unit uses",
 		Example: "  clusterctl secret rm db-password",
 		Args:    secretArgs,
 		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
@@ -272,7 +272,7 @@ func newSecretRemove(p *cli.Program) *cobra.Command {
 
 func secretArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return cli.UsageError("%sno secret named; use it as: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
+		return cli.UsageError("%sno secret named; usage: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
 	}
 	return checkSecretNames(cmd, args)
 }

@@ -17,7 +17,7 @@ func NewAdopt(p *cli.Program) *cobra.Command {
 		Use:   "adopt [UNIT...]",
 		Short: "Add units that only machines know to the cluster, after a restore",
 		Long: `Add units to the cluster that run on machines, but that the cluster doesn't know,
-or knows with another text. Such units are there after clusterd restore: they were
+or knows with another text. Such units exist after clusterd restore: they were
 started or changed after the backup. No unit restarts. Without a name the command
 lists them, and changes nothing.`,
 		Example: `  clusterctl adopt

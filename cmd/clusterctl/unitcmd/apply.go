@@ -24,8 +24,8 @@ import (
 func NewApply(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply DIRECTORY|FILE|-...",
-		Short: "Make the cluster equal to a directory of unit files",
-		Long: `Make the cluster equal to a directory of unit files. New units are started, changed
+		Short: "Make the cluster match a directory of unit files",
+		Long: `Make the cluster match a directory of unit files. New units are started, changed
 ones restarted, and those whose file is gone are destroyed. First the command shows
 what it would do, and asks.
 
@@ -34,9 +34,9 @@ that --set gives. Units of another set are refused. So is a directory that share
 unit with the set of its name, unless --set names it. Single files destroy nothing,
 unless --set is given.
 
-A unit that a timer, socket or path among the files starts is left to that one, and so
-is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. Templates are only
-submitted.
+A unit that a timer, socket or path among the files starts is not started directly, and
+neither is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. Templates
+are only submitted.
 
 With -, files come from standard input, each after a line such as "# web.service", as
 systemctl cat writes them.`,
@@ -45,16 +45,16 @@ systemctl cat writes them.`,
   clusterctl apply --yes -m "release 7" ./shop`,
 	}
 	flags := cmd.Flags()
-	set := flags.String("set", "", "what the set is called (default: the directory's name)")
+	set := flags.String("set", "", "name of the set (default: the directory's name)")
 	yes := flags.BoolP("yes", "y", false, "don't ask")
-	dry := flags.Bool("dry-run", false, "say what would be done, and change nothing")
+	dry := flags.Bool("dry-run", false, "show what would be done, and change nothing")
 	allow := unitfile.AddAllowUnknown(cmd)
 	why := cli.AddMessageFlag(cmd)
 	stdin := unitfile.AddName(cmd)
 	wait := await.AddFlags(cmd)
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return cli.UsageError("apply: no directory given; use it as: %s", cmd.UseLine())
+			return cli.UsageError("apply: no directory given; usage: %s", cmd.UseLine())
 		}
 		return nil
 	}
@@ -291,7 +291,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	case yes && !dry:
 		return false, nil
 	case !dry && !output.IsTerminal(os.Stdin):
-		return false, cli.UsageError("apply: there is nobody to ask; see what it would do with --dry-run, then write --yes")
+		return false, cli.UsageError("apply: there is no terminal to ask for confirmation; check the plan with --dry-run, then add --yes")
 	}
 	result, err := dryRun(ctx, a.p, a.client, "apply", a.request) // nobody is asked to agree to what would be refused
 	if err != nil {

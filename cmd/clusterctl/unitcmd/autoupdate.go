@@ -21,11 +21,11 @@ func NewAutoUpdate(p *cli.Program) *cobra.Command {
 		Use:   "auto-update [UNIT...]",
 		Short: "Give units with AutoUpdate= the newest image of the same name",
 		Long: `Give running units with AutoUpdate= in [Container] the newest image of the same name.
-With AutoUpdate=registry it comes from the registry, with AutoUpdate=local it is the
-one on the unit's machine. The machine asks the registry with its own logins.
+With AutoUpdate=registry it comes from the image registry, with AutoUpdate=local it is
+the one on the unit's machine. The machine asks the image registry with its own logins.
 
 The new image is a new version of the unit, see clusterctl history. Instances change
-one after the other, and one that doesn't run well goes back to the image before.
+one after the other, and one that fails goes back to the previous image.
 
 UPDATED is true, false (there is no other image), pending (there is one), failed or
 rolled back.`,
@@ -47,7 +47,7 @@ Each night, by a unit of the cluster, on the control machine m1:
 		Args: cobra.ArbitraryArgs,
 	}
 	table := output.AddTableFlags(cmd, updateColumns, "unit", "container", "image", "policy", "updated")
-	dry := cmd.Flags().Bool("dry-run", false, "say for which units there is another image, and change nothing; exit 8 when there is one")
+	dry := cmd.Flags().Bool("dry-run", false, "show which units have a new image, and change nothing; exit 8 if any has")
 	wait := await.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := wait.Check(cmd.Name()); err != nil {

@@ -48,7 +48,7 @@ func NewRestart(p *cli.Program) *cobra.Command {
 func NewTryRestart(p *cli.Program) *cobra.Command {
 	return newChange(p, &cobra.Command{
 		Use:     "try-restart UNIT...",
-		Short:   "Restart units that run, and leave the others",
+		Short:   "Restart units that are running, and skip the others",
 		Example: "  clusterctl try-restart 'web@*'",
 	}, func(u api.Unit) (api.Change, string) {
 		if state := deploy.ActiveState(u); state == "inactive" || state == "failed" {
@@ -121,8 +121,8 @@ func NewDestroy(p *cli.Program) *cobra.Command {
 	return newChange(p, &cobra.Command{
 		Use:        "destroy UNIT...",
 		SuggestFor: []string{"rm", "delete"},
-		Short:      "Stop units and forget them",
-		Long:       "Stop units and forget them, and wait until nothing of them is left. This also takes units\nthat a machine has and the cluster doesn't know.",
+		Short:      "Stop units and remove them from the cluster",
+		Long:       "Stop units and remove them from the cluster, and wait until they are gone. This also removes units\nthat a machine has and the cluster doesn't know.",
 		Example:    "  clusterctl destroy busybox 'web@*'",
 	}, func(u api.Unit) (api.Change, string) {
 		return api.Change{Name: u.Name, Target: "gone"}, ""

@@ -31,7 +31,7 @@ standard error say what was left out. Nothing is sent to the cluster.`,
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return cli.UsageError("convert: no command line given; use it as: %s", cmd.UseLine())
+			return cli.UsageError("convert: no command line given; usage: %s", cmd.UseLine())
 		}
 		return nil
 	}
@@ -85,9 +85,9 @@ Flags before the image are docker's. What follows the image belongs to the comma
 	}
 	flags := cmd.Flags()
 	flags.SetInterspersed(false)
-	name := flags.String("name", "", "what the unit is called; .service may be left out")
+	name := flags.String("name", "", "name of the unit; .service may be left out")
 	dry := flags.Bool("dry-run", false, "print the unit, warn if the cluster would refuse it, and change nothing")
-	replace := flags.Bool("replace", false, "let it take the place of the unit of this name")
+	replace := flags.Bool("replace", false, "replace an existing unit of this name")
 	allow := unitfile.AddAllowUnknown(cmd)
 	why := cli.AddMessageFlag(cmd)
 	flags.Lookup("message").Usage += "; -m with a size, such as 512m, is docker's --memory"
@@ -131,7 +131,7 @@ func checkNameFree(ctx context.Context, client *api.Client, change api.Change) e
 		return fmt.Errorf("run: %w", err)
 	}
 	if u := found[change.Name]; u.Known && u.Target != "gone" && u.Hash != change.File && !change.Replace {
-		return cli.Failure(api.ExitFailed, "run %s: a unit of this name exists; choose another name, or replace it with --replace; to look at it: clusterctl cat %[1]s", change.Name)
+		return cli.Failure(api.ExitFailed, "run %s: a unit of this name exists; choose another name, or replace it with --replace; to see it: clusterctl cat %[1]s", change.Name)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func newUnit(p *cli.Program, cmd *cobra.Command, name string, flags, args []stri
 		return "", "", nil, cli.UsageError("run: the unit has no name; give one with --name, as in: clusterctl run --name web nginx")
 	}
 	if len(args) == 0 {
-		return "", "", nil, cli.UsageError("run: no image given; use it as: %s", cmd.UseLine())
+		return "", "", nil, cli.UsageError("run: no image given; usage: %s", cmd.UseLine())
 	}
 	n, err = cli.UnitOfFile(name)
 	switch {

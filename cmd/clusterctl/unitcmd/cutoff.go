@@ -47,9 +47,9 @@ func CutOff(ctx context.Context, client *api.Client, request api.Apply, err erro
 		registry.Sleep(ctx, time.Second/2)
 	}
 	if interrupted {
-		return cli.Failure(api.ExitCanceled, "interrupted; %s, and the same command once more does the rest", far)
+		return cli.Failure(api.ExitCanceled, "interrupted; %s; run the same command again to finish", far)
 	}
-	return cli.Failure(api.ExitNoAnswer, "%v\n%s, and the same command once more does the rest", err, far)
+	return cli.Failure(api.ExitNoAnswer, "%v\n%s; run the same command again to finish", err, far)
 }
 
 // arrived counts the changes that the cluster has.

@@ -25,8 +25,8 @@ func NewSubmit(p *cli.Program) *cobra.Command {
 
 Each file is checked first, also by the systemd of a machine that the unit may run on.
 Lines that systemd would refuse, ignore or misread are errors, and then nothing changes.
-A unit may run any program as any user, so whoever may submit units is as good as root
-on the machines.
+A unit may run any program as any user, so whoever may submit units has root access to
+the machines.
 
 With -, files come from standard input, each after a line such as "# web.service", as
 systemctl cat writes them. --name gives a single file its name.`,
@@ -56,9 +56,9 @@ The command looks for a name in the cluster, then for a local file, then for a t
 in the cluster, then for a local template.
 
 Files may be podman's Quadlet files: web.container makes web.service, and pgdata.volume
-makes pgdata-volume.service. Of a directory all unit files are taken. A unit that a timer,
-socket, path, OnFailure= or OnSuccess= among them starts is left to that one, and templates
-are only submitted.
+makes pgdata-volume.service. For a directory, all its unit files are used. A unit that a
+timer, socket, path, OnFailure= or OnSuccess= among them starts is not started directly,
+and templates are only submitted.
 With -, files come from standard input, as with submit.`,
 		Example: `  clusterctl start ./busybox.service
   clusterctl start ./shop
@@ -76,7 +76,7 @@ type deployFlags struct {
 // newDeploy completes the command of one of the verbs that take files. The
 // target is the one the verb raises units to.
 func newDeploy(p *cli.Program, cmd *cobra.Command, target string) *cobra.Command {
-	replace := cmd.Flags().Bool("replace", false, "let a local file take the place of the registry's; a unit that runs restarts, unless only [X-Cluster] differs")
+	replace := cmd.Flags().Bool("replace", false, "replace the registry's file with the local file; a running unit restarts, unless only [X-Cluster] differs")
 	allow := unitfile.AddAllowUnknown(cmd)
 	stdin := unitfile.AddName(cmd)
 	why := cli.AddMessageFlag(cmd)
@@ -180,7 +180,7 @@ func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, 
 		arg := path.Arg
 		if cli.IsGlob(arg) && !strings.Contains(arg, "/") {
 			if flags.replace {
-				return nil, cli.UsageError("%s %s: a pattern means units of the cluster, and --replace takes files; name the units one by one", verb, arg)
+				return nil, cli.UsageError("%s %s: a pattern matches units of the cluster, and --replace takes files; name the units one by one", verb, arg)
 			}
 			units, err := cli.ResolveUnits(ctx, client, verb, []string{arg})
 			if err != nil {
@@ -218,7 +218,7 @@ func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, 
 }
 
 func templateAlone(verb string, name unit.Name) error {
-	return cli.UsageError("%s %s: a template runs nowhere; name an instance, such as %s", verb, name, name.InstanceOf("1"))
+	return cli.UsageError("%s %s: a template can't run; name an instance, such as %s", verb, name, name.InstanceOf("1"))
 }
 
 // change decides what is asked for one unit: its registry file, its local
@@ -268,7 +268,7 @@ func differs(ctx context.Context, p *cli.Program, client *api.Client, verb strin
 	if d.Stdin {
 		again = "-"
 	}
-	text := fmt.Sprintf("%s %s: the file %s is not what the registry has as %s; go on with clusterctl %s --replace %s, or look with clusterctl cat %s",
+	text := fmt.Sprintf("%s %s: the file %s differs from the registry's %s; replace it with clusterctl %s --replace %s, or compare with clusterctl cat %s",
 		verb, d.Name, d.File, source.Name, verb, again, source.Name)
 	if old, err := client.File(ctx, source.Hash); err == nil {
 		text += "\n" + strings.TrimSuffix(output.Differences(ctx, client, old, d.Local, d.Contents), "\n")

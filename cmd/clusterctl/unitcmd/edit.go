@@ -66,7 +66,7 @@ you apply, change it there, too.`,
 		}
 		edited = bundle.Append(edited, files) // which stay as they are
 		if err := replaceText(cmd.Context(), p, client, u, edited, api.Apply{Why: *why, AllowUnknown: *allow}, wait); err != nil {
-			return fmt.Errorf("%w\nwhat you wrote is in %s", err, file)
+			return fmt.Errorf("%w\nyour text is saved in %s", err, file)
 		}
 		return os.RemoveAll(filepath.Dir(file))
 	}

@@ -21,9 +21,9 @@ import (
 func NewExplain(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain UNIT|FILE...",
-		Short: "Say why units are where they are, or nowhere, and what would help",
-		Long: `Say why a unit is where it is. If it runs nowhere, print for each machine the reason, and
-the smallest change that would let the unit run.
+		Short: "Explain where units are placed or why not, and what would help",
+		Long: `Explain why a unit is on its machine. If it is not placed, print the reason for each
+machine, and the smallest change that would let the unit run.
 
 A unit that should not run now is explained as if you started it. So are a new instance of
 a template, and a file that was not submitted (write its path with a /). Exit code 6 says
@@ -33,7 +33,7 @@ that the unit fits nowhere.`,
   clusterctl explain ./new.service`,
 		Args: cli.UnitArgs,
 	}
-	all := cmd.Flags().Bool("all", false, "a line for each machine, in place of one for each reason")
+	all := cmd.Flags().Bool("all", false, "print one line per machine instead of one per reason")
 	output := cmd.Flags().StringP("output", "o", "text", "text or json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *output != "text" && *output != "json" {
@@ -80,10 +80,10 @@ func explainRequests(p *cli.Program, cmd *cobra.Command, client *api.Client, arg
 				return nil, cli.Failure(api.ExitUsage, "%v", err)
 			}
 			if err := unit.Errors(unitfile.ProblemsOf(d, false)); err != nil && !unitfile.IsForNewer(cmd.Context(), client, d) {
-				p.Note("clusterctl: note: start takes this file only with --allow-unknown:\n%v", err)
+				p.Note("clusterctl: note: start accepts this file only with --allow-unknown:\n%v", err)
 			}
 			if d.Name.IsTemplate() {
-				return nil, cli.UsageError("explain %s: a template runs nowhere; name an instance, such as ./%s", d.Name, d.Name.InstanceOf("1"))
+				return nil, cli.UsageError("explain %s: a template can't run; name an instance, such as ./%s", d.Name, d.Name.InstanceOf("1"))
 			}
 			questions = append(questions, api.ExplainRequest{Unit: d.Name, File: d.Local})
 			continue
@@ -186,7 +186,7 @@ func explained(e api.Explanation, each bool) string {
 	case e.Change != "":
 		fmt.Fprintf(&b, "What would help: %s\n", e.Change)
 	case e.Pending && len(e.Machines) > 0:
-		fmt.Fprintln(&b, "No single change would help; see what keeps it off each machine with --all")
+		fmt.Fprintln(&b, "No single change would help; use --all to see the reasons for each machine")
 	}
 	return b.String()
 }
@@ -215,13 +215,13 @@ func verdict(e api.Explanation) string {
 	}
 	switch {
 	case len(e.Machines) == 0:
-		return fmt.Sprintf("%s %s without a place: no machine is registered", e.Unit, as)
+		return fmt.Sprintf("%s %s unplaced: no machine is registered", e.Unit, as)
 	case e.Pending && len(on) > 0:
-		return fmt.Sprintf("%s %s on %s, where it should not stay or not alone; it fits %d of %s", e.Unit, as, named(on), fits, of)
+		return fmt.Sprintf("%s %s on %s, but should move, or also run elsewhere; it fits %d of %s", e.Unit, as, named(on), fits, of)
 	case e.Pending:
-		return fmt.Sprintf("%s %s without a place: it fits %d of %s", e.Unit, as, fits, of)
+		return fmt.Sprintf("%s %s unplaced: it fits %d of %s", e.Unit, as, fits, of)
 	case len(on) > 0 && len(elsewhere) == 0:
-		return fmt.Sprintf("%s is on %s, and fits no other of %s", e.Unit, named(on), of)
+		return fmt.Sprintf("%s is on %s, and fits no other of the %s", e.Unit, named(on), of)
 	case len(on) > 0:
 		return fmt.Sprintf("%s is on %s; it would fit %s, too", e.Unit, named(on), named(elsewhere))
 	case e.Wanted:

@@ -21,9 +21,9 @@ import (
 func NewImport(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import ENDPOINT|FILE|-",
-		Short: "Take over the units of a fleet cluster, with their states",
-		Long: `Take over the units of a fleet cluster, with their states: inactive, loaded or launched.
-ENDPOINT is where fleetd answers. The old cluster is only read.
+		Short: "Import the units of a fleet cluster, with their states",
+		Long: `Import the units of a fleet cluster, with their states: inactive, loaded or launched.
+ENDPOINT is the address of fleetd's API. The old cluster is only read.
 
 Its units keep running there, so they run twice until you stop the old cluster. If the
 machines are in both clusters, write the units to a file with --save, stop fleet, and
@@ -34,7 +34,7 @@ import the file.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch len(args) {
 			case 0:
-				return cli.UsageError("import: no endpoint or file given; use it as: %s", cmd.UseLine())
+				return cli.UsageError("import: no endpoint or file given; usage: %s", cmd.UseLine())
 			case 1:
 				return nil
 			}
@@ -44,7 +44,7 @@ import the file.`,
 	flags := cmd.Flags()
 	save := flags.String("save", "", "write the units to this file, and change nothing")
 	inactive := flags.Bool("inactive", false, "submit all units, and start none")
-	replace := flags.Bool("replace", false, "let the units take the place of those that the cluster has by these names")
+	replace := flags.Bool("replace", false, "replace existing units that have the same names")
 	dry := addPlan(cmd)
 	why := cli.AddMessageFlag(cmd)
 	wait := await.AddFlags(cmd)
@@ -90,7 +90,7 @@ func fleetUnits(cmd *cobra.Command, from string) ([]fleetv1.Unit, error) {
 	if from != "-" {
 		opened, err := os.Open(from)
 		if err != nil {
-			return nil, cli.UsageError("%v; give a file, or where a fleetd answers, such as http://10.0.0.1:49153", err)
+			return nil, cli.UsageError("%v; give a file, or the address of fleetd's API, such as http://10.0.0.1:49153", err)
 		}
 		defer opened.Close()
 		file = opened
@@ -122,7 +122,7 @@ func saveUnits(ctx context.Context, p *cli.Program, path string, units []fleetv1
 	if err != nil {
 		return fmt.Errorf("import: --save %s: %w", path, err)
 	}
-	fmt.Fprintf(out, "%s written to %s; to take them over: clusterctl import %[2]s\n", output.Plural(len(units), "unit", "units"), path)
+	fmt.Fprintf(out, "%s written to %s; to import them: clusterctl import %[2]s\n", output.Plural(len(units), "unit", "units"), path)
 	return nil
 }
 

@@ -23,7 +23,7 @@ The unit may move again later. To tie it to a machine, write MachineID= into its
 		Example: "  clusterctl move web@3 m2",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return cli.UsageError("%sit takes a unit and a machine, and %s given; use it as: %s", cli.ErrorPrefix(cmd), output.Plural(len(args), "word is", "words are"), cmd.UseLine())
+				return cli.UsageError("%sit takes a unit and a machine, and %s given; usage: %s", cli.ErrorPrefix(cmd), output.Plural(len(args), "word is", "words are"), cmd.UseLine())
 			}
 			return nil
 		},

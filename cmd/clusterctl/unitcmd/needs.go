@@ -54,7 +54,7 @@ func (n needs) of(d unitfile.Source) []string {
 func (n needs) unset(d unitfile.Source) (said []string) {
 	for _, name := range d.Secrets() {
 		if !n.secrets[name] {
-			said = append(said, fmt.Sprintf("%s: it names the secret %s, which is not set; unless its machine has it in /etc/credstore: clusterctl secret set %s", d.File, name, name))
+			said = append(said, fmt.Sprintf("%s: it uses the secret %s, which is not set; unless its machine has it in /etc/credstore: clusterctl secret set %s", d.File, name, name))
 		}
 	}
 	return said

@@ -33,10 +33,10 @@ func noteOutdated(p *cli.Program, units []api.Unit, all bool) {
 		restart = "'" + string(template.InstanceOf("*")) + "'"
 	}
 	if len(names) == 1 {
-		p.Note("clusterctl: note: 1 instance is behind: %s keeps the text it has; to restart it with the new one: clusterctl restart %s", names[0], restart)
+		p.Note("clusterctl: note: 1 instance is behind: %s keeps its old text; to restart it with the new one: clusterctl restart %s", names[0], restart)
 		return
 	}
-	p.Note("clusterctl: note: %d instances are behind: %s keep the text they have; to restart them with the new one: clusterctl restart %s",
+	p.Note("clusterctl: note: %d instances are behind: %s keep their old text; to restart them with the new one: clusterctl restart %s",
 		len(names), output.SomeOf(names), restart)
 }
 
@@ -63,5 +63,5 @@ func noteInstances(ctx context.Context, p *cli.Program, client *api.Client, verb
 		instance, _ := unit.Name(own[0]).Instance()
 		first = strings.TrimSuffix(file, suffix) + instance + suffix
 	}
-	p.Note("clusterctl: note: %s keep the text they have; to give it to them, too: clusterctl %s --replace %s", output.SomeOf(own), verb, first)
+	p.Note("clusterctl: note: %s keep their old text; to update them, too: clusterctl %s --replace %s", output.SomeOf(own), verb, first)
 }

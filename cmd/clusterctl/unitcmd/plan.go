@@ -20,8 +20,8 @@ import (
 func NewPlan(p *cli.Program) *cobra.Command {
 	plan := &cobra.Command{
 		Use:   "plan VERB UNIT...",
-		Short: "Say what submit, load, start, unload or destroy would do, and change nothing",
-		Long: `Say what a command would do, and change nothing: which units are new or changed, which
+		Short: "Show what submit, load, start, unload or destroy would do, and change nothing",
+		Long: `Show what a command would do, and change nothing: which units are new or changed, which
 would move, and which would find no machine, and why. It is the same as the command with
 --dry-run. Exit code 6 says that a unit would find no machine.`,
 		Example: `  clusterctl plan start ./web.service
@@ -45,7 +45,7 @@ would move, and which would find no machine, and why. It is the same as the comm
 }
 
 func addPlan(cmd *cobra.Command) *bool {
-	return cmd.Flags().Bool("dry-run", false, "say what would be done and which units would move, and change nothing")
+	return cmd.Flags().Bool("dry-run", false, "show what would be done and which units would move, and change nothing")
 }
 
 // plan says what a request would do to its units, and what would come of it.
@@ -87,7 +87,7 @@ func plan(ctx context.Context, p *cli.Program, client *api.Client, verb string, 
 		}
 	}
 	if newest != 0 && output.IsTerminal(p.Stdout) {
-		p.Note("to do it only if none of these units changes before: --if-revision %d", newest)
+		p.Note("to run it only if none of these units has changed since: --if-revision %d", newest)
 	}
 	if len(scenario.Add)+len(scenario.Remove) == 0 {
 		return nil

@@ -21,17 +21,18 @@ import (
 func NewRebalance(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Move units until all machines have about as many",
-		Long: `Move units until all machines have about as many. This helps after maintenance, since
-units don't move back by themselves. First the command shows what would move, and asks.
-Then units move one after the other, and MinAvailable= holds.
+		Short: "Move units until all machines have about the same number",
+		Long: `Move units until all machines have about the same number. This helps after maintenance,
+since units don't move back by themselves. First the command shows what would move, and
+asks.
+Then units move one after the other, and MinAvailable= is respected.
 
 Global units stay where they are, and so do units that must be with others or with their
 data.`,
 		Example: "  clusterctl rebalance --dry-run\n  clusterctl rebalance --yes",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
-	dry := cmd.Flags().Bool("dry-run", false, "say which units would move, and change nothing")
+	dry := cmd.Flags().Bool("dry-run", false, "show which units would move, and change nothing")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
 	timeout := cmd.Flags().Duration("timeout", 0, "how long to wait for each unit, such as 1m; 0: no limit")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
@@ -40,7 +41,7 @@ data.`,
 			return fmt.Errorf("rebalance: %w", err)
 		}
 		if len(steps) == 0 {
-			fmt.Fprintln(p.Stdout, "No unit would move: all machines have about as many, or their units must stay")
+			fmt.Fprintln(p.Stdout, "No unit would move: all machines have about the same number of units, or their units must stay")
 			return nil
 		}
 		for _, s := range steps {

@@ -22,13 +22,13 @@ func NewRollback(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "rollback UNIT... [VERSION]",
 		SuggestFor: []string{"undo", "revert"},
-		Short:      "Bring an earlier version of units back",
-		Long: `Bring an earlier version of a unit back, with its files, secrets and images. Without a
-number it is the version before the present one; clusterctl history shows the numbers.
-If you name several units, each gets the version before.
+		Short:      "Roll units back to an earlier version",
+		Long: `Roll a unit back to an earlier version, with its files, secrets and images. Without a
+number it is the previous version; clusterctl history shows the numbers.
+If you name several units, each gets its previous version.
 
-The command shows what comes back, and makes a new version of it. A unit that runs is
-changed as with start --replace.
+The command shows the differences, and stores the result as a new version. A unit that
+runs is changed as with start --replace.
 
 ` + versionNames,
 		Example: `  clusterctl rollback web
@@ -38,7 +38,7 @@ changed as with start --replace.
 	}
 	wait := await.AddFlags(cmd)
 	why := cli.AddMessageFlag(cmd)
-	dry := cmd.Flags().Bool("dry-run", false, "show what would come back, and change nothing; exit 8 when something would")
+	dry := cmd.Flags().Bool("dry-run", false, "show the differences, and change nothing; exit 8 if there are any")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := wait.Check(cmd.Name()); err != nil {
 			return err
@@ -74,10 +74,10 @@ func toRollBack(ctx context.Context, client *api.Client, args []string) ([]versi
 	if found, err := cli.Lookup(ctx, client, []unit.Name{unit.Name(last + ".service")}); err != nil {
 		return nil, fmt.Errorf("rollback: %w", err)
 	} else if len(found) > 0 {
-		return nil, cli.UsageError("rollback %s: that can be a version and the unit %s.service; write %s.service or %s@%s", last, last, last, fullName(args[0]), last)
+		return nil, cli.UsageError("rollback %s: this can mean a version or the unit %s.service; write %s.service or %s@%s", last, last, last, fullName(args[0]), last)
 	}
 	if len(args) > 2 || cli.IsGlob(args[0]) {
-		return nil, cli.UsageError("rollback: version %d goes with one unit; several go each to their version before: leave the number out", number)
+		return nil, cli.UsageError("rollback: version %d can only be given for one unit; leave the number out to roll each unit back to its previous version", number)
 	}
 	all, err := versions(ctx, client, "rollback", args[:1])
 	if err != nil {
@@ -199,7 +199,7 @@ func rollBack(ctx context.Context, p *cli.Program, client *api.Client, request a
 	var goals []deploy.Goal
 	for _, u := range applied.Units {
 		if u.Set != "" && slices.Contains(texts, u.Name) {
-			p.Note("clusterctl: note: %s belongs to the set %s: the next clusterctl apply of that directory brings its text there again; change it there, too", u.Name, u.Set)
+			p.Note("clusterctl: note: %s belongs to the set %s: the next clusterctl apply of that directory undoes this rollback; change the file there, too", u.Name, u.Set)
 		}
 		switch u.Target {
 		case "launched":

@@ -23,19 +23,20 @@ func NewScale(p *cli.Program) *cobra.Command {
 		Use:   "scale TEMPLATE [NUMBER]",
 		Short: "Run the instances 1 to NUMBER of a template, and no higher ones",
 		Long: `Run the instances 1 to NUMBER of a template, and destroy those with a higher number.
-New instances get the template's present text; the others keep theirs. Instances whose
-name is not a number are left alone. Without NUMBER, print how many should run.`,
+New instances get the template's present text; existing instances keep their text.
+Instances whose name is not a number are left alone. Without NUMBER, print how many
+should run.`,
 		Example: "  clusterctl scale web@ 5\n  clusterctl scale web@ 2 --dry-run",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 1 || len(args) > 2 {
-				return cli.UsageError("%sit takes a template and a number, and %s given; use it as: %s", cli.ErrorPrefix(cmd), output.Plural(len(args), "word is", "words are"), cmd.UseLine())
+				return cli.UsageError("%sit takes a template and a number, and %s given; usage: %s", cli.ErrorPrefix(cmd), output.Plural(len(args), "word is", "words are"), cmd.UseLine())
 			}
 			return nil
 		},
 	}
 	wait := await.AddFlags(cmd)
 	why := cli.AddMessageFlag(cmd)
-	dry := cmd.Flags().Bool("dry-run", false, "say what would be started and destroyed, and change nothing")
+	dry := cmd.Flags().Bool("dry-run", false, "show what would be started and destroyed, and change nothing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := wait.Check("scale"); err != nil {
 			return err
@@ -225,7 +226,7 @@ func (s *scaling) note(p *cli.Program, to int) {
 		if more := len(s.others) - output.NamesMax; more > 0 {
 			text += fmt.Sprintf(" and %d more", more)
 		}
-		p.Note("clusterctl: note: left alone, since their instance is not a number: %s", text)
+		p.Note("clusterctl: note: skipped, since their instance name is not a number: %s", text)
 	}
 	old := 0
 	var stay []api.Unit
@@ -239,7 +240,7 @@ func (s *scaling) note(p *cli.Program, to int) {
 	}
 	noteOutdated(p, stay, len(stay) == len(s.numbered)+len(s.others))
 	if old > 0 {
-		p.Note("clusterctl: note: %s another text than %s has now; to give it to them: clusterctl start --replace, with their names in the directory of its file",
+		p.Note("clusterctl: note: %s an older text than %s has now; to update them: clusterctl start --replace, with their names in the directory of its file",
 			output.Plural(old, "instance keeps", "instances keep"), s.template.Name)
 	}
 }

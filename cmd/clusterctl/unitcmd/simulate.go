@@ -24,9 +24,9 @@ type whatIf struct {
 func NewSimulate(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "simulate FLAG...",
-		Short: "Say which units would move, or find no machine, if something happened",
-		Long: `Say which units would move, or find no machine, if all of this happened at once. Nothing
-is changed. The answer is what the cluster would decide.
+		Short: "Show which units would move, or find no machine, if something happened",
+		Long: `Show which units would move, or find no machine, if all of this happened at once.
+Nothing is changed. The answer is what the cluster would decide.
 
 Each flag may be given several times, or be followed by several words. Braces such as
 {1..50} and {a,b} are expanded, also if the shell doesn't do it. Exit code 6 says that a
@@ -34,15 +34,15 @@ unit would find no machine, or could not leave one, and has no such problem now.
 		Example: `  clusterctl simulate --lose m2
   clusterctl simulate --add web@{1..50}.service --cordon rack=7
   clusterctl simulate --lose m2 m3 --remove 'web@*' --output json
-  clusterctl simulate --drain m2 --snapshot friday.snapshot    of what the cluster was then`,
+  clusterctl simulate --drain m2 --snapshot friday.snapshot    on a saved state`,
 	}
 	var w whatIf
 	flags := cmd.Flags()
-	flags.StringArrayVar(&w.lose, "lose", nil, "machines that would be lost: a host name, the beginning of an id, or a requirement such as rack=7")
+	flags.StringArrayVar(&w.lose, "lose", nil, "machines that would be lost: a host name, an id prefix, or a requirement such as rack=7")
 	flags.StringArrayVar(&w.cordon, "cordon", nil, "machines that would take no new units")
 	flags.StringArrayVar(&w.uncordon, "uncordon", nil, "machines that would take new units again, and would not be drained")
 	flags.StringArrayVar(&w.drain, "drain", nil, "machines that would take no new units, and whose units would move")
-	flags.StringArrayVar(&w.add, "add", nil, "units that would run: of the cluster, instances of its templates, or files")
+	flags.StringArrayVar(&w.add, "add", nil, "units that would run: units of the cluster, instances of its templates, or files")
 	flags.StringArrayVar(&w.remove, "remove", nil, "units, or patterns, that would no longer run")
 	flags.StringVarP(&w.output, "output", "o", "text", "text or json")
 	// A shell expands --add web@{1..3} to one flag with a value, and two more words.
@@ -57,7 +57,7 @@ unit would find no machine, or could not leave one, and has no such problem now.
 			return cmd.Help()
 		}
 		if rest := flags.Args(); len(rest) > 0 {
-			return cli.UsageError("simulate: %q stands before any flag; say what would happen, such as --lose %s", rest[0], rest[0])
+			return cli.UsageError("simulate: %q comes before any flag; name the change, such as --lose %s", rest[0], rest[0])
 		}
 		return simulate(cmd.Context(), p, w)
 	}
@@ -101,7 +101,7 @@ func braces(word string) ([]string, error) {
 	var from, to int
 	if n, _ := fmt.Sscanf(inner+"\n", "%d..%d\n", &from, &to); n == 2 && inner == fmt.Sprintf("%d..%d", from, to) {
 		if to < from || to-from >= bracesMax {
-			return nil, cli.UsageError("%s: a range goes from a number to a higher one, with at most %d in it", word, bracesMax)
+			return nil, cli.UsageError("%s: a range goes from a number to a higher one, with at most %d values", word, bracesMax)
 		}
 		for i := from; i <= to; i++ {
 			choices = append(choices, fmt.Sprint(i))

@@ -31,8 +31,8 @@ func TestBraces(t *testing.T) {
 		"{a,b}@{9..10}":        "a@9 a@10 b@9 b@10",
 		"a{b":                  "a{b",
 		"m{1}":                 "m{1}: braces need a range or a list; write them as {1..50} or {a,b}",
-		"m{3..1}":              "m{3..1}: a range goes from a number to a higher one, with at most 100000 in it",
-		"m{1..99999999}":       "m{1..99999999}: a range goes from a number to a higher one, with at most 100000 in it",
+		"m{3..1}":              "m{3..1}: a range goes from a number to a higher one, with at most 100000 values",
+		"m{1..99999999}":       "m{1..99999999}: a range goes from a number to a higher one, with at most 100000 values",
 		"m{1..1000}{1..1000}x": "m{1..1000}{1..1000}x: that is more than 100000 words",
 	} {
 		words, err := braces(give)

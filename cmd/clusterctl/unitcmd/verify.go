@@ -42,10 +42,10 @@ func (v *verified) add(f finding) {
 func NewVerify(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify FILE|DIRECTORY|-...",
-		Short: "Say what is wrong with unit files, without submitting them",
+		Short: "Check unit files, without submitting them",
 		Long: `Check unit files, without submitting them.
 
-First they are checked as with submit. Then systemd-analyze verify looks at them on a
+First they are checked as with submit. Then systemd-analyze verify checks them on a
 machine of the cluster, unless --offline is given. A program or another unit that this
 machine doesn't have is only a warning. The exit code is 2 if a file has an error.
 
@@ -53,14 +53,14 @@ With -, files come from standard input, as with submit.`,
 		Example: `  clusterctl verify ./busybox.service
   clusterctl verify --offline units/*.service`,
 	}
-	offline := cmd.Flags().Bool("offline", false, "ask no machine, and no cluster")
-	machine := cmd.Flags().String("machine", "", "whose systemd is asked: id or host name (default: one that the unit may come to)")
+	offline := cmd.Flags().Bool("offline", false, "check locally, without the cluster")
+	machine := cmd.Flags().String("machine", "", "machine whose systemd checks the files: id or host name (default: one that fits the unit)")
 	output := cmd.Flags().StringP("output", "o", "", "json for scripts")
 	stdin := unitfile.AddName(cmd)
 	allow := unitfile.AddAllowUnknown(cmd)
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return cli.UsageError("verify: no file given; use it as: %s", cmd.UseLine())
+			return cli.UsageError("verify: no file given; usage: %s", cmd.UseLine())
 		}
 		return nil
 	}

@@ -51,7 +51,7 @@ func versions(ctx context.Context, client *api.Client, verb string, args []strin
 	var asked []unit.Name
 	for _, arg := range args {
 		if cli.IsGlob(arg) {
-			return nil, cli.UsageError("%s %s: a pattern means several units; name one", verb, arg)
+			return nil, cli.UsageError("%s %s: a pattern can match several units; name one", verb, arg)
 		}
 		name, err := cli.ParseName(arg)
 		if err != nil {
@@ -108,7 +108,7 @@ func history(ctx context.Context, client *api.Client, verb string, name unit.Nam
 		return h, cli.Failure(api.ExitFailed, "%s %s: the clusterd that answered is older than this clusterctl and knows no versions; upgrade the control machines", verb, name)
 	}
 	if err == nil && len(h.Versions) == 0 {
-		return h, cli.Failure(api.ExitUnknown, "%s %s: the registry has no text of it; submit it again", verb, name)
+		return h, cli.Failure(api.ExitUnknown, "%s %s: the registry doesn't have its file; submit it again", verb, name)
 	}
 	if err != nil {
 		return h, fmt.Errorf("%s: %w", verb, err)

@@ -24,7 +24,7 @@ func NewDiff(p *cli.Program) *cobra.Command {
 		Short: "Show how two versions of a unit differ",
 		Long: `Show how two versions of a unit differ: the text, the files that come with it, the
 digests of its images, its secrets. If you name one version, it is compared with the
-present one. If you name none, the present one is compared with the version before.
+present one. If you name none, the present one is compared with the previous version.
 
 ` + versionNames,
 		Example: `  clusterctl diff web

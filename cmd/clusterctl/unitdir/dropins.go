@@ -139,7 +139,7 @@ func (d *dropIns) readDirectory(dir string, byName map[string]string) error {
 // fs.ErrNotExist, which callers take to be about the unit's own file.
 func brokenLink(path string) error {
 	if to, err := os.Readlink(path); err == nil {
-		return errors.New(path + " is a link to " + to + ", which is not there")
+		return errors.New(path + " is a link to " + to + ", which doesn't exist")
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ type Listing struct {
 // CheckRemoval returns an error if a unit that is not listed may not have left the directory.
 func (l Listing) CheckRemoval(name unit.Name) error {
 	if s, ok := l.unread[name]; ok {
-		return fmt.Errorf("%s would be removed, but %s is still there, and is skipped, since %s; give the unit a file of its own, or delete that one to remove the unit", name, s.path, s.why)
+		return fmt.Errorf("%s would be removed, but %s is still there, and is skipped, since %s; give the unit a file of its own, or delete that file to remove the unit", name, s.path, s.why)
 	}
 	if len(l.dangling) > 0 {
 		return fmt.Errorf("%s would be removed, but its file may be behind a link that can't be followed: %s; repair the link, or delete it", name, strings.Join(l.dangling, ", "))
@@ -134,7 +134,7 @@ func (l *lister) readUnits() {
 	l.units = slices.DeleteFunc(l.units, func(u *found) bool {
 		by := l.carrier(u)
 		if by != nil {
-			why := "these travel with " + by.path + " as its files"
+			why := "these are bundled with " + by.path + " as its files"
 			u.from.secondary = append(u.from.secondary, skip{u.place, why})
 		}
 		return by != nil
@@ -295,7 +295,7 @@ func (l *lister) listing(walks []*walk) (Listing, error) {
 			if base := filepath.Base(dir.path); !l.taken[filepath.Clean(dir.path)] {
 				w.lookInto(dir, orphaned, true)
 			} else if others := outOfReach[base]; len(others) > 0 {
-				listing.Notes = append(listing.Notes, fmt.Sprintf("%s applies only to the units beside it, not to %s; to share it, put a link to it beside them",
+				listing.Notes = append(listing.Notes, fmt.Sprintf("%s applies only to the units in its directory, not to %s; to share it, put a link to it in their directory",
 					dir.path, strings.Join(slices.Compact(others), ", ")))
 				delete(outOfReach, base) // one note for all directories of this name
 			}

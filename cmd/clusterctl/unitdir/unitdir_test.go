@@ -99,7 +99,7 @@ func TestList(t *testing.T) {
 			name:    "the files of a unit are no units",
 			files:   []string{"d/os.container" + mounts + "./conf:/c:ro\nVolume=./y.service:/y:ro", "d/conf/deep/x.service", "d/conf/x.service.d/a.conf", "d/y.service"},
 			units:   "d/os.container",
-			skipped: map[string]string{"these travel with d/os.container as its files": "d/conf/deep/x.service d/y.service"},
+			skipped: map[string]string{"these are bundled with d/os.container as its files": "d/conf/deep/x.service d/y.service"},
 		},
 		{
 			name:  "unless the whole directory travels",
@@ -138,7 +138,7 @@ func TestListOfWhatAShellExpanded(t *testing.T) {
 func TestDropInsInAnotherDirectoryAreNamed(t *testing.T) {
 	lay(t, "d/a.service", "d/service.d/a.conf", "d/db/db.service", "d/web/web.service", "d/web/service.d->../service.d")
 	got, err := List([]string{"d"}, true, nil)
-	if err != nil || len(got.Notes) == 0 || !strings.HasPrefix(got.Notes[0], "d/service.d applies only to the units beside it, not to d/db/db.service;") {
+	if err != nil || len(got.Notes) == 0 || !strings.HasPrefix(got.Notes[0], "d/service.d applies only to the units in its directory, not to d/db/db.service;") {
 		t.Errorf("%q, %v", got.Notes, err)
 	}
 }

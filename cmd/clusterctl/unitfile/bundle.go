@@ -83,11 +83,11 @@ func (c *collection) add(name string) error {
 	info, err := fs.Stat(c.root, name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("./%s is not there; it comes with the unit: put it beside the unit file, or write the whole path of a file that the machines have", name)
+		return fmt.Errorf("./%s doesn't exist, but is to be bundled with the unit: put it next to the unit file, or write the absolute path of a file that the machines have", name)
 	case err != nil:
 		return c.unreadable(name, err)
 	case len(c.files) == bundle.CountMax:
-		return fmt.Errorf("./%s: more than %d files and directories would come with the unit; put them into an image or a volume", name, bundle.CountMax)
+		return fmt.Errorf("./%s: more than %d files and directories would be bundled with the unit; put them into an image or a volume", name, bundle.CountMax)
 	}
 	// Write permission for others is left out: it differs from one checkout of a repository to
 	// the next, and nobody writes to these files.
@@ -108,9 +108,9 @@ func (c *collection) add(name string) error {
 		return nil
 	}
 	if c.total += info.Size(); !info.Mode().IsRegular() {
-		return fmt.Errorf("./%s is neither a file nor a directory; only those come with a unit", name)
+		return fmt.Errorf("./%s is neither a file nor a directory; only files and directories can be bundled", name)
 	} else if info.Size() > bundle.SizeMax || c.total > bundle.TotalMax {
-		return fmt.Errorf("./%s has %d KiB: a file that comes with a unit may have %d KiB, all of them %d MiB; put it into an image or a volume",
+		return fmt.Errorf("./%s has %d KiB: a bundled file may have %d KiB, and all together %d MiB; put it into an image or a volume",
 			name, (info.Size()+1023)>>10, bundle.SizeMax>>10, bundle.TotalMax>>20)
 	}
 	content, err := fs.ReadFile(c.root, name)
@@ -130,7 +130,7 @@ func (c *collection) unreadable(name string, err error) error {
 	if strings.Contains(err.Error(), "escapes") { // package os does not export that error
 		return fmt.Errorf("./%s is a link that leads out of the directory of the unit file; put the file itself there", name)
 	}
-	return fmt.Errorf("./%s can't be read: %w; it should come with the unit", name, err)
+	return fmt.Errorf("./%s can't be read: %w; it is to be bundled with the unit", name, err)
 }
 
 // withStay reports the files that can't come along, in place of other problems with the

@@ -84,8 +84,8 @@ func (d *Source) checkMounted(c *collection, n container.BundledFile, onLine fun
 		}
 	}
 	if len(closed) > 0 {
-		d.warn(onLine(fmt.Sprintf("files that travel belong to root, so the container's user %s can't read or run %s", n.User, output.SomeOf(closed)),
-			"allow it with chmod o+rX, or make a secret of what is confidential: Secret=NAME,target=/PATH"))
+		d.warn(onLine(fmt.Sprintf("bundled files belong to root, so the container's user %s can't read or run %s", n.User, output.SomeOf(closed)),
+			"allow it with chmod o+rX, or use a secret for confidential data: Secret=NAME,target=/PATH"))
 	}
 }
 

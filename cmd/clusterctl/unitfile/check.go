@@ -17,7 +17,7 @@ import (
 )
 
 func AddAllowUnknown(cmd *cobra.Command) *bool {
-	return cmd.Flags().Bool("allow-unknown", false, "take sections, keys and lines of env files that systemd will ignore")
+	return cmd.Flags().Bool("allow-unknown", false, "accept sections, keys and lines of env files that systemd will ignore")
 }
 
 // ProblemsOf checks a local file by itself; problems are reported with the
@@ -101,7 +101,7 @@ func Check(d Source, allowUnknown bool) error {
 		return nil
 	}
 	if unit.Errors(ProblemsOf(d, true)) == nil {
-		err = fmt.Errorf("%w\nif systemd is to ignore that: --allow-unknown", err)
+		err = fmt.Errorf("%w\nto accept lines that systemd ignores: --allow-unknown", err)
 	}
 	return cli.Failure(api.ExitUsage, "%v", err)
 }

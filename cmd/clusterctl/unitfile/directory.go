@@ -93,7 +93,7 @@ func noteSkipped(p *cli.Program, listing unitdir.Listing, passed []string) {
 // Absence says how a path leads to no file.
 func Absence(path string) string {
 	if to, err := os.Readlink(path); err == nil {
-		return "it is a link to " + to + ", which is not there"
+		return "it is a link to " + to + ", which doesn't exist"
 	}
 	return "no such file"
 }

@@ -19,7 +19,7 @@ import (
 )
 
 func AddName(cmd *cobra.Command) *string {
-	return cmd.Flags().String("name", "", "what the file on standard input is called, such as web.service; with - only")
+	return cmd.Flags().String("name", "", "name of the file on standard input, such as web.service; only with -")
 }
 
 // CheckName says whether a name for standard input has something to name.
@@ -175,7 +175,7 @@ func (s *stream) finish() error {
 		d.Origin.AddDropIn(in.file, line, s.text[in.from:end])
 		dir := filepath.Base(filepath.Dir(in.file))
 		if unit.Name(strings.TrimSuffix(dir, ".d")).Type() == d.Name.Type() && !slices.Contains(slices.Concat(unitdir.DropInDirectories(d.File, d.Name)...), dir) {
-			d.warn(unit.SyntaxError{File: in.file, What: "it is taken for a drop-in of " + string(d.Name) + ", which it follows", Fix: "put each drop-in after its own unit"})
+			d.warn(unit.SyntaxError{File: in.file, What: "it is read as a drop-in of " + string(d.Name) + ", which it follows", Fix: "put each drop-in after its own unit"})
 		}
 	}
 	return nil

@@ -17,7 +17,7 @@ func newVolumeProblems(p *cli.Program) *cobra.Command {
 		Short: "List lost data, directories that stayed behind, and duplicate volumes",
 		Long: `List all problems with units' data, of which status shows only the first:
 
-  - a volume or directory was given up with a machine that was removed
+  - a volume or directory was lost when its machine was removed
   - a unit moved, and found an empty directory in place of the one that it had written to
   - several machines have a volume whose name should mean one volume
 
@@ -43,7 +43,7 @@ A problem stays until it is solved or acknowledged.`,
 func newVolumeAcknowledge(p *cli.Program) *cobra.Command {
 	return &cobra.Command{
 		Use:   "acknowledge VOLUME|PATH...",
-		Short: "Say that lost data, or a duplicate volume, needs no more attention",
+		Short: "Acknowledge lost data or a duplicate volume",
 		Long: `Take the problems of volumes or directories off the list that status and volume problems show.
 No data is changed, and no unit is started or stopped.`,
 		Example: "  clusterctl volume acknowledge pgdata\n  clusterctl volume acknowledge /srv/uploads",

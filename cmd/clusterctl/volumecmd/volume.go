@@ -74,8 +74,8 @@ func newVolumeList(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the named volumes, where they are and which units had them",
-		Long:    "List the named volumes, where they are and which units had them, the latest first; USED is since when." + volumeLong,
+		Short:   "List the named volumes, where they are and which units used them",
+		Long:    "List the named volumes, where they are and which units used them, the latest first; USED is the time of that use." + volumeLong,
 		Example: "  clusterctl volume list",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -90,7 +90,7 @@ func newVolumeList(p *cli.Program) *cobra.Command {
 		}
 		for _, v := range list.Volumes {
 			if whole, partial := v.PartialOf(); partial {
-				p.Note("clusterctl: note: %s on %s is left from an interrupted move; to go on: clusterctl volume move %s %[2]s; to give it up: clusterctl volume rm %[1]s --machine %[2]s", v.Name, v.Called(), whole)
+				p.Note("clusterctl: note: %s on %s is left from an interrupted move; to continue: clusterctl volume move %s %[2]s; to discard it: clusterctl volume rm %[1]s --machine %[2]s", v.Name, v.Called(), whole)
 			}
 		}
 		return p.NoteStale(list.Stale)
@@ -164,19 +164,19 @@ func findVolume(all []api.Volume, verb, name, machine, but string) (api.Volume, 
 	if but != "" {
 		flag = "--from"
 	}
-	return api.Volume{}, cli.UsageError("%s: %s is on several machines: %s; say which one is meant with %s MACHINE", verb, name, strings.Join(on, ", "), flag)
+	return api.Volume{}, cli.UsageError("%s: %s is on several machines: %s; choose one with %s MACHINE", verb, name, strings.Join(on, ", "), flag)
 }
 
 func newVolumeRemove(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "rm NAME",
 		Aliases: []string{"remove"},
-		Short:   "Remove a volume with all that is in it",
-		Long:    "Remove a volume with all that is in it. One that a unit runs with is refused.\n\nThe partial copy that an interrupted move has left is called .coming.NAME.",
+		Short:   "Remove a volume and its data",
+		Long:    "Remove a volume and its data. A volume that a running unit uses is not removed.\n\nThe partial copy that an interrupted move has left is called .coming.NAME.",
 		Example: "  clusterctl volume rm pgdata --yes",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}
-	machine := cmd.Flags().String("machine", "", "the machine that has it, where several do")
+	machine := cmd.Flags().String("machine", "", "the machine to remove it from, if several have it")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
@@ -211,7 +211,7 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 			if len(v.Units) > 0 {
 				what += ", of " + unitNames(v.Units)
 			}
-			if err := p.Confirm(ctx, "volume rm", "Remove "+what+", for good?"); err != nil {
+			if err := p.Confirm(ctx, "volume rm", "Remove "+what+", permanently?"); err != nil {
 				return err
 			}
 		}

@@ -27,8 +27,8 @@ func newVolumeMove(p *cli.Program) *cobra.Command {
 		Long: `Move volumes to another machine, and the units that use them.
 
 The units must not run meanwhile; --stop stops them and starts them again there. Before
-anything stops, the move checks that the machine has room, that the units can run there,
-and that none of them has further volumes that would stay behind.
+anything stops, the move checks that the machine has enough space, that the units can run
+there, and that none of them has further volumes that would stay behind.
 
 The data goes from machine to machine. The old copy is removed once the new one was compared
 with it. If the command is interrupted, type it again: it continues where it was, and with
@@ -38,10 +38,10 @@ with it. If the command is interrupted, type it again: it continues where it was
 	}
 	m := volumeMove{p: p, wait: &await.Flags{}}
 	flags := cmd.Flags()
-	flags.BoolVar(&m.request.Stop, "stop", false, "stop the units that run with it, and start them again there")
+	flags.BoolVar(&m.request.Stop, "stop", false, "stop the units that use the volume, and start them on the new machine")
 	flags.BoolVar(&m.request.Keep, "keep", false, "leave the old copy where it is")
-	flags.StringVar(&m.request.From, "from", "", "the machine that has it, where several do")
-	flags.BoolVar(&m.request.DropAttributes, "drop-attributes", false, "leave out the ACLs and extended attributes that the machine's disk can't keep")
+	flags.StringVar(&m.request.From, "from", "", "the machine to remove it from, if several have it")
+	flags.BoolVar(&m.request.DropAttributes, "drop-attributes", false, "leave out the ACLs and extended attributes that the machine's disk can't store")
 	flags.BoolVar(&m.dryRun, "dry-run", false, "make all checks and print the plan, but change nothing")
 	flags.DurationVar(&m.wait.Timeout, "timeout", 5*time.Minute, "how long units may take to stop, and to start again")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -191,7 +191,7 @@ func (m *volumeMove) planUnchecked(ctx context.Context, all []api.Volume, name s
 			return plan, cli.Failure(api.ExitFailed, "volume move: %s can't go from %s to %s: one of them is %s; try again once it is back", name, v.Called(), output.MachineName(m.to), state)
 		}
 	}
-	plan = api.VolumePlan{Volumes: []api.Volume{v}, Notes: []string{"the control machine has an older clusterd, which checks neither room nor placement before a move"}}
+	plan = api.VolumePlan{Volumes: []api.Volume{v}, Notes: []string{"the control machine has an older clusterd, which checks neither free space nor placement before a move"}}
 	for _, name := range v.Units {
 		u, err := m.client.Unit(ctx, name)
 		if err != nil && api.ExitCode(err) != api.ExitUnknown {
@@ -240,9 +240,9 @@ func (m *volumeMove) toGoOn(left []api.Volume, stopped []unit.Name) string {
 		next += " --drop-attributes"
 	}
 	if len(stopped) == 0 {
-		return "; to go on: " + next
+		return "; to continue: " + next
 	}
-	return fmt.Sprintf(", with %s stopped; to go on: %s --stop", strings.ReplaceAll(unitNames(stopped), ",", " "), next)
+	return fmt.Sprintf(", with %s stopped; to continue: %s --stop", strings.ReplaceAll(unitNames(stopped), ",", " "), next)
 }
 
 // follow moves the units that don't follow their volumes by themselves, and waits until they

@@ -79,19 +79,19 @@ func Defaults() Config {
 func (c Config) Check() error {
 	switch outside := len(c.EtcdEndpoints) > 0; {
 	case c.Control && !outside:
-		return errors.New("Control= goes with EtcdEndpoints= of an outside etcd, unless it is no or auto; with embedded etcd the cluster chooses its control machines, or you do: clusterctl machine promote")
+		return errors.New("Control= needs EtcdEndpoints= of an external etcd, unless it is no or auto; with embedded etcd the cluster chooses its control machines, or you do: clusterctl machine promote")
 	case outside && !c.Control:
 		return errors.New("EtcdEndpoints= is for control machines: set Control=yes too, or leave both out, since other machines use a control machine's gate")
 	case outside && c.EtcdCA == "":
-		return errors.New("EtcdEndpoints= needs EtcdCA=: an outside etcd is only spoken to over TLS")
+		return errors.New("EtcdEndpoints= needs EtcdCA=: an external etcd is only accessed over TLS")
 	case (c.EtcdCert == "") != (c.EtcdKey == ""):
-		return errors.New("EtcdCert= and EtcdKey= go together")
+		return errors.New("EtcdCert= and EtcdKey= must be set together")
 	case (c.EtcdUser == "") != (c.EtcdPassword == ""):
-		return errors.New("EtcdUser= and EtcdPasswordFile= go together")
+		return errors.New("EtcdUser= and EtcdPasswordFile= must be set together")
 	case outside && c.EtcdCert == "" && c.EtcdUser == "":
-		return errors.New("EtcdEndpoints= needs EtcdCert= and EtcdKey=, or EtcdUser= and EtcdPasswordFile=: an etcd that lets anybody in isn't spoken to")
+		return errors.New("EtcdEndpoints= needs EtcdCert= and EtcdKey=, or EtcdUser= and EtcdPasswordFile=: clusterd doesn't use an etcd without authentication")
 	case !outside && c.EtcdCA+c.EtcdCert+c.EtcdUser != "":
-		return errors.New("EtcdCA=, EtcdCert=, EtcdKey=, EtcdUser= and EtcdPasswordFile= go with EtcdEndpoints= of an outside etcd")
+		return errors.New("EtcdCA=, EtcdCert=, EtcdKey=, EtcdUser= and EtcdPasswordFile= need EtcdEndpoints= of an external etcd")
 	case c.DataDir == "" || c.RunDir == "":
 		return errors.New("DataDir= and RunDir= can't be empty")
 	case outside:

@@ -93,7 +93,7 @@ func (id *Identity) SettleAddress(ctx context.Context, c config.Config, log *slo
 		return nil
 	}
 	if id.Moved = address != id.Address; id.Moved {
-		log.Info("this machine has another address", "was", id.Address, "is", address)
+		log.Info("this machine's address has changed", "was", id.Address, "is", address)
 		for _, known := range [][]string{id.Gates, id.APIs, id.Gossip} { // so that it doesn't wait for itself
 			for i, a := range known {
 				if host, port, _ := net.SplitHostPort(a); host == id.Address {
@@ -107,7 +107,7 @@ func (id *Identity) SettleAddress(ctx context.Context, c config.Config, log *slo
 }
 
 func (id *Identity) lostNetworkError() error {
-	return fmt.Errorf("find this machine's address: it is a control machine, and has lost its network, %s; give it an address there, or set Address= in clusterd.conf to have it go elsewhere", id.Network)
+	return fmt.Errorf("find this machine's address: it is a control machine, and has lost its network, %s; give it an address there, or set Address= in clusterd.conf to move it to another network", id.Network)
 }
 
 const (
@@ -124,7 +124,7 @@ const (
 func (s *Store) AwaitMove(ctx context.Context, c config.Config, log *slog.Logger) bool {
 	changes := make(chan netlink.AddrUpdate, 16)
 	if err := netlink.AddrSubscribe(changes, ctx.Done()); err != nil {
-		log.Warn("changes of addresses are not heard of; they are looked for", "error", err)
+		log.Warn("no notifications of address changes; polling instead", "error", err)
 		changes = nil
 	}
 	check := time.NewTimer(0)
@@ -151,7 +151,7 @@ func (s *Store) AwaitMove(ctx context.Context, c config.Config, log *slog.Logger
 		switch {
 		case err != nil:
 			if err.Error() != logged {
-				log.Warn("this machine waits for an address; its units go on", "error", err)
+				log.Warn("this machine waits for an address; its units keep running", "error", err)
 			}
 			lost, logged = time.Time{}, err.Error()
 			check.Reset(time.Second) // a route may come, or news of other machines

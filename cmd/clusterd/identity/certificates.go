@@ -44,7 +44,7 @@ func (c *Certificates) Run(ctx context.Context, startOver func()) {
 	for pause := time.Duration(0); ; {
 		if !pki.ValidAt(c.Self.Credentials.Certificate(), time.Now()) {
 			if c.JoinedAgain() {
-				c.Log.Info("this machine has a new certificate: clusterd starts over")
+				c.Log.Info("this machine has a new certificate: clusterd restarts")
 				startOver()
 				return
 			}
@@ -53,7 +53,7 @@ func (c *Certificates) Run(ctx context.Context, startOver func()) {
 		if time.Since(tried) >= pause {
 			err := c.renew(ctx, time.Now())
 			if err != nil && ctx.Err() == nil {
-				c.Log.Warn("certificate not renewed; it is tried again", "valid until", c.Self.Credentials.Certificate().NotAfter, "error", err)
+				c.Log.Warn("certificate not renewed; retrying", "valid until", c.Self.Credentials.Certificate().NotAfter, "error", err)
 			}
 			tried, pause = time.Now(), min(max(2*pause, retryMin), retryMax)
 			if err == nil && !c.due(c.Self.Credentials.Certificate(), tried) {
@@ -211,7 +211,7 @@ func (c *Certificates) useCertificate(ca, cert []byte) error {
 		return err
 	}
 	if was, is := c.Self.Credentials.Identity(), fresh.Identity(); was != is {
-		return fmt.Errorf("renew certificate: the new one is of %s, not %s", is, was)
+		return fmt.Errorf("renew certificate: the new certificate is for %s, not %s", is, was)
 	}
 	return c.install(ca, cert)
 }
@@ -309,7 +309,7 @@ func (c *Certificates) renewOutOfTime(ctx context.Context, now time.Time) error 
 func (c *Certificates) AwaitJoin(ctx context.Context) {
 	for registry.Sleep(ctx, time.Second) {
 		if c.JoinedAgain() {
-			c.Log.Info("this machine has joined again: clusterd starts over")
+			c.Log.Info("this machine has joined again: clusterd restarts")
 			return
 		}
 	}

@@ -60,7 +60,7 @@ func New(c config.Config, removed bool) (*Identity, error) {
 func ownAddress(address string) error {
 	l, err := net.Listen("tcp", net.JoinHostPort(address, "0"))
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return fmt.Errorf("this machine has no address %s; ip address shows those it has: name one with --address", address)
+		return fmt.Errorf("this machine has no address %s; ip address shows its addresses: name one with --address", address)
 	}
 	if err != nil {
 		return fmt.Errorf("listen at %s: %w; name another address with --address", address, err)
@@ -72,7 +72,7 @@ func ownAddress(address string) error {
 func Init(c config.Config, now time.Time) (*Identity, error) {
 	const firstYear = 2025 // no clusterd is older
 	if now.Year() < firstYear {
-		return nil, fmt.Errorf("this machine's clock says %s, and the cluster's authority would expire too early; set the clock first: timedatectl set-ntp true", now.Format(time.DateOnly))
+		return nil, fmt.Errorf("this machine's clock says %s, and the cluster's certificate authority would expire too early; set the clock first: timedatectl set-ntp true", now.Format(time.DateOnly))
 	}
 	id, err := New(c, false)
 	if err != nil {
@@ -144,7 +144,7 @@ func Join(ctx context.Context, c config.Config, token pki.Token, replace bool, a
 		return nil, api.Joined{}, err
 	}
 	if former && c.CheckNotRunning() != nil {
-		return nil, api.Joined{}, errors.New("clusterd is still leaving the former cluster here; try again in a while: systemctl status clusterd tells more")
+		return nil, api.Joined{}, errors.New("clusterd is still leaving the former cluster here; try again in a while: systemctl status clusterd shows details")
 	}
 	if replace {
 		if err := ask(); err != nil {

@@ -36,7 +36,7 @@ func (o Operator) Check() error {
 	case !slices.Contains(pki.People(), o.Role):
 		return fmt.Errorf("--role=%s is unknown; use viewer, operator or admin", o.Role)
 	case days < 1 || days > daysMax:
-		return fmt.Errorf("--days=%d: a certificate is good for 1 to %d days", days, daysMax)
+		return fmt.Errorf("--days=%d: a certificate is valid for 1 to %d days", days, daysMax)
 	}
 	return nil
 }
@@ -46,7 +46,7 @@ func (o Operator) Check() error {
 func WriteOperator(from, to pki.Dir, o Operator, now time.Time) ([]byte, error) {
 	ca, err := from.Authority()
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("this is not a control machine, or not yet; run it on one, see clusterctl list-machines")
+		return nil, errors.New("this is not a control machine, or not yet; run the command on a control machine, see clusterctl list-machines")
 	}
 	if err != nil {
 		return nil, err

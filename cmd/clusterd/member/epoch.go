@@ -17,7 +17,7 @@ import (
 
 // ErrSuperseded says that the cluster goes on with a different registry from this
 // machine's: it was restored from a backup, or recovered on another control machine.
-var ErrSuperseded = errors.New("the cluster goes on elsewhere with a later registry")
+var ErrSuperseded = errors.New("the cluster continues on other machines with a newer registry")
 
 // epochEach is how often a control machine checks what the others report about themselves.
 const epochEach = time.Second
@@ -44,7 +44,7 @@ func (p *Peers) superseded(ctx context.Context) error {
 		return fmt.Errorf("%w: epoch %d, after %d", ErrSuperseded, epoch, p.epoch())
 	}
 	if p.leftBehind(ctx) {
-		return fmt.Errorf("%w: this machine's disk was set back", ErrSuperseded)
+		return fmt.Errorf("%w: this machine's disk was restored to an older state", ErrSuperseded)
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ func (p *Peers) laterEpoch(ctx context.Context) uint64 {
 	defer cancel()
 	found, err := p.Self.Ask(ctx, gates, registry.Single(registry.ClusterKey))
 	if err != nil || len(found.Records) == 0 {
-		p.Log.Debug("a later registry is heard of, and not found", "gates", gates, "error", err)
+		p.Log.Debug("a newer registry was announced, but not found", "gates", gates, "error", err)
 		return 0
 	}
 	cluster, err := registry.Decode[registry.Cluster](found.Records[0])
@@ -121,7 +121,7 @@ func (p *Peers) epoch() uint64 { return max(p.Self.Snapshot().Epoch, 1) }
 
 // keepEpoch keeps a later epoch, for a start without a quorum.
 func (p *Peers) keepEpoch(epoch uint64) {
-	p.remember("epoch of the registry not kept", func(id *identity.Identity) bool {
+	p.remember("epoch of the registry not saved", func(id *identity.Identity) bool {
 		if epoch <= max(id.Epoch, 1) {
 			return false
 		}

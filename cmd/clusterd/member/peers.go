@@ -70,7 +70,7 @@ func (p *Peers) Learn(view registry.View) *registry.Member {
 	defer p.mu.Unlock()
 	p.members = members
 	p.Gossip.Peers(slices.Concat(peers, p.sought))
-	p.remember("list of control machines not kept", func(id *identity.Identity) bool {
+	p.remember("list of control machines not saved", func(id *identity.Identity) bool {
 		if len(gates) == 0 || slices.Equal(gates, id.Gates) && sole == id.Sole {
 			return false
 		}
@@ -167,7 +167,7 @@ func (p *Peers) isMember(ctx context.Context, id uint64) (bool, error) {
 // keeps where other machines gossip, to ask them when this machine starts again.
 func (p *Peers) SeekMachines(view registry.View) {
 	around := GossipAddresses(view.Range(registry.Prefix(registry.MachinesPrefix)), func(m registry.MachineID) bool { return m != p.Self.Machine })
-	p.remember("addresses of other machines not kept", func(id *identity.Identity) bool {
+	p.remember("addresses of other machines not saved", func(id *identity.Identity) bool {
 		changed := !slices.Equal(around, id.Around)
 		id.Around = around
 		return changed

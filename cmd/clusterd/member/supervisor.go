@@ -105,7 +105,7 @@ func Abandon(member *etcd.Member) error {
 }
 
 // ErrResume ends the ordinary role, so that the member is started with the data it has.
-var ErrResume = errors.New("this machine's etcd member is tried again")
+var ErrResume = errors.New("retrying to start this machine's etcd member")
 
 // Reconcile takes the next step about this machine's etcd member, and returns the member
 // if that step started a new one. read says that the registry has answered, and own is its record
@@ -113,7 +113,7 @@ var ErrResume = errors.New("this machine's etcd member is tried again")
 func (s *Supervisor) Reconcile(ctx context.Context, read bool, own *registry.Member) (*etcd.Member, error) {
 	f, dir := s.Fault(), s.Etcd.Dir
 	if f.IsSet() && f.Reason == "" && time.Since(f.Since) > leaveLimit {
-		f.Reason = "it has ended by itself"
+		f.Reason = "it exited unexpectedly"
 		s.setFault(f)
 	}
 	local := membership.Local{Answered: read, Record: own, HasData: etcd.Initialised(dir), HasRoom: s.hasRoom(f.RoomBytes), Fault: f, Now: time.Now()}
@@ -247,7 +247,7 @@ func (s *Supervisor) WatchDisk(ctx context.Context) {
 	for reported := uint32(0); ; {
 		if disk, err := s.disk(); err == nil && disk.Warning(reported) != reported {
 			if reported = disk.Warning(reported); reported != 0 {
-				s.Log.Warn("the disk fills up; make room there", "directory", s.DataDir, "percent", reported)
+				s.Log.Warn("the disk is almost full; free some space", "directory", s.DataDir, "percent", reported)
 			}
 			s.mu.Lock()
 			s.diskPercent = reported
@@ -273,7 +273,7 @@ const crashPrefix = "etcd member: "
 func (s *Supervisor) RecordCrashes() error {
 	f, err := os.OpenFile(s.crashFile(), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
-		return fmt.Errorf("keep crashes: %w", err)
+		return fmt.Errorf("record crashes: %w", err)
 	}
 	defer f.Close()
 	const enough = 64 << 10 // for the first goroutine
@@ -288,7 +288,7 @@ func (s *Supervisor) RecordCrashes() error {
 		err = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)
 	}
 	if err != nil {
-		return fmt.Errorf("keep crashes: %w", err)
+		return fmt.Errorf("record crashes: %w", err)
 	}
 	// Go's usual end after a panic is exit code 2. That is also the code of a wrong
 	// configuration, after which systemd doesn't start clusterd again. This makes it SIGABRT.
@@ -319,7 +319,7 @@ func (s *Supervisor) recordCrash(why string) {
 
 // ErrEnded says that the etcd member ended by itself, as one does that is
 // no longer a member.
-var ErrEnded = fmt.Errorf("this machine's etcd member ended by itself: %w", agent.ErrHandover)
+var ErrEnded = fmt.Errorf("this machine's etcd member exited unexpectedly: %w", agent.ErrHandover)
 
 // askMembersEach is how often a control machine without a quorum asks the
 // others whether it is still an etcd member.
@@ -349,7 +349,7 @@ func awaitRemoval(ctx context.Context, ended <-chan struct{}, hasLeader func() b
 		}
 		switch member, err := isMember(ctx); {
 		case err != nil:
-			log.Debug("no quorum, and no other control machine says why", "error", err)
+			log.Debug("no quorum, and no other control machine reports a cause", "error", err)
 		case !member && !hasLeader(): // otherwise it was an election, and the answer needed this member's vote
 			return ErrEnded
 		}

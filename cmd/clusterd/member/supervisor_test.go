@@ -20,7 +20,7 @@ func TestOnlyCrashesOfTheMemberAreItsFault(t *testing.T) {
 	for _, test := range []struct{ name, output, want string }{
 		{"no crash", "", ""},
 		{"etcd said why", crashPrefix + "failed to save: write: no space left on device\n", membership.DiskFull},
-		{"raft missed entries", crashPrefix + "tocommit(90) is out of range [lastIndex(40)].\n", "its data was set back to an older state"},
+		{"raft missed entries", crashPrefix + "tocommit(90) is out of range [lastIndex(40)].\n", "its data was restored to an older state"},
 		{"a panic in its database", "panic: invalid page\n\n" + bolts + ours, "it crashed: invalid page"},
 		{"a panic of ours, while it ran", "panic: nil map\n\n" + ours + bolts, ""},
 		{"etcd's client is not its member", "panic: closed\n\n" + client + bolts, ""},

@@ -217,7 +217,7 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 			}
 			m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log}
 			if err := m.Run(ctx); err != nil && ctx.Err() == nil {
-				c.log.Error("membership of etcd is not kept", "error", err)
+				c.log.Error("membership of etcd is not maintained", "error", err)
 			}
 		},
 	})
@@ -265,7 +265,7 @@ func (c *controller) reportStatus(ctx context.Context, e *engine.Engine, copied 
 func (c *controller) status(e *engine.Engine) string {
 	status := "control machine of cluster " + c.id.Cluster
 	if c.removed.Load() {
-		status = "removed from the cluster; its etcd member runs until the others can do without it"
+		status = "removed from the cluster; its etcd member runs until the other members no longer need it"
 	}
 	frozen := e.Frozen()
 	switch {
@@ -274,7 +274,7 @@ func (c *controller) status(e *engine.Engine) string {
 	case c.outsideErr != nil:
 		status += "; units stay as they are, nothing can be changed: " + c.outsideErr.Error()
 	case frozen != "":
-		status += "; the engine decides nothing: " + frozen
+		status += "; the engine is paused: " + frozen
 	case e.Leading():
 		status += "; its engine leads"
 	}
@@ -309,8 +309,8 @@ func (c *controller) probeOutside(ctx context.Context) {
 		return
 	}
 	if err != nil {
-		c.log.Warn("outside etcd doesn't serve this machine; units stay as they are", "error", err)
+		c.log.Warn("external etcd doesn't serve this machine; units stay as they are", "error", err)
 	} else {
-		c.log.Info("outside etcd serves this machine again")
+		c.log.Info("external etcd serves this machine again")
 	}
 }

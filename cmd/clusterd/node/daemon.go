@@ -127,7 +127,7 @@ func (d *daemon) end(ctx context.Context, err error) error {
 		leave = d.gossip.Stop
 	}
 	if err := leave(); err != nil {
-		d.log.Debug("gossip not told good-bye", "error", err)
+		d.log.Debug("leaving the gossip group failed", "error", err)
 	}
 	d.driver.Close()
 	cause := context.Cause(ctx)
@@ -288,7 +288,7 @@ func (d *daemon) updateMetadata() {
 func (d *daemon) watchHealth(ctx context.Context, changed func(unit.Name, agent.Health)) {
 	dir, err := runtime.SystemDir()
 	if err != nil {
-		d.log.Warn("health of containers not followed", "error", err)
+		d.log.Warn("health of containers not monitored", "error", err)
 		return
 	}
 	watch.Units(ctx, dir.Dir, d.log, func(u string, r watch.Report) {
@@ -329,7 +329,7 @@ func (d *daemon) reloadOnHangup(ctx context.Context, reload func() (config.Confi
 		}
 		c, err := reload()
 		if err != nil {
-			d.log.Error("configuration not reloaded; the one before stays in force", "error", err)
+			d.log.Error("configuration not reloaded; the previous configuration stays in force", "error", err)
 			continue
 		}
 		level.Set(c.LogLevel)
@@ -341,7 +341,7 @@ func (d *daemon) reloadOnHangup(ctx context.Context, reload func() (config.Confi
 
 func notifySystemd(log *slog.Logger, state string) {
 	if _, err := sd.SdNotify(false, state); err != nil {
-		log.Debug("systemd not told", "state", state, "error", err)
+		log.Debug("systemd not notified", "state", state, "error", err)
 	}
 }
 
@@ -385,7 +385,7 @@ func (d *daemon) incarnation(ctx context.Context) (string, error) {
 	}
 	userspace, err := d.driver.Userspace(ctx)
 	if err != nil {
-		d.log.Warn("systemd does not say whether there was a soft reboot; if there was, restart clusterd", "error", err)
+		d.log.Warn("systemd does not report whether there was a soft reboot; if there was, restart clusterd", "error", err)
 	}
 	return agent.Incarnation(d.RunDir, d.driver.UnitDir(), bootID, userspace, paths.StateFile)
 }

@@ -30,7 +30,7 @@ func listenError(what, key, address string, port int, err error) error {
 		return fmt.Errorf("listen for %s: another program has port %d of %s; end it (ss -lntup 'sport = :%d' shows it), or set %s= to another port on all machines",
 			what, port, address, port, key)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("listen for %s: this machine has no address %s, by which the cluster knows it; give it that address again (ip address shows those it has), or change Address= in clusterd.conf",
+		return fmt.Errorf("listen for %s: this machine has no address %s, by which the cluster knows it; give it that address again (ip address shows its addresses), or change Address= in clusterd.conf",
 			what, address)
 	}
 	return fmt.Errorf("listen for %s: %w", what, err)

@@ -19,7 +19,7 @@ import (
 // errMoved is why everything that listens stops and starts again: this machine has
 // another address. The agent hands over to itself, so that the machine isn't away
 // meanwhile.
-var errMoved = fmt.Errorf("this machine has another address: %w", agent.ErrHandover)
+var errMoved = fmt.Errorf("this machine's address has changed: %w", agent.ErrHandover)
 
 // publishAddress writes this control machine's address through the others' gates, until etcd
 // has it. Its agent writes through its own member, and that member never hears from a
@@ -38,7 +38,7 @@ func (d *daemon) publishAddress(ctx context.Context) {
 		if err == nil {
 			return
 		}
-		d.log.Debug("address not told through other control machines", "error", err)
+		d.log.Debug("new address not announced through other control machines", "error", err)
 	}
 }
 
@@ -100,7 +100,7 @@ func (d *daemon) watchAddress(ctx context.Context, stop context.CancelCauseFunc)
 	stop(errMoved)
 	// At once: when the others have called it dead, they wait before they believe another address.
 	if err := d.gossip.Move(time.Second); err != nil {
-		d.log.Debug("gossip not told good-bye", "error", err)
+		d.log.Debug("leaving the gossip group failed", "error", err)
 	}
 }
 
@@ -130,7 +130,7 @@ func (d *daemon) checkNotClone(ctx context.Context) error {
 // stayClone is all that clusterd does on a clone. It doesn't take over when the original is
 // gone: that may be a reboot.
 func (d *daemon) stayClone(ctx context.Context, why error) {
-	const fix = "to make it a machine of its own: " + api.OwnIdentity + "; if the other one is off for good: systemctl restart clusterd"
+	const fix = "to give it its own identity: " + api.OwnIdentity + "; if the original is permanently off: systemctl restart clusterd"
 	d.log.Error("this machine is a clone, and stays out of the cluster; "+fix, "error", why)
 	notifySystemd(d.log, "STATUS="+registry.StatusClone+why.Error()+"; "+fix)
 	d.certificates.AwaitJoin(ctx)

@@ -17,7 +17,7 @@ import (
 // It joins the control machines by itself: a machine that holds that etcd's
 // credentials could write any record anyway.
 func (d *daemon) outside(ctx context.Context) error {
-	notifySystemd(d.log, "STATUS=control machine over an outside etcd; waiting for it")
+	notifySystemd(d.log, "STATUS=control machine over an external etcd; waiting for it")
 	conn, err := d.dialOutside(ctx)
 	if err != nil || ctx.Err() != nil {
 		return err
@@ -48,7 +48,7 @@ func (d *daemon) dialOutside(ctx context.Context) (*etcd.Connection, error) {
 			return nil, fmt.Errorf("%w; check EtcdUser= and EtcdPasswordFile=", err)
 		case err.Error() != logged:
 			logged = err.Error()
-			d.log.Warn("outside etcd not reached yet", "error", err)
+			d.log.Warn("external etcd not reached yet", "error", err)
 		}
 		registry.Sleep(ctx, time.Second)
 	}
@@ -104,7 +104,7 @@ func (d *daemon) becomeControl(ctx context.Context, store registry.Store) error 
 	return nil
 }
 
-var errOtherCluster = errors.New("the records there are another cluster's")
+var errOtherCluster = errors.New("the records there belong to another cluster")
 
 // beginCluster writes the record without which nobody acts, once, on the machine that
 // made the cluster.
@@ -118,7 +118,7 @@ func (d *daemon) beginCluster(ctx context.Context, store registry.Store) error {
 	_, err := store.Commit(ctx, []registry.Guard{{Key: registry.ClusterKey}}, []registry.Op{{Key: registry.ClusterKey, Value: record}})
 	switch {
 	case err == nil:
-		d.log.Info("cluster begun", "cluster", d.id.Cluster, "prefix", d.id.KeyPrefix)
+		d.log.Info("cluster initialized", "cluster", d.id.Cluster, "prefix", d.id.KeyPrefix)
 	case errors.Is(err, registry.ErrGuard): // begun before a restart, or by another cluster
 		err = d.checkRegistryOwner(ctx, store)
 	}
@@ -136,7 +136,7 @@ func (d *daemon) markBegun() {
 		return true
 	})
 	if err != nil {
-		d.log.Warn("begin of the cluster not kept", "error", err)
+		d.log.Warn("initialization of the cluster not saved", "error", err)
 	}
 }
 
@@ -154,5 +154,5 @@ func (d *daemon) checkRegistryOwner(ctx context.Context, store registry.Store) e
 	if d.id.Bootstrap { // otherwise the place of the records is already settled
 		remedy += " or KeyPrefix="
 	}
-	return fmt.Errorf("KeyPrefix=%s: %w: %s, and this machine is of %s; %s", d.id.KeyPrefix, errOtherCluster, cluster.Id, d.id.Cluster, remedy)
+	return fmt.Errorf("KeyPrefix=%s: %w: %s, and this machine belongs to %s; %s", d.id.KeyPrefix, errOtherCluster, cluster.Id, d.id.Cluster, remedy)
 }

@@ -44,7 +44,7 @@ func (d *daemon) roles(ctx context.Context) error {
 			running, err = d.ordinary(ctx)
 		}
 		if errors.Is(err, registry.ErrRestored) {
-			d.log.Warn("the cluster goes on with a restored registry; this machine begins again with that")
+			d.log.Warn("the cluster continues with a restored registry; this machine switches to it")
 			err = nil
 		}
 		if err = ignoreCanceled(err); err != nil {
@@ -117,7 +117,7 @@ func (d *daemon) followMembers(ctx context.Context, members *registry.Copy, conn
 		case started != nil, errors.Is(err, member.ErrResume):
 			return started
 		case err != nil:
-			d.log.Warn("this machine's etcd member is not as the cluster wants it yet", "error", err)
+			d.log.Warn("this machine's etcd member is not in its desired state yet", "error", err)
 			again = 2 * time.Second
 		case d.supervisor.Fault().IsSet():
 			again = time.Second

@@ -41,7 +41,7 @@ func TestStatus(t *testing.T) {
 			}
 		}
 	}
-	shows("the engine decides nothing: the registry has no cluster record")
+	shows("the engine is paused: the registry has no cluster record")
 	_, err = c.store.Commit(ctx, nil, []registry.Op{{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: "test", Epoch: 1})}})
 	must(t, err)
 	shows("its engine leads")

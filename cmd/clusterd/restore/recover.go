@@ -17,8 +17,8 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
-var errLearner = errors.New("this machine was still becoming a control machine (an etcd learner), so it can't go on alone; nothing is changed; " +
-	"do it on another control machine, or begin again with a backup: clusterd restore FILE")
+var errLearner = errors.New("this machine was still becoming a control machine (an etcd learner), so it can't continue alone; nothing is changed; " +
+	"do it on another control machine, or restore a backup: clusterd restore FILE")
 
 // recoverable says who this machine is, if it can go on alone.
 func recoverable(ctx context.Context, c config.Config) (*identity.Identity, error) {
@@ -28,9 +28,9 @@ func recoverable(ctx context.Context, c config.Config) (*identity.Identity, erro
 	}
 	switch {
 	case len(c.EtcdEndpoints) > 0:
-		return nil, errors.New("the registry is in an outside etcd; its administrators have to recover it")
+		return nil, errors.New("the registry is in an external etcd; its administrators have to recover it")
 	case !etcd.Initialised(c.EtcdDir()) || !identity.PKI(c.DataDir).Has(pki.CAKey):
-		return nil, errors.New("this machine is not a control machine, so it has no registry; do it on one, or begin again with a backup: clusterd restore FILE")
+		return nil, errors.New("this machine is not a control machine, so it has no registry; run this on a control machine, or restore a backup: clusterd restore FILE")
 	}
 	// A log that can't be read is left to etcd, which repairs some and names what is wrong with others.
 	if voter, err := etcd.IsVoter(c.EtcdDir()); err == nil && !voter {
@@ -67,7 +67,7 @@ Do it on one machine only, and not while most of the others can come back by the
 	if err := identity.Write(c.DataDir, id); err != nil {
 		return err
 	}
-	fmt.Fprintf(stdout, `this machine goes on alone
+	fmt.Fprintf(stdout, `this machine continues as the only control machine
   start it:             systemctl start clusterd
   other machines:       find it by themselves; nothing is to be done there
     unless all addresses have changed: clusterd find %s

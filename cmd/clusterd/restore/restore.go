@@ -113,7 +113,7 @@ func Check(ctx context.Context, saved backup.Cluster, stdout, stderr io.Writer) 
 		return err
 	}
 	NoteQuota(stderr, c, saved)
-	_, err = fmt.Fprintf(stdout, "The backup restores: cluster %s as it was at %s, with %d records\n", saved.ID, saved.Taken.Local().Format(time.DateTime), len(saved.Records))
+	_, err = fmt.Fprintf(stdout, "The backup can be restored: cluster %s as it was at %s, with %d records\n", saved.ID, saved.Taken.Local().Format(time.DateTime), len(saved.Records))
 	return err
 }
 

@@ -155,7 +155,7 @@ func (g Goal) judgeRaise(u api.Unit) Outcome {
 		return g.judgePending(u)
 	}
 	if p := u.Pending; p != nil && p.Generation >= g.Generation && p.KeepsVersion {
-		return g.failed(api.ExitUnplaced, "%s\nthe new version starts by itself once a machine fits; to give it up: clusterctl rollback %s", p.Text, g.Name)
+		return g.failed(api.ExitUnplaced, "%s\nthe new version starts by itself once a machine fits; to cancel: clusterctl rollback %s", p.Text, g.Name)
 	}
 	var places []string
 	for _, s := range on {
@@ -204,11 +204,11 @@ func (g Goal) judgePending(u api.Unit) Outcome {
 	}
 	if slices.ContainsFunc(u.Pending.Refusals, func(r api.Refusal) bool { return r.Rule == registry.RuleNameTaken }) {
 		// Machines don't report when they give a name back.
-		lines = append(lines, fmt.Sprintf("once a machine has given the name back: clusterctl %s %s", g.Verb, g.Name))
+		lines = append(lines, fmt.Sprintf("once a machine no longer uses the name itself: clusterctl %s %s", g.Verb, g.Name))
 	}
-	lines = append(lines, fmt.Sprintf("it starts by itself once one fits; to give it up: clusterctl unload %s", g.Name))
+	lines = append(lines, fmt.Sprintf("it starts by itself once one fits; to cancel: clusterctl unload %s", g.Name))
 	if g.Verb == "load" {
-		lines[len(lines)-1] = fmt.Sprintf("it is loaded by itself once one fits; to give it up: clusterctl unload %s", g.Name)
+		lines[len(lines)-1] = fmt.Sprintf("it is loaded by itself once one fits; to cancel: clusterctl unload %s", g.Name)
 	}
 	return Outcome{
 		Done: true, Err: problem(api.ExitUnplaced, "%s", strings.Join(lines, "\n")),

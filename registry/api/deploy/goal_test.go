@@ -46,9 +46,9 @@ func TestGoal(t *testing.T) {
 		{"an older generation", "start", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 2}, "waiting for the change to arrive"},
 		{"its new version fits nowhere", "start", api.Unit{Name: "web.service", Known: true, Target: "launched", Generation: 3,
 			States: []api.UnitState{apitest.State(apitest.M1, "launched", "active", "running", 2)}, Pending: &api.Pending{Text: registry.PendingKeepsVersion + "none fits", Generation: 3, KeepsVersion: true}},
-			"start web.service: it goes on with its previous version: none fits | the new version starts by itself once a machine fits; to give it up: clusterctl rollback web.service -> 6"},
+			"start web.service: it goes on with its previous version: none fits | the new version starts by itself once a machine fits; to cancel: clusterctl rollback web.service -> 6"},
 		{"not placed", "start", launched, "waiting for a machine to be chosen"},
-		{"nothing fits", "start", pending(3), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to give it up: clusterctl unload web.service -> 6"},
+		{"nothing fits", "start", pending(3), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to cancel: clusterctl unload web.service -> 6"},
 		{"nothing fitted before, which may be another matter now", "load", pending(2), "waiting for an engine to decide"},
 		{"assigned", "start", at("launched", apitest.State(apitest.M1, "launched", "", "", 0)), "waiting for 11111111.../10.0.0.1: not begun yet"},
 		{"its machine knows of it", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "", "", 2), func(s *api.UnitState) { s.Reported = true })), "waiting for 11111111.../10.0.0.1: not begun yet"},
@@ -73,18 +73,18 @@ func TestGoal(t *testing.T) {
 			u := pending(3)
 			u.States = []api.UnitState{apitest.With(apitest.State(apitest.M1, "launched", "inactive", "dead", 3), func(s *api.UnitState) { s.Reason = "unfit(runs systemd 249)" })}
 			return u
-		}(), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to give it up: clusterctl unload web.service -> 6"},
+		}(), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to cancel: clusterctl unload web.service -> 6"},
 		{"the name is taken everywhere", "start", func() api.Unit {
 			u := pending(3)
 			u.Pending.Text, u.Pending.Refusals[0] = "no", api.Refusal{Rule: "name-taken", Detail: "has the name for itself in /etc/x", Machines: []registry.MachineID{apitest.M1}}
 			return u
-		}(), "start web.service: not placed: no |   name-taken: has the name for itself in /etc/x (11111111...) | once a machine has given the name back: clusterctl start web.service | " +
-			"it starts by itself once one fits; to give it up: clusterctl unload web.service -> 6"},
+		}(), "start web.service: not placed: no |   name-taken: has the name for itself in /etc/x (11111111...) | once a machine no longer uses the name itself: clusterctl start web.service | " +
+			"it starts by itself once one fits; to cancel: clusterctl unload web.service -> 6"},
 		{"its machine is dead, and no other fits", "start", func() api.Unit {
 			u := pending(3)
 			u.States = []api.UnitState{apitest.With(apitest.State(apitest.M1, "launched", "", "", 0), func(s *api.UnitState) { s.MachineIs = "dead" })}
 			return u
-		}(), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to give it up: clusterctl unload web.service -> 6"},
+		}(), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to cancel: clusterctl unload web.service -> 6"},
 		{"away", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "", "", 0), func(s *api.UnitState) { s.MachineIs = "away" })), "waiting for 11111111.../10.0.0.1: not begun yet, the machine is away"},
 		{"leaving its old machine", "start", at("launched", apitest.State(apitest.M1, "gone", "active", "running", 2), apitest.State(apitest.M2, "launched", "active", "running", 3)), "Unit web.service launched on 22222222.../10.0.0.1"},
 		{"a global on one of two", "start", at("launched", apitest.State(apitest.M1, "launched", "active", "running", 3), apitest.State(apitest.M2, "launched", "activating", "start", 2)), "waiting for 22222222.../10.0.0.1: activating (start)"},

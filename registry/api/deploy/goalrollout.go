@@ -63,7 +63,7 @@ func (g Goal) judgeBack(u api.Unit) Outcome {
 	before.Back, before.Generation = nil, g.Back.Generation+1
 	o := before.judgeRaise(u)
 	if !o.Done {
-		return Outcome{Waiting: "the version before, on " + o.Waiting}
+		return Outcome{Waiting: "the previous version, on " + o.Waiting}
 	}
 	return Outcome{Done: true, Back: true, Err: o.Err}
 }

@@ -185,7 +185,7 @@ func checkNamesake(set Set, given map[unit.Name]bool, members []api.Unit) error 
 	if set.Named || len(members) == 0 || slices.ContainsFunc(members, func(u api.Unit) bool { return given[u.Name] }) {
 		return nil
 	}
-	return problem(api.ExitRefused, "apply: the set %s has %s and none of these units, so it seems to be another directory's; name a set for this one: --set NAME; to replace that one: --set %s",
+	return problem(api.ExitRefused, "apply: the set %s has %s and none of these units, so it seems to belong to another directory; name a set for this directory: --set NAME; to replace that set: --set %s",
 		set.Name, members[0].Name, set.Name)
 }
 
@@ -226,7 +226,7 @@ func checkRemovals(removed map[unit.Name]bool, files []File) error {
 		for _, name := range l.File.Required(f.Name) {
 			if removed[name] {
 				delete(removed, name)
-				errs = append(errs, api.BadRequest("%s: it needs %s, which has no file here any more; keep that, or name another unit", f.Path, name))
+				errs = append(errs, api.BadRequest("%s: it needs %s, which has no file here any more; keep that file, or name another unit", f.Path, name))
 			}
 		}
 	}

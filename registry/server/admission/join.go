@@ -56,10 +56,10 @@ func (h handlers) createToken(r *route.Request, request api.TokenRequest) (*api.
 	case ttl == 0:
 		ttl = pki.TokenTTL
 	case ttl < time.Second || ttl > pki.TokenTTL:
-		return nil, api.BadRequest("make token: it can't live for %v; give 1s to %v", ttl, pki.TokenTTL)
+		return nil, api.BadRequest("make token: its lifetime can't be %v; give 1s to %v", ttl, pki.TokenTTL)
 	}
 	if h.Authority == nil {
-		return nil, api.Conflict("make token: this machine doesn't hold the cluster's authority; ask another control machine")
+		return nil, api.Conflict("make token: this machine doesn't have the cluster's CA key; ask another control machine")
 	}
 	endpoints, err := h.firstContacts(r.Context())
 	if err != nil {
@@ -163,7 +163,7 @@ func (h handlers) join(r *route.Request, request api.JoinRequest) (*api.Joined, 
 		return nil, err
 	}
 	if h.Authority == nil {
-		return nil, api.Conflict("join: this machine doesn't hold the cluster's authority; ask another control machine")
+		return nil, api.Conflict("join: this machine doesn't have the cluster's CA key; ask another control machine")
 	}
 	if len(request.Certificate) > 0 {
 		if renewed, err := h.renewByJoin(r.Context(), request, key); renewed != nil || err != nil {
@@ -249,7 +249,7 @@ func checkJoin(request api.JoinRequest, who route.Caller) (*ecdsa.PublicKey, err
 		return nil, api.BadRequest("join: machine id %q is not the 32 hexadecimal digits of machine-id(5); see /etc/machine-id", id)
 	}
 	if net.ParseIP(request.Address) == nil {
-		return nil, api.BadRequest("join: %q is not an IP address; set the one other machines reach this one at", request.Address)
+		return nil, api.BadRequest("join: %q is not an IP address; set the address at which other machines reach this machine", request.Address)
 	}
 	if request.Hostname == "" || len(request.Hostname) > 253 {
 		return nil, api.BadRequest("join: host name %q; set one with hostnamectl", request.Hostname)
@@ -260,24 +260,24 @@ func checkJoin(request api.JoinRequest, who route.Caller) (*ecdsa.PublicKey, err
 // mayJoin refuses an id that is another machine's: a machine that joined under it
 // would be taken for that machine, with all its rights.
 func mayJoin(p *status.Snapshot, m registry.MachineID) error {
-	const own = "give this machine one of its own: " + api.OwnIdentity
+	const own = "give this machine its own id: " + api.OwnIdentity
 	info := p.Machine(m)
 	name, address := info.Record.GetHostname(), info.Record.GetAddress()
 	if _, alive := p.View.Get(registry.AliveKey(m)); alive {
 		return api.Conflict("join: machine id %s is in use by %s (%s); if that was this machine until a moment ago, try again in ten seconds; if not, %s", m, name, address, own)
 	}
 	if _, registered := p.View.Get(registry.MachineKey(m)); registered {
-		return api.Conflict("join: machine id %s is that of %s (%s), which is %s; if this is that machine, set up again, take the old one out first: "+
+		return api.Conflict("join: machine id %s is that of %s (%s), which is %s; if this is that machine, reinstalled, remove the old entry first: "+
 			"clusterctl machine remove %s, or do both at once: clusterd join --replace TOKEN; if not, %s", m, name, address, info.State, m, own)
 	}
 	if _, member := p.View.Get(registry.MemberKey(m)); member {
-		return api.Conflict("join: the etcd member of machine %s, which was removed, is still being taken out; try again in a while", m)
+		return api.Conflict("join: the etcd member of machine %s, which was removed, is still being removed from etcd; try again in a while", m)
 	}
 	return nil
 }
 
 func badToken() error {
-	return api.Refused("join: the token is not good: it was used, has expired, or was never made here; make a new one on a control machine: clusterctl token create")
+	return api.Refused("join: the token is not valid: it was used, has expired, or was never made here; make a new one on a control machine: clusterctl token create")
 }
 
 // findToken returns the record of a valid token.
@@ -346,10 +346,10 @@ func (h handlers) removePredecessor(ctx context.Context, request api.JoinRequest
 		return registry.MachineID(token.Replaced), nil // by an earlier try, if at all
 	case alive:
 		was := p.Machine(old).Record
-		return "", api.Conflict("join: %s (%s) is running, and only a silent machine is replaced; if it has just stopped, try again in ten seconds; if this is a clone of it: %s", was.GetHostname(), was.GetAddress(), api.OwnIdentity)
+		return "", api.Conflict("join: %s (%s) is running, and only an unresponsive machine can be replaced; if it has just stopped, try again in ten seconds; if this is a clone of it: %s", was.GetHostname(), was.GetAddress(), api.OwnIdentity)
 	case p.Machine(old).State == api.StateAway && from != p.Machine(old).Record.GetAddress():
 		name := p.Machine(old).Record.GetHostname()
-		return "", api.Conflict("join: %s is away at another address, and its units may run; if it is gone for good: clusterctl machine confirm-dead %[1]s", name)
+		return "", api.Conflict("join: %s is away at another address, and its units may run; if it is permanently gone: clusterctl machine confirm-dead %[1]s", name)
 	case token.Replaced != "":
 		return "", api.Refused("join: this token has replaced a machine already; make a new one on a control machine: clusterctl token create")
 	}

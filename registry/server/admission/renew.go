@@ -62,7 +62,7 @@ func addressesOf(view registry.View, who route.Caller) []string {
 // reissue makes a caller's certificate again.
 func (h handlers) reissue(ctx context.Context, who route.Caller, role pki.Role, csr []byte) ([]byte, error) {
 	if h.Authority == nil {
-		return nil, api.Conflict("issue certificate: this machine doesn't hold the cluster's authority; ask another control machine")
+		return nil, api.Conflict("issue certificate: this machine doesn't have the cluster's CA key; ask another control machine")
 	}
 	key, err := pki.ParseCSR(csr)
 	if err != nil {
@@ -99,7 +99,7 @@ func (h handlers) controlCredentials(r *route.Request, request api.ControlReques
 		return nil, api.Refused("control credentials: machine %s should not become a control machine", registry.MachineID(who.ID.Name).Short())
 	}
 	if h.PeerAuthority == nil {
-		return nil, api.Conflict("control credentials: this machine doesn't hold the authorities; ask another control machine")
+		return nil, api.Conflict("control credentials: this machine doesn't have the CA keys; ask another control machine")
 	}
 	cert, err := h.reissue(r.Context(), who, pki.Control, request.CSR)
 	if err != nil {
@@ -155,7 +155,7 @@ func (h handlers) renewByJoin(ctx context.Context, request api.JoinRequest, key 
 			return nil, err
 		}
 	case !h.Now().Before(who.Cert.NotBefore):
-		return nil, api.Refused("join: by the control machine's clock the certificate of machine %s has begun, so it is not renewed without a token; compare the clocks: timedatectl", request.Machine)
+		return nil, api.Refused("join: by the control machine's clock the certificate of machine %s is already valid, so it is not renewed without a token; compare the clocks: timedatectl", request.Machine)
 	case member:
 		role = who.ID.Role
 	}
@@ -184,7 +184,7 @@ func checkCurrentKey(record registry.Record, who route.Caller) error {
 		return err
 	}
 	if pin := machine.GetKeySha256(); pin != "" && pin != pki.KeyPin(who.Cert) {
-		return api.Refused("join: machine %s has another key now, so this certificate is not renewed; if this is that machine, take the other out first: clusterctl machine remove %[1]s", who.ID.Name)
+		return api.Refused("join: machine %s has another key now, so this certificate is not renewed; if this is that machine, remove the other machine first: clusterctl machine remove %[1]s", who.ID.Name)
 	}
 	return nil
 }

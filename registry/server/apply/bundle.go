@@ -11,13 +11,13 @@ import (
 func (c *changeSet) checkBundleSize(name unit.Name, text []byte) error {
 	_, files := bundle.Cut(text)
 	if len(files) > bundle.CountMax {
-		return api.BadRequest("%s: %d files and directories come with it; %d may", name, len(files), bundle.CountMax)
+		return api.BadRequest("%s: %d files and directories are bundled with it; the limit is %d", name, len(files), bundle.CountMax)
 	}
 	total := 0
 	for _, f := range files {
 		size := len(c.Files[f.Hash])
 		if total += size; size > bundle.SizeMax || total > bundle.TotalMax {
-			return api.BadRequest("%s: %s: with it the unit has too much beside it; one file may have %d KiB, all %d MiB: put large data into an image or a volume",
+			return api.BadRequest("%s: %s: with this file the unit's bundled files are too large; one file may have %d KiB, all %d MiB: put large data into an image or a volume",
 				name, f.Path, bundle.SizeMax>>10, bundle.TotalMax>>20)
 		}
 	}
@@ -30,7 +30,7 @@ func (c *changeSet) checkBundleStored(view registry.View, name unit.Name, text [
 	for _, f := range files {
 		_, came := c.Files[f.Hash]
 		if _, stored := view.Get(registry.FileKey(f.Hash)); f.Hash != "" && !came && !stored {
-			return api.BadRequest("%s: %s, which comes with it, is not in the registry; submit the unit from the directory that has it", name, f.Path)
+			return api.BadRequest("%s: %s, which is bundled with it, is not in the registry; submit the unit from the directory that has it", name, f.Path)
 		}
 	}
 	return nil

@@ -156,7 +156,7 @@ func withAllowUnknownHint(err error, name unit.Name, f *unit.File, hosts hosts) 
 	if unit.Errors(checkFile(name, f, hosts, true)) != nil {
 		return err
 	}
-	return fmt.Errorf("%w\nif systemd is to ignore that: --allow-unknown", err)
+	return fmt.Errorf("%w\nto accept lines that systemd ignores: --allow-unknown", err)
 }
 
 // checkGroup is a set of changes whose files pass or fail the checks together, so that one of

@@ -89,15 +89,15 @@ func (e *commitError) Error() string {
 	unanswered := errors.Is(e.err, registry.ErrNoAnswer) || errors.Is(e.err, context.DeadlineExceeded)
 	switch {
 	case unanswered && e.done == 0:
-		return fmt.Sprintf("apply: %v; it is not known whether anything changed, the same command once more is safe", e.err)
+		return fmt.Sprintf("apply: %v; it is not known whether anything changed; it is safe to run the same command again", e.err)
 	case unanswered:
-		return fmt.Sprintf("apply: %v; at least %d of %d units are changed, the same command once more is safe", e.err, e.done, e.all)
+		return fmt.Sprintf("apply: %v; at least %d of %d units are changed; it is safe to run the same command again", e.err, e.done, e.all)
 	case errors.Is(e.err, registry.ErrRefused):
 		return fmt.Sprintf("apply: %v", e.err)
 	case e.done == 0:
 		return fmt.Sprintf("apply: %v; nothing was changed, try again", e.err)
 	}
-	return fmt.Sprintf("apply: %v; %d of %d units are changed, the same command once more does the rest", e.err, e.done, e.all)
+	return fmt.Sprintf("apply: %v; %d of %d units are changed; run the same command again to finish", e.err, e.done, e.all)
 }
 
 func (e *commitError) Unwrap() error { return e.err }

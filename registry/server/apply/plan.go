@@ -234,7 +234,7 @@ func targetOf(change api.Change, old *registry.Unit, fresh bool, known trace) (r
 		target = max(known.target, registry.Target_INACTIVE)
 	}
 	if change.Restart && target != registry.Target_LAUNCHED {
-		return target, api.Conflict("restart %s: it is not to run (target %s); start it instead: clusterctl start %s", change.Name, status.TargetWords[target], change.Name)
+		return target, api.Conflict("restart %s: it is not launched (target %s); start it instead: clusterctl start %s", change.Name, status.TargetWords[target], change.Name)
 	}
 	return target, nil
 }
@@ -246,7 +246,7 @@ func (c *changeSet) unchanged(name unit.Name, rec registry.Record, u *registry.U
 	if c.Since == 0 || rec.Modified <= c.Since {
 		return nil
 	}
-	return api.ChangedSince.Errorf("%s: it has changed after revision %d, and is at %d now; the last change by a person was by %s%s; look at it again: clusterctl history %s",
+	return api.ChangedSince.Errorf("%s: it has changed after revision %d, and is at %d now; the last change by a person was by %s%s; check it again: clusterctl history %s",
 		name, c.Since, rec.Modified, cmp.Or(u.GetWho(), "the cluster"), strings.TrimSuffix(": "+u.GetWhy(), ": "), name)
 }
 
@@ -340,7 +340,7 @@ func (c *changeSet) checkKnownFile(view registry.View, name unit.Name, hash unit
 	if !ok {
 		rec, inRegistry := view.Get(registry.FileKey(hash))
 		if !inRegistry {
-			return api.BadRequest("%s: file %s is not in the registry; send its bytes along", name, hash.Short())
+			return api.BadRequest("%s: file %s is not in the registry; include its content in the request", name, hash.Short())
 		}
 		src = rec.Value
 	}

@@ -175,7 +175,7 @@ func (c *changeSet) verify(ctx context.Context, env *route.Env, p *status.Snapsh
 			first = cmp.Or(first, err)
 		}
 		if err := first; err != nil {
-			c.notes = append(c.notes, fmt.Sprintf("systemd has not looked at the files yet, and will before the units start: %v", err))
+			c.notes = append(c.notes, fmt.Sprintf("systemd has not checked the files yet, and will before the units start: %v", err))
 			continue
 		}
 		bad = append(bad, said...)

@@ -31,7 +31,7 @@ func (c *changeSet) backTo(view registry.View, change *api.Change, old *registry
 		return nil, nil
 	}
 	if _, there := view.Get(registry.FileKey(change.File)); !there {
-		return nil, api.Conflict("%s: the text of version %d is no longer in the registry: an older clusterd deleted it; submit it from where you have it", change.Name, change.Version)
+		return nil, api.Conflict("%s: the text of version %d is no longer in the registry: an older clusterd deleted it; submit it from your own copy", change.Name, change.Version)
 	}
 	return kept[i], nil
 }

@@ -51,7 +51,7 @@ func checkExec(handle func(*route.Request, api.Exec) error) func(*route.Request,
 	return func(r *route.Request, e api.Exec) error {
 		switch e = e.Decoded(); {
 		case r.Header.Get("Upgrade") != api.ExecProtocol:
-			return api.BadRequest("%s: the connection has to change to %s", r.URL.Path, api.ExecProtocol)
+			return api.BadRequest("%s: the connection must be upgraded to %s", r.URL.Path, api.ExecProtocol)
 		case len(e.Argv) > 0 && e.Argv[0] == "":
 			return api.BadRequest(api.EmptyProgram)
 		}
@@ -191,7 +191,7 @@ func checkOrder(readOnly bool, handle func(*route.Request, api.Order) error) fun
 			return err
 		}
 		if o.Looks() != readOnly {
-			return api.BadRequest("%s is asked for by another path", o.Verb)
+			return api.BadRequest("%s must be requested through another API path", o.Verb)
 		}
 		return handle(r, o)
 	}

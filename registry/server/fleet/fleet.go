@@ -33,21 +33,21 @@ func Routes(e *route.Env, apply Apply) []route.Route {
 	put.Statuses = []int{http.StatusCreated, http.StatusNoContent}
 	routes := []route.Route{
 		route.Raw(api.Call[api.None, api.None]{Method: "GET", Path: "/discovery", Allow: api.ForViewers, Scope: api.EachMachine, Media: api.MediaJSON,
-			Summary: "fleet's API as its clients want it described"}, discovery),
+			Summary: "Discovery document of fleet's API"}, discovery),
 		route.JSON(api.Call[api.None, fleetv1.MachinePage]{Method: "GET", Path: "/machines", Query: "nextPageToken", Allow: api.ForViewers,
 			Summary: "Machines, for fleet's clients"}, h.machines),
 		route.Action(api.Call[[]fleetv1.Patch, api.None]{Method: "PATCH", Path: "/machines", Allow: api.ForOperators,
 			Summary: "Change metadata of machines", Audit: "machine settings changed"}, h.patch),
 		route.JSON(api.Call[api.None, fleetv1.StatePage]{Method: "GET", Path: "/state", Query: "nextPageToken machineID unitName", Allow: api.ForViewers,
-			Summary: "What systemd says of units"}, h.states),
+			Summary: "systemd's state of units"}, h.states),
 		route.JSON(api.Call[api.None, fleetv1.State]{Method: "GET", Path: "/state/{unit}", Allow: api.ForViewers,
-			Summary: "What systemd says of a unit"}, h.state),
+			Summary: "systemd's state of a unit"}, h.state),
 		route.JSON(api.Call[api.None, fleetv1.UnitPage]{Method: "GET", Path: "/units", Query: "nextPageToken", Allow: api.ForViewers,
 			Summary: "Units, for fleet's clients"}, h.units),
 		route.JSON(api.Call[api.None, fleetv1.Unit]{Method: "GET", Path: "/units/{unit}", Allow: api.ForViewers, Summary: "One unit"}, h.unit),
 		put,
 		route.Action(api.Call[api.None, api.None]{Method: "DELETE", Path: "/units/{unit}", Allow: api.ForOperators,
-			Summary: "Stop a unit and forget it", Audit: "unit changed"}, h.destroy),
+			Summary: "Stop a unit and remove it", Audit: "unit changed"}, h.destroy),
 	}
 	for i := range routes {
 		routes[i].Prefixes = []string{"/fleet/v1", "/v1-alpha"}

@@ -81,9 +81,9 @@ func planChoice(p *status.Snapshot, m registry.MachineID, choice registry.Choice
 	called := cmp.Or(info.Record.GetHostname(), m.Short())
 	switch {
 	case len(state.Members) == 0 || state.Members[0].ID == 0:
-		return nil, nil, api.Conflict("etcd is outside, so each machine says itself whether it is a control machine: set Control= in its clusterd.conf")
+		return nil, nil, api.Conflict("etcd is external, so each machine decides whether it is a control machine: set Control= in its clusterd.conf")
 	case p.Leader != "" && !p.Choices:
-		return nil, nil, api.Conflict("the machine that leads has a clusterd that is too old for that; upgrade the control machines first")
+		return nil, nil, api.Conflict("the machine that leads has a clusterd that is too old for this request; upgrade the control machines first")
 	case promote && !info.Reachable():
 		return nil, nil, api.Conflict("%s is %s; bring it back first", called, info.State)
 	case promote && info.Record.GetEtcdPeer() == "":
@@ -116,9 +116,9 @@ func planConfirm(p *status.Snapshot, m registry.MachineID, who string) ([]regist
 	called := cmp.Or(info.Record.GetHostname(), m.Short())
 	if _, living := p.View.Get(registry.AliveKey(m)); living {
 		if info.State == api.StateAway {
-			return nil, nil, api.Conflict("%s has stopped its clusterd a moment ago; in a few seconds, once its lease has run out, try again", called)
+			return nil, nil, api.Conflict("%s has stopped its clusterd a moment ago; in a few seconds, once its lease has expired, try again", called)
 		}
-		return nil, nil, api.Conflict("%s keeps its lease, so it is %s; turn it off first, or move its units away: clusterctl machine drain %s", called, info.State, called)
+		return nil, nil, api.Conflict("%s still renews its lease, so it is %s; turn it off first, or move its units away: clusterctl machine drain %s", called, info.State, called)
 	}
 	next := &registry.Away{SinceUnixMs: p.Now.UnixMilli(), Shutdown: true, ConfirmedBy: who}
 	if rec, ok := p.View.Get(registry.AwayKey(m)); ok {

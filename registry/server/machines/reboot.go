@@ -40,7 +40,7 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 		return nil, nil, api.Conflict("reboot: no control machine leads the engine just now; try again in a moment")
 	}
 	if !p.Reboots {
-		return nil, nil, api.Conflict("reboot: %s leads the engine, and its clusterd is too old for that; upgrade it first",
+		return nil, nil, api.Conflict("reboot: %s leads the engine, and its clusterd is too old for this request; upgrade it first",
 			cmp.Or(p.Machine(p.Leader).Record.GetHostname(), p.Leader.Short()))
 	}
 	missing, controls := missingMachines(p)
@@ -54,11 +54,11 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 		_, control := p.View.Get(registry.MemberKey(m))
 		switch {
 		case !info.Reachable():
-			return nil, nil, api.Conflict("reboot %s: it is %s, and can't be reached for that; see clusterctl status %[1]s", called, info.State)
+			return nil, nil, api.Conflict("reboot %s: it is %s, and can't receive the request; see clusterctl status %[1]s", called, info.State)
 		case !info.Record.GetTakesReboots():
-			return nil, nil, api.Conflict("reboot %s: its clusterd is too old for that; upgrade it first", called)
+			return nil, nil, api.Conflict("reboot %s: its clusterd is too old for this request; upgrade it first", called)
 		case control && !p.MemberDown(m) && len(controls) > 0:
-			return nil, nil, api.Conflict("reboot %s: it is a control machine, and so is %s, which is missing or has no working etcd member; two are never away together", called, controls[0])
+			return nil, nil, api.Conflict("reboot %s: it is a control machine, and so is %s, which is missing or has no working etcd member; two control machines must not be down together", called, controls[0])
 		}
 		old, _ := p.View.Get(registry.RebootKey(m))
 		if was, err := registry.Decode[registry.Reboot](old); old.Key != "" && err == nil && was.Failed == "" {
@@ -70,7 +70,7 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 		rec, _ := p.View.Get(registry.AliveKey(m))
 		alive, err := registry.Decode[registry.Alive](rec)
 		if err != nil {
-			return nil, nil, api.Conflict("reboot %s: it keeps no lease just now; try again in a moment", called)
+			return nil, nil, api.Conflict("reboot %s: it has no lease at the moment; try again in a moment", called)
 		}
 		guards = append(guards, route.Unchanged(p, registry.RebootKey(m)), route.Unchanged(p, registry.MachineKey(m)))
 		ops = append(ops, registry.Op{Key: registry.RebootKey(m), Value: registry.Encode(&registry.Reboot{

@@ -179,10 +179,10 @@ func mayLeaveEtcd(p *status.Snapshot, called string, removed []registry.MachineI
 	}
 	switch {
 	case others == 0:
-		return nil, api.Conflict("%s holds the only etcd member, and with it all that the cluster knows; it can go once there are other control machines", called)
+		return nil, api.Conflict("%s holds the only etcd member, and with it the whole registry; it can be removed once there are other control machines", called)
 	case living < others/2+1:
-		return nil, api.Conflict("etcd can't do without %s now: %d of its %d other members are alive; "+
-			"if one is just being taken out, try again in a while; if not, bring the dead ones back or remove them first", called, living, others)
+		return nil, api.Conflict("etcd still needs %s: %d of its %d other members are alive; "+
+			"if a member is just being removed, try again in a while; if not, bring the dead ones back or remove them first", called, living, others)
 	}
 	return guards, nil
 }

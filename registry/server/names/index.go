@@ -82,7 +82,7 @@ func (d *Directory) Claim(p *status.Snapshot, services iter.Seq2[unit.Name, []by
 			}
 			for _, other := range others {
 				if name, _ := other.Called(); name != own && !leaving(p.View, other) {
-					return api.Conflict("%s: other units would find it as %s, and that is %s; destroy that one first, or choose another Name=", service, called, other)
+					return api.Conflict("%s: other units would find it as %s, but that name belongs to %s; destroy that unit first, or choose another Name=", service, called, other)
 				}
 			}
 			claimed[called] = service

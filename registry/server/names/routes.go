@@ -78,7 +78,7 @@ func (h handlers) names(r *route.Request, request api.NamesRequest) error {
 		}
 		if !request.Follow {
 			if p.Stale > 0 {
-				err = api.NoAnswer("the registry does not answer; this is how things were %v ago", p.Stale.Round(time.Second/10))
+				err = api.NoAnswer("the registry does not answer; this is the state of %v ago", p.Stale.Round(time.Second/10))
 			}
 			out.End(0, err)
 			return nil

@@ -121,7 +121,7 @@ func (e *Env) DropLease(ctx context.Context, lease registry.LeaseID) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), WriteWait)
 	defer cancel()
 	if err := e.Store.Revoke(ctx, lease); err != nil {
-		e.Log.Debug("lease left to run out", "error", err)
+		e.Log.Debug("lease not revoked; it will expire", "error", err)
 	}
 }
 

@@ -42,7 +42,7 @@ func Routes(e *route.Env, authority *pki.Authority, writeUnits WriteUnits) []rou
 // box seals and opens secrets.
 func (h handlers) box() (*secret.Box, error) {
 	if h.authority == nil {
-		return nil, api.Conflict("this machine doesn't hold the cluster's authority, with which secrets are sealed; ask another control machine")
+		return nil, api.Conflict("this machine doesn't have the cluster's CA key, with which secrets are encrypted; ask another control machine")
 	}
 	key, err := h.authority.Derive(secret.Purpose, secret.KeySize)
 	if err != nil {
@@ -84,7 +84,7 @@ func (h handlers) setSecret(r *route.Request, given api.SecretText) (*api.Secret
 		r.Audit.Skip = true
 	}
 	if set.Units, err = h.renewSecret(r, name, set.Revision, given.Why); err != nil {
-		return nil, fmt.Errorf("secret %s is set, but not all units that name it have it yet, the same command once more gives it to them: %w", name, err)
+		return nil, fmt.Errorf("secret %s is set, but not all units that use it have it yet; run the same command again to finish: %w", name, err)
 	}
 	return &set, nil
 }
@@ -186,7 +186,7 @@ func (h handlers) removeSecret(r *route.Request, _ api.None) error {
 		}
 		if users := p.SecretUsers()[name]; len(users) > 0 {
 			return nil, nil, &api.Problem{Status: http.StatusConflict, Exit: api.ExitRefused,
-				Message: fmt.Sprintf("secret %s: %s; change or destroy what names it first", name, namedBy(users))}
+				Message: fmt.Sprintf("secret %s: %s; change or destroy those units first", name, namedBy(users))}
 		}
 		return []registry.Guard{route.Unchanged(p, registry.SecretKey(name))}, []registry.Op{
 			{Delete: registry.Single(registry.SecretKey(name))}, {Delete: registry.Prefix(registry.SecretKey(name) + "/")},
@@ -234,7 +234,7 @@ func (h handlers) unitSecrets(r *route.Request, request api.UnitSecretsRequest) 
 		return nil, err
 	}
 	if a.GetTarget() == registry.Target_GONE {
-		return nil, api.Refused("secrets of %s: it is to be gone from machine %s", request.Unit, m.Short())
+		return nil, api.Refused("secrets of %s: it is being removed from machine %s", request.Unit, m.Short())
 	}
 	box, err := h.box()
 	if err != nil {

@@ -61,7 +61,7 @@ func (h Handlers) simulate(r *route.Request, scenario api.Scenario) (*api.Prospe
 		return nil, api.BadRequest("simulate: %d units at once; a viewer may give at most %d, an operator %d", units, viewerUnitsMax, api.ChangesMax)
 	}
 	if h.Foresee == nil {
-		return nil, api.NoAnswer("simulate: this machine runs no engine to ask")
+		return nil, api.NoAnswer("simulate: this machine runs no engine")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), foreseeWait)
 	defer cancel()

@@ -68,7 +68,7 @@ const explainMax = 10 * time.Second
 // explain answers from this machine's engine, whether or not it is the leader.
 func (h handlers) explain(r *route.Request, in api.ExplainRequest) (*api.Explanation, error) {
 	if h.engine == nil {
-		return nil, api.NoAnswer("explain: this machine runs no engine to ask")
+		return nil, api.NoAnswer("explain: this machine runs no engine")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), explainMax)
 	defer cancel()

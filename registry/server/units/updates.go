@@ -67,7 +67,7 @@ func (h handlers) updates(r *route.Request, _ api.None) (*api.Updates, error) {
 // recordAnswer records what a machine found.
 func recordAnswer(u *api.Update, found api.ImageAnswer, err error) {
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("ask for %s: no answer in %v; see if its registry can be reached from there", u.Image, askOneMax)
+		err = fmt.Errorf("ask for %s: no answer in %v; check that its image registry can be reached from there", u.Image, askOneMax)
 	}
 	if err != nil {
 		u.Error = err.Error()

@@ -64,7 +64,7 @@ func (o *offers) use(name string, who route.Caller, now time.Time, last bool, f 
 	defer o.mu.Unlock()
 	made := o.made[name]
 	if made == nil || string(made.to) != who.ID.Name || now.After(made.until) {
-		return api.Refused("volume %s: refused to %s: it was not offered to it; clusterctl volume move does that", name, who)
+		return api.Refused("volume %s: refused to %s: the volume was not offered to that machine; clusterctl volume move does that", name, who)
 	}
 	if f(made); last {
 		delete(o.made, name)
