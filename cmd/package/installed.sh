@@ -26,7 +26,7 @@ if [ -d /run/systemd/system ]; then
 	done
 fi
 if ! [ -e /var/lib/clusterd/identity.json ]; then
-	echo "clusterd: not in a cluster yet. A new one: clusterd init. One that is there: clusterd join TOKEN. Then: systemctl enable --now clusterd"
+	echo "clusterd: not in a cluster yet. A new one: clusterd init. An existing one: clusterd join TOKEN. Then: systemctl enable --now clusterd"
 elif [ -d /run/systemd/system ] && ! systemctl --quiet is-active clusterd.service; then
 	echo "clusterd: this machine is in a cluster, and clusterd is off. To start it: systemctl enable --now clusterd"
 fi

@@ -32,7 +32,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: No control machine leads; units run on, but nothing is placed or moved
+              summary: No control machine leads; units keep running, but nothing is placed or moved
               next: clusterctl list-machines
 
   - name: certificates are named before they expire; the test's clock begins at 0
@@ -55,7 +55,7 @@ tests:
         alertname: AuthorityExpires
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "The cluster's authority expires in 120 days, and all certificates with it", next: clusterctl help certificates}
+            exp_annotations: {summary: "The cluster's certificate authority expires in 120 days, and all certificates with it", next: clusterctl help certificates}
       - eval_time: 6m
         alertname: PrometheusCertificateExpires
         exp_alerts:

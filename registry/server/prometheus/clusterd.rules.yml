@@ -23,7 +23,7 @@ groups:
         expr: sum(increase(clusterd_unit_restarts_total[10m])) > 10
         labels: {severity: warning}
         annotations:
-          summary: Programs end and are started again, {{ $value | humanize }} times in 10 minutes
+          summary: Programs exit and are restarted, {{ $value | humanize }} times in 10 minutes
           next: clusterctl events --since -10min
 
       - alert: UnitsPending
@@ -38,7 +38,7 @@ groups:
         expr: sum(increase(clusterd_events_total{event="taken-back"}[10m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: A new version didn't run well, and the one before is back
+          summary: A new version failed, and was rolled back
           next: clusterctl events --since -10min
 
       - alert: MachinesMissing
@@ -54,7 +54,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No control machine leads; units run on, but nothing is placed or moved
+          summary: No control machine leads; units keep running, but nothing is placed or moved
           next: clusterctl list-machines
 
       - alert: DecisionsWait
@@ -70,7 +70,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: clusterd on {{ $labels.instance }} doesn't answer; its units run on
+          summary: clusterd on {{ $labels.instance }} doesn't answer; its units keep running
           next: clusterctl list-machines
 
       - alert: RegistryFillsUp
@@ -78,7 +78,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The registry's etcd has {{ $value | humanizePercentage }} of its room in use
+          summary: The registry's etcd has {{ $value | humanizePercentage }} of its quota in use
           next: raise EtcdQuotaMiB= and restart clusterd on the control machines
 
       # clusterd renews these when 121 days are left.
@@ -95,7 +95,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The cluster's authority expires in {{ $value | printf "%.0f" }} days, and all certificates with it
+          summary: The cluster's certificate authority expires in {{ $value | printf "%.0f" }} days, and all certificates with it
           next: clusterctl help certificates
 
       # The certificate that Prometheus really uses: a newer one may not have been installed.
