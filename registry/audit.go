@@ -2,14 +2,16 @@ package registry
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 )
 
 const (
-	lookKeys    = 2000             // known keys that are compared at once
-	lookPause   = 20               // the pause after a look is at least this many times as long as the look
-	lookPatient = 30 * time.Second // how long a watch may take to deliver what a look has already seen
-	lookNamed   = 10               // differences of one look that are logged one by one
+	auditKeys      = 2000             // known keys that are compared at once
+	auditPause     = 20               // the pause after a look is at least this many times as long as the look
+	auditWatchWait = 30 * time.Second // how long a watch may take to deliver what a look has already seen
+	auditLogged    = 10               // differences of one look that are logged one by one
 )
 
 // audit compares what a follower has delivered with the registry, a little at a
@@ -17,13 +19,13 @@ const (
 // doesn't.
 type audit struct {
 	*follower
-	timer   *time.Timer
-	span    int         // which one is looked at
-	from    string      // the key to start from
-	looks   int         // of this round
-	round   int         // looks of the last round, at first by estimate
-	now     *comparison // nil while there is none
-	touched map[string]bool
+	timer       *time.Timer
+	span        int         // which one is looked at
+	from        string      // the key to start from
+	comparisons int         // of this round
+	round       int         // looks of the last round, at first by estimate
+	now         *comparison // nil while there is none
+	touched     map[string]bool
 }
 
 // comparison is one comparison. Keys delivered since it began are left out: they are
@@ -42,7 +44,7 @@ func newAudit(f *follower) *audit {
 	a := &audit{follower: f, timer: time.NewTimer(0), touched: map[string]bool{}}
 	a.timer.Stop()
 	for _, s := range f.spans {
-		a.round += 1 + s.told/lookKeys
+		a.round += 1 + s.listed/auditKeys
 	}
 	if len(f.spans) > 0 {
 		a.from = f.spans[0].From
@@ -56,7 +58,7 @@ func newAudit(f *follower) *audit {
 func (a *audit) wait(took time.Duration) {
 	if a.to.Audit > 0 {
 		even := a.to.Audit / time.Duration(max(a.round, 1))
-		a.timer.Reset(max(even/2+Jitter(even+1), lookPause*took))
+		a.timer.Reset(max(even/2+Jitter(even+1), auditPause*took))
 	}
 }
 
@@ -69,7 +71,7 @@ func (a *audit) due(ctx context.Context) {
 	s := a.spans[a.span]
 	part, n := Range{From: a.from, To: s.To}, 0
 	for key := range s.known(part) {
-		if n++; n > lookKeys {
+		if n++; n > auditKeys {
 			part.To = key
 			break
 		}
@@ -77,7 +79,7 @@ func (a *audit) due(ctx context.Context) {
 	a.request(ctx, &comparison{span: s, part: part})
 }
 
-// request asks the registry for a part; the answer arrives at take.
+// request asks the registry for a part; the answer arrives at receive.
 func (a *audit) request(ctx context.Context, l *comparison) {
 	clear(a.touched)
 	a.timer.Stop()
@@ -90,10 +92,7 @@ func (a *audit) request(ctx context.Context, l *comparison) {
 			answer.revision = p.Revision
 		})
 		answer.took = time.Since(began)
-		select {
-		case a.arrived <- arrival{look: &answer}:
-		case <-ctx.Done():
-		}
+		a.send(ctx, arrival{comparison: &answer})
 	})
 }
 
@@ -116,7 +115,7 @@ func (a *audit) receive(ctx context.Context, l *comparison) {
 		return
 	}
 	a.now = l
-	a.timer.Reset(lookPatient)
+	a.timer.Reset(auditWatchWait)
 	if a.proceed(ctx); a.now == l {
 		// Either the watch is behind what the look saw, or nothing changed.
 		a.others.Go(func() { _ = a.store.Progress(ctx) })
@@ -132,18 +131,12 @@ func (a *audit) proceed(ctx context.Context) {
 	}
 	a.now = nil
 	differ := l.span.diff(Part{Range: l.part, Records: l.records, Revision: l.revision})
-	n := 0
-	for _, e := range differ {
-		if !a.touched[e.Key] {
-			differ[n] = e
-			n++
-		}
-	}
-	if differ = differ[:n]; n > 0 && !l.confirmed {
+	differ = slices.DeleteFunc(differ, func(e Event) bool { return a.touched[e.Key] })
+	if len(differ) > 0 && !l.confirmed {
 		a.request(ctx, &comparison{span: l.span, part: l.part, confirmed: true})
 		return
 	}
-	if n > 0 {
+	if len(differ) > 0 {
 		a.repair(l, differ)
 	}
 	a.next(l)
@@ -152,13 +145,10 @@ func (a *audit) proceed(ctx context.Context) {
 
 // repair delivers what was missed, or was delivered wrongly.
 func (a *audit) repair(l *comparison, differ []Event) {
-	known := map[string]Revision{}
-	for key, modified := range l.span.known(l.part) {
-		known[key] = modified
-	}
+	known := maps.Collect(l.span.known(l.part))
 	for i, e := range differ {
-		if i == lookNamed {
-			a.log.Warn("more of the copy of the registry was wrong; corrected, too", "records", len(differ)-lookNamed)
+		if i == auditLogged {
+			a.log.Warn("more of the copy of the registry was wrong; corrected, too", "records", len(differ)-auditLogged)
 			break
 		}
 		has, had := e.Modified, known[e.Key]
@@ -173,12 +163,12 @@ func (a *audit) repair(l *comparison, differ []Event) {
 
 // next moves on to the keys after a look.
 func (a *audit) next(l *comparison) {
-	a.looks++
+	a.comparisons++
 	if a.from = l.part.To; l.part.To != l.span.To {
 		return
 	}
 	if a.span++; a.span == len(a.spans) {
-		a.span, a.round, a.looks = 0, a.looks, 0
+		a.span, a.round, a.comparisons = 0, a.comparisons, 0
 	}
 	a.from = a.spans[a.span].From
 }

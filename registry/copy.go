@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/packedmap"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // Copy mirrors ranges of the registry in memory, for callers that read a lot. It
@@ -210,6 +211,29 @@ func (v View) Range(r Range) iter.Seq[Record] {
 		}
 		for e := range v.records.Range(r.From, to) {
 			if !yield(record(e)) {
+				return
+			}
+		}
+	}
+}
+
+// File returns the content that a hash stands for; nil if the view lacks it.
+func (v View) File(h unit.Hash) []byte {
+	rec, _ := v.Get(FileKey(h))
+	return rec.Value
+}
+
+// Unchanged is the condition that a record is still as the view has it, or still absent.
+func (v View) Unchanged(key string) Guard {
+	rec, _ := v.Get(key)
+	return Guard{Key: key, Modified: rec.Modified}
+}
+
+// Under goes through the records whose keys begin with prefix, each with the rest of its key.
+func Under[Name ~string](v View, prefix string) iter.Seq2[Name, Record] {
+	return func(yield func(Name, Record) bool) {
+		for e := range v.records.Range(prefix, Prefix(prefix).To) {
+			if !yield(Name(e.Key[len(prefix):]), record(e)) {
 				return
 			}
 		}

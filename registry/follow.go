@@ -92,10 +92,10 @@ type follower struct {
 
 // arrival is what another goroutine found out: a watch, or an audit.
 type arrival struct {
-	span    *span
-	watch   int // which watch of the span
-	changes Changes
-	look    *comparison // of an audit; then the rest is empty
+	span       *span
+	watch      int // which watch of the span
+	changes    Changes
+	comparison *comparison // of an audit; then the rest is empty
 }
 
 // begin lists a range for the first time, as often as it takes; records already
@@ -151,22 +151,24 @@ func (f *follower) watch(ctx context.Context, s *span) {
 				last = c
 				continue
 			}
-			select {
-			case f.arrived <- arrival{span: s, watch: number, changes: c}:
-			case <-ctx.Done():
-			}
+			f.send(ctx, arrival{span: s, watch: number, changes: c})
 		}
-		select {
-		case f.arrived <- arrival{span: s, watch: number, changes: last}:
-		case <-ctx.Done():
-		}
+		f.send(ctx, arrival{span: s, watch: number, changes: last})
 	})
+}
+
+// send hands what another goroutine found to the loop of Follow.
+func (f *follower) send(ctx context.Context, a arrival) {
+	select {
+	case f.arrived <- a:
+	case <-ctx.Done():
+	}
 }
 
 // handle handles what arrived; an error ends the following.
 func (f *follower) handle(ctx context.Context, a arrival) error {
-	if a.look != nil {
-		f.audit.receive(ctx, a.look)
+	if a.comparison != nil {
+		f.audit.receive(ctx, a.comparison)
 		return nil
 	}
 	if a.watch != a.span.watches {

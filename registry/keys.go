@@ -99,6 +99,14 @@ func Single(key string) Range { return Range{From: key} }
 // Everything is the range of all keys.
 func Everything() Range { return Range{From: "\x00", To: "\xff"} }
 
+// Name is what errors call a range.
+func (r Range) Name() string {
+	if r.To == "" {
+		return r.From
+	}
+	return fmt.Sprintf("%q to %q", r.From, r.To)
+}
+
 // Contains says whether key lies in r.
 func (r Range) Contains(key string) bool {
 	if r.To == "" {

@@ -7,9 +7,9 @@ import (
 	"github.com/clusterd/clusterd/registry/packedmap"
 )
 
-// newsMax is how many changes are gathered before they are packed: packing them
+// unpackedMax is how many changes are gathered before they are packed: packing them
 // together is less work.
-const newsMax = 4096
+const unpackedMax = 4096
 
 // span is a range that is followed, with what is needed to find changes that
 // were missed.
@@ -20,10 +20,10 @@ type span struct {
 	endWatch context.CancelFunc
 	compacts Backoff // used while watches find their history lost and deliver nothing
 
-	theirs func(Range) iter.Seq2[string, Revision] // what the caller knows; nil: it is kept here
-	ours   *packedmap.Map
-	news   []packedmap.Change // not in ours yet
-	told   int                // records of the first list
+	theirs   func(Range) iter.Seq2[string, Revision] // what the caller knows; nil: it is kept here
+	ours     *packedmap.Map
+	unpacked []packedmap.Change // not in ours yet
+	listed   int                // records of the first list
 }
 
 func newSpan(r Range, known func(Range) iter.Seq2[string, Revision]) *span {
@@ -50,7 +50,7 @@ func (s *span) known(r Range) iter.Seq2[string, Revision] {
 }
 
 func (s *span) addPart(p Part) {
-	s.told += len(p.Records)
+	s.listed += len(p.Records)
 	for _, rec := range p.Records {
 		s.note(Event{Record: rec})
 	}
@@ -67,15 +67,15 @@ func (s *span) note(e Event) {
 	if s.theirs != nil {
 		return
 	}
-	s.news = append(s.news, packedmap.Change{Entry: packedmap.Entry{Key: e.Key, Modified: int64(e.Modified)}, Delete: e.Deleted})
-	if len(s.news) >= newsMax {
+	s.unpacked = append(s.unpacked, packedmap.Change{Entry: packedmap.Entry{Key: e.Key, Modified: int64(e.Modified)}, Delete: e.Deleted})
+	if len(s.unpacked) >= unpackedMax {
 		s.pack()
 	}
 }
 
 func (s *span) pack() {
-	s.ours.Apply(s.news)
-	s.news = s.news[:0]
+	s.ours.Apply(s.unpacked)
+	s.unpacked = s.unpacked[:0]
 }
 
 // diff returns, as events, how a part differs from what is known of it.

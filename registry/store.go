@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -40,12 +41,7 @@ var (
 // Undone says whether a Commit that ended with err has certainly written nothing,
 // and never will: after any other error it may have, or still may.
 func Undone(err error) bool {
-	for _, sure := range []error{ErrGuard, ErrInvalid, ErrRefused, ErrFull} {
-		if errors.Is(err, sure) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]error{ErrGuard, ErrInvalid, ErrRefused, ErrFull}, func(sure error) bool { return errors.Is(err, sure) })
 }
 
 // Revision is a point in the registry's history; 0 is before everything.

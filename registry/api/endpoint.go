@@ -206,8 +206,8 @@ var (
 
 // tryNext says whether another endpoint may be asked after err.
 func tryNext(method string, err error) bool {
-	var p *Problem
-	if !errors.As(err, &p) {
+	p, ok := errors.AsType[*Problem](err)
+	if !ok {
 		return false
 	}
 	if errors.Is(err, errUnreached) || p.Status == http.StatusMisdirectedRequest {
@@ -345,12 +345,10 @@ func isRemoteAlert(err error) bool {
 
 // unwrapURL drops the method and address that net/http puts before an error.
 func unwrapURL(err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
-	var op *net.OpError
-	if errors.As(err, &op) && op.Err != nil {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Err != nil {
 		return op.Err
 	}
 	return err
@@ -432,10 +430,7 @@ func Dialer(wait time.Duration) *net.Dialer {
 			err := conn.Control(func(fd uintptr) {
 				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unacknowledgedMax/time.Millisecond))
 			})
-			if err == nil {
-				err = failed
-			}
-			return err
+			return cmp.Or(err, failed)
 		},
 	}
 }

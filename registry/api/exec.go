@@ -147,8 +147,7 @@ type frames struct {
 }
 
 func (f frames) Write(p []byte) (n int, err error) {
-	for n < len(p) {
-		part := p[n:min(n+FrameMax, len(p))]
+	for part := range slices.Chunk(p, FrameMax) {
 		if err := f.session.Send(f.kind, part); err != nil {
 			return n, err
 		}

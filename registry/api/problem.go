@@ -64,8 +64,7 @@ func ExitCode(err error) int {
 
 // ProblemOf is err as it is sent: a Problem as it is, the rest by its kind.
 func ProblemOf(err error) *Problem {
-	var p *Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*Problem](err); ok {
 		if p.Message == err.Error() {
 			return p
 		}
@@ -169,8 +168,7 @@ func (id ID) Errorf(format string, args ...any) error {
 
 // IDOf is the ID of an error, or that of its exit code.
 func IDOf(err error) ID {
-	var p *Problem
-	if errors.As(err, &p) && p.ID != "" {
+	if p, ok := errors.AsType[*Problem](err); ok && p.ID != "" {
 		return p.ID
 	}
 	all, exit := Kinds(), ExitCode(err)

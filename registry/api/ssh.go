@@ -61,11 +61,11 @@ type sshConn struct {
 
 // sshError is the message of an ssh that ended before there was an answer.
 type sshError struct {
-	said string
-	exit int
+	message string
+	exit    int
 }
 
-func (e *sshError) Error() string { return e.said }
+func (e *sshError) Error() string { return e.message }
 
 // dialSSH starts ssh. A failure to connect only shows at the first read.
 func dialSSH(args []string) (net.Conn, error) {
@@ -85,7 +85,7 @@ func dialSSH(args []string) (net.Conn, error) {
 	c.ssh.WaitDelay = sshDrainWait // with ControlPersist, a process that stays may keep stderr open
 	if err := c.ssh.Start(); err != nil {
 		conn.Close()
-		return nil, &sshError{said: err.Error()}
+		return nil, &sshError{message: err.Error()}
 	}
 	go func() {
 		defer close(c.over)
@@ -124,7 +124,7 @@ func (c *sshConn) readFirst(b []byte) (int, error) {
 		} else if err != nil {
 			return 0, err
 		} else if len(c.greeting) > greetingMax {
-			return 0, &sshError{said: "the remote shell prints too much output; make it print only in interactive sessions"}
+			return 0, &sshError{message: "the remote shell prints too much output; make it print only in interactive sessions"}
 		}
 	}
 	n := copy(b, c.greeting)
@@ -155,7 +155,7 @@ func (c *sshConn) why(err error) error {
 	if exit == 0 || said == "" {
 		return err
 	}
-	return &sshError{said: said, exit: exit}
+	return &sshError{message: said, exit: exit}
 }
 
 // Close ends ssh, too.
@@ -167,7 +167,7 @@ func (c *sshConn) Close() error {
 
 // explainSSH turns the message of ssh, or of the remote clusterctl, into an error.
 func explainSSH(name string, said *sshError) *Problem {
-	lines := strings.Split(said.said, "\n")
+	lines := strings.Split(said.message, "\n")
 	last := strings.TrimPrefix(strings.TrimSpace(lines[len(lines)-1]), "clusterctl: ")
 	p := &Problem{ID: NotReached, Exit: ExitNoAnswer, Message: fmt.Sprintf("connect to %s: %s", name, last), Err: errors.Join(errUnreached, said)}
 	switch {

@@ -9,11 +9,11 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// lastWords is called where etcd logs that it can't go on. It ends the process also where
+// fatalHook is called where etcd logs that it can't go on. It ends the process also where
 // etcd would panic: an HTTP server might recover from that, and leave half a member running.
-type lastWords func(why string)
+type fatalHook func(why string)
 
-func (tell lastWords) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
+func (tell fatalHook) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
 	why := e.Message
 	for _, f := range fields {
 		if err, ok := f.Interface.(error); ok {

@@ -34,7 +34,7 @@ func (s *Store) KeepAlive(ctx context.Context, id registry.LeaseID) (time.Durati
 		}
 		if c.Err() == nil && errors.Is(c.failed("", err), registry.ErrNoAnswer) {
 			c.attempts.last = err
-			pause(c, keepAlivePause)
+			registry.Sleep(c, keepAlivePause)
 			continue
 		}
 		return 0, c.failed(fmt.Sprintf("keep lease %x", int64(id)), err)

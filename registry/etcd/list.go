@@ -159,7 +159,7 @@ func (s *Store) readPart(ctx context.Context, r registry.Range, limit int64, at 
 	}
 	resp, err := s.conn.Client.Get(c, key, opts...)
 	if err != nil {
-		return nil, c.failed("list "+name(r), err)
+		return nil, c.failed("list "+r.Name(), err)
 	}
 	return resp, nil
 }

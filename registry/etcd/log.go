@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 
 	"go.uber.org/zap"
@@ -36,7 +37,7 @@ func (c *slogCore) Check(e zapcore.Entry, ce *zapcore.CheckedEntry) *zapcore.Che
 func (c *slogCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	level := slog.LevelInfo
 	switch {
-	case e.Level <= zapcore.DebugLevel, young(e.Message):
+	case e.Level <= zapcore.DebugLevel, isStartupWarning(e.Message):
 		level = slog.LevelDebug
 	case e.Level == zapcore.WarnLevel:
 		level = slog.LevelWarn
@@ -48,24 +49,18 @@ func (c *slogCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 		f.AddTo(all)
 	}
 	attrs := make([]slog.Attr, 0, len(all.Fields))
-	for key, value := range all.Fields {
-		attrs = append(attrs, slog.Any(key, value))
+	for _, key := range slices.Sorted(maps.Keys(all.Fields)) {
+		attrs = append(attrs, slog.Any(key, all.Fields[key]))
 	}
-	slices.SortFunc(attrs, func(a, b slog.Attr) int {
-		if a.Key < b.Key {
-			return -1
-		}
-		return 1
-	})
 	c.log.LogAttrs(context.Background(), level, "etcd: "+e.Message, attrs...)
 	return nil
 }
 
 func (c *slogCore) Sync() error { return nil }
 
-// young says whether etcd warns about something that every new cluster goes through: a
+// isStartupWarning says whether etcd warns about something that every new cluster goes through: a
 // member that is added is asked for again until those before it have met.
-func young(message string) bool {
+func isStartupWarning(message string) bool {
 	switch message {
 	case "rejecting member add request; local member has not been connected to majority peers, reconfigure breaks active quorum",
 		"Failed to detect schema version", "failed to update storage version":

@@ -183,7 +183,7 @@ func (c MemberConfig) embedded() (*embed.Config, error) {
 	config.EnableGRPCGateway = false
 	log := quietZap(c.Log)
 	if c.Dying != nil {
-		log = log.WithOptions(zap.WithPanicHook(lastWords(c.Dying)), zap.WithFatalHook(lastWords(c.Dying)))
+		log = log.WithOptions(zap.WithPanicHook(fatalHook(c.Dying)), zap.WithFatalHook(fatalHook(c.Dying)))
 	}
 	config.ZapLoggerBuilder = embed.NewZapLoggerBuilder(log)
 	return config, nil

@@ -50,28 +50,19 @@ func (m *Membership) Run(ctx context.Context) error {
 	refused := refusals{log: m.Log}
 	for ctx.Err() == nil {
 		changed := mirror.Changed()
-		again := time.Duration(0)
+		var due <-chan time.Time
 		if mirror.Revision() > 0 {
-			again = m.pass(ctx, mirror.View(), &refused)
+			if again := m.pass(ctx, mirror.View(), &refused); again > 0 {
+				due = time.After(again)
+			}
 		}
-		wait(ctx, changed, again)
+		select {
+		case <-changed:
+		case <-due:
+		case <-ctx.Done():
+		}
 	}
 	return <-ended
-}
-
-// wait returns at a change, at ctx's end, or, if it isn't 0, after some time.
-func wait(ctx context.Context, changed <-chan struct{}, after time.Duration) {
-	var due <-chan time.Time
-	if after > 0 {
-		t := time.NewTimer(after)
-		defer t.Stop()
-		due = t.C
-	}
-	select {
-	case <-changed:
-	case <-due:
-	case <-ctx.Done():
-	}
 }
 
 // pass takes at most one step and says when to look again without a change; 0
@@ -94,7 +85,7 @@ func (m *Membership) pass(ctx context.Context, view registry.View, refused *refu
 	}
 	refused.done()
 	m.Log.Info("etcd membership changed", "step", step.String(), "reason", why)
-	m.tell(state, step, why)
+	m.logEvent(state, step, why)
 	if step.Kind == membership.RemoveMember && slices.ContainsFunc(state.Machines, func(c membership.Candidate) bool { return c.Lost == step.ID }) {
 		before := m.losses[step.Machine]
 		m.losses[step.Machine] = append(before[max(len(before)-1, 0):], time.Now())
@@ -171,8 +162,8 @@ func (m *Membership) state(ctx context.Context, view registry.View) (membership.
 	return s, nil
 }
 
-// tell makes an event of a step that changes who the control machines are.
-func (m *Membership) tell(s membership.State, step membership.Step, why string) {
+// logEvent makes an event of a step that changes who the control machines are.
+func (m *Membership) logEvent(s membership.State, step membership.Step, why string) {
 	state := map[membership.StepKind]string{
 		membership.AddLearner:   "becomes a control machine: " + why,
 		membership.Promote:      "is a control machine",
@@ -188,7 +179,7 @@ func (m *Membership) tell(s membership.State, step membership.Step, why string) 
 type refusals struct {
 	log     *slog.Logger
 	since   time.Time
-	told    bool
+	warned  bool
 	waiting string
 }
 
@@ -201,8 +192,8 @@ func (r *refusals) note(what string, err error) time.Duration {
 	if usual && time.Since(r.since) < memberPatience {
 		return memberRetry
 	}
-	if !r.told {
-		r.told = true
+	if !r.warned {
+		r.warned = true
 		r.log.Warn("etcd membership waits", "step", what, "error", err)
 	}
 	return memberRetryLater

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -36,12 +37,10 @@ func limitSilence(done <-chan struct{}, isPeer func(local, remote netip.AddrPort
 				endWhenSilent(fd)
 			}
 		})
-		again := time.NewTimer(max(silenceCheck, silenceShare*time.Since(begun)))
 		select {
 		case <-done:
-			again.Stop()
 			return
-		case <-again.C:
+		case <-time.After(max(silenceCheck, silenceShare*time.Since(begun))):
 		}
 	}
 }
@@ -102,10 +101,8 @@ func (m *Member) isPeer(local, remote netip.AddrPort) bool {
 		return true
 	}
 	for _, member := range m.etcd.Server.Cluster().Members() {
-		for _, text := range member.PeerURLs {
-			if peerAddress(text) == remote {
-				return true
-			}
+		if slices.ContainsFunc(member.PeerURLs, func(text string) bool { return peerAddress(text) == remote }) {
+			return true
 		}
 	}
 	return false

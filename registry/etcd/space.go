@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -133,11 +134,7 @@ func (k *Keeper) Space() Space {
 
 // Run does the Keeper's work until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
-	every := k.Every
-	if every == 0 {
-		every = spaceEvery
-	}
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(cmp.Or(k.Every, spaceEvery))
 	defer tick.Stop()
 	failed := ""
 	for ctx.Err() == nil {
@@ -260,7 +257,7 @@ func (c *Connection) space(ctx context.Context) (Space, error) {
 			continue
 		}
 		seen = true
-		if one := (Space{status.DbSize, status.DbSizeInUse, status.DbSizeQuota, saysFull(status.Errors), true}); one.percent() >= most.percent() {
+		if one := (Space{status.DbSize, status.DbSizeInUse, status.DbSizeQuota, hasSpaceAlarm(status.Errors), true}); one.percent() >= most.percent() {
 			one.Full = one.Full || most.Full
 			most = one
 		}
@@ -281,9 +278,9 @@ func (c *Connection) full() (bool, error) {
 	ctx, cancel := context.WithTimeout(c.Client.Ctx(), time.Second)
 	defer cancel()
 	status, err := etcdserverpb.NewMaintenanceClient(conn).Status(ctx, &etcdserverpb.StatusRequest{})
-	return saysFull(status.GetErrors()), err
+	return hasSpaceAlarm(status.GetErrors()), err
 }
 
-func saysFull(alarms []string) bool {
+func hasSpaceAlarm(alarms []string) bool {
 	return slices.ContainsFunc(alarms, func(alarm string) bool { return strings.Contains(alarm, etcdserverpb.AlarmType_NOSPACE.String()) })
 }

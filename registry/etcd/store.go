@@ -54,7 +54,7 @@ func (s *Store) Range(ctx context.Context, r registry.Range) (registry.Snapshot,
 	c := s.begin(ctx)
 	defer c.cancel()
 	if ended := ctx.Err(); ended != nil {
-		return registry.Snapshot{}, c.failed("read "+name(r), ended)
+		return registry.Snapshot{}, c.failed("read "+r.Name(), ended)
 	}
 	key, end := s.bounds(r)
 	var opts []clientv3.OpOption
@@ -63,7 +63,7 @@ func (s *Store) Range(ctx context.Context, r registry.Range) (registry.Snapshot,
 	}
 	resp, err := s.conn.Client.Get(c, key, opts...)
 	if err != nil {
-		return registry.Snapshot{}, c.failed("read "+name(r), err)
+		return registry.Snapshot{}, c.failed("read "+r.Name(), err)
 	}
 	snapshot := registry.Snapshot{Revision: registry.Revision(resp.Header.Revision)}
 	for _, kv := range resp.Kvs {
@@ -293,22 +293,6 @@ func classify(err error) error {
 	return registry.ErrNoAnswer
 }
 
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
-
-func name(r registry.Range) string {
-	if r.To == "" {
-		return r.From
-	}
-	return fmt.Sprintf("%q to %q", r.From, r.To)
-}
-
 // subject names what a transaction writes, short enough for a log line.
 func subject(ops []registry.Op) string {
 	if len(ops) == 0 {
@@ -316,7 +300,7 @@ func subject(ops []registry.Op) string {
 	}
 	first := ops[0].Key
 	if first == "" {
-		first = name(ops[0].Delete)
+		first = ops[0].Delete.Name()
 	}
 	if len(ops) == 1 {
 		return first

@@ -24,7 +24,7 @@ const (
 // from where it was. If it gives up a watch anyway, as when the member it talks to has
 // no leader, a new watch continues from the last revision that was delivered.
 func (s *Store) Watch(ctx context.Context, r registry.Range, after registry.Revision) <-chan registry.Changes {
-	w := &watch{store: s, span: r, told: after, out: make(chan registry.Changes)}
+	w := &watch{store: s, span: r, delivered: after, out: make(chan registry.Changes)}
 	go w.run(ctx)
 	return w.out
 }
@@ -42,31 +42,31 @@ func (s *Store) Progress(ctx context.Context) error {
 }
 
 type watch struct {
-	store   *Store
-	span    registry.Range
-	told    registry.Revision
-	out     chan registry.Changes
-	refused int // logins in a row
+	store     *Store
+	span      registry.Range
+	delivered registry.Revision
+	out       chan registry.Changes
+	refused   int // logins in a row
 }
 
 func (w *watch) run(ctx context.Context) {
 	defer close(w.out)
 	wait := watchPauseFirst
 	for ctx.Err() == nil {
-		before := w.told
+		before := w.delivered
 		err := w.once(ctx)
 		if err != nil {
-			w.deliver(ctx, registry.Changes{Revision: w.told, Err: fmt.Errorf("watch %s: %w", name(w.span), err)})
+			w.deliver(ctx, registry.Changes{Revision: w.delivered, Err: fmt.Errorf("watch %s: %w", w.span.Name(), err)})
 			return
 		}
-		if w.told != before {
+		if w.delivered != before {
 			wait = watchPauseFirst
 		}
-		pause(ctx, wait)
+		registry.Sleep(ctx, wait)
 		wait = min(wait*2, watchPauseLast)
 	}
 	select {
-	case w.out <- registry.Changes{Revision: w.told, Err: fmt.Errorf("watch %s: %w", name(w.span), ctx.Err())}:
+	case w.out <- registry.Changes{Revision: w.delivered, Err: fmt.Errorf("watch %s: %w", w.span.Name(), ctx.Err())}:
 	default:
 	}
 }
@@ -81,7 +81,7 @@ func (w *watch) once(ctx context.Context) error {
 	// Not in fragments: etcd measures all that is left again for each event of a large
 	// response, which takes minutes for a client that has to catch up with 1,000
 	// transactions.
-	opts := []clientv3.OpOption{clientv3.WithRev(int64(w.told) + 1)}
+	opts := []clientv3.OpOption{clientv3.WithRev(int64(w.delivered) + 1)}
 	if end != "" {
 		opts = append(opts, clientv3.WithRange(end))
 	}
@@ -114,7 +114,7 @@ func (w *watch) once(ctx context.Context) error {
 		if !w.deliver(ctx, changes) {
 			return nil
 		}
-		w.told = changes.Revision
+		w.delivered = changes.Revision
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (w *watch) once(ctx context.Context) error {
 func (w *watch) changes(resp clientv3.WatchResponse) (c registry.Changes, news bool) {
 	if len(resp.Events) == 0 {
 		c.Revision = registry.Revision(resp.Header.GetRevision())
-		return c, resp.IsProgressNotify() && c.Revision >= w.told
+		return c, resp.IsProgressNotify() && c.Revision >= w.delivered
 	}
 	c.Events = make([]registry.Event, len(resp.Events))
 	for i, e := range resp.Events {

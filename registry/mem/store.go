@@ -70,8 +70,8 @@ func New(o Options) *Store {
 func (s *Store) Range(ctx context.Context, r registry.Range) (registry.Snapshot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.answers(ctx); err != nil {
-		return registry.Snapshot{}, fmt.Errorf("read %s: %w", name(r), err)
+	if err := s.checkAvailable(ctx); err != nil {
+		return registry.Snapshot{}, fmt.Errorf("read %s: %w", r.Name(), err)
 	}
 	snapshot := registry.Snapshot{Revision: s.revision}
 	s.ascend(r, func(rec registry.Record) {
@@ -89,13 +89,13 @@ const partRecords = 100
 // here: any revision but the present one is registry.ErrCompacted.
 func (s *Store) List(ctx context.Context, r registry.Range, how registry.Listing, each func(registry.Part)) error {
 	s.mu.Lock()
-	err := s.answers(ctx)
+	err := s.checkAvailable(ctx)
 	if err == nil && how.At != 0 && how.At != s.revision {
 		err = registry.ErrCompacted
 	}
 	if err != nil {
 		s.mu.Unlock()
-		return fmt.Errorf("list %s: %w", name(r), err)
+		return fmt.Errorf("list %s: %w", r.Name(), err)
 	}
 	part := registry.Part{Range: r, Revision: s.revision}
 	moment := &Store{records: s.records.Clone()}
@@ -127,7 +127,7 @@ func (s *Store) Commit(ctx context.Context, guards []registry.Guard, ops []regis
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.answers(ctx); err != nil {
+	if err := s.checkAvailable(ctx); err != nil {
 		return 0, fmt.Errorf("write: %w", err)
 	}
 	for _, g := range guards {
@@ -179,7 +179,7 @@ func (s *Store) Heal() {
 
 var errCut = fmt.Errorf("store was cut off: %w", registry.ErrNoAnswer)
 
-func (s *Store) answers(ctx context.Context) error {
+func (s *Store) checkAvailable(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -226,8 +226,8 @@ func (s *Store) apply(ops []registry.Op) {
 		return
 	}
 	for w := range s.watches {
-		if w.told == s.revision && !concerns(w.span, events) {
-			w.told = next // a change doesn't wake watches that it doesn't affect
+		if w.delivered == s.revision && !concerns(w.span, events) {
+			w.delivered = next // a change doesn't wake watches that it doesn't affect
 			continue
 		}
 		w.wake()
@@ -281,17 +281,10 @@ func (s *Store) forget(upTo registry.Revision) {
 	}
 	s.history = s.history[first:]
 	for w := range s.watches {
-		if w.told < s.lost {
+		if w.delivered < s.lost {
 			w.wake()
 		}
 	}
-}
-
-func name(r registry.Range) string {
-	if r.To == "" {
-		return r.From
-	}
-	return fmt.Sprintf("%q to %q", r.From, r.To)
 }
 
 // lease is what Grant made.
@@ -338,7 +331,7 @@ func (s *Store) end(l *lease) {
 func (s *Store) Grant(ctx context.Context, id registry.LeaseID, ttl time.Duration) (registry.LeaseID, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.answers(ctx); err != nil {
+	if err := s.checkAvailable(ctx); err != nil {
 		return 0, fmt.Errorf("make a lease: %w", err)
 	}
 	if ttl <= 0 || id < 0 {
@@ -385,7 +378,7 @@ func (s *Store) Revoke(ctx context.Context, id registry.LeaseID) error {
 }
 
 func (s *Store) lease(ctx context.Context, id registry.LeaseID) (*lease, error) {
-	if err := s.answers(ctx); err != nil {
+	if err := s.checkAvailable(ctx); err != nil {
 		return nil, err
 	}
 	if l := s.leases[id]; l != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/clusterd/clusterd/registry"
@@ -11,17 +12,17 @@ import (
 
 // watch is one caller's view of the history, as far as it was delivered.
 type watch struct {
-	store    *Store
-	span     registry.Range
-	told     registry.Revision
-	progress bool // a Changes without events is due
-	woken    chan struct{}
-	out      chan registry.Changes
+	store     *Store
+	span      registry.Range
+	delivered registry.Revision
+	progress  bool // a Changes without events is due
+	woken     chan struct{}
+	out       chan registry.Changes
 }
 
 // Watch implements registry.Watcher.
 func (s *Store) Watch(ctx context.Context, r registry.Range, after registry.Revision) <-chan registry.Changes {
-	w := &watch{store: s, span: r, told: after, woken: make(chan struct{}, 1), out: make(chan registry.Changes)}
+	w := &watch{store: s, span: r, delivered: after, woken: make(chan struct{}, 1), out: make(chan registry.Changes)}
 	s.mu.Lock()
 	s.watches[w] = struct{}{}
 	s.mu.Unlock()
@@ -34,7 +35,7 @@ func (s *Store) Watch(ctx context.Context, r registry.Range, after registry.Revi
 func (s *Store) Progress(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.answers(ctx); err != nil {
+	if err := s.checkAvailable(ctx); err != nil {
 		return fmt.Errorf("ask for progress: %w", err)
 	}
 	for w := range s.watches {
@@ -84,9 +85,9 @@ func (w *watch) run(ctx context.Context) {
 // end delivers the last Changes, unless the caller is gone.
 func (w *watch) end(ctx context.Context, err error) {
 	w.store.mu.Lock()
-	told := w.told
+	told := w.delivered
 	w.store.mu.Unlock()
-	last := registry.Changes{Revision: told, Err: fmt.Errorf("watch %s: %w", name(w.span), err)}
+	last := registry.Changes{Revision: told, Err: fmt.Errorf("watch %s: %w", w.span.Name(), err)}
 	if ctx.Err() == nil {
 		select {
 		case w.out <- last:
@@ -114,17 +115,17 @@ func (w *watch) next() (registry.Changes, bool) {
 	if s.cut {
 		return registry.Changes{}, false
 	}
-	if w.told < s.lost {
+	if w.delivered < s.lost {
 		return registry.Changes{Err: registry.ErrCompacted}, true
 	}
-	from := sort.Search(len(s.history), func(i int) bool { return s.history[i].revision > w.told })
+	from := sort.Search(len(s.history), func(i int) bool { return s.history[i].revision > w.delivered })
 	for _, past := range s.history[from:] {
-		w.told = past.revision
+		w.delivered = past.revision
 		if events := within(w.span, past.events); len(events) > 0 {
 			return registry.Changes{Events: events, Revision: past.revision}, true
 		}
 	}
-	if w.progress && w.told <= s.revision {
+	if w.progress && w.delivered <= s.revision {
 		w.progress = false
 		return registry.Changes{Revision: s.revision}, true
 	}
@@ -132,12 +133,7 @@ func (w *watch) next() (registry.Changes, bool) {
 }
 
 func concerns(span registry.Range, events []registry.Event) bool {
-	for _, e := range events {
-		if span.Contains(e.Key) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(events, func(e registry.Event) bool { return span.Contains(e.Key) })
 }
 
 func within(span registry.Range, all []registry.Event) []registry.Event {

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -33,10 +34,7 @@ func Obstacle(s State, machine registry.MachineID, choice registry.Choice) strin
 		case RemoveMember:
 			s.Members = slices.DeleteFunc(s.Members, func(e Member) bool { return e.Machine == step.Machine })
 		default:
-			if why == "" {
-				why = "the choice would change nothing"
-			}
-			return why
+			return cmp.Or(why, "the choice would change nothing")
 		}
 	}
 	return "the control machines are being changed; try again in a while"

@@ -40,12 +40,8 @@ func NewAuthority(cluster, purpose string, now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make authority: %w", err)
 	}
-	serial, err := newSerial()
-	if err != nil {
-		return nil, err
-	}
 	template := &x509.Certificate{
-		SerialNumber:          serial,
+		SerialNumber:          newSerial(),
 		Subject:               pkix.Name{Organization: []string{cluster}, CommonName: "clusterd " + purpose + " authority"},
 		NotBefore:             time.Unix(0, 0), // nothing renews it, so a clock that is ahead must not matter
 		NotAfter:              now.Add(authorityValidity),
@@ -109,12 +105,8 @@ func (a *Authority) IssueUntil(key crypto.PublicKey, id Identity, hosts []string
 	if err := id.Check(); err != nil {
 		return nil, fmt.Errorf("issue certificate: %w", err)
 	}
-	serial, err := newSerial()
-	if err != nil {
-		return nil, err
-	}
 	template := &x509.Certificate{
-		SerialNumber:          serial,
+		SerialNumber:          newSerial(),
 		Subject:               pkix.Name{Organization: []string{id.Cluster}, OrganizationalUnit: []string{string(id.Role)}, CommonName: id.Name},
 		NotBefore:             now.Add(-backdate),
 		NotAfter:              end,
@@ -240,12 +232,8 @@ func ParseCSR(csrPEM []byte) (*ecdsa.PublicKey, error) {
 // SelfSigned makes a certificate for key that nobody vouches for, with which a
 // machine that wants to join shows the key it will use.
 func SelfSigned(key *ecdsa.PrivateKey, now time.Time) (*x509.Certificate, error) {
-	serial, err := newSerial()
-	if err != nil {
-		return nil, err
-	}
 	template := &x509.Certificate{
-		SerialNumber: serial,
+		SerialNumber: newSerial(),
 		Subject:      pkix.Name{CommonName: "wants to join"},
 		NotBefore:    now.Add(-backdate),
 		NotAfter:     now.Add(24 * time.Hour),
@@ -311,18 +299,13 @@ func ParseKey(keyPEM []byte) (*ecdsa.PrivateKey, error) {
 }
 
 // NewGossipKey makes the 32 bytes that gossip is encrypted with.
-func NewGossipKey() ([]byte, error) {
+func NewGossipKey() []byte {
 	key := make([]byte, 32)
-	if _, err := rand.Read(key); err != nil {
-		return nil, fmt.Errorf("make gossip key: %w", err)
-	}
-	return key, nil
+	rand.Read(key)
+	return key
 }
 
-func newSerial() (*big.Int, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, fmt.Errorf("make serial number: %w", err)
-	}
-	return serial, nil
+func newSerial() *big.Int {
+	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // rand.Reader never fails
+	return serial
 }

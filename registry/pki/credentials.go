@@ -120,7 +120,7 @@ func validity(cert *x509.Certificate, now time.Time) error {
 // ServerTLS is the configuration of a listener that takes only clients with a
 // certificate of this cluster in one of the roles; with no roles named, any.
 func (c *Credentials) ServerTLS(roles ...Role) *tls.Config {
-	config := c.serverTLS()
+	config := c.OpenServerTLS()
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		return c.verifyRole(state, roles)
 	}
@@ -131,9 +131,7 @@ func (c *Credentials) ServerTLS(roles ...Role) *tls.Config {
 // shows a certificate, so that a machine that isn't in the cluster yet can
 // join. The handshake refuses a client without one. The server decides
 // everything else, with Verify.
-func (c *Credentials) OpenServerTLS() *tls.Config { return c.serverTLS() }
-
-func (c *Credentials) serverTLS() *tls.Config {
+func (c *Credentials) OpenServerTLS() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		ClientAuth: tls.RequireAnyClientCert,

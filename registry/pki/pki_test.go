@@ -224,10 +224,7 @@ func TestReplaceServesTheNewCertificate(t *testing.T) {
 }
 
 func TestToken(t *testing.T) {
-	secret, err := NewSecret()
-	if err != nil {
-		t.Fatal(err)
-	}
+	secret := NewSecret()
 	pin := Pin(newAuthority(t, cluster).Certificate)
 	text, err := FormatToken(Token{Endpoints: []string{"10.0.0.1:7421", "[fd00::1]:7421", "m3.example:7421"}, Pin: pin, Secret: secret})
 	if err != nil {

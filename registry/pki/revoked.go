@@ -24,17 +24,8 @@ type revokedFile struct {
 	Revoked Revoked `json:"revoked"`
 }
 
-// ReadRevoked reads what WriteRevoked kept for this cluster, if anything.
-func (d Dir) ReadRevoked(cluster string) (Revoked, error) {
-	return d.readRevoked(RevokedNames, cluster)
-}
-
-// ReadRemoved reads what WriteRemoved kept for this cluster, if anything.
-func (d Dir) ReadRemoved(cluster string) (Revoked, error) {
-	return d.readRevoked(RemovedMachines, cluster)
-}
-
-func (d Dir) readRevoked(name, cluster string) (Revoked, error) {
+// ReadRevoked reads what WriteRevoked kept for this cluster in a file, if anything.
+func (d Dir) ReadRevoked(name, cluster string) (Revoked, error) {
 	text, err := d.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -52,17 +43,9 @@ func (d Dir) readRevoked(name, cluster string) (Revoked, error) {
 	return kept.Revoked, nil
 }
 
-// WriteRevoked keeps what is known, for a start at which the registry doesn't answer.
-func (d Dir) WriteRevoked(cluster string, revoked Revoked) error {
-	return d.writeRevoked(RevokedNames, cluster, revoked)
-}
-
-// WriteRemoved is WriteRevoked for the machines that were removed, by id.
-func (d Dir) WriteRemoved(cluster string, removed Revoked) error {
-	return d.writeRevoked(RemovedMachines, cluster, removed)
-}
-
-func (d Dir) writeRevoked(name, cluster string, revoked Revoked) error {
+// WriteRevoked keeps what is known in RevokedNames or RemovedMachines, for a start at which the
+// registry doesn't answer.
+func (d Dir) WriteRevoked(name, cluster string, revoked Revoked) error {
 	text, err := json.Marshal(revokedFile{Cluster: cluster, Revoked: revoked})
 	if err != nil {
 		return fmt.Errorf("write credentials: %w", err)

@@ -32,12 +32,10 @@ const (
 )
 
 // NewSecret makes the secret of a token.
-func NewSecret() (string, error) {
+func NewSecret() string {
 	secret := make([]byte, secretBytes)
-	if _, err := rand.Read(secret); err != nil {
-		return "", fmt.Errorf("make token: %w", err)
-	}
-	return base64.RawURLEncoding.EncodeToString(secret), nil
+	rand.Read(secret)
+	return base64.RawURLEncoding.EncodeToString(secret)
 }
 
 // SecretHash is what the registry knows of a secret.

@@ -94,18 +94,15 @@ func unixCaller(conn net.Conn, socket socketFile) route.Caller {
 	}
 	var cred *unix.Ucred
 	var groups []uint32
-	var credErr, groupsErr error
+	var credErr error
 	if err := raw.Control(func(fd uintptr) {
 		cred, credErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-		groups, groupsErr = peerGroups(int(fd))
+		groups, _ = peerGroups(int(fd)) // nil on an old kernel: the first group counts
 	}); err != nil {
 		return route.Caller{Local: true, Err: err}
 	}
 	if credErr != nil {
 		return route.Caller{Local: true, Err: fmt.Errorf("read the caller's credentials: %w", credErr)}
-	}
-	if groupsErr != nil {
-		groups = nil // an old kernel: the first group counts
 	}
 	return localCaller(cred.Uid, append(groups, cred.Gid), socket)
 }

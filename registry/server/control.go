@@ -133,8 +133,7 @@ func (c *Control) noteMissing(view registry.View, now time.Time) {
 	defer c.mu.Unlock()
 	before := c.absences
 	c.absences = map[registry.MachineID]absence{}
-	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
-		m := registry.MachineID(rec.Key[len(registry.MachinesPrefix):])
+	for m := range registry.Under[registry.MachineID](view, registry.MachinesPrefix) {
 		s := before[m]
 		away, _ := view.Get(registry.AwayKey(m))
 		s.noteAway(away.Modified, now, !c.scanned)

@@ -47,10 +47,10 @@ func (s *Server) loadRevoked() error {
 	if s.Keep.Path == "" {
 		return nil
 	}
-	kept, err := s.Keep.ReadRevoked(s.Cluster)
+	kept, err := s.Keep.ReadRevoked(pki.RevokedNames, s.Cluster)
 	maps.Copy(s.rights.revoked, kept)
 	if err == nil {
-		s.rights.removed, err = s.Keep.ReadRemoved(s.Cluster)
+		s.rights.removed, err = s.Keep.ReadRevoked(pki.RemovedMachines, s.Cluster)
 	}
 	return err
 }
@@ -166,7 +166,7 @@ func (s *Server) learnRevoked(known pki.Revoked) {
 	if s.Keep.Path == "" {
 		return
 	}
-	if err := s.Keep.WriteRevoked(s.Cluster, g.revoked); err != nil {
+	if err := s.Keep.WriteRevoked(pki.RevokedNames, s.Cluster, g.revoked); err != nil {
 		s.Log.Warn("the list of revoked certificates was not saved; after a restart without the registry they are valid again", "error", err)
 	}
 }
@@ -293,7 +293,7 @@ func (s *Server) learnRemoved(view registry.View) {
 	s.rights.mu.Lock()
 	defer s.rights.mu.Unlock()
 	if !maps.EqualFunc(removed, s.rights.removed, time.Time.Equal) && s.Keep.Path != "" {
-		if err := s.Keep.WriteRemoved(s.Cluster, removed); err != nil {
+		if err := s.Keep.WriteRevoked(pki.RemovedMachines, s.Cluster, removed); err != nil {
 			s.Log.Warn("the list of removed machines was not saved; after a restart without the registry they are not refused", "error", err)
 		}
 	}

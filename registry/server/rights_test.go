@@ -150,11 +150,11 @@ func TestRevocationsOutliveTheRegistry(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := newRig(t)
-	kept, err := keep.ReadRevoked(testCluster)
+	kept, err := keep.ReadRevoked(pki.RevokedNames, testCluster)
 	if err != nil || !kept.Has("vera", credentials.Certificate()) {
 		t.Fatalf("kept: %v, %v", kept, err)
 	}
-	if foreign, err := keep.ReadRevoked("another"); err != nil || len(foreign) > 0 {
+	if foreign, err := keep.ReadRevoked(pki.RevokedNames, "another"); err != nil || len(foreign) > 0 {
 		t.Errorf("in another cluster: %v, %v", foreign, err)
 	}
 	other.server.learnRevoked(kept)

@@ -91,14 +91,11 @@ func (p *Snapshot) machineUnits(r *http.Request) (any, error) {
 
 // unitsOn are the units assigned to a machine, or running there, by name.
 func (p *Snapshot) unitsOn(m registry.MachineID) []api.Unit {
-	var names []unit.Name
-	seen := map[unit.Name]bool{}
-	for _, prefix := range []string{registry.AssignmentsOf(m), registry.ObservedOf(m)} {
-		for rec := range p.View.Range(registry.Prefix(prefix)) {
-			if name := unit.Name(strings.TrimPrefix(rec.Key, prefix)); !seen[name] {
-				seen[name] = true
-				names = append(names, name)
-			}
+	names := p.On(m)
+	assigned := names // sorted
+	for name := range registry.Under[unit.Name](p.View, registry.ObservedOf(m)) {
+		if _, found := slices.BinarySearch(assigned, name); !found {
+			names = append(names, name)
 		}
 	}
 	units := []api.Unit{}
@@ -117,21 +114,16 @@ func (p *Snapshot) listVolumes(*http.Request) (any, error) {
 func (p *Snapshot) listSecrets(*http.Request) (any, error) {
 	users := p.SecretUsers()
 	list := api.Secrets{Secrets: []api.Secret{}, Stale: p.Stale, Notice: p.Notice}
-	for rec := range p.View.Range(registry.Prefix(registry.SecretsPrefix)) {
-		name := strings.TrimPrefix(rec.Key, registry.SecretsPrefix)
+	for name, rec := range registry.Under[string](p.View, registry.SecretsPrefix) {
 		if strings.Contains(name, "/") {
 			continue // the secret's value
 		}
-		one := api.Secret{Name: name, Units: users[name]}
-		if one.Units == nil {
-			one.Units = []unit.Name{}
-		}
+		one := api.Secret{Name: name, Units: append([]unit.Name{}, users[name]...)}
 		if r, err := registry.Decode[registry.Secret](rec); err == nil {
 			one.Revision, one.Changed, one.Who = r.GetRevision(), time.UnixMilli(r.GetChangedUnixMs()), r.GetWho()
 		}
 		list.Secrets = append(list.Secrets, one)
 	}
-	slices.SortFunc(list.Secrets, func(a, b api.Secret) int { return strings.Compare(a.Name, b.Name) })
 	return list, nil
 }
 

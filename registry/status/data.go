@@ -41,8 +41,7 @@ func (p *Snapshot) DataProblems() []api.DataProblem { return p.dataProblems(anyN
 
 func (p *Snapshot) dataProblems(wanted func(name string) bool) []api.DataProblem {
 	var losses []datacheck.Loss
-	for rec := range p.View.Range(registry.Prefix(registry.LossesPrefix)) {
-		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.LossesPrefix))
+	for m := range registry.Under[registry.MachineID](p.View, registry.LossesPrefix) {
 		for _, v := range p.loss(m).Volumes {
 			if !wanted(v.Name) {
 				continue
@@ -112,8 +111,7 @@ func (p *Snapshot) settings(m registry.MachineID) *registry.Settings {
 // that they name.
 func (p *Snapshot) dataNamedOn(m registry.MachineID) map[string][]unit.Name {
 	named := map[string][]unit.Name{}
-	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsOf(m))) {
-		name := unit.Name(strings.TrimPrefix(rec.Key, registry.AssignmentsOf(m)))
+	for name, rec := range registry.Under[unit.Name](p.View, registry.AssignmentsOf(m)) {
 		if a, err := registry.Decode[registry.Assignment](rec); err == nil && a.Target != registry.Target_GONE {
 			for volume := range p.needs(name) {
 				named[volume] = append(named[volume], name)
@@ -208,12 +206,7 @@ func (p *Snapshot) PlanLoss(m registry.MachineID) ([]registry.Guard, []registry.
 		}
 	}
 	next.Volumes = next.Volumes[:min(len(next.Volumes), LossesMax)]
-	return []registry.Guard{p.guard(registry.LossKey(m))}, []registry.Op{{Key: registry.LossKey(m), Value: registry.Encode(next)}}
-}
-
-func (p *Snapshot) guard(key string) registry.Guard {
-	rec, _ := p.View.Get(key)
-	return registry.Guard{Key: key, Modified: rec.Modified}
+	return []registry.Guard{p.View.Unchanged(registry.LossKey(m))}, []registry.Op{{Key: registry.LossKey(m), Value: registry.Encode(next)}}
 }
 
 // PlanAcknowledgement returns the transaction that acknowledges one problem.
@@ -225,7 +218,7 @@ func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (guards []regist
 		if len(next.Volumes) == 0 {
 			op = registry.Op{Delete: registry.Single(key)}
 		}
-		return []registry.Guard{p.guard(key)}, []registry.Op{op}, nil
+		return []registry.Guard{p.View.Unchanged(key)}, []registry.Op{op}, nil
 	}
 	for _, on := range problem.On {
 		key, next := registry.SettingsKey(on.Machine), &registry.Settings{}
@@ -244,7 +237,7 @@ func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (guards []regist
 		}
 		if !maps.Equal(acknowledged, next.Acknowledged) && len(ops) < registry.OpsMin {
 			next.Acknowledged = acknowledged
-			guards, ops = append(guards, p.guard(key)), append(ops, registry.Op{Key: key, Value: registry.Encode(next)})
+			guards, ops = append(guards, p.View.Unchanged(key)), append(ops, registry.Op{Key: key, Value: registry.Encode(next)})
 		}
 	}
 	return guards, ops, nil

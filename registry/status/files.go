@@ -47,10 +47,7 @@ func NewFiles() *Files { return &Files{known: map[fileOf]About{}} }
 func (c *Files) alike(view registry.View, a, b unit.Hash) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.same.Same(a, b, func(h unit.Hash) []byte {
-		rec, _ := view.Get(registry.FileKey(h))
-		return rec.Value
-	})
+	return c.same.Same(a, b, view.File)
 }
 
 // About is what the file says of the unit.

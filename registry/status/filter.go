@@ -29,7 +29,7 @@ func newFilter(globs []string) filter {
 	return f
 }
 
-func (f filter) takes(name unit.Name) bool {
+func (f filter) matches(name unit.Name) bool {
 	if len(f.names) == 0 || f.names[name] {
 		return true
 	}
@@ -39,9 +39,9 @@ func (f filter) takes(name unit.Name) bool {
 	})
 }
 
-// begin returns the prefixes of the names that a filter matches. None is a prefix
+// prefixes returns the prefixes of the names that a filter matches. None is a prefix
 // of another; "" stands for all names.
-func (f filter) begin() []string {
+func (f filter) prefixes() []string {
 	if len(f.names) == 0 {
 		return []string{""}
 	}
@@ -63,6 +63,6 @@ func (f filter) begin() []string {
 	})
 }
 
-// narrowMost is the largest number of prefixes that are looked up one by one in
+// prefixesMax is the largest number of prefixes that are looked up one by one in
 // each machine's units. With more, reading everything is just as fast.
-const narrowMost = 10
+const prefixesMax = 10

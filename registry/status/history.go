@@ -38,9 +38,7 @@ func history(view registry.View, u *registry.Unit) []api.UnitVersion {
 func changedSince(view registry.View, old, v *registry.UnitVersion) []string {
 	var changed []string
 	if old.GetFile() != v.GetFile() {
-		before, _ := view.Get(registry.FileKey(unit.Hash(old.GetFile())))
-		after, _ := view.Get(registry.FileKey(unit.Hash(v.GetFile())))
-		changed = changedText(before.Value, after.Value)
+		changed = changedText(view.File(unit.Hash(old.GetFile())), view.File(unit.Hash(v.GetFile())))
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.GetImages())) {
 		if was := old.GetImages()[name]; was != "" && was != v.GetImages()[name] {

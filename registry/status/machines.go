@@ -171,8 +171,7 @@ func (p *Snapshot) MemberDown(m registry.MachineID) bool {
 
 // FencedOn returns a unit of a machine that must never run twice; empty: it has none.
 func (p *Snapshot) FencedOn(m registry.MachineID) unit.Name {
-	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsOf(m))) {
-		name := unit.Name(strings.TrimPrefix(rec.Key, registry.AssignmentsOf(m)))
+	for name, rec := range registry.Under[unit.Name](p.View, registry.AssignmentsOf(m)) {
 		a, err := registry.Decode[registry.Assignment](rec)
 		if err == nil && p.Files.About(p.View, unit.Hash(a.File), name).fenced {
 			return name
@@ -197,8 +196,7 @@ func (p *Snapshot) UnitCounts() map[registry.MachineID]int {
 // AllMachines are the machines of the cluster, by id, with these counts of units.
 func (p *Snapshot) AllMachines(counts map[registry.MachineID]int) []api.Machine {
 	var out []api.Machine
-	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
-		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
+	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
 		out = append(out, p.describeMachine(m, counts[m]))
 	}
 	return out
@@ -250,8 +248,7 @@ func (p *Snapshot) Find(text string) (registry.MachineID, error) {
 		return registry.MachineID(text), nil
 	}
 	var found []string
-	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
-		m := strings.TrimPrefix(rec.Key, registry.MachinesPrefix)
+	for m := range registry.Under[string](p.View, registry.MachinesPrefix) {
 		if strings.HasPrefix(m, text) || p.Machine(registry.MachineID(m)).Record.GetHostname() == text {
 			found = append(found, m)
 		}
@@ -263,4 +260,9 @@ func (p *Snapshot) Find(text string) (registry.MachineID, error) {
 		return "", api.BadRequest("machine %s: it could be any of %s; give more of its id", text, strings.Join(found, ", "))
 	}
 	return "", api.NoSuchMachine.Errorf("machine %s: no such machine; see clusterctl list-machines", text)
+}
+
+// Called is what people call a machine.
+func (p *Snapshot) Called(m registry.MachineID) string {
+	return cmp.Or(p.Machine(m).Record.GetHostname(), m.Short())
 }

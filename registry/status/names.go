@@ -84,8 +84,7 @@ func (p *Snapshot) place(name unit.Name, m registry.MachineID, unpublished map[u
 	}
 	if place.Ports = portsAt(s.Address, ports); len(ports) == 0 {
 		if _, known := unpublished[file]; !known {
-			text, _ := p.View.Get(registry.FileKey(file))
-			loaded, err := container.Load(name, text.Value)
+			loaded, err := container.Load(name, p.View.File(file))
 			unpublished[file] = err == nil && loaded.File.Unpublished()
 		}
 		place.Unpublished = unpublished[file]
@@ -120,18 +119,17 @@ func (p *Snapshot) fileOfCopy(name unit.Name, loaded unit.Hash, assigned registr
 // outOfTouch reports whether most machines are silent. Then they are probably running and
 // have not found this registry yet, for example just after a recovery.
 func (p *Snapshot) outOfTouch() bool {
-	if p.touch != nil {
-		return *p.touch
+	if p.mostSilent != nil {
+		return *p.mostSilent
 	}
 	silent, all := 0, 0
-	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
-		if all++; p.Machine(registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))).State == api.StateSilent {
+	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
+		if all++; p.Machine(m).State == api.StateSilent {
 			silent++
 		}
 	}
-	out := 2*silent > all
-	p.touch = &out
-	return out
+	p.mostSilent = new(2*silent > all)
+	return *p.mostSilent
 }
 
 // notReady returns why no client should be sent to a unit, even if there is no other.
@@ -199,9 +197,8 @@ func (p *Snapshot) WithName(name string) (units []unit.Name) {
 
 // On are the units that are to be on a machine.
 func (p *Snapshot) On(m registry.MachineID) (units []unit.Name) {
-	prefix := registry.AssignmentsPrefix + string(m) + "/"
-	for rec := range p.View.Range(registry.Prefix(prefix)) {
-		units = append(units, unit.Name(strings.TrimPrefix(rec.Key, prefix)))
+	for name := range registry.Under[unit.Name](p.View, registry.AssignmentsOf(m)) {
+		units = append(units, name)
 	}
 	return units
 }
@@ -209,8 +206,7 @@ func (p *Snapshot) On(m registry.MachineID) (units []unit.Name) {
 // Names are all names of files that lead to a unit which is to run.
 func (p *Snapshot) Names() []string {
 	var names []string
-	for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix)) {
-		name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix))
+	for name, rec := range registry.Under[unit.Name](p.View, registry.UnitsPrefix) {
 		called, ok := name.Called()
 		if !ok || name.IsTemplate() || len(names) > 0 && names[len(names)-1] == called {
 			continue
@@ -265,12 +261,11 @@ func (p *Snapshot) Resolve(names []string) (all []api.NamedUnits) {
 	}
 	units := map[string]map[unit.Name][]registry.MachineID{}
 	for name, u := range p.StoredUnits() {
-		text, _ := p.View.Get(registry.FileKey(unit.Hash(u.GetFile())))
 		own, ok := name.Called()
 		if !ok {
 			own = ""
 		}
-		for _, called := range []string{own, ExtraName(name, text.Value)} {
+		for _, called := range []string{own, ExtraName(name, p.View.File(unit.Hash(u.GetFile())))} {
 			if called == "" || name.IsTemplate() {
 				continue
 			}

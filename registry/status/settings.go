@@ -41,11 +41,9 @@ func (p *Snapshot) PlanSettings(text string, change api.SettingsChange) (guard r
 	rec, present := p.View.Get(registry.SettingsKey(m))
 	next := &registry.Settings{}
 	if present {
-		old, err := ReadSettings(m, rec)
-		if err != nil && (old == nil || change.Cordon == nil || change.Drain == nil) {
+		if next, err = ReadSettings(m, rec); err != nil && (next == nil || change.Cordon == nil || change.Drain == nil) {
 			return guard, op, api.Conflict("set machine %s: %v", m.Short(), err)
 		}
-		next = proto.CloneOf(old)
 	}
 	if change.Cordon != nil {
 		next.Cordon = *change.Cordon
@@ -94,11 +92,9 @@ func checkMetadata(machine registry.MachineID, change api.SettingsChange) error 
 			return api.BadRequest("set machine %s: %s=%q: a value has 1 to %d printable characters; to remove the key: clusterctl machine unset", machine.Short(), key, value, metadataValueMax)
 		}
 	}
-	for _, keys := range [][]string{change.Unset, change.Reset} {
-		for _, key := range keys {
-			if err := check(key); err != nil {
-				return err
-			}
+	for _, key := range slices.Concat(change.Unset, change.Reset) {
+		if err := check(key); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -113,19 +109,14 @@ func changeMetadata(s *registry.Settings, change api.SettingsChange) {
 	if s.Metadata == nil {
 		s.Metadata = map[string]string{}
 	}
-	removed := map[string]bool{}
-	for _, key := range append(s.MetadataRemoved, change.Unset...) {
-		removed[key] = true
-	}
-	for _, key := range append(change.Unset, change.Reset...) {
+	for _, key := range slices.Concat(change.Unset, change.Reset) {
 		delete(s.Metadata, key)
 	}
-	for _, key := range change.Reset {
-		delete(removed, key)
-	}
-	for key, value := range change.Metadata {
-		s.Metadata[key] = value
-		delete(removed, key)
-	}
-	s.MetadataRemoved = slices.Sorted(maps.Keys(removed))
+	maps.Copy(s.Metadata, change.Metadata)
+	removed := slices.DeleteFunc(slices.Concat(s.MetadataRemoved, change.Unset), func(key string) bool {
+		_, set := change.Metadata[key]
+		return set || slices.Contains(change.Reset, key)
+	})
+	slices.Sort(removed)
+	s.MetadataRemoved = slices.Compact(removed)
 }

@@ -87,9 +87,9 @@ func fromMicros(us int64) time.Time {
 // statesByUnit returns the states of units on the machines that have them.
 func (p *Snapshot) statesByUnit(names filter) map[unit.Name][]api.UnitState {
 	states := map[unit.Name][]api.UnitState{}
-	begin := names.begin()
+	begin := names.prefixes()
 	add := func(name unit.Name, s api.UnitState) { states[name] = append(states[name], s) }
-	if len(begin) > narrowMost || begin[0] == "" {
+	if len(begin) > prefixesMax || begin[0] == "" {
 		p.walk("", names, add)
 		return states
 	}
@@ -107,7 +107,7 @@ func (p *Snapshot) statesByUnit(names filter) map[unit.Name][]api.UnitState {
 func (p *Snapshot) walk(begin string, names filter, yield func(unit.Name, api.UnitState)) {
 	add := func(at string, assigned, observed registry.Record) {
 		m, name, ok := registry.CutMachineUnit(at)
-		if !ok || !names.takes(name) {
+		if !ok || !names.matches(name) {
 			return
 		}
 		if s, ok := p.unitState(m, assigned, observed); ok {

@@ -31,20 +31,20 @@ func ParseTarget(word string) (registry.Target, bool) {
 // Snapshot is the cluster as one view of the registry shows it, in the API's
 // types. It reads no clock and asks nobody.
 type Snapshot struct {
-	View     registry.View
-	Files    *Files
-	Now      time.Time
-	Health   Health
-	Stale    time.Duration                   // how old the view is, if the registry doesn't answer
-	Notice   string                          // what operators should know of the registry's etcd
-	machines map[registry.MachineID]*Machine // what was looked at so far
-	Leader   registry.MachineID
-	Settles  bool                          // rollouts are finished; an older leader ignores them
-	Reboots  bool                          // machines are rebooted on request; an older leader ignores that, too
-	Choices  bool                          // machines are promoted and demoted on request
-	loaded   []registry.MachineID          // machinesWithUnits, once it was asked for
-	pended   map[unit.Name]registry.Record // all pending records; nil: look each one up
-	touch    *bool                         // outOfTouch, once it was asked for
+	View       registry.View
+	Files      *Files
+	Now        time.Time
+	Health     Health
+	Stale      time.Duration                   // how old the view is, if the registry doesn't answer
+	Notice     string                          // what operators should know of the registry's etcd
+	machines   map[registry.MachineID]*Machine // what was looked at so far
+	Leader     registry.MachineID
+	Settles    bool                          // rollouts are finished; an older leader ignores them
+	Reboots    bool                          // machines are rebooted on request; an older leader ignores that, too
+	Choices    bool                          // machines are promoted and demoted on request
+	loaded     []registry.MachineID          // machinesWithUnits, once it was asked for
+	pended     map[unit.Name]registry.Record // all pending records; nil: look each one up
+	mostSilent *bool                         // outOfTouch, once it was asked for
 	// templates caches the records of the templates that were asked for.
 	templates map[unit.Name]*registry.Unit
 }
@@ -67,7 +67,7 @@ func New(view registry.View, files *Files, h Health, now time.Time) *Snapshot {
 func (p *Snapshot) Units(globs []string) []api.Unit {
 	wanted := newFilter(globs)
 	states := p.statesByUnit(wanted)
-	begin := wanted.begin()
+	begin := wanted.prefixes()
 	if len(begin) == 1 && begin[0] == "" {
 		p.pended = map[unit.Name]registry.Record{}
 		for rec := range p.View.Range(registry.Prefix(registry.PendingPrefix)) {
@@ -83,7 +83,7 @@ func (p *Snapshot) Units(globs []string) []api.Unit {
 	}
 	for _, some := range begin {
 		for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix + some)) {
-			if name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)); wanted.takes(name) {
+			if name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)); wanted.matches(name) {
 				add(name, rec)
 			}
 		}

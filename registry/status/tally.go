@@ -153,8 +153,7 @@ func (p *Snapshot) countPending() map[string]int {
 }
 
 func (p *Snapshot) countMachines(out *Counts) {
-	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
-		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
+	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
 		out.Machines[p.Machine(m).State]++
 		if settings := p.settings(m); settings.GetCordon() || settings.GetDrain() {
 			out.Cordoned++

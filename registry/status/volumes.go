@@ -49,8 +49,7 @@ func (p *Snapshot) Volumes(name string) []api.Volume {
 // usersOf are the units on a machine whose containers have the volume of a .volume file. The
 // machine knows it as the volume of the unit that makes it.
 func (p *Snapshot) usersOf(maker unit.Name, m registry.MachineID) (users []unit.Name) {
-	for rec := range p.View.Range(registry.Prefix(registry.AssignmentsOf(m))) {
-		name := unit.Name(strings.TrimPrefix(rec.Key, registry.AssignmentsOf(m)))
+	for name, rec := range registry.Under[unit.Name](p.View, registry.AssignmentsOf(m)) {
 		a, err := registry.Decode[registry.Assignment](rec)
 		if err == nil && slices.Contains(p.Files.About(p.View, unit.Hash(a.GetFile()), name).makers, maker) {
 			users = append(users, name)

@@ -9,9 +9,6 @@ import (
 	"github.com/clusterd/clusterd/unit/container"
 )
 
-// ChangesMax is how many units one call may change, or simulate changing.
-const ChangesMax = api.ChangesMax
-
 // Foresee says how machines would be, by the rules that a real change has.
 func (p *Snapshot) Foresee(scenario api.Scenario) (api.Foreseen, error) {
 	f := api.Foreseen{Lose: scenario.Lose, RemoveMachines: scenario.RemoveMachines, Rebalance: scenario.Rebalance}
@@ -45,8 +42,8 @@ func (p *Snapshot) Foresee(scenario api.Scenario) (api.Foreseen, error) {
 // planUnits finds the files of units that would run, and checks that the units
 // that would be removed exist.
 func (p *Snapshot) planUnits(scenario api.Scenario, f *api.Foreseen) error {
-	if len(scenario.Add)+len(scenario.Remove) > ChangesMax {
-		return api.BadRequest("simulate: %d units at once; give at most %d", len(scenario.Add)+len(scenario.Remove), ChangesMax)
+	if len(scenario.Add)+len(scenario.Remove) > api.ChangesMax {
+		return api.BadRequest("simulate: %d units at once; give at most %d", len(scenario.Add)+len(scenario.Remove), api.ChangesMax)
 	}
 	for _, name := range scenario.Remove {
 		if _, ok := p.View.Get(registry.UnitKey(name)); !ok {

@@ -1,4 +1,3 @@
-// Package storetest says what every registry.Store does, as tests.
 package storetest
 
 import (

@@ -55,7 +55,7 @@ func PlanUnits(p *status.Snapshot, volumes []api.Volume, to registry.MachineID, 
 	stopping := map[unit.Name]bool{}
 	for _, v := range volumes {
 		if err := u.checkIdle(v); err != nil && !stop {
-			return nil, api.Conflict("%v; or add --stop, which stops the units and starts them again on %s", err, Called(p, to))
+			return nil, api.Conflict("%v; or add --stop, which stops the units and starts them again on %s", err, p.Called(to))
 		}
 		for _, c := range u.usersOf(v) {
 			if slices.Contains(c.volumes, v.Name) && !c.Global && !slices.Contains(u.users, c) {
@@ -113,8 +113,7 @@ func candidates(p *status.Snapshot, volumes []api.Volume) map[unit.Name]*candida
 		}
 		all[u.Name] = c
 		if c.state != nil { // not by its state, which shows a finished job as launched
-			rec, _ := p.View.Get(registry.AssignmentKey(c.state.Machine, u.Name))
-			assignment, _ := registry.Decode[registry.Assignment](rec)
+			assignment := registry.Lookup[registry.Assignment](p.View, registry.AssignmentKey(c.state.Machine, u.Name))
 			c.launched = assignment.GetTarget() == registry.Target_LAUNCHED
 		}
 		if f := files.load(p, u); f != nil {
@@ -148,8 +147,7 @@ func (c fileCache) load(p *status.Snapshot, u api.Unit) *unit.File {
 	key := [2]string{string(cmp.Or(template, u.Name)), string(u.Hash)}
 	if _, known := c[key]; !known {
 		c[key] = nil
-		rec, _ := p.View.Get(registry.FileKey(u.Hash))
-		if loaded, err := container.Load(u.Name, rec.Value); err == nil {
+		if loaded, err := container.Load(u.Name, p.View.File(u.Hash)); err == nil {
 			c[key] = loaded.File
 		}
 	}
@@ -219,7 +217,7 @@ func (u *Units) checkOtherVolumes() error {
 			}
 		}
 	}
-	switch to := Called(u.p, u.to); {
+	switch to := u.p.Called(u.to); {
 	case first == nil:
 	case first.inService():
 		return unplaceable("%s would be separated from its other volumes; move them together: clusterctl volume move %s %s --stop", first.Name, words(names), to)
@@ -244,7 +242,7 @@ func (u *Units) staysBehind(c *candidate, name string) (api.Volume, bool) {
 
 // CheckPlacement judges what the engine would do after the move, and adds notes to the plan.
 func (u *Units) CheckPlacement(after api.Prospect) error {
-	to, settled := Called(u.p, u.to), map[unit.Name]bool{}
+	to, settled := u.p.Called(u.to), map[unit.Name]bool{}
 	const advice = "choose another machine, or stop the unit first to move the data anyway"
 	for _, pending := range after.Pending {
 		c := u.units[pending.Unit]
@@ -283,11 +281,6 @@ func (u *Units) note(format string, args ...any) {
 
 func unplaceable(format string, args ...any) error {
 	return &api.Problem{Status: http.StatusConflict, Exit: api.ExitUnplaced, Message: fmt.Sprintf(format, args...)}
-}
-
-// Called is what people call a machine.
-func Called(p *status.Snapshot, m registry.MachineID) string {
-	return cmp.Or(p.Machine(m).Record.GetHostname(), m.Short())
 }
 
 func list[S ~string](names []S) string { return strings.ReplaceAll(words(names), " ", ", ") }

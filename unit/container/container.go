@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"strings"
 )
 
 // container adds what runs a container.
@@ -45,9 +44,9 @@ func (r *renderer) identity() {
 	case !isImage && !isRoot:
 		r.fail(r.header, "[Container] does not say what to run", "put Image= into it, or Rootfs=")
 	}
-	r.called("ContainerName")
+	r.addName("ContainerName")
 	r.clearedEntrypoint()
-	r.twice("Image", "Exec", "Entrypoint", "User")
+	r.noteOverrides("Image", "Exec", "Entrypoint", "User")
 }
 
 // clearedEntrypoint takes away the image's entry point where Entrypoint= is left empty
@@ -64,9 +63,9 @@ func (r *renderer) clearedEntrypoint() {
 	}
 }
 
-// twice notes where one value takes the place of another in the same
+// noteOverrides notes where one value takes the place of another in the same
 // section: in a drop-in, which has a header of its own, that is what it is for.
-func (r *renderer) twice(keys ...string) {
+func (r *renderer) noteOverrides(keys ...string) {
 	first := map[string]int{}
 	for _, l := range r.lines {
 		key := l.key()
@@ -76,7 +75,7 @@ func (r *renderer) twice(keys ...string) {
 		if l.section != r.Section || !slices.Contains(keys, key) {
 			continue
 		}
-		if _, value, _ := strings.Cut(l.text, "="); strings.Trim(value, blank) == "" { // resets the values above
+		if l.value() == "" { // resets the values above
 			delete(first, key)
 			continue
 		}
@@ -87,8 +86,8 @@ func (r *renderer) twice(keys ...string) {
 	}
 }
 
-// called names what nsrun runs: with the name from a key, or podman's default.
-func (r *renderer) called(key string) {
+// addName names what nsrun runs: with the name from a key, or podman's default.
+func (r *renderer) addName(key string) {
 	if r.name == "" {
 		r.name = r.defaultName(r.unit)
 	}

@@ -47,7 +47,7 @@ func New(name unit.Name, image string, command []string, flags ...string) (text 
 		return "", nil, fmt.Errorf("make %s: %w", name, err)
 	}
 	stem := strings.TrimSuffix(string(name), ".service")
-	if c.name == "" && len(stem) >= 2 && len(stem) <= nameMax && strings.Trim(stem[:1], "_.-") != "" && !strings.ContainsFunc(stem, func(r rune) bool { return !nameRune(r) }) {
+	if c.name == "" && containerName(stem) {
 		c.name = stem
 	}
 	return c.finish(name)
@@ -157,10 +157,7 @@ func (c *converter) image(rest []string) error {
 // finish writes the unit and renders it, to see whether it can run.
 func (c *converter) finish(name unit.Name) (string, []string, error) {
 	c.delegateToSystemd().Finish()
-	if len(c.errs) > 0 {
-		return "", nil, errors.Join(c.errs...)
-	}
-	if c.name != "" {
+	if len(c.errs) == 0 && c.name != "" {
 		c.key("--name", "ContainerName", c.name)
 	}
 	if len(c.errs) > 0 {

@@ -147,37 +147,34 @@ func (c *converter) securityOption(v string) bool {
 
 // podmanArgs serves podman's flags: what is systemd's becomes a setting of [Service],
 // the rest nsrun does, whether [Container] has a key for it or not.
-func (r *renderer) podmanArgs(key string, values []unit.Value) {
-	for _, v := range values {
-		c := &converter{tool: "podman"}
-		if memory, ok := r.f.Last(r.Section, "Memory"); ok { // --memory-swap includes this amount
-			c.delegateToSystemd().Memory, _ = run.ParseSize(bare(memory.Text))
-		}
-		c.pass = func(f *run.Flag, g run.Given) { r.flags = append(r.flags, part{flagText(f, g.Value), v.Line}) }
-		var args []string
-		r.words(key, []unit.Value{v}, func(_ unit.Value, w string) { args = append(args, w) })
-		if r.Section == "Pod" {
-			args = r.podArgs(v, key, args)
-		}
-		// After a flag that is refused, the rest may be its value.
-		if rest := c.parse(args); len(rest) > 0 && len(c.errs) == 0 {
-			r.fail(v.Line, key+"="+clip(rest[0])+" is not a flag", "write it as --flag=value")
-			continue
-		}
-		c.delegateToSystemd().Finish()
-		if c.name != "" {
-			r.name = c.name
-		}
-		for _, err := range c.errs {
-			what, fix, _ := strings.Cut(err.Error(), "; ")
-			r.fail(v.Line, key+"=: "+what, fix)
-		}
-		for _, s := range c.settings {
-			r.set(v, key, s.key, s.value)
-		}
-		for _, n := range c.notes {
-			what, fix, _ := strings.Cut(n, ": ")
-			r.note(v.Line, key+"=: "+what, fix)
-		}
+func (r *renderer) podmanArgs(key string, v unit.Value) {
+	c := &converter{tool: "podman"}
+	if memory, ok := r.f.Last(r.Section, "Memory"); ok { // --memory-swap includes this amount
+		c.delegateToSystemd().Memory, _ = run.ParseSize(bare(memory.Text))
+	}
+	c.pass = func(f *run.Flag, g run.Given) { r.flags = append(r.flags, part{flagText(f, g.Value), v.Line}) }
+	args := r.words(key, v)
+	if r.Section == "Pod" {
+		args = r.podArgs(v, key, args)
+	}
+	// After a flag that is refused, the rest may be its value.
+	if rest := c.parse(args); len(rest) > 0 && len(c.errs) == 0 {
+		r.fail(v.Line, key+"="+clip(rest[0])+" is not a flag", "write it as --flag=value")
+		return
+	}
+	c.delegateToSystemd().Finish()
+	if c.name != "" {
+		r.name = c.name
+	}
+	for _, err := range c.errs {
+		what, fix, _ := strings.Cut(err.Error(), "; ")
+		r.fail(v.Line, key+"=: "+what, fix)
+	}
+	for _, s := range c.settings {
+		r.set(v, key, s.key, s.value)
+	}
+	for _, n := range c.notes {
+		what, fix, _ := strings.Cut(n, ": ")
+		r.note(v.Line, key+"=: "+what, fix)
 	}
 }

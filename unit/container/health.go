@@ -22,15 +22,10 @@ func healthKeys() map[string]string {
 // healthKey hands a key on to nsrun, which runs the checks' commands. What systemd
 // replaces is known on the machine only.
 func healthKey(flag string) key {
-	return key{do: func(r *renderer, name string, values []unit.Value) {
-		v := values[len(values)-1]
+	return key{do: func(r *renderer, name string, v unit.Value) {
 		text := bare(v.Text)
 		if err := new(health.Check).Set(flag, text); err != nil && !variable(text) {
-			what, fix, _ := strings.Cut(err.Error(), "; ")
-			if fix == "" {
-				fix = "see " + name + "= in podman-systemd.unit(5)"
-			}
-			r.fail(v.Line, name+"="+clip(text)+": "+what, fix)
+			r.refuse(v, name, err)
 			return
 		}
 		r.flag(v.Line, "health-"+flag, text)

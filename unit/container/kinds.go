@@ -114,9 +114,7 @@ func (k kind) defaultName(u unit.Name) string {
 		}
 		return '_'
 	}, name)
-	if len(clean) > nameMax {
-		clean = clean[:nameMax]
-	}
+	clean = clean[:min(len(clean), nameMax)]
 	if clean == name && k.Ending == "" {
 		return specifier
 	}
@@ -133,12 +131,11 @@ func nameRune(c rune) bool {
 // unchanged. Names of Quadlet files become those of units, and docker's word for a
 // restart becomes systemd's.
 func (l line) translated() (setting string, ok bool) {
-	_, value, _ := strings.Cut(l.text, "=")
 	switch key := l.key(); {
-	case l.section == "Service" && key == "Restart" && strings.Trim(value, blank) == "unless-stopped":
+	case l.section == "Service" && key == "Restart" && l.value() == "unless-stopped":
 		return "Restart=always", true
 	case l.section == "Unit" && unit.NamesUnits(key):
-		words := strings.Fields(value)
+		words := strings.Fields(l.value())
 		for i, w := range words {
 			if service, isFile := serviceOf(w); isFile {
 				words[i], ok = service, true

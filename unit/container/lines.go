@@ -98,3 +98,9 @@ func (l line) key() string {
 	key, _, _ := strings.Cut(l.text, "=")
 	return strings.Trim(key, blank)
 }
+
+// value is the value of the setting on a line.
+func (l line) value() string {
+	_, value, _ := strings.Cut(l.text, "=")
+	return strings.Trim(value, blank)
+}

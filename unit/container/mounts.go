@@ -26,37 +26,35 @@ func (r *renderer) refuse(v unit.Value, key string, err error) {
 	r.fail(v.Line, key+"="+clip(bare(v.Text))+": "+what, fix)
 }
 
-func (r *renderer) volume(key string, values []unit.Value) {
-	for _, v := range values {
-		text := bare(v.Text)
-		if from, rest, _ := strings.Cut(text, ":"); isProvidedByRuntime(from) && (rest == from || strings.HasPrefix(rest, from+":")) {
-			r.note(v.Line, key+"="+clip(text)+" is left out", "a container has a view of "+from+" of its own")
-			continue
-		}
-		volume, err := reader.Volume(directories.Replace(text))
-		if err != nil {
-			r.refuse(v, key, err)
-			continue
-		}
-		r.shared(v, key, volume)
-		if volume.Source != "" {
-			var ok bool
-			given := text
-			if text, ok = r.bundledVolume(v, key, text, volume); !ok {
-				continue
-			}
-			if text == given && r.bind(volume.Source) {
-				if word, ok := asMount(text, volume); ok {
-					r.flag(v.Line, "mount", word)
-					continue
-				}
-			}
-		}
-		if from, _, _ := strings.Cut(text, ":"); strings.HasSuffix(from, ".volume") {
-			r.need(v.Line, from)
-		}
-		r.flag(v.Line, "volume", text)
+func (r *renderer) volume(key string, v unit.Value) {
+	text := bare(v.Text)
+	if from, rest, _ := strings.Cut(text, ":"); isProvidedByRuntime(from) && (rest == from || strings.HasPrefix(rest, from+":")) {
+		r.note(v.Line, key+"="+clip(text)+" is left out", "a container has a view of "+from+" of its own")
+		return
 	}
+	volume, err := reader.Volume(directories.Replace(text))
+	if err != nil {
+		r.refuse(v, key, err)
+		return
+	}
+	r.shared(v, key, volume)
+	if volume.Source != "" {
+		var ok bool
+		given := text
+		if text, ok = r.bundledVolume(v, key, text, volume); !ok {
+			return
+		}
+		if text == given && r.bind(volume.Source) {
+			if word, ok := asMount(text, volume); ok {
+				r.flag(v.Line, "mount", word)
+				return
+			}
+		}
+	}
+	if from, _, _ := strings.Cut(text, ":"); strings.HasSuffix(from, ".volume") {
+		r.need(v.Line, from)
+	}
+	r.flag(v.Line, "volume", text)
 }
 
 // mustExist says whether a path bound must be there before the start. What the unit
@@ -117,28 +115,26 @@ func isProvidedByRuntime(from string) bool {
 	return strings.HasPrefix(from, "/") && (top == "sys" || top == "proc")
 }
 
-func (r *renderer) tmpfs(key string, values []unit.Value) {
-	for _, v := range values {
-		if _, err := reader.Tmpfs(bare(v.Text)); err != nil {
-			r.refuse(v, key, err)
-			continue
-		}
-		r.flag(v.Line, "tmpfs", bare(v.Text))
+func (r *renderer) tmpfs(key string, v unit.Value) {
+	if _, err := reader.Tmpfs(bare(v.Text)); err != nil {
+		r.refuse(v, key, err)
+		return
 	}
+	r.flag(v.Line, "tmpfs", bare(v.Text))
 }
 
 // mount is the long way to write a volume or a tmpfs. What is bound must be
 // there, as with podman.
-func (r *renderer) mount(key string, values []unit.Value) {
-	r.words(key, values, func(v unit.Value, word string) {
+func (r *renderer) mount(key string, v unit.Value) {
+	for _, word := range r.words(key, v) {
 		word, ok := r.bundledMount(v, key, word)
 		if !ok {
-			return
+			continue
 		}
 		volume, _, err := reader.Mount(directories.Replace(word))
 		if err != nil {
 			r.refuse(unit.Value{Text: word, Line: v.Line}, key, err)
-			return
+			continue
 		}
 		if strings.HasSuffix(volume.Name, ".volume") {
 			r.need(v.Line, volume.Name)
@@ -151,7 +147,7 @@ func (r *renderer) mount(key string, values []unit.Value) {
 		}
 		r.shared(v, key, volume)
 		r.flag(v.Line, "mount", word)
-	})
+	}
 }
 
 // mountedImage treats the image of a Mount= like that of Image=: it is pulled before the start,
@@ -196,18 +192,15 @@ func (r *renderer) shared(v unit.Value, key string, volume run.Volume) {
 	r.note(v.Line, key+"=: shared is treated as rslave: the container sees what the machine mounts, and the machine never sees what a container mounts", "write rslave")
 }
 
-func (r *renderer) device(key string, values []unit.Value) {
-	r.words(key, values, func(v unit.Value, word string) {
-		if _, err := reader.Device(word); err != nil {
-			r.refuse(unit.Value{Text: word, Line: v.Line}, key, err)
-			return
-		}
-		r.flag(v.Line, "device", word)
-	})
+func (r *renderer) device(key string, v unit.Value) {
+	if _, err := reader.Device(v.Text); err != nil {
+		r.refuse(v, key, err)
+		return
+	}
+	r.flag(v.Line, "device", v.Text)
 }
 
-func (r *renderer) shmSize(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) shmSize(key string, v unit.Value) {
 	text := bare(v.Text)
 	if _, err := run.ParseSize(text); err != nil && !variable(text) {
 		r.refuse(v, key, err)
@@ -216,24 +209,21 @@ func (r *renderer) shmSize(key string, values []unit.Value) {
 	r.flag(v.Line, "shm-size", text)
 }
 
-func (r *renderer) volatileTmp(key string, values []unit.Value) {
-	if r.boolean(key, values) {
-		r.flag(values[len(values)-1].Line, "tmpfs", "/tmp")
+func (r *renderer) volatileTmp(key string, v unit.Value) {
+	if r.boolean(key, v) {
+		r.flag(v.Line, "tmpfs", "/tmp")
 	}
 }
 
 // readOnly makes the root read-only, with room for temporary files as podman
 // gives it, unless ReadOnlyTmpfs= says no or the user put something there.
-func (r *renderer) readOnly(key string, values []unit.Value) {
-	if !r.boolean(key, values) {
+func (r *renderer) readOnly(key string, v unit.Value) {
+	if !r.boolean(key, v) {
 		return
 	}
-	line := values[len(values)-1].Line
-	r.flags = append(r.flags, part{"--read-only", line})
-	if v, ok := r.f.Last(r.Section, "ReadOnlyTmpfs"); ok {
-		if on, _ := run.ParseBool(bare(v.Text)); !on {
-			return
-		}
+	r.flags = append(r.flags, part{"--read-only", v.Line})
+	if !r.isOn("ReadOnlyTmpfs", true) {
+		return
 	}
 	if _, ok := r.f.Last(r.Section, "Rootfs"); ok {
 		return // the user's own directory is left as it is
@@ -256,7 +246,7 @@ func (r *renderer) readOnly(key string, values []unit.Value) {
 	}
 	for _, dir := range []string{"/run", "/tmp", "/var/tmp"} {
 		if !used[dir] {
-			r.flag(line, "tmpfs", dir)
+			r.flag(v.Line, "tmpfs", dir)
 		}
 	}
 }

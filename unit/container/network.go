@@ -29,7 +29,8 @@ func networkKind(text string) (kind, other string) {
 	return "bridge", ""
 }
 
-func (r *renderer) network(key string, values []unit.Value) {
+func (r *renderer) network(key string, _ unit.Value) {
+	values := r.f.Values(r.Section, key)
 	for i, v := range values {
 		text := bare(v.Text)
 		name, options, given := strings.Cut(text, ":")
@@ -73,6 +74,17 @@ func networkOptions(list string) bool {
 		}
 	}
 	return true
+}
+
+// publishAll judges the keys that depend on Network=, and returns its last value.
+func (r *renderer) publishAll() string {
+	last, _ := r.f.Last(r.Section, "Network")
+	network := bare(last.Text)
+	r.networkNeeds(network)
+	for _, v := range r.f.Values(r.Section, "PublishPort") {
+		r.publish(v, network)
+	}
+	return network
 }
 
 // publish judges a PublishPort=. On the bridge it is as with docker. On the
@@ -145,72 +157,50 @@ func (r *renderer) networkNeeds(network string) {
 }
 
 // expose declares a port that the program listens on.
-func (r *renderer) expose(key string, values []unit.Value) {
-	for _, v := range values {
-		text := bare(v.Text)
-		if _, err := publish.ParseExpose(text); err != nil && !variable(text) {
-			r.fail(v.Line, key+"="+clip(v.Text)+" is not a port", "write for example 80 or 53/udp")
-			continue
-		}
-		r.flag(v.Line, "expose", text)
+func (r *renderer) expose(key string, v unit.Value) {
+	text := bare(v.Text)
+	if _, err := publish.ParseExpose(text); err != nil && !variable(text) {
+		r.fail(v.Line, key+"="+clip(v.Text)+" is not a port", "write for example 80 or 53/udp")
+		return
 	}
+	r.flag(v.Line, "expose", text)
 }
 
 // address6 is its IPv6 address, on a network that has IPv6.
-func (r *renderer) address6(key string, values []unit.Value) {
-	v := values[len(values)-1]
-	text := bare(v.Text)
-	if addr, err := netip.ParseAddr(text); !variable(text) && (err != nil || addr.Is4()) {
-		r.fail(v.Line, key+"="+clip(text)+" is not an IPv6 address", "write an address in the network, such as fd00:1::9")
-		return
-	}
-	r.flag(v.Line, "ip6", text)
+func (r *renderer) address6(key string, v unit.Value) {
+	addr, err := netip.ParseAddr(bare(v.Text))
+	r.flagIf(err == nil && !addr.Is4(), key, v, "ip6", " is not an IPv6 address", "write an address in the network, such as fd00:1::9")
 }
 
 // address is the container's on the bridge.
-func (r *renderer) address(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) address(key string, v unit.Value) {
+	addr, err := netip.ParseAddr(bare(v.Text))
+	r.flagIf(err == nil && addr.Is4(), key, v, "ip", " is not an IPv4 address", "write an address in the bridge's network, such as 10.86.0.9")
+}
+
+func (r *renderer) addHost(key string, v unit.Value) {
 	text := bare(v.Text)
-	if addr, err := netip.ParseAddr(text); !variable(text) && (err != nil || !addr.Is4()) {
-		r.fail(v.Line, key+"="+clip(text)+" is not an IPv4 address", "write an address in the bridge's network, such as 10.86.0.9")
+	if _, err := reader.Host(text); err != nil {
+		r.refuse(v, key, err)
 		return
 	}
-	r.flag(v.Line, "ip", text)
+	r.flag(v.Line, "add-host", text)
 }
 
-func (r *renderer) addHost(key string, values []unit.Value) {
-	for _, v := range values {
-		text := bare(v.Text)
-		if _, err := reader.Host(text); err != nil {
-			r.refuse(v, key, err)
-			continue
-		}
-		r.flag(v.Line, "add-host", text)
-	}
-}
-
-func (r *renderer) dns(key string, values []unit.Value) {
-	for _, v := range values {
-		text := bare(v.Text)
-		if _, err := netip.ParseAddr(text); err != nil && !variable(text) {
-			r.fail(v.Line, key+"="+clip(text)+" is not an address of a name server", "write for example 9.9.9.9, or leave it out for the machine's own")
-			continue
-		}
-		r.flag(v.Line, "dns", text)
-	}
+func (r *renderer) dns(key string, v unit.Value) {
+	_, err := netip.ParseAddr(bare(v.Text))
+	r.flagIf(err == nil, key, v, "dns", " is not an address of a name server", "write for example 9.9.9.9, or leave it out for the machine's own")
 }
 
 // oneWord is a key each of whose values becomes a flag's value, without white space.
 func oneWord(name string) key {
-	return key{do: func(r *renderer, key string, values []unit.Value) {
-		for _, v := range values {
-			text := bare(v.Text)
-			if text == "" || strings.ContainsFunc(text, special) {
-				r.fail(v.Line, key+"="+clip(text)+" is not one word", "write a line for each")
-				continue
-			}
-			r.flag(v.Line, name, text)
+	return key{scope: eachValue, do: func(r *renderer, key string, v unit.Value) {
+		text := bare(v.Text)
+		if text == "" || strings.ContainsFunc(text, special) {
+			r.fail(v.Line, key+"="+clip(text)+" is not one word", "write a line for each")
+			return
 		}
+		r.flag(v.Line, name, text)
 	}}
 }
 
@@ -222,7 +212,7 @@ func (r *renderer) sysctl(v unit.Value, network string) {
 	host := network == "host"
 	kind, _ := networkKind(network)
 	joined := kind == "container" || kind == "ns"
-	r.words("Sysctl", []unit.Value{v}, func(v unit.Value, word string) {
+	for _, word := range r.words("Sysctl", v) {
 		name, _, ok := strings.Cut(word, "=")
 		own := strings.HasPrefix(name, "net.") && !host && !joined || strings.HasPrefix(name, "fs.mqueue.") || slices.Contains(ownSysctls, name)
 		switch {
@@ -237,11 +227,10 @@ func (r *renderer) sysctl(v unit.Value, network string) {
 		default:
 			r.flag(v.Line, "sysctl", word)
 		}
-	})
+	}
 }
 
-func (r *renderer) timezone(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) timezone(key string, v unit.Value) {
 	text := bare(v.Text)
 	odd := func(c rune) bool { return !nameRune(c) && c != '/' && c != '+' }
 	if !variable(text) && (text == "" || text[0] == '/' || strings.Contains(text, "..") || strings.ContainsFunc(text, odd)) {

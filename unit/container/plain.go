@@ -54,8 +54,7 @@ func place(name unit.Name, f *unit.File) *pathRewriter {
 		if !slices.Contains(plainSections, l.section) {
 			continue
 		}
-		_, value, _ := strings.Cut(l.text, "=")
-		value = strings.Trim(value, blank)
+		value := l.value()
 		if at := pathIn(l.key(), value); at >= 0 {
 			p.rewrite(l, value, at)
 		}

@@ -5,20 +5,14 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/run"
 )
 
 // A pod is a container without a program, which holds the network and the shared
 // memory that the containers of the pod have in common.
 
 func (r *renderer) podUnit() {
-	r.called("PodName")
-	last, _ := r.f.Last(r.Section, "Network")
-	network := bare(last.Text)
-	r.networkNeeds(network)
-	for _, v := range r.f.Values(r.Section, "PublishPort") {
-		r.publish(v, network)
-	}
+	r.addName("PodName")
+	r.publishAll()
 	r.standard([2]string{"Type", "notify"}, [2]string{"NotifyAccess", "main"}, [2]string{"KillMode", "mixed"}, [2]string{"Restart", "on-failure"}, [2]string{"SyslogIdentifier", "%N"})
 	name := quote(r.name)
 	r.run(r.header, "ExecStartPre=-", "rm --force "+name)
@@ -29,11 +23,11 @@ func (r *renderer) podUnit() {
 func podKeys() map[string]key {
 	container := keys()
 	all := map[string]key{
-		"PodName":     {do: named},
+		"PodName":     {do: (*renderer).containerName},
 		"ExitPolicy":  {do: (*renderer).exitPolicy},
 		"StopTimeout": {do: (*renderer).stopTimeout},
-		"PodmanArgs":  {do: (*renderer).podmanArgs},
-		"GlobalArgs":  {do: (*renderer).globalArgs},
+		"PodmanArgs":  {do: (*renderer).podmanArgs, scope: eachValue},
+		"GlobalArgs":  {do: (*renderer).globalArgs, scope: eachWord},
 		"ServiceName": serviceName(),
 	}
 	for _, name := range strings.Fields("AddHost DNS DNSOption DNSSearch HostName IP IP6 Label Network NetworkAlias PublishPort ShmSize Volume UserNS UIDMap GIDMap SubUIDMap SubGIDMap RemapUid RemapGid RemapUidSize RemapUsers ContainersConfModule") {
@@ -44,14 +38,12 @@ func podKeys() map[string]key {
 
 // exitPolicy is whether the pod ends with its last container. It stays here, since
 // systemd stops and starts the containers one by one.
-func (r *renderer) exitPolicy(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) exitPolicy(key string, v unit.Value) {
 	r.allowed(v, key, bare(v.Text), "write continue or stop", []string{"continue", "stop"})
 }
 
 // pod puts a container into a pod: it stops and starts with it.
-func (r *renderer) pod(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) pod(key string, v unit.Value) {
 	pod := bare(v.Text)
 	r.flag(v.Line, "pod", pod)
 	service, ok := serviceOf(pod)
@@ -62,12 +54,9 @@ func (r *renderer) pod(key string, values []unit.Value) {
 		return
 	}
 	r.needs = append(r.needs, part{"BindsTo=" + service, v.Line}, part{"After=" + service, v.Line})
-	if with, ok := r.f.Last(r.Section, "StartWithPod"); ok {
-		if on, _ := run.ParseBool(bare(with.Text)); !on {
-			return
-		}
+	if r.isOn("StartWithPod", true) {
+		r.install = append(r.install, part{"WantedBy=" + service, v.Line})
 	}
-	r.install = append(r.install, part{"WantedBy=" + service, v.Line})
 }
 
 // podNeeds refuses keys about what belongs to the pod. Podman takes a size of shared

@@ -11,30 +11,19 @@ import (
 // What keys about the process do with their values: who and where it is, what it
 // may do, and which signals it gets. What nsrun would refuse is refused here.
 
-func (r *renderer) hostName(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) hostName(key string, v unit.Value) {
 	text := bare(v.Text)
 	odd := func(c rune) bool { return c <= ' ' || c == 0x7f || c == '#' }
 	const bytesMax = 64 // the kernel's
-	if !variable(text) && (len(text) > bytesMax || strings.ContainsFunc(text, odd)) {
-		r.fail(v.Line, key+"="+clip(text)+" is not a host name", "write letters, digits, - and dots, 64 at most")
-		return
-	}
-	r.flag(v.Line, "hostname", text)
+	r.flagIf(len(text) <= bytesMax && !strings.ContainsFunc(text, odd), key, v, "hostname", " is not a host name", "write letters, digits, - and dots, 64 at most")
 }
 
-func (r *renderer) workingDir(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) workingDir(key string, v unit.Value) {
 	dir := bare(v.Text)
-	if dir != "" && !strings.HasPrefix(dir, "/") && !variable(dir) {
-		r.fail(v.Line, key+"="+clip(dir)+" is not an absolute path in the container", "write /DIR")
-		return
-	}
-	r.flag(v.Line, "workdir", dir)
+	r.flagIf(dir == "" || strings.HasPrefix(dir, "/"), key, v, "workdir", " is not an absolute path in the container", "write /DIR")
 }
 
-func (r *renderer) stopSignal(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) stopSignal(key string, v unit.Value) {
 	if r.isSignal(v, key) {
 		r.flag(v.Line, "stop-signal", bare(v.Text))
 	}
@@ -47,24 +36,15 @@ type reload struct {
 	line          int
 }
 
-func (r *renderer) reloadSignal(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) reloadSignal(key string, v unit.Value) {
 	if r.onlyReload(v, key) && r.isSignal(v, key) {
 		r.reload = reload{before: "kill " + quote("--signal="+bare(v.Text)), line: v.Line}
 	}
 }
 
-func (r *renderer) runInit(key string, values []unit.Value) {
-	if r.boolean(key, values) {
-		r.flags = append(r.flags, part{"--init", values[len(values)-1].Line})
-	}
-}
-
 // reloadCmd runs a command in the container.
-func (r *renderer) reloadCmd(key string, values []unit.Value) {
-	v := values[len(values)-1]
-	var argv []string
-	r.words(key, []unit.Value{v}, func(_ unit.Value, w string) { argv = append(argv, w) })
+func (r *renderer) reloadCmd(key string, v unit.Value) {
+	argv := r.words(key, v)
 	if len(argv) == 0 || !r.onlyReload(v, key) {
 		return
 	}
@@ -104,22 +84,19 @@ func (r *renderer) isSignal(v unit.Value, key string) bool {
 
 // capabilities is a key each of whose words is a capability.
 func capabilities(name string) key {
-	return key{do: func(r *renderer, key string, values []unit.Value) {
-		r.words(key, values, func(v unit.Value, list string) {
-			for word := range strings.SplitSeq(list, ",") {
-				full := strings.ToUpper(word)
-				if full != "ALL" && !variable(word) && !unit.IsCapability("CAP_"+strings.TrimPrefix(full, "CAP_")) {
-					r.fail(v.Line, key+"="+clip(word)+" is not a capability", "write for example NET_ADMIN, or ALL; see capabilities(7)")
-					return
-				}
-				r.flag(v.Line, name, word)
+	return key{scope: eachWord, do: func(r *renderer, key string, v unit.Value) {
+		for word := range strings.SplitSeq(v.Text, ",") {
+			full := strings.ToUpper(word)
+			if full != "ALL" && !variable(word) && !unit.IsCapability("CAP_"+strings.TrimPrefix(full, "CAP_")) {
+				r.fail(v.Line, key+"="+clip(word)+" is not a capability", "write for example NET_ADMIN, or ALL; see capabilities(7)")
+				return
 			}
-		})
+			r.flag(v.Line, name, word)
+		}
 	}}
 }
 
-func (r *renderer) user(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) user(key string, v unit.Value) {
 	user := bare(v.Text)
 	name, group, given := strings.Cut(user, ":")
 	switch {
@@ -137,8 +114,7 @@ func (r *renderer) user(key string, values []unit.Value) {
 }
 
 // group goes with the user.
-func (r *renderer) group(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) group(key string, v unit.Value) {
 	group := bare(v.Text)
 	if user, _ := r.f.Last(r.Section, "User"); strings.Contains(user.Text, ":") {
 		r.fail(v.Line, fmt.Sprintf("%s= and User=%s (line %d) both name a group", key, clip(user.Text), user.Line), "keep one of them")
@@ -151,20 +127,18 @@ func (r *renderer) group(key string, values []unit.Value) {
 	r.isID(v, key, group)
 }
 
-func (r *renderer) groupAdd(key string, values []unit.Value) {
-	for _, v := range values {
-		text := bare(v.Text)
-		if text == "keep-groups" {
-			r.note(v.Line, key+"="+text+" is left out", "a unit's container starts as root, which is in no other group; name those it needs by their numbers")
-			continue
-		}
-		if text == "" || strings.ContainsFunc(text, special) {
-			r.fail(v.Line, key+"="+clip(text)+" names no group", "write a group that exists in the container, or a number")
-			continue
-		}
-		if r.isID(v, key, text) {
-			r.flag(v.Line, "group-add", text)
-		}
+func (r *renderer) groupAdd(key string, v unit.Value) {
+	text := bare(v.Text)
+	if text == "keep-groups" {
+		r.note(v.Line, key+"="+text+" is left out", "a unit's container starts as root, which is in no other group; name those it needs by their numbers")
+		return
+	}
+	if text == "" || strings.ContainsFunc(text, special) {
+		r.fail(v.Line, key+"="+clip(text)+" names no group", "write a group that exists in the container, or a number")
+		return
+	}
+	if r.isID(v, key, text) {
+		r.flag(v.Line, "group-add", text)
 	}
 }
 

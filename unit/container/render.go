@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
@@ -157,7 +156,7 @@ func (r *renderer) note(line int, what, fix string) {
 
 // failed joins the errors in the order of their lines.
 func (r *renderer) failed() error {
-	sort.SliceStable(r.errs, func(i, j int) bool { return r.errs[i].Line < r.errs[j].Line })
+	slices.SortStableFunc(r.errs, func(a, b *unit.SyntaxError) int { return a.Line - b.Line })
 	all := make([]error, len(r.errs))
 	for i, e := range r.errs {
 		all[i] = e
@@ -215,8 +214,7 @@ func (r *renderer) quadlet() {
 		if l.section != quadlet || name == "" {
 			continue
 		}
-		_, value, _ := strings.Cut(l.text, "=")
-		value = strings.Trim(value, blank)
+		value := l.value()
 		if name != "DefaultDependencies" {
 			r.fail(l.first, fmt.Sprintf("[Quadlet] has no key %s=", clip(name)), "it has DefaultDependencies= only")
 		} else if _, ok := run.ParseBool(value); !ok && value != "" {
@@ -244,8 +242,16 @@ func (r *renderer) keys() {
 		case !ok || len(values) == 0:
 		case k.why != "":
 			r.fail(values[0].Line, name+"= is not supported", k.why)
+		case k.scope == lastValue:
+			k.do(r, name, values[len(values)-1])
+		case k.scope == eachValue:
+			for _, v := range values {
+				k.do(r, name, v)
+			}
 		default:
-			k.do(r, name, values)
+			for _, v := range values {
+				r.eachWord(name, v, k.do)
+			}
 		}
 	}
 }
@@ -312,16 +318,16 @@ func (r *renderer) assemble() *Rendered {
 	add(last, "") // ends a line that the user continued
 	stands := standsBefore(r.Section) + string(r.f.Hash()) + standsAfter
 	add(r.header, strings.Trim(stands, "\n"))
-	if len(r.needs) > 0 {
-		add(r.header, "[Unit]")
-		for _, n := range r.needs {
-			add(n.line, n.text)
+	section := func(header string, parts []part) {
+		add(r.header, header)
+		for _, p := range parts {
+			add(p.line, p.text)
 		}
 	}
-	add(r.header, "[Service]")
-	for _, s := range r.settings {
-		add(s.line, s.text)
+	if len(r.needs) > 0 {
+		section("[Unit]", r.needs)
 	}
+	section("[Service]", r.settings)
 	for _, c := range r.commands {
 		text := c.first
 		for _, next := range c.rest {
@@ -331,10 +337,7 @@ func (r *renderer) assemble() *Rendered {
 		add(text.line, text.text)
 	}
 	if len(r.install) > 0 {
-		add(r.header, "[Install]")
-		for _, i := range r.install {
-			add(i.line, i.text)
-		}
+		section("[Install]", r.install)
 	}
 	out.Text = b.Bytes()
 	return out
@@ -361,13 +364,11 @@ func (r *renderer) copyHidden(b *bytes.Buffer) {
 
 // hide is where [hidden] is put into a line, or -1.
 func (l line) hide(section string) int {
-	switch {
-	case l.header >= 0 && (l.section == section || l.section == quadlet):
+	if l.header >= 0 && (l.section == section || l.section == quadlet) {
 		return l.header + 1
-	case l.header < 0:
-		if _, ok := l.translated(); ok {
-			return l.start
-		}
+	}
+	if _, ok := l.translated(); ok {
+		return l.start
 	}
 	return -1
 }

@@ -1,13 +1,13 @@
 package container
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/run"
 )
 
 // What [Volume], [Network] and [Image] become: services that run nsrun once. What
@@ -33,10 +33,8 @@ func (r *renderer) volumeUnit() { r.create("volume") }
 
 func (r *renderer) networkUnit() {
 	r.create("network")
-	if v, ok := r.f.Last(r.Section, "NetworkDeleteOnStop"); ok {
-		if on, _ := run.ParseBool(bare(v.Text)); on {
-			r.run(v.Line, "ExecStopPost=-", "network rm "+quote(r.name))
-		}
+	if v, _ := r.f.Last(r.Section, "NetworkDeleteOnStop"); r.isOn("NetworkDeleteOnStop", false) {
+		r.run(v.Line, "ExecStopPost=-", "network rm "+quote(r.name))
 	}
 }
 
@@ -50,20 +48,22 @@ func (r *renderer) imageUnit() {
 }
 
 // noOp is a key that is looked at elsewhere, or asks for what happens anyway.
-func noOp(*renderer, string, []unit.Value) {}
+func noOp(*renderer, string, unit.Value) {}
+
+// checkBoolean is a yes or no that is looked at elsewhere.
+func checkBoolean(r *renderer, key string, v unit.Value) { r.boolean(key, v) }
 
 // leftOut is a key that changes nothing here; the fix says what there is instead.
 func leftOut(fix string) key {
-	return key{here: "left out: " + fix, do: func(r *renderer, name string, values []unit.Value) {
-		r.note(values[len(values)-1].Line, name+"= is left out", fix)
+	return key{here: "left out: " + fix, do: func(r *renderer, name string, v unit.Value) {
+		r.note(v.Line, name+"= is left out", fix)
 	}}
 }
 
 // volumeOwner is a key for the user or group that a new volume belongs to. Each has two keys;
 // as with podman, the one given as first wins.
 func volumeOwner(flag, first string) key {
-	return key{do: func(r *renderer, name string, values []unit.Value) {
-		v := values[len(values)-1]
+	return key{do: func(r *renderer, name string, v unit.Value) {
 		text := bare(v.Text)
 		winner, given := r.f.Last(r.Section, first)
 		switch _, err := strconv.ParseUint(text, 10, 31); {
@@ -79,22 +79,19 @@ func volumeOwner(flag, first string) key {
 
 // onOff is a key that sets a flag without a value.
 func onOff(flag string) key {
-	return key{do: func(r *renderer, name string, values []unit.Value) {
-		if r.boolean(name, values) {
-			r.flags = append(r.flags, part{"--" + flag, values[len(values)-1].Line})
+	return key{do: func(r *renderer, name string, v unit.Value) {
+		if r.boolean(name, v) {
+			r.flags = append(r.flags, part{"--" + flag, v.Line})
 		}
 	}}
 }
-
-// named is a key for what nsrun calls the thing.
-func named(r *renderer, key string, values []unit.Value) { r.containerName(key, values) }
 
 const noModule = "podman's own configuration is not read; leave it out"
 
 func volumeKeys() map[string]key {
 	return map[string]key{
-		"VolumeName":           {do: named},
-		"Label":                {do: (*renderer).label},
+		"VolumeName":           {do: (*renderer).containerName},
+		"Label":                {do: (*renderer).label, scope: eachWord},
 		"Copy":                 {do: (*renderer).copyUp},
 		"Driver":               oneOf("driver", "write local, or leave it out; to have an image's files use Mount=type=image in [Container]", "local"),
 		"Device":               {do: (*renderer).volumeOption},
@@ -105,8 +102,8 @@ func volumeKeys() map[string]key {
 		"UID":                  volumeOwner("uid", "UID"),
 		"GID":                  volumeOwner("gid", "GID"),
 		"Image":                {why: "that is for Driver=image; volumes are directories of the machine, and filled from the image of the container that uses them first"},
-		"PodmanArgs":           {do: (*renderer).plainArgs},
-		"GlobalArgs":           {do: (*renderer).globalArgs},
+		"PodmanArgs":           {do: (*renderer).plainArgs, scope: eachWord},
+		"GlobalArgs":           {do: (*renderer).globalArgs, scope: eachWord},
 		"ContainersConfModule": {why: noModule},
 		"ServiceName":          serviceName(),
 	}
@@ -114,97 +111,72 @@ func volumeKeys() map[string]key {
 
 // copyUp says whether a new volume gets what the image has in its place,
 // which the container decides.
-func (r *renderer) copyUp(key string, values []unit.Value) {
-	if !r.boolean(key, values) {
-		r.note(values[len(values)-1].Line, key+"=no is left out", "write it where the volume is used: Volume="+r.fileName(r.unit)+":/DIR:nocopy")
+func (r *renderer) copyUp(key string, v unit.Value) {
+	if !r.boolean(key, v) {
+		r.note(v.Line, key+"=no is left out", "write it where the volume is used: Volume="+r.fileName(r.unit)+":/DIR:nocopy")
 	}
 }
 
-func (r *renderer) volumeOption(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) volumeOption(key string, v unit.Value) {
 	name := map[string]string{"Device": "device", "Type": "type", "Options": "o"}[key]
 	r.flag(v.Line, "opt", name+"="+bare(v.Text))
 }
 
 func networkKeys() map[string]key {
 	return map[string]key{
-		"NetworkName":          {do: named},
-		"NetworkDeleteOnStop":  {do: func(r *renderer, name string, values []unit.Value) { r.boolean(name, values) }}, // see networkUnit
-		"Label":                {do: (*renderer).label},
+		"NetworkName":          {do: (*renderer).containerName},
+		"NetworkDeleteOnStop":  {do: checkBoolean}, // see networkUnit
+		"Label":                {do: (*renderer).label, scope: eachWord},
 		"Driver":               oneOf("driver", "write bridge, or leave it out: containers are on a bridge of the machine; for a network of its own on a link write Network=host in [Container]", "bridge"),
 		"Subnet":               prefixes("subnet", "write for example 10.89.1.0/24"),
 		"Gateway":              addresses("gateway", "write an address of the subnet, such as 10.89.1.1"),
-		"IPRange":              {do: (*renderer).ipRange},
+		"IPRange":              {do: (*renderer).ipRange, scope: eachValue},
 		"IPv6":                 onOff("ipv6"),
 		"Internal":             onOff("internal"),
-		"DisableDNS":           {do: func(r *renderer, name string, values []unit.Value) { r.boolean(name, values) }}, // names are in /etc/hosts
+		"DisableDNS":           {do: checkBoolean}, // names are in /etc/hosts
 		"DNS":                  leftOut("containers use the machine's name servers; for others write DNS= in [Container]"),
 		"IPAMDriver":           only("host-local", "leave it out: addresses are assigned by the machine"),
 		"InterfaceName":        leftOut("the bridge is named by nsrun"),
-		"Options":              {do: (*renderer).networkOption},
-		"PodmanArgs":           {do: (*renderer).plainArgs},
-		"GlobalArgs":           {do: (*renderer).globalArgs},
+		"Options":              {do: (*renderer).networkOption, scope: eachValue},
+		"PodmanArgs":           {do: (*renderer).plainArgs, scope: eachWord},
+		"GlobalArgs":           {do: (*renderer).globalArgs, scope: eachWord},
 		"ContainersConfModule": {why: noModule},
 		"ServiceName":          serviceName(),
 	}
 }
 
 func prefixes(flag, fix string) key {
-	return key{do: func(r *renderer, name string, values []unit.Value) {
-		for _, v := range values {
-			text := bare(v.Text)
-			if _, err := netip.ParsePrefix(text); err != nil && !variable(text) {
-				r.fail(v.Line, name+"="+clip(text)+" is not a network", fix)
-				continue
-			}
-			r.flag(v.Line, flag, text)
-		}
+	return key{scope: eachValue, do: func(r *renderer, name string, v unit.Value) {
+		_, err := netip.ParsePrefix(bare(v.Text))
+		r.flagIf(err == nil, name, v, flag, " is not a network", fix)
 	}}
 }
 
 func addresses(flag, fix string) key {
-	return key{do: func(r *renderer, name string, values []unit.Value) {
-		for _, v := range values {
-			text := bare(v.Text)
-			if _, err := netip.ParseAddr(text); err != nil && !variable(text) {
-				r.fail(v.Line, name+"="+clip(text)+" is not an address", fix)
-				continue
-			}
-			r.flag(v.Line, flag, text)
-		}
+	return key{scope: eachValue, do: func(r *renderer, name string, v unit.Value) {
+		_, err := netip.ParseAddr(bare(v.Text))
+		r.flagIf(err == nil, name, v, flag, " is not an address", fix)
 	}}
 }
 
 // ipRange takes a network; podman's FIRST-LAST too.
-func (r *renderer) ipRange(key string, values []unit.Value) {
-	for _, v := range values {
-		text := bare(v.Text)
-		first, last, isRange := strings.Cut(text, "-")
-		_, err := netip.ParsePrefix(text)
-		if isRange {
-			var other error
-			_, err = netip.ParseAddr(first)
-			if _, other = netip.ParseAddr(last); other != nil {
-				err = other
-			}
-		}
-		if err != nil && !variable(text) {
-			r.fail(v.Line, key+"="+clip(text)+" is not a range of addresses", "write for example 10.89.1.128/25")
-			continue
-		}
-		r.flag(v.Line, "ip-range", text)
+func (r *renderer) ipRange(key string, v unit.Value) {
+	text := bare(v.Text)
+	first, last, isRange := strings.Cut(text, "-")
+	_, err := netip.ParsePrefix(text)
+	if isRange {
+		_, errFirst := netip.ParseAddr(first)
+		_, errLast := netip.ParseAddr(last)
+		err = cmp.Or(errFirst, errLast)
 	}
+	r.flagIf(err == nil, key, v, "ip-range", " is not a range of addresses", "write for example 10.89.1.128/25")
 }
 
 // networkOption takes options of podman's bridges that ask for what happens anyway.
-func (r *renderer) networkOption(key string, values []unit.Value) {
-	for _, v := range values {
-		for option := range strings.SplitSeq(bare(v.Text), ",") {
-			switch name, _, _ := strings.Cut(option, "="); name {
-			case "isolate": // networks are isolated from each other
-			default:
-				r.note(v.Line, key+"="+clip(option)+" is left out", "a bridge here has no such option")
-			}
+func (r *renderer) networkOption(key string, v unit.Value) {
+	for option := range strings.SplitSeq(bare(v.Text), ",") {
+		if name, _, _ := strings.Cut(option, "="); name != "isolate" { // networks are isolated from each other
+			r.note(v.Line, key+"="+clip(option)+" is left out", "a bridge here has no such option")
 		}
 	}
 }
@@ -214,7 +186,7 @@ func imageKeys() map[string]key {
 	return map[string]key{
 		"Image":                {do: (*renderer).image},
 		"ImageTag":             {do: noOp}, // by which podman finds an image of an archive; ours has the file's name
-		"AllTags":              {do: func(r *renderer, name string, values []unit.Value) { r.boolean(name, values) }},
+		"AllTags":              {do: checkBoolean},
 		"Arch":                 leftOut("the machine's own platform is used"),
 		"OS":                   leftOut("the machine's own platform is used"),
 		"Variant":              leftOut("the machine's own platform is used"),
@@ -226,22 +198,20 @@ func imageKeys() map[string]key {
 		"TLSVerify":            only("yes", registries),
 		"CertDir":              {why: registries},
 		"DecryptionKey":        {why: "encrypted images are not supported; leave it out"},
-		"PodmanArgs":           {do: (*renderer).plainArgs},
-		"GlobalArgs":           {do: (*renderer).globalArgs},
+		"PodmanArgs":           {do: (*renderer).plainArgs, scope: eachWord},
+		"GlobalArgs":           {do: (*renderer).globalArgs, scope: eachWord},
 		"ContainersConfModule": {why: noModule},
 		"ServiceName":          serviceName(),
 	}
 }
 
-func (r *renderer) pullPolicy(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) pullPolicy(key string, v unit.Value) {
 	if r.allowed(v, key, bare(v.Text), "write always, missing, newer or never", []string{"always", "missing", "newer", "never"}) && bare(v.Text) == "never" {
 		r.images = nil
 	}
 }
 
-func (r *renderer) authFile(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) authFile(key string, v unit.Value) {
 	if path := bare(v.Text); r.absolute(v, key, path) {
 		r.settings = append(r.settings, part{"Environment=" + quote("REGISTRY_AUTH_FILE="+path), v.Line})
 	}
@@ -249,31 +219,27 @@ func (r *renderer) authFile(key string, values []unit.Value) {
 
 // serviceName would give the unit another name. Other files name it by its file.
 func serviceName() key {
-	return key{here: "left out: the unit is called after its file", do: func(r *renderer, key string, values []unit.Value) {
-		if v := values[len(values)-1]; bare(v.Text)+".service" != string(r.unit) {
+	return key{here: "left out: the unit is called after its file", do: func(r *renderer, key string, v unit.Value) {
+		if bare(v.Text)+".service" != string(r.unit) {
 			r.note(v.Line, key+"= is left out", "the unit is called "+string(r.unit)+", after its file")
 		}
 	}}
 }
 
 // plainArgs passes on flags that nsrun has, too; it judges them when the unit starts.
-func (r *renderer) plainArgs(key string, values []unit.Value) {
-	r.words(key, values, func(v unit.Value, word string) {
-		if !strings.HasPrefix(word, "--") || !strings.Contains(word, "=") {
-			r.fail(v.Line, key+"="+clip(word)+" is not a flag with its value", "write it as --flag=value")
-			return
-		}
-		r.flags = append(r.flags, part{word, v.Line})
-	})
+func (r *renderer) plainArgs(key string, v unit.Value) {
+	if !strings.HasPrefix(v.Text, "--") || !strings.Contains(v.Text, "=") {
+		r.fail(v.Line, key+"="+clip(v.Text)+" is not a flag with its value", "write it as --flag=value")
+		return
+	}
+	r.flags = append(r.flags, part{v.Text, v.Line})
 }
 
 // globalArgs are podman's own flags, before its verb.
-func (r *renderer) globalArgs(key string, values []unit.Value) {
-	r.words(key, values, func(v unit.Value, word string) {
-		if name, _, _ := strings.Cut(word, "="); name == "--log-level" || name == "--syslog" {
-			r.note(v.Line, key+"="+clip(word)+" is left out", "nsrun has no log of its own")
-			return
-		}
-		r.fail(v.Line, key+"="+clip(word)+" is podman's own flag", "leave it out; set what a container gets with keys of ["+r.Section+"]")
-	})
+func (r *renderer) globalArgs(key string, v unit.Value) {
+	if name, _, _ := strings.Cut(v.Text, "="); name == "--log-level" || name == "--syslog" {
+		r.note(v.Line, key+"="+clip(v.Text)+" is left out", "nsrun has no log of its own")
+		return
+	}
+	r.fail(v.Line, key+"="+clip(v.Text)+" is podman's own flag", "leave it out; set what a container gets with keys of ["+r.Section+"]")
 }

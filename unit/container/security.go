@@ -14,8 +14,7 @@ import (
 
 // userNS is whose ids the container has. It has a range of its own, and volumes are
 // mapped, so that what keep-id is for holds anyway; only the user it names is left.
-func (r *renderer) userNS(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) userNS(key string, v unit.Value) {
 	text := bare(v.Text)
 	mode, options, _ := strings.Cut(text, ":")
 	_, user := r.f.Last(r.Section, "User")
@@ -45,25 +44,23 @@ func (r *renderer) userNS(key string, values []unit.Value) {
 }
 
 // secret is a file, or a variable, of the machine's credentials.
-func (r *renderer) secret(key string, values []unit.Value) {
-	for _, v := range values {
-		text := bare(v.Text)
-		name, options := run.CutSecretName(text)
-		if !variable(name) && !unit.IsSecretName(name) {
-			r.fail(v.Line, key+"="+clip(cmp.Or(name, text))+" is not the name of a secret", "write NAME, or NAME,type=env,target=VARIABLE")
-			continue
-		}
-		if option := unknownOption(options, " type target uid gid mode "); option != "" {
-			r.fail(v.Line, key+"=: "+clip(option)+" is not an option of a secret", "there are type=mount or env, target=, uid=, gid= and mode=")
-			continue
-		}
-		r.flag(v.Line, "secret", text)
+func (r *renderer) secret(key string, v unit.Value) {
+	text := bare(v.Text)
+	name, options := run.CutSecretName(text)
+	if !variable(name) && !unit.IsSecretName(name) {
+		r.fail(v.Line, key+"="+clip(cmp.Or(name, text))+" is not the name of a secret", "write NAME, or NAME,type=env,target=VARIABLE")
+		return
 	}
+	if option := unknownOption(options, " type target uid gid mode "); option != "" {
+		r.fail(v.Line, key+"=: "+clip(option)+" is not an option of a secret", "there are type=mount or env, target=, uid=, gid= and mode=")
+		return
+	}
+	r.flag(v.Line, "secret", text)
 }
 
 // labelDisable takes both values: no is podman's default, which people spell out.
-func (r *renderer) labelDisable(key string, values []unit.Value) {
-	if v := values[len(values)-1]; !variable(v.Text) && !r.boolean(key, values) {
+func (r *renderer) labelDisable(key string, v unit.Value) {
+	if !variable(v.Text) && !r.boolean(key, v) {
 		r.note(v.Line, key+"="+clip(v.Text)+" is left out", "SELinux labels are not used")
 	}
 }
@@ -80,16 +77,15 @@ func unknownOption(list, known string) string {
 }
 
 // noNewPrivileges sets the option for both yes and no: the default depends on other keys.
-func (r *renderer) noNewPrivileges(key string, values []unit.Value) {
+func (r *renderer) noNewPrivileges(key string, v unit.Value) {
 	option := "no-new-privileges"
-	if !r.boolean(key, values) {
+	if !r.boolean(key, v) {
 		option += "=false"
 	}
-	r.flag(values[len(values)-1].Line, "security-opt", option)
+	r.flag(v.Line, "security-opt", option)
 }
 
-func (r *renderer) seccompProfile(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) seccompProfile(key string, v unit.Value) {
 	text, ok := bare(v.Text), true
 	if text == "builtin" || text == "" {
 		return // that is the default
@@ -102,8 +98,7 @@ func (r *renderer) seccompProfile(key string, values []unit.Value) {
 	}
 }
 
-func (r *renderer) appArmor(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) appArmor(key string, v unit.Value) {
 	switch text := bare(v.Text); {
 	case text == "unconfined": // that is the default
 	case text == "" || strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c == 0x7f }):
@@ -116,32 +111,28 @@ func (r *renderer) appArmor(key string, values []unit.Value) {
 // mask and unmask take paths with colons between, which podman's manual writes
 // with a backslash before them.
 
-func (r *renderer) mask(key string, values []unit.Value) {
-	for _, v := range values {
-		list := strings.ReplaceAll(bare(v.Text), `\:`, ":")
-		bad := func(part string) bool {
-			clean := path.Clean(part)
-			return !variable(part) && !strings.HasPrefix(clean, "/proc/") && !strings.HasPrefix(clean, "/sys/")
-		}
-		if i := slices.IndexFunc(strings.Split(list, ":"), bad); i >= 0 {
-			r.fail(v.Line, key+"="+clip(strings.Split(list, ":")[i])+" can't be masked: it is not below /proc or /sys", "cover it with something empty: Tmpfs=/DIR, or Volume=/dev/null:/FILE:ro")
-			continue
-		}
-		r.flag(v.Line, "security-opt", "mask="+list)
+func (r *renderer) mask(key string, v unit.Value) {
+	list := strings.ReplaceAll(bare(v.Text), `\:`, ":")
+	bad := func(part string) bool {
+		clean := path.Clean(part)
+		return !variable(part) && !strings.HasPrefix(clean, "/proc/") && !strings.HasPrefix(clean, "/sys/")
 	}
+	if i := slices.IndexFunc(strings.Split(list, ":"), bad); i >= 0 {
+		r.fail(v.Line, key+"="+clip(strings.Split(list, ":")[i])+" can't be masked: it is not below /proc or /sys", "cover it with something empty: Tmpfs=/DIR, or Volume=/dev/null:/FILE:ro")
+		return
+	}
+	r.flag(v.Line, "security-opt", "mask="+list)
 }
 
-func (r *renderer) unmask(key string, values []unit.Value) {
-	for _, v := range values {
-		list := strings.ReplaceAll(bare(v.Text), `\:`, ":")
-		bad := func(part string) bool {
-			_, err := path.Match(part, "/")
-			return !variable(part) && !strings.EqualFold(part, "ALL") && (err != nil || !path.IsAbs(part))
-		}
-		if i := slices.IndexFunc(strings.Split(list, ":"), bad); i >= 0 {
-			r.fail(v.Line, key+"="+clip(strings.Split(list, ":")[i])+" is not a path", "write ALL, or paths such as /proc/acpi or /sys/fs/*, with colons between")
-			continue
-		}
-		r.flag(v.Line, "security-opt", "unmask="+list)
+func (r *renderer) unmask(key string, v unit.Value) {
+	list := strings.ReplaceAll(bare(v.Text), `\:`, ":")
+	bad := func(part string) bool {
+		_, err := path.Match(part, "/")
+		return !variable(part) && !strings.EqualFold(part, "ALL") && (err != nil || !path.IsAbs(part))
 	}
+	if i := slices.IndexFunc(strings.Split(list, ":"), bad); i >= 0 {
+		r.fail(v.Line, key+"="+clip(strings.Split(list, ":")[i])+" is not a path", "write ALL, or paths such as /proc/acpi or /sys/fs/*, with colons between")
+		return
+	}
+	r.flag(v.Line, "security-opt", "unmask="+list)
 }

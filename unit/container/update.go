@@ -12,9 +12,8 @@ type Update struct {
 // UpdateOf returns what AutoUpdate= asks for; ok is false when the file has none, or says
 // that it is disabled.
 func UpdateOf(u unit.Name, f *unit.File) (up Update, ok bool) {
-	const section = "Container"
 	last := func(key string) string {
-		v, _ := f.Last(section, key)
+		v, _ := f.Last(Section, key)
 		return bare(v.Text)
 	}
 	up.Policy = last("AutoUpdate")

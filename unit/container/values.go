@@ -19,19 +19,37 @@ func (r *renderer) flag(line int, name, value string) {
 	r.flags = append(r.flags, part{"--" + name + "=" + value, line})
 }
 
-// words calls do with each word of the values.
-func (r *renderer) words(key string, values []unit.Value, do func(v unit.Value, word string)) {
-	for _, v := range values {
-		words, err := split(v.Text)
-		if err != nil {
-			what, fix, _ := strings.Cut(err.Error(), "; ")
-			r.fail(v.Line, key+"=: "+what, fix)
-			continue
-		}
-		for _, w := range words {
-			do(v, w)
-		}
+// words returns the words of a value; none if its quotes are wrong.
+func (r *renderer) words(key string, v unit.Value) []string {
+	words, err := split(v.Text)
+	if err != nil {
+		what, fix, _ := strings.Cut(err.Error(), "; ")
+		r.fail(v.Line, key+"=: "+what, fix)
 	}
+	return words
+}
+
+// eachWord calls do with each word of a value.
+func (r *renderer) eachWord(key string, v unit.Value, do func(*renderer, string, unit.Value)) {
+	for _, word := range r.words(key, v) {
+		do(r, key, unit.Value{Text: word, Line: v.Line})
+	}
+}
+
+// flagIf passes a value on to nsrun if it is valid, or if systemd replaces parts of it.
+func (r *renderer) flagIf(valid bool, key string, v unit.Value, flag, what, fix string) {
+	if text := bare(v.Text); valid || variable(text) {
+		r.flag(v.Line, flag, text)
+	} else {
+		r.fail(v.Line, key+"="+clip(text)+what, fix)
+	}
+}
+
+// isOn says whether a key of the section is yes, or returns unset if it is not given.
+func (r *renderer) isOn(key string, unset bool) bool {
+	v, given := r.f.Last(r.Section, key)
+	on, _ := run.ParseBool(bare(v.Text))
+	return on || unset && !given
 }
 
 // allowed says whether a value is supported. What systemd or the
@@ -47,9 +65,8 @@ func (r *renderer) allowed(v unit.Value, key, text, fix string, allowed []string
 // variable says whether systemd replaces parts of a value.
 func variable(text string) bool { return strings.ContainsAny(text, "%$") }
 
-// boolean is the last value as yes or no; false when it is neither.
-func (r *renderer) boolean(key string, values []unit.Value) bool {
-	v := values[len(values)-1]
+// boolean is a value as yes or no; false when it is neither.
+func (r *renderer) boolean(key string, v unit.Value) bool {
 	on, ok := run.ParseBool(bare(v.Text))
 	if !ok {
 		r.fail(v.Line, key+"="+clip(v.Text)+" is neither yes nor no", "write one of them")
@@ -57,8 +74,7 @@ func (r *renderer) boolean(key string, values []unit.Value) bool {
 	return on
 }
 
-func (r *renderer) containerName(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) containerName(key string, v unit.Value) {
 	r.name = bare(v.Text)
 	if !variable(r.name) && !containerName(r.name) {
 		r.fail(v.Line, key+"="+clip(r.name)+" is not a name for a container", "use letters, digits and _.- only, beginning with a letter or digit, two at least")
@@ -70,8 +86,7 @@ func containerName(s string) bool {
 	return len(s) >= 2 && len(s) <= nameMax && strings.TrimLeft(s, "_.-") == s && !strings.ContainsFunc(s, func(c rune) bool { return !nameRune(c) })
 }
 
-func (r *renderer) image(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) image(key string, v unit.Value) {
 	image := bare(v.Text)
 	switch {
 	case strings.HasSuffix(image, ".build"):
@@ -110,15 +125,12 @@ func (r *renderer) exec() []part {
 		add(v.Line, arguments)
 	}
 	if v, ok := r.f.Last(r.Section, "Exec"); ok {
-		var argv []string
-		r.words("Exec", []unit.Value{v}, func(_ unit.Value, w string) { argv = append(argv, w) })
-		add(v.Line, argv)
+		add(v.Line, r.words("Exec", v))
 	}
 	return parts
 }
 
-func (r *renderer) rootfs(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) rootfs(key string, v unit.Value) {
 	dir := bare(v.Text)
 	if !r.absolute(v, key, dir) {
 		return
@@ -141,8 +153,7 @@ func (r *renderer) absolute(v unit.Value, key, path string) bool {
 	return false
 }
 
-func (r *renderer) pull(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) pull(key string, v unit.Value) {
 	switch bare(v.Text) {
 	case "missing": // that is the default
 	case "always", "newer":
@@ -154,8 +165,7 @@ func (r *renderer) pull(key string, values []unit.Value) {
 	}
 }
 
-func (r *renderer) entrypoint(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) entrypoint(key string, v unit.Value) {
 	program, _, err := entryOf(v)
 	if err != nil {
 		r.fail(v.Line, key+"="+clip(v.Text)+" is not a list", `write the program alone, or such as ["/bin/sh", "-c"]`)
@@ -178,8 +188,7 @@ func entryOf(v unit.Value) (program string, arguments []string, err error) {
 	return list[0], list[1:], nil
 }
 
-func (r *renderer) stopTimeout(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) stopTimeout(key string, v unit.Value) {
 	seconds, err := strconv.Atoi(bare(v.Text))
 	if err != nil || seconds < 0 || seconds > math.MaxInt32 {
 		r.fail(v.Line, key+"="+clip(v.Text)+" is not a number of seconds", "write a whole number, such as 30")
@@ -192,84 +201,63 @@ func (r *renderer) stopTimeout(key string, values []unit.Value) {
 	}
 }
 
-func (r *renderer) environment(key string, values []unit.Value) {
-	r.words(key, values, func(v unit.Value, word string) {
-		name, _, given := strings.Cut(word, "=")
-		if name == "" || strings.ContainsAny(name, " \t\n") || !given && !variable(word) && !envfile.IsName(word) {
-			r.note(v.Line, key+"=: "+clip(word)+" is left out: it is neither NAME=value nor the name of a variable", `put quotes around a value with white space in it: "NAME=a b"`)
-			return
-		}
-		if name[0] == '-' { // a flag, and so the rest of the previous value
-			r.note(v.Line, key+"=: "+clip(word)+" is read as a separate variable", `put quotes around a value with white space in it: "NAME=a b"`)
-		}
-		r.flag(v.Line, "env", word)
-	})
-}
-
-// environmentHost passes on what nsrun itself has: Environment= of [Service].
-func (r *renderer) environmentHost(key string, values []unit.Value) {
-	if r.boolean(key, values) {
-		r.flags = append(r.flags, part{"--env-host", values[len(values)-1].Line})
+func (r *renderer) environment(key string, v unit.Value) {
+	name, _, given := strings.Cut(v.Text, "=")
+	if name == "" || strings.ContainsAny(name, " \t\n") || !given && !variable(v.Text) && !envfile.IsName(v.Text) {
+		r.note(v.Line, key+"=: "+clip(v.Text)+" is left out: it is neither NAME=value nor the name of a variable", `put quotes around a value with white space in it: "NAME=a b"`)
+		return
 	}
+	if name[0] == '-' { // a flag, and so the rest of the previous value
+		r.note(v.Line, key+"=: "+clip(v.Text)+" is read as a separate variable", `put quotes around a value with white space in it: "NAME=a b"`)
+	}
+	r.flag(v.Line, "env", v.Text)
 }
 
-func (r *renderer) httpProxy(key string, values []unit.Value) {
-	if !r.boolean(key, values) {
+func (r *renderer) httpProxy(key string, v unit.Value) {
+	if !r.boolean(key, v) {
 		return
 	}
 	for _, name := range []string{"http_proxy", "https_proxy", "ftp_proxy", "no_proxy"} {
-		r.flag(values[len(values)-1].Line, "env", name)
-		r.flag(values[len(values)-1].Line, "env", strings.ToUpper(name))
+		r.flag(v.Line, "env", name)
+		r.flag(v.Line, "env", strings.ToUpper(name))
 	}
 }
 
-func (r *renderer) label(key string, values []unit.Value) {
-	r.words(key, values, func(v unit.Value, word string) {
-		if name, _, _ := strings.Cut(word, "="); name == "" {
-			r.fail(v.Line, key+"="+clip(word)+" names no label", "write NAME=value, in quotes if there is white space in it")
-			return
-		}
-		r.flag(v.Line, strings.ToLower(key), word)
-	})
+func (r *renderer) label(key string, v unit.Value) {
+	if name, _, _ := strings.Cut(v.Text, "="); name == "" {
+		r.fail(v.Line, key+"="+clip(v.Text)+" names no label", "write NAME=value, in quotes if there is white space in it")
+		return
+	}
+	r.flag(v.Line, strings.ToLower(key), v.Text)
 }
 
 // annotation is a label, unless it is an instruction to the runtime of podman's containers.
-func (r *renderer) annotation(key string, values []unit.Value) {
-	for _, v := range values {
-		for _, prefix := range []string{"run.oci.", "io.podman.annotations."} {
-			if strings.Contains(v.Text, prefix) {
-				r.note(v.Line, key+"="+clip(v.Text)+" changes nothing", prefix+" is an instruction to podman's runtime")
-			}
+func (r *renderer) annotation(key string, v unit.Value) {
+	for _, prefix := range []string{"run.oci.", "io.podman.annotations."} {
+		if strings.Contains(v.Text, prefix) {
+			r.note(v.Line, key+"="+clip(v.Text)+" changes nothing", prefix+" is an instruction to podman's runtime")
 		}
 	}
-	r.label(key, values)
+	r.eachWord(key, v, (*renderer).label)
 }
 
 // autoUpdate is a label to podman, too, for a timer that is not here.
-func (r *renderer) autoUpdate(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) autoUpdate(key string, v unit.Value) {
 	const fix = "write registry or local, or leave it out"
 	if text := bare(v.Text); r.allowed(v, key, text, fix, []string{"registry", "local", "disabled"}) {
 		r.flag(v.Line, "label", "io.containers.autoupdate="+text)
 	}
 }
 
-func (r *renderer) environmentFile(key string, values []unit.Value) {
-	for _, v := range values {
-		if path, ok := r.onMachine(v, key, bare(v.Text)); ok {
-			r.flag(v.Line, "env-file", path)
-		}
+func (r *renderer) environmentFile(key string, v unit.Value) {
+	if path, ok := r.onMachine(v, key, bare(v.Text)); ok {
+		r.flag(v.Line, "env-file", path)
 	}
 }
 
 // checkCombinations looks at keys that only make sense with others.
 func (r *renderer) checkCombinations() {
-	last, _ := r.f.Last(r.Section, "Network")
-	network := bare(last.Text)
-	r.networkNeeds(network)
-	for _, v := range r.f.Values(r.Section, "PublishPort") {
-		r.publish(v, network)
-	}
+	network := r.publishAll()
 	for _, v := range r.f.Values(r.Section, "Sysctl") {
 		r.sysctl(v, network)
 	}
@@ -291,8 +279,7 @@ func (r *renderer) checkCombinations() {
 	}
 }
 
-func (r *renderer) memory(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) memory(key string, v unit.Value) {
 	if size, ok := run.MemorySize(bare(v.Text)); ok {
 		r.set(v, key, "MemoryMax", size)
 		return
@@ -300,8 +287,7 @@ func (r *renderer) memory(key string, values []unit.Value) {
 	r.fail(v.Line, key+"="+clip(v.Text)+" is not a size", "write for example 512m or 2g")
 }
 
-func (r *renderer) pidsLimit(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) pidsLimit(key string, v unit.Value) {
 	n, err := strconv.ParseInt(bare(v.Text), 10, 64)
 	switch {
 	case err != nil || n < -1:
@@ -315,28 +301,25 @@ func (r *renderer) pidsLimit(key string, values []unit.Value) {
 	}
 }
 
-func (r *renderer) ulimit(key string, values []unit.Value) {
-	for _, v := range values {
-		if bare(v.Text) == "host" {
-			continue // the unit's own
-		}
-		name, limits, ok := run.Limit(bare(v.Text))
-		if !ok {
-			r.fail(v.Line, key+"="+clip(v.Text)+" is not a limit", "write for example nofile=1024:4096")
-			continue
-		}
-		r.set(v, key, name, limits)
+func (r *renderer) ulimit(key string, v unit.Value) {
+	if bare(v.Text) == "host" {
+		return // the unit's own
 	}
+	name, limits, ok := run.Limit(bare(v.Text))
+	if !ok {
+		r.fail(v.Line, key+"="+clip(v.Text)+" is not a limit", "write for example nofile=1024:4096")
+		return
+	}
+	r.set(v, key, name, limits)
 }
 
 // notify lets the program itself say when it is ready, and whether it is healthy.
-func (r *renderer) notify(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) notify(key string, v unit.Value) {
 	if bare(v.Text) == "healthy" {
 		r.notifyHealthy(v)
 		return
 	}
-	if r.boolean(key, values) {
+	if r.boolean(key, v) {
 		r.flag(v.Line, "sdnotify", "container")
 		if _, ok := r.f.Last("Service", "NotifyAccess"); !ok {
 			r.settings = append(r.settings, part{"NotifyAccess=all", v.Line})
@@ -344,13 +327,10 @@ func (r *renderer) notify(key string, values []unit.Value) {
 	}
 }
 
-func (r *renderer) logDriver(key string, values []unit.Value) {
-	v := values[len(values)-1]
-	if bare(v.Text) == "none" {
-		r.set(v, key, "StandardOutput", "null")
-		return
-	}
+func (r *renderer) logDriver(key string, v unit.Value) {
 	switch bare(v.Text) {
+	case "none":
+		r.set(v, key, "StandardOutput", "null")
 	case "journald", "passthrough":
 	case "k8s-file", "json-file", "local":
 		r.note(v.Line, key+"="+clip(v.Text)+" is left out", "its output is in the journal: clusterctl journal "+string(r.unit))
@@ -359,9 +339,9 @@ func (r *renderer) logDriver(key string, values []unit.Value) {
 	}
 }
 
-func (r *renderer) logOpt(key string, values []unit.Value) {
+func (r *renderer) logOpt(key string, _ unit.Value) {
 	tag, line := "", 0
-	for _, v := range values {
+	for _, v := range r.f.Values(r.Section, key) {
 		text, ok := strings.CutPrefix(bare(v.Text), "tag=")
 		if !ok || text == "" || strings.Contains(text, "{{") {
 			r.note(v.Line, key+"="+clip(v.Text)+" is left out", "the journal limits its own size: SystemMaxUse= in journald.conf; it is searched by SyslogIdentifier= in [Service]")
@@ -379,8 +359,7 @@ func retries() key {
 	return key{do: (*renderer).retry, here: "left out: a pull that fails is always retried"}
 }
 
-func (r *renderer) retry(key string, values []unit.Value) {
-	v := values[len(values)-1]
+func (r *renderer) retry(key string, v unit.Value) {
 	if text := bare(v.Text); !variable(text) && (text == "" || strings.Trim(text, "0123456789smh.") != "") {
 		r.fail(v.Line, key+"="+clip(v.Text)+" is not a number", "write one, or leave it out")
 		return

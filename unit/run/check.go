@@ -92,11 +92,7 @@ func checkSystemd(r Reader, v string) error { return oneOf(r, v, "true", "false"
 // checkLogDriver accepts the drivers that match what happens anyway: what the program prints
 // goes to the journal, as systemd or the shell wants. (docker run prints it with none, too.)
 func checkLogDriver(r Reader, v string) error {
-	switch v {
-	case "journald", "none", "passthrough", "passthrough-tty", "k8s-file", "json-file", "local":
-		return nil
-	}
-	if r.open(v) {
+	if slices.Contains([]string{"journald", "none", "passthrough", "passthrough-tty", "k8s-file", "json-file", "local"}, v) || r.open(v) {
 		return nil
 	}
 	return errors.New("a container's output goes to the journal of its unit, which limits its own size (SystemMaxUse= in journald.conf) and can pass it on; leave it out; see nsrun logs")

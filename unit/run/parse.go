@@ -17,9 +17,9 @@ type Given struct {
 // the arguments, too.
 //
 // value says whether there is a flag of that name, a long one or a letter, and
-// whether it takes a value. take is given each flag, including unknown ones, and stops the
+// whether it takes a value. handle is given each flag, including unknown ones, and stops the
 // parsing by returning an error. A flag at the end whose value is missing has none.
-func Parse(args []string, mixed bool, value func(name string) (takes, known bool), take func(Given) error) (rest []string, err error) {
+func Parse(args []string, mixed bool, value func(name string) (takes, known bool), handle func(Given) error) (rest []string, err error) {
 	for len(args) > 0 {
 		arg := args[0]
 		switch {
@@ -40,9 +40,9 @@ func Parse(args []string, mixed bool, value func(name string) (takes, known bool
 			if takes {
 				args = g.next(args)
 			}
-			err = take(g)
+			err = handle(g)
 		} else {
-			args, err = letters(arg[1:], args, value, take)
+			args, err = letters(arg[1:], args, value, handle)
 		}
 		if err != nil {
 			return nil, err
@@ -52,7 +52,7 @@ func Parse(args []string, mixed bool, value func(name string) (takes, known bool
 }
 
 // letters reads flags of one letter each, as in -dit or -p80:80.
-func letters(all string, args []string, value func(string) (takes, known bool), take func(Given) error) ([]string, error) {
+func letters(all string, args []string, value func(string) (takes, known bool), handle func(Given) error) ([]string, error) {
 	for i := range len(all) {
 		g := Given{As: "-" + all[i:i+1], Name: all[i : i+1]}
 		takes, known := value(g.Name)
@@ -64,7 +64,7 @@ func letters(all string, args []string, value func(string) (takes, known bool), 
 		if !known && len(all) > 2 && i == 0 {
 			g.Name = all // a long one that lacks a dash, perhaps: -naem
 		}
-		if err := take(g); err != nil || takes || !known {
+		if err := handle(g); err != nil || takes || !known {
 			return args, err
 		}
 	}

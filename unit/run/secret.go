@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -56,9 +57,7 @@ func (r Reader) Secret(s string) (Secret, error) {
 			return found, fmt.Errorf("option %s: %w", option, err)
 		}
 	}
-	if target == "" {
-		target = name
-	}
+	target = cmp.Or(target, name)
 	switch kind {
 	case "mount":
 		if !path.IsAbs(target) {

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -169,9 +170,7 @@ func (s *Settings) restart(g Given) {
 // Finish sets what several flags say together.
 func (s *Settings) Finish() {
 	if s.quota > 0 {
-		if s.period == 0 {
-			s.period = 100000 // docker's
-		}
+		s.period = cmp.Or(s.period, 100000) // docker's
 		s.Set("CPUQuota", strconv.Itoa(max(s.quota*100/s.period, 1))+"%")
 	}
 	if s.swap == "" {

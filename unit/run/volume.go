@@ -35,9 +35,6 @@ const cgroups = "/sys/fs/cgroup"
 func (r Reader) Volume(s string) (Volume, error) {
 	part := strings.Split(s, ":")
 	if len(part) == 1 {
-		if r.open(s) {
-			return Volume{Target: s}, nil // the whole value is filled in later
-		}
 		return Volume{Target: s}, r.checkTarget(s)
 	}
 	if len(part) > 3 && r.open(s) {

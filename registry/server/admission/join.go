@@ -65,10 +65,7 @@ func (h handlers) createToken(r *route.Request, request api.TokenRequest) (*api.
 	if err != nil {
 		return nil, err
 	}
-	secret, err := pki.NewSecret()
-	if err != nil {
-		return nil, err
-	}
+	secret := pki.NewSecret()
 	reply := api.TokenReply{Expires: h.Now().Add(ttl)}
 	reply.Token, err = pki.FormatToken(pki.Token{Endpoints: endpoints.APIs, Pin: pki.Pin(h.Authority.Certificate), Secret: secret})
 	if err != nil {
@@ -315,8 +312,7 @@ func predecessor(p *status.Snapshot, request api.JoinRequest) registry.MachineID
 		return request.Machine
 	}
 	var found []registry.MachineID
-	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
-		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
+	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
 		if p.Machine(m).Record.GetHostname() == request.Hostname {
 			found = append(found, m)
 		}
@@ -357,8 +353,7 @@ func (h handlers) removePredecessor(ctx context.Context, request api.JoinRequest
 	_, err = h.Remove(ctx, string(old), false, token.Who, func(p *status.Snapshot, plan *machines.Removal) {
 		plan.Guards = append(plan.Guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})
 		plan.Ops = append(plan.Ops, registry.Op{Key: rec.Key, Lease: rec.Lease, Value: registry.Encode(token)})
-		said, _ := p.View.Get(registry.SettingsKey(old))
-		if settings, err := registry.Decode[registry.Settings](said); err == nil {
+		if settings := registry.Lookup[registry.Settings](p.View, registry.SettingsKey(old)); settings != nil {
 			if settings.Control == registry.Choice_PROMOTED { // a token must not give access to the cluster's keys
 				settings.Control = registry.Choice_CHOICE_UNSPECIFIED
 			}

@@ -41,8 +41,7 @@ func (c *changeSet) text(view registry.View, h unit.Hash) []byte {
 	if text, ok := c.Files[h]; ok {
 		return text
 	}
-	rec, _ := view.Get(registry.FileKey(h))
-	return rec.Value
+	return view.File(h)
 }
 
 // sameOnMachine reports whether a unit can change from one text to the other without a restart.
@@ -72,7 +71,7 @@ func (c *changeSet) contents(view registry.View, opsMax int) [][]registry.Op {
 				continue
 			}
 			put[h] = true
-			if len(ops) > 0 && (len(ops) == opsMax || size+len(content) > batchBytes) {
+			if len(ops) > 0 && (len(ops) == opsMax || size+len(content) > registry.BatchBytes) {
 				all, ops, size = append(all, ops), nil, 0
 			}
 			ops = append(ops, registry.Op{Key: registry.FileKey(h), Value: content})

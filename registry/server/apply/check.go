@@ -101,12 +101,8 @@ func (c *changeSet) brings(view registry.View) bool {
 
 // isFileOf says whether a unit has the file already.
 func isFileOf(view registry.View, name unit.Name, file unit.Hash) bool {
-	rec, ok := view.Get(registry.UnitKey(name))
-	if !ok {
-		return false
-	}
-	u, err := registry.Decode[registry.Unit](rec)
-	return err == nil && unit.Hash(u.GetFile()) == file && u.GetTarget() != registry.Target_GONE
+	u := registry.Lookup[registry.Unit](view, registry.UnitKey(name))
+	return u != nil && unit.Hash(u.File) == file && u.Target != registry.Target_GONE
 }
 
 // checkFile checks a file against the newest systemd among the machines the
@@ -205,8 +201,7 @@ func (c *changeSet) changesByName() map[unit.Name]api.Change {
 // empty if it will be. A target is taken to be the machine's own.
 func (c *changeSet) handlerNote(view registry.View, changes map[unit.Name]api.Change, user unit.Name, d unit.Dependency) string {
 	has := func(name unit.Name) (target registry.Target, file unit.Hash) {
-		rec, _ := view.Get(registry.UnitKey(name))
-		u, _ := registry.Decode[registry.Unit](rec) // nil without one
+		u := registry.Lookup[registry.Unit](view, registry.UnitKey(name))
 		target, file = u.GetTarget(), unit.Hash(u.GetFile())
 		change := changes[name]
 		if change.File != "" {

@@ -41,7 +41,7 @@ func (c *changeSet) batches(view registry.View, steps []step, opsMax int) []batc
 			size += len(c.Files[s.file])
 		}
 		// A step adds at most two operations, and a guard for its file besides its own.
-		if len(b.steps) > 0 && (len(b.ops)+2+len(s.touch) > opsMax || len(b.guards)+len(s.guards)+1 > opsMax || b.bytes+size > batchBytes) {
+		if len(b.steps) > 0 && (len(b.ops)+2+len(s.touch) > opsMax || len(b.guards)+len(s.guards)+1 > opsMax || b.bytes+size > registry.BatchBytes) {
 			out = append(out, b)
 			b = batch{}
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -22,17 +21,15 @@ func (c *changeSet) noteDependents(p *status.Snapshot, steps []step) {
 		if s.record == nil {
 			continue
 		}
-		rec, _ := p.View.Get(registry.UnitKey(s.name))
-		old, _ := registry.Decode[registry.Unit](rec)
+		old := registry.Lookup[registry.Unit](p.View, registry.UnitKey(s.name))
 		launched := s.record.GetTarget() == registry.Target_LAUNCHED
 		if !launched || s.record.GetRestartGeneration() == s.record.GetGeneration() || !c.sameOnMachine(p.View, s.record.GetFile(), old.GetFile()) {
 			stopping, restarts[s.name] = append(stopping, s.name), launched
 		}
 	}
 	stopsWith := func(name unit.Name) []unit.Name {
-		rec, there := p.View.Get(registry.UnitKey(name))
-		u, err := registry.Decode[registry.Unit](rec)
-		if !there || err != nil || u.GetTarget() != registry.Target_LAUNCHED {
+		u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
+		if u.GetTarget() != registry.Target_LAUNCHED {
 			return nil
 		}
 		return p.Files.About(p.View, unit.Hash(u.GetFile()), name).StopsWith
@@ -41,8 +38,7 @@ func (c *changeSet) noteDependents(p *status.Snapshot, steps []step) {
 		StopsWith: stopsWith,
 		Machines:  func(name unit.Name) []registry.MachineID { return slices.Collect(maps.Keys(p.RunsOn(name))) },
 		Units: func(m registry.MachineID) (running []unit.Name) {
-			for rec := range p.View.Range(registry.Prefix(registry.ObservedOf(m))) {
-				name := unit.Name(strings.TrimPrefix(rec.Key, registry.ObservedOf(m)))
+			for name := range registry.Under[unit.Name](p.View, registry.ObservedOf(m)) {
 				if !changed[name] && len(stopsWith(name)) > 0 && p.RunsOn(name)[m] {
 					running = append(running, name)
 				}

@@ -29,16 +29,12 @@ type host struct {
 
 func liveHosts(view registry.View) hosts {
 	var all []host
-	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
-		id := registry.MachineID(rec.Key[len(registry.MachinesPrefix):])
+	for id, rec := range registry.Under[registry.MachineID](view, registry.MachinesPrefix) {
 		m, err := registry.Decode[registry.Machine](rec)
 		if _, alive := view.Get(registry.AliveKey(id)); !alive || err != nil {
 			continue
 		}
-		var settings *registry.Settings
-		if rec, ok := view.Get(registry.SettingsKey(id)); ok {
-			settings, _ = registry.Decode[registry.Settings](rec) // unreadable settings count as empty
-		}
+		settings := registry.Lookup[registry.Settings](view, registry.SettingsKey(id)) // unreadable settings count as empty
 		all = append(all, host{
 			id: id, machine: cmp.Or(m.GetHostname(), id.Short()), hostname: m.GetHostname(),
 			metadata: registry.Selectable(m, settings),

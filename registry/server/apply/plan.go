@@ -15,9 +15,6 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// batchBytes is the size of one transaction, unless a single unit file is larger.
-const batchBytes = 1 << 20
-
 // changeSet is an Apply whose names, files and targets make sense by themselves.
 type changeSet struct {
 	api.Apply
@@ -40,8 +37,8 @@ func checkApply(a api.Apply) (*changeSet, error) {
 	if len(a.Changes) == 0 {
 		return nil, api.BadRequest("apply: no changes are given")
 	}
-	if len(a.Changes) > status.ChangesMax {
-		return nil, api.BadRequest("apply: %d changes at once; give at most %d", len(a.Changes), status.ChangesMax)
+	if len(a.Changes) > api.ChangesMax {
+		return nil, api.BadRequest("apply: %d changes at once; give at most %d", len(a.Changes), api.ChangesMax)
 	}
 	for hash, src := range a.Files {
 		if unit.HashOf(src) != hash {
@@ -112,8 +109,7 @@ type step struct {
 func (c *changeSet) plan(view registry.View, who string, now time.Time) ([]step, error) {
 	lost := map[unit.Name]bool{}
 	for _, change := range c.Changes {
-		rec, _ := view.Get(registry.UnitKey(change.Name))
-		if _, err := registry.Decode[registry.Unit](rec); rec.Key == "" || err != nil {
+		if registry.Lookup[registry.Unit](view, registry.UnitKey(change.Name)) == nil {
 			lost[change.Name] = true
 		}
 	}
@@ -179,7 +175,7 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 			return s, err
 		}
 	}
-	next.Generation = registry.NextGeneration(max(old.GetGeneration(), known.generation), clusterOf(view))
+	next.Generation = registry.NextGeneration(max(old.GetGeneration(), known.generation), registry.Lookup[registry.Cluster](view, registry.ClusterKey))
 	if change.Restart {
 		next.RestartGeneration = next.Generation
 	}
@@ -248,16 +244,6 @@ func (c *changeSet) unchanged(name unit.Name, rec registry.Record, u *registry.U
 	}
 	return api.ChangedSince.Errorf("%s: it has changed after revision %d, and is at %d now; the last change by a person was by %s%s; check it again: clusterctl history %s",
 		name, c.Since, rec.Modified, cmp.Or(u.GetWho(), "the cluster"), strings.TrimSuffix(": "+u.GetWhy(), ": "), name)
-}
-
-// clusterOf is the cluster's own record; nil when there is none that can be read.
-func clusterOf(view registry.View) *registry.Cluster {
-	rec, _ := view.Get(registry.ClusterKey)
-	cluster, err := registry.Decode[registry.Cluster](rec)
-	if err != nil {
-		return nil
-	}
-	return cluster
 }
 
 // accepted is a unit's file and what was found when it was submitted.

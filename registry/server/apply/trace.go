@@ -47,21 +47,15 @@ func traces(view registry.View, names map[unit.Name]bool) map[unit.Name]trace {
 
 // with returns t with one more machine's state added.
 func (t trace) with(view registry.View, m registry.MachineID, name unit.Name) trace {
-	if rec, ok := view.Get(registry.AssignmentKey(m, name)); ok {
-		if a, err := registry.Decode[registry.Assignment](rec); err == nil {
-			t.generation = max(t.generation, a.GetGeneration())
-			if a.GetTarget() != registry.Target_GONE {
-				t.target = max(t.target, a.GetTarget())
-			}
-			return t
+	if a := registry.Lookup[registry.Assignment](view, registry.AssignmentKey(m, name)); a != nil {
+		t.generation = max(t.generation, a.GetGeneration())
+		if a.GetTarget() != registry.Target_GONE {
+			t.target = max(t.target, a.GetTarget())
 		}
-	}
-	rec, ok := view.Get(registry.ObservedKey(m, name))
-	if !ok {
 		return t
 	}
-	o, err := registry.Decode[registry.Observed](rec)
-	if err != nil || o.GetGone() || !livesAs(view, m, o.GetIncarnation()) {
+	o := registry.Lookup[registry.Observed](view, registry.ObservedKey(m, name))
+	if o == nil || o.GetGone() || !livesAs(view, m, o.GetIncarnation()) {
 		return t
 	}
 	t.generation = max(t.generation, o.GetGeneration())
@@ -77,10 +71,6 @@ func (t trace) with(view registry.View, m registry.MachineID, name unit.Name) tr
 
 // livesAs says whether a machine is alive in this incarnation.
 func livesAs(view registry.View, m registry.MachineID, incarnation string) bool {
-	rec, ok := view.Get(registry.AliveKey(m))
-	if !ok {
-		return false
-	}
-	alive, err := registry.Decode[registry.Alive](rec)
-	return err == nil && alive.GetIncarnation() == incarnation
+	alive := registry.Lookup[registry.Alive](view, registry.AliveKey(m))
+	return alive != nil && alive.Incarnation == incarnation
 }

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -159,12 +160,8 @@ func (h handlers) runHere(r *route.Request, name unit.Name, e api.Exec) error {
 	defer session.Close()
 	exit, err := h.executor.Exec(ctx, name, e, session)
 	end := api.ExecEnd{Exit: exit}
-	if ended := route.LostRights(ctx); ended != nil {
-		err = ended
-	}
-	if err != nil {
-		body := api.ProblemOf(err).Body()
-		end.Error = &body
+	if err = cmp.Or(route.LostRights(ctx), err); err != nil {
+		end.Error = new(api.ProblemOf(err).Body())
 	}
 	_ = session.SendJSON(api.FrameEnd, end) // a client that is gone needs no last frame
 	return nil

@@ -120,7 +120,7 @@ func (h handlers) states(r *route.Request, _ api.None) (*fleetv1.StatePage, erro
 	}
 	out := fleetv1.StatePage{States: []fleetv1.State{}, NextPageToken: next}
 	for _, seen := range page {
-		out.States = append(out.States, seen.State(textOf(p.View, seen.Hash)))
+		out.States = append(out.States, seen.State(p.View.File(seen.Hash)))
 	}
 	return &out, nil
 }
@@ -134,7 +134,7 @@ func (h handlers) state(r *route.Request, _ api.None) (*fleetv1.State, error) {
 		return nil, err
 	}
 	for _, seen := range fleetv1.SeenOf(nil, []api.Unit{known}) {
-		return new(seen.State(textOf(p.View, seen.Hash))), nil
+		return new(seen.State(p.View.File(seen.Hash))), nil
 	}
 	return &fleetv1.State{Name: string(known.Name)}, nil
 }
@@ -151,7 +151,7 @@ func (h handlers) units(r *route.Request, _ api.None) (*fleetv1.UnitPage, error)
 	out := fleetv1.UnitPage{Units: []fleetv1.Unit{}, NextPageToken: next}
 	for _, u := range p.UnitsNamed(page) {
 		if fleetv1.Has(u) {
-			out.Units = append(out.Units, fleetv1.UnitOf(u, textOf(p.View, u.Hash)))
+			out.Units = append(out.Units, fleetv1.UnitOf(u, p.View.File(u.Hash)))
 		}
 	}
 	return &out, nil
@@ -162,7 +162,7 @@ func (h handlers) unit(r *route.Request, _ api.None) (*fleetv1.Unit, error) {
 	if err != nil {
 		return nil, err
 	}
-	return new(fleetv1.UnitOf(known, textOf(p.View, known.Hash)).Alone(known, h.Now())), nil
+	return new(fleetv1.UnitOf(known, p.View.File(known.Hash)).Alone(known, h.Now())), nil
 }
 
 // known is the unit that a call names.
@@ -200,9 +200,9 @@ func (h handlers) put(r *route.Request) error {
 	var ofTemplate []byte
 	if template, ok := name.Template(); ok {
 		t, _ := p.Unit(template)
-		ofTemplate = textOf(p.View, t.Hash)
+		ofTemplate = p.View.File(t.Hash)
 	}
-	request, made, err := fleetv1.Put(wanted, has, textOf(p.View, has.Hash), ofTemplate)
+	request, made, err := fleetv1.Put(wanted, has, p.View.File(has.Hash), ofTemplate)
 	if err != nil {
 		return err
 	}
@@ -224,10 +224,4 @@ func (h handlers) destroy(r *route.Request, _ api.None) error {
 	}
 	_, err = h.apply(r, api.Apply{Changes: []api.Change{{Name: known.Name, Target: api.TargetGone}}})
 	return err
-}
-
-// textOf returns a file from the registry; nil if it isn't there.
-func textOf(view registry.View, hash unit.Hash) []byte {
-	rec, _ := view.Get(registry.FileKey(hash))
-	return rec.Value
 }

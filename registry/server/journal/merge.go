@@ -53,9 +53,9 @@ func open(ctx context.Context, m registry.MachineID, from source, r api.JournalR
 // readParts passes on entries up to the last. If the newest come first, it asks for more
 // only when the earlier ones were consumed: most machines have few of a cluster's last
 // 1,000 lines.
-func readParts(ctx context.Context, from source, r api.JournalRequest, part int, take func(api.JournalEntry)) error {
+func readParts(ctx context.Context, from source, r api.JournalRequest, part int, emit func(api.JournalEntry)) error {
 	if !r.Reverse || r.Lines <= part {
-		return copyEntries(ctx, from, r, take)
+		return copyEntries(ctx, from, r, emit)
 	}
 	var last api.JournalEntry
 	same := 0 // an upper bound on the entries that come again because they have the last one's time
@@ -73,7 +73,7 @@ func readParts(ctx context.Context, from source, r api.JournalRequest, part int,
 				return
 			}
 			if known, last = false, e; left > 0 {
-				take(e)
+				emit(e)
 				left--
 			}
 		})
@@ -88,7 +88,7 @@ func readParts(ctx context.Context, from source, r api.JournalRequest, part int,
 func journalTime(t time.Time) string { return fmt.Sprintf("@%d.%06d", t.Unix(), t.Nanosecond()/1000) }
 
 // copyEntries passes on entries up to the last, or until ctx ends, which is not an error.
-func copyEntries(ctx context.Context, from source, r api.JournalRequest, take func(api.JournalEntry)) error {
+func copyEntries(ctx context.Context, from source, r api.JournalRequest, emit func(api.JournalEntry)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	out, in := io.Pipe()
 	var reading sync.WaitGroup
@@ -103,7 +103,7 @@ func copyEntries(ctx context.Context, from source, r api.JournalRequest, take fu
 		if err != nil {
 			return err
 		}
-		take(e)
+		emit(e)
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,7 +23,7 @@ func olderEntries(ctx context.Context, client *api.Client, r api.JournalRequest,
 	if r.Boot != "" {
 		return api.Conflict("its clusterd is older and can't tell one boot from another")
 	}
-	takes, err := matcher(r)
+	matches, err := matcher(r)
 	if err != nil {
 		return err
 	}
@@ -44,7 +43,7 @@ func olderEntries(ctx context.Context, client *api.Client, r api.JournalRequest,
 			errs[i] = copyEntries(ctx, from, r, func(e api.JournalEntry) {
 				mu.Lock()
 				defer mu.Unlock()
-				if !takes(e) {
+				if !matches(e) {
 					return
 				}
 				if !r.Follow {
@@ -104,14 +103,10 @@ func matcher(r api.JournalRequest) (func(api.JournalEntry) bool, error) {
 		return e.Time.After(after) && (until.IsZero() || !e.Time.After(until)) &&
 			(r.Priority == "" || worst <= priority && priority <= mildest) && grep.MatchString(message) &&
 			(len(r.Fields) == 0 || slices.ContainsFunc(r.Fields, func(all []string) bool {
-				missing := map[string]bool{}
-				for _, kv := range all {
+				return !slices.ContainsFunc(all, func(kv string) bool { // a key none of whose values matches
 					key, _, _ := strings.Cut(kv, "=")
-					missing[key] = missing[key] || !slices.ContainsFunc(all, func(other string) bool {
-						return strings.HasPrefix(other, key+"=") && has(other)
-					})
-				}
-				return !slices.Contains(slices.Collect(maps.Values(missing)), true)
+					return !slices.ContainsFunc(all, func(other string) bool { return strings.HasPrefix(other, key+"=") && has(other) })
+				})
 			}))
 	}, nil
 }

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -83,7 +84,7 @@ func (h handlers) readJournals(r *route.Request, request api.JournalRequest) err
 		q.searching.Store(&searching)
 	}
 	stop := q.startHeartbeat(h.Heartbeat)
-	found, err := q.sendPast(ctx, p, places)
+	found, err := q.sendExisting(ctx, p, places)
 	if err == nil && !found && unknown != "" && request.After == nil && !q.Control && !q.hasAnyEntry(ctx, p, places) {
 		err = api.NoSuchUnit.Errorf("journal of %s: no such unit is in the registry, and no machine has lines of one", unknown)
 	}
@@ -169,9 +170,7 @@ func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID
 	for _, u := range known {
 		names = append(names, string(u.Name))
 	}
-	if len(others) > 0 {
-		unknown = others[0]
-	}
+	unknown = cmp.Or(others...)
 	if unknown != "" && !chosen && len(among) > machinesSearchedMax {
 		return nil, "", api.BadRequest("journal of %s: it is not in the registry, and %d machines are too many to search; name those that may have its lines: --machine m1,m2", unknown, len(among))
 	}
@@ -189,8 +188,8 @@ func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID
 	return places, unknown, nil
 }
 
-// sendPast sends what the journals have now, and says whether there was anything.
-func (q *journalQuery) sendPast(ctx context.Context, p *status.Snapshot, places map[registry.MachineID][]string) (found bool, err error) {
+// sendExisting sends what the journals have now, and says whether there was anything.
+func (q *journalQuery) sendExisting(ctx context.Context, p *status.Snapshot, places map[registry.MachineID][]string) (found bool, err error) {
 	newestFirst := q.Lines >= 0 // read no more from each machine than is shown
 	var journals []*journal
 	var dead []string
@@ -404,9 +403,6 @@ func (q *journalQuery) startHeartbeat(each time.Duration) (stop func()) {
 // hostname is what people call a machine.
 func (q *journalQuery) hostname(m registry.MachineID) string {
 	rec, _ := q.Copy.Get(registry.MachineKey(m))
-	record, err := registry.Decode[registry.Machine](rec)
-	if err != nil || record.GetHostname() == "" {
-		return m.Short()
-	}
-	return record.GetHostname()
+	record, _ := registry.Decode[registry.Machine](rec) // nil without one
+	return cmp.Or(record.GetHostname(), m.Short())
 }

@@ -1,7 +1,6 @@
 package machines
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -78,7 +77,7 @@ func planChoice(p *status.Snapshot, m registry.MachineID, choice registry.Choice
 		return nil, nil, err
 	}
 	info, promote := p.Machine(m), choice == registry.Choice_PROMOTED
-	called := cmp.Or(info.Record.GetHostname(), m.Short())
+	called := p.Called(m)
 	switch {
 	case len(state.Members) == 0 || state.Members[0].ID == 0:
 		return nil, nil, api.Conflict("etcd is external, so each machine decides whether it is a control machine: set Control= in its clusterd.conf")
@@ -99,7 +98,7 @@ func planChoice(p *status.Snapshot, m registry.MachineID, choice registry.Choice
 		}
 	}
 	settings.Control = choice
-	return []registry.Guard{route.Unchanged(p, registry.SettingsKey(m)), route.Unchanged(p, registry.MachineKey(m))},
+	return []registry.Guard{p.View.Unchanged(registry.SettingsKey(m)), p.View.Unchanged(registry.MachineKey(m))},
 		[]registry.Op{{Key: registry.SettingsKey(m), Value: registry.Encode(settings)}}, nil
 }
 
@@ -113,7 +112,7 @@ func (h handlers) confirmDead(r *route.Request, _ api.None) error {
 // machine takes the mark back if it comes back.
 func planConfirm(p *status.Snapshot, m registry.MachineID, who string) ([]registry.Guard, []registry.Op, error) {
 	info := p.Machine(m)
-	called := cmp.Or(info.Record.GetHostname(), m.Short())
+	called := p.Called(m)
 	if _, living := p.View.Get(registry.AliveKey(m)); living {
 		if info.State == api.StateAway {
 			return nil, nil, api.Conflict("%s has stopped its clusterd a moment ago; in a few seconds, once its lease has expired, try again", called)
@@ -121,12 +120,10 @@ func planConfirm(p *status.Snapshot, m registry.MachineID, who string) ([]regist
 		return nil, nil, api.Conflict("%s still renews its lease, so it is %s; turn it off first, or move its units away: clusterctl machine drain %s", called, info.State, called)
 	}
 	next := &registry.Away{SinceUnixMs: p.Now.UnixMilli(), Shutdown: true, ConfirmedBy: who}
-	if rec, ok := p.View.Get(registry.AwayKey(m)); ok {
-		if old, err := registry.Decode[registry.Away](rec); err == nil {
-			next.SinceUnixMs, next.Incarnation = old.GetSinceUnixMs(), old.GetIncarnation()
-		}
+	if old := registry.Lookup[registry.Away](p.View, registry.AwayKey(m)); old != nil {
+		next.SinceUnixMs, next.Incarnation = old.SinceUnixMs, old.Incarnation
 	}
-	guards := []registry.Guard{route.Unchanged(p, registry.MachineKey(m)), route.Unchanged(p, registry.AliveKey(m)), route.Unchanged(p, registry.AwayKey(m))}
+	guards := []registry.Guard{p.View.Unchanged(registry.MachineKey(m)), p.View.Unchanged(registry.AliveKey(m)), p.View.Unchanged(registry.AwayKey(m))}
 	return guards, []registry.Op{{Key: registry.AwayKey(m), Value: registry.Encode(next)}}, nil
 }
 

@@ -1,7 +1,6 @@
 package machines
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -40,8 +39,7 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 		return nil, nil, api.Conflict("reboot: no control machine leads the engine just now; try again in a moment")
 	}
 	if !p.Reboots {
-		return nil, nil, api.Conflict("reboot: %s leads the engine, and its clusterd is too old for this request; upgrade it first",
-			cmp.Or(p.Machine(p.Leader).Record.GetHostname(), p.Leader.Short()))
+		return nil, nil, api.Conflict("reboot: %s leads the engine, and its clusterd is too old for this request; upgrade it first", p.Called(p.Leader))
 	}
 	missing, controls := missingMachines(p)
 	for i, text := range machines {
@@ -50,7 +48,7 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 			return nil, nil, err
 		}
 		info := p.Machine(m)
-		called := cmp.Or(info.Record.GetHostname(), m.Short())
+		called := p.Called(m)
 		_, control := p.View.Get(registry.MemberKey(m))
 		switch {
 		case !info.Reachable():
@@ -60,19 +58,17 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 		case control && !p.MemberDown(m) && len(controls) > 0:
 			return nil, nil, api.Conflict("reboot %s: it is a control machine, and so is %s, which is missing or has no working etcd member; two control machines must not be down together", called, controls[0])
 		}
-		old, _ := p.View.Get(registry.RebootKey(m))
-		if was, err := registry.Decode[registry.Reboot](old); old.Key != "" && err == nil && was.Failed == "" {
+		if was := registry.Lookup[registry.Reboot](p.View, registry.RebootKey(m)); was != nil && was.Failed == "" {
 			continue
 		}
 		if slices.ContainsFunc(ops, func(op registry.Op) bool { return op.Key == registry.RebootKey(m) }) {
 			continue // it was named twice
 		}
-		rec, _ := p.View.Get(registry.AliveKey(m))
-		alive, err := registry.Decode[registry.Alive](rec)
-		if err != nil {
+		alive := registry.Lookup[registry.Alive](p.View, registry.AliveKey(m))
+		if alive == nil {
 			return nil, nil, api.Conflict("reboot %s: it has no lease at the moment; try again in a moment", called)
 		}
-		guards = append(guards, route.Unchanged(p, registry.RebootKey(m)), route.Unchanged(p, registry.MachineKey(m)))
+		guards = append(guards, p.View.Unchanged(registry.RebootKey(m)), p.View.Unchanged(registry.MachineKey(m)))
 		ops = append(ops, registry.Op{Key: registry.RebootKey(m), Value: registry.Encode(&registry.Reboot{
 			Incarnation: alive.GetIncarnation(), Turn: order.Turn + uint32(i), OrderedUnixMs: order.OrderedUnixMs, Who: order.Who, Without: missing,
 		})})
@@ -83,14 +79,12 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 // missingMachines are the ids of those that aren't there, and the names of the control
 // machines among them.
 func missingMachines(p *status.Snapshot) (ids, controls []string) {
-	for rec := range p.View.Range(registry.Prefix(registry.MachinesPrefix)) {
-		m := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))
-		info := p.Machine(m)
-		if !info.Reachable() {
+	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
+		if !p.Machine(m).Reachable() {
 			ids = append(ids, string(m))
 		}
 		if p.MemberDown(m) {
-			controls = append(controls, cmp.Or(info.Record.GetHostname(), m.Short()))
+			controls = append(controls, p.Called(m))
 		}
 	}
 	return ids, controls
@@ -138,8 +132,6 @@ func (h handlers) dryRunReboots(r *route.Request, request api.RebootRequest) err
 	if err != nil {
 		return err
 	}
-	if _, _, err := planReboots(p, request.Machines, &registry.Reboot{}); err != nil {
-		return err
-	}
-	return nil
+	_, _, err = planReboots(p, request.Machines, &registry.Reboot{})
+	return err
 }

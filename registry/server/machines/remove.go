@@ -1,10 +1,8 @@
 package machines
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -101,11 +99,9 @@ func PlanRemoval(p *status.Snapshot, text string, force bool, mark registry.Op, 
 	if err != nil {
 		return nil, err
 	}
-	rec, _ := p.View.Get(registry.MachineKey(m))
-	leader, led := p.View.Get(registry.LeaderKey)
 	mark.Key = registry.RemovedKey(m)
 	plan := &Removal{machine: m,
-		Guards: []registry.Guard{{Key: rec.Key, Modified: rec.Modified}, {Key: registry.LeaderKey, Modified: leader.Modified}},
+		Guards: []registry.Guard{p.View.Unchanged(registry.MachineKey(m)), p.View.Unchanged(registry.LeaderKey)},
 		Ops: []registry.Op{
 			mark,
 			{Key: registry.FormerKey(m), Value: mark.Value, Lease: mark.Lease},
@@ -118,11 +114,11 @@ func PlanRemoval(p *status.Snapshot, text string, force bool, mark registry.Op, 
 		}}
 	guards, ops := p.PlanLoss(m)
 	plan.Guards, plan.Ops = append(plan.Guards, guards...), append(plan.Ops, ops...)
-	if led && p.Leader == m {
+	if p.Leader == m {
 		plan.Ops = append(plan.Ops, registry.Op{Delete: registry.Single(registry.LeaderKey)})
 	}
 	info := p.Machine(m)
-	called := cmp.Or(info.Record.GetHostname(), m.Short())
+	called := p.Called(m)
 	then := "stop its clusterd (there: systemctl disable --now clusterd), or give --force"
 	if rec, ok := p.View.Get(registry.MemberKey(m)); ok {
 		// With an embedded etcd, the engine leader takes its member out first.
@@ -165,8 +161,7 @@ func PlanRemoval(p *status.Snapshot, text string, force bool, mark registry.Op, 
 func mayLeaveEtcd(p *status.Snapshot, called string, removed []registry.MachineID) ([]registry.Guard, error) {
 	var guards []registry.Guard
 	others, living := 0, 0
-	for rec := range p.View.Range(registry.Prefix(registry.MembersPrefix)) {
-		id := registry.MachineID(strings.TrimPrefix(rec.Key, registry.MembersPrefix))
+	for id, rec := range registry.Under[registry.MachineID](p.View, registry.MembersPrefix) {
 		if member, err := registry.Decode[registry.Member](rec); slices.Contains(removed, id) || err == nil && !member.GetPromoted() {
 			continue
 		}

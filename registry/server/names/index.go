@@ -93,9 +93,7 @@ func (d *Directory) Claim(p *status.Snapshot, services iter.Seq2[unit.Name, []by
 
 // leaving says whether a unit is there only until machines have dropped it.
 func leaving(view registry.View, name unit.Name) bool {
-	rec, _ := view.Get(registry.UnitKey(name))
-	u, err := registry.Decode[registry.Unit](rec)
-	return err == nil && u.GetTarget() == registry.Target_GONE
+	return registry.Lookup[registry.Unit](view, registry.UnitKey(name)).GetTarget() == registry.Target_GONE
 }
 
 // aliases is an index of the names that units declare on container networks. A name server

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -93,11 +91,8 @@ func Record(view registry.View, name string) (*registry.Operator, registry.Guard
 	if !there {
 		return &registry.Operator{}, guard, nil
 	}
-	old, err := registry.Decode[registry.Operator](rec)
-	if err != nil {
-		return nil, guard, err
-	}
-	return proto.CloneOf(old), guard, nil
+	record, err := registry.Decode[registry.Operator](rec)
+	return record, guard, err
 }
 
 func (h handlers) revokeOperator(r *route.Request, _ api.None) (*api.Revocation, error) {

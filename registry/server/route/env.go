@@ -81,12 +81,6 @@ func MayRetry(ctx context.Context, try int) bool {
 	return try < commitTries && registry.Sleep(ctx, rand.N(time.Duration(min(try, 10))*5*time.Millisecond))
 }
 
-// Unchanged is the condition that a record is as it is in the snapshot.
-func Unchanged(p *status.Snapshot, key string) registry.Guard {
-	rec, _ := p.View.Get(key)
-	return registry.Guard{Key: key, Modified: rec.Modified}
-}
-
 // Read reads one record as it is now; false when it isn't there.
 func (e *Env) Read(ctx context.Context, key string) (registry.Record, bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, WriteWait)

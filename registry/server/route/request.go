@@ -204,8 +204,7 @@ func (r *Request) StreamContext() (context.Context, context.CancelFunc) {
 
 // LostRights says why a call's caller has lost all rights meanwhile; nil if it has not.
 func LostRights(ctx context.Context) error {
-	var p *api.Problem
-	if ctx.Err() != nil && errors.As(context.Cause(ctx), &p) {
+	if p, ok := errors.AsType[*api.Problem](context.Cause(ctx)); ok {
 		return p
 	}
 	return nil
@@ -213,8 +212,5 @@ func LostRights(ctx context.Context) error {
 
 // CutShort says why a call has ended before it was answered in full.
 func CutShort(ctx context.Context) error {
-	if lost := LostRights(ctx); lost != nil {
-		return lost
-	}
-	return api.NoAnswer("this machine's clusterd stops") // or the caller left, and hears nothing
+	return cmp.Or(LostRights(ctx), api.NoAnswer("this machine's clusterd stops")) // or the caller left, and hears nothing
 }

@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -92,7 +93,7 @@ func (h handlers) setSecret(r *route.Request, given api.SecretText) (*api.Secret
 // planSecret says what has to be written to give a secret the value text; nothing if
 // it already has it.
 func planSecret(p *status.Snapshot, box *secret.Box, name string, text []byte, who string) (set api.SecretSet, guards []registry.Guard, ops []registry.Op, err error) {
-	guards = []registry.Guard{route.Unchanged(p, registry.SecretKey(name))}
+	guards = []registry.Guard{p.View.Unchanged(registry.SecretKey(name))}
 	old := &registry.Secret{}
 	if rec, ok := p.View.Get(registry.SecretKey(name)); ok {
 		if old, err = registry.Decode[registry.Secret](rec); err != nil {
@@ -156,10 +157,7 @@ func (h handlers) renewSecret(r *route.Request, name string, revision uint64, wh
 	if err != nil {
 		return nil, err
 	}
-	a := api.Apply{Why: why}
-	if why == "" {
-		a.Why = "secret " + name + " changed"
-	}
+	a := api.Apply{Why: cmp.Or(why, "secret "+name+" changed")}
 	for u, rec := range p.StoredUnits() {
 		if rec.GetSecrets()[name] != revision && slices.Contains(p.Files.About(p.View, unit.Hash(rec.GetFile()), u).Secrets, name) {
 			a.Changes = append(a.Changes, api.Change{Name: u, Existing: true, NewSecrets: true})
@@ -188,7 +186,7 @@ func (h handlers) removeSecret(r *route.Request, _ api.None) error {
 			return nil, nil, &api.Problem{Status: http.StatusConflict, Exit: api.ExitRefused,
 				Message: fmt.Sprintf("secret %s: %s; change or destroy those units first", name, namedBy(users))}
 		}
-		return []registry.Guard{route.Unchanged(p, registry.SecretKey(name))}, []registry.Op{
+		return []registry.Guard{p.View.Unchanged(registry.SecretKey(name))}, []registry.Op{
 			{Delete: registry.Single(registry.SecretKey(name))}, {Delete: registry.Prefix(registry.SecretKey(name) + "/")},
 		}, nil
 	}); err != nil {
@@ -290,8 +288,7 @@ func CheckSizes(name unit.Name, text []byte, size func(secret string) int) error
 func checkUsers(p *status.Snapshot, name string, size int) error {
 	sizes := Sizes{}
 	present := func(name string) int {
-		rec, _ := p.View.Get(registry.SecretKey(name))
-		s, _ := registry.Decode[registry.Secret](rec)
+		s := registry.Lookup[registry.Secret](p.View, registry.SecretKey(name))
 		return sizes.Of(p.View, name, s.GetRevision())
 	}
 	if size <= present(name) {
@@ -302,8 +299,7 @@ func checkUsers(p *status.Snapshot, name string, size int) error {
 		if !slices.Contains(p.Files.About(p.View, file, user).Secrets, name) {
 			continue
 		}
-		text, _ := p.View.Get(registry.FileKey(file))
-		if err := CheckSizes(user, text.Value, func(other string) int {
+		if err := CheckSizes(user, p.View.File(file), func(other string) int {
 			if other == name {
 				return size
 			}

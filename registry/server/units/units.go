@@ -2,17 +2,19 @@ package units
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
-	"google.golang.org/protobuf/proto"
 )
 
 // Explainer says why a unit is where it is, or would be with the file src, which needs that
@@ -127,7 +129,7 @@ func planMove(p *status.Snapshot, name unit.Name, machine, who string) ([]regist
 	}
 	next := proto.CloneOf(old)
 	next.Wish = &registry.Wish{Machine: string(to), Who: who}
-	guards := []registry.Guard{{Key: rec.Key, Modified: rec.Modified}, route.Unchanged(p, registry.MachineKey(to))}
+	guards := []registry.Guard{{Key: rec.Key, Modified: rec.Modified}, p.View.Unchanged(registry.MachineKey(to))}
 	return guards, []registry.Op{{Key: rec.Key, Value: registry.Encode(next)}}, nil
 }
 
@@ -192,10 +194,7 @@ func (h handlers) unitStatus(r *route.Request) error {
 		if err != nil && len(u.On) > 1 {
 			fmt.Fprintf(out, "%v\n", err)
 		}
-		if err != nil {
-			last = err
-		}
-		exit = max(exit, code)
+		exit, last = max(exit, code), cmp.Or(err, last)
 	}
 	out.End(exit, last)
 	return nil

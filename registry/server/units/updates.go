@@ -84,8 +84,8 @@ func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update
 	var questions []*imageQuery
 	open := map[string]*imageQuery{}
 	for _, u := range p.Units(globs) {
-		src, _ := p.View.Get(registry.FileKey(u.Hash))
-		f, err := unit.Parse(string(u.Name), src.Value)
+		src := p.View.File(u.Hash)
+		f, err := unit.Parse(string(u.Name), src)
 		placed := slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Assigned == api.TargetLaunched })
 		if err != nil || u.Target != api.TargetLaunched || !placed {
 			continue
@@ -110,7 +110,7 @@ func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update
 				key = string(u.Name) // each has a container of its own
 			}
 			if open[key] == nil {
-				open[key] = &imageQuery{ask: h.asker(p, at, u.Name, src.Value)}
+				open[key] = &imageQuery{ask: h.asker(p, at, u.Name, src)}
 				questions = append(questions, open[key])
 			}
 			open[key].updates = append(open[key].updates, len(all))
@@ -123,15 +123,11 @@ func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update
 // presentImage is the digest that an image of a unit's present version has. Until that is
 // noted, it is what the unit's machine says.
 func presentImage(p *status.Snapshot, name unit.Name, on registry.MachineID, image string) string {
-	rec, _ := p.View.Get(registry.UnitKey(name))
-	if u, err := registry.Decode[registry.Unit](rec); err == nil {
-		if digest := registry.Present(u).GetImages()[image]; digest != "" {
-			return digest
-		}
+	u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
+	if digest := registry.Present(u).GetImages()[image]; digest != "" {
+		return digest
 	}
-	rec, _ = p.View.Get(registry.ObservedKey(on, name))
-	o, _ := registry.Decode[registry.Observed](rec)
-	return o.GetImages()[image]
+	return registry.Lookup[registry.Observed](p.View, registry.ObservedKey(on, name)).GetImages()[image]
 }
 
 // asker asks the machine that a unit is on.

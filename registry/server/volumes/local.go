@@ -177,7 +177,7 @@ func fitting(files []api.VolumeFile, bytes int) []api.VolumeFile {
 	return files
 }
 
-func (h handlers) takeVolume(r *route.Request, in api.VolumeTake) error {
+func (h handlers) receiveVolume(r *route.Request, in api.VolumeTake) error {
 	name, err := h.localVolume(r)
 	switch {
 	case err != nil:

@@ -44,7 +44,7 @@ func Routes(e *route.Env, store Store, engine MovePlanner) []route.Route {
 		route.Stream(api.LocalVolumeRoomCall, h.volumeRoom),
 		route.Action(api.LocalHaveVolumeCall, h.haveVolume),
 		route.Stream(api.LocalReadVolumeCall, h.readVolume),
-		route.Stream(api.LocalTakeVolumeCall, h.takeVolume),
+		route.Stream(api.LocalTakeVolumeCall, h.receiveVolume),
 	}
 }
 
@@ -157,7 +157,7 @@ func (h handlers) newTransfer(ctx context.Context, names []string, request api.V
 		}
 		for _, m := range []registry.MachineID{v.Machine, t.to} {
 			if info := p.Machine(m); !info.Reachable() {
-				return nil, api.Conflict("%s can't go from %s to %s: %s is %s; try again once it is back", name, v.Called(), t.target(), volumemove.Called(p, m), info.State)
+				return nil, api.Conflict("%s can't go from %s to %s: %s is %s; try again once it is back", name, v.Called(), t.target(), p.Called(m), info.State)
 			}
 		}
 		t.volumes = append(t.volumes, v)
@@ -168,7 +168,7 @@ func (h handlers) newTransfer(ctx context.Context, names []string, request api.V
 	return t, nil
 }
 
-func (t *transfer) target() string { return volumemove.Called(t.p, t.to) }
+func (t *transfer) target() string { return t.p.Called(t.to) }
 
 // check asks the machines whether the copies can succeed. It corrects the volumes' sizes, and
 // returns what the user should know. Older release: it can't be asked, and is not checked.

@@ -1,0 +1,2 @@
+// Package storetest says what every registry.Store does, as tests.
+package storetest
