@@ -2,7 +2,6 @@ package lab
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 
 	"github.com/vishvananda/netlink"
@@ -10,42 +9,35 @@ import (
 
 // SetAddress gives a machine another address of the lab's network, at once if it runs.
 func (l *Lab) SetAddress(machine, address string) error {
-	unlock, err := l.lock()
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	records, err := l.readRecords()
-	if err != nil {
-		return err
-	}
-	r, err := l.readRecord(machine)
-	if err != nil {
-		return err
-	}
-	if err := free(address, records); err != nil {
-		return fmt.Errorf("give machine %s the address %s: %w", machine, address, err)
-	}
-	was := r.Address
-	r.Address = address
-	for i := range records {
-		if records[i].Name == machine {
-			records[i] = r
+	return l.withMachine(machine, func(r record) error {
+		records, err := l.readRecords()
+		if err != nil {
+			return err
 		}
-	}
-	if r.running() {
-		if err := inNetns(fmt.Sprintf("/proc/%d/ns/net", r.PID), func() error { return exchange(was, address) }); err != nil {
+		if err := checkAddressFree(address, records); err != nil {
 			return fmt.Errorf("give machine %s the address %s: %w", machine, address, err)
 		}
-	}
-	if err := l.writeRecord(r); err != nil {
-		return err
-	}
-	return l.writeHosts(records)
+		was := r.Address
+		r.Address = address
+		for i := range records {
+			if records[i].Name == machine {
+				records[i] = r
+			}
+		}
+		if r.running() {
+			if err := inNetns(fmt.Sprintf("/proc/%d/ns/net", r.PID), func() error { return replaceAddress(was, address) }); err != nil {
+				return fmt.Errorf("give machine %s the address %s: %w", machine, address, err)
+			}
+		}
+		if err := l.writeRecord(r); err != nil {
+			return err
+		}
+		return l.writeHosts(records)
+	})
 }
 
-// free refuses an address that is not one of the lab's network, or that somebody has.
-func free(address string, records []record) error {
+// checkAddressFree refuses an address that is not one of the lab's network, or that somebody has.
+func checkAddressFree(address string, records []record) error {
 	ip, err := netip.ParseAddr(address)
 	network := netip.PrefixFrom(netip.MustParseAddr(gateway), prefixBits).Masked()
 	last := network.Addr().As4()
@@ -64,17 +56,14 @@ func free(address string, records []record) error {
 	return nil
 }
 
-// exchange replaces one address of this thread's eth0 by another.
-func exchange(was, is string) error {
+// replaceAddress replaces one address of this thread's eth0 by another.
+func replaceAddress(was, is string) error {
 	link, err := netlink.LinkByName("eth0")
 	if err != nil {
 		return err
 	}
-	of := func(address string) *netlink.Addr {
-		return &netlink.Addr{IPNet: &net.IPNet{IP: net.ParseIP(address), Mask: net.CIDRMask(prefixBits, 32)}}
-	}
-	if err := netlink.AddrDel(link, of(was)); err != nil {
+	if err := netlink.AddrDel(link, linkAddress(was)); err != nil {
 		return fmt.Errorf("take %s away: %w", was, err)
 	}
-	return netlink.AddrAdd(link, of(is))
+	return netlink.AddrAdd(link, linkAddress(is))
 }

@@ -104,10 +104,8 @@ func (p places) console(machine string) string {
 // prepare makes the machine's directories; what is volatile is emptied.
 func (p places) prepare(r record) error {
 	dir := p.machineDir(r.Name)
-	for _, d := range []string{"root", "var", "home", "srv", "roothome", "upper", "work"} {
-		if err := os.MkdirAll(filepath.Join(dir, d), 0o755); err != nil {
-			return err
-		}
+	if err := makeDirs(dir, "root", "var", "home", "srv", "roothome", "upper", "work"); err != nil {
+		return err
 	}
 	if err := os.Chmod(filepath.Join(dir, "roothome"), 0o700); err != nil {
 		return err
@@ -120,23 +118,29 @@ func (p places) prepare(r record) error {
 			return fmt.Errorf("hide the units of %s: %w", r.Root, err)
 		}
 	}
-	return p.emptyRun(r.Name)
+	return emptyDir(p.machineRun(r.Name))
 }
 
-// emptyRun makes a machine's /run/clusterd an empty directory, as a boot does.
-func (p places) emptyRun(machine string) error {
-	run := p.machineRun(machine)
-	if err := os.MkdirAll(run, 0o755); err != nil {
+// emptyDir makes an empty directory, or empties one in place: it may be mounted.
+func emptyDir(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(run)
-	if err != nil {
-		return err
-	}
+	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(run, e.Name())))
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
 	}
 	return err
+}
+
+// makeDirs makes directories below root, with their parents.
+func makeDirs(root string, dirs ...string) error {
+	for _, dir := range dirs {
+		if err := os.MkdirAll(filepath.Join(root, dir), 0o755); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // spawn clones the machine's first process, gives it its cgroups and its

@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -189,30 +188,16 @@ func startHere(hs []hierarchy, path string, cmd *exec.Cmd, enter func() error) e
 	return cmd.Start()
 }
 
-// cgroupProcesses lists every process below path, in any hierarchy.
-func cgroupProcesses(hs []hierarchy, path string) []int {
-	seen := map[int]bool{}
-	var pids []int
+// walkCgroups calls visit with the directory of every cgroup at or below path, in any hierarchy.
+func walkCgroups(hs []hierarchy, path string, visit func(dir string)) {
 	for _, h := range hs {
-		_ = filepath.WalkDir(filepath.Join(h.Mount, path), func(p string, d fs.DirEntry, err error) error {
-			if err != nil || !d.IsDir() {
-				return nil //nolint:nilerr // a cgroup that goes while we look holds nobody
-			}
-			f, err := os.Open(filepath.Join(p, "cgroup.procs"))
-			if err != nil {
-				return nil //nolint:nilerr // likewise
-			}
-			defer f.Close()
-			for s := bufio.NewScanner(f); s.Scan(); {
-				if pid, err := strconv.Atoi(s.Text()); err == nil && pid > 0 && !seen[pid] {
-					seen[pid] = true
-					pids = append(pids, pid)
-				}
+		_ = filepath.WalkDir(filepath.Join(h.Mount, path), func(dir string, d fs.DirEntry, err error) error {
+			if err == nil && d.IsDir() { // a cgroup that goes while we look holds nobody
+				visit(dir)
 			}
 			return nil
 		})
 	}
-	return pids
 }
 
 // removeCgroup kills what is left below path and removes the cgroups. The
@@ -221,11 +206,14 @@ func cgroupProcesses(hs []hierarchy, path string) []int {
 func removeCgroup(hs []hierarchy, path string, wait time.Duration) error {
 	var last error
 	for deadline := time.Now().Add(wait); ; {
-		for _, pid := range cgroupProcesses(hs, path) {
-			if livesIn(pid, path) {
-				_ = unix.Kill(pid, unix.SIGKILL)
+		walkCgroups(hs, path, func(dir string) {
+			procs, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
+			for word := range strings.FieldsSeq(string(procs)) {
+				if pid, _ := strconv.Atoi(word); pid > 0 && livesIn(pid, path) {
+					_ = unix.Kill(pid, unix.SIGKILL)
+				}
 			}
-		}
+		})
 		thawAll(hs, path)
 		last = nil
 		for _, h := range hs {

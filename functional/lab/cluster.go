@@ -79,7 +79,7 @@ func (l *Lab) form(ctx context.Context, records []record) error {
 	ctx, cancel := context.WithTimeout(ctx, formLimit)
 	defer cancel()
 	first := records[0]
-	l.say("making a cluster, %s first", first.Name)
+	l.report("making a cluster, %s first", first.Name)
 	if _, err := l.do(ctx, first, "clusterd", "init", "--address", first.Address); err != nil {
 		return err
 	}
@@ -156,8 +156,8 @@ func (l *Lab) do(ctx context.Context, r record, argv ...string) (string, error) 
 	return out.String(), nil
 }
 
-// seen is what the lab reads of list-machines' JSON.
-type seen struct {
+// listedMachine is what the lab reads of list-machines' JSON.
+type listedMachine struct {
 	Hostname string `json:"hostname"`
 	State    string `json:"state"`
 	Member   bool   `json:"member"`
@@ -166,12 +166,11 @@ type seen struct {
 // awaitCluster waits until every machine that runs and has joined is alive in
 // the cluster's eyes, and the right number are etcd members.
 func (l *Lab) awaitCluster(ctx context.Context, by record) error {
-	l.say("waiting for the machines to find each other")
+	l.report("waiting for the machines to find each other")
 	var last string
 	for {
 		text, err := l.do(ctx, by, "clusterctl", "list-machines", "--output=json")
 		if err == nil {
-			last = text
 			done, missing, jsonErr := l.complete(text)
 			if done || jsonErr != nil {
 				return jsonErr
@@ -191,7 +190,7 @@ func (l *Lab) awaitCluster(ctx context.Context, by record) error {
 // complete says whether list-machines shows the whole cluster, and if not
 // what is missing.
 func (l *Lab) complete(text string) (bool, string, error) {
-	var machines []seen
+	var machines []listedMachine
 	if err := json.Unmarshal([]byte(text), &machines); err != nil {
 		return false, "", fmt.Errorf("read list-machines: %w", err)
 	}
@@ -199,7 +198,7 @@ func (l *Lab) complete(text string) (bool, string, error) {
 	if err != nil {
 		return false, "", err
 	}
-	byName := map[string]seen{}
+	byName := map[string]listedMachine{}
 	members := 0
 	for _, m := range machines {
 		byName[m.Hostname] = m

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -36,10 +37,8 @@ func (p places) mountDisk(r record) error {
 	if err != nil {
 		return err
 	}
-	for _, m := range mounts {
-		if m.Point == at {
-			return nil
-		}
+	if slices.ContainsFunc(mounts, func(m mount) bool { return m.Point == at }) {
+		return nil
 	}
 	if exists(disk) {
 		return command("mount", "-o", "loop,noatime", disk, at)
@@ -157,7 +156,7 @@ func fillUp(path string) error {
 	return nil
 }
 
-func (p places) free(machine string) error {
+func (p places) removeFill(machine string) error {
 	if err := os.Remove(p.fill(machine)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

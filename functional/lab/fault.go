@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,7 +43,7 @@ func (l *Lab) Heal(machines ...string) error {
 				return err
 			}
 		}
-		return errors.Join(l.setDelay(r, 0), l.free(r.Name))
+		return errors.Join(l.setDelay(r, 0), l.removeFill(r.Name))
 	})
 }
 
@@ -195,12 +194,9 @@ func freeze(hs []hierarchy, path string, frozen bool) error {
 // thawAll lets everything below path go on: a process frozen by v1 does not
 // even die.
 func thawAll(hs []hierarchy, path string) {
-	for _, h := range hs {
-		_ = filepath.WalkDir(filepath.Join(h.Mount, path), func(p string, d fs.DirEntry, err error) error {
-			if err == nil && d.IsDir() && exists(filepath.Join(p, "freezer.state")) {
-				_ = os.WriteFile(filepath.Join(p, "freezer.state"), []byte("THAWED"), 0o644)
-			}
-			return nil
-		})
-	}
+	walkCgroups(hs, path, func(dir string) {
+		if state := filepath.Join(dir, "freezer.state"); exists(state) {
+			_ = os.WriteFile(state, []byte("THAWED"), 0o644)
+		}
+	})
 }

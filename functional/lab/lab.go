@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -103,9 +104,7 @@ func Up(ctx context.Context, o Options) (_ *Lab, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Machines == 0 {
-		o.Machines = 3
-	}
+	o.Machines = cmp.Or(o.Machines, 3)
 	if o.Machines < 1 || o.Machines > machinesMax {
 		return nil, fmt.Errorf("boot %d machines: %w; between 1 and %d are", o.Machines, ErrOption, machinesMax)
 	}
@@ -125,7 +124,7 @@ func Up(ctx context.Context, o Options) (_ *Lab, err error) {
 			err = errors.Join(err, p.removeAll())
 		}
 	}()
-	l.say("preparing lab %s", p.name)
+	l.report("preparing lab %s", p.name)
 	if err := l.lay(ctx, o); err != nil {
 		return nil, fmt.Errorf("prepare lab: %w", err)
 	}
@@ -140,9 +139,9 @@ func Up(ctx context.Context, o Options) (_ *Lab, err error) {
 		return nil, err
 	}
 	if len(records) == 1 {
-		l.say("1 machine is a cluster")
+		l.report("1 machine is a cluster")
 	} else {
-		l.say("%d machines are one cluster", len(records))
+		l.report("%d machines are one cluster", len(records))
 	}
 	return l, nil
 }
@@ -194,9 +193,7 @@ func nextRecord(records []record, kind Kind) (record, error) {
 		return record{}, fmt.Errorf("add a machine: there are %d already, which is all the lab's network has room for", machinesMax)
 	}
 	id := make([]byte, 16)
-	if _, err := rand.Read(id); err != nil {
-		return record{}, err
-	}
+	rand.Read(id)
 	id[0] = 0xc0 | id[0]&0x0f // the same first digit for all, so that tests can try an ambiguous prefix
 	return record{Name: "m" + strconv.Itoa(i), Index: i, Address: addressOf(i), MachineID: hex.EncodeToString(id), Kind: kind}, nil
 }
@@ -229,7 +226,7 @@ func (l *Lab) boot(ctx context.Context, count int, kind Kind) ([]record, error) 
 		r, err := l.places.boot(ctx, fresh[i])
 		if err == nil {
 			fresh[i] = r
-			l.say("machine %s is up at %s", r.Name, r.Address)
+			l.report("machine %s is up at %s", r.Name, r.Address)
 		}
 		return err
 	})
@@ -247,8 +244,8 @@ func each[T any](all []T, f func(i int) error) error {
 	return errors.Join(errs...)
 }
 
-// say tells the user one line.
-func (l *Lab) say(format string, args ...any) {
+// report tells the user one line.
+func (l *Lab) report(format string, args ...any) {
 	if l.progress != nil {
 		fmt.Fprintf(l.progress, format+"\n", args...)
 	}
@@ -322,7 +319,7 @@ func (l *Lab) Kill(machine string) error {
 		if !r.running() {
 			return fmt.Errorf("kill machine %s: %w: it is off", machine, ErrState)
 		}
-		if err := l.unplug(machine); err != nil {
+		if err := l.onLink(machine, netlink.LinkSetDown); err != nil {
 			return fmt.Errorf("kill machine %s: %w", machine, err)
 		}
 		if err := l.killAndWait(r); err != nil {
@@ -377,9 +374,9 @@ func (l *Lab) sweep(r record) error {
 		return err
 	}
 	err = errors.Join(
-		l.removeLink(r.Name),
+		l.onLink(r.Name, netlink.LinkDel),
 		removeCgroup(hs, l.machineCgroup(r.Name), killLimit),
-		l.emptyRun(r.Name))
+		emptyDir(l.machineRun(r.Name)))
 	r.PID, r.StartTime, r.Paused = 0, 0, false
 	return errors.Join(err, l.writeRecord(r))
 }

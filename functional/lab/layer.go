@@ -40,8 +40,8 @@ var files = map[string]string{
 	"etc/systemd/journald.conf": "[Journal]\nStorage=persistent\nSystemMaxUse=256M\nForwardToSyslog=no\n" +
 		"RateLimitIntervalSec=0\nAudit=\n",
 	"etc/nsrun/registries.conf": "# Short names mean the lab's registry.\n" +
-		"[Registry docker.io]\nLocation=" + registryAddress + "\n\n" +
-		"[Registry " + registryAddress + "]\nCAFile=/etc/nsrun/registry-ca.crt\n",
+		"[Registry docker.io]\nLocation=" + RegistryAddress + "\n\n" +
+		"[Registry " + RegistryAddress + "]\nCAFile=/etc/nsrun/registry-ca.crt\n",
 	"etc/systemd/system.conf": "[Manager]\nShowStatus=no\n",
 }
 
@@ -56,10 +56,8 @@ var links = map[string]string{
 // machine's own: our programs, and nothing of what the host would start.
 func (p places) buildLayer(bin string, link bool) error {
 	l := p.layer()
-	for _, dir := range []string{"usr/bin", "etc"} {
-		if err := os.MkdirAll(filepath.Join(l, dir), 0o755); err != nil {
-			return err
-		}
+	if err := makeDirs(l, "usr/bin", "etc"); err != nil {
+		return err
 	}
 	for name, needed := range programs {
 		if link && os.Link(filepath.Join(bin, name), p.program(name)) == nil {
@@ -116,10 +114,8 @@ func standIn(layer string) error {
 // hideUnits makes opaque directories of all that tells the systemd of a system to start
 // something by itself, generators included, and fills in what is wanted.
 func hideUnits(layer, system string) error {
-	for _, dir := range append([]string{"etc/systemd/system"}, hidden...) {
-		if err := os.MkdirAll(filepath.Join(layer, dir), 0o755); err != nil {
-			return err
-		}
+	if err := makeDirs(layer, append([]string{"etc/systemd/system"}, hidden...)...); err != nil {
+		return err
 	}
 	for _, dir := range hidden {
 		if err := opaque(filepath.Join(layer, dir)); err != nil {

@@ -227,13 +227,10 @@ func (s spec) mountKernel() error {
 }
 
 func (s spec) makeDevices() error {
-	for name, number := range map[string]uint32{"null": 3, "zero": 5, "full": 7, "random": 8, "urandom": 9} {
-		if err := unix.Mknod(s.in("dev/"+name), unix.S_IFCHR|0o666, int(unix.Mkdev(1, number))); err != nil {
+	for name, number := range map[string][2]uint32{"null": {1, 3}, "zero": {1, 5}, "full": {1, 7}, "random": {1, 8}, "urandom": {1, 9}, "tty": {5, 0}} {
+		if err := unix.Mknod(s.in("dev/"+name), unix.S_IFCHR|0o666, int(unix.Mkdev(number[0], number[1]))); err != nil {
 			return fmt.Errorf("make /dev/%s: %w", name, err)
 		}
-	}
-	if err := unix.Mknod(s.in("dev/tty"), unix.S_IFCHR|0o666, int(unix.Mkdev(5, 0))); err != nil {
-		return fmt.Errorf("make /dev/tty: %w", err)
 	}
 	for link, to := range map[string]string{"ptmx": "pts/ptmx", "fd": "/proc/self/fd", "stdin": "/proc/self/fd/0",
 		"stdout": "/proc/self/fd/1", "stderr": "/proc/self/fd/2", "core": "/proc/kcore"} {
@@ -248,10 +245,7 @@ func (s spec) makeDevices() error {
 func (s spec) mountCgroups() error {
 	const flags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 	at := s.in("sys/fs/cgroup")
-	if s.Record.CgroupV2 {
-		return unix.Mount("cgroup2", at, "cgroup2", flags, "")
-	}
-	if len(s.Hierarchies) == 1 && s.Hierarchies[0].Dir == "" {
+	if s.Record.CgroupV2 || len(s.Hierarchies) == 1 && s.Hierarchies[0].Dir == "" {
 		return unix.Mount("cgroup2", at, "cgroup2", flags, "")
 	}
 	if err := unix.Mount("tmpfs", at, "tmpfs", flags, "mode=755"); err != nil {
@@ -284,13 +278,11 @@ func (s spec) writeIdentity() error {
 	for name, text := range map[string]string{
 		"etc/hostname":   s.Record.Name + "\n",
 		"etc/machine-id": s.Record.MachineID + "\n",
+		"etc/hosts":      "", // to mount on
 	} {
 		if err := atomicfile.Write(s.in(name), []byte(text), 0o644); err != nil {
 			return err
 		}
-	}
-	if err := atomicfile.Write(s.in("etc/hosts"), nil, 0o644); err != nil {
-		return err
 	}
 	return unix.Mount(s.Hosts, s.in("etc/hosts"), "", unix.MS_BIND, "")
 }

@@ -21,9 +21,10 @@ const (
 	firstMachine = 10 // machine i is 10.77.0.(10+i)
 	machinesMax  = 200
 
-	registryName    = "registry.lab"
-	registryPort    = "5000"
-	registryAddress = registryName + ":" + registryPort
+	registryName = "registry.lab"
+	registryPort = "5000"
+	// RegistryAddress is where machines of any lab find their registry.
+	RegistryAddress = registryName + ":" + registryPort
 )
 
 func addressOf(index int) string   { return fmt.Sprintf("10.77.0.%d", firstMachine+index) }
@@ -32,6 +33,10 @@ func hardwareOf(index int) net.HardwareAddr {
 	// Fixed, so that a machine that boots again is found under the address its
 	// neighbours remember.
 	return net.HardwareAddr{0x02, 0x77, 0x4c, 0, 0, byte(index)}
+}
+
+func linkAddress(address string) *netlink.Addr {
+	return &netlink.Addr{IPNet: &net.IPNet{IP: net.ParseIP(address), Mask: net.CIDRMask(prefixBits, 32)}}
 }
 
 // inNetns runs f in the network namespace at path.
@@ -99,8 +104,7 @@ func bringUp(name, address string) error {
 			return fmt.Errorf("find link %s: %w", n, err)
 		}
 		if n == name {
-			addr := &netlink.Addr{IPNet: &net.IPNet{IP: net.ParseIP(address), Mask: net.CIDRMask(prefixBits, 32)}}
-			if err := netlink.AddrReplace(link, addr); err != nil {
+			if err := netlink.AddrReplace(link, linkAddress(address)); err != nil {
 				return fmt.Errorf("give %s the address %s: %w", n, address, err)
 			}
 		}
@@ -140,16 +144,7 @@ func (p places) connect(r record, pid int) error {
 	})
 }
 
-// unplug sets a machine's link down; remove takes it away. Both succeed if
-// there is none.
-func (p places) unplug(machine string) error {
-	return p.onLink(machine, netlink.LinkSetDown)
-}
-
-func (p places) removeLink(machine string) error {
-	return p.onLink(machine, netlink.LinkDel)
-}
-
+// onLink calls f with a machine's link, if it has one.
 func (p places) onLink(machine string, f func(netlink.Link) error) error {
 	return inNetns(p.netnsPath(), func() error {
 		link, err := netlink.LinkByName(linkOf(machine))

@@ -47,7 +47,7 @@ func (p places) power(r record, stdout io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(stdout, first.Process.Pid)
-	if err := p.sayToConsole(r.Name); err != nil {
+	if err := p.redirectToConsole(r.Name); err != nil {
 		return err
 	}
 	for err == nil && reboots(first) {
@@ -56,9 +56,9 @@ func (p places) power(r record, stdout io.Writer) error {
 	return err
 }
 
-// sayToConsole closes what the process that started us reads. What is still to be said goes to
+// redirectToConsole closes what the process that started us reads. What is still to be said goes to
 // the machine's console.
-func (p places) sayToConsole(machine string) error {
+func (p places) redirectToConsole(machine string) error {
 	console, err := os.OpenFile(p.console(machine), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return err

@@ -34,9 +34,7 @@ var labName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,20}$`)
 const DefaultName = "lab"
 
 func placesOf(name string) (places, error) {
-	if name == "" {
-		name = DefaultName
-	}
+	name = cmp.Or(name, DefaultName)
 	if !labName.MatchString(name) {
 		return places{}, fmt.Errorf("name lab %q: %w; use up to 21 lower-case letters, digits and dashes", name, ErrOption)
 	}

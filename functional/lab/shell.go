@@ -54,15 +54,14 @@ func (p places) shell(ctx context.Context, r record, argv []string, stdin io.Rea
 		}
 		err = startIn(hs, leaf, cmd, func() error { return enter(r, cmd) })
 	}
-	if err != nil {
-		switch {
-		case errors.Is(err, exec.ErrNotFound), errors.Is(err, unix.ENOENT):
-			fmt.Fprintf(stderr, "%s: not found on machine %s\n", argv[0], r.Name)
-			return notFound, nil
-		case errors.Is(err, unix.EACCES), errors.Is(err, unix.ENOEXEC):
-			fmt.Fprintf(stderr, "%s: not executable on machine %s\n", argv[0], r.Name)
-			return notExecutable, nil
-		}
+	switch {
+	case errors.Is(err, exec.ErrNotFound), errors.Is(err, unix.ENOENT):
+		fmt.Fprintf(stderr, "%s: not found on machine %s\n", argv[0], r.Name)
+		return notFound, nil
+	case errors.Is(err, unix.EACCES), errors.Is(err, unix.ENOEXEC):
+		fmt.Fprintf(stderr, "%s: not executable on machine %s\n", argv[0], r.Name)
+		return notExecutable, nil
+	case err != nil:
 		return -1, fmt.Errorf("run %s on machine %s: %w", argv[0], r.Name, err)
 	}
 	return wait(ctx, cmd)
@@ -110,19 +109,8 @@ func lookPath(name string) (string, error) {
 // wait waits for a command that was started elsewhere than in this goroutine,
 // and kills it when ctx ends first.
 func wait(ctx context.Context, cmd *exec.Cmd) (int, error) {
-	done := make(chan struct{})
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		select {
-		case <-ctx.Done():
-			_ = cmd.Process.Kill()
-		case <-done:
-		}
-	}()
+	defer context.AfterFunc(ctx, func() { _ = cmd.Process.Kill() })()
 	err := cmd.Wait()
-	close(done)
-	<-stopped
 	if ctx.Err() != nil {
 		return -1, ctx.Err()
 	}

@@ -102,14 +102,7 @@ func (l *Lab) whileStill(machine string, do func(record) error) (err error) {
 func copyDisk(from, to string) error {
 	for _, dir := range lasting {
 		target := filepath.Join(to, dir)
-		if err := os.MkdirAll(target, 0o755); err != nil {
-			return err
-		}
-		old, err := os.ReadDir(target)
-		for _, e := range old {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(target, e.Name())))
-		}
-		if err != nil {
+		if err := emptyDir(target); err != nil {
 			return err
 		}
 		if err := command("cp", "-a", "--reflink=auto", "--sparse=always", filepath.Join(from, dir)+"/.", target); err != nil {

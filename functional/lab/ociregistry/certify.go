@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -40,10 +39,7 @@ func certify(dir string, names []string, now time.Time) (tls.Certificate, []byte
 	if err != nil {
 		return tls.Certificate{}, nil, err
 	}
-	template, err := newTemplate(names[0], now, serverLife)
-	if err != nil {
-		return tls.Certificate{}, nil, err
-	}
+	template := newTemplate(names[0], now, serverLife)
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	for _, name := range names {
@@ -60,15 +56,9 @@ func certify(dir string, names []string, now time.Time) (tls.Certificate, []byte
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, encode("CERTIFICATE", authority.Raw), nil
 }
 
-func newTemplate(name string, now time.Time, life time.Duration) (*x509.Certificate, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, err
-	}
-	return &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: name},
-		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(life),
-	}, nil
+// newTemplate leaves the serial number to package x509, which chooses a random one.
+func newTemplate(name string, now time.Time, life time.Duration) *x509.Certificate {
+	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(life)}
 }
 
 func loadAuthority(dir string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
@@ -88,10 +78,7 @@ func makeAuthority(dir string, now time.Time) (*x509.Certificate, *ecdsa.Private
 	if err != nil {
 		return nil, nil, err
 	}
-	template, err := newTemplate("lab registry's authority", now, authorityLife)
-	if err != nil {
-		return nil, nil, err
-	}
+	template := newTemplate("lab registry's authority", now, authorityLife)
 	template.IsCA, template.BasicConstraintsValid = true, true
 	template.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)

@@ -28,21 +28,6 @@ import (
 // Repository is the name the busybox image is pushed under.
 const Repository = "library/busybox"
 
-// Seed pushes a busybox image, made of the static binary at busybox, to the
-// registry at host, which is trusted by the authority in caFile. It returns the image's digest.
-func Seed(ctx context.Context, host, caFile, busybox string) (digest string, err error) {
-	pem, err := os.ReadFile(caFile)
-	if err != nil {
-		return "", fmt.Errorf("seed registry %s: %w", host, err)
-	}
-	transport, err := trusting(pem)
-	if err != nil {
-		return "", fmt.Errorf("seed registry %s: %w", host, err)
-	}
-	defer transport.CloseIdleConnections()
-	return seed(ctx, host, busybox, transport)
-}
-
 func trusting(pem []byte) (*http.Transport, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {

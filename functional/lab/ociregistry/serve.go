@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -71,7 +70,7 @@ func Serve(ctx context.Context, cfg Config) error {
 			registry.WithBlobHandler(registry.NewDiskBlobHandler(blobs))),
 		TLSConfig:         &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{certificate}},
 		ReadHeaderTimeout: headerTimeout,
-		ErrorLog:          log.New(slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug).Writer(), "", 0),
+		ErrorLog:          slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- server.ServeTLS(cfg.Listener, "", "") }()

@@ -2,6 +2,7 @@ package ociregistry
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -86,7 +87,7 @@ func TestServedBusyboxIsValidAndTheSameAfterARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		digests[digest.String()] = true
-		again, err := Seed(t.Context(), host, filepath.Join(dir, "ca.crt"), box)
+		again, err := seedAgain(t.Context(), host, filepath.Join(dir, "ca.crt"), box)
 		if err != nil || again != digest.String() {
 			t.Errorf("seeding again gives %s, %v; want %s", again, err, digest)
 		}
@@ -102,4 +103,19 @@ func TestServeSaysWhatIsMissing(t *testing.T) {
 	if err := Serve(t.Context(), Config{}); err == nil || err.Error() != "serve images: no listener" {
 		t.Errorf("got %v", err)
 	}
+}
+
+// seedAgain pushes a busybox image, made of the static binary at busybox, to the
+// registry at host, which is trusted by the authority in caFile. It returns the image's digest.
+func seedAgain(ctx context.Context, host, caFile, busybox string) (digest string, err error) {
+	pem, err := os.ReadFile(caFile)
+	if err != nil {
+		return "", fmt.Errorf("seed registry %s: %w", host, err)
+	}
+	transport, err := trusting(pem)
+	if err != nil {
+		return "", fmt.Errorf("seed registry %s: %w", host, err)
+	}
+	defer transport.CloseIdleConnections()
+	return seed(ctx, host, busybox, transport)
 }
