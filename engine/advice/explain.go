@@ -23,8 +23,7 @@ func Explain(ctx context.Context, eng *engine.Engine, name unit.Name, src []byte
 	if src == nil {
 		err := eng.Inspect(ctx, func(c *placement.Cluster) { e, known = c.ExplainUnit(name) })
 		if err == nil && !known {
-			err = &api.Problem{Status: http.StatusServiceUnavailable, Exit: api.ExitNoAnswer,
-				Message: "explain: the engine does not know " + string(name) + " yet; try again"}
+			err = api.NoAnswer("explain: the engine does not know %s yet; try again", name)
 		}
 		return explanation(e), err
 	}
@@ -45,8 +44,7 @@ func decides(eng *engine.Engine, what string) error {
 		return registry.ErrNoAnswer
 	}
 	if why := eng.Frozen(); why != "" {
-		return &api.Problem{Status: http.StatusConflict, Exit: api.ExitFailed,
-			Message: what + ": units stay as they are, because the engine is paused: " + why}
+		return api.Conflict("%s: units stay as they are, because the engine is paused: %s", what, why)
 	}
 	return nil
 }

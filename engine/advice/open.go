@@ -40,8 +40,6 @@ func Open(ctx context.Context, from snapshot.Cluster) (client *api.Client, close
 
 // await waits until both have read everything.
 func await(ctx context.Context, eng *engine.Engine, copied *registry.Copy) error {
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
 	for {
 		err := eng.Inspect(ctx, func(*placement.Cluster) {})
 		if err == nil {
@@ -50,10 +48,7 @@ func await(ctx context.Context, eng *engine.Engine, copied *registry.Copy) error
 		if !errors.Is(err, registry.ErrNoAnswer) {
 			return fmt.Errorf("read the saved cluster: %w", err)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-		}
+		registry.Sleep(ctx, time.Millisecond)
 	}
 }
 

@@ -21,18 +21,27 @@ type savedCluster struct {
 	files  *status.Files
 }
 
-// answer is what one call is told: values in JSON, and what went wrong before or after them.
+// answer returns the values with which a call is answered, each a line of JSON.
 type answer func(*http.Request) ([]any, error)
 
-// withBody makes an answer of a function that takes the request's decoded body.
-func withBody[In any](f func(context.Context, In) ([]any, error)) answer {
-	return func(r *http.Request) ([]any, error) {
+// pattern is what selects a call in an http.ServeMux.
+func pattern[In, Out any](call api.Call[In, Out]) string { return call.Method + " " + call.Path }
+
+// handle answers a call with what f makes of its body.
+func handle[In, Out any](mux *http.ServeMux, call api.Call[In, Out], f func(context.Context, In) ([]Out, error)) {
+	mux.Handle(pattern(call), answer(func(r *http.Request) (values []any, err error) {
 		var in In
-		if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
-			return nil, err
+		if r.Body != nil {
+			if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
+				return nil, err
+			}
 		}
-		return f(r.Context(), in)
-	}
+		all, err := f(r.Context(), in)
+		for _, out := range all {
+			values = append(values, out)
+		}
+		return values, err
+	}))
 }
 
 func unchanging(*http.Request) ([]any, error) {
@@ -44,40 +53,45 @@ func absent(*http.Request) ([]any, error) {
 }
 
 func (p *savedCluster) calls() http.Handler {
-	calls := map[string]answer{
-		"GET /version": func(*http.Request) ([]any, error) {
-			return []any{api.Version{Version: p.Version, Cluster: p.ID}}, nil
-		},
-		"POST /explain": withBody(p.explain), "POST /simulate": withBody(p.simulate), "POST /names": withBody(p.names), "POST /watch": withBody(p.watch),
-		"GET /": absent, "POST /journal": absent, "POST /verify": absent, "POST /units/{unit}/look": absent,
-		"POST /units/{unit}/exec": absent, "POST /machines/{machine}/exec": absent,
-		// Nothing is changed in a saved cluster, so there is no change to check.
-		"POST /dry-run/": func(*http.Request) ([]any, error) { return []any{api.DryRun{}}, nil },
-		"/":              unchanging,
-	}
-	for path, shown := range status.Answers() {
-		calls["GET "+path] = func(r *http.Request) ([]any, error) {
-			said, err := shown(p.status(), r)
-			return []any{said}, err
-		}
-	}
 	mux := http.NewServeMux()
-	for pattern, call := range calls {
-		mux.Handle(pattern, call)
+	handle(mux, api.VersionCall, func(context.Context, api.None) ([]api.Version, error) {
+		return []api.Version{{Version: p.Version, Cluster: p.ID}}, nil
+	})
+	handle(mux, api.ExplainCall, p.explain)
+	handle(mux, api.SimulateCall, p.simulate)
+	handle(mux, api.NamesCall, func(_ context.Context, in api.NamesRequest) ([]api.NamedUnits, error) {
+		return p.status().Resolve(in.Names), nil
+	})
+	handle(mux, api.WatchCall, func(_ context.Context, in api.WatchRequest) ([]api.Unit, error) {
+		return p.status().UnitsNamed(in.Names), nil // none ever changes
+	})
+	mux.HandleFunc(pattern(api.FileCall), p.file)
+	for path, show := range status.Answers() {
+		mux.Handle("GET "+path, answer(func(r *http.Request) ([]any, error) {
+			value, err := show(p.status(), r)
+			return []any{value}, err
+		}))
 	}
-	mux.HandleFunc("GET /files/{hash}", p.file)
+	// Nothing is changed in a saved cluster, so there is no change to check.
+	for _, check := range []string{pattern(api.DryRunApplyCall), pattern(api.DryRunApplySinceCall), pattern(api.DryRunRebootCall)} {
+		mux.Handle(check, answer(func(*http.Request) ([]any, error) { return []any{api.DryRun{}}, nil }))
+	}
+	for _, live := range []string{"GET /", pattern(api.ReadJournalCall), pattern(api.VerifyCall), pattern(api.LookCall), pattern(api.ExecCall), pattern(api.ExecOnCall)} {
+		mux.Handle(live, answer(absent))
+	}
+	mux.Handle("/", answer(unchanging))
 	return http.StripPrefix(api.PathPrefix, mux)
 }
 
 // ServeHTTP implements http.Handler.
 func (s answer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	said, err := s(r)
+	values, err := s(r)
 	if err != nil {
 		problem := api.ProblemOf(err)
 		w.WriteHeader(problem.Status)
-		said = []any{api.Error{Error: problem.Body()}}
+		values = []any{api.Error{Error: problem.Body()}}
 	}
-	for _, value := range said {
+	for _, value := range values {
 		_ = json.NewEncoder(w).Encode(value) // into memory
 	}
 }
@@ -104,33 +118,18 @@ func (p *savedCluster) file(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(rec.Value) // into memory
 }
 
-func (p *savedCluster) explain(ctx context.Context, in api.ExplainRequest) ([]any, error) {
+func (p *savedCluster) explain(ctx context.Context, in api.ExplainRequest) ([]api.Explanation, error) {
 	e, err := p.status().Explain(in, func(file []byte, systemd int) (api.Explanation, error) {
 		return Explain(ctx, p.engine, in.Unit, file, systemd)
 	})
-	return []any{e}, err
+	return []api.Explanation{e}, err
 }
 
-func (p *savedCluster) simulate(ctx context.Context, scenario api.Scenario) ([]any, error) {
+func (p *savedCluster) simulate(ctx context.Context, scenario api.Scenario) ([]api.Prospect, error) {
 	would, err := p.status().Foresee(scenario)
 	if err != nil {
 		return nil, err
 	}
 	prospect, err := Foresee(ctx, p.engine, would)
-	return []any{prospect}, err
-}
-
-func (p *savedCluster) names(_ context.Context, in api.NamesRequest) (all []any, err error) {
-	for _, leads := range p.status().Resolve(in.Names) {
-		all = append(all, leads)
-	}
-	return all, nil
-}
-
-// watch tells how units were. None ever changes.
-func (p *savedCluster) watch(_ context.Context, in api.WatchRequest) (all []any, err error) {
-	for _, u := range p.status().UnitsNamed(in.Names) {
-		all = append(all, u)
-	}
-	return all, nil
+	return []api.Prospect{prospect}, err
 }

@@ -97,10 +97,7 @@ func WriteAuthorities(dir pki.Dir, id *Identity, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	gossip, err := pki.NewGossipKey()
-	if err != nil {
-		return err
-	}
+	gossip := pki.NewGossipKey()
 	return WriteControl(dir, id, ca, peerCA, gossip, now)
 }
 
