@@ -1,9 +1,12 @@
 package registry
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
+	"strconv"
 	"strings"
+	"time"
 )
 
 // EffectiveMetadata is a machine's metadata in force: what it says of itself,
@@ -47,4 +50,85 @@ const VolumeUsersMax = 8
 func (o *Observed) Serves() bool {
 	up := o.Active == "active" || o.Active == "reloading" || o.Active == "refreshing"
 	return up && (o.Health == "" || o.Health == "healthy")
+}
+
+// The keys of a machine's facts. Units may ask for them in MachineMetadata=, as
+// for metadata.
+const (
+	FactArch    = "arch"    // the processors, in Go's words: amd64, arm64
+	FactKernel  = "kernel"  // its release, such as 6.1.0-18-amd64
+	FactSystemd = "systemd" // the version of systemd, as it reports it
+	FactOS      = "os"      // the distribution and its version, such as debian-12
+	FactFencing = "fencing" // what it promises of units with Fencing=lease: see Fencing; units can't ask for it
+)
+
+// IsFact says whether a key names a fact, which operators can't change.
+func IsFact(key string) bool {
+	switch key {
+	case FactArch, FactKernel, FactSystemd, FactOS:
+		return true
+	}
+	return false
+}
+
+// Selectable is what units may ask of a machine in MachineMetadata=: its
+// metadata in force, and those of its facts that its metadata doesn't name. For
+// systemd's version it has only the leading number. Either argument may be nil;
+// the result is the caller's.
+func Selectable(m *Machine, s *Settings) map[string]string {
+	all := EffectiveMetadata(m, s)
+	for _, key := range [...]string{FactArch, FactKernel, FactSystemd, FactOS} {
+		fact := m.GetFacts()[key]
+		if n := SystemdNumber(fact); key == FactSystemd && n > 0 {
+			fact = strconv.Itoa(n)
+		}
+		if _, said := all[key]; fact != "" && !said {
+			all[key] = fact
+		}
+	}
+	return all
+}
+
+// SystemdNumber is the number that a version such as "252.38-1~deb12u1" begins
+// with; 0 when there is none.
+func SystemdNumber(version string) int {
+	digits := strings.IndexFunc(version+" ", func(c rune) bool { return c < '0' || c > '9' })
+	n, _ := strconv.Atoi(version[:digits])
+	return n
+}
+
+// Fencing is what a machine promises of its units with Fencing=lease. It says so in the
+// fact [FactFencing]; a machine without that fact is too old to support fencing.
+type Fencing struct {
+	// Within is how long after its lease ran out they have surely ended.
+	Within time.Duration
+	// Away is how much longer that takes after its clusterd was stopped: the units keep
+	// running then.
+	Away time.Duration
+}
+
+func (f Fencing) String() string { return fmt.Sprintf("within %v, away %v", f.Within, f.Away) }
+
+// FencingOf returns what a machine promises; false when it promises nothing.
+func FencingOf(m *Machine) (Fencing, bool) {
+	var within, away string
+	if n, _ := fmt.Sscanf(m.GetFacts()[FactFencing], "within %s away %s", &within, &away); n != 2 {
+		return Fencing{}, false
+	}
+	var f Fencing
+	var err error
+	if f.Within, err = time.ParseDuration(within[:len(within)-1]); err != nil || f.Within <= 0 {
+		return Fencing{}, false
+	}
+	if f.Away, err = time.ParseDuration(away); err != nil || f.Away < 0 {
+		return Fencing{}, false
+	}
+	return f, true
+}
+
+// LeavesToReboot says whether units are to leave a machine because it is about to be
+// rebooted. boot is the one that it is in; empty while it is missing.
+func LeavesToReboot(r *Reboot, boot string) bool {
+	turn := r.GetPhase() == RebootPhase_REBOOT_LEAVING || r.GetPhase() == RebootPhase_REBOOT_DOWN
+	return turn && r.GetFailed() == "" && (boot == "" || boot == r.GetIncarnation())
 }

@@ -134,3 +134,23 @@ const epochGenerations = 1_000_000
 func NextGeneration(last uint64, cluster *Cluster) uint64 {
 	return max(last, (max(cluster.GetEpoch(), 1)-1)*epochGenerations) + 1
 }
+
+// MergeTimers returns a new state with the latest of all that two states of a timer know.
+// Either may be nil.
+func MergeTimers(a, b *TimerState) *TimerState {
+	start := a
+	if b.GetSinceUnixUs() > a.GetSinceUnixUs() || b.GetSinceUnixUs() == a.GetSinceUnixUs() && b.GetGeneration() > a.GetGeneration() {
+		start = b
+	}
+	return &TimerState{
+		Generation:      start.GetGeneration(),
+		SinceUnixUs:     start.GetSinceUnixUs(),
+		CoveredUnixUs:   max(a.GetCoveredUnixUs(), b.GetCoveredUnixUs()),
+		TriggeredUnixUs: max(a.GetTriggeredUnixUs(), b.GetTriggeredUnixUs()),
+		StartedUnixUs:   max(a.GetStartedUnixUs(), b.GetStartedUnixUs()),
+		EndedUnixUs:     max(a.GetEndedUnixUs(), b.GetEndedUnixUs()),
+	}
+}
+
+// Unfinished reports whether the timer's last run is under way, or was interrupted.
+func (s *TimerState) Unfinished() bool { return s.GetTriggeredUnixUs() > s.GetEndedUnixUs() }

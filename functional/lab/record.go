@@ -2,16 +2,19 @@ package lab
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
 	"sort"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -190,3 +193,25 @@ func flock(f *os.File) error {
 
 // pause waits between two looks at something the kernel gives no event for.
 func pause(d time.Duration) { <-time.After(d) }
+
+// Hold keeps other tests on this host away from the name of a lab until it is
+// released, or this process ends: each takes down what it finds.
+func Hold(ctx context.Context, name string) (release func(), err error) {
+	for told := false; ; told = true {
+		l, err := net.Listen("unix", "@clusterd-functional-"+name) // a name alone, no file
+		if err == nil {
+			return func() { l.Close() }, nil
+		}
+		if !errors.Is(err, syscall.EADDRINUSE) {
+			return nil, err
+		}
+		if !told {
+			fmt.Fprintf(os.Stderr, "functional tests: waiting for another run to let go of lab %s\n", name)
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(time.Second):
+		}
+	}
+}

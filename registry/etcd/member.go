@@ -5,11 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 	"log/slog"
 	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
@@ -281,4 +286,81 @@ func (m *Member) Stop(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("stop etcd member: %w", ctx.Err())
 	}
+}
+
+// StepDown makes another member lead if this one does, and returns once another one does, or
+// ctx ends. Stop hands the leadership over, too, but etcd drops writes during the handover
+// without telling anybody: their callers wait for seconds. So a machine steps down before it
+// does anything that others react to.
+func (m *Member) StepDown(ctx context.Context) {
+	server := m.etcd.Server
+	if server.Leader() != server.MemberID() {
+		return
+	}
+	tried := make(chan struct{})
+	go func() { // until it is done, or the member stops
+		defer close(tried)
+		if err := server.TryTransferLeadershipOnShutdown(); err != nil {
+			m.log.Debug("etcd's leadership not handed over", "error", err)
+		}
+	}()
+	look := time.NewTicker(2 * time.Millisecond) // etcd itself looks once a heartbeat
+	defer look.Stop()
+	for leader := server.Leader(); leader == 0 || leader == server.MemberID(); leader = server.Leader() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tried:
+			return
+		case <-look.C:
+		}
+	}
+}
+
+// IsVoter says whether the stopped member with its data in dir has been given a vote, as far
+// as its own log tells. A learner has not, and can't be started with MemberConfig.Alone:
+// etcd would remove all voters, and then crash at every start. Nothing is written.
+func IsVoter(dir string) (bool, error) {
+	voter, err := readVote(filepath.Join(dir, "member", "wal"))
+	if err != nil {
+		return false, fmt.Errorf("read the log of the etcd member in %s: %w", dir, err)
+	}
+	return voter, nil
+}
+
+func readVote(walDir string) (bool, error) {
+	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), walDir)
+	if err != nil {
+		return false, err
+	}
+	if len(snapshots) == 0 {
+		return false, errors.New("it names no snapshot")
+	}
+	last := snapshots[len(snapshots)-1]
+	log, err := wal.OpenForRead(zap.NewNop(), walDir, last)
+	if err != nil {
+		return false, err
+	}
+	defer log.Close()
+	head, state, entries, err := log.ReadAll()
+	if err != nil {
+		return false, err
+	}
+	var own etcdserverpb.Metadata
+	if err := proto.Unmarshal(head, &own); err != nil {
+		return false, err
+	}
+	voter := slices.Contains(last.GetConfState().GetVoters(), own.GetNodeID())
+	for _, entry := range entries {
+		// Going on alone discards the entries that are not committed.
+		if entry.GetType() != raftpb.EntryConfChange || entry.GetIndex() > state.GetCommit() {
+			continue
+		}
+		var change raftpb.ConfChange
+		if err := proto.Unmarshal(entry.GetData(), &change); err != nil {
+			return false, err
+		}
+		voter = voter || change.GetNodeId() == own.GetNodeID() && change.GetType() == raftpb.ConfChangeAddNode
+	}
+	return voter, nil
 }

@@ -1,6 +1,10 @@
 package status
 
 import (
+	"bytes"
+	"github.com/clusterd/clusterd/unit/bundle"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -137,4 +141,123 @@ func RolloutOf(u *registry.Unit, states []api.UnitState) *api.Rollout {
 		}
 	}
 	return out
+}
+
+// An instance that was made from its template keeps that text while it runs. A start or
+// restart takes the template's newest, as systemd does. One that was given a file of its
+// own keeps it.
+
+// Behind says whether a file is an earlier text of the template; without a template it
+// isn't.
+func Behind(template *registry.Unit, file string) bool {
+	if template == nil || template.GetTarget() == registry.Target_GONE || file == "" || file == template.GetFile() {
+		return false
+	}
+	return slices.ContainsFunc(template.GetHistory(), func(v *registry.UnitVersion) bool { return v.GetFile() == file })
+}
+
+// Template is the record of an instance's template; nil when there is none that can be read.
+func (p *Snapshot) Template(name unit.Name) *registry.Unit {
+	of, ok := name.Template()
+	if !ok {
+		return nil
+	}
+	t, looked := p.templates[of]
+	if !looked {
+		t = registry.Lookup[registry.Unit](p.View, registry.UnitKey(of)) // an unreadable template is reported under its own name
+		if p.templates == nil {
+			p.templates = map[unit.Name]*registry.Unit{}
+		}
+		p.templates[of] = t
+	}
+	return t
+}
+
+// Runs says whether a machine has the unit running, as far as is known.
+func (p *Snapshot) Runs(name unit.Name) bool { return len(p.RunsOn(name)) > 0 }
+
+// RunsOn are the machines that have the unit running, as far as is known. A machine that
+// is temporarily missing may still run it; a unit that failed and waits for its next start
+// doesn't run.
+func (p *Snapshot) RunsOn(name unit.Name) map[registry.MachineID]bool {
+	on := map[registry.MachineID]bool{}
+	for _, m := range p.MachinesWithUnits() {
+		o := registry.Lookup[registry.Observed](p.View, registry.ObservedKey(m, name))
+		if o == nil {
+			continue
+		}
+		now := p.Machine(m).Incarnation
+		if o.GetGone() || now != "" && now != o.GetIncarnation() || o.GetSub() == "auto-restart" {
+			continue
+		}
+		if active := o.GetActive(); active != "" && active != "inactive" && active != "failed" {
+			on[m] = true
+		}
+	}
+	return on
+}
+
+// history is a unit's versions as people see them.
+func history(view registry.View, u *registry.Unit) []api.UnitVersion {
+	kept := registry.Versions(u)
+	all := make([]api.UnitVersion, len(kept))
+	for i, v := range kept {
+		_, there := view.Get(registry.FileKey(unit.Hash(v.GetFile())))
+		all[i] = api.UnitVersion{
+			Number: v.GetNumber(), Present: i == 0 && u.GetFile() != "", Hash: unit.Hash(v.GetFile()), Lost: !there,
+			Who: v.GetWho(), Why: v.GetWhy(), Images: v.GetImages(), Secrets: v.GetSecrets(), Failed: v.GetFailed(),
+		}
+		if v.GetSubmittedUnixMs() != 0 {
+			all[i].Since = time.UnixMilli(v.GetSubmittedUnixMs())
+		}
+		if i+1 < len(kept) {
+			all[i].Changed = changedSince(view, kept[i+1], v)
+		}
+	}
+	return all
+}
+
+// changedSince says in which parts a version differs from an older one. An image whose
+// digest is known for only one of them doesn't count: the other version may never have
+// run.
+func changedSince(view registry.View, old, v *registry.UnitVersion) []string {
+	var changed []string
+	if old.GetFile() != v.GetFile() {
+		changed = changedText(view.File(unit.Hash(old.GetFile())), view.File(unit.Hash(v.GetFile())))
+	}
+	for _, name := range slices.Sorted(maps.Keys(v.GetImages())) {
+		if was := old.GetImages()[name]; was != "" && was != v.GetImages()[name] {
+			changed = append(changed, "image "+name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(v.GetSecrets())) {
+		if was := old.GetSecrets()[name]; was != 0 && was != v.GetSecrets()[name] {
+			changed = append(changed, "secret "+name)
+		}
+	}
+	return changed
+}
+
+// changedText lists what differs between two texts: the text itself, and the files
+// that come with it. If a text is lost, it counts as different as a whole.
+func changedText(old, text []byte) []string {
+	old, had := bundle.Cut(old)
+	text, has := bundle.Cut(text)
+	var changed []string
+	if !bytes.Equal(old, text) {
+		changed = append(changed, "text")
+	}
+	if len(old) == 0 || len(text) == 0 {
+		return changed
+	}
+	differs := map[string]bool{}
+	for _, f := range slices.Concat(had, has) {
+		differs[f.Path] = f.Hash != "" && (!slices.Contains(had, f) || !slices.Contains(has, f))
+	}
+	for _, path := range slices.Sorted(maps.Keys(differs)) {
+		if differs[path] {
+			changed = append(changed, "./"+path)
+		}
+	}
+	return changed
 }

@@ -1,7 +1,9 @@
 package container
 
 import (
+	"github.com/clusterd/clusterd/unit/suggest"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
@@ -149,4 +151,72 @@ func only(value, fix string, others ...string) key {
 		}
 		r.allowed(v, key, text, fix, append(others, value))
 	}}
+}
+
+// Key is a key that a section of a Quadlet file may have. Without a Name it stands for a whole
+// section that is not supported.
+type Key struct {
+	Section, Name string
+	// Taken keys do what they do with podman.
+	Taken bool
+	// Here says what is different about the others.
+	Here string
+}
+
+// Keys lists all keys that podman's Quadlet has, by their sections.
+func Keys() []Key {
+	var all []Key
+	for _, kind := range kinds() {
+		if kind.keys == nil {
+			all = append(all, Key{Section: kind.Section, Here: "not supported: " + kind.why})
+			continue
+		}
+		known := kind.keys()
+		for _, name := range slices.Sorted(maps.Keys(known)) {
+			k := Key{Section: kind.Section, Name: name, Here: known[name].here}
+			if why := known[name].why; why != "" {
+				k.Here = "not supported: " + why
+			}
+			k.Taken = k.Here == ""
+			all = append(all, k)
+		}
+	}
+	return all
+}
+
+// didYouMean is the fix for a key that doesn't exist.
+func didYouMean(section, name string, known map[string]key) string {
+	own := section + strings.ToUpper(name[:1]) + name[1:] // [Volume] has VolumeName=, and no Name=
+	best, other := suggest.Word(name, slices.Values(slices.Sorted(maps.Keys(known)))), elsewhere(name)
+	switch {
+	case known[own].do != nil:
+		return "did you mean " + own + "=?"
+	case strings.EqualFold(best, name), best != "" && other == "":
+		return "did you mean " + best + "=?"
+	case other != "":
+		return "did you mean " + other
+	}
+	return "it takes the keys of podman's Quadlet; see podman-systemd.unit(5)"
+}
+
+// elsewhere names the setting for words that docker and systemd use.
+func elsewhere(name string) string {
+	words := map[string]string{
+		"name": "ContainerName=?", "command": "Exec=?", "cmd": "Exec=?", "args": "Exec=?", "envfile": "EnvironmentFile=?",
+		"port": "PublishPort=?", "ports": "PublishPort=?", "volumes": "Volume=?", "workingdirectory": "WorkingDir=?",
+		"capadd": "AddCapability=?", "capdrop": "DropCapability=?", "rm": "leaving it out? A container is always removed when it ends", "execstart": "Exec=?",
+		"memorymax": "MemoryMax= in [Service]?", "description": "Description= in [Unit]?", "after": "After= in [Unit]?", "requires": "Requires= in [Unit]?",
+		"privileged": "AddCapability=, Volume= or UserNS=host? There is no privileged container", "restartpolicy": "Restart= in [Service]?", "devices": "AddDevice=?",
+	}
+	word := words[strings.ToLower(strings.ReplaceAll(name, "-", ""))]
+	f := run.Find(strings.ToLower(name))
+	switch {
+	case word != "" || f == nil || len(name) < 2:
+		return word
+	case f.Key != "":
+		return f.Key + "=?"
+	case f.Setting != "":
+		return f.Setting + "= in [Service]?"
+	}
+	return ""
 }
