@@ -1,13 +1,19 @@
-// Package cmd_test checks which packages the packages of this module import.
+// Package cmd_test checks which packages the packages of this module import, and that
+// programs and central types stay small.
 package cmd_test
 
 import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"io"
 	"os/exec"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -29,6 +35,10 @@ type ban struct {
 func bans() []ban {
 	etcd := []string{"go.etcd.io/etcd/..."}
 	dbus := []string{"github.com/godbus/dbus/...", "github.com/coreos/go-systemd/v22/dbus/..."}
+	var commands []string
+	for _, name := range strings.Fields("accesscmd backupcmd inspect journalcmd labcmd machinecmd remote secretcmd unitcmd volumecmd") {
+		commands = append(commands, "cmd/clusterctl/"+name)
+	}
 	return []ban{
 		{of: "unit/...", banned: []string{"net", "os/exec"}, reason: "a unit file is read without any I/O"},
 		{of: "unit/...", banned: []string{"registry/...", "engine/...", "agent/...", "cmd/...", "functional/..."}, reason: "imports run cmd, engine and agent, registry, unit, and never back"},
@@ -55,6 +65,10 @@ func bans() []ban {
 		{of: "cmd/clusterctl/...", banned: slices.Concat(etcd, []string{"google.golang.org/grpc/..."}), reason: "clusterctl sees the cluster through the API"},
 		{of: "cmd/clusterctl/...", banned: []string{"engine", "engine/placement/...", "engine/sim/..."}, direct: true, reason: "clusterctl sees the cluster through the API; of a saved one engine/advice answers"},
 		{of: "cmd/clusterctl/...", banned: []string{"registry/server/..."}, reason: "what a list says comes from registry/status, also of a saved cluster"},
+		{of: "cmd/clusterctl/cli", banned: commands, reason: "commands import what they share, and never the other way"},
+		{of: "cmd/clusterctl/output", banned: commands, reason: "commands import what they share, and never the other way"},
+		{of: "registry/api/deploy", banned: []string{"cmd/..."}, reason: "any client can plan a deployment"},
+		{of: "registry/api/deploy", banned: []string{"os/...", "net/...", "context"}, direct: true, reason: "a deployment is planned and judged without any I/O"},
 		{of: "cmd/clusterd/...", except: []string{"cmd/clusterd", "cmd/clusterd/node"}, banned: []string{"cmd/clusterd/node", "engine/...", "registry/server/...", "agent/systemd/..."}, reason: "only package node wires clusterd's parts together"},
 		{of: "cmd/clusterd/...", except: []string{"cmd/clusterd"}, banned: []string{"github.com/spf13/cobra"}, direct: true, reason: "flags and subcommands stay in clusterd's main package"},
 		{of: "functional/...", banned: []string{"engine/...", "registry/..."}, reason: "functional tests see only the binaries"},
@@ -149,6 +163,58 @@ func TestImportsRunOneWay(t *testing.T) {
 					t.Errorf("package unit needs the standard library only: %s imports %s", pkg, imported)
 				}
 			}
+		}
+	}
+}
+
+// sources parses the Go files of a directory of this module, without its tests.
+func sources(t *testing.T, dir string) (files []*ast.File, lines int) {
+	t.Helper()
+	names, err := filepath.Glob(filepath.Join("..", dir, "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	set := token.NewFileSet()
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(set, name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files, lines = append(files, file), lines+set.File(file.Pos()).LineCount()
+	}
+	return files, lines
+}
+
+func TestMainPackagesAreSmall(t *testing.T) {
+	const linesMax = 1500
+	for pkg := range imports(t) {
+		dir, ours := strings.CutPrefix(pkg, module)
+		if !ours || dir == "cmd/nsrun" {
+			continue
+		}
+		if files, lines := sources(t, dir); lines > linesMax && files[0].Name.Name == "main" {
+			t.Errorf("%s has %d lines, more than %d; move a subject into a package of its own", dir, lines, linesMax)
+		}
+	}
+}
+
+func TestCentralTypesHaveFewMethods(t *testing.T) {
+	const methodsMax = 70
+	for dir, name := range map[string]string{"agent": "Agent", "registry/server": "Server", "engine": "index"} {
+		files, _ := sources(t, dir)
+		methods := 0
+		for _, file := range files {
+			for _, decl := range file.Decls {
+				if f, ok := decl.(*ast.FuncDecl); ok && f.Recv != nil && strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*") == name {
+					methods++
+				}
+			}
+		}
+		if methods == 0 || methods > methodsMax {
+			t.Errorf("%s: %s has %d methods, want 1 to %d; give a feature a type of its own", dir, name, methods, methodsMax)
 		}
 	}
 }

@@ -93,52 +93,39 @@ func findUnits(ctx context.Context, client *api.Client, _ []string, begun string
 	list, err := client.Units(ctx, strings.ReplaceAll(begun, `\`, `\\`)+"*")
 	for _, u := range list.Units {
 		name := strings.TrimSuffix(string(u.Name), ".service") // as people write it
-		var on []string
-		for _, s := range u.States {
-			on = append(on, output.MachineOf(&s))
+		on := output.Map(u.States, func(s api.UnitState) string { return output.MachineOf(&s) })
+		state := deploy.ActiveState(u)
+		if len(on) > 0 && len(on) <= 3 {
+			state += " on " + strings.Join(on, ", ")
 		}
-		if len(on) == 0 || len(on) > 3 {
-			all = append(all, name+"\t"+deploy.ActiveState(u))
-		} else {
-			all = append(all, name+"\t"+deploy.ActiveState(u)+" on "+strings.Join(on, ", "))
-		}
+		all = append(all, name+"\t"+state)
 	}
 	return all, err
 }
 
-func findMachines(ctx context.Context, client *api.Client, _ []string, _ string) (all []string, err error) {
+func findMachines(ctx context.Context, client *api.Client, _ []string, _ string) ([]string, error) {
 	list, err := client.MachinesUncounted(ctx)
-	for _, m := range list.Machines {
-		all = append(all, output.MachineName(m)+"\t"+m.State)
-	}
-	return all, err
+	return output.Map(list.Machines, func(m api.Machine) string { return output.MachineName(m) + "\t" + m.State }), err
 }
 
-func findSecrets(ctx context.Context, client *api.Client, _ []string, _ string) (all []string, err error) {
+func findSecrets(ctx context.Context, client *api.Client, _ []string, _ string) ([]string, error) {
 	list, err := client.Secrets(ctx)
-	for _, s := range list.Secrets {
-		all = append(all, s.Name)
-	}
-	return all, err
+	return output.Map(list.Secrets, func(s api.Secret) string { return s.Name }), err
 }
 
-func findVolumes(ctx context.Context, client *api.Client, _ []string, _ string) (all []string, err error) {
+func findVolumes(ctx context.Context, client *api.Client, _ []string, _ string) ([]string, error) {
 	list, err := client.Volumes(ctx)
-	for _, v := range list.Volumes {
-		all = append(all, v.Name)
-	}
-	return all, err
+	return output.Map(list.Volumes, func(v api.Volume) string { return v.Name }), err
 }
 
 // findVersions finds the versions of the first unit among the arguments, the newest first.
-func findVersions(ctx context.Context, client *api.Client, args []string, _ string) (all []string, err error) {
+func findVersions(ctx context.Context, client *api.Client, args []string, _ string) ([]string, error) {
 	name, err := cli.ParseName(args[0])
 	if err != nil {
 		return nil, err
 	}
 	history, err := client.History(ctx, name)
-	for _, v := range history.Versions {
-		all = append(all, strconv.FormatUint(v.Number, 10)+"\t"+strings.Map(output.Printable, v.Why))
-	}
-	return all, err
+	return output.Map(history.Versions, func(v api.UnitVersion) string {
+		return strconv.FormatUint(v.Number, 10) + "\t" + strings.Map(output.Printable, v.Why)
+	}), err
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -43,10 +44,10 @@ func execute(args []string, stdout, stderr io.Writer) error {
 	}
 	err := root.ExecuteContext(ctx)
 	var exit cli.ExitStatus
-	var told *api.Problem
+	var problem *api.Problem
 	switch {
 	case err == nil, errors.As(err, &exit):
-	case ctx.Err() != nil && !errors.As(err, &told):
+	case ctx.Err() != nil && !errors.As(err, &problem):
 		fmt.Fprintln(messages, "clusterctl: interrupted")
 		return &api.Problem{Exit: api.ExitCanceled}
 	default:
@@ -59,4 +60,16 @@ func execute(args []string, stdout, stderr io.Writer) error {
 		}
 	}
 	return err
+}
+
+// bypassEscapers takes the escapers away where a command's output has to arrive byte for byte.
+func bypassEscapers(p *cli.Program, cmd *cobra.Command) {
+	format := cmd.Flags().Lookup("output")
+	forPrograms := format != nil && format.Changed && !slices.Contains([]string{"table", "wide", "text"}, format.Value.String())
+	switch {
+	case cli.Has(cmd, cli.Relays):
+		p.Stdout, p.Stderr = escape.Bypass(p.Stdout), escape.Bypass(p.Stderr)
+	case !output.IsTerminal(p.Stdout) && (forPrograms || cli.Has(cmd, cli.PrintsData)):
+		p.Stdout = escape.Bypass(p.Stdout)
+	}
 }

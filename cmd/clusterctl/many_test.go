@@ -1,13 +1,10 @@
 package main
 
 import (
-	"slices"
 	"strconv"
-	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
 	"github.com/clusterd/clusterd/registry/api/apitest"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -22,18 +19,6 @@ func runInstances(ts *testscript.TestScript, _ bool, args []string) {
 		name := string(template.InstanceOf(strconv.Itoa(n + 1)))
 		assign(ts, false, []string{name, "launched"})
 		report(ts, false, []string{name, "launched", "active", "running"})
-	}
-}
-
-func TestSplitAtEmptyLines(t *testing.T) {
-	for text, want := range map[string][]string{
-		"A=1\nB=2\n":   {"A=1\nB=2\n"},
-		"A=1\n\nA=2\n": {"A=1\n", "A=2\n"},
-		"\n\nA=3\n\n":  {"", "", "A=3\n", ""}, // units that don't have the property
-	} {
-		if got := remote.SplitAtEmptyLines(text); !slices.Equal(got, want) {
-			t.Errorf("%q: got %q, want %q", text, got, want)
-		}
 	}
 }
 

@@ -55,7 +55,7 @@ func TestNobodyIsTalkedIntoEndingUnits(t *testing.T) {
 				said := cli.UnknownCommand(root, []string{typed}).Error()
 				_, meant, _ := strings.Cut(said, "did you mean ")
 				for word := range strings.FieldsSeq(strings.TrimSuffix(meant, "?")) {
-					if slices.Contains(cli.Destructive, word) {
+					if cli.IsDestructive(word) {
 						t.Errorf("%s: %s", typed, said)
 					}
 				}

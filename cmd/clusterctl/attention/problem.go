@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // Problem is what a person should look at, and the command to begin with.
@@ -102,12 +104,12 @@ func OfMachine(m api.Machine) (Problem, bool) {
 	case m.State == api.StateAway:
 		t.Next = "start clusterd there, or move its units away: clusterctl machine drain " + output.MachineName(m)
 	case m.MemberFault != "":
-		t.What, t.Bad = machinecmd.SickNote(m), true
+		t.What, t.Bad = machinecmd.FaultNote(m), true
 		t.Next = "see clusterctl help registry; if it doesn't recover, let another machine take over: clusterctl machine demote " + output.MachineName(m)
 	case m.Member && m.Choice == api.Unwilling:
 		t.What, t.Next = "it has Control=no, and is still a control machine", "add a machine that can take its place: clusterctl token create"
 	case m.DiskPercent != 0:
-		t.What, t.Next = machinecmd.SickNote(m), "free disk space there; "+doctor.FreeImages
+		t.What, t.Next = machinecmd.FaultNote(m), "free disk space there; "+doctor.FreeImages
 	case m.State == api.StateAlive && m.Why == "" && !m.Damaged:
 		return Problem{}, false
 	}
@@ -127,26 +129,101 @@ func List(machines []api.Machine, units []api.Unit, now time.Time) []Problem {
 			all = append(all, t)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Problem) int {
-		switch {
-		case a.Bad == b.Bad:
-			return 0
-		case a.Bad:
-			return -1
+	var bad, others []Problem
+	for _, t := range all {
+		if t.Bad {
+			bad = append(bad, t)
+		} else {
+			others = append(others, t)
 		}
-		return 1
-	})
-	return all
+	}
+	return append(bad, others...)
 }
 
+// PrintNext prints a problem, and the command that helps.
 func PrintNext(p *cli.Program, t Problem) {
 	colour := p.Colours()
 	fmt.Fprintf(p.Stdout, "\n%s %s\n  next: %s\n", colour.In(output.Bold, t.About), colour.In(t.Colour(), strings.Map(output.Printable, t.What)), t.Next)
 }
 
+// Colour is the colour that the problem is printed in.
 func (t Problem) Colour() string {
 	if t.Bad {
 		return output.Red
 	}
 	return output.Orange
+}
+
+// DataLookup asks the cluster for its problems with data. It asks for those of one unit first,
+// and for all once a second unit is shown.
+type DataLookup struct {
+	calls int
+	list  api.DataProblems
+}
+
+// List returns those of one unit, or all if it is empty.
+func (d *DataLookup) List(ctx context.Context, client *api.Client, of unit.Name) (all []Problem) {
+	var err error
+	switch d.calls++; d.calls {
+	case 1:
+		d.list, err = client.DataProblems(ctx, of)
+	case 2:
+		d.list, err = client.DataProblems(ctx, "")
+	}
+	if err != nil && api.IDOf(err) != api.OlderClusterd { // which knows of none
+		all = append(all, Problem{About: "volumes", What: "their problems are not known: " + err.Error(), Next: "clusterctl volume problems"})
+	}
+	for _, problem := range d.list.Problems {
+		if of == "" || slices.Contains(problem.Units, of) {
+			all = append(all, OfData(problem))
+		}
+	}
+	return all
+}
+
+// OfData puts a problem with data in words.
+func OfData(p api.DataProblem) Problem {
+	units := output.Map(p.Units, func(name unit.Name) string { return strings.TrimSuffix(string(name), ".service") })
+	on := output.Map(p.On, output.HostOf)
+	acknowledge := "clusterctl volume acknowledge " + shellWord(p.Volume)
+	t := Problem{About: output.SomeOf(units), Bad: true}
+	switch {
+	case p.Kind == api.DataDuplicate:
+		return Problem{About: "volume " + p.Volume,
+			What: fmt.Sprintf("exists on %d machines (%s), each with its own data; it is named by %s", len(on), output.SomeOf(on), output.SomeOf(units)),
+			Next: "compare them in clusterctl volume list, and remove all but one with clusterctl volume rm; or keep all: " + acknowledge}
+	case p.Kind == api.DataLeftBehind:
+		t.What = fmt.Sprintf("started with an empty %s on %s: its data stayed on %s", p.Volume, on[0], output.HostOf(*p.From))
+		t.Next = "copy the data, or send the unit back with MachineID=" + output.HostOf(*p.From) + "; then: " + acknowledge
+		return t
+	case len(on) == 0:
+		t.What = "will start empty"
+	case p.Empty:
+		t.What = "started empty on " + on[0]
+	default:
+		t.What = "started on " + on[0] + " without its newest data"
+	}
+	t.What += fmt.Sprintf(": %s was lost when %s was removed", dataText(p), output.HostOf(*p.From))
+	t.Next = "restore the data from a backup, or accept the loss; then: " + acknowledge
+	return t
+}
+
+// dataText names a volume or directory, with its size if that is known.
+func dataText(p api.DataProblem) string {
+	text := "volume " + p.Volume
+	if unit.IsDirectory(p.Volume) {
+		text = "directory " + p.Volume
+	}
+	if p.Bytes > 0 {
+		text += " (" + output.Size(p.Bytes) + ")"
+	}
+	return text
+}
+
+// shellWord quotes text for a command that the user may paste into a shell.
+func shellWord(text string) string {
+	if !strings.ContainsAny(text, " \t\n\"'\\`$&|;<>()*?[]{}#~!") {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -71,10 +71,7 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		for _, g := range back.goals {
 			if string(g.Name) == failed {
 				first = g
-			}
-		}
-		for _, g := range back.goals {
-			if string(g.Name) != failed {
+			} else {
 				others = append(others, string(g.Name))
 			}
 		}
@@ -82,7 +79,7 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		where, machine, until, ran := "", registry.MachineID(""), time.Time{}, true
 		for _, s := range w.tried[f.Unit] {
 			if on == "" || s.Hostname == on {
-				where, machine, until = " on "+cmp.Or(s.Hostname, s.Machine.Short()), s.Machine, s.Since
+				where, machine, until = " on "+output.MachineOf(&s.UnitState), s.Machine, s.Since
 				ran = s.notRun == "" || s.notRun != cause
 			}
 		}
@@ -179,13 +176,9 @@ func runAt(journal string, at time.Time) string {
 func message(raw json.RawMessage) string {
 	var text string
 	if json.Unmarshal(raw, &text) != nil {
-		var codes []uint16
-		_ = json.Unmarshal(raw, &codes)
-		bytes := make([]byte, len(codes))
-		for i, c := range codes {
-			bytes[i] = byte(c)
-		}
-		text = string(bytes)
+		var data []byte
+		_ = json.Unmarshal(raw, &data)
+		text = string(data)
 	}
 	return strings.Map(output.Printable, text)
 }

@@ -24,6 +24,7 @@ type Flags struct {
 	Timeout time.Duration
 }
 
+// AddFlags adds --no-block and --timeout.
 func AddFlags(cmd *cobra.Command) *Flags {
 	w := &Flags{}
 	cmd.Flags().BoolVar(&w.NoBlock, "no-block", false, "don't wait for the result")
@@ -31,9 +32,31 @@ func AddFlags(cmd *cobra.Command) *Flags {
 	return w
 }
 
+// Check refuses a negative timeout. Nil flags pass.
 func (w *Flags) Check(verb string) error {
 	if w != nil && w.Timeout < 0 {
 		return cli.UsageError("%s: --timeout %v is negative; give a time such as 30s, or 0 for no limit", verb, w.Timeout)
+	}
+	return nil
+}
+
+// Checked makes a command's RunE that calls [Flags.Check] before run.
+func (w *Flags) Checked(verb string, run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		if err := w.Check(verb); err != nil {
+			return err
+		}
+		return run(cmd, args)
+	}
+}
+
+// Wait waits for the goals, or with --no-block says that each was triggered.
+func (w *Flags) Wait(ctx context.Context, p *cli.Program, client *api.Client, verb string, goals ...deploy.Goal) error {
+	if !w.NoBlock && len(goals) > 0 {
+		return Wait(ctx, p, client, verb, goals, w.Timeout)
+	}
+	for _, g := range goals {
+		fmt.Fprintf(p.Stdout, "Triggered unit %s %s\n", g.Name, g.Command())
 	}
 	return nil
 }
@@ -86,21 +109,10 @@ func newWaiter(p *cli.Program, verb string, goals []deploy.Goal) *waiter {
 // Wait returns once all goals are done, or the time is over, or ctx ends.
 func Wait(ctx context.Context, p *cli.Program, client *api.Client, verb string, goals []deploy.Goal, timeout time.Duration) error {
 	w := newWaiter(p, verb, goals)
-	names := make([]unit.Name, len(goals))
-	for i, g := range goals {
-		names[i] = g.Name
-	}
-	watching, stop := context.WithCancel(ctx)
-	updates := make(chan Update)
-	go func() {
-		defer close(updates)
-		Follow(watching, client, names, updates)
-	}()
+	updates, stop := Follow(ctx, client, output.Map(goals, func(g deploy.Goal) unit.Name { return g.Name }))
 	err := w.loop(ctx, updates, timeout)
 	w.live.Clear()
 	stop()
-	for range updates { // until the goroutine is gone
-	}
 	if err != nil {
 		return err
 	}
@@ -120,17 +132,15 @@ func (w *waiter) showJournals(ctx context.Context, client *api.Client) {
 			continue
 		}
 		shown++
-		var text strings.Builder
+		var lines []string
 		if at := w.last[g.Name].At; !at.IsZero() {
-			if lines := journalOf(ctx, client, g.Name, machine, at); len(lines) > 0 {
-				w.errs[i] = fmt.Errorf("%w\n  | %s", w.errs[i], strings.Join(lines, "\n  | "))
-				continue
-			}
+			lines = journalOf(ctx, client, g.Name, machine, at)
 		}
-		if client.Journal(ctx, g.Name, machine, api.JournalOptions{Lines: journalRead, Output: "cat"}, &text) != nil {
-			continue // the error names the command that shows it
+		var text strings.Builder // without an answer, the error names the command that shows the journal
+		if len(lines) == 0 && client.Journal(ctx, g.Name, machine, api.JournalOptions{Lines: journalRead, Output: "cat"}, &text) == nil {
+			lines = lastLines(text.String())
 		}
-		if lines := lastLines(text.String()); len(lines) > 0 {
+		if len(lines) > 0 {
 			w.errs[i] = fmt.Errorf("%w\n  | %s", w.errs[i], strings.Join(lines, "\n  | "))
 		}
 	}
@@ -155,9 +165,22 @@ func lastLines(journal string) []string {
 	return lines[max(0, len(lines)-journalLines):]
 }
 
-// Follow sends what a watch yields, and begins it again when the connection
+// Follow watches units until stop is called, which closes updates.
+func Follow(ctx context.Context, client *api.Client, names []unit.Name) (_ <-chan Update, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	updates := make(chan Update)
+	go sendUpdates(ctx, client, names, updates)
+	return updates, func() {
+		cancel()
+		for range updates { // until the goroutine is gone
+		}
+	}
+}
+
+// sendUpdates sends what a watch yields, and begins it again when the connection
 // is lost, for a while.
-func Follow(ctx context.Context, client *api.Client, names []unit.Name, updates chan<- Update) {
+func sendUpdates(ctx context.Context, client *api.Client, names []unit.Name, updates chan<- Update) {
+	defer close(updates)
 	err := cli.Reconnecting(ctx, func() (heard bool, err error) {
 		for u, err := range client.Watch(ctx, names...) {
 			if err != nil {
@@ -181,9 +204,7 @@ func Follow(ctx context.Context, client *api.Client, names []unit.Name, updates 
 func (w *waiter) loop(ctx context.Context, updates <-chan Update, timeout time.Duration) error {
 	var over <-chan time.Time
 	if timeout > 0 {
-		timer := time.NewTimer(timeout)
-		defer timer.Stop()
-		over = timer.C
+		over = time.After(timeout)
 	}
 	tick := time.NewTicker(NoticeAfter)
 	defer tick.Stop()
@@ -318,25 +339,15 @@ func (w *waiter) finish(i int, o deploy.Outcome) {
 
 // waiting says what the first open goals wait for.
 func (w *waiter) waiting() string {
-	text, named := "", 0
+	var names []unit.Name
 	for _, g := range w.goals {
-		if _, open := w.open[g.Name]; !open {
-			continue
+		if _, open := w.open[g.Name]; open {
+			names = append(names, g.Name)
 		}
-		if named == output.NamesMax {
-			return text + fmt.Sprintf(", and %d more", len(w.open)-named)
-		}
-		if named > 0 {
-			text += ", "
-		}
-		what := w.last[g.Name].Waiting
-		if what == "" {
-			what = "no answer yet"
-		}
-		text += fmt.Sprintf("%s (%s)", g.Name, what)
-		named++
 	}
-	return text
+	return output.Described(names, output.NamesMax, func(name unit.Name) string {
+		return fmt.Sprintf("%s (%s)", name, cmp.Or(w.last[name].Waiting, "no answer yet"))
+	})
 }
 
 // notice tells the user what is waited for, whenever that changes.

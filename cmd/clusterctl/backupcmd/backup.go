@@ -18,11 +18,12 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/prompt"
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/smallfile"
+	"github.com/clusterd/clusterd/registry/snapshot"
 )
 
+// NewBackup builds the command backup.
 func NewBackup(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE|-",
@@ -42,12 +43,7 @@ machine. Name the private key with --key, unless the backup has a passphrase.`,
   clusterctl backup --to-key ./backup.pub ./monday
   clusterctl backup --check --key ./backup.key ./monday
   clusterctl backup --to-key "$(cat ~/.ssh/id_ed25519.pub)" - | ssh safe "cat > monday"`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return cli.UsageError("backup: %d files given; usage: %s", len(args), cmd.UseLine())
-			}
-			return nil
-		},
+		Args: oneFile(),
 	}
 	keys := cmd.Flags().StringArray("to-key", nil, "a public key to encrypt the backup for, or a file with several keys")
 	phrase := cmd.Flags().String("passphrase-file", "", "a file whose first line is the passphrase (default: prompt for it)")
@@ -188,14 +184,63 @@ func backUp(ctx context.Context, p *cli.Program, name string, to []age.Recipient
 		return c, err
 	}
 	return c, p.WriteFile(ctx, name, func(file *os.File) error {
-		c, err = backUpTo(ctx, client, file, to)
+		from, into := io.Pipe()
+		go func() { into.CloseWithError(client.Backup(ctx, into)) }()
+		defer from.Close()
+		c, err = backup.Seal(file, from, to...)
 		return err
 	})
 }
 
-func backUpTo(ctx context.Context, client *api.Client, file io.Writer, to []age.Recipient) (backup.Cluster, error) {
-	from, into := io.Pipe()
-	go func() { into.CloseWithError(client.Backup(ctx, into)) }()
-	defer from.Close()
-	return backup.Seal(file, from, to...)
+// NewSnapshot builds the command snapshot.
+func NewSnapshot(p *cli.Program) *cobra.Command {
+	return &cobra.Command{
+		Use:   "snapshot FILE",
+		Short: "Save the state of the cluster, to look at it later with --snapshot",
+		Long: `Save the present state of the cluster to a file: machines, units with their files, and
+where they are.
+
+With --snapshot FILE, read-only commands answer from that file, on any machine and without
+a cluster. The file has no tokens and no secrets, but everything that is in unit files.
+It can't restore a cluster: use clusterctl backup for that.`,
+		Example: `  clusterctl snapshot friday.snapshot
+  clusterctl simulate --lose m2 --snapshot friday.snapshot
+  clusterctl explain web --snapshot friday.snapshot`,
+		Args: oneFile(),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := save(cmd.Context(), p, args[0])
+			if err != nil {
+				return fmt.Errorf("snapshot %s: %w", args[0], err)
+			}
+			out := p.Stdout
+			if cli.IsSpecialFile(args[0]) {
+				out = p.Stderr // the file may be standard output
+			}
+			_, err = fmt.Fprintf(out, "Cluster %s saved in %s, with %d records\n", c.ID, args[0], len(c.Records))
+			return err
+		},
+	}
+}
+
+// save writes the cluster to a file.
+func save(ctx context.Context, p *cli.Program, name string) (c snapshot.Cluster, err error) {
+	client, err := p.Client()
+	if err != nil {
+		return c, err
+	}
+	return c, p.WriteFile(ctx, name, func(file *os.File) error {
+		if err := client.Snapshot(ctx, file); err != nil {
+			return err
+		}
+		if _, err := file.Seek(0, 0); err != nil {
+			return err
+		}
+		c, err = snapshot.Read(file)
+		return err
+	})
+}
+
+// oneFile wants exactly one argument.
+func oneFile() cobra.PositionalArgs {
+	return cli.ArgsBetween(1, 1, func(n int) string { return fmt.Sprintf("%d files given", n) })
 }

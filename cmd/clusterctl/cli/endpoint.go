@@ -1,23 +1,31 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/smallfile"
+	"github.com/clusterd/clusterd/registry/snapshot"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -38,6 +46,7 @@ type connection struct {
 	snapshot string // a saved cluster, to be asked instead
 }
 
+// AddFlags adds the flags that say where the cluster is.
 func (c *connection) AddFlags(flags *pflag.FlagSet) {
 	flags.SortFlags = false
 	flags.StringVar(&c.Endpoint, "endpoint", "", "address of the cluster's API: unix:///path, ssh://user@host or https://host:7421, several separated by commas (env CLUSTERCTL_ENDPOINT)")
@@ -128,12 +137,11 @@ func (p *Program) noteRequest(request string, took time.Duration, err error) {
 // startWait is for units that call clusterctl while their machine boots.
 const startWait = 20 * time.Second
 
+// Resolve combines flags, environment, configuration file and defaults into one connection.
 func (p *Program) Resolve() (connection, error) {
 	c := p.Connection
 	for key, field := range c.fields() {
-		if *field == "" {
-			*field = p.Getenv("CLUSTERCTL_" + strings.ToUpper(key))
-		}
+		*field = cmp.Or(*field, p.Getenv("CLUSTERCTL_"+strings.ToUpper(key)))
 	}
 	// A lab that is named is meant, also on a computer that has a cluster of its own.
 	named := p.Getenv("CLUSTERD_LAB")
@@ -174,16 +182,13 @@ func (p *Program) labSockets() []string {
 // readConfig fills the empty fields of c from the configuration file. A file
 // that is named by a flag or the environment must exist.
 func (p *Program) readConfig(c *connection) error {
-	named := c.config
-	if named == "" {
-		named = p.Getenv("CLUSTERCTL_CONFIG")
-	}
-	files := []string{named}
-	if named == "" {
-		files = []string{systemConfig}
-		if dir := p.configHome(); dir != "" {
-			files = []string{filepath.Join(dir, "clusterctl", "config"), systemConfig}
-		}
+	named := cmp.Or(c.config, p.Getenv("CLUSTERCTL_CONFIG"))
+	files := []string{systemConfig}
+	switch config, home := p.Getenv("XDG_CONFIG_HOME"), p.Getenv("HOME"); {
+	case named != "":
+		files = []string{named}
+	case config != "" || home != "":
+		files = []string{filepath.Join(cmp.Or(config, filepath.Join(home, ".config")), "clusterctl", "config"), systemConfig}
 	}
 	emptied := map[string]bool{}
 	for _, file := range files {
@@ -201,16 +206,6 @@ func (p *Program) readConfig(c *connection) error {
 	return nil
 }
 
-func (p *Program) configHome() string {
-	if dir := p.Getenv("XDG_CONFIG_HOME"); dir != "" {
-		return dir
-	}
-	if home := p.Getenv("HOME"); home != "" {
-		return filepath.Join(home, ".config")
-	}
-	return ""
-}
-
 // mergeConfig fills the empty fields of c from a file's text, in the form of
 // systemd's own configuration: Endpoint=, Cert=, Key=, CA= and Name= in [Cluster].
 // An empty assignment takes a setting back. emptied collects these, so that the files
@@ -223,7 +218,7 @@ func mergeConfig(c *connection, emptied map[string]bool, file string, text []byt
 	fields, said := c.fields(), map[string]string{}
 	f.Each(func(section, key string, v unit.Value) {
 		if _, known := fields[key]; err == nil && (section != "Cluster" || !known) {
-			err = fmt.Errorf("%s:%d: [%s] %s= is unknown; [Cluster] takes %s", file, v.Line, section, key, settingsOf(fields))
+			err = fmt.Errorf("%s:%d: [%s] %s= is unknown; [Cluster] takes %s", file, v.Line, section, key, strings.Join(slices.Sorted(maps.Keys(fields)), "=, ")+"=")
 		}
 		said[key] = v.Text
 	})
@@ -241,11 +236,49 @@ func mergeConfig(c *connection, emptied map[string]bool, file string, text []byt
 	return nil
 }
 
-func settingsOf(fields map[string]*string) string {
-	var names []string
-	for key := range fields {
-		names = append(names, key+"=")
+// openSaved returns a client for a saved cluster.
+func (p *Program) openSaved(name string) (*api.Client, error) {
+	c, err := readSaved(name)
+	if err != nil {
+		return nil, Failure(api.ExitUsage, "--snapshot %s: %v", name, err)
 	}
-	slices.Sort(names)
-	return strings.Join(names, ", ")
+	p.Note("cluster %s as it was at %s", c.ID, c.Taken.Local().Format("2006-01-02 15:04:05")) // a large one takes a while
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	p.closeSaved = cancel
+	client, closed, err := advice.Open(ctx, c)
+	if closed != nil {
+		p.closeSaved = func() { cancel(); closed() }
+	}
+	return client, err
+}
+
+func readSaved(name string) (snapshot.Cluster, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return snapshot.Cluster{}, FileError(err)
+	}
+	defer file.Close()
+	c, err := snapshot.Read(file)
+	return c, FileError(err)
+}
+
+const (
+	reconnectFor  = 30 * time.Second // how long a lost connection is tried again
+	reconnectEach = 500 * time.Millisecond
+)
+
+// Reconnecting watches again when the connection is lost, until nothing was heard for a
+// while, and returns the error that ended it.
+func Reconnecting(ctx context.Context, watch func() (heard bool, err error)) error {
+	lost := time.Now()
+	for {
+		heard, err := watch()
+		if heard {
+			lost = time.Now()
+		}
+		if ctx.Err() != nil || api.ExitCode(err) != api.ExitNoAnswer || time.Since(lost) > reconnectFor {
+			return err
+		}
+		registry.Sleep(ctx, reconnectEach)
+	}
 }

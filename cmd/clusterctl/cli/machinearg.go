@@ -8,11 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
 
+// MachineLong ends the help of commands that take machines.
 const MachineLong = `
 
 MACHINE is a machine's host name, its address or a prefix of its id. A requirement such as
@@ -26,6 +28,15 @@ func FindMachine(ctx context.Context, client *api.Client, verb, text string) (ap
 		return api.Machine{}, fmt.Errorf("%s: %w", verb, err)
 	}
 	return chooseMachine(list.Machines, verb, text)
+}
+
+// FindMachineToChange is [FindMachine] for commands that act on the machine; see [CheckIDPrefix].
+func FindMachineToChange(ctx context.Context, client *api.Client, verb, text string) (api.Machine, error) {
+	m, err := FindMachine(ctx, client, verb, text)
+	if err != nil {
+		return m, err
+	}
+	return m, CheckIDPrefix(verb, text, m)
 }
 
 // HasName says whether a machine has the host name or the address.
@@ -50,10 +61,7 @@ func chooseMachine(machines []api.Machine, verb, text string) (api.Machine, erro
 	case 1:
 		return found[0], nil
 	}
-	var ids []string
-	for _, m := range found {
-		ids = append(ids, fmt.Sprintf("%s (%s)", m.ID, m.Hostname))
-	}
+	ids := output.Map(found, func(m api.Machine) string { return fmt.Sprintf("%s (%s)", m.ID, m.Hostname) })
 	return api.Machine{}, UsageError("%s: %s matches %d machines: %s; give more of the id", verb, text, len(found), strings.Join(ids, ", "))
 }
 
@@ -61,38 +69,26 @@ func chooseMachine(machines []api.Machine, verb, text string) (api.Machine, erro
 // arguments' order. One that means none is an error.
 func ChooseMachines(machines []api.Machine, verb string, args []string) ([]api.Machine, error) {
 	var chosen []api.Machine
-	seen := map[string]bool{}
-	add := func(m api.Machine) {
-		if !seen[string(m.ID)] {
-			seen[string(m.ID)] = true
-			chosen = append(chosen, m)
-		}
-	}
 	for _, arg := range args {
 		if !isRequirement(arg) {
 			m, err := chooseMachine(machines, verb, arg)
 			if err != nil {
 				return nil, err
 			}
-			add(m)
+			chosen = append(chosen, m)
 			continue
 		}
 		needs, err := unit.ParseRequirements(arg)
 		if err != nil || len(needs) == 0 {
 			return nil, UsageError("%s: %q selects no machines; write a requirement as rack=7, rack!=7, 'disk in ssd,nvme' or 'gpu exists'", verb, arg)
 		}
-		found := false
-		for _, m := range machines {
-			if meets(m, needs) {
-				add(m)
-				found = true
-			}
-		}
-		if !found {
+		found := slices.DeleteFunc(slices.Clone(machines), func(m api.Machine) bool { return !meets(m, needs) })
+		if len(found) == 0 {
 			return nil, Failure(api.ExitUnknown, "%s: no machine meets %s; see clusterctl list-machines", verb, arg)
 		}
+		chosen = append(chosen, found...)
 	}
-	return chosen, nil
+	return Unique(chosen, func(m api.Machine) registry.MachineID { return m.ID }), nil
 }
 
 func meets(m api.Machine, needs []unit.Requirement) bool {

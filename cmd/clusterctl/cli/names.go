@@ -46,7 +46,7 @@ func NameGlobs(args []string) ([]string, error) {
 
 // ParseName reads the name of a unit, or of the Quadlet file that makes it.
 func ParseName(arg string) (unit.Name, error) {
-	name, err := UnitOfFile(arg)
+	name, err := unitdir.UnitOf(arg)
 	if err != nil {
 		return "", UsageError("%v", err)
 	}
@@ -82,7 +82,7 @@ func Lookup(ctx context.Context, client *api.Client, names []unit.Name) (map[uni
 	return found, nil
 }
 
-// instancesByName is how many instances of one template lookup asks for by name. Each request
+// instancesByName is how many instances of one template Lookup asks for by name. Each request
 // has the cluster go through all of its units, so for more a single pattern is faster.
 const instancesByName = 5000
 
@@ -198,29 +198,30 @@ func SuggestUnit(ctx context.Context, client *api.Client, name unit.Name) string
 
 // inOrder returns the units that arguments mean, and the names that no unit has.
 func inOrder(args []string, found map[unit.Name]api.Unit, matches map[string][]api.Unit) (units []api.Unit, unknown []unit.Name) {
-	seen := map[unit.Name]bool{}
-	add := func(u api.Unit) {
-		if !seen[u.Name] {
-			seen[u.Name] = true
-			units = append(units, u)
-		}
-	}
 	for _, arg := range args {
 		if IsGlob(arg) {
-			for _, u := range matches[arg] {
-				add(u)
-			}
+			units = append(units, matches[arg]...)
 			continue
 		}
 		name, _ := ParseName(arg)
-		u, ok := found[name]
-		if !ok {
+		if u, ok := found[name]; ok {
+			units = append(units, u)
+		} else {
 			unknown = append(unknown, name)
-			continue
 		}
-		add(u)
 	}
-	return units, unknown
+	return Unique(units, func(u api.Unit) unit.Name { return u.Name }), unknown
+}
+
+// Unique removes the items whose key an earlier item has, in place.
+func Unique[T any, K comparable](items []T, key func(T) K) []T {
+	seen := map[K]bool{}
+	return slices.DeleteFunc(items, func(item T) bool {
+		k := key(item)
+		repeated := seen[k]
+		seen[k] = true
+		return repeated
+	})
 }
 
 // NotInRegistry says what to do about a unit that nobody knows: submit it, for verbs that
@@ -233,10 +234,6 @@ func NotInRegistry(verb string, name unit.Name) string {
 	}
 	return text + "clusterctl list-unit-files lists all units"
 }
-
-// UnitOfFile is the unit that a file of that name makes: web.container makes
-// web.service.
-func UnitOfFile(base string) (unit.Name, error) { return unitdir.UnitOf(base) }
 
 // UnitsOfPaths replaces paths of unit files, and of directories with unit files, by
 // the names of the units.
@@ -258,7 +255,7 @@ func UnitsOfPaths(verb string, args []string) ([]string, error) {
 			files = listing.Files[arg]
 		}
 		for _, file := range files {
-			name, err := UnitOfFile(filepath.Base(file))
+			name, err := unitdir.UnitOf(filepath.Base(file))
 			if err != nil {
 				return nil, UsageError("%s %s: %v", verb, arg, err)
 			}

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// habits map commands of systemctl, kubectl, docker and nomad to what to use here. UNIT and
+// foreignCommands maps commands of systemctl, kubectl, docker and nomad to what to use here. UNIT and
 // MACHINE stand for the words after the command. If a command here does exactly the same,
 // its SuggestFor has the other's name.
-var habits = map[string]string{
+var foreignCommands = map[string]string{
 	// systemctl
 	"enable":            "a unit that was started runs again after every boot: clusterctl start UNIT",
 	"reenable":          "a unit that was started runs again after every boot: clusterctl start UNIT",
@@ -92,15 +92,17 @@ var habits = map[string]string{
 	"system":       "machines clean up automatically; see clusterctl machine --help",
 }
 
-// Destructive are the commands by which something stops running.
-var Destructive = []string{"stop", "kill", "unload", "destroy", "restart", "remove", "rm", "drain", "freeze"}
+// IsDestructive reports whether something stops running by a command.
+func IsDestructive(command string) bool {
+	return slices.Contains([]string{"stop", "kill", "unload", "destroy", "restart", "remove", "rm", "drain", "freeze"}, command)
+}
 
 // UnknownCommand names our equivalent if the first word is another program's command, or
 // says what was probably meant.
 func UnknownCommand(cmd *cobra.Command, words []string) error {
 	name := words[0]
 	fix := "see " + cmd.CommandPath() + " --help"
-	meant := sameElsewhere(cmd, name)
+	meant := equivalentCommands(cmd, name)
 	if advice := adviceFor(words); len(meant) == 0 && advice != "" && !cmd.HasParent() {
 		return UsageError("no command %q; %s", name, advice)
 	}
@@ -119,7 +121,7 @@ func SimilarCommands(cmd *cobra.Command, name string) []string {
 	all := cmd.SuggestionsFor(name)
 	likely := slices.DeleteFunc(slices.Clone(all), func(other string) bool { return !strings.HasPrefix(other, name) && !Mistyped(name, other) })
 	harmless := func(names []string) []string {
-		return slices.DeleteFunc(slices.Clone(names), func(other string) bool { return slices.Contains(Destructive, other) })
+		return slices.DeleteFunc(slices.Clone(names), IsDestructive)
 	}
 	switch {
 	case len(harmless(likely)) > 0:
@@ -130,14 +132,14 @@ func SimilarCommands(cmd *cobra.Command, name string) []string {
 	return harmless(all)
 }
 
-// adviceFor is what habits have for the words, about the unit or machine among them.
+// adviceFor is what foreignCommands has for the words, about the unit or machine among them.
 func adviceFor(words []string) string {
 	advice, behind := "", words[1:]
 	if len(words) > 1 {
-		advice, behind = habits[words[0]+" "+words[1]], words[2:]
+		advice, behind = foreignCommands[words[0]+" "+words[1]], words[2:]
 	}
 	if advice == "" {
-		advice, behind = habits[words[0]], words[1:]
+		advice, behind = foreignCommands[words[0]], words[1:]
 	}
 	behind = slices.DeleteFunc(slices.Clone(behind), func(word string) bool { return strings.Contains(word, "=") }) // settings
 	if len(behind) > 0 {
@@ -170,9 +172,9 @@ func Mistyped(word, command string) bool {
 	return len(w) > 1 && len(c) > 1 && w[0] == c[1] && w[1] == c[0] && w[2:] == c[2:]
 }
 
-// sameElsewhere lists what another program's command is called here: docker's logs
+// equivalentCommands lists what another program's command is called here: docker's logs
 // are a journal, kubectl's cordon is machine cordon.
-func sameElsewhere(cmd *cobra.Command, name string) (here []string) {
+func equivalentCommands(cmd *cobra.Command, name string) (here []string) {
 	for _, c := range cmd.Commands() {
 		if slices.Contains(c.SuggestFor, name) {
 			here = append(here, c.Name())

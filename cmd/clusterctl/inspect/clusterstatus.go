@@ -11,13 +11,15 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/attention"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 )
 
-// troublesShown is how many fit on one screen with the rest.
-const troublesShown = 5
+// problemsShown is how many fit on one screen with the rest.
+const problemsShown = 5
 
 // clusterStatus shows the whole cluster on one screen.
 func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) error {
@@ -31,7 +33,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) erro
 	}
 	p.Warn(cmp.Or(list.Notice, units.Notice))
 	all := attention.List(list.Machines, units.Units, time.Now())
-	for _, t := range new(attention.DataProblems).List(ctx, client, "") {
+	for _, t := range new(attention.DataLookup).List(ctx, client, "") {
 		if t.Bad { // lost data comes first
 			all = slices.Insert(all, 0, t)
 		} else {
@@ -51,13 +53,13 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) erro
 	fmt.Fprintf(p.Stdout, "   Machines: %s\n", machineCounts(list.Machines))
 	fmt.Fprintf(p.Stdout, "    Control: %s\n", controlText(list.Machines))
 	fmt.Fprintf(p.Stdout, "      Units: %s\n", unitCounts(units.Units))
-	for _, t := range all[:min(len(all), troublesShown)] {
+	for _, t := range all[:min(len(all), problemsShown)] {
 		attention.PrintNext(p, t)
 	}
-	if more := len(all) - troublesShown; more > 0 {
+	if more := len(all) - problemsShown; more > 0 {
 		fmt.Fprintf(p.Stdout, "\nand %d more: clusterctl list-units --state failed,pending,unhealthy,auto-restart; clusterctl list-machines; clusterctl volume problems\n", more)
 	}
-	lastEvents(ctx, p)
+	journalcmd.PrintLastEvents(ctx, p, client)
 	return p.NoteStale(max(list.Stale, units.Stale))
 }
 
@@ -67,24 +69,17 @@ func tally(words []string) string {
 	for _, w := range words {
 		counts[w]++
 	}
-	if len(counts) == 0 {
-		return "none"
-	}
 	sorted := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
 		return cmp.Or(counts[b]-counts[a], strings.Compare(a, b))
 	})
 	for i, w := range sorted {
 		sorted[i] = fmt.Sprintf("%d %s", counts[w], w)
 	}
-	return strings.Join(sorted, ", ")
+	return cmp.Or(strings.Join(sorted, ", "), "none")
 }
 
 func machineCounts(machines []api.Machine) string {
-	var words []string
-	for _, m := range machines {
-		words = append(words, m.State)
-	}
-	text := tally(words)
+	text := tally(output.Map(machines, func(m api.Machine) string { return m.State }))
 	for _, is := range []struct {
 		word string
 		ok   func(api.Machine) bool
@@ -103,7 +98,7 @@ func controlText(machines []api.Machine) string {
 		if m.Member {
 			members++
 		}
-		if m.Member && m.MemberFault == "" && (m.State == api.StateAlive || m.State == api.StateSuspect) {
+		if m.Member && m.MemberFault == "" && !deploy.OutOfReach(m.State) {
 			living++
 		}
 	}
@@ -135,7 +130,7 @@ func unitCounts(units []api.Unit) string {
 }
 
 // showMachine shows one machine, and which of its units have problems.
-func (s *statusOf) showMachine(ctx context.Context, m api.Machine) error {
+func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
 	units, err := s.client.MachineUnits(ctx, m.ID)
 	if err != nil {
 		return fmt.Errorf("status %s: %w", output.MachineName(m), err)
@@ -144,9 +139,8 @@ func (s *statusOf) showMachine(ctx context.Context, m api.Machine) error {
 		u := &units.Units[i]
 		u.States = slices.DeleteFunc(slices.Clone(u.States), func(at api.UnitState) bool { return at.Machine != m.ID })
 	}
-	reached := m.State == api.StateAlive || m.State == api.StateSuspect
 	dot, role := output.Green, "ordinary machine"
-	if !reached {
+	if deploy.OutOfReach(m.State) {
 		dot, s.exit = output.Red, cmp.Or(s.exit, api.ExitInactive)
 	}
 	if m.Member {
@@ -175,6 +169,6 @@ func (s *statusOf) showMachine(ctx context.Context, m api.Machine) error {
 	for _, t := range attention.List(nil, units.Units, time.Now()) {
 		attention.PrintNext(s.Program, t)
 	}
-	lastEvents(ctx, s.Program, string(m.ID))
+	journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(m.ID))
 	return nil
 }

@@ -3,8 +3,11 @@ package inspect
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,7 +15,6 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/unit"
 )
 
 // unitRow is a unit on one machine, or, without a State, one on no machine.
@@ -40,12 +42,23 @@ func unitRows(units []api.Unit, all bool) []unitRow {
 	return rows
 }
 
-func (r unitRow) machine() string {
+// state is the unit's state on the row's machine; zero if it is on none.
+func (r unitRow) state() api.UnitState {
+	if r.State == nil {
+		return api.UnitState{}
+	}
+	return *r.State
+}
+
+// place says where the row's unit is; empty if it is on no machine.
+func (r unitRow) place(full bool) string {
 	if r.State == nil {
 		return ""
 	}
-	return string(r.State.Machine)
+	return deploy.Place(r.State, full)
 }
+
+func (r unitRow) machine() string { return string(r.state().Machine) }
 
 // sub is systemd's SUB state; what must not go unnoticed follows it in brackets.
 func (r unitRow) sub() string {
@@ -79,17 +92,11 @@ func (r unitRow) sub() string {
 	case r.Unit.Rollout != nil && r.Unit.Rollout.Failed == "" && s.Generation < r.Unit.Rollout.Generation:
 		notes = append(notes, "waits for its turn") // it still runs the previous version
 	}
-	if s.Reason != "" {
-		notes = append(notes, s.Reason)
-	}
+	notes = append(notes, s.Reason)
 	if p := r.Unit.Pending; p != nil && p.Text != "" && (s.Assigned == "loaded" || s.Assigned == "launched") {
 		notes = append(notes, "pending: "+p.Text)
 	}
-	sub := cmp.Or(s.Sub, "assigned")
-	if len(notes) > 0 {
-		sub += " (" + strings.Join(notes, "; ") + ")"
-	}
-	return strings.ReplaceAll(sub, "\n", "; ")
+	return strings.ReplaceAll(output.WithNotes(cmp.Or(s.Sub, "assigned"), notes...), "\n", "; ")
 }
 
 // finished says how a job's run ended, for a job that is no longer on any machine.
@@ -100,54 +107,40 @@ func finished(u api.Unit) string {
 	return "finished"
 }
 
-func (r unitRow) of(field func(*api.UnitState) string) string {
-	if r.State == nil {
-		return ""
-	}
-	return field(r.State)
-}
-
 // active is systemd's ACTIVE state; a unit that is to be nowhere is inactive.
 func (r unitRow) active() string {
 	if r.State == nil && !deploy.Wanted(r.Unit) {
 		return "inactive"
 	}
-	return r.of(func(s *api.UnitState) string { return s.Active })
+	return r.state().Active
 }
 
 func unitColumns(full bool) []output.Column[unitRow] {
 	return []output.Column[unitRow]{
 		{Name: "unit", Cell: func(r unitRow) string { return string(r.Unit.Name) }},
-		{Name: "machine", Cell: func(r unitRow) string { return r.of(func(s *api.UnitState) string { return deploy.Place(s, full) }) }},
-		{Name: "load", Cell: func(r unitRow) string { return r.of(func(s *api.UnitState) string { return s.Load }) }},
+		{Name: "machine", Cell: func(r unitRow) string { return r.place(full) }},
+		{Name: "load", Cell: func(r unitRow) string { return r.state().Load }},
 		{Name: "active", Cell: unitRow.active},
 		{Name: "sub", Cell: unitRow.sub},
-		{Name: "hash", Cell: func(r unitRow) string {
-			return output.ShortHash(unit.Hash(r.of(func(s *api.UnitState) string { return string(s.Hash) })), full)
-		}},
+		{Name: "hash", Cell: func(r unitRow) string { return output.ShortHash(r.state().Hash, full) }},
 		{Name: "target", Cell: func(r unitRow) string { return r.Unit.Target }},
-		{Name: "hostname", Cell: func(r unitRow) string { return r.of(func(s *api.UnitState) string { return s.Hostname }) }},
+		{Name: "hostname", Cell: func(r unitRow) string { return r.state().Hostname }},
 		{Name: "desc", Cell: func(r unitRow) string { return r.Unit.Description }},
 		{Name: "health", Cell: unitRow.health},
 		{Name: "restarts", Cell: unitRow.restarts},
-		{Name: "since", Cell: func(r unitRow) string { return r.of(func(s *api.UnitState) string { return ago(s.Since) }) }},
+		{Name: "since", Cell: func(r unitRow) string { return ago(r.state().Since) }},
 	}
 }
 
 // health is what the check of the unit's container says, with the reason if it is
 // unhealthy.
 func (r unitRow) health() string {
-	return r.of(func(s *api.UnitState) string {
-		if s.HealthReason == "" {
-			return s.Health
-		}
-		return s.Health + " (" + s.HealthReason + ")"
-	})
+	return output.WithNotes(r.state().Health, r.state().HealthReason)
 }
 
 // restarts is how often the unit was started again by itself; empty for never.
 func (r unitRow) restarts() string {
-	return r.of(func(s *api.UnitState) string { return strings.TrimPrefix(fmt.Sprint(s.Restarts), "0") })
+	return strings.TrimPrefix(fmt.Sprint(r.state().Restarts), "0")
 }
 
 // listUnits asks for the units that match patterns, or all, and warns of those
@@ -226,6 +219,7 @@ func fileColumns(full bool) []output.Column[api.Unit] {
 	}
 }
 
+// NewListUnitFiles builds the command list-unit-files.
 func NewListUnitFiles(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list-unit-files [PATTERN...]",
@@ -239,17 +233,107 @@ func NewListUnitFiles(p *cli.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		known := []api.Unit{}
-		for _, u := range list.Units {
-			if u.Known {
-				known = append(known, u)
-			}
-		}
+		known := slices.DeleteFunc(append([]api.Unit{}, list.Units...), func(u api.Unit) bool { return !u.Known })
 		slices.SortFunc(known, func(a, b api.Unit) int { return cmp.Compare(a.Name, b.Name) })
-		if err := output.PrintList(p.Stdout, flags.ForTerminal(cmd, p.Stdout, "target", "hash"), fileColumns, known, known); err != nil {
-			return err
-		}
-		return p.NoteStale(list.Stale)
+		return cli.PrintList(p, flags.ForTerminal(cmd, p.Stdout, "target", "hash"), fileColumns, known, known, list.Stale)
 	}
 	return cmd
+}
+
+// timerColumns are systemctl's, and the machine.
+func timerColumns(now time.Time) func(full bool) []output.Column[unitRow] {
+	next := func(r unitRow) time.Time { return r.state().NextTrigger }
+	last := func(r unitRow) time.Time { return r.state().LastTrigger }
+	return func(full bool) []output.Column[unitRow] {
+		return []output.Column[unitRow]{
+			{Name: "next", Cell: func(r unitRow) string { return moment(next(r)) }},
+			{Name: "left", Cell: func(r unitRow) string { return span(next(r).Sub(now), next(r)) }},
+			{Name: "last", Cell: func(r unitRow) string { return moment(last(r)) }},
+			{Name: "passed", Cell: func(r unitRow) string { return span(now.Sub(last(r)), last(r)) }},
+			{Name: "unit", Cell: func(r unitRow) string { return string(r.Unit.Name) }},
+			{Name: "activates", Cell: func(r unitRow) string { return string(r.Unit.Activates) }},
+			{Name: "machine", Cell: func(r unitRow) string { return r.place(full) }},
+			{Name: "hostname", Cell: func(r unitRow) string { return r.state().Hostname }},
+			{Name: "active", Cell: func(r unitRow) string { return r.state().Active }},
+		}
+	}
+}
+
+// moment is a time as systemctl writes it; nothing for none.
+func moment(t time.Time) string { return output.LocalTime(t, "Mon 2006-01-02 15:04:05 MST") }
+
+// span is how long it is until or since a moment, in its two largest units as systemctl
+// has it; nothing for no moment.
+func span(d time.Duration, of time.Time) string {
+	if of.IsZero() {
+		return ""
+	}
+	const day = 24 * time.Hour
+	units := []struct {
+		name string
+		is   time.Duration
+	}{{"y", 365 * day}, {"month", 30 * day}, {"w", 7 * day}, {"d", day}, {"h", time.Hour}, {"min", time.Minute}, {"s", time.Second}}
+	text := ""
+	d = max(d, 0)
+	for i, u := range units {
+		if d < u.is {
+			continue
+		}
+		text = counting(int(d/u.is), u.name)
+		if i+1 < len(units) {
+			if rest := int(d % u.is / units[i+1].is); rest > 0 {
+				text += " " + counting(rest, units[i+1].name)
+			}
+		}
+		return text
+	}
+	return "0s"
+}
+
+// counting is a number with its unit, such as 2min or 2 months.
+func counting(n int, of string) string {
+	switch {
+	case of == "month" && n > 1:
+		of = " months"
+	case of == "month":
+		of = " month"
+	}
+	return strconv.Itoa(n) + of
+}
+
+// NewListTimers builds the command list-timers.
+func NewListTimers(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "list-timers [PATTERN...]",
+		Short: "List the timers on machines, the next to elapse first",
+		Long: "Print a line for each timer and machine. A timer keeps its last run when it moves to another\n" +
+			"machine. If it elapses several times a minute, LAST and NEXT may be 10 seconds old.",
+		Example: `  clusterctl list-timers
+  clusterctl list-timers 'backup*' --fields next,unit,machine --no-legend`,
+	}
+	columns := timerColumns(time.Now())
+	flags := output.AddTableFlags(cmd, columns, "next", "left", "last", "passed", "unit", "activates", "machine")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		list, err := listUnits(p, cmd, args)
+		if err != nil {
+			return err
+		}
+		timers := slices.DeleteFunc(slices.Clone(list.Units), func(u api.Unit) bool {
+			return u.Name.Type() != "timer" || len(u.States) == 0 && !deploy.Wanted(u)
+		})
+		rows := unitRows(timers, false)
+		slices.SortStableFunc(rows, func(a, b unitRow) int {
+			return cmp.Compare(nextOrder(a), nextOrder(b))
+		})
+		return cli.PrintList(p, flags.ForTerminal(cmd, p.Stdout, "machine", "last", "activates", "passed"), columns, rows, append([]api.Unit{}, timers...), list.Stale)
+	}
+	return cmd
+}
+
+// nextOrder sorts timers by when they elapse next; timers that won't elapse come last.
+func nextOrder(r unitRow) int64 {
+	if r.state().NextTrigger.IsZero() {
+		return math.MaxInt64
+	}
+	return r.State.NextTrigger.UnixMicro()
 }

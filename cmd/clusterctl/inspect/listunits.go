@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -36,6 +35,7 @@ restart gives it to them.
 
 --state takes the values of ACTIVE, SUB and HEALTH, and pending.`
 
+// NewListUnits builds the command list-units.
 func NewListUnits(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "list-units [PATTERN...]",
@@ -60,7 +60,7 @@ func NewListUnits(p *cli.Program) *cobra.Command {
 			return printUnits(p, cmd, args, table, only)
 		}
 		return journalcmd.WhileRead(cmd.Context(), p, func(ctx context.Context, _ *api.Client) error {
-			return again(ctx, p, func(p *cli.Program) error { return printUnits(p, cmd, args, table, only) })
+			return printOnChange(ctx, p, func(p *cli.Program) error { return printUnits(p, cmd, args, table, only) })
 		})
 	}
 	return cmd
@@ -89,25 +89,19 @@ func printUnits(p *cli.Program, cmd *cobra.Command, args []string, table *output
 		shown = *table.ForTerminal(cmd, p.Stdout, "machine", "restarts", "health")
 		if shown.Fields = usualFields(shown.Fields, rows, people); people {
 			slices.SortStableFunc(rows, func(a, b unitRow) int {
-				host := func(s *api.UnitState) string { return s.Hostname }
-				return cmp.Or(cmp.Compare(a.Unit.Name, b.Unit.Name), cmp.Compare(a.of(host), b.of(host)))
+				return cmp.Or(cmp.Compare(a.Unit.Name, b.Unit.Name), cmp.Compare(a.state().Hostname, b.state().Hostname))
 			})
 		}
 	}
 	if p.Colours() {
 		shown.Colour = func(row int) string { return rows[row].colour() }
 	}
-	if err := output.PrintList(p.Stdout, &shown, unitColumns, rows, unitsOf(rows)); err != nil {
-		return err
-	}
-	return p.NoteStale(list.Stale)
+	return cli.PrintList(p, &shown, unitColumns, rows, unitsOf(rows), list.Stale)
 }
 
 // noteNone says why a list may be empty.
 func noteNone(ctx context.Context, p *cli.Program, args []string) error {
-	quiet := *p
-	quiet.Stderr = io.Discard // the note about which cluster is asked was already printed
-	client, err := quiet.Client()
+	client, err := p.Client()
 	if err != nil {
 		return err
 	}
@@ -129,14 +123,7 @@ func checkMachines(ctx context.Context, p *cli.Program, words []string) error {
 		if slices.ContainsFunc(list.Machines, func(m api.Machine) bool { return isMachine(word, m.Hostname, string(m.ID)) }) {
 			continue
 		}
-		var names []string
-		for _, m := range list.Machines[:min(len(list.Machines), machinesNamed)] {
-			names = append(names, output.MachineName(m))
-		}
-		if more := len(list.Machines) - len(names); more > 0 {
-			names = append(names, fmt.Sprintf("and %d more", more))
-		}
-		return api.NoSuchMachine.Errorf("machine %s: no such machine; the machines are %s", word, strings.Join(names, ", "))
+		return api.NoSuchMachine.Errorf("machine %s: no such machine; the machines are %s", word, output.Described(list.Machines, machinesNamed, output.MachineName))
 	}
 	return nil
 }
@@ -152,13 +139,13 @@ func isMachine(word, hostname, id string) bool {
 // usualFields are the columns for these rows: those that would be empty are left out.
 func usualFields(fields []string, rows []unitRow, people bool) []string {
 	fields = slices.Clone(fields)
-	any := func(cell func(unitRow) string) bool {
+	filled := func(cell func(unitRow) string) bool {
 		return slices.ContainsFunc(rows, func(r unitRow) bool { return cell(r) != "" })
 	}
-	if any(unitRow.health) {
+	if filled(unitRow.health) {
 		fields = append(fields, "health")
 	}
-	if people && any(unitRow.restarts) { // scripts read the rest of the line as SUB
+	if people && filled(unitRow.restarts) { // scripts read the rest of the line as SUB
 		fields = append(fields, "restarts")
 	}
 	return fields
@@ -243,24 +230,23 @@ func ago(t time.Time) string {
 // watchEach is how often a list that is watched is asked for.
 const watchEach = time.Second
 
-// again prints a screen whenever it has changed: on a terminal over the one before,
+// printOnChange prints a screen whenever it has changed: on a terminal over the one before,
 // elsewhere below it. An error ends it only on the first try.
-func again(ctx context.Context, p *cli.Program, print func(*cli.Program) error) error {
+func printOnChange(ctx context.Context, p *cli.Program, print func(*cli.Program) error) error {
 	last := ""
 	for {
-		var out, notes bytes.Buffer
+		out, notes := output.NewScreen(p.Stdout), &bytes.Buffer{}
 		once := *p
-		once.Stdout, once.Stderr = &output.Screen{Buffer: &out, Of: p.Stdout}, &notes
+		once.Stdout, once.Stderr = out, notes
 		err := print(&once)
 		once.Close()
 		if ctx.Err() != nil {
 			return nil
 		}
-		if code := cli.ExitCode(err); err != nil && code != api.ExitNoAnswer {
+		if err != nil && (cli.ExitCode(err) != api.ExitNoAnswer || last == "") {
 			return err
-		} else if err != nil && last == "" {
-			return err
-		} else if err != nil && out.Len() == 0 {
+		}
+		if err != nil && out.Len() == 0 {
 			notes.WriteString("clusterctl: " + err.Error() + "\n")
 		}
 		text := out.String() + notes.String()

@@ -18,8 +18,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// toldBefore is what the name server of this machine was told last; root can read it.
-const toldBefore = "/run/clusterd-names/names.json"
+// namesCache is what the name server of this machine was told last; root can read it.
+const namesCache = "/run/clusterd-names/names.json"
 
 // namedPlace is one row: a unit on a machine, under a name that it has.
 type namedPlace struct {
@@ -57,6 +57,7 @@ func nameColumns(full bool) []output.Column[namedPlace] {
 	}
 }
 
+// NewNames builds the command names.
 func NewNames(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "names [NAME]...",
@@ -91,7 +92,7 @@ only if Name= in [X-Cluster] gives it one.`,
 		if api.ExitCode(err) == api.ExitNoAnswer {
 			if len(found) > 0 {
 				old, err = fmt.Errorf("names: %w", err), nil
-			} else if before, age, ok := lastTold(args); ok {
+			} else if before, age, ok := cachedNames(args); ok {
 				found, since, err = before, age, nil
 			}
 		}
@@ -99,20 +100,20 @@ only if Name= in [X-Cluster] gives it one.`,
 			return fmt.Errorf("names: %w", err)
 		}
 		var rows []namedPlace
-		var nobodys []error
+		var unknown []error
 		for _, n := range found {
 			for _, place := range n.Places {
 				rows = append(rows, namedPlace{n.Name, place})
 			}
 			if len(n.Places) == 0 && len(args) > 0 {
-				nobodys = append(nobodys, fmt.Errorf("no unit is called %s; clusterctl names shows all names", n.Name))
+				unknown = append(unknown, fmt.Errorf("no unit is called %s; clusterctl names shows all names", n.Name))
 			}
 		}
 		if err := output.PrintList(p.Stdout, flags.ForTerminal(cmd, p.Stdout, "", "ports", "address", "unit"), nameColumns, rows, found); err != nil {
 			return err
 		}
-		if len(nobodys) > 0 {
-			return &api.Problem{Exit: api.ExitUnknown, Message: errors.Join(nobodys...).Error()}
+		if len(unknown) > 0 {
+			return cli.Failure(api.ExitUnknown, "%v", errors.Join(unknown...))
 		}
 		if doctor.Unasked() {
 			p.Note("clusterctl: programs on this machine don't resolve these names; begin /etc/resolv.conf with: nameserver %s", network.NamesNear)
@@ -125,13 +126,13 @@ only if Name= in [X-Cluster] gives it one.`,
 	return cmd
 }
 
-// lastTold is what this machine's name server still answers while no control machine does.
-func lastTold(names []string) (found []api.NamedUnits, age time.Duration, ok bool) {
-	info, err := os.Stat(toldBefore)
+// cachedNames is what this machine's name server still answers while no control machine does.
+func cachedNames(names []string) (found []api.NamedUnits, age time.Duration, ok bool) {
+	info, err := os.Stat(namesCache)
 	if err != nil {
 		return nil, 0, false
 	}
-	data, err := os.ReadFile(toldBefore)
+	data, err := os.ReadFile(namesCache)
 	var all []api.NamedUnits
 	if err != nil || json.Unmarshal(data, &all) != nil {
 		return nil, 0, false

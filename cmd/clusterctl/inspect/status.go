@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,7 +20,10 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
 const statusHelp = `Show the state of units and machines: systemd's status, the last events and log lines,
@@ -33,6 +35,7 @@ and the others with just their state. --full and --lines show every unit in full
 
 The exit code is 3 if a unit is not active, or a machine can't be reached.`
 
+// NewStatus builds the command status.
 func NewStatus(p *cli.Program) *cobra.Command {
 	var machine string
 	var lines int
@@ -63,7 +66,7 @@ func NewStatus(p *cli.Program) *cobra.Command {
 		} else if len(args) == 0 {
 			args = []string{string(id)}
 		}
-		s := &statusOf{Program: p, client: client, machine: id, lines: lines, full: *full, chosen: cmd.Flags().Changed("lines")}
+		s := &statusPrinter{Program: p, client: client, machine: id, lines: lines, full: *full, chosen: cmd.Flags().Changed("lines")}
 		var failed []error
 		for _, arg := range args {
 			if err := s.show(cmd.Context(), arg); err != nil {
@@ -71,22 +74,15 @@ func NewStatus(p *cli.Program) *cobra.Command {
 			}
 		}
 		if len(failed) > 0 {
-			lines := make([]string, len(failed))
-			for i, err := range failed {
-				lines[i] = err.Error()
-			}
-			return cli.Failure(cli.ExitCode(failed[0]), "%s", strings.Join(lines, "\n"))
+			return cli.Failure(cli.ExitCode(failed[0]), "%v", errors.Join(failed...))
 		}
-		if s.exit != 0 {
-			return cli.ExitStatus(s.exit)
-		}
-		return nil
+		return cli.Exit(s.exit)
 	}
 	return cmd
 }
 
-// statusOf shows one unit or machine after the other.
-type statusOf struct {
+// statusPrinter shows one unit or machine after the other.
+type statusPrinter struct {
 	*cli.Program
 	client  *api.Client
 	machine registry.MachineID // show only the units on this machine; empty: on all
@@ -95,11 +91,11 @@ type statusOf struct {
 	full    bool               // lines of what systemd says aren't cut
 	exit    int                // the first that isn't 0
 	shown   map[string]bool
-	data    attention.DataProblems
+	data    attention.DataLookup
 }
 
 // show shows what an argument means. What is not a unit may be a machine.
-func (s *statusOf) show(ctx context.Context, arg string) error {
+func (s *statusPrinter) show(ctx context.Context, arg string) error {
 	units, err := cli.ResolveUnits(ctx, s.client, "status", []string{arg})
 	if api.ExitCode(err) == api.ExitUnknown && !cli.IsGlob(arg) {
 		if m, none := cli.FindMachine(ctx, s.client, "status", arg); none == nil {
@@ -126,7 +122,7 @@ func (s *statusOf) show(ctx context.Context, arg string) error {
 }
 
 // next begins something that wasn't shown yet.
-func (s *statusOf) next(name string) bool {
+func (s *statusPrinter) next(name string) bool {
 	if s.shown[name] {
 		return false
 	}
@@ -141,7 +137,7 @@ func (s *statusOf) next(name string) bool {
 
 // showUnit shows one unit. One that is on no machine has no systemd to ask, and with
 // brief no machine is asked.
-func (s *statusOf) showUnit(ctx context.Context, u api.Unit, brief bool) error {
+func (s *statusPrinter) showUnit(ctx context.Context, u api.Unit, brief bool) error {
 	on := func(at api.UnitState) bool { return at.Reported && (s.machine == "" || at.Machine == s.machine) }
 	if u.Behind {
 		template, _ := u.Name.Template()
@@ -151,7 +147,7 @@ func (s *statusOf) showUnit(ctx context.Context, u api.Unit, brief bool) error {
 	reported := slices.DeleteFunc(slices.Clone(u.States), func(at api.UnitState) bool { return !on(at) })
 	switch {
 	case len(reported) == 0:
-		fmt.Fprint(s.Stdout, elsewhere(u))
+		fmt.Fprint(s.Stdout, unreportedStatus(u))
 	case brief:
 		var text string
 		text, exit = fromRecords(u, reported)
@@ -174,7 +170,7 @@ func (s *statusOf) showUnit(ctx context.Context, u api.Unit, brief bool) error {
 	}
 	s.exit = cmp.Or(s.exit, exit)
 	if !brief {
-		lastEvents(ctx, s.Program, string(u.Name))
+		journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(u.Name))
 	}
 	if t, ok := attention.OfUnit(u, time.Now()); ok {
 		attention.PrintNext(s.Program, t)
@@ -193,7 +189,7 @@ func lastHeard(u api.Unit, s api.UnitState) string {
 
 // otherLines prints the requested number of journal lines after systemctl's output, in
 // place of the ten that it always shows.
-func (s *statusOf) otherLines(ctx context.Context, name unit.Name, text *bytes.Buffer) error {
+func (s *statusPrinter) otherLines(ctx context.Context, name unit.Name, text *bytes.Buffer) error {
 	state, _, _ := strings.Cut(text.String(), "\n\n")
 	text.Reset()
 	text.WriteString(strings.TrimRight(state, "\n") + "\n")
@@ -205,7 +201,7 @@ func (s *statusOf) otherLines(ctx context.Context, name unit.Name, text *bytes.B
 }
 
 // print prints what systemctl said, with what the cluster knows after each Active line.
-func (s *statusOf) print(u api.Unit, text string) {
+func (s *statusPrinter) print(u api.Unit, text string) {
 	colour := s.Colours()
 	at := slices.IndexFunc(u.States, func(at api.UnitState) bool { return at.Reported && (s.machine == "" || at.Machine == s.machine) })
 	width, state := output.WidthOf(s.Stdout), true // until the unit's own lines begin
@@ -291,37 +287,156 @@ func ofCluster(u api.Unit, s api.UnitState) string {
 	return b.String()
 }
 
-const (
-	eventsShown = 5
-	eventsWait  = time.Second // for events that are only shown as an extra
-)
+// outOfMemory describes the kills for lack of memory in a unit; empty if there were none.
+func outOfMemory(s api.UnitState) string {
+	text := "out of memory: the kernel killed a process"
+	switch {
+	case s.OOMKills > 1:
+		text = fmt.Sprintf("out of memory: the kernel killed %d processes", s.OOMKills)
+	case s.OOMKills == 0 && !s.OutOfMemory:
+		return ""
+	}
+	if s.OutOfMemory {
+		text += ", which ended the last run"
+	}
+	return text
+}
 
-// lastEvents prints the last events of a unit or machine, if the control machines
-// report them in time.
-func lastEvents(ctx context.Context, p *cli.Program, about ...string) {
-	ctx, cancel := context.WithTimeout(ctx, eventsWait)
-	defer cancel()
-	quiet := *p
-	quiet.Stderr = io.Discard
-	client, err := quiet.Client()
-	if err != nil {
-		return
+// staleHealth says whether a line of systemctl status shows the good health of a container that
+// has ended: systemd keeps the text until the next start. A failed check may explain the end, and stays.
+func staleHealth(line string, s api.UnitState) bool {
+	text := strings.TrimSpace(line)
+	ended := s.Active == "failed" || s.Active == "inactive" || strings.HasPrefix(s.Sub, "auto-restart")
+	return ended && (text == `Status: "healthy"` || strings.HasPrefix(text, `Status: "starting`))
+}
+
+// detailedMax is for how many units of a pattern status asks their machines. Each costs a run of
+// systemctl and one of journalctl, which is most of a minute for a thousand units.
+const detailedMax = 30
+
+// chooseBrief says which units of a pattern are shown from the registry's records alone. Of many
+// units, only the first that have a problem get the details, unless the user asked for them.
+func (s *statusPrinter) chooseBrief(units []api.Unit) (brief []bool, count int) {
+	brief = make([]bool, len(units))
+	if len(units) <= detailedMax || s.chosen || s.full {
+		return brief, 0
 	}
-	of, err := journalcmd.EventsAbout(ctx, &quiet, client, about)
-	if err != nil {
-		return
+	now := time.Now()
+	for i, u := range units {
+		if _, troubled := attention.OfUnit(u, now); !troubled || i-count == detailedMax {
+			brief[i] = true
+			count++
+		}
 	}
-	of.Width = output.WidthOf(p.Stdout) - len("  ")
-	var lines []string
-	err = journalcmd.ReadEvents(ctx, &quiet, client, api.JournalRequest{Lines: 2 * eventsShown, Fields: of.Fields}, func(e journalcmd.Event) error {
-		lines = append(lines, string(of.Line(e)))
+	return brief, count
+}
+
+// fromRecords is what a unit's machines last reported, in the form of systemctl status and with
+// its exit code.
+func fromRecords(u api.Unit, states []api.UnitState) (text string, exit int) {
+	var b strings.Builder
+	for i, s := range states {
+		if len(states) > 1 {
+			fmt.Fprintf(&b, "%smachine %s %s (%s)\n", strings.Repeat("\n", min(i, 1)), s.Machine.Short(), s.Hostname, s.MachineIs)
+		}
+		dot := "●"
+		switch s.Active {
+		case "active", "reloading", "refreshing":
+		case api.Unknown:
+			exit = max(exit, api.ExitNoAnswer)
+		default:
+			exit = max(exit, api.ExitInactive)
+			dot = cmp.Or(map[string]string{"failed": "×", "inactive": "○"}[s.Active], dot)
+		}
+		fmt.Fprintf(&b, "%s %s\n", dot, titleOf(u))
+		fmt.Fprintf(&b, "     Loaded: %s\n     Active: %s (%s)", cmp.Or(s.Load, api.Unknown), s.Active, s.Sub)
+		if !s.Since.IsZero() {
+			fmt.Fprintf(&b, " since %s; %s ago", moment(s.Since), ago(s.Since))
+		}
+		b.WriteString("\n")
+		if s.MainPID != 0 {
+			fmt.Fprintf(&b, "   Main PID: %d\n", s.MainPID)
+		}
+	}
+	return b.String(), exit
+}
+
+// titleOf is a unit's name with its description.
+func titleOf(u api.Unit) string {
+	if u.Description == "" {
+		return string(u.Name)
+	}
+	return string(u.Name) + " - " + u.Description
+}
+
+// NewCat builds the command cat.
+func NewCat(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "cat UNIT...",
+		Short: "Print unit files, byte for byte as they were submitted",
+		Example: `  clusterctl cat busybox
+  clusterctl cat --rendered web`,
+		Args: cli.UnitArgs,
+	}
+	rendered := cmd.Flags().Bool("rendered", false, "the service that systemd gets for a [Container] section")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		units, err := cli.ResolveUnits(cmd.Context(), client, "cat", args)
+		if err != nil {
+			return err
+		}
+		for _, u := range units {
+			if !u.Known || u.Hash == "" {
+				return cli.Failure(api.ExitUnknown, "cat %s: the cluster has no file for this unit; it only runs on a machine, see clusterctl status %s", u.Name, u.Name)
+			}
+			text, err := client.File(cmd.Context(), u.Hash)
+			if err != nil {
+				return fmt.Errorf("cat %s: %w", u.Name, err)
+			}
+			if *rendered {
+				if text, err = renderedText(u.Name, text); err != nil {
+					return err
+				}
+			} else {
+				text, _ = bundle.Cut(text)
+			}
+			if _, err := p.Stdout.Write(text); err != nil {
+				return fmt.Errorf("cat %s: %w", u.Name, err)
+			}
+		}
 		return nil
 	})
-	if err != nil && !errors.Is(err, context.DeadlineExceeded) || len(lines) == 0 {
-		return
+	return cmd
+}
+
+// unreportedStatus is the status of a unit that no machine has reported.
+func unreportedStatus(u api.Unit) string {
+	var b strings.Builder
+	b.WriteString("○ " + titleOf(u))
+	if slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Active == api.Unknown }) {
+		fmt.Fprintf(&b, "\n     Loaded: unknown (target %s)\n     Active: unknown (its machine doesn't report)\n", u.Target)
+	} else {
+		fmt.Fprintf(&b, "\n     Loaded: not-found (on no machine; target %s)\n     Active: inactive (dead)\n", u.Target)
 	}
-	fmt.Fprintln(p.Stdout, "\nEvents:")
-	for _, line := range lines[max(0, len(lines)-eventsShown):] {
-		fmt.Fprint(p.Stdout, "  "+line)
+	for i := range u.States {
+		fmt.Fprintf(&b, "     Placed: %s\n", deploy.Describe(&u.States[i]))
 	}
+	if u.Broken != "" {
+		fmt.Fprintf(&b, "     Broken: %s\n", u.Broken)
+	}
+	if u.Pending != nil {
+		fmt.Fprintf(&b, "    Pending: %s\n", u.Pending.Text)
+		for _, r := range u.Pending.Refusals {
+			fmt.Fprintf(&b, "             %s: %s (%d machines)\n", r.Rule, r.Detail, len(r.Machines)+r.Others)
+		}
+	}
+	return output.PrintableLines(b.String())
+}
+
+// renderedText is what systemd gets for a unit file.
+func renderedText(name unit.Name, src []byte) ([]byte, error) {
+	l, err := container.Load(name, src)
+	if err != nil {
+		return nil, cli.Failure(api.ExitFailed, "%v", err)
+	}
+	return l.Text, nil
 }

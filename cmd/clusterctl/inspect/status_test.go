@@ -26,7 +26,7 @@ func TestFitMoment(t *testing.T) {
 func TestATerminalObeysNoStatus(t *testing.T) {
 	state := api.UnitState{Machine: apitest.M1, Health: "unhealthy", HealthReason: "\x1b[2J"}
 	unit := api.Unit{Name: "web.service", Version: 1, Why: "\x1b[2J", Description: "\x1b[2J"}
-	if text := ofCluster(unit, state) + elsewhere(unit); strings.Contains(text, "\x1b") || !strings.Contains(text, "unhealthy ( [2J)\n") {
+	if text := ofCluster(unit, state) + unreportedStatus(unit); strings.Contains(text, "\x1b") || !strings.Contains(text, "unhealthy ( [2J)\n") {
 		t.Errorf("%q", text)
 	}
 }

@@ -58,6 +58,7 @@ func machineUseColumns(bool) []output.Column[used] {
 	}
 }
 
+// NewTop builds the command top.
 func NewTop(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "top [PATTERN...]",
@@ -89,7 +90,7 @@ it was started.`,
 				return err
 			}
 		}
-		t := &measuring{client: client, globs: globs, by: *by}
+		t := &sampler{client: client, globs: globs, by: *by}
 		if err := t.measure(cmd.Context(), 0); err != nil {
 			return err
 		}
@@ -108,7 +109,7 @@ it was started.`,
 }
 
 // watchTop writes the screen again and again.
-func watchTop(ctx context.Context, p *cli.Program, t *measuring, flags *output.TableFlags) error {
+func watchTop(ctx context.Context, p *cli.Program, t *sampler, flags *output.TableFlags) error {
 	fmt.Fprint(p.Stdout, escape.Own("\x1b[?1049h\x1b[?25l")) // another screen, without a cursor
 	defer fmt.Fprint(p.Stdout, escape.Own("\x1b[?25h\x1b[?1049l"))
 	for pauseFor := topOnce; ; pauseFor = topEach {
@@ -117,10 +118,9 @@ func watchTop(ctx context.Context, p *cli.Program, t *measuring, flags *output.T
 			return nil // the normal way to quit
 		}
 		var text bytes.Buffer
-		switch {
-		case err != nil:
+		if err != nil {
 			fmt.Fprintf(&text, "%v\n", err)
-		default:
+		} else {
 			machines := &output.TableFlags{Output: "table", Fields: []string{"machine", "cpu", "memory"}}
 			if err := output.PrintList(&text, machines, machineUseColumns, t.machines, nil); err != nil {
 				return err
@@ -144,20 +144,12 @@ func screenful(text string) string {
 		width, height = 80, 24
 	}
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
-	if more := len(lines) - height; more > 0 {
-		lines = append(lines[:height-1:height-1], fmt.Sprintf("and %d more", more+1))
-	}
-	for i, line := range lines {
-		if runes := []rune(line); len(runes) > width {
-			line = string(runes[:width-1]) + "…"
-		}
-		lines[i] = line + escape.Own("\x1b[K")
-	}
+	lines = output.Map(output.FitRows(lines, height), func(line string) string { return output.CutTo(line, width) + escape.Own("\x1b[K") })
 	return strings.Join(lines, "\r\n")
 }
 
-// measuring is what was used between the last two answers.
-type measuring struct {
+// sampler is what was used between the last two answers.
+type sampler struct {
 	client *api.Client
 	globs  []string
 	by     string
@@ -168,7 +160,7 @@ type measuring struct {
 }
 
 // measure asks again after a while.
-func (t *measuring) measure(ctx context.Context, after time.Duration) error {
+func (t *sampler) measure(ctx context.Context, after time.Duration) error {
 	registry.Sleep(ctx, after)
 	answers, err := t.client.Usage(ctx)
 	if err != nil {

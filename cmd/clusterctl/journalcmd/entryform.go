@@ -3,6 +3,7 @@ package journalcmd
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -182,20 +183,12 @@ func exportEntry(_ *entryForm, e entryFields) string {
 	for _, key := range slices.Sorted(maps.Keys(e.of)) {
 		text := e.text(key)
 		if strings.ContainsFunc(text, func(c rune) bool { return c < ' ' && c != '\t' || c == 0xfffd }) {
-			fmt.Fprintf(&out, "%s\n%s%s\n", key, littleEndian(len(text)), text)
+			fmt.Fprintf(&out, "%s\n%s%s\n", key, binary.LittleEndian.AppendUint64(nil, uint64(len(text))), text)
 			continue
 		}
 		fmt.Fprintf(&out, "%s=%s\n", key, text)
 	}
 	return out.String() + "\n"
-}
-
-func littleEndian(n int) []byte {
-	out := make([]byte, 8)
-	for i := range out {
-		out[i] = byte(n >> (8 * i))
-	}
-	return out
 }
 
 func verboseEntry(f *entryForm, e entryFields) string {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"slices"
 	"strconv"
@@ -26,6 +28,7 @@ machines dead and alive again.
 
 This comes from the journals of the control machines, and goes back as far as they do.`
 
+// NewEvents builds the command events.
 func NewEvents(p *cli.Program) *cobra.Command {
 	var ask api.JournalRequest
 	var format string
@@ -56,16 +59,16 @@ func NewEvents(p *cli.Program) *cobra.Command {
 			return cli.UsageError("events: %v", err)
 		}
 		return WhileRead(cmd.Context(), p, func(ctx context.Context, client *api.Client) error {
-			about, err := EventsAbout(ctx, p, client, args)
+			about, err := newEventQuery(ctx, p, client, args)
 			if err != nil {
 				return err
 			}
-			about.json, about.Width, about.folds = format == "json", output.WidthOf(p.Stdout), true
-			ask.Fields = about.Fields
+			about.json, about.width, about.folds = format == "json", output.WidthOf(p.Stdout), true
+			ask.Fields = about.fields
 			some := false
-			err = ReadEvents(ctx, p, client, ask, func(e Event) error {
+			err = readEvents(ctx, p, client, ask, func(e event) error {
 				some = true
-				_, err := p.Stdout.Write(about.Line(e))
+				_, err := p.Stdout.Write(about.line(e))
 				return err
 			})
 			if err == nil && !some && output.IsTerminal(p.Stdout) {
@@ -77,8 +80,8 @@ func NewEvents(p *cli.Program) *cobra.Command {
 	return cmd
 }
 
-// Event is what an entry of a control machine's journal tells.
-type Event struct {
+// event is what an entry of a control machine's journal tells.
+type event struct {
 	Time     time.Time `json:"time"`
 	Event    string    `json:"event"`
 	Unit     string    `json:"unit,omitempty"`
@@ -105,11 +108,11 @@ var changeDetails = regexp.MustCompile(` ([a-z_]+)=("(?:[^"\\]|\\.)*"|\S*)`)
 var machineIDs = regexp.MustCompile(`\b[0-9a-f]{32}\b`)
 
 // eventOf reads an entry.
-func eventOf(e api.JournalEntry) Event {
+func eventOf(e api.JournalEntry) event {
 	fields := entryFields{JournalEntry: e}
 	_ = json.Unmarshal(e.JSON, &fields.of) // it was read before
 	of := func(name string) string { return fields.text(eventField + name) }
-	out := Event{Time: e.Time, Event: of("EVENT"), Unit: of("UNIT"), Machine: of("MACHINE"), Hostname: of("HOSTNAME"),
+	out := event{Time: e.Time, Event: of("EVENT"), Unit: of("UNIT"), Machine: of("MACHINE"), Hostname: of("HOSTNAME"),
 		From: of("LEAVES"), Reason: cmp.Or(of("REASON"), of("STATE")), Who: of("WHO"), Why: of("WHY"),
 		condition: cmp.Or(of("CONDITION"), api.ConditionOf(of("STATE")))}
 	message := fields.text("MESSAGE")
@@ -154,9 +157,9 @@ func unquoted(value string) string {
 	return value
 }
 
-// ReadEvents passes on events as they come. Each control machine reports a machine's
+// readEvents passes on events as they come. Each control machine reports a machine's
 // state; a report that repeats the previous one is left out.
-func ReadEvents(ctx context.Context, p *cli.Program, client *api.Client, ask api.JournalRequest, take func(Event) error) error {
+func readEvents(ctx context.Context, p *cli.Program, client *api.Client, ask api.JournalRequest, take func(event) error) error {
 	ask.Units, ask.Control = []string{"clusterd.service"}, true
 	ask.Show = []string{"MESSAGE"}
 	for _, name := range eventFields {
@@ -180,20 +183,20 @@ func ReadEvents(ctx context.Context, p *cli.Program, client *api.Client, ask api
 	})
 }
 
-// eventsAbout is what events were asked for, and how they are printed.
-type eventsAbout struct {
-	Fields [][]string
+// eventQuery is what events were asked for, and how they are printed.
+type eventQuery struct {
+	fields [][]string
 	hosts  map[string]string // the machines' names, by their ids
 	colour output.Colours
-	Width  int  // of a line; 0 or less: as long as it is
+	width  int  // of a line; 0 or less: as long as it is
 	folds  bool // a long line is wrapped, not cut
 	json   bool
 }
 
-// EventsAbout finds the units and machines that arguments name. A unit may have been
+// newEventQuery finds the units and machines that arguments name. A unit may have been
 // destroyed; an argument that is a machine's name means that machine.
-func EventsAbout(ctx context.Context, p *cli.Program, client *api.Client, args []string) (*eventsAbout, error) {
-	about := &eventsAbout{hosts: map[string]string{}, colour: p.Colours()}
+func newEventQuery(ctx context.Context, p *cli.Program, client *api.Client, args []string) (*eventQuery, error) {
+	about := &eventQuery{hosts: map[string]string{}, colour: p.Colours()}
 	list, err := client.MachinesUncounted(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("events: %w", err)
@@ -201,10 +204,8 @@ func EventsAbout(ctx context.Context, p *cli.Program, client *api.Client, args [
 	for _, m := range list.Machines {
 		about.hosts[string(m.ID)] = m.Hostname
 	}
-	var kinds, units, machines, left []string
-	for _, kind := range registry.Events() {
-		kinds = append(kinds, eventField+"EVENT="+kind)
-	}
+	kinds := output.Map(registry.Events(), func(kind string) string { return eventField + "EVENT=" + kind })
+	var units, machines, left []string
 	for _, arg := range args {
 		if cli.IsGlob(arg) {
 			found, err := cli.ResolveUnits(ctx, client, "events", []string{arg})
@@ -216,7 +217,8 @@ func EventsAbout(ctx context.Context, p *cli.Program, client *api.Client, args [
 			}
 			continue
 		}
-		if m := machineNamed(list.Machines, arg); m != "" {
+		if i := slices.IndexFunc(list.Machines, func(m api.Machine) bool { return cli.HasName(m, arg) || string(m.ID) == arg }); i >= 0 {
+			m := list.Machines[i].ID
 			machines = append(machines, eventField+"MACHINE="+string(m))
 			left = append(left, eventField+"LEAVES="+string(m))
 			continue
@@ -229,34 +231,25 @@ func EventsAbout(ctx context.Context, p *cli.Program, client *api.Client, args [
 	}
 	for _, some := range [][]string{units, machines, left} {
 		if len(some) > 0 {
-			about.Fields = append(about.Fields, slices.Concat(kinds, some))
+			about.fields = append(about.fields, slices.Concat(kinds, some))
 		}
 	}
 	if len(args) == 0 {
-		about.Fields = [][]string{kinds}
+		about.fields = [][]string{kinds}
 	}
 	return about, nil
 }
 
-// machineNamed is the machine whose name or id this is; empty without one.
-func machineNamed(all []api.Machine, name string) registry.MachineID {
-	i := slices.IndexFunc(all, func(m api.Machine) bool { return cli.HasName(m, name) || string(m.ID) == name })
-	if i < 0 {
-		return ""
-	}
-	return all[i].ID
-}
-
 // host is what people call a machine; the person who asked for a change may have called it so.
-func (a *eventsAbout) host(id string) string {
+func (a *eventQuery) host(id string) string {
 	if name := a.hosts[id]; name != "" || len(id) < len("113f16a7...") {
 		return cmp.Or(name, id)
 	}
 	return registry.MachineID(id).Short()
 }
 
-// Line is an event as it is printed.
-func (a *eventsAbout) Line(e Event) []byte {
+// line is an event as it is printed.
+func (a *eventQuery) line(e event) []byte {
 	if e.Machine != "" {
 		e.Hostname = cmp.Or(e.Hostname, a.host(e.Machine))
 	}
@@ -270,9 +263,9 @@ func (a *eventsAbout) Line(e Event) []byte {
 		colour = output.Red
 	}
 	text = strings.Map(output.Printable, text)
-	if room := a.Width - len(time.Stamp) - len(subject) - 2; a.Width > 0 && a.folds {
-		text = fold(text, room, a.Width-eventIndent, eventIndent)
-	} else if a.Width > 0 {
+	if room := a.width - len(time.Stamp) - len(subject) - 2; a.width > 0 && a.folds {
+		text = fold(text, room, a.width-eventIndent, eventIndent)
+	} else if a.width > 0 {
 		text = output.CutTo(text, max(output.SentenceMin, room))
 	}
 	return fmt.Appendf(nil, "%s %s %s\n", e.Time.Local().Format("Jan 02 15:04:05"), a.colour.In(output.Bold, subject), a.colour.In(colour, text))
@@ -313,7 +306,7 @@ var eventVerbs = map[string]string{
 }
 
 // sentence is an event in words: its subject, and what happened to it.
-func (a *eventsAbout) sentence(e Event) (subject, text string) {
+func (a *eventQuery) sentence(e event) (subject, text string) {
 	subject = cmp.Or(strings.TrimSuffix(e.Unit, ".service"), e.Hostname, "cluster")
 	switch e.Event {
 	case registry.EventChange:
@@ -343,4 +336,35 @@ func (a *eventsAbout) sentence(e Event) (subject, text string) {
 		text += ": " + e.Reason
 	}
 	return subject, text
+}
+
+const (
+	eventsShown = 5
+	eventsWait  = time.Second // for events that are only shown as an extra
+)
+
+// PrintLastEvents prints the last events of a unit or machine, if the control machines
+// report them in time.
+func PrintLastEvents(ctx context.Context, p *cli.Program, client *api.Client, about ...string) {
+	ctx, cancel := context.WithTimeout(ctx, eventsWait)
+	defer cancel()
+	quiet := *p
+	quiet.Stderr = io.Discard
+	of, err := newEventQuery(ctx, &quiet, client, about)
+	if err != nil {
+		return
+	}
+	of.width = output.WidthOf(p.Stdout) - len("  ")
+	var lines []string
+	err = readEvents(ctx, &quiet, client, api.JournalRequest{Lines: 2 * eventsShown, Fields: of.fields}, func(e event) error {
+		lines = append(lines, string(of.line(e)))
+		return nil
+	})
+	if err != nil && !errors.Is(err, context.DeadlineExceeded) || len(lines) == 0 {
+		return
+	}
+	fmt.Fprintln(p.Stdout, "\nEvents:")
+	for _, line := range lines[max(0, len(lines)-eventsShown):] {
+		fmt.Fprint(p.Stdout, "  "+line)
+	}
 }

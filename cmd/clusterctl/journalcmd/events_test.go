@@ -11,7 +11,7 @@ import (
 )
 
 func TestEventsInWords(t *testing.T) {
-	about := &eventsAbout{hosts: map[string]string{string(apitest.M1): "m1", string(apitest.M2): "m2"}}
+	about := &eventQuery{hosts: map[string]string{string(apitest.M1): "m1", string(apitest.M2): "m2"}}
 	for _, c := range []struct{ entry, want string }{
 		{`"CLUSTERD_EVENT":"moved","CLUSTERD_UNIT":"web.service","CLUSTERD_MACHINE":"` + string(apitest.M2) + `","CLUSTERD_LEAVES":"` + string(apitest.M1) + `","CLUSTERD_REASON":"m1 is dead","MESSAGE":"unit moved unit=web.service"`,
 			"web moved from m1 to m2: m1 is dead"},
@@ -36,7 +36,7 @@ func TestEventsInWords(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.TrimSpace(string(about.Line(eventOf(e)))[len(time.Stamp):]); got != c.want {
+		if got := strings.TrimSpace(string(about.line(eventOf(e)))[len(time.Stamp):]); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
 		}
 	}

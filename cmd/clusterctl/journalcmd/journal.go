@@ -6,8 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,10 +33,10 @@ Without --lines the last 10 lines are printed; with --since, --until, --boot or 
 lines that match. If there are several units, each line has its unit's name;
 --output=short leaves that out.`
 
+// NewJournal builds the command journal.
 func NewJournal(p *cli.Program) *cobra.Command {
 	var ask api.JournalRequest
 	var output string
-	var machines []string
 	cmd := &cobra.Command{
 		Use:        "journal UNIT...",
 		SuggestFor: []string{"logs"},
@@ -56,7 +56,7 @@ func NewJournal(p *cli.Program) *cobra.Command {
 	flags.StringVarP(&ask.Grep, "grep", "g", "", "only lines that match a regular expression")
 	flags.StringVarP(&ask.Boot, "boot", "b", "", "only lines since the machine booted; -1 is the previous boot")
 	flags.Lookup("boot").NoOptDefVal = "0"
-	flags.StringSliceVar(&machines, "machine", nil, "only from these machines: ids, id prefixes, or host names")
+	flags.StringSliceVar(&ask.Machines, "machine", nil, "only from these machines: ids, id prefixes, or host names")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if ask.Lines < -1 {
 			return cli.UsageError("journal: --lines %d is negative; give a number, or -1 for all", ask.Lines)
@@ -87,10 +87,10 @@ func NewJournal(p *cli.Program) *cobra.Command {
 			}
 			ask.Units = append(ask.Units, string(name))
 		}
-		ask.Machines, ask.Show = machines, form.fields
+		ask.Show = form.fields
 		return WhileRead(cmd.Context(), p, func(ctx context.Context, client *api.Client) error {
 			err := readJournal(ctx, p, client, ask, form)
-			if isOlder(err) {
+			if cli.IsUnknownCall(err) {
 				return olderJournal(ctx, p, client, ask, output)
 			}
 			if api.ExitCode(err) == api.ExitUnknown && !several {
@@ -174,12 +174,6 @@ func olderJournal(ctx context.Context, p *cli.Program, client *api.Client, ask a
 	return client.Journal(ctx, unit.Name(ask.Units[0]), registry.MachineID(strings.Join(ask.Machines, "")), options, p.Stdout)
 }
 
-// isOlder says that the machine that answered doesn't know the call yet.
-func isOlder(err error) bool {
-	var p *api.Problem
-	return errors.As(err, &p) && p.Status == http.StatusNotFound && p.Exit == api.ExitFailed
-}
-
 // WhileRead keeps asking the cluster until nobody reads standard output any more, as
 // with | head -1. A waiting program would otherwise only notice that at its next line.
 func WhileRead(ctx context.Context, p *cli.Program, ask func(context.Context, *api.Client) error) error {
@@ -189,7 +183,7 @@ func WhileRead(ctx context.Context, p *cli.Program, ask func(context.Context, *a
 	}
 	reading, cancel := context.WithCancel(ctx)
 	defer cancel()
-	whenLeft(p, cancel)
+	onReaderGone(p, cancel)
 	err = ask(reading, client)
 	if ctx.Err() == nil && reading.Err() != nil {
 		return nil // the reader had enough
@@ -197,8 +191,8 @@ func WhileRead(ctx context.Context, p *cli.Program, ask func(context.Context, *a
 	return err
 }
 
-// whenLeft calls do once nobody reads standard output any more.
-func whenLeft(p *cli.Program, do func()) {
+// onReaderGone calls do once nobody reads standard output any more.
+func onReaderGone(p *cli.Program, do func()) {
 	out, ok := escape.Bypass(p.Stdout).(*os.File)
 	if !ok {
 		return
@@ -216,4 +210,84 @@ func whenLeft(p *cli.Program, do func()) {
 			}
 		}
 	}()
+}
+
+// absolute turns the times that people write into absolute times, since machines may
+// have other clocks and time zones.
+func absolute(now time.Time, moments ...*string) error {
+	for _, text := range moments {
+		if *text == "" {
+			continue
+		}
+		t, ok := momentOf(*text, now)
+		if !ok {
+			return fmt.Errorf(`%q is not a time; write one such as 03:00, -1h, yesterday or "2026-12-24 03:00"`, *text)
+		}
+		*text = fmt.Sprintf("@%d.%06d", t.Unix(), t.Nanosecond()/1000)
+	}
+	return nil
+}
+
+// days are words for midnights, counted from today's.
+var days = map[string]int{"yesterday": -1, "today": 0, "tomorrow": 1}
+
+// layouts are those of moments, with the date where they have one. Those with a month's
+// name are what lists and journals print.
+var layouts = []struct {
+	text          string
+	noDay, noYear bool
+}{
+	{time.RFC3339Nano, false, false},
+	{"2006-01-02 15:04:05 MST", false, false}, {"2006-01-02 15:04:05", false, false},
+	{"2006-01-02 15:04", false, false}, {"2006-01-02", false, false},
+	{"Jan _2 15:04:05", false, true}, {"Jan _2 15:04", false, true},
+	{"15:04:05", true, true}, {"15:04", true, true},
+}
+
+// momentOf reads a moment in the forms of systemd.time(7). A time span alone means that
+// long ago.
+func momentOf(text string, now time.Time) (time.Time, bool) {
+	text = strings.TrimSpace(text)
+	year, month, day := now.Date()
+	if n, ok := days[text]; ok {
+		return time.Date(year, month, day+n, 0, 0, 0, 0, now.Location()), true
+	}
+	if text == "now" {
+		return now, true
+	}
+	if seconds, ok := strings.CutPrefix(text, "@"); ok {
+		since, ok := unit.ParseSpan(seconds, time.Second)
+		return time.Unix(0, 0).Add(since), ok && strings.Trim(seconds, "0123456789.") == ""
+	}
+	date := text
+	if weekday, rest, ok := strings.Cut(text, " "); ok && len(weekday) == len("Mon") && strings.Contains("Mon Tue Wed Thu Fri Sat Sun", weekday) {
+		date = rest // a weekday, as systemctl prints it; the date is enough
+	}
+	for _, layout := range layouts {
+		t, err := time.ParseInLocation(layout.text, date, now.Location())
+		if err != nil {
+			continue
+		}
+		if zone, offset := t.Zone(); offset == 0 && t.Location() != now.Location() && !slices.Contains([]string{"", "UTC", "GMT"}, zone) {
+			return time.Time{}, false // package time treats an unknown zone as UTC
+		}
+		if layout.noDay {
+			t = t.AddDate(year, int(month)-1, day-1)
+		} else if layout.noYear {
+			if t = t.AddDate(year, 0, 0); t.After(now.AddDate(0, 0, 1)) { // such as a December date read in January
+				t = t.AddDate(-1, 0, 0)
+			}
+		}
+		return t, true
+	}
+	later := strings.HasPrefix(text, "+")
+	text = strings.TrimSuffix(strings.TrimLeft(text, "+-"), " ago")
+	span, ok := unit.ParseSpan(text, 0)
+	if !ok || span == 0 {
+		return time.Time{}, false
+	}
+	if later {
+		span = -span
+	}
+	return now.Add(-span), true
 }

@@ -33,7 +33,8 @@ them. This needs root. The host's own network, services and files stay as they a
   clusterctl lab down`,
 	}
 	cmd.PersistentFlags().StringVar(&l.name, "name", "", "which lab, when there are several on this host (env CLUSTERD_LAB; default "+lab.DefaultName+")")
-	cmd.AddCommand(l.up(), l.add(), l.start(), l.kill(), l.partition(), l.slow(), l.fill(), l.address(), l.snapshot(), l.restore(), l.clone(), l.pause(), l.resume(), l.heal(), l.shell(), l.status(), l.down(), l.helper())
+	cmd.AddCommand(l.up(), l.add(), l.start(), l.partition(), l.slow(), l.address(), l.restore(), l.clone(), l.heal(), l.shell(), l.status(), l.down(), l.helper())
+	cmd.AddCommand(l.machineCommands()...)
 	return cli.AsGroup(cmd)
 }
 
@@ -42,23 +43,27 @@ type labProgram struct {
 	name string
 }
 
-func (l *labProgram) labName() string {
-	if l.name != "" {
-		return l.name
-	}
-	return l.Getenv("CLUSTERD_LAB")
-}
+func (l *labProgram) labName() string { return cmp.Or(l.name, l.Getenv("CLUSTERD_LAB")) }
 
 func (l *labProgram) open() (*lab.Lab, error) {
 	opened, err := lab.Open(l.labName(), l.Stderr)
 	return opened, labError(err)
 }
 
+// withLab makes a command's RunE of a function that needs the lab, and gives its errors their exit codes.
+func (l *labProgram) withLab(run func(*cobra.Command, *lab.Lab, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		opened, err := l.open()
+		if err != nil {
+			return err
+		}
+		return labError(run(cmd, opened, args))
+	}
+}
+
 // labError gives the lab's errors their exit codes.
 func labError(err error) error {
 	switch {
-	case err == nil:
-		return nil
 	case errors.Is(err, lab.ErrNotRoot):
 		return cli.Failure(api.ExitRefused, "%v", err)
 	case errors.Is(err, lab.ErrOption):
@@ -151,18 +156,14 @@ func (l *labProgram) add() *cobra.Command {
 		Short:   "Boot one more machine and let it join",
 		Example: "  clusterctl lab add\n  clusterctl lab add --root /srv/debian-13 --cgroups v2    another system",
 		Args:    cli.CheckArgs(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			opened, err := l.open()
+		RunE: l.withLab(func(cmd *cobra.Command, opened *lab.Lab, _ []string) error {
+			machine, err := opened.Add(cmd.Context(), kind)
 			if err != nil {
 				return err
 			}
-			machine, err := opened.Add(cmd.Context(), kind)
-			if err != nil {
-				return labError(err)
-			}
 			_, err = fmt.Fprintln(l.Stdout, machine)
 			return err
-		},
+		}),
 	}
 	addKind(cmd, &kind)
 	return cmd
@@ -194,55 +195,15 @@ func (l *labProgram) start() *cobra.Command {
 	return cmd
 }
 
-func (l *labProgram) kill() *cobra.Command {
-	return &cobra.Command{
-		Use:     "kill MACHINE...",
-		Short:   "Cut the power of machines",
-		Example: "  clusterctl lab kill m2",
-		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
-		RunE: func(_ *cobra.Command, args []string) error {
-			return l.forEach(args, (*lab.Lab).Kill)
-		},
-	}
-}
-
 func (l *labProgram) address() *cobra.Command {
 	return &cobra.Command{
 		Use:     "address MACHINE ADDRESS",
 		Short:   "Give a machine another address, while it runs or for its next boot",
 		Example: "  clusterctl lab address m2 10.77.0.99",
 		Args:    cli.CheckArgs(cobra.ExactArgs(2)),
-		RunE: func(_ *cobra.Command, args []string) error {
-			opened, err := l.open()
-			if err != nil {
-				return err
-			}
-			return labError(opened.SetAddress(args[0], args[1]))
-		},
-	}
-}
-
-func (l *labProgram) pause() *cobra.Command {
-	return &cobra.Command{
-		Use:     "pause MACHINE...",
-		Short:   "Freeze all processes of machines",
-		Example: "  clusterctl lab pause m1",
-		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
-		RunE: func(_ *cobra.Command, args []string) error {
-			return l.forEach(args, (*lab.Lab).Pause)
-		},
-	}
-}
-
-func (l *labProgram) resume() *cobra.Command {
-	return &cobra.Command{
-		Use:     "resume MACHINE...",
-		Short:   "Let paused machines continue",
-		Example: "  clusterctl lab resume m1",
-		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
-		RunE: func(_ *cobra.Command, args []string) error {
-			return l.forEach(args, (*lab.Lab).Resume)
-		},
+		RunE: l.withLab(func(_ *cobra.Command, opened *lab.Lab, args []string) error {
+			return opened.SetAddress(args[0], args[1])
+		}),
 	}
 }
 
@@ -267,24 +228,17 @@ func (l *labProgram) shell() *cobra.Command {
 		Example: `  clusterctl lab shell m1
   clusterctl lab shell m1 -- journalctl -u clusterd`,
 		Args: cli.CheckArgs(cobra.MinimumNArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			opened, err := l.open()
-			if err != nil {
-				return err
-			}
+		RunE: l.withLab(func(cmd *cobra.Command, opened *lab.Lab, args []string) error {
 			argv := args[1:]
 			if len(argv) > 0 && argv[0] == "--" {
 				argv = argv[1:]
 			}
 			code, err := opened.Shell(cmd.Context(), args[0], argv, os.Stdin, l.Stdout, l.Stderr)
 			if err != nil {
-				return labError(err)
+				return err
 			}
-			if code != 0 {
-				return cli.ExitStatus(code)
-			}
-			return nil
-		},
+			return cli.Exit(code)
+		}),
 	}
 	cmd.Flags().SetInterspersed(false)
 	return cmd

@@ -23,22 +23,23 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// checkup is a finding, and on which machine.
-type checkup struct {
+// checkResult is a finding, and on which machine.
+type checkResult struct {
 	Machine string `json:"machine"`
 	doctor.Finding
 }
 
-func checkupColumns(bool) []output.Column[checkup] {
-	return []output.Column[checkup]{
-		{Name: "machine", Cell: func(c checkup) string { return c.Machine }},
-		{Name: "grade", Cell: func(c checkup) string { return string(c.Grade) }},
-		{Name: "about", Cell: func(c checkup) string { return c.About }},
-		{Name: "is", Cell: func(c checkup) string { return c.Is }},
-		{Name: "fix", Cell: func(c checkup) string { return c.Fix }},
+func checkupColumns(bool) []output.Column[checkResult] {
+	return []output.Column[checkResult]{
+		{Name: "machine", Cell: func(c checkResult) string { return c.Machine }},
+		{Name: "grade", Cell: func(c checkResult) string { return string(c.Grade) }},
+		{Name: "about", Cell: func(c checkResult) string { return c.About }},
+		{Name: "is", Cell: func(c checkResult) string { return c.Is }},
+		{Name: "fix", Cell: func(c checkResult) string { return c.Fix }},
 	}
 }
 
+// NewDoctor builds the command doctor.
 func NewDoctor(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "doctor [MACHINE...]",
@@ -59,7 +60,7 @@ code is 1 if something is bad.`,
 	raw := cmd.Flags().Bool("raw", false, "print the raw results for another clusterctl, with --here")
 	cmd.Flags().Lookup("raw").Hidden = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var found []checkup
+		var found []checkResult
 		switch {
 		case *here && len(args) > 0:
 			return cli.UsageError("doctor: --here checks only this machine; leave out %s", strings.Join(args, " "))
@@ -68,9 +69,7 @@ code is 1 if something is bad.`,
 			if *raw {
 				return json.NewEncoder(p.Stdout).Encode(seen)
 			}
-			for _, f := range seen.Findings {
-				found = append(found, checkup{"this one", f})
-			}
+			found = output.Map(seen.Findings, func(f doctor.Finding) checkResult { return checkResult{"this one", f} })
 		default:
 			client, err := p.Client()
 			if err != nil {
@@ -90,9 +89,9 @@ code is 1 if something is bad.`,
 
 // printCheckups prints what isn't good, or all, and fails if something is bad. Unless width
 // is 0, lines are wrapped to it.
-func printCheckups(p *cli.Program, flags *output.TableFlags, found []checkup, all bool, width int) error {
+func printCheckups(p *cli.Program, flags *output.TableFlags, found []checkResult, all bool, width int) error {
 	bad := 0
-	shown := []checkup{}
+	shown := []checkResult{}
 	for _, c := range found {
 		if c.Grade == doctor.Bad {
 			bad++
@@ -121,21 +120,21 @@ func printCheckups(p *cli.Program, flags *output.TableFlags, found []checkup, al
 
 // wrapCheckups lays findings out for a terminal: the last column has the finding and below it the
 // fix, both wrapped, since a fix that is cut off is of no use.
-func wrapCheckups(found []checkup, width int) []checkup {
+func wrapCheckups(found []checkResult, width int) []checkResult {
 	const widthMin = 20
 	machine, about := len("MACHINE"), len("ABOUT")
 	for _, c := range found {
 		machine, about = max(machine, len(c.Machine)), max(about, len(c.About))
 	}
 	width = max(width-machine-len("GRADE")-about-3*output.Gap, widthMin)
-	var rows []checkup
+	var rows []checkResult
 	for _, c := range found {
 		lines := wrapWords(c.Is, width)
 		if c.Fix != "" {
 			lines = append(lines, wrapWords("fix: "+c.Fix, width)...)
 		}
 		for _, line := range lines {
-			rows = append(rows, checkup{c.Machine, doctor.Finding{About: c.About, Grade: c.Grade, Is: line}})
+			rows = append(rows, checkResult{c.Machine, doctor.Finding{About: c.About, Grade: c.Grade, Is: line}})
 			c.Machine, c.About, c.Grade = " ", " ", " " // an empty cell would be printed as a dash
 		}
 	}
@@ -160,7 +159,7 @@ func wrapWords(text string, width int) []string {
 }
 
 // checkAll asks machines to check themselves, and compares them.
-func checkAll(ctx context.Context, client *api.Client, args []string) ([]checkup, error) {
+func checkAll(ctx context.Context, client *api.Client, args []string) ([]checkResult, error) {
 	list, err := client.Machines(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("doctor: %w; clusterctl doctor --here checks only this machine", err)
@@ -171,9 +170,9 @@ func checkAll(ctx context.Context, client *api.Client, args []string) ([]checkup
 			return nil, err
 		}
 	}
-	found := make([][]checkup, len(chosen))
+	found := make([][]checkResult, len(chosen))
 	var looking sync.WaitGroup
-	slots := make(chan struct{}, looksAtOnce)
+	slots := make(chan struct{}, checksAtOnce)
 	for i, m := range chosen {
 		slots <- struct{}{}
 		looking.Go(func() {
@@ -186,8 +185,8 @@ func checkAll(ctx context.Context, client *api.Client, args []string) ([]checkup
 }
 
 const (
-	// looksAtOnce is how many machines check themselves at a time.
-	looksAtOnce = 64
+	// checksAtOnce is how many machines check themselves at a time.
+	checksAtOnce = 64
 	// neighboursMost is how many machines, besides control machines, each tries to reach.
 	neighboursMost = 16
 )
@@ -217,10 +216,12 @@ func toReach(m api.Machine, all []api.Machine) []string {
 }
 
 // checkOne asks a machine to check itself, and whether it can reach these addresses.
-func checkOne(ctx context.Context, client *api.Client, m api.Machine, reach []string) []checkup {
-	tell := func(f doctor.Finding) []checkup { return []checkup{{output.MachineName(m), f}} }
+func checkOne(ctx context.Context, client *api.Client, m api.Machine, reach []string) []checkResult {
+	report := func(all ...doctor.Finding) []checkResult {
+		return output.Map(all, func(f doctor.Finding) checkResult { return checkResult{output.MachineName(m), f} })
+	}
 	if m.State != "alive" {
-		return tell(doctor.Finding{About: "machine", Grade: doctor.Bad, Is: m.State, Fix: "clusterctl machine remove " + output.MachineName(m) + ", if it is permanently gone"})
+		return report(doctor.Finding{About: "machine", Grade: doctor.Bad, Is: m.State, Fix: "clusterctl machine remove " + output.MachineName(m) + ", if it is permanently gone"})
 	}
 	argv := []string{"clusterctl", "doctor", "--here", "--raw"}
 	for _, address := range reach {
@@ -241,38 +242,31 @@ func checkOne(ctx context.Context, client *api.Client, m api.Machine, reach []st
 	}
 	switch {
 	case err != nil:
-		return tell(doctor.Finding{About: "machine", Grade: doctor.Doubt, Is: "can't be checked: " + err.Error(), Fix: "run clusterctl doctor --here there"})
+		return report(doctor.Finding{About: "machine", Grade: doctor.Doubt, Is: "can't be checked: " + err.Error(), Fix: "run clusterctl doctor --here there"})
 	case exit != 0 || json.Unmarshal(out.Bytes(), &seen) != nil:
 		said, _, _ = strings.Cut(said, "\n")
-		return tell(doctor.Finding{About: "machine", Grade: doctor.Doubt, Is: "its clusterctl can't run the checks: " + said, Fix: "install this version there"})
+		return report(doctor.Finding{About: "machine", Grade: doctor.Doubt, Is: "its clusterctl can't run the checks: " + said, Fix: "install this version there"})
 	}
-	var found []checkup
-	for _, f := range append(seen.Findings, doctor.Clocks(seen.Time, before, time.Now())) {
-		found = append(found, checkup{output.MachineName(m), f})
-	}
-	return found
+	return report(append(seen.Findings, doctor.Clocks(seen.Time, before, time.Now()))...)
 }
 
 // otherVersions names the machines whose version of clusterd is not that of more than half
 // of all, and says which versions there are. It doesn't judge which is newer: a version may
 // be the name of a commit.
-func otherVersions(machines []api.Machine) []checkup {
+func otherVersions(machines []api.Machine) []checkResult {
 	by := map[string]int{}
 	for _, m := range machines {
 		by[m.Software]++
 	}
 	if len(by) == 1 {
-		return []checkup{{"all", doctor.Finding{About: "version", Grade: doctor.Good, Is: "clusterd " + machines[0].Software}}}
+		return []checkResult{{"all", doctor.Finding{About: "version", Grade: doctor.Good, Is: "clusterd " + machines[0].Software}}}
 	}
-	var counts []string
-	for _, version := range slices.Sorted(maps.Keys(by)) {
-		counts = append(counts, fmt.Sprintf("%d with %s", by[version], cmp.Or(version, "unknown")))
-	}
-	var found []checkup
+	counts := output.Map(slices.Sorted(maps.Keys(by)), func(version string) string { return fmt.Sprintf("%d with %s", by[version], cmp.Or(version, "unknown")) })
+	var found []checkResult
 	for _, m := range machines {
 		if 2*by[m.Software] <= len(machines) {
 			is := fmt.Sprintf("clusterd %s; machines: %s", cmp.Or(m.Software, "unknown"), strings.Join(counts, ", "))
-			found = append(found, checkup{output.MachineName(m), doctor.Finding{About: "version", Grade: doctor.Doubt, Is: is, Fix: "bring all machines to one version: clusterctl help upgrade"}})
+			found = append(found, checkResult{output.MachineName(m), doctor.Finding{About: "version", Grade: doctor.Doubt, Is: is, Fix: "bring all machines to one version: clusterctl help upgrade"}})
 		}
 	}
 	return found

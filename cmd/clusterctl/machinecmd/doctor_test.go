@@ -72,7 +72,7 @@ func TestOtherVersions(t *testing.T) {
 
 func TestFindingsFitATerminal(t *testing.T) {
 	var out strings.Builder
-	found := []checkup{{"m3", doctor.Finding{About: "network", Grade: doctor.Doubt, Is: "10.77.0.12:7422 doesn't answer: i/o timeout",
+	found := []checkResult{{"m3", doctor.Finding{About: "network", Grade: doctor.Doubt, Is: "10.77.0.12:7422 doesn't answer: i/o timeout",
 		Fix: "let machines reach each other at TCP 7421 to 7424 and UDP 7424"}}}
 	if err := printCheckups((&cli.Program{Stdout: &out}), &output.TableFlags{Output: "table"}, found, false, 60); err != nil {
 		t.Fatal(err)

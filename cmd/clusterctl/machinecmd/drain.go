@@ -1,9 +1,11 @@
 package machinecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -38,21 +40,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until the units have left")
 	dry := addDryRun(cmd)
 	guard := p.AddGuard(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *deadline < 0 {
-			return cli.UsageError("machine drain: --deadline %v is negative; give a time such as 10m", *deadline)
-		}
-		if *dry {
-			return foresee(p, cmd, args, drained)
-		}
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		machines, err := machines(cmd.Context(), p, client, "machine drain", args)
-		if err != nil {
-			return err
-		}
+	run := orPreview(p, dry, drained, withMachines(p, func(cmd *cobra.Command, client *api.Client, args []string, machines []api.Machine) error {
 		if err := guard.Machines(cmd.Context(), "drain", args, machines); err != nil {
 			return err
 		}
@@ -67,6 +55,12 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 			return nil
 		}
 		return runDrain(cmd.Context(), p, client, machines, *deadline)
+	}))
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *deadline < 0 {
+			return cli.UsageError("machine drain: --deadline %v is negative; give a time such as 10m", *deadline)
+		}
+		return run(cmd, args)
 	}
 	return cmd
 }
@@ -74,19 +68,10 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 // beginDrain closes all machines before it drains the first, so that no unit goes
 // from one to the next.
 func beginDrain(ctx context.Context, client *api.Client, machines []api.Machine) error {
-	yes := true
-	changes := []api.SettingsChange{{Drain: &yes}}
-	if len(machines) > 1 {
-		changes = []api.SettingsChange{{Cordon: &yes}, {Drain: &yes}}
+	if len(machines) == 1 {
+		return setMachines(ctx, client, "drain", machines, api.SettingsChange{Drain: new(true)})
 	}
-	for _, change := range changes {
-		for _, m := range machines {
-			if err := client.SetMachine(ctx, m.ID, change); err != nil {
-				return fmt.Errorf("machine drain %s: %w", output.MachineName(m), err)
-			}
-		}
-	}
-	return nil
+	return setMachines(ctx, client, "drain", machines, api.SettingsChange{Cordon: new(true)}, api.SettingsChange{Drain: new(true)})
 }
 
 func newMachineRestore(p *cli.Program) *cobra.Command {
@@ -97,11 +82,7 @@ func newMachineRestore(p *cli.Program) *cobra.Command {
 If a machine's settings are damaged, they are rewritten from the readable part.` + cli.MachineLong,
 		Example: "  clusterctl machine restore m2", Args: cli.MachineArgs,
 	}
-	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
-		machines, err := machines(cmd.Context(), p, client, "machine restore", args)
-		if err != nil {
-			return err
-		}
+	cmd.RunE = withMachines(p, func(cmd *cobra.Command, client *api.Client, _ []string, machines []api.Machine) error {
 		if err := endDrain(cmd.Context(), client, machines); err != nil {
 			return err
 		}
@@ -119,15 +100,18 @@ If a machine's settings are damaged, they are rewritten from the readable part.`
 // endDrain ends all drains before it opens the first machine, so that what could
 // not leave the others doesn't go there now.
 func endDrain(ctx context.Context, client *api.Client, machines []api.Machine) error {
-	yes, no := true, false
-	changes := []api.SettingsChange{{Cordon: &no, Drain: &no}}
-	if len(machines) > 1 {
-		changes = []api.SettingsChange{{Cordon: &yes, Drain: &no}, {Cordon: &no}}
+	if len(machines) == 1 {
+		return setMachines(ctx, client, "restore", machines, api.SettingsChange{Cordon: new(false), Drain: new(false)})
 	}
+	return setMachines(ctx, client, "restore", machines, api.SettingsChange{Cordon: new(true), Drain: new(false)}, api.SettingsChange{Cordon: new(false)})
+}
+
+// setMachines makes each change on all machines before the next change.
+func setMachines(ctx context.Context, client *api.Client, verb string, machines []api.Machine, changes ...api.SettingsChange) error {
 	for _, change := range changes {
 		for _, m := range machines {
 			if err := client.SetMachine(ctx, m.ID, change); err != nil {
-				return fmt.Errorf("machine restore %s: %w", output.MachineName(m), err)
+				return fmt.Errorf("machine %s %s: %w", verb, output.MachineName(m), err)
 			}
 		}
 	}
@@ -202,7 +186,6 @@ func (d *drain) undo() string { return "clusterctl machine restore " + strings.J
 // left returns the units that are still to leave.
 func (d *drain) left(ctx context.Context, client *api.Client) ([]unit.Name, error) {
 	d.open, d.stay = map[unit.Name]deploy.Leaving{}, nil
-	var names []unit.Name
 	for id := range d.from {
 		list, err := client.MachineUnits(ctx, id)
 		if api.ExitCode(err) == api.ExitUnknown {
@@ -223,18 +206,14 @@ func (d *drain) left(ctx context.Context, client *api.Client) ([]unit.Name, erro
 				}
 				continue
 			}
-			if _, has := d.open[u.Name]; !has {
-				d.open[u.Name] = deploy.Leaving{Waiting: "the engine to decide"}
-				names = append(names, u.Name)
-			}
+			d.open[u.Name] = deploy.Leaving{Waiting: "the engine to decide"}
 		}
 	}
 	if len(d.from) == 0 {
 		return nil, errEnded
 	}
 	slices.Sort(d.stay)
-	slices.Sort(names)
-	return names, nil
+	return slices.Sorted(maps.Keys(d.open)), nil
 }
 
 var (
@@ -270,17 +249,8 @@ func (d *drain) restored(ctx context.Context, client *api.Client) bool {
 // follow watches units until all have left. With patient set it waits for those,
 // too, that no machine takes.
 func (d *drain) follow(ctx context.Context, client *api.Client, names []unit.Name, patient bool) error {
-	watching, stop := context.WithCancel(ctx)
-	updates := make(chan await.Update)
-	go func() {
-		defer close(updates)
-		await.Follow(watching, client, names, updates)
-	}()
-	defer func() {
-		stop()
-		for range updates { // until the goroutine is gone
-		}
-	}()
+	updates, stop := await.Follow(ctx, client, names)
+	defer stop()
 	tick := time.NewTicker(await.NoticeAfter)
 	defer tick.Stop()
 	changed, noticed := time.Now(), ""
@@ -356,39 +326,22 @@ func (d *drain) stuck() bool {
 
 // waiting says what is waited for, the units that can move first.
 func (d *drain) waiting() string {
-	names := d.ordered()
-	var parts []string
-	for _, name := range names[:min(len(names), output.NamesMax)] {
-		l := d.open[name]
-		if l.Blocked != "" {
-			parts = append(parts, fmt.Sprintf("%s (%s)", name, l.Blocked))
-		} else {
-			parts = append(parts, fmt.Sprintf("%s (%s)", name, l.Waiting))
-		}
-	}
-	text := strings.Join(parts, ", ")
-	if more := len(names) - len(parts); more > 0 {
-		text += fmt.Sprintf(", and %d more", more)
-	}
-	return text
+	return output.Described(d.ordered(), output.NamesMax, func(name unit.Name) string {
+		return fmt.Sprintf("%s (%s)", name, cmp.Or(d.open[name].Blocked, d.open[name].Waiting))
+	})
 }
 
 // ordered are the open units, those that can't leave last.
 func (d *drain) ordered() []unit.Name {
-	var names []unit.Name
-	for name := range d.open {
-		names = append(names, name)
-	}
-	slices.SortFunc(names, func(a, b unit.Name) int {
-		if x, y := d.open[a].Blocked != "", d.open[b].Blocked != ""; x != y {
-			if x {
-				return 1
-			}
-			return -1
+	var moving, blocked []unit.Name
+	for _, name := range slices.Sorted(maps.Keys(d.open)) {
+		if d.open[name].Blocked == "" {
+			moving = append(moving, name)
+		} else {
+			blocked = append(blocked, name)
 		}
-		return strings.Compare(string(a), string(b))
-	})
-	return names
+	}
+	return append(moving, blocked...)
 }
 
 // progress is the line on a terminal.
@@ -426,14 +379,9 @@ func (d *drain) done(machines []api.Machine) error {
 }
 
 func (d *drain) noteStay() {
-	if len(d.stay) == 0 {
-		return
+	if len(d.stay) > 0 {
+		d.p.Note("clusterctl: note: global units, and units that the cluster doesn't manage, stay: %s", output.SomeOf(d.stay))
 	}
-	named := strings.Join(d.stay[:min(len(d.stay), output.NamesMax)], ", ")
-	if more := len(d.stay) - output.NamesMax; more > 0 {
-		named += fmt.Sprintf(" and %d more", more)
-	}
-	d.p.Note("clusterctl: note: global units, and units that the cluster doesn't manage, stay: %s", named)
 }
 
 // failure says what is left, unit by unit, and how to end the drain.
@@ -448,9 +396,7 @@ func (d *drain) failure(exit int, what, then string) error {
 			lines = append(lines, fmt.Sprintf("  %s is still moving: %s", name, l.Waiting))
 		}
 	}
-	for _, text := range d.failed {
-		lines = append(lines, "  "+text)
-	}
+	lines = append(lines, output.Map(d.failed, func(text string) string { return "  " + text })...)
 	if then != "" {
 		lines = append(lines, then)
 	}

@@ -59,8 +59,8 @@ func machineRole(m api.Machine) string {
 	return "-"
 }
 
-// SickNote says what is wrong with a machine that runs; empty: nothing.
-func SickNote(m api.Machine) string {
+// FaultNote says what is wrong with a machine that runs; empty: nothing.
+func FaultNote(m api.Machine) string {
 	switch {
 	case m.MemberFault != "":
 		return "etcd: " + m.MemberFault
@@ -98,21 +98,10 @@ func MachineState(m api.Machine) string {
 	case m.Drain:
 		notes = append(notes, "drained")
 	}
-	if m.Why != "" {
-		notes = append(notes, m.Why)
-	}
-	if note := SickNote(m); note != "" {
-		notes = append(notes, note)
-	}
-	if note := rebootNote(m); note != "" {
-		notes = append(notes, note)
-	}
-	if len(notes) == 0 {
-		return m.State
-	}
-	return m.State + " (" + strings.Join(notes, "; ") + ")"
+	return output.WithNotes(m.State, append(notes, m.Why, FaultNote(m), rebootNote(m))...)
 }
 
+// MetadataText lists metadata as KEY=VALUE, sorted.
 func MetadataText(metadata map[string]string) string {
 	var pairs []string
 	for k, v := range metadata {
@@ -122,6 +111,7 @@ func MetadataText(metadata map[string]string) string {
 	return strings.Join(pairs, ",")
 }
 
+// NewListMachines builds the command list-machines.
 func NewListMachines(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "list-machines",
@@ -143,21 +133,14 @@ func NewListMachines(p *cli.Program) *cobra.Command {
 		if output.IsTerminal(p.Stdout) && !cmd.Flags().Changed("fields") { // scripts expect STATE, which may be long, in the fourth column
 			shown.Fields = []string{"machine", "ip", "metadata", "role", "state"}
 		}
-		if err := output.PrintList(p.Stdout, &shown, machineColumns, machines, machines); err != nil {
-			return err
-		}
-		return p.NoteStale(list.Stale)
+		return cli.PrintList(p, &shown, machineColumns, machines, machines, list.Stale)
 	}
 	return cmd
 }
 
+// MachineNames lists the names of the machines for which ok holds, sorted.
 func MachineNames(machines []api.Machine, ok func(api.Machine) bool) string {
-	var names []string
-	for _, m := range machines {
-		if ok(m) {
-			names = append(names, output.MachineName(m))
-		}
-	}
+	names := output.Map(slices.DeleteFunc(slices.Clone(machines), func(m api.Machine) bool { return !ok(m) }), output.MachineName)
 	slices.Sort(names)
 	return strings.Join(names, ", ")
 }

@@ -66,10 +66,8 @@ func showMachine(w io.Writer, m api.Machine) error {
 
 // metadataLines are a machine's metadata with their origin, including hidden keys.
 func metadataLines(m api.Machine) []string {
-	all := maps.Clone(m.Metadata)
-	if all == nil {
-		all = map[string]string{}
-	}
+	all := map[string]string{}
+	maps.Copy(all, m.Metadata)
 	for _, key := range m.Unset {
 		if _, own := m.Own[key]; own {
 			all[key] = ""
@@ -108,11 +106,7 @@ func newMachineSet(p *cli.Program) *cobra.Command {
 		Example: "  clusterctl machine set m2 rack=7 disk=ssd\n  clusterctl machine set rack=7 power=new",
 	}, func(words []string) (api.SettingsChange, error) {
 		change := api.SettingsChange{Metadata: map[string]string{}}
-		var pairs []string
-		for _, word := range words {
-			pairs = append(pairs, registry.MetadataPairs(word)...)
-		}
-		for _, word := range pairs {
+		for _, word := range slices.Concat(output.Map(words, registry.MetadataPairs)...) {
 			key, value, ok := strings.Cut(word, "=")
 			if !ok || key == "" || value == "" {
 				return change, cli.UsageError("machine set: %q is not KEY=VALUE", word)
@@ -168,12 +162,7 @@ func newMetadata(p *cli.Program, cmd *cobra.Command, change func(words []string)
 	if cmd.Name() == "reset" {
 		least = 1
 	}
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) < least {
-			return cli.UsageError("%sname a machine and what to change; usage: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
-		}
-		return nil
-	}
+	cmd.Args = cli.ArgsAtLeast(least, "name a machine and what to change")
 	dry := addDryRun(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		to, err := change(args[1:])
@@ -181,18 +170,16 @@ func newMetadata(p *cli.Program, cmd *cobra.Command, change func(words []string)
 			return err
 		}
 		whole := len(args) == 1
-		if *dry {
-			return foresee(p, cmd, args[:1], func(machines []api.Machine) api.Scenario {
-				s := withSettings(machines, to)
-				for _, m := range machines {
-					if whole {
-						s.Settings[m.ID] = resetAll(m)
-					}
+		scenario := func(machines []api.Machine) api.Scenario {
+			s := withSettings(machines, to)
+			for _, m := range machines {
+				if whole {
+					s.Settings[m.ID] = resetAll(m)
 				}
-				return s
-			})
+			}
+			return s
 		}
-		return eachMachine(p, func(ctx context.Context, client *api.Client, m api.Machine) error {
+		return orPreview(p, dry, scenario, eachMachine(p, func(ctx context.Context, client *api.Client, m api.Machine) error {
 			to := to
 			if whole {
 				if to = resetAll(m); len(to.Reset) == 0 {
@@ -210,17 +197,14 @@ func newMetadata(p *cli.Program, cmd *cobra.Command, change func(words []string)
 			}
 			fmt.Fprintf(p.Stdout, "Machine %s %s\n", output.MachineName(m), describeChange(m, to))
 			return nil
-		})(cmd, args[:1])
+		}))(cmd, args[:1])
 	}
 	return cmd
 }
 
 // describeChange says what a change of metadata does.
 func describeChange(m api.Machine, change api.SettingsChange) string {
-	var parts []string
-	for _, key := range slices.Sorted(maps.Keys(change.Metadata)) {
-		parts = append(parts, key+"="+change.Metadata[key])
-	}
+	parts := output.Map(slices.Sorted(maps.Keys(change.Metadata)), func(key string) string { return key + "=" + change.Metadata[key] })
 	without := slices.Clone(change.Unset)
 	for _, key := range change.Reset {
 		if own, has := m.Own[key]; has {

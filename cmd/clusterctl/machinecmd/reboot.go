@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -51,10 +52,7 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 		if err != nil || len(machines) == 0 {
 			return err
 		}
-		var request api.RebootRequest
-		for _, m := range machines {
-			request.Machines = append(request.Machines, m.ID)
-		}
+		request := api.RebootRequest{Machines: idsOf(machines)}
 		if err := client.DryRunReboot(cmd.Context(), request); err != nil && api.IDOf(err) != api.OlderClusterd {
 			return fmt.Errorf("machine %w", err)
 		}
@@ -121,7 +119,7 @@ func cancelReboots(ctx context.Context, p *cli.Program, client *api.Client) erro
 // units that leave the first machines go to others that are still to be rebooted. The
 // leader comes last, so that the cluster changes its leader once.
 func toReboot(ctx context.Context, p *cli.Program, client *api.Client, w rebootSelection, args []string) ([]api.Machine, error) {
-	machines, err := machines(ctx, p, client, "machine reboot", args)
+	machines, err := currentMachines(ctx, client, "machine reboot", args)
 	if err != nil {
 		return nil, err
 	}
@@ -158,13 +156,9 @@ func planReboots(ctx context.Context, p *cli.Program, client *api.Client, machin
 	if err != nil {
 		return fmt.Errorf("machine reboot: %w", err)
 	}
-	names := map[registry.MachineID]string{}
-	for _, m := range list.Machines {
-		names[m.ID] = output.MachineName(m)
-	}
-	drain := true
+	names := output.NamesByID(list.Machines)
 	for i, m := range machines {
-		prospect, err := client.Simulate(ctx, withSettings([]api.Machine{m}, api.SettingsChange{Drain: &drain}))
+		prospect, err := client.Simulate(ctx, drained([]api.Machine{m}))
 		if err != nil {
 			return fmt.Errorf("machine reboot: %w", err)
 		}
@@ -196,7 +190,7 @@ func rebootOf(m registry.MachineID, prospect api.Prospect, names map[registry.Ma
 		return "no unit moves", stops
 	}
 	moves = output.Plural(moved, "unit moves", "units move")
-	where := sortedNames(to)
+	where := slices.Sorted(maps.Keys(to))
 	if len(where) == 1 {
 		return moves + " to " + where[0], stops
 	}
@@ -206,17 +200,8 @@ func rebootOf(m registry.MachineID, prospect api.Prospect, names map[registry.Ma
 	return moves + ", " + strings.Join(where, ", "), stops
 }
 
-func sortedNames(counts map[string]int) []string {
-	var names []string
-	for name := range counts {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
-
 const (
-	rebootLook   = 500 * time.Millisecond // how often clusterctl checks the progress of reboots
+	rebootPoll   = 500 * time.Millisecond // how often clusterctl checks the progress of reboots
 	rebootSilent = 15 * time.Minute       // how long it waits without an answer
 )
 
@@ -237,15 +222,10 @@ type reboots struct {
 func followReboots(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine) error {
 	r := &reboots{p: p, live: p.Live(), open: machines, since: time.Now()}
 	defer r.live.Clear()
-	tick := time.NewTicker(rebootLook)
-	defer tick.Stop()
 	answered := time.Now()
 	for len(r.open) > 0 {
-		select {
-		case <-ctx.Done():
-			r.live.Clear()
+		if !registry.Sleep(ctx, rebootPoll) {
 			return cli.Failure(api.ExitCanceled, "machine reboot: interrupted; the cluster still reboots the machines; to stop that: clusterctl machine reboot --cancel")
-		case <-tick.C:
 		}
 		asking, cancel := context.WithTimeout(ctx, 5*time.Second)
 		list, err := client.Machines(asking)
@@ -257,7 +237,6 @@ func followReboots(ctx context.Context, p *cli.Program, client *api.Client, mach
 			return cli.Failure(api.ExitNoAnswer, "machine reboot: no answer for %v: %v", rebootSilent, err)
 		}
 	}
-	r.live.Clear()
 	return r.end()
 }
 

@@ -45,18 +45,15 @@ func Unified(from string, old []byte, to string, new []byte) string {
 	return text
 }
 
-// Differences shows in which lines a unit's text differs from an older one, and which
+// UnitDiff shows in which lines a unit's text differs from an older one, and which
 // of the files that come with it do. brought is what the newer one came with; the
 // cluster has the rest.
-func Differences(ctx context.Context, client *api.Client, old, text []byte, brought map[unit.Hash][]byte) string {
+func UnitDiff(ctx context.Context, client *api.Client, old, text []byte, brought map[unit.Hash][]byte) string {
 	old, had := bundle.Cut(old)
 	text, has := bundle.Cut(text)
 	var out strings.Builder
 	out.WriteString(Diff(string(old), string(text)))
-	before := map[string]bundle.File{}
-	for _, f := range had {
-		before[f.Path] = f
-	}
+	before := ByPath(had)
 	for _, f := range has {
 		was, known := before[f.Path]
 		delete(before, f.Path)
@@ -90,3 +87,12 @@ func Differences(ctx context.Context, client *api.Client, old, text []byte, brou
 // shownMax is how many bytes a file that comes with a unit may have for its lines to be
 // compared.
 const shownMax = 16 << 10
+
+// ByPath indexes the files that come with a unit.
+func ByPath(files []bundle.File) map[string]bundle.File {
+	all := map[string]bundle.File{}
+	for _, f := range files {
+		all[f.Path] = f
+	}
+	return all
+}

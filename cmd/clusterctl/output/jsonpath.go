@@ -98,10 +98,7 @@ func fieldsOf(all any) (root any, err error) {
 
 // printEnded prints text with an end of line.
 func printEnded(w io.Writer, text string) error {
-	if !strings.HasSuffix(text, "\n") {
-		text += "\n"
-	}
-	_, err := io.WriteString(w, text)
+	_, err := fmt.Fprintln(w, strings.TrimSuffix(text, "\n"))
 	return err
 }
 
@@ -112,11 +109,7 @@ func badPath(expression, why string) error {
 // alongPath follows a path from some values, and returns what it finds as text.
 func alongPath(from []any, path string) ([]string, error) {
 	if path == "" || path == "." {
-		var texts []string
-		for _, v := range from {
-			texts = append(texts, plainText(v))
-		}
-		return texts, nil
+		return Map(from, plainText), nil
 	}
 	var next []any
 	if index, rest, ok := strings.Cut(strings.TrimPrefix(path, "["), "]"); ok && path[0] == '[' {

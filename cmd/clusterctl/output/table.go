@@ -47,6 +47,7 @@ type Column[T any] struct {
 	Cell func(T) string
 }
 
+// AddTableFlags adds the flags of a list; shown are its default columns.
 func AddTableFlags[T any](cmd *cobra.Command, columns func(full bool) []Column[T], shown ...string) *TableFlags {
 	t := &TableFlags{}
 	cmd.Flags().BoolVar(&t.Full, "full", false, "don't shorten ids, hashes or long reasons")
@@ -57,11 +58,7 @@ func AddTableFlags[T any](cmd *cobra.Command, columns func(full bool) []Column[T
 }
 
 func namesOf[T any](columns []Column[T]) []string {
-	var names []string
-	for _, c := range columns {
-		names = append(names, c.Name)
-	}
-	return names
+	return Map(columns, func(c Column[T]) string { return c.Name })
 }
 
 // PrintList prints rows as a table, or all in a form for programs.
@@ -74,9 +71,7 @@ func PrintList[T any](w io.Writer, t *TableFlags, columns func(full bool) []Colu
 	case t.Output == "name":
 		return printNames(w, columns(t.Full)[0], rows)
 	case t.Output == "json":
-		enc := json.NewEncoder(w)
-		enc.SetIndent("", "  ")
-		return enc.Encode(all)
+		return PrintJSON(w, all)
 	case t.Output == "yaml":
 		text, err := yaml.Marshal(all)
 		if err == nil {
@@ -95,6 +90,13 @@ func PrintList[T any](w io.Writer, t *TableFlags, columns func(full bool) []Colu
 		return err
 	}
 	return printTable(w, t, shown, rows)
+}
+
+// PrintJSON prints a value as indented JSON.
+func PrintJSON(w io.Writer, value any) error {
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	return enc.Encode(value)
 }
 
 // chosen are the columns of these names.
@@ -143,18 +145,11 @@ const (
 func printTable[T any](w io.Writer, t *TableFlags, shown []Column[T], rows []T) error {
 	var lines [][]string
 	if !t.noLegend {
-		lines = append(lines, nil)
-		for _, c := range shown {
-			lines[0] = append(lines[0], strings.ToUpper(c.Name))
-		}
+		lines = append(lines, Map(namesOf(shown), strings.ToUpper))
 	}
 	legend := len(lines)
 	for _, row := range rows {
-		line := make([]string, len(shown))
-		for i, c := range shown {
-			line[i] = cmp.Or(strings.Map(Printable, c.Cell(row)), "-")
-		}
-		lines = append(lines, line)
+		lines = append(lines, Map(shown, func(c Column[T]) string { return cmp.Or(strings.Map(Printable, c.Cell(row)), "-") }))
 	}
 	widths := make([]int, len(shown))
 	for _, line := range lines {
@@ -228,11 +223,8 @@ func WidthOf(w io.Writer) int {
 	if file == nil {
 		return 0
 	}
-	width, _, err := term.GetSize(int(file.Fd()))
-	if err != nil {
-		return 0
-	}
-	return width
+	width, _, _ := term.GetSize(int(file.Fd()))
+	return max(width, 0)
 }
 
 // narrow shortens the columns of sentences, the widest first, until a line fits, and

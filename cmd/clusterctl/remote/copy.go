@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
+// NewCp builds the command cp.
 func NewCp(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cp FROM TO",
@@ -33,12 +34,7 @@ Files copied into a unit belong to its root user. The unit needs a tar program.`
 		Example: `  clusterctl cp web:/etc/nginx.conf .
   clusterctl cp ./site web:/srv
   clusterctl cp db:/var/lib/data - | gzip >data.tgz`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) != 2 {
-				return cli.UsageError("cp: give a source and a target; usage: clusterctl cp UNIT:PATH PATH, or PATH UNIT:PATH")
-			}
-			return nil
-		},
+		Args: cli.ArgsOr(cobra.ExactArgs(2), "cp: give a source and a target; usage: clusterctl cp UNIT:PATH PATH, or PATH UNIT:PATH"),
 	}
 	machine := cmd.Flags().String("machine", "", "which machine, if the unit is on several: its id, an id prefix, or its host name")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -111,11 +107,6 @@ func (c *copying) skipped(file string) {
 	fmt.Fprintf(c.p.Stderr, "clusterctl: warning: %q is left out: it is a device, a pipe or a socket\n", file)
 }
 
-// tar runs the unit's tar to pack or unpack.
-func (c *copying) tar(ctx context.Context, in io.Reader, out io.Writer, args ...string) error {
-	return c.tool(ctx, in, out, "tar", args...)
-}
-
 // tool runs a program of the unit's that has to succeed.
 func (c *copying) tool(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error {
 	exit, said, err := c.run(ctx, in, out, append([]string{program}, args...)...)
@@ -134,16 +125,16 @@ func (c *copying) tool(ctx context.Context, in io.Reader, out io.Writer, program
 func (c *copying) out(ctx context.Context, from, to string) error {
 	dir, name := path.Split(from)
 	if to == "-" {
-		return c.tar(ctx, nil, c.p.Stdout, "-cf", "-", "-C", dir, "--", name)
+		return c.tool(ctx, nil, c.p.Stdout, "tar", "-cf", "-", "-C", dir, "--", name)
 	}
-	as, err := landing(to, name)
+	as, err := localTarget(to, name)
 	if err != nil {
 		return err
 	}
 	read, write := io.Pipe()
 	packed := make(chan error, 1)
 	go func() {
-		err := c.tar(ctx, nil, write, "-cf", "-", "-C", dir, "--", name)
+		err := c.tool(ctx, nil, write, "tar", "-cf", "-", "-C", dir, "--", name)
 		write.CloseWithError(err)
 		packed <- err
 	}()
@@ -155,8 +146,8 @@ func (c *copying) out(ctx context.Context, from, to string) error {
 	return err
 }
 
-// landing is where a copy called name goes: into to, if that is a directory, else in its place.
-func landing(to, name string) (string, error) {
+// localTarget is where a copy called name goes: into to, if that is a directory, else in its place.
+func localTarget(to, name string) (string, error) {
 	info, err := os.Stat(to)
 	switch {
 	case err == nil && info.IsDir() && name != ".":
@@ -180,7 +171,7 @@ func (c *copying) in(ctx context.Context, from, to string) error {
 		if !isDir {
 			return cli.UsageError("%s is not a directory in the unit, which an archive needs", to)
 		}
-		return c.tar(ctx, os.Stdin, io.Discard, "-xpf", "-", "-C", to)
+		return c.tool(ctx, os.Stdin, io.Discard, "tar", "-xpf", "-", "-C", to)
 	}
 	info, err := os.Lstat(from)
 	if err != nil {
@@ -243,7 +234,7 @@ func (c *copying) send(ctx context.Context, from, name, into string) error {
 		write.CloseWithError(err)
 		packed <- err
 	}()
-	err := c.tar(ctx, read, io.Discard, "-xpf", "-", "-C", into)
+	err := c.tool(ctx, read, io.Discard, "tar", "-xpf", "-", "-C", into)
 	read.Close()
 	if here := <-packed; here != nil && !errors.Is(here, io.ErrClosedPipe) {
 		return here

@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// NewExec builds the command exec.
 func NewExec(p *cli.Program) *cobra.Command {
 	var e api.Exec
 	cmd := &cobra.Command{
@@ -41,12 +42,7 @@ network and files.`,
 	flags.StringVarP(&e.User, "user", "u", "", "run as USER[:GROUP], by name or number in the unit (default: the unit's own)")
 	flags.StringVarP(&e.WorkDir, "workdir", "w", "", "run in this directory (default: the unit's own)")
 	machine := flags.String("machine", "", "which machine, if the unit is on several: its id, an id prefix, or its host name")
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) < 2 {
-			return cli.UsageError("exec: write a unit and a command; usage: clusterctl exec [-it] UNIT COMMAND...")
-		}
-		return nil
-	}
+	cmd.Args = cli.ArgsOr(cobra.MinimumNArgs(2), "exec: write a unit and a command; usage: clusterctl exec [-it] UNIT COMMAND...")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if e.Argv = args[1:]; e.Argv[0] == "--" && len(e.Argv) > 1 {
 			e.Argv = e.Argv[1:] // as in kubectl
@@ -83,7 +79,7 @@ func oneTarget(cmd *cobra.Command, client *api.Client, arg, machine string) (Tar
 			}
 		}
 	}
-	all, err := Everywhere(cmd, client, []string{pattern}, machine)
+	all, err := FindTargets(cmd, client, []string{pattern}, machine)
 	switch {
 	case err != nil:
 		return Target{}, err
@@ -103,6 +99,7 @@ func oneTarget(cmd *cobra.Command, client *api.Client, arg, machine string) (Tar
 	return Target{}, cli.UsageError("%s %s: that matches %d; choose one: %s", cmd.Name(), arg, len(all), strings.Join(choice, ", "))
 }
 
+// NewShell builds the command shell.
 func NewShell(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "shell MACHINE [COMMAND...]",
@@ -126,11 +123,8 @@ goes through the cluster, so the machine needs no ssh.`,
 		if err != nil {
 			return err
 		}
-		m, err := cli.FindMachine(cmd.Context(), client, "shell", args[0])
+		m, err := cli.FindMachineToChange(cmd.Context(), client, "shell", args[0])
 		if err != nil {
-			return err
-		}
-		if err := cli.CheckIDPrefix("shell", args[0], m); err != nil {
 			return err
 		}
 		return session(cmd.Context(), p, "shell "+output.MachineName(m), e, func(ctx context.Context, e api.Exec) (*api.Session, error) {
@@ -175,10 +169,8 @@ func session(ctx context.Context, p *cli.Program, what string, e api.Exec, begin
 		return ctx.Err()
 	case err != nil:
 		return fmt.Errorf("%s: %w", what, err)
-	case exit != 0:
-		return cli.ExitStatus(exit)
 	}
-	return nil
+	return cli.Exit(exit)
 }
 
 // ownSize is that of the terminal this program is on.

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
@@ -30,15 +32,8 @@ type Target struct {
 
 func (t Target) String() string { return fmt.Sprintf("%s on %s", t.Name, t.hostname) }
 
-func inWords(all []Target) (names []string) {
-	for _, t := range all {
-		names = append(names, t.String())
-	}
-	return names
-}
-
-// Everywhere finds the units of arguments wherever they are, or on one machine.
-func Everywhere(cmd *cobra.Command, client *api.Client, args []string, machine string) ([]Target, error) {
+// FindTargets finds the units of arguments wherever they are, or on one machine.
+func FindTargets(cmd *cobra.Command, client *api.Client, args []string, machine string) ([]Target, error) {
 	units, err := cli.ResolveUnits(cmd.Context(), client, cmd.Name(), args)
 	if err != nil {
 		return nil, err
@@ -72,7 +67,7 @@ func addMachine(cmd *cobra.Command) *string {
 }
 
 // newOrder completes a command that runs systemctl for units on their machines.
-func newOrder(p *cli.Program, cmd *cobra.Command, done string, order func() api.Order) *cobra.Command {
+func newOrder(p *cli.Program, cmd *cobra.Command, done string, o *api.Order) *cobra.Command {
 	machine := addMachine(cmd)
 	var g cli.Guard
 	if cmd.Name() == "kill" {
@@ -80,21 +75,21 @@ func newOrder(p *cli.Program, cmd *cobra.Command, done string, order func() api.
 	}
 	cmd.Args = cli.UnitArgs
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
-		all, err := Everywhere(cmd, client, args, *machine)
+		all, err := FindTargets(cmd, client, args, *machine)
 		if err == nil && g.Yes != nil {
-			err = g.Check(cmd.Context(), "kill", "unit", slices.ContainsFunc(args, cli.IsGlob), inWords(all))
+			err = g.Check(cmd.Context(), "kill", "unit", slices.ContainsFunc(args, cli.IsGlob), output.Map(all, Target.String))
 		}
 		if err != nil {
 			return err
 		}
-		return Order(cmd.Context(), p, client, all, order(), done)
+		return SendOrder(cmd.Context(), p, client, all, *o, done)
 	})
 	return cmd
 }
 
-// Order sends an order to all targets, and reports the result for each. A machine that
+// SendOrder sends an order to all targets, and reports the result for each. A machine that
 // doesn't answer does not stop the others from getting it.
-func Order(ctx context.Context, p *cli.Program, client *api.Client, all []Target, o api.Order, done string) error {
+func SendOrder(ctx context.Context, p *cli.Program, client *api.Client, all []Target, o api.Order, done string) error {
 	worst := 0
 	var errs []error
 	for _, t := range all {
@@ -121,12 +116,10 @@ func Order(ctx context.Context, p *cli.Program, client *api.Client, all []Target
 			worst = api.ExitFailed
 		}
 	}
-	if len(errs) == 0 && worst != 0 {
-		return cli.ExitStatus(worst)
-	}
-	return errors.Join(errs...)
+	return cmp.Or(errors.Join(errs...), cli.Exit(worst))
 }
 
+// NewKill builds the command kill.
 func NewKill(p *cli.Program) *cobra.Command {
 	o := api.Order{Verb: "kill"}
 	cmd := &cobra.Command{
@@ -140,7 +133,7 @@ Restart= decides whether it starts again. To stop a unit, use clusterctl stop.`,
 	cmd.Flags().StringVar(&o.Whom, "kill-whom", "all", "which processes: main, control or all")
 	cmd.Flags().StringVar(&o.Whom, "kill-who", "all", "")
 	_ = cmd.Flags().MarkHidden("kill-who") // the name in older versions of systemctl
-	newOrder(p, cmd, "was sent the signal", func() api.Order { return o })
+	newOrder(p, cmd, "was sent the signal", &o)
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		number, err := strconv.Atoi(o.Signal)
 		if err != nil {
@@ -157,6 +150,7 @@ Restart= decides whether it starts again. To stop a unit, use clusterctl stop.`,
 	return cmd
 }
 
+// NewReload builds the command reload.
 func NewReload(p *cli.Program) *cobra.Command {
 	return newOrder(p, &cobra.Command{
 		Use:   "reload UNIT...",
@@ -164,39 +158,42 @@ func NewReload(p *cli.Program) *cobra.Command {
 		Long: `Run the ExecReload= of units, so that they read their configuration again without a
 restart. To give a unit a new unit file, use apply or start --replace.`,
 		Example: "  clusterctl reload web",
-	}, "reloaded", func() api.Order { return api.Order{Verb: "reload"} })
+	}, "reloaded", &api.Order{Verb: "reload"})
 }
 
+// NewResetFailed builds the command reset-failed.
 func NewResetFailed(p *cli.Program) *cobra.Command {
 	return newOrder(p, &cobra.Command{
 		Use:     "reset-failed UNIT...",
 		Short:   "Reset the failed state and the restart counter of units",
 		Long:    "Reset the failed state and the restart counter of units. This starts no unit: use clusterctl start for that.",
 		Example: "  clusterctl reset-failed web\n  clusterctl reset-failed '*'",
-	}, "reset", func() api.Order { return api.Order{Verb: "reset-failed"} })
+	}, "reset", &api.Order{Verb: "reset-failed"})
 }
 
+// NewFreeze builds the command freeze.
 func NewFreeze(p *cli.Program) *cobra.Command {
 	return newOrder(p, &cobra.Command{
 		Use:        "freeze UNIT...",
 		SuggestFor: []string{"pause"},
 		Short:      "Freeze all processes of units until thaw",
 		Example:    "  clusterctl freeze web",
-	}, "frozen", func() api.Order { return api.Order{Verb: "freeze"} })
+	}, "frozen", &api.Order{Verb: "freeze"})
 }
 
+// NewThaw builds the command thaw.
 func NewThaw(p *cli.Program) *cobra.Command {
 	return newOrder(p, &cobra.Command{
 		Use:        "thaw UNIT...",
 		SuggestFor: []string{"unpause"},
 		Short:      "Let frozen units continue",
 		Example:    "  clusterctl thaw web",
-	}, "thawed", func() api.Order { return api.Order{Verb: "thaw"} })
+	}, "thawed", &api.Order{Verb: "thaw"})
 }
 
 // NewShow prints properties as systemctl show does, in a form that scripts can read.
 func NewShow(p *cli.Program) *cobra.Command {
-	var properties []string
+	o := api.Order{Verb: "show"}
 	var value bool
 	cmd := &cobra.Command{
 		Use:   "show UNIT...",
@@ -204,54 +201,50 @@ func NewShow(p *cli.Program) *cobra.Command {
 		Long: `Print systemd's properties of units on their machines, one per line. An empty line
 separates units, and the machines of one unit.`,
 		Example: "  clusterctl show -p MainPID web\n  clusterctl show -p NRestarts --value web",
-		Args:    cli.UnitArgs,
 	}
-	cmd.Flags().StringSliceVarP(&properties, "property", "p", nil, "only these properties, such as MainPID,NRestarts")
+	cmd.Flags().StringSliceVarP(&o.Properties, "property", "p", nil, "only these properties, such as MainPID,NRestarts")
 	cmd.Flags().BoolVar(&value, "value", false, "print the values without their names")
-	machine := addMachine(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return inspectUnits(p, cmd, args, *machine, api.Order{Verb: "show", Properties: properties}, func(line string) string {
-			if _, after, ok := strings.Cut(line, "="); ok && value {
-				return after
-			}
-			return line
-		})
-	}
-	return cmd
+	return newQuery(p, cmd, &o, func(line string) string {
+		if _, after, ok := strings.Cut(line, "="); ok && value {
+			return after
+		}
+		return line
+	})
 }
 
+// NewListDependencies builds the command list-dependencies.
 func NewListDependencies(p *cli.Program) *cobra.Command {
-	cmd := &cobra.Command{
+	return newQuery(p, &cobra.Command{
 		Use:     "list-dependencies UNIT...",
 		Short:   "Show the dependencies of units on their machines",
 		Example: "  clusterctl list-dependencies web",
-		Args:    cli.UnitArgs,
-	}
+	}, &api.Order{Verb: "list-dependencies"}, func(line string) string { return line })
+}
+
+// newQuery completes a command that prints what systemctl says of units where they are.
+func newQuery(p *cli.Program, cmd *cobra.Command, o *api.Order, form func(line string) string) *cobra.Command {
 	machine := addMachine(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return inspectUnits(p, cmd, args, *machine, api.Order{Verb: "list-dependencies"}, func(line string) string { return line })
-	}
+	cmd.Args = cli.UnitArgs
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		all, err := FindTargets(cmd, client, args, *machine)
+		if err != nil {
+			return err
+		}
+		return printAnswers(cmd.Context(), p, client, all, *o, form)
+	})
 	return cmd
 }
 
-// inspectUnits prints what systemctl says of units where they are.
-func inspectUnits(p *cli.Program, cmd *cobra.Command, args []string, machine string, o api.Order, form func(string) string) error {
-	client, err := p.Client()
-	if err != nil {
-		return err
-	}
-	all, err := Everywhere(cmd, client, args, machine)
-	if err != nil {
-		return err
-	}
+// printAnswers prints what systemctl says of each target, with form applied to each line.
+func printAnswers(ctx context.Context, p *cli.Program, client *api.Client, all []Target, o api.Order, form func(string) string) (err error) {
 	var texts map[Target]string
 	if o.Verb == "show" {
-		texts = showTogether(cmd.Context(), client, all, o)
+		texts = showTogether(ctx, client, all, o)
 	}
 	for i, t := range all {
 		text, known := texts[t]
 		if !known {
-			if text, err = inspectAt(cmd.Context(), client, t, o); err != nil {
+			if text, err = inspectAt(ctx, client, t, o); err != nil {
 				return fmt.Errorf("%s %s: %w", o.Verb, t, err)
 			}
 		}
@@ -277,4 +270,62 @@ func inspectAt(ctx context.Context, client *api.Client, t Target, o api.Order) (
 		err = cli.Failure(api.ExitFailed, "%s", strings.TrimSpace(said.String()))
 	}
 	return said.String(), err
+}
+
+// showTogether gets the properties of many units with one run of systemctl for each batch of a
+// machine's units. Units for which that fails are missing from the result: the caller asks for
+// them one by one, which an older clusterd understands, and which gives each its own error.
+func showTogether(ctx context.Context, client *api.Client, all []Target, o api.Order) map[Target]string {
+	byMachine := map[registry.MachineID][]Target{}
+	for _, t := range all {
+		byMachine[t.Machine] = append(byMachine[t.Machine], t)
+	}
+	var batches [][]Target
+	for _, on := range byMachine {
+		if len(on) > 1 {
+			batches = slices.AppendSeq(batches, slices.Chunk(on, api.OrderUnitsMax))
+		}
+	}
+	answers := make([][]string, len(batches))
+	var asking errgroup.Group
+	asking.SetLimit(client.CallsAtOnce())
+	for i, batch := range batches {
+		asking.Go(func() error {
+			answers[i] = showBatch(ctx, client, batch, o)
+			return nil
+		})
+	}
+	_ = asking.Wait() // none returns an error
+	shown := map[Target]string{}
+	for i, texts := range answers {
+		for j, text := range texts {
+			shown[batches[i][j]] = text
+		}
+	}
+	return shown
+}
+
+// showBatch returns the properties of each of one machine's units, or nil.
+func showBatch(ctx context.Context, client *api.Client, batch []Target, o api.Order) []string {
+	for _, t := range batch[1:] {
+		o.Also = append(o.Also, t.Name)
+	}
+	text, err := inspectAt(ctx, client, batch[0], o)
+	texts := splitAtEmptyLines(text)
+	if err != nil || len(texts) != len(batch) {
+		return nil
+	}
+	return texts
+}
+
+// splitAtEmptyLines returns what is before, between and after the empty lines of a text.
+func splitAtEmptyLines(text string) (parts []string) {
+	start, at := 0, 0
+	for line := range strings.Lines(text) {
+		if line == "\n" {
+			parts, start = append(parts, text[start:at]), at+1
+		}
+		at += len(line)
+	}
+	return append(parts, text[start:])
 }

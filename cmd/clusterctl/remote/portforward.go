@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
+// NewPortForward builds the command port-forward.
 func NewPortForward(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "port-forward UNIT [HERE:]PORT...",
@@ -29,12 +30,7 @@ port.`,
   clusterctl port-forward web 8080:80`,
 	}
 	machine := cmd.Flags().String("machine", "", "which machine, if the unit is on several: its id, an id prefix, or its host name")
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) < 2 {
-			return cli.UsageError("port-forward: write a unit and its port; usage: clusterctl port-forward UNIT [HERE:]PORT...")
-		}
-		return nil
-	}
+	cmd.Args = cli.ArgsOr(cobra.MinimumNArgs(2), "port-forward: write a unit and its port; usage: clusterctl port-forward UNIT [HERE:]PORT...")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var ports []forwarded
 		for _, arg := range args[1:] {
@@ -102,7 +98,7 @@ func forward(ctx context.Context, p *cli.Program, client *api.Client, at Target,
 				}
 				running.Go(func() {
 					defer conn.Close()
-					if err := lead(ctx, client, at, port.there, conn); err != nil && ctx.Err() == nil {
+					if err := relayConnection(ctx, client, at, port.there, conn); err != nil && ctx.Err() == nil {
 						fmt.Fprintf(p.Stderr, "clusterctl: port %d of %s: %v\n", port.there, at, err)
 					}
 				})
@@ -113,9 +109,9 @@ func forward(ctx context.Context, p *cli.Program, client *api.Client, at Target,
 	return ctx.Err()
 }
 
-// lead joins a connection to a port of a unit, through a program in the network of the
+// relayConnection joins a connection to a port of a unit, through a program in the network of the
 // unit's main process. That process may have changed since the last connection.
-func lead(ctx context.Context, client *api.Client, at Target, port uint16, conn net.Conn) error {
+func relayConnection(ctx context.Context, client *api.Client, at Target, port uint16, conn net.Conn) error {
 	u, err := client.Unit(ctx, at.Name)
 	if err != nil {
 		return err
@@ -139,6 +135,7 @@ func lead(ctx context.Context, client *api.Client, at Target, port uint16, conn 
 // DialPort is what port-forward runs on the machine of a unit.
 const DialPort = "dial-port"
 
+// NewDialPort builds the command dial-port.
 func NewDialPort(p *cli.Program) *cobra.Command {
 	return &cobra.Command{
 		Use:     DialPort + " PORT",
@@ -168,4 +165,44 @@ func connectStdio(p *cli.Program, conn interface {
 		_ = conn.CloseWrite()
 	}()
 	_, _ = io.Copy(p.Stdout, conn) // the reader may leave first
+}
+
+// NewDialStdio is what ssh runs on the machine of an ssh:// endpoint.
+func NewDialStdio(p *cli.Program) *cobra.Command {
+	return &cobra.Command{
+		Use:     api.StdioCommand,
+		Short:   "Connect standard input and output with clusterd's socket, for ssh:// endpoints",
+		Example: "  clusterctl --endpoint ssh://root@m1 list-units    # runs it there",
+		Hidden:  true,
+		Args:    cli.CheckArgs(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			conn, err := dialSocket(cmd.Context(), p)
+			if err != nil {
+				return err
+			}
+			connectStdio(p, conn)
+			return nil
+		},
+	}
+}
+
+// dialSocket connects to the first socket that clusterctl would use here.
+func dialSocket(ctx context.Context, p *cli.Program) (*net.UnixConn, error) {
+	c, err := p.Resolve()
+	if err != nil {
+		return nil, err
+	}
+	err = cli.Failure(api.ExitUsage, "connect: clusterctl's configuration here names %s; an ssh:// endpoint needs a unix socket", c.Endpoint)
+	for name := range strings.SplitSeq(c.Endpoint, ",") {
+		path, isSocket := strings.CutPrefix(strings.TrimSpace(name), "unix://")
+		if !isSocket {
+			continue
+		}
+		conn, failed := new(net.Dialer).DialContext(ctx, "unix", path)
+		if failed == nil {
+			return conn.(*net.UnixConn), nil
+		}
+		err = api.Unreached("unix://"+path, failed)
+	}
+	return nil, err
 }

@@ -2,14 +2,13 @@ package secretcmd
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,6 +27,7 @@ A unit uses a secret with Secret=NAME in [Container], --secret NAME of docker ru
 LoadCredential=NAME in [Service]. A machine gets the secret while such a unit is assigned to
 it, and keeps it in memory. No command prints a secret.`
 
+// NewSecret builds the command secret.
 func NewSecret(p *cli.Program) *cobra.Command {
 	cmd := cli.AsGroup(&cobra.Command{
 		Use:     "secret",
@@ -52,20 +52,14 @@ the text is new.` + secretLong,
   clusterctl secret set tls.key ./tls.key
   openssl rand -hex 32 | clusterctl secret set session-key -`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			switch {
-			case len(args) == 0:
-				return cli.UsageError("%sno secret named; usage: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
-			case len(args) > 2:
-				return cli.UsageError("%s%d arguments given; usage: %s", cli.ErrorPrefix(cmd), len(args), cmd.UseLine())
+			if len(args) > 2 {
+				return cli.ArgsError(cmd, fmt.Sprintf("%d arguments given", len(args)))
 			}
-			return checkSecretNames(cmd, args[:1])
+			return secretArgs(cmd, args[:min(len(args), 1)])
 		},
 	}
 	wait, why := await.AddFlags(cmd), cli.AddMessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := wait.Check("secret set"); err != nil {
-			return err
-		}
+	cmd.RunE = wait.Checked("secret set", func(cmd *cobra.Command, args []string) error {
 		text, err := readSecret(cmd.Context(), p, args[0], append(args, "-")[1])
 		if err != nil {
 			return fmt.Errorf("secret set %s: %w", args[0], err)
@@ -79,18 +73,16 @@ the text is new.` + secretLong,
 			return fmt.Errorf("secret set: %w", err)
 		}
 		return secretSet(cmd.Context(), p, client, args[0], set, wait)
-	}
+	})
 	return cmd
 }
 
 // secretSet reports the result of setting a secret, and waits for the units that restart.
 func secretSet(ctx context.Context, p *cli.Program, client *api.Client, name string, set api.SecretSet, wait *await.Flags) error {
 	var goals []deploy.Goal
-	var names []string
 	for _, u := range set.Units {
 		if u.Target == "launched" && !u.Finished { // a finished job doesn't run again for a secret
 			goals = append(goals, deploy.Goal{Verb: "restart", Name: u.Name, Generation: u.Generation})
-			names = append(names, string(u.Name))
 		}
 	}
 	said := fmt.Sprintf("Secret %s says that already", name)
@@ -98,7 +90,7 @@ func secretSet(ctx context.Context, p *cli.Program, client *api.Client, name str
 		said = fmt.Sprintf("Secret %s set, revision %d", name, set.Revision)
 	}
 	if len(goals) > 0 {
-		said += "; it goes to " + strings.Join(names, ", ")
+		said += "; it goes to " + output.Join(output.Map(goals, func(g deploy.Goal) unit.Name { return g.Name }), ", ")
 	}
 	fmt.Fprintln(p.Stdout, said)
 	if len(goals) == 0 || wait.NoBlock {
@@ -168,13 +160,14 @@ func isUTF16(text []byte) bool {
 	return true
 }
 
-func checkSecretNames(cmd *cobra.Command, names []string) error {
+// secretArgs wants at least one name of a secret.
+func secretArgs(cmd *cobra.Command, names []string) error {
 	for _, name := range names {
 		if !unit.IsSecretName(name) {
 			return cli.UsageError("%s%q can't be the name of a secret; it has up to 200 letters, digits, dots, dashes and underscores, and begins with neither dot nor dash", cli.ErrorPrefix(cmd), name)
 		}
 	}
-	return nil
+	return cli.ArgsAtLeast(1, "no secret named")(cmd, names)
 }
 
 func secretColumns(bool) []output.Column[api.Secret] {
@@ -183,13 +176,7 @@ func secretColumns(bool) []output.Column[api.Secret] {
 		{Name: "revision", Cell: func(s api.Secret) string { return strconv.FormatUint(s.Revision, 10) }},
 		{Name: "changed", Cell: func(s api.Secret) string { return s.Changed.Local().Format(time.DateTime) }},
 		{Name: "who", Cell: func(s api.Secret) string { return s.Who }},
-		{Name: "units", Cell: func(s api.Secret) string {
-			var names []string
-			for _, u := range s.Units {
-				names = append(names, string(u))
-			}
-			return cmp.Or(strings.Join(names, ","), "-")
-		}},
+		{Name: "units", Cell: func(s api.Secret) string { return output.Join(s.Units, ",") }},
 	}
 }
 
@@ -207,10 +194,7 @@ func newSecretList(p *cli.Program) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("secret list: %w", err)
 		}
-		if err := output.PrintList(p.Stdout, flags.ForTerminal(cmd, p.Stdout, "", "who"), secretColumns, list.Secrets, list.Secrets); err != nil {
-			return err
-		}
-		return p.NoteStale(list.Stale)
+		return cli.PrintList(p, flags.ForTerminal(cmd, p.Stdout, "", "who"), secretColumns, list.Secrets, list.Secrets, list.Stale)
 	}
 	return cmd
 }
@@ -234,17 +218,13 @@ func newSecretInspect(p *cli.Program) *cobra.Command {
 		}
 		found := []api.Secret{}
 		for _, name := range args {
-			before := len(found)
-			for _, s := range list.Secrets {
-				if s.Name == name {
-					found = append(found, s)
-				}
-			}
-			if len(found) == before {
+			i := slices.IndexFunc(list.Secrets, func(s api.Secret) bool { return s.Name == name })
+			if i < 0 {
 				return cli.Failure(api.ExitUnknown, "secret inspect: there is no secret %s; see clusterctl secret list", name)
 			}
+			found = append(found, list.Secrets[i])
 		}
-		return output.PrintList(p.Stdout, &output.TableFlags{Output: "json"}, secretColumns, found, found)
+		return output.PrintJSON(p.Stdout, found)
 	}
 	return cmd
 }
@@ -268,11 +248,4 @@ func newSecretRemove(p *cli.Program) *cobra.Command {
 			return errors.Join(errs...)
 		}),
 	}
-}
-
-func secretArgs(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return cli.UsageError("%sno secret named; usage: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
-	}
-	return checkSecretNames(cmd, args)
 }

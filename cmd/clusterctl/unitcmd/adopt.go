@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// NewAdopt builds the command adopt.
 func NewAdopt(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "adopt [UNIT...]",

@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// NewApply builds the command apply.
 func NewApply(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply DIRECTORY|FILE|-...",
@@ -52,16 +53,8 @@ systemctl cat writes them.`,
 	why := cli.AddMessageFlag(cmd)
 	stdin := unitfile.AddName(cmd)
 	wait := await.AddFlags(cmd)
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return cli.UsageError("apply: no directory given; usage: %s", cmd.UseLine())
-		}
-		return nil
-	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := wait.Check("apply"); err != nil {
-			return err
-		}
+	cmd.Args = cli.ArgsAtLeast(1, "no directory given")
+	cmd.RunE = wait.Checked("apply", func(cmd *cobra.Command, args []string) error {
 		if err := unitfile.CheckName("apply", *stdin, args); err != nil {
 			return err
 		}
@@ -81,7 +74,7 @@ systemctl cat writes them.`,
 			return err
 		}
 		return a.send(cmd.Context(), wait)
-	}
+	})
 	return cmd
 }
 
@@ -121,17 +114,7 @@ func filesToApply(paths []unitfile.Argument, stdin string) ([]unitfile.Source, e
 	var files []unitfile.Source
 	madeBy := map[unit.Name]string{}
 	for _, path := range paths {
-		var found []unitfile.Source
-		var err error
-		if path.Arg == "-" {
-			found, err = unitfile.ReadStream("apply", stdin, os.Stdin)
-		} else {
-			found = make([]unitfile.Source, 1)
-			found[0], err = unitfile.Read("apply", path.Arg)
-			if err == nil && found[0].Local == nil {
-				err = cli.UsageError("apply %s: %s; give the path of a directory or of a unit file", path.Arg, unitfile.Absence(path.Arg))
-			}
-		}
+		found, err := unitfile.ReadFiles("apply", path.Arg, stdin, "a directory or of a unit file")
 		if err != nil {
 			return nil, err
 		}
@@ -179,7 +162,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	unitfile.WarnOfFiles(a.p, sources, a.request.AllowUnknown)
 	a.sources = map[*deploy.Text]unitfile.Source{}
 	for _, d := range sources {
-		f := deploy.NewFile(d.Name, d.File, d.Local)
+		f := deploy.NewFile(d.Name, d.File, d.Text)
 		set.Files, a.sources[f.Text] = append(set.Files, f), d
 	}
 	if set.Files, err = deploy.WithInstances(set.Files); err != nil {
@@ -215,10 +198,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 
 // readCluster asks for what the cluster has of the files' units.
 func readCluster(ctx context.Context, client *api.Client, files []deploy.File, members func() (api.Units, error)) (c deploy.Cluster, err error) {
-	names := make([]unit.Name, len(files))
-	for i, f := range files {
-		names[i] = f.Name
-	}
+	names := output.Map(files, func(f deploy.File) unit.Name { return f.Name })
 	if c.Units, err = cli.Lookup(ctx, client, names); err != nil {
 		return c, err
 	}
@@ -251,7 +231,7 @@ func readCluster(ctx context.Context, client *api.Client, files []deploy.File, m
 // fillRequest checks the texts that are sent, adds them to the request, and notes how they
 // differ. That is shown once for instances of a template that change in the same way.
 func (a *application) fillRequest(ctx context.Context, cluster deploy.Cluster) error {
-	var errs cli.DistinctErrors
+	var errs []error
 	checked := map[*deploy.Text]bool{}
 	shown := map[[2]unit.Hash]bool{}
 	a.request.Changes, a.diffs = a.plan.Changes(), map[unit.Name]string{}
@@ -262,15 +242,15 @@ func (a *application) fillRequest(ctx context.Context, cluster deploy.Cluster) e
 		// A template and its first instance stand for the others. The cluster checks each.
 		if !checked[s.Text] {
 			checked[s.Text] = !s.Name.IsTemplate()
-			errs.Add(unitfile.Check(a.source(s), a.request.AllowUnknown))
+			errs = append(errs, unitfile.Check(a.source(s), a.request.AllowUnknown))
 			a.source(s).Send(a.request.Files)
 		}
 		if pair := [2]unit.Hash{s.Before, s.Hash}; s.Action == deploy.Replace && !shown[pair] {
 			shown[pair] = true
-			a.diffs[s.Name] = output.Differences(ctx, a.client, cluster.Texts[s.Before], s.Bytes, a.source(s).Contents)
+			a.diffs[s.Name] = output.UnitDiff(ctx, a.client, cluster.Texts[s.Before], s.Bytes, a.source(s).Contents)
 		}
 	}
-	return errs.Joined()
+	return cli.JoinDistinct(errs)
 }
 
 // source is the local file of a step's unit; for an instance, its template's.
@@ -322,7 +302,7 @@ func (a *application) print() {
 		}
 		fmt.Fprintln(out)
 		if diff := a.diffs[s.Name]; diff != "" {
-			fmt.Fprintf(out, "  %s\n", strings.ReplaceAll(strings.TrimSuffix(diff, "\n"), "\n", "\n  "))
+			fmt.Fprintln(out, output.Indented(diff))
 		}
 	}
 	for _, action := range []deploy.Action{deploy.Create, deploy.Replace, deploy.Start, deploy.Adopt, deploy.Remove} {
@@ -338,7 +318,7 @@ func (a *application) print() {
 // all instances of a template. The cluster is asked only if the units name any.
 func (a *application) warnOfUnsetSecrets(ctx context.Context) {
 	has := sync.OnceValues(func() (needs, error) { return lookUpNeeds(ctx, a.client) })
-	said := map[string]bool{}
+	var warnings []string
 	for _, s := range a.plan {
 		if s.Text == nil || s.Action == deploy.Keep && s.Effect == deploy.NoEffect || len(a.source(s).Secrets()) == 0 {
 			continue
@@ -347,13 +327,9 @@ func (a *application) warnOfUnsetSecrets(ctx context.Context) {
 		if err != nil {
 			return // an older cluster has no secrets, and says so when it gets the unit
 		}
-		for _, text := range n.unset(a.source(s)) {
-			if !said[text] {
-				a.p.Note("clusterctl: warning: %s", text)
-			}
-			said[text] = true
-		}
+		warnings = append(warnings, n.unset(a.source(s))...)
 	}
+	a.p.WarnEach(warnings)
 }
 
 // noteUnplanned prints the cluster's notes, except those that the plan has shown already.
@@ -373,7 +349,7 @@ func (a *application) send(ctx context.Context, wait *await.Flags) (err error) {
 	var applied api.Applied
 	if len(a.request.Changes) > 0 {
 		if applied, err = a.client.Apply(ctx, a.request); err != nil {
-			return fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, CutOff(ctx, a.client, a.request, err)))
+			return fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, ExplainCutOff(ctx, a.client, a.request, err)))
 		}
 		a.noteUnplanned(applied)
 	}

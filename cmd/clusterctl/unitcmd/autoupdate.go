@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// NewAutoUpdate builds the command auto-update.
 func NewAutoUpdate(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "auto-update [UNIT...]",
@@ -49,14 +50,7 @@ Each night, by a unit of the cluster, on the control machine m1:
 	table := output.AddTableFlags(cmd, updateColumns, "unit", "container", "image", "policy", "updated")
 	dry := cmd.Flags().Bool("dry-run", false, "show which units have a new image, and change nothing; exit 8 if any has")
 	wait := await.AddFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := wait.Check(cmd.Name()); err != nil {
-			return err
-		}
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = wait.Checked(cmd.Name(), p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		rows, err := updatable(cmd.Context(), p, client, args)
 		if err != nil {
 			return err
@@ -79,7 +73,7 @@ Each night, by a unit of the cluster, on the control machine m1:
 			Updates []updateRow `json:"updates"`
 		}{rows}
 		return errors.Join(output.PrintList(p.Stdout, table, updateColumns, rows, all), err)
-	}
+	}))
 	return cmd
 }
 
@@ -99,20 +93,14 @@ const (
 )
 
 func updateColumns(full bool) []output.Column[updateRow] {
-	digest := func(d string) string {
-		if full {
-			return d
-		}
-		return shortDigest(d)
-	}
 	return []output.Column[updateRow]{
 		{Name: "unit", Cell: func(r updateRow) string { return string(r.Unit) }},
 		{Name: "container", Cell: func(r updateRow) string { return r.Container }},
 		{Name: "image", Cell: func(r updateRow) string { return r.Image }},
 		{Name: "policy", Cell: func(r updateRow) string { return r.Policy }},
 		{Name: "updated", Cell: func(r updateRow) string { return r.Updated }},
-		{Name: "present", Cell: func(r updateRow) string { return digest(r.Present) }},
-		{Name: "newest", Cell: func(r updateRow) string { return digest(r.Newest) }},
+		{Name: "present", Cell: func(r updateRow) string { return shortDigest(r.Present, full) }},
+		{Name: "newest", Cell: func(r updateRow) string { return shortDigest(r.Newest, full) }},
 	}
 }
 
@@ -174,26 +162,19 @@ func update(ctx context.Context, p *cli.Program, client *api.Client, rows []upda
 	if wait.NoBlock {
 		return nil
 	}
-	goals := map[unit.Name]deploy.Goal{}
-	var order []deploy.Goal
-	for _, u := range applied.Units {
-		goals[u.Name] = deploy.Goal{Verb: "start", Typed: "auto-update", Name: u.Name, Generation: u.Generation}
-		order = append(order, goals[u.Name])
-	}
+	goals := output.Map(applied.Units, func(u api.Unit) deploy.Goal {
+		return deploy.Goal{Verb: "start", Typed: "auto-update", Name: u.Name, Generation: u.Generation}
+	})
 	aside := *p // the result is a table
 	aside.Stdout = p.Stderr
-	err = await.Wait(ctx, &aside, client, "auto-update", order, wait.Timeout)
-	names := make([]unit.Name, len(order))
-	for i, g := range order {
-		names[i] = g.Name
-	}
-	now, unknown := cli.Lookup(ctx, client, names)
+	err = await.Wait(ctx, &aside, client, "auto-update", goals, wait.Timeout)
+	now, unknown := cli.Lookup(ctx, client, output.Map(applied.Units, func(u api.Unit) unit.Name { return u.Name }))
 	if unknown != nil {
 		return errors.Join(err, unknown)
 	}
 	for i := range rows {
-		if g, ok := goals[rows[i].Unit]; ok {
-			rows[i].Updated = updated(g, now[g.Name])
+		if at := slices.IndexFunc(goals, func(g deploy.Goal) bool { return g.Name == rows[i].Unit }); at >= 0 {
+			rows[i].Updated = updated(goals[at], now[rows[i].Unit])
 		}
 	}
 	return err

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,11 +18,13 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
 	"github.com/clusterd/clusterd/cmd/release"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
 )
 
+// NewStop builds the command stop.
 func NewStop(p *cli.Program) *cobra.Command {
 	return newChange(p, &cobra.Command{
 		Use:     "stop UNIT...",
@@ -34,6 +38,7 @@ func NewStop(p *cli.Program) *cobra.Command {
 	})
 }
 
+// NewRestart builds the command restart.
 func NewRestart(p *cli.Program) *cobra.Command {
 	return newChange(p, &cobra.Command{
 		Use:     "restart UNIT...",
@@ -45,6 +50,7 @@ func NewRestart(p *cli.Program) *cobra.Command {
 	})
 }
 
+// NewTryRestart builds the command try-restart.
 func NewTryRestart(p *cli.Program) *cobra.Command {
 	return newChange(p, &cobra.Command{
 		Use:     "try-restart UNIT...",
@@ -77,7 +83,7 @@ func NewReloadOrRestart(p *cli.Program) *cobra.Command {
 			}
 			if len(can) == 0 {
 				rest = append(rest, string(u.Name))
-			} else if err := remote.Order(cmd.Context(), p, client, can, api.Order{Verb: "reload"}, "reloaded"); err != nil {
+			} else if err := remote.SendOrder(cmd.Context(), p, client, can, api.Order{Verb: "reload"}, "reloaded"); err != nil {
 				return err
 			}
 		}
@@ -94,7 +100,7 @@ func canReload(cmd *cobra.Command, client *api.Client, u api.Unit) ([]remote.Tar
 	if deploy.ActiveState(u) != "active" {
 		return nil, nil
 	}
-	all, err := remote.Everywhere(cmd, client, []string{string(u.Name)}, "")
+	all, err := remote.FindTargets(cmd, client, []string{string(u.Name)}, "")
 	for _, t := range all {
 		var said strings.Builder
 		if _, err := client.Order(cmd.Context(), t.Name, t.Machine, api.Order{Verb: "show", Properties: []string{"CanReload"}}, &said); err != nil {
@@ -107,6 +113,7 @@ func canReload(cmd *cobra.Command, client *api.Client, u api.Unit) ([]remote.Tar
 	return all, err
 }
 
+// NewUnload builds the command unload.
 func NewUnload(p *cli.Program) *cobra.Command {
 	return newChange(p, &cobra.Command{
 		Use:     "unload UNIT...",
@@ -117,6 +124,7 @@ func NewUnload(p *cli.Program) *cobra.Command {
 	})
 }
 
+// NewDestroy builds the command destroy.
 func NewDestroy(p *cli.Program) *cobra.Command {
 	return newChange(p, &cobra.Command{
 		Use:        "destroy UNIT...",
@@ -143,15 +151,8 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 		asks = p.AddGuard(cmd).Units
 	}
 	cmd.Args = cli.UnitArgs
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		verb := cmd.Name()[strings.LastIndexByte(cmd.Name(), '-')+1:] // try-restart promises what restart does
-		if err := wait.Check(verb); err != nil {
-			return err
-		}
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
+	verb := cmd.Name()[strings.LastIndexByte(cmd.Name(), '-')+1:] // try-restart promises what restart does
+	cmd.RunE = wait.Checked(verb, p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		units, err := cli.ResolveUnits(cmd.Context(), client, verb, args)
 		if err != nil {
 			return err
@@ -177,7 +178,7 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 			return err
 		}
 		return Apply(cmd.Context(), p, client, verb, request, names, nil, wait)
-	}
+	}))
 	return cmd
 }
 
@@ -199,7 +200,7 @@ func Apply(ctx context.Context, p *cli.Program, client *api.Client, verb string,
 	}
 	applied, err := client.Apply(ctx, request)
 	if err != nil {
-		return fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, CutOff(ctx, client, request, err)))
+		return fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, ExplainCutOff(ctx, client, request, err)))
 	}
 	noteApplied(p, applied, files)
 	if verb == "start" {
@@ -226,16 +227,10 @@ func Apply(ctx context.Context, p *cli.Program, client *api.Client, verb string,
 			fmt.Fprintf(p.Stdout, "Unit %s %s\n", name, target)
 		}
 	}
-	switch {
-	case wait == nil:
-		return nil
-	case wait.NoBlock:
-		for _, g := range goals {
-			fmt.Fprintf(p.Stdout, "Triggered unit %s %s\n", g.Name, verb)
-		}
+	if wait == nil {
 		return nil
 	}
-	return await.Wait(ctx, p, client, verb, goals, wait.Timeout)
+	return wait.Wait(ctx, p, client, verb, goals...)
 }
 
 // noteApplied prints the notes about units' texts.
@@ -271,4 +266,61 @@ func otherRelease(machines []api.Machine, here string) error {
 		}
 	}
 	return nil
+}
+
+// How long the cluster may take to say how far a request got: a person who interrupts a
+// command wants it to end, and a clusterd that was killed is back after some seconds.
+const (
+	interruptedMax = 2 * time.Second
+	restartedMax   = 10 * time.Second
+)
+
+// ExplainCutOff says how far the changes got when their answer is lost, because the command
+// was interrupted or clusterd ended. Other errors are returned unchanged.
+func ExplainCutOff(ctx context.Context, client *api.Client, request api.Apply, err error) error {
+	interrupted := ctx.Err() != nil
+	var dial *net.OpError
+	unsent := errors.As(err, &dial) && dial.Op == "dial"
+	if len(request.Changes) < 2 || unsent || !interrupted && api.IDOf(err) != api.NotReached {
+		return err
+	}
+	limit := restartedMax
+	if interrupted {
+		limit = interruptedMax
+		cli.AllowCleanup(ctx)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	defer cancel()
+	far := fmt.Sprintf("some of %d units may be changed", len(request.Changes))
+	countable := !slices.ContainsFunc(request.Changes, func(c api.Change) bool { return c.Restart }) // a restart leaves no visible change to count
+	for countable && ctx.Err() == nil {
+		if n, err := countApplied(ctx, client, request.Changes); err == nil {
+			far = fmt.Sprintf("at least %d of %d units are changed", n, len(request.Changes))
+			break
+		}
+		registry.Sleep(ctx, time.Second/2)
+	}
+	if interrupted {
+		return cli.Failure(api.ExitCanceled, "interrupted; %s; run the same command again to finish", far)
+	}
+	return cli.Failure(api.ExitNoAnswer, "%v\n%s; run the same command again to finish", err, far)
+}
+
+// countApplied counts the changes that the cluster has.
+func countApplied(ctx context.Context, client *api.Client, changes []api.Change) (n int, err error) {
+	found, err := cli.Lookup(ctx, client, changedNames(changes))
+	if err != nil {
+		return 0, err
+	}
+	for _, c := range changes {
+		u, gone := found[c.Name], c.Target == api.TargetGone
+		if gone == !u.Known && (gone || (c.File == "" || u.Hash == c.File) && (c.Target == "" || u.Target == c.Target)) {
+			n++
+		}
+	}
+	return n, nil
+}
+
+func changedNames(changes []api.Change) []unit.Name {
+	return output.Map(changes, func(c api.Change) unit.Name { return c.Name })
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -19,6 +20,7 @@ import (
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 
+// NewConvert builds the command convert.
 func NewConvert(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "convert -- docker run [FLAG...] IMAGE [COMMAND...]",
@@ -29,12 +31,7 @@ standard error say what was left out. Nothing is sent to the cluster.`,
 		Example: `  clusterctl convert -- docker run -d --name web --net host nginx > web.container
   clusterctl convert 'docker run -d --restart always --name web --net host nginx'`,
 	}
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return cli.UsageError("convert: no command line given; usage: %s", cmd.UseLine())
-		}
-		return nil
-	}
+	cmd.Args = cli.ArgsAtLeast(1, "no command line given")
 	cmd.Flags().SetInterspersed(false)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		text, notes, err := container.Convert(args)
@@ -71,6 +68,7 @@ func addContainerFlags(flags *pflag.FlagSet, given *[]string) {
 	}
 }
 
+// NewRun builds the command run.
 func NewRun(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run --name UNIT [FLAG...] IMAGE [COMMAND...]",
@@ -107,7 +105,7 @@ Flags before the image are docker's. What follows the image belongs to the comma
 		request := api.Apply{Why: *why, AllowUnknown: *allow, Files: map[unit.Hash][]byte{hash: []byte(text)}, Changes: []api.Change{{Name: n, File: hash, Replace: *replace, Target: "launched"}}}
 		if *dry {
 			p.NoteAll(notes) // else they come back from the API
-			return dryRunContainer(cmd.Context(), p, request, runCheckPatience)
+			return dryRunContainer(cmd.Context(), p, request, runCheckTimeout)
 		}
 		if err := wait.Check("run"); err != nil {
 			return err
@@ -136,8 +134,8 @@ func checkNameFree(ctx context.Context, client *api.Client, change api.Change) e
 	return nil
 }
 
-// runCheckPatience is how long run --dry-run waits for the cluster's checks.
-const runCheckPatience = 3 * time.Second
+// runCheckTimeout is how long run --dry-run waits for the cluster's checks.
+const runCheckTimeout = 3 * time.Second
 
 // dryRunContainer makes the cluster's checks of what run would send. The unit is also printed
 // to be saved as a file, so neither a refusal nor a cluster that can't be asked is an error.
@@ -170,7 +168,7 @@ func newUnit(p *cli.Program, cmd *cobra.Command, name string, flags, args []stri
 	if len(args) == 0 {
 		return "", "", nil, cli.UsageError("run: no image given; usage: %s", cmd.UseLine())
 	}
-	n, err = cli.UnitOfFile(name)
+	n, err = unitdir.UnitOf(name)
 	switch {
 	case err != nil:
 		return "", "", nil, cli.UsageError("run: %v", err)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,8 +17,10 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
+// NewSubmit builds the command submit.
 func NewSubmit(p *cli.Program) *cobra.Command {
 	return newDeploy(p, &cobra.Command{
 		Use:   "submit UNIT|FILE|DIRECTORY|-...",
@@ -37,6 +41,7 @@ systemctl cat writes them. --name gives a single file its name.`,
 	}, "")
 }
 
+// NewLoad builds the command load.
 func NewLoad(p *cli.Program) *cobra.Command {
 	return newDeploy(p, &cobra.Command{
 		Use:   "load UNIT|FILE|DIRECTORY|-...",
@@ -46,6 +51,7 @@ func NewLoad(p *cli.Program) *cobra.Command {
 	}, "loaded")
 }
 
+// NewStart builds the command start.
 func NewStart(p *cli.Program) *cobra.Command {
 	return newDeploy(p, &cobra.Command{
 		Use:   "start UNIT|FILE|DIRECTORY|-...",
@@ -86,10 +92,7 @@ func newDeploy(p *cli.Program, cmd *cobra.Command, target string) *cobra.Command
 		wait = await.AddFlags(cmd)
 	}
 	cmd.Args = cli.UnitArgs
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := wait.Check(cmd.Name()); err != nil {
-			return err
-		}
+	cmd.RunE = wait.Checked(cmd.Name(), func(cmd *cobra.Command, args []string) error {
 		if err := unitfile.CheckName(cmd.Name(), *stdin, args); err != nil {
 			return err
 		}
@@ -106,7 +109,7 @@ func newDeploy(p *cli.Program, cmd *cobra.Command, target string) *cobra.Command
 			return plan(cmd.Context(), p, client, cmd.Name(), request)
 		}
 		return Apply(cmd.Context(), p, client, cmd.Name(), request, names, files, wait)
-	}
+	})
 	return cmd
 }
 
@@ -132,17 +135,13 @@ func deployRequest(ctx context.Context, p *cli.Program, client *api.Client, verb
 	if err != nil {
 		return request, nil, nil, fmt.Errorf("%s: %w", verb, err)
 	}
-	var errs cli.DistinctErrors
+	var errs []error
 	files = map[unit.Name]string{}
-	parsed := make([]deploy.File, len(deployments))
-	for i, d := range deployments {
-		parsed[i] = deploy.NewFile(d.Name, d.File, d.Local)
-	}
-	byOthers := deploy.StartedByOthers(parsed)
+	byOthers := deploy.StartedByOthers(output.Map(deployments, func(d unitfile.Source) deploy.File { return deploy.NewFile(d.Name, d.File, d.Text) }))
 	for i, d := range deployments {
 		change, err := change(ctx, p, client, verb, d, found, flags)
 		if err != nil {
-			errs.Add(err)
+			errs = append(errs, err)
 			continue
 		}
 		if change.File != "" {
@@ -159,20 +158,13 @@ func deployRequest(ctx context.Context, p *cli.Program, client *api.Client, verb
 		}
 		request.Changes = append(request.Changes, change)
 	}
-	return request, names, files, errs.Joined()
+	return request, names, files, cli.JoinDistinct(errs)
 }
 
 // deployments reads arguments and the local files they mean.
 func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, target string, args []string, flags deployFlags) ([]unitfile.Source, error) {
 	var all []unitfile.Source
-	seen := map[unit.Name]bool{}
-	add := func(d unitfile.Source) {
-		if !seen[d.Name] {
-			seen[d.Name] = true
-			all = append(all, d)
-		}
-	}
-	paths, err := unitfile.InDirectories(p, verb, args)
+	paths, _, err := unitfile.ListDirectories(p, verb, args, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +179,7 @@ func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, 
 				return nil, err
 			}
 			for _, u := range units {
-				add(unitfile.Source{Name: u.Name, Arg: string(u.Name)})
+				all = append(all, unitfile.Source{Name: u.Name, Arg: string(u.Name)})
 			}
 			continue
 		}
@@ -200,7 +192,7 @@ func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, 
 				if d.InDirectory = len(found) > 1; d.Name.IsTemplate() && target != "" && !d.InDirectory {
 					return nil, templateAlone(verb, d.Name)
 				}
-				add(d)
+				all = append(all, d)
 			}
 			continue
 		}
@@ -209,12 +201,12 @@ func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, 
 			return nil, err
 		}
 		d.InDirectory = path.InDirectory
-		if d.Name.IsTemplate() && target != "" && !d.InDirectory && (len(paths) == 1 || d.Local == nil) {
+		if d.Name.IsTemplate() && target != "" && !d.InDirectory && (len(paths) == 1 || d.Text == nil) {
 			return nil, templateAlone(verb, d.Name)
 		}
-		add(d)
+		all = append(all, d)
 	}
-	return all, nil
+	return cli.Unique(all, func(d unitfile.Source) unit.Name { return d.Name }), nil
 }
 
 func templateAlone(verb string, name unit.Name) error {
@@ -233,7 +225,7 @@ func change(ctx context.Context, p *cli.Program, client *api.Client, verb string
 		source = found[template] // the local file is a template's, and the registry may have its own
 	}
 	fromTemplate := !inRegistry && source.Known && source.Target != "gone"
-	if d.Local == nil {
+	if d.Text == nil {
 		if !inRegistry && !fromTemplate {
 			if info, err := os.Stat(d.Arg); err == nil && info.IsDir() {
 				return change, api.NoSuchUnit.Errorf("%s %s: no unit of that name is in the registry; if you mean the directory: clusterctl %s ./%s", verb, d.Arg, verb, d.Arg)
@@ -243,9 +235,9 @@ func change(ctx context.Context, p *cli.Program, client *api.Client, verb string
 		change.Restart = flags.replace && inRegistry && current.Behind && current.Target == "launched" // with its template's newest text
 		return change, nil
 	}
-	hash := unit.HashOf(d.Local)
+	hash := unit.HashOf(d.Text)
 	switch {
-	case len(d.Stay) > 0: // that alone gives it a different text
+	case len(d.Unbundled) > 0: // that alone gives it a different text
 		return change, unitfile.Check(d, flags.allowUnknown)
 	case (inRegistry || fromTemplate) && source.Hash == hash:
 		if inRegistry && current.Hash == hash && (flags.allowUnknown || len(d.Contents) > 0) {
@@ -271,7 +263,59 @@ func differs(ctx context.Context, p *cli.Program, client *api.Client, verb strin
 	text := fmt.Sprintf("%s %s: the file %s differs from the registry's %s; replace it with clusterctl %s --replace %s, or compare with clusterctl cat %s",
 		verb, d.Name, d.File, source.Name, verb, again, source.Name)
 	if old, err := client.File(ctx, source.Hash); err == nil {
-		text += "\n" + strings.TrimSuffix(output.Differences(ctx, client, old, d.Local, d.Contents), "\n")
+		text += "\n" + strings.TrimSuffix(output.UnitDiff(ctx, client, old, d.Text, d.Contents), "\n")
 	}
 	return cli.Failure(api.ExitFailed, "%s", text)
+}
+
+// noteOutdated says which of these units have an earlier text of their template on
+// machines, and what to type. all says that their template has no other instances.
+func noteOutdated(p *cli.Program, units []api.Unit, all bool) {
+	var names []string
+	for _, u := range units {
+		if u.Behind && deploy.Wanted(u) {
+			names = append(names, string(u.Name))
+		}
+		all = all && u.Behind && u.Target == "launched"
+	}
+	if len(names) == 0 {
+		return
+	}
+	slices.Sort(names)
+	restart := strings.Join(names, " ")
+	if template, _ := unit.Name(names[0]).Template(); all && len(names) > 1 {
+		restart = "'" + string(template.InstanceOf("*")) + "'"
+	}
+	if len(names) == 1 {
+		p.Note("clusterctl: note: 1 instance is behind: %s keeps its old text; to restart it with the new one: clusterctl restart %s", names[0], restart)
+		return
+	}
+	p.Note("clusterctl: note: %d instances are behind: %s keep their old text; to restart them with the new one: clusterctl restart %s",
+		len(names), output.SomeOf(names), restart)
+}
+
+// noteInstances says which instances keep the text they have, though their template got
+// a new one. Without an answer it says nothing.
+func noteInstances(ctx context.Context, p *cli.Program, client *api.Client, verb string, template api.Change, file string) {
+	list, err := client.Units(ctx, cli.QuoteGlob(template.Name.InstanceOf("?*")))
+	if err != nil {
+		return
+	}
+	list.Units = slices.DeleteFunc(list.Units, func(u api.Unit) bool { return !u.Known || u.Target == "gone" })
+	noteOutdated(p, list.Units, true)
+	var own []string
+	for _, u := range list.Units {
+		if !u.Behind && u.Hash != template.File {
+			own = append(own, string(u.Name))
+		}
+	}
+	if len(own) == 0 {
+		return
+	}
+	first := filepath.Join(filepath.Dir(file), own[0])
+	if suffix := filepath.Ext(file); container.IsQuadlet(file) {
+		instance, _ := unit.Name(own[0]).Instance()
+		first = strings.TrimSuffix(file, suffix) + instance + suffix
+	}
+	p.Note("clusterctl: note: %s keep their old text; to update them, too: clusterctl %s --replace %s", output.SomeOf(own), verb, first)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/unit/bundle"
 )
 
+// NewEdit builds the command edit.
 func NewEdit(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "edit UNIT",
@@ -34,14 +35,7 @@ you apply, change it there, too.`,
 	allow := unitfile.AddAllowUnknown(cmd)
 	why := cli.AddMessageFlag(cmd)
 	wait := await.AddFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := wait.Check("edit"); err != nil {
-			return err
-		}
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = wait.Checked("edit", p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		units, err := cli.ResolveUnits(cmd.Context(), client, "cat", args) // which takes templates, too
 		if err != nil {
 			return err
@@ -69,7 +63,7 @@ you apply, change it there, too.`,
 			return fmt.Errorf("%w\nyour text is saved in %s", err, file)
 		}
 		return os.RemoveAll(filepath.Dir(file))
-	}
+	}))
 	return cmd
 }
 
@@ -84,11 +78,9 @@ func editText(ctx context.Context, p *cli.Program, name unit.Name, text []byte) 
 		return file, nil, err
 	}
 	editor := cmp.Or(p.Getenv("VISUAL"), p.Getenv("EDITOR"))
-	if editor == "" {
-		for _, name := range []string{"editor", "nano", "vi"} {
-			if _, err := exec.LookPath(name); err == nil && editor == "" {
-				editor = name
-			}
+	for _, name := range []string{"editor", "nano", "vi"} {
+		if _, err := exec.LookPath(name); err == nil && editor == "" {
+			editor = name
 		}
 	}
 	if editor == "" {

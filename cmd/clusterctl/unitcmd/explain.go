@@ -3,7 +3,6 @@ package unitcmd
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// NewExplain builds the command explain.
 func NewExplain(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain UNIT|FILE...",
@@ -34,16 +34,16 @@ that the unit fits nowhere.`,
 		Args: cli.UnitArgs,
 	}
 	all := cmd.Flags().Bool("all", false, "print one line per machine instead of one per reason")
-	output := cmd.Flags().StringP("output", "o", "text", "text or json")
+	format := cmd.Flags().StringP("output", "o", "text", "text or json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *output != "text" && *output != "json" {
-			return cli.UsageError("explain: --output=%s is unknown; use text or json", *output)
+		if *format != "text" && *format != "json" {
+			return cli.UsageError("explain: --output=%s is unknown; use text or json", *format)
 		}
 		client, err := p.Client()
 		if err != nil {
 			return err
 		}
-		questions, err := explainRequests(p, cmd, client, args)
+		questions, err := explainRequests(cmd.Context(), p, client, args)
 		if err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ that the unit fits nowhere.`,
 			}
 			answers = append(answers, e)
 		}
-		if err := printExplanations(p, answers, *all, *output); err != nil {
+		if err := printExplanations(p, answers, *all, *format); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(answers, func(e api.Explanation) bool { return e.Pending }) {
@@ -68,7 +68,7 @@ that the unit fits nowhere.`,
 
 // explainRequests turns arguments into questions: paths are files that may not
 // be submitted yet, all else is what the cluster knows.
-func explainRequests(p *cli.Program, cmd *cobra.Command, client *api.Client, args []string) ([]api.ExplainRequest, error) {
+func explainRequests(ctx context.Context, p *cli.Program, client *api.Client, args []string) ([]api.ExplainRequest, error) {
 	var questions []api.ExplainRequest
 	for _, arg := range args {
 		if strings.Contains(arg, "/") {
@@ -79,22 +79,22 @@ func explainRequests(p *cli.Program, cmd *cobra.Command, client *api.Client, arg
 			if err := unit.Errors(unitfile.ProblemsOf(d, true)); err != nil { // it would never be placed
 				return nil, cli.Failure(api.ExitUsage, "%v", err)
 			}
-			if err := unit.Errors(unitfile.ProblemsOf(d, false)); err != nil && !unitfile.IsForNewer(cmd.Context(), client, d) {
+			if err := unit.Errors(unitfile.ProblemsOf(d, false)); err != nil && !unitfile.IsForNewer(ctx, client, d) {
 				p.Note("clusterctl: note: start accepts this file only with --allow-unknown:\n%v", err)
 			}
 			if d.Name.IsTemplate() {
 				return nil, cli.UsageError("explain %s: a template can't run; name an instance, such as ./%s", d.Name, d.Name.InstanceOf("1"))
 			}
-			questions = append(questions, api.ExplainRequest{Unit: d.Name, File: d.Local})
+			questions = append(questions, api.ExplainRequest{Unit: d.Name, File: d.Text})
 			continue
 		}
-		if q, err := newInstance(cmd.Context(), client, arg); err != nil {
+		if q, err := newInstance(ctx, client, arg); err != nil {
 			return nil, err
 		} else if q.Unit != "" {
 			questions = append(questions, q)
 			continue
 		}
-		units, err := cli.ResolveUnits(cmd.Context(), client, "explain", []string{arg})
+		units, err := cli.ResolveUnits(ctx, client, "explain", []string{arg})
 		if err != nil {
 			return nil, err
 		}
@@ -127,11 +127,9 @@ func newInstance(ctx context.Context, client *api.Client, arg string) (api.Expla
 	return q, nil
 }
 
-func printExplanations(p *cli.Program, all []api.Explanation, each bool, output string) error {
-	if output == "json" {
-		enc := json.NewEncoder(p.Stdout)
-		enc.SetIndent("", "  ")
-		return enc.Encode(all)
+func printExplanations(p *cli.Program, all []api.Explanation, each bool, format string) error {
+	if format == "json" {
+		return output.PrintJSON(p.Stdout, all)
 	}
 	for i, e := range all {
 		if i > 0 {
@@ -152,27 +150,23 @@ func explained(e api.Explanation, each bool) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, verdict(e))
 	if len(e.With) > 0 {
-		var with []string
-		for _, name := range e.With {
-			with = append(with, string(name))
-		}
-		fmt.Fprintf(&b, "It has to be on one machine with %s\n", named(with))
+		fmt.Fprintf(&b, "It has to be on one machine with %s\n", output.FirstOf(e.With, namedMost))
 	}
 	if e.Waits != "" {
 		fmt.Fprintf(&b, "Not moved yet: %s\n", e.Waits)
 	}
 	for _, a := range e.Unhealthy {
-		fmt.Fprintf(&b, "Unhealthy on %s: %s\n", nameOf(a.MachineName), a.Why)
+		fmt.Fprintf(&b, "Unhealthy on %s: %s\n", output.HostOf(a.MachineName), a.Why)
 	}
 	tab := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	if each {
 		fmt.Fprintln(tab, "  MACHINE\tRULE\tWHY")
 		for _, m := range e.Machines {
 			if len(m.Reasons) == 0 {
-				fmt.Fprintf(tab, "  %s\t-\tit fits\n", nameOf(m.MachineName))
+				fmt.Fprintf(tab, "  %s\t-\tit fits\n", output.HostOf(m.MachineName))
 			}
 			for _, r := range m.Reasons {
-				fmt.Fprintf(tab, "  %s\t%s\t%s\n", nameOf(m.MachineName), r.Rule, r.Detail)
+				fmt.Fprintf(tab, "  %s\t%s\t%s\n", output.HostOf(m.MachineName), r.Rule, r.Detail)
 			}
 		}
 	} else if groups := grouped(e.Machines); len(groups) > 0 {
@@ -201,14 +195,11 @@ func verdict(e api.Explanation) string {
 		}
 		fits++
 		if !slices.Contains(e.On, m.MachineName) {
-			elsewhere = append(elsewhere, nameOf(m.MachineName))
+			elsewhere = append(elsewhere, output.HostOf(m.MachineName))
 		}
 	}
 	of := output.Plural(len(e.Machines), "machine", "machines")
-	var on []string
-	for _, m := range e.On {
-		on = append(on, nameOf(m))
-	}
+	on := output.Map(e.On, output.HostOf)
 	as := "is"
 	if !e.Wanted {
 		as = "would be"
@@ -248,19 +239,12 @@ func grouped(machines []api.MachineReasons) []reasonGroup {
 				at[r] = i
 				groups = append(groups, reasonGroup{Reason: r})
 			}
-			groups[i].machines = append(groups[i].machines, nameOf(m.MachineName))
+			groups[i].machines = append(groups[i].machines, output.HostOf(m.MachineName))
 		}
 	}
 	slices.SortStableFunc(groups, func(a, b reasonGroup) int { return -cmp.Compare(len(a.machines), len(b.machines)) })
 	return groups
 }
 
-func nameOf(m api.MachineName) string { return cmp.Or(m.Hostname, m.Machine.Short()) }
-
 // named lists machines, a few of them by name.
-func named(machines []string) string {
-	if more := len(machines) - namedMost; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(machines[:namedMost], ", "), more)
-	}
-	return strings.Join(machines, ", ")
-}
+func named(machines []string) string { return output.FirstOf(machines, namedMost) }

@@ -2,7 +2,6 @@ package unitcmd
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/fleetv1"
 )
 
+// NewImport builds the command import.
 func NewImport(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import ENDPOINT|FILE|-",
@@ -32,13 +32,10 @@ import the file.`,
   clusterctl import http://10.0.0.1:49153
   clusterctl import --save units.json unix:///var/run/fleet.sock`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			switch len(args) {
-			case 0:
-				return cli.UsageError("import: no endpoint or file given; usage: %s", cmd.UseLine())
-			case 1:
-				return nil
+			if len(args) > 1 {
+				return cli.UsageError("import: it takes one endpoint or file, not %d", len(args))
 			}
-			return cli.UsageError("import: it takes one endpoint or file, not %d", len(args))
+			return cli.ArgsAtLeast(1, "no endpoint or file given")(cmd, args)
 		},
 	}
 	flags := cmd.Flags()
@@ -48,11 +45,8 @@ import the file.`,
 	dry := addPlan(cmd)
 	why := cli.AddMessageFlag(cmd)
 	wait := await.AddFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := wait.Check("import"); err != nil {
-			return err
-		}
-		units, err := fleetUnits(cmd, args[0])
+	cmd.RunE = wait.Checked("import", func(cmd *cobra.Command, args []string) error {
+		units, err := fleetUnits(cmd.Context(), args[0])
 		if err != nil {
 			return fmt.Errorf("import: %w", err)
 		}
@@ -76,15 +70,15 @@ import the file.`,
 		if *dry {
 			return plan(cmd.Context(), p, client, "import", request)
 		}
-		return takeOver(p, cmd, client, request, wait)
-	}
+		return importUnits(cmd.Context(), p, client, request, wait)
+	})
 	return cmd
 }
 
 // fleetUnits reads the units of a fleet from where its API answers, or from a file.
-func fleetUnits(cmd *cobra.Command, from string) ([]fleetv1.Unit, error) {
+func fleetUnits(ctx context.Context, from string) ([]fleetv1.Unit, error) {
 	if strings.Contains(from, "://") {
-		return fleetv1.Fetch(cmd.Context(), from)
+		return fleetv1.Fetch(ctx, from)
 	}
 	var file io.Reader = os.Stdin
 	if from != "-" {
@@ -114,11 +108,7 @@ func saveUnits(ctx context.Context, p *cli.Program, path string, units []fleetv1
 	if len(units) == 0 {
 		return cli.Failure(api.ExitFailed, "import: the fleet has no units; nothing was written to %s", path)
 	}
-	err := p.WriteFile(ctx, path, func(file *os.File) error {
-		lines := json.NewEncoder(file)
-		lines.SetIndent("", "  ")
-		return lines.Encode(fleetv1.UnitPage{Units: units})
-	})
+	err := p.WriteFile(ctx, path, func(file *os.File) error { return output.PrintJSON(file, fleetv1.UnitPage{Units: units}) })
 	if err != nil {
 		return fmt.Errorf("import: --save %s: %w", path, err)
 	}
@@ -126,16 +116,16 @@ func saveUnits(ctx context.Context, p *cli.Program, path string, units []fleetv1
 	return nil
 }
 
-// takeOver submits all units at once, since they may need each other, and waits until each
+// importUnits submits all units at once, since they may need each other, and waits until each
 // has reached its target.
-func takeOver(p *cli.Program, cmd *cobra.Command, client *api.Client, request api.Apply, wait *await.Flags) error {
+func importUnits(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, wait *await.Flags) error {
 	if len(request.Changes) == 0 {
 		fmt.Fprintln(p.Stdout, "The fleet has no units")
 		return nil
 	}
-	applied, err := client.Apply(cmd.Context(), request)
+	applied, err := client.Apply(ctx, request)
 	if err != nil {
-		return fmt.Errorf("import: %w", explainVersionSkew(cmd.Context(), client, err))
+		return fmt.Errorf("import: %w", explainVersionSkew(ctx, client, err))
 	}
 	noteApplied(p, applied, nil)
 	var goals []deploy.Goal
@@ -150,14 +140,5 @@ func takeOver(p *cli.Program, cmd *cobra.Command, client *api.Client, request ap
 		}
 		goals = append(goals, g)
 	}
-	if wait.NoBlock {
-		for _, g := range goals {
-			fmt.Fprintf(p.Stdout, "Triggered unit %s %s\n", g.Name, g.Verb)
-		}
-		return nil
-	}
-	if len(goals) == 0 {
-		return nil
-	}
-	return await.Wait(cmd.Context(), p, client, "import", goals, wait.Timeout)
+	return wait.Wait(ctx, p, client, "import", goals...)
 }

@@ -1,9 +1,11 @@
 package unitcmd
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/unit/bundle"
 )
 
+// NewPlan builds the command plan.
 func NewPlan(p *cli.Program) *cobra.Command {
 	plan := &cobra.Command{
 		Use:   "plan VERB UNIT...",
@@ -50,10 +53,7 @@ func addPlan(cmd *cobra.Command) *bool {
 
 // plan says what a request would do to its units, and what would come of it.
 func plan(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
-	names := make([]unit.Name, len(request.Changes))
-	for i, c := range request.Changes {
-		names[i] = c.Name
-	}
+	names := changedNames(request.Changes)
 	if len(names) == 0 {
 		return nil
 	}
@@ -75,7 +75,7 @@ func plan(ctx context.Context, p *cli.Program, client *api.Client, verb string, 
 			if err != nil {
 				return fmt.Errorf("%s %s: %w", verb, c.Name, err)
 			}
-			differs = output.Differences(ctx, client, text, request.Files[c.File], request.Files)
+			differs = output.UnitDiff(ctx, client, text, request.Files[c.File], request.Files)
 			restarts = restarts && !bundle.SameOnMachine(text, request.Files[c.File])
 		}
 		fmt.Fprint(p.Stdout, planned(u, c, differs, restarts))
@@ -141,7 +141,7 @@ func planned(u api.Unit, c api.Change, differs string, restarts bool) string {
 		line = fmt.Sprintf("would be %s; it is %s", to, is)
 	}
 	if changed {
-		line += "\n  " + strings.ReplaceAll(strings.TrimSuffix(differs, "\n"), "\n", "\n  ")
+		line += "\n" + output.Indented(differs)
 	}
 	return fmt.Sprintf("Unit %s %s\n", c.Name, line)
 }
@@ -156,4 +156,60 @@ func textsIn(files map[unit.Hash][]byte, added []api.Addition) map[unit.Hash][]b
 		}
 	}
 	return texts
+}
+
+// dryRun has the cluster make the checks that it would make of a request, and returns the
+// notes and the error that the request would get.
+func dryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) (api.Applied, error) {
+	if len(request.Changes) == 0 {
+		return api.Applied{}, nil
+	}
+	result, err := client.DryRunApply(ctx, request)
+	if err != nil && api.IDOf(err) == api.OlderClusterd {
+		p.Note("clusterctl: note: the control machines have an older clusterd, which can't make all checks in a dry run")
+		err = verifyFiles(ctx, p, client, request, verifyTimeout)
+	}
+	if err != nil {
+		return api.Applied{}, fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, err))
+	}
+	return api.Applied{Notes: result.Notes}, nil
+}
+
+// showDryRun is dryRun for a command that prints the notes as they are.
+func showDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
+	result, err := dryRun(ctx, p, client, verb, request)
+	noteApplied(p, result, nil)
+	return err
+}
+
+// verifyTimeout is how long a dry run waits for a machine's systemd.
+const verifyTimeout = 20 * time.Second
+
+// verifyFiles has a machine's systemd check the unit files of a request. That is as much of
+// a dry run as an older clusterd offers. Only a fault in the files is an error: the real
+// command doesn't depend on that machine.
+func verifyFiles(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, patience time.Duration) error {
+	ask := api.VerifyRequest{AllowUnknown: request.AllowUnknown, Alone: true}
+	asked := map[unit.Hash]bool{} // instances of a template have one file
+	for _, change := range request.Changes {
+		if text, sent := request.Files[change.File]; sent && !asked[change.File] {
+			asked[change.File] = true
+			ask.Files = append(ask.Files, api.VerifyFile{Name: change.Name, File: text})
+		}
+	}
+	if len(ask.Files) == 0 {
+		return nil
+	}
+	var said bytes.Buffer
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	exit, err := client.Verify(limited, ask, &said)
+	if err == nil && exit != 0 {
+		return cli.UsageError("%s", strings.TrimSpace(said.String()))
+	}
+	if err == nil || ctx.Err() != nil || api.ExitCode(err) == api.ExitUsage {
+		return err
+	}
+	p.Note("clusterctl: note: no machine's systemd has checked the files: %v", err)
+	return nil
 }

@@ -13,11 +13,14 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
 )
 
+// NewRollback builds the command rollback.
 func NewRollback(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "rollback UNIT... [VERSION]",
@@ -39,14 +42,7 @@ runs is changed as with start --replace.
 	wait := await.AddFlags(cmd)
 	why := cli.AddMessageFlag(cmd)
 	dry := cmd.Flags().Bool("dry-run", false, "show the differences, and change nothing; exit 8 if there are any")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := wait.Check(cmd.Name()); err != nil {
-			return err
-		}
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = wait.Checked(cmd.Name(), p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		asked, err := toRollBack(cmd.Context(), client, args)
 		if err != nil {
 			return err
@@ -60,7 +56,7 @@ runs is changed as with start --replace.
 			return cmp.Or(showDryRun(cmd.Context(), p, client, "rollback", request), error(cli.ExitStatus(api.ExitChanges)))
 		}
 		return rollBack(cmd.Context(), p, client, request, texts, wait)
-	}
+	}))
 	return cmd
 }
 
@@ -95,7 +91,7 @@ func toRollBack(ctx context.Context, client *api.Client, args []string) ([]versi
 
 // fullName is an argument with the suffix of its unit, when it is a name.
 func fullName(arg string) string {
-	if name, err := cli.UnitOfFile(arg); err == nil {
+	if name, err := unitdir.UnitOf(arg); err == nil {
 		return string(name)
 	}
 	return arg
@@ -103,30 +99,22 @@ func fullName(arg string) string {
 
 func severalToRollBack(ctx context.Context, client *api.Client, args []string) ([]versioned, error) {
 	var all []versioned
-	seen := map[unit.Name]bool{}
 	for _, arg := range args {
 		var some []versioned
 		var err error
 		if cli.IsGlob(arg) || strings.Contains(arg, "/") {
 			var units []api.Unit
 			units, err = cli.ResolveUnits(ctx, client, "rollback", []string{arg})
-			for _, u := range units {
-				some = append(some, versioned{name: u.Name})
-			}
+			some = output.Map(units, func(u api.Unit) versioned { return versioned{name: u.Name} })
 		} else {
 			some, err = versions(ctx, client, "rollback", []string{arg})
 		}
 		if err != nil {
 			return nil, err
 		}
-		for _, v := range some {
-			if !seen[v.name] {
-				seen[v.name] = true
-				all = append(all, v)
-			}
-		}
+		all = append(all, some...)
 	}
-	return all, nil
+	return cli.Unique(all, func(v versioned) unit.Name { return v.name }), nil
 }
 
 // rollbackTarget shows what comes back, and returns the changes that do it. Units with nothing
@@ -140,13 +128,13 @@ func rollbackTarget(ctx context.Context, p *cli.Program, client *api.Client, ask
 			return request, nil, err
 		}
 		present := h.Versions[0]
-		to, ok := before(h)
+		to, ok := previousVersion(h)
 		switch {
 		case a.number != 0:
-			if to, err = pick("rollback", h, a.number); err != nil {
+			if to, err = findVersion("rollback", h, a.number); err != nil {
 				return request, nil, err
 			}
-			if same(to, present) {
+			if sameVersion(to, present) {
 				fmt.Fprintf(p.Stdout, "Unit %s is as in version %d already\n", a.name, to.Number)
 				continue
 			}
@@ -160,10 +148,10 @@ func rollbackTarget(ctx context.Context, p *cli.Program, client *api.Client, ask
 		if err != nil {
 			return request, nil, fmt.Errorf("rollback: %w", err)
 		}
-		fmt.Fprintf(p.Stdout, "Unit %s: back to version %s\n", a.name, told(to))
+		fmt.Fprintf(p.Stdout, "Unit %s: back to version %s\n", a.name, describeVersion(to))
 		if key := fmt.Sprint(present.Hash, to.Hash, to.Images, to.Secrets); !shown[key] && text != "" {
 			shown[key] = true
-			fmt.Fprintf(p.Stdout, "  %s\n", strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\n  "))
+			fmt.Fprintln(p.Stdout, output.Indented(text))
 		}
 		if to.Hash != present.Hash {
 			texts = append(texts, a.name)
@@ -174,8 +162,8 @@ func rollbackTarget(ctx context.Context, p *cli.Program, client *api.Client, ask
 	return request, texts, nil
 }
 
-// told says which version it is, in the words of its author.
-func told(v api.UnitVersion) string {
+// describeVersion says which version it is, in the words of its author.
+func describeVersion(v api.UnitVersion) string {
 	text := fmt.Sprint(v.Number)
 	if !v.Since.IsZero() {
 		text += " of " + v.Since.Local().Format(time.DateTime)
@@ -210,14 +198,5 @@ func rollBack(ctx context.Context, p *cli.Program, client *api.Client, request a
 			fmt.Fprintf(p.Stdout, "Unit %s %s\n", u.Name, u.Target)
 		}
 	}
-	if wait.NoBlock {
-		for _, g := range goals {
-			fmt.Fprintf(p.Stdout, "Triggered unit %s rollback\n", g.Name)
-		}
-		return nil
-	}
-	if len(goals) == 0 {
-		return nil
-	}
-	return await.Wait(ctx, p, client, "rollback", goals, wait.Timeout)
+	return wait.Wait(ctx, p, client, "rollback", goals...)
 }

@@ -3,9 +3,9 @@ package unitcmd
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// NewScale builds the command scale.
 func NewScale(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scale TEMPLATE [NUMBER]",
@@ -27,20 +28,12 @@ New instances get the template's present text; existing instances keep their tex
 Instances whose name is not a number are left alone. Without NUMBER, print how many
 should run.`,
 		Example: "  clusterctl scale web@ 5\n  clusterctl scale web@ 2 --dry-run",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) < 1 || len(args) > 2 {
-				return cli.UsageError("%sit takes a template and a number, and %s given; usage: %s", cli.ErrorPrefix(cmd), output.Plural(len(args), "word is", "words are"), cmd.UseLine())
-			}
-			return nil
-		},
+		Args:    cli.ArgsBetween(1, 2, takes("it takes a template and a number")),
 	}
 	wait := await.AddFlags(cmd)
 	why := cli.AddMessageFlag(cmd)
 	dry := cmd.Flags().Bool("dry-run", false, "show what would be started and destroyed, and change nothing")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := wait.Check("scale"); err != nil {
-			return err
-		}
+	cmd.RunE = wait.Checked("scale", func(cmd *cobra.Command, args []string) error {
 		template, to, err := scaleArgs(args)
 		if err != nil {
 			return err
@@ -58,7 +51,7 @@ should run.`,
 			return nil
 		}
 		return scale(cmd.Context(), p, client, s, to, *why, *dry, wait)
-	}
+	})
 	return cmd
 }
 
@@ -139,16 +132,10 @@ func (s *scaling) changes(to int) (start, destroy []unit.Name) {
 			start = append(start, s.template.Name.InstanceOf(strconv.Itoa(n)))
 		}
 	}
-	var above []int
-	for n, u := range s.numbered {
-		if n > to && u.Target != "gone" {
-			above = append(above, n)
+	for _, n := range slices.Backward(slices.Sorted(maps.Keys(s.numbered))) {
+		if u := s.numbered[n]; n > to && u.Target != "gone" {
+			destroy = append(destroy, u.Name)
 		}
-	}
-	slices.Sort(above)
-	slices.Reverse(above)
-	for _, n := range above {
-		destroy = append(destroy, s.numbered[n].Name)
 	}
 	return start, destroy
 }
@@ -180,14 +167,8 @@ func scale(ctx context.Context, p *cli.Program, client *api.Client, s *scaling, 
 	noteApplied(p, applied, nil)
 	for i := range goals {
 		goals[i].Generation = applied.Units[i].Generation
-		if wait.NoBlock {
-			fmt.Fprintf(p.Stdout, "Triggered unit %s %s\n", goals[i].Name, goals[i].Verb)
-		}
 	}
-	if wait.NoBlock {
-		return nil
-	}
-	return await.Wait(ctx, p, client, "scale", goals, wait.Timeout)
+	return wait.Wait(ctx, p, client, "scale", goals...)
 }
 
 // planScale says what scaling would do, and which new instances would find no machine.
@@ -218,15 +199,7 @@ func planScale(ctx context.Context, p *cli.Program, client *api.Client, verb str
 // note says what scaling leaves as it is.
 func (s *scaling) note(p *cli.Program, to int) {
 	if len(s.others) > 0 {
-		named := make([]string, 0, output.NamesMax)
-		for _, name := range s.others[:min(len(s.others), output.NamesMax)] {
-			named = append(named, string(name))
-		}
-		text := strings.Join(named, ", ")
-		if more := len(s.others) - output.NamesMax; more > 0 {
-			text += fmt.Sprintf(" and %d more", more)
-		}
-		p.Note("clusterctl: note: skipped, since their instance name is not a number: %s", text)
+		p.Note("clusterctl: note: skipped, since their instance name is not a number: %s", output.SomeOf(s.others))
 	}
 	old := 0
 	var stay []api.Unit

@@ -2,7 +2,6 @@ package unitcmd
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,9 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/whatif"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // whatIf is what the flags of simulate say.
@@ -21,6 +22,7 @@ type whatIf struct {
 	output                                     string
 }
 
+// NewSimulate builds the command simulate.
 func NewSimulate(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "simulate FLAG...",
@@ -167,25 +169,22 @@ func simulate(ctx context.Context, p *cli.Program, w whatIf) error {
 		if err != nil {
 			return err
 		}
-		scenario.Files, scenario.Add = request.Files, additions(request.Changes)
+		scenario.Files = request.Files
+		scenario.Add = output.Map(request.Changes, func(c api.Change) api.Addition { return api.Addition{Unit: c.Name, File: c.File} })
 	}
 	if len(w.remove) > 0 {
 		units, err := cli.ResolveUnits(ctx, client, "simulate", w.remove)
 		if err != nil {
 			return err
 		}
-		for _, u := range units {
-			scenario.Remove = append(scenario.Remove, u.Name)
-		}
+		scenario.Remove = output.Map(units, func(u api.Unit) unit.Name { return u.Name })
 	}
 	prospect, err := client.Simulate(ctx, scenario)
 	if err != nil {
 		return fmt.Errorf("simulate: %w", err)
 	}
 	if w.output == "json" {
-		enc := json.NewEncoder(p.Stdout)
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(prospect); err != nil {
+		if err := output.PrintJSON(p.Stdout, prospect); err != nil {
 			return fmt.Errorf("simulate: %w", err)
 		}
 	} else {
@@ -198,18 +197,17 @@ func simulate(ctx context.Context, p *cli.Program, w whatIf) error {
 // machine is named for several things, all of them happen.
 func (w *whatIf) machines(all []api.Machine) (api.Scenario, error) {
 	s := api.Scenario{Settings: map[registry.MachineID]api.SettingsChange{}}
-	yes, no := true, false
 	for _, each := range []struct {
 		words []string
 		to    func(api.Machine)
 	}{
 		{w.lose, func(m api.Machine) { s.Lose = append(s.Lose, m.ID) }},
-		{w.uncordon, func(m api.Machine) { s.Settings[m.ID] = api.SettingsChange{Cordon: &no, Drain: &no} }},
+		{w.uncordon, func(m api.Machine) { s.Settings[m.ID] = api.SettingsChange{Cordon: new(false), Drain: new(false)} }},
 		{w.cordon, func(m api.Machine) {
-			s.Settings[m.ID] = api.SettingsChange{Cordon: &yes, Drain: s.Settings[m.ID].Drain}
+			s.Settings[m.ID] = api.SettingsChange{Cordon: new(true), Drain: s.Settings[m.ID].Drain}
 		}},
 		{w.drain, func(m api.Machine) {
-			s.Settings[m.ID] = api.SettingsChange{Cordon: s.Settings[m.ID].Cordon, Drain: &yes}
+			s.Settings[m.ID] = api.SettingsChange{Cordon: s.Settings[m.ID].Cordon, Drain: new(true)}
 		}},
 	} {
 		machines, err := cli.ChooseMachines(all, "simulate", each.words)
@@ -221,12 +219,4 @@ func (w *whatIf) machines(all []api.Machine) (api.Scenario, error) {
 		}
 	}
 	return s, nil
-}
-
-func additions(changes []api.Change) []api.Addition {
-	var all []api.Addition
-	for _, c := range changes {
-		all = append(all, api.Addition{Unit: c.Name, File: c.File})
-	}
-	return all
 }

@@ -4,20 +4,21 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
 // finding is one thing that verify has to say.
@@ -39,6 +40,7 @@ func (v *verified) add(f finding) {
 	v.Findings = append(v.Findings, f)
 }
 
+// NewVerify builds the command verify.
 func NewVerify(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify FILE|DIRECTORY|-...",
@@ -55,19 +57,14 @@ With -, files come from standard input, as with submit.`,
 	}
 	offline := cmd.Flags().Bool("offline", false, "check locally, without the cluster")
 	machine := cmd.Flags().String("machine", "", "machine whose systemd checks the files: id or host name (default: one that fits the unit)")
-	output := cmd.Flags().StringP("output", "o", "", "json for scripts")
+	format := cmd.Flags().StringP("output", "o", "", "json for scripts")
 	stdin := unitfile.AddName(cmd)
 	allow := unitfile.AddAllowUnknown(cmd)
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return cli.UsageError("verify: no file given; usage: %s", cmd.UseLine())
-		}
-		return nil
-	}
+	cmd.Args = cli.ArgsAtLeast(1, "no file given")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
-		case *output != "" && *output != "json":
-			return cli.UsageError("verify: --output=%s is unknown; only json is", *output)
+		case *format != "" && *format != "json":
+			return cli.UsageError("verify: --output=%s is unknown; only json is", *format)
 		case *offline && *machine != "":
 			return cli.UsageError("verify: --offline asks no machine, and --machine names one; take one of them out")
 		}
@@ -109,35 +106,23 @@ With -, files come from standard input, as with submit.`,
 				}
 			}
 		}
-		return showVerified(p, results, *output == "json")
+		return showVerified(p, results, *format == "json")
 	}
 	return cmd
 }
 
 func filesToVerify(p *cli.Program, args []string, stdin string) ([]unitfile.Source, error) {
-	paths, err := unitfile.InDirectories(p, "verify", args)
+	paths, _, err := unitfile.ListDirectories(p, "verify", args, nil)
 	if err != nil {
 		return nil, err
 	}
 	var files []unitfile.Source
 	for _, path := range paths {
-		arg := path.Arg
-		if arg == "-" {
-			found, err := unitfile.ReadStream("verify", stdin, os.Stdin)
-			if err != nil {
-				return nil, err
-			}
-			files = append(files, found...)
-			continue
-		}
-		d, err := unitfile.Read("verify", arg)
-		if err == nil && d.Local == nil {
-			err = cli.UsageError("verify %s: %s; give the path of a unit file", arg, unitfile.Absence(arg))
-		}
+		found, err := unitfile.ReadFiles("verify", path.Arg, stdin, "a unit file")
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, d)
+		files = append(files, found...)
 	}
 	return files, nil
 }
@@ -151,7 +136,7 @@ func verifyAlone(d unitfile.Source, allowUnknown bool) *verified {
 	for _, problem := range unitfile.ProblemsOf(d, allowUnknown) {
 		v.add(finding{problem.Error(), problem.Warning})
 	}
-	if f, err := unit.Parse(string(d.Name), d.Local); err == nil {
+	if f, err := unit.Parse(string(d.Name), d.Text); err == nil {
 		if warning, nameless := f.Nameless(d.Name); nameless {
 			v.add(finding{v.File + ": " + warning, true})
 		}
@@ -169,7 +154,7 @@ func verifyThere(ctx context.Context, client *api.Client, request api.VerifyRequ
 			later = append(later, i)
 		} else if results[i].OK {
 			at[d.Name] = i
-			request.Files = append(request.Files, api.VerifyFile{Name: d.Name, File: d.Local})
+			request.Files = append(request.Files, api.VerifyFile{Name: d.Name, File: d.Text})
 		}
 	}
 	if len(at) == 0 {
@@ -238,9 +223,7 @@ func showVerified(p *cli.Program, results []*verified, asJSON bool) error {
 		}
 	}
 	if asJSON {
-		enc := json.NewEncoder(p.Stdout)
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(results); err != nil {
+		if err := output.PrintJSON(p.Stdout, results); err != nil {
 			return err
 		}
 	}
@@ -248,4 +231,48 @@ func showVerified(p *cli.Program, results []*verified, asJSON bool) error {
 		return cli.ExitStatus(api.ExitUsage)
 	}
 	return nil
+}
+
+// needs holds the cluster's secrets and volumes. It is used to say what units that
+// aren't submitted yet would lack, or would be bound to.
+type needs struct {
+	secrets []api.Secret
+	volumes []api.Volume
+}
+
+// lookUpNeeds asks the cluster. A cluster that has neither secrets nor volumes reports none.
+func lookUpNeeds(ctx context.Context, client *api.Client) (needs, error) {
+	secrets, err := client.Secrets(ctx)
+	if err != nil {
+		return needs{}, err
+	}
+	volumes, err := client.Volumes(ctx)
+	return needs{secrets.Secrets, volumes.Volumes}, err
+}
+
+// of says what a unit names that isn't set, and where its data is.
+func (n needs) of(d unitfile.Source) []string {
+	l, err := container.Load(d.Name, d.Text)
+	if err != nil {
+		return nil // reported elsewhere
+	}
+	said := n.unset(d)
+	for _, name := range l.File.Volumes(d.Name) {
+		for _, v := range n.volumes {
+			if v.Name == name && slices.Contains(v.Units, d.Name) {
+				said = append(said, fmt.Sprintf("%s: its data (%s, %s) is on %s, and it stays there", d.File, name, output.Size(v.Bytes), v.Hostname))
+			}
+		}
+	}
+	return said
+}
+
+// unset says which secrets a unit names that nobody has set.
+func (n needs) unset(d unitfile.Source) (said []string) {
+	for _, name := range d.Secrets() {
+		if !slices.ContainsFunc(n.secrets, func(s api.Secret) bool { return s.Name == name }) {
+			said = append(said, fmt.Sprintf("%s: it uses the secret %s, which is not set; unless its machine has it in /etc/credstore: clusterctl secret set %s", d.File, name, name))
+		}
+	}
+	return said
 }

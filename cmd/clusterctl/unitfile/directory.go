@@ -26,14 +26,9 @@ type Argument struct {
 	InDirectory bool
 }
 
-// InDirectories replaces each directory by its unit files, and names the files that it
+// ListDirectories replaces each directory by its unit files, and names the files that it
 // skips. The shell's expansion of shop/* may include other files, which are skipped, too.
-func InDirectories(p *cli.Program, verb string, args []string) ([]Argument, error) {
-	all, _, err := ListDirectories(p, verb, args, nil)
-	return all, err
-}
-
-// ListDirectories is inDirectories for the files of a set; see [unitdir.List] for member.
+// See [unitdir.List] for member.
 func ListDirectories(p *cli.Program, verb string, args []string, member func(unit.Name) bool) (all []Argument, listing unitdir.Listing, err error) {
 	var given, paths, passed []string
 	several := len(args) > 1
@@ -90,29 +85,29 @@ func noteSkipped(p *cli.Program, listing unitdir.Listing, passed []string) {
 	p.NoteAll(listing.Notes)
 }
 
-// Absence says how a path leads to no file.
-func Absence(path string) string {
+// whyMissing says how a path leads to no file.
+func whyMissing(path string) string {
 	if to, err := os.Readlink(path); err == nil {
 		return "it is a link to " + to + ", which doesn't exist"
 	}
 	return "no such file"
 }
 
-// oddlyCalled says that a file exists but does not have a valid name for a unit file.
-func oddlyCalled(path string) bool {
+// hasInvalidName says that a file exists but does not have a valid name for a unit file.
+func hasInvalidName(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && !info.IsDir() && !unitdir.IsUnitFile(filepath.Base(path))
 }
 
 // read reads the unit's file with its drop-ins, and the files that travel with it.
 func (d *Source) read() (err error) {
-	if d.Local, d.Origin, err = unitdir.Read(d.File, d.Name); err != nil {
+	if d.Text, d.Origin, err = unitdir.Read(d.File, d.Name); err != nil {
 		return err
 	}
 	if err := d.withFiles(); err != nil {
 		return err
 	}
-	_, travelling := bundle.Cut(d.Local)
+	_, travelling := bundle.Cut(d.Text)
 	for _, file := range d.Origin.Ignored {
 		if !slices.ContainsFunc(travelling, func(f bundle.File) bool {
 			return strings.HasPrefix(filepath.Join(d.dir, f.Path)+"/", file+"/")

@@ -1,15 +1,22 @@
 package unitfile
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -22,14 +29,14 @@ type Source struct {
 	dir   string // where local files are looked for
 	path  bool   // the argument was a path: a file must be there
 	Stdin bool   // it came from standard input
-	Local []byte // the unit's local file, or its template's; nil when there is none
+	Text  []byte // the unit's local file, or its template's; nil when there is none
 	File  string // its path
-	// Origin tells which lines of local are from drop-ins.
+	// Origin tells which lines of Text are from drop-ins.
 	Origin unitdir.Origin
-	// Contents are the contents of the files that come with local; stay is what can't come along.
-	Contents map[unit.Hash][]byte
-	Stay     []unit.Problem
-	// flaws and warnings are about what only clusterctl sees: the files that local was made
+	// Contents are the contents of the files that come with Text; Unbundled is what can't come along.
+	Contents  map[unit.Hash][]byte
+	Unbundled []unit.Problem
+	// flaws and warnings are about what only clusterctl sees: the files that Text was made
 	// from, and those that come with it. Each names its own file.
 	flaws, warnings []unit.Problem
 	// ignored are lines of env files that systemd ignores: errors, or warnings with --allow-unknown.
@@ -45,7 +52,7 @@ func Read(verb, arg string) (Source, error) {
 	if arg == "" {
 		return d, cli.UsageError("%s: the name of a unit is empty; give one, such as web.service", verb)
 	}
-	name, err := cli.UnitOfFile(filepath.Base(arg))
+	name, err := unitdir.UnitOf(filepath.Base(arg))
 	if err != nil {
 		return d, cli.UsageError("%s: %v", verb, err)
 	}
@@ -59,16 +66,29 @@ func Read(verb, arg string) (Source, error) {
 			return d, cli.UsageError("%s %s: %v", verb, name, err)
 		}
 	}
-	if d.path && oddlyCalled(arg) {
+	if d.path && hasInvalidName(arg) {
 		return d, cli.UsageError("%s %s: not the name of a unit file; such names end in .service, .container or another type of unit", verb, arg)
 	}
 	if _, err := os.Readlink(arg); d.path && err == nil {
-		return d, cli.UsageError("%s %s: %s; repair the link, or delete it", verb, arg, Absence(arg))
+		return d, cli.UsageError("%s %s: %s; repair the link, or delete it", verb, arg, whyMissing(arg))
 	}
 	if d.path {
-		return d, cli.UsageError("%s %s: %s%s; give the path of a unit file, or the unit's name, which has no /", verb, arg, Absence(arg), d.lookedFor())
+		return d, cli.UsageError("%s %s: %s%s; give the path of a unit file, or the unit's name, which has no /", verb, arg, whyMissing(arg), d.lookedFor())
 	}
 	return d, nil
+}
+
+// ReadFiles reads a file that must exist, or for - the files on standard input; stdin is
+// the value of --name. The error for a missing file asks for the path of wanted.
+func ReadFiles(verb, arg, stdin, wanted string) ([]Source, error) {
+	if arg == "-" {
+		return ReadStream(verb, stdin, os.Stdin)
+	}
+	d, err := Read(verb, arg)
+	if err == nil && d.Text == nil {
+		err = cli.UsageError("%s %s: %s; give the path of %s", verb, arg, whyMissing(arg), wanted)
+	}
+	return []Source{d}, err
 }
 
 // directoryClosed says that the user may not look for files in the current directory, as
@@ -113,17 +133,103 @@ func filesOf(name unit.Name, arg string) []string {
 
 // IsFileOf says whether a file is the unit's own, not its template's.
 func IsFileOf(file string, name unit.Name) bool {
-	own, err := cli.UnitOfFile(filepath.Base(file))
+	own, err := unitdir.UnitOf(filepath.Base(file))
 	return err == nil && own == name
 }
 
-// separate takes a joined error apart.
-func separate(err error) []error {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		return joined.Unwrap()
-	}
-	return []error{err}
+// Secrets are the names of those that the unit wants.
+func (d Source) Secrets() []string { return status.SecretsIn(d.Name, d.Text) }
+
+// AddAllowUnknown adds --allow-unknown.
+func AddAllowUnknown(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool("allow-unknown", false, "accept sections, keys and lines of env files that systemd will ignore")
 }
 
-// Secrets are the names of those that the unit wants.
-func (d Source) Secrets() []string { return status.SecretsIn(d.Name, d.Local) }
+// ProblemsOf checks a local file by itself; problems are reported with the
+// file's own path. The cluster's machines may know less than the newest
+// systemd: that is for the API to find.
+func ProblemsOf(d Source, allowUnknown bool) []unit.Problem {
+	return problemsFor(d, unit.CheckOptions{AllowUnknown: allowUnknown})
+}
+
+// IsForNewer reports whether all problems of a file could be valid for a systemd newer
+// than the newest known here, and the cluster has such a systemd: then that one
+// decides.
+func IsForNewer(ctx context.Context, client *api.Client, d Source) bool {
+	if unit.Errors(problemsFor(d, unit.CheckOptions{Systemd: unit.Newest + 1})) != nil {
+		return false
+	}
+	machines, err := client.MachinesUncounted(ctx)
+	return err == nil && slices.ContainsFunc(machines.Machines, func(m api.Machine) bool {
+		return registry.SystemdNumber(m.Facts[registry.FactSystemd]) > unit.Newest
+	})
+}
+
+func problemsFor(d Source, o unit.CheckOptions) []unit.Problem {
+	if len(d.Origin.Broken) > 0 {
+		return d.Origin.Broken // the joined text means something else than its files
+	}
+	var problems []unit.Problem
+	f, err := unit.Parse(string(d.Name), d.Text)
+	if err != nil {
+		problems = syntaxProblems(err)
+	} else {
+		problems = d.withUnbundled(container.Check(d.checkedAs(f), f, o))
+	}
+	for i, problem := range problems {
+		problems[i].SyntaxError = d.locate(problem.SyntaxError)
+	}
+	return slices.Concat(problems, d.fileProblems(o.AllowUnknown))
+}
+
+// fileProblems are the problems that only clusterctl sees, since it has the local files.
+func (d Source) fileProblems(allowUnknown bool) []unit.Problem {
+	problems := slices.Clone(d.flaws)
+	for _, e := range d.ignored {
+		if allowUnknown {
+			e.What += ", so systemd ignores the line"
+		} else {
+			e.Fix += " (--allow-unknown accepts the line)"
+		}
+		problems = append(problems, unit.Problem{SyntaxError: e, Warning: allowUnknown})
+	}
+	return append(problems, d.warnings...)
+}
+
+// checkedAs is the name that tells what kind of unit a file is.
+func (d Source) checkedAs(f *unit.File) unit.Name {
+	if base := filepath.Base(d.Arg); container.IsQuadlet(base) {
+		return unit.Name(base)
+	} else if base = filepath.Base(d.File); container.IsQuadlet(base) && !container.Has(f) {
+		return unit.Name(base)
+	}
+	return d.Name
+}
+
+// syntaxProblems takes an error of unit.Parse apart.
+func syntaxProblems(err error) []unit.Problem {
+	all := []error{err}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		all = joined.Unwrap()
+	}
+	var problems []unit.Problem
+	for _, e := range all {
+		if s, ok := errors.AsType[*unit.SyntaxError](e); ok {
+			problems = append(problems, unit.Problem{SyntaxError: *s})
+		}
+	}
+	return problems
+}
+
+// Check is the error for a local file that the cluster would refuse. Warnings
+// come back from the API.
+func Check(d Source, allowUnknown bool) error {
+	err := unit.Errors(ProblemsOf(d, allowUnknown))
+	if err == nil {
+		return nil
+	}
+	if unit.Errors(ProblemsOf(d, true)) == nil {
+		err = fmt.Errorf("%w\nto accept lines that systemd ignores: --allow-unknown", err)
+	}
+	return cli.Failure(api.ExitUsage, "%v", err)
+}

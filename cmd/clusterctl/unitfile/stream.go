@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
+// AddName adds --name, for the file on standard input.
 func AddName(cmd *cobra.Command) *string {
 	return cmd.Flags().String("name", "", "name of the file on standard input, such as web.service; only with -")
 }
@@ -144,7 +145,7 @@ func (s *stream) begin(base string) error {
 	if len(s.units) == streamUnitsMax {
 		return fmt.Errorf("standard input has more than %d units; give them in a directory", streamUnitsMax)
 	}
-	name, err := cli.UnitOfFile(base)
+	name, err := unitdir.UnitOf(base)
 	if err != nil {
 		return err
 	}
@@ -162,7 +163,7 @@ func (s *stream) finish() error {
 		return nil
 	}
 	d := &s.units[len(s.units)-1]
-	if d.Local = slices.Concat(bytes.TrimRight(s.text, "\n"), []byte("\n")); len(d.Local) > unit.FileMax {
+	if d.Text = slices.Concat(bytes.TrimRight(s.text, "\n"), []byte("\n")); len(d.Text) > unit.FileMax {
 		return s.tooLarge()
 	}
 	counted, line := 0, 1

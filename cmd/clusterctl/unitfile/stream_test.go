@@ -46,7 +46,7 @@ func TestEndlessStandardInputIsRefusedEarly(t *testing.T) {
 
 func TestStandardInputAsEditorsSaveIt(t *testing.T) {
 	all, err := ReadStream("verify", "", strings.NewReader("\ufeff# a.service\r\n[Unit]\r\n\ufeff# b.service \n[Unit]\n# b.service.d/x.conf\n\ufeff[Service]\n"))
-	if err != nil || len(all) != 2 || string(all[0].Local) != "[Unit]\r\n" || string(all[1].Local) != "[Unit]\n# b.service.d/x.conf\n[Service]\n" {
+	if err != nil || len(all) != 2 || string(all[0].Text) != "[Unit]\r\n" || string(all[1].Text) != "[Unit]\n# b.service.d/x.conf\n[Service]\n" {
 		t.Errorf("with byte order marks: %+v, %v", all, err)
 	}
 	if _, err = ReadStream("verify", "", strings.NewReader("\xff\xfe#\x00 \x00")); err == nil || !strings.Contains(err.Error(), "UTF-16") {

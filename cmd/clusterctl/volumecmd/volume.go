@@ -1,9 +1,9 @@
 package volumecmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/attention"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
@@ -22,6 +23,7 @@ const volumeLong = `
 A unit stays with its named volumes. While their machine is away the unit waits, and a drain
 leaves it there. With Data=fresh in [X-Cluster] it may start elsewhere, with empty volumes.`
 
+// NewVolume builds the command volume.
 func NewVolume(p *cli.Program) *cobra.Command {
 	cmd := cli.AsGroup(&cobra.Command{
 		Use:     "volume",
@@ -39,7 +41,7 @@ func volumeColumns(bool) []output.Column[api.Volume] {
 	return []output.Column[api.Volume]{
 		{Name: "name", Cell: func(v api.Volume) string { return v.Name }},
 		{Name: "machine", Cell: func(v api.Volume) string {
-			text := cmp.Or(v.Hostname, v.Machine.Short())
+			text := v.Called()
 			if v.MachineIs != api.StateAlive {
 				text += " (" + v.MachineIs + ")"
 			}
@@ -52,22 +54,9 @@ func volumeColumns(bool) []output.Column[api.Volume] {
 			}
 			return output.Size(v.Bytes)
 		}},
-		{Name: "units", Cell: func(v api.Volume) string { return cmp.Or(unitNames(v.Units), "-") }},
-		{Name: "used", Cell: func(v api.Volume) string {
-			if v.Used.IsZero() {
-				return "-"
-			}
-			return v.Used.Local().Format(time.DateTime)
-		}},
+		{Name: "units", Cell: func(v api.Volume) string { return output.Join(v.Units, ",") }},
+		{Name: "used", Cell: func(v api.Volume) string { return output.LocalTime(v.Used, time.DateTime) }},
 	}
-}
-
-func unitNames(units []unit.Name) string {
-	var names []string
-	for _, u := range units {
-		names = append(names, string(u))
-	}
-	return strings.Join(names, ",")
 }
 
 func newVolumeList(p *cli.Program) *cobra.Command {
@@ -156,10 +145,7 @@ func findVolume(all []api.Volume, verb, name, machine, but string) (api.Volume, 
 	case 1:
 		return found[0], nil
 	}
-	var on []string
-	for _, v := range found {
-		on = append(on, cmp.Or(v.Hostname, v.Machine.Short()))
-	}
+	on := output.Map(found, api.Volume.Called)
 	flag := "--machine"
 	if but != "" {
 		flag = "--from"
@@ -178,12 +164,8 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 	}
 	machine := cmd.Flags().String("machine", "", "the machine to remove it from, if several have it")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		ctx := cmd.Context()
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
 		if *machine != "" {
 			m, err := cli.FindMachine(ctx, client, "volume rm", *machine)
 			if err != nil {
@@ -209,7 +191,7 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 				what += ", " + output.Size(v.Bytes)
 			}
 			if len(v.Units) > 0 {
-				what += ", of " + unitNames(v.Units)
+				what += ", of " + output.Join(v.Units, ",")
 			}
 			if err := p.Confirm(ctx, "volume rm", "Remove "+what+", permanently?"); err != nil {
 				return err
@@ -220,6 +202,60 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 		}
 		fmt.Fprintf(p.Stdout, "Volume %s removed from %s\n", v.Name, on)
 		return nil
-	}
+	})
 	return cmd
+}
+
+func newVolumeProblems(p *cli.Program) *cobra.Command {
+	return &cobra.Command{
+		Use:   "problems",
+		Short: "List lost data, directories that stayed behind, and duplicate volumes",
+		Long: `List all problems with units' data, of which status shows only the first:
+
+  - a volume or directory was lost when its machine was removed
+  - a unit moved, and found an empty directory in place of the one that it had written to
+  - several machines have a volume whose name should mean one volume
+
+A problem stays until it is solved or acknowledged.`,
+		Example: "  clusterctl volume problems",
+		Args:    cli.CheckArgs(cobra.NoArgs),
+		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
+			list, err := client.DataProblems(cmd.Context(), "")
+			if err != nil {
+				return fmt.Errorf("volume problems: %w", err)
+			}
+			if len(list.Problems) == 0 {
+				p.Note("No problems with volumes or directories")
+			}
+			for _, problem := range list.Problems {
+				attention.PrintNext(p, attention.OfData(problem))
+			}
+			return nil
+		}),
+	}
+}
+
+func newVolumeAcknowledge(p *cli.Program) *cobra.Command {
+	return &cobra.Command{
+		Use:   "acknowledge VOLUME|PATH...",
+		Short: "Acknowledge lost data or a duplicate volume",
+		Long: `Take the problems of volumes or directories off the list that status and volume problems show.
+No data is changed, and no unit is started or stopped.`,
+		Example: "  clusterctl volume acknowledge pgdata\n  clusterctl volume acknowledge /srv/uploads",
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
+		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+			for i, name := range args {
+				args[i] = path.Clean(name) // a shell completes a directory with a slash
+			}
+			done, err := client.AcknowledgeData(cmd.Context(), args)
+			if err != nil {
+				return fmt.Errorf("volume acknowledge: %w", err)
+			}
+			for _, problem := range done.Problems {
+				t := attention.OfData(problem)
+				fmt.Fprintf(p.Stdout, "Acknowledged: %s %s\n", t.About, t.What)
+			}
+			return nil
+		}),
+	}
 }

@@ -1,6 +1,7 @@
 package whatif
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// Print prints what would become of units, or otherwise if nothing would.
 func Print(p *cli.Program, prospect api.Prospect, machines []api.Machine, otherwise string) {
 	lines := prospectLines(prospect, machines)
 	for _, line := range lines {
@@ -37,20 +39,9 @@ func Error(prospect api.Prospect, asked ...unit.Name) error {
 // prospectLines says what would come of a scenario, one line a unit. Units that
 // wait as they do now are left out.
 func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
-	names := map[registry.MachineID]string{}
-	for _, m := range machines {
-		names[m.ID] = output.MachineName(m)
-	}
+	names := output.NamesByID(machines)
 	words := func(ids []registry.MachineID) string {
-		var all []string
-		for _, id := range ids {
-			if name := names[id]; name != "" {
-				all = append(all, name)
-			} else {
-				all = append(all, id.Short())
-			}
-		}
-		return strings.Join(all, ", ")
+		return strings.Join(output.Map(ids, func(id registry.MachineID) string { return cmp.Or(names[id], id.Short()) }), ", ")
 	}
 	var lines []string
 	nowhere := map[string]string{} // units that would be nowhere, and where they are
@@ -78,7 +69,11 @@ func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
 		case stops:
 			lines = append(lines, fmt.Sprintf("Unit %s would be stopped on %s: %s", u.Unit, from, u.Text))
 		case !u.Before:
-			lines = append(lines, fmt.Sprintf("Unit %s would not find %s place: %s", u.Unit, another(u), u.Text))
+			article := "a"
+			if len(u.On) > 0 {
+				article = "another"
+			}
+			lines = append(lines, fmt.Sprintf("Unit %s would not find %s place: %s", u.Unit, article, u.Text))
 		}
 	}
 	for _, m := range prospect.Moves { // in order
@@ -87,14 +82,6 @@ func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
 		}
 	}
 	return lines
-}
-
-// another says what kind of place a unit would not find.
-func another(u api.WouldDefer) string {
-	if len(u.On) > 0 {
-		return "another"
-	}
-	return "a"
 }
 
 func without(all, some []registry.MachineID) []registry.MachineID {

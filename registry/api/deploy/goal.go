@@ -335,11 +335,9 @@ func ActiveState(u api.Unit) string {
 		if s.Unclaimed || s.Assigned == api.TargetGone && len(u.States) > 1 {
 			continue
 		}
-		at := 1 // not reported yet
-		for i, word := range order {
-			if s.Active == word {
-				at = i
-			}
+		at := slices.Index(order, s.Active)
+		if at < 0 {
+			at = 1 // not reported yet
 		}
 		worst = min(worst, at)
 	}

@@ -4,15 +4,97 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/whatif"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 )
+
+func newMachinePromote(p *cli.Program) *cobra.Command {
+	return newRoleChange(p, &cobra.Command{
+		Use:   "promote MACHINE...",
+		Short: "Promote machines to control machines",
+		Long: `Promote machines to control machines, and wait until that is done. No unit stops.
+
+The number of control machines stays as it is, so another one becomes an ordinary machine:
+among those that nobody promoted, the one with the shortest uptime.` + cli.MachineLong,
+		Example: "  clusterctl machine promote m4",
+	}, true)
+}
+
+func newMachineDemote(p *cli.Program) *cobra.Command {
+	return newRoleChange(p, &cobra.Command{
+		Use:   "demote MACHINE...",
+		Short: "Replace these control machines with other machines",
+		Long: `Replace these control machines with other machines, and wait until that is done. No unit
+stops. A demoted machine is not chosen again until clusterctl machine promote.
+
+This also works for a control machine that is off, or whose etcd member is down.` + cli.MachineLong,
+		Example: "  clusterctl machine demote m2",
+	}, false)
+}
+
+func newRoleChange(p *cli.Program, cmd *cobra.Command, control bool) *cobra.Command {
+	cmd.Args = cli.MachineArgs
+	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until the control machines have changed")
+	cmd.RunE = eachMachine(p, func(ctx context.Context, client *api.Client, m api.Machine) error {
+		before, err := client.MachinesUncounted(ctx)
+		if err != nil {
+			return err
+		}
+		choose, is := client.Demote, "an ordinary machine"
+		if control {
+			choose, is = client.Promote, "a control machine"
+		}
+		if err := choose(ctx, m.ID); err != nil || *noBlock {
+			return err
+		}
+		after, err := awaitControl(ctx, client, func(now []api.Machine) bool { return hasRole(before.Machines, now, m, control) })
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(p.Stdout, "Machine %s is %s\n", output.MachineName(m), is)
+		p.Note("control machines: %s", MachineNames(after, IsControlMachine))
+		return nil
+	})
+	return cmd
+}
+
+// IsControlMachine reports whether a machine is a member of the registry.
+func IsControlMachine(m api.Machine) bool { return m.Member }
+
+// hasRole says whether a machine has the role that was chosen for it, and the change is over:
+// meanwhile the number of control machines is even.
+func hasRole(before, now []api.Machine, m api.Machine, control bool) bool {
+	count := func(all []api.Machine) int {
+		return len(slices.DeleteFunc(slices.Clone(all), func(m api.Machine) bool { return !m.Member }))
+	}
+	is := slices.ContainsFunc(now, func(n api.Machine) bool { return n.ID == m.ID && n.Member })
+	return is == control && (count(now)%2 == 1 || count(now) == count(before))
+}
+
+// awaitControl returns the machines once they are as wanted. Calls may fail meanwhile: the
+// control machine that answers may be the one that goes.
+func awaitControl(ctx context.Context, client *api.Client, wanted func([]api.Machine) bool) ([]api.Machine, error) {
+	const limit, lookEach = 2 * time.Minute, 250 * time.Millisecond
+	for began := time.Now(); time.Since(began) < limit; {
+		if list, err := client.MachinesUncounted(ctx); err == nil && list.Stale == 0 && wanted(list.Machines) {
+			return list.Machines, nil
+		}
+		if !registry.Sleep(ctx, lookEach) {
+			return nil, cli.Failure(api.ExitCanceled, "interrupted; the cluster continues the change")
+		}
+	}
+	return nil, cli.Failure(api.ExitTimeout, "not done after %v, and the cluster keeps trying; see clusterctl events, and clusterctl doctor for control machines that are too old", limit)
+}
 
 func newMachineRemove(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
@@ -35,7 +117,7 @@ while it is alive: leave clusterd running there until it is removed, since etcd 
 	dry := addDryRun(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *dry {
-			return r.foresee(cmd.Context(), args)
+			return withMachines(p, r.preview)(cmd, args)
 		}
 		return eachMachine(p, r.remove)(cmd, args)
 	}
@@ -50,21 +132,14 @@ type removal struct {
 
 // plan returns what would come of removing machines, or the error that refuses it.
 func (r *removal) plan(ctx context.Context, client *api.Client, machines ...api.Machine) (api.Prospect, error) {
-	s := lost(machines) // all that an older control machine can foresee
+	s := lost(machines) // all that an older control machine can simulate
 	s.RemoveMachines, s.Force = s.Lose, r.force
 	return client.Simulate(ctx, s)
 }
 
-func (r *removal) foresee(ctx context.Context, args []string) error {
+func (r *removal) preview(cmd *cobra.Command, client *api.Client, _ []string, machines []api.Machine) error {
 	const verb = "machine remove"
-	client, err := r.Client()
-	if err != nil {
-		return err
-	}
-	machines, err := machines(ctx, r.Program, client, verb, args)
-	if err != nil {
-		return err
-	}
+	ctx := cmd.Context()
 	all, err := client.MachinesUncounted(ctx)
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
@@ -105,8 +180,8 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 		return err
 	}
 	fmt.Fprintf(r.Stdout, "Machine %s removed\n", output.MachineName(m))
-	noteHomeless(r.Program, had.Units, m)
-	if m.State == api.StateAlive || m.State == api.StateSuspect {
+	noteMovingUnits(r.Program, had.Units, m)
+	if !deploy.OutOfReach(m.State) {
 		r.Note("clusterctl: note: %s was %s: its units keep running until it is turned off, or joins again", output.MachineName(m), m.State)
 	}
 	if gone.Leaving {

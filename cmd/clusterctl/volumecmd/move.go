@@ -224,10 +224,7 @@ func (m *volumeMove) print(plan api.VolumePlan) {
 func (m *volumeMove) toGoOn(left []api.Volume, stopped []unit.Name) string {
 	names := m.names
 	if m.request.Keep && len(left) > 0 { // the others have two copies now, for which a move is refused
-		names = nil
-		for _, v := range left {
-			names = append(names, v.Name)
-		}
+		names = output.Map(left, func(v api.Volume) string { return v.Name })
 	}
 	next := "clusterctl volume move " + strings.Join(names, " ") + " " + output.MachineName(m.to)
 	if m.request.From != "" && len(left) > 0 {
@@ -242,7 +239,7 @@ func (m *volumeMove) toGoOn(left []api.Volume, stopped []unit.Name) string {
 	if len(stopped) == 0 {
 		return "; to continue: " + next
 	}
-	return fmt.Sprintf(", with %s stopped; to continue: %s --stop", strings.ReplaceAll(unitNames(stopped), ",", " "), next)
+	return fmt.Sprintf(", with %s stopped; to continue: %s --stop", output.Join(stopped, " "), next)
 }
 
 // follow moves the units that don't follow their volumes by themselves, and waits until they
@@ -279,9 +276,7 @@ func (m *volumeMove) change(ctx context.Context, verb, target string, units []un
 	if target == api.TargetLoaded {
 		request.Why = registry.WhyVolumeMove + strings.Join(m.names, " ")
 	}
-	for _, name := range units {
-		request.Changes = append(request.Changes, api.Change{Name: name, Target: target, Existing: true})
-	}
+	request.Changes = output.Map(units, func(name unit.Name) api.Change { return api.Change{Name: name, Target: target, Existing: true} })
 	return unitcmd.Apply(ctx, m.p, m.client, verb, request, units, nil, m.wait)
 }
 

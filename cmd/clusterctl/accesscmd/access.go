@@ -1,6 +1,7 @@
 package accesscmd
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -21,6 +22,7 @@ A unit may run any program as any user. So an operator has root access to the ma
 
 Make certificates on a control machine: clusterd operator NAME --role viewer.`
 
+// NewOperator builds the command operator.
 func NewOperator(p *cli.Program) *cobra.Command {
 	cmd := cli.AsGroup(&cobra.Command{
 		Use:     "operator",
@@ -34,15 +36,11 @@ func NewOperator(p *cli.Program) *cobra.Command {
 }
 
 func operatorColumns(full bool) []output.Column[api.Operator] {
-	day := func(t time.Time) string {
-		switch {
-		case t.IsZero():
-			return "-"
-		case full:
-			return t.Local().Format(time.DateTime)
-		}
-		return t.Local().Format(time.DateOnly)
+	layout := time.DateOnly
+	if full {
+		layout = time.DateTime
 	}
+	day := func(t time.Time) string { return cmp.Or(output.LocalTime(t, layout), "-") }
 	return []output.Column[api.Operator]{
 		{Name: "name", Cell: func(o api.Operator) string { return o.Name }},
 		{Name: "role", Cell: func(o api.Operator) string { return o.Role }},
@@ -83,10 +81,7 @@ older clusterd, without roles, is listed once it is used.`,
 		if err != nil {
 			return fmt.Errorf("operator list: %w", err)
 		}
-		if err := output.PrintList(p.Stdout, flags, operatorColumns, list.Operators, list.Operators); err != nil {
-			return err
-		}
-		return p.NoteStale(list.Stale)
+		return cli.PrintList(p, flags, operatorColumns, list.Operators, list.Operators, list.Stale)
 	})
 	return cmd
 }
@@ -101,12 +96,7 @@ names until now is refused by all machines. A new one may be made for the same n
 Join tokens that these people made become invalid, too. An admin who has taken a backup has the
 cluster's keys.`,
 		Example: `  clusterctl operator revoke ada -m "laptop lost"`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return cli.UsageError("%sno name given; usage: %s", cli.ErrorPrefix(cmd), cmd.UseLine())
-			}
-			return nil
-		},
+		Args:    cli.ArgsAtLeast(1, "no name given"),
 	}
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		for _, name := range args {
@@ -121,5 +111,32 @@ cluster's keys.`,
 		}
 		return nil
 	})
+	return cmd
+}
+
+// NewToken builds the command token.
+func NewToken(p *cli.Program) *cobra.Command {
+	cmd := cli.AsGroup(&cobra.Command{
+		Use:     "token",
+		Short:   "Make tokens that let machines join",
+		Example: "  clusterctl token create",
+	})
+	create := &cobra.Command{
+		Use:     "create",
+		Short:   "Print a token that lets one machine join, or renew its expired certificate",
+		Example: "  clusterctl token create",
+		Args:    cli.CheckArgs(cobra.NoArgs),
+	}
+	ttl := create.Flags().Duration("ttl", time.Hour, "how long the token can be used")
+	create.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
+		reply, err := client.CreateToken(cmd.Context(), api.TokenRequest{TTL: *ttl})
+		if err != nil {
+			return fmt.Errorf("token create: %w", err)
+		}
+		fmt.Fprintln(p.Stdout, reply.Token)
+		p.Note("valid for one machine until %s; on that machine, run: clusterd join TOKEN", reply.Expires.Local().Format(time.DateTime))
+		return nil
+	})
+	cmd.AddCommand(cli.With(cli.TakesReason, create))
 	return cmd
 }

@@ -1,0 +1,125 @@
+package output
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Plural is a number with what it counts.
+func Plural(n int, one, more string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, more)
+}
+
+// MachineName is what texts call a machine.
+func MachineName(m api.Machine) string { return cmp.Or(m.Hostname, m.ID.Short()) }
+
+// Size writes bytes for people.
+func Size(bytes uint64) string {
+	n, name := float64(bytes), "B"
+	for _, next := range []string{"KiB", "MiB", "GiB", "TiB"} {
+		if n < 1024 {
+			break
+		}
+		n, name = n/1024, next
+	}
+	if n < 10 && name != "B" {
+		return fmt.Sprintf("%.1f %s", n, name)
+	}
+	return fmt.Sprintf("%.0f %s", n, name)
+}
+
+// Map returns what f makes of each item; nil without items.
+func Map[T, U any](items []T, f func(T) U) []U {
+	all := slices.Grow([]U(nil), len(items))
+	for _, item := range items {
+		all = append(all, f(item))
+	}
+	return all
+}
+
+// Join is [strings.Join] for names of any type.
+func Join[T ~string](names []T, sep string) string {
+	return strings.Join(Map(names, func(name T) string { return string(name) }), sep)
+}
+
+// FirstOf lists at most limit names, and counts the others.
+func FirstOf[T ~string](names []T, limit int) string {
+	if len(names) <= limit {
+		return Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", Join(names[:limit], ", "), len(names)-limit)
+}
+
+// SomeOf lists at most [NamesMax] names, and counts the others.
+func SomeOf[T ~string](names []T) string { return FirstOf(names, NamesMax) }
+
+// Described describes at most limit items, and counts the others.
+func Described[T any](items []T, limit int, describe func(T) string) string {
+	parts := Map(items[:min(len(items), limit)], describe)
+	return strings.Join(withRest(parts, len(items)), ", ")
+}
+
+// withRest appends how many of total are not among the parts.
+func withRest(parts []string, total int) []string {
+	if total == len(parts) {
+		return parts
+	}
+	return append(slices.Clip(parts), fmt.Sprintf("and %d more", total-len(parts)))
+}
+
+// WithNotes puts the notes that aren't empty after a text, in parentheses.
+func WithNotes(text string, notes ...string) string {
+	if notes = slices.DeleteFunc(notes, func(note string) bool { return note == "" }); len(notes) == 0 {
+		return text
+	}
+	return text + " (" + strings.Join(notes, "; ") + ")"
+}
+
+// Indented indents each line of a text, and leaves out its last newline.
+func Indented(text string) string {
+	return "  " + strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\n  ")
+}
+
+// LocalTime formats a time in the user's zone; the zero time is empty.
+func LocalTime(t time.Time, layout string) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.Local().Format(layout)
+}
+
+// NamesMax is how many units one message names.
+const NamesMax = 3
+
+// ShortHash shortens a hash, unless full is set.
+func ShortHash(h unit.Hash, full bool) string {
+	if full {
+		return string(h)
+	}
+	return h.Short()
+}
+
+// MachineOf is what texts call the machine of a unit's state.
+func MachineOf(s *api.UnitState) string { return cmp.Or(s.Hostname, s.Machine.Short()) }
+
+// HostOf is what texts call a machine that an answer refers to.
+func HostOf(m api.MachineName) string { return cmp.Or(m.Hostname, m.Machine.Short()) }
+
+// NamesByID returns what texts call each of the machines.
+func NamesByID(machines []api.Machine) map[registry.MachineID]string {
+	names := map[registry.MachineID]string{}
+	for _, m := range machines {
+		names[m.ID] = MachineName(m)
+	}
+	return names
+}
