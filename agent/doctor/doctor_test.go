@@ -2,12 +2,15 @@ package doctor
 
 import (
 	"context"
+	"encoding/json"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/agent/runtime"
 )
 
 func TestJudgements(t *testing.T) {
@@ -74,6 +77,8 @@ func TestFixForMissingNsrun(t *testing.T) {
 	}
 }
 
+func tried(table string, root bool) []Finding { return missingFeatures(featuresOfTable(table), root) }
+
 func TestTriedByNsrun(t *testing.T) {
 	const head = "Version: 1\nKernel: 5.4\n\nTRIED OUT                    WORKS  INSTEAD, OR WHICH\n"
 	all := tried(head+"clone3                       yes    \ncgroups                      yes    v2\n", true)
@@ -90,6 +95,17 @@ func TestTriedByNsrun(t *testing.T) {
 	}
 	if fix := tried(head+lost, false)[0].Fix; !strings.Contains(fix, "sudo") {
 		t.Errorf("for others than root: %s", fix)
+	}
+}
+
+func TestFeaturesAreReadAsNsrunWritesThem(t *testing.T) {
+	text, _ := json.Marshal([]runtime.Feature{{Name: "a", Works: true}, {Name: "b", Optional: true}, {Name: "c", Note: "d", Fix: "e"}})
+	var all []feature
+	if err := json.Unmarshal(text, &all); err != nil {
+		t.Fatal(err)
+	}
+	if found := missingFeatures(all, true); len(found) != 2 || found[0].Grade != Good || found[1].Is != "no c; instead: d" || found[1].Fix != "e" {
+		t.Errorf("%+v", found)
 	}
 }
 

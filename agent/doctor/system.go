@@ -2,7 +2,9 @@ package doctor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -45,42 +47,40 @@ func ageOf(said string) Finding {
 
 // containers makes nsrun try out what containers need of the kernel.
 func containers(ctx context.Context) []Finding {
-	out, err := exec.CommandContext(ctx, "nsrun", "info").Output()
+	var features []feature
+	out, err := exec.CommandContext(ctx, "nsrun", "info", "--format", "{{json .Features}}").Output()
+	if err != nil || json.Unmarshal(out, &features) != nil || len(features) == 0 {
+		out, err = exec.CommandContext(ctx, "nsrun", "info").Output()
+		features = featuresOfTable(string(out))
+	}
 	if err != nil {
 		return []Finding{{About: "containers", Grade: Bad, Is: fmt.Sprintf("nsrun info: %v", err), Fix: "install the complete clusterd package"}}
 	}
-	return tried(string(out), os.Geteuid() == 0)
+	return missingFeatures(features, os.Geteuid() == 0)
 }
 
-// optional names the kernel features without which containers work as well. The stock kernels
-// of many systems lack them, and an operator need do nothing about it.
-var optional = []string{"close_range", "AT_EXECVE_CHECK", "layers by descriptor"}
+// feature is what nsrun has tried out; see runtime.Feature.
+type feature struct {
+	Name, Note, Fix string
+	Works, Optional bool
+}
 
-// tried reads the table of nsrun info: what was tried out, whether it works, and what is
-// done where it doesn't. Users other than root may do less than clusterd, which is root.
-func tried(table string, root bool) []Finding {
-	_, rows, _ := strings.Cut(table, "TRIED OUT")
+// missingFeatures judges those that don't work. Users other than root may do less than
+// clusterd, which is root.
+func missingFeatures(all []feature, root bool) []Finding {
 	var found []Finding
-	for line := range strings.Lines(rows) {
-		cells := slices.DeleteFunc(strings.Split(strings.TrimSpace(line), "  "), func(s string) bool { return strings.TrimSpace(s) == "" })
-		if len(cells) < 2 || strings.TrimSpace(cells[1]) != "no" {
-			continue
-		}
-		f := Finding{About: "containers", Grade: Doubt, Is: "no " + strings.TrimSpace(cells[0])}
-		if len(cells) > 2 {
-			f.Is += "; instead: " + strings.TrimSpace(cells[2])
+	for _, missing := range slices.DeleteFunc(all, func(f feature) bool { return f.Works }) {
+		f := Finding{About: "containers", Grade: Doubt, Is: "no " + missing.Name}
+		if missing.Note != "" {
+			f.Is += "; instead: " + missing.Note
 		}
 		switch {
-		case slices.ContainsFunc(optional, func(name string) bool { return strings.Contains(cells[0], name) }):
+		case missing.Optional:
 			f.Grade = Good
 		case !root:
 			f.Fix = "check again as root, which clusterd runs as: sudo"
-		case f.Is == "no journal" || strings.HasPrefix(f.Is, "no journal;"):
-			f.Fix = "systemctl start systemd-journald"
-		case strings.Contains(f.Is, "no space left on device"):
-			f.Fix = "free space on the disk"
 		default:
-			f.Fix = "install a newer kernel, or the module that it lacks"
+			f.Fix = cmp.Or(missing.Fix, "install a newer kernel, or the module that it lacks")
 		}
 		found = append(found, f)
 	}

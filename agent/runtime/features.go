@@ -20,9 +20,11 @@ import (
 
 // Feature is something that containers may need of the machine.
 type Feature struct {
-	Name  string
-	Works bool
-	Note  string // which kind it is, or what is done instead; may be empty
+	Name     string
+	Works    bool
+	Note     string // which kind it is, or what is done instead; may be empty
+	Optional bool   // containers work as well without it, and many stock kernels lack it
+	Fix      string // what to do if it does not work; empty: the kernel lacks it
 }
 
 // Features tries out what this machine can do, for people. It takes a while and
@@ -39,9 +41,9 @@ func (d *Dir) Features() []Feature {
 		call("paths that stay inside (openat2)", unix.SYS_OPENAT2, "nothing: no container starts before Linux 5.6"),
 		call("attributes of mounts (mount_setattr)", unix.SYS_MOUNT_SETATTR, "nothing: no container starts before Linux 5.12"),
 		call("process descriptors (pidfd_open)", unix.SYS_PIDFD_OPEN, "nothing: no stop, no kill before Linux 5.3", unix.SYS_PIDFD_SEND_SIGNAL),
-		feature("descriptors closed at once (close_range)", !h.CloseOneByOne, "one by one"),
-		feature("check before execve (AT_EXECVE_CHECK)", execveChecks(), "this kernel (before 6.14) reports a damaged program only after the start"),
-		feature("layers by descriptor", !h.LayersByPath, "by path, at most 127 of them (Linux 6.15)"),
+		optional("descriptors closed at once (close_range)", !h.CloseOneByOne, "one by one"),
+		optional("check before execve (AT_EXECVE_CHECK)", execveChecks(), "this kernel (before 6.14) reports a damaged program only after the start"),
+		optional("layers by descriptor", !h.LayersByPath, "by path, at most 127 of them (Linux 6.15)"),
 		feature("system call filters (seccomp)", filters(), "nothing: no container starts"),
 		feature("user namespaces", clones(unix.CLONE_NEWUSER) == nil, orElse(usersRefused("/proc/sys"), "--userns=host, for root only")),
 	}
@@ -52,7 +54,22 @@ func feature(name string, works bool, instead string) Feature {
 	if works {
 		instead = ""
 	}
-	return Feature{name, works, instead}
+	return Feature{Name: name, Works: works, Note: instead}
+}
+
+func optional(name string, works bool, instead string) Feature {
+	f := feature(name, works, instead)
+	f.Optional = true
+	return f
+}
+
+// untried is a feature that could not be tried out.
+func untried(name string, err error) []Feature {
+	f := feature(name, false, err.Error())
+	if errors.Is(err, unix.ENOSPC) {
+		f.Fix = "free space on the disk"
+	}
+	return []Feature{f}
 }
 
 func orElse(a, b string) string {
@@ -120,7 +137,7 @@ func (d *Dir) storeFeatures(h Host) []Feature {
 		defer store.RemoveTree(dir)
 	}
 	if err != nil {
-		return []Feature{{"store " + d.Path(), false, err.Error()}}
+		return untried("store "+d.Path(), err)
 	}
 	on := fmt.Sprintf(" on the store's %s", fsName(d.Path()))
 	if !h.Root {
@@ -134,7 +151,7 @@ func (d *Dir) storeFeatures(h Host) []Feature {
 	}
 	userns, err := mappedUsers()
 	if err != nil {
-		return []Feature{{"mapped ids" + on, false, err.Error()}}
+		return untried("mapped ids"+on, err)
 	}
 	defer unix.Close(userns)
 	fd, err := tree(dir, userns, 0)
@@ -161,10 +178,12 @@ func machineFeatures() []Feature {
 	}
 	tables := nftables()
 	_, journal := os.Stat("/run/systemd/journal/socket")
+	journald := feature("journal", journal == nil, "nsrun logs has nothing to show")
+	journald.Fix = "systemctl start systemd-journald"
 	return []Feature{
-		{"cgroups", layout != cgroup.None, string(layout) + where},
+		{Name: "cgroups", Works: layout != cgroup.None, Note: string(layout) + where},
 		feature("published ports (nftables)", tables == nil, "--network=host; "+fmt.Sprint(tables)),
-		feature("journal", journal == nil, "nsrun logs has nothing to show"),
+		journald,
 	}
 }
 

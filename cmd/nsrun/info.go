@@ -52,6 +52,9 @@ func (a *app) info(args []string) error {
 	if err != nil || len(rest) > 0 {
 		return errors.Join(err, tooMany(rest))
 	}
+	if format == "{{json .Features}}" { // for clusterctl doctor; too slow to be part of every template
+		return a.printOne(format, object{{"Features", a.dir.Features()}})
+	}
 	h := runtime.InspectHost()
 	all, err := a.dir.List()
 	if err != nil {

@@ -69,7 +69,9 @@ func ConditionOf(state string) string {
 	return ""
 }
 
-// StoppedForVolumes returns the volumes whose unfinished move has stopped the unit.
+// StoppedForVolumes returns the volumes whose unfinished move has stopped the unit. They
+// are kept in Why, after a code, because every release replaces Why at the unit's next change: an
+// older one would leave a field of their own in the record.
 func (u Unit) StoppedForVolumes() []string {
 	if volumes, ok := strings.CutPrefix(u.Why, registry.WhyVolumeMove); ok && u.Target == TargetLoaded {
 		return strings.Fields(volumes)

@@ -119,12 +119,13 @@ type ID string
 
 // The IDs that are not the default of an exit code; see Kinds for all.
 const (
-	ChangedSince  ID = "changed-since"
-	OtherText     ID = "other-text"
-	OlderClusterd ID = "older-clusterd"
-	NoSuchUnit    ID = "no-such-unit"
-	NoSuchMachine ID = "no-such-machine"
-	NotReached    ID = "not-reached"
+	ChangedSince   ID = "changed-since"
+	OtherText      ID = "other-text"
+	OlderClusterd  ID = "older-clusterd"
+	MachineIDTaken ID = "machine-id-taken"
+	NoSuchUnit     ID = "no-such-unit"
+	NoSuchMachine  ID = "no-such-machine"
+	NotReached     ID = "not-reached"
 )
 
 // Kind is what there is to know of an ID.
@@ -144,6 +145,7 @@ func Kinds() []Kind {
 		{ChangedSince, ExitFailed, "a unit has changed since the revision of --if-revision", "check the unit again, and give its new revision", http.StatusConflict},
 		{OtherText, ExitFailed, "the cluster has the unit with another text", "compare: clusterctl diff; then give --replace", http.StatusConflict},
 		{OlderClusterd, ExitFailed, "the clusterd that answered is too old for this request", "upgrade the control machines first", http.StatusNotFound},
+		{MachineIDTaken, ExitFailed, "the cluster already has a machine with the ID of the joining one", "remove that machine, or give this one a new machine ID", http.StatusConflict},
 		{"bad-input", ExitUsage, "a flag, an argument or a unit file is wrong; nothing was changed", "correct the mistake that the message names", http.StatusBadRequest},
 		{"not-found", ExitUnknown, "there is nothing of that name", "see the list: clusterctl secret list, volume list", http.StatusNotFound},
 		{NoSuchUnit, ExitUnknown, "the cluster has no unit of that name", "see the list: clusterctl list-unit-files", http.StatusNotFound},

@@ -9,7 +9,8 @@ import (
 
 // unreadable matches what a machine reports about a unit text that it doesn't
 // understand: a line of the file, a section that systemd can't run, or the path of a
-// file that came with the unit.
+// file that came with the unit. Older release: only a machine whose release is not
+// the leader's is matched.
 var unreadable = regexp.MustCompile(`^\S+:\d+: |^Unit \S+ has a bad unit file setting|^runs systemd \d+: \S+:\d+: .*\./`)
 
 // tooOld adds the cause to a machine's complaint about a unit's text in a

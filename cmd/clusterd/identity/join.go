@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"strings"
 	"syscall"
@@ -266,7 +265,7 @@ func RenewWithToken(ctx context.Context, dataDir string, id *Identity, token pki
 		return api.Joined{}, errors.New("this control machine needs no token, as it renews its certificate by itself; check its clock, then: systemctl restart clusterd")
 	}
 	joined, err := askAgain(ctx, dir, id, token)
-	if answer := new(api.Problem); errors.As(err, &answer) && answer.Status == http.StatusConflict && isIDTaken(answer) {
+	if cannotRenewByJoin(err) {
 		return joined, errors.New("this machine's certificate is out of date, and the control machine's clusterd is too old to renew it with a token; upgrade the control machines first: clusterctl help upgrade")
 	}
 	if err != nil {
@@ -277,12 +276,6 @@ func RenewWithToken(ctx context.Context, dataDir string, id *Identity, token pki
 		return joined, err
 	}
 	return joined, dir.Write(pki.MachineCertificate, joined.Certificate) // last: a clusterd that runs starts over then
-}
-
-// isIDTaken recognises the answer of a released clusterd, which takes a renewal for the join of
-// a second machine with the same id.
-func isIDTaken(answer *api.Problem) bool {
-	return strings.HasPrefix(answer.Message, "join: machine id ")
 }
 
 // askAgain asks for a new certificate with one that is not valid now. The token needs no

@@ -261,10 +261,10 @@ func mayJoin(p *status.Snapshot, m registry.MachineID) error {
 	info := p.Machine(m)
 	name, address := info.Record.GetHostname(), info.Record.GetAddress()
 	if _, alive := p.View.Get(registry.AliveKey(m)); alive {
-		return api.Conflict("join: machine id %s is in use by %s (%s); if that was this machine until a moment ago, try again in ten seconds; if not, %s", m, name, address, own)
+		return api.MachineIDTaken.Errorf("join: machine id %s is in use by %s (%s); if that was this machine until a moment ago, try again in ten seconds; if not, %s", m, name, address, own)
 	}
 	if _, registered := p.View.Get(registry.MachineKey(m)); registered {
-		return api.Conflict("join: machine id %s is that of %s (%s), which is %s; if this is that machine, reinstalled, remove the old entry first: "+
+		return api.MachineIDTaken.Errorf("join: machine id %s is that of %s (%s), which is %s; if this is that machine, reinstalled, remove the old entry first: "+
 			"clusterctl machine remove %s, or do both at once: clusterd join --replace TOKEN; if not, %s", m, name, address, info.State, m, own)
 	}
 	if _, member := p.View.Get(registry.MemberKey(m)); member {

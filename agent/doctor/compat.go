@@ -1,0 +1,24 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+)
+
+// featuresOfTable reads the table of nsrun info. Older release: it prints nothing else.
+func featuresOfTable(table string) (all []feature) {
+	_, rows, _ := strings.Cut(table, "TRIED OUT")
+	for line := range strings.Lines(rows) {
+		cells := slices.DeleteFunc(strings.Split(strings.TrimSpace(line), "  "), func(s string) bool { return strings.TrimSpace(s) == "" })
+		cells = append(cells, "", "", "")
+		f := feature{Name: strings.TrimSpace(cells[0]), Works: strings.TrimSpace(cells[1]) != "no", Note: strings.TrimSpace(cells[2])}
+		f.Optional = slices.ContainsFunc([]string{"close_range", "AT_EXECVE_CHECK", "layers by descriptor"}, func(name string) bool { return strings.Contains(f.Name, name) })
+		if f.Name == "journal" {
+			f.Fix = "systemctl start systemd-journald"
+		} else if strings.Contains(f.Note, "no space left on device") {
+			f.Fix = "free space on the disk"
+		}
+		all = append(all, f)
+	}
+	return all
+}
