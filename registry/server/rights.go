@@ -201,7 +201,7 @@ func (s *Server) followOperators(ctx context.Context, c *binding) {
 // has all of them.
 func (s *Server) restoreRevocations(ctx context.Context, c *binding, view registry.View) bool {
 	for name, until := range s.lostRevocations(view) {
-		_, err := c.env.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		_, err := c.writer.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 			_, guards, ops, err := operators.PlanRevocation(p.View, name, "", "known to a machine from before the registry was restored", until)
 			return guards, ops, err
 		})
@@ -247,7 +247,7 @@ func (s *Server) noteFirstUse(ctx context.Context, c *binding, who route.Caller)
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteWait)
 	defer cancel()
-	if err := operators.List(ctx, c.env, who, ""); err != nil {
+	if err := operators.List(ctx, c.writer, who, ""); err != nil {
 		s.Log.Debug("an operator's certificate is not listed yet", "operator", who.ID.Name, "error", err)
 	}
 }
@@ -263,7 +263,7 @@ func (s *Server) refuseRemoved(ctx context.Context, who route.Caller) error {
 		if _, marked := c.Copy.Get(registry.RemovedKey(m)); !marked {
 			return nil
 		}
-		return c.env.RefuseRemoved(ctx, m) // the copy may not know yet that it has joined again
+		return c.writer.RefuseRemoved(ctx, m) // the copy may not know yet that it has joined again
 	}
 	s.rights.mu.Lock()
 	defer s.rights.mu.Unlock()

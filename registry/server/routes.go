@@ -26,24 +26,25 @@ import (
 
 // routes lists all that the API can do, with handlers that work on a control machine's registry.
 // The calls and their order are the same for every Control.
-func (s *Server) routes(c *Control, e *route.Env) []route.Route {
-	applier := apply.Applier{Env: e, Names: c.directory}
-	remover := machines.Remover{Env: e, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
+func (s *Server) routes(c *Control, e *route.Env, w *route.Writer) []route.Route {
+	remote := route.NewRemote(e, s.Peers)
+	applier := apply.Applier{Env: e, Writer: w, Remote: remote, Names: c.directory}
+	remover := machines.Remover{Env: e, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
 	return slices.Concat(
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
 		applier.Routes(),
-		exec.Routes(e, s.Executor),
-		fleet.Routes(e, applier.Apply),
-		journal.Routes(e, s.Journal, c.journalBytes),
-		machines.Routes(remover, s.Executor),
+		exec.Routes(e, remote, s.Executor),
+		fleet.Routes(e, w, applier.Apply),
+		journal.Routes(e, remote, s.Journal, c.journalBytes),
+		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),
-		operators.Routes(e, s.Credentials, s.learnRevoked),
-		secrets.Routes(e, c.Authority, applier.Write),
+		operators.Routes(e, w, s.Credentials, s.learnRevoked),
+		secrets.Routes(e, w, c.Authority, applier.Write),
 		snapshots.Handlers{Env: e, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
-		units.Routes(e, c.Explain, s.Newest),
-		volumes.Routes(e, s.Volumes, c.ForeseeMove),
+		units.Routes(e, w, remote, c.Explain, s.Newest),
+		volumes.Routes(e, w, remote, s.Volumes, c.ForeseeMove),
 	)
 }
 
@@ -66,14 +67,15 @@ func (s *Server) ownRoutes() []route.Route {
 // binding is a Control with the routes whose handlers work on it.
 type binding struct {
 	*Control
-	env    *route.Env
+	writer *route.Writer
 	routes []route.Route
 }
 
 func (s *Server) bind(c *Control) *binding {
-	e := &route.Env{Cluster: s.Cluster, Machine: s.Machine, Local: s.Local, Peers: s.Peers, Now: s.Now, Log: s.Log,
-		Heartbeat: cmp.Or(c.beat, api.WatchBeat), Registry: c, Store: c.Store, Copy: c.Copy, Notice: c.Notice}
-	return &binding{c, e, s.routes(c, e)}
+	e := &route.Env{Cluster: s.Cluster, Machine: s.Machine, Local: s.Local, Now: s.Now, Log: s.Log,
+		Heartbeat: cmp.Or(c.beat, api.WatchBeat), Registry: c, Copy: c.Copy, Notice: c.Notice}
+	w := route.NewWriter(e, c.Store, c.Commit)
+	return &binding{c, w, s.routes(c, e, w)}
 }
 
 // describe returns the OpenAPI 3 document of routes.

@@ -12,20 +12,23 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Answers are the read-only calls that a snapshot can answer, by path. Each returns what
-// r asks for, in the API's types.
+// Answers are the read-only calls that a saved cluster answers from a snapshot, by path.
 func Answers() map[string]func(p *Snapshot, r *http.Request) (any, error) {
 	return map[string]func(*Snapshot, *http.Request) (any, error){
-		api.DataProblemsCall.Path: (*Snapshot).listDataProblems,
-		api.MachinesCall.Path:     (*Snapshot).listMachines,
-		api.MachineUnitsCall.Path: (*Snapshot).machineUnits,
-		api.OperatorsCall.Path:    (*Snapshot).listOperators,
-		api.SecretsCall.Path:      (*Snapshot).listSecrets,
-		api.UnitsCall.Path:        (*Snapshot).listUnits,
-		api.UnitCall.Path:         (*Snapshot).getUnit,
-		api.HistoryCall.Path:      (*Snapshot).unitHistory,
-		api.VolumesCall.Path:      (*Snapshot).listVolumes,
+		api.DataProblemsCall.Path: untyped(AnswerDataProblems),
+		api.MachinesCall.Path:     untyped(AnswerMachines),
+		api.MachineUnitsCall.Path: untyped(AnswerMachineUnits),
+		api.OperatorsCall.Path:    untyped(AnswerOperators),
+		api.SecretsCall.Path:      untyped(AnswerSecrets),
+		api.UnitsCall.Path:        untyped(AnswerUnits),
+		api.UnitCall.Path:         untyped(AnswerUnit),
+		api.HistoryCall.Path:      untyped(AnswerHistory),
+		api.VolumesCall.Path:      untyped(AnswerVolumes),
 	}
+}
+
+func untyped[Out any](answer func(*Snapshot, *http.Request) (*Out, error)) func(*Snapshot, *http.Request) (any, error) {
+	return func(p *Snapshot, r *http.Request) (any, error) { return answer(p, r) }
 }
 
 // UnknownUnit is the error for a unit that was never submitted.
@@ -33,7 +36,8 @@ func UnknownUnit(name unit.Name) error {
 	return api.NoSuchUnit.Errorf("%s: not in the registry; submit it first: clusterctl submit %s", name, name)
 }
 
-func (p *Snapshot) listUnits(r *http.Request) (any, error) {
+// AnswerUnits answers api.UnitsCall.
+func AnswerUnits(p *Snapshot, r *http.Request) (*api.Units, error) {
 	globs := r.URL.Query()["name"]
 	for _, g := range globs {
 		if _, err := path.Match(g, ""); err != nil {
@@ -41,22 +45,24 @@ func (p *Snapshot) listUnits(r *http.Request) (any, error) {
 		}
 	}
 	if set := r.URL.Query().Get("set"); set != "" {
-		return api.Units{Units: p.UnitsNamed(p.OfSet(set)), Stale: p.Stale, Notice: p.Notice}, nil
+		return &api.Units{Units: p.UnitsNamed(p.OfSet(set)), Stale: p.Stale, Notice: p.Notice}, nil
 	}
-	return api.Units{Units: p.Units(globs), Stale: p.Stale, Notice: p.Notice}, nil
+	return &api.Units{Units: p.Units(globs), Stale: p.Stale, Notice: p.Notice}, nil
 }
 
-func (p *Snapshot) getUnit(r *http.Request) (any, error) {
+// AnswerUnit answers api.UnitCall.
+func AnswerUnit(p *Snapshot, r *http.Request) (*api.Unit, error) {
 	name := unit.Name(r.PathValue("unit"))
 	u, ok := p.Unit(name)
 	if !ok {
 		return nil, UnknownUnit(name)
 	}
 	u.Stale = p.Stale
-	return u, nil
+	return &u, nil
 }
 
-func (p *Snapshot) unitHistory(r *http.Request) (any, error) {
+// AnswerHistory answers api.HistoryCall.
+func AnswerHistory(p *Snapshot, r *http.Request) (*api.History, error) {
 	name := unit.Name(r.PathValue("unit"))
 	rec, ok := p.View.Get(registry.UnitKey(name))
 	if !ok {
@@ -66,10 +72,11 @@ func (p *Snapshot) unitHistory(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, api.Conflict("%s: %v; submit it again", name, err)
 	}
-	return api.History{Name: name, Versions: history(p.View, u), Stale: p.Stale}, nil
+	return &api.History{Name: name, Versions: history(p.View, u), Stale: p.Stale}, nil
 }
 
-func (p *Snapshot) listMachines(r *http.Request) (any, error) {
+// AnswerMachines answers api.MachinesCall.
+func AnswerMachines(p *Snapshot, r *http.Request) (*api.Machines, error) {
 	var counts map[registry.MachineID]int
 	if r.URL.Query().Get("count") != "no" {
 		counts = p.UnitCounts()
@@ -78,15 +85,16 @@ func (p *Snapshot) listMachines(r *http.Request) (any, error) {
 	if list == nil {
 		list = []api.Machine{}
 	}
-	return api.Machines{Machines: list, Stale: p.Stale, Notice: p.Notice}, nil
+	return &api.Machines{Machines: list, Stale: p.Stale, Notice: p.Notice}, nil
 }
 
-func (p *Snapshot) machineUnits(r *http.Request) (any, error) {
+// AnswerMachineUnits answers api.MachineUnitsCall.
+func AnswerMachineUnits(p *Snapshot, r *http.Request) (*api.Units, error) {
 	m, err := p.Find(r.PathValue("machine"))
 	if err != nil {
 		return nil, err
 	}
-	return api.Units{Units: p.unitsOn(m), Stale: p.Stale}, nil
+	return &api.Units{Units: p.unitsOn(m), Stale: p.Stale}, nil
 }
 
 // unitsOn are the units assigned to a machine, or running there, by name.
@@ -107,11 +115,13 @@ func (p *Snapshot) unitsOn(m registry.MachineID) []api.Unit {
 	return units
 }
 
-func (p *Snapshot) listVolumes(*http.Request) (any, error) {
-	return api.Volumes{Volumes: p.Volumes(""), Stale: p.Stale, Notice: p.Notice}, nil
+// AnswerVolumes answers api.VolumesCall.
+func AnswerVolumes(p *Snapshot, _ *http.Request) (*api.Volumes, error) {
+	return &api.Volumes{Volumes: p.Volumes(""), Stale: p.Stale, Notice: p.Notice}, nil
 }
 
-func (p *Snapshot) listSecrets(*http.Request) (any, error) {
+// AnswerSecrets answers api.SecretsCall.
+func AnswerSecrets(p *Snapshot, _ *http.Request) (*api.Secrets, error) {
 	users := p.SecretUsers()
 	list := api.Secrets{Secrets: []api.Secret{}, Stale: p.Stale, Notice: p.Notice}
 	for name, rec := range registry.Under[string](p.View, registry.SecretsPrefix) {
@@ -124,10 +134,11 @@ func (p *Snapshot) listSecrets(*http.Request) (any, error) {
 		}
 		list.Secrets = append(list.Secrets, one)
 	}
-	return list, nil
+	return &list, nil
 }
 
-func (p *Snapshot) listOperators(*http.Request) (any, error) {
+// AnswerOperators answers api.OperatorsCall.
+func AnswerOperators(p *Snapshot, _ *http.Request) (*api.Operators, error) {
 	list := api.Operators{Operators: []api.Operator{}, Stale: p.Stale}
 	for rec := range p.View.Range(registry.Prefix(registry.OperatorsPrefix)) {
 		record, err := registry.Decode[registry.Operator](rec)
@@ -136,7 +147,7 @@ func (p *Snapshot) listOperators(*http.Request) (any, error) {
 		}
 		list.Operators = append(list.Operators, operatorsOf(strings.TrimPrefix(rec.Key, registry.OperatorsPrefix), record, p.Now)...)
 	}
-	return list, nil
+	return &list, nil
 }
 
 // operatorsOf turns a person's record into its entries in the list.

@@ -17,12 +17,13 @@ import (
 // largest first. They have to fit one record.
 const LossesMax = 1000
 
-func (p *Snapshot) listDataProblems(r *http.Request) (any, error) {
+// AnswerDataProblems answers api.DataProblemsCall.
+func AnswerDataProblems(p *Snapshot, r *http.Request) (*api.DataProblems, error) {
 	list := api.DataProblems{Problems: []api.DataProblem{}}
 	of := unit.Name(r.URL.Query().Get("unit"))
 	if of == "" {
 		list.Problems = append(list.Problems, p.DataProblems()...)
-		return list, nil
+		return &list, nil
 	}
 	if needs := p.needs(of); len(needs) > 0 {
 		for _, problem := range p.dataProblems(func(name string) bool { return needs[name] != datacheck.Former }) {
@@ -31,7 +32,7 @@ func (p *Snapshot) listDataProblems(r *http.Request) (any, error) {
 			}
 		}
 	}
-	return list, nil
+	return &list, nil
 }
 
 func anyName(string) bool { return true }

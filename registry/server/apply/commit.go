@@ -164,7 +164,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 		if err := want.check(p.View, hosts); err != nil {
 			return nil, err
 		}
-		if err := want.verify(ctx, h.Env, p, hosts); err != nil {
+		if err := want.verify(ctx, h, p, hosts); err != nil {
 			return nil, err
 		}
 	}

@@ -16,6 +16,8 @@ import (
 // Applier changes units.
 type Applier struct {
 	*route.Env
+	*route.Writer
+	*route.Remote
 	Names Names
 }
 

@@ -149,7 +149,7 @@ const (
 // machine that the unit may be placed on: this machine, if possible. What
 // systemd would refuse or ignore is the error. If it can't be asked, that is
 // noted.
-func (c *changeSet) verify(ctx context.Context, env *route.Env, p *status.Snapshot, hosts hosts) error {
+func (c *changeSet) verify(ctx context.Context, h Applier, p *status.Snapshot, hosts hosts) error {
 	request := api.VerifyRequest{AllowUnknown: c.AllowUnknown, Alone: true}
 	var parsed []*unit.File
 	asked := map[unit.Hash]bool{} // instances of a template have one file
@@ -163,12 +163,12 @@ func (c *changeSet) verify(ctx context.Context, env *route.Env, p *status.Snapsh
 	ctx, cancel := context.WithTimeout(ctx, verifyWait)
 	defer cancel()
 	var bad []string
-	for _, e := range hosts.split(request, parsed, env.Machine) {
+	for _, e := range hosts.split(request, parsed, h.Machine) {
 		var said []string
 		var first error
 		for _, m := range hosts.like(e.to) {
 			var err error
-			if said, err = c.ask(ctx, env, p, m, e.request); err == nil {
+			if said, err = c.ask(ctx, h.Remote, p, m, e.request); err == nil {
 				first = nil
 				break
 			}
@@ -188,11 +188,11 @@ func (c *changeSet) verify(ctx context.Context, env *route.Env, p *status.Snapsh
 
 // ask asks one machine's systemd to check files. What is wrong with them is
 // returned, a line each; what is worth a warning is noted.
-func (c *changeSet) ask(ctx context.Context, env *route.Env, p *status.Snapshot, m host, r api.VerifyRequest) (bad []string, err error) {
+func (c *changeSet) ask(ctx context.Context, remote *route.Remote, p *status.Snapshot, m host, r api.VerifyRequest) (bad []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askWait)
 	defer cancel()
 	var out bytes.Buffer
-	if _, err := env.Ask(p, m.id, func(at route.Local) (int, error) { return at.Verify(ctx, r, &out) }); err != nil {
+	if _, err := remote.Ask(p, m.id, func(at route.Local) (int, error) { return at.Verify(ctx, r, &out) }); err != nil {
 		return nil, err
 	}
 	for line := range strings.Lines(out.String()) {

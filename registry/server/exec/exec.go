@@ -29,12 +29,13 @@ type Executor interface {
 
 type handlers struct {
 	*route.Env
+	*route.Remote
 	executor Executor
 }
 
 // Routes are the calls that run something. The executor is nil on a machine without units.
-func Routes(e *route.Env, executor Executor) []route.Route {
-	h := handlers{e, executor}
+func Routes(e *route.Env, remote *route.Remote, executor Executor) []route.Route {
+	h := handlers{e, remote, executor}
 	return []route.Route{
 		route.Stream(api.LookCall, checkOrder(true, h.unitOrder)),
 		route.Stream(api.OrderCall, checkOrder(false, h.unitOrder)),

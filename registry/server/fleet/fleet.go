@@ -21,13 +21,14 @@ type Apply func(*route.Request, api.Apply) (*api.Applied, error)
 
 type handlers struct {
 	*route.Env
+	*route.Writer
 	apply Apply
 }
 
 // Routes are fleet's calls, under its current and its earlier prefix. Errors have the form that
 // fleet's had.
-func Routes(e *route.Env, apply Apply) []route.Route {
-	h := handlers{e, apply}
+func Routes(e *route.Env, w *route.Writer, apply Apply) []route.Route {
+	h := handlers{e, w, apply}
 	put := route.Raw(api.Call[fleetv1.Unit, api.None]{Method: "PUT", Path: "/units/{unit}", Allow: api.ForOperators,
 		Summary: "Make a unit (201), or change its state (204)", Audit: "unit changed"}, h.put)
 	put.Statuses = []int{http.StatusCreated, http.StatusNoContent}
@@ -95,7 +96,7 @@ func (h handlers) patch(r *route.Request, patches []fleetv1.Patch) error {
 	if err != nil {
 		return err
 	}
-	return machines.ChangeSettings(h.Env, r, changes)
+	return machines.ChangeSettings(h.Writer, r, changes)
 }
 
 func (h handlers) states(r *route.Request, _ api.None) (*fleetv1.StatePage, error) {

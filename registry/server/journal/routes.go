@@ -23,14 +23,15 @@ type Reader interface {
 
 type handlers struct {
 	*route.Env
+	*route.Remote
 	reader      Reader
 	memoryBytes int
 }
 
 // Routes are the calls for journals. The reader is nil if this machine's can't be read.
 // memoryBytes limits the memory of one call for the last lines; 0 means lastBytesMax.
-func Routes(e *route.Env, reader Reader, memoryBytes int) []route.Route {
-	h := handlers{e, reader, cmp.Or(memoryBytes, lastBytesMax)}
+func Routes(e *route.Env, remote *route.Remote, reader Reader, memoryBytes int) []route.Route {
+	h := handlers{e, remote, reader, cmp.Or(memoryBytes, lastBytesMax)}
 	return []route.Route{
 		route.Stream(api.ReadJournalCall, h.readJournals),
 		route.Stream(api.LocalEntriesCall, h.localEntries),

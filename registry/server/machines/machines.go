@@ -22,15 +22,16 @@ type Meter interface {
 
 type handlers struct {
 	Remover
+	*route.Remote
 	meter Meter
 }
 
 // Routes are the calls about machines. The meter is nil on a machine without units.
-func Routes(remover Remover, meter Meter) []route.Route {
-	h := handlers{remover, meter}
+func Routes(remover Remover, remote *route.Remote, meter Meter) []route.Route {
+	h := handlers{remover, remote, meter}
 	return []route.Route{
-		route.Status(h.Env, api.MachinesCall),
-		route.Status(h.Env, api.MachineUnitsCall),
+		route.Status(h.Env, api.MachinesCall, status.AnswerMachines),
+		route.Status(h.Env, api.MachineUnitsCall, status.AnswerMachineUnits),
 		route.JSON(api.RemoveMachineCall, h.removeMachine),
 		route.Action(api.SetMachineCall, h.setMachine),
 		route.Action(api.ConfirmDeadCall, h.confirmDead),
@@ -128,14 +129,14 @@ func planConfirm(p *status.Snapshot, m registry.MachineID, who string) ([]regist
 }
 
 func (h handlers) setMachine(r *route.Request, change api.SettingsChange) error {
-	return ChangeSettings(h.Env, r, []fleetv1.MachineChange{{Machine: registry.MachineID(r.PathValue("machine")), Change: change}})
+	return ChangeSettings(h.Writer, r, []fleetv1.MachineChange{{Machine: registry.MachineID(r.PathValue("machine")), Change: change}})
 }
 
 // ChangeSettings changes all the machines, or none if one of them can't be changed. If they
 // don't fit in one transaction, they are changed in parts.
-func ChangeSettings(e *route.Env, r *route.Request, changes []fleetv1.MachineChange) error {
+func ChangeSettings(w *route.Writer, r *route.Request, changes []fleetv1.MachineChange) error {
 	for some := range slices.Chunk(changes, registry.OpsMin) {
-		if _, err := e.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
+		if _, err := w.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
 			for _, to := range some {
 				guard, op, err := p.PlanSettings(string(to.Machine), to.Change)
 				if err != nil {

@@ -18,6 +18,7 @@ const LeaveWait = 15 * time.Second
 // Remover takes machines out of the cluster.
 type Remover struct {
 	*route.Env
+	*route.Writer
 	Credentials *pki.Credentials // this machine's; may be nil
 	Wait        time.Duration    // how long an answer waits for etcd to let a removed machine go
 }

@@ -17,16 +17,17 @@ const certificatesMax = 20
 
 type handlers struct {
 	*route.Env
+	*route.Writer
 	credentials *pki.Credentials
 	revoked     func(pki.Revoked)
 }
 
 // Routes are the calls about people's certificates, which are checked with this machine's
 // credentials. revoked is told of a revocation before the caller is.
-func Routes(e *route.Env, credentials *pki.Credentials, revoked func(pki.Revoked)) []route.Route {
-	h := handlers{e, credentials, revoked}
+func Routes(e *route.Env, w *route.Writer, credentials *pki.Credentials, revoked func(pki.Revoked)) []route.Route {
+	h := handlers{e, w, credentials, revoked}
 	return []route.Route{
-		route.Status(e, api.OperatorsCall),
+		route.Status(e, api.OperatorsCall, status.AnswerOperators),
 		route.Action(api.NoteOperatorCall, h.noteOperator),
 		route.JSON(api.RevokeOperatorCall, h.revokeOperator),
 	}
@@ -46,7 +47,7 @@ func (h handlers) noteOperator(r *route.Request, made api.OperatorMade) error {
 		return api.BadRequest("note operator: the certificate is not that of a person who operates this cluster")
 	}
 	who := r.Caller
-	if err := List(r.Context(), h.Env, route.Caller{ID: id, Cert: cert}, who.ID.Name); err != nil {
+	if err := List(r.Context(), h.Writer, route.Caller{ID: id, Cert: cert}, who.ID.Name); err != nil {
 		return err
 	}
 	r.Audit.Add("operator", id.Name, "gets", id.Role, "until", cert.NotAfter.UTC().Format(time.RFC3339))
@@ -54,8 +55,8 @@ func (h handlers) noteOperator(r *route.Request, made api.OperatorMade) error {
 }
 
 // List writes down that a person has a certificate.
-func List(ctx context.Context, e *route.Env, who route.Caller, madeBy string) error {
-	_, err := e.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+func List(ctx context.Context, w *route.Writer, who route.Caller, madeBy string) error {
+	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		return planCertificate(p.View, who, madeBy)
 	})
 	return err

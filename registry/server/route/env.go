@@ -20,8 +20,6 @@ type Registry interface {
 	Recent(ctx context.Context) (*status.Snapshot, error)
 	// Cached is the cluster as this machine's copy has it.
 	Cached() *status.Snapshot
-	// Commit writes a transaction, or says in time that there was no answer.
-	Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error)
 }
 
 // Store is the part of the registry's store that handlers use directly.
@@ -31,13 +29,12 @@ type Store interface {
 	OpsMax() int
 }
 
-// Env is what the handlers of all subjects have. What only one subject needs is an argument
-// of its Routes.
+// Env is what the handlers of all subjects have. It changes nothing and reaches no other machine:
+// for that a subject is given a Writer or a Remote, as an argument of its Routes.
 type Env struct {
 	Cluster string             // the cluster's id
 	Machine registry.MachineID // this machine
 	Local   Local              // nil: this machine runs no units
-	Peers   Peers              // nil: no other machine can be reached
 	Now     func() time.Time
 	Log     *slog.Logger
 	// Heartbeat is how often a stream without news sends an empty line.
@@ -45,9 +42,22 @@ type Env struct {
 
 	// The rest is not for calls with api.EachMachine: only control machines have it.
 	Registry
-	Store  Store
 	Copy   *registry.Copy
 	Notice func() string // what operators should know of etcd; may be nil
+}
+
+// Writer changes the registry, and reads single records past the copy. Only control machines
+// can use it.
+type Writer struct {
+	Store Store
+	// Commit writes a transaction, or says in time that there was no answer.
+	Commit func(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error)
+	env    *Env
+}
+
+// NewWriter returns a Writer that plans on the snapshots of e.
+func NewWriter(e *Env, store Store, commit func(context.Context, []registry.Guard, []registry.Op) (registry.Revision, error)) *Writer {
+	return &Writer{store, commit, e}
 }
 
 // WriteWait is how long a change waits; etcd itself gives up a little sooner.
@@ -58,9 +68,9 @@ const commitTries = 40
 
 // Update plans one transaction on a fresh snapshot and commits it, and tries again if the
 // registry has changed meanwhile. It returns the revision after it.
-func (e *Env) Update(ctx context.Context, plan func(*status.Snapshot) ([]registry.Guard, []registry.Op, error)) (registry.Revision, error) {
+func (w *Writer) Update(ctx context.Context, plan func(*status.Snapshot) ([]registry.Guard, []registry.Op, error)) (registry.Revision, error) {
 	for try := 1; ; try++ {
-		p, err := e.Fresh(ctx)
+		p, err := w.env.Fresh(ctx)
 		if err != nil {
 			return 0, err
 		}
@@ -68,7 +78,7 @@ func (e *Env) Update(ctx context.Context, plan func(*status.Snapshot) ([]registr
 		if err != nil {
 			return 0, err
 		}
-		revision, err := e.Commit(ctx, guards, ops)
+		revision, err := w.Commit(ctx, guards, ops)
 		if !errors.Is(err, registry.ErrGuard) || !MayRetry(ctx, try) {
 			return revision, err
 		}
@@ -82,10 +92,10 @@ func MayRetry(ctx context.Context, try int) bool {
 }
 
 // Read reads one record as it is now; false when it isn't there.
-func (e *Env) Read(ctx context.Context, key string) (registry.Record, bool, error) {
+func (w *Writer) Read(ctx context.Context, key string) (registry.Record, bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, WriteWait)
 	defer cancel()
-	found, err := e.Store.Range(ctx, registry.Single(key))
+	found, err := w.Store.Range(ctx, registry.Single(key))
 	if err != nil || len(found.Records) == 0 {
 		return registry.Record{}, false, err
 	}
@@ -111,18 +121,18 @@ func (e *Env) Await(ctx context.Context, key string, present bool, timeout time.
 }
 
 // DropLease ends a lease that is no longer needed.
-func (e *Env) DropLease(ctx context.Context, lease registry.LeaseID) {
+func (w *Writer) DropLease(ctx context.Context, lease registry.LeaseID) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), WriteWait)
 	defer cancel()
-	if err := e.Store.Revoke(ctx, lease); err != nil {
-		e.Log.Debug("lease not revoked; it will expire", "error", err)
+	if err := w.Store.Revoke(ctx, lease); err != nil {
+		w.env.Log.Debug("lease not revoked; it will expire", "error", err)
 	}
 }
 
 // RefuseRemoved refuses a machine that was taken out of the cluster and still holds
 // a certificate.
-func (e *Env) RefuseRemoved(ctx context.Context, m registry.MachineID) error {
-	_, found, err := e.Read(ctx, registry.RemovedKey(m))
+func (w *Writer) RefuseRemoved(ctx context.Context, m registry.MachineID) error {
+	_, found, err := w.Read(ctx, registry.RemovedKey(m))
 	if err == nil && found {
 		err = RemovedError(m)
 	}

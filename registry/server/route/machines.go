@@ -35,22 +35,22 @@ type Local interface {
 	Text(ctx context.Context, name unit.Name, w io.Writer) error
 }
 
-// remote is the Local of another machine.
-type remote struct{ client *api.Client }
+// peerLocal is the Local of another machine.
+type peerLocal struct{ client *api.Client }
 
-func (r remote) Journal(ctx context.Context, name unit.Name, o api.JournalOptions, w io.Writer) error {
+func (r peerLocal) Journal(ctx context.Context, name unit.Name, o api.JournalOptions, w io.Writer) error {
 	return r.client.LocalJournal(ctx, name, o, w)
 }
 
-func (r remote) Status(ctx context.Context, name unit.Name, w io.Writer) (int, error) {
+func (r peerLocal) Status(ctx context.Context, name unit.Name, w io.Writer) (int, error) {
 	return r.client.LocalStatus(ctx, name, w)
 }
 
-func (r remote) Verify(ctx context.Context, v api.VerifyRequest, w io.Writer) (int, error) {
+func (r peerLocal) Verify(ctx context.Context, v api.VerifyRequest, w io.Writer) (int, error) {
 	return r.client.LocalVerify(ctx, v, w)
 }
 
-func (r remote) Text(ctx context.Context, name unit.Name, w io.Writer) error {
+func (r peerLocal) Text(ctx context.Context, name unit.Name, w io.Writer) error {
 	return r.client.LocalText(ctx, name, w)
 }
 
@@ -67,27 +67,36 @@ func (e *Env) LocalUnit(r *Request) (unit.Name, error) {
 	return r.UnitName()
 }
 
+// Remote asks other machines.
+type Remote struct {
+	Peers Peers // nil: none can be reached
+	env   *Env
+}
+
+// NewRemote returns the Remote of e's machine.
+func NewRemote(e *Env, peers Peers) *Remote { return &Remote{peers, e} }
+
 // Peer is the clusterd of another machine.
-func (e *Env) Peer(p *status.Snapshot, m registry.MachineID) (*api.Client, error) {
+func (r *Remote) Peer(p *status.Snapshot, m registry.MachineID) (*api.Client, error) {
 	info := p.Machine(m)
 	switch {
-	case e.Peers == nil:
+	case r.Peers == nil:
 		return nil, api.Refused("machine %s can't be asked: this clusterd has no certificate", m.Short())
 	case info.Record.GetApi() == "":
 		return nil, api.NoAnswer("machine %s can't be asked: its address is not known", m.Short())
 	}
-	return e.Peers.Client(m, info.Record.GetApi())
+	return r.Peers.Client(m, info.Record.GetApi())
 }
 
 // Ask calls ask with the Local of a machine, this one or another. Its error names the machine.
-func (e *Env) Ask(p *status.Snapshot, m registry.MachineID, ask func(Local) (exit int, err error)) (exit int, err error) {
-	from := e.Local
-	if m != e.Machine || from == nil {
-		client, err := e.Peer(p, m)
+func (r *Remote) Ask(p *status.Snapshot, m registry.MachineID, ask func(Local) (exit int, err error)) (exit int, err error) {
+	from := r.env.Local
+	if m != r.env.Machine || from == nil {
+		client, err := r.Peer(p, m)
 		if err != nil {
 			return 0, MachineError(p, m, err)
 		}
-		from = remote{client}
+		from = peerLocal{client}
 	}
 	exit, err = ask(from)
 	return exit, MachineError(p, m, err)

@@ -69,22 +69,17 @@ func example[T any]() any {
 	return zero
 }
 
-// Status is the route of a call that package status answers, from a recent snapshot.
-func Status[Out any](e *Env, call api.Call[api.None, Out]) Route {
-	show := status.Answers()[call.Path]
-	return Raw(call, func(r *Request) error {
+// Status is the route of a call that is answered from a recent snapshot.
+func Status[Out any](e *Env, call api.Call[api.None, Out], answer func(*status.Snapshot, *http.Request) (*Out, error)) Route {
+	return JSON(call, func(r *Request, _ api.None) (*Out, error) {
 		p, err := e.Recent(r.Context())
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if e.Notice != nil {
 			p.Notice = e.Notice()
 		}
-		out, err := show(p, r.Request)
-		if err != nil {
-			return err
-		}
-		return r.answer(out)
+		return answer(p, r.Request)
 	})
 }
 

@@ -24,16 +24,17 @@ type WriteUnits func(*route.Request, api.Apply) (*api.Applied, error)
 
 type handlers struct {
 	*route.Env
+	*route.Writer
 	authority  *pki.Authority
 	writeUnits WriteUnits
 }
 
 // Routes are the calls about secrets. They are sealed with a key from the authority, which is
 // nil if this machine does not hold it.
-func Routes(e *route.Env, authority *pki.Authority, writeUnits WriteUnits) []route.Route {
-	h := handlers{e, authority, writeUnits}
+func Routes(e *route.Env, w *route.Writer, authority *pki.Authority, writeUnits WriteUnits) []route.Route {
+	h := handlers{e, w, authority, writeUnits}
 	return []route.Route{
-		route.Status(e, api.SecretsCall),
+		route.Status(e, api.SecretsCall, status.AnswerSecrets),
 		route.JSON(api.SetSecretCall, h.setSecret),
 		route.Action(api.RemoveSecretCall, h.removeSecret),
 		route.JSON(api.UnitSecretsCall, h.unitSecrets),

@@ -23,17 +23,19 @@ type Explainer func(ctx context.Context, name unit.Name, src []byte, systemd int
 
 type handlers struct {
 	*route.Env
+	*route.Writer
+	*route.Remote
 	engine Explainer
 	newest api.ImageAsker
 }
 
 // Routes are the calls about units. The engine and the source of the newest images may be nil.
-func Routes(e *route.Env, engine Explainer, newest api.ImageAsker) []route.Route {
-	h := handlers{e, engine, newest}
+func Routes(e *route.Env, w *route.Writer, remote *route.Remote, engine Explainer, newest api.ImageAsker) []route.Route {
+	h := handlers{e, w, remote, engine, newest}
 	return []route.Route{
-		route.Status(e, api.UnitsCall),
-		route.Status(e, api.UnitCall),
-		route.Status(e, api.HistoryCall),
+		route.Status(e, api.UnitsCall, status.AnswerUnits),
+		route.Status(e, api.UnitCall, status.AnswerUnit),
+		route.Status(e, api.HistoryCall, status.AnswerHistory),
 		route.Raw(api.FileCall, h.getFile),
 		route.Stream(api.WatchCall, h.watch),
 		route.JSON(api.MoveCall, h.moveUnit),

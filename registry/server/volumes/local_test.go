@@ -59,7 +59,7 @@ func (countingStore) Send(_ context.Context, _ string, read api.VolumeRead, w io
 func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 	const bodyMax = 64 << 10
 	mux := http.NewServeMux()
-	for _, call := range Routes(&route.Env{Now: time.Now}, countingStore{}, nil) {
+	for _, call := range Routes(&route.Env{Now: time.Now}, nil, &route.Remote{}, countingStore{}, nil) {
 		mux.HandleFunc(call.Method+" "+api.PathPrefix+call.Path, func(w http.ResponseWriter, r *http.Request) {
 			r.Body = http.MaxBytesReader(w, r.Body, bodyMax)
 			if err := call.Handle(&route.Request{Request: r, Writer: w, Caller: route.Caller{ID: pki.Identity{Name: string(machineA)}}}); err != nil {

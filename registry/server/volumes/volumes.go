@@ -22,6 +22,8 @@ type MovePlanner func(ctx context.Context, m api.ForeseenMove) (api.Prospect, er
 
 type handlers struct {
 	*route.Env
+	*route.Writer
+	*route.Remote
 	store  Store
 	engine MovePlanner
 	offers *offers
@@ -29,11 +31,11 @@ type handlers struct {
 
 // Routes are the calls about volumes. The store is nil on a machine without volumes. Without
 // an engine, placement is not checked before a move.
-func Routes(e *route.Env, store Store, engine MovePlanner) []route.Route {
-	h := handlers{e, store, engine, &offers{made: map[string]*offer{}}}
+func Routes(e *route.Env, w *route.Writer, remote *route.Remote, store Store, engine MovePlanner) []route.Route {
+	h := handlers{e, w, remote, store, engine, &offers{made: map[string]*offer{}}}
 	return []route.Route{
-		route.Status(e, api.VolumesCall),
-		route.Status(e, api.DataProblemsCall),
+		route.Status(e, api.VolumesCall, status.AnswerVolumes),
+		route.Status(e, api.DataProblemsCall, status.AnswerDataProblems),
 		route.JSON(api.AcknowledgeDataCall, h.acknowledgeData),
 		route.Action(api.RemoveVolumeCall, h.removeVolume),
 		route.Stream(api.PlanVolumeMoveCall, h.planVolumeMove),
