@@ -137,8 +137,7 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 		// Characters that web pages put into words are already reported.
 		return strings.ContainsAny(part, "%$") || strings.ContainsFunc(part, func(c rune) bool { return c > '~' })
 	}}
-	complain := func(what string) {
-		what, fix, _ := strings.Cut(what, "; ")
+	complain := func(what, fix string) {
 		if fix == "" {
 			fix = "see nsrun run --help"
 		}
@@ -152,7 +151,7 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 	left := docker.Settings{
 		Set: func(string, string) {},
 		Refuse: func(g docker.Given, why, fix string) {
-			complain(g.As + ": " + excerpt(g.Value) + " " + why + "; " + fix)
+			complain(g.As+": "+excerpt(g.Value)+" "+why, fix)
 		},
 		Note: func(string, string) {},
 	}
@@ -164,7 +163,7 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 			if best := suggest.Word(g.Name, docker.Names()); best != "" {
 				fix = "did you mean --" + best + "?"
 			}
-			complain(g.As + " is not a flag of run; " + fix)
+			complain(g.As+" is not a flag of run", fix)
 			return
 		}
 		switch f.Name {
@@ -180,7 +179,7 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 			return
 		}
 		if err := f.Judge(read, g.Value); err != nil {
-			complain(g.As + ": " + err.Error())
+			complain(suggest.Split(fmt.Errorf("%s: %w", g.As, err)))
 			return
 		}
 		c.fromDirectory(v.Line, key, f.Name, g, read)
@@ -191,10 +190,10 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 	switch {
 	case rootfs:
 	case len(rest) == 0:
-		complain("no image follows the flags; write it after them")
+		complain("no image follows the flags", "write it after them")
 	default:
 		if err := read.Image(rest[0]); err != nil {
-			complain(fmt.Sprintf("image %s: %v", excerpt(rest[0]), err))
+			complain(suggest.Split(fmt.Errorf("image %s: %w", excerpt(rest[0]), err)))
 		}
 	}
 	return network

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // SplitCommand takes the value of an ExecStart= or a similar setting apart, as systemd
@@ -26,12 +28,12 @@ func SplitCommand(value string) (prefixes string, argv []string, err error) {
 		}
 	}
 	if len(words) == 0 {
-		return "", nil, fmt.Errorf("split command: it is empty; give the path of a program")
+		return "", nil, suggest.Fix("split command: it is empty", "give the path of a program")
 	}
 	program := strings.TrimLeft(words[0].text, "@-:+!|")
 	prefixes = words[0].text[:len(words[0].text)-len(program)]
 	if program == "" {
-		return "", nil, fmt.Errorf("split command: nothing follows %q; give the path of a program", prefixes)
+		return "", nil, suggest.Fix(fmt.Sprintf("split command: nothing follows %q", prefixes), "give the path of a program")
 	}
 	argv = append(argv, program)
 	for _, word := range words[1:] {
@@ -83,7 +85,7 @@ func splitWords(s string, unescape bool) ([]word, error) {
 			}
 		}
 		if quote != 0 {
-			return nil, fmt.Errorf("the quote %c is not closed in %q; close it, or escape it with a backslash", quote, excerpt(s))
+			return nil, suggest.Fix(fmt.Sprintf("the quote %c is not closed in %q", quote, excerpt(s)), "close it, or escape it with a backslash")
 		}
 		w.text = b.String()
 		words = append(words, w)

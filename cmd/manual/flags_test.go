@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 const flagsBegin = `# nsrun run flag reference
@@ -69,10 +70,11 @@ func describedFlags() string {
 		}
 		switch {
 		case f.Why != "":
-			if refusedFor[f.Why] == nil {
-				reasons = append(reasons, f.Why)
+			why := suggest.Fix(f.Why, f.Fix).Error()
+			if refusedFor[why] == nil {
+				reasons = append(reasons, why)
 			}
-			refusedFor[f.Why] = append(refusedFor[f.Why], name)
+			refusedFor[why] = append(refusedFor[why], name)
 		case f.About == "":
 			unlisted = append(unlisted, name)
 		default:

@@ -143,6 +143,9 @@ func ofRun(flags []flag, name string) *flag {
 		return named(flags, name)
 	}
 	f := flag{why: row.Why, takes: row.Value != ""}
+	if row.Fix != "" {
+		f.why += "; " + row.Fix
+	}
 	if does := named(flags, row.Name); does != nil {
 		f = *does
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Convert makes a unit with a [Container] section from a docker or podman run
@@ -114,7 +115,7 @@ func (c *converter) word(key, value string) {
 func (c *converter) note(flag, why string) { c.notes = append(c.notes, flag+" is left out: "+why) }
 
 func (c *converter) refuse(flag, why, fix string) {
-	c.errs = append(c.errs, fmt.Errorf("%s: %s; %s", flag, why, fix))
+	c.errs = append(c.errs, suggest.Fix(flag+": "+why, fix))
 }
 
 // parse reads flags as docker does and returns what follows them.

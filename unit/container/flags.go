@@ -1,7 +1,7 @@
 package container
 
 import (
-	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -68,7 +68,7 @@ func (c *converter) unsupported(f *run.Flag, g run.Given) bool {
 	}
 	err := f.Judge(reader, g.Value)
 	if err != nil {
-		c.errs = append(c.errs, errors.New(g.As+": "+err.Error()))
+		c.errs = append(c.errs, fmt.Errorf("%s: %w", g.As, err))
 	}
 	return err != nil
 }
@@ -167,7 +167,7 @@ func (r *renderer) podmanArgs(key string, v unit.Value) {
 		r.name = c.name
 	}
 	for _, err := range c.errs {
-		what, fix, _ := strings.Cut(err.Error(), "; ")
+		what, fix := suggest.Split(err)
 		r.fail(v.Line, key+"=: "+what, fix)
 	}
 	for _, s := range c.settings {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // What keys about file systems and devices do with their values. Package run reads
@@ -17,9 +18,9 @@ var reader = run.Reader{Open: variable}
 // directories are what systemd fills in for some specifiers, on every machine.
 var directories = strings.NewReplacer("%t", "/run", "%S", "/var/lib", "%C", "/var/cache", "%L", "/var/log", "%E", "/etc", "%T", "/tmp", "%V", "/var/tmp", "%h", "/root", "%U", "0", "%%", "%%")
 
-// refuse notes what package run says of a value, in its form "cause; fix".
+// refuse notes what package run says of a value.
 func (r *renderer) refuse(v unit.Value, key string, err error) {
-	what, fix, _ := strings.Cut(err.Error(), "; ")
+	what, fix := suggest.Split(err)
 	if fix == "" {
 		fix = "see " + key + "= in podman-systemd.unit(5)"
 	}

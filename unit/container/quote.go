@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // quote writes a word of a command line so that systemd reads it back as it is.
@@ -57,14 +58,10 @@ func split(value string) ([]string, error) {
 	const program, end = "x ", "\x00"
 	_, argv, err := unit.SplitCommand(program + value + " " + end)
 	if err != nil {
-		_, why, _ := strings.Cut(err.Error(), ": ")
-		if why == "" {
-			why = err.Error()
-		}
-		return nil, fmt.Errorf("%s", why)
+		return nil, err
 	}
 	if argv[len(argv)-1] != end {
-		return nil, fmt.Errorf("a lone ; would end the command; write it as \\;")
+		return nil, suggest.Fix("a lone ; would end the command", "write it as \\;")
 	}
 	return argv[1 : len(argv)-1], nil
 }

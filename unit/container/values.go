@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/envfile"
 	"github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // What keys of [Container] do with their values.
@@ -23,7 +24,7 @@ func (r *renderer) flag(line int, name, value string) {
 func (r *renderer) words(key string, v unit.Value) []string {
 	words, err := split(v.Text)
 	if err != nil {
-		what, fix, _ := strings.Cut(err.Error(), "; ")
+		what, fix := suggest.Split(err)
 		r.fail(v.Line, key+"=: "+what, fix)
 	}
 	return words

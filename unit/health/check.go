@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Check is what a container is asked for, to tell whether it is healthy. Zero values
@@ -101,7 +103,7 @@ func (c *Check) Set(name, value string) (err error) {
 		}
 	case "log-destination":
 		if value != "local" && value != "events_logger" {
-			err = errors.New("results are kept with the container, where inspect shows them; leave it out")
+			err = suggest.Fix("results are kept with the container, where inspect shows them", "leave it out")
 		}
 	default:
 		if at := c.number(name); at != nil {
@@ -191,9 +193,9 @@ func parseDuration(value string, least time.Duration, never bool) (time.Duration
 	d, err := time.ParseDuration(value)
 	switch {
 	case err != nil || d < 0:
-		return 0, fmt.Errorf("%q is not a duration; write 5s or 1m30s", value)
+		return 0, suggest.Fix(fmt.Sprintf("%q is not a duration", value), "write 5s or 1m30s")
 	case d != 0 && d < least:
-		return 0, fmt.Errorf("%s is too short; write %s at least", value, least)
+		return 0, suggest.Fix(fmt.Sprintf("%s is too short", value), fmt.Sprintf("write %s at least", least))
 	}
 	return d, nil
 }

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf16"
+
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // ParseTest reads a command as docker and podman take it: a line for the shell, a
@@ -18,14 +20,14 @@ func ParseTest(value string) ([]string, error) {
 			return fromWords(words)
 		}
 		if strings.HasPrefix(value, `["`) {
-			return nil, errors.New(`not a list that can be read; write ["program", "argument"]`)
+			return nil, suggest.Fix(`not a list that can be read`, `write ["program", "argument"]`)
 		}
 	}
 	first, rest, _ := strings.Cut(value, " ")
 	rest = strings.TrimSpace(rest)
 	switch strings.ToUpper(first) {
 	case "":
-		return nil, errors.New("is empty; write a command, or none")
+		return nil, suggest.Fix("is empty", "write a command, or none")
 	case none:
 		if rest == "" {
 			return []string{none}, nil
@@ -51,7 +53,7 @@ func ParseTest(value string) ([]string, error) {
 func fromWords(words []string) ([]string, error) {
 	switch {
 	case len(words) == 0 || words[0] == "":
-		return nil, errors.New("the list is empty; write a program into it")
+		return nil, suggest.Fix("the list is empty", "write a program into it")
 	case strings.ToUpper(words[0]) == none:
 		return []string{none}, nil
 	case !slices.Contains([]string{program, shellLine}, words[0]):

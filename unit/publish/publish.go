@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Port is a port of a container, or a range of them, and where on the machine it
@@ -48,7 +50,7 @@ func Parse(s string) (Port, error) {
 		}
 		var ok bool
 		if p.First, p.Last, ok = ParseRange(outside); !ok && outside != "" {
-			return Port{}, fmt.Errorf("%q is not a port of the machine; %w", outside, errForm)
+			return Port{}, suggest.Fix(fmt.Sprintf("%q is not a port of the machine", outside), errForm.Error())
 		}
 	}
 	var ok bool
@@ -56,7 +58,7 @@ func Parse(s string) (Port, error) {
 		return Port{}, errForm
 	}
 	if p.First != 0 && p.Inside != p.InsideLast && p.Last-p.First != p.InsideLast-p.Inside {
-		return Port{}, fmt.Errorf("%d ports of the machine for %d of the container; write the same number of each", int(p.Last-p.First)+1, int(p.InsideLast-p.Inside)+1)
+		return Port{}, suggest.Fix(fmt.Sprintf("%d ports of the machine for %d of the container", int(p.Last-p.First)+1, int(p.InsideLast-p.Inside)+1), "write the same number of each")
 	}
 	return p, nil
 }

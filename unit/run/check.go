@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit/publish"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Judge says why nsrun does not do what a flag asks for; nil if it does, or leaves
@@ -16,14 +17,14 @@ func (f *Flag) Judge(r Reader, value string) error {
 	if f.Value == "" && value != "" {
 		on, ok := ParseBool(value)
 		if !ok && !r.open(value) {
-			return errors.New("it is neither true nor false; write one of them, or the flag alone")
+			return suggest.Fix("it is neither true nor false", "write one of them, or the flag alone")
 		}
 		if !on {
 			return nil // --privileged=false asks for the default
 		}
 	}
 	if f.Why != "" {
-		return errors.New(f.Why)
+		return suggest.Fix(f.Why, f.Fix)
 	}
 	if f.Check != nil {
 		return f.Check(r, value)
@@ -65,7 +66,7 @@ func oneOf(r Reader, v string, words ...string) error {
 		return nil
 	}
 	last := len(words) - 1
-	return fmt.Errorf("unknown value; use %s or %s", strings.Join(words[:last], ", "), words[last])
+	return suggest.Fix("unknown value", fmt.Sprintf("use %s or %s", strings.Join(words[:last], ", "), words[last]))
 }
 
 // checkPID refuses to put the container among other processes: any process that is there
@@ -76,9 +77,9 @@ func checkPID(r Reader, v string) error {
 	case v == "" || v == "private" || r.open(v):
 		return nil
 	case v == "host":
-		return errors.New("a container sees its own processes only; to see the machine's processes, bind its /proc: --userns=host --volume /proc:/host/proc:ro")
+		return suggest.Fix("a container sees its own processes only", "to see the machine's processes, bind its /proc: --userns=host --volume /proc:/host/proc:ro")
 	}
-	return fmt.Errorf("a container sees its own processes only; run the command in the other container: nsrun exec %s", strings.TrimPrefix(v, "container:"))
+	return suggest.Fix("a container sees its own processes only", fmt.Sprintf("run the command in the other container: nsrun exec %s", strings.TrimPrefix(v, "container:")))
 }
 
 // checkCgroups accepts podman's values. A container is in the cgroup of its unit, or
@@ -96,7 +97,7 @@ func checkLogDriver(r Reader, v string) error {
 	if slices.Contains([]string{"journald", "none", "passthrough", "passthrough-tty", "k8s-file", "json-file", "local"}, v) || r.open(v) {
 		return nil
 	}
-	return errors.New("a container's output goes to the journal of its unit, which limits its own size (SystemMaxUse= in journald.conf) and can pass it on; leave it out; see nsrun logs")
+	return suggest.Fix("a container's output goes to the journal of its unit, which limits its own size (SystemMaxUse= in journald.conf) and can pass it on", "leave it out; see nsrun logs")
 }
 
 // checkLogOption accepts what bounds the log, because the journal is bounded.
@@ -108,7 +109,7 @@ func checkLogOption(r Reader, v string) error {
 	case key == "tag":
 		return fmt.Errorf("systemd sets the name in the journal: put SyslogIdentifier=%s into the unit", value)
 	}
-	return errors.New("a container's output goes to the journal of its unit; leave it out; see nsrun logs")
+	return suggest.Fix("a container's output goes to the journal of its unit", "leave it out; see nsrun logs")
 }
 
 func checkRestart(r Reader, v string) error {
@@ -126,7 +127,7 @@ func checkRestart(r Reader, v string) error {
 
 func checkRuntime(_ Reader, v string) error {
 	if strings.Contains(v, "nvidia") {
-		return errors.New(devices)
+		return suggest.Fix(devices, devicesFix)
 	}
 	return nil
 }
@@ -148,14 +149,14 @@ func (r Reader) Host(s string) (Host, error) {
 	}
 	at := strings.IndexAny(s, ":=")
 	if at <= 0 {
-		return Host{}, errors.New("it is not a name and an address; write for example db:10.0.0.1")
+		return Host{}, suggest.Fix("it is not a name and an address", "write for example db:10.0.0.1")
 	}
 	names, address := s[:at], strings.TrimSuffix(strings.TrimPrefix(s[at+1:], "["), "]")
 	switch {
 	case !OneWord(names):
-		return Host{}, fmt.Errorf("%q is not a host name; write letters, digits, - and dots", names)
+		return Host{}, suggest.Fix(fmt.Sprintf("%q is not a host name", names), "write letters, digits, - and dots")
 	case address != Gateway && !IsAddress(address):
-		return Host{}, fmt.Errorf("%q is not an address; write for example 10.0.0.1, or %s for the machine's", address, Gateway)
+		return Host{}, suggest.Fix(fmt.Sprintf("%q is not an address", address), fmt.Sprintf("write for example 10.0.0.1, or %s for the machine's", Gateway))
 	}
 	return Host{Names: strings.Split(names, ";"), Address: address}, nil
 }
@@ -183,7 +184,7 @@ func ParseSize(s string) (uint64, error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n == 0 || n<<shift>>shift != n {
-		return 0, fmt.Errorf("%q is not a size; write for example 64m or 1g", s)
+		return 0, suggest.Fix(fmt.Sprintf("%q is not a size", s), "write for example 64m or 1g")
 	}
 	return n << shift, nil
 }

@@ -13,8 +13,8 @@ type Flag struct {
 	Value string // what help calls its value; empty: it is a switch
 	About string // for help; empty: help is silent about it
 
-	// Why nsrun does not do it, and what to do instead: "cause; fix".
-	Why string
+	// Why nsrun does not do it, and what to do instead, if anything.
+	Why, Fix string
 	// Check says why nsrun does not take a value; nil: nsrun checks the value itself.
 	Check func(Reader, string) error
 
@@ -35,14 +35,17 @@ const SystemdDoes = "NSRUN_SYSTEMD_DOES"
 
 // Reasons that several flags share.
 const (
-	cpu      = set + "CPUQuota= or CPUWeight=" + inUnit
-	ownArch  = "the machine's own platform is used; leave it out"
-	devices  = "no CDI file is read and no vendor's hook is run; name each device with --device or AddDevice= (/dev/dri, or /dev/nvidia0, /dev/nvidiactl and /dev/nvidia-uvm), and bind the driver's libraries with --volume or Volume="
-	ownIDs   = "each container has a range of ids of its own; leave it out, or write --userns=host"
-	terminal = "a unit has no terminal"
-	journal  = "its output goes to the journal"
-	mainPID  = "systemd knows the container's process: systemctl show -p MainPID"
-	anyway   = "this is always the case"
+	cpu        = set + "CPUQuota= or CPUWeight=" + inUnit
+	ownArch    = "the machine's own platform is used"
+	ownArchFix = "leave it out"
+	devices    = "no CDI file is read and no vendor's hook is run"
+	devicesFix = "name each device with --device or AddDevice= (/dev/dri, or /dev/nvidia0, /dev/nvidiactl and /dev/nvidia-uvm), and bind the driver's libraries with --volume or Volume="
+	ownIDs     = "each container has a range of ids of its own"
+	ownIDsFix  = "leave it out, or write --userns=host"
+	terminal   = "a unit has no terminal"
+	journal    = "its output goes to the journal"
+	mainPID    = "systemd knows the container's process: systemctl show -p MainPID"
+	anyway     = "this is always the case"
 )
 
 // Flags are all that are known, those of a kind together, in the order of help.
@@ -77,8 +80,8 @@ var Flags = [...]Flag{
 	{Name: "tty", Short: 't', About: "allocate a terminal in the container; in a unit, where output goes to the journal, it does nothing", Left: terminal},
 	{Name: "detach", Short: 'd', About: "accepted only in a unit's ExecStart=, where it has no effect", Left: "a unit is in the background anyway"},
 	{Name: "attach", Short: 'a', Value: "STREAM", About: "no effect: output always goes to nsrun's output", Check: checkAttach, Left: journal},
-	{Name: "detach-keys", Value: "KEYS", Why: "there are no terminals to detach from; leave it out", Left: terminal, Quiet: true},
-	{Name: "sig-proxy", Why: "signals are always forwarded; leave it out", Left: anyway, Quiet: true},
+	{Name: "detach-keys", Value: "KEYS", Why: "there are no terminals to detach from", Fix: "leave it out", Left: terminal, Quiet: true},
+	{Name: "sig-proxy", Why: "signals are always forwarded", Fix: "leave it out", Left: anyway, Quiet: true},
 	{Name: "stop-signal", Value: "SIGNAL", About: "the signal that stop sends (default TERM)", Key: "StopSignal"},
 	{Name: "stop-timeout", Value: "SECONDS", About: "how long stop waits before it kills (default 10)", Key: "StopTimeout"},
 	{Name: "sdnotify", Value: "conmon|container|healthy", About: "when systemd gets READY=1: when the program starts (default), when it sends that itself, or after the first successful health check", Check: checkSdnotify, Key: "Notify"},
@@ -93,11 +96,11 @@ var Flags = [...]Flag{
 	{Name: "read-only-tmpfs", About: "with --read-only: have /run, /tmp and /var/tmp in memory", Key: "ReadOnlyTmpfs"},
 	{Name: "shm-size", Value: "SIZE", About: "size of /dev/shm (default 64m)", Check: checkSize, Key: "ShmSize"},
 	{Name: "device", Value: "FROM[:TO][:r]", About: "a device of the machine; r: read-only; -FROM: only if it exists", Check: checkDevice, Key: "AddDevice"},
-	{Name: "device-cgroup-rule", Value: "RULE", Why: "name the device: --device; the unit's DeviceAllow= says what else it may use"},
-	{Name: "gpus", Value: "GPUS", Why: devices},
-	{Name: "storage-opt", Value: "OPTION", Why: "all of a container is on one file system; bind a bigger one with --volume"},
-	{Name: "image-volume", Value: "MODE", Why: "an image's volumes become anonymous volumes of the container, as in docker; leave it out", Left: "an image's volumes are the container's own"},
-	{Name: "volume-driver", Value: "DRIVER", Why: "volumes are directories of this machine; mount the driver's storage with a .mount unit, and bind that directory"},
+	{Name: "device-cgroup-rule", Value: "RULE", Why: "name the device: --device", Fix: "the unit's DeviceAllow= says what else it may use"},
+	{Name: "gpus", Value: "GPUS", Why: devices, Fix: devicesFix},
+	{Name: "storage-opt", Value: "OPTION", Why: "all of a container is on one file system", Fix: "bind a bigger one with --volume"},
+	{Name: "image-volume", Value: "MODE", Why: "an image's volumes become anonymous volumes of the container, as in docker", Fix: "leave it out", Left: "an image's volumes are the container's own"},
+	{Name: "volume-driver", Value: "DRIVER", Why: "volumes are directories of this machine", Fix: "mount the driver's storage with a .mount unit, and bind that directory"},
 
 	// Its network.
 	{Name: "network", Also: "net", Value: "NETWORK", About: "bridge (default for root if possible) or the name of one of nsrun network create, several times for several, each with [:ip=…,ip6=…,mac=…,alias=…]; none: loopback only, host: the machine's, container:NAME: another's, ns:PATH", Key: "Network"},
@@ -116,15 +119,15 @@ var Flags = [...]Flag{
 	{Name: "dns-option", Also: "dns-opt", Value: "OPTION", About: "option of resolv.conf(5)", Key: "DNSOption"},
 
 	// What it shares with the machine, and what it may do.
-	{Name: "privileged", Why: "there are no privileged containers; name what it needs: --cap-add, --device, --volume, --userns=host"},
+	{Name: "privileged", Why: "there are no privileged containers", Fix: "name what it needs: --cap-add, --device, --volume, --userns=host"},
 	{Name: "cap-add", Value: "NAME", About: "keep a capability", Key: "AddCapability"},
 	{Name: "cap-drop", Value: "NAME", About: "drop a capability; ALL", Key: "DropCapability"},
 	{Name: "security-opt", Value: "OPTION[=VALUE]", About: "seccomp=unconfined|FILE, no-new-privileges[=false], apparmor=NAME, mask=PATH, unmask=ALL|PATH"},
 	{Name: "userns", Value: "host", About: "host: root inside is root outside", Key: "UserNS"},
-	{Name: "uidmap", Value: "MAP", Why: ownIDs, Key: "UIDMap"},
-	{Name: "gidmap", Value: "MAP", Why: ownIDs, Key: "GIDMap"},
-	{Name: "subuidname", Value: "NAME", Why: ownIDs, Key: "SubUIDMap"},
-	{Name: "subgidname", Value: "NAME", Why: ownIDs, Key: "SubGIDMap"},
+	{Name: "uidmap", Value: "MAP", Why: ownIDs, Fix: ownIDsFix, Key: "UIDMap"},
+	{Name: "gidmap", Value: "MAP", Why: ownIDs, Fix: ownIDsFix, Key: "GIDMap"},
+	{Name: "subuidname", Value: "NAME", Why: ownIDs, Fix: ownIDsFix, Key: "SubUIDMap"},
+	{Name: "subgidname", Value: "NAME", Why: ownIDs, Fix: ownIDsFix, Key: "SubGIDMap"},
 	{Name: "sysctl", Value: "NAME=VALUE", About: "set net.*, fs.mqueue.* or shared memory's kernel.* for the container", Key: "Sysctl"},
 	{Name: "ipc", Value: "private|none|host|container:NAME", About: "shared memory and queues: its own (default), no /dev/shm, the machine's, or another's, whose ids it then shares"},
 	{Name: "uts", Value: "host", About: "host: the machine's host name"},
@@ -190,17 +193,17 @@ var Flags = [...]Flag{
 	// Flags about docker and podman themselves.
 	{Name: "runtime", Value: "NAME", Check: checkRuntime, Left: "there is one runtime, nsrun"},
 	{Name: "disable-content-trust", Left: "images are always checked by digest", Quiet: true},
-	{Name: "isolation", Value: "MODE", Why: "that is for Windows; leave it out", Left: "that is for Windows"},
+	{Name: "isolation", Value: "MODE", Why: "that is for Windows", Fix: "leave it out", Left: "that is for Windows"},
 	{Name: "conmon-pidfile", Value: "FILE", Left: mainPID, Quiet: true},
-	{Name: "pidfile", Value: "FILE", Why: "systemd knows the container's process; read it by systemctl show -p MainPID", Left: mainPID},
+	{Name: "pidfile", Value: "FILE", Why: "systemd knows the container's process", Fix: "read it by systemctl show -p MainPID", Left: mainPID},
 	{Name: "pod-id-file", Value: "FILE", Why: "name the pod: --pod NAME"},
-	{Name: "arch", Value: "ARCH", Why: ownArch, Left: "the machine's own platform is used"},
-	{Name: "os", Value: "OS", Why: ownArch, Left: "the machine's own platform is used"},
-	{Name: "variant", Value: "VARIANT", Why: ownArch, Left: "the machine's own platform is used"},
-	{Name: "tls-verify", Why: "put Insecure= for that registry into /etc/nsrun/registries.conf; leave it out", Left: "/etc/nsrun/registries.conf says that", Quiet: true},
-	{Name: "authfile", Value: "FILE", Why: "logins are found where docker and podman keep them; see nsrun login", Left: "logins are found where docker and podman keep them", Quiet: true},
-	{Name: "no-hosts", Why: "a container has an /etc/hosts of its own; leave it out"},
-	{Name: "rmi", Why: "images that nothing needs are removed by nsrun image prune; leave it out", Left: "images that nothing needs are removed anyway"},
+	{Name: "arch", Value: "ARCH", Why: ownArch, Fix: ownArchFix, Left: "the machine's own platform is used"},
+	{Name: "os", Value: "OS", Why: ownArch, Fix: ownArchFix, Left: "the machine's own platform is used"},
+	{Name: "variant", Value: "VARIANT", Why: ownArch, Fix: ownArchFix, Left: "the machine's own platform is used"},
+	{Name: "tls-verify", Why: "put Insecure= for that registry into /etc/nsrun/registries.conf", Fix: "leave it out", Left: "/etc/nsrun/registries.conf says that", Quiet: true},
+	{Name: "authfile", Value: "FILE", Why: "logins are found where docker and podman keep them", Fix: "see nsrun login", Left: "logins are found where docker and podman keep them", Quiet: true},
+	{Name: "no-hosts", Why: "a container has an /etc/hosts of its own", Fix: "leave it out"},
+	{Name: "rmi", Why: "images that nothing needs are removed by nsrun image prune", Fix: "leave it out", Left: "images that nothing needs are removed anyway"},
 	{Name: "http-proxy", Why: "name the variables: --env http_proxy", Key: "HttpProxy"},
 }
 

@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // controlPaths are the sockets, and the directories that hold them, by which a
@@ -33,13 +35,13 @@ func CheckSource(source string) error {
 	}
 	for _, c := range controlPaths {
 		if clean == c || strings.HasPrefix(clean, c+"/") || clean == "/" || strings.HasPrefix(c, clean+"/") {
-			return fmt.Errorf("%s: would give the container %s, which gives root access to this machine; bind only the directory that it needs", source, c)
+			return suggest.Fix(fmt.Sprintf("%s: would give the container %s, which gives root access to this machine", source, c), "bind only the directory that it needs")
 		}
 	}
 	if rest, ok := strings.CutPrefix(clean, "/run/user"); ok && (rest == "" || rest[0] == '/') {
 		part := strings.Split(rest, "/") // "", UID, what is there
 		if len(part) < 3 || slices.Contains(userControl, part[2]) {
-			return fmt.Errorf("%s: would give the container sockets by which it could act as a user of this machine; bind only the directory that it needs", source)
+			return suggest.Fix(fmt.Sprintf("%s: would give the container sockets by which it could act as a user of this machine", source), "bind only the directory that it needs")
 		}
 	}
 	return nil
@@ -48,16 +50,16 @@ func CheckSource(source string) error {
 // CheckTarget keeps mounts away from what the container's safety depends on.
 func CheckTarget(target string) error {
 	if !path.IsAbs(target) {
-		return fmt.Errorf("%s: a path in the container must begin with a slash; write /DIR", target)
+		return suggest.Fix(fmt.Sprintf("%s: a path in the container must begin with a slash", target), "write /DIR")
 	}
 	clean := path.Clean(target)
 	for _, own := range []string{"/proc", "/sys"} {
 		if clean == own || strings.HasPrefix(clean, own+"/") {
-			return fmt.Errorf("%s: %s is reserved in the container; choose another path", target, own)
+			return suggest.Fix(fmt.Sprintf("%s: %s is reserved in the container", target, own), "choose another path")
 		}
 	}
 	if clean == "/" || clean == "/dev" {
-		return fmt.Errorf("%s: can't be mounted over; choose a directory below it", target)
+		return suggest.Fix(fmt.Sprintf("%s: can't be mounted over", target), "choose a directory below it")
 	}
 	return nil
 }

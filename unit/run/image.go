@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Image is the name of an image as docker reads it.
@@ -33,7 +35,7 @@ func ParseImage(s string) (Image, error) {
 	var ref Image
 	s = strings.TrimPrefix(s, "docker://") // podman's way to say that it comes from a registry
 	if scheme, name, ok := strings.Cut(s, "://"); ok {
-		return ref, fmt.Errorf("it is written without %s://; try %s", scheme, name)
+		return ref, suggest.Fix(fmt.Sprintf("it is written without %s://", scheme), fmt.Sprintf("try %s", name))
 	}
 	rest, digest, pinned := strings.Cut(s, "@")
 	if pinned {
@@ -127,7 +129,7 @@ func CheckRepository(repository string) error {
 		return fmt.Errorf("the name has more than %d characters", repositoryBytesMax)
 	}
 	if repository != strings.ToLower(repository) {
-		return fmt.Errorf("names are lower case; try %s", strings.TrimPrefix(strings.ToLower(repository), OfficialPrefix))
+		return suggest.Fix("names are lower case", fmt.Sprintf("try %s", strings.TrimPrefix(strings.ToLower(repository), OfficialPrefix)))
 	}
 	for part := range strings.SplitSeq(repository, "/") {
 		if !validPart(part) {
@@ -168,7 +170,7 @@ func isAlnum(c byte) bool { return isLower(c) || isDigit(c) }
 func CheckDigest(s string) error {
 	digits, ok := strings.CutPrefix(s, "sha256:")
 	if !ok {
-		return fmt.Errorf("digest %q: unknown algorithm; only sha256:… is supported", s)
+		return suggest.Fix(fmt.Sprintf("digest %q: unknown algorithm", s), "only sha256:… is supported")
 	}
 	if len(digits) != 64 || strings.Trim(digits, "0123456789abcdef") != "" {
 		return fmt.Errorf("digest %q: sha256: is followed by 64 lower-case hexadecimal digits", s)
@@ -184,11 +186,11 @@ func (r Reader) Image(s string) error {
 	case r.open(s), place && (kind == "docker-archive" || kind == "oci-archive" || kind == "oci"):
 		return nil
 	case s == "":
-		return errors.New("it is empty; name an image, such as docker.io/library/nginx:1.27")
+		return suggest.Fix("it is empty", "name an image, such as docker.io/library/nginx:1.27")
 	}
 	_, err := ParseImage(s)
-	if err != nil && !strings.Contains(err.Error(), "; ") {
-		return fmt.Errorf("%w; name one such as docker.io/library/nginx:1.27", err)
+	if err != nil && !errors.As(err, new(*suggest.Error)) {
+		return suggest.Fix(err.Error(), "name one such as docker.io/library/nginx:1.27")
 	}
 	return err
 }

@@ -1,11 +1,12 @@
 package run
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Mount reads a value of --mount, docker's long way to write a volume, an image or a
@@ -16,7 +17,7 @@ func (r Reader) Mount(s string) (Volume, Tmpfs, error) {
 		return Volume{Target: s}, Tmpfs{}, nil // the whole value is filled in later
 	}
 	if strings.Contains(s, `"`) {
-		return m.Volume, Tmpfs{}, errors.New("quotes inside are not read; put the whole value in quotes, and bind a path with a comma in it with --volume")
+		return m.Volume, Tmpfs{}, suggest.Fix("quotes inside are not read", "put the whole value in quotes, and bind a path with a comma in it with --volume")
 	}
 	for option := range strings.SplitSeq(s, ",") {
 		if err := m.option(option); err != nil {
@@ -55,18 +56,18 @@ func (m *mountParser) option(option string) error {
 		return m.size(value)
 	case "tmpfs-mode", "mode":
 		if _, err := strconv.ParseUint(value, 8, 12); err != nil && !m.open(value) {
-			return fmt.Errorf("option %s: it is not a mode; write for example tmpfs-mode=1777", option)
+			return suggest.Fix(fmt.Sprintf("option %s: it is not a mode", option), "write for example tmpfs-mode=1777")
 		}
 		m.tmpfs = append(m.tmpfs, "mode="+value)
 	case "bind-propagation":
 		return propagation(&m.Volume, value)
 	case "volume-opt", "volume-driver":
-		return fmt.Errorf("option %s: volumes are directories of this machine; mount the storage with a .mount unit, and bind that directory", option)
+		return suggest.Fix(fmt.Sprintf("option %s: volumes are directories of this machine", option), "mount the storage with a .mount unit, and bind that directory")
 	case "consistency", "relabel": // that is the default, or there is no such thing here
 	default:
 		err := m.toggle(option, key, on || !known)
 		if err == nil && !known {
-			return fmt.Errorf("option %s: it is neither true nor false; write %s alone, or %s=false", option, key, key)
+			return suggest.Fix(fmt.Sprintf("option %s: it is neither true nor false", option), fmt.Sprintf("write %s alone, or %s=false", key, key))
 		}
 		return err
 	}
@@ -100,11 +101,11 @@ func (m *mountParser) toggle(option, key string, on bool) error {
 		m.NoCopy = on
 	case "nosuid", "nodev", "idmap", "notmpcopyup", "z", "Z":
 		if !on {
-			return fmt.Errorf("option %s: this is always the case; leave it out", option)
+			return suggest.Fix(fmt.Sprintf("option %s: this is always the case", option), "leave it out")
 		}
 	case "bind-nonrecursive":
 		if on {
-			return fmt.Errorf("option %s: mounts below the directory are always included; bind a directory without mounts", option)
+			return suggest.Fix(fmt.Sprintf("option %s: mounts below the directory are always included", option), "bind a directory without mounts")
 		}
 	case "U", "chown":
 		m.Own = on
@@ -114,23 +115,23 @@ func (m *mountParser) toggle(option, key string, on bool) error {
 		if m.open(option) {
 			return nil
 		}
-		return fmt.Errorf("option %s is not supported; the choices are type, source, target, readonly, noexec and, for a tmpfs, tmpfs-size and tmpfs-mode", option)
+		return suggest.Fix(fmt.Sprintf("option %s is not supported", option), "the choices are type, source, target, readonly, noexec and, for a tmpfs, tmpfs-size and tmpfs-mode")
 	}
 	return nil
 }
 
 // finish puts the options together, which may come in any order.
 func (m *mountParser) finish() (Volume, Tmpfs, error) {
-	fail := func(format string, args ...any) (Volume, Tmpfs, error) {
-		return m.Volume, Tmpfs{}, fmt.Errorf(format, args...)
+	fail := func(what, fix string) (Volume, Tmpfs, error) {
+		return m.Volume, Tmpfs{}, suggest.Fix(what, fix)
 	}
 	switch {
 	case m.Target == "":
-		return fail("it has no target path in the container; write target=/DIR")
+		return fail("it has no target path in the container", "write target=/DIR")
 	case m.SubPath != "" && m.kind != "image":
-		return fail("option subpath needs type=image; mount the whole volume, or bind the directory by its path")
+		return fail("option subpath needs type=image", "mount the whole volume, or bind the directory by its path")
 	case m.kind == "tmpfs" && m.source != "":
-		return fail("a tmpfs has no source; take source= out")
+		return fail("a tmpfs has no source", "take source= out")
 	case m.kind == "tmpfs":
 		if m.ReadOnly {
 			m.tmpfs = append(m.tmpfs, "ro")
@@ -140,16 +141,16 @@ func (m *mountParser) finish() (Volume, Tmpfs, error) {
 		}
 		return Volume{}, Tmpfs{Target: m.Target, Options: strings.Join(m.tmpfs, ",")}, m.checkTarget(m.Target)
 	case m.kind != "bind" && m.kind != "volume" && m.kind != "image":
-		return fail("type %s is not supported; the choices are bind, volume, image and tmpfs", m.kind)
+		return fail(fmt.Sprintf("type %s is not supported", m.kind), "the choices are bind, volume, image and tmpfs")
 	case len(m.tmpfs) > 0:
-		return fail("%s needs type=tmpfs; take it out", m.tmpfs[0])
+		return fail(fmt.Sprintf("%s needs type=tmpfs", m.tmpfs[0]), "take it out")
 	case m.kind == "image":
 		err := m.image()
 		return m.Volume, Tmpfs{}, err
 	case m.kind == "bind" && !path.IsAbs(m.source) && !m.open(m.source):
-		return fail("the source of a bind mount must be an absolute path; write source=/PATH")
+		return fail("the source of a bind mount must be an absolute path", "write source=/PATH")
 	case m.kind == "volume" && m.source != "" && !IsName(m.source) && !m.open(m.source):
-		return fail("source=%s: it is not the name of a volume; to bind a path write type=bind", m.source)
+		return fail(fmt.Sprintf("source=%s: it is not the name of a volume", m.source), "to bind a path write type=bind")
 	}
 	if m.kind == "bind" {
 		m.Source, m.Exists, m.NoCopy = m.source, true, true
@@ -166,9 +167,9 @@ func (m *mountParser) finish() (Volume, Tmpfs, error) {
 func (m *mountParser) image() error {
 	switch {
 	case m.source == "":
-		return errors.New("it does not say which image; write source=IMAGE")
+		return suggest.Fix("it does not say which image", "write source=IMAGE")
 	case m.Own || m.Slave:
-		return errors.New("an image has no owner to change and no mounts below it; take U and bind-propagation out")
+		return suggest.Fix("an image has no owner to change and no mounts below it", "take U and bind-propagation out")
 	}
 	m.Volume.Image, m.ReadOnly = m.source, !m.writable
 	if err := m.Reader.Image(m.source); err != nil {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Secret is a credential of the unit or the machine that a container may read.
@@ -31,7 +33,7 @@ func (r Reader) Secret(s string) (Secret, error) {
 	name, options := CutSecretName(s)
 	found := Secret{Name: name, Mode: 0o444}
 	if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/=:") {
-		return found, errors.New("it does not begin with the name of a secret; write for example db-password,target=/etc/app/password")
+		return found, suggest.Fix("it does not begin with the name of a secret", "write for example db-password,target=/etc/app/password")
 	}
 	kind, target := "mount", ""
 	for option := range strings.SplitSeq(options, ",") {

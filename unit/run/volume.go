@@ -1,10 +1,11 @@
 package run
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Volume is what the container gets to see of the machine's files. It has a Source
@@ -41,7 +42,7 @@ func (r Reader) Volume(s string) (Volume, error) {
 		return Volume{}, nil // the colons may be part of what is filled in
 	}
 	if len(part) > 3 || part[0] == "" || part[1] == "" {
-		return Volume{}, errors.New("it needs a source and a target; write FROM:TO or FROM:TO:ro")
+		return Volume{}, suggest.Fix("it needs a source and a target", "write FROM:TO or FROM:TO:ro")
 	}
 	v := Volume{Target: part[1]}
 	if path.Clean(part[0]) == cgroups && path.Clean(part[1]) == cgroups {
@@ -67,7 +68,7 @@ func (r Reader) source(v *Volume, from string) error {
 		v.Source = from
 		return r.checkSource(from)
 	case !IsName(from):
-		return fmt.Errorf("%q is neither a path that begins with a slash nor the name of a volume; write /PATH:/DIR or NAME:/DIR, a name of two or more letters, digits and _.-", from)
+		return suggest.Fix(fmt.Sprintf("%q is neither a path that begins with a slash nor the name of a volume", from), "write /PATH:/DIR or NAME:/DIR, a name of two or more letters, digits and _.-")
 	}
 	v.Name = from
 	return nil
@@ -105,13 +106,13 @@ func propagation(v *Volume, option string) error {
 	case "shared", "rshared":
 		v.Slave, v.Shared = true, true
 	case "O":
-		return errors.New("option O: overlays on volumes are not supported; copy the directory, or bind it read-only: ro")
+		return suggest.Fix("option O: overlays on volumes are not supported", "copy the directory, or bind it read-only: ro")
 	case "dev":
-		return errors.New("option dev: device files don't work in a volume; name each with --device")
+		return suggest.Fix("option dev: device files don't work in a volume", "name each with --device")
 	case "suid":
-		return errors.New("option suid: setuid files of the machine are not honoured; leave it out")
+		return suggest.Fix("option suid: setuid files of the machine are not honoured", "leave it out")
 	default:
-		return fmt.Errorf("option %q is not known; the choices are ro, rw, noexec, nocopy, rslave and U", option)
+		return suggest.Fix(fmt.Sprintf("option %q is not known", option), "the choices are ro, rw, noexec, nocopy, rslave and U")
 	}
 	return nil
 }
@@ -122,7 +123,7 @@ func propagation(v *Volume, option string) error {
 func CheckShared(capAdd []string) error {
 	for _, name := range capAdd {
 		if name = strings.TrimPrefix(strings.ToUpper(name), "CAP_"); name == "SYS_ADMIN" || name == "ALL" {
-			return errors.New("option shared: what a container mounts with SYS_ADMIN never appears on the machine; mount it there with a .mount unit or a plain service, and write rslave")
+			return suggest.Fix("option shared: what a container mounts with SYS_ADMIN never appears on the machine", "mount it there with a .mount unit or a plain service, and write rslave")
 		}
 	}
 	return nil
@@ -146,7 +147,7 @@ func (r Reader) Tmpfs(s string) (Tmpfs, error) {
 		case strings.Contains(tmpfsOptions, " "+name+" ") || r.open(option):
 			taken = append(taken, option)
 		default:
-			return Tmpfs{}, fmt.Errorf("option %q is not supported; the choices are size=, mode=, uid=, gid=, ro and exec, and it is empty at the start", option)
+			return Tmpfs{}, suggest.Fix(fmt.Sprintf("option %q is not supported", option), "the choices are size=, mode=, uid=, gid=, ro and exec, and it is empty at the start")
 		}
 	}
 	return Tmpfs{Target: target, Options: strings.Join(taken, ",")}, r.checkTarget(target)
@@ -204,20 +205,20 @@ func (r Reader) Device(s string) (Device, error) {
 	case r.open(s):
 		return d, nil
 	case !strings.HasPrefix(rest, "/") && strings.Contains(rest, "/") && strings.Contains(rest, "="): // vendor.com/class=name
-		return d, errors.New("it is a name of the Container Device Interface, and " + devices)
+		return d, suggest.Fix("it is a name of the Container Device Interface, and "+devices, devicesFix)
 	case len(part) > 3 || !strings.HasPrefix(d.Source, "/dev/") || d.Target == "":
-		return d, errors.New("it is not a device; write its path, as in /dev/net/tun, or /dev/A:/dev/B; put - in front if it is optional")
+		return d, suggest.Fix("it is not a device", "write its path, as in /dev/net/tun, or /dev/A:/dev/B; put - in front if it is optional")
 	case access == "":
 	case strings.Trim(access, "rwm") != "":
-		return d, fmt.Errorf("access %s is not known; write r, w or rw", access)
+		return d, suggest.Fix(fmt.Sprintf("access %s is not known", access), "write r, w or rw")
 	default: // m allows mknod(2) of a node that is there already
 		d.NoRead, d.NoWrite = !strings.Contains(access, "r"), !strings.Contains(access, "w")
 	}
 	switch name := OwnDevice(d.Target); {
 	case name != "" && d.Target == d.Source:
-		return d, fmt.Errorf("%s: each container has its own; leave it out", d.Source)
+		return d, suggest.Fix(fmt.Sprintf("%s: each container has its own", d.Source), "leave it out")
 	case name != "":
-		return d, fmt.Errorf("%s: %s is reserved in the container; choose another path: --device=%s:/dev/NAME", d.Target, name, d.Source)
+		return d, suggest.Fix(fmt.Sprintf("%s: %s is reserved in the container", d.Target, name), fmt.Sprintf("choose another path: --device=%s:/dev/NAME", d.Source))
 	}
 	return d, r.checkTarget(d.Target)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/envfile"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // withFiles reads the files next to the unit's file that its text names, such as
@@ -48,7 +49,7 @@ func (d *Source) withFiles() error {
 		}
 		c.leftOut = nil
 		if err := c.add(n.Path); err != nil {
-			what, fix, _ := strings.Cut(err.Error(), "; ")
+			what, fix := suggest.Split(err)
 			d.Unbundled = append(d.Unbundled, unit.Problem{SyntaxError: unit.SyntaxError{Line: n.Line, What: what, Fix: fix}})
 			continue
 		}
@@ -78,7 +79,7 @@ func (c *collection) add(name string) error {
 		return nil
 	}
 	if !fs.ValidPath(name) {
-		return fmt.Errorf("./%q: its name is not UTF-8; rename it", name)
+		return suggest.Fix(fmt.Sprintf("./%q: its name is not UTF-8", name), "rename it")
 	}
 	info, err := fs.Stat(c.root, name)
 	switch {
@@ -87,7 +88,7 @@ func (c *collection) add(name string) error {
 	case err != nil:
 		return c.unreadable(name, err)
 	case len(c.files) == bundle.CountMax:
-		return fmt.Errorf("./%s: more than %d files and directories would be bundled with the unit; put them into an image or a volume", name, bundle.CountMax)
+		return suggest.Fix(fmt.Sprintf("./%s: more than %d files and directories would be bundled with the unit", name, bundle.CountMax), "put them into an image or a volume")
 	}
 	// Write permission for others is left out: it differs from one checkout of a repository to
 	// the next, and nobody writes to these files.
@@ -108,10 +109,9 @@ func (c *collection) add(name string) error {
 		return nil
 	}
 	if c.total += info.Size(); !info.Mode().IsRegular() {
-		return fmt.Errorf("./%s is neither a file nor a directory; only files and directories can be bundled", name)
+		return suggest.Fix(fmt.Sprintf("./%s is neither a file nor a directory", name), "only files and directories can be bundled")
 	} else if info.Size() > bundle.SizeMax || c.total > bundle.TotalMax {
-		return fmt.Errorf("./%s has %d KiB: a bundled file may have %d KiB, and all together %d MiB; put it into an image or a volume",
-			name, (info.Size()+1023)>>10, bundle.SizeMax>>10, bundle.TotalMax>>20)
+		return suggest.Fix(fmt.Sprintf("./%s has %d KiB: a bundled file may have %d KiB, and all together %d MiB", name, (info.Size()+1023)>>10, bundle.SizeMax>>10, bundle.TotalMax>>20), "put it into an image or a volume")
 	}
 	content, err := fs.ReadFile(c.root, name)
 	if err != nil {
@@ -125,9 +125,9 @@ func (c *collection) add(name string) error {
 func (c *collection) unreadable(name string, err error) error {
 	err = cli.FileError(err)
 	if strings.Contains(err.Error(), "escapes") { // package os does not export that error
-		return fmt.Errorf("./%s is a link that leads out of the directory of the unit file; put the file itself there", name)
+		return suggest.Fix(fmt.Sprintf("./%s is a link that leads out of the directory of the unit file", name), "put the file itself there")
 	}
-	return fmt.Errorf("./%s can't be read: %w; it is to be bundled with the unit", name, err)
+	return suggest.Fix(fmt.Sprintf("./%s can't be read: %v", name, err), "it is to be bundled with the unit")
 }
 
 // withUnbundled reports the files that can't come along, in place of other problems with the
