@@ -1,15 +1,10 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/hook/bundle"
-	"github.com/clusterd/clusterd/agent/hook/paths"
-	"github.com/clusterd/clusterd/agent/hook/pull"
-	"github.com/clusterd/clusterd/agent/hook/secrets"
-	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -20,6 +15,12 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/bundle"
+	"github.com/clusterd/clusterd/agent/hook/paths"
+	"github.com/clusterd/clusterd/agent/hook/pull"
+	"github.com/clusterd/clusterd/agent/hook/secrets"
+	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/unit"
@@ -53,6 +54,20 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
+// inWorld runs test on a fake clock, in a new world whose agent has not started.
+func inWorld(t *testing.T, test func(*testing.T, *world)) {
+	synctest.Test(t, func(t *testing.T) { test(t, newWorld(t)) })
+}
+
+// withAgent is inWorld with an agent that starts before test and stops after it.
+func withAgent(t *testing.T, test func(*testing.T, *world)) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.start()
+		defer func() { _ = w.stop() }()
+		test(t, w)
+	})
+}
+
 func (w *world) put(key string, m registry.Message) {
 	w.t.Helper()
 	w.commit(registry.Op{Key: key, Value: registry.Encode(m)})
@@ -79,12 +94,8 @@ func (w *world) assign(u unit.Name, text string, target registry.Target, generat
 func (w *world) agent() *Agent {
 	w.t.Helper()
 	w.machine.Hostname, w.machine.Address, w.machine.Facts = "m1", "10.0.0.1", map[string]string{}
-	boot := w.boot
-	if boot == "" {
-		boot = "boot1"
-	}
 	a, err := New(Config{
-		Store: heardStore{slowStore{w.store, w.slow}, &w.told}, Manager: w.manager, ID: me, Machine: &w.machine, Incarnation: boot, ClusterID: w.cluster,
+		Store: heardStore{slowStore{w.store, w.slow}, &w.told}, Manager: w.manager, ID: me, Machine: &w.machine, Incarnation: cmp.Or(w.boot, "boot1"), ClusterID: w.cluster,
 		RunDir: w.dir, Log: slog.New(slog.DiscardHandler), Stopping: func(context.Context) bool { return w.down }, Hooks: w.hooks, Checks: w.checks,
 		Version: w.manager.version, IsNsrun: func(program string) bool { return program == "nsrun" },
 		Fence: w.fence, End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
@@ -191,10 +202,7 @@ func hashOf(text string) string {
 }
 
 func TestAgentLifeOfAUnit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
-		defer func() { _ = w.stop() }()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LOADED, 1)
 		w.settle()
 		w.want("load", w.manager.took(), "write web.service@"+hashOf("v1"))
@@ -229,10 +237,7 @@ func TestAgentLifeOfAUnit(t *testing.T) {
 // TestReplaceStartsAgainWhatItTookAlong: what is bound to a unit stops with
 // it, and runs again once that has its new text; unless it isn't to run.
 func TestReplaceStartsAgainWhatItTookAlong(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
-		defer func() { _ = w.stop() }()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.assign("bound.service", "b", registry.Target_LAUNCHED, 1)
 		w.assign("loaded.service", "l", registry.Target_LOADED, 1)
@@ -394,9 +399,7 @@ func TestTakenAlongWhileAtWork(t *testing.T) {
 }
 
 func TestRestartOfTheAgentTouchesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign("run.service", "v1", registry.Target_LAUNCHED, 1)
 		w.assign("once.service", "job", registry.Target_LAUNCHED, 1)
 		w.assign("bad.service", "fail", registry.Target_LAUNCHED, 1)
@@ -420,14 +423,11 @@ func TestRestartOfTheAgentTouchesNothing(t *testing.T) {
 				t.Errorf("%s was written again", before.Records[i].Key)
 			}
 		}
-		_ = w.stop()
 	})
 }
 
 func TestJobThatEndsWhileClusterdIsDownRunsOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "hang", registry.Target_LAUNCHED, 1)
 		w.settle()
 		_ = w.stop()
@@ -438,7 +438,6 @@ func TestJobThatEndsWhileClusterdIsDownRunsOnce(t *testing.T) {
 		w.start()
 		w.want("afterwards", w.manager.took(), "")
 		w.want("reported", w.observed(web), "loaded/inactive/dead generation 1")
-		_ = w.stop()
 	})
 }
 
@@ -450,9 +449,7 @@ func TestJobThatSucceededIsNotRunAgainAfterAReboot(t *testing.T) {
 		{"what isn't a job", "job", "write web.service@" + hashOf("job") + "; start web.service"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				w.start()
+			withAgent(t, func(t *testing.T, w *world) {
 				w.assign(web, test.text, registry.Target_LAUNCHED, 1)
 				w.settle()
 				_ = w.stop()
@@ -463,28 +460,22 @@ func TestJobThatSucceededIsNotRunAgainAfterAReboot(t *testing.T) {
 				w.assign(web, test.text, registry.Target_LAUNCHED, 2)
 				w.settle()
 				w.want("started again", w.manager.took(), "start web.service")
-				_ = w.stop()
 			})
 		})
 	}
 }
 
 func TestJobThatIsCutOffByAShutdownHasNotFailed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.down = true
 		w.assign(web, "fail\nType=oneshot", registry.Target_LAUNCHED, 1)
 		w.settle()
 		w.want("reported", w.observed(web), "loaded/failed/failed generation 0")
-		_ = w.stop()
 	})
 }
 
 func TestEmptiedRegistryStopsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		w.manager.took()
@@ -505,16 +496,13 @@ func TestEmptiedRegistryStopsNothing(t *testing.T) {
 		w.settle()
 		w.want("adopted", w.observed(web), "loaded/active/running generation 1")
 		w.want("steps when adopted", w.manager.took(), "")
-		_ = w.stop()
 	})
 }
 
 // What is changed after the registry was restored counts on from the backup: it is
 // carried out anyway, and what was done since the backup isn't done again.
 func TestRestoredRegistryCountsOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		for _, step := range []struct {
 			what       string
 			target     registry.Target
@@ -530,14 +518,11 @@ func TestRestoredRegistryCountsOn(t *testing.T) {
 			w.settle()
 			w.want(step.what, w.manager.took(), step.want)
 		}
-		_ = w.stop()
 	})
 }
 
 func TestGarbageKeepsWhatRuns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		w.manager.took()
@@ -559,7 +544,6 @@ func TestGarbageKeepsWhatRuns(t *testing.T) {
 		if got := w.observed("x.service"); !strings.Contains(got, "generation 2: fetch unit file 0123456: not in the registry; submit the unit again") {
 			t.Error(got)
 		}
-		_ = w.stop()
 	})
 }
 
@@ -574,9 +558,7 @@ func TestFreezesOnAnotherCluster(t *testing.T) {
 		{"a newer schema", &registry.Cluster{Version: 2, Id: "c1", Epoch: 1}, "generation 1: frozen: read record cluster/id: unreadable record: its version is 2, this software knows 1; upgrade this machine's clusterd"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				w.start()
+			withAgent(t, func(t *testing.T, w *world) {
 				w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 				w.settle()
 				w.manager.took()
@@ -591,7 +573,6 @@ func TestFreezesOnAnotherCluster(t *testing.T) {
 				w.put(registry.ClusterKey, &registry.Cluster{Id: "c1", Epoch: 2})
 				w.settle()
 				w.want("steps when thawed", w.manager.took(), "stop web.service; remove web.service")
-				_ = w.stop()
 			})
 		})
 	}
@@ -600,9 +581,7 @@ func TestFreezesOnAnotherCluster(t *testing.T) {
 // A restored registry may have older texts than what runs: that runs on, and changes
 // from then on count.
 func TestRestoredRegistryStopsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		w.assign(web, "v3", registry.Target_LAUNCHED, 3)
@@ -623,14 +602,11 @@ func TestRestoredRegistryStopsNothing(t *testing.T) {
 		if got := w.manager.took(); !strings.Contains(got, "start web.service") {
 			t.Errorf("a change since then: %s", got)
 		}
-		_ = w.stop()
 	})
 }
 
 func TestOneBadUnitHoldsUpNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign("a-hangs.service", "hang", registry.Target_LAUNCHED, 1)
 		w.assign("b-fails.service", "fail", registry.Target_LAUNCHED, 1)
 		w.assign("c-garbage.service", "v1\nno section here", registry.Target_LAUNCHED, 1)
@@ -655,15 +631,13 @@ func TestOneBadUnitHoldsUpNobody(t *testing.T) {
 		time.Sleep(recheckAfter)
 		w.settle()
 		w.want("name became free", w.observed("d-taken.service"), "loaded/active/running generation 1")
-		_ = w.stop()
 	})
 }
 
 // TestFilesOfOneStartAreWrittenBeforeAnyUnitStarts: one unit may require
 // another one, whose file comes last; but not for long.
 func TestFilesOfOneStartAreWrittenBeforeAnyUnitStarts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.slow = map[string]time.Duration{registry.FileKey(w.file("late")): 200 * time.Millisecond, registry.FileKey(w.file("later")): 3 * time.Second}
 		w.start()
 		defer func() { _ = w.stop() }()
@@ -687,8 +661,7 @@ func TestFilesOfOneStartAreWrittenBeforeAnyUnitStarts(t *testing.T) {
 // TestStartWaitsForANewTextOfAnotherUnit: the unit to be started has its file here
 // already, and may require the other, whose old text doesn't work.
 func TestStartWaitsForANewTextOfAnotherUnit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.slow = map[string]time.Duration{registry.FileKey(w.file("fixed")): 100 * time.Millisecond}
 		w.start()
 		defer func() { _ = w.stop() }()
@@ -709,8 +682,7 @@ func TestStartWaitsForANewTextOfAnotherUnit(t *testing.T) {
 // TestFilesOnTheirWayHoldUpStartsAlone: while the registry is slow, what needs
 // no file of it is done at once, and other files are asked for.
 func TestFilesOnTheirWayHoldUpStartsAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.slow = map[string]time.Duration{registry.FileKey(w.file("slow")): time.Minute}
 		w.start()
 		defer func() { _ = w.stop() }()
@@ -742,9 +714,7 @@ func TestFilesOnTheirWayHoldUpStartsAlone(t *testing.T) {
 }
 
 func TestRegistryGoneAndBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		w.manager.took()
@@ -767,7 +737,6 @@ func TestRegistryGoneAndBack(t *testing.T) {
 		w.assign(web, "v1", registry.Target_LOADED, 2)
 		w.settle()
 		w.want("works again", w.manager.took(), "stop web.service")
-		_ = w.stop()
 	})
 }
 
@@ -781,9 +750,7 @@ func (w *world) alive() string {
 }
 
 func TestAwayAndBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.want("alive", w.alive(), "boot1")
 		lease, err := os.ReadFile(filepath.Join(w.dir, "lease"))
 		must(t, err)
@@ -817,13 +784,11 @@ func TestAwayAndBack(t *testing.T) {
 		w.want("stopped for long", w.alive(), "not alive (<nil>)")
 		w.start()
 		w.want("alive again", w.alive(), "boot1")
-		_ = w.stop()
 	})
 }
 
 func TestHandoverIsNoAbsence(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		ended := make(chan error, 1)
 		first := w.agent()
@@ -846,8 +811,7 @@ func TestHandoverIsNoAbsence(t *testing.T) {
 }
 
 func TestSecondHostWithAMachineIDInUse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.machine.CertificateSha256 = "aaaa"
 		w.start()
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
@@ -872,9 +836,7 @@ func TestSecondHostWithAMachineIDInUse(t *testing.T) {
 }
 
 func TestIdleWritesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		before, err := w.store.Range(t.Context(), registry.Everything())
@@ -884,15 +846,12 @@ func TestIdleWritesNothing(t *testing.T) {
 		if err != nil || after.Revision != before.Revision {
 			t.Errorf("revision %d, ten idle minutes later %d (%v)", before.Revision, after.Revision, err)
 		}
-		_ = w.stop()
 	})
 }
 
 // TestOthersUnitsWakeNobody writes all that comes of a unit on another machine.
 func TestOthersUnitsWakeNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		const other = registry.MachineID("22222222222222222222222222222222")
@@ -913,13 +872,11 @@ func TestOthersUnitsWakeNobody(t *testing.T) {
 		if n := w.told.Load() - before; n != 1 {
 			t.Errorf("its own new assignment woke it %d times", n)
 		}
-		_ = w.stop()
 	})
 }
 
 func TestServiceManagerGoneAndBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.manager.gone = true
 		w.start()
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
@@ -937,10 +894,7 @@ func TestServiceManagerGoneAndBack(t *testing.T) {
 // TestFileThatDoesNotFitStopsNothing submits an update that this machine's
 // systemd would misread. What runs goes on, and the cluster is told.
 func TestFileThatDoesNotFitStopsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
-		defer func() { _ = w.stop() }()
+	withAgent(t, func(t *testing.T, w *world) {
 		give := func(text, verifiedBy string, generation uint64) {
 			w.put(registry.AssignmentKey(me, web), &registry.Assignment{
 				File: string(w.file(text)), Target: registry.Target_LAUNCHED, Generation: generation, VerifiedBy: verifiedBy,
@@ -969,10 +923,7 @@ func TestFileThatDoesNotFitStopsNothing(t *testing.T) {
 // TestMissingUnitIsTold: the engine learns which required unit isn't here, and once it
 // has come the start is tried again.
 func TestMissingUnitIsTold(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
-		defer func() { _ = w.stop() }()
+	withAgent(t, func(t *testing.T, w *world) {
 		give := func(u unit.Name, text string, target registry.Target) {
 			w.put(registry.AssignmentKey(me, u), &registry.Assignment{File: string(w.file(text)), Target: target, Generation: 1})
 			w.settle()
@@ -988,10 +939,7 @@ func TestMissingUnitIsTold(t *testing.T) {
 
 // TestRestartThatFailsIsTold makes a unit keep running although it was to be restarted.
 func TestRestartThatFailsIsTold(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
-		defer func() { _ = w.stop() }()
+	withAgent(t, func(t *testing.T, w *world) {
 		give := func(generation, restart uint64) {
 			w.put(registry.AssignmentKey(me, web), &registry.Assignment{
 				File: string(w.file("stubborn")), Target: registry.Target_LAUNCHED, Generation: generation, RestartGeneration: restart,
@@ -1013,10 +961,7 @@ func TestRestartThatFailsIsTold(t *testing.T) {
 // TestNameTakenMeanwhileStopsNothing makes the machine take the name of a unit that
 // runs, before that gets a new file.
 func TestNameTakenMeanwhileStopsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
-		defer func() { _ = w.stop() }()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		w.manager.took()

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -74,8 +73,7 @@ func (w *world) onDisk(u unit.Name) string {
 }
 
 func TestContainerIsRenderedForSystemd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.pull = (&images{has: map[string]bool{"app:1": true, "app:2": true}}).pull
 		w.start()
 		h := w.assignContainer(web, "Image=app:1", registry.Target_LAUNCHED, 1)
@@ -123,8 +121,7 @@ func TestPullsKnowTheUnitsEnvironment(t *testing.T) {
 		{"specifiers", "Environment=A=%N B=50%% C=%h", "A=web|B=50%"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+			inWorld(t, func(t *testing.T, w *world) {
 				fetched := &images{has: map[string]bool{"app:1": true}}
 				w.pull = fetched.pull
 				w.start()
@@ -142,9 +139,7 @@ func TestPullsKnowTheUnitsEnvironment(t *testing.T) {
 // What another version rendered runs on, and is written again when the
 // unit starts again for another reason. Nothing is fetched for that.
 func TestAnotherRenderingRestartsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		h := w.assignContainer(web, "Image=app:1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		w.manager.mu.Lock()
@@ -168,13 +163,11 @@ func TestAnotherRenderingRestartsNothing(t *testing.T) {
 		if src, ok := container.Source([]byte(w.onDisk(web))); !ok || string(src) != "[Container]\nImage=app:1\n" || strings.Contains(w.onDisk(web), "older") {
 			t.Errorf("on disk:\n%s", w.onDisk(web))
 		}
-		_ = w.stop()
 	})
 }
 
 func TestAPullHoldsUpNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		registryOf := &images{has: map[string]bool{"slow": true, "old": true}, slow: make(chan struct{})}
 		w.pull = registryOf.pull
 		w.start()
@@ -220,8 +213,7 @@ func TestAPullHoldsUpNobody(t *testing.T) {
 // What an image is when a version first runs is reported, and is what it runs with from
 // then on, wherever it starts. An image that was built on the machine goes by its name.
 func TestImagesAreReportedAndPinned(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		fetched := &images{has: map[string]bool{"app:1": true, "built": true, "app:1@sha256:one": true}, digest: map[string]string{"app:1": "sha256:one"}}
 		w.pull = fetched.pull
 		w.start()

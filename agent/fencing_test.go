@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
@@ -40,8 +39,7 @@ func (w *world) assignTimer() {
 func TestTimersAreWatched(t *testing.T) {
 	const start = "start " + fence.TimersService
 	for _, killed := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
+		inWorld(t, func(t *testing.T, w *world) {
 			w.fences()
 			w.assignTimer()
 			w.manager.refuse(start)
@@ -65,8 +63,7 @@ func TestTimersAreWatched(t *testing.T) {
 // What went elsewhere while the machine was away is started once it is placed here again,
 // though its generation is still the same.
 func TestUnitComesBackFromElsewhere(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.fences()
 		w.start()
 		_ = w.stop()
@@ -84,8 +81,7 @@ func TestUnitComesBackFromElsewhere(t *testing.T) {
 // A unit that was ended while the cluster was out of reach isn't reported as one that failed:
 // the leader would take a new version back.
 func TestUnitsToReviveAreStarting(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.fences()
 		w.start()
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
@@ -114,8 +110,7 @@ func TestWhatWaitsForALeaseHasNotFailed(t *testing.T) {
 // A machine that comes back may find that the leader was quicker, and has told it to stop
 // what went elsewhere.
 func TestGoneElsewhere(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.fences()
 		w.start()
 		_ = w.stop()
@@ -134,8 +129,7 @@ func TestGoneElsewhere(t *testing.T) {
 // A job that its timer is still kept from starting, as the machine was cut off until a moment
 // ago, may be started by an operator.
 func TestHeldBackJobIsStarted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.fences()
 		w.start()
 		held := filepath.Join(FenceDir(w.dir), "held-back", string(web))
@@ -155,8 +149,7 @@ func TestHeldBackJobIsStarted(t *testing.T) {
 // What runs anyway isn't held back while the machine is cut off, though its timer was here
 // first: it could not start again after a crash.
 func TestTimerOfWhatRunsAnyway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.fences()
 		w.start()
 		w.assignTimer()

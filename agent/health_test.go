@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -12,8 +11,7 @@ import (
 // TestHealthIsReported: what a check says is reported with the unit, and
 // is over when that stops.
 func TestHealthIsReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		news := make(chan Health)
 		w.checks = func(ctx context.Context, changed func(unit.Name, Health)) {
 			for {

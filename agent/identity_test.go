@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -29,8 +28,7 @@ func TestCheckIdentity(t *testing.T) {
 		{"the registry waits for this machine", func(w *world) { w.store.Cut() }, "<nil>"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+			inWorld(t, func(t *testing.T, w *world) {
 				w.start()
 				test.before(w)
 				err := CheckIdentity(t.Context(), Config{Store: w.store, ID: me, Incarnation: "boot2", RunDir: t.TempDir(), LeaseTTL: 5 * time.Second,
@@ -48,8 +46,7 @@ func TestCheckIdentity(t *testing.T) {
 
 // A machine whose lease ran out doesn't take the identity back from a clone that has it now.
 func TestOneBootHoldsAnIdentity(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		ended := make(chan error, 1)
 		go func() { ended <- w.agent().Run(t.Context()) }()
 		w.settle()

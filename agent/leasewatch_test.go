@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -26,8 +25,7 @@ func (s *muteStore) KeepAlive(ctx context.Context, id registry.LeaseID) (time.Du
 // A machine that the cluster may have given up starts nothing new: the unit may run
 // elsewhere by now, and the news of that may be on its way.
 func TestSilentMachineStartsNothingNew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		a := w.agent()
 		store, muted := &muteStore{Store: a.Store}, a.Config
 		muted.Store, a.presence.Config = store, &muted

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -14,8 +13,7 @@ import (
 // that back once the path is there, though clusterd was started again in between and the
 // unit has left.
 func TestAwaitsAfterRestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		path := filepath.Join(t.TempDir(), "data")
 		w.assignContainer(web, "Image=app:1\nVolume="+path+":/data", registry.Target_LAUNCHED, 1)
 		w.start()

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -16,46 +15,34 @@ import (
 
 // A disk that was copied has the first host's certificate, too.
 func TestCopyOfAMachine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		twin := &world{t: t, store: w.store, manager: newFakeManager(), boot: "boot2", dir: t.TempDir(), cluster: "c1"}
 		if err := twin.agent().Run(t.Context()); !errors.Is(err, ErrDuplicate) {
 			t.Errorf("copy: %v", err)
 		}
 		w.want("first host", w.alive(), "boot1")
-		_ = w.stop()
 	})
 }
 
 // A machine that crashed and was booted again before its lease ran out waits
 // for that, and is itself.
 func TestBootedAgainAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		_ = w.stop()
-		if err := os.Remove(filepath.Join(w.dir, "lease")); err != nil { // with all of /run
-			t.Fatal(err)
-		}
+		must(t, os.Remove(filepath.Join(w.dir, "lease"))) // with all of /run
 		w.boot = "boot2"
 		w.start()
 		time.Sleep(10 * time.Second)
 		w.want("booted again", w.alive(), "boot2")
-		_ = w.stop()
 	})
 }
 
 // While the registry has no leader, no lease runs out: a machine that was booted again
 // then meets its own for longer.
 func TestBootedAgainWhileTheRegistryIsDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		_ = w.stop()
-		if err := os.Remove(filepath.Join(w.dir, "lease")); err != nil { // with all of /run
-			t.Fatal(err)
-		}
+		must(t, os.Remove(filepath.Join(w.dir, "lease"))) // with all of /run
 		w.boot = "boot2"
 		w.start()
 		time.Sleep(time.Second)
@@ -64,16 +51,13 @@ func TestBootedAgainWhileTheRegistryIsDown(t *testing.T) {
 		w.store.Heal()
 		time.Sleep(10 * time.Second)
 		w.want("booted again", w.alive(), "boot2")
-		_ = w.stop()
 	})
 }
 
 // A systemd that is busy for a minute while clusterd starts again doesn't cost the
 // machine its units.
 func TestLeaseIsKeptWhileSystemdIsDeaf(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		_ = w.stop()
 		w.manager.setGone(true)
 		w.start()
@@ -83,7 +67,6 @@ func TestLeaseIsKeptWhileSystemdIsDeaf(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.want("once it answers", w.alive(), "boot1")
 		w.want("what the cluster is told of it", w.machine.Facts[registry.FactSystemd], "252")
-		_ = w.stop()
 	})
 }
 
@@ -100,9 +83,7 @@ func TestMachineSetsItsRecordsRight(t *testing.T) {
 		{"its sign of life is garbage", registry.Op{Key: registry.AliveKey(me), Value: []byte("garbage")}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				w.start()
+			withAgent(t, func(t *testing.T, w *world) {
 				w.commit(test.op)
 				w.settle()
 				away, _, err := readRecord[registry.Away](t.Context(), w.store, registry.AwayKey(me))
@@ -113,7 +94,6 @@ func TestMachineSetsItsRecordsRight(t *testing.T) {
 					t.Errorf("machine: %v, %v", m, err)
 				}
 				w.want("alive", w.alive(), "boot1")
-				_ = w.stop()
 			})
 		})
 	}
@@ -122,8 +102,7 @@ func TestMachineSetsItsRecordsRight(t *testing.T) {
 // A machine that was removed hears of it at once, and at each start; it doesn't come
 // back by itself, and what runs there runs on.
 func TestRemovedMachineStaysOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		removed := []registry.Op{
 			{Key: registry.RemovedKey(me), Value: registry.Encode(&registry.Removed{Who: "admin"})},
@@ -151,8 +130,7 @@ func TestRemovedMachineStaysOut(t *testing.T) {
 }
 
 func TestUnreadableRecordOfTheMachineItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.commit(registry.Op{Key: registry.MachineKey(me), Value: []byte("garbage")},
 			registry.Op{Key: registry.AliveKey(me), Value: []byte("garbage")})
 		w.start()
@@ -205,9 +183,7 @@ func TestGoneIsToldOfEachTime(t *testing.T) {
 // A machine that was removed and joined again reports what runs there before it is
 // registered. The leader takes that for a removed machine's and deletes it.
 func TestWhatRunsIsToldOnceTheMachineIsKnown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		_ = w.stop()
@@ -221,6 +197,5 @@ func TestWhatRunsIsToldOnceTheMachineIsKnown(t *testing.T) {
 		w.commit(observed)
 		time.Sleep(3 * time.Second)
 		w.want("told again", w.observed(web), "loaded/active/running generation 1 unclaimed")
-		_ = w.stop()
 	})
 }

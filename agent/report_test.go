@@ -11,9 +11,7 @@ import (
 // A caller that waits for a start is told of its end without delay, and of nothing
 // that happened on the way to it.
 func TestEndOfAStartIsToldAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		assigned := w.revision()
 		synctest.Wait() // no time passes
@@ -21,16 +19,13 @@ func TestEndOfAStartIsToldAtOnce(t *testing.T) {
 		if wrote := w.revision() - assigned; wrote != 1 {
 			t.Errorf("%d writes for a start, want 1", wrote)
 		}
-		_ = w.stop()
 	})
 }
 
 // What an earlier clusterd was reporting when it was killed may arrive after what the next
 // one reports, and would stay there for as long as the unit does.
 func TestLateWriteIsSetRight(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		w.put(registry.ObservedKey(me, web), &registry.Observed{Load: "loaded", Active: "activating", Incarnation: "boot1"})
@@ -41,19 +36,15 @@ func TestLateWriteIsSetRight(t *testing.T) {
 		if wrote := w.revision() - quiet; wrote != 0 {
 			t.Errorf("%d more writes", wrote)
 		}
-		_ = w.stop()
 	})
 }
 
 // The same for a unit that was destroyed meanwhile: nobody else would ever delete that.
 func TestLateWriteOfAGoneUnitIsSetRight(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.start()
+	withAgent(t, func(t *testing.T, w *world) {
 		w.put(registry.ObservedKey(me, web), &registry.Observed{Load: "loaded", Active: "deactivating", Incarnation: "boot1"})
 		time.Sleep(lateMax)
 		w.want("after a while", w.observed(web), "gone generation 0")
-		_ = w.stop()
 	})
 }
 

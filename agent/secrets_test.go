@@ -171,8 +171,7 @@ func TestAnOlderLeaderTakesNoSecrets(t *testing.T) {
 }
 
 func TestLostSecretsAreFetchedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.secrets = (&vault{says: map[string]secrets.Secret{"db": {Revision: 1, Text: []byte("one")}}}).secrets
 		w.start()
 		w.assignSecret("LoadCredential=db\n", registry.Target_LAUNCHED, 1, map[string]uint64{"db": 1}, 0)

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -12,8 +11,7 @@ import (
 // TestTimerEachSecondIsWrittenNowAndThen counts what a busy timer costs the registry.
 func TestTimerEachSecondIsWrittenNowAndThen(t *testing.T) {
 	const timer = unit.Name("web.timer")
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.start()
 		w.assign(timer, "", registry.Target_LAUNCHED, 1)
 		w.settle()

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook/volumes"
@@ -66,8 +65,7 @@ func (w *world) volumesTold() string {
 }
 
 func TestVolumesAreTold(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		v := &fakeVolumes{sizes: map[string]uint64{"old": 5}, units: map[string][]unit.Name{"old": {"gone.service"}}}
 		w.volumes = v
 		w.start()
@@ -102,8 +100,7 @@ func TestVolumesAreTold(t *testing.T) {
 }
 
 func TestVolumeOfAServiceThatATimerStartsIsReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+	inWorld(t, func(t *testing.T, w *world) {
 		w.volumes = &fakeVolumes{}
 		w.start()
 		w.assign("dump.service", "\nExecStart=nsrun run -v dumps:/data postgres", registry.Target_LOADED, 1)

@@ -44,9 +44,7 @@ func testNames(m *machine) {
 	own := m.record("app").File
 	inode := func() uint64 {
 		info, err := os.Stat(own)
-		if err != nil {
-			m.Fatal(err)
-		}
+		must(m, err)
 		return inodeOf(info)
 	}
 	first := inode()
@@ -92,9 +90,7 @@ func testNames(m *machine) {
 func (m *machine) free(name string, n network.Address) network.Address {
 	m.Helper()
 	found, err := network.Definitions(m.dir + "/networks").Find(name)
-	if err != nil {
-		m.Fatal(err)
-	}
+	must(m, err)
 	return found.Subnet.Base + n
 }
 
@@ -215,9 +211,7 @@ func testNamedKilled(m *machine) {
 		var said bytes.Buffer
 		cmd := m.command("nsrun", "run", "--rm", "--name", "web", "--rootfs", m.root+":O", "--network", "shop", "--network", "back", "-p", "8080:80", "sleep", "600")
 		cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &said, &said, &syscall.SysProcAttr{Setpgid: true}
-		if err := cmd.Start(); err != nil {
-			m.Fatal(err)
-		}
+		must(m, cmd.Start())
 		select {
 		case <-m.Context().Done():
 		case <-time.After(time.Duration(rng.IntN(60)) * time.Millisecond):
@@ -250,9 +244,7 @@ func testNamedParallel(m *machine) {
 	cmds := make([]*exec.Cmd, count)
 	for i := range cmds {
 		cmds[i] = m.command("nsrun", "run", "--rm", "--name", fmt.Sprintf("c%d", i), "--rootfs", m.root+":O", "--network=shop", "sleep", "600")
-		if err := cmds[i].Start(); err != nil {
-			m.Fatal(err)
-		}
+		must(m, cmds[i].Start())
 	}
 	m.eventually("all run", func() bool {
 		out, _ := m.nsrun("ps", "-q", "--filter", "status=running", "--filter", "network=shop")

@@ -51,9 +51,7 @@ func testClosedWithoutTable(m *machine) {
 	m.starts("local", "ip address flush dev lo; ip route add 127.0.0.1/32 via 10.86.0.1 dev eth0; "+web(80),
 		"--cap-add", "NET_ADMIN", "--sysctl", "net.ipv4.conf.all.route_localnet=1")
 	loopback := m.command("busybox", "httpd", "-f", "-p", "127.0.0.1:7777", "-h", m.root)
-	if err := loopback.Start(); err != nil {
-		m.Fatal(err)
-	}
+	must(m, loopback.Start())
 	m.Cleanup(func() { loopback.Process.Kill(); loopback.Wait() })
 	address := func(name string) string { return m.record(name).Address.String() }
 	at, shop, inner := address("web"), address("shop"), address("inner")
@@ -77,9 +75,7 @@ func testClosedWithoutTable(m *machine) {
 			var out strings.Builder
 			cmd := m.command("sh", "-c", probe[0]+" -q -O - 'http://"+probe[1]+"/'")
 			cmd.Stdout = &out
-			if err := cmd.Start(); err != nil {
-				m.Fatal(err)
-			}
+			must(m, cmd.Start())
 			all.Go(func() {
 				cmd.Wait()
 				if got := strings.Contains(out.String(), "hello"); got != want {
@@ -123,9 +119,7 @@ func testWatch(m *machine) {
 	}
 	watch := m.command(m.bin+"/nsrun-network", "watch", "--run", network.RunDir)
 	watch.Stderr = os.Stderr
-	if err := watch.Start(); err != nil {
-		m.Fatal(err)
-	}
+	must(m, watch.Start())
 	ended := make(chan error, 1)
 	go func() { ended <- watch.Wait(); close(ended) }()
 	m.Cleanup(func() { watch.Process.Kill(); <-ended })
@@ -165,9 +159,7 @@ func testFlowAfterReload(m *machine) {
 	// The new firewall tracks connections, and so remembers the flow as one for the machine itself.
 	m.must("nft", "flush ruleset; add table inet fw; add chain inet fw in { type filter hook input priority 0; }; add rule inet fw in ct state established accept")
 	flow, err := net.Dial("udp4", machineAddress+":5353")
-	if err != nil {
-		m.Fatal(err)
-	}
+	must(m, err)
 	defer flow.Close()
 	answered := func() bool {
 		flow.SetDeadline(time.Now().Add(200 * time.Millisecond))

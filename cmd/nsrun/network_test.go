@@ -121,9 +121,7 @@ func newMachine(t *testing.T, bin string) *machine {
 func (m *machine) attach(link, own, its string) int {
 	m.Helper()
 	neighbour := exec.Command("unshare", "-n", "sleep", "600")
-	if err := neighbour.Start(); err != nil {
-		m.Fatal(err)
-	}
+	must(m, neighbour.Start())
 	m.Cleanup(func() {
 		neighbour.Process.Kill()
 		neighbour.Wait()
@@ -185,9 +183,7 @@ func (m *machine) starts(name, script string, flags ...string) *exec.Cmd {
 	var said bytes.Buffer
 	cmd := m.command(append(append([]string{"nsrun", "run", "--rm", "--name", name, "--rootfs", m.root + ":O"}, flags...), "sh", "-c", script)...)
 	cmd.Stdout, cmd.Stderr = &said, &said
-	if err := cmd.Start(); err != nil {
-		m.Fatal(err)
-	}
+	must(m, cmd.Start())
 	ended := make(chan struct{})
 	go func() { cmd.Wait(); close(ended) }()
 	m.Cleanup(func() { cmd.Process.Kill(); <-ended })
@@ -246,9 +242,7 @@ func (m *machine) asked(address string) bool {
 func (m *machine) state() string {
 	m.Helper()
 	var ns unix.Stat_t
-	if err := unix.Stat("/proc/thread-self/ns/net", &ns); err != nil {
-		m.Fatal(err)
-	}
+	must(m, unix.Stat("/proc/thread-self/ns/net", &ns))
 	forward := m.must("sh", "-c", "grep -s . /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv4/conf/*/forwarding; true")
 	return m.must("ip", "-o", "link") + m.must("ip", "-4", "route", "show", "table", "all") + m.must("nft", "list", "ruleset") + forward +
 		m.must("ip", "-4", "rule") + m.must("ip", "-6", "rule") +
@@ -378,9 +372,7 @@ func testPublish(m *machine) {
 func (m *machine) sendsUDP() net.Conn {
 	m.Helper()
 	c, err := net.Dial("udp", "127.0.0.1:5353")
-	if err != nil {
-		m.Fatal(err)
-	}
+	must(m, err)
 	fmt.Fprint(c, "hello?")
 	return c
 }
@@ -401,13 +393,9 @@ func (m *machine) answersUDP(c net.Conn) {
 func (m *machine) record(name string) network.Record {
 	m.Helper()
 	d, err := network.Open(network.RunDir)
-	if err != nil {
-		m.Fatal(err)
-	}
+	must(m, err)
 	all, err := d.Records()
-	if err != nil {
-		m.Fatal(err)
-	}
+	must(m, err)
 	i := slices.IndexFunc(all, func(r network.Record) bool { return r.Name == name })
 	if i < 0 {
 		m.Fatalf("no record of %s in %v", name, all)
@@ -419,9 +407,7 @@ func (m *machine) record(name string) network.Record {
 // ends. No try may wait until a lost packet is sent again, a second later.
 func testAtOnce(m *machine) {
 	own, err := unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		m.Fatal(err)
-	}
+	must(m, err)
 	defer unix.Close(own)
 	for _, others := range []bool{false, true} { // the first container makes the bridge
 		if others {
@@ -511,9 +497,7 @@ func testIPv6(m *machine) {
 	proxy := func() (kill func(), ended chan error) {
 		cmd := m.command(m.bin+"/nsrun-network", "proxy", "--run", network.RunDir)
 		cmd.Stderr = os.Stderr
-		if err := cmd.Start(); err != nil {
-			m.Fatal(err)
-		}
+		must(m, cmd.Start())
 		ended = make(chan error, 1)
 		go func() { ended <- cmd.Wait(); close(ended) }()
 		kill = func() { cmd.Process.Kill(); <-ended }
@@ -637,9 +621,7 @@ func testSharedChain(m *machine) {
 func testTaken(m *machine) {
 	m.starts("web", web(80), "-p", "8080:80")
 	l, err := net.Listen("tcp", "127.0.0.1:9090")
-	if err != nil {
-		m.Fatal(err)
-	}
+	must(m, err)
 	defer l.Close()
 	for _, row := range []struct{ flag, want string }{
 		{"-p=8080:80", "port 8080/tcp of the machine is used by container web; choose another, or stop that container: nsrun stop web"},
@@ -665,9 +647,7 @@ func testTaken(m *machine) {
 // listens on the machine's 127.0.0.1.
 func testLoopback(m *machine) {
 	l, err := net.Listen("tcp", "127.0.0.1:7777")
-	if err != nil {
-		m.Fatal(err)
-	}
+	must(m, err)
 	defer l.Close()
 	var got atomic.Bool
 	go func() {
@@ -769,9 +749,7 @@ func testForward(m *machine) {
 	}
 	sets := func(name, value string) {
 		m.Helper()
-		if err := os.WriteFile("/proc/sys/net/ipv4/"+name, []byte(value), 0); err != nil {
-			m.Fatal(err)
-		}
+		must(m, os.WriteFile("/proc/sys/net/ipv4/"+name, []byte(value), 0))
 	}
 	want := func(when string, want bool) {
 		m.Helper()
@@ -865,9 +843,7 @@ func testKilled(m *machine) {
 		cmd.SysProcAttr = &unix.SysProcAttr{Setpgid: true}
 		var said bytes.Buffer
 		cmd.Stderr = &said
-		if err := cmd.Start(); err != nil {
-			m.Fatal(err)
-		}
+		must(m, cmd.Start())
 		time.Sleep(time.Duration(rng.IntN(25000)) * time.Microsecond)
 		if i%2 == 0 {
 			unix.Kill(cmd.Process.Pid, unix.SIGKILL)
@@ -907,13 +883,9 @@ func testParallel(m *machine) {
 	})
 	m.Logf("a hundred starts took %v", time.Since(begun))
 	d, err := network.Open(network.RunDir)
-	if err != nil {
-		m.Fatal(err)
-	}
+	must(m, err)
 	all, err := d.Records()
-	if err != nil {
-		m.Fatal(err)
-	}
+	must(m, err)
 	script, seen := "", map[network.Address]string{}
 	for _, r := range all {
 		if other := seen[r.Address]; other != "" {

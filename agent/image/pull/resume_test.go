@@ -102,12 +102,18 @@ func layerOf(t *testing.T, img v1.Image) (path string, blob []byte) {
 	return d.String(), out.Bytes()
 }
 
+// pushLarge pushes busybox with one layer of 6 MiB, and returns that layer as layerOf does.
+func (f *fixture) pushLarge(t *testing.T) (path string, blob []byte) {
+	t.Helper()
+	img := makeImage(t, image.Here().Architecture, noise(6<<20))
+	f.push("library/busybox:latest", img)
+	return layerOf(t, img)
+}
+
 func TestCutTransferGoesOnWhereItWas(t *testing.T) {
 	for _, plain := range []bool{false, true} { // a registry that knows ranges, and one that doesn't
 		f := newFixture(t)
-		img := makeImage(t, image.Here().Architecture, noise(6<<20))
-		f.push("library/busybox:latest", img)
-		path, blob := layerOf(t, img)
+		path, blob := f.pushLarge(t)
 		c := &cutting{cuts: 3, after: 1 << 20, plain: plain}
 		f.set(nil, c.answer(path, blob))
 		if _, _, err := f.pull("busybox"); err != nil {
@@ -128,9 +134,7 @@ func TestCutTransferGoesOnWhereItWas(t *testing.T) {
 
 func TestAbandonedPullIsGoneOnWith(t *testing.T) {
 	f := newFixture(t)
-	img := makeImage(t, image.Here().Architecture, noise(6<<20))
-	f.push("library/busybox:latest", img)
-	path, blob := layerOf(t, img)
+	path, blob := f.pushLarge(t)
 	partial := filepath.Join(f.store.Dir(), "partial", strings.TrimPrefix(path, "sha256:"))
 	c := &cutting{cuts: 100, after: len(blob) / 3}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -169,9 +173,7 @@ func TestAbandonedPullIsGoneOnWith(t *testing.T) {
 // A blob that arrives at once is not kept as a copy, but one that takes a while is.
 func TestQuickBlobIsNotKept(t *testing.T) {
 	f := newFixture(t)
-	img := makeImage(t, image.Here().Architecture, noise(6<<20))
-	f.push("library/busybox:latest", img)
-	path, blob := layerOf(t, img)
+	path, blob := f.pushLarge(t)
 	partial := filepath.Join(f.store.Dir(), "partial", strings.TrimPrefix(path, "sha256:"))
 	for name, quick := range map[string]time.Duration{"far away": 0, "near": time.Hour} {
 		var kept atomic.Bool
@@ -207,9 +209,7 @@ func TestQuickBlobIsNotKept(t *testing.T) {
 
 func TestRubbishOfAnEarlierPullIsFetchedAgain(t *testing.T) {
 	f := newFixture(t)
-	img := makeImage(t, image.Here().Architecture, noise(6<<20))
-	f.push("library/busybox:latest", img)
-	path, blob := layerOf(t, img)
+	path, blob := f.pushLarge(t)
 	for name, rubbish := range map[string][]byte{
 		"flipped": append([]byte{blob[0] ^ 1}, blob[1:1<<20]...),
 		"zeros":   make([]byte, 1<<20),
@@ -237,9 +237,7 @@ func TestRubbishOfAnEarlierPullIsFetchedAgain(t *testing.T) {
 // is wrong must still be removed.
 func TestRubbishIsNotGoneOnWithAgain(t *testing.T) {
 	f := newFixture(t)
-	img := makeImage(t, image.Here().Architecture, noise(6<<20))
-	f.push("library/busybox:latest", img)
-	path, blob := layerOf(t, img)
+	path, blob := f.pushLarge(t)
 	other, err := f.store.Begin(t.Context())
 	must(t, err)
 	defer other.Close()
@@ -260,9 +258,7 @@ func TestRubbishIsNotGoneOnWithAgain(t *testing.T) {
 // A layer that is right, but too large or for a disk that is full, isn't fetched again for that.
 func TestGoodBeginningIsNotBlamed(t *testing.T) {
 	f := newFixture(t)
-	img := makeImage(t, image.Here().Architecture, noise(6<<20))
-	f.push("library/busybox:latest", img)
-	path, blob := layerOf(t, img)
+	path, blob := f.pushLarge(t)
 	partial := filepath.Join(f.store.Dir(), "partial", strings.TrimPrefix(path, "sha256:"))
 	must(t, errors.Join(os.MkdirAll(filepath.Dir(partial), 0o700), os.WriteFile(partial, blob[:1<<20], 0o600)))
 	c := &cutting{}
@@ -286,9 +282,7 @@ func TestFullDiskIsExplained(t *testing.T) {
 
 func TestCrawlingRegistryIsGivenUp(t *testing.T) {
 	f := newFixture(t)
-	img := makeImage(t, image.Here().Architecture, noise(6<<20))
-	f.push("library/busybox:latest", img)
-	path, blob := layerOf(t, img)
+	path, blob := f.pushLarge(t)
 	f.set(nil, func(w http.ResponseWriter, r *http.Request) bool {
 		if !strings.HasSuffix(r.URL.Path, path) {
 			return false

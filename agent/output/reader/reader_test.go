@@ -75,9 +75,7 @@ func (k *keeper) listen(path string) int {
 	if err == nil {
 		err = unix.Bind(fd, &unix.SockaddrUnix{Name: path})
 	}
-	if err != nil {
-		k.Fatal(err)
-	}
+	must(k, err)
 	return fd
 }
 
@@ -94,9 +92,7 @@ func (k *keeper) start() {
 	k.reader.Env = append(os.Environ(), asReader+"=1", "NOTIFY_SOCKET="+k.address,
 		"LISTEN_FDS="+strconv.Itoa(len(names)), "LISTEN_FDNAMES="+strings.Join(names, ":"))
 	k.ready = false
-	if err := k.reader.Start(); err != nil {
-		k.Fatal(err)
-	}
+	must(k, k.reader.Start())
 }
 
 // begun waits until the reader reads: one that is killed earlier,
@@ -162,20 +158,14 @@ func sameFile(a, b int) bool {
 func (k *keeper) program(name string, sink int) *os.File {
 	k.Helper()
 	var pipe [2]int
-	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
-		k.Fatal(err)
-	}
+	must(k, unix.Pipe2(pipe[:], unix.O_CLOEXEC))
 	self, err := unix.PidfdOpen(os.Getpid(), 0)
-	if err != nil {
-		k.Fatal(err)
-	}
+	must(k, err)
 	conn, err := output.Dial(k.socket)
 	if err == nil {
 		err = output.Handoff{Name: name, PID: os.Getpid()}.Send(conn, pipe[0], sink, self)
 	}
-	if err != nil {
-		k.Fatal(err)
-	}
+	must(k, err)
 	closeAll([]int{conn, self, pipe[0]})
 	return os.NewFile(uintptr(pipe[1]), name)
 }
