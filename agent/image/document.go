@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 )
@@ -288,11 +289,8 @@ func (d *Document) checkTypes() error {
 
 func isType(mediaType string, types, endings []string) bool {
 	for _, t := range types {
-		end, ok := strings.CutPrefix(mediaType, t)
-		for _, e := range endings {
-			if ok && end == e {
-				return true
-			}
+		if end, ok := strings.CutPrefix(mediaType, t); ok && slices.Contains(endings, end) {
+			return true
 		}
 	}
 	return false

@@ -141,17 +141,9 @@ func (o *runOptions) inheritVolumes(dir *runtime.Dir, from string) error {
 
 // covers says whether something is to be mounted at a place already.
 func (o *runOptions) covers(target string) bool {
-	for _, v := range o.spec.Volumes {
-		if v.Target == target {
-			return true
-		}
-	}
-	for _, t := range o.spec.Tmpfs {
-		if t.Target == target {
-			return true
-		}
-	}
-	return slices.ContainsFunc(o.spec.Images, func(m runtime.ImageMount) bool { return m.Target == target })
+	return slices.ContainsFunc(o.spec.Volumes, func(v runtime.Volume) bool { return v.Target == target }) ||
+		slices.ContainsFunc(o.spec.Tmpfs, func(t runtime.Tmpfs) bool { return t.Target == target }) ||
+		slices.ContainsFunc(o.spec.Images, func(m runtime.ImageMount) bool { return m.Target == target })
 }
 
 // writeID writes the container's id to a file that isn't there yet, as docker

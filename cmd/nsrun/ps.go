@@ -184,24 +184,23 @@ func (o *psOptions) status(c *runtime.Container, now time.Time) string {
 
 // age writes a duration as docker does.
 func age(d time.Duration) string {
-	plural := func(n int, unit string) string { return fmt.Sprintf("%d %s", n, unit) }
 	switch {
 	case d < time.Second:
 		return "Less than a second"
 	case d < 2*time.Second:
 		return "1 second"
 	case d < time.Minute:
-		return plural(int(d/time.Second), "seconds")
+		return fmt.Sprintf("%d seconds", d/time.Second)
 	case d < 2*time.Minute:
 		return "About a minute"
 	case d < time.Hour:
-		return plural(int(d/time.Minute), "minutes")
+		return fmt.Sprintf("%d minutes", d/time.Minute)
 	case d < 2*time.Hour:
 		return "About an hour"
 	case d < 48*time.Hour:
-		return plural(int(d/time.Hour), "hours")
+		return fmt.Sprintf("%d hours", d/time.Hour)
 	case d < 14*24*time.Hour:
-		return plural(int(d/(24*time.Hour)), "days")
+		return fmt.Sprintf("%d days", d/(24*time.Hour))
 	}
-	return plural(int(d/(7*24*time.Hour)), "weeks")
+	return fmt.Sprintf("%d weeks", d/(7*24*time.Hour))
 }

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/image"
@@ -85,9 +84,11 @@ func (c *cutting) answer(path string, blob []byte) func(http.ResponseWriter, *ht
 	}
 }
 
-// layerOf returns where the image's only layer is, and its bytes.
-func layerOf(t *testing.T, img v1.Image) (path string, blob []byte) {
+// pushLarge pushes busybox with one layer of 6 MiB, and returns that layer's digest and content.
+func (f *fixture) pushLarge(t *testing.T) (path string, blob []byte) {
 	t.Helper()
+	img := makeImage(t, image.Here().Architecture, noise(6<<20))
+	f.push("library/busybox:latest", img)
 	layers, err := img.Layers()
 	must(t, err)
 	d, err := layers[0].Digest()
@@ -100,14 +101,6 @@ func layerOf(t *testing.T, img v1.Image) (path string, blob []byte) {
 		t.Fatal(err)
 	}
 	return d.String(), out.Bytes()
-}
-
-// pushLarge pushes busybox with one layer of 6 MiB, and returns that layer as layerOf does.
-func (f *fixture) pushLarge(t *testing.T) (path string, blob []byte) {
-	t.Helper()
-	img := makeImage(t, image.Here().Architecture, noise(6<<20))
-	f.push("library/busybox:latest", img)
-	return layerOf(t, img)
 }
 
 func TestCutTransferGoesOnWhereItWas(t *testing.T) {
