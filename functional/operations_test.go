@@ -51,7 +51,7 @@ func operate(t *testing.T, labName string) (run func(name string, do func(c *clu
 // most 2 s is tested where the clock can't be held up, in package engine.
 func (c *cluster) explainSaysWhatHelps() {
 	file := c.file("ops-picky.service", sleeper("[X-Cluster]\nMachineMetadata=gpu=yes\n"))
-	if r := c.try("explain", file); r.code != 6 || !strings.Contains(r.stdout, "ops-picky.service would be unplaced: it fits 0 of 3 machines") {
+	if r := c.try("explain", file); r.code != 6 || !strings.Contains(r.stdout, "ops-picky.service would be without a place: it fits 0 of 3 machines") {
 		c.Errorf("explain of a file: %v", r)
 	}
 	c.ctl("start", "--no-block", file)
@@ -62,7 +62,7 @@ func (c *cluster) explainSaysWhatHelps() {
 	for _, m := range []string{"m1", "m2", "m3"} {
 		c.eventually("explain by "+m, soon, func() (string, bool) { // it may have become a control machine just now
 			r := c.try("--endpoint", "unix://"+c.lab.Socket(m), "explain", "ops-picky")
-			return fmt.Sprint(r), r.code == 6 && strings.Contains(r.stdout, "is unplaced") && strings.Contains(r.stdout, "What would help: set gpu=yes")
+			return fmt.Sprint(r), r.code == 6 && strings.Contains(r.stdout, "is without a place") && strings.Contains(r.stdout, "What would help: set gpu=yes")
 		})
 	}
 	c.ctl("machine", "set", "m2", "gpu=yes")

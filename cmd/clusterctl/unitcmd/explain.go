@@ -185,7 +185,7 @@ func explained(e api.Explanation, each bool) string {
 	return b.String()
 }
 
-// verdict is an explanation's first line.
+// verdict is an explanation's first line. Scripts read it, so its wording stays.
 func verdict(e api.Explanation) string {
 	fits := 0
 	var elsewhere []string
@@ -206,13 +206,13 @@ func verdict(e api.Explanation) string {
 	}
 	switch {
 	case len(e.Machines) == 0:
-		return fmt.Sprintf("%s %s unplaced: no machine is registered", e.Unit, as)
+		return fmt.Sprintf("%s %s without a place: no machine is registered", e.Unit, as)
 	case e.Pending && len(on) > 0:
 		return fmt.Sprintf("%s %s on %s, but should move, or also run elsewhere; it fits %d of %s", e.Unit, as, named(on), fits, of)
 	case e.Pending:
-		return fmt.Sprintf("%s %s unplaced: it fits %d of %s", e.Unit, as, fits, of)
+		return fmt.Sprintf("%s %s without a place: it fits %d of %s", e.Unit, as, fits, of)
 	case len(on) > 0 && len(elsewhere) == 0:
-		return fmt.Sprintf("%s is on %s, and fits no other of the %s", e.Unit, named(on), of)
+		return fmt.Sprintf("%s is on %s, and fits no other of %s", e.Unit, named(on), of)
 	case len(on) > 0:
 		return fmt.Sprintf("%s is on %s; it would fit %s, too", e.Unit, named(on), named(elsewhere))
 	case e.Wanted:
