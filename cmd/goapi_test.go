@@ -21,6 +21,8 @@ const releasedAPI = "testdata/goapi.txt"
 
 // TestReleasedGoAPIStays checks that programs which import a release's registry/api or unit
 // still compile. After a release, add its names: go test ./cmd -run GoAPI -release "$PWD"
+//
+//test:norace it would compile the packages a third way, with cgo
 func TestReleasedGoAPIStays(t *testing.T) {
 	text, err := os.ReadFile(releasedAPI)
 	if err != nil {

@@ -47,9 +47,14 @@ func TestRevokedOnOpenConnections(t *testing.T) {
 		if _, err := o.client.Units(r.ctx); err != nil {
 			t.Fatal(err)
 		}
+		lines, journal := io.Pipe()
 		go func() {
-			o.journal <- o.client.Journal(r.ctx, "web.service", "", api.JournalOptions{Follow: true}, io.Discard)
+			o.journal <- o.client.Journal(r.ctx, "web.service", "", api.JournalOptions{Follow: true}, journal)
+			journal.Close()
 		}()
+		_, err := lines.Read(make([]byte, 1)) // the call has begun
+		must(t, err)
+		go io.Copy(io.Discard, lines)
 		go func() {
 			for _, err := range o.client.Watch(r.ctx, "web.service") {
 				if err != nil {
