@@ -42,7 +42,7 @@ var onPurpose = map[string]string{
 	"two spaces in a row":                "older ones find a path between them",
 	"the cluster doesn't read":           "systemd skips all sections that begin with X-",
 	"from a web page":                    "systemd takes each sign as it stands",
-	"the prefix | came with":             "older ones take it for the program's name: every start fails",
+	"the prefix | was added in":          "older ones take it for the program's name: every start fails",
 }
 
 // compare compares one specimen and returns in how many properties.
