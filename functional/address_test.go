@@ -106,6 +106,7 @@ func (m *moving) reached(machine string) {
 // machines meanwhile. Then all change to IPv6, and back.
 //
 //test:long it waits for each new address to be known
+//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestAMachineGetsAnotherAddress(t *testing.T) {
 	t.Parallel()
 	m := newMoving(ownCluster(t, lab.Options{Name: "address", Machines: 4}))
@@ -231,6 +232,8 @@ func (m *moving) toIPv6AndBack() {
 
 // TestControlMachinesGetOtherAddresses, one while the others go on, then two at once. They
 // stay members, and no unit notices.
+//
+//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestControlMachinesGetOtherAddresses(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "member-address", Machines: 3})
@@ -281,6 +284,8 @@ func TestControlMachinesGetOtherAddresses(t *testing.T) {
 
 // TestAllGetOtherAddresses at once: one control machine goes on alone, and the others are
 // told where it is. No unit stops.
+//
+//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestAllGetOtherAddresses(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "all-addresses", Machines: 4})

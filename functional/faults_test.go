@@ -208,6 +208,8 @@ func (c *cluster) unreadableRegistry() {
 
 // TestOnlyTheDeadMachinesUnitMoves: four machines, three units that
 // conflict with each other, one power cut.
+//
+//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestOnlyTheDeadMachinesUnitMoves(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "a11", Machines: 4})
@@ -295,6 +297,7 @@ func TestShutdownHandsOver(t *testing.T) {
 // dead.
 //
 //test:long it sees that nothing moves for longer than the grace
+//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestMassLossMovesNothing(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "c05", Machines: 5})

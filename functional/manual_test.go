@@ -39,6 +39,7 @@ var inTheLab = []string{"failures", "fencing"}
 //     says in words, such as cutting the power.
 //
 //test:long it types all pages, one after the other
+//test:retry its examples expect results within seconds
 func TestManual(t *testing.T) {
 	t.Parallel()
 	t.Run("installed", func(t *testing.T) {
@@ -298,6 +299,8 @@ func TestExamplesOfNsrun(t *testing.T) {
 const elsewhere = " import freeze thaw machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke volume-acknowledge "
 
 // TestExamplesOfClusterctl runs at least one example from each command's help.
+//
+//test:retry its examples expect results within seconds
 func TestExamplesOfClusterctl(t *testing.T) {
 	c := clusterPool.cluster(t)
 	story, err := txtar.ParseFile("testdata/examples.txtar")

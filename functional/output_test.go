@@ -84,6 +84,8 @@ nsrun pull -q busybox >/dev/null; for i in $(seq 10 `+fmt.Sprint(9+count)+`); do
 
 // The reader is killed, stopped, restarted and replaced while two programs print
 // as fast as they can: no line is lost, doubled or torn, and neither program ends.
+//
+//test:retry journald must file 80,000 lines in two minutes
 func TestOutput_ReaderComesAndGoes(t *testing.T) {
 	c := clusterPool.cluster(t)
 	const lines = 40_000

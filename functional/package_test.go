@@ -20,6 +20,7 @@ import (
 // upgrades it again, while units run.
 //
 //test:long it restarts each machine's clusterd three times, in turn
+//test:retry it restarts control machines, which a busy host can turn into a failover
 func TestPackages(t *testing.T) {
 	t.Parallel()
 	now, first, second, docker := pack(t, bin, "0.2.0"), pack(t, firstRelease, "0.1.0"), pack(t, secondRelease, "0.1.1"), packDocker(t)

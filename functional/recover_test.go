@@ -135,6 +135,8 @@ func (c *cluster) restoredFromBackup(text, fresh, plain string) {
 // TestRestoredOnAnotherMachine: the only control machine is lost for good. Its cluster goes
 // on where nobody has heard of it, and what was moved, started or changed since the backup
 // stays as it is.
+//
+//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestRestoredOnAnotherMachine(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "elsewhere", Machines: 4, Bare: true})

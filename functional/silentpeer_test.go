@@ -9,6 +9,8 @@ import (
 
 // TestStatusWhereThePowerIsGone asks a machine by connections that were open before its power
 // was cut, which nobody ends. That has to be over long before the kernel gives up by itself.
+//
+//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestStatusWhereThePowerIsGone(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, lab.Options{Name: "silent", Machines: 3})

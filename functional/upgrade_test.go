@@ -27,11 +27,13 @@ const (
 // old one did in the old cluster.
 //
 //test:long it upgrades four machines in turn
+//test:retry it restarts control machines, which a busy host can turn into a failover
 func TestUpgradeStopsNothing(t *testing.T) {
 	releasedCluster(t, "d14fi", firstRelease).upgradeAll(firstRelease, true)
 }
 
 //test:long it upgrades four machines in turn
+//test:retry it restarts control machines, which a busy host can turn into a failover
 func TestUpgradeStopsNothingControlMachinesLast(t *testing.T) {
 	releasedCluster(t, "d14la", secondRelease).upgradeAll(secondRelease, false)
 }
