@@ -74,5 +74,8 @@ func (c *channels) unread() bool {
 	return c.nobody
 }
 
-// nobodyReads says whether a write error means that nobody reads.
-func nobodyReads(err error) bool { return errors.Is(err, unix.EPIPE) }
+// nobodyReads says whether a write error means that nobody reads. A socket that is closed
+// with unread data resets a write that is under way.
+func nobodyReads(err error) bool {
+	return errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET)
+}
