@@ -259,7 +259,7 @@ type Error struct {
 	Error ErrorBody `json:"error"`
 }
 
-// ErrorBody has a Code of STYLE's exit codes: what clusterctl exits with.
+// ErrorBody is an error as the API sends it. Exit is the code that clusterctl exits with.
 type ErrorBody struct {
 	Status  int    `json:"code"` // the HTTP status again
 	Exit    int    `json:"exit"`
