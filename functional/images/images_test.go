@@ -125,17 +125,16 @@ func (m machine) must(script string) string {
 // load makes an image and brings it to the machine.
 func (m machine) load(c Cache, r Recipe) {
 	m.Helper()
-	path := filepath.Join(m.lab.Dir("m1"), r.Name+".tar")
-	defer os.Remove(path)
-	f, err := os.Create(path)
+	f, err := os.CreateTemp(m.lab.Dir("m1"), r.Name+"-*.tar") // variants of an image load at the same time
 	if err != nil {
 		m.Fatal(err)
 	}
+	defer os.Remove(f.Name())
 	defer f.Close()
 	if err := c.Write(m.Context(), r, f); err != nil {
 		m.Fatal(err)
 	}
-	m.must("nsrun load -q -i /var/" + r.Name + ".tar")
+	m.must("nsrun load -q -i /var/" + filepath.Base(f.Name()))
 }
 
 // form is a way to run a container.
