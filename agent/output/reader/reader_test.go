@@ -1,3 +1,4 @@
+//test:root the reader names other processes as the writers of lines
 package reader
 
 import (
