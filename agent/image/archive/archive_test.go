@@ -290,8 +290,8 @@ func TestLoadOfALayoutDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "My.layout")
 	path, err := layout.Write(dir, empty.Index)
 	must(t, err)
-	other := "riscv64"
-	for arch, tag := range map[string]string{image.Here().Architecture: "v1", other: "v2"} {
+	for i, arch := range []string{image.Here().Architecture, "riscv64"} {
+		tag := fmt.Sprint("v", i+1)
 		img := makeImage(t, arch, tarOf(t, "file", arch))
 		err := path.AppendImage(img, layout.WithAnnotations(map[string]string{refNameAnnotation: tag}), layout.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}))
 		must(t, err)
