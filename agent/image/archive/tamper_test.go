@@ -41,9 +41,8 @@ func TestTamperedArchives(t *testing.T) {
 	loaded, err := load(l, dockerArchive(t, "app:1", img), t.TempDir())
 	must(t, err)
 	must(t, Save(t.Context(), store, image.OCIArchive, []Wanted{{Image: loaded[0].Image, Tags: loaded[0].Refs}}, &oci))
-	random := rand.New(rand.NewPCG(5, 6))
 	for form, whole := range map[string][]byte{"docker": dockerArchive(t, "app:1", img), "oci": oci.Bytes()} {
-		refused := 0
+		random, refused := rand.New(rand.NewPCG(5, 6)), 0
 		const flips = 40
 		for range flips {
 			at, bit := random.IntN(len(whole)), random.IntN(8)

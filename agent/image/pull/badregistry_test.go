@@ -3,13 +3,10 @@ package pull
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -136,17 +133,16 @@ func misbehaviours(t *testing.T, elsewhere string) []misbehaviour {
 
 // TestBadRegistries lets a registry misbehave at each point of a pull. All of it
 // ends soon, costs little memory, says where, and leaves nothing.
+//
+//test:norace it pulls hundreds of times; TestPassingFaults and TestCrawlingRegistryIsGivenUp show faults to the detector
 func TestBadRegistries(t *testing.T) {
 	var mu sync.Mutex
 	var visits []string
-	stranger := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	stranger := untrustedServer(t, "stranger.example", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		visits = append(visits, r.Method+" "+r.URL.String())
 	}))
-	stranger.TLS = &tls.Config{Certificates: []tls.Certificate{strangersCertificate(t)}}
-	stranger.Config.ErrorLog = log.New(io.Discard, "", 0)
-	stranger.StartTLS()
 	t.Cleanup(func() {
 		stranger.Close()
 		if len(visits) > 0 {
@@ -323,12 +319,6 @@ func (f *fixture) visibleRefs() string {
 		}
 	}
 	return strings.Join(left, " ")
-}
-
-// strangersCertificate is one that is self-signed.
-func strangersCertificate(t *testing.T) tls.Certificate {
-	t.Helper()
-	return selfSigned(t, "stranger.example")
 }
 
 // TestWrongContentDigest: what a header says of a document is either what is

@@ -52,14 +52,12 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := &fixture{t: t}
-	f.server = httptest.NewTLSServer(f.spy(registry.New(registry.Logger(log.New(io.Discard, "", 0)))))
-	f.server.Config.ErrorLog = log.New(io.Discard, "", 0)
-	t.Cleanup(f.server.Close)
+	f.server = untrustedServer(t, "registry.example", f.spy(registry.New(registry.Logger(log.New(io.Discard, "", 0)))))
 	ca := filepath.Join(t.TempDir(), "ca.crt")
 	block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: f.server.Certificate().Raw})
 	must(t, os.WriteFile(ca, block, 0o600))
 	f.conf = fmt.Sprintf("[Registry docker.io]\nLocation=%s\n[Registry %s]\nCAFile=%s\n", f.host(), f.host(), ca)
-	store, err := image.Open(filepath.Join(t.TempDir(), "images"))
+	store, err := image.Open(filepath.Join(inMemory(t), "images"))
 	must(t, err)
 	f.store = store
 	return f

@@ -3,8 +3,10 @@ package pull
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -15,22 +17,15 @@ import (
 	"testing"
 	"time"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
 )
 
-// noise is text that hardly compresses, of up to 6 MiB.
-func noise(size int) string { return allNoise()[:size] }
-
-var allNoise = sync.OnceValue(func() string {
-	var out bytes.Buffer
-	for i := 0; out.Len() < 6<<20; i++ {
-		out.WriteString(image.DigestOf([]byte(strconv.Itoa(i))).Hex())
-	}
-	return out.String()
-})
+// large is an image with a layer of 6 MiB that hardly compresses. It is made once.
+var large v1.Image
 
 // cutting is a registry that closes the connection after some bytes of a layer.
 type cutting struct {
@@ -87,9 +82,13 @@ func (c *cutting) answer(path string, blob []byte) func(http.ResponseWriter, *ht
 // pushLarge pushes busybox with one layer of 6 MiB, and returns that layer's digest and content.
 func (f *fixture) pushLarge(t *testing.T) (path string, blob []byte) {
 	t.Helper()
-	img := makeImage(t, image.Here().Architecture, noise(6<<20))
-	f.push("library/busybox:latest", img)
-	layers, err := img.Layers()
+	if large == nil {
+		noise := make([]byte, 3<<20)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+		large = makeImage(t, image.Here().Architecture, hex.EncodeToString(noise))
+	}
+	f.push("library/busybox:latest", large)
+	layers, err := large.Layers()
 	must(t, err)
 	d, err := layers[0].Digest()
 	must(t, err)
@@ -177,7 +176,7 @@ func TestQuickBlobIsNotKept(t *testing.T) {
 			w.Header().Set("Content-Length", strconv.Itoa(len(blob)))
 			half, _ := w.Write(blob[:len(blob)/2])
 			w.(http.Flusher).Flush()
-			for until := time.Now().Add(2 * time.Second); !kept.Load() && time.Now().Before(until); time.Sleep(time.Millisecond) {
+			for until := time.Now().Add(20 * time.Second); !kept.Load() && time.Now().Before(until); time.Sleep(time.Millisecond) {
 				info, err := os.Stat(partial)
 				if kept.Store(err == nil && info.Size() > 0); quick > 0 && errors.Is(err, os.ErrNotExist) {
 					break
@@ -200,6 +199,7 @@ func TestQuickBlobIsNotKept(t *testing.T) {
 	}
 }
 
+//test:norace it unpacks many megabytes; TestAbandonedPullIsGoneOnWith shows a resumed pull to the detector
 func TestRubbishOfAnEarlierPullIsFetchedAgain(t *testing.T) {
 	f := newFixture(t)
 	path, blob := f.pushLarge(t)
@@ -228,6 +228,8 @@ func TestRubbishOfAnEarlierPullIsFetchedAgain(t *testing.T) {
 
 // While another process uses the store nothing can be undone: a partial blob that
 // is wrong must still be removed.
+//
+//test:norace it unpacks many megabytes; TestAbandonedPullIsGoneOnWith shows a resumed pull to the detector
 func TestRubbishIsNotGoneOnWithAgain(t *testing.T) {
 	f := newFixture(t)
 	path, blob := f.pushLarge(t)
@@ -249,6 +251,8 @@ func TestRubbishIsNotGoneOnWithAgain(t *testing.T) {
 }
 
 // A layer that is right, but too large or for a disk that is full, isn't fetched again for that.
+//
+//test:norace it unpacks many megabytes; TestAbandonedPullIsGoneOnWith shows a resumed pull to the detector
 func TestGoodBeginningIsNotBlamed(t *testing.T) {
 	f := newFixture(t)
 	path, blob := f.pushLarge(t)
@@ -294,11 +298,12 @@ func TestCrawlingRegistryIsGivenUp(t *testing.T) {
 		}
 		return true
 	})
-	f.stall = 200 * time.Millisecond
+	t.Parallel()              // it waits from here on
+	f.stall = 2 * time.Second // the honest answers have to come in that time, too
 	p := f.puller(image.Platform{})
 	start := time.Now()
 	_, _, err := p.Pull(t.Context(), "busybox")
-	if err == nil || !strings.Contains(err.Error(), "sent less than 4096 bytes in 200ms") || time.Since(start) > 20*time.Second {
+	if err == nil || !strings.Contains(err.Error(), "sent less than 4096 bytes in 2s") || time.Since(start) > time.Minute {
 		t.Errorf("after %s: %v", time.Since(start), err)
 	}
 	if got := f.visible(); got != "" {

@@ -74,7 +74,7 @@ func newMade(t testing.TB) *made {
 	for i := range 3 {
 		m.plain = append(m.plain, layerArchive(t, fmt.Sprintf("file%d", i), noise()))
 	}
-	encoder, err := zstd.NewWriter(nil)
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(64<<10))
 	must(t, err)
 	const plain = "application/vnd.oci.image.layer.v1.tar"
 	kinds := []string{plain + "+gzip", plain + "+zstd", plain}
@@ -221,8 +221,9 @@ func (f *fixture) refuses(t *testing.T, ref, want string) error {
 
 // TestTamperedBytes changes what a registry sends of an honest image, below
 // digests that stay as they were.
+//
+//test:norace it pulls hundreds of times; TestOneFlippedByteIsRefusedAndNothingUnpacked shows refusals to the detector
 func TestTamperedBytes(t *testing.T) {
-	inMemory(t)
 	m := newMade(t)
 	config, manifest, index := m.build(t, tamper{})
 	random := rand.New(rand.NewPCG(3, 4))
@@ -396,8 +397,8 @@ func structural(t testing.TB) []tamper {
 	return all
 }
 
+//test:norace it pulls hundreds of times; TestOneFlippedByteIsRefusedAndNothingUnpacked shows refusals to the detector
 func TestContradictingDocuments(t *testing.T) {
-	inMemory(t)
 	asked := false
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked = true }))
 	defer elsewhere.Close()
@@ -431,8 +432,9 @@ func TestContradictingDocuments(t *testing.T) {
 
 // TestLayersThatAreHere: what decides is the diffID. An image that names an
 // exchanged blob for a layer that is here already gets the layer that is here.
+//
+//test:norace it pulls hundreds of times; TestOneFlippedByteIsRefusedAndNothingUnpacked shows refusals to the detector
 func TestLayersThatAreHere(t *testing.T) {
-	inMemory(t)
 	f := newFixture(t)
 	honest := newMade(t)
 	_, _, index := honest.build(t, tamper{})
@@ -469,11 +471,12 @@ func TestLayersThatAreHere(t *testing.T) {
 	}
 }
 
-// inMemory puts a test's directories where syncing hundreds of stores costs nothing.
-func inMemory(t *testing.T) {
-	t.Helper()
-	const memory = "/dev/shm"
-	if info, err := os.Stat(memory); err == nil && info.IsDir() {
-		t.Setenv("TMPDIR", memory)
+// inMemory makes a directory where syncing a store costs nothing.
+func inMemory(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "pull-test-")
+	if err != nil {
+		return t.TempDir()
 	}
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	return dir
 }

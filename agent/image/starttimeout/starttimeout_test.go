@@ -44,7 +44,7 @@ func listen(t *testing.T) func() string {
 	t.Setenv("NOTIFY_SOCKET", socket)
 	return func() string {
 		text, control := make([]byte, 200), make([]byte, 200)
-		must(t, conn.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
+		must(t, conn.SetReadDeadline(time.Now().Add(time.Second)))
 		n, c, _, _, err := conn.ReadMsgUnix(text, control)
 		if err != nil {
 			return "nothing"

@@ -34,20 +34,22 @@ func noGoroutineStays(t *testing.T, before int) {
 
 func TestAheadBringsAllInOrder(t *testing.T) {
 	before := runtime.NumGoroutine()
+	const piece = 101 // divides no buffer's size
 	want := make([]byte, 5*aheadBytes+77)
 	rand.New(rand.NewSource(1)).Read(want)
 	for name, blob := range map[string][]byte{"plain": want, "gzip": gzipped(t, want), "zstd": zstandard(t, want)} {
 		asked := 0
 		for when, busy := range map[string]func() bool{
-			"idle": nil, "busy": func() bool { return true }, "busy at first": func() bool { asked++; return asked < len(want)/2 },
+			"idle": nil, "busy": func() bool { return true }, "busy at first": func() bool { asked++; return asked < len(want)/piece/2 },
 		} {
 			a, err := readAhead(sourceOf(iotest.HalfReader(bytes.NewReader(blob))), busy)
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, err := io.ReadAll(iotest.OneByteReader(a))
-			if err != nil || !bytes.Equal(got, want) {
-				t.Errorf("%s, %s: %d bytes of %d, %v", name, when, len(got), len(want), err)
+			var got bytes.Buffer
+			_, err = io.CopyBuffer(struct{ io.Writer }{&got}, a, make([]byte, piece))
+			if err != nil || !bytes.Equal(got.Bytes(), want) {
+				t.Errorf("%s, %s: %d bytes of %d, %v", name, when, got.Len(), len(want), err)
 			}
 			if n, err := a.Read(make([]byte, 1)); n != 0 || err != io.EOF {
 				t.Errorf("%s, %s: after the end %d, %v", name, when, n, err)

@@ -201,6 +201,7 @@ func harmless(t *testing.T, dir string) {
 // can't hurt, as links are of the container's root and not of ours.
 //
 //test:root only root sets file capabilities
+//test:norace it unpacks hundreds of layers; TestArchiveTricksWriteNothingOutside shows refusals to the detector
 func TestMaliciousLayers(t *testing.T) {
 	o := newOutside(t)
 	tricks := slices.Concat(o.nameTricks(t), o.linkTricks(t), whiteoutTricks(t), kindTricks(t), o.attributeTricks(t), headerTricks(t), streamTricks(t), bombTricks(t))

@@ -299,6 +299,8 @@ func TestBombsEndEarly(t *testing.T) {
 }
 
 // TestGoodLayersWithManyZeros: a layer's total size counts, wherever in it the zeros are.
+//
+//test:norace it unpacks many megabytes; TestBombsEndEarly shows the limits to the detector
 func TestGoodLayersWithManyZeros(t *testing.T) {
 	noise := make([]byte, 4<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
@@ -318,6 +320,8 @@ func TestGoodLayersWithManyZeros(t *testing.T) {
 }
 
 // TestBombsThatPromiseMore: a blob that says it is large, and isn't, gets no higher limit for that.
+//
+//test:norace it unpacks many megabytes; TestBombsEndEarly shows the limits to the detector
 func TestBombsThatPromiseMore(t *testing.T) {
 	zeros := archive(t, entry{what: "file zeros", content: strings.Repeat("\x00", 64<<20)})
 	for name, blob := range map[string][]byte{"gzip": gzipped(t, zeros), "zstd": zstandard(t, zeros)} {
@@ -361,6 +365,7 @@ func sparse(t testing.TB, size int64) []byte {
 	return append(append(pax, block...), data...)
 }
 
+//test:norace it unpacks hundreds of layers; TestArchiveTricksWriteNothingOutside shows refusals to the detector
 func TestOneFlippedByteIsFound(t *testing.T) {
 	plain := archive(t, entry{what: "file a", content: strings.Repeat("text ", 2000)}, entry{what: "link b -> a"})
 	for name, blob := range map[string][]byte{"plain": plain, "gzip": gzipped(t, plain), "zstd": zstandard(t, plain)} {
