@@ -39,7 +39,6 @@ func vm(t testing.TB, code []unix.SockFilter) *bpf.VM {
 
 // judge runs a filter. The machine reads words as networks write them.
 func judge(t testing.TB, m *bpf.VM, c call) uint32 {
-	t.Helper()
 	data := make([]byte, 64)
 	binary.BigEndian.PutUint32(data[dataNumber:], c.number)
 	binary.BigEndian.PutUint32(data[dataArch:], c.arch)
@@ -50,7 +49,9 @@ func judge(t testing.TB, m *bpf.VM, c call) uint32 {
 		binary.BigEndian.PutUint64(data[dataArgs+8*i:], a)
 	}
 	got, err := m.Run(data)
-	must(t, err)
+	if err != nil { // must would walk the stack, millions of times
+		t.Fatal(err)
+	}
 	return uint32(got)
 }
 
@@ -62,11 +63,11 @@ const (
 // oracle evaluates moby's profile from its own types, call by call, with none of
 // our code.
 type oracle struct {
-	profile *moby.Seccomp
-	goarch  string
-	caps    []string
-	names   map[uint32][]string
-	newest  uint32
+	rules  map[uint32][]*moby.Syscall // that name a call
+	goarch string
+	caps   []string
+	names  map[uint32][]string
+	newest uint32
 }
 
 func (o *oracle) applies(c *moby.Syscall) bool {
@@ -111,8 +112,8 @@ func fits(a specs.LinuxSeccompArg, got uint64) bool {
 // says returns what the profile has to say about a call.
 func (o *oracle) says(c call) uint32 {
 	refused := uint32(eperm)
-	for _, r := range o.profile.Syscalls {
-		if !o.applies(r) || !slices.ContainsFunc(o.names[c.number], func(n string) bool { return slices.Contains(r.Names, n) }) {
+	for _, r := range o.rules[c.number] {
+		if !o.applies(r) {
 			continue
 		}
 		all := true
@@ -184,13 +185,17 @@ func TestBuiltinSaysWhatTheProfileSays(t *testing.T) {
 }
 
 func newOracle(goarch string, caps []string, calls map[string]uint32) *oracle {
-	o := &oracle{profile: moby.DefaultProfile(), goarch: profileName(goarch), caps: caps, names: map[uint32][]string{}}
+	o := &oracle{rules: map[uint32][]*moby.Syscall{}, goarch: profileName(goarch), caps: caps, names: map[uint32][]string{}}
 	for name, number := range calls {
 		o.names[number] = append(o.names[number], name)
 	}
-	for _, r := range o.profile.Syscalls {
+	for _, r := range moby.DefaultProfile().Syscalls {
 		for _, name := range r.Names {
-			if n, ok := calls[name]; ok && n < 0xf0000 {
+			n, ok := calls[name]
+			if ok {
+				o.rules[n] = append(o.rules[n], r)
+			}
+			if n < 0xf0000 {
 				o.newest = max(o.newest, n)
 			}
 		}
@@ -261,15 +266,12 @@ func (o *oracle) arguments(n uint32) [][6]uint64 {
 				add(0, family, family|1<<32)
 			}
 		}
-		for _, r := range o.profile.Syscalls {
-			if !slices.Contains(r.Names, name) {
-				continue
-			}
-			for _, a := range r.Args {
-				add(a.Index, a.Value, a.Value-1, a.Value+1, a.Value|1<<32, a.Value|1<<63, ^a.Value)
-				for bit := range 64 {
-					add(a.Index, 1<<bit)
-				}
+	}
+	for _, r := range o.rules[n] {
+		for _, a := range r.Args {
+			add(a.Index, a.Value, a.Value-1, a.Value+1, a.Value|1<<32, a.Value|1<<63, ^a.Value)
+			for bit := range 64 {
+				add(a.Index, 1<<bit)
 			}
 		}
 	}
