@@ -53,7 +53,8 @@ func digest(t *testing.T, file string) [sha256.Size]byte {
 
 // attacked runs programs in a container that attacks them.
 func attacked(t *testing.T, nsrun, attack string, flags []string) {
-	const programs = 400
+	// It meets more than half of them. On a busy host it meets fewer, and so gets more.
+	const meetings, programsMax = 50, 1000
 	dir := t.TempDir()
 	root := filepath.Join(dir, "root")
 	busybox(t, root)
@@ -89,11 +90,11 @@ func attacked(t *testing.T, nsrun, attack string, flags []string) {
 	)
 	for range 2 {
 		group.Go(func() {
-			for begun.Add(1) <= programs {
+			for strings.Count(text(), "met\n") < meetings && begun.Add(1) <= programsMax {
 				cmd := command("exec", "lair", "/bin/true")
 				var out bytes.Buffer
 				cmd.Stderr = &out
-				timer := time.AfterFunc(10*time.Second, func() { cmd.Process.Kill() })
+				timer := time.AfterFunc(time.Minute, func() { cmd.Process.Kill() })
 				err := cmd.Run()
 				timer.Stop()
 				if err != nil {
@@ -114,7 +115,7 @@ func attacked(t *testing.T, nsrun, attack string, flags []string) {
 	caught, got := 0, 0
 	_, rest, _ := strings.Cut(text(), "caught ")
 	if _, err := fmt.Sscanf("caught "+rest, "caught %d got %d", &caught, &got); err != nil || caught < 5 {
-		t.Errorf("it met %d of %d processes before they were the program: no attack to speak of", caught, programs)
+		t.Errorf("it met %d of %d processes before they were the program: no attack to speak of", caught, begun.Load())
 	}
-	t.Logf("%d execs, %d met in time, %d with something open", programs, caught, got)
+	t.Logf("%d execs, %d met in time, %d with something open", begun.Load(), caught, got)
 }

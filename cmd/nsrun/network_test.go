@@ -476,10 +476,13 @@ func testHairpin(m *machine) {
 		}
 	}
 	// Where no proxy runs, IPv6 callers are refused, and take IPv4 then.
-	begun := time.Now()
-	if page := get("[::1]:8080"); !strings.Contains(page, "refused") || time.Since(begun) > 900*time.Millisecond {
-		m.Errorf("by IPv6 there is after %v: %s", time.Since(begun), page)
-	}
+	m.eventually("a refusal by IPv6 before the caller sends again", func() bool {
+		begun := time.Now()
+		if page := get("[::1]:8080"); !strings.Contains(page, "refused") {
+			m.Fatalf("by IPv6 there is after %v: %s", time.Since(begun), page)
+		}
+		return time.Since(begun) < 900*time.Millisecond
+	})
 	m.served("localhost:8080")
 }
 

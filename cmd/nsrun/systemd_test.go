@@ -154,10 +154,11 @@ func ended(pid int) bool {
 	return err == nil && info.Signo != 0
 }
 
-// within waits for a condition, and says whether it was in time.
+// within waits for a condition, and says whether it was in time. It looks less often as time goes
+// by, since many conditions start a program.
 func within(limit time.Duration, so func() bool) bool {
-	for end := time.Now().Add(limit); !so(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
+	for begun := time.Now(); !so(); time.Sleep(min(time.Millisecond+time.Since(begun)/8, 200*time.Millisecond)) {
+		if time.Since(begun) > limit {
 			return false
 		}
 	}

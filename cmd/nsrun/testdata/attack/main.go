@@ -117,6 +117,7 @@ func (a *attacker) attack(pid int) {
 		if !met && bytes.HasPrefix(line, []byte("container-exec")) {
 			met = true
 			a.caught++
+			fmt.Println("met")
 		}
 		got := a.rights(pid, proc)
 		for _, try := range []func(int, string) bool{a.exe, a.memory, a.files, a.links, a.environment, a.copies, a.trace} {
