@@ -11,6 +11,9 @@ import (
 	"testing"
 )
 
+// systemUnits stands in for this machine's units, which take systemd-analyze five times as long to load.
+var systemUnits, _ = filepath.Abs("testdata/system")
+
 // verify makes the real systemd look at a file. It returns what it says, and
 // the lines it complains of.
 func verify(t *testing.T, name, src string) (said string, lines map[int]bool) {
@@ -25,7 +28,9 @@ func verify(t *testing.T, name, src string) (said string, lines map[int]bool) {
 	if err := os.WriteFile(file, []byte(src), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command(program, "verify", "--man=no", file).CombinedOutput()
+	cmd := exec.Command(program, "verify", "--man=no", file)
+	cmd.Env = append(os.Environ(), "SYSTEMD_UNIT_PATH="+systemUnits)
+	out, err := cmd.CombinedOutput()
 	lines = map[int]bool{}
 	for line := range strings.Lines(string(out)) {
 		if rest, ok := strings.CutPrefix(line, file+":"); ok {
