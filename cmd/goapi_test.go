@@ -1,3 +1,4 @@
+//test:norace it starts go, which would compile the packages a third way, with cgo
 package cmd_test
 
 import (
@@ -21,8 +22,6 @@ const releasedAPI = "testdata/goapi.txt"
 
 // TestReleasedGoAPIStays checks that programs which import a release's registry/api or unit
 // still compile. After a release, add its names: go test ./cmd -run GoAPI -release "$PWD"
-//
-//test:norace it would compile the packages a third way, with cgo
 func TestReleasedGoAPIStays(t *testing.T) {
 	text, err := os.ReadFile(releasedAPI)
 	if err != nil {

@@ -14,6 +14,8 @@ import (
 // writes leaves as many instances active as MinAvailable= says, unless there were
 // fewer before. Once all drains and wishes have ended, all run and
 // none waits.
+//
+//test:norace it computes in one goroutine
 func TestMinAvailable_Holds(t *testing.T) {
 	moved := 0
 	for seed := range uint64(100) {

@@ -12,6 +12,8 @@ import (
 
 // TestAClonedIndexPredictsTheSame asks a leader's index and a copy of it what would come
 // of the loss, the drain and the end of a cordon of each machine, in random clusters.
+//
+//test:norace it computes in one goroutine
 func TestAClonedIndexPredictsTheSame(t *testing.T) {
 	moves, otherwise := 0, 0
 	for seed := range uint64(150) {

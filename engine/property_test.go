@@ -15,6 +15,8 @@ import (
 // TestReachesTheGoal turns random clusters into what is wanted of them: the
 // engine decides, machines that are up do as they are told, until nothing is
 // left to do. Then everything wanted and placeable runs, once, where it may.
+//
+//test:norace it computes in one goroutine
 func TestReachesTheGoal(t *testing.T) {
 	for seed := range uint64(150) {
 		r := rand.New(rand.NewPCG(seed, 7))

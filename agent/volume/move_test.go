@@ -316,6 +316,8 @@ func TestHashingAHoleEndsWithItsContext(t *testing.T) {
 }
 
 // File systems put holes in different places, and data arrives in pieces of any size.
+//
+//test:norace it computes in one goroutine
 func TestChecksumIsOfTheContentAlone(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -343,6 +345,7 @@ func TestChecksumIsOfTheContentAlone(t *testing.T) {
 	}
 }
 
+//test:norace it moves many megabytes; TestHolesCostNothing shows the same goroutines to the detector
 func TestFileWithManyHolesStaysSparse(t *testing.T) {
 	for _, format := range []api.VolumeFormat{api.VolumeFormat1, api.VolumeFormat2} {
 		from, to, fromDir, toDir := machines(t)

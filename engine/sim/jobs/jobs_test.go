@@ -1,3 +1,4 @@
+//test:norace it computes for long; TestCluster of package sim shows whole engines to the detector
 package jobs
 
 import (
@@ -119,7 +120,6 @@ func (c *cluster) submit(u unit.Name, target registry.Target, takes time.Duratio
 // from power, clusterds restarted and leaders changed.
 //
 //test:slow it simulates many clusters
-//test:norace it computes for long; TestCluster of package sim shows whole engines to the detector
 func TestJobsSucceedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rand.New(rand.NewPCG(12, 5))
