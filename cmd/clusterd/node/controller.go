@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -146,7 +147,7 @@ func (c *controller) serveState(copied *registry.Copy) error {
 			s := c.gossip.State(m)
 			return s == gossip.Suspect || s == gossip.Dead
 		},
-		Boot:      c.bootOf,
+		Boot:      c.boots(copied),
 		DeadAfter: c.Grace, AwayLimit: c.AwayLimit,
 		Foresee: func(ctx context.Context, f api.Foreseen) (api.Prospect, error) {
 			return advice.Foresee(ctx, c.engine.Load(), f)
@@ -155,6 +156,31 @@ func (c *controller) serveState(copied *registry.Copy) error {
 			return advice.ForeseeMove(ctx, c.engine.Load(), m)
 		},
 	})
+}
+
+// meetLimit is how long the leases of an earlier boot may last once etcd works again.
+const meetLimit = 10 * time.Second
+
+// boots returns a function for the boot that a machine is in, empty if that isn't known. After a
+// power cut that hit this machine, too, those that gossip doesn't hear are assumed to be in a new
+// boot. The limit counts from the first reading of the registry: etcd renews all leases when it has
+// a majority again, however long that took. It is called before copied runs.
+func (c *controller) boots(copied *registry.Copy) func(registry.MachineID) string {
+	var meeting atomic.Bool
+	meeting.Store(c.justBooted)
+	c.justBooted = false
+	begin := sync.OnceFunc(func() { time.AfterFunc(meetLimit, func() { meeting.Store(false) }) })
+	copied.Subscribe(func(news registry.Changes) {
+		if news.Revision > 0 {
+			begin()
+		}
+	})
+	return func(m registry.MachineID) string {
+		if s := c.gossip.State(m); meeting.Load() && (s == gossip.Unknown || s == gossip.Dead) {
+			return "not heard of yet"
+		}
+		return c.gossip.Boot(m)
+	}
 }
 
 // newGate makes a gate that lets machines in, except those that were removed. It is

@@ -47,7 +47,7 @@ type daemon struct {
 	peers        *member.Peers
 	supervisor   *member.Supervisor
 	bootID       string
-	booted       time.Time // when the first clusterd of this boot began; zero in later ones
+	justBooted   bool // this is the first clusterd of this boot, and has not served the API yet
 	driver       *systemd.Driver
 	volumes      volume.Outside
 	gossip       *gossip.Gossip
@@ -164,9 +164,8 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	if d.bootID, err = d.incarnation(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := os.Stat(filepath.Join(d.RunDir, "cluster")); errors.Is(err, fs.ErrNotExist) {
-		d.booted = time.Now()
-	}
+	_, err = os.Stat(filepath.Join(d.RunDir, "cluster"))
+	d.justBooted = errors.Is(err, fs.ErrNotExist)
 	if d.gossip, err = d.newGossip(); err != nil {
 		return nil, err
 	}
@@ -230,19 +229,6 @@ func (d *daemon) newGossip() (*gossip.Gossip, error) {
 	g.Peers(slices.Concat(d.id.Gossip, d.id.Around))
 	return g, nil
 }
-
-// bootOf is the boot that a machine is in, empty if that isn't known. After a power cut that
-// hit this machine, too, others are assumed to be in a new boot until gossip has heard of
-// them.
-func (d *daemon) bootOf(m registry.MachineID) string {
-	if d.gossip.State(m) == gossip.Unknown && time.Since(d.booted) < meetLimit {
-		return "not heard of yet"
-	}
-	return d.gossip.Boot(m)
-}
-
-// meetLimit is how long machines that boot together may need to hear of each other.
-const meetLimit = 10 * time.Second
 
 // newAgent makes the agent over a store of this machine's.
 func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error) {
