@@ -12,7 +12,7 @@ import (
 // TestWhoMayUseClusterctl: everybody has the rights that were given, on whatever
 // machine, and over ssh those that they have there.
 func TestWhoMayUseClusterctl(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "reach", Machines: 4})
 	c.ctl("start", c.file("reach.service", sleeper("")))
 	ordinary := ""

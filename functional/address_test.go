@@ -105,10 +105,9 @@ func (m *moving) reached(machine string) {
 // TestAMachineGetsAnotherAddress, while it runs and while it is off, and so do control
 // machines meanwhile. Then all change to IPv6, and back.
 //
-//test:long it waits for each new address to be known
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestAMachineGetsAnotherAddress(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	m := newMoving(ownCluster(t, lab.Options{Name: "address", Machines: 4}))
 	m.script(m.controls[0], "cd /root; clusterd operator ada")
 	m.undisturbed("a machine gets another address", func() {
@@ -235,7 +234,7 @@ func (m *moving) toIPv6AndBack() {
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestControlMachinesGetOtherAddresses(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "member-address", Machines: 3})
 	c.ctl("start", c.file("steady.service", "[X-Cluster]\nGlobal=yes\n"+sleeper("")))
 	at := map[string]string{"m1": "10.77.0.11", "m2": "10.77.0.12", "m3": "10.77.0.13"}
@@ -287,7 +286,7 @@ func TestControlMachinesGetOtherAddresses(t *testing.T) {
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestAllGetOtherAddresses(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "all-addresses", Machines: 4})
 	c.ctl("start", c.file("steady.service", "[X-Cluster]\nGlobal=yes\n"+sleeper("")))
 	controls, _ := c.roles()

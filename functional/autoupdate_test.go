@@ -10,10 +10,8 @@ import (
 
 // TestAutoUpdate moves the tag of a unit's image. auto-update reports the new image,
 // brings it, and goes back from one that doesn't run.
-//
-//test:long it waits for each new version to settle
 func TestAutoUpdate(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "autoupdate", Machines: 1})
 	text := func(more string) string {
 		return "[Container]\nImage=d10/auto\nExec=sh -c '[ $$WHICH != bad ] && exec sleep infinity; echo this one is bad; exit 3'\n" + more

@@ -38,7 +38,7 @@ func (c *cluster) shiftCertificate(machine, name, authority string, by time.Dura
 // TestCertificatesOutOfTheirTimeHeal: certificates of a clock that was ahead heal by themselves,
 // and an expired one by doctor's advice. The machine keeps its unit and its volume.
 func TestCertificatesOutOfTheirTimeHeal(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	const ahead, expired = 300 * 24 * time.Hour, -400 * 24 * time.Hour
 	c := ownCluster(t, lab.Options{Name: "certs", Machines: 2})
 	c.at = "m1"

@@ -13,7 +13,7 @@ import (
 // TestClonesAreToldWhatTheyAre: one of a control machine, and one of another machine that
 // has even its address, as behind NAT. The originals notice nothing.
 func TestClonesAreToldWhatTheyAre(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "clones"})
 	if _, err := c.lab.Add(t.Context(), lab.Kind{}); err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func TestClonesAreToldWhatTheyAre(t *testing.T) {
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestAMachineWithAnEmptyDiskComesBack(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "new-disk"})
 	c.ctl("machine", "set", "m3", "rack=7")
 	c.ctl("start", c.file("there.service", sleeper("[X-Cluster]\nMachineMetadata=rack=7\n")))

@@ -16,7 +16,7 @@ import (
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestTheDiskOfAControlMachineIsFull(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "full-disk", Machines: 3, Machine: lab.Kind{DiskBytes: 1 << 30}})
 	where := c.someUnits()
 	const full = "m3"
@@ -104,10 +104,8 @@ func (c *cluster) awaitEvents(machine string, words ...string) {
 
 // TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne, whether that was set back, damaged or
 // deleted. The machine takes its own place again, though another one could.
-//
-//test:long it replaces an etcd member five times
 func TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "set-back", Machines: 4})
 	voters, _, err := c.members("m1")
 	if err != nil {
@@ -156,7 +154,7 @@ func TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
 
 // TestTheOnlyControlMachineOfThePastLeadsNoSecondCluster when its disk is set back.
 func TestTheOnlyControlMachineOfThePastLeadsNoSecondCluster(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "fork", Machines: 2})
 	c.ctl("start", c.file("past.service", sleeper("[X-Cluster]\nMachineMetadata=hostname=m1\n")))
 	c.eventually("m1 has noted where m2 is", soon, func() (string, bool) {
@@ -188,7 +186,7 @@ func TestTheOnlyControlMachineOfThePastLeadsNoSecondCluster(t *testing.T) {
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestControlMachinesCanBeChosen(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "chosen"})
 	c.refused(1, []string{"no other machine can take the place of m1"}, "machine", "demote", "m1")
 	if _, err := c.lab.Add(t.Context(), lab.Kind{}); err != nil {

@@ -14,7 +14,7 @@ import (
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestDataIsNeverLeftInSilence(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "silence", Machines: 4})
 	dir := filepath.Join(t.TempDir(), "shop")
 	write := func(name, text string) {

@@ -71,10 +71,9 @@ func (l lookups) lead(units ...string) {
 
 // TestUnitsFindEachOtherByName has nothing configured but what an installation has.
 //
-//test:long it has eleven parts, which share a cluster
 //test:retry no question may time out during a flood
 func TestUnitsFindEachOtherByName(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "names", Machines: 3})
 	c.needsProgram("wget")
 	c.ctl("start", c.file("asker.service", "[Container]\nImage=busybox\nExec=sleep infinity\n"), c.file("api@1.service", page))

@@ -194,7 +194,7 @@ printf 'VERSION=1\nMODE=production\n' > /etc/default/webapp.env
 // TestUnitsWrittenForDocker runs units in the style people write them for
 // docker, unchanged, with nsrun as /usr/bin/docker.
 func TestUnitsWrittenForDocker(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "docker", Machines: 1})
 	c.pushStandIns()
 	c.must("m1", "sh", "-c", dockerMachine)

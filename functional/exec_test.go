@@ -13,7 +13,7 @@ import (
 //
 //test:systemd it joins the cgroup of a unit
 func TestExecIsTheUnits(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "exec", Machines: 1, Bare: true})
 	const m = "m1"
 	c.must(m, "nsrun", "pull", "-q", "busybox")

@@ -34,7 +34,7 @@ KeyPrefix=/ours/
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestOutsideEtcd(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "outside", Bare: true})
 	c.keepTheirs("m1")
 	c.refusedByTheirs("m2")

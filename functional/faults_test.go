@@ -86,10 +86,8 @@ func (c *cluster) someUnits() map[string]state {
 
 // TestFaultsOfClusterdStopNoUnit breaks what is ours, one thing after the other, and finds every unit
 // as it was.
-//
-//test:long it sees twice that nothing happens for a minute
 func TestFaultsOfClusterdStopNoUnit(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "calm"})
 	where := c.someUnits()
 	picture := summary(c.units())
@@ -211,7 +209,7 @@ func (c *cluster) unreadableRegistry() {
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestOnlyTheDeadMachinesUnitMoves(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "a11", Machines: 4})
 	args := []string{"start"}
 	for i := range 3 {
@@ -267,7 +265,7 @@ func TestOnlyTheDeadMachinesUnitMoves(t *testing.T) {
 // TestShutdownHandsOver: a machine that shuts down hands its units over at
 // once; one that is removed goes from the list.
 func TestShutdownHandsOver(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "a16"})
 	c.ctl("start", c.file("a16.service", sleeper("")))
 	machine := c.active("a16.service")["a16.service"].Hostname
@@ -296,10 +294,9 @@ func TestShutdownHandsOver(t *testing.T) {
 // nothing moves until they are back, except from one that an operator confirms
 // dead.
 //
-//test:long it sees that nothing moves for longer than the grace
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestMassLossMovesNothing(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "c05", Machines: 5})
 	args := []string{"start"}
 	for i := range 5 {

@@ -85,10 +85,9 @@ const thawedMax = 4 * time.Second
 // after the other, until these run elsewhere. By what the units note on their
 // machines, none is to run twice at any moment.
 //
-//test:long it waits for leases to end
 //test:retry leases last two seconds, and a thawed machine has four to kill its units
 func TestNeverTwoCopies(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "c07", Machines: 4, Config: quickLeases})
 	c.ctl("submit", c.file("db@.service", fencedService+"[Service]\nUser=nobody\n"))
 	args := []string{"start"}

@@ -225,9 +225,9 @@ func fleetContainers() []typed {
 
 // TestFleetWhenMachinesFail: what becomes of units when machines do.
 //
-//test:long it waits for several machines to be found dead
+//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestFleetWhenMachinesFail(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "fleet", Machines: 4})
 	c.types(fleetFiles, []typed{
 		{"the client on any machine", "clusterctl lab shell m4 -- clusterctl list-machines", atOnce, 0, "10.77.0.11"},

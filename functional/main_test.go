@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 		fmt.Println("functional tests boot machines, so -short leaves them out")
 		os.Exit(0)
 	}
-	if err := ready(); err != nil {
+	if err := errors.Join(ready(), turns.open()); err != nil {
 		fmt.Fprintf(os.Stderr, "functional tests: %v\n", err)
 		os.Exit(1)
 	}
@@ -72,12 +72,10 @@ type pool struct {
 
 var clusterPool pool
 
-// cluster lends a cluster of three machines, once it is the test's turn
-// among the parallel ones: most tests only wait, and two of them take little more
-// time than one.
+// cluster lends a cluster of three machines, once it is the test's turn.
 func (s *pool) cluster(t *testing.T) *cluster {
 	t.Helper()
-	t.Parallel()
+	turns.wait(t, &turns.borrowed)
 	l, err := s.borrow()
 	if err != nil {
 		t.Fatalf("boot a shared lab: %v", err)

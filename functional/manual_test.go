@@ -38,23 +38,21 @@ var inTheLab = []string{"failures", "fencing"}
 //   - A line "<!-- $ command -->" is typed, too, but no reader sees it. It does what the page
 //     says in words, such as cutting the power.
 //
-//test:long it types all pages, one after the other
 //test:retry its examples expect results within seconds
 func TestManual(t *testing.T) {
-	t.Parallel()
-	t.Run("installed", func(t *testing.T) {
-		t.Parallel()
-		c := installedMachines(t)
-		if !t.Run("first-cluster", func(t *testing.T) { newReader(t, c.lab).makeCluster() }) {
-			t.Fatal("without a cluster there is no use in the other pages")
-		}
-		// The page on data comes last: it loses the cluster, and restores it on m4.
-		c.typePages(append(pagesBut(t, append([]string{"first-cluster", "data"}, inTheLab...)), "data"))
-	})
-	t.Run("lab", func(t *testing.T) {
-		t.Parallel()
-		ownCluster(t, lab.Options{Name: "manual-lab"}).typePages(inTheLab)
-	})
+	takeTurn(t)
+	c := installedMachines(t)
+	if !t.Run("first-cluster", func(t *testing.T) { newReader(t, c.lab).makeCluster() }) {
+		t.Fatal("without a cluster there is no use in the other pages")
+	}
+	// The page on data comes last: it loses the cluster, and restores it on m4.
+	c.typePages(append(pagesBut(t, append([]string{"first-cluster", "data"}, inTheLab...)), "data"))
+}
+
+//test:retry its examples expect results within seconds
+func TestManualInTheLab(t *testing.T) {
+	takeTurn(t)
+	ownCluster(t, lab.Options{Name: "manual-lab"}).typePages(inTheLab)
 }
 
 const pagesDir = "../cmd/manual/pages/"

@@ -59,7 +59,7 @@ func (c *cluster) membershipSteps(machines []string) []string {
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestMemberReplacement(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "member"})
 	var dead string
 	c.eventually("three members and a leader", time.Minute, func() (string, bool) {
@@ -135,7 +135,7 @@ func TestMemberReplacement(t *testing.T) {
 // once and stays out quietly, with its units as they are. clusterd join is all it takes
 // to bring it back. That holds for an ordinary machine and for a control machine.
 func TestRemovedWhileUp(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "removed", Machines: 4})
 	var ordinary, control machine
 	c.eventually("three control machines", time.Minute, func() (string, bool) {

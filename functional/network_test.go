@@ -27,7 +27,7 @@ RestartSec=100ms
 // another one and from other containers, after restarts, kills and firewall reloads as well;
 // when the unit is stopped nothing is left.
 func TestPublishedPort(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "network", Machines: 2, Bare: true})
 	c.needsProgram("wget")
 	const asks = "LC_ALL=C wget -T 10 -t 1 -O - http://%s/ 2>/run/said || grep -o refused /run/said || cat /run/said"

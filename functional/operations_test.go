@@ -12,8 +12,6 @@ import (
 )
 
 // TestOperations does to machines what operators do.
-//
-//test:long it has eleven parts, which share a cluster
 func TestOperations(t *testing.T) {
 	run := operate(t, "ops")
 	run("DrainLeavesEnoughActive", (*cluster).drainLeavesEnoughActive)
@@ -32,7 +30,7 @@ func TestOperations(t *testing.T) {
 // operate boots a cluster, and returns a function that runs a subtest there. After each, all
 // machines take units again, and the units ops-* are gone.
 func operate(t *testing.T, labName string) (run func(name string, do func(c *cluster))) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: labName})
 	return func(name string, do func(c *cluster)) {
 		t.Run(name, func(t *testing.T) {

@@ -19,10 +19,9 @@ import (
 // a cluster of them, and upgrades that from the first release, takes it back to both releases, and
 // upgrades it again, while units run.
 //
-//test:long it restarts each machine's clusterd three times, in turn
 //test:retry it restarts control machines, which a busy host can turn into a failover
 func TestPackages(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	now, first, second, docker := pack(t, bin, "0.2.0"), pack(t, firstRelease, "0.1.0"), pack(t, secondRelease, "0.1.1"), packDocker(t)
 	c := ownCluster(t, lab.Options{Name: "package", Machines: 3, Bare: true})
 	for _, m := range c.running() {
@@ -287,7 +286,7 @@ func (c *cluster) whileTyping(machine string, do func()) {
 // TestInstallElsewhere: units call the programs where PREFIX= put them. A place that units
 // can't name is refused.
 func TestInstallElsewhere(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	install := func(prefix string) (dir, said string, err error) {
 		dir = filepath.Join(t.TempDir(), "stage")
 		out, err := exec.CommandContext(t.Context(), "make", "-s", "-C", "..", "install", "DESTDIR="+dir, "PREFIX="+prefix).CombinedOutput()
@@ -310,7 +309,7 @@ func TestInstallElsewhere(t *testing.T) {
 
 // TestDockersLink: the link in the package has the mode that links have.
 func TestDockersLink(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	out, err := exec.CommandContext(t.Context(), "dpkg-deb", "--contents", packDocker(t)).CombinedOutput()
 	isLink := func(line string) bool {
 		return strings.HasPrefix(line, "lrwxrwxrwx") && strings.HasSuffix(line, "/usr/bin/docker -> nsrun")

@@ -190,7 +190,7 @@ func TestAThousandAtOnce(t *testing.T) {
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestTheLostUnitWaitsForANewMachine(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "a12"})
 	c.ctl("submit", c.file("a12@.service", sleeper("[X-Cluster]\nConflicts=a12@*.service\n")))
 	c.ctl("start", "a12@1", "a12@2", "a12@3", c.file("everywhere.service", sleeper("[X-Cluster]\nGlobal=yes\n")))

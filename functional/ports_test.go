@@ -18,7 +18,7 @@ import (
 // TestPortByIPv6: systemd runs a proxy for callers by IPv6 while a port is
 // published for them, starts it again when it is killed, and ends it afterwards.
 func TestPortByIPv6(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "proxy", Machines: 1, Bare: true})
 	c.needsProgram("wget")
 	c.must("m1", "nsrun", "pull", "-q", "busybox")

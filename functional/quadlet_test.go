@@ -15,7 +15,7 @@ import (
 //
 //test:retry it starts fifty containers at once, and a busy host can make the registry time out
 func TestQuadletFiles(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "quadlet", Machines: 1})
 	c.must("m1", "sh", "-c", "mkdir -p -m 700 /etc/credstore && printf swordfish >/etc/credstore/quadlet-password")
 	const dir = "testdata/quadlet"
@@ -56,7 +56,7 @@ func TestQuadletFiles(t *testing.T) {
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestQuadletShop(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "shop", Machines: 3})
 	c.needsProgram("wget")
 	files, err := filepath.Glob("testdata/shop/*")

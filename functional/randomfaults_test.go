@@ -36,7 +36,7 @@ const restLimit = 90 * time.Second
 //
 //test:retry a machine that no fault hits must keep its lease
 func TestOneCopyAfterRandomFaults(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	name := fmt.Sprintf("faults-%d-%d", *seed, *broken) // several can run at once
 	c := ownCluster(t, lab.Options{Name: name, Machines: *broken, Machine: lab.Kind{DiskBytes: 1 << 30}})
 	r := &randomFaults{cluster: c, names: c.running(), dir: t.TempDir(), out: t.Output(), begun: time.Now()}

@@ -32,7 +32,7 @@ func firstToReboot(plan string) string {
 // TestMachinesRebootInTurn reboots all machines of a cluster, of which all are control
 // machines, by one command, while two of three instances are to stay active.
 func TestMachinesRebootInTurn(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "reboot"})
 	file := c.file("web@.service", "[X-Cluster]\nMinAvailable=2\n"+sleeper(""))
 	pinned := c.file("pinned.service", "[X-Cluster]\nMachineMetadata=hostname=m2\n"+sleeper(""))
@@ -87,7 +87,7 @@ systemd-run --unit backup systemd-inhibit --what=shutdown --who=backup --why='co
 // TestRebootsEndWithTheFirstThatStaysAway: the others aren't touched, clusterctl says
 // what to type, and the machine takes units again once it is back.
 func TestRebootsEndWithTheFirstThatStaysAway(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "staysaway", Config: "[Clusterd]\nRebootLimit=8s\n"})
 	first := firstToReboot(c.ctl("machine", "reboot", "--all", "--dry-run"))
 	// It goes off instead.
@@ -110,7 +110,7 @@ func TestRebootsEndWithTheFirstThatStaysAway(t *testing.T) {
 
 // TestListMachinesShowsRoles: who leads, who is a control machine, who needs a reboot.
 func TestListMachinesShowsRoles(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "roles"})
 	c.must("m2", "touch", "/run/reboot-required")
 	c.eventually("the list says all", soon, func() (string, bool) {
@@ -125,7 +125,7 @@ func TestListMachinesShowsRoles(t *testing.T) {
 // TestMachinesRebootByThemselves, each once, when their systems or an operator's file ask
 // for it.
 func TestMachinesRebootByThemselves(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "byitself", Config: "[Reboot]\nWhen=needed\nFile=/etc/reboot-please\n"})
 	c.ctl("start", c.file("steady.service", sleeper("")))
 	c.ctl("machine", "drain", "m3")

@@ -24,10 +24,9 @@ func (c *cluster) cutPower(machines ...string) {
 // TestOneControlMachineGoesOnAlone uses one cluster: first two of its
 // three control machines are lost, then all.
 //
-//test:long it loses the cluster twice
 //test:retry machines must keep their leases through a recovery and a restore of etcd
 func TestOneControlMachineGoesOnAlone(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "recover", Machines: 4})
 	var alone, plain string // a control machine, and the machine that isn't one
 	var lost []string
@@ -138,7 +137,7 @@ func (c *cluster) restoredFromBackup(text, fresh, plain string) {
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestRestoredOnAnotherMachine(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "elsewhere", Machines: 4, Bare: true})
 	for _, m := range c.running() {
 		c.bring(m, "clusterd.service", "../cmd/clusterd/clusterd.service")

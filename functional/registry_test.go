@@ -63,7 +63,7 @@ func (c *cluster) remove(ctx context.Context, kv clientv3.KV, prefix string) {
 // TestSpoiledRegistry empties, restores and garbles the registry. Nothing
 // that runs stops, whatever is restarted.
 func TestSpoiledRegistry(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "c03", Machines: 2})
 	where := c.someUnits()
 	c.must("m1", "sh", "-c", "systemctl stop clusterd && cp -a /var/lib/clusterd/etcd /var/lib/clusterd/etcd.kept && systemctl start clusterd")

@@ -20,7 +20,7 @@ func TestStoredSamplesOfReleases(t *testing.T) {
 	for _, sample := range samples {
 		release := strings.TrimSuffix(filepath.Base(sample), ".tar.gz")
 		t.Run(release, func(t *testing.T) {
-			t.Parallel()
+			takeTurn(t)
 			c := ownCluster(t, lab.Options{Name: "sample-" + strings.ReplaceAll(release, ".", "-"), Machines: 1, Bare: true})
 			c.startOn(sample)
 			c.hasTheSamplesUnits()

@@ -32,10 +32,9 @@ type shop struct {
 // badly, and brought back while customers ask through a proxy; machines come and
 // go; what leaves the directory leaves the cluster.
 //
-//test:long it waits for each rollout
 //test:retry the proxy gives a web server two seconds, and no request may fail
 func TestShop(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "story", Machines: 4})
 	c.pushProxy()
 	s := &shop{c, filepath.Join(t.TempDir(), "bookshop")}

@@ -12,7 +12,7 @@ import (
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestStatusWhereThePowerIsGone(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "silent", Machines: 3})
 	c.ctl("start", c.file("silent.service", "[Service]\nExecStart=/bin/sleep infinity\n[X-Cluster]\nMachineID=m3\n"))
 	c.ctl("status", "silent")

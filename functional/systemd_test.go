@@ -14,7 +14,7 @@ import (
 //
 //test:systemd it uses the D-Bus interface
 func TestDriverOnSystemd(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	runOnSystemd(t, "driver", "../agent/systemd", ".")
 	runOnSystemd(t, "tools", "../agent/systemd/tools", ".")
 }
@@ -24,7 +24,7 @@ func TestDriverOnSystemd(t *testing.T) {
 //
 //test:systemd each version reads files in its own way
 func TestUnitsAsSystemdHasThem(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	runOnSystemd(t, "unit", "../unit", "^(TestMachine|TestKeysAreThoseOfSystemd)")
 }
 

@@ -72,7 +72,7 @@ func TestMixedSystems(t *testing.T) {
 	if *system == "" {
 		t.Skip("needs a second system: make test-systems")
 	}
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "mixed", Machines: 2})
 	c.ctl("lab", "add")
 	old, others := c.systemd("m3"), c.systemd("m1")
@@ -119,7 +119,7 @@ const firewalld = `table inet firewalld {
 // TestOtherDistributions makes their differences in a machine, one at a time: doctor names
 // each, and units run.
 func TestOtherDistributions(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "distributions", Machines: 1})
 	do := func(script string) string { t.Helper(); return c.must("m1", "sh", "-ec", script) }
 	doctor := func(want ...string) {

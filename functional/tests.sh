@@ -15,7 +15,6 @@
 #   norace   it runs without the race detector, which makes it ten times as slow and has nothing
 #            to see: it computes in one goroutine, or starts programs, or needs a fixed order
 #   lab      the package boots machines
-#   long     a lab test that takes minutes, mostly waiting: it runs first, beside the unit tests
 #   retry    a lab test that a busy host can fail: it gets a second try, alone
 #   systemd  a lab test that depends on systemd's version: CI runs it on a newer system, too
 #
@@ -32,8 +31,8 @@ trap 'rm -rf "$work"' EXIT
 find . \( -name '.?*' -o -name bin -o -name testdata \) -prune -o -name '*_test.go' -print0 | xargs -0 awk -v module="$module" '
   function refuse(why) { print FILENAME ":" FNR ": " why >"/dev/stderr"; bad = 1 }
   /^[ \t]*\/\/ ?test:[a-z]+( |$)/ {
-    if ($0 !~ /^\/\/test:(root|slow|norace|lab|long|retry|systemd) ./) refuse("write //test:MARK and a reason; see functional/tests.sh")
-    if ($1 ~ /lab|long|retry|systemd/ && FILENAME !~ /^\.\/functional\//) refuse("this mark is for lab tests only")
+    if ($0 !~ /^\/\/test:(root|slow|norace|lab|retry|systemd) ./) refuse("write //test:MARK and a reason; see functional/tests.sh")
+    if ($1 ~ /lab|retry|systemd/ && FILENAME !~ /^\.\/functional\//) refuse("this mark is for lab tests only")
     marks = marks " " substr($1, 8)
     next
   }
@@ -41,7 +40,7 @@ find . \( -name '.?*' -o -name bin -o -name testdata \) -prune -o -name '*_test.
   /^(func (Test|Fuzz|Example)|package )/ && !/^func TestMain\(/ {
     package = module substr(FILENAME, 2); sub(/\/[^\/]*$/, "", package)
     test = $1 == "package" ? "-" : $2; sub(/\(.*/, "", test)
-    if (marks ~ (test == "-" ? "long|retry|systemd" : "lab")) refuse("lab marks a package; long, retry and systemd mark a test")
+    if (marks ~ (test == "-" ? "retry|systemd" : "lab")) refuse("lab marks a package; retry and systemd mark a test")
     for (n = split("any" marks, each, " "); n > 0; n--) print package, test, each[n]
     marks = ""
   }
@@ -104,15 +103,14 @@ retry() {
   done 3<"$work/retry"
 }
 
-# beside COMMAND… runs the long lab tests from the start, and next to them first the command and
-# then the other lab tests. That keeps two cores busy, and no long test begins when all others end.
+# beside COMMAND… runs the lab tests, and the command in the processor time that they leave.
+# More labs at once are slower, not faster: see queue_test.go.
 beside() {
-  local failed=0 long
-  labs long "$(awk '$3 == "long" { print $1 }' "$work/marks" | sort -u)" -parallel 6 -run "$(names long)" &
-  long=$!
+  local failed=0 labs
+  labs labs "$(packages lab)" -p 2 -parallel "${LABS:-$(($(nproc) * 2 + 1))}" &
+  labs=$!
   "$@" || failed=1
-  labs short "$(packages lab)" -p 2 -parallel 6 -skip "$(names long)" || failed=1
-  wait $long || failed=1
+  wait $labs || failed=1
   retry || failed=1
   return $failed
 }

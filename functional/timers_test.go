@@ -16,7 +16,7 @@ import (
 //
 //test:retry leases last two seconds, and the machines must be frozen before a timer elapses
 func TestNoTimerOnTwoMachines(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "d13", Config: quickLeases})
 	c.ctl("submit", c.file("tick.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'read -r up rest </proc/uptime; echo $$up $$$$ 0 >>/var/tmp/tick.lives'\n"))
 	c.ctl("start", c.file("tick.timer", "[Timer]\nOnCalendar=*:*:0/2\nAccuracySec=50ms\n"))

@@ -26,13 +26,11 @@ const (
 // again or lost; and half upgraded, the old and the new clusterctl do what the
 // old one did in the old cluster.
 //
-//test:long it upgrades four machines in turn
 //test:retry it restarts control machines, which a busy host can turn into a failover
 func TestUpgradeStopsNothing(t *testing.T) {
 	releasedCluster(t, "d14fi", firstRelease).upgradeAll(firstRelease, true)
 }
 
-//test:long it upgrades four machines in turn
 //test:retry it restarts control machines, which a busy host can turn into a failover
 func TestUpgradeStopsNothingControlMachinesLast(t *testing.T) {
 	releasedCluster(t, "d14la", secondRelease).upgradeAll(secondRelease, false)
@@ -58,7 +56,7 @@ func TestUpgradeFromATag(t *testing.T) {
 
 func releasedCluster(t *testing.T, name, release string) *cluster {
 	t.Helper()
-	t.Parallel()
+	takeTurn(t)
 	if _, err := os.Stat(filepath.Join(release, "clusterd")); err != nil {
 		t.Fatalf("%v; build the released versions, which takes this repository's history: make released", err)
 	}

@@ -37,7 +37,7 @@ func (c *cluster) pushWhich(tag, which string) {
 // TestRollbackRunsTheImageOfItsVersion moves an image's tag between two versions of a
 // unit. What went back, restarted or moved runs the image that its version first ran with.
 func TestRollbackRunsTheImageOfItsVersion(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "versions", Machines: 2})
 	text := func(more string) string {
 		return c.file("web.container", "[Container]\nImage=d10/app\nExec=sleep infinity\n"+more)

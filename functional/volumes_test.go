@@ -13,7 +13,7 @@ import (
 //
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestDatabaseStaysWithItsData(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "data"})
 	const db = "db.service"
 	c.ctl("start", c.file("pgdata.volume", "[Volume]\nVolumeName=pgdata\n"), c.file("db.container", `[Container]
