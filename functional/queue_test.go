@@ -38,6 +38,7 @@ func (q *queue) wait(t *testing.T, line *[]chan struct{}) {
 	t.Parallel() // returns when all tests stand in line
 	q.admit(0)
 	<-turn
+	t.Log("its turn has come") // the time that go test reports includes the wait
 	t.Cleanup(func() { q.admit(1) })
 }
 

@@ -317,4 +317,8 @@ func (c *cluster) pushProxy() {
 	if err != nil {
 		c.Fatalf("push the proxy: %v", err)
 	}
+	// All machines share the processors: four pulls at once would make web servers miss their start timeout.
+	for _, m := range c.running() {
+		c.must(m, "nsrun", "pull", "-q", "haproxy")
+	}
 }
