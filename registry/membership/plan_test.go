@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/membership"
 )
@@ -72,55 +73,55 @@ func TestPlan(t *testing.T) {
 		want                       string
 	}{
 		{"one machine is enough for one", "m1", "m1", "m1", 1, "nothing: "},
-		{"one machine waits for more", "m1", "m1", "m1", 3, "nothing: 1 etcd members, 3 wanted: waits for more machines to join"},
-		{"two machines would be an even number", "m1 m2", "m1", "m1", 3, "nothing: 1 etcd members, 3 wanted: waits for more machines to join"},
-		{"a dead machine is not a candidate", "m1 m2 m3-", "m1", "m1", 3, "nothing: 1 etcd members, 3 wanted: waits for more machines to join"},
-		{"nor one without a peer address", "m1 m2 m3!", "m1", "m1", 3, "nothing: 1 etcd members, 3 wanted: waits for more machines to join"},
-		{"three machines: the first to join comes first", "m1 m3 m2", "m1", "m1", 3, "add learner m3: 1 etcd members, 3 possible"},
-		{"the first member gets its record", "m1", "m1", "", 3, "write record of m1: etcd's members changed"},
-		{"a learner gets its record", "m1 m2 m3", "m1 m2~?", "m1", 3, "write record of m2: etcd's members changed"},
-		{"a learner is waited for", "m1 m2 m3", "m1 m2~?", "m1 m2~", 3, "nothing: etcd member of m2 has not started yet"},
-		{"a learner that runs is promoted", "m1 m2 m3", "m1 m2~", "m1 m2~", 3, "promote m2: its member runs as a learner"},
-		{"a promotion is recorded", "m1 m2 m3", "m1 m2", "m1 m2~", 3, "write record of m2: etcd's members changed"},
-		{"two go on to three", "m1 m2 m3", "m1 m2", "m1 m2", 3, "add learner m3: 2 etcd members, 3 possible"},
+		{"one machine waits for more", "m1", "m1", "m1", 3, "nothing: pin:waits-for-3 1 3"},
+		{"two machines would be an even number", "m1 m2", "m1", "m1", 3, "nothing: pin:waits-for-3 1 3"},
+		{"a dead machine is not a candidate", "m1 m2 m3-", "m1", "m1", 3, "nothing: pin:waits-for-3 1 3"},
+		{"nor one without a peer address", "m1 m2 m3!", "m1", "m1", 3, "nothing: pin:waits-for-3 1 3"},
+		{"three machines: the first to join comes first", "m1 m3 m2", "m1", "m1", 3, "add learner m3: pin:m3-grows-1 1 3"},
+		{"the first member gets its record", "m1", "m1", "", 3, "write record of m1: pin:m1-changed"},
+		{"a learner gets its record", "m1 m2 m3", "m1 m2~?", "m1", 3, "write record of m2: pin:m2-changed"},
+		{"a learner is waited for", "m1 m2 m3", "m1 m2~?", "m1 m2~", 3, "nothing: pin:not-started m2"},
+		{"a learner that runs is promoted", "m1 m2 m3", "m1 m2~", "m1 m2~", 3, "promote m2: pin:learner-runs"},
+		{"a promotion is recorded", "m1 m2 m3", "m1 m2", "m1 m2~", 3, "write record of m2: pin:m2-changed"},
+		{"two go on to three", "m1 m2 m3", "m1 m2", "m1 m2", 3, "add learner m3: pin:m3-grows-2 2 3"},
 		{"three of three", "m1 m2 m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "nothing: "},
-		{"three go on to five", "m1 m2 m3 m4 m5", "m1 m2 m3", "m1 m2 m3", 5, "add learner m4: 3 etcd members, 5 possible"},
-		{"four machines stay at three", "m1 m2 m3 m4", "m1 m2 m3", "m1 m2 m3", 5, "nothing: 3 etcd members, 5 wanted: waits for more machines to join"},
-		{"a learner that died makes room", "m1 m2- m3", "m1 m2~?", "m1 m2~", 3, "remove m2: its machine died before it was a full member"},
+		{"three go on to five", "m1 m2 m3 m4 m5", "m1 m2 m3", "m1 m2 m3", 5, "add learner m4: pin:m4-grows-3 3 5"},
+		{"four machines stay at three", "m1 m2 m3 m4", "m1 m2 m3", "m1 m2 m3", 5, "nothing: pin:waits-for-5 3 5"},
+		{"a learner that died makes room", "m1 m2- m3", "m1 m2~?", "m1 m2~", 3, "remove m2: pin:learner-died"},
 		{"a dead member stays", "m1 m2- m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "nothing: "},
-		{"nobody joins while one is dead", "m1 m2- m3 m4 m5", "m1 m2 m3", "m1 m2 m3", 5, "nothing: 1 of 3 etcd members are down: bring them back, or remove them with clusterctl machine demote or remove"},
-		{"a removed machine's member goes first", "m1 m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "remove m2: its machine was removed"},
-		{"then its record", "m1 m3 m4", "m1 m3", "m1 m2 m3", 3, "delete record of m2: it is not an etcd member"},
-		{"then another comes", "m1 m3 m4", "m1 m3", "m1 m3", 3, "add learner m4: 2 etcd members, 3 possible"},
-		{"a removal waits for a quorum of the rest", "m1 m3- m4", "m1 m2 m3", "m1 m2 m3", 3, "nothing: removing the member of m2 waits: only 1 of the 2 others are alive"},
-		{"the only member stays", "m2 m3", "m1", "m1", 3, "nothing: the machine of the only etcd member, m1, has not registered yet"},
-		{"an address is followed", "m1 m2@x m3@y", "m1 m2 m3", "m1 m2 m3", 3, "follow the address of m2: its machine's address has changed"},
+		{"nobody joins while one is dead", "m1 m2- m3 m4 m5", "m1 m2 m3", "m1 m2 m3", 5, "nothing: pin:members-down 1 3 demote remove"},
+		{"a removed machine's member goes first", "m1 m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "remove m2: pin:machine-removed"},
+		{"then its record", "m1 m3 m4", "m1 m3", "m1 m2 m3", 3, "delete record of m2: pin:not-a-member"},
+		{"then another comes", "m1 m3 m4", "m1 m3", "m1 m3", 3, "add learner m4: pin:m4-grows-2 2 3"},
+		{"a removal waits for a quorum of the rest", "m1 m3- m4", "m1 m2 m3", "m1 m2 m3", 3, "nothing: pin:m2-waits-for-quorum m2 1 2"},
+		{"the only member stays", "m2 m3", "m1", "m1", 3, "nothing: pin:only-member m1"},
+		{"an address is followed", "m1 m2@x m3@y", "m1 m2 m3", "m1 m2 m3", 3, "follow the address of m2: pin:m2-moved"},
 		{"one that another member has waits", "m1 m2@m3 m3-", "m1 m2 m3", "m1 m2 m3", 3, "nothing: "},
-		{"its owner goes first", "m1 m2@m3 m3@x", "m1 m2 m3", "m1 m2 m3", 3, "follow the address of m3: its machine's address has changed"},
-		{"two exchange theirs", "m1 m2@m3 m3@m2", "m1 m2 m3", "m1 m2 m3", 3, "follow the address of m2: its machine's address has changed"},
-		{"also before the machine counts as alive", "m1 m2@x- m3", "m1 m2 m3", "m1 m2 m3", 3, "follow the address of m2: its machine's address has changed"},
-		{"who left goes before", "m1 m3@x", "m1 m2 m3", "m1 m2 m3", 3, "remove m2: its machine was removed"},
+		{"its owner goes first", "m1 m2@m3 m3@x", "m1 m2 m3", "m1 m2 m3", 3, "follow the address of m3: pin:m3-moved"},
+		{"two exchange theirs", "m1 m2@m3 m3@m2", "m1 m2 m3", "m1 m2 m3", 3, "follow the address of m2: pin:m2-moved"},
+		{"also before the machine counts as alive", "m1 m2@x- m3", "m1 m2 m3", "m1 m2 m3", 3, "follow the address of m2: pin:m2-moved"},
+		{"who left goes before", "m1 m3@x", "m1 m2 m3", "m1 m2 m3", 3, "remove m2: pin:machine-removed"},
 		{"a member without room stays", "m1 m2% m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "nothing: "},
-		{"and is not counted on", "m1 m2% m4", "m1 m2 m3", "m1 m2 m3", 3, "nothing: removing the member of m3 waits: only 1 of the 2 others are alive"},
-		{"a learner without room goes", "m1 m2% m3 m4", "m1 m2~?", "m1 m2~", 3, "remove m2: its etcd member can't continue: disk full"},
-		{"and is not chosen again", "m1 m2% m3 m4", "m1", "m1", 3, "add learner m3: 1 etcd members, 3 possible"},
-		{"a member without its data goes", "m1 m2# m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "remove m2: its etcd member can't continue: set back"},
-		{"its machine comes first for the place", "m1 m3 m4 m2#", "m1 m3", "m1 m3", 3, "add learner m2: 2 etcd members, 3 possible"},
-		{"not when that happens again", "m1 m3 m2#* m4", "m1 m3", "m1 m3", 3, "add learner m4: 2 etcd members, 3 possible"},
-		{"unless there is no other", "m1 m3 m2#*", "m1 m3", "m1 m3", 3, "add learner m2: 2 etcd members, 3 possible"},
-		{"a promoted machine comes in", "m1 m2 m3 m4 m5+", "m1 m2 m3", "m1 m2 m3", 3, "add learner m5: it takes the place of m3"},
-		{"then the one goes that is up shortest", "m3 m1 m2 m5+", "m1 m2 m3 m5", "m1 m2 m3 m5", 3, "remove m2: another machine takes its place"},
-		{"no even number for a promotion", "m1 m2+", "m1", "m1", 3, "nothing: 1 etcd members, 3 wanted: waits for more machines to join, or for a control machine to be demoted"},
-		{"a demoted one is replaced first", "m1_ m2 m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "add learner m4: it takes the place of m1"},
-		{"and goes then", "m1_ m2 m3 m4", "m1 m2 m3 m4", "m1 m2 m3 m4", 3, "remove m1: it was demoted"},
-		{"a dead one goes first", "m1_- m2 m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "remove m1: it was demoted"},
-		{"neither goes without a successor", "m1_- m2 m3 m4_", "m1 m2 m3", "m1 m2 m3", 3, "nothing: no other machine can take the place of m1; add one first"},
-		{"the only one hands over", "m1_ m2", "m1 m2", "m1 m2", 3, "remove m1: it was demoted"},
-		{"all machines gone removes nobody", "", "m1 m2 m3", "m1 m2 m3", 3, "nothing: removing the member of m1 waits: only 0 of the 2 others are alive"},
+		{"and is not counted on", "m1 m2% m4", "m1 m2 m3", "m1 m2 m3", 3, "nothing: pin:m3-waits-for-quorum m3 1 2"},
+		{"a learner without room goes", "m1 m2% m3 m4", "m1 m2~?", "m1 m2~", 3, "remove m2: pin:disk-full disk full"},
+		{"and is not chosen again", "m1 m2% m3 m4", "m1", "m1", 3, "add learner m3: pin:m3-grows-1 1 3"},
+		{"a member without its data goes", "m1 m2# m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "remove m2: pin:data-lost set back"},
+		{"its machine comes first for the place", "m1 m3 m4 m2#", "m1 m3", "m1 m3", 3, "add learner m2: pin:m2-grows-2 2 3"},
+		{"not when that happens again", "m1 m3 m2#* m4", "m1 m3", "m1 m3", 3, "add learner m4: pin:m4-grows-2 2 3"},
+		{"unless there is no other", "m1 m3 m2#*", "m1 m3", "m1 m3", 3, "add learner m2: pin:m2-grows-2 2 3"},
+		{"a promoted machine comes in", "m1 m2 m3 m4 m5+", "m1 m2 m3", "m1 m2 m3", 3, "add learner m5: pin:replaces-m3 m3"},
+		{"then the one goes that is up shortest", "m3 m1 m2 m5+", "m1 m2 m3 m5", "m1 m2 m3 m5", 3, "remove m2: pin:replaced"},
+		{"no even number for a promotion", "m1 m2+", "m1", "m1", 3, "nothing: pin:waits-for-join-or-demotion 1 3"},
+		{"a demoted one is replaced first", "m1_ m2 m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "add learner m4: pin:replaces-m1 m1"},
+		{"and goes then", "m1_ m2 m3 m4", "m1 m2 m3 m4", "m1 m2 m3 m4", 3, "remove m1: pin:demoted"},
+		{"a dead one goes first", "m1_- m2 m3 m4", "m1 m2 m3", "m1 m2 m3", 3, "remove m1: pin:demoted"},
+		{"neither goes without a successor", "m1_- m2 m3 m4_", "m1 m2 m3", "m1 m2 m3", 3, "nothing: pin:no-successor m1"},
+		{"the only one hands over", "m1_ m2", "m1 m2", "m1 m2", 3, "remove m1: pin:demoted"},
+		{"all machines gone removes nobody", "", "m1 m2 m3", "m1 m2 m3", 3, "nothing: pin:m1-waits-for-quorum m1 0 2"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			step, why := membership.Plan(state(test.wanted, test.machines, test.members, test.records))
-			if got := fmt.Sprintf("%s: %s", step, why); got != test.want {
+			if got := fmt.Sprintf("%s: %s", step, why); !golden.Equal(t, got, test.want) {
 				t.Errorf("got  %s\nwant %s", got, test.want)
 			}
 		})
@@ -140,12 +141,12 @@ func TestObstacle(t *testing.T) {
 		{"m1 m2", "m1", "m1", demote, ""},
 		{"m1 m2 m3- m4", "m1 m2 m3", "m3", demote, ""},
 		{"m1 m2 m3", "m1 m2 m3", "m1", promote, ""},
-		{"m1 m2 m3", "m1 m2 m3", "m1", demote, "no other machine can take the place of m1; add one first"},
-		{"m1 m2", "m1", "m2", promote, "1 etcd members, 3 wanted: waits for more machines to join, or for a control machine to be demoted"},
-		{"m1+ m2+ m3+ m4", "m1 m2 m3", "m4", promote, "all 3 control machines were promoted, too; demote one of them first"},
-		{"m1 m2 m3% m4", "m1 m2 m3", "m4", promote, "1 of 3 etcd members are down: bring them back, or remove them with clusterctl machine demote or remove"},
+		{"m1 m2 m3", "m1 m2 m3", "m1", demote, "pin:no-successor m1"},
+		{"m1 m2", "m1", "m2", promote, "pin:waits-for-join-or-demotion 1 3"},
+		{"m1+ m2+ m3+ m4", "m1 m2 m3", "m4", promote, "pin:all-promoted 3"},
+		{"m1 m2 m3% m4", "m1 m2 m3", "m4", promote, "pin:members-down 1 3 demote remove"},
 	} {
-		if got := membership.Obstacle(state(3, test.machines, test.members, ""), test.machine, test.choice); got != test.want {
+		if got := membership.Obstacle(state(3, test.machines, test.members, ""), test.machine, test.choice); !golden.Equal(t, got, test.want) {
 			t.Errorf("%s %s of %s: got %q, want %q", test.choice, test.machine, test.machines, got, test.want)
 		}
 	}
