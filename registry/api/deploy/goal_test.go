@@ -1,24 +1,26 @@
 package deploy
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/apitest"
 )
 
-// say prints an outcome as one line.
+// say prints an outcome as one line: its kind, then its text.
 func say(o Outcome) string {
 	switch {
 	case o.Unsure:
 		return "perhaps: " + strings.ReplaceAll(o.Err.Error(), "\n", " | ")
 	case o.Err != nil:
-		return strings.ReplaceAll(o.Err.Error(), "\n", " | ") + " -> " + map[int]string{1: "1", 6: "6"}[cli.ExitCode(o.Err)]
+		return fmt.Sprintf("exit %d: %s", cli.ExitCode(o.Err), strings.ReplaceAll(o.Err.Error(), "\n", " | "))
 	case o.Done:
-		return o.Line
+		return "done: " + o.Line
 	}
 	return "waiting for " + o.Waiting
 }
@@ -42,29 +44,29 @@ func TestGoal(t *testing.T) {
 		unit api.Unit
 		want string
 	}{
-		{"not there yet", "start", api.Unit{Name: "web.service"}, "waiting for the change to arrive"},
-		{"an older generation", "start", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 2}, "waiting for the change to arrive"},
+		{"not there yet", "start", api.Unit{Name: "web.service"}, "waiting for pin:change"},
+		{"an older generation", "start", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 2}, "waiting for pin:change"},
 		{"its new version fits nowhere", "start", api.Unit{Name: "web.service", Known: true, Target: "launched", Generation: 3,
 			States: []api.UnitState{apitest.State(apitest.M1, "launched", "active", "running", 2)}, Pending: &api.Pending{Text: registry.PendingKeepsVersion + "none fits", Generation: 3, KeepsVersion: true}},
-			"start web.service: it goes on with its previous version: none fits | the new version starts by itself once a machine fits; to cancel: clusterctl rollback web.service -> 6"},
-		{"not placed", "start", launched, "waiting for a machine to be chosen"},
-		{"nothing fits", "start", pending(3), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to cancel: clusterctl unload web.service -> 6"},
-		{"nothing fitted before, which may be another matter now", "load", pending(2), "waiting for an engine to decide"},
-		{"assigned", "start", at("launched", apitest.State(apitest.M1, "launched", "", "", 0)), "waiting for 11111111.../10.0.0.1: not begun yet"},
-		{"its machine knows of it", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "", "", 2), func(s *api.UnitState) { s.Reported = true })), "waiting for 11111111.../10.0.0.1: not begun yet"},
+			"exit 6: start web.service: it goes on with its previous version: pin:keeps-version none fits rollback"},
+		{"not placed", "start", launched, "waiting for pin:placement"},
+		{"nothing fits", "start", pending(3), "exit 6: pin:not-placed web.service metadata region=eu 11111111... 22222222... unload"},
+		{"nothing fitted before, which may be another matter now", "load", pending(2), "waiting for pin:engine"},
+		{"assigned", "start", at("launched", apitest.State(apitest.M1, "launched", "", "", 0)), "waiting for 11111111.../10.0.0.1: pin:not-begun"},
+		{"its machine knows of it", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "", "", 2), func(s *api.UnitState) { s.Reported = true })), "waiting for 11111111.../10.0.0.1: pin:not-begun"},
 		{"its image comes first", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "", "", 2), func(s *api.UnitState) { s.Reported, s.Reason = true, "pulling web" })), "waiting for 11111111.../10.0.0.1: pulling web"},
 		{"starting", "start", at("launched", apitest.State(apitest.M1, "launched", "activating", "start-pre", 2)), "waiting for 11111111.../10.0.0.1: activating (start-pre)"},
 		{"still the start before", "start", at("launched", apitest.State(apitest.M1, "launched", "active", "running", 2)), "waiting for 11111111.../10.0.0.1: active (running)"},
-		{"started", "start", at("launched", apitest.State(apitest.M1, "launched", "active", "running", 3)), "Unit web.service launched on 11111111.../10.0.0.1"},
-		{"a oneshot that is done", "start", at("launched", apitest.State(apitest.M1, "launched", "inactive", "dead", 3)), "Unit web.service launched on 11111111.../10.0.0.1"},
+		{"started", "start", at("launched", apitest.State(apitest.M1, "launched", "active", "running", 3)), "done: pin:launched web.service launched 11111111.../10.0.0.1"},
+		{"a oneshot that is done", "start", at("launched", apitest.State(apitest.M1, "launched", "inactive", "dead", 3)), "done: pin:launched web.service launched 11111111.../10.0.0.1"},
 		{"failed", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "failed", "failed", 3), func(s *api.UnitState) { s.Result, s.ExitStatus = "exit-code", 3 })),
-			"start web.service: on 11111111.../10.0.0.1: failed, result exit-code, exit status 3; see clusterctl journal web.service -> 1"},
+			"exit 1: pin:failed web.service 11111111.../10.0.0.1 failed exit-code 3"},
 		{"tried again by systemd", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "activating", "auto-restart", 3), func(s *api.UnitState) { s.Result, s.ExitStatus = "exit-code", 1 })),
-			"start web.service: on 11111111.../10.0.0.1: activating (auto-restart), result exit-code, exit status 1; see clusterctl journal web.service -> 1"},
+			"exit 1: pin:restarting web.service 11111111.../10.0.0.1 auto-restart exit-code 1"},
 		{"a step failed", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "inactive", "dead", 3), func(s *api.UnitState) { s.Reason = "load: bad setting" })),
-			"start web.service: on 11111111.../10.0.0.1: load: bad setting; see clusterctl journal web.service -> 1"},
+			"exit 1: pin:step-failed web.service 11111111.../10.0.0.1 bad setting"},
 		{"stopped along with another while it started", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "inactive", "dead", 3), func(s *api.UnitState) { s.Reason = "another request took its place" })),
-			"perhaps: start web.service: on 11111111.../10.0.0.1: another request took its place; see clusterctl journal web.service"},
+			"perhaps: pin:overtaken web.service 11111111.../10.0.0.1"},
 		{"and starting again", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "activating", "start", 3), func(s *api.UnitState) { s.Reason = "another request took its place" })),
 			"waiting for 11111111.../10.0.0.1: activating (start), another request took its place"},
 		{"the name is taken there", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "inactive", "dead", 3), func(s *api.UnitState) { s.Reason = "name-taken(/etc/x)" })),
@@ -73,47 +75,46 @@ func TestGoal(t *testing.T) {
 			u := pending(3)
 			u.States = []api.UnitState{apitest.With(apitest.State(apitest.M1, "launched", "inactive", "dead", 3), func(s *api.UnitState) { s.Reason = "unfit(runs systemd 249)" })}
 			return u
-		}(), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to cancel: clusterctl unload web.service -> 6"},
+		}(), "exit 6: pin:not-placed web.service metadata region=eu 11111111... 22222222... unload"},
 		{"the name is taken everywhere", "start", func() api.Unit {
 			u := pending(3)
 			u.Pending.Text, u.Pending.Refusals[0] = "no", api.Refusal{Rule: "name-taken", Detail: "has the name for itself in /etc/x", Machines: []registry.MachineID{apitest.M1}}
 			return u
-		}(), "start web.service: not placed: no |   name-taken: has the name for itself in /etc/x (11111111...) | once a machine no longer uses the name itself: clusterctl start web.service | " +
-			"it starts by itself once one fits; to cancel: clusterctl unload web.service -> 6"},
+		}(), "exit 6: pin:name-taken web.service /etc/x 11111111... unload"},
 		{"its machine is dead, and no other fits", "start", func() api.Unit {
 			u := pending(3)
 			u.States = []api.UnitState{apitest.With(apitest.State(apitest.M1, "launched", "", "", 0), func(s *api.UnitState) { s.MachineIs = "dead" })}
 			return u
-		}(), "start web.service: not placed: 2 lack region=eu |   metadata: lacks region=eu (11111111... 22222222...) | it starts by itself once one fits; to cancel: clusterctl unload web.service -> 6"},
-		{"away", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "", "", 0), func(s *api.UnitState) { s.MachineIs = "away" })), "waiting for 11111111.../10.0.0.1: not begun yet, the machine is away"},
-		{"leaving its old machine", "start", at("launched", apitest.State(apitest.M1, "gone", "active", "running", 2), apitest.State(apitest.M2, "launched", "active", "running", 3)), "Unit web.service launched on 22222222.../10.0.0.1"},
+		}(), "exit 6: pin:not-placed web.service metadata region=eu 11111111... 22222222... unload"},
+		{"away", "start", at("launched", apitest.With(apitest.State(apitest.M1, "launched", "", "", 0), func(s *api.UnitState) { s.MachineIs = "away" })), "waiting for 11111111.../10.0.0.1: pin:away away"},
+		{"leaving its old machine", "start", at("launched", apitest.State(apitest.M1, "gone", "active", "running", 2), apitest.State(apitest.M2, "launched", "active", "running", 3)), "done: pin:launched-elsewhere web.service launched 22222222.../10.0.0.1"},
 		{"a global on one of two", "start", at("launched", apitest.State(apitest.M1, "launched", "active", "running", 3), apitest.State(apitest.M2, "launched", "activating", "start", 2)), "waiting for 22222222.../10.0.0.1: activating (start)"},
-		{"a global on both", "restart", at("launched", apitest.State(apitest.M1, "launched", "active", "running", 3), apitest.State(apitest.M2, "launched", "active", "running", 3)), "Unit web.service launched on 11111111.../10.0.0.1, 22222222.../10.0.0.1"},
-		{"loaded", "load", at("loaded", apitest.State(apitest.M1, "loaded", "inactive", "dead", 3)), "Unit web.service loaded on 11111111.../10.0.0.1"},
+		{"a global on both", "restart", at("launched", apitest.State(apitest.M1, "launched", "active", "running", 3), apitest.State(apitest.M2, "launched", "active", "running", 3)), "done: pin:launched-on-both web.service launched 11111111.../10.0.0.1 22222222.../10.0.0.1"},
+		{"loaded", "load", at("loaded", apitest.State(apitest.M1, "loaded", "inactive", "dead", 3)), "done: pin:loaded web.service loaded 11111111.../10.0.0.1"},
 		{"there is nothing to stop", "stop", at("loaded", apitest.With(apitest.State(apitest.M1, "loaded", "", "", 3), func(s *api.UnitState) { s.Reported, s.Reason = true, "name-taken(/etc/x)" })),
-			"Unit web.service stopped; it is on no machine"},
+			"done: pin:stopped-nowhere web.service"},
 		{"stopping", "stop", at("loaded", apitest.State(apitest.M1, "loaded", "deactivating", "stop-sigterm", 2)), "waiting for 11111111.../10.0.0.1: deactivating (stop-sigterm)"},
-		{"stopped", "stop", at("loaded", apitest.State(apitest.M1, "loaded", "inactive", "dead", 3)), "Unit web.service stopped on 11111111.../10.0.0.1"},
-		{"stopped, nowhere", "stop", at("loaded"), "Unit web.service stopped; it is on no machine"},
+		{"stopped", "stop", at("loaded", apitest.State(apitest.M1, "loaded", "inactive", "dead", 3)), "done: pin:stopped web.service 11111111.../10.0.0.1"},
+		{"stopped, nowhere", "stop", at("loaded"), "done: pin:stopped-nowhere web.service"},
 		{"its machine is dead, and nothing moves", "stop", at("loaded", apitest.With(apitest.State(apitest.M1, "loaded", "active", "running", 2), func(s *api.UnitState) { s.Reported, s.MachineIs = false, "dead" })),
-			"Unit web.service stopped; should 11111111.../10.0.0.1 come back, it stays stopped there"},
+			"done: pin:stopped-on-dead web.service 11111111.../10.0.0.1"},
 		{"an unclaimed copy runs on", "stop", at("loaded", apitest.State(apitest.M1, "loaded", "inactive", "dead", 3), apitest.State(apitest.M2, "", "active", "running", 0)), "waiting for 22222222.../10.0.0.1: active (running)"},
 		{"leaving", "unload", at("inactive", apitest.State(apitest.M1, "gone", "deactivating", "stop", 2)), "waiting for 11111111.../10.0.0.1: deactivating (stop)"},
-		{"others require it", "unload", at("inactive", apitest.State(apitest.M1, "loaded", "inactive", "dead", 3)), "Unit web.service inactive; it stays loaded on 11111111.../10.0.0.1, as other units there require it"},
-		{"unloaded", "unload", at("inactive"), "Unit web.service inactive"},
+		{"others require it", "unload", at("inactive", apitest.State(apitest.M1, "loaded", "inactive", "dead", 3)), "done: pin:still-required web.service inactive 11111111.../10.0.0.1"},
+		{"unloaded", "unload", at("inactive"), "done: pin:unloaded web.service inactive"},
 		{"being destroyed", "destroy", at("gone", apitest.State(apitest.M1, "gone", "deactivating", "stop-post", 2)), "waiting for 11111111.../10.0.0.1: deactivating (stop-post)"},
-		{"to be forgotten", "destroy", at("gone"), "waiting for the engine to forget it"},
-		{"destroyed", "destroy", api.Unit{Name: "web.service"}, "Destroyed web.service"},
-		{"destroyed by another", "start", at("gone"), "start web.service: it was destroyed meanwhile by someone -> 1"},
-		{"stopped by another", "start", api.Unit{Name: "web.service", Known: true, Target: "loaded", Generation: 4, Who: "ann"}, "start web.service: ann made it loaded meanwhile -> 1"},
-		{"started by another, too", "load", api.Unit{Name: "web.service", Known: true, Target: "launched", Generation: 4}, "waiting for a machine to be chosen"},
-		{"submitted again", "destroy", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 4, Who: "ann"}, "destroy web.service: ann submitted it again meanwhile -> 1"},
-		{"destroyed and submitted again", "destroy seen", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 1}, "Destroyed web.service"},
-		{"destroyed and submitted again by another", "start seen", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 1}, "start web.service: someone destroyed and submitted it again meanwhile -> 1"},
+		{"to be forgotten", "destroy", at("gone"), "waiting for pin:forgetting"},
+		{"destroyed", "destroy", api.Unit{Name: "web.service"}, "done: pin:destroyed web.service"},
+		{"destroyed by another", "start", at("gone"), "exit 1: pin:destroyed-meanwhile web.service"},
+		{"stopped by another", "start", api.Unit{Name: "web.service", Known: true, Target: "loaded", Generation: 4, Who: "ann"}, "exit 1: pin:stopped-meanwhile web.service ann loaded"},
+		{"started by another, too", "load", api.Unit{Name: "web.service", Known: true, Target: "launched", Generation: 4}, "waiting for pin:placement"},
+		{"submitted again", "destroy", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 4, Who: "ann"}, "exit 1: pin:submitted-meanwhile web.service ann"},
+		{"destroyed and submitted again", "destroy seen", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 1}, "done: pin:destroyed web.service"},
+		{"destroyed and submitted again by another", "start seen", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 1}, "exit 1: pin:replaced-meanwhile web.service"},
 	} {
 		verb, seen := strings.CutSuffix(tt.verb, " seen")
 		g := Goal{Verb: verb, Name: "web.service", Generation: 3, Seen: seen}
-		if got := say(g.Evaluate(tt.unit)); got != tt.want {
+		if got := say(g.Evaluate(tt.unit)); !golden.Equal(t, got, tt.want) {
 			t.Errorf("%s: %s\ngot  %s\nwant %s", tt.name, tt.verb, got, tt.want)
 		}
 	}
@@ -138,21 +139,21 @@ func TestJudgeMove(t *testing.T) {
 		unit api.Unit
 		want string
 	}{
-		{"the wish is not seen yet", at(6, on(apitest.M1, "launched", "active")), "waiting for the change to arrive"},
-		{"not decided", wishing(at(7, on(apitest.M1, "launched", "active")), apitest.M2), "waiting for the engine to decide"},
+		{"the wish is not seen yet", at(6, on(apitest.M1, "launched", "active")), "waiting for pin:change"},
+		{"not decided", wishing(at(7, on(apitest.M1, "launched", "active")), apitest.M2), "waiting for pin:engine"},
 		{"declined", wishing(at(8, on(apitest.M1, "launched", "active")), apitest.M2, "is cordoned", "runs the conflicting db.service"),
-			"move web.service: host-2 can't take it, and nothing was changed: |   is cordoned |   runs the conflicting db.service -> 6"},
+			"exit 6: pin:declined web.service host-2 cordoned db.service"},
 		{"kept for now", kept, "waiting for MinAvailable=2 keeps it for now: 2 of 3 of web@.service are active"},
-		{"another wish", wishing(at(8, on(apitest.M1, "launched", "active")), apitest.M1), "move web.service: ann asked for another machine meanwhile, host-1 -> 1"},
-		{"on its way", at(8, on(apitest.M1, "gone", "active"), on(apitest.M2, "launched", "")), "waiting for 22222222.../10.0.0.2: not begun yet"},
+		{"another wish", wishing(at(8, on(apitest.M1, "launched", "active")), apitest.M1), "exit 1: pin:another-wish web.service ann host-1"},
+		{"on its way", at(8, on(apitest.M1, "gone", "active"), on(apitest.M2, "launched", "")), "waiting for 22222222.../10.0.0.2: pin:not-begun"},
 		{"still stopping where it was", at(8, on(apitest.M1, "gone", "deactivating"), on(apitest.M2, "launched", "active")),
 			"waiting for 11111111.../10.0.0.1: deactivating; 22222222.../10.0.0.2: active"},
-		{"there", at(8, on(apitest.M2, "launched", "active")), "Unit web.service moved to 22222222.../10.0.0.2"},
-		{"it fails there", at(8, on(apitest.M2, "launched", "failed")), "move web.service: on 22222222.../10.0.0.2: failed, result success; see clusterctl journal web.service -> 1"},
-		{"someone changed it", at(8, on(apitest.M1, "launched", "active")), "move web.service: it went elsewhere meanwhile: 11111111.../10.0.0.1: active -> 1"},
-		{"destroyed", gone, "move web.service: it was destroyed meanwhile by ann -> 1"},
+		{"there", at(8, on(apitest.M2, "launched", "active")), "done: pin:moved web.service 22222222.../10.0.0.2"},
+		{"it fails there", at(8, on(apitest.M2, "launched", "failed")), "exit 1: pin:failed web.service 22222222.../10.0.0.2 failed"},
+		{"someone changed it", at(8, on(apitest.M1, "launched", "active")), "exit 1: pin:went-elsewhere web.service 11111111.../10.0.0.1"},
+		{"destroyed", gone, "exit 1: pin:destroyed-meanwhile web.service ann"},
 	} {
-		if got := say(g.Evaluate(tt.unit)); got != tt.want {
+		if got := say(g.Evaluate(tt.unit)); !golden.Equal(t, got, tt.want) {
 			t.Errorf("%s: got\n%s\nwant\n%s", tt.name, got, tt.want)
 		}
 	}
@@ -171,8 +172,8 @@ func TestJudgeLeaving(t *testing.T) {
 		unit api.Unit
 		want string
 	}{
-		{"not decided", at("launched", "", "", "", on(apitest.M1, "launched", "active")), "waits for the engine to decide"},
-		{"its machine is silent", at("launched", "", "", "", apitest.With(on(apitest.M1, "launched", "active"), func(s *api.UnitState) { s.MachineIs = "silent" })), "can't leave for now: 11111111.../10.0.0.1 is silent, and can't stop it"},
+		{"not decided", at("launched", "", "", "", on(apitest.M1, "launched", "active")), "waits for pin:engine"},
+		{"its machine is silent", at("launched", "", "", "", apitest.With(on(apitest.M1, "launched", "active"), func(s *api.UnitState) { s.MachineIs = "silent" })), "can't leave for now: pin:silent 11111111.../10.0.0.1 silent"},
 		{"nowhere to go", at("launched", "no machine fits: is cordoned (m2)", "cordon", "is cordoned", on(apitest.M1, "launched", "active")), "can't leave: no machine fits: is cordoned (m2)"},
 		{"pinned", at("launched", registry.PinnedBlocker("m1"), "machine-id", "is not MachineID=m1", on(apitest.M1, "launched", "active")), "can't leave: it is pinned by MachineID=m1"},
 		{"kept for now", at("launched", "MinAvailable=2 keeps it for now", registry.RuleMinAvailable, "", on(apitest.M1, "launched", "active")), "can't leave for now: MinAvailable=2 keeps it for now"},
@@ -181,7 +182,7 @@ func TestJudgeLeaving(t *testing.T) {
 		{"starting elsewhere", at("launched", "", "", "", on(apitest.M2, "launched", "activating")), "waits for 22222222.../10.0.0.2: activating"},
 		{"elsewhere", at("launched", "", "", "", on(apitest.M2, "launched", "active")), "left to 22222222.../10.0.0.2"},
 		{"loaded elsewhere", at("loaded", "", "", "", on(apitest.M2, "loaded", "inactive")), "left to 22222222.../10.0.0.2"},
-		{"fails there", at("launched", "", "", "", on(apitest.M2, "launched", "failed")), "left to 22222222.../10.0.0.2, start web.service: on 22222222.../10.0.0.2: failed, result success; see clusterctl journal web.service"},
+		{"fails there", at("launched", "", "", "", on(apitest.M2, "launched", "failed")), "left to 22222222.../10.0.0.2, pin:failed web.service failed"},
 		{"unloaded meanwhile", at("inactive", "", "", ""), "left to nowhere"},
 		{"destroyed meanwhile", api.Unit{Name: "web.service"}, "left to nowhere"},
 	} {
@@ -199,7 +200,7 @@ func TestJudgeLeaving(t *testing.T) {
 		case l.Left:
 			got = "left to " + l.To
 		}
-		if got != tt.want {
+		if !golden.Equal(t, got, tt.want) {
 			t.Errorf("%s: got\n%s\nwant\n%s", tt.name, got, tt.want)
 		}
 	}
@@ -225,22 +226,22 @@ func TestGoalOfAnUpdate(t *testing.T) {
 		unit api.Unit
 		want string
 	}{
-		{"it waits for others", at(changing, old), "waiting for its turn on m1"},
-		{"it runs", at(changing, apitest.State(apitest.M1, "launched", "active", "running", 3)), "waiting for m1: active (running), watched until it has settled"},
+		{"it waits for others", at(changing, old), "waiting for pin:its-turn m1"},
+		{"it runs", at(changing, apitest.State(apitest.M1, "launched", "active", "running", 3)), "waiting for m1: active (running), pin:settling"},
 		{"it ended, which the engine judges", at(changing, apitest.State(apitest.M1, "launched", "failed", "failed", 3)), "waiting for m1: failed"},
-		{"it has settled", at(nil, apitest.State(apitest.M1, "launched", "active", "running", 3)), "Unit web.service launched on m1 (version 7)"},
+		{"it has settled", at(nil, apitest.State(apitest.M1, "launched", "active", "running", 3)), "done: pin:launched web.service launched m1 7"},
 		{"a global unit is at the second machine", at(changing, apitest.State(apitest.M1, "launched", "active", "running", 3), apitest.With(apitest.State(apitest.M2, "launched", "", "", 0), func(s *api.UnitState) { s.Generation = 2 })),
 			"waiting for m1: active (running)"},
 		{"a job had its run", func() api.Unit {
 			u := at(changing, apitest.State(apitest.M1, "launched", "inactive", "dead", 3))
 			u.Finished = true
 			return u
-		}(), "Unit web.service launched on m1 (version 7)"},
+		}(), "done: pin:launched web.service launched m1 7"},
 	} {
 		for i := range tt.unit.States {
 			tt.unit.States[i].Hostname = map[bool]string{true: "m1", false: "m2"}[tt.unit.States[i].Machine == apitest.M1]
 		}
-		if got := say(Goal{Verb: "start", Applied: true, Name: "web.service", Generation: 3}.Evaluate(tt.unit)); got != tt.want {
+		if got := say(Goal{Verb: "start", Applied: true, Name: "web.service", Generation: 3}.Evaluate(tt.unit)); !golden.Equal(t, got, tt.want) {
 			t.Errorf("%s:\ngot  %s\nwant %s", tt.name, got, tt.want)
 		}
 	}
