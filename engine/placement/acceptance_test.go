@@ -16,7 +16,7 @@ func TestPins(t *testing.T) {
 			given: `machine abc1
 				machine abd2
 				unit a.service pinned ab`,
-			want: "a.service no machine fits: MachineID=ab fits other machines, too (abc1, abd2)",
+			want: "a.service [machine-id abc1 abd2] pin:ambiguous-id MachineID=ab",
 		},
 		{
 			name: "a prefix that became ambiguous moves nothing",
@@ -36,7 +36,7 @@ func TestPins(t *testing.T) {
 			name: "a machine that isn't there",
 			given: `machine m1
 				unit a.service pinned m7`,
-			want: "a.service no machine fits: is not MachineID=m7 (m1)",
+			want: "a.service [machine-id m1] no machine fits: is not MachineID=m7 (m1)",
 		},
 	})
 }
@@ -62,7 +62,7 @@ func TestMetadata(t *testing.T) {
 			given: `machine m1 region=us
 				machine m2 region=eu cordoned
 				unit a.service needs region=eu`,
-			want: "a.service no machine fits: is cordoned (m2); lacks region=eu (m1)",
+			want: "a.service [cordon m2; metadata m1] pin:cordoned-lacks region=eu",
 		},
 		{
 			name: "operators",
@@ -77,7 +77,7 @@ func TestMetadata(t *testing.T) {
 			given: `machine m1 disk=100
 				machine m2 region=us
 				unit a.service needs disk>200 needs region!=us`,
-			want: "a.service no machine fits: lacks disk>200 (m1, m2); has region=us (m2)",
+			want: "a.service [metadata m1 m2; metadata m2] pin:lacks-has disk>200 region=us",
 		},
 		{
 			name: "metadata that changed moves what no longer fits",
@@ -102,22 +102,22 @@ func TestConflicts(t *testing.T) {
 				unit c@4.service conflicts c@*.service
 				unit c@5.service conflicts c@*.service`,
 			want: "c@1.service on m1\nc@2.service on m2\nc@3.service on m3\n" +
-				"c@4.service no machine fits: runs the conflicting c@1.service (m1); runs the conflicting c@2.service (m2); runs the conflicting c@3.service (m3)\n" +
-				"c@5.service no machine fits: runs the conflicting c@1.service (m1); runs the conflicting c@2.service (m2); runs the conflicting c@3.service (m3)",
+				"c@4.service [conflicts m1; conflicts m2; conflicts m3] pin:conflict c@1.service c@2.service c@3.service\n" +
+				"c@5.service [conflicts m1; conflicts m2; conflicts m3] pin:conflict-2 c@1.service c@2.service c@3.service",
 		},
 		{
 			name: "one way binds both",
 			given: `machine m1
 				unit a.service on m1 conflicts hello.service
 				unit hello.service`,
-			want: "hello.service no machine fits: runs the conflicting a.service (m1)",
+			want: "hello.service [conflicts m1] pin:conflict-3 a.service",
 		},
 		{
 			name: "a unit on its way out may still run",
 			given: `machine m1
 				unit a.service leaving m1 unwanted conflicts hello.service
 				unit hello.service`,
-			want: "hello.service no machine fits: is still stopping the conflicting a.service (m1)",
+			want: "hello.service [conflicts m1] pin:stopping-conflict a.service",
 		},
 		{
 			name: "what is on its way out pushes nothing away",
@@ -190,7 +190,7 @@ func TestMachineOf(t *testing.T) {
 			name: "a unit without its peer waits",
 			given: `machine m1
 				unit a.service with b.service`,
-			want: "a.service no machine fits: b.service is not placed (m1)",
+			want: "a.service [machine-of m1] pin:peer-not-placed b.service",
 		},
 		{
 			name: "a peer that left moves nothing",
@@ -229,7 +229,7 @@ func TestMachineOf(t *testing.T) {
 				machine m2 cordoned
 				unit a.service with b.service
 				unit b.service on m2`,
-			want: "a.service no machine fits: is cordoned (m2); b.service is on m2 (m1)",
+			want: "a.service [cordon m2; machine-of m1] pin:cordoned-peer-elsewhere b.service",
 		},
 	})
 }
@@ -265,7 +265,7 @@ func TestGlobals(t *testing.T) {
 				machine m2
 				unit g.service global on m1 on m2
 				unit h.service global conflicts g.service`,
-			want: "g.service on m1, on m2\nh.service no machine fits: runs the conflicting g.service (m1, m2)",
+			want: "g.service on m1, on m2\nh.service [conflicts m1 m2] pin:conflict g.service",
 		},
 	})
 }

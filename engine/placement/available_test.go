@@ -56,7 +56,7 @@ unit w@2.service on m1 least 1 up
 unit w@3.service on m1 least 1 up`,
 			want: `w@1.service off m1, on m2
 w@2.service off m1, on m2
-w@3.service MinAvailable=1 keeps it for now: 1 of 3 of w@.service are active`,
+w@3.service [min-available m1] pin:kept-for-now MinAvailable=1 1 3 w@.service`,
 		},
 		{
 			name: "templates of one name and other types count by themselves",
@@ -64,7 +64,7 @@ w@3.service MinAvailable=1 keeps it for now: 1 of 3 of w@.service are active`,
 machine m2
 unit w@1.service on m1 least 1 up
 unit w@1.socket on m1 up`,
-			want: `w@1.service MinAvailable=1 keeps it, and 1 of w@.service should run: one more is needed: clusterctl scale w@.service 2
+			want: `w@1.service [too-few m1] pin:too-few MinAvailable=1 1 w@.service scale 2
 w@1.socket off m1, on m2`,
 		},
 		{

@@ -65,7 +65,7 @@ func TestStaysWithItsData(t *testing.T) {
 				machine m3
 				unit db.service on m1 has pgdata
 				volume pgdata on m1 of db.service GiB 3`,
-			want: "db.service its data (pgdata, 3 GiB) is on m1, which is dead; if m1 is permanently lost, and this data with it: clusterctl machine remove m1",
+			want: "db.service [data m2 m3; machine-state m1] pin:data-dead pgdata 3 remove",
 		},
 		{
 			name: "its machine is dead, and it was stopped before",
@@ -73,7 +73,7 @@ func TestStaysWithItsData(t *testing.T) {
 				machine m2
 				unit db.service has pgdata
 				volume pgdata on m1 of db.service`,
-			want: "db.service its data (pgdata) is on m1, which is dead; if m1 is permanently lost, and this data with it: clusterctl machine remove m1",
+			want: "db.service [data m2; machine-state m1] pin:data-dead-2 pgdata remove",
 		},
 		{
 			name: "a drain doesn't move it",
@@ -81,7 +81,7 @@ func TestStaysWithItsData(t *testing.T) {
 				machine m2
 				unit db.service on m1 up has pgdata
 				volume pgdata on m1 of db.service`,
-			want: "db.service its data (pgdata) is on m1, which is being drained; to move the data: clusterctl volume move pgdata MACHINE",
+			want: "db.service [data m2; drain m1] pin:data-drained pgdata move",
 		},
 		{
 			name: "its machine lacks something else",
@@ -89,7 +89,7 @@ func TestStaysWithItsData(t *testing.T) {
 				machine m2 region=eu
 				unit db.service has pgdata needs region=eu
 				volume pgdata on m1 of db.service`,
-			want: "db.service its data (pgdata) is on m1, which lacks region=eu",
+			want: "db.service [data m2; metadata m1] pin:data-lacks pgdata region=eu",
 		},
 		{
 			name: "a removed machine took its data along",
@@ -132,7 +132,7 @@ func TestStaysWithItsData(t *testing.T) {
 				unit db@3.service has data
 				volume data on m1 of db@1.service
 				volume data on m2 of db@2.service`,
-			want: "db@1.service on m1\ndb@2.service its data (data) is on m2, which is dead; if m2 is permanently lost, and this data with it: clusterctl machine remove m2\ndb@3.service on m1",
+			want: "db@1.service on m1\ndb@2.service [data m1; machine-state m2] pin:data-dead-3 remove\ndb@3.service on m1",
 		},
 		{
 			name: "a volume may be called after the instance",
@@ -151,7 +151,7 @@ func TestStaysWithItsData(t *testing.T) {
 				unit db.service has pgdata has wal
 				volume pgdata on m1 of db.service
 				volume wal on m2 of db.service`,
-			want: "db.service its data is on several machines: pgdata on m1, wal on m2; move it to one machine: clusterctl volume move wal m1",
+			want: "db.service [data m1 m2] pin:data-split pgdata wal move",
 		},
 		{
 			name: "what runs isn't stopped for an older copy",
@@ -184,7 +184,7 @@ func TestStaysWithItsData(t *testing.T) {
 				unit db-volume.service on m1 has pgdata
 				unit db.service on m1 requires db-volume.service
 				volume pgdata on m1 of db-volume.service GiB 3`,
-			want: "db-volume.service its data (pgdata, 3 GiB) is on m1, which is dead; if m1 is permanently lost, and this data with it: clusterctl machine remove m1\ndb.service its data (pgdata, 3 GiB) is on m1, which is dead; if m1 is permanently lost, and this data with it: clusterctl machine remove m1",
+			want: "db-volume.service [data m2; machine-state m1] pin:data-dead-4 pgdata 3 remove\ndb.service [machine-state m1; data m2] pin:data-dead-5 pgdata 3 remove",
 		},
 		{
 			name: "Data=fresh holds for the volume that it has by its file",

@@ -7,23 +7,25 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
 func TestExplain(t *testing.T) {
-	for _, tt := range []struct{ name, given, want string }{
+	const none = changeKinds
+	for _, tt := range []struct {
+		name, given, rules string
+		change             ChangeKind
+		pin                string
+	}{
 		{
 			name: "all that each machine has against it, and the change",
 			given: `machine m1 cordoned region=us
 				machine m2 region=eu cordoned
 				machine m3 region=us lost
 				unit a.service needs region=eu`,
-			want: `a.service fits 0 of 3 machines
-				cordon: is cordoned (m1, m2)
-				metadata: lacks region=eu (m1, m3)
-				machine-state: is dead (m3)
-				It would be placed after one change: uncordon m2`,
+			rules: "m1 cordon metadata; m2 cordon; m3 machine-state metadata", change: Uncordon, pin: "uncordon region=eu m2 a.service 0 3",
 		},
 		{
 			name: "metadata that a machine would have to have",
@@ -31,10 +33,7 @@ func TestExplain(t *testing.T) {
 				machine m2
 				taken m2 a.service
 				unit a.service needs region=eu`,
-			want: `a.service fits 0 of 2 machines
-				metadata: lacks region=eu (m1, m2)
-				name-taken: has the name for itself in /etc/systemd/system/a.service (m2)
-				It would be placed after one change: set region=eu in the metadata of m1`,
+			rules: "m1 metadata; m2 metadata name-taken", change: SetMetadata, pin: "set-metadata region=eu /etc/systemd/system/a.service a.service 0 2",
 		},
 		{
 			name: "a blocker",
@@ -43,47 +42,35 @@ func TestExplain(t *testing.T) {
 				unit b.service on m1
 				unit c.service on m2
 				unit a.service conflicts b.service conflicts c.service`,
-			want: `a.service fits 0 of 2 machines
-				conflicts: runs the conflicting b.service (m1)
-				cordon: is cordoned (m2)
-				conflicts: runs the conflicting c.service (m2)
-				It would be placed after one change: take Conflicts=b.service out of a.service`,
+			rules: "m1 conflicts; m2 conflicts cordon", change: DropConflicts, pin: "drop-conflicts Conflicts=b.service c.service a.service 0 2",
 		},
 		{
 			name: "a blocker that binds the unit by its own file",
 			given: `machine m1
 				unit b.service on m1 conflicts a.service
 				unit a.service`,
-			want: `a.service fits 0 of 1 machines
-				conflicts: runs the conflicting b.service (m1)
-				It would be placed after one change: unload b.service`,
+			rules: "m1 conflicts", change: UnloadUnit, pin: "unload b.service a.service 0 1",
 		},
 		{
 			name: "a smaller request",
 			given: `machine m1 GiB=4
 				unit b.service on m1 MiB 2048
 				unit a.service MiB 3072`,
-			want: `a.service fits 0 of 1 machines
-				resources: has 2 GiB of memory free, and the unit needs 3 GiB (m1)
-				It would be placed after one change: let a.service need no more than 2 GiB of memory`,
+			rules: "m1 resources", change: LowerRequest, pin: "lower-request 2 3 GiB a.service 0 1",
 		},
 		{
 			name: "patience",
 			given: `machine m1
 				unit b.service leaving m1 unwanted
 				unit a.service conflicts b.service`,
-			want: `a.service fits 0 of 1 machines
-				conflicts: is still stopping the conflicting b.service (m1)
-				It would be placed after one change: wait until b.service has stopped on m1`,
+			rules: "m1 conflicts", change: AwaitUnit, pin: "await b.service a.service 0 1",
 		},
 		{
 			name: "nothing simple",
 			given: `machine m1 cordoned
 				taken m1 a.service
 				unit a.service`,
-			want: `a.service fits 0 of 1 machines
-				cordon: is cordoned (m1)
-				name-taken: has the name for itself in /etc/systemd/system/a.service (m1)`,
+			rules: "m1 cordon name-taken", change: none, pin: "no-change /etc/systemd/system/a.service a.service 0 1",
 		},
 		{
 			name: "what is against those that go with it",
@@ -91,10 +78,7 @@ func TestExplain(t *testing.T) {
 				machine m2 region=eu cordoned
 				unit db.service needs region=eu
 				unit a.service requires db.service`,
-			want: `a.service fits 0 of 2 machines
-				metadata: lacks region=eu, for db.service (m1)
-				cordon: is cordoned (m2)
-				It would be placed after one change: uncordon m2`,
+			rules: "m1 metadata; m2 cordon", change: Uncordon, pin: "of-another region=eu db.service a.service 0 2",
 		},
 		{
 			name: "those that go with it run elsewhere",
@@ -102,10 +86,7 @@ func TestExplain(t *testing.T) {
 				machine m2 region=eu
 				unit db.service on m1 up
 				unit a.service requires db.service needs region=eu`,
-			want: `a.service fits 0 of 2 machines
-				metadata: lacks region=eu (m1)
-				together: db.service, which has to be on the same machine, is on m1 (m2)
-				It would be placed after one change: set region=eu in the metadata of m1`,
+			rules: "m1 metadata; m2 together", change: SetMetadata, pin: "together region=eu db.service a.service 0 2",
 		},
 		{
 			name: "a required unit that nobody has",
@@ -114,31 +95,37 @@ func TestExplain(t *testing.T) {
 				lacks m1 db.service
 				lacks m2 db.service
 				unit a.service requires db.service`,
-			want: `a.service fits 0 of 2 machines
-				missing: has no db.service, which it requires (m1, m2)
-				It would be placed after one change: submit db.service: clusterctl submit db.service`,
+			rules: "m1 missing; m2 missing", change: SubmitUnit, pin: "submit db.service a.service 0 2",
 		},
 		{
 			name: "one that comes after another",
 			given: `machine m1
 				unit db.service on m1
 				unit a.service up after db.service`,
-			want: `a.service fits 0 of 1 machines
-				after: it comes after db.service, which is stopped: clusterctl start db.service (m1)`,
+			rules: "m1 after", change: none, pin: "after start db.service a.service 0 1",
 		},
 		{
 			name: "one that is where it should be",
 			given: `machine m1
 				machine m2 cordoned
 				unit a.service on m1`,
-			want: `a.service fits 1 of 2 machines
-				cordon: is cordoned (m2)`,
+			rules: "m1; m2 cordon", change: none, pin: "placed a.service 1 2",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			e, ok := cluster(t, tt.given).ExplainUnit("a.service")
-			if got, want := lines(e.String()), lines(tt.want); !ok || got != want {
-				t.Errorf("got\n%s\nwant\n%s", got, want)
+			var machines []string
+			for _, m := range e.Machines {
+				var rules []string
+				for _, p := range m.Problems {
+					rules = append(rules, " "+p.Rule)
+				}
+				slices.Sort(rules)
+				machines = append(machines, string(m.ID)+strings.Join(rules, ""))
+			}
+			rules, change := strings.Join(machines, "; "), cmp.Or(e.Change, &Change{Kind: none}).Kind
+			if !ok || rules != tt.rules || change != tt.change || !golden.Equal(t, e.String(), "pin:"+tt.pin) {
+				t.Errorf("got %q and change %d, want %q and change %d:\n%s", rules, change, tt.rules, tt.change, e)
 			}
 		})
 	}

@@ -26,16 +26,16 @@ func TestGroups(t *testing.T) {
 			given: `machine m1 GiB=3
 				unit db.service MiB 2048
 				unit web.service requires db.service MiB 2048`,
-			want: `db.service no machine fits: has too few free resources for db.service and web.service together (m1)
-				web.service no machine fits: has too few free resources for db.service and web.service together (m1)`,
+			want: `db.service [resources m1] pin:group-too-large web.service
+				web.service [resources m1] pin:group-too-large-2 db.service`,
 		},
 		{
 			name: "units that exclude each other can't be together",
 			given: `machine m1
 				unit db.service port 80
 				unit web.service requires db.service port 80`,
-			want: `db.service no machine fits: db.service and web.service both want port 80/tcp, and have to be on one machine (m1)
-				web.service no machine fits: db.service and web.service both want port 80/tcp, and have to be on one machine (m1)`,
+			want: `db.service [together m1] pin:group-same-port web.service 80/tcp
+				web.service [together m1] pin:group-same-port-2 db.service 80/tcp`,
 		},
 		{
 			name: "MachineOf= of one that comes along is met",
@@ -71,7 +71,7 @@ func TestGroups(t *testing.T) {
 				machine m2
 				unit db.service on m1 up needs region=eu
 				unit web.service on m2 up requires db.service needs region!=eu`,
-			want: `web.service no machine fits: has region=eu (m1); db.service, which has to be on the same machine, is on m1 (m2)`,
+			want: `web.service [metadata m1; together m2] pin:has-together region=eu db.service`,
 		},
 		{
 			name: "a machine that is silent holds all of them",
@@ -79,7 +79,7 @@ func TestGroups(t *testing.T) {
 				machine m2
 				unit db.service on m1 up
 				unit web.service requires db.service`,
-			want: `web.service no machine fits: is silent (m1); db.service, which has to be on the same machine, is on m1 (m2)`,
+			want: `web.service [machine-state m1; together m2] pin:silent-together db.service`,
 		},
 		{
 			name: "a dead one loses all of them",
@@ -95,8 +95,8 @@ func TestGroups(t *testing.T) {
 				machine m2
 				unit db.service on m1 up
 				unit web@1.service on m1 up least 1 requires db.service`,
-			want: `db.service MinAvailable=1 keeps it, and 1 of web@.service should run: one more is needed: clusterctl scale web@.service 2
-				web@1.service MinAvailable=1 keeps it, and 1 of web@.service should run: one more is needed: clusterctl scale web@.service 2`,
+			want: `db.service [too-few m1] pin:too-few MinAvailable=1 1 web@.service scale 2
+				web@1.service [too-few m1] pin:too-few-2 MinAvailable=1 1 web@.service scale 2`,
 		},
 		{
 			name: "an operator moves one, and the others come along",
@@ -158,7 +158,7 @@ func TestGroups(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := cluster(t, tt.given)
-			if got, want := tell(c, c.Plan(all(c))), lines(tt.want); got != want {
+			if got, want := tell(c, c.Plan(all(c))), lines(tt.want); !sameLines(t, got, want) {
 				t.Errorf("got\n%s\nwant\n%s", got, want)
 			}
 			for i := range 3 {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -171,7 +172,15 @@ func tell(c *Cluster, decisions []Decision) string {
 			}
 		}
 		if len(d.Refusals) > 0 {
-			parts = append(parts, c.Explain(d.Refusals))
+			var rules []string
+			for _, r := range d.Refusals {
+				rule := r.Rule
+				for _, id := range r.Machines {
+					rule += " " + string(id)
+				}
+				rules = append(rules, rule)
+			}
+			parts = append(parts, "["+strings.Join(rules, "; ")+"] "+c.Explain(d.Refusals))
 		}
 		if len(parts) > 0 {
 			lines = append(lines, string(d.Unit)+" "+strings.Join(parts, ", "))
@@ -221,7 +230,7 @@ func TestPlan(t *testing.T) {
 			given: `machine m1 cordoned
 				unit a.service on m1
 				unit b.service`,
-			want: "b.service no machine fits: is cordoned (m1)",
+			want: "b.service [cordon m1] pin:cordoned",
 		},
 		{
 			name: "a drained machine's units move",
@@ -234,7 +243,7 @@ func TestPlan(t *testing.T) {
 			name: "a drained machine's units stay when nothing else fits",
 			given: `machine m1 drained
 				unit a.service on m1`,
-			want: "a.service no machine fits: is being drained (m1)",
+			want: "a.service [drain m1] pin:drained",
 		},
 		{
 			name: "a silent machine's units stay",
@@ -255,13 +264,13 @@ func TestPlan(t *testing.T) {
 			given: `machine m1 lost
 				machine m2 cordoned
 				unit a.service on m1`,
-			want: "a.service no machine fits: is cordoned (m2); is dead (m1)",
+			want: "a.service [cordon m2; machine-state m1] pin:cordoned-dead",
 		},
 		{
 			name: "a machine that was removed loses its units even so",
 			given: `machine m2 cordoned
 				unit a.service on m1`,
-			want: "a.service off m1, no machine fits: is cordoned (m2)",
+			want: "a.service off m1, [cordon m2] pin:cordoned-2",
 		},
 		{
 			name: "a unit that runs somewhere is adopted there, cordon or not",
@@ -312,11 +321,17 @@ func run(t *testing.T, tests []struct{ name, given, want string }) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			c := cluster(t, tt.given)
-			if got := tell(c, c.Plan(all(c))); got != tt.want {
+			if got := tell(c, c.Plan(all(c))); !sameLines(t, got, tt.want) {
 				t.Errorf("got\n%s\nwant\n%s", got, tt.want)
 			}
 		})
 	}
+}
+
+// sameLines compares line by line, so that each line of want can end in a pin.
+func sameLines(t *testing.T, got, want string) bool {
+	t.Helper()
+	return slices.EqualFunc(strings.Split(got, "\n"), strings.Split(want, "\n"), func(got, want string) bool { return golden.Equal(t, got, want) })
 }
 
 // TestPlanProperty plans random clusters: the plan obeys every rule, and a

@@ -10,22 +10,21 @@ func TestResources(t *testing.T) {
 				machine m2 GiB=2
 				unit a.service on m1 MiB 2868
 				unit b.service MiB 4096`,
-			want: "b.service no machine fits: has 1.1 GiB of memory free, and the unit needs 4 GiB (m1); " +
-				"has 2 GiB of memory free, and the unit needs 4 GiB (m2)",
+			want: "b.service [resources m1; resources m2] pin:memory 1.1 4 2",
 		},
 		{
 			name: "what is leaving still counts",
 			given: `machine m1 GiB=4
 				unit a.service leaving m1 unwanted MiB 2048
 				unit b.service MiB 3072`,
-			want: "b.service no machine fits: has 2 GiB of memory free, and the unit needs 3 GiB (m1)",
+			want: "b.service [resources m1] pin:memory-2 2 3",
 		},
 		{
 			name: "CPUs are counted, too",
 			given: `machine m1 cpus=2
 				unit a.service on m1 mCPU 1500
 				unit b.service mCPU 1000`,
-			want: "b.service no machine fits: has 0.5 CPU free, and the unit needs 1 CPU (m1)",
+			want: "b.service [resources m1] pin:cpu 0.5 1",
 		},
 		{
 			name: "a machine of unknown size takes all",
@@ -60,7 +59,7 @@ func TestResources(t *testing.T) {
 				machine m5 GiB=5
 				machine m6 GiB=6
 				unit a.service MiB 8192`,
-			want: "a.service no machine fits: has at most 6 GiB of memory free, and the unit needs 8 GiB (6 machines)",
+			want: "a.service [resources m1 m2 m3 m4 m5 m6] pin:at-most-memory 6 8",
 		},
 		{
 			name: "sums move nothing that is placed",
@@ -88,7 +87,7 @@ func TestPorts(t *testing.T) {
 			given: `machine m1
 				unit web.service on m1 port 8080
 				unit a.service port 8080`,
-			want: "a.service no machine fits: port 8080/tcp is taken by web.service (m1)",
+			want: "a.service [ports m1] pin:port-taken 8080/tcp web.service",
 		},
 		{
 			name: "elsewhere it is free",
@@ -148,7 +147,7 @@ func TestScores(t *testing.T) {
 			given: `machine m1
 				unit a.service conflicts b.service
 				unit b.service priority 5`,
-			want: "b.service on m1\na.service no machine fits: runs the conflicting b.service (m1)",
+			want: "b.service on m1\na.service [conflicts m1] pin:conflict b.service",
 		},
 	})
 }
@@ -177,7 +176,7 @@ func TestReplaces(t *testing.T) {
 			given: `machine m1
 				unit old.service on m1
 				unit new.service replaces old.service`,
-			want: "new.service on m1\nold.service off m1, no machine fits: runs new.service, which replaces it (m1)",
+			want: "new.service on m1\nold.service off m1, [replaces m1] pin:replaced new.service",
 		},
 		{
 			name: "both new, they are placed apart",
@@ -202,7 +201,7 @@ func TestReplaces(t *testing.T) {
 				unit a.service on m1 replaces b.service
 				unit b.service on m2 replaces c.service
 				unit c.service replaces a.service`,
-			want: "c.service no machine fits: runs a.service, which it replaces (m1); runs b.service, which replaces it (m2)",
+			want: "c.service [replaces m1; replaces m2] pin:replaces-replaced a.service b.service",
 		},
 		{
 			name: "one that has to move leaves its victim alone if it can",
@@ -220,7 +219,7 @@ func TestReplaces(t *testing.T) {
 				machine m2
 				unit db@2.socket on m1
 				unit a.service with db@*.socket replaces db@2.socket`,
-			want: "a.service no machine fits: db@*.socket is on m1 (m2); runs db@2.socket, which it replaces (m1)",
+			want: "a.service [machine-of m2; replaces m1] pin:peer-elsewhere-replaces db@*.socket db@2.socket",
 		},
 		{
 			name: "a chain of victims moves up",

@@ -31,7 +31,7 @@ func TestVolumeNameIsIdentity(t *testing.T) {
 				unit db.service on m2 up has books
 				unit dump.service has books
 				volume books on m2 of db.service`,
-			want: "dump.service its data (books) is on m2, which is cordoned",
+			want: "dump.service [cordon m2; data m1] pin:data-cordoned books",
 		},
 		{
 			name: "a renamed unit runs where the volume is, while the old one is still there",
@@ -92,7 +92,7 @@ func TestVolumeNameIsIdentity(t *testing.T) {
 			name: "After= still orders them",
 			given: two + `unit db.service new has books
 				unit dump.service new has books after db.service`,
-			want: "db.service on m1\ndump.service it comes after db.service, which is not active yet",
+			want: "db.service on m1\ndump.service [after m1 m2] pin:after-inactive db.service",
 		},
 		{
 			name: "a stopped unit follows the volume that another has made",
@@ -157,7 +157,7 @@ func TestVolumeNameIsIdentity(t *testing.T) {
 			given: two + `unit dump.service has books pinned m1
 				volume books on m1 of db.service used 1
 				volume books on m2 of db.service used 2`,
-			want: "dump.service its data (books) is on m2, which is not MachineID=m1",
+			want: "dump.service [data m1; machine-id m2] its data (books) is on m2, which is not MachineID=m1",
 		},
 		{
 			name: "any machine's volume of a global unit does",
