@@ -2,10 +2,12 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -21,12 +23,13 @@ func story(t *testing.T, gossip Gossip, steps ...step) {
 	t.Helper()
 	w := newWorld(t, "")
 	x := w.index(gossip)
+	same := func(got, want string) bool { return golden.Equal(t, got, want) } // each line can end in a pin
 	for i, s := range steps {
 		w.say(s.given)
 		now := start.Add(s.after)
 		w.feed(x, now)
 		got := w.carryOut(x.decided(now))
-		if want := unindent(s.want); got != want {
+		if want := unindent(s.want); !slices.EqualFunc(strings.Split(got, "\n"), strings.Split(want, "\n"), same) {
 			t.Fatalf("step %d: got\n%s\nwant\n%s", i+1, got, want)
 		}
 	}
@@ -137,12 +140,12 @@ func TestDecide(t *testing.T) {
 			name: "unplaceable is pending, with the reasons",
 			given: `machine m1
 				unit a.service launched MachineMetadata=region=eu`,
-			want: `put pending/a.service no machine fits: lacks region=eu (m1)`,
+			want: `put pending/a.service [metadata m1] pin:lacks region=eu`,
 		},
 		{
 			name:  "without machines",
 			given: `unit a.service launched`,
-			want:  `put pending/a.service no machine is registered`,
+			want:  `put pending/a.service pin:no-machines`,
 		},
 		{
 			name: "a template is not placed",
@@ -182,7 +185,7 @@ func TestDecide(t *testing.T) {
 				unit a.service launched
 				assigned m1 a.service launched
 				observed m1 a.service active reason=unfit(runs)`,
-			want: `put pending/a.service no machine fits: runs (m1, m2)`,
+			want: `put pending/a.service [unfit m1 m2] pin:unfit runs`,
 		},
 		{
 			name: "an older systemd than it needs keeps a unit off",
@@ -191,7 +194,7 @@ func TestDecide(t *testing.T) {
 				unit a.service launched needs:250
 				unit b.service launched needs:256`,
 			want: `put assignments/m2/a.service launched g1
-				put pending/b.service no machine fits: runs systemd 249, and the unit needs 256 (m1); runs systemd 255, and the unit needs 256 (m2)`,
+				put pending/b.service [systemd m1; systemd m2] pin:old-systemd 249 256 255`,
 		},
 		{
 			name: "a global unit isn't stopped where its new file is unfit",
@@ -219,7 +222,7 @@ func TestDecide(t *testing.T) {
 				assigned m1 g.service launched global
 				assigned m2 g.service launched global
 				unit h.service launched Global=yes Conflicts=g.service`,
-			want: `put pending/h.service no machine fits: runs the conflicting g.service (m1, m2)`,
+			want: `put pending/h.service [conflicts m1 m2] pin:conflict g.service`,
 		},
 		{
 			name: "a pin by host name",
@@ -301,13 +304,13 @@ func TestNothingKnownStopsNothing(t *testing.T) {
 			given: `machine m1
 				unit a.service launched g2 Conflict5=b
 				assigned m1 a.service launched old`,
-			want: `put pending/a.service a.service:4: [X-Cluster] has no setting Conflict5=; use Conflicts=`,
+			want: `put pending/a.service pin:bad-setting a.service:4 Conflict5= Conflicts=`,
 		},
 		{
 			name: "a file that isn't there is named",
 			given: `machine m1
 				unit a.service launched file=1234567890`,
-			want: `put pending/a.service its file 1234567 is not in the registry; submit it again`,
+			want: `put pending/a.service pin:file-missing 1234567`,
 		},
 		{
 			name: "an assignment of a unit that has no record is left alone",
@@ -441,7 +444,7 @@ func TestTheUnitOfALostMachineWaitsForANewOne(t *testing.T) {
 			put assignments/m2/c.2.service launched g1
 			put assignments/m3/c.3.service launched g1`},
 		step{given: "dies m2"},
-		step{after: 2 * time.Second, want: `put pending/c.2.service it should leave m2, but no machine fits: runs the conflicting c.1.service (m1); runs the conflicting c.3.service (m3); is dead (m2)`},
+		step{after: 2 * time.Second, want: `put pending/c.2.service [conflicts m1; conflicts m3; machine-state m2] it should leave m2, but pin:conflict-dead c.1.service c.3.service`},
 		step{given: "machine m9", after: 9 * time.Second, want: `put assignments/m9/c.2.service launched g1 + delete assignments/m2/c.2.service + delete pending/c.2.service`})
 }
 
@@ -466,10 +469,10 @@ func TestTheBlockedStartsByItself(t *testing.T) {
 	story(t, nil,
 		step{given: "machine m1\nunit a.service launched Conflicts=hello.service", want: `put assignments/m1/a.service launched g1`},
 		step{given: "observed m1 a.service active\nunit hello.service launched",
-			want: `put pending/hello.service no machine fits: runs the conflicting a.service (m1)`},
+			want: `put pending/hello.service [conflicts m1] pin:conflict a.service`},
 		step{given: "unit a.service gone g2 Conflicts=hello.service", want: `
 			put assignments/m1/a.service gone g2
-			put pending/hello.service no machine fits: is still stopping the conflicting a.service (m1)`},
+			put pending/hello.service [conflicts m1] pin:stopping-conflict a.service`},
 		step{given: "observed m1 a.service inactive gone g2", want: `delete assignments/m1/a.service + delete observed/m1/a.service`},
 		step{want: `
 			delete units/a.service
@@ -500,7 +503,7 @@ func TestMemoryIsCounted(t *testing.T) {
 				unit a.service launched Requests=memory=3G
 				unit b.service launched Requests=memory=2G`,
 			want: `put assignments/m1/a.service launched g1
-				put pending/b.service no machine fits: has 1 GiB of memory free, and the unit needs 2 GiB (m1)`},
+				put pending/b.service [resources m1] pin:memory 1 2`},
 		step{given: `observed m1 a.service inactive gone
 				unit a.service inactive g2`,
 			want: `put assignments/m1/a.service gone g2`},
@@ -519,15 +522,15 @@ func TestTasksAndFactsAreCounted(t *testing.T) {
 				unit c.service launched MachineMetadata=arch=arm64
 				unit d.service launched MachineMetadata=arch=riscv64`,
 			want: `put assignments/m1/a.service launched g1
-				put pending/b.service no machine fits: is not MachineID=m1 (m2); has 40 tasks free, and the unit needs 60 tasks (m1)
+				put pending/b.service [machine-id m2; resources m1] no machine fits: is not MachineID=m1 (m2); has 40 tasks free, and the unit needs 60 tasks (m1)
 				put assignments/m2/c.service launched g1
-				put pending/d.service no machine fits: lacks arch=riscv64 (m1, m2)`})
+				put pending/d.service [metadata m1 m2] pin:lacks arch=riscv64`})
 }
 
 func TestPairsMoveTogether(t *testing.T) {
 	story(t, nil,
 		step{given: "machine m1\nmachine m2\nmachine m3\nunit ping.service launched MachineOf=pong.service",
-			want: `put pending/ping.service no machine fits: pong.service is not placed (m1, m2, m3)`},
+			want: `put pending/ping.service [machine-of m1 m2 m3] pin:peer-not-placed pong.service`},
 		step{given: "unit pong.service launched", want: `
 			put assignments/m1/ping.service launched g1 + delete pending/ping.service
 			put assignments/m1/pong.service launched g1`},
@@ -544,7 +547,7 @@ func TestBrake(t *testing.T) {
 		machine m5
 		unit a.service launched
 		assigned m1 a.service launched`
-	const held = `put pending/a.service m1 is dead, and too many other machines are missing: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead`
+	const held = `put pending/a.service pin:dead-too-many-missing m1 confirm-dead`
 	const moved = `put assignments/m2/a.service launched g1 + delete assignments/m1/a.service + delete pending/a.service`
 	t.Run("until machines return", func(t *testing.T) {
 		story(t, nil, step{given: given},
@@ -655,7 +658,7 @@ func TestRefusalsAreRemembered(t *testing.T) {
 		step{given: `observed m1 a.service active g1`},
 		step{
 			given: `observed m2 a.service inactive g2 reason=unfit(new)`,
-			want:  `put pending/a.service no machine fits: new (m2); old (m1)`,
+			want:  `put pending/a.service [unfit m2; unfit m1] pin:unfit new old`,
 		},
 		step{given: `observed m1 a.service active g1`},
 		step{given: `unit a.service launched g3`, want: `put assignments/m2/a.service launched g3 + delete pending/a.service`},

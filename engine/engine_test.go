@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -176,13 +177,12 @@ func TestEngineSaysWhyItDecidesNothing(t *testing.T) {
 			want  string
 		}{
 			{1, ""},
-			{0, "the registry is at epoch 0, this machine has seen 1; to continue with this older registry, " +
-				"run clusterd recover on a control machine; with an external etcd, restore a backup: clusterd restore FILE"},
+			{0, "pin:older-epoch 0 1 recover restore"},
 			{2, ""},
 		} {
 			w.put(registry.ClusterKey, &registry.Cluster{Id: "c1", Epoch: step.epoch})
 			synctest.Wait()
-			if got := e.Frozen(); got != step.want {
+			if got := e.Frozen(); !golden.Equal(t, got, step.want) {
 				t.Errorf("epoch %d: got %q, want %q", step.epoch, got, step.want)
 			}
 		}
@@ -197,16 +197,16 @@ func TestUnreadableSettings(t *testing.T) {
 		e := w.run(w.store, "m1", nil)
 		defer e.stop()
 		synctest.Wait()
-		var help string
+		var help placement.Change
 		if err := e.Inspect(t.Context(), func(c *placement.Cluster) {
 			if found, _ := c.ExplainUnit("a.service"); found.Change != nil {
-				help = found.Change.String()
+				help = *found.Change
 			}
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if want := "have the settings of m1 written again: clusterctl machine restore m1"; help != want {
-			t.Errorf("what helps is %q, want %q", help, want)
+		if help.Kind != placement.BringBack || help.Machine != "m1" || !golden.Equal(t, help.String(), "pin:restore-settings restore m1") {
+			t.Errorf("what helps is %#v", help)
 		}
 		w.say("restore m1")
 		w.settles("m1/a.service launched")

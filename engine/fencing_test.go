@@ -14,7 +14,7 @@ const fencedPair = `machine m1 fences
 
 // A unit that must never run twice at once goes elsewhere when it has surely ended.
 func TestNothingStartsBeforeTheOtherHasEnded(t *testing.T) {
-	const waits = `put pending/db.service m1 is dead; it starts elsewhere as soon as it is certain to have stopped there`
+	const waits = `put pending/db.service pin:dead-fenced m1`
 	const moves = `put assignments/m2/db.service launched g1 + delete assignments/m1/db.service + delete pending/db.service`
 	t.Run("a machine that is silent", func(t *testing.T) {
 		story(t, says{"m1": Dead}, step{given: fencedPair}, step{given: "dies m1"},
@@ -24,12 +24,12 @@ func TestNothingStartsBeforeTheOtherHasEnded(t *testing.T) {
 	})
 	t.Run("one that shuts down", func(t *testing.T) {
 		story(t, nil, step{given: fencedPair},
-			step{given: "shutdown m1", want: `put pending/db.service m1 is shut down; it starts elsewhere as soon as it is certain to have stopped there`},
+			step{given: "shutdown m1", want: `put pending/db.service pin:shut-down-fenced m1`},
 			step{after: 15 * time.Second, want: moves})
 	})
 	t.Run("one whose clusterd was stopped: the unit goes on for as long", func(t *testing.T) {
 		story(t, nil, step{given: fencedPair}, step{given: "away m1"},
-			step{after: 15 * time.Minute, want: `put pending/db.service m1 is away for more than 15m0s; it starts elsewhere as soon as it is certain to have stopped there`},
+			step{after: 15 * time.Minute, want: `put pending/db.service pin:away-fenced m1 15m0s`},
 			step{after: 15*time.Minute + 15*time.Second, want: moves})
 	})
 	t.Run("one that an operator says is dead", func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestNothingStartsBeforeTheOtherHasEnded(t *testing.T) {
 	})
 	t.Run("one that is removed, whatever it runs", func(t *testing.T) {
 		story(t, nil, step{given: fencedPair},
-			step{given: "removed m1\ndies m1", want: `put pending/db.service m1 was removed a moment ago; it starts elsewhere as soon as it is certain to have stopped there`},
+			step{given: "removed m1\ndies m1", want: `put pending/db.service pin:removed-fenced m1`},
 			step{after: 15 * time.Second, want: moves},
 			step{after: 15 * time.Second, want: `delete observed/m1/db.service`})
 	})
@@ -61,7 +61,7 @@ func TestNothingStartsBeforeTheOtherHasEnded(t *testing.T) {
 				assigned m1 web.service launched
 				observed m1 web.service active`}, step{given: "dies m1"},
 			step{after: 2 * time.Second, want: waits + `
-				put pending/web.service m1 is dead, and may still run a unit that must be on the same machine`},
+				put pending/web.service pin:dead-may-run-peer m1`},
 			step{after: 15 * time.Second, want: moves + `
 				put assignments/m2/web.service launched g1 + delete assignments/m1/web.service + delete pending/web.service`})
 	})
@@ -71,7 +71,7 @@ func TestNothingStartsBeforeTheOtherHasEnded(t *testing.T) {
 func TestOldMachinesGetNoFencedUnits(t *testing.T) {
 	story(t, says{"m1": Dead},
 		step{given: "machine m1\nunit db.service launched Fencing=lease",
-			want: `put pending/db.service no machine fits: can't stop the unit by itself when it is cut off, as Fencing=lease requires: its clusterd is too old (m1)`},
+			want: `put pending/db.service [fencing m1] pin:too-old Fencing=lease`},
 		step{given: "machine m2 fences", want: `put assignments/m2/db.service launched g1 + delete pending/db.service`})
 }
 
@@ -80,7 +80,7 @@ func TestNothingMovesUntilAnOperatorSaysSo(t *testing.T) {
 	story(t, says{"m1": Dead},
 		step{given: "machine m1\nmachine m2\nmachine m3\nunit db.service launched Fencing=manual", want: `put assignments/m1/db.service launched g1`},
 		step{given: "observed m1 db.service active"}, step{given: "dies m1"},
-		step{after: 2 * time.Second, want: `put pending/db.service m1 is dead, and may still run it; once that machine is off, confirm it: clusterctl machine confirm-dead m1`},
+		step{after: 2 * time.Second, want: `put pending/db.service pin:dead-unconfirmed m1 confirm-dead`},
 		step{after: 24 * time.Hour},
 		step{given: "confirmed m1", after: 24 * time.Hour, want: `put assignments/m2/db.service launched g1 + delete assignments/m1/db.service + delete pending/db.service`})
 }

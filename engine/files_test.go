@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -22,15 +23,15 @@ func TestAFileThatGoesAndReturns(t *testing.T) {
 		x.apply(registry.Event{Record: rec}, start)
 	}
 	for _, step := range []struct{ file, want string }{
-		{"", "is not in the registry"},
-		{"garbage", "has no ="},
+		{"", "put pending/a.service pin:file-missing"},
+		{"garbage", "put pending/a.service pin:garbage"},
 		{string(file.Value), "put assignments/m1/a.service launched"},
 	} {
 		if step.file != "" {
 			w.commit(registry.Op{Key: file.Key, Value: []byte(step.file)})
 			w.feed(x, start)
 		}
-		if got := w.carryOut(x.decided(start)); !strings.Contains(got, step.want) {
+		if got := w.carryOut(x.decided(start)); !strings.Contains(got, step.want) && !golden.Equal(t, got, step.want) {
 			t.Fatalf("with the file %q: %q, want %q", step.file, got, step.want)
 		}
 		w.feed(x, start)

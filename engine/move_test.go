@@ -28,16 +28,16 @@ func TestMove(t *testing.T) {
 				unit b.service launched Conflicts=a.service
 				assigned m3 b.service launched`},
 			step{given: "unit a.service launched wish:m3", want: `
-				put units/a.service declined: is cordoned, runs the conflicting b.service`},
+				put units/a.service declined: pin:cordoned-conflict b.service`},
 			step{given: "machine m2 cordoned"})
 	})
 	t.Run("a machine that isn't there", func(t *testing.T) {
 		story(t, nil, step{given: begin},
-			step{given: "unit a.service launched wish:m9", want: `put units/a.service declined: the machine is not registered`})
+			step{given: "unit a.service launched wish:m9", want: `put units/a.service declined: pin:not-registered`})
 	})
 	t.Run("not away from a machine that may run it still", func(t *testing.T) {
 		story(t, nil, step{given: begin}, step{given: "dies m1"},
-			step{given: "unit a.service launched wish:m3", want: `put units/a.service declined: m1 is silent, and may still run it`})
+			step{given: "unit a.service launched wish:m3", want: `put units/a.service declined: pin:silent m1`})
 	})
 	t.Run("where it is already", func(t *testing.T) {
 		story(t, nil, step{given: begin},
@@ -65,8 +65,8 @@ func TestMinAvailable_DrainsOneAfterTheOther(t *testing.T) {
 	story(t, nil, step{given: threeWebs},
 		step{given: "machine m1 drained", want: `
 			put assignments/m2/web@1.service launched g1 + put assignments/m1/web@1.service gone g1
-			put pending/web@2.service it should leave m1, but MinAvailable=2 keeps it for now: 2 of 3 of web@.service are active
-			put pending/web@3.service it should leave m1, but MinAvailable=2 keeps it for now: 2 of 3 of web@.service are active`},
+			put pending/web@2.service [min-available m1] it should leave m1, but pin:kept-for-now MinAvailable=2 2 3 web@.service
+			put pending/web@3.service [min-available m1] it should leave m1, but pin:kept-for-now-2 MinAvailable=2 2 3 web@.service`},
 		step{given: "observed m2 web@1.service activating\nobserved m1 web@1.service inactive gone", want: `delete assignments/m1/web@1.service + delete observed/m1/web@1.service`},
 		step{given: "observed m2 web@1.service active", want: `
 			put assignments/m2/web@2.service launched g1 + put assignments/m1/web@2.service gone g1 + delete pending/web@2.service`},
@@ -78,8 +78,8 @@ func TestMinAvailable(t *testing.T) {
 	t.Run("one that isn't active may go at once", func(t *testing.T) {
 		story(t, nil, step{given: threeWebs + "\nobserved m1 web@3.service failed"},
 			step{given: "machine m1 drained", want: `
-				put pending/web@1.service it should leave m1, but MinAvailable=2 keeps it for now: 2 of 3 of web@.service are active
-				put pending/web@2.service it should leave m1, but MinAvailable=2 keeps it for now: 2 of 3 of web@.service are active
+				put pending/web@1.service [min-available m1] it should leave m1, but pin:kept-for-now MinAvailable=2 2 3 web@.service
+				put pending/web@2.service [min-available m1] it should leave m1, but pin:kept-for-now-2 MinAvailable=2 2 3 web@.service
 				put assignments/m2/web@3.service launched g1 + put assignments/m1/web@3.service gone g1`})
 	})
 	t.Run("too few ever, until one more is wanted", func(t *testing.T) {
@@ -89,9 +89,9 @@ func TestMinAvailable(t *testing.T) {
 				assigned m1 web@1.service launched
 				observed m1 web@1.service active`},
 			step{given: "machine m1 drained", want: `
-				put pending/web@1.service it should leave m1, but MinAvailable=1 keeps it, and 1 of web@.service should run: one more is needed: clusterctl scale web@.service 2`},
+				put pending/web@1.service [too-few m1] it should leave m1, but pin:too-few MinAvailable=1 1 web@.service scale 2`},
 			step{given: "unit web@2.service launched MinAvailable=1", want: `
-				put pending/web@1.service it should leave m1, but MinAvailable=1 keeps it for now: 1 of 2 of web@.service are active
+				put pending/web@1.service [min-available m1] it should leave m1, but pin:kept-for-now-3 MinAvailable=1 1 2 web@.service
 				put assignments/m2/web@2.service launched g1`},
 			step{given: "observed m2 web@2.service active", want: `
 				put assignments/m2/web@1.service launched g1 + put assignments/m1/web@1.service gone g1 + delete pending/web@1.service`})
@@ -103,12 +103,12 @@ func TestMinAvailable(t *testing.T) {
 				assigned m1 web@1.service launched
 				observed m1 web@1.service active`},
 			step{given: "machine m1 drained", want: `
-				put pending/web@1.service it should leave m1, but MinAvailable=100% keeps it, and 1 of web@.service should run: lower MinAvailable=`})
+				put pending/web@1.service [too-few m1] it should leave m1, but pin:never-enough MinAvailable=100% 1 web@.service`})
 	})
 	t.Run("a wish waits as well, and is kept", func(t *testing.T) {
 		story(t, nil, step{given: threeWebs + "\nobserved m1 web@3.service failed"},
 			step{given: "unit web@1.service launched MinAvailable=2 wish:m2", want: `
-				put pending/web@1.service it should leave m1, but MinAvailable=2 keeps it for now: 2 of 3 of web@.service are active`},
+				put pending/web@1.service [min-available m1] it should leave m1, but pin:kept-for-now MinAvailable=2 2 3 web@.service`},
 			step{given: "observed m1 web@3.service active", want: `
 				put assignments/m2/web@1.service launched g1 + put assignments/m1/web@1.service gone g1 + delete pending/web@1.service + put units/web@1.service`})
 	})
@@ -136,8 +136,8 @@ func TestAConfirmedDeathMovesUnitsThoughTheBrakeHolds(t *testing.T) {
 			observed m3 b.service active`},
 		step{given: "dies m2\ndies m3"},
 		step{after: time.Hour, want: `
-			put pending/a.service m2 is dead, and too many other machines are missing: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead
-			put pending/b.service m3 is dead, and too many other machines are missing: nothing moves until machines return, or you confirm that they are dead with clusterctl machine confirm-dead`},
+			put pending/a.service pin:dead-too-many-missing m2 confirm-dead
+			put pending/b.service pin:dead-too-many-missing-2 m3 confirm-dead`},
 		step{after: time.Hour, given: "confirmed m2", want: `
 			put assignments/m1/a.service launched g1 + delete assignments/m2/a.service + delete pending/a.service`},
 		step{after: 2 * time.Hour})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -116,8 +117,8 @@ func TestAMachineThatStaysAwayEndsReboots(t *testing.T) {
 	late := start.Add(15*time.Minute + time.Second)
 	w.feed(x, late)
 	w.carryOut(x.decided(late))
-	if got := fmt.Sprint(w.phaseOfReboot("m1"), ", ", w.phaseOfReboot("m2"), w.phaseOfReboot("m3")); got != "failed: it did not come back, after 15m0s, " {
-		t.Fatalf("it ends with: %s", got)
+	if got, others := w.phaseOfReboot("m1"), w.phaseOfReboot("m2")+w.phaseOfReboot("m3"); !golden.Equal(t, got, "failed: pin:not-back 15m0s") || others != "" {
+		t.Fatalf("it ends with %q, and for the others with %q", got, others)
 	}
 	w.say("returns m1 boot2")
 	w.feed(x, late)

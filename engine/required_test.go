@@ -93,8 +93,8 @@ func TestRequired(t *testing.T) {
 				machine m2 disk=ssd
 				unit db.service launched MachineMetadata=disk=ssd
 				unit web.service launched Requires=db.service MachineMetadata=region=eu`,
-			want: `put pending/db.service no machine fits: lacks disk=ssd (m1); lacks region=eu, for web.service (m2)
-				put pending/web.service no machine fits: lacks region=eu (m2); lacks disk=ssd, for db.service (m1)`,
+			want: `put pending/db.service [metadata m1; metadata m2] pin:lacks disk=ssd region=eu web.service
+				put pending/web.service [metadata m2; metadata m1] pin:lacks-2 region=eu disk=ssd db.service`,
 		}}},
 		{"one that runs isn't moved for another's sake", []step{{
 			given: `machine m1 region=eu
@@ -103,7 +103,7 @@ func TestRequired(t *testing.T) {
 				unit web.service launched Requires=db.service MachineMetadata=region=eu
 				assigned m2 db.service launched
 				observed m2 db.service active`,
-			want: `put pending/web.service no machine fits: lacks region=eu (m2); db.service, which has to be on the same machine, is on m2 (m1)`,
+			want: `put pending/web.service [metadata m2; together m1] pin:lacks-together region=eu db.service`,
 		}}},
 		{"what neither the cluster nor any machine has is waited for", []step{{
 			given: `machine m1
@@ -115,7 +115,7 @@ func TestRequired(t *testing.T) {
 		}, {
 			given: `observed m1 web.service inactive gone
 				observed m2 web.service inactive reason=missing(db.service)`,
-			want: `put assignments/m2/web.service gone g1 + put pending/web.service it requires db.service, which no machine has; submit it, too: clusterctl submit db.service
+			want: `put assignments/m2/web.service gone g1 + put pending/web.service [missing m1 m2] pin:required-missing db.service submit
 				delete assignments/m1/web.service + delete observed/m1/web.service`,
 		}, {
 			given: `observed m2 web.service inactive gone`,
@@ -130,7 +130,7 @@ func TestRequired(t *testing.T) {
 				unit web.service launched Requires=db.service
 				assigned m1 web.service launched
 				observed m1 web.service inactive reason=missing(db.service)`,
-			want: `put assignments/m1/web.service gone g1 + put pending/web.service it requires db.service, which no machine has; submit it, too: clusterctl submit db.service`,
+			want: `put assignments/m1/web.service gone g1 + put pending/web.service [missing m1] pin:required-missing-2 db.service submit`,
 		}, {
 			given: `unit web.service launched Requires=db.service g2`,
 			want:  `put assignments/m1/web.service launched g2 + delete pending/web.service`,
@@ -221,7 +221,7 @@ func TestAfter(t *testing.T) {
 				unit db.service launched
 				unit web.service launched After=db.service`,
 			want: `put assignments/m1/db.service launched g1
-				put pending/web.service it comes after db.service, which is not active yet`,
+				put pending/web.service [after m1 m2] pin:after-inactive db.service`,
 		}, {
 			given: `observed m1 db.service activating`,
 		}, {
@@ -243,17 +243,17 @@ func TestAfter(t *testing.T) {
 		{"one that isn't there is named", []step{{
 			given: `machine m1
 				unit web.service launched After=db.service`,
-			want: `put pending/web.service it comes after db.service, which the cluster doesn't know: clusterctl start db.service`,
+			want: `put pending/web.service [after m1] pin:after-unknown db.service start`,
 		}, {
 			given: `unit db.service inactive`,
-			want:  `put pending/web.service it comes after db.service, which is stopped: clusterctl start db.service`,
+			want:  `put pending/web.service [after m1] pin:after-stopped db.service start`,
 		}}},
 		{"a circle is named", []step{{
 			given: `machine m1
 				unit a.service launched After=b.service
 				unit b.service launched After=a.service`,
-			want: `put pending/a.service it waits for itself by After=: a.service, then b.service; take one of them out
-				put pending/b.service it waits for itself by After=: b.service, then a.service; take one of them out`,
+			want: `put pending/a.service [after m1] pin:cycle After= b.service
+				put pending/b.service [after m1] pin:cycle-2 After= a.service`,
 		}}},
 		{"a drain needs no order", []step{{
 			given: `machine m1 drained
@@ -272,9 +272,9 @@ func TestAfter(t *testing.T) {
 				unit proxy.service launched Requires=web.service
 				unit mail.service launched After=db.service`,
 			want: `put assignments/m1/db.service launched g1
-				put pending/mail.service it comes after db.service, which is not active yet
-				put pending/proxy.service it comes after mail.service, which is not active yet
-				put pending/web.service it comes after mail.service, which is not active yet`,
+				put pending/mail.service [after m1 m2] pin:after-inactive-2 db.service
+				put pending/proxy.service [after m1 m2] pin:after-inactive-3 mail.service
+				put pending/web.service [after m1 m2] pin:after-inactive-4 mail.service`,
 		}, {
 			given: `observed m1 db.service active`,
 			want:  `put assignments/m2/mail.service launched g1 + delete pending/mail.service`,

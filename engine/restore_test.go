@@ -15,7 +15,7 @@ const backedUp = `machine m1
 // A restored registry doesn't know what runs on a machine that has not returned yet.
 func TestRestoredUnitsWaitForAllMachines(t *testing.T) {
 	const (
-		waits  = `put pending/a.service m3 is silent, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead m3`
+		waits  = `put pending/a.service pin:silent-restored-may-run m3 confirm-dead`
 		placed = `put assignments/m1/a.service launched g1 + delete pending/a.service`
 	)
 	t.Run("it runs there, and stays", func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestRestoredUnitsWaitForAllMachines(t *testing.T) {
 	})
 	t.Run("a new one that may run only once does", func(t *testing.T) {
 		story(t, nil, step{given: backedUp, want: waits},
-			step{after: time.Second, given: "unit b.service launched Fencing=lease", want: strings.ReplaceAll(waits, "a.service", "b.service")},
+			step{after: time.Second, given: "unit b.service launched Fencing=lease", want: `put pending/b.service pin:new-unit-may-run m3 confirm-dead`},
 			step{after: 16 * time.Second, want: `put assignments/m2/b.service launched g1 + delete pending/b.service`})
 	})
 }
@@ -46,8 +46,8 @@ func TestRestoredUnitsWaitForAllMachines(t *testing.T) {
 // What was changed since the backup, and runs, stays where it is, whatever the backup says.
 func TestChangedSinceTheBackup(t *testing.T) {
 	t.Run("it was loaded, and is started", func(t *testing.T) {
-		story(t, nil, step{given: strings.Replace(backedUp, "launched", "loaded", 1), want: `put pending/a.service m3 is silent, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead m3`},
-			step{after: time.Second, given: "observed m3 a.service active unclaimed\nreturns m3 boot1", want: `put pending/a.service it runs on m3, but the restored registry has it as loaded only; to keep it running: clusterctl adopt a.service; to stop it: clusterctl stop a.service`},
+		story(t, nil, step{given: strings.Replace(backedUp, "launched", "loaded", 1), want: `put pending/a.service pin:silent-restored-may-run m3 confirm-dead`},
+			step{after: time.Second, given: "observed m3 a.service active unclaimed\nreturns m3 boot1", want: `put pending/a.service pin:restored-loaded m3 adopt stop`},
 			step{after: 2 * time.Second, given: "observed m3 a.service inactive unclaimed", want: `put assignments/m1/a.service loaded g1 + delete pending/a.service`})
 	})
 	const runs = `machine m1 zone=a
@@ -55,7 +55,7 @@ func TestChangedSinceTheBackup(t *testing.T) {
 		unit a.service launched MachineMetadata=zone=a
 		restored
 		observed m2 a.service active unclaimed`
-	const stays = `put pending/a.service it runs on m2, where the restored registry doesn't allow it; to keep it running: clusterctl adopt a.service; to move it: clusterctl restart a.service`
+	const stays = `put pending/a.service pin:restored-not-allowed m2 adopt restart`
 	t.Run("it was for another machine", func(t *testing.T) {
 		story(t, nil, step{given: runs, want: stays}, step{after: time.Hour})
 	})

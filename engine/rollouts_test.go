@@ -89,7 +89,7 @@ func TestRollout(t *testing.T) {
 				observed m1 db.service active g1`},
 			step{given: `unit db.service launched g2 Nice=2 was:Nice=1`, want: `put assignments/m1/db.service launched g2`},
 			step{after: time.Second, given: `observed m1 db.service active g2`},
-			step{after: 9 * time.Second, given: `observed m1 db.service active g2 restarts=1`, want: `put units/db.service g3 taken back: db.service: it exited unexpectedly`},
+			step{after: 9 * time.Second, given: `observed m1 db.service active g2 restarts=1`, want: `put units/db.service g3 taken back: db.service: pin:exited`},
 			step{after: 9 * time.Second, want: `put assignments/m1/db.service launched g3`},
 		)
 	})
@@ -103,7 +103,7 @@ func TestRollout(t *testing.T) {
 			step{after: time.Second, given: `observed m1 db.service activating g1 health=unhealthy`}, // of the one before
 			step{after: 2 * time.Second, given: `observed m1 db.service activating g1 health=starting`},
 			step{after: 6 * time.Second, given: `observed m1 db.service activating g1 health=unhealthy`},
-			step{after: 9 * time.Second, want: `put units/db.service g3 taken back: db.service: it is unhealthy: its check fails`},
+			step{after: 9 * time.Second, want: `put units/db.service g3 taken back: db.service: pin:unhealthy unhealthy`},
 			step{after: 9 * time.Second, want: `put assignments/m1/db.service launched g3`},
 		)
 	})
@@ -124,7 +124,7 @@ func TestRollout(t *testing.T) {
 				unit db.service launched g1 MachineMetadata=disk=ssd
 				assigned m1 db.service launched g1
 				observed m1 db.service active g1`},
-			step{after: time.Second, given: `shutdown m1`, want: `put pending/db.service it should leave m1, but no machine fits: is shut down (m1); lacks disk=ssd (m2)`},
+			step{after: time.Second, given: `shutdown m1`, want: `put pending/db.service [machine-state m1; metadata m2] it should leave m1, but pin:shut-down-lacks disk=ssd`},
 			step{after: 2 * time.Second, given: `unit db.service launched g2 Nice=2 was:MachineMetadata=disk=ssd`, want: `put assignments/m2/db.service launched g2 + delete assignments/m1/db.service + delete pending/db.service`},
 			step{after: 4 * time.Second, given: `observed m2 db.service active g2`},
 			step{after: 14 * time.Second, want: `put units/db.service`},

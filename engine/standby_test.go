@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -238,7 +240,7 @@ func TestLookBeforeTheRegistryAnswers(t *testing.T) {
 		e := w.run(w.store, "m1", nil)
 		defer e.stop()
 		err := e.Inspect(t.Context(), func(*placement.Cluster) { t.Error("there is something to look at") })
-		if err == nil || !strings.Contains(err.Error(), "not read yet") {
+		if !errors.Is(err, errUnread) || !golden.Matches(t, err, "not-read-yet") {
 			t.Errorf("error: %v", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())

@@ -40,8 +40,8 @@ func TestNoTimerOnTwoMachines(t *testing.T) {
 	t.Run("it waits until the other has surely stopped", func(t *testing.T) {
 		story(t, says{"m1": Dead},
 			step{given: "machine m1 fences\n machine m2\n machine m3\n" + pair}, step{given: "dies m1"},
-			step{after: 2 * time.Second, want: `put pending/a.service m1 is dead, and may still run a unit that must be on the same machine
-				put pending/a.timer m1 is dead; it starts elsewhere as soon as it is certain to have stopped there`},
+			step{after: 2 * time.Second, want: `put pending/a.service pin:dead-may-run-peer m1
+				put pending/a.timer pin:dead-fenced m1`},
 			step{after: 14 * time.Second},
 			step{after: 15 * time.Second, want: `put assignments/m2/a.service loaded g1 + delete assignments/m1/a.service + delete pending/a.service
 				put units/a.timer elapsed at 7`},

@@ -73,8 +73,8 @@ func TestVersionThatFitsNowhere(t *testing.T) {
 				observed m1 db.service active g1
 				observed m1 app.service active g1`},
 			step{given: `unit db.service inactive g2 MachineMetadata=disk=nvme`, want: `
-				put pending/app.service it should leave m1, but no machine fits: lacks disk=nvme, for db.service (m1)
-				put pending/db.service it goes on with its previous version: no machine fits: lacks disk=nvme (m1)`},
+				put pending/app.service [metadata m1] it should leave m1, but pin:lacks disk=nvme db.service
+				put pending/db.service [metadata m1] it goes on with its previous version: pin:lacks-2 disk=nvme`},
 			step{after: time.Minute},
 		)
 	})
@@ -88,8 +88,8 @@ func TestVersionThatFitsNowhere(t *testing.T) {
 				observed m1 dump.service inactive g1
 				observed m1 app.service active g1`},
 			step{given: `unit dump.service inactive g2 Type=oneshot MachineMetadata=disk=nvme`, want: `
-				put pending/app.service it should leave m1, but no machine fits: lacks disk=nvme, for dump.service (m1)
-				put pending/dump.service it goes on with its previous version: no machine fits: lacks disk=nvme (m1)`},
+				put pending/app.service [metadata m1] it should leave m1, but pin:lacks-3 disk=nvme dump.service
+				put pending/dump.service [metadata m1] it goes on with its previous version: pin:lacks-4 disk=nvme`},
 		)
 	})
 	t.Run("nor a job that is at work", func(t *testing.T) {
@@ -146,8 +146,8 @@ func TestInstanceWithoutMachineCountsAsMissing(t *testing.T) {
 			assigned m1 web@1.service launched g1
 			assigned m2 web@2.service launched g1
 			observed m1 web@1.service active g1
-			observed m2 web@2.service active g1`, want: `put pending/web@3.service no machine fits: runs the conflicting web@1.service (m1); runs the conflicting web@2.service (m2)`},
-		step{given: strings.ReplaceAll(another, "Nice=2", "Nice=2 "+rules), want: `put pending/web@3.service no machine fits: runs the conflicting web@1.service (m1); runs the conflicting web@2.service (m2)`},
+			observed m2 web@2.service active g1`, want: `put pending/web@3.service [conflicts m1; conflicts m2] pin:conflict web@1.service web@2.service`},
+		step{given: strings.ReplaceAll(another, "Nice=2", "Nice=2 "+rules), want: `put pending/web@3.service [conflicts m1; conflicts m2] pin:conflict web@1.service web@2.service`},
 		step{after: time.Minute},
 	)
 }
@@ -158,7 +158,7 @@ func TestJobThatNeverSucceededIsNotFinished(t *testing.T) {
 			unit job.service launched g2 Type=oneshot Nice=2 was:Type=oneshot
 			assigned m1 job.service launched g2
 			observed m1 job.service failed g2 reason=exit-code result=exit-code`,
-			want: `put units/job.service failed: no version has succeeded; the last failure: exit-code g3 taken back: job.service: exit-code`},
+			want: `put units/job.service failed: pin:never-succeeded exit-code g3 job.service`},
 	)
 }
 

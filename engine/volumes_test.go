@@ -67,8 +67,8 @@ func TestRenamedUnitWaitsWithItsGroupForTheVolumeOfAFile(t *testing.T) {
 func TestRestoredUnitWaitsForAVolumeThatNobodyHasReported(t *testing.T) {
 	given := strings.Replace(backedUp, "launched", "launched Volume=books", 1)
 	wait := []step{
-		{given: given, want: `put pending/a.service m3 is silent, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead m3`},
-		{after: time.Minute, want: `put pending/a.service m3 is dead, and may have its volume books: the restored registry doesn't know; if that machine is permanently lost, and the unit may start empty: clusterctl machine remove m3`},
+		{given: given, want: `put pending/a.service pin:silent-restored-may-run m3 confirm-dead`},
+		{after: time.Minute, want: `put pending/a.service pin:dead-restored-may-have-volume m3 books remove`},
 	}
 	story(t, nil, append(wait, step{after: time.Hour, given: "volume m3 books a.service\nreturns m3 boot2", want: `put assignments/m3/a.service launched g1 + delete pending/a.service`})...)
 	story(t, nil, append(wait, step{after: time.Hour, given: "removed m3", want: `put assignments/m1/a.service launched g1 + delete pending/a.service`})...)

@@ -354,7 +354,7 @@ func (w *world) carryOut(changes []change) string {
 	return strings.Join(lines, "\n")
 }
 
-// tell puts a change in words.
+// tell puts a change in words. A pending text follows its refusals: [rule machines; ...].
 func (w *world) tell(c change) string {
 	var parts []string
 	for _, op := range c.ops {
@@ -375,6 +375,13 @@ func (w *world) tell(c change) string {
 		case "pending":
 			p, err := registry.Decode[registry.Pending](rec)
 			must(w.t, err)
+			var rules []string
+			for _, r := range p.Refusals {
+				rules = append(rules, strings.Join(append([]string{r.Rule}, r.Machines...), " "))
+			}
+			if rules != nil {
+				p.Text = "[" + strings.Join(rules, "; ") + "] " + p.Text
+			}
 			parts = append(parts, fmt.Sprintf("put %s %s", op.Key, p.Text))
 		case "units":
 			u, err := registry.Decode[registry.Unit](rec)

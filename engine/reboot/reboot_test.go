@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -74,27 +75,27 @@ func machines(t *testing.T, text string) []Machine {
 func TestNext(t *testing.T) {
 	for _, test := range []struct{ name, machines, missing, want string }{
 		{"the first in turn begins", "m1 waiting, m2 waiting", "", "m1 to leaving"},
-		{"one at a time", "m1 waiting, m2 leaving units=web", "", "wait 15m0s: units have not left it yet: web"},
+		{"one at a time", "m1 waiting, m2 leaving units=web", "", "wait 15m0s: pin:units-left web"},
 		{"it is told once its units have left", "m1 leaving, m2 waiting", "", "m1 to down"},
 		{"it comes back in another boot", "m1 down rebooted, m2 waiting", "", "m1 to back"},
-		{"the next one waits for its units", "m1 back rebooted unwell=a+b+c+d, m2 waiting", "", "wait 15m0s: it is back, but not healthy yet: a, b, c and 1 more"},
+		{"the next one waits for its units", "m1 back rebooted unwell=a+b+c+d, m2 waiting", "", "wait 15m0s: pin:unhealthy a b c 1"},
 		{"then it is over", "m1 back rebooted, m2 waiting", "", "m1 is done"},
-		{"one that doesn't come back ends it", "m1 down missing long, m2 waiting", "m1", "m1 ends it: it did not come back, after 15m0s"},
+		{"one that doesn't come back ends it", "m1 down missing long, m2 waiting", "m1", "m1 ends it: pin:never-back 15m0s"},
 		{"after that nothing is done", "m1 down missing long failed", "m1", "nothing"},
-		{"so does one that stays up", "m1 down long, m2 waiting", "", "m1 ends it: it did not go down (clusterctl events shows what blocks the reboot), after 15m0s"},
+		{"so does one that stays up", "m1 down long, m2 waiting", "", "m1 ends it: pin:never-down 15m0s"},
 		{"until it does come back", "m1 down rebooted failed", "", "m1 is done"},
 		{"a reboot by hand counts", "m1 waiting rebooted, m2 waiting", "", "m1 is done"},
-		{"it is missing, but perhaps only its clusterd", "m1 leaving missing units=web", "m1", "wait 15m0s: it is missing"},
+		{"it is missing, but perhaps only its clusterd", "m1 leaving missing units=web", "m1", "wait 15m0s: pin:missing"},
 		{"power lost on the way counts, too", "m1 leaving rebooted units=web", "", "m1 to back"},
-		{"M-10: another machine is missing", "m1 waiting", "m9", "wait 15m0s: m9 is missing"},
-		{"M-10: it went missing while units left", "m1 leaving", "m9", "wait 15m0s: m9 is missing"},
+		{"M-10: another machine is missing", "m1 waiting", "m9", "wait 15m0s: pin:other-missing m9"},
+		{"M-10: it went missing while units left", "m1 leaving", "m9", "wait 15m0s: pin:other-missing m9"},
 		{"it was missing before, which is known", "m1 waiting without=m9", "m9", "m1 to leaving"},
-		{"never two control machines", "m1 waiting control without=c9", "c9", "wait 15m0s: it is a control machine, and so is c9, which is missing"},
-		{"nor one while another's member is down", "m1 waiting control", "c9-sick", "wait 15m0s: it is a control machine, and the etcd member of c9-sick is down"},
+		{"never two control machines", "m1 waiting control without=c9", "c9", "wait 15m0s: pin:control-missing c9"},
+		{"nor one while another's member is down", "m1 waiting control", "c9-sick", "wait 15m0s: pin:member-down c9-sick"},
 		{"that holds up no other machine", "m1 waiting", "c9-sick", "m1 to leaving"},
 		{"nor its own reboot, which may help", "c9-sick waiting control", "c9-sick", "c9-sick to leaving"},
 		{"a window closes before it reboots", "m1 leaving closed units=web", "", "m1 is done"},
-		{"or while it does", "m1 down closed missing", "m1", "wait 15m0s: it did not come back"},
+		{"or while it does", "m1 down closed missing", "m1", "wait 15m0s: pin:not-back"},
 		{"the next window is another try", "m1 leaving closed failed", "", "m1 is done"},
 		{"MinAvailable= may come right", "m1 leaving needed=web", "", "wait 15m0s: web"},
 		{"or never will", "m1 leaving final=web, m2 waiting", "", "m1 ends it: web"},
@@ -104,7 +105,7 @@ func TestNext(t *testing.T) {
 			for _, name := range strings.Fields(test.missing) {
 				missing = append(missing, Missing{ID: registry.MachineID(name), Name: name, Control: name[0] == 'c', OnlyMember: strings.HasSuffix(name, "-sick")})
 			}
-			if got := Next(machines(t, test.machines), missing, 15*time.Minute, start).String(); got != test.want {
+			if got := Next(machines(t, test.machines), missing, 15*time.Minute, start).String(); !golden.Equal(t, got, test.want) {
 				t.Errorf("got  %s\nwant %s", got, test.want)
 			}
 		})
