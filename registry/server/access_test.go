@@ -512,7 +512,7 @@ func TestClientSaysWhatIsWrong(t *testing.T) {
 	r := newRig(t)
 	nobody := "unix:///nonexistent/clusterd.sock"
 	_, err := r.dial(nobody, nil).Version(r.ctx)
-	if api.ExitCode(err) != api.ExitNoAnswer || !strings.Contains(err.Error(), "no answer from "+nobody) || !strings.Contains(err.Error(), "systemctl status clusterd") {
+	if api.ExitCode(err) != api.ExitNoAnswer || !golden.Matches(t, err, "nobody-there systemctl "+nobody) {
 		t.Errorf("nobody there: exit %d, %v", api.ExitCode(err), err)
 	}
 	if v, err := r.dial(nobody+", "+r.socket, nil).Version(r.ctx); err != nil || v.Cluster != testCluster || !v.Control {

@@ -104,7 +104,7 @@ func TestViewersSimulateFewerUnits(t *testing.T) {
 	r := newRig(t)
 	scenario := api.Scenario{Add: make([]api.Addition, 10_001)}
 	_, err := r.as(pki.Viewer, "vera").Simulate(r.ctx, scenario)
-	wantRefusal(t, err, "a viewer may give at most 10000")
+	wantRefusal(t, err, "too-many viewer 10000")
 	if _, err = r.as(pki.Operator, "otto").Simulate(r.ctx, scenario); err == nil || strings.Contains(err.Error(), "at most") {
 		t.Errorf("want an operator's simulation to get as far as the engine, got %v", err)
 	}
@@ -132,8 +132,8 @@ func TestShowOfSeveralUnitsTakesOnlyTheClusters(t *testing.T) {
 func TestEachInstanceIsCheckedWhereItMatters(t *testing.T) {
 	r := newRig(t)
 	for line, want := range map[string]string{
-		"Replaces=web@6.service": "names the unit itself",
-		"Priority=%i%i%i%i":      "6666 is not a priority",
+		"Replaces=web@6.service": "replaces-itself web@6.service",
+		"Priority=%i%i%i%i":      "bad-priority 6666",
 	} {
 		_, err := r.submit("[Service]\nExecStart=/bin/true\n[X-Cluster]\n"+line+"\n", "", "web@0.service", "web@6.service")
 		wantRefusal(t, err, want)

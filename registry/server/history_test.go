@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -74,10 +75,10 @@ func TestHistoryAndTheWayBack(t *testing.T) {
 	}{
 		{"back to the first", api.Change{Version: 1}, fmt.Sprintf("web.service@%s launched generation 4", h(one))},
 		{"to the present one is not a change", api.Change{Version: 4}, fmt.Sprintf("web.service@%s launched generation 4", h(one))},
-		{"one that was never there", api.Change{Version: 9}, "exit 4: web.service: it has no version 9; those from 1 to 4 are kept"},
+		{"one that was never there", api.Change{Version: 9}, "exit 4: pin:no-such-version web.service 9 1 4"},
 	} {
 		step.change.Name, step.change.Existing = "web.service", true
-		if got := r.change(step.change); got != step.want {
+		if got := r.change(step.change); !golden.Equal(t, got, step.want) {
 			t.Errorf("%s: got %s, want %s", step.name, got, step.want)
 		}
 	}
@@ -85,13 +86,13 @@ func TestHistoryAndTheWayBack(t *testing.T) {
 		t.Errorf("gone back: got\n%swant it to begin with\n%s", got, want)
 	}
 	r.write(registry.Op{Delete: registry.Single(registry.FileKey(unit.HashOf(two)))})
-	if got := r.change(api.Change{Name: "web.service", Existing: true, Version: 2}); !strings.Contains(got, "the text of version 2 is no longer in the registry") {
+	if got := r.change(api.Change{Name: "web.service", Existing: true, Version: 2}); !golden.Equal(t, got, "pin:text-lost 2") {
 		t.Errorf("a lost text: %s", got)
 	}
 	if got := r.versions("web.service"); !strings.Contains(got, `"tuned" lost`) {
 		t.Errorf("a lost text is shown as\n%s", got)
 	}
-	if got := r.versions("nobody.service"); !strings.HasPrefix(got, "exit 4: nobody.service: not in the registry") {
+	if got := r.versions("nobody.service"); !golden.Equal(t, got, "exit 4: pin:no-such-unit nobody.service") {
 		t.Errorf("a unit nobody knows: %s", got)
 	}
 }

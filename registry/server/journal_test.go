@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -148,19 +149,19 @@ func TestJournalsAreMerged(t *testing.T) {
 		{"a pattern", api.JournalRequest{Units: []string{"*e*"}, Lines: 3}, "four five six"},
 		{"a machine", api.JournalRequest{Units: []string{"web.service"}, Lines: 9, Machines: []string{"alpha"}}, "one four"},
 		{"unknown, with no lines", api.JournalRequest{Units: []string{"nobody.service"}, Lines: 3},
-			"exit 4: journal of nobody.service: no such unit is in the registry, and no machine has lines of one"},
-		{"a pattern of nothing", api.JournalRequest{Units: []string{"x*"}, Lines: 3}, "exit 4: journal: no unit matches x*; see clusterctl list-unit-files"},
+			"exit 4: pin:no-such-unit nobody.service"},
+		{"a pattern of nothing", api.JournalRequest{Units: []string{"x*"}, Lines: 3}, "exit 4: pin:no-match x*"},
 		{"a bad expression", api.JournalRequest{Units: []string{"web.service"}, Grep: "(", Lines: 3}, "exit 2: read journal: bad pattern"},
 		{"after what was read", api.JournalRequest{Units: []string{"web.service"}, Lines: -1, After: map[registry.MachineID]string{machineA: "2", machineB: "2"}}, "four six"},
 		{"after what was read, of which none was B's", api.JournalRequest{Units: []string{"web.service"}, Lines: -1, After: map[registry.MachineID]string{machineA: "3;t=" + hexMicros("4")}}, "six"},
 		{"unknown, with lines before", api.JournalRequest{Units: []string{"older.service"}, Lines: -1, Since: "@6.000000"}, ""},
 		{"unknown, without", api.JournalRequest{Units: []string{"nobody.service"}, Lines: -1, Since: "@6.000000"},
-			"exit 4: journal of nobody.service: no such unit is in the registry, and no machine has lines of one"},
+			"exit 4: pin:no-such-unit nobody.service"},
 		{"a boot that one machine never had", api.JournalRequest{Units: []string{"web.service"}, Lines: 3, Boot: "-1"},
-			"(machine beta: its lines are missing: read journal: no such boot) one four"},
+			"pin:no-such-boot beta boot one four"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got := r.read(c.ask, 0); got != c.want {
+			if got := r.read(c.ask, 0); !golden.Equal(t, got, c.want) {
 				t.Errorf("got  %s\nwant %s", got, c.want)
 			}
 		})
@@ -180,13 +181,13 @@ func TestJournalOfNobody(t *testing.T) {
 	r := newRig(t)
 	r.journals()
 	ask := api.JournalRequest{Units: []string{"nobody.service"}, Grep: "slow", Lines: 2}
-	if got := r.read(ask, 1); got != "(nobody.service is not a unit of the cluster; looking for its lines on 2 machines)" {
+	if got := r.read(ask, 1); !golden.Equal(t, got, "pin:searching nobody.service 2") {
 		t.Error(got)
 	}
 	for i := range 100 {
 		r.machine(registry.MachineID(fmt.Sprintf("%032x", i+1)), fmt.Sprint("m", i), "127.0.0.1:1")
 	}
-	if got := r.read(ask, 0); got != "exit 2: journal of nobody.service: it is not in the registry, and 102 machines are too many to search; name those that may have its lines: --machine m1,m2" {
+	if got := r.read(ask, 0); !golden.Equal(t, got, "exit 2: pin:too-many-machines nobody.service 102 --machine") {
 		t.Error(got)
 	}
 	ask.Machines, ask.Grep = []string{"alpha"}, ""

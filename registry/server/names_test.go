@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -265,13 +266,13 @@ func TestNamesWithCapitals(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(web, api.TargetLaunched, "My_App.service", "Web@A.service")
 	r.running("My_App.service", web)
-	for name, want := range map[string]string{"my_app": "my_app [My_App.service alpha]", "WEB": "web [Web@A.service : it is on no machine]"} {
-		if got := r.first(name); got != want {
+	for name, want := range map[string]string{"my_app": "my_app [My_App.service alpha]", "WEB": "web [Web@A.service : pin:unplaced"} {
+		if got := r.first(name); !golden.Equal(t, got, want) {
 			t.Errorf("%s: %s, want %s", name, got, want)
 		}
 	}
 	r.mustSubmit(web, api.TargetLaunched, "my_app.service")
-	if got, want := r.first("my_app"), "my_app [My_App.service alpha: the name belongs to my_app; set Name=] [my_app.service : it is on no machine]"; got != want {
+	if got, want := r.first("my_app"), "my_app [My_App.service alpha: pin:two-spellings Name= my_app.service"; !golden.Equal(t, got, want) {
 		t.Errorf("two spellings: %s, want %s", got, want)
 	}
 	if _, err := r.submit(web+"[X-Cluster]\nName=my_app\n", api.TargetLaunched, "shop.api.service"); err == nil {

@@ -15,25 +15,25 @@ func TestATokenReplacesOneSilentMachine(t *testing.T) {
 	r.machine(machineB, "beta", "127.0.0.1:1")
 	r.machine(machineC, "gamma", "127.0.0.1:2")
 	token := r.token(0)
-	refused := func(request api.JoinRequest, words string) {
+	refused := func(request api.JoinRequest, pin string) {
 		t.Helper()
 		request.Replace = true
-		if _, err := r.join(request, token); err == nil || !strings.Contains(err.Error(), words) {
-			t.Errorf("%s: want %q, got %v", request.Hostname, words, err)
+		if _, err := r.join(request, token); !golden.Matches(t, err, pin) {
+			t.Errorf("%s: want %q, got %v", request.Hostname, pin, err)
 		}
 	}
-	refused(api.JoinRequest{Machine: machineA, Hostname: "alpha"}, "only an unresponsive machine can be replaced")
+	refused(api.JoinRequest{Machine: machineA, Hostname: "alpha"}, "alive")
 	r.put(registry.MachineKey(machineC), &registry.Machine{Hostname: "gamma", Address: "10.0.0.3"})
 	r.put(registry.AwayKey(machineC), &registry.Away{SinceUnixMs: time.Now().UnixMilli()})
-	refused(api.JoinRequest{Machine: machineC, Hostname: "gamma"}, "gamma is away at another address")
+	refused(api.JoinRequest{Machine: machineC, Hostname: "gamma"}, "away gamma")
 	r.write(registry.Op{Delete: registry.Single(registry.AwayKey(machineC))})
 	// The join fails after the removal, so the token is not spent.
 	r.control.leave = 1
 	r.reconfigure()
 	r.put(registry.MemberKey(machineA), &registry.Member{EtcdId: 6, Promoted: true})
 	r.put(registry.MemberKey(machineB), &registry.Member{EtcdId: 7})
-	refused(api.JoinRequest{Machine: machineB, Hostname: "beta"}, "is still being removed from etcd")
-	refused(api.JoinRequest{Machine: machineC, Hostname: "gamma"}, "has replaced a machine already")
+	refused(api.JoinRequest{Machine: machineB, Hostname: "beta"}, "member-not-removed")
+	refused(api.JoinRequest{Machine: machineC, Hostname: "gamma"}, "token-spent")
 
 	r.write(registry.Op{Delete: registry.Single(registry.MemberKey(machineB))})
 	if joined, err := r.join(api.JoinRequest{Machine: machineB, Hostname: "beta", Replace: true}, token); err != nil || joined.Replaced != machineB {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -18,7 +19,7 @@ func TestNewerSchema(t *testing.T) {
 	must(t, r.copy.Fresh(r.ctx))
 	_, err := r.submit(web, "launched", "other.service")
 	p := api.ProblemOf(err)
-	if p.Status != http.StatusConflict || !strings.Contains(p.Message, "cluster/id") || !strings.Contains(p.Message, "its version is 2, this software knows 1; upgrade this machine's clusterd") {
+	if p.Status != http.StatusConflict || !golden.Equal(t, p.Message, "pin:newer-record cluster/id 2 1") {
 		t.Errorf("submit: got %d, %v", p.Status, err)
 	}
 	if got := r.list(); !strings.Contains(got, "web.service") || strings.Contains(got, "other.service") {

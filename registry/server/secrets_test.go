@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -42,9 +43,9 @@ func TestSecretMakesNewVersions(t *testing.T) {
 		{"nothing", "db", "", "exit 2: secret db: it has 0 bytes; give 1 byte to 512 KiB"},
 		{"too much", "db", strings.Repeat("x", api.SecretMax+1), "exit 2: secret db: it has 524289 bytes; give 1 byte to 512 KiB"},
 		{"the largest", "large", strings.Repeat("x", api.SecretMax), "revision 1 changed true"},
-		{"not a name", "a/b", "x", `exit 2: secret "a/b": a name has up to 200 letters, digits, dots, dashes and underscores, and begins with neither dot nor dash`},
+		{"not a name", "a/b", "x", "exit 2: pin:bad-name a/b 200"},
 	} {
-		if got := r.setSecret(step.secret, step.text); got != step.want {
+		if got := r.setSecret(step.secret, step.text); !golden.Equal(t, got, step.want) {
 			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
 		}
 	}
@@ -72,14 +73,14 @@ func TestSecretMakesNewVersions(t *testing.T) {
 		t.Errorf("listed as %q, want %q", text, want)
 	}
 	for name, want := range map[string]string{
-		"db":   "exit 5: secret db: early.service, late.service name it; change or destroy those units first",
-		"free": "", "gone": "exit 4: secret gone: there is none; see clusterctl secret list",
+		"db":   "exit 5: pin:in-use db early.service late.service",
+		"free": "", "gone": "exit 4: pin:no-such-secret gone",
 	} {
 		got := ""
 		if err := r.client.RemoveSecret(r.ctx, name); err != nil {
 			got = fmt.Sprintf("exit %d: %v", api.ExitCode(err), err)
 		}
-		if got != want {
+		if !golden.Equal(t, got, want) {
 			t.Errorf("remove %s: got %q, want %q", name, got, want)
 		}
 	}
@@ -143,14 +144,14 @@ func TestOnlyTheMachineOfAUnitGetsItsSecrets(t *testing.T) {
 		{"its machine", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Machine, machineB, "db 2 " + text},
 		{"a control machine that has it", map[string]uint64{"db": 2}, registry.Target_LOADED, pki.Control, machineB, "db 2 " + text},
 		{"in the revision that it has there", map[string]uint64{"db": 1}, registry.Target_LAUNCHED, pki.Machine, machineB, "db 1 older"},
-		{"another machine", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Machine, machineC, "exit 5: secrets of web.service: it is not assigned to machine cccccccc..."},
-		{"another control machine", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Control, machineC, "exit 5: secrets of web.service: it is not assigned to machine cccccccc..."},
-		{"once it is to go", map[string]uint64{"db": 2}, registry.Target_GONE, pki.Machine, machineB, "exit 5: secrets of web.service: it is being removed from machine bbbbbbbb..."},
-		{"what its file doesn't name", map[string]uint64{"other": 1}, registry.Target_LAUNCHED, pki.Machine, machineB, "exit 5: secrets of web.service: its file doesn't name other"},
-		{"an operator", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Admin, "ann", "exit 5: POST /unit-secrets: refused to ann with role admin; it requires role machine or control"},
+		{"another machine", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Machine, machineC, "exit 5: pin:not-assigned web.service cccccccc..."},
+		{"another control machine", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Control, machineC, "exit 5: pin:not-assigned web.service cccccccc..."},
+		{"once it is to go", map[string]uint64{"db": 2}, registry.Target_GONE, pki.Machine, machineB, "exit 5: pin:being-removed web.service bbbbbbbb..."},
+		{"what its file doesn't name", map[string]uint64{"other": 1}, registry.Target_LAUNCHED, pki.Machine, machineB, "exit 5: pin:not-named web.service other"},
+		{"an operator", map[string]uint64{"db": 2}, registry.Target_LAUNCHED, pki.Admin, "ann", "exit 5: pin:wrong-role ann admin machine control"},
 	} {
 		assign(step.secrets, step.target)
-		if got := ask(step.role, step.machine); got != step.want {
+		if got := ask(step.role, step.machine); !golden.Equal(t, got, step.want) {
 			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
 		}
 	}
@@ -164,7 +165,7 @@ func TestOnlyTheMachineOfAUnitGetsItsSecrets(t *testing.T) {
 	}
 	r.control.Authority = nil
 	r.reconfigure()
-	if got := r.setSecret("db", text); !strings.Contains(got, "ask another control machine") || strings.Contains(got, "horse") {
+	if got := r.setSecret("db", text); !golden.Equal(t, got, "pin:no-authority") || strings.Contains(got, "horse") {
 		t.Errorf("without the authority: %s", got)
 	}
 }
@@ -178,7 +179,7 @@ func TestSecretOfAnotherAuthority(t *testing.T) {
 	r.put(registry.AssignmentKey(machineB, "web.service"), &registry.Assignment{File: string(unit.HashOf([]byte(usesDB))), Target: registry.Target_LAUNCHED, Secrets: map[string]uint64{"db": 4}})
 	_, err := r.as(pki.Machine, string(machineB)).UnitSecrets(r.ctx, api.UnitSecretsRequest{Unit: "web.service"})
 	var p *api.Problem
-	if !errors.As(err, &p) || !strings.Contains(p.Message, "set it again: clusterctl secret set db") {
+	if !errors.As(err, &p) || !golden.Equal(t, p.Message, "pin:sealed-elsewhere set db") {
 		t.Errorf("a text that can't be opened: %v", err)
 	}
 	if got := r.setSecret("db", "new"); got != "revision 5 changed true; web.service generation 2" {

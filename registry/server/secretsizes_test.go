@@ -2,9 +2,9 @@ package server
 
 import (
 	"bytes"
-	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -19,7 +19,7 @@ func (r *rig) setSecretOf(name string, size int) error {
 
 func wantRefusal(t *testing.T, err error, want string) {
 	t.Helper()
-	if want == "" && err != nil || want != "" && (api.ExitCode(err) != api.ExitUsage || !strings.Contains(err.Error(), want)) {
+	if want == "" && err != nil || want != "" && (api.ExitCode(err) != api.ExitUsage || !golden.Matches(t, err, want)) {
 		t.Fatalf("got %v, want %q", err, want)
 	}
 }
@@ -31,16 +31,16 @@ func TestSecretsOfAUnitFitSystemdsLimit(t *testing.T) {
 		wantRefusal(t, r.setSecretOf(name, 400_000), "")
 	}
 	_, err := r.client.Apply(r.ctx, launching("web.service", text))
-	wantRefusal(t, err, "web.service: its secrets have 1200003 bytes together")
+	wantRefusal(t, err, "too-large web.service 1200003")
 	_, err = r.client.DryRunApply(r.ctx, launching("web.service", text))
-	wantRefusal(t, err, "a has 390 KiB")
+	wantRefusal(t, err, "dry-run a 390")
 	_, err = r.as(pki.Viewer, "vera").DryRunApply(r.ctx, launching("web.service", text))
 	wantRefusal(t, err, "") // a viewer learns nothing about secrets
 
 	room := secret.TotalMax - 800_003
 	wantRefusal(t, r.setSecretOf("c", room), "")
 	r.mustSubmit(text, api.TargetLaunched, "web.service")
-	wantRefusal(t, r.setSecretOf("c", room+1), "web.service: its secrets have 1048577 bytes together")
+	wantRefusal(t, r.setSecretOf("c", room+1), "one-byte-more web.service 1048577")
 	if got := r.unit("web.service").GetSecrets()["c"]; got != 2 {
 		t.Errorf("the unit has revision %d after the refusal, want 2", got)
 	}
@@ -49,7 +49,7 @@ func TestSecretsOfAUnitFitSystemdsLimit(t *testing.T) {
 	u := r.unit("web.service")
 	u.Secrets["c"] = 1
 	r.put(registry.UnitKey("web.service"), u)
-	for _, row := range []struct{ target, want string }{{api.TargetLoaded, ""}, {api.TargetLaunched, "together"}, {api.TargetGone, ""}} {
+	for _, row := range []struct{ target, want string }{{api.TargetLoaded, ""}, {api.TargetLaunched, "start web.service 1200003"}, {api.TargetGone, ""}} {
 		_, err = r.client.Apply(r.ctx, api.Apply{Changes: []api.Change{{Name: "web.service", Target: row.target}}})
 		wantRefusal(t, err, row.want)
 	}
@@ -61,9 +61,9 @@ func TestSecretVariableFitsTheKernelsLimit(t *testing.T) {
 		text, room := "[Container]\nImage=busybox\n"+lines, envfile.VariableMax-len("PW=\x00")
 		wantRefusal(t, r.setSecretOf("pw", room+1), "")
 		_, err := r.client.Apply(r.ctx, launching("web.service", text))
-		wantRefusal(t, err, "the kernel takes at most 131068 for the variable PW")
+		wantRefusal(t, err, "submit 131068 PW")
 		wantRefusal(t, r.setSecretOf("pw", room), "")
 		r.mustSubmit(text, api.TargetLaunched, "web.service")
-		wantRefusal(t, r.setSecretOf("pw", room+1), "without type=env")
+		wantRefusal(t, r.setSecretOf("pw", room+1), "set type=env")
 	}
 }

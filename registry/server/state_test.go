@@ -110,7 +110,7 @@ func TestBrokenRecordsAreNamed(t *testing.T) {
 	r.write(registry.Op{Delete: registry.Prefix(registry.FilesPrefix)})
 	r.server.control.Load().files = status.NewFiles()
 	u, err = r.client.Unit(r.ctx, "lost.service")
-	if err != nil || !strings.Contains(u.Broken, "is not in the registry; submit it again") {
+	if err != nil || !golden.Equal(t, u.Broken, "pin:file-missing") {
 		t.Errorf("without its file: %+v, %v", u, err)
 	}
 	machines, err := r.client.Machines(r.ctx)
@@ -260,20 +260,20 @@ func TestRemoveMachine(t *testing.T) {
 	member := func(m registry.MachineID, promoted bool) {
 		r.put(registry.MemberKey(m), &registry.Member{EtcdId: 7, Promoted: promoted})
 	}
-	refused := func(why string) {
+	refused := func(pin string) {
 		t.Helper()
-		if _, err := r.client.RemoveMachine(r.ctx, machineA, true); api.ExitCode(err) != api.ExitFailed || !strings.Contains(err.Error(), why) {
-			t.Errorf("got %v, want %q", err, why)
+		if _, err := r.client.RemoveMachine(r.ctx, machineA, true); api.ExitCode(err) != api.ExitFailed || !golden.Matches(t, err, pin) {
+			t.Errorf("got %v, want %q", err, pin)
 		}
 	}
 	member(machineA, true)
-	refused("holds the only etcd member")
+	refused("only-member alpha")
 	r.alive(machineC)
 	member(machineC, false)
-	refused("holds the only etcd member")
+	refused("only-member alpha")
 	member(machineC, true)
 	member(machineB, true) // of a machine that was removed, but whose member is not removed yet
-	refused("1 of its 2 other members are alive")
+	refused("no-quorum 1 2")
 	r.write(registry.Op{Delete: registry.Single(registry.MemberKey(machineB))})
 	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA)})
 	if _, err := r.client.RemoveMachine(r.ctx, machineA, true); err != nil {
@@ -298,12 +298,12 @@ func TestRemoveControlMachine(t *testing.T) {
 		r.put(registry.MemberKey(m), &registry.Member{EtcdId: 7, Promoted: true})
 	}
 	r.put(registry.MemberKey(machineA), &registry.Member{EtcdId: 7, Promoted: true})
-	if _, err := r.client.RemoveMachine(r.ctx, machineA, false); err == nil || strings.Contains(err.Error(), "stop its clusterd") {
+	if _, err := r.client.RemoveMachine(r.ctx, machineA, false); !golden.Matches(t, err, "only-member alpha") {
 		t.Errorf("the only member: %v", err)
 	}
 	control(machineB, "beta")
 	control(machineC, "gamma")
-	if _, err := r.client.RemoveMachine(r.ctx, "beta", false); err == nil || strings.Contains(err.Error(), "stop its clusterd") || !strings.Contains(err.Error(), "--force") {
+	if _, err := r.client.RemoveMachine(r.ctx, "beta", false); !golden.Matches(t, err, "one-of-three beta --force") {
 		t.Errorf("one of three: %v", err)
 	}
 	plan := func(name string) *machines.Removal {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -57,7 +58,7 @@ func TestUpdatesAskNoMachineThatIsDown(t *testing.T) {
 	r.machine(machineB, "two", "")
 	r.assign(machineB, "web.service", registry.Target_LAUNCHED)
 	list, err := r.client.Updates(r.ctx)
-	if err != nil || len(list.Updates) != 1 || !strings.HasPrefix(list.Updates[0].Error, "no machine can be asked") {
+	if err != nil || len(list.Updates) != 1 || !golden.Equal(t, list.Updates[0].Error, "pin:nobody-to-ask") {
 		t.Fatalf("got %v, %v; want that no machine is asked", list, err)
 	}
 }

@@ -24,8 +24,8 @@ func TestVerify(t *testing.T) {
 		{"content", sh, "", "exit 0: "},
 		{"not content", sh + "# Objectionable\n", "", "exit 1: web.service:1: A objects"},
 		{"another machine, by its host name", sh + "# Objectionable\n", "beta", "exit 1: web.service:1: B objects"},
-		{"one that isn't", sh, "gamma", "exit 4: machine gamma: no such machine; see clusterctl list-machines"},
-		{"what is refused at submit gets nowhere", sh + "Nice=100\n", "", "exit 2: web.service:3: Nice=100 is out of range, or not a number; give a whole number from -20 to 19"},
+		{"one that isn't", sh, "gamma", "exit 4: pin:no-such-machine gamma"},
+		{"what is refused at submit gets nowhere", sh + "Nice=100\n", "", "exit 2: web.service:3: pin:bad-value Nice=100"},
 		{"what doesn't parse", "ExecStart=/bin/sh\n", "", "exit 2: web.service:1: "},
 	} {
 		var out bytes.Buffer
@@ -34,7 +34,7 @@ func TestVerify(t *testing.T) {
 		if err != nil {
 			got = fmt.Sprintf("exit %d: %v", api.ExitCode(err), err)
 		}
-		if !strings.HasPrefix(got, tt.want) {
+		if !strings.HasPrefix(got, tt.want) && !golden.Equal(t, got, tt.want) {
 			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
 		}
 	}

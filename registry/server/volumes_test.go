@@ -63,7 +63,7 @@ func TestPlanOfAVolumeMove(t *testing.T) {
 		{name: "other volumes and those of their users", move: "va", units: units{"db.service running": uses("va", "vb"), "dump.service idle": uses("vb", "vc")},
 			want: "exit 6: pin:would-be-parted db.service gamma --stop"},
 		{name: "other volumes of a stopped unit", move: "va", units: units{"db.service idle": uses("va", "vb")},
-			want: "stop [] move [] [db.service has other volumes, which stay behind; to move them too: clusterctl volume move vb gamma]"},
+			want: "stop [] move [] [pin:others-stay db.service vb gamma"},
 		{name: "room for all volumes together", move: "va vb", units: units{"db.service running": uses("va", "vb")},
 			want: "exit 1: pin:no-room-for-va-vb gamma 120 100"},
 		{name: "a unit that can't run there", move: "va", units: units{"db.service running": uses("va")},
@@ -71,7 +71,7 @@ func TestPlanOfAVolumeMove(t *testing.T) {
 			want:  "exit 6: pin:could-not-run-after-move db.service gamma"},
 		{name: "a stopped unit that can't", move: "va", units: units{"db.service idle": uses("va")},
 			after: api.Prospect{Pending: []api.WouldDefer{{Unit: "db.service", Text: "gamma is cordoned"}}},
-			want:  "stop [] move [] [db.service can't start after the move: gamma is cordoned]"},
+			want:  "stop [] move [] [pin:cannot-start db.service gamma cordoned"},
 		{name: "several copies", move: "twice", want: "exit 2: pin:volume-twice-is-on-several alpha beta --from"},
 		{name: "a partial copy", move: ".coming.va", want: "exit 2: pin:only-partial-copy .coming.va"},
 	} {
