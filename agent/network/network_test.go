@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/unit/publish"
 )
 
@@ -22,10 +23,10 @@ func TestAddresses(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"10.86.0.0/16": "", "192.168.7.0/29": "", "10.0.0.0/8": "",
-		"10.86.0.1/16": "10.86.0.1/16: write 10.86.0.0/16", "10.0.0.0/30": "10.0.0.0/30: it must be between /8 and /29",
-		"10.0.0.0": `"10.0.0.0" is not a network; write for example 10.86.0.0/16`,
+		"10.86.0.1/16": "pin:host-bits 10.86.0.1/16 10.86.0.0/16", "10.0.0.0/30": "pin:too-small 10.0.0.0/30 8 29",
+		"10.0.0.0": "pin:no-length 10.0.0.0",
 	} {
-		if p, err := ParsePrefix(text); err == nil && p.String() != text || fmt.Sprint(err) != cmpOr(want, "<nil>") {
+		if p, err := ParsePrefix(text); err == nil && p.String() != text || !golden.Equal(t, fmt.Sprint(err), cmpOr(want, "<nil>")) {
 			t.Errorf("%q is %s, %v; want %s", text, p, err, want)
 		}
 	}
@@ -91,13 +92,13 @@ func TestChooseWanted(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"10.7.0.8":   "<nil>",
-		"10.7.0.9":   "address 10.7.0.9 is used by container db; choose another",
-		"10.7.0.1":   "address 10.7.0.1 is the bridge's own, or stands for the whole network 10.7.0.0/24; choose another",
-		"10.7.0.255": "address 10.7.0.255 is the bridge's own, or stands for the whole network 10.7.0.0/24; choose another",
-		"10.8.0.1":   "address 10.8.0.1 is not in the bridge's network 10.7.0.0/24; choose one of those, or set Subnet= in /etc/nsrun/network.conf",
+		"10.7.0.9":   "pin:used 10.7.0.9 db",
+		"10.7.0.1":   "pin:bridge 10.7.0.1 10.7.0.0/24",
+		"10.7.0.255": "pin:broadcast 10.7.0.255 10.7.0.0/24",
+		"10.8.0.1":   "pin:outside 10.8.0.1 10.7.0.0/24 Subnet=",
 	} {
 		a, _ := ParseAddress(text)
-		if got, err := p.Choose("web", a, who); fmt.Sprint(err) != want || err == nil && got != a {
+		if got, err := p.Choose("web", a, who); !golden.Equal(t, fmt.Sprint(err), want) || err == nil && got != a {
 			t.Errorf("%s: %s, %v; want %s", text, got, err, want)
 		}
 	}
@@ -107,17 +108,17 @@ func TestConfig(t *testing.T) {
 	for _, row := range []struct{ text, want string }{
 		{"", "0.0.0.0/0 0"},
 		{"# nothing\n[Bridge]\nSubnet=10.1.0.0/24\nMTU = 1400\n", "10.1.0.0/24 1400"},
-		{"Subnet=10.1.0.0/24", `f:1: "Subnet=10.1.0.0/24": write [Bridge], and settings such as Subnet=10.86.0.0/16 below`},
-		{"[Bridge]\nNet=1", "f:2: unknown key Net=; there are Subnet= and MTU="},
-		{"[Router]", "f:1: unknown section [Router]; there is [Bridge]"},
-		{"[Bridge]\nMTU=9", "f:2: MTU=9: write a number of bytes from 576 to 65535"},
+		{"Subnet=10.1.0.0/24", "f:1: pin:no-section Subnet=10.1.0.0/24 [Bridge]"},
+		{"[Bridge]\nNet=1", "f:2: pin:unknown-key Net="},
+		{"[Router]", "f:1: pin:unknown-section [Router]"},
+		{"[Bridge]\nMTU=9", "f:2: pin:bad-mtu MTU=9 576 65535"},
 	} {
 		c, err := ParseConfig("f", row.text)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint(c.Subnet, " ", c.MTU)
 		}
-		if got != row.want {
+		if !golden.Equal(t, got, row.want) {
 			t.Errorf("%q: %s; want %s", row.text, got, row.want)
 		}
 	}
@@ -161,22 +162,22 @@ func TestAssign(t *testing.T) {
 		{wanted: "127.0.0.1:53:53/udp 8080:80", want: "127.0.0.1:53->53/udp 0.0.0.0:8080->80/tcp"},
 		{wanted: "8000-8002:9000-9002", want: "0.0.0.0:8000->9000/tcp 0.0.0.0:8001->9001/tcp 0.0.0.0:8002->9002/tcp"},
 		{wanted: "8000-8001:80", taken: "8000/tcp", want: "0.0.0.0:8001->80/tcp"},
-		{wanted: "8000-8001:80", taken: "8000/tcp 8001/tcp", want: "publish 8000-8001:80/tcp: none of the ports is free: 8000 to 8001"},
+		{wanted: "8000-8001:80", taken: "8000/tcp 8001/tcp", want: "pin:range-taken 8000-8001:80/tcp 8000 8001"},
 		{wanted: "80", taken: "100/tcp 101/tcp", want: "0.0.0.0:102->80/tcp"},
-		{wanted: "80", taken: "100/tcp 101/tcp 102/tcp", want: "publish 80/tcp: none of the ports is free: 100 to 102"},
+		{wanted: "80", taken: "100/tcp 101/tcp 102/tcp", want: "pin:all-taken 80/tcp 100 102"},
 		{wanted: "8080:80 8080:80", want: "0.0.0.0:8080->80/tcp"},
-		{wanted: "8080:80 8080:81", want: "publish 8080:81/tcp: port 8080/tcp is published twice"},
+		{wanted: "8080:80 8080:81", want: "pin:twice 8080:81/tcp 8080/tcp"},
 		{wanted: "8080:80 8080:80/udp", want: "0.0.0.0:8080->80/tcp 0.0.0.0:8080->80/udp"},
-		{wanted: "8080:80 127.0.0.1:8080:80", want: "publish 127.0.0.1:8080:80/tcp: port 8080/tcp is published twice"},
+		{wanted: "8080:80 127.0.0.1:8080:80", want: "pin:twice-by-address 127.0.0.1:8080:80/tcp 8080/tcp"},
 		{wanted: "8080:80", taken: "8080/tcp", want: "publish 8080:80/tcp: 8080/tcp is taken"},
 		{wanted: "[::1]:80:80", want: "[::1]:80->80/tcp"},
 		{wanted: "[::1]:80:80 127.0.0.1:80:80", want: "[::1]:80->80/tcp 127.0.0.1:80->80/tcp"},
 		{wanted: "[::1]:80:80 [::2]:80:80", want: "[::1]:80->80/tcp [::2]:80->80/tcp"},
-		{wanted: "[::1]:80:80 80:80", want: "publish 80:80/tcp: port 80/tcp is published twice"},
+		{wanted: "[::1]:80:80 80:80", want: "pin:twice-by-ipv6 80:80/tcp 80/tcp"},
 		{wanted: "[::1]:80:80 0.0.0.0:80:80", want: "0.0.0.0:80->80/tcp [::1]:80->80/tcp"},
 		{wanted: "80:80 0.0.0.0:80:80", want: "0.0.0.0:80->80/tcp"},
-		{wanted: "80:80/sctp", want: "publish 80:80/sctp: the bridge supports only tcp and udp; for sctp use --network=host"},
-		{wanted: "1-5000:1-5000", want: "publish 1-5000:1-5000/tcp: more than 4096 ports are published; with --network=host each is the machine's"},
+		{wanted: "80:80/sctp", want: "pin:sctp 80:80/sctp --network=host"},
+		{wanted: "1-5000:1-5000", want: "pin:too-many 1-5000:1-5000/tcp 4096"},
 	} {
 		var wanted []publish.Port
 		for _, text := range strings.Fields(row.wanted) {
@@ -194,7 +195,7 @@ func TestAssign(t *testing.T) {
 		if err == nil {
 			text = strings.TrimSuffix(strings.TrimPrefix(fmt.Sprint(got), "["), "]")
 		}
-		if text != row.want {
+		if !golden.Equal(t, text, row.want) {
 			t.Errorf("%s with %s taken:\n got %s\nwant %s", row.wanted, row.taken, text, row.want)
 		}
 	}
