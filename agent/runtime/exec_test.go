@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -81,17 +82,18 @@ func TestMakeExec(t *testing.T) {
 			}
 		}
 		// What counts for safety is the order.
-		if !ordered(p.String(), "let nobody look", "move to cgroup", "join the container's", "close all descriptors", "go to /", "bounding set", "become user", "permitted and effective", "no new privileges", "system call filter", "clone a process, nsrun's child") {
+		if !ordered(slices.Concat(p.Parent, p.Join, p.Child), hideMemory{}, moveToCgroup{}, joinNamespaces{}, keepGate{}, enterDir{},
+			dropBounding{}, becomeUser{}, keepCaps{}, noNewPrivileges{}, filterCalls{}, forkInto{}) {
 			t.Errorf("%s: the steps are in another order:\n%s", row.name, p)
 		}
 	}
 }
 
-// ordered says whether those of the lines that are in text come in order.
-func ordered(text string, lines ...string) bool {
+// ordered reports whether the kinds of steps that the plan has come in the given order.
+func ordered(plan []Step, kinds ...Step) bool {
 	var at []int
-	for _, line := range lines {
-		if i := strings.Index(text, "\n  "+line); i >= 0 {
+	for _, kind := range kinds {
+		if i := slices.IndexFunc(plan, func(s Step) bool { return reflect.TypeOf(s) == reflect.TypeOf(kind) }); i >= 0 {
 			at = append(at, i)
 		}
 	}

@@ -70,13 +70,13 @@ func TestMachinesIDs(t *testing.T) {
 		want string // why the machine's
 	}{
 		{"nothing is in the way", func(s *Spec) { s.fixed = "" }, ""},
-		{"a volume can't map ids", func(s *Spec) {}, fixed + " can't map ids"},
+		{"a volume can't map ids", func(s *Spec) {}, "pin:cannot-map " + fixed},
 		{"a range of its own was asked for", func(s *Spec) { s.OwnIDs = true }, ""},
 		{"no user namespace was", func(s *Spec) { s.HostIDs = true }, ""},
 		{"the machine's network has none", func(s *Spec) { s.Network = NetworkHost }, ""},
 		{"it may mount", func(s *Spec) { s.CapAdd = []string{"SYS_ADMIN"} }, ""},
 		{"it may do anything", func(s *Spec) { s.CapAdd = []string{"ALL"} }, ""},
-		{"it may do other things", func(s *Spec) { s.CapAdd = []string{"NET_ADMIN", "SYS_PTRACE"} }, fixed + " can't map ids"},
+		{"it may do other things", func(s *Spec) { s.CapAdd = []string{"NET_ADMIN", "SYS_PTRACE"} }, "pin:cannot-map " + fixed},
 		{"settings of the kernel's are open", func(s *Spec) { s.Unmasked = []string{"/proc/sys"} }, ""},
 		{"it manages cgroups", func(s *Spec) { s.Boots = true }, ""},
 		{"it may make any system call", func(s *Spec) { s.Security.Seccomp = store.SeccompUnconfined }, ""},
@@ -86,9 +86,9 @@ func TestMachinesIDs(t *testing.T) {
 		{"the memory it shares is for ids of a range", func(s *Spec) { s.IPC, s.with = "container:a", &shared{name: "a", live: store.Live{IDs: 1 << 20}} }, ""},
 		{"the memory it shares is for all", func(s *Spec) {
 			s.IPC, s.with = "container:a", &shared{name: "a", live: store.Live{IDs: 1 << 20}, anyIDs: true}
-		}, fixed + " can't map ids"},
-		{"the other has them", func(s *Spec) { s.fixed, s.IPC, s.with = "", "container:a", &shared{name: "a", anyIDs: true} }, "container a has them, too"},
-		{"a pod's own process", func(s *Spec) { s.fixed, s.Hold = "", true }, "its containers' ids may be any"},
+		}, "pin:cannot-map " + fixed},
+		{"the other has them", func(s *Spec) { s.fixed, s.IPC, s.with = "", "container:a", &shared{name: "a", anyIDs: true} }, "pin:shared a"},
+		{"a pod's own process", func(s *Spec) { s.fixed, s.Hold = "", true }, "pin:pod"},
 	} {
 		spec := webSpec()
 		spec.fixed = fixed
@@ -98,7 +98,7 @@ func TestMachinesIDs(t *testing.T) {
 			t.Errorf("%s: %v", row.name, err)
 			continue
 		}
-		if p.SameIDs != row.want {
+		if !golden.Equal(t, p.SameIDs, row.want) {
 			t.Errorf("%s: the machine's ids for %q, want %q", row.name, p.SameIDs, row.want)
 		}
 		if o, _ := p.overlay(); o.Mapped != (row.want == "" && !spec.HostIDs && spec.Network != NetworkHost) {

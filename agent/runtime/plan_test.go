@@ -354,12 +354,12 @@ func TestPrepareNotifyFollowsLinks(t *testing.T) {
 	for socket, want := range map[string]string{
 		dir + "/run/dbus/system_bus_socket": "/run/dbus/system_bus_socket",
 		dir + "/notify":                     real + "/target",
-		dir + "/socket":                     "broken symbolic link",
+		dir + "/socket":                     "pin:broken-link",
 		"/run/systemd/notify":               "/run/systemd/notify",
 		"@systemd":                          "@systemd",
 	} {
 		got, err := PrepareNotify(socket)
-		if got != want && (err == nil || !strings.Contains(err.Error(), want)) {
+		if got != want && (err == nil || !golden.Equal(t, err.Error(), want)) {
 			t.Errorf("%s: %q, %v; want %s", socket, got, err, want)
 		}
 	}
@@ -385,8 +385,8 @@ func TestNoLinkSinceTheCheck(t *testing.T) {
 	}
 	link := filepath.Join(t.TempDir(), "link")
 	must(t, os.Symlink("/", link))
-	for _, source := range []string{link, link + "/run"} {
-		if _, err := resolvedTree(source, -1, 0); err == nil || !strings.Contains(err.Error(), "replaced by a symbolic link") {
+	for pin, source := range map[string]string{"link": link, "below-link": link + "/run"} {
+		if _, err := resolvedTree(source, -1, 0); !golden.Matches(t, err, pin) {
 			t.Errorf("%s: %v, want it refused for its link", source, err)
 		}
 	}
@@ -455,8 +455,8 @@ func TestJoin(t *testing.T) {
 	const group = "extra:x:77:\nbad:x:many:\n"
 	for names, want := range map[string]string{
 		"": "5", "7": "5 7", "extra": "5 77", "77 extra 5": "5 77",
-		"nosuch": "group nosuch: not in the container's /etc/group; write its number instead",
-		"bad":    "group bad: its line in the container's /etc/group has no id",
+		"nosuch": "pin:no-such-group nosuch /etc/group",
+		"bad":    "pin:no-id bad /etc/group",
 	} {
 		u := userIDs{groups: []int32{5}}
 		got := ""
@@ -465,7 +465,7 @@ func TestJoin(t *testing.T) {
 		} else {
 			got = strings.Trim(fmt.Sprint(u.groups), "[]")
 		}
-		if got != want {
+		if !golden.Equal(t, got, want) {
 			t.Errorf("%s: %s, want %s", names, got, want)
 		}
 	}

@@ -9,21 +9,21 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func TestUsersRefused(t *testing.T) {
 	for _, row := range []struct{ name, file, value, want string }{
 		{"nothing is in the way", "user/max_user_namespaces", "96364\n", ""},
-		{"Debian's switch", "kernel/unprivileged_userns_clone", "0\n", "kernel.unprivileged_userns_clone=0 denies"},
+		{"Debian's switch", "kernel/unprivileged_userns_clone", "0\n", "pin:debian kernel.unprivileged_userns_clone=0"},
 		{"Debian's switch, on", "kernel/unprivileged_userns_clone", "1\n", ""},
-		{"none at all", "user/max_user_namespaces", "0\n", "user.max_user_namespaces=0 denies"},
-		{"Ubuntu's AppArmor", "kernel/apparmor_restrict_unprivileged_userns", "1\n", "AppArmor profile that has userns"},
+		{"none at all", "user/max_user_namespaces", "0\n", "pin:none user.max_user_namespaces=0"},
+		{"Ubuntu's AppArmor", "kernel/apparmor_restrict_unprivileged_userns", "1\n", "pin:apparmor AppArmor userns"},
 	} {
 		sys := t.TempDir()
 		must(t, os.MkdirAll(filepath.Join(sys, filepath.Dir(row.file)), 0o755))
 		must(t, os.WriteFile(filepath.Join(sys, row.file), []byte(row.value), 0o644))
-		got := usersRefused(sys)
-		if (row.want == "") != (got == "") || !strings.Contains(got, row.want) {
+		if got := usersRefused(sys); !golden.Equal(t, got, row.want) {
 			t.Errorf("%s: %q, want %q", row.name, got, row.want)
 		}
 	}

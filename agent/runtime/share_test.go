@@ -3,20 +3,22 @@ package runtime
 import (
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func TestParseUlimit(t *testing.T) {
 	for s, want := range map[string]string{
 		"nofile=1024:4096": "nofile=1024:4096", "nofile=1024": "nofile=1024:1024", "memlock=-1:-1": "memlock=unlimited:unlimited",
-		"core=0:unlimited": "core=0:unlimited", "nofile=2:1": "the soft limit is above the hard one", "nofile=unlimited:1": "the soft limit is above",
-		"nofile": `"" is not a number`, "nofile=": `"" is not a number`, "nofile=x": `"x" is not a number`, "frob=1": `"frob" is not a limit`, "nofile=1:2:3": `"2:3" is not a number`,
+		"core=0:unlimited": "core=0:unlimited", "nofile=2:1": "pin:soft-above-hard", "nofile=unlimited:1": "pin:unlimited-above-hard",
+		"nofile": `pin:no-value ""`, "nofile=": `pin:empty ""`, "nofile=x": `pin:not-a-number "x"`, "frob=1": `pin:not-a-limit "frob"`, "nofile=1:2:3": `pin:three-values "2:3"`,
 	} {
 		u, err := ParseUlimit(s)
 		got := u.String()
 		if err != nil {
 			got = err.Error()
 		}
-		if got != want && (err == nil || !strings.Contains(got, want)) {
+		if (err != nil) != strings.HasPrefix(want, "pin:") || !golden.Equal(t, got, want) {
 			t.Errorf("%s: %s, want %s", s, got, want)
 		}
 	}
