@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/functional/golden"
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 
@@ -23,22 +24,22 @@ func TestParse(t *testing.T) {
 		{`-e A="x"=y=z -e B= busybox`, `env=A="x"=y=z B= rest=busybox`},
 		{"-i --rm busybox", "stdin rm rest=busybox"},
 		{"--rm=false busybox", "rest=busybox"},
-		{"--rm=maybe busybox", "--rm=maybe: true or false"},
+		{"--rm=maybe busybox", "--rm=maybe: pin:not-a-boolean"},
 		{"-iw /srv busybox", "stdin workdir=/srv rest=busybox"},
 		{"-iw/srv busybox", "stdin workdir=/srv rest=busybox"},
 		{"-u0 -h box busybox", "user=0 hostname=box rest=busybox"},
 		{"--net host busybox", "network=host rest=busybox"},
 		{"-- -odd", "rest=-odd"},
-		{"--name", "--name: needs a value"},
-		{"-w", "-w: needs a value"},
-		{"--frob busybox", "--frob: no such flag"},
-		{"-x busybox", "-x: no such flag"},
+		{"--name", "--name: pin:no-value"},
+		{"-w", "-w: pin:no-value-short"},
+		{"--frob busybox", "--frob: pin:unknown"},
+		{"-x busybox", "-x: pin:unknown-short"},
 		{"-it busybox", "stdin tty rest=busybox"},
-		{"-d busybox", "-d: a container stays with the program that started it; in a unit make it the only ExecStart=, with Type=notify; in a shell: systemd-run nsrun run …"},
-		{"--network=bridge:name=x busybox", "--network: option name=x: the options are ip=, ip6=, mac= and alias="},
-		{"-m 1g busybox", "-m: systemd does that: put MemoryMax= into the unit"},
-		{"--restart always busybox", "--restart=always: systemd does that: put Restart=always into the unit"},
-		{"--stop-timeout x busybox", "--stop-timeout: x: a number of seconds, or -1 for no limit"},
+		{"-d busybox", "-d: pin:detach Type=notify systemd-run"},
+		{"--network=bridge:name=x busybox", "--network: pin:network-option name=x"},
+		{"-m 1g busybox", "-m: pin:memory MemoryMax="},
+		{"--restart always busybox", "--restart=always: pin:restart Restart=always"},
+		{"--stop-timeout x busybox", "--stop-timeout: pin:not-seconds x -1"},
 		{"--stop-timeout 7 busybox", "stop=7s rest=busybox"},
 		{"--stop-timeout 0 busybox", "stop=1ns rest=busybox"},
 		{"--stop-timeout=-1 busybox", "stop=596523h14m7s rest=busybox"},
@@ -51,7 +52,7 @@ func TestParse(t *testing.T) {
 		} else {
 			got = describe(o, rest)
 		}
-		if got != row.want {
+		if !golden.Equal(t, got, row.want) {
 			t.Errorf("%s:\n got %s\nwant %s", row.args, got, row.want)
 		}
 	}
@@ -141,7 +142,7 @@ func TestAskedMounts(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", strings.Join(got, "|"), want)
 	}
 	o = &runOptions{volumes: []string{"/run:/run"}}
-	if err := o.parseMounts(); err == nil || !strings.HasPrefix(err.Error(), "--volume=/run:/run: /run: would give the container") {
+	if err := o.parseMounts(); !golden.Matches(t, err, "dangerous --volume=/run:/run") {
 		t.Error(err)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 func TestTemplates(t *testing.T) {
@@ -26,9 +28,9 @@ func TestTemplates(t *testing.T) {
 		"{{json .Labels.x}}":                    `"1"`,
 		"{{.Args}} {{.Labels}}":                 "[a b] map[a:<&> x:1]",
 		"{{.None}}":                             "<no value>",
-		"{{.Nam}}":                              "there is no .Nam",
-		"{{.Name.x}}":                           "there is no .Name.x",
-		"{{.State.Pid.x}}":                      "there is no .State.Pid.x",
+		"{{.Nam}}":                              "pin:no-field .Nam",
+		"{{.Name.x}}":                           "pin:field-of-string .Name.x",
+		"{{.State.Pid.x}}":                      "pin:field-of-number .State.Pid.x",
 		`{{index .Labels "x"}}`:                 "not simple",
 		"{{range .Args}}{{.}}{{end}}":           "not simple",
 		"{{.Name":                               "not simple",
@@ -51,7 +53,7 @@ func TestTemplates(t *testing.T) {
 		if !simple {
 			got = "not simple"
 		}
-		if got != want {
+		if !golden.Equal(t, got, want) {
 			t.Errorf("%s: %q, want %q", format, got, want)
 		}
 	}

@@ -3,10 +3,10 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // TestAppArmorOption: a profile is taken where the kernel has AppArmor, which
@@ -16,13 +16,13 @@ func TestAppArmorOption(t *testing.T) {
 	for _, row := range []struct{ text, value, want, err string }{
 		{"Y\n", "docker-default", "docker-default", ""},
 		{"Y\n", "unconfined", "", ""},
-		{"N\n", "docker-default", "", "this kernel runs without AppArmor"},
+		{"N\n", "docker-default", "", "no-apparmor AppArmor"},
 		{"N\n", "unconfined", "", ""},
 	} {
 		must(t, os.WriteFile(on, []byte(row.text), 0o644))
 		var s runtime.Spec
 		err := appArmorOpt(&s, row.value, on)
-		if s.AppArmor != row.want || (err == nil) != (row.err == "") || err != nil && !strings.Contains(err.Error(), row.err) {
+		if s.AppArmor != row.want || (err == nil) != (row.err == "") || err != nil && !golden.Matches(t, err, row.err) {
 			t.Errorf("%q, %s: %q, %v; want %q, %s", row.text, row.value, s.AppArmor, err, row.want, row.err)
 		}
 	}
