@@ -3,9 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto/ed25519"
 	"crypto/rand"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -16,8 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age/agessh"
-	"golang.org/x/crypto/ssh"
+	"filippo.io/age"
 
 	"github.com/clusterd/clusterd/cmd/clusterd/restore"
 	"github.com/clusterd/clusterd/registry"
@@ -43,22 +40,25 @@ func backupOf(t *testing.T, sizes ...int) backup.Cluster {
 	return c
 }
 
-// sealedFiles writes a backup, the ssh key that opens it, and that key's passphrase.
+// sealedFiles writes a backup, the key that opens it, and that key's passphrase.
 func sealedFiles(t *testing.T, saved backup.Cluster) {
 	t.Helper()
-	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	private, err := ssh.MarshalPrivateKeyWithPassphrase(key, "", []byte("correct horse"))
+	key, err := age.GenerateX25519Identity()
 	must(t, err)
-	public, err := ssh.NewPublicKey(key.Public())
+	locker, err := age.NewScryptRecipient("correct horse")
 	must(t, err)
-	to, err := agessh.NewEd25519Recipient(public)
+	locker.SetWorkFactor(4) // an ssh key has no such setting, and takes seconds
+	var private bytes.Buffer
+	w, err := age.Encrypt(&private, locker)
 	must(t, err)
+	_, err = fmt.Fprintln(w, key)
+	must(t, errors.Join(err, w.Close()))
 	var plain, sealed bytes.Buffer
 	must(t, backup.Write(&plain, saved.Keys, saved.Header, slices.Values(saved.Records)))
-	_, err = backup.Seal(&sealed, &plain, to)
+	_, err = backup.Seal(&sealed, &plain, key.Recipient())
 	must(t, err)
 	for name, content := range map[string][]byte{
-		"backup": sealed.Bytes(), "half": sealed.Bytes()[:sealed.Len()/2], "key": pem.EncodeToMemory(private), "phrase": []byte("correct horse\r\n"), "wrong": []byte("horse"),
+		"backup": sealed.Bytes(), "half": sealed.Bytes()[:sealed.Len()/2], "key": private.Bytes(), "phrase": []byte("correct horse\r\n"), "wrong": []byte("horse"),
 	} {
 		must(t, os.WriteFile(name, content, 0o600))
 	}

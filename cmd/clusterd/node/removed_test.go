@@ -200,14 +200,14 @@ func TestRemovedMachineWaitsUntilItJoinsAgain(t *testing.T) {
 		}
 		join("old")
 		d := newMachine(t, dir, &identity.Identity{}, slog.New(slog.DiscardHandler))
-		time.AfterFunc(time.Hour, func() {
+		time.AfterFunc(5*time.Minute, func() {
 			if d.id.PKI.Has(pki.CAKey) || !d.id.PKI.Has(pki.MachineKey) {
 				t.Error("it keeps the key of its former cluster's authority, or has none to join again with")
 			}
 			must(t, identity.Forget(d.Config))
 		})
-		time.AfterFunc(2*time.Hour, func() { join("new") })
-		for _, after := range []time.Duration{2 * time.Hour, 0} {
+		time.AfterFunc(10*time.Minute, func() { join("new") })
+		for _, after := range []time.Duration{10 * time.Minute, 0} {
 			began := time.Now()
 			d.stayRemoved(t.Context())
 			if took := time.Since(began) - after; took < 0 || took > 2*time.Second {
