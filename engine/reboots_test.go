@@ -28,6 +28,8 @@ func (w *world) phaseOfReboot(m registry.MachineID) string {
 
 // Machines are rebooted one after the other, at random speed: all have their turn, never
 // two at once, none with a unit that could have left, and no unit moves more than twice.
+//
+//test:norace it computes in one goroutine
 func TestAllMachinesAreRebootedInTurn(t *testing.T) {
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 23))

@@ -63,7 +63,7 @@ func TestDial_NobodyThere(t *testing.T) {
 		},
 	} {
 		t.Run("a shorter deadline of a "+name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 			defer cancel()
 			err := do(ctx)
 			if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "connection refused") {

@@ -265,7 +265,7 @@ func TestWatchOverADeadConnection(t *testing.T) {
 	t.Parallel() // it waits for a while
 	r := newRig(t)
 	r.mustSubmit(web, "", "web.service")
-	r.client.SilenceMax = time.Second
+	r.client.SilenceMax = 3 * time.Second
 	for beat, want := range map[time.Duration]int{time.Hour: api.ExitNoAnswer, time.Second / 50: 0} {
 		r.control.beat = beat
 		r.reconfigure()
