@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 	"strings"
@@ -34,10 +35,11 @@ func newFiles(grace time.Duration, records *records, queue *queue) *files {
 
 // fileEntry is one unit file. References may come before the file does.
 type fileEntry struct {
-	modified registry.Revision // 0: not there
-	refs     int               // units that need it kept, and texts that it comes with
-	bundled  []unit.Hash       // what comes with it, while it is there
-	ends     ending            // how a unit that runs it ends; set when first asked
+	modified   registry.Revision // 0: not there
+	refs       int               // units that need it kept, and texts that it comes with
+	bundled    []unit.Hash       // what comes with it, while it is there
+	ends       ending            // how a unit that runs it ends; set when first asked
+	noHandlers bool              // it is there, and has neither OnFailure= nor OnSuccess=
 	// same is what the file asks for each instance of the template sameOf, once
 	// that is known, and no specifier makes it differ.
 	same   *demands
@@ -135,6 +137,7 @@ func (fs *files) count(h unit.Hash, by int) {
 func (fs *files) apply(h unit.Hash, e registry.Event) {
 	f := fs.entry(h)
 	f.modified, f.same, f.ends = modified(e), nil, unasked
+	f.noHandlers = !e.Deleted && !bytes.Contains(e.Value, []byte("OnFailure")) && !bytes.Contains(e.Value, []byte("OnSuccess"))
 	before := f.bundled // they are kept for as long as the text is
 	f.bundled = bundle.Stored(e.Value)
 	for _, other := range f.bundled {

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 
@@ -24,6 +23,7 @@ type handlers struct {
 	records  *records
 	queue    *queue
 	machines *machines
+	files    *files
 
 	of     map[unit.Name][]unit.Name // by the unit that names them
 	users  unitSets                  // by handler
@@ -31,8 +31,8 @@ type handlers struct {
 	parsed parsed                    // the last file that was read
 }
 
-func newHandlers(cluster *placement.Cluster, records *records, queue *queue, machines *machines) *handlers {
-	return &handlers{cluster: cluster, records: records, queue: queue, machines: machines, of: map[unit.Name][]unit.Name{}, users: unitSets{}, named: unitSets{}}
+func newHandlers(cluster *placement.Cluster, records *records, queue *queue, machines *machines, files *files) *handlers {
+	return &handlers{cluster: cluster, records: records, queue: queue, machines: machines, files: files, of: map[unit.Name][]unit.Name{}, users: unitSets{}, named: unitSets{}}
 }
 
 // note reads which handlers a unit needs, and marks those for which that is news.
@@ -65,8 +65,11 @@ func (hs *handlers) neededBy(u *unitEntry) []unit.Name {
 		return nil
 	}
 	h := unit.Hash(u.rec.File)
+	if f := hs.files.byHash[h]; !isHandler && f != nil && f.noHandlers {
+		return nil
+	}
 	src := hs.records.text(h)
-	if src == nil || !isHandler && !bytes.Contains(src, []byte("OnFailure")) && !bytes.Contains(src, []byte("OnSuccess")) {
+	if src == nil {
 		return nil
 	}
 	if hs.parsed.hash != h || hs.parsed.specific {
@@ -198,8 +201,7 @@ func (hs *handlers) submit(name unit.Name, made map[unit.Name]bool) []change {
 // once nobody names it. Nothing starts it that would take the template's newest text.
 func (hs *handlers) update(name unit.Name) change {
 	c := change{unit: name}
-	template, isInstance := name.Template()
-	if !isInstance || hs.cluster.Wanted(name) {
+	if _, isInstance := name.Instance(); !isInstance || hs.cluster.Wanted(name) {
 		return c
 	}
 	u, users := hs.records.unit(name), hs.users[name]
@@ -213,6 +215,7 @@ func (hs *handlers) update(name unit.Name) change {
 		}
 		return c
 	}
+	template, _ := name.Template()
 	rec, there := hs.records.Get(registry.UnitKey(template))
 	if !there {
 		return c

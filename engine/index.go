@@ -53,7 +53,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 		rollouts: &rollouts{cluster: cluster, records: records, machines: machines, files: files, byFamily: map[unit.Name]*familyState{}},
 		jobs:     &jobs{cluster: cluster, machines: machines, files: files},
 		restore:  &restore{cluster: cluster, queue: queue, machines: machines, awaiting: map[unit.Name]bool{}},
-		handlers: newHandlers(cluster, records, queue, machines),
+		handlers: newHandlers(cluster, records, queue, machines, files),
 		frozen:   registry.ErrNoCluster.Error(),
 		unplaced: map[unit.Name]bool{}, globals: map[unit.Name]bool{}, kept: unitSets{},
 		limit: limiter{perSecond: timing.EvictionsPerSecond},

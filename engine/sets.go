@@ -25,6 +25,9 @@ func (s unitSets) set(key, member unit.Name, in bool) {
 
 // setInstance is set, by the unit's template. It ignores units that have none.
 func (s unitSets) setInstance(name unit.Name, in bool) {
+	if !in && len(s) == 0 {
+		return
+	}
 	if template, ok := name.Template(); ok {
 		s.set(template, name, in)
 	}

@@ -28,6 +28,9 @@ type obstacle struct {
 // then nothing is to be written about the unit. Without a rollout there is no version to go back
 // to, and the new one stays pending.
 func (ro *rollouts) noteObstacle(d placement.Decision) bool {
+	if len(ro.byFamily) == 0 {
+		return false
+	}
 	r := ro.byFamily[familyOf(d.Unit)]
 	if r == nil {
 		return false
