@@ -2,6 +2,7 @@ package unit
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	docker "github.com/clusterd/clusterd/unit/run"
@@ -26,6 +27,9 @@ func startsContainer(command string) (program string, args []string) {
 // containerVerb returns the program of a command that is about containers, and its verb
 // with what follows that; the program is empty for any other command.
 func containerVerb(command string) (program string, args []string) {
+	if !mayRun(command, "nsrun", "docker", "podman") {
+		return "", nil
+	}
 	prefixes, argv, err := SplitCommand(command)
 	if err != nil {
 		return "", nil
@@ -42,6 +46,11 @@ func containerVerb(command string) (program string, args []string) {
 		args = args[1:] // options of the program itself, each of which is one word
 	}
 	return program, args
+}
+
+// mayRun rules out most commands without splitting them. Quotes and escapes may hide a name.
+func mayRun(command string, programs ...string) bool {
+	return strings.ContainsAny(command, `"'\`) || slices.ContainsFunc(programs, func(p string) bool { return strings.Contains(command, p) })
 }
 
 // flagsOf calls see for each flag of a run and returns what follows them. f is nil

@@ -170,6 +170,9 @@ func writableBinds(command string) (paths []string) {
 
 // madeDirectories returns the arguments of a command that runs mkdir.
 func madeDirectories(command string) []string {
+	if !mayRun(command, "mkdir") {
+		return nil
+	}
 	if _, argv, err := SplitCommand(command); err == nil && path.Base(argv[0]) == "mkdir" {
 		return argv[1:]
 	}
