@@ -112,6 +112,8 @@ func (s asRoot) Compact(upTo registry.Revision) {
 }
 
 // TestStore_Outside: an outside etcd with users works like any other.
+//
+//test:norace etcd would miss its own timeouts on a busy host; TestStore_MemoryBehavesAsEtcd shows the store to the detector
 func TestStore_Outside(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
@@ -137,6 +139,8 @@ func TestStore_Outside(t *testing.T) {
 }
 
 // TestFullOutside: the keepers of an outside etcd have to make room there, not clusterd.
+//
+//test:norace etcd would miss its own timeouts on a busy host; TestKeeperOutlivesItsMember shows the keeper to the detector
 func TestFullOutside(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)

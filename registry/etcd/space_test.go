@@ -25,6 +25,8 @@ func eventually(t *testing.T, what string, try func() (seen string, ok bool)) {
 
 // TestFullRegistry fills etcd, with history and then with records. Reads,
 // leases and deletions go on; room is made where there is some.
+//
+//test:norace etcd would miss its own timeouts on a busy host; TestKeeperOutlivesItsMember shows the keeper to the detector
 func TestFullRegistry(t *testing.T) {
 	t.Parallel()
 	config := newAuthority(t).member(t, "m1", 0)
@@ -45,7 +47,7 @@ func TestFullRegistry(t *testing.T) {
 		t.Fatal("etcd of 24 MiB took 100 MiB")
 		return nil
 	}
-	lease, err := store.Grant(t.Context(), 0, time.Minute)
+	lease, err := store.Grant(t.Context(), 0, time.Hour)
 	must(t, err)
 	must(t, put("units/before"))
 

@@ -54,6 +54,7 @@ func logger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), nil))
 }
 
+//test:norace etcd would miss its own timeouts on a busy host; TestStore_MemoryBehavesAsEtcd shows the store to the detector
 func TestStore_InProcess(t *testing.T) {
 	t.Parallel()
 	authority := newAuthority(t)

@@ -1,3 +1,4 @@
+//test:norace it computes in one goroutine
 package packedmap
 
 import (

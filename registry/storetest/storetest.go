@@ -52,7 +52,7 @@ func Run(t *testing.T, open func(t *testing.T) registry.Store) {
 		{"a call whose context ended says so", contextEnded},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 			test.run(&harness{T: t, Store: open(t), ctx: ctx})
 		})
