@@ -117,7 +117,9 @@ func (t *tool) keepBudget(ctx context.Context, keep ...archive.Loaded) error {
 		return err
 	}
 	store, err := t.store()
-	if err != nil {
+	if err != nil && len(keep) == 0 {
+		return nil // the caller has failed for the same reason
+	} else if err != nil {
 		return err
 	}
 	var ids []image.Digest

@@ -41,6 +41,9 @@ func (t *tool) pull(ctx context.Context, args []string) error {
 	if o.dry {
 		return t.newest(ctx, names, o)
 	}
+	if _, err := image.LoadPolicy(t.policyFile); err != nil {
+		return err // once, not for each image
+	}
 	var failed []error
 	var pulled []archive.Loaded
 	for _, name := range names {
