@@ -17,6 +17,6 @@
 // its own. Give its unit RestartPreventExitStatus=2: after a downgrade clusterd doesn't
 // know the service, and exits with that code.
 //
-// The units of package fence are not in the list: they run no program of ours, and
-// restarting them would stop the units that are bound to them.
+// The units of package fence are neither in the list nor installed by Ensure: only the
+// units that need them may start them, and restarting or removing them would stop those units.
 package service
