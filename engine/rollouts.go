@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -329,7 +328,11 @@ func (ro *rollouts) concluded(u *unitEntry, verdict rollout.Step, now time.Time)
 	if ro.files.isJob(u) && !ro.runsEarlierVersion(u, before) { // whatever has run isn't run again
 		next.Finished, next.Failure = next.Generation, ""
 		if !u.rec.Rollout.SucceededBefore {
-			next.Failure = "no version has succeeded; the last failure: " + strings.TrimPrefix(verdict.Why, string(u.name)+": ")
+			why := verdict.Why
+			if f := verdict.Failure; f.GetUnit() == string(u.name) && f.GetHostname() == "" {
+				why = f.Cause
+			}
+			next.Failure = "no version has succeeded; the last failure: " + why
 		}
 	}
 	return next

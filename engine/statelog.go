@@ -140,7 +140,10 @@ func transition(was, now *registry.Observed) (event, reason string) {
 		if !isMilestone(was.Restarts, now.Restarts) {
 			return "", ""
 		}
-		return registry.EventRestarted, strings.TrimSuffix(fmt.Sprintf("%s; %d times so far", endOf(now), now.Restarts), "; 1 times so far")
+		if now.Restarts == 1 {
+			return registry.EventRestarted, endOf(now)
+		}
+		return registry.EventRestarted, fmt.Sprintf("%s; %d times so far", endOf(now), now.Restarts)
 	case now.Active == "active" && now.Restarts > 0 && now.Restarts == was.Restarts: // that was already logged
 	case now.Active == "active" && was.Active != "active" && was.Active != "reloading":
 		return registry.EventStarted, ""

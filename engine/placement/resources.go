@@ -113,12 +113,14 @@ func (c *Cluster) lacks(u *member, m *machine, gone amounts) []lack {
 	return found
 }
 
-func (l lack) String() string {
+func (l lack) String() string { return "has " + l.amounts() }
+
+func (l lack) amounts() string {
 	free := "no " + resourceNames[l.resource]
 	if l.free > 0 {
 		free = l.amount(l.free, false)
 	}
-	return "has " + free + " free, and the unit needs " + l.amount(l.need, true)
+	return free + " free, and the unit needs " + l.amount(l.need, true)
 }
 
 var resourceNames = [resources]string{"memory", "CPU", "tasks"}

@@ -1,7 +1,5 @@
 package placement
 
-import "strings"
-
 // shortage is which machines have too little for units of a class. Where many
 // wait for memory, each would otherwise look at every machine for itself.
 type shortage struct {
@@ -68,7 +66,7 @@ func shortLines(by map[lack]*set) []shortLine {
 			most = l
 		}
 	}
-	whole := "has at most " + strings.TrimPrefix(most.String(), "has ")
+	whole := "has at most " + most.amounts()
 	var all set
 	for l, on := range by {
 		all.union(on)
