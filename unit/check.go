@@ -17,6 +17,10 @@ type Problem struct {
 	// Warning problems leave the unit usable; with others systemd would refuse
 	// it, or ignore what the line asks for.
 	Warning bool
+	// Key is the setting whose name or value is wrong; empty if it is not about one setting.
+	Key string
+	// UnknownKey and UnknownSpecifier say that systemd lacks the setting, or a specifier in its value.
+	UnknownKey, UnknownSpecifier bool
 }
 
 func (p Problem) String() string {
@@ -53,8 +57,10 @@ func (f *File) Check(n Name, o CheckOptions) []Problem {
 		c.section(f.headers[i])
 	}
 	for i := 0; i < len(f.assignments) && !c.full(); i++ {
+		c.key = f.assignments[i].key
 		c.assignment(f.assignments[i])
 	}
+	c.key = ""
 	c.wholeUnit()
 	c.cluster()
 	slices.SortStableFunc(c.problems, func(a, b Problem) int { return cmp.Compare(a.Line, b.Line) })
@@ -79,6 +85,7 @@ type checker struct {
 	own      string          // the section of the unit's type; empty when it has none
 	added    map[string]bool // the settings with a value that systemd never takes back
 	misspelt bool            // what looks missing may be there, under a name nobody knows
+	key      string          // the setting that is being checked
 	problems []Problem
 }
 
@@ -87,13 +94,12 @@ const problemsMax = 100
 
 func (c *checker) full() bool { return len(c.problems) >= problemsMax }
 
-func (c *checker) fail(line int, what, fix string) {
-	c.problems = append(c.problems, Problem{SyntaxError: SyntaxError{c.file.name, line, what, fix}})
+func (c *checker) add(line int, what, fix string, warning bool) {
+	c.problems = append(c.problems, Problem{SyntaxError: SyntaxError{c.file.name, line, what, fix}, Warning: warning, Key: c.key})
 }
 
-func (c *checker) warn(line int, what, fix string) {
-	c.problems = append(c.problems, Problem{SyntaxError{c.file.name, line, what, fix}, true})
-}
+func (c *checker) fail(line int, what, fix string) { c.add(line, what, fix, false) }
+func (c *checker) warn(line int, what, fix string) { c.add(line, what, fix, true) }
 
 // unknown is a section or key that systemd doesn't know.
 func (c *checker) unknown(line int, what, fix string) {
@@ -105,11 +111,7 @@ func (c *checker) unknown(line int, what, fix string) {
 
 // ignored is something that systemd skips, which may be what the user wants.
 func (c *checker) ignored(line int, what, fix string) {
-	if c.AllowUnknown {
-		c.warn(line, what, fix)
-	} else {
-		c.fail(line, what, fix)
-	}
+	c.add(line, what, fix, c.AllowUnknown)
 }
 
 // leaveToSystemd turns the problems from a given index on into warnings, if the unit
@@ -188,6 +190,7 @@ func (c *checker) assignment(a assignment) {
 		c.unknown(a.Line, fmt.Sprintf("the name %q has %s from a web page", excerpt(a.key), signs[0].Name), "type the name again")
 	case !ok:
 		c.unknownKey(a, elsewhere)
+		c.problems[len(c.problems)-1].UnknownKey = true
 	case s.gone:
 		c.unknown(a.Line, fmt.Sprintf("systemd no longer knows %s=", a.key), "take it out")
 	case s.since > c.Systemd:
@@ -266,7 +269,7 @@ func (c *checker) cluster() {
 		c.problems = append(c.problems, Problem{SyntaxError: *e})
 	}
 	for _, w := range o.warnings {
-		c.problems = append(c.problems, Problem{w, true})
+		c.problems = append(c.problems, Problem{SyntaxError: w, Warning: true})
 	}
 }
 
@@ -311,7 +314,7 @@ func (c *checker) pasted(a assignment, use textcheck.Use, from int) {
 	c.problems = c.problems[:from]
 	for _, sign := range signs {
 		what := fmt.Sprintf("%s=: %q has %s from a web page", a.key, excerpt(sign.Word), sign.Name)
-		c.problems = append(c.problems, Problem{SyntaxError{c.file.name, a.Line, what, sign.Fix}, warning})
+		c.add(a.Line, what, sign.Fix, warning)
 	}
 }
 

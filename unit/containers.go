@@ -132,7 +132,9 @@ func (c *checker) containers() {
 			if program == "" {
 				continue
 			}
+			c.key = key
 			network := c.container(v, key, program, args)
+			c.key = ""
 			if !warned && key == "ExecStart" {
 				warned = c.containerOfUser(v, network)
 			}

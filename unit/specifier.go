@@ -134,6 +134,7 @@ func (c *checker) specifiers(s setting, a assignment) {
 			fix = "use %n, %N, %p, %i or %j"
 		}
 		c.fail(a.Line, fmt.Sprintf("%s=: systemd has no specifier %%%c%s", a.key, letter, where), fix)
+		c.problems[len(c.problems)-1].UnknownSpecifier = true
 	}
 }
 

@@ -86,7 +86,7 @@ func appendRendered(problems []unit.Problem, name unit.Name, r *Rendered, o unit
 	own := len(r.Lines) - strings.Count(string(r.Text[bytes.LastIndex(r.Text, []byte(standsAfter)):]), "\n")
 	problems = append(problems, r.unknownSpecifiers...)
 	for _, p := range text.Check(name, o) {
-		if p.Line > own && (strings.HasPrefix(p.What, "ExecStart") || strings.HasPrefix(p.What, "ExecReload=: systemd has no specifier")) {
+		if p.Line > own && (strings.HasPrefix(p.Key, "ExecStart") || p.Key == "ExecReload" && p.UnknownSpecifier) {
 			continue // the keys that it comes from were judged
 		}
 		if p.Line > 0 && p.Line <= len(r.Lines) {

@@ -85,7 +85,7 @@ type converter struct {
 	what     string // image, for the description
 	rootfs   bool   // the image is a directory
 	systemds *run.Settings
-	notes    []string
+	notes    []flagNote
 	errs     []error
 
 	// pass is given what nsrun does and [Container] has no key for, and also flags with
@@ -112,7 +112,10 @@ func (c *converter) word(key, value string) {
 	c.set(Section, key, quote(literal(value)))
 }
 
-func (c *converter) note(flag, why string) { c.notes = append(c.notes, flag+" is left out: "+why) }
+// flagNote is a remark about a flag that is not an error.
+type flagNote struct{ what, advice string }
+
+func (c *converter) note(what, advice string) { c.notes = append(c.notes, flagNote{what, advice}) }
 
 func (c *converter) refuse(flag, why, fix string) {
 	c.errs = append(c.errs, suggest.Fix(flag+": "+why, fix))
@@ -171,15 +174,19 @@ func (c *converter) finish(name unit.Name) (string, []string, error) {
 			name = n
 		}
 	}
+	var notes []string
+	for _, n := range c.notes {
+		notes = append(notes, n.what+": "+n.advice)
+	}
 	f, err := unit.Parse(string(name), []byte(text))
 	if err != nil {
-		return text, c.notes, err
+		return text, notes, err
 	}
 	r, err := Render(name, f)
 	if err != nil {
-		return text, c.notes, err
+		return text, notes, err
 	}
-	return text, append(c.notes, r.Notes...), nil
+	return text, append(notes, r.Notes...), nil
 }
 
 // text puts the sections together: what is run first.

@@ -29,7 +29,7 @@ func (c *converter) flag(g run.Given) {
 	case c.unsupported(f, g):
 	case f.Left != "":
 		if !f.Quiet {
-			c.note(g.As, f.Left)
+			c.note(g.As+" is left out", f.Left)
 		}
 	case c.pass != nil:
 		c.pass(f, g)
@@ -84,7 +84,7 @@ func (c *converter) own(f *run.Flag, g run.Given) bool {
 		}
 	case "env":
 		if !strings.Contains(g.Value, "=") && c.pass == nil {
-			c.notes = append(c.notes, g.As+" "+g.Value+" has no value: it gets what "+g.Value+" is for the unit on its machine, if anything; write "+g.Value+"=value")
+			c.note(g.As+" "+g.Value+" has no value", "it gets what "+g.Value+" is for the unit on its machine, if anything; write "+g.Value+"=value")
 		}
 		return false
 	case "security-opt":
@@ -122,7 +122,7 @@ func (c *converter) after(g run.Given, container string) {
 	}
 	if after := (setting{"Unit", "After", string(name)}); !slices.Contains(c.settings, after) {
 		c.settings = append(c.settings, after, setting{"X-Cluster", "MachineOf", string(name)})
-		c.notes = append(c.notes, g.As+" "+g.Value+" needs "+container+" first, on the same machine: After= and MachineOf= name "+string(name)+"; if its unit has another name, use that name")
+		c.note(g.As+" "+g.Value+" needs "+container+" first, on the same machine", "After= and MachineOf= name "+string(name)+"; if its unit has another name, use that name")
 	}
 }
 
@@ -138,7 +138,7 @@ func (c *converter) securityOption(v string) bool {
 	case name == "systempaths" && value == "unconfined":
 		c.set(Section, "Unmask", "ALL")
 	case name == "label":
-		c.note("--security-opt "+v, "SELinux labels are not used")
+		c.note("--security-opt "+v+" is left out", "SELinux labels are not used")
 	default:
 		return false
 	}
@@ -174,7 +174,6 @@ func (r *renderer) podmanArgs(key string, v unit.Value) {
 		r.set(v, key, s.key, s.value)
 	}
 	for _, n := range c.notes {
-		what, fix, _ := strings.Cut(n, ": ")
-		r.note(v.Line, key+"=: "+what, fix)
+		r.note(v.Line, key+"=: "+n.what, n.advice)
 	}
 }

@@ -239,7 +239,7 @@ func (f verifiedFile) about(line string) (at int, what string, ok bool) {
 // only warns, as it does in a Quadlet file.
 func (f verifiedFile) mayBeUnknown(at int, what string) bool {
 	return f.runs.File != nil && strings.HasPrefix(what, "Unknown ") && slices.ContainsFunc(f.runs.File.Check(f.unit, unit.CheckOptions{}), func(p unit.Problem) bool {
-		return p.Line == at && p.Warning && strings.Contains(p.What, "has no setting")
+		return p.Line == at && p.Warning && p.UnknownKey
 	})
 }
 
