@@ -250,7 +250,7 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 	}
 	g := &w.goals[i]
 	g.Seen = g.Seen || u.Known && u.Generation >= g.Generation
-	if g.Verb == "start" || g.Verb == "load" {
+	if g.Verb == deploy.VerbStart || g.Verb == deploy.VerbLoad {
 		w.noteRefused(u)
 	}
 	w.noteTried(u)
@@ -272,7 +272,7 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 	delete(w.since, u.Name)
 	begun, seen := w.runs[u.Name]
 	switch {
-	case o.Done && o.Err == nil && (g.Verb == "start" || g.Verb == "restart") && deploy.ActiveState(u) == "active" && (!seen || now.Sub(begun) < diesAtOnce):
+	case o.Done && o.Err == nil && (g.Verb == deploy.VerbStart || g.Verb == deploy.VerbRestart) && deploy.ActiveState(u) == "active" && (!seen || now.Sub(begun) < diesAtOnce):
 		if !seen {
 			w.runs[u.Name] = now
 		}

@@ -82,7 +82,7 @@ func secretSet(ctx context.Context, p *cli.Program, client *api.Client, name str
 	var goals []deploy.Goal
 	for _, u := range set.Units {
 		if u.Target == "launched" && !u.Finished { // a finished job doesn't run again for a secret
-			goals = append(goals, deploy.Goal{Verb: "restart", Name: u.Name, Generation: u.Generation})
+			goals = append(goals, deploy.Goal{Verb: deploy.VerbRestart, Name: u.Name, Generation: u.Generation})
 		}
 	}
 	said := fmt.Sprintf("Secret %s says that already", name)

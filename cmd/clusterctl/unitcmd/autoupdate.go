@@ -163,7 +163,7 @@ func update(ctx context.Context, p *cli.Program, client *api.Client, rows []upda
 		return nil
 	}
 	goals := output.Map(applied.Units, func(u api.Unit) deploy.Goal {
-		return deploy.Goal{Verb: "start", Typed: "auto-update", Name: u.Name, Generation: u.Generation}
+		return deploy.Goal{Verb: deploy.VerbStart, Typed: "auto-update", Name: u.Name, Generation: u.Generation}
 	})
 	aside := *p // the result is a table
 	aside.Stdout = p.Stderr

@@ -217,7 +217,7 @@ func Apply(ctx context.Context, p *cli.Program, client *api.Client, verb string,
 			fmt.Fprintf(p.Stdout, "Unit %s submitted\n", request.Changes[i].Name)
 			continue
 		}
-		g := deploy.Goal{Verb: verb, Name: name}
+		g := deploy.Goal{Verb: deploy.Verb(verb), Name: name}
 		target := "inactive"
 		if i < len(applied.Units) {
 			g.Generation = applied.Units[i].Generation

@@ -130,13 +130,13 @@ func importUnits(ctx context.Context, p *cli.Program, client *api.Client, reques
 	noteApplied(p, applied, nil)
 	var goals []deploy.Goal
 	for i, change := range request.Changes {
-		g := deploy.Goal{Verb: "load", Name: change.Name, Generation: applied.Units[i].Generation}
+		g := deploy.Goal{Verb: deploy.VerbLoad, Name: change.Name, Generation: applied.Units[i].Generation}
 		switch {
 		case change.Target == api.TargetInactive:
 			fmt.Fprintf(p.Stdout, "Unit %s %s\n", change.Name, change.Target)
 			continue
 		case change.Target == api.TargetLaunched:
-			g.Verb = "start"
+			g.Verb = deploy.VerbStart
 		}
 		goals = append(goals, g)
 	}

@@ -70,7 +70,7 @@ func moveUnit(ctx context.Context, p *cli.Program, client *api.Client, name unit
 	if err != nil {
 		return err
 	}
-	return wait.Wait(ctx, p, client, "move", deploy.Goal{Verb: "move", Name: name, Generation: asked.Generation, To: to, Revision: asked.Revision})
+	return wait.Wait(ctx, p, client, "move", deploy.Goal{Verb: deploy.VerbMove, Name: name, Generation: asked.Generation, To: to, Revision: asked.Revision})
 }
 
 // NewRebalance builds the command rebalance.

@@ -191,9 +191,9 @@ func rollBack(ctx context.Context, p *cli.Program, client *api.Client, request a
 		}
 		switch u.Target {
 		case "launched":
-			goals = append(goals, deploy.Goal{Verb: "start", Typed: "rollback", Name: u.Name, Generation: u.Generation})
+			goals = append(goals, deploy.Goal{Verb: deploy.VerbStart, Typed: "rollback", Name: u.Name, Generation: u.Generation})
 		case "loaded":
-			goals = append(goals, deploy.Goal{Verb: "load", Typed: "rollback", Name: u.Name, Generation: u.Generation})
+			goals = append(goals, deploy.Goal{Verb: deploy.VerbLoad, Typed: "rollback", Name: u.Name, Generation: u.Generation})
 		default:
 			fmt.Fprintf(p.Stdout, "Unit %s %s\n", u.Name, u.Target)
 		}

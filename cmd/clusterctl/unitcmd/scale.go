@@ -151,11 +151,11 @@ func scale(ctx context.Context, p *cli.Program, client *api.Client, s *scaling, 
 	var goals []deploy.Goal
 	for _, name := range start {
 		request.Changes = append(request.Changes, api.Change{Name: name, Target: "launched"})
-		goals = append(goals, deploy.Goal{Verb: "start", Name: name})
+		goals = append(goals, deploy.Goal{Verb: deploy.VerbStart, Name: name})
 	}
 	for _, name := range destroy {
 		request.Changes = append(request.Changes, api.Change{Name: name, Target: "gone"})
-		goals = append(goals, deploy.Goal{Verb: "destroy", Name: name})
+		goals = append(goals, deploy.Goal{Verb: deploy.VerbDestroy, Name: name})
 	}
 	if dry {
 		return planScale(ctx, p, client, "scale "+string(s.template.Name), request, start, destroy)

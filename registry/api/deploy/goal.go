@@ -12,9 +12,23 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// Verb is a change that can be waited for.
+type Verb string
+
+// The verbs, named as clusterctl's commands.
+const (
+	VerbLoad    Verb = "load"
+	VerbStart   Verb = "start"
+	VerbRestart Verb = "restart"
+	VerbStop    Verb = "stop"
+	VerbUnload  Verb = "unload"
+	VerbDestroy Verb = "destroy"
+	VerbMove    Verb = "move"
+)
+
 // Goal is what a verb promises of one unit.
 type Goal struct {
-	Verb       string // load, start, restart, stop, unload, destroy, move
+	Verb       Verb
 	Typed      string // the command, if it has a different name
 	Applied    bool   // it is part of an apply, which says so
 	Name       unit.Name
@@ -42,9 +56,9 @@ type Outcome struct {
 // again whenever the unit changes.
 func (g Goal) Evaluate(u api.Unit) Outcome {
 	switch g.Verb {
-	case "destroy":
+	case VerbDestroy:
 		return g.judgeDestroy(u)
-	case "move":
+	case VerbMove:
 		return g.judgeMove(u)
 	}
 	switch {
@@ -58,9 +72,9 @@ func (g Goal) Evaluate(u api.Unit) Outcome {
 		return g.failed(api.ExitFailed, "%s made it %s meanwhile", cmp.Or(u.Who, "someone"), u.Target)
 	}
 	switch g.Verb {
-	case "unload":
+	case VerbUnload:
 		return g.judgeUnload(u)
-	case "stop":
+	case VerbStop:
 		return g.judgeStop(u)
 	}
 	return g.judgeRollout(u, g.judgeRaise(u))
@@ -69,11 +83,11 @@ func (g Goal) Evaluate(u api.Unit) Outcome {
 // superseded says whether a later change asks for something else.
 func (g Goal) superseded(u api.Unit) bool {
 	switch g.Verb {
-	case "start", "restart":
+	case VerbStart, VerbRestart:
 		return u.Target != "launched"
-	case "load":
+	case VerbLoad:
 		return u.Target == "inactive"
-	case "stop":
+	case VerbStop:
 		return u.Target == "launched"
 	default:
 		return u.Target != "inactive"
@@ -172,7 +186,7 @@ func (g Goal) judgeRaise(u api.Unit) Outcome {
 		places = append(places, g.place(s))
 	}
 	what, version := "launched", ""
-	if g.Verb == "load" && on[0].Assigned == "loaded" { // a load never lowers the target
+	if g.Verb == VerbLoad && on[0].Assigned == "loaded" { // a load never lowers the target
 		what = "loaded"
 	}
 	if g.Applied && u.Version > 0 {
@@ -207,7 +221,7 @@ func (g Goal) judgePending(u api.Unit) Outcome {
 		lines = append(lines, fmt.Sprintf("once a machine no longer uses the name itself: clusterctl %s %s", g.Verb, g.Name))
 	}
 	lines = append(lines, fmt.Sprintf("it starts by itself once one fits; to cancel: clusterctl unload %s", g.Name))
-	if g.Verb == "load" {
+	if g.Verb == VerbLoad {
 		lines[len(lines)-1] = fmt.Sprintf("it is loaded by itself once one fits; to cancel: clusterctl unload %s", g.Name)
 	}
 	return Outcome{
@@ -235,7 +249,7 @@ func (g Goal) judgeState(s *api.UnitState) Outcome {
 		return g.failedOn(s, s.Reason)
 	case s.Reason != "":
 		return g.failedOn(s, result(s))
-	case g.Verb == "load":
+	case g.Verb == VerbLoad:
 		return Outcome{Done: true}
 	case s.Active == "active", s.Active == "reloading", s.Active == "refreshing":
 		return Outcome{Done: true}

@@ -113,7 +113,7 @@ func TestGoal(t *testing.T) {
 		{"destroyed and submitted again by another", "start seen", api.Unit{Name: "web.service", Known: true, Target: "inactive", Generation: 1}, "exit 1: pin:replaced-meanwhile web.service"},
 	} {
 		verb, seen := strings.CutSuffix(tt.verb, " seen")
-		g := Goal{Verb: verb, Name: "web.service", Generation: 3, Seen: seen}
+		g := Goal{Verb: Verb(verb), Name: "web.service", Generation: 3, Seen: seen}
 		if got := say(g.Evaluate(tt.unit)); !golden.Equal(t, got, tt.want) {
 			t.Errorf("%s: %s\ngot  %s\nwant %s", tt.name, tt.verb, got, tt.want)
 		}

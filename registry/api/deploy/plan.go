@@ -147,7 +147,7 @@ func planUnit(set string, f File, u api.Unit, alike, starts bool) Step {
 	s := Step{File: f, Before: u.Hash, alike: alike, Change: api.Change{Name: f.Name, Set: set}}
 	started := u.Target == api.TargetLaunched
 	if starts && started {
-		now := Goal{Verb: "start", Name: u.Name, Generation: u.Generation}.Evaluate(u)
+		now := Goal{Verb: VerbStart, Name: u.Name, Generation: u.Generation}.Evaluate(u)
 		if failed := now.Err != nil && now.Machine != ""; failed || now.Done && now.Err == nil && f.staysUp() && isDown(u) {
 			started = false // the unit that it lacked, or that stopped it, may be there now
 		} else if now.Err != nil || !now.Done {
@@ -247,11 +247,11 @@ func (p Plan) Changes() (changes []api.Change) {
 func (p Plan) Goals(applied api.Applied) (goals []Goal) {
 	for _, s := range p {
 		if s.Action == Keep && s.awaited > 0 {
-			goals = append(goals, Goal{Verb: "start", Applied: true, Name: s.Name, Generation: s.awaited})
+			goals = append(goals, Goal{Verb: VerbStart, Applied: true, Name: s.Name, Generation: s.awaited})
 		}
 	}
 	for i, change := range p.Changes() {
-		g := Goal{Verb: "start", Applied: true, Name: change.Name}
+		g := Goal{Verb: VerbStart, Applied: true, Name: change.Name}
 		if i < len(applied.Units) {
 			g.Generation = applied.Units[i].Generation
 			if change.Target == "" && applied.Units[i].Target != api.TargetLaunched {
@@ -259,7 +259,7 @@ func (p Plan) Goals(applied api.Applied) (goals []Goal) {
 			}
 		}
 		if change.Target == api.TargetGone {
-			g.Verb = "destroy"
+			g.Verb = VerbDestroy
 		}
 		goals = append(goals, g)
 	}

@@ -15,7 +15,7 @@ func (g Goal) Command() string {
 	if g.Applied {
 		return "apply"
 	}
-	return cmp.Or(g.Typed, g.Verb)
+	return cmp.Or(g.Typed, string(g.Verb))
 }
 
 // place says where a unit is. It uses the machine's name where no script expects its id.
@@ -33,7 +33,7 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 	switch {
 	case g.Back != nil:
 		return g.judgeBack(u)
-	case r == nil || r.Failed != "" || g.Verb == "load":
+	case r == nil || r.Failed != "" || g.Verb == VerbLoad:
 		return is
 	case u.Finished && u.Failure == "", is.Done && api.ExitCode(is.Err) == api.ExitUnplaced:
 		return is // a job has had its run, or no machine takes the unit
@@ -96,9 +96,9 @@ func (g Goal) judgeMove(u api.Unit) Outcome {
 		where := g.describeAll(u.States)
 		return g.failed(api.ExitFailed, "it went elsewhere meanwhile: %s", cmp.Or(where, "it is on no machine"))
 	}
-	as := Goal{Verb: "start", Name: g.Name, Generation: s.Generation}
+	as := Goal{Verb: VerbStart, Name: g.Name, Generation: s.Generation}
 	if u.Target == "loaded" {
-		as.Verb = "load"
+		as.Verb = VerbLoad
 	}
 	o := as.judgeState(s)
 	switch {
@@ -151,9 +151,9 @@ func EvaluateLeaving(u api.Unit, from func(registry.MachineID) bool) Leaving {
 	if !u.Known || u.Target == "inactive" || u.Target == "gone" {
 		return Leaving{Left: true}
 	}
-	verb := "start"
+	verb := VerbStart
 	if u.Target == "loaded" {
-		verb = "load"
+		verb = VerbLoad
 	}
 	var on *api.UnitState
 	for i := range u.States {
