@@ -3,6 +3,9 @@ package doctor
 import (
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // featuresOfTable reads the table of nsrun info. Older release: it prints nothing else.
@@ -19,6 +22,27 @@ func featuresOfTable(table string) (all []feature) {
 			f.Fix = "free space on the disk"
 		}
 		all = append(all, f)
+	}
+	return all
+}
+
+// troubleOfWords reads clusterd's status line. Older release: it saves no trouble. Nor is
+// the file found if RunDir= is changed.
+func troubleOfWords(status string) []Finding {
+	if _, why, down := strings.Cut(status, registry.StatusMemberDown); down {
+		return []Finding{MemberDown(why)}
+	}
+	if is, fix, _ := strings.Cut(status, "; "); strings.HasPrefix(is, registry.StatusClone) {
+		return []Finding{Clone(is, fix)}
+	}
+	return nil
+}
+
+// warningsOfLines reads the output of nsrun-network firewall. Older release: it ignores --json.
+func warningsOfLines(text string) (all []suggest.Error) {
+	for line := range strings.Lines(text) {
+		what, fix, _ := strings.Cut(strings.TrimSpace(line), "; ")
+		all = append(all, suggest.Error{What: what, Fix: fix})
 	}
 	return all
 }

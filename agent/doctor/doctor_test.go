@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,8 +29,10 @@ func TestJudgements(t *testing.T) {
 		{"an old one", ageOf("systemd 219"), Bad, "219"},
 		{"all controllers", controllers([]string{"cpuset", "cpu", "io", "memory", "pids"}), Good, "limits"},
 		{"a Raspberry Pi as it comes", controllers([]string{"cpu", "pids"}), Doubt, "no controller for memory"},
-		{"a firewall that lets all pass", lets(""), Good, "allows containers' traffic"},
-		{"one that doesn't know our bridge", lets("the chain drops them; allow it: nft insert rule"), Doubt, "the chain drops them"},
+		{"a firewall that lets all pass", firewallFindings([]byte("[]\n"))[0], Good, "allows containers' traffic"},
+		{"an older nsrun-network without warnings", firewallFindings(nil)[0], Good, "allows containers' traffic"},
+		{"an older one with a warning", firewallFindings([]byte("it drops them; allow it\n"))[0], Doubt, "it drops them"},
+		{"one that doesn't know our bridge", firewallFindings([]byte(`[{"What":"the chain drops them; all","Fix":"allow it"}]`))[0], Doubt, "the chain drops them; all"},
 		{"Flatcar's files", writable([]string{"/usr"}), Good, "read-only: /usr"},
 		{"a disk that became read-only", writable([]string{"/usr", "/etc", "/var/lib"}), Bad, "/var/lib"},
 		{"no subordinate ids", ids(false, 28000), Good, "no /etc/subuid"},
@@ -166,6 +169,27 @@ func TestOnlyOrdinaryMachinesNeedAToken(t *testing.T) {
 	for _, control := range []bool{false, true} {
 		if fix := lasts(now.Add(-time.Hour), now, now, control).Fix; strings.Contains(fix, "clusterd join TOKEN") == control {
 			t.Errorf("a control machine: %t; the fix is %q", control, fix)
+		}
+	}
+}
+
+func TestTroubleHoldsWhileItsStatusLineIsShown(t *testing.T) {
+	dir := t.TempDir()
+	if err := SaveTrouble(dir, "any words", MemberDown("disk full")); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		name, status string
+		want         []Finding
+	}{
+		{"the saved line", "any words", []Finding{MemberDown("disk full")}},
+		{"a later line", "machine of cluster c", nil},
+		{"clusterd has never run", "", nil},
+		{"an older release's member", "machine of cluster c; its etcd member is down: no", []Finding{MemberDown("no")}},
+		{"an older release's clone", "a clone: of m1; do this; or that", []Finding{Clone("a clone: of m1", "do this; or that")}},
+	} {
+		if got := troubleOf(dir, tt.status); !slices.Equal(got, tt.want) {
+			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -16,32 +15,11 @@ import (
 
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/service"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
 // dataDir is where clusterd keeps what makes this machine a member.
 const dataDir = "/var/lib/clusterd"
-
-// daemon passes on what clusterd has told systemd about itself, if that is trouble. It needs
-// no registry, which may be what is missing.
-func daemon(ctx context.Context) []Finding {
-	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--value", "--property=StatusText", service.Daemon().ServiceName()).Output() // see systemd
-	return statusOf(strings.TrimSpace(string(out)))
-}
-
-// statusOf reads the codes in a status line: systemd keeps one string for a service, and no fields.
-func statusOf(status string) []Finding {
-	if _, why, down := strings.Cut(status, registry.StatusMemberDown); down {
-		return []Finding{{About: "etcd", Grade: Bad, Is: "this machine's member is down: " + why, Fix: "see clusterctl help registry"}}
-	}
-	if strings.HasPrefix(status, registry.StatusClone) {
-		is, fix, _ := strings.Cut(status, "; ")
-		return []Finding{{About: "cluster", Grade: Bad, Is: is, Fix: fix}}
-	}
-	return nil
-}
 
 // disks looks at where clusterd and containers write.
 func disks(context.Context) []Finding {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // oldestSystemd is the first that has all that clusterd's own units ask for.
@@ -93,24 +94,26 @@ func missingFeatures(all []feature, root bool) []Finding {
 // firewall says whether the machine's firewall lets containers through, and other machines in.
 // Only root may look.
 func firewall(ctx context.Context) []Finding {
-	out, err := exec.CommandContext(ctx, "nsrun-network", "firewall").Output()
+	out, err := exec.CommandContext(ctx, "nsrun-network", "firewall", "--json").Output()
 	if err != nil || os.Geteuid() != 0 {
 		return nil
 	}
-	var found []Finding
-	for warning := range strings.SplitSeq(strings.TrimSpace(string(out)), "\n") {
-		found = append(found, lets(warning))
-	}
-	return found
+	return firewallFindings(out)
 }
 
-// lets judges what nsrun-network says that a firewall must still allow.
-func lets(warning string) Finding {
-	if warning == "" {
-		return Finding{About: "firewall", Grade: Good, Is: "allows containers' traffic"}
+// firewallFindings judges what nsrun-network says that a firewall must still allow.
+func firewallFindings(out []byte) (found []Finding) {
+	var warnings []suggest.Error
+	if json.Unmarshal(out, &warnings) != nil {
+		warnings = warningsOfLines(string(out))
 	}
-	is, fix, _ := strings.Cut(warning, "; ")
-	return Finding{About: "firewall", Grade: Doubt, Is: is, Fix: fix}
+	if len(warnings) == 0 {
+		return []Finding{{About: "firewall", Grade: Good, Is: "allows containers' traffic"}}
+	}
+	for _, w := range warnings {
+		found = append(found, Finding{About: "firewall", Grade: Doubt, Is: w.What, Fix: w.Fix})
+	}
+	return found
 }
 
 // cgroups says whether limits of units are kept.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/unit/publish"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 const help = `nsrun-network connects containers to a bridge of this machine. nsrun calls it.
@@ -52,7 +54,7 @@ const help = `nsrun-network connects containers to a bridge of this machine. nsr
           print where the machine has routes to, one per line
   nsrun-network check
           say whether this machine can have a bridge, by making a private one
-  nsrun-network firewall
+  nsrun-network firewall [--json]
           print what the machine's firewall must still allow, if anything
   nsrun-network version
 
@@ -93,10 +95,13 @@ func run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "nsrun-network: check: %v\n", err)
 		return exitUnavailable
 	case "firewall":
-		for _, warning := range []string{bridge.Warning(network.Bridge), bridge.ClusterWarning()} {
-			if warning != "" {
-				fmt.Fprintln(stdout, warning)
-			}
+		warnings := slices.DeleteFunc([]*suggest.Error{bridge.Warning(network.Bridge), bridge.ClusterWarning()}, func(w *suggest.Error) bool { return w == nil })
+		if slices.Contains(args, "--json") {
+			_ = json.NewEncoder(stdout).Encode(warnings) // it fails only if the reader has left
+			return 0
+		}
+		for _, warning := range warnings {
+			fmt.Fprintln(stdout, warning)
 		}
 		return 0
 	case "version", "--version":
@@ -255,7 +260,7 @@ func (o *options) up(d *network.Dir, stdout, stderr io.Writer) error {
 			links = append(links, n.Link)
 		}
 	}
-	if warning := bridge.Warning(links...); warning != "" {
+	if warning := bridge.Warning(links...); warning != nil {
 		fmt.Fprintln(stderr, "nsrun-network: up: warning:", warning)
 	}
 	if network.ServesIPv6() {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // IPv4 callers are led to a container before a firewall looks at what is for the
@@ -107,11 +108,11 @@ func ofOtherProtocol(r *nftables.Rule, protocol string) bool {
 }
 
 // ClusterWarning says what an operator has to allow so that firewalld lets other machines
-// reach clusterd at its usual ports. Empty: nothing.
-func ClusterWarning() string {
+// reach clusterd at its usual ports. Nil: nothing.
+func ClusterWarning() *suggest.Error {
 	c, err := nftables.New()
 	if err != nil {
-		return ""
+		return nil
 	}
 	ports := []network.Forward{{Port: 7424, Protocol: "udp"}}
 	for port := uint16(7421); port <= 7424; port++ {
@@ -120,10 +121,12 @@ func ClusterWarning() string {
 	firewalld := guards[0]
 	closed := firewalld.firstBlocked(c, ports)
 	if closed == nil || trustsOthers(c) {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("firewalld is active and doesn't allow port %d/%s, so other machines may not reach clusterd; "+
-		"allow it: firewall-cmd --permanent --add-port=7421-7424/tcp --add-port=7424/udp && firewall-cmd --reload", closed.Port, closed.Protocol)
+	return &suggest.Error{
+		What: fmt.Sprintf("firewalld is active and doesn't allow port %d/%s, so other machines may not reach clusterd", closed.Port, closed.Protocol),
+		Fix:  "allow it: firewall-cmd --permanent --add-port=7421-7424/tcp --add-port=7424/udp && firewall-cmd --reload",
+	}
 }
 
 // trustsOthers says whether firewalld's zone "trusted" has more than our

@@ -81,11 +81,11 @@ func TestClusterKeptOut(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			ownNetwork(t)
-			if got := ClusterWarning(); got != "" {
+			if got := ClusterWarning(); got != nil {
 				t.Errorf("without a firewall: %s", got)
 			}
 			nft(t, firewalldRules+row.told+"\n", "-f", "-")
-			if got := ClusterWarning(); (got == "") != (row.want == "") || !strings.Contains(got, row.want) {
+			if got := ClusterWarning(); (got == nil) != (row.want == "") || got != nil && !strings.Contains(got.What, row.want) {
 				t.Errorf("the warning is %q, want %q", got, row.want)
 			}
 		})

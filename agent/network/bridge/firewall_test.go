@@ -118,22 +118,22 @@ func TestSharedChainOfOthers(t *testing.T) {
 func TestFirewalldWarning(t *testing.T) {
 	ownNetwork(t)
 	zones := t.TempDir()
-	if got := firewalldWarning(zones, []string{"nsrun0"}); got != "" {
+	if got := firewalldWarning(zones, []string{"nsrun0"}); got != nil {
 		t.Errorf("it doesn't run, and there is a warning: %s", got)
 	}
 	nft(t, "table inet firewalld {\n}\n", "-f", "-")
-	if got := firewalldWarning(filepath.Join(zones, "none"), []string{"nsrun0"}); got != "" {
+	if got := firewalldWarning(filepath.Join(zones, "none"), []string{"nsrun0"}); got != nil {
 		t.Errorf("it isn't installed, and there is a warning: %s", got)
 	}
-	if got := firewalldWarning(zones, []string{"nsrun0"}); !strings.Contains(got, "--zone=trusted --add-interface=nsrun0") {
+	if got := firewalldWarning(zones, []string{"nsrun0"}); got == nil || !strings.Contains(got.Fix, "--zone=trusted --add-interface=nsrun0") {
 		t.Errorf("it runs, and the warning is %q", got)
 	}
 	zone := `<?xml version="1.0" encoding="utf-8"?><zone target="ACCEPT"><interface name="nsrun0"/></zone>`
 	must(t, os.WriteFile(filepath.Join(zones, "trusted.xml"), []byte(zone), 0o644))
-	if got := firewalldWarning(zones, []string{"nsrun0"}); got != "" {
+	if got := firewalldWarning(zones, []string{"nsrun0"}); got != nil {
 		t.Errorf("it was told, and there is a warning: %s", got)
 	}
-	if got := firewalldWarning(zones, []string{"nsrun0", "shop0"}); !strings.Contains(got, "--add-interface=shop0") {
+	if got := firewalldWarning(zones, []string{"nsrun0", "shop0"}); got == nil || !strings.Contains(got.Fix, "--add-interface=shop0") {
 		t.Errorf("it wasn't told of a network's bridge, and the warning is %q", got)
 	}
 }
@@ -155,7 +155,7 @@ func TestClosedWarning(t *testing.T) {
 		{"it has what iptables keeps", "table ip filter {\nchain FORWARD {\n" + chain + "drop;\n}\n}\n", ""},
 	} {
 		nft(t, "flush ruleset\n"+row.table, "-f", "-")
-		if got := closedWarning(c, []string{"nsrun0"}); (got == "") != (row.want == "") || !strings.Contains(got, row.want) {
+		if got := closedWarning(c, []string{"nsrun0"}); (got == nil) != (row.want == "") || got != nil && !strings.Contains(got.Fix, row.want) {
 			t.Errorf("%s: the warning is %q, want %q", row.name, got, row.want)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+
+	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // firewalldZones is where firewalld keeps which links it trusts.
@@ -17,24 +19,24 @@ const firewalldZones = "/etc/firewalld/zones"
 // Warning says what an operator has to allow so that packets of these bridges pass,
 // where we can't. Firewalld drops what it wasn't told about, in a table of its own
 // that it makes again at each change; and so may tables that somebody wrote, such as
-// in /etc/nftables.conf. Empty: nothing.
-func Warning(links ...string) string {
-	if warning := firewalldWarning(firewalldZones, slices.Clone(links)); warning != "" {
+// in /etc/nftables.conf. Nil: nothing.
+func Warning(links ...string) *suggest.Error {
+	if warning := firewalldWarning(firewalldZones, slices.Clone(links)); warning != nil {
 		return warning
 	}
 	c, err := nftables.New()
 	if err != nil {
-		return ""
+		return nil
 	}
 	return closedWarning(c, links)
 }
 
 // closedWarning names the first chain whose policy drops packets that are forwarded,
 // and that has no rule for one of the links.
-func closedWarning(c *nftables.Conn, links []string) string {
+func closedWarning(c *nftables.Conn, links []string) *suggest.Error {
 	chains, err := c.ListChains()
 	if err != nil {
-		return ""
+		return nil
 	}
 	for _, chain := range chains {
 		family := map[nftables.TableFamily]string{nftables.TableFamilyIPv4: "ip", nftables.TableFamilyINet: "inet"}[chain.Table.Family]
@@ -46,16 +48,19 @@ func closedWarning(c *nftables.Conn, links []string) string {
 		}
 		rules, err := c.GetRules(chain.Table, chain)
 		if err != nil {
-			return ""
+			return nil
 		}
 		for _, link := range links {
 			if !slices.ContainsFunc(rules, func(r *nftables.Rule) bool { return mentionsLink(c, r, link) }) {
-				return fmt.Sprintf("the firewall's chain %[1]s %[2]s %[3]s drops packets by default, and has no rule for the bridge %[4]s, so published ports may not answer, and containers may not reach other hosts; allow it, in /etc/nftables.conf too: "+
-					"nft 'insert rule %[1]s %[2]s %[3]s iifname %[4]s accept; insert rule %[1]s %[2]s %[3]s oifname %[4]s accept'", family, chain.Table.Name, chain.Name, link)
+				name := family + " " + chain.Table.Name + " " + chain.Name
+				return &suggest.Error{
+					What: fmt.Sprintf("the firewall's chain %s drops packets by default, and has no rule for the bridge %s, so published ports may not answer, and containers may not reach other hosts", name, link),
+					Fix:  fmt.Sprintf("allow it, in /etc/nftables.conf too: nft 'insert rule %[1]s iifname %[2]s accept; insert rule %[1]s oifname %[2]s accept'", name, link),
+				}
 			}
 		}
 	}
-	return ""
+	return nil
 }
 
 // mentionsLink says whether a rule names a link, by itself, by a prefix or in a set.
@@ -78,9 +83,9 @@ func mentionsLink(c *nftables.Conn, r *nftables.Rule, link string) bool {
 	return false
 }
 
-func firewalldWarning(zones string, links []string) string {
+func firewalldWarning(zones string, links []string) *suggest.Error {
 	if _, err := os.Stat(zones); err != nil {
-		return ""
+		return nil
 	}
 	files, _ := filepath.Glob(filepath.Join(zones, "*.xml"))
 	for _, file := range files {
@@ -89,14 +94,17 @@ func firewalldWarning(zones string, links []string) string {
 		}
 	}
 	if len(links) == 0 {
-		return ""
+		return nil
 	}
 	c, err := nftables.New()
 	if err != nil {
-		return ""
+		return nil
 	}
 	if t, err := c.ListTableOfFamily("firewalld", nftables.TableFamilyINet); err != nil || t == nil {
-		return "" // it doesn't run
+		return nil // it doesn't run
 	}
-	return fmt.Sprintf("firewalld is active and doesn't allow the bridge %[1]s, so containers may not reach other hosts; allow it: firewall-cmd --permanent --zone=trusted --add-interface=%[1]s && firewall-cmd --reload", links[0])
+	return &suggest.Error{
+		What: "firewalld is active and doesn't allow the bridge " + links[0] + ", so containers may not reach other hosts",
+		Fix:  "allow it: firewall-cmd --permanent --zone=trusted --add-interface=" + links[0] + " && firewall-cmd --reload",
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/doctor"
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/member"
@@ -132,8 +133,17 @@ func (d *daemon) checkNotClone(ctx context.Context) error {
 func (d *daemon) stayClone(ctx context.Context, why error) {
 	const fix = "to give it its own identity: " + api.OwnIdentity + "; if the original is permanently off: systemctl restart clusterd"
 	d.log.Error("this machine is a clone, and stays out of the cluster; "+fix, "error", why)
-	notifySystemd(d.log, "STATUS="+registry.StatusClone+why.Error()+"; "+fix)
+	is := registry.StatusClone + why.Error()
+	d.saveTrouble(is+"; "+fix, doctor.Clone(is, fix))
+	notifySystemd(d.log, "STATUS="+is+"; "+fix)
 	d.certificates.AwaitJoin(ctx)
+}
+
+// saveTrouble tells doctor what a status line means.
+func (d *daemon) saveTrouble(status string, f doctor.Finding) {
+	if err := doctor.SaveTrouble(d.RunDir, status, f); err != nil {
+		d.log.Debug("status not saved for doctor", "error", err)
+	}
 }
 
 // stayRemoved is all that clusterd does on a machine that was removed: it says so, and

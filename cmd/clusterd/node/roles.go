@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/doctor"
 	"github.com/clusterd/clusterd/cmd/clusterd/member"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/etcd"
@@ -123,6 +124,9 @@ func (d *daemon) followMembers(ctx context.Context, members *registry.Copy, conn
 			again = time.Second
 		}
 		if status := d.ordinaryStatus(read); status != shown {
+			if why := d.supervisor.Fault().Reason; why != "" {
+				d.saveTrouble(status, doctor.MemberDown(why))
+			}
 			notifySystemd(d.log, "STATUS="+status)
 			shown = status
 		}

@@ -1,0 +1,53 @@
+package doctor
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/service"
+)
+
+const troubleFile = "trouble.json"
+
+// trouble is what a status line of clusterd means: systemd keeps one string for a service,
+// and no fields. It holds only while systemd shows that line, so nobody has to remove it.
+type trouble struct {
+	Status  string  `json:"status"`
+	Finding Finding `json:"finding"`
+}
+
+// SaveTrouble makes doctor report f while status is clusterd's status line.
+func SaveTrouble(runDir, status string, f Finding) error {
+	text, err := json.Marshal(trouble{status, f})
+	if err != nil {
+		return err
+	}
+	return atomicfile.WritePublic(filepath.Join(runDir, troubleFile), text)
+}
+
+// MemberDown is the finding for an etcd member that doesn't run.
+func MemberDown(why string) Finding {
+	return Finding{About: "etcd", Grade: Bad, Is: "this machine's member is down: " + why, Fix: "see clusterctl help registry"}
+}
+
+// Clone is the finding for a machine that has the identity of another.
+func Clone(is, fix string) Finding { return Finding{About: "cluster", Grade: Bad, Is: is, Fix: fix} }
+
+// daemon passes on clusterd's own trouble. It needs no registry, which may be what is missing.
+func daemon(ctx context.Context) []Finding {
+	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--value", "--property=StatusText", service.Daemon().ServiceName()).Output() // see systemd
+	return troubleOf("/run/clusterd", strings.TrimSpace(string(out)))
+}
+
+func troubleOf(runDir, status string) []Finding {
+	var saved trouble
+	if text, err := os.ReadFile(filepath.Join(runDir, troubleFile)); err == nil && json.Unmarshal(text, &saved) == nil && saved.Status == status {
+		return []Finding{saved.Finding}
+	}
+	return troubleOfWords(status)
+}
