@@ -21,6 +21,12 @@ const (
 	// StateReady is the state in a machine's event, and StateDead begins it; see ConditionKey.
 	StateReady = "is ready"
 	StateDead  = "is dead"
+	// WhyVolumeMove begins the reason for a stop, and the volumes' names follow; see Unit.VolumeMove.
+	WhyVolumeMove = "stopped to move volumes: "
+	// StatusMemberDown precedes the cause, at the end of clusterd's status line; see doctor.SaveTrouble.
+	StatusMemberDown = "its etcd member is down: "
+	// StatusClone begins that line on a clone. The cause, "; " and the fix follow.
+	StatusClone = "a clone: "
 )
 
 // These sentences are codes: their place has room for one string only, so a program writes
@@ -31,14 +37,8 @@ const (
 	ReasonOvertaken = "another request took its place"
 	// WhyFleetStop is the reason for a stop through fleet's API.
 	WhyFleetStop = "stopped through fleet's API"
-	// WhyVolumeMove begins the reason for a stop by a volume move. The volumes' names follow.
-	WhyVolumeMove = "stopped to move volumes: "
 	// ChangeMove is the message of the event for an operator's move of a unit.
 	ChangeMove = "move asked for"
-	// StatusMemberDown precedes the cause, at the end of clusterd's status line in systemd.
-	StatusMemberDown = "its etcd member is down: "
-	// StatusClone begins that line on a clone. The cause, "; " and the fix follow.
-	StatusClone = "a clone: "
 )
 
 // PinnedBlocker is the Blocker of a unit that MachineID= keeps on its machine.

@@ -69,12 +69,30 @@ func ConditionOf(state string) string {
 	return ""
 }
 
-// StoppedForVolumes returns the volumes whose unfinished move has stopped the unit. They
-// are kept in Why, after a code, because every release replaces Why at the unit's next change: an
-// older one would leave a field of their own in the record.
+// StoppedForVolumes returns the volumes whose unfinished move has stopped the unit. Older
+// release: it drops VolumeMove, and keeps only the words.
 func (u Unit) StoppedForVolumes() []string {
-	if volumes, ok := strings.CutPrefix(u.Why, registry.WhyVolumeMove); ok && u.Target == TargetLoaded {
+	if u.Target != TargetLoaded {
+		return nil
+	}
+	if volumes, ok := strings.CutPrefix(u.Why, registry.WhyVolumeMove); ok && u.VolumeMove == nil {
 		return strings.Fields(volumes)
 	}
-	return nil
+	return u.VolumeMove
+}
+
+// explainNoSuchPath replaces the error for an unknown path. Older release: it lacks the call.
+func (p *Problem) explainNoSuchPath() {
+	if path, ok := strings.CutSuffix(p.Message, NoSuchPath); ok {
+		p.ID = OlderClusterd
+		p.Message = "the clusterd that answered is older than this program and doesn't know " + path + "; upgrade the control machines"
+	}
+}
+
+// explain replaces an error for an Exec with Bytes. Older release: it says that the name is empty.
+func (e Exec) explain(err error) error {
+	if e.Bytes == nil || !strings.HasSuffix(err.Error(), EmptyProgram) || len(e.Bytes.Argv) > 0 && len(e.Bytes.Argv[0]) == 0 {
+		return err
+	}
+	return OlderClusterd.Errorf("an argument is not UTF-8, which an older clusterd can't pass on; upgrade the control machines, and the machine that is to run it")
 }

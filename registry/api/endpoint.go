@@ -364,11 +364,8 @@ func readProblem(name string, res *http.Response) error {
 		return &Problem{Status: res.StatusCode, Exit: ExitFailed,
 			Message: fmt.Sprintf("%s answered %s, which clusterd never does; is it clusterd's endpoint?", name, res.Status)}
 	}
-	if path, ok := strings.CutSuffix(e.Error.Message, NoSuchPath); ok { // Older release: it lacks the call.
-		e.Error.ID = OlderClusterd
-		e.Error.Message = fmt.Sprintf("the clusterd that answered is older than this program and doesn't know %s; upgrade the control machines", path)
-	}
 	p := &Problem{ID: e.Error.ID, Status: res.StatusCode, Exit: cmp.Or(e.Error.Exit, ExitFailed), Message: e.Error.Message}
+	p.explainNoSuchPath()
 	if p.Status == http.StatusMisdirectedRequest && p.Exit == ExitNoAnswer {
 		p.Err = errStarting
 	}

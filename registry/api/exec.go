@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"unicode/utf8"
 
@@ -326,14 +325,6 @@ func (e Exec) Decoded() Exec {
 		e.Argv, e.Env, e.User, e.WorkDir, e.Bytes = convert[string](b.Argv), convert[string](b.Env), string(b.User), string(b.WorkDir), nil
 	}
 	return e
-}
-
-// explain replaces an error for an Exec with Bytes. Older release: it says that the name is empty.
-func (e Exec) explain(err error) error {
-	if e.Bytes == nil || !strings.HasSuffix(err.Error(), EmptyProgram) || len(e.Bytes.Argv) > 0 && len(e.Bytes.Argv[0]) == 0 {
-		return err
-	}
-	return OlderClusterd.Errorf("an argument is not UTF-8, which an older clusterd can't pass on; upgrade the control machines, and the machine that is to run it")
 }
 
 func convert[To, From string | []byte](list []From) (converted []To) {

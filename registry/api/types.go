@@ -32,6 +32,8 @@ type Unit struct {
 	Finished    bool        `json:"finished,omitempty"`  // a job that had its run; it gets another when it is started again
 	Failure     string      `json:"failure,omitempty"`   // why that run failed; empty: it didn't
 	Activates   unit.Name   `json:"activates,omitempty"` // what a timer, socket or path starts
+	// VolumeMove is that of the Apply that made its last change; see StoppedForVolumes.
+	VolumeMove []string `json:"volumeMove,omitempty"`
 	// Revision is that of the unit's record in the registry; 0: there is none.
 	Revision registry.Revision `json:"revision,omitempty"`
 	// Stale is how old the answer is when the registry itself gave none.
@@ -174,6 +176,8 @@ type Apply struct {
 	Files   map[unit.Hash][]byte `json:"files,omitempty"`
 	Changes []Change             `json:"changes"`
 	Why     string               `json:"why,omitempty"`
+	// VolumeMove names the volumes for whose move the units are stopped.
+	VolumeMove []string `json:"volumeMove,omitempty"`
 	// AllowUnknown turns sections and keys that systemd would ignore into notes;
 	// otherwise they are refused.
 	AllowUnknown bool `json:"allowUnknown,omitempty"`

@@ -34,6 +34,9 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	}
 	u.Behind = u.Target != api.TargetGone && Behind(p.Template(name), r.GetFile())
 	u.Who, u.Why, u.Wish, u.Revision = r.GetWho(), r.GetWhy(), p.wishOf(r), rec.Modified
+	if r.GetVolumeMoveGeneration() == u.Generation {
+		u.VolumeMove = r.GetVolumeMove()
+	}
 	if u.Rollout = RolloutOf(r, states); !p.Settles && u.Rollout != nil && u.Rollout.Failed == "" {
 		u.Rollout = nil // nobody would end it
 	}

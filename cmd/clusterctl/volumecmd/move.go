@@ -274,7 +274,7 @@ func (m *volumeMove) awaitMove(ctx context.Context, asked api.Unit) error {
 func (m *volumeMove) change(ctx context.Context, verb, target string, units []unit.Name) error {
 	request := api.Apply{Why: "its volume is moved"}
 	if target == api.TargetLoaded {
-		request.Why = registry.WhyVolumeMove + strings.Join(m.names, " ")
+		request.VolumeMove, request.Why = m.names, registry.WhyVolumeMove+strings.Join(m.names, " ")
 	}
 	request.Changes = output.Map(units, func(name unit.Name) api.Change { return api.Change{Name: name, Target: target, Existing: true} })
 	return unitcmd.Apply(ctx, m.p, m.client, verb, request, units, nil, m.wait)

@@ -185,6 +185,9 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 		next.Finished = next.Generation
 	}
 	next.Who, next.Why, next.ChangedUnixMs = who, c.Why, now.UnixMilli()
+	if next.VolumeMove, next.VolumeMoveGeneration = c.VolumeMove, 0; len(c.VolumeMove) > 0 {
+		next.VolumeMoveGeneration = next.Generation
+	}
 	if back != nil || next.File != "" && (images != nil || next.File != old.GetFile() || !maps.Equal(next.Secrets, old.GetSecrets())) {
 		c.newVersion(next, old, alike, back, images, who, now)
 	}
