@@ -7,7 +7,6 @@ import (
 	"os"
 	"runtime/debug"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -163,24 +162,28 @@ const meetLimit = 10 * time.Second
 
 // boots returns a function for the boot that a machine is in, empty if that isn't known. After a
 // power cut that hit this machine, too, those that gossip doesn't hear are assumed to be in a new
-// boot. The limit counts from the first reading of the registry: etcd renews all leases when it has
-// a majority again, however long that took. It is called before copied runs.
+// boot. It is called before copied runs.
 func (c *controller) boots(copied *registry.Copy) func(registry.MachineID) string {
-	var meeting atomic.Bool
-	meeting.Store(c.justBooted)
+	justBooted, meeting := c.justBooted, untilReadFor(copied, meetLimit)
 	c.justBooted = false
-	begin := sync.OnceFunc(func() { time.AfterFunc(meetLimit, func() { meeting.Store(false) }) })
-	copied.Subscribe(func(news registry.Changes) {
-		if news.Revision > 0 {
-			begin()
-		}
-	})
 	return func(m registry.MachineID) string {
-		if s := c.gossip.State(m); meeting.Load() && (s == gossip.Unknown || s == gossip.Dead) {
+		if s := c.gossip.State(m); justBooted && meeting() && (s == gossip.Unknown || s == gossip.Dead) {
 			return "not heard of yet"
 		}
 		return c.gossip.Boot(m)
 	}
+}
+
+// untilReadFor returns a function that is true until some time after the registry was first read:
+// etcd renews all leases when it has a majority again, however long that took.
+func untilReadFor(copied *registry.Copy, d time.Duration) func() bool {
+	var read atomic.Pointer[time.Time]
+	copied.Subscribe(func(news registry.Changes) {
+		if news.Revision > 0 && read.Load() == nil {
+			read.Store(new(time.Now()))
+		}
+	})
+	return func() bool { return read.Load() == nil || time.Since(*read.Load()) < d }
 }
 
 // newGate makes a gate that lets machines in, except those that were removed. It is

@@ -47,7 +47,7 @@ type daemon struct {
 	peers        *member.Peers
 	supervisor   *member.Supervisor
 	bootID       string
-	justBooted   bool // this is the first clusterd of this boot, and has not served the API yet
+	justBooted   bool // this is the first clusterd of this boot, and has not read the registry yet
 	driver       *systemd.Driver
 	volumes      volume.Outside
 	gossip       *gossip.Gossip

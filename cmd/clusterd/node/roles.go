@@ -107,6 +107,7 @@ func (d *daemon) followMembers(ctx context.Context, members *registry.Copy, conn
 		var own *registry.Member
 		read := members.Revision() > 0
 		if read {
+			d.justBooted = false
 			d.peers.LearnEpoch(members) // which a member of its etcd has, too
 			own = d.peers.Learn(members.View())
 			d.server.LearnOperators(members.View())

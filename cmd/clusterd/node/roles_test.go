@@ -7,13 +7,34 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
 )
+
+func TestOldLeasesAreDistrustedUntilEtcdHasBeenBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := mem.New(mem.Options{})
+		store.Cut()
+		copied := registry.NewCopy(store, server.CopyRanges(), slog.New(slog.DiscardHandler))
+		meeting := untilReadFor(copied, meetLimit)
+		go func() { _ = copied.Run(t.Context()) }()
+		registry.Sleep(t.Context(), time.Minute)
+		store.Heal()
+		<-copied.Changed()
+		if registry.Sleep(t.Context(), meetLimit-time.Second); !meeting() {
+			t.Error("the time without etcd was counted")
+		}
+		if registry.Sleep(t.Context(), 2*time.Second); meeting() {
+			t.Error("they are distrusted for longer than the limit")
+		}
+	})
+}
 
 // The status line shows a problem while nothing is decided, or while an outside
 // etcd no longer serves this machine.
