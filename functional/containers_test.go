@@ -12,7 +12,7 @@ import (
 //
 //test:systemd it hands a container over to systemd
 func TestClassicUnit(t *testing.T) {
-	takeTurn(t)
+	t.Parallel()
 	for _, name := range []string{"busybox.service", "fordocker.service"} {
 		t.Run(name, func(t *testing.T) {
 			c := clusterPool.cluster(t)

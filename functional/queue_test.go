@@ -27,7 +27,8 @@ func (q *queue) open() (err error) {
 	return flag.Set("test.parallel", "10000")
 }
 
-// takeTurn is t.Parallel for a test that boots a lab of its own.
+// takeTurn is t.Parallel for a test that boots a lab of its own. A test whose subtests take turns
+// must not hold one itself.
 func takeTurn(t *testing.T) { turns.wait(t, &turns.own) }
 
 func (q *queue) wait(t *testing.T, line *[]chan struct{}) {
