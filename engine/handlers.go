@@ -61,11 +61,11 @@ func (hs *handlers) note(u *unitEntry) {
 // it is a handler itself, the units that it requires.
 func (hs *handlers) neededBy(u *unitEntry) []unit.Name {
 	isHandler := hs.users[u.name] != nil
-	if u.rec == nil || u.name.IsTemplate() || !isHandler && len(u.assigned) == 0 && !u.wanted(hs.cluster) {
+	h := unit.Hash(u.rec.GetFile())
+	if f := hs.files.byHash[h]; !isHandler && f != nil && f.noHandlers {
 		return nil
 	}
-	h := unit.Hash(u.rec.File)
-	if f := hs.files.byHash[h]; !isHandler && f != nil && f.noHandlers {
+	if u.rec == nil || u.name.IsTemplate() || !isHandler && len(u.assigned) == 0 && !u.wanted(hs.cluster) {
 		return nil
 	}
 	src := hs.records.text(h)

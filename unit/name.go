@@ -134,10 +134,12 @@ func (n Name) IsTemplate() bool {
 // Template is the name of the template that n is an instance of; false when n
 // is not an instance.
 func (n Name) Template() (Name, bool) {
-	if _, ok := n.Instance(); !ok {
+	stem := n.stem()
+	at := strings.IndexByte(stem, '@')
+	if at < 0 || at == len(stem)-1 {
 		return "", false
 	}
-	return Name(n.Prefix() + "@." + n.Type()), true
+	return n[:at+1] + n[len(stem):], true
 }
 
 // InstanceOf returns the name of this template's instance i, unchecked.

@@ -108,6 +108,9 @@ func (c *Cluster) setOwner(u *member, owns bool) {
 // reshare moves a unit among the sharers of volumes, from those that its class names to those
 // that another does.
 func (c *Cluster) reshare(u *member, to *class) {
+	if len(u.class.volumes)+len(to.volumes) == 0 {
+		return
+	}
 	var had []string
 	for name, shared := range u.volumes() {
 		if had = append(had, name); shared {
