@@ -98,6 +98,9 @@ func (c *Cluster) directories(u *member) []*volume {
 
 // dataMachines returns the machines that a unit prefers for its data, the best first.
 func (c *Cluster) dataMachines(u *member) []*machine {
+	if len(u.class.volumes) == 0 {
+		return nil
+	}
 	machines := c.site(u).machines
 	for _, v := range c.directories(u) {
 		machines = append(machines, c.machines[v.on])

@@ -6,12 +6,12 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// keepVersion amends a verdict that would stop a unit for the sake of a new version which has no
+// keepVersion amends a verdict that would stop an updating unit whose new version has no
 // machine: the unit stays where it is. A global unit may ask for fewer machines than before, but
 // one that has itself refused the new version keeps the old one.
-func (c *Cluster) keepVersion(u *member, v verdict) (amended verdict, kept bool) {
-	if !u.updating || !u.wanted || len(v.off) == 0 {
-		return v, false
+func (c *Cluster) keepVersion(u *member, v *verdict) (kept bool) {
+	if !u.wanted || len(v.off) == 0 {
+		return false
 	}
 	var stay, off []*machine
 	for _, m := range v.off {
@@ -27,9 +27,10 @@ func (c *Cluster) keepVersion(u *member, v verdict) (amended verdict, kept bool)
 		}
 	}
 	if len(stay) == 0 {
-		return v, false
+		return false
 	}
-	return verdict{on: slices.SortedFunc(slices.Values(slices.Concat(v.on, stay)), byID), off: off, refusals: v.refusals}, true
+	*v = verdict{on: slices.SortedFunc(slices.Values(slices.Concat(v.on, stay)), byID), off: off, refusals: v.refusals}
+	return true
 }
 
 // RoomIsComing says whether some machine refuses a unit only for what may pass when the units

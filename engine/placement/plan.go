@@ -196,8 +196,8 @@ func (p *planning) begin(u *member) {
 // was on p.before.
 func (p *planning) conclude(u *member, v verdict) {
 	c := p.cluster
-	v, kept := c.keepVersion(u, v)
-	if v.reason != "" {
+	kept := u.updating && c.keepVersion(u, &v)
+	if v.reason != "" && len(u.class.volumes) > 0 {
 		left := c.leftDirectories(u, v.on)
 		for _, d := range left {
 			v.reason += "; " + registry.ReasonLeavesData + d.Path + " on " + d.Hostname
