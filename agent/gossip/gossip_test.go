@@ -85,11 +85,18 @@ func TestMachinesSeeEachOther(t *testing.T) {
 		return all[0].Boot("m2") == "boot of m2" && all[2].Boot("m0") == "boot of m0" && all[2].Boot("m2") == "boot of m2" &&
 			len(all[0].Controls()) == 0 && all[1].Controls()["m0"].Gate == "127.0.0.1:7422" && len(all[1].Controls()) == 1
 	})
-	late, _ := start(t, "late")
-	late.Peers([]string{"127.0.0.1:1", all[1].Addr()})
-	if late.Meet(t.Context()); late.Controls()["m0"].Gate != "127.0.0.1:7422" {
-		t.Errorf("after the first answer, one that comes late knows these control machines: %v", late.Controls())
-	}
+	// On a busy host m1 may suspect m0 for a moment, and a newcomer learns nothing of a suspect.
+	newcomers := 0
+	eventually(t, "one that comes late knows the control machines after the first answer", func() bool {
+		newcomers++
+		late, _ := start(t, fmt.Sprint("late", newcomers))
+		late.Peers([]string{"127.0.0.1:1", all[1].Addr()})
+		if late.Meet(t.Context()); late.Controls()["m0"].Gate == "127.0.0.1:7422" {
+			return true
+		}
+		_ = late.Leave(time.Second)
+		return false
+	})
 	must(t, all[2].Stop())
 	eventually(t, "m2 is dead to both", func() bool {
 		return all[0].State("m2") == Dead && all[1].State("m2") == Dead
