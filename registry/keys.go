@@ -22,24 +22,28 @@ func (m MachineID) Short() string {
 // The keys that exist once, and the prefixes of those that exist many times.
 // registry/etcd puts the cluster's own prefix before them.
 const (
-	ClusterKey        = "cluster/id"
-	LeaderKey         = "leader"
-	ClusterPrefix     = "cluster/"
-	MembersPrefix     = "cluster/members/"
-	OperatorsPrefix   = "cluster/operators/"
-	FormerPrefix      = "cluster/former/"
-	FilesPrefix       = "files/"
-	UnitsPrefix       = "units/"
-	MachinesPrefix    = "machines/"
-	AlivePrefix       = "alive/"
-	SettingsPrefix    = "settings/"
-	AssignmentsPrefix = "assignments/"
-	ObservedPrefix    = "observed/"
-	PendingPrefix     = "pending/"
-	TokensPrefix      = "tokens/"
-	VolumesPrefix     = "volumes/"
-	SecretsPrefix     = "secrets/"
-	LossesPrefix      = "losses/"
+	ClusterKey         = "cluster/id"
+	LeaderKey          = "leader"
+	ClusterPrefix      = "cluster/"
+	MembersPrefix      = "cluster/members/"
+	OperatorsPrefix    = "cluster/operators/"
+	FormerPrefix       = "cluster/former/"
+	FilesPrefix        = "files/"
+	UnitsPrefix        = "units/"
+	MachinesPrefix     = "machines/"
+	AlivePrefix        = "alive/"
+	SettingsPrefix     = "settings/"
+	AssignmentsPrefix  = "assignments/"
+	ObservedPrefix     = "observed/"
+	PendingPrefix      = "pending/"
+	TokensPrefix       = "tokens/"
+	VolumesPrefix      = "volumes/"
+	SecretsPrefix      = "secrets/"
+	LossesPrefix       = "losses/"
+	SetsPrefix         = "sets/"
+	ReleasesPrefix     = "releases/"
+	GrantsPrefix       = "grants/"
+	VolumeOwnersPrefix = "owners/volumes/"
 )
 
 func MemberKey(m MachineID) string   { return MembersPrefix + string(m) }
@@ -71,6 +75,10 @@ func ObservedOf(m MachineID) string { return ObservedPrefix + string(m) + "/" }
 func ObservedKey(m MachineID, u unit.Name) string {
 	return ObservedOf(m) + string(u)
 }
+
+func SetKey(set string) string          { return SetsPrefix + set }
+func GrantKey(set string) string        { return GrantsPrefix + set }
+func VolumeOwnerKey(name string) string { return VolumeOwnersPrefix + name }
 
 // FormerKey holds a copy of the record under [RemovedKey] where every machine can read it.
 func FormerKey(m MachineID) string { return FormerPrefix + string(m) }
@@ -121,7 +129,7 @@ func (r Range) Contains(key string) bool {
 func (r Range) Cut() []Range {
 	kinds := []string{
 		AlivePrefix, AssignmentsPrefix, ClusterPrefix, FilesPrefix, LossesPrefix, MachinesPrefix, ObservedPrefix,
-		PendingPrefix, SecretsPrefix, SettingsPrefix, TokensPrefix, UnitsPrefix, VolumesPrefix,
+		PendingPrefix, ReleasesPrefix, SecretsPrefix, SettingsPrefix, TokensPrefix, UnitsPrefix, VolumesPrefix,
 	}
 	return r.cutAt(slices.Values(kinds))
 }

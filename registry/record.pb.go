@@ -392,6 +392,7 @@ type Unit struct {
 	Timer                *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                // of a timer, as it was when it last left a machine
 	VolumeMove           []string               `protobuf:"bytes,23,rep,name=volume_move,json=volumeMove,proto3" json:"volume_move,omitempty"`                                                    // the volumes for whose move it was stopped
 	VolumeMoveGeneration uint64                 `protobuf:"varint,24,opt,name=volume_move_generation,json=volumeMoveGeneration,proto3" json:"volume_move_generation,omitempty"`                   // of that stop; volume_move is void after a later change, which an older clusterd makes without clearing it
+	Release              *ReleaseMark           `protobuf:"bytes,25,opt,name=release,proto3" json:"release,omitempty"`                                                                            // absent: no release has written this record
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -594,6 +595,82 @@ func (x *Unit) GetVolumeMoveGeneration() uint64 {
 	return 0
 }
 
+func (x *Unit) GetRelease() *ReleaseMark {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
+// ReleaseMark says which release last wrote a unit's record.
+type ReleaseMark struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"` // of the unit, after that write
+	Undone        bool                   `protobuf:"varint,3,opt,name=undone,proto3" json:"undone,omitempty"`         // the release has failed, and the write restored what the unit had before
+	Watched       bool                   `protobuf:"varint,4,opt,name=watched,proto3" json:"watched,omitempty"`       // the unit was started without a rollout, so the release judges it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseMark) Reset() {
+	*x = ReleaseMark{}
+	mi := &file_registry_record_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseMark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseMark) ProtoMessage() {}
+
+func (x *ReleaseMark) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseMark.ProtoReflect.Descriptor instead.
+func (*ReleaseMark) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReleaseMark) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ReleaseMark) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *ReleaseMark) GetUndone() bool {
+	if x != nil {
+		return x.Undone
+	}
+	return false
+}
+
+func (x *ReleaseMark) GetWatched() bool {
+	if x != nil {
+		return x.Watched
+	}
+	return false
+}
+
 // TimerState is what a timer needs to continue on another machine, or after a reboot.
 // Its times only rise, so that two states merge; 0 is never, or not known.
 type TimerState struct {
@@ -610,7 +687,7 @@ type TimerState struct {
 
 func (x *TimerState) Reset() {
 	*x = TimerState{}
-	mi := &file_registry_record_proto_msgTypes[3]
+	mi := &file_registry_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +699,7 @@ func (x *TimerState) String() string {
 func (*TimerState) ProtoMessage() {}
 
 func (x *TimerState) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[3]
+	mi := &file_registry_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +712,7 @@ func (x *TimerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimerState.ProtoReflect.Descriptor instead.
 func (*TimerState) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{3}
+	return file_registry_record_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TimerState) GetGeneration() uint64 {
@@ -697,7 +774,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_registry_record_proto_msgTypes[4]
+	mi := &file_registry_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +786,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[4]
+	mi := &file_registry_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +799,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{4}
+	return file_registry_record_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Rollout) GetGeneration() uint64 {
@@ -787,7 +864,7 @@ type RolloutFailure struct {
 
 func (x *RolloutFailure) Reset() {
 	*x = RolloutFailure{}
-	mi := &file_registry_record_proto_msgTypes[5]
+	mi := &file_registry_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +876,7 @@ func (x *RolloutFailure) String() string {
 func (*RolloutFailure) ProtoMessage() {}
 
 func (x *RolloutFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[5]
+	mi := &file_registry_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +889,7 @@ func (x *RolloutFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutFailure.ProtoReflect.Descriptor instead.
 func (*RolloutFailure) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{5}
+	return file_registry_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RolloutFailure) GetUnit() string {
@@ -857,7 +934,7 @@ type Wish struct {
 
 func (x *Wish) Reset() {
 	*x = Wish{}
-	mi := &file_registry_record_proto_msgTypes[6]
+	mi := &file_registry_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +946,7 @@ func (x *Wish) String() string {
 func (*Wish) ProtoMessage() {}
 
 func (x *Wish) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[6]
+	mi := &file_registry_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +959,7 @@ func (x *Wish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wish.ProtoReflect.Descriptor instead.
 func (*Wish) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{6}
+	return file_registry_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Wish) GetMachine() string {
@@ -926,7 +1003,7 @@ type UnitVersion struct {
 
 func (x *UnitVersion) Reset() {
 	*x = UnitVersion{}
-	mi := &file_registry_record_proto_msgTypes[7]
+	mi := &file_registry_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -938,7 +1015,7 @@ func (x *UnitVersion) String() string {
 func (*UnitVersion) ProtoMessage() {}
 
 func (x *UnitVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[7]
+	mi := &file_registry_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -951,7 +1028,7 @@ func (x *UnitVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitVersion.ProtoReflect.Descriptor instead.
 func (*UnitVersion) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{7}
+	return file_registry_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *UnitVersion) GetFile() string {
@@ -1070,7 +1147,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_registry_record_proto_msgTypes[8]
+	mi := &file_registry_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1159,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[8]
+	mi := &file_registry_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1172,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{8}
+	return file_registry_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Machine) GetVersion() uint32 {
@@ -1270,7 +1347,7 @@ type Alive struct {
 
 func (x *Alive) Reset() {
 	*x = Alive{}
-	mi := &file_registry_record_proto_msgTypes[9]
+	mi := &file_registry_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1282,7 +1359,7 @@ func (x *Alive) String() string {
 func (*Alive) ProtoMessage() {}
 
 func (x *Alive) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[9]
+	mi := &file_registry_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1295,7 +1372,7 @@ func (x *Alive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alive.ProtoReflect.Descriptor instead.
 func (*Alive) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{9}
+	return file_registry_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Alive) GetVersion() uint32 {
@@ -1328,7 +1405,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_registry_record_proto_msgTypes[10]
+	mi := &file_registry_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1340,7 +1417,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[10]
+	mi := &file_registry_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1353,7 +1430,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{10}
+	return file_registry_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Settings) GetVersion() uint32 {
@@ -1421,7 +1498,7 @@ type Away struct {
 
 func (x *Away) Reset() {
 	*x = Away{}
-	mi := &file_registry_record_proto_msgTypes[11]
+	mi := &file_registry_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1433,7 +1510,7 @@ func (x *Away) String() string {
 func (*Away) ProtoMessage() {}
 
 func (x *Away) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[11]
+	mi := &file_registry_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1446,7 +1523,7 @@ func (x *Away) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Away.ProtoReflect.Descriptor instead.
 func (*Away) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{11}
+	return file_registry_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Away) GetVersion() uint32 {
@@ -1506,7 +1583,7 @@ type Reboot struct {
 
 func (x *Reboot) Reset() {
 	*x = Reboot{}
-	mi := &file_registry_record_proto_msgTypes[12]
+	mi := &file_registry_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1518,7 +1595,7 @@ func (x *Reboot) String() string {
 func (*Reboot) ProtoMessage() {}
 
 func (x *Reboot) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[12]
+	mi := &file_registry_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1531,7 +1608,7 @@ func (x *Reboot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reboot.ProtoReflect.Descriptor instead.
 func (*Reboot) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{12}
+	return file_registry_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Reboot) GetVersion() uint32 {
@@ -1618,7 +1695,7 @@ type Removed struct {
 
 func (x *Removed) Reset() {
 	*x = Removed{}
-	mi := &file_registry_record_proto_msgTypes[13]
+	mi := &file_registry_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1630,7 +1707,7 @@ func (x *Removed) String() string {
 func (*Removed) ProtoMessage() {}
 
 func (x *Removed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[13]
+	mi := &file_registry_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1643,7 +1720,7 @@ func (x *Removed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removed.ProtoReflect.Descriptor instead.
 func (*Removed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{13}
+	return file_registry_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Removed) GetVersion() uint32 {
@@ -1690,7 +1767,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_registry_record_proto_msgTypes[14]
+	mi := &file_registry_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1779,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[14]
+	mi := &file_registry_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1792,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{14}
+	return file_registry_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Assignment) GetVersion() uint32 {
@@ -1851,7 +1928,7 @@ type Observed struct {
 
 func (x *Observed) Reset() {
 	*x = Observed{}
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1863,7 +1940,7 @@ func (x *Observed) String() string {
 func (*Observed) ProtoMessage() {}
 
 func (x *Observed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1876,7 +1953,7 @@ func (x *Observed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Observed.ProtoReflect.Descriptor instead.
 func (*Observed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{15}
+	return file_registry_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Observed) GetVersion() uint32 {
@@ -2069,7 +2146,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2081,7 +2158,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2171,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{16}
+	return file_registry_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Volume) GetVersion() uint32 {
@@ -2144,7 +2221,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2233,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2246,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{17}
+	return file_registry_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Loss) GetVersion() uint32 {
@@ -2201,7 +2278,7 @@ type LostVolume struct {
 
 func (x *LostVolume) Reset() {
 	*x = LostVolume{}
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2213,7 +2290,7 @@ func (x *LostVolume) String() string {
 func (*LostVolume) ProtoMessage() {}
 
 func (x *LostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2226,7 +2303,7 @@ func (x *LostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostVolume.ProtoReflect.Descriptor instead.
 func (*LostVolume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{18}
+	return file_registry_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LostVolume) GetName() string {
@@ -2280,13 +2357,14 @@ type Secret struct {
 	ChangedUnixMs int64                  `protobuf:"varint,3,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"`
 	Who           string                 `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
 	Kept          []uint64               `protobuf:"varint,5,rep,packed,name=kept,proto3" json:"kept,omitempty"` // the revisions that are there, newest first
+	Set           string                 `protobuf:"bytes,6,opt,name=set,proto3" json:"set,omitempty"`           // that owns it; empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2376,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2389,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{19}
+	return file_registry_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Secret) GetVersion() uint32 {
@@ -2349,6 +2427,13 @@ func (x *Secret) GetKept() []uint64 {
 	return nil
 }
 
+func (x *Secret) GetSet() string {
+	if x != nil {
+		return x.Set
+	}
+	return ""
+}
+
 // Sealed is what a secret says, encrypted with a key that only control machines have.
 type Sealed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2360,7 +2445,7 @@ type Sealed struct {
 
 func (x *Sealed) Reset() {
 	*x = Sealed{}
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2372,7 +2457,7 @@ func (x *Sealed) String() string {
 func (*Sealed) ProtoMessage() {}
 
 func (x *Sealed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2385,7 +2470,7 @@ func (x *Sealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealed.ProtoReflect.Descriptor instead.
 func (*Sealed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{20}
+	return file_registry_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Sealed) GetVersion() uint32 {
@@ -2417,7 +2502,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2429,7 +2514,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2442,7 +2527,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{21}
+	return file_registry_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Pending) GetVersion() uint32 {
@@ -2500,7 +2585,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2597,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2610,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{22}
+	return file_registry_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Refusal) GetRule() string {
@@ -2565,13 +2650,14 @@ type Leader struct {
 	Rollouts      bool                   `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"` // it ends units' rollouts; an older one lets them be
 	Reboots       bool                   `protobuf:"varint,5,opt,name=reboots,proto3" json:"reboots,omitempty"`   // it carries out machines' reboots; an older one lets them be
 	Choices       bool                   `protobuf:"varint,6,opt,name=choices,proto3" json:"choices,omitempty"`   // it heeds which machines were promoted or demoted; an older one doesn't
+	Releases      bool                   `protobuf:"varint,7,opt,name=releases,proto3" json:"releases,omitempty"` // it carries out releases of sets; an older one ignores them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Leader) Reset() {
 	*x = Leader{}
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2583,7 +2669,7 @@ func (x *Leader) String() string {
 func (*Leader) ProtoMessage() {}
 
 func (x *Leader) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2596,7 +2682,7 @@ func (x *Leader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leader.ProtoReflect.Descriptor instead.
 func (*Leader) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{23}
+	return file_registry_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Leader) GetVersion() uint32 {
@@ -2641,6 +2727,13 @@ func (x *Leader) GetChoices() bool {
 	return false
 }
 
+func (x *Leader) GetReleases() bool {
+	if x != nil {
+		return x.Releases
+	}
+	return false
+}
+
 // Token is kept under tokens/<sha256 of the secret>, on a lease of its own,
 // and deleted by the transaction that spends it.
 type Token struct {
@@ -2655,7 +2748,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2667,7 +2760,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2680,7 +2773,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{24}
+	return file_registry_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Token) GetVersion() uint32 {
@@ -2727,7 +2820,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2739,7 +2832,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2752,7 +2845,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{25}
+	return file_registry_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Operator) GetVersion() uint32 {
@@ -2793,17 +2886,18 @@ func (x *Operator) GetRevokedWhy() string {
 type OperatorCertificate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Serial        string                 `protobuf:"bytes,1,opt,name=serial,proto3" json:"serial,omitempty"` // in hex
-	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`     // viewer, operator or admin
+	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`     // viewer, operator, admin or deployer
 	IssuedUnixMs  int64                  `protobuf:"varint,3,opt,name=issued_unix_ms,json=issuedUnixMs,proto3" json:"issued_unix_ms,omitempty"`
 	ExpiresUnixMs int64                  `protobuf:"varint,4,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
 	MadeBy        string                 `protobuf:"bytes,5,opt,name=made_by,json=madeBy,proto3" json:"made_by,omitempty"` // empty: not known
+	Sets          []string               `protobuf:"bytes,6,rep,name=sets,proto3" json:"sets,omitempty"`                   // of a deployer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_registry_record_proto_msgTypes[26]
+	mi := &file_registry_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2815,7 +2909,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[26]
+	mi := &file_registry_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2828,7 +2922,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{26}
+	return file_registry_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -2866,6 +2960,196 @@ func (x *OperatorCertificate) GetMadeBy() string {
 	return ""
 }
 
+func (x *OperatorCertificate) GetSets() []string {
+	if x != nil {
+		return x.Sets
+	}
+	return nil
+}
+
+// Grant is kept under grants/<set>: what an admin allows a set, and its limits.
+type Grant struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Ports         []*PortRange           `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`                                 // of machines, which a deployer's units may publish
+	MemoryBytes   uint64                 `protobuf:"varint,3,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"` // of all its placed units together; 0: no limit
+	CpuMillis     uint64                 `protobuf:"varint,4,opt,name=cpu_millis,json=cpuMillis,proto3" json:"cpu_millis,omitempty"`       // the same, in thousandths of a processor
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Grant) Reset() {
+	*x = Grant{}
+	mi := &file_registry_record_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Grant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Grant) ProtoMessage() {}
+
+func (x *Grant) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Grant.ProtoReflect.Descriptor instead.
+func (*Grant) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Grant) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Grant) GetPorts() []*PortRange {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *Grant) GetMemoryBytes() uint64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *Grant) GetCpuMillis() uint64 {
+	if x != nil {
+		return x.CpuMillis
+	}
+	return 0
+}
+
+// PortRange is some ports of one protocol.
+type PortRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint32                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint32                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	Protocol      string                 `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"` // tcp or udp
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PortRange) Reset() {
+	*x = PortRange{}
+	mi := &file_registry_record_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PortRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PortRange) ProtoMessage() {}
+
+func (x *PortRange) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PortRange.ProtoReflect.Descriptor instead.
+func (*PortRange) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *PortRange) GetFirst() uint32 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *PortRange) GetLast() uint32 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *PortRange) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+// Owner is kept under owners/volumes/<name>: the set that a named volume belongs to.
+type Owner struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Set           string                 `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Owner) Reset() {
+	*x = Owner{}
+	mi := &file_registry_record_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Owner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Owner) ProtoMessage() {}
+
+func (x *Owner) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Owner.ProtoReflect.Descriptor instead.
+func (*Owner) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *Owner) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Owner) GetSet() string {
+	if x != nil {
+		return x.Set
+	}
+	return ""
+}
+
 var File_registry_record_proto protoreflect.FileDescriptor
 
 const file_registry_record_proto_rawDesc = "" +
@@ -2885,7 +3169,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bpromoted\x18\x05 \x01(\bR\bpromoted\x12\x10\n" +
 	"\x03api\x18\x06 \x01(\tR\x03api\x12\x12\n" +
 	"\x04gate\x18\a \x01(\tR\x04gate\x12\x16\n" +
-	"\x06gossip\x18\b \x01(\tR\x06gossip\"\x9b\b\n" +
+	"\x06gossip\x18\b \x01(\tR\x06gossip\"\xd5\b\n" +
 	"\x04Unit\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x121\n" +
@@ -2915,13 +3199,21 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05timer\x18\x16 \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x12\x1f\n" +
 	"\vvolume_move\x18\x17 \x03(\tR\n" +
 	"volumeMove\x124\n" +
-	"\x16volume_move_generation\x18\x18 \x01(\x04R\x14volumeMoveGeneration\x1a9\n" +
+	"\x16volume_move_generation\x18\x18 \x01(\x04R\x14volumeMoveGeneration\x128\n" +
+	"\arelease\x18\x19 \x01(\v2\x1e.clusterd.registry.ReleaseMarkR\arelease\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf0\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"o\n" +
+	"\vReleaseMark\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x02 \x01(\x04R\n" +
+	"generation\x12\x16\n" +
+	"\x06undone\x18\x03 \x01(\bR\x06undone\x12\x18\n" +
+	"\awatched\x18\x04 \x01(\bR\awatched\"\xf0\x01\n" +
 	"\n" +
 	"TimerState\x12\x1e\n" +
 	"\n" +
@@ -3129,13 +3421,14 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bhostname\x18\x04 \x01(\tR\bhostname\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x05 \x01(\x03R\rremovedUnixMs\x12 \n" +
 	"\fused_unix_ms\x18\x06 \x01(\x03R\n" +
-	"usedUnixMs\"\x8c\x01\n" +
+	"usedUnixMs\"\x9e\x01\n" +
 	"\x06Secret\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
 	"\x0fchanged_unix_ms\x18\x03 \x01(\x03R\rchangedUnixMs\x12\x10\n" +
 	"\x03who\x18\x04 \x01(\tR\x03who\x12\x12\n" +
-	"\x04kept\x18\x05 \x03(\x04R\x04kept\"6\n" +
+	"\x04kept\x18\x05 \x03(\x04R\x04kept\x12\x10\n" +
+	"\x03set\x18\x06 \x01(\tR\x03set\"6\n" +
 	"\x06Sealed\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\fR\x04text\"\xce\x01\n" +
@@ -3152,14 +3445,15 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
 	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
-	"\x06others\x18\x04 \x01(\rR\x06others\"\xae\x01\n" +
+	"\x06others\x18\x04 \x01(\rR\x06others\"\xca\x01\n" +
 	"\x06Leader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\tR\vincarnation\x12\x1a\n" +
 	"\brollouts\x18\x04 \x01(\bR\brollouts\x12\x18\n" +
 	"\areboots\x18\x05 \x01(\bR\areboots\x12\x18\n" +
-	"\achoices\x18\x06 \x01(\bR\achoices\"w\n" +
+	"\achoices\x18\x06 \x01(\bR\achoices\x12\x1a\n" +
+	"\breleases\x18\a \x01(\bR\breleases\"w\n" +
 	"\x05Token\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x10\n" +
@@ -3172,13 +3466,27 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"revoked_by\x18\x04 \x01(\tR\trevokedBy\x12\x1f\n" +
 	"\vrevoked_why\x18\x05 \x01(\tR\n" +
-	"revokedWhy\"\xa8\x01\n" +
+	"revokedWhy\"\xbc\x01\n" +
 	"\x13OperatorCertificate\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\tR\x06serial\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12$\n" +
 	"\x0eissued_unix_ms\x18\x03 \x01(\x03R\fissuedUnixMs\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x04 \x01(\x03R\rexpiresUnixMs\x12\x17\n" +
-	"\amade_by\x18\x05 \x01(\tR\x06madeBy*R\n" +
+	"\amade_by\x18\x05 \x01(\tR\x06madeBy\x12\x12\n" +
+	"\x04sets\x18\x06 \x03(\tR\x04sets\"\x97\x01\n" +
+	"\x05Grant\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x122\n" +
+	"\x05ports\x18\x02 \x03(\v2\x1c.clusterd.registry.PortRangeR\x05ports\x12!\n" +
+	"\fmemory_bytes\x18\x03 \x01(\x04R\vmemoryBytes\x12\x1d\n" +
+	"\n" +
+	"cpu_millis\x18\x04 \x01(\x04R\tcpuMillis\"Q\n" +
+	"\tPortRange\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\rR\x04last\x12\x1a\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"3\n" +
+	"\x05Owner\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
+	"\x03set\x18\x02 \x01(\tR\x03set*R\n" +
 	"\x06Target\x12\x16\n" +
 	"\x12TARGET_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bINACTIVE\x10\x01\x12\n" +
@@ -3209,7 +3517,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(Choice)(0),                 // 1: clusterd.registry.Choice
@@ -3217,74 +3525,80 @@ var file_registry_record_proto_goTypes = []any{
 	(*Cluster)(nil),             // 3: clusterd.registry.Cluster
 	(*Member)(nil),              // 4: clusterd.registry.Member
 	(*Unit)(nil),                // 5: clusterd.registry.Unit
-	(*TimerState)(nil),          // 6: clusterd.registry.TimerState
-	(*Rollout)(nil),             // 7: clusterd.registry.Rollout
-	(*RolloutFailure)(nil),      // 8: clusterd.registry.RolloutFailure
-	(*Wish)(nil),                // 9: clusterd.registry.Wish
-	(*UnitVersion)(nil),         // 10: clusterd.registry.UnitVersion
-	(*Machine)(nil),             // 11: clusterd.registry.Machine
-	(*Alive)(nil),               // 12: clusterd.registry.Alive
-	(*Settings)(nil),            // 13: clusterd.registry.Settings
-	(*Away)(nil),                // 14: clusterd.registry.Away
-	(*Reboot)(nil),              // 15: clusterd.registry.Reboot
-	(*Removed)(nil),             // 16: clusterd.registry.Removed
-	(*Assignment)(nil),          // 17: clusterd.registry.Assignment
-	(*Observed)(nil),            // 18: clusterd.registry.Observed
-	(*Volume)(nil),              // 19: clusterd.registry.Volume
-	(*Loss)(nil),                // 20: clusterd.registry.Loss
-	(*LostVolume)(nil),          // 21: clusterd.registry.LostVolume
-	(*Secret)(nil),              // 22: clusterd.registry.Secret
-	(*Sealed)(nil),              // 23: clusterd.registry.Sealed
-	(*Pending)(nil),             // 24: clusterd.registry.Pending
-	(*Refusal)(nil),             // 25: clusterd.registry.Refusal
-	(*Leader)(nil),              // 26: clusterd.registry.Leader
-	(*Token)(nil),               // 27: clusterd.registry.Token
-	(*Operator)(nil),            // 28: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 29: clusterd.registry.OperatorCertificate
-	nil,                         // 30: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 31: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 32: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 33: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 34: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 35: clusterd.registry.Machine.FactsEntry
-	nil,                         // 36: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 37: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 38: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 39: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 40: clusterd.registry.Observed.ImagesEntry
+	(*ReleaseMark)(nil),         // 6: clusterd.registry.ReleaseMark
+	(*TimerState)(nil),          // 7: clusterd.registry.TimerState
+	(*Rollout)(nil),             // 8: clusterd.registry.Rollout
+	(*RolloutFailure)(nil),      // 9: clusterd.registry.RolloutFailure
+	(*Wish)(nil),                // 10: clusterd.registry.Wish
+	(*UnitVersion)(nil),         // 11: clusterd.registry.UnitVersion
+	(*Machine)(nil),             // 12: clusterd.registry.Machine
+	(*Alive)(nil),               // 13: clusterd.registry.Alive
+	(*Settings)(nil),            // 14: clusterd.registry.Settings
+	(*Away)(nil),                // 15: clusterd.registry.Away
+	(*Reboot)(nil),              // 16: clusterd.registry.Reboot
+	(*Removed)(nil),             // 17: clusterd.registry.Removed
+	(*Assignment)(nil),          // 18: clusterd.registry.Assignment
+	(*Observed)(nil),            // 19: clusterd.registry.Observed
+	(*Volume)(nil),              // 20: clusterd.registry.Volume
+	(*Loss)(nil),                // 21: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 22: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 23: clusterd.registry.Secret
+	(*Sealed)(nil),              // 24: clusterd.registry.Sealed
+	(*Pending)(nil),             // 25: clusterd.registry.Pending
+	(*Refusal)(nil),             // 26: clusterd.registry.Refusal
+	(*Leader)(nil),              // 27: clusterd.registry.Leader
+	(*Token)(nil),               // 28: clusterd.registry.Token
+	(*Operator)(nil),            // 29: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 30: clusterd.registry.OperatorCertificate
+	(*Grant)(nil),               // 31: clusterd.registry.Grant
+	(*PortRange)(nil),           // 32: clusterd.registry.PortRange
+	(*Owner)(nil),               // 33: clusterd.registry.Owner
+	nil,                         // 34: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 35: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 36: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 37: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 38: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 39: clusterd.registry.Machine.FactsEntry
+	nil,                         // 40: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 41: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 42: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 43: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 44: clusterd.registry.Observed.ImagesEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
-	10, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
-	9,  // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	30, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	31, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
-	7,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
-	6,  // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
-	10, // 7: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
-	8,  // 8: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	32, // 9: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	33, // 10: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	34, // 11: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	35, // 12: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	36, // 13: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
-	1,  // 14: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	37, // 15: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
-	2,  // 16: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
-	0,  // 17: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	38, // 18: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	39, // 19: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
-	6,  // 20: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
-	40, // 21: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	6,  // 22: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	21, // 23: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	25, // 24: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	29, // 25: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	11, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
+	10, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
+	34, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	35, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	8,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
+	7,  // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
+	6,  // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
+	11, // 8: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
+	9,  // 9: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
+	36, // 10: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	37, // 11: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	38, // 12: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	39, // 13: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	40, // 14: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	1,  // 15: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
+	41, // 16: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	2,  // 17: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
+	0,  // 18: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
+	42, // 19: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	43, // 20: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	7,  // 21: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
+	44, // 22: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	7,  // 23: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
+	22, // 24: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	26, // 25: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	30, // 26: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	32, // 27: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -3298,7 +3612,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   38,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

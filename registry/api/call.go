@@ -70,6 +70,7 @@ const (
 	machineRole
 	controlRole
 	strangerRole
+	deployerRole
 )
 
 // The callers that a call may allow. A person's role includes the lower ones. A machine that
@@ -85,6 +86,8 @@ const (
 	ForControl   = controlRole
 	ForMachines  = machineRole | ForControl
 	ForStrangers = strangerRole
+	// ForDeployers is added to calls whose handlers keep the caller to its own sets.
+	ForDeployers = deployerRole
 )
 
 // Stranger is the role of a TLS client whose certificate is not the cluster's.
@@ -92,7 +95,7 @@ const Stranger pki.Role = "stranger"
 
 // roleOrder is the role of each bit.
 func roleOrder() []pki.Role {
-	return []pki.Role{pki.Viewer, pki.Operator, pki.Admin, pki.Machine, pki.Control, Stranger}
+	return []pki.Role{pki.Viewer, pki.Operator, pki.Admin, pki.Machine, pki.Control, Stranger, pki.Deployer}
 }
 
 // Has reports whether a role is in the set.

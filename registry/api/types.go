@@ -32,6 +32,8 @@ type Unit struct {
 	Finished    bool        `json:"finished,omitempty"`  // a job that had its run; it gets another when it is started again
 	Failure     string      `json:"failure,omitempty"`   // why that run failed; empty: it didn't
 	Activates   unit.Name   `json:"activates,omitempty"` // what a timer, socket or path starts
+	// OldSecrets are the secrets of which it has another revision than the current one.
+	OldSecrets []string `json:"oldSecrets,omitempty"`
 	// VolumeMove is that of the Apply that made its last change; see StoppedForVolumes.
 	VolumeMove []string `json:"volumeMove,omitempty"`
 	// Revision is that of the unit's record in the registry; 0: there is none.

@@ -20,6 +20,8 @@ const (
 	Viewer   Role = "viewer"   // a person who may read everything but secrets
 	Operator Role = "operator" // a person who may also run units, and manage machines as far as that requires
 	Admin    Role = "admin"    // a person who may do anything
+
+	Deployer Role = "deployer" // a person or a CI job who may run confined units in some sets, and sees no others
 )
 
 // People are the roles of people, the least first: each may do what the one before may.

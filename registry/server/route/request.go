@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/clusterd/clusterd/registry/api"
@@ -34,6 +35,7 @@ type Caller struct {
 	UID   uint32            // when local
 	From  string            // the address; "local" when local
 	Cert  *x509.Certificate // nil when local
+	Sets  []string          // of a deployer
 	Err   error             // why a certificate of ours gives no role; id is then empty
 }
 
@@ -54,6 +56,12 @@ func (c Caller) IsMachine() bool {
 
 // Operates reports whether the caller may change units.
 func (c Caller) Operates() bool { return c.ID.Role == pki.Operator || c.ID.Role == pki.Admin }
+
+// IsDeployer reports whether the caller's rights end at its sets.
+func (c Caller) IsDeployer() bool { return c.ID.Role == pki.Deployer }
+
+// Sees reports whether what belongs to a set exists for the caller. Empty stands for no set.
+func (c Caller) Sees(set string) bool { return !c.IsDeployer() || slices.Contains(c.Sets, set) }
 
 // Audit is what the audit log says of a call that changes something. The server adds who
 // made the call, and writes it when the call ends.
