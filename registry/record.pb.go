@@ -2356,8 +2356,10 @@ type Secret struct {
 	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"` // the newest, counted from 1
 	ChangedUnixMs int64                  `protobuf:"varint,3,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"`
 	Who           string                 `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
-	Kept          []uint64               `protobuf:"varint,5,rep,packed,name=kept,proto3" json:"kept,omitempty"` // the revisions that are there, newest first
-	Set           string                 `protobuf:"bytes,6,opt,name=set,proto3" json:"set,omitempty"`           // that owns it; empty: none
+	Kept          []uint64               `protobuf:"varint,5,rep,packed,name=kept,proto3" json:"kept,omitempty"`                    // the revisions that are there, newest first
+	Set           string                 `protobuf:"bytes,6,opt,name=set,proto3" json:"set,omitempty"`                              // that owns it; empty: none
+	Previous      uint64                 `protobuf:"varint,7,opt,name=previous,proto3" json:"previous,omitempty"`                   // the revision that was current before the newest; 0: none
+	TakenBack     string                 `protobuf:"bytes,8,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"` // why the newest revision is not the current one; empty: it is
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2430,6 +2432,20 @@ func (x *Secret) GetKept() []uint64 {
 func (x *Secret) GetSet() string {
 	if x != nil {
 		return x.Set
+	}
+	return ""
+}
+
+func (x *Secret) GetPrevious() uint64 {
+	if x != nil {
+		return x.Previous
+	}
+	return 0
+}
+
+func (x *Secret) GetTakenBack() string {
+	if x != nil {
+		return x.TakenBack
 	}
 	return ""
 }
@@ -3421,14 +3437,17 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bhostname\x18\x04 \x01(\tR\bhostname\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x05 \x01(\x03R\rremovedUnixMs\x12 \n" +
 	"\fused_unix_ms\x18\x06 \x01(\x03R\n" +
-	"usedUnixMs\"\x9e\x01\n" +
+	"usedUnixMs\"\xd9\x01\n" +
 	"\x06Secret\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
 	"\x0fchanged_unix_ms\x18\x03 \x01(\x03R\rchangedUnixMs\x12\x10\n" +
 	"\x03who\x18\x04 \x01(\tR\x03who\x12\x12\n" +
 	"\x04kept\x18\x05 \x03(\x04R\x04kept\x12\x10\n" +
-	"\x03set\x18\x06 \x01(\tR\x03set\"6\n" +
+	"\x03set\x18\x06 \x01(\tR\x03set\x12\x1a\n" +
+	"\bprevious\x18\a \x01(\x04R\bprevious\x12\x1d\n" +
+	"\n" +
+	"taken_back\x18\b \x01(\tR\ttakenBack\"6\n" +
 	"\x06Sealed\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\fR\x04text\"\xce\x01\n" +

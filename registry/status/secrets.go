@@ -27,6 +27,34 @@ func SecretsIn(name unit.Name, text []byte) (names []string) {
 	return slices.Compact(names)
 }
 
+// Secret is a secret's record, which the caller must not change; nil when there is none that can
+// be read.
+func (p *Snapshot) Secret(name string) *registry.Secret {
+	s, looked := p.secrets[name]
+	if !looked {
+		s = registry.Lookup[registry.Secret](p.View, registry.SecretKey(name))
+		if p.secrets == nil {
+			p.secrets = map[string]*registry.Secret{}
+		}
+		p.secrets[name] = s
+	}
+	return s
+}
+
+// OldSecrets are those of the secrets named by a unit's text that are set, and of which the unit
+// has another revision than the current one, or none.
+func (p *Snapshot) OldSecrets(u *registry.Unit, named []string) (old []string) {
+	if u.GetTarget() == registry.Target_GONE {
+		return nil
+	}
+	for _, name := range named {
+		if current := registry.CurrentRevision(p.Secret(name)); current != 0 && current != u.GetSecrets()[name] {
+			old = append(old, name)
+		}
+	}
+	return old
+}
+
 // SecretUsers are the units that name each secret, sorted. Until a new version has
 // settled, the previous one counts too, because the unit may go back to it.
 func (p *Snapshot) SecretUsers() map[string][]unit.Name {

@@ -47,6 +47,8 @@ type Snapshot struct {
 	mostSilent *bool                         // outOfTouch, once it was asked for
 	// templates caches the records of the templates that were asked for.
 	templates map[unit.Name]*registry.Unit
+	// secrets caches the records of the secrets that were asked for.
+	secrets map[string]*registry.Secret
 }
 
 func New(view registry.View, files *Files, h Health, now time.Time) *Snapshot {

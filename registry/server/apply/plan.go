@@ -340,7 +340,7 @@ func (c *changeSet) checkKnownFile(view registry.View, name unit.Name, hash unit
 }
 
 // resolveSecrets says which revisions of its secrets the unit has after a change. They
-// stay with its version: a new text takes the newest, and so does a change that asks
+// stay with its version: a new text takes the current ones, and so does a change that asks
 // for them.
 func (c *changeSet) resolveSecrets(view registry.View, change api.Change, old, next *registry.Unit, s *step) error {
 	if next.File == old.GetFile() && !change.NewSecrets && old.GetTarget() != registry.Target_GONE {
@@ -360,7 +360,7 @@ func (c *changeSet) resolveSecrets(view registry.View, change api.Change, old, n
 		if next.Secrets == nil {
 			next.Secrets = map[string]uint64{}
 		}
-		if next.Secrets[name] = r.GetRevision(); old.GetSecrets()[name] == 0 || old.GetTarget() == registry.Target_GONE {
+		if next.Secrets[name] = registry.CurrentRevision(r); old.GetSecrets()[name] == 0 || old.GetTarget() == registry.Target_GONE {
 			s.touch = append(s.touch, rec) // a removal that looked before this unit named it fails
 		}
 	}
