@@ -1,0 +1,20 @@
+package registry
+
+import "github.com/clusterd/clusterd/unit"
+
+// Covers reports whether every number of a port, or of a range of ports, is granted. The port's
+// address doesn't matter. A nil Grant covers nothing.
+func (g *Grant) Covers(p unit.Port) bool {
+	for next, last := uint32(p.Number), uint32(max(p.Number, p.Last)); next <= last; {
+		before := next
+		for _, r := range g.GetPorts() {
+			if r.Protocol == p.Protocol && r.First <= next && next <= r.Last {
+				next = min(r.Last, last) + 1
+			}
+		}
+		if next == before {
+			return false
+		}
+	}
+	return true
+}
