@@ -28,13 +28,17 @@ machine can make them.
   operator  also changes units, with secrets and volumes, and cordons and drains machines
   admin     also decides which machines and people belong to the cluster, and takes backups;
             this is the default role
+  deployer  runs confined containers in the sets that --set names, and sees no other units;
+            for CI, see clusterctl help deployers
 
 A unit may run any program as any user. So an operator has root access to the machines.`,
 		Example: `  clusterd operator ada --role operator
-  clusterd operator prometheus --role viewer --days 90`,
+  clusterd operator prometheus --role viewer --days 90
+  clusterd operator ci --role deployer --set shop --set shop-staging`,
 		Args: usage(cobra.ExactArgs(1)),
 	}
-	cmd.Flags().StringVar(&role, "role", string(pki.Admin), "what NAME may do: viewer, operator or admin")
+	cmd.Flags().StringVar(&role, "role", string(pki.Admin), "what NAME may do: viewer, operator, admin or deployer")
+	cmd.Flags().StringSliceVar(&want.Sets, "set", nil, "a set in which a deployer has rights; may be repeated")
 	cmd.Flags().IntVar(&days, "days", int(pki.Validity/(24*time.Hour)), "how many days the certificate is valid")
 	cmd.RunE = o.configured(func(cmd *cobra.Command, c *sourced, args []string) error {
 		want.Name, want.Role, want.Lifetime = args[0], pki.Role(role), time.Duration(days)*24*time.Hour

@@ -126,7 +126,7 @@ type ControlCredentials struct {
 // certificates were never seen, only the revocation is known.
 type Operator struct {
 	Name    string    `json:"name"`
-	Role    string    `json:"role,omitempty"` // viewer, operator, admin
+	Role    string    `json:"role,omitempty"` // viewer, operator, admin, deployer
 	State   string    `json:"state"`          // valid, expired, revoked
 	Serial  string    `json:"serial,omitempty"`
 	Issued  time.Time `json:"issued,omitzero"`
@@ -137,6 +137,8 @@ type Operator struct {
 	Revoked    time.Time `json:"revoked,omitzero"`
 	RevokedBy  string    `json:"revokedBy,omitempty"`
 	RevokedWhy string    `json:"revokedWhy,omitempty"`
+	// Sets are those in which a deployer has rights.
+	Sets []string `json:"sets,omitempty"`
 }
 
 // The states of an Operator.

@@ -4,9 +4,9 @@ import "github.com/clusterd/clusterd/registry"
 
 // The server, and the cluster as a whole.
 var (
-	VersionCall = Call[None, Version]{Method: "GET", Path: "/version", Allow: ForViewers | ForMachines, Scope: EachMachine,
+	VersionCall = Call[None, Version]{Method: "GET", Path: "/version", Allow: ForViewers | ForMachines | ForDeployers, Scope: EachMachine,
 		Summary: "Version and identity of this clusterd"}
-	OpenAPICall = Call[None, None]{Method: "GET", Path: "/openapi.json", Allow: ForViewers | ForMachines, Scope: EachMachine, Media: MediaJSON,
+	OpenAPICall = Call[None, None]{Method: "GET", Path: "/openapi.json", Allow: ForViewers | ForMachines | ForDeployers, Scope: EachMachine, Media: MediaJSON,
 		Summary: "This OpenAPI description"}
 	MetricsCall = Call[None, None]{Method: "GET", Path: "/metrics", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
 		Summary: "Metrics for Prometheus"}

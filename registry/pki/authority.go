@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"net/url"
 	"time"
 )
 
@@ -102,6 +103,18 @@ func (a *Authority) Issue(key crypto.PublicKey, id Identity, hosts []string, now
 // IssueUntil is Issue with a given end instead of Validity. No certificate outlives the
 // authority.
 func (a *Authority) IssueUntil(key crypto.PublicKey, id Identity, hosts []string, now, end time.Time) (*x509.Certificate, error) {
+	return a.issue(key, subject{id: id, hosts: hosts}, now, end)
+}
+
+// subject is what a certificate says about its owner.
+type subject struct {
+	id    Identity
+	hosts []string
+	query url.Values // of the identity's URI
+}
+
+func (a *Authority) issue(key crypto.PublicKey, s subject, now, end time.Time) (*x509.Certificate, error) {
+	id := s.id
 	if err := id.Check(); err != nil {
 		return nil, fmt.Errorf("issue certificate: %w", err)
 	}
@@ -115,10 +128,11 @@ func (a *Authority) IssueUntil(key crypto.PublicKey, id Identity, hosts []string
 		BasicConstraintsValid: true,
 	}
 	template.URIs = append(template.URIs, id.uri())
+	template.URIs[0].RawQuery = s.query.Encode()
 	if !id.Role.IsPerson() {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	}
-	for _, h := range hosts {
+	for _, h := range s.hosts {
 		if ip := net.ParseIP(h); ip != nil {
 			template.IPAddresses = append(template.IPAddresses, ip)
 		} else if h != "" {
@@ -142,11 +156,15 @@ func (a *Authority) NewCertificate(id Identity, hosts []string, now time.Time) (
 
 // NewCertificateUntil is NewCertificate with a given end instead of Validity.
 func (a *Authority) NewCertificateUntil(id Identity, hosts []string, now, end time.Time) (certPEM, keyPEM []byte, err error) {
+	return a.newCertificate(subject{id: id, hosts: hosts}, now, end)
+}
+
+func (a *Authority) newCertificate(s subject, now, end time.Time) (certPEM, keyPEM []byte, err error) {
 	key, err := NewKey()
 	if err != nil {
 		return nil, nil, err
 	}
-	cert, err := a.IssueUntil(key.Public(), id, hosts, now, end)
+	cert, err := a.issue(key.Public(), s, now, end)
 	if err != nil {
 		return nil, nil, err
 	}

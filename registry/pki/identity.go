@@ -25,10 +25,11 @@ const (
 )
 
 // People are the roles of people, the least first: each may do what the one before may.
+// Deployer is outside this order.
 func People() []Role { return []Role{Viewer, Operator, Admin} }
 
 // IsPerson says whether r is the role of a person, whose rights can be revoked.
-func (r Role) IsPerson() bool { return slices.Contains(People(), r) }
+func (r Role) IsPerson() bool { return r == Deployer || slices.Contains(People(), r) }
 
 // known says whether certificates are made for r.
 func (r Role) known() bool {

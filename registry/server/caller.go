@@ -79,7 +79,7 @@ func tlsCaller(credentials *pki.Credentials, conn net.Conn) route.Caller {
 	case err != nil:
 		return route.Caller{Err: err, From: from, Cert: certs[0]}
 	}
-	return route.Caller{ID: id, From: from, Cert: certs[0]}
+	return route.Caller{ID: id, From: from, Cert: certs[0], Sets: pki.SetsOf(certs[0])}
 }
 
 // unixCaller reads the caller from the kernel's credentials of the connection.

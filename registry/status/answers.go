@@ -162,7 +162,7 @@ func operatorsOf(name string, record *registry.Operator, now time.Time) []api.Op
 	var all []api.Operator
 	for _, cert := range record.GetCertificates() {
 		o := person
-		o.Role, o.Serial, o.MadeBy = cert.GetRole(), cert.GetSerial(), cert.GetMadeBy()
+		o.Role, o.Serial, o.MadeBy, o.Sets = cert.GetRole(), cert.GetSerial(), cert.GetMadeBy(), cert.GetSets()
 		o.Issued, o.Expires = time.UnixMilli(cert.GetIssuedUnixMs()), time.UnixMilli(cert.GetExpiresUnixMs())
 		switch {
 		case cert.GetIssuedUnixMs() <= record.GetRevokedUnixMs():

@@ -3,6 +3,7 @@ package accesscmd
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +17,8 @@ const operatorLong = `
 
 A viewer reads everything but secrets, and changes nothing. An operator also changes units,
 their secrets and volumes, and cordons and drains machines. An admin also decides which machines
-and people belong to the cluster, and takes backups.
+and people belong to the cluster, and takes backups. A deployer runs confined containers in its
+sets, and sees no other units.
 
 A unit may run any program as any user. So an operator has root access to the machines.
 
@@ -62,6 +64,7 @@ func operatorColumns(full bool) []output.Column[api.Operator] {
 			return text
 		}},
 		{Name: "serial", Cell: func(o api.Operator) string { return o.Serial }},
+		{Name: "sets", Cell: func(o api.Operator) string { return strings.Join(o.Sets, ",") }},
 	}
 }
 
@@ -75,7 +78,7 @@ older clusterd, without roles, is listed once it is used.`,
 		Example: "  clusterctl operator list",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
-	flags := output.AddTableFlags(cmd, operatorColumns, "name", "role", "state", "issued", "expires", "made-by", "why")
+	flags := output.AddTableFlags(cmd, operatorColumns, "name", "role", "state", "issued", "expires", "made-by", "why", "sets")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		list, err := client.Operators(cmd.Context())
 		if err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +20,7 @@ const daysMax = 3650
 type Operator struct {
 	Cluster, Name string
 	Role          pki.Role
+	Sets          []string // of a deployer
 	Lifetime      time.Duration
 }
 
@@ -33,12 +33,24 @@ func (o Operator) Check() error {
 	switch {
 	case o.Name == "" || len(o.Name) > 64 || o.Name[0] == '.' || o.Name[0] == '-' || strings.ContainsFunc(o.Name, func(c rune) bool { return !ok(c) }):
 		return fmt.Errorf("%q is not a name for an operator; use up to 64 letters, digits and ._@-, such as ada", o.Name)
-	case !slices.Contains(pki.People(), o.Role):
-		return fmt.Errorf("--role=%s is unknown; use viewer, operator or admin", o.Role)
+	case !o.Role.IsPerson():
+		return fmt.Errorf("--role=%s is unknown; use viewer, operator, admin or deployer", o.Role)
+	case o.Role != pki.Deployer && len(o.Sets) > 0:
+		return fmt.Errorf("--set does not limit the role %s; add --role deployer", o.Role)
 	case days < 1 || days > daysMax:
 		return fmt.Errorf("--days=%d: a certificate is valid for 1 to %d days", days, daysMax)
 	}
+	if err := pki.CheckSets(o.Sets); err != nil && o.Role == pki.Deployer {
+		return fmt.Errorf("--set: %w; for example: --role deployer --set shop", err)
+	}
 	return nil
+}
+
+func (o Operator) newCertificate(ca *pki.Authority, now time.Time) (cert, key []byte, err error) {
+	if o.Role == pki.Deployer {
+		return ca.NewDeployerCertificate(o.Cluster, o.Name, o.Sets, now, now.Add(o.Lifetime))
+	}
+	return ca.NewCertificateUntil(pki.Identity{Cluster: o.Cluster, Role: o.Role, Name: o.Name}, nil, now, now.Add(o.Lifetime))
 }
 
 // WriteOperator makes an operator's credentials with the authority in from, and returns
@@ -56,7 +68,7 @@ func WriteOperator(from, to pki.Dir, o Operator, now time.Time) ([]byte, error) 
 			return nil, fmt.Errorf("%s: %w; take another name, or remove it first", file, os.ErrExist)
 		}
 	}
-	cert, key, err := ca.NewCertificateUntil(pki.Identity{Cluster: o.Cluster, Role: o.Role, Name: o.Name}, nil, now, now.Add(o.Lifetime))
+	cert, key, err := o.newCertificate(ca, now)
 	if err != nil {
 		return nil, err
 	}

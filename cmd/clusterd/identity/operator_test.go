@@ -33,6 +33,10 @@ func TestOperatorsCertificate(t *testing.T) {
 	for _, name := range []string{"", "../ada", ".ada", "-h", "ada lovelace", strings.Repeat("a", 65)} {
 		bad = append(bad, Operator{Name: name, Role: pki.Viewer, Lifetime: ada.Lifetime})
 	}
+	for _, sets := range [][]string{nil, {""}, {"shop", "a/b"}, {"*"}, make([]string, pki.SetsMax+1)} {
+		bad = append(bad, Operator{Name: "ci", Role: pki.Deployer, Sets: sets, Lifetime: ada.Lifetime})
+	}
+	bad = append(bad, Operator{Name: "ci", Role: pki.Admin, Sets: []string{"shop"}, Lifetime: ada.Lifetime})
 	for _, o := range bad {
 		if err := o.Check(); err == nil {
 			t.Errorf("%+v is taken", o)

@@ -3,6 +3,7 @@ package operators
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -51,6 +52,9 @@ func (h handlers) noteOperator(r *route.Request, made api.OperatorMade) error {
 		return err
 	}
 	r.Audit.Add("operator", id.Name, "gets", id.Role, "until", cert.NotAfter.UTC().Format(time.RFC3339))
+	if sets := pki.SetsOf(cert); sets != nil {
+		r.Audit.Changes[0] = append(r.Audit.Changes[0], "sets", strings.Join(sets, ","))
+	}
 	return nil
 }
 
@@ -76,7 +80,7 @@ func planCertificate(view registry.View, who route.Caller, madeBy string) ([]reg
 		return nil, nil, err
 	}
 	record.Certificates = append(record.Certificates, &registry.OperatorCertificate{
-		Serial: SerialOf(who), Role: string(who.ID.Role), MadeBy: madeBy,
+		Serial: SerialOf(who), Role: string(who.ID.Role), MadeBy: madeBy, Sets: pki.SetsOf(who.Cert),
 		IssuedUnixMs: pki.IssuedAt(who.Cert).UnixMilli(), ExpiresUnixMs: who.Cert.NotAfter.UnixMilli(),
 	})
 	slices.SortStableFunc(record.Certificates, func(a, b *registry.OperatorCertificate) int { return int(b.IssuedUnixMs - a.IssuedUnixMs) })
