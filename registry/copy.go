@@ -191,6 +191,17 @@ func (c *Copy) Fresh(ctx context.Context) error {
 type View struct {
 	records  *packedmap.Map
 	revision Revision
+	show     func(Record) (Record, bool) // nil: all records are shown as they are
+}
+
+// Filtered returns a view of the same moment that has each record as show returns it, and lacks
+// those for which it returns false. v must not be filtered already.
+func (v View) Filtered(show func(Record) (Record, bool)) View {
+	if v.show != nil {
+		panic("registry: a view is filtered twice")
+	}
+	v.show = show
+	return v
 }
 
 // Revision is the one up to which the view is complete.
@@ -199,7 +210,21 @@ func (v View) Revision() Revision { return v.revision }
 // Get returns one record.
 func (v View) Get(key string) (Record, bool) {
 	e, ok := v.records.Get(key)
-	return record(e), ok
+	if !ok || v.show == nil {
+		return record(e), ok
+	}
+	if rec, shown := v.show(record(e)); shown {
+		return rec, true
+	}
+	return Record{}, false
+}
+
+// shown is an entry as the view has it; false if the view lacks it.
+func (v View) shown(e packedmap.Entry) (Record, bool) {
+	if v.show == nil {
+		return record(e), true
+	}
+	return v.show(record(e))
 }
 
 // Range goes through the records of r, sorted by key.
@@ -210,7 +235,7 @@ func (v View) Range(r Range) iter.Seq[Record] {
 			to = r.From + "\x00"
 		}
 		for e := range v.records.Range(r.From, to) {
-			if !yield(record(e)) {
+			if rec, ok := v.shown(e); ok && !yield(rec) {
 				return
 			}
 		}
@@ -233,7 +258,7 @@ func (v View) Unchanged(key string) Guard {
 func Under[Name ~string](v View, prefix string) iter.Seq2[Name, Record] {
 	return func(yield func(Name, Record) bool) {
 		for e := range v.records.Range(prefix, Prefix(prefix).To) {
-			if !yield(Name(e.Key[len(prefix):]), record(e)) {
+			if rec, ok := v.shown(e); ok && !yield(Name(e.Key[len(prefix):]), rec) {
 				return
 			}
 		}

@@ -997,6 +997,7 @@ type UnitVersion struct {
 	NeedsSystemd    uint32                 `protobuf:"varint,10,opt,name=needs_systemd,json=needsSystemd,proto3" json:"needs_systemd,omitempty"`                                            // as the unit's
 	Failed          string                 `protobuf:"bytes,11,opt,name=failed,proto3" json:"failed,omitempty"`                                                                             // why it was taken back; empty: it wasn't
 	Handler         bool                   `protobuf:"varint,12,opt,name=handler,proto3" json:"handler,omitempty"`                                                                          // the engine made it, since other units name the instance as their handler
+	FirstUnixMs     int64                  `protobuf:"varint,13,opt,name=first_unix_ms,json=firstUnixMs,proto3" json:"first_unix_ms,omitempty"`                                             // of the oldest version that is kept: when the unit was first submitted; 0: with this version
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1113,6 +1114,13 @@ func (x *UnitVersion) GetHandler() bool {
 		return x.Handler
 	}
 	return false
+}
+
+func (x *UnitVersion) GetFirstUnixMs() int64 {
+	if x != nil {
+		return x.FirstUnixMs
+	}
+	return 0
 }
 
 // Machine is kept under machines/<machine>, durable.
@@ -3259,7 +3267,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04Wish\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12\x1a\n" +
-	"\bdeclined\x18\x03 \x03(\tR\bdeclined\"\xa8\x04\n" +
+	"\bdeclined\x18\x03 \x03(\tR\bdeclined\"\xcc\x04\n" +
 	"\vUnitVersion\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12*\n" +
 	"\x11submitted_unix_ms\x18\x02 \x01(\x03R\x0fsubmittedUnixMs\x12\x10\n" +
@@ -3274,7 +3282,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\rneeds_systemd\x18\n" +
 	" \x01(\rR\fneedsSystemd\x12\x16\n" +
 	"\x06failed\x18\v \x01(\tR\x06failed\x12\x18\n" +
-	"\ahandler\x18\f \x01(\bR\ahandler\x1a9\n" +
+	"\ahandler\x18\f \x01(\bR\ahandler\x12\"\n" +
+	"\rfirst_unix_ms\x18\r \x01(\x03R\vfirstUnixMs\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

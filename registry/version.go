@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
@@ -77,14 +78,34 @@ func NoteImages(u *Unit, found map[string]string, newest bool) {
 func AddVersion(u *Unit, v *UnitVersion) {
 	kept := Versions(u)
 	next := proto.CloneOf(v)
-	next.Number, next.Failed = 1, ""
+	next.Number, next.Failed, next.FirstUnixMs = 1, "", 0
 	if len(kept) > 0 {
 		next.Number = kept[0].Number + 1
 	}
 	kept = append([]*UnitVersion{next}, kept...)
+	if len(kept) > VersionsMax {
+		kept[VersionsMax-1].FirstUnixMs = firstUnixMs(kept)
+	}
 	u.History = kept[:min(len(kept), VersionsMax)]
 	u.File, u.Number, u.Images, u.Secrets = next.File, next.Number, next.Images, next.Secrets
 	u.AllowUnknown, u.VerifiedBy, u.NeedsSystemd = next.AllowUnknown, next.VerifiedBy, next.NeedsSystemd
+}
+
+// FirstSubmitted returns since when a unit has had its name; zero if that is not known. The time
+// is too late if an older clusterd has dropped versions.
+func FirstSubmitted(u *Unit) time.Time {
+	if ms := firstUnixMs(Versions(u)); ms != 0 {
+		return time.UnixMilli(ms)
+	}
+	return time.Time{}
+}
+
+func firstUnixMs(kept []*UnitVersion) int64 {
+	if len(kept) == 0 {
+		return 0
+	}
+	oldest := kept[len(kept)-1]
+	return cmp.Or(oldest.GetFirstUnixMs(), oldest.GetSubmittedUnixMs())
 }
 
 // IsFinished says that a unit is a job that had its run for what was asked last.

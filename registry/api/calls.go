@@ -13,24 +13,24 @@ var (
 	SnapshotCall = Call[None, None]{Method: "GET", Path: "/snapshot", Allow: ForViewers, Media: MediaBinary, Summary: "The cluster's state as a file"}
 	BackupCall   = Call[None, None]{Method: "GET", Path: "/backup", Allow: ForAdmins, Media: MediaBinary,
 		Summary: "Everything needed to restore the cluster", Audit: "backup sent"}
-	SimulateCall = Call[Scenario, Prospect]{Method: "POST", Path: "/simulate", Allow: ForViewers, Summary: "Which units would move"}
+	SimulateCall = Call[Scenario, Prospect]{Method: "POST", Path: "/simulate", Allow: ForViewers | ForDeployers, Summary: "Which units would move"}
 )
 
 // Units.
 var (
-	UnitsCall   = Call[None, Units]{Method: "GET", Path: "/units", Query: "name... set", Allow: ForViewers, Summary: "Units, by name"}
-	UnitCall    = Call[None, Unit]{Method: "GET", Path: "/units/{unit}", Allow: ForViewers, Summary: "One unit"}
-	HistoryCall = Call[None, History]{Method: "GET", Path: "/units/{unit}/history", Allow: ForViewers, Summary: "A unit's versions"}
-	StatusCall  = Call[None, None]{Method: "GET", Path: "/units/{unit}/status", Query: "machine", Allow: ForViewers, Media: MediaText,
+	UnitsCall   = Call[None, Units]{Method: "GET", Path: "/units", Query: "name... set", Allow: ForViewers | ForDeployers, Summary: "Units, by name"}
+	UnitCall    = Call[None, Unit]{Method: "GET", Path: "/units/{unit}", Allow: ForViewers | ForDeployers, Summary: "One unit"}
+	HistoryCall = Call[None, History]{Method: "GET", Path: "/units/{unit}/history", Allow: ForViewers | ForDeployers, Summary: "A unit's versions"}
+	StatusCall  = Call[None, None]{Method: "GET", Path: "/units/{unit}/status", Query: "machine", Allow: ForViewers | ForDeployers, Media: MediaText,
 		Summary: "Output of systemctl status for a unit"}
 	UnitTextCall = Call[None, None]{Method: "GET", Path: "/units/{unit}/text", Query: "machine", Allow: ForViewers, Media: MediaText,
 		Summary: "A unit's file as installed on a machine"}
 	MoveCall = Call[MoveRequest, Unit]{Method: "POST", Path: "/units/{unit}/move", Allow: ForOperators,
 		Summary: "Move a unit to a machine, once", Audit: registry.ChangeMove}
-	FileCall  = Call[None, None]{Method: "GET", Path: "/files/{hash}", Allow: ForViewers, Media: MediaText, Summary: "A unit file, byte for byte"}
-	WatchCall = Call[WatchRequest, Unit]{Method: "POST", Path: "/watch", Allow: ForViewers, Media: MediaLines,
+	FileCall  = Call[None, None]{Method: "GET", Path: "/files/{hash}", Allow: ForViewers | ForDeployers, Media: MediaText, Summary: "A unit file, byte for byte"}
+	WatchCall = Call[WatchRequest, Unit]{Method: "POST", Path: "/watch", Allow: ForViewers | ForDeployers, Media: MediaLines,
 		Summary: "Stream of units, sent again on each change, with empty lines between"}
-	ExplainCall     = Call[ExplainRequest, Explanation]{Method: "POST", Path: "/explain", Allow: ForViewers, Summary: "Why a unit does or doesn't fit each machine"}
+	ExplainCall     = Call[ExplainRequest, Explanation]{Method: "POST", Path: "/explain", Allow: ForViewers | ForDeployers, Summary: "Why a unit does or doesn't fit each machine"}
 	UpdatesCall     = Call[None, Updates]{Method: "GET", Path: "/updates", Query: "name...", Allow: ForViewers, Summary: "Available image updates"}
 	LocalStatusCall = Call[None, None]{Method: "GET", Path: "/local/status/{unit}", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
 		Summary: "Output of systemctl status on this machine"}
@@ -78,9 +78,9 @@ var (
 
 // Journals.
 var (
-	JournalCall = Call[None, None]{Method: "GET", Path: "/units/{unit}/journal", Query: "machine lines output since follow", Allow: ForViewers, Media: MediaText,
+	JournalCall = Call[None, None]{Method: "GET", Path: "/units/{unit}/journal", Query: "machine lines output since follow", Allow: ForViewers | ForDeployers, Media: MediaText,
 		Summary: "A unit's journal"}
-	ReadJournalCall = Call[JournalRequest, map[string]any]{Method: "POST", Path: "/journal", Allow: ForViewers, Media: MediaLines,
+	ReadJournalCall = Call[JournalRequest, map[string]any]{Method: "POST", Path: "/journal", Allow: ForViewers | ForDeployers, Media: MediaLines,
 		Summary: "Entries of all machines' journals, sorted by time"}
 	LocalJournalCall = Call[None, None]{Method: "GET", Path: "/local/journal/{unit}", Query: "lines output since follow", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
 		Summary: "A unit's journal on this machine"}
@@ -115,7 +115,7 @@ var (
 		Summary: "Cancel the reboots that haven't begun", Audit: "machines' reboots cancelled"}
 	DryRunRebootCall = Call[RebootRequest, None]{Method: "POST", Path: "/dry-run/reboots", Allow: ForViewers,
 		Summary: "Make all checks of POST /reboots, and change nothing"}
-	UsageCall      = Call[None, []Usage]{Method: "GET", Path: "/usage", Allow: ForViewers, Summary: "CPU, memory and restarts, by machine and unit"}
+	UsageCall      = Call[None, []Usage]{Method: "GET", Path: "/usage", Allow: ForViewers | ForDeployers, Summary: "CPU, memory and restarts, by machine and unit"}
 	LocalUsageCall = Call[None, Usage]{Method: "GET", Path: "/local/usage", Allow: ForControl, Scope: EachMachine,
 		Summary: "CPU, memory and restarts on this machine"}
 )
@@ -133,11 +133,11 @@ var (
 
 // Volumes.
 var (
-	DataProblemsCall = Call[None, DataProblems]{Method: "GET", Path: "/data-problems", Query: "unit", Allow: ForViewers,
+	DataProblemsCall = Call[None, DataProblems]{Method: "GET", Path: "/data-problems", Query: "unit", Allow: ForViewers | ForDeployers,
 		Summary: "Lost data, directories that stayed behind, and duplicate volumes"}
 	AcknowledgeDataCall = Call[DataAcknowledgement, DataProblems]{Method: "POST", Path: "/data-problems/acknowledge", Allow: ForOperators,
 		Summary: "Acknowledge data problems", Audit: "data problem acknowledged"}
-	VolumesCall      = Call[None, Volumes]{Method: "GET", Path: "/volumes", Allow: ForViewers, Summary: "Named volumes"}
+	VolumesCall      = Call[None, Volumes]{Method: "GET", Path: "/volumes", Allow: ForViewers | ForDeployers, Summary: "Named volumes"}
 	RemoveVolumeCall = Call[None, None]{Method: "DELETE", Path: "/volumes/{volume}", Query: "machine", Allow: ForOperators,
 		Summary: "Remove a volume", Audit: "volume removed"}
 	MoveVolumeCall = Call[VolumeMove, VolumeProgress]{Method: "POST", Path: "/volumes/{volume}/move", Allow: ForOperators,

@@ -1,13 +1,20 @@
 package server
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit"
 )
 
 func TestDeployerIsListedExpiresAndIsRevoked(t *testing.T) {
@@ -31,5 +38,93 @@ func TestDeployerIsListedExpiresAndIsRevoked(t *testing.T) {
 	must(t, err)
 	if err := version(); api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "revoked") {
 		t.Errorf("after the revocation: %v", err)
+	}
+}
+
+func TestDeployerSeesItsOwnSet(t *testing.T) {
+	r := twoSets(t)
+	r.applyTo("shop", ownUnit, ownText+"Environment=A=b\n")
+	ci := r.deployer("shop", "shop-staging")
+	list, err := ci.Units(r.ctx)
+	must(t, err)
+	if got := show(list.Units...); got != "shop-web.service launched pending(runs the conflicting another unit) [alpha alive: assigned launched loaded/active/running]\n" {
+		t.Errorf("units: %s", got)
+	}
+	if text, err := ci.File(r.ctx, unit.HashOf([]byte(ownText))); string(text) != ownText {
+		t.Errorf("the text of the version before: %q, %v", text, err)
+	}
+	volumes, err := ci.Volumes(r.ctx)
+	must(t, err)
+	if v := volumes.Volumes; len(v) != 1 || v[0].Name != "shop-data" || !slices.Equal(v[0].Units, []unit.Name{ownUnit}) {
+		t.Errorf("volumes: %+v", v)
+	}
+	usage, err := ci.Usage(r.ctx)
+	must(t, err)
+	if len(usage[0].Units) != 1 || usage[0].Memory != 1 {
+		t.Errorf("usage: %+v", usage)
+	}
+	var status strings.Builder
+	if _, err := ci.Status(r.ctx, ownUnit, "", &status); err != nil || !strings.HasPrefix(status.String(), "● shop-web.service\n") || !strings.HasSuffix(status.String(), ": shop's line\n") {
+		t.Errorf("status: %q, %v", &status, err)
+	}
+}
+
+// journalFor is the messages and notes that a client gets of a unit.
+func (r *rig) journalFor(c *api.Client, name unit.Name) (lines []string) {
+	r.t.Helper()
+	for e, err := range c.ReadJournal(r.ctx, api.JournalRequest{Units: []string{string(name)}, Lines: -1}) {
+		must(r.t, err)
+		var fields struct{ MESSAGE string }
+		_ = json.Unmarshal(e.JSON, &fields)
+		lines = append(lines, fields.MESSAGE+e.Note)
+	}
+	return lines
+}
+
+func TestDeployersJournalBeginsWithItsUnit(t *testing.T) {
+	r := twoSets(t)
+	r.clock.move(time.Hour) // later versions don't move the beginning
+	for i := range registry.VersionsMax + 2 {
+		r.applyTo("shop", ownUnit, fmt.Sprintf("%sEnvironment=N=%d\n", ownText, i))
+	}
+	if got := r.journalFor(r.deployer("shop"), ownUnit); !slices.Equal(got, []string{"shop's line"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestDeployerDoesNotReachAMachinesOwnUnitByItsName(t *testing.T) {
+	r := twoSets(t)
+	r.applyTo("shop", "ssh.service", ownText)
+	r.put(registry.ObservedKey(machineA, "ssh.service"), &registry.Observed{Incarnation: "boot-" + string(machineA),
+		Reason: registry.RefusalReason(registry.RuleNameTaken, "/lib/systemd/system/ssh.service")})
+	ci := r.deployer("shop")
+	if got := r.journalFor(ci, "ssh.service"); len(got) != 1 || !strings.Contains(got[0], "is loaded on no machine") {
+		t.Errorf("journal: %q", got)
+	}
+	var status strings.Builder
+	if exit, _ := ci.Status(r.ctx, "ssh.service", "", &status); exit != api.ExitInactive || !strings.Contains(status.String(), "not loaded on alpha") {
+		t.Errorf("status: %d, %q", exit, &status)
+	}
+}
+
+// Root on an ordinary machine has exactly the rights of the certificate that is installed there.
+func TestDeployersCertificateOnAnOrdinaryMachine(t *testing.T) {
+	r := twoSets(t)
+	r.machinesRead(true)
+	cert, key, err := r.authority.NewDeployerCertificate(testCluster, "ci", []string{"shop"}, time.Now(), time.Now().Add(time.Hour))
+	must(t, err)
+	dir := pki.Dir{Path: t.TempDir()}
+	must(t, errors.Join(dir.Write("ca.crt", r.authority.CertificatePEM()), dir.Write("operator.crt", cert), dir.Write("operator.key", key)))
+	var running sync.WaitGroup
+	ctx, cancel := context.WithCancel(r.ctx)
+	t.Cleanup(func() { cancel(); running.Wait() })
+	_, socket, _ := serve(t, ctx, &running, Config{Cluster: testCluster, Machine: machineB, Credentials: r.credentials(pki.Machine, string(machineB)),
+		Forward: Forward{Endpoints: func() []string { return []string{r.tcp} }, CA: dir.File("ca.crt"), Certificate: dir.File("operator.crt"), Key: dir.File("operator.key")}})
+	root := r.dial(socket, nil)
+	if list, err := root.Units(r.ctx); err != nil || len(list.Units) != 1 || list.Units[0].Name != ownUnit {
+		t.Errorf("units: %v, %v", show(list.Units...), err)
+	}
+	if _, err := root.ExecOn(r.ctx, machineA, api.Exec{Argv: []string{"id"}}); api.ExitCode(err) != api.ExitRefused {
+		t.Errorf("a program on a machine: %v", err)
 	}
 }

@@ -26,25 +26,29 @@ import (
 
 // routes lists all that the API can do, with handlers that work on a control machine's registry.
 // The calls and their order are the same for every Control.
-func (s *Server) routes(c *Control, e *route.Env, w *route.Writer) []route.Route {
+//
+// seen is what the caller sees of the cluster; for a deployer, only its sets. Handlers that read
+// get that. Handlers that write for a deployer get e, the whole cluster, because they must notice
+// what other sets have. They keep the caller to its sets themselves.
+func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route.Route {
 	remote := route.NewRemote(e, s.Peers)
 	applier := apply.Applier{Env: e, Writer: w, Remote: remote, Names: c.directory}
-	remover := machines.Remover{Env: e, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
+	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
 	return slices.Concat(
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
 		applier.Routes(),
-		exec.Routes(e, remote, s.Executor),
-		fleet.Routes(e, w, applier.Apply),
-		journal.Routes(e, remote, s.Journal, c.journalBytes),
+		exec.Routes(seen, remote, s.Executor),
+		fleet.Routes(seen, w, applier.Apply),
+		journal.Routes(seen, remote, s.Journal, c.journalBytes),
 		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
 		secrets.Routes(e, w, c.Authority, applier.Write),
-		snapshots.Handlers{Env: e, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
-		units.Routes(e, w, remote, c.Explain, s.Newest),
-		volumes.Routes(e, w, remote, s.Volumes, c.ForeseeMove),
+		snapshots.Handlers{Env: seen, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
+		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
+		volumes.Routes(seen, w, remote, s.Volumes, c.ForeseeMove),
 	)
 }
 
@@ -67,6 +71,7 @@ func (s *Server) ownRoutes() []route.Route {
 // binding is a Control with the routes whose handlers work on it.
 type binding struct {
 	*Control
+	env    *route.Env
 	writer *route.Writer
 	routes []route.Route
 }
@@ -75,7 +80,15 @@ func (s *Server) bind(c *Control) *binding {
 	e := &route.Env{Cluster: s.Cluster, Machine: s.Machine, Local: s.Local, Now: s.Now, Log: s.Log,
 		Heartbeat: cmp.Or(c.beat, api.WatchBeat), Registry: c, Copy: c.Copy, Notice: c.Notice}
 	w := route.NewWriter(e, c.Store, c.Commit)
-	return &binding{c, w, s.routes(c, e, w)}
+	return &binding{c, e, w, s.routes(c, e, e, w)}
+}
+
+// routeFor returns route i with the handler that answers a caller.
+func (s *Server) routeFor(c *binding, i int, who route.Caller) *route.Route {
+	if !who.IsDeployer() {
+		return &c.routes[i]
+	}
+	return &s.routes(c.Control, c.env, c.env.Within(who.Sets), c.writer)[i]
 }
 
 // describe returns the OpenAPI 3 document of routes.

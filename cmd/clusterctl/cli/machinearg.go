@@ -102,5 +102,23 @@ func MachineFlag(cmd *cobra.Command, client *api.Client, machine string) (regist
 		return "", nil
 	}
 	m, err := FindMachine(cmd.Context(), client, cmd.Name(), machine)
+	if api.ExitCode(err) == api.ExitRefused {
+		m, err = findMachineOfUnits(cmd.Context(), client, cmd.Name(), machine)
+	}
 	return m.ID, err
+}
+
+// findMachineOfUnits is [FindMachine] for a deployer, who knows only the machines of its units.
+func findMachineOfUnits(ctx context.Context, client *api.Client, verb, text string) (api.Machine, error) {
+	list, err := client.Units(ctx)
+	if err != nil {
+		return api.Machine{}, fmt.Errorf("%s: %w", verb, err)
+	}
+	var machines []api.Machine
+	for _, u := range list.Units {
+		for _, s := range u.States {
+			machines = append(machines, api.Machine{ID: s.Machine, Hostname: s.Hostname, Address: s.Address})
+		}
+	}
+	return chooseMachine(Unique(machines, func(m api.Machine) registry.MachineID { return m.ID }), verb, text)
 }

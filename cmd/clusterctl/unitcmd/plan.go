@@ -93,7 +93,7 @@ func plan(ctx context.Context, p *cli.Program, client *api.Client, verb string, 
 		return nil
 	}
 	list, err := client.MachinesUncounted(ctx)
-	if err != nil {
+	if err != nil && api.ExitCode(err) != api.ExitRefused { // a deployer is shown the machines' ids
 		return fmt.Errorf("%s: %w", verb, err)
 	}
 	scenario.Files = textsIn(request.Files, scenario.Add)

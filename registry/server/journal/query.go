@@ -65,6 +65,9 @@ func (h handlers) readJournals(r *route.Request, request api.JournalRequest) err
 	if len(request.Units) == 0 {
 		return api.BadRequest("journal: no unit given")
 	}
+	if err := checkForDeployer(request); err != nil && r.Caller.IsDeployer() {
+		return err
+	}
 	request.Lines = linesOrAll(request.Lines)
 	q := &journalQuery{handlers: h, JournalRequest: request, now: h.Now(), last: map[registry.MachineID]string{}, reported: map[registry.MachineID]bool{}}
 	maps.Copy(q.last, request.After)
@@ -78,7 +81,9 @@ func (h handlers) readJournals(r *route.Request, request api.JournalRequest) err
 	}
 	ctx, cancel := r.StreamContext()
 	defer cancel()
-	q.out = r.Open()
+	if q.out = r.Open(); r.Caller.IsDeployer() && request.After == nil {
+		q.noteUnloaded(p)
+	}
 	if unknown != "" && !q.Control {
 		searching := fmt.Sprintf("%s is not a unit of the cluster; looking for its lines on %d machines", unknown, len(places))
 		q.searching.Store(&searching)
@@ -160,6 +165,9 @@ func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID
 	known, others, err := q.units(p)
 	if err != nil {
 		return nil, "", err
+	}
+	if len(others) > 0 && q.Scope() != nil { // a deployer has no units outside the registry
+		return nil, "", status.UnknownUnit(unit.Name(others[0]))
 	}
 	among, chosen, err := q.machines(p)
 	if err != nil {

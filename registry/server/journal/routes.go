@@ -44,8 +44,15 @@ func Routes(e *route.Env, remote *route.Remote, reader Reader, memoryBytes int) 
 // source is Reader.Entries of some machine.
 type source func(context.Context, api.JournalRequest, io.Writer) error
 
-// journalOf is how to read a machine's journal.
+// journalOf is how to read what the caller may see of a machine's journal.
 func (h handlers) journalOf(p *status.Snapshot, m registry.MachineID) source {
+	if h.Scope() != nil {
+		return h.ownEntries(p, m, h.wholeJournalOf(p, m))
+	}
+	return h.wholeJournalOf(p, m)
+}
+
+func (h handlers) wholeJournalOf(p *status.Snapshot, m registry.MachineID) source {
 	if m == h.Machine && h.reader != nil {
 		return h.reader.Entries
 	}
@@ -115,6 +122,9 @@ func (h handlers) unitJournal(r *route.Request) error {
 		return err
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		if r.Caller.IsDeployer() {
+			return 0, endOfFollowing(ctx, h.tail(ctx, u.Snapshot, u.On[0].Machine, u.Name, o, out))
+		}
 		_, err := h.Ask(u.Snapshot, u.On[0].Machine, func(from route.Local) (int, error) { return 0, from.Journal(ctx, u.Name, o, out) })
 		return 0, endOfFollowing(ctx, err)
 	})

@@ -204,6 +204,11 @@ func (h handlers) usage(r *route.Request, _ api.None) (*[]api.Usage, error) {
 		})
 	}
 	asking.Wait()
+	if within := h.Scope(); within != nil {
+		for i := range all {
+			all[i] = within.Usage(all[i])
+		}
+	}
 	return &all, nil
 }
 

@@ -69,6 +69,10 @@ func (h Handlers) simulate(r *route.Request, scenario api.Scenario) (*api.Prospe
 	if err != nil {
 		return nil, err
 	}
+	within := h.Scope()
+	if err := checkScenario(within, scenario); err != nil {
+		return nil, err
+	}
 	var lost []api.DataProblem
 	for i, m := range scenario.RemoveMachines {
 		if _, err := machines.PlanRemoval(p, string(m), scenario.Force, registry.Op{}, scenario.RemoveMachines[:i]...); err != nil {
@@ -85,6 +89,9 @@ func (h Handlers) simulate(r *route.Request, scenario api.Scenario) (*api.Prospe
 		return nil, err
 	}
 	prospect.Removed, prospect.Lost = scenario.RemoveMachines, lost
+	if within != nil {
+		within.Prospect(&prospect)
+	}
 	return &prospect, nil
 }
 

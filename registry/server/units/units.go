@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -27,11 +28,12 @@ type handlers struct {
 	*route.Remote
 	engine Explainer
 	newest api.ImageAsker
+	tail   journal.Tail
 }
 
 // Routes are the calls about units. The engine and the source of the newest images may be nil.
-func Routes(e *route.Env, w *route.Writer, remote *route.Remote, engine Explainer, newest api.ImageAsker) []route.Route {
-	h := handlers{e, w, remote, engine, newest}
+func Routes(e *route.Env, w *route.Writer, remote *route.Remote, engine Explainer, newest api.ImageAsker, tail journal.Tail) []route.Route {
+	h := handlers{e, w, remote, engine, newest, tail}
 	return []route.Route{
 		route.Status(e, api.UnitsCall, status.AnswerUnits),
 		route.Status(e, api.UnitCall, status.AnswerUnit),
@@ -52,7 +54,7 @@ func Routes(e *route.Env, w *route.Writer, remote *route.Remote, engine Explaine
 func (h handlers) getFile(r *route.Request) error {
 	hash := unit.Hash(r.PathValue("hash"))
 	// A file never changes, so an old copy's is as good as a new one's.
-	rec, ok := h.Copy.Get(registry.FileKey(hash))
+	rec, ok := h.Cached().View.Get(registry.FileKey(hash))
 	if !ok {
 		p, err := h.Fresh(r.Context())
 		if err != nil {
@@ -77,15 +79,24 @@ func (h handlers) explain(r *route.Request, in api.ExplainRequest) (*api.Explana
 	ctx, cancel := context.WithTimeout(r.Context(), explainMax)
 	defer cancel()
 	p := h.Cached()
-	if len(in.File) == 0 {
+	if len(in.File) == 0 || r.Caller.IsDeployer() {
 		var err error
 		if p, err = h.Fresh(ctx); err != nil {
+			return nil, err
+		}
+	}
+	within := h.Scope()
+	if within != nil && len(in.File) > 0 {
+		if err := within.CheckFree("explain", in.Unit); err != nil {
 			return nil, err
 		}
 	}
 	e, err := p.Explain(in, func(src []byte, systemd int) (api.Explanation, error) {
 		return h.engine(ctx, in.Unit, src, systemd)
 	})
+	if within != nil {
+		within.Explanation(&e)
+	}
 	return &e, err
 }
 
@@ -192,7 +203,7 @@ func (h handlers) unitStatus(r *route.Request) error {
 		if len(u.On) > 1 {
 			fmt.Fprintf(out, "%smachine %s %s (%s)\n", strings.Repeat("\n", min(i, 1)), at.Machine.Short(), at.Hostname, at.MachineIs)
 		}
-		code, err := h.Ask(u.Snapshot, at.Machine, func(from route.Local) (int, error) { return from.Status(r.Context(), u.Name, out) })
+		code, err := h.statusOn(r.Context(), u, at.Machine, out)
 		if err != nil && len(u.On) > 1 {
 			fmt.Fprintf(out, "%v\n", err)
 		}

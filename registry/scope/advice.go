@@ -1,0 +1,54 @@
+package scope
+
+import (
+	"slices"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// The engine and the machines answer with knowledge of all units, not from a view.
+
+// Explanation removes the hidden units from an explanation.
+func (s *Scope) Explanation(e *api.Explanation) {
+	e.With = slices.DeleteFunc(slices.Clone(e.With), s.Hides)
+	e.Change = s.Mask(e.Change)
+	for _, m := range e.Machines {
+		for i := range m.Reasons {
+			m.Reasons[i].Detail = s.Mask(m.Reasons[i].Detail)
+		}
+	}
+}
+
+// Prospect removes the hidden units from the result of a simulation.
+func (s *Scope) Prospect(p *api.Prospect) {
+	p.Moves = slices.DeleteFunc(p.Moves, func(m api.Move) bool { return s.Hides(m.Unit) })
+	for i := range p.Moves {
+		p.Moves[i].Reason = s.Mask(p.Moves[i].Reason)
+	}
+	p.Pending = slices.DeleteFunc(p.Pending, func(w api.WouldDefer) bool { return s.Hides(w.Unit) })
+	for i := range p.Pending {
+		p.Pending[i].Text = s.Mask(p.Pending[i].Text)
+	}
+}
+
+// Usage returns what the sets' units use on a machine. That is also given as the machine's total.
+func (s *Scope) Usage(all api.Usage) api.Usage {
+	own := all
+	own.CPU, own.Memory, own.Units = 0, 0, nil
+	for _, u := range all.Units {
+		if s.Owns(u.Unit) && Loaded(s.whole, all.Machine, u.Unit) != "" {
+			own.CPU, own.Memory, own.Units = own.CPU+u.CPU, own.Memory+u.Memory, append(own.Units, u)
+		}
+	}
+	return own
+}
+
+// CheckFree refuses a question about a file for a name that a hidden unit has. The engine would
+// answer it with that unit's place.
+func (s *Scope) CheckFree(verb string, name unit.Name) error {
+	if s.Hides(name) {
+		return api.Refused("%s %s: this name is taken outside your sets; give the unit another name", verb, name)
+	}
+	return nil
+}

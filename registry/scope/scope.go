@@ -1,0 +1,172 @@
+package scope
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
+)
+
+// Scope is the part of one view that belongs to some sets. It is safe for concurrent use.
+type Scope struct {
+	whole registry.View
+	sets  []string
+
+	mu    sync.Mutex
+	units map[unit.Name]ownership // those that were looked up
+	texts map[unit.Hash]bool      // of the own ones among them, in all versions
+	files func() map[unit.Hash]bool
+}
+
+type ownership uint8
+
+const (
+	absent ownership = iota
+	foreign
+	own
+)
+
+// New returns the scope of some sets in a view of the whole registry.
+func New(whole registry.View, sets []string) *Scope {
+	s := &Scope{whole: whole, sets: sets, units: map[unit.Name]ownership{}, texts: map[unit.Hash]bool{}}
+	s.files = sync.OnceValue(s.allFiles)
+	return s
+}
+
+// View is the registry as a deployer sees it. Its records may differ from the stored ones, so no
+// write may be planned on it.
+func (s *Scope) View() registry.View { return s.whole.Filtered(s.show) }
+
+// Owns reports whether a unit belongs to one of the sets.
+func (s *Scope) Owns(name unit.Name) bool { return s.ownership(name) == own }
+
+// Hides reports whether a unit exists outside the sets.
+func (s *Scope) Hides(name unit.Name) bool { return s.ownership(name) == foreign }
+
+func (s *Scope) hasSet(set string) bool { return set != "" && slices.Contains(s.sets, set) }
+
+func (s *Scope) ownership(name unit.Name) ownership {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	is, known := s.units[name]
+	if known {
+		return is
+	}
+	if rec, there := s.whole.Get(registry.UnitKey(name)); there {
+		is = foreign // also if the record can't be read
+		if u, err := registry.Decode[registry.Unit](rec); err == nil && s.hasSet(s.setOf(name, u)) {
+			is = own
+			s.texts[unit.Hash(u.GetFile())] = true
+			for _, v := range u.GetHistory() {
+				s.texts[unit.Hash(v.GetFile())] = true
+			}
+		}
+	}
+	s.units[name] = is
+	return is
+}
+
+// setOf is a unit's set. An instance that has none is in its template's set, if it has only had
+// texts of that template: start, scale and the engine make such instances.
+func (s *Scope) setOf(name unit.Name, u *registry.Unit) string {
+	of, isInstance := name.Template()
+	if u.GetSet() != "" || !isInstance {
+		return u.GetSet()
+	}
+	template := registry.Lookup[registry.Unit](s.whole, registry.UnitKey(of))
+	sameText := func(v *registry.UnitVersion) bool { return v.GetFile() == u.GetFile() }
+	if u.GetFile() == template.GetFile() || slices.ContainsFunc(template.GetHistory(), sameText) {
+		return template.GetSet()
+	}
+	return ""
+}
+
+// HasFile reports whether a file is the text of a version that the sets have, or is bundled with one.
+func (s *Scope) HasFile(hash unit.Hash) bool {
+	s.mu.Lock()
+	seen := s.texts[hash]
+	s.mu.Unlock()
+	return seen || s.files()[hash]
+}
+
+// allFiles reads all units. Most files are asked for right after their unit, which avoids that.
+func (s *Scope) allFiles() map[unit.Hash]bool {
+	for name := range registry.Under[unit.Name](s.whole, registry.UnitsPrefix) {
+		s.ownership(name)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := map[unit.Hash]bool{}
+	for text := range s.texts {
+		all[text] = true
+		for _, bundled := range bundle.Stored(s.whole.File(text)) {
+			all[bundled] = true
+		}
+	}
+	return all
+}
+
+func (s *Scope) ownsVolume(name string) bool {
+	return s.hasSet(registry.Lookup[registry.Owner](s.whole, registry.VolumeOwnerKey(name)).GetSet())
+}
+
+// show returns a record as a deployer sees it; false if it does not.
+func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
+	kind, rest, _ := strings.Cut(rec.Key, "/")
+	_, last, _ := strings.Cut(rest, "/") // after the machine
+	switch kind + "/" {
+	case registry.LeaderKey + "/", registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
+		return rec, true // the states of units depend on those of their machines
+	case registry.ClusterPrefix:
+		return rec, rec.Key == registry.ClusterKey
+	case registry.FilesPrefix:
+		return rec, s.HasFile(unit.Hash(rest))
+	case registry.AssignmentsPrefix:
+		return rec, s.Owns(unit.Name(last))
+	case registry.UnitsPrefix:
+		return edited[registry.Unit](s, rec, s.Owns(unit.Name(rest)), nil)
+	case registry.PendingPrefix:
+		return edited[registry.Pending](s, rec, s.Owns(unit.Name(rest)), nil)
+	case registry.ObservedPrefix:
+		return edited[registry.Observed](s, rec, s.Owns(unit.Name(last)), nil)
+	case registry.VolumesPrefix:
+		return edited(s, rec, s.ownsVolume(last), func(v *registry.Volume) { v.Units = s.ownOf(v.Units) })
+	case registry.LossesPrefix:
+		return edited(s, rec, true, s.keepOwnLosses)
+	case registry.GrantsPrefix:
+		return rec, s.hasSet(rest)
+	}
+	return rec, false
+}
+
+func (s *Scope) ownOf(units []string) []string {
+	return slices.DeleteFunc(units, func(name string) bool { return !s.Owns(unit.Name(name)) })
+}
+
+func (s *Scope) keepOwnLosses(loss *registry.Loss) {
+	loss.Volumes = slices.DeleteFunc(loss.Volumes, func(v *registry.LostVolume) bool { return !s.ownsVolume(v.GetName()) })
+	for _, v := range loss.Volumes {
+		v.Units = s.ownOf(v.Units)
+	}
+}
+
+// edited returns a visible record after edit, which may be nil, and with its texts masked.
+func edited[T any, P registry.MessageOf[T]](s *Scope, rec registry.Record, visible bool, edit func(P)) (registry.Record, bool) {
+	if !visible {
+		return rec, false
+	}
+	m, err := registry.Decode[T, P](rec)
+	if err != nil {
+		return rec, false // what can't be read can't be masked
+	}
+	if edit != nil {
+		edit(m)
+	}
+	if masked := s.maskFields(m.ProtoReflect()); masked || edit != nil {
+		rec.Value = registry.Encode(m)
+	}
+	return rec, true
+}
