@@ -44,6 +44,7 @@ const (
 	ReleasesPrefix     = "releases/"
 	GrantsPrefix       = "grants/"
 	VolumeOwnersPrefix = "owners/volumes/"
+	LastClaimKey       = "owners/last"
 )
 
 func MemberKey(m MachineID) string   { return MembersPrefix + string(m) }

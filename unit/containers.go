@@ -257,3 +257,31 @@ func (c *checker) containerOfUser(v Value, network string) bool {
 		"take "+key+"= out; --user of docker run sets the program's user")
 	return true
 }
+
+// ContainerNames are the names that the service's commands give to containers, with their
+// specifiers.
+func (f *File) ContainerNames() (names []string) {
+	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
+		for _, v := range f.Values("Service", key) {
+			names = append(names, flagValues(v.Text, "name")...)
+		}
+	}
+	return names
+}
+
+// Networks are the networks that the service's commands create, or put containers on, with
+// their specifiers. Words such as host and bridge are among them.
+func (f *File) Networks() (names []string) {
+	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
+		for _, v := range f.Values("Service", key) {
+			for _, value := range flagValues(v.Text, "network") {
+				list, _, _ := strings.Cut(strings.TrimPrefix(value, "name="), ":")
+				names = append(names, strings.Split(list, ",")...)
+			}
+			if _, args := containerVerb(v.Text); len(args) > 2 && args[0] == "network" && args[1] == "create" {
+				names = append(names, args[len(args)-1])
+			}
+		}
+	}
+	return names
+}

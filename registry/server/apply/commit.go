@@ -105,7 +105,7 @@ func (e *commitError) Unwrap() error { return e.err }
 
 // Write validates the changes together and carries them out in the caller's name.
 func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error) {
-	ctx, who := r.Context(), r.Caller.ID.Name
+	ctx := r.Context()
 	want, err := checkApply(a)
 	if err != nil {
 		return nil, err
@@ -124,9 +124,9 @@ func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error
 		}
 		var steps []step
 		if try == 0 {
-			steps, err = h.prepare(ctx, want, p, who)
+			steps, err = h.prepare(ctx, want, p, r.Caller)
 		} else {
-			steps, err = h.planRest(want, p, who, results)
+			steps, err = h.planRest(want, p, r.Caller, results)
 		}
 		if err != nil && len(results) > 0 { // somebody else changed one meanwhile
 			return nil, fmt.Errorf("%w; %d of %d units were changed before that", err, len(results), len(a.Changes))
@@ -158,29 +158,43 @@ func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error
 
 // prepare makes every check of the changes, and plans them. It is all that a dry run does, so
 // a new check belongs here.
-func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapshot, who string) ([]step, error) {
+func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapshot, caller route.Caller) ([]step, error) {
+	if err := want.admit(p.View, caller); err != nil {
+		return nil, err
+	}
 	if want.brings(p.View) {
 		hosts := liveHosts(p.View)
 		if err := want.check(p.View, hosts); err != nil {
 			return nil, err
 		}
+		if caller.IsDeployer() { // no machine gets a file that is refused, not even to verify it
+			if _, err := h.planRest(want, p, caller, nil); err != nil {
+				return nil, err
+			}
+		}
 		if err := want.verify(ctx, h, p, hosts); err != nil {
 			return nil, err
 		}
 	}
-	steps, err := h.planRest(want, p, who, nil)
+	steps, err := h.planRest(want, p, caller, nil)
 	if err == nil {
-		want.noteDependents(p, steps)
+		want.noteDependents(p, steps, caller)
 	}
 	return steps, err
 }
 
 // planRest plans the changes of the units that are not among done.
-func (h Applier) planRest(want *changeSet, p *status.Snapshot, who string, done map[unit.Name]*registry.Unit) ([]step, error) {
+func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller route.Caller, done map[unit.Name]*registry.Unit) ([]step, error) {
 	rest := *want
 	rest.Changes = slices.DeleteFunc(slices.Clone(want.Changes), func(change api.Change) bool { return done[change.Name] != nil })
-	steps, err := rest.plan(p.View, who, h.Now())
+	if err := rest.admit(p.View, caller); err != nil { // again, since p is newer at each try
+		return nil, err
+	}
+	steps, err := rest.plan(p.View, caller.ID.Name, h.Now())
 	if err != nil {
+		return nil, err
+	}
+	if err := rest.confine(p.View, steps, caller); err != nil {
 		return nil, err
 	}
 	return steps, h.Names.Claim(p, func(yield func(unit.Name, []byte) bool) {

@@ -7,13 +7,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // noteDependents notes which running units stop or restart along with those that the steps
 // stop or restart: systemd does that on their machine, and nobody asked for it.
-func (c *changeSet) noteDependents(p *status.Snapshot, steps []step) {
+func (c *changeSet) noteDependents(p *status.Snapshot, steps []step, caller route.Caller) {
 	var stopping []unit.Name
 	changed, restarts := map[unit.Name]bool{}, map[unit.Name]bool{}
 	for _, s := range steps {
@@ -29,7 +30,7 @@ func (c *changeSet) noteDependents(p *status.Snapshot, steps []step) {
 	}
 	stopsWith := func(name unit.Name) []unit.Name {
 		u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
-		if u.GetTarget() != registry.Target_LAUNCHED {
+		if u.GetTarget() != registry.Target_LAUNCHED || !caller.Sees(u.GetSet()) {
 			return nil
 		}
 		return p.Files.About(p.View, unit.Hash(u.GetFile()), name).StopsWith

@@ -34,6 +34,7 @@ func (h Applier) Routes() []route.Route {
 		route.JSON(api.ApplySinceCall, withRevision(h.Apply)),
 		route.JSON(api.DryRunApplyCall, h.dryRun),
 		route.JSON(api.DryRunApplySinceCall, withRevision(h.dryRun)),
+		route.JSON(api.VerifyConfinedCall, h.verifyConfined),
 		route.Stream(api.VerifyCall, h.verify),
 		route.Stream(api.LocalVerifyCall, h.localVerify),
 	}
@@ -73,7 +74,7 @@ func (h Applier) dryRun(r *route.Request, a api.Apply) (*api.DryRun, error) {
 	if err != nil {
 		return nil, &commitError{0, len(a.Changes), err}
 	}
-	if _, err := h.prepare(r.Context(), want, p, r.Caller.ID.Name); err != nil {
+	if _, err := h.prepare(r.Context(), want, p, r.Caller); err != nil {
 		return nil, err
 	}
 	return &api.DryRun{Notes: want.notes}, nil

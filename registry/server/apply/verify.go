@@ -51,6 +51,9 @@ func (h Applier) verify(r *route.Request, in api.VerifyRequest) error {
 	if err != nil {
 		return err
 	}
+	if err := checkForm(in.Files, r.Caller); err != nil {
+		return err
+	}
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return err
@@ -72,7 +75,7 @@ func (h Applier) verify(r *route.Request, in api.VerifyRequest) error {
 	}
 	known := func(name unit.Name) bool {
 		_, ok := p.View.Get(registry.UnitKey(name))
-		return ok
+		return ok && r.Caller.Sees(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetSet())
 	}
 	out := r.Open()
 	_, _ = io.WriteString(out, notes) // if the caller left, that shows below

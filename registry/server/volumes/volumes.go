@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volumemove"
@@ -70,7 +71,7 @@ func (h handlers) acknowledgeData(r *route.Request, asked api.DataAcknowledgemen
 	return &api.DataProblems{Problems: append([]api.DataProblem{}, problems...)}, nil
 }
 
-var errAcknowledged = errors.New("nothing is left to write")
+var errNothingToWrite = errors.New("nothing is left to write")
 
 // acknowledge takes more than one transaction only for a duplicate on very many machines.
 func (h handlers) acknowledge(ctx context.Context, problem api.DataProblem) error {
@@ -78,11 +79,11 @@ func (h handlers) acknowledge(ctx context.Context, problem api.DataProblem) erro
 		_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 			guards, ops, err := p.PlanAcknowledgement(problem)
 			if err == nil && len(ops) == 0 {
-				err = errAcknowledged
+				err = errNothingToWrite
 			}
 			return guards, ops, err
 		})
-		if err != nil && !errors.Is(err, errAcknowledged) {
+		if err != nil && !errors.Is(err, errNothingToWrite) {
 			return err
 		}
 	}
@@ -108,6 +109,24 @@ func (h handlers) removeVolume(r *route.Request, _ api.None) error {
 		return err
 	}
 	r.Audit.Add("volume", v.Name, "machine", v.Machine)
+	return h.releaseOwner(r.Context(), v.Name)
+}
+
+// releaseOwner takes a volume from its set once the last copy is gone.
+func (h handlers) releaseOwner(ctx context.Context, volume string) error {
+	if _, owned := h.Cached().View.Get(registry.VolumeOwnerKey(volume)); !owned {
+		return nil
+	}
+	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		guards, ops := ownership.ReleaseVolume(p.View, volume)
+		if len(ops) == 0 {
+			return nil, nil, errNothingToWrite
+		}
+		return guards, ops, nil
+	})
+	if err != nil && !errors.Is(err, errNothingToWrite) {
+		return fmt.Errorf("volume %s is removed, but its name still belongs to its set: %w", volume, err)
+	}
 	return nil
 }
 

@@ -1,0 +1,105 @@
+package ownership
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/confine"
+)
+
+// Judge returns each line of a unit that a deployer of its set may not use. content is as for
+// confine.Check. A refusal says that something is not the set's, and never whose it is.
+func (l *Ledger) Judge(m Member, content func(unit.Hash) []byte) []unit.SyntaxError {
+	result := confine.Check(m.Name, m.Text, content)
+	refused, held := result.Refused, l.heldBefore(m)
+	for _, need := range result.Needs {
+		what, fix := l.judge(m, need, held)
+		said := func(e unit.SyntaxError) bool { return e.Line == need.Line && (e.Line != 0 || e.What == what) }
+		if what != "" && !slices.ContainsFunc(refused, said) {
+			refused = append(refused, unit.SyntaxError{File: string(m.Name), Line: need.Line, What: what, Fix: fix})
+		}
+	}
+	slices.SortStableFunc(refused, func(a, b unit.SyntaxError) int { return cmp.Compare(a.Line, b.Line) })
+	return refused
+}
+
+// heldBefore returns what a unit already uses in its set. It keeps those names even if an operator
+// has given them to another unit since, and most updates need no look at the other units.
+func (l *Ledger) heldBefore(m Member) []confine.Claim {
+	names := []unit.Name{m.Name}
+	if template, ok := m.Name.Template(); ok {
+		names = append(names, template) // a new instance has the names of its template
+	}
+	for _, name := range names {
+		if u := registry.Lookup[registry.Unit](l.view, registry.UnitKey(name)); u.GetSet() == m.Set && u.GetTarget() != registry.Target_GONE {
+			return confine.Holds(name, l.view.File(unit.Hash(u.GetFile())))
+		}
+	}
+	return nil
+}
+
+// judge says why a need is not the set's; what is empty if it is.
+func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what, fix string) {
+	switch need.Kind {
+	case confine.Label, confine.Container, confine.Network:
+		// A unit outside the set that requires a unit of this name would start the deployer's.
+		wanted := confine.Claim{Kind: confine.Unit, Name: string(m.Name)}
+		if slices.Contains(held, need.Claim) || !l.usedOutside(m.Set, need.Claim) && (need.Line != 0 || !l.usedOutside(m.Set, wanted)) {
+			return "", ""
+		}
+		return fmt.Sprintf("the %s %s is taken", need.Kind, need.Name), "choose another name"
+	case confine.Volume:
+		return l.judgeVolumes(m.Set, need.Name)
+	case confine.Unit, confine.VolumeFile, confine.NetworkFile:
+		return l.judgeUnit(m.Set, need)
+	case confine.Secret:
+		if registry.Lookup[registry.Secret](l.view, registry.SecretKey(need.Name)).GetSet() == m.Set {
+			return "", ""
+		}
+		return fmt.Sprintf("the set %s has no secret %s", m.Set, need.Name), fmt.Sprintf("set it first: clusterctl secret set --set %s %s", m.Set, need.Name)
+	case confine.Port:
+		if registry.Lookup[registry.Grant](l.view, registry.GrantKey(m.Set)).Covers(need.Ports) {
+			return "", ""
+		}
+		return fmt.Sprintf("the port %s is not granted to the set %s", need.Name, m.Set), fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --port %s", m.Set, need.Name)
+	}
+	return fmt.Sprintf("a deployer may not use the %s %s", need.Kind, need.Name), "leave it out"
+}
+
+func (l *Ledger) judgeVolumes(set string, volumes ...string) (what, fix string) {
+	for _, volume := range volumes {
+		if !l.mayUseVolume(set, volume) {
+			return fmt.Sprintf("the volume %s does not belong to the set %s", volume, set),
+				fmt.Sprintf("choose another name, or ask an admin to run: clusterctl grant --set %s --volume %s", set, volume)
+		}
+	}
+	return "", ""
+}
+
+// judgeUnit allows a unit of the set. An instance that doesn't exist is the set's if its template is.
+func (l *Ledger) judgeUnit(set string, need confine.Need) (what, fix string) {
+	name := unit.Name(need.Name)
+	named := l.member(name)
+	if template, ok := name.Template(); ok && named.Text == nil && need.Kind == confine.Unit {
+		named = l.member(template)
+	}
+	switch {
+	case named.Text == nil || named.Set != set:
+		return fmt.Sprintf("%s is not a unit of the set %s", name, set), "name only the set's own units"
+	case need.Kind == confine.VolumeFile:
+		return l.judgeVolumes(set, volumesOf(named)...)
+	}
+	return "", ""
+}
+
+// Serialize returns a guard and a write for the transaction of a judged change. Names have no
+// records that could be guarded, so of two deployers who take one name at once, this makes one
+// fail and be judged again.
+func (l *Ledger) Serialize(set string) (registry.Guard, registry.Op) {
+	rec, _ := l.view.Get(registry.LastClaimKey)
+	return registry.Guard{Key: registry.LastClaimKey, Modified: rec.Modified},
+		registry.Op{Key: registry.LastClaimKey, Value: registry.Encode(&registry.Owner{Set: set})}
+}

@@ -1,0 +1,127 @@
+package ownership
+
+import (
+	"bytes"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/confine"
+)
+
+// Member is a unit as it will be after a change.
+type Member struct {
+	Name unit.Name
+	Set  string // empty: none
+	Text []byte // nil: the change removes the unit
+}
+
+// Ledger answers questions about one change. Make it with New. It reads the other units only
+// when a question needs them.
+type Ledger struct {
+	view    registry.View
+	changed map[unit.Name]Member
+	holders map[confine.Claim][]string // the sets that use each; nil until it is needed
+	volumes map[confine.Claim][]string // the same for volumes alone, which is cheaper to find
+	copies  map[string]bool            // the volumes that machines have; nil until it is needed
+}
+
+// New returns the ledger for a change of these units.
+func New(view registry.View, changed []Member) *Ledger {
+	l := &Ledger{view: view, changed: make(map[unit.Name]Member, len(changed))}
+	for _, m := range changed {
+		l.changed[m.Name] = m
+	}
+	return l
+}
+
+// member returns a unit as it will be; its Text is nil if there will be none.
+func (l *Ledger) member(name unit.Name) Member {
+	if m, ok := l.changed[name]; ok {
+		return m
+	}
+	u := registry.Lookup[registry.Unit](l.view, registry.UnitKey(name))
+	if u == nil || u.GetTarget() == registry.Target_GONE {
+		return Member{Name: name}
+	}
+	return Member{name, u.GetSet(), l.view.File(unit.Hash(u.GetFile()))}
+}
+
+// texts yields each text that a unit has or may get: the stored one, even while it is being
+// destroyed, the one that a rollout would go back to, and the one of the change.
+func (l *Ledger) texts() iter.Seq[Member] {
+	return func(yield func(Member) bool) {
+		for name, rec := range registry.Under[unit.Name](l.view, registry.UnitsPrefix) {
+			u, _ := registry.Decode[registry.Unit](rec) // one that can't be read still has its name
+			set := u.GetSet()
+			if m, ok := l.changed[name]; ok {
+				set = m.Set // what it holds moves with it
+			}
+			if !yield(Member{name, set, l.view.File(unit.Hash(u.GetFile()))}) {
+				return
+			}
+			if before := u.GetRollout().GetBefore().GetFile(); before != "" && !yield(Member{name, set, l.view.File(unit.Hash(before))}) {
+				return
+			}
+		}
+		for _, m := range l.changed {
+			if m.Text != nil && !yield(m) {
+				return
+			}
+		}
+	}
+}
+
+// index returns the sets that use each claim, from the texts that pass a filter.
+func (l *Ledger) index(filter func(text []byte) bool) map[confine.Claim][]string {
+	holders := map[confine.Claim][]string{}
+	for m := range l.texts() {
+		if !filter(m.Text) {
+			continue
+		}
+		for _, claim := range confine.Holds(m.Name, m.Text) {
+			if !slices.Contains(holders[claim], m.Set) {
+				holders[claim] = append(holders[claim], m.Set)
+			}
+		}
+	}
+	return holders
+}
+
+// users returns the sets whose units use a claim; "" stands for units without a set.
+func (l *Ledger) users(claim confine.Claim) []string {
+	if claim.Kind == confine.Volume && l.holders == nil {
+		if l.volumes == nil {
+			l.volumes = l.index(mayNameVolume)
+		}
+		return l.volumes[claim]
+	}
+	if l.holders == nil {
+		l.holders = l.index(func([]byte) bool { return true })
+	}
+	return l.holders[claim]
+}
+
+// usedOutside says whether a unit that is not in the set uses a claim.
+func (l *Ledger) usedOutside(set string, claim confine.Claim) bool {
+	return slices.ContainsFunc(l.users(claim), func(other string) bool { return other != set })
+}
+
+// mayNameVolume rules out most texts without parsing them.
+func mayNameVolume(text []byte) bool {
+	return slices.ContainsFunc([]string{"olume", "ount", "-v"}, func(word string) bool { return bytes.Contains(text, []byte(word)) })
+}
+
+// exists says whether a machine has a volume.
+func (l *Ledger) exists(volume string) bool {
+	if l.copies == nil {
+		l.copies = map[string]bool{}
+		for key := range registry.Under[string](l.view, registry.VolumesPrefix) {
+			_, name, _ := strings.Cut(key, "/")
+			l.copies[name] = true
+		}
+	}
+	return l.copies[volume]
+}

@@ -1,0 +1,63 @@
+package ownership
+
+import (
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit/confine"
+)
+
+// volumesOf returns the named volumes of a unit.
+func volumesOf(m Member) (names []string) {
+	if !mayNameVolume(m.Text) {
+		return nil
+	}
+	for _, claim := range confine.Holds(m.Name, m.Text) {
+		if claim.Kind == confine.Volume {
+			names = append(names, claim.Name)
+		}
+	}
+	return names
+}
+
+// isFree says whether a volume becomes a set's when one of its units names it: it has no owner,
+// no machine has it, and no unit outside the set names it.
+func (l *Ledger) isFree(set, volume string) bool {
+	_, owned := l.view.Get(registry.VolumeOwnerKey(volume))
+	return !owned && !l.exists(volume) && !l.usedOutside(set, confine.Claim{Kind: confine.Volume, Name: volume})
+}
+
+func (l *Ledger) mayUseVolume(set, volume string) bool {
+	return registry.Lookup[registry.Owner](l.view, registry.VolumeOwnerKey(volume)).GetSet() == set || l.isFree(set, volume)
+}
+
+// ClaimVolumes returns the writes that give a unit's set the free volumes that the unit names,
+// with a guard for each, in the same order. They must be committed with the unit, or before it:
+// once a machine has created the volume, it is no longer free.
+func (l *Ledger) ClaimVolumes(m Member) (guards []registry.Guard, ops []registry.Op) {
+	if m.Set == "" {
+		return nil, nil
+	}
+	for _, volume := range volumesOf(m) {
+		if key := registry.VolumeOwnerKey(volume); l.isFree(m.Set, volume) {
+			guards = append(guards, registry.Guard{Key: key})
+			ops = append(ops, registry.Op{Key: key, Value: registry.Encode(&registry.Owner{Set: m.Set})})
+		}
+	}
+	return guards, ops
+}
+
+// ReleaseVolume returns the write that removes a volume's owner, if its last copy is gone. The
+// owner stays while a unit of the set names the volume, because its next start creates it again.
+func ReleaseVolume(view registry.View, volume string) ([]registry.Guard, []registry.Op) {
+	rec, owned := view.Get(registry.VolumeOwnerKey(volume))
+	l := New(view, nil)
+	if !owned || l.exists(volume) {
+		return nil, nil
+	}
+	set := registry.Lookup[registry.Owner](view, rec.Key).GetSet()
+	if slices.Contains(l.users(confine.Claim{Kind: confine.Volume, Name: volume}), set) {
+		return nil, nil
+	}
+	return []registry.Guard{{Key: rec.Key, Modified: rec.Modified}}, []registry.Op{{Delete: registry.Single(rec.Key)}}
+}

@@ -1,0 +1,234 @@
+package apply
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ownership"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/confine"
+)
+
+// admit refuses a deployer's changes of units that are not, and would not be, in its sets. It
+// comes before all other checks, whose messages describe the unit. It gives a new instance the
+// set of its template.
+func (c *changeSet) admit(view registry.View, caller route.Caller) error {
+	if !caller.IsDeployer() {
+		return nil
+	}
+	if len(c.VolumeMove) > 0 {
+		return api.Refused("apply: a deployer may not move volumes; ask an operator")
+	}
+	c.Changes = slices.Clone(c.Changes)
+	lost := map[unit.Name]bool{}
+	for _, change := range c.Changes {
+		if _, stored := view.Get(registry.UnitKey(change.Name)); !stored {
+			lost[change.Name] = true
+		}
+	}
+	onMachines := traces(view, lost)
+	for i, change := range c.Changes {
+		if change.Set != "" && !caller.Sees(change.Set) {
+			return api.Refused("%s: %s is not a set of yours; you may change only %s", change.Name, change.Set, strings.Join(caller.Sets, ", "))
+		}
+		set, err := setOf(view, change, onMachines[change.Name] != trace{}, caller)
+		if err != nil {
+			return err
+		}
+		c.Changes[i].Set = set
+	}
+	return nil
+}
+
+// setOf returns the Set for a deployer's change. stray says that machines have a unit of that name
+// whose record is lost.
+func setOf(view registry.View, change api.Change, stray bool, caller route.Caller) (string, error) {
+	_, stored := view.Get(registry.UnitKey(change.Name))
+	old := registry.Lookup[registry.Unit](view, registry.UnitKey(change.Name))
+	var template *registry.Unit
+	if name, ok := change.Name.Template(); ok {
+		template = registry.Lookup[registry.Unit](view, registry.UnitKey(name))
+	}
+	// An admin may put an instance into a set without its template. A start takes the template's text.
+	starts := change.Restart || change.Target == api.TargetLaunched || change.Target == api.TargetLoaded
+	usesTemplate := template != nil && (!stored || change.File == "" && starts && old.GetFile() != template.GetFile())
+	switch {
+	case stray, stored && !caller.Sees(old.GetSet()), usesTemplate && !caller.Sees(template.GetSet()):
+		if change.File == "" {
+			return "", status.UnknownUnit(change.Name)
+		}
+		return "", api.Refused("%s: the name is taken; choose another name", change.Name)
+	case change.Set != "", stored && (old.GetTarget() != registry.Target_GONE || change.Target == api.TargetGone):
+		return change.Set, nil
+	case template == nil && change.File != "":
+		return "", api.Refused("%s: a deployer's unit must belong to a set; put it into the set's directory, and run clusterctl apply", change.Name)
+	}
+	return template.GetSet(), nil
+}
+
+// confine refuses the steps that give a deployer's unit what it may not have. For any caller, it
+// adds the writes that record the owners of new volumes.
+func (c *changeSet) confine(view registry.View, steps []step, caller route.Caller) error {
+	var ledger *ownership.Ledger
+	var refused []unit.SyntaxError
+	for i := range steps {
+		s := &steps[i]
+		if s.record.GetSet() == "" && !caller.IsDeployer() || !s.bringsNew(view) {
+			continue
+		}
+		if ledger == nil {
+			ledger = ownership.New(view, c.members(view, steps))
+		}
+		m := c.member(view, *s)
+		guards, ops := ledger.ClaimVolumes(m)
+		if caller.IsDeployer() {
+			if !caller.Sees(m.Set) {
+				return api.Refused("%s: a deployer's unit must belong to one of its sets; run clusterctl apply", s.name)
+			}
+			if refused = append(refused, c.judge(view, ledger, m, s.record)...); len(refused) > refusalsMax {
+				break
+			}
+			guard, op := ledger.Serialize(m.Set)
+			guards, ops = append(guards, guard), append(ops, op)
+		}
+		s.guards = append(s.guards, guards...)
+		for _, op := range ops {
+			s.touch = append(s.touch, registry.Record{Key: op.Key, Value: op.Value})
+		}
+	}
+	return refusal(refused)
+}
+
+// bringsNew says whether a step gives its unit a text, an image or a set that it doesn't have.
+// Whatever else happens to a unit, it runs what was accepted before, maybe from an admin.
+func (s *step) bringsNew(view registry.View) bool {
+	if s.record == nil || s.record.GetTarget() == registry.Target_GONE {
+		return false
+	}
+	old := registry.Lookup[registry.Unit](view, registry.UnitKey(s.name))
+	return old.GetTarget() == registry.Target_GONE || old.GetFile() != s.record.GetFile() || old.GetSet() != s.record.GetSet() ||
+		!maps.Equal(old.GetImages(), s.record.GetImages())
+}
+
+func (c *changeSet) member(view registry.View, s step) ownership.Member {
+	m := ownership.Member{Name: s.name, Set: s.record.GetSet()}
+	if s.record.GetTarget() != registry.Target_GONE {
+		m.Text = c.text(view, unit.Hash(s.record.GetFile()))
+	}
+	return m
+}
+
+func (c *changeSet) members(view registry.View, steps []step) (all []ownership.Member) {
+	for _, s := range steps {
+		if s.record != nil {
+			all = append(all, c.member(view, s))
+		}
+	}
+	return all
+}
+
+// judge adds what only the unit's record shows: a version that comes back may be from before its
+// secret was set, and would read the machine's.
+func (c *changeSet) judge(view registry.View, ledger *ownership.Ledger, m ownership.Member, record *registry.Unit) []unit.SyntaxError {
+	refused := ledger.Judge(m, func(h unit.Hash) []byte { return c.text(view, h) })
+	if len(refused) > 0 || m.Name.IsTemplate() {
+		return refused
+	}
+	for _, secret := range status.SecretsIn(m.Name, m.Text) {
+		if record.GetSecrets()[secret] == 0 {
+			refused = append(refused, unit.SyntaxError{File: string(m.Name), What: "this version takes the secret " + secret + " from the machine", Fix: "apply a changed file"})
+		}
+	}
+	return refused
+}
+
+// refusalsMax is how many refused lines an error lists. All instances of a template have the same.
+const refusalsMax = 50
+
+func refusal(refused []unit.SyntaxError) error {
+	if len(refused) == 0 {
+		return nil
+	}
+	var lines []string
+	for _, e := range refused[:min(len(refused), refusalsMax)] {
+		lines = append(lines, e.Error())
+	}
+	if len(refused) > refusalsMax {
+		lines = append(lines, "more lines are refused; to list all: clusterctl verify")
+	}
+	return api.Refused("%s", strings.Join(lines, "\n"))
+}
+
+// checkForm keeps a deployer's files from a machine's systemd unless they are confined: its
+// messages would say which paths and units the machine has.
+func checkForm(files []api.VerifyFile, caller route.Caller) error {
+	if !caller.IsDeployer() {
+		return nil
+	}
+	var refused []unit.SyntaxError
+	for _, f := range files {
+		refused = append(refused, confine.Check(f.Name, f.File, func(unit.Hash) []byte { return nil }).Refused...)
+	}
+	return refusal(refused)
+}
+
+// verifyConfined lists each line for which a deployer's change with these files would be refused.
+func (h Applier) verifyConfined(r *route.Request, in api.ConfinedRequest) (*api.Confined, error) {
+	if in.Set == "" && !r.Caller.IsDeployer() {
+		return &api.Confined{}, nil
+	}
+	if _, err := parseFiles(api.VerifyRequest{Files: in.Files}); err != nil {
+		return nil, err
+	}
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	set, err := setToVerify(p.View, in, r.Caller)
+	if err != nil {
+		return nil, err
+	}
+	var members []ownership.Member
+	for _, f := range in.Files {
+		members = append(members, ownership.Member{Name: f.Name, Set: set, Text: f.File})
+	}
+	out, ledger := &api.Confined{Set: set}, ownership.New(p.View, members)
+	for _, m := range members {
+		old := registry.Lookup[registry.Unit](p.View, registry.UnitKey(m.Name))
+		if old != nil && old.GetSet() != set && (!r.Caller.IsDeployer() || !r.Caller.Sees(old.GetSet())) {
+			out.Refused = append(out.Refused, api.RefusedLine{Unit: m.Name, What: "the name is taken", Fix: "choose another name"})
+		}
+		if old.GetSet() == set && isFileOf(p.View, m.Name, unit.HashOf(m.Text)) && r.Caller.IsDeployer() {
+			continue // it stays as it is
+		}
+		for _, e := range ledger.Judge(m, p.View.File) {
+			out.Refused = append(out.Refused, api.RefusedLine{Unit: m.Name, Line: e.Line, What: e.What, Fix: e.Fix})
+		}
+	}
+	return out, nil
+}
+
+func setToVerify(view registry.View, in api.ConfinedRequest, caller route.Caller) (string, error) {
+	set := in.Set
+	for _, f := range in.Files {
+		if has := registry.Lookup[registry.Unit](view, registry.UnitKey(f.Name)).GetSet(); caller.Sees(has) {
+			set = cmp.Or(set, has)
+		}
+	}
+	sets := strings.Join(caller.Sets, ", ")
+	switch {
+	case set == "" && len(caller.Sets) == 1:
+		return caller.Sets[0], nil
+	case set == "":
+		return "", api.BadRequest("you have several sets (%s); name one with --set", sets)
+	case !caller.Sees(set):
+		return "", api.Refused("%s is not a set of yours; use one of %s", set, sets)
+	}
+	return set, nil
+}

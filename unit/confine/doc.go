@@ -1,0 +1,11 @@
+// Package confine decides what a deployer's unit may contain.
+//
+// [Check] works from lists of what is allowed, so a section, key or flag that nobody has
+// classified is refused. It reads the unit twice: the keys that the user wrote, and the
+// service that package container renders from them, down to each word of nsrun's command
+// lines. The second reading is what counts, because it is what systemd runs as root.
+//
+// The package is pure and knows no cluster. What depends on the cluster, such as the owner
+// of a volume, is returned as a [Need], which package registry/ownership judges. [Holds]
+// says which names any unit uses, confined or not.
+package confine
