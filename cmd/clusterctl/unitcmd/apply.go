@@ -35,6 +35,10 @@ that --set gives. Units of another set are refused. So is a directory that share
 unit with the set of its name, unless --set names it. Single files destroy nothing,
 unless --set is given.
 
+With --as, the directory runs as a separate copy, such as staging: its units, volumes,
+networks and secrets get that name as a prefix. Further directories are overlays, which
+are read on top of the first. See clusterctl help environments.
+
 A unit that a timer, socket or path among the files starts is not started directly, and
 neither is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. Templates
 are only submitted.
@@ -43,10 +47,12 @@ With -, files come from standard input, each after a line such as "# web.service
 systemctl cat writes them.`,
 		Example: `  clusterctl apply ./shop
   clusterctl apply --dry-run ./shop     exits 8 when there would be changes
-  clusterctl apply --yes -m "release 7" ./shop`,
+  clusterctl apply --yes -m "release 7" ./shop
+  clusterctl apply --as shop-staging --image web=registry.example/shop:1.4.2 ./shop ./staging`,
 	}
 	flags := cmd.Flags()
 	set := flags.String("set", "", "name of the set (default: the directory's name)")
+	env := unitfile.AddEnvironment(cmd)
 	yes := flags.BoolP("yes", "y", false, "don't ask")
 	dry := flags.Bool("dry-run", false, "show what would be done, and change nothing")
 	allow := unitfile.AddAllowUnknown(cmd)
@@ -58,7 +64,7 @@ systemctl cat writes them.`,
 		if err := unitfile.CheckName("apply", *stdin, args); err != nil {
 			return err
 		}
-		name, err := setName(*set, args)
+		target, err := chooseSet(cmd, env, *set, args)
 		if err != nil {
 			return err
 		}
@@ -66,14 +72,14 @@ systemctl cat writes them.`,
 		if err != nil {
 			return err
 		}
-		a := &application{p: p, client: client, request: api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: *allow, Why: *why}}
-		if err := a.prepare(cmd.Context(), deploy.Set{Name: name, Named: *set != ""}, args, *stdin); err != nil {
+		a := &application{p: p, client: client, env: env, images: env.Images, request: api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: *allow, Why: *why}}
+		if err := a.prepare(cmd.Context(), target, args, *stdin); err != nil {
 			return err
 		}
 		if done, err := a.confirm(cmd.Context(), *yes, *dry); done || err != nil {
-			return err
+			return a.locate(err)
 		}
-		return a.send(cmd.Context(), wait)
+		return a.locate(a.send(cmd.Context(), wait))
 	})
 	return cmd
 }
@@ -114,7 +120,7 @@ func filesToApply(paths []unitfile.Argument, stdin string) ([]unitfile.Source, e
 	var files []unitfile.Source
 	madeBy := map[unit.Name]string{}
 	for _, path := range paths {
-		found, err := unitfile.ReadFiles("apply", path.Arg, stdin, "a directory or of a unit file")
+		found, err := path.ReadFiles("apply", stdin, "a directory or of a unit file")
 		if err != nil {
 			return nil, err
 		}
@@ -134,6 +140,8 @@ func filesToApply(paths []unitfile.Argument, stdin string) ([]unitfile.Source, e
 type application struct {
 	p       *cli.Program
 	client  *api.Client
+	env     *unitfile.Environment
+	images  map[string]string // of --image, by unit
 	sources map[*deploy.Text]unitfile.Source
 	plan    deploy.Plan
 	diffs   map[unit.Name]string // how a changed unit's text differs
@@ -148,7 +156,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 		}
 		return a.client.UnitsOfSet(ctx, set.Name)
 	})
-	paths, listing, err := unitfile.ListDirectories(a.p, "apply", args, func(name unit.Name) bool {
+	paths, listing, err := a.env.List(a.p, "apply", args, func(name unit.Name) bool {
 		list, _ := members() // the error is returned below
 		return slices.ContainsFunc(list.Units, func(u api.Unit) bool { return u.Name == name && u.Target != api.TargetGone })
 	})
@@ -157,6 +165,9 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	}
 	sources, err := filesToApply(paths, stdin)
 	if err != nil {
+		return err
+	}
+	if sources, err = a.env.Change("apply", sources); err != nil {
 		return err
 	}
 	unitfile.WarnOfFiles(a.p, sources, a.request.AllowUnknown)
@@ -179,7 +190,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 		if s.Action != deploy.Remove {
 			continue
 		}
-		if err := listing.CheckRemoval(s.Name); err != nil {
+		if err := listing.CheckRemoval(a.env.ShortName(s.Name)); err != nil {
 			return cli.UsageError("apply: nothing was changed: %v", err)
 		}
 	}

@@ -51,6 +51,8 @@ First they are checked as with submit. Then systemd-analyze verify checks them o
 machine of the cluster, unless --offline is given. A program or another unit that this
 machine doesn't have is only a warning. The exit code is 2 if a file has an error.
 
+With --as and --image, the files are checked as apply would send them.
+
 With -, files come from standard input, as with submit.`,
 		Example: `  clusterctl verify ./busybox.service
   clusterctl verify --offline units/*.service`,
@@ -60,6 +62,7 @@ With -, files come from standard input, as with submit.`,
 	format := cmd.Flags().StringP("output", "o", "", "json for scripts")
 	stdin := unitfile.AddName(cmd)
 	allow := unitfile.AddAllowUnknown(cmd)
+	env := unitfile.AddEnvironment(cmd)
 	cmd.Args = cli.ArgsAtLeast(1, "no file given")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -71,7 +74,7 @@ With -, files come from standard input, as with submit.`,
 		if err := unitfile.CheckName("verify", *stdin, args); err != nil {
 			return err
 		}
-		files, err := filesToVerify(p, args, *stdin)
+		files, err := filesToVerify(p, cmd, env, args, *stdin)
 		if err != nil {
 			return err
 		}
@@ -111,20 +114,23 @@ With -, files come from standard input, as with submit.`,
 	return cmd
 }
 
-func filesToVerify(p *cli.Program, args []string, stdin string) ([]unitfile.Source, error) {
-	paths, _, err := unitfile.ListDirectories(p, "verify", args, nil)
+func filesToVerify(p *cli.Program, cmd *cobra.Command, env *unitfile.Environment, args []string, stdin string) ([]unitfile.Source, error) {
+	if err := env.Check(cmd, args); err != nil {
+		return nil, err
+	}
+	paths, _, err := env.List(p, "verify", args, nil)
 	if err != nil {
 		return nil, err
 	}
 	var files []unitfile.Source
 	for _, path := range paths {
-		found, err := unitfile.ReadFiles("verify", path.Arg, stdin, "a unit file")
+		found, err := path.ReadFiles("verify", stdin, "a unit file")
 		if err != nil {
 			return nil, err
 		}
 		files = append(files, found...)
 	}
-	return files, nil
+	return env.Change("verify", files)
 }
 
 // verifyAlone makes our own checks.

@@ -55,6 +55,10 @@ type lister struct {
 	names   map[unit.Name]bool // of units
 	taken   map[string]bool    // paths of the drop-in directories that belong to a unit
 	travels map[string]*found  // real paths that travel with a unit
+
+	layers     Layers
+	masked     map[string]bool // by an overlay; see dropCovered
+	bundlesAll bool            // a unit bundles its whole directory
 }
 
 // List finds the unit files in and below the directories among paths. The other paths are unit
@@ -66,10 +70,14 @@ type lister struct {
 // member, if not nil, says whether a unit was applied from these paths before. Its file is then
 // read even if it is an alias or travels with another unit.
 func List(paths []string, instances bool, member func(unit.Name) bool) (Listing, error) {
-	l := lister{names: map[unit.Name]bool{}, taken: map[string]bool{}, travels: map[string]*found{}}
+	return list(paths, nil, instances, member)
+}
+
+func list(paths []string, layers Layers, instances bool, member func(unit.Name) bool) (Listing, error) {
+	l := lister{names: map[unit.Name]bool{}, taken: map[string]bool{}, travels: map[string]*found{}, layers: layers, masked: map[string]bool{}}
 	var walks []*walk
 	for _, path := range paths {
-		w, err := l.add(path, len(paths) > 1)
+		w, err := l.add(path, len(paths) > 1 && layers == nil)
 		if err != nil {
 			return Listing{}, fmt.Errorf("%s: %w", path, err)
 		}
@@ -80,6 +88,7 @@ func List(paths []string, instances bool, member func(unit.Name) bool) (Listing,
 	if len(walks) == 0 {
 		return Listing{}, nil
 	}
+	l.dropCovered(walks)
 	l.readUnits()
 	for _, w := range walks {
 		l.addMembers(w, member)
@@ -88,7 +97,7 @@ func List(paths []string, instances bool, member func(unit.Name) bool) (Listing,
 		l.names[u.name] = true // again, for the members
 	}
 	templates := l.templates()
-	owners := byInstanceDropIns(templates)
+	owners := l.byInstanceDropIns(templates)
 	for _, w := range walks {
 		l.addEnabled(w, templates)
 		if instances {
@@ -164,11 +173,11 @@ func (l *lister) read(u *found) {
 	if u.name, err = UnitOf(filepath.Base(u.path)); err != nil {
 		return
 	}
-	dropIns, _ := findDropIns(u.file, u.name) // Read has the same error
+	dropIns, _ := l.layers.findDropIns(u.file, u.name) // Read has the same error
 	for _, dir := range dropIns.dirs {
 		l.taken[dir] = true
 	}
-	text, _, err := Read(u.file, u.name)
+	text, _, err := l.layers.Read(u.file, u.name)
 	if err != nil {
 		return
 	}
@@ -179,13 +188,30 @@ func (l *lister) read(u *found) {
 	u.text = f
 	for _, named := range container.BundledFiles(u.name, f) {
 		// With Volume=.:/www the whole directory travels, and its units remain units.
-		if at := filepath.Join(filepath.Dir(u.real), named.Path); named.Path != "." && at != u.real {
-			l.travels[at] = u
-			if to, err := filepath.EvalSymlinks(at); err == nil && !within(u.real, to) && isDirectory(to) {
-				l.travels[to] = u
+		l.bundlesAll = l.bundlesAll || named.Path == "."
+		for _, dir := range l.realBeside(u) {
+			if at := filepath.Join(dir, named.Path); named.Path != "." && at != u.real {
+				l.travels[at] = u
+				if to, err := filepath.EvalSymlinks(at); err == nil && !within(u.real, to) && isDirectory(to) {
+					l.travels[to] = u
+				}
 			}
 		}
 	}
+}
+
+// realBeside are the real paths of the directories from which a unit's files come.
+func (l *lister) realBeside(u *found) []string {
+	dirs := []string{filepath.Dir(u.real)}
+	for _, dir := range l.layers.Beside(u.path) {
+		if dir == filepath.Dir(u.path) {
+			continue
+		}
+		if at, err := placeOf(filepath.Join(dir, "file")); err == nil {
+			dirs = append(dirs, filepath.Dir(at.real))
+		}
+	}
+	return dirs
 }
 
 func isDirectory(path string) bool {
@@ -252,13 +278,15 @@ func (l *lister) addEnabled(w *walk, templates map[string]*found) {
 
 // byInstanceDropIns indexes templates by the paths of the drop-in directories of their instance 1,
 // which stands for all instances.
-func byInstanceDropIns(templates map[string]*found) map[string][]*found {
+func (l *lister) byInstanceDropIns(templates map[string]*found) map[string][]*found {
 	owners := map[string][]*found{}
 	for _, key := range slices.Sorted(maps.Keys(templates)) {
 		t := templates[key]
 		for _, base := range slices.Concat(DropInDirectories(filepath.Base(t.file), t.name.InstanceOf("1"))...) {
-			path := filepath.Join(filepath.Dir(t.path), base)
-			owners[path] = append(owners[path], t)
+			for _, dir := range l.layers.Beside(t.path) {
+				path := filepath.Join(dir, base)
+				owners[path] = append(owners[path], t)
+			}
 		}
 	}
 	return owners
@@ -292,7 +320,9 @@ func (l *lister) listing(walks []*walk) (Listing, error) {
 	var err error
 	for _, w := range walks {
 		for _, dir := range w.dropIns {
-			if base := filepath.Base(dir.path); !l.taken[filepath.Clean(dir.path)] {
+			if base, taken := filepath.Base(dir.path), l.taken[filepath.Clean(dir.path)]; !taken && l.layers.level(dir.path) > 0 && l.travelsWith(dir.real) == nil {
+				err = cmp.Or(err, l.orphanError(dir))
+			} else if !taken {
 				w.lookInto(dir, orphaned, true)
 			} else if others := outOfReach[base]; len(others) > 0 {
 				listing.Notes = append(listing.Notes, fmt.Sprintf("%s applies only to the units in its directory, not to %s; to share it, put a link to it in their directory",
@@ -318,9 +348,15 @@ func (l *lister) listing(walks []*walk) (Listing, error) {
 		}
 		listing.Files[w.root.path] = files[w]
 		belongs := l.travelsWith(w.root.real) != nil || len(walks)+len(files[nil]) > 1 && isSpecial(filepath.Base(w.root.path))
+		if l.layers != nil { // its units may be in other layers
+			belongs = len(w.units) > 0 || w != walks[0]
+		}
 		if len(files[w]) == 0 && !belongs && err == nil {
 			err = fmt.Errorf("%s: %s", w.root.path, w.whyEmpty())
 		}
+	}
+	if unused := l.unusedFiles(listing); len(unused) > 0 {
+		listing.Skipped[unnamed] = unused
 	}
 	return listing, err
 }
@@ -346,7 +382,7 @@ func (l *lister) outOfReach() map[string][]string {
 			continue // the error comes when it is read
 		}
 		for _, base := range slices.Concat(DropInDirectories(filepath.Base(u.file), u.name)...) {
-			if !l.taken[filepath.Join(filepath.Dir(u.path), base)] {
+			if !slices.ContainsFunc(l.layers.Beside(u.path), func(dir string) bool { return l.taken[filepath.Join(dir, base)] }) {
 				units[base] = append(units[base], u.path)
 			}
 		}

@@ -62,13 +62,16 @@ func (o Origin) At(line int) (file string, there int) {
 
 // Read returns the text of a unit: its file, or its template's, followed by the drop-ins
 // beside that file. The error is fs.ErrNotExist only if that file doesn't exist.
-func Read(file string, name unit.Name) ([]byte, Origin, error) {
+func Read(file string, name unit.Name) ([]byte, Origin, error) { return Layers(nil).Read(file, name) }
+
+// Read is the function [Read], with the drop-ins of all layers.
+func (ls Layers) Read(file string, name unit.Name) ([]byte, Origin, error) {
 	var origin Origin
 	text, err := readFile(file)
 	if err != nil {
 		return nil, origin, err
 	}
-	found, err := findDropIns(file, name)
+	found, err := ls.findDropIns(file, name)
 	if err != nil {
 		return nil, origin, err
 	}
@@ -101,7 +104,7 @@ func Read(file string, name unit.Name) ([]byte, Origin, error) {
 		}
 	}
 	if template, ok := name.Template(); ok && isTemplateFile(file) {
-		common, err := findDropIns(file, template)
+		common, err := ls.findDropIns(file, template)
 		if err != nil {
 			return nil, origin, err
 		}
@@ -221,15 +224,18 @@ type dropIns struct {
 }
 
 // findDropIns looks beside a unit's file. Drop-ins apply in the order of their names; of
-// several with the same name, the one in the most specific directory counts.
-func findDropIns(file string, name unit.Name) (dropIns, error) {
+// several with the same name, the one in the most specific directory counts. Those of an
+// overlay apply after all below it, whatever their names.
+func (ls Layers) findDropIns(file string, name unit.Name) (dropIns, error) {
 	var found dropIns
+	parents := ls.Beside(file)
 	for _, dirs := range DropInDirectories(filepath.Base(file), name) {
 		byName := map[string]string{}
 		for _, dir := range dirs {
-			dir = filepath.Join(filepath.Dir(file), dir)
-			if err := found.readDirectory(dir, byName); err != nil {
-				return found, err
+			for _, parent := range parents {
+				if err := found.readDirectory(filepath.Join(parent, dir), byName); err != nil {
+					return found, err
+				}
 			}
 		}
 		for _, base := range slices.Sorted(maps.Keys(byName)) {
@@ -238,6 +244,7 @@ func findDropIns(file string, name unit.Name) (dropIns, error) {
 			}
 		}
 	}
+	slices.SortStableFunc(found.files, func(a, b string) int { return ls.level(a) - ls.level(b) })
 	return found, nil
 }
 

@@ -16,6 +16,7 @@ const (
 	inDotD       = "a directory whose name ends in .d holds no units"
 	misplaced    = "the names of units end in .service, .container or another type, and drop-ins are UNIT.d/NAME.conf"
 	orphaned     = "these drop-ins belong to no unit next to their directory"
+	unnamed      = "no unit names these files of an overlay"
 	leadsNowhere = "these links are broken"
 	readAlready  = "these links lead to files that were already read, or form a loop"
 	masked       = "these links to /dev/null mask a unit"

@@ -37,12 +37,12 @@ func (d *Source) withFiles() error {
 	if len(named) == 0 {
 		return nil
 	}
-	root, err := os.OpenRoot(filepath.Dir(d.File))
+	root, done, err := d.layers.Files(d.File)
 	if err != nil {
 		return err
 	}
-	defer root.Close()
-	c := &collection{root: root.FS(), files: map[string]bundle.File{}, contents: map[unit.Hash][]byte{}}
+	defer done()
+	c := &collection{root: root, files: map[string]bundle.File{}, contents: map[unit.Hash][]byte{}}
 	for _, n := range named {
 		if _, err := fs.Stat(c.root, n.Path); n.Optional && errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -189,7 +189,14 @@ func (d *Source) checkBundled(c *collection, n container.BundledFile) {
 }
 
 // bundledPath is the path by which the user knows a file that travels with the unit.
-func (d Source) bundledPath(name string) string { return filepath.Join(filepath.Dir(d.File), name) }
+func (d Source) bundledPath(name string) string {
+	for _, dir := range d.layers.Beside(d.File) {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			return filepath.Join(dir, name)
+		}
+	}
+	return filepath.Join(filepath.Dir(d.File), name)
+}
 
 // envErrorsMax is how many problems of one env file are reported at once.
 const envErrorsMax = 20

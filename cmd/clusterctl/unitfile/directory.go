@@ -24,6 +24,8 @@ type Argument struct {
 	Arg string
 	// InDirectory says that the user named the directory, not the file.
 	InDirectory bool
+
+	layers unitdir.Layers // that the file is in
 }
 
 // ListDirectories replaces each directory by its unit files, and names the files that it
@@ -63,7 +65,7 @@ func ListDirectories(p *cli.Program, verb string, args []string, member func(uni
 			all = append(all, Argument{Arg: arg})
 		}
 		for _, file := range files {
-			all = append(all, Argument{file, true})
+			all = append(all, Argument{Arg: file, InDirectory: true})
 		}
 	}
 	if len(all) == 0 {
@@ -101,7 +103,7 @@ func hasInvalidName(path string) bool {
 
 // read reads the unit's file with its drop-ins, and the files that travel with it.
 func (d *Source) read() (err error) {
-	if d.Text, d.Origin, err = unitdir.Read(d.File, d.Name); err != nil {
+	if d.Text, d.Origin, err = d.layers.Read(d.File, d.Name); err != nil {
 		return err
 	}
 	if err := d.withFiles(); err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // Source is one unit that submit, load or start is asked for.
@@ -44,11 +45,16 @@ type Source struct {
 	// InDirectory says that the user named the file's directory: units that another
 	// unit starts are then not started.
 	InDirectory bool
+
+	layers unitdir.Layers // that its file is in
+	as     string         // the set whose prefix Name and Text have got; empty: none
 }
 
 // Read reads one argument: a unit's name, or the path of a file.
-func Read(verb, arg string) (Source, error) {
-	d := Source{Arg: arg, dir: filepath.Dir(arg), path: strings.Contains(arg, "/")}
+func Read(verb, arg string) (Source, error) { return readIn(nil, verb, arg) }
+
+func readIn(layers unitdir.Layers, verb, arg string) (Source, error) {
+	d := Source{layers: layers, Arg: arg, dir: filepath.Dir(arg), path: strings.Contains(arg, "/")}
 	if arg == "" {
 		return d, cli.UsageError("%s: the name of a unit is empty; give one, such as web.service", verb)
 	}
@@ -81,10 +87,16 @@ func Read(verb, arg string) (Source, error) {
 // ReadFiles reads a file that must exist, or for - the files on standard input; stdin is
 // the value of --name. The error for a missing file asks for the path of wanted.
 func ReadFiles(verb, arg, stdin, wanted string) ([]Source, error) {
+	return Argument{Arg: arg}.ReadFiles(verb, stdin, wanted)
+}
+
+// ReadFiles is the function [ReadFiles], with the overlays of the file's directory.
+func (a Argument) ReadFiles(verb, stdin, wanted string) ([]Source, error) {
+	arg := a.Arg
 	if arg == "-" {
 		return ReadStream(verb, stdin, os.Stdin)
 	}
-	d, err := Read(verb, arg)
+	d, err := readIn(a.layers, verb, arg)
 	if err == nil && d.Text == nil {
 		err = cli.UsageError("%s %s: %s; give the path of %s", verb, arg, whyMissing(arg), wanted)
 	}
@@ -198,12 +210,16 @@ func (d Source) fileProblems(allowUnknown bool) []unit.Problem {
 
 // checkedAs is the name that tells what kind of unit a file is.
 func (d Source) checkedAs(f *unit.File) unit.Name {
-	if base := filepath.Base(d.Arg); container.IsQuadlet(base) {
-		return unit.Name(base)
-	} else if base = filepath.Base(d.File); container.IsQuadlet(base) && !container.Has(f) {
-		return unit.Name(base)
+	base := filepath.Base(d.Arg)
+	if !container.IsQuadlet(base) {
+		if base = filepath.Base(d.File); !container.IsQuadlet(base) || container.Has(f) {
+			return d.Name
+		}
 	}
-	return d.Name
+	if d.as != "" {
+		base = scope.Name(d.as, base)
+	}
+	return unit.Name(base)
 }
 
 // syntaxProblems takes an error of unit.Parse apart.

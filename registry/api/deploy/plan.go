@@ -17,6 +17,8 @@ type Set struct {
 	Name  string // empty: the files belong to no set, and nothing is removed
 	Named bool   // the user gave the name, so the files may replace all members
 	Files []File // including the instances; see WithInstances
+	// Renamed says that the units have the set's name as a prefix; see package rename.
+	Renamed bool
 }
 
 // Cluster is what the cluster has.
@@ -85,6 +87,9 @@ func NewPlan(set Set, c Cluster) (Plan, error) {
 		return nil, err
 	}
 	files := slices.Concat(set.Files, followers(set, given, c))
+	if err := checkRenamed(set, files, known); err != nil {
+		return nil, err
+	}
 	if err := checkOwners(set.Name, files, known); err != nil {
 		return nil, err
 	}
@@ -185,8 +190,22 @@ func checkNamesake(set Set, given map[unit.Name]bool, members []api.Unit) error 
 	if set.Named || len(members) == 0 || slices.ContainsFunc(members, func(u api.Unit) bool { return given[u.Name] }) {
 		return nil
 	}
+	if set.Renamed {
+		return problem(api.ExitRefused, "apply: the set %s has %s and none of these units, so it seems to belong to another directory; choose another name for --as, or destroy that set first",
+			set.Name, members[0].Name)
+	}
 	return problem(api.ExitRefused, "apply: the set %s has %s and none of these units, so it seems to belong to another directory; name a set for this directory: --set NAME; to replace that set: --set %s",
 		set.Name, members[0].Name, set.Name)
+}
+
+// checkRenamed refuses a unit whose name, with its prefix, is that of another set's unit.
+func checkRenamed(set Set, files []File, known map[unit.Name]api.Unit) error {
+	for _, f := range files {
+		if u := known[f.Name]; set.Renamed && exists(u) && u.Set != "" && u.Set != set.Name {
+			return api.BadRequest("%s:1: with its prefix the unit is %s, which belongs to the set %s; rename the file, or choose another name for --as", f.Path, f.Name, u.Set)
+		}
+	}
+	return nil
 }
 
 // checkOwners refuses files whose units belong to other sets, with one error for each set.
@@ -206,7 +225,7 @@ func checkOwners(set string, files []File, known map[unit.Name]api.Unit) error {
 			what = fmt.Sprintf("it and %d other units belong", len(names)-1)
 		}
 		errs = append(errs, problem(api.ExitFailed, "apply %s: %s to the set %s, and nothing was changed; "+
-			"for a second copy, give the units other names; if these are all the files of that set: --set %[3]s", names[0], what, owner))
+			"for a second copy, use --as NAME; if these are all the files of that set: --set %[3]s", names[0], what, owner))
 	}
 	return errors.Join(errs...)
 }

@@ -1,0 +1,38 @@
+package unitcmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// chooseSet checks apply's flags for an environment, and returns the set without its files.
+// given is the value of --set.
+func chooseSet(cmd *cobra.Command, env *unitfile.Environment, given string, args []string) (deploy.Set, error) {
+	if err := env.Check(cmd, args); err != nil {
+		return deploy.Set{}, err
+	}
+	switch {
+	case env.As != "" && given != "":
+		return deploy.Set{}, cli.UsageError("apply: --as names the set, too; take --set out")
+	case env.As != "":
+		return deploy.Set{Name: env.As, Renamed: true}, nil
+	}
+	name, err := setName(given, args)
+	return deploy.Set{Name: name, Named: given != ""}, err
+}
+
+// locate makes an error about a renamed unit name the user's file.
+func (a *application) locate(err error) error {
+	if err == nil {
+		return nil
+	}
+	byName := map[unit.Name]unitfile.Source{}
+	for _, d := range a.sources {
+		byName[d.Name] = d
+	}
+	return a.env.Locate(err, byName)
+}
