@@ -374,7 +374,7 @@ func (p *planner) launched() {
 	const reason = "it should be launched"
 	begun := p.has.Begun == p.want.Generation && p.has.File == p.want.File
 	restart, why := p.want.Restart > max(p.has.Restarted, p.has.Begun), "a restart was requested"
-	if known := p.has.Ours && p.has.Done > 0; known && !restart && p.want.Secrets != p.has.Secrets {
+	if known := p.has.Ours && max(p.has.Done, p.has.Begun) > 0; known && !restart && p.want.Secrets != p.has.Secrets {
 		restart, why = true, "its secrets changed"
 	}
 	restart = restart && p.has.File != "" && !begun

@@ -107,6 +107,8 @@ func TestPlan(t *testing.T) {
 			"restart web.service; done web.service generation 3"},
 		{"restarted for its secrets while no agent ran", secrets(launched("v1", 2), 2), with(running, func(o *Observed) { o.Begun = 2 }),
 			"done web.service generation 2"},
+		{"its secrets changed during its first start", secrets(launched("v1", 2), 0), with(running, func(o *Observed) { o.Active, o.Done, o.Begun = "activating", 0, 1 }),
+			"restart web.service; done web.service generation 2"},
 		{"adopted though nothing is known of its secrets", secrets(launched("v1", 2), 2), with(running, func(o *Observed) { o.Ours, o.Done = false, 0 }),
 			"done web.service generation 2"},
 		{"new secrets don't run a finished job again", secrets(launched("v1", 2), 2), unloaded,

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/rollout"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -106,7 +107,9 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 	}
 	u.carryTimer(id, want)
 	has := u.assigned.at(id)
-	want.ReloadGeneration = reloadFor(has.Assignment, want)
+	if rollout.PhaseOf(u.rec) != rollout.Back { // a reload may not repair what a bad secret has done
+		want.ReloadGeneration = reloadFor(has.Assignment, want)
+	}
 	if before := x.rollouts.waiting(u, id); before != nil {
 		want = before
 	}

@@ -96,6 +96,8 @@ const (
 	noteUpdated      = "assignment updated"
 	noteSettled      = "new version settled"
 	noteTakenBack    = "new version taken back"
+	noteSecretBack   = "secret taken back"
+	noteSecretDone   = "secret taken back from all units"
 	noteDestroyed    = "unit destroyed"
 	noteInterrupted  = "timer's run interrupted"
 )

@@ -40,6 +40,7 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 		x.judgeMachines(now)
 		todo := x.syncDirty()
 		turns, versions := x.rollouts.decide(now)
+		versions = append(versions, x.secrets.decide(now, versions)...)
 		if len(turns) > 0 { // what their new versions ask for counts from now on
 			x.queue.mark(turns...)
 			todo = x.syncDirty()

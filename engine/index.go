@@ -26,6 +26,7 @@ type index struct {
 	files    *files
 	refusals *refusals
 	rollouts *rollouts
+	secrets  *secrets
 	reboots  *reboots
 	jobs     *jobs
 	restore  *restore
@@ -58,6 +59,8 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 		unplaced: map[unit.Name]bool{}, globals: map[unit.Name]bool{}, kept: unitSets{},
 		limit: limiter{perSecond: timing.EvictionsPerSecond},
 	}
+	x.secrets = newSecrets(records)
+	x.rollouts.secrets = x.secrets
 	x.reboots = newReboots(log, timing, cluster, records, machines, x.departureOf)
 	return x
 }
@@ -83,6 +86,8 @@ func (x *index) apply(e registry.Event, now time.Time) {
 		x.files.apply(unit.Hash(rest), e)
 	case registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
 		x.applyMachine(prefix+"/", rest, e, now)
+	case registry.SecretsPrefix:
+		x.secrets.apply(rest, e)
 	case registry.VolumesPrefix:
 		x.applyVolume(rest, e)
 	case registry.AssignmentsPrefix, registry.ObservedPrefix:

@@ -22,6 +22,7 @@ type rollouts struct {
 	records  *records
 	machines *machines
 	files    *files
+	secrets  *secrets
 
 	byFamily map[unit.Name]*familyState // by template, or unit
 }
@@ -151,6 +152,8 @@ func (ro *rollouts) decide(now time.Time) (may []unit.Name, changes []change) {
 			}
 			r.due = earlier(r.due, next.At)
 			switch {
+			case ro.secrets.blame(g, next): // its units go back once that is written
+				r.changed = true
 			case !g.Back && (next.Why != "" || next.Done):
 				changes = append(changes, ro.conclude(g, next, now))
 			case next.Done: // until something changes about one of them

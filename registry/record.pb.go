@@ -761,13 +761,14 @@ func (x *TimerState) GetEndedUnixUs() int64 {
 // or that was taken back. The next change of the unit ends it.
 type Rollout struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	Generation      uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`                                  // of the change
-	Before          *UnitVersion           `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`                                           // what to go back to
-	Failed          string                 `protobuf:"bytes,3,opt,name=failed,proto3" json:"failed,omitempty"`                                           // why it was taken back; empty: it wasn't
-	Number          uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`                                          // of the version that failed
-	LastLines       string                 `protobuf:"bytes,5,opt,name=last_lines,json=lastLines,proto3" json:"last_lines,omitempty"`                    // what the unit said last, when it failed
-	SucceededBefore bool                   `protobuf:"varint,6,opt,name=succeeded_before,json=succeededBefore,proto3" json:"succeeded_before,omitempty"` // it is a job that had done its work with the version before
-	Failure         *RolloutFailure        `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`                                         // failed, in its parts; absent from an older clusterd
+	Generation      uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`                                                                                    // of the change
+	Before          *UnitVersion           `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`                                                                                             // what to go back to
+	Failed          string                 `protobuf:"bytes,3,opt,name=failed,proto3" json:"failed,omitempty"`                                                                                             // why it was taken back; empty: it wasn't
+	Number          uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`                                                                                            // of the version that failed
+	LastLines       string                 `protobuf:"bytes,5,opt,name=last_lines,json=lastLines,proto3" json:"last_lines,omitempty"`                                                                      // what the unit said last, when it failed
+	SucceededBefore bool                   `protobuf:"varint,6,opt,name=succeeded_before,json=succeededBefore,proto3" json:"succeeded_before,omitempty"`                                                   // it is a job that had done its work with the version before
+	Failure         *RolloutFailure        `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`                                                                                           // failed, in its parts; absent from an older clusterd
+	OnTrial         map[string]uint64      `protobuf:"bytes,8,rep,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the new revisions of secrets that are taken back if this unit fails
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -847,6 +848,13 @@ func (x *Rollout) GetSucceededBefore() bool {
 func (x *Rollout) GetFailure() *RolloutFailure {
 	if x != nil {
 		return x.Failure
+	}
+	return nil
+}
+
+func (x *Rollout) GetOnTrial() map[string]uint64 {
+	if x != nil {
+		return x.OnTrial
 	}
 	return nil
 }
@@ -2368,6 +2376,8 @@ type Secret struct {
 	Set           string                 `protobuf:"bytes,6,opt,name=set,proto3" json:"set,omitempty"`                              // that owns it; empty: none
 	Previous      uint64                 `protobuf:"varint,7,opt,name=previous,proto3" json:"previous,omitempty"`                   // the revision that was current before the newest; 0: none
 	TakenBack     string                 `protobuf:"bytes,8,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"` // why the newest revision is not the current one; empty: it is
+	Failure       *RolloutFailure        `protobuf:"bytes,9,opt,name=failure,proto3" json:"failure,omitempty"`                      // taken_back, in its parts
+	Reverting     bool                   `protobuf:"varint,10,opt,name=reverting,proto3" json:"reverting,omitempty"`                // units may still have the revision that was taken back, and the engine looks for them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2456,6 +2466,20 @@ func (x *Secret) GetTakenBack() string {
 		return x.TakenBack
 	}
 	return ""
+}
+
+func (x *Secret) GetFailure() *RolloutFailure {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
+}
+
+func (x *Secret) GetReverting() bool {
+	if x != nil {
+		return x.Reverting
+	}
+	return false
 }
 
 // Sealed is what a secret says, encrypted with a key that only control machines have.
@@ -3247,7 +3271,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0fcovered_unix_us\x18\x03 \x01(\x03R\rcoveredUnixUs\x12*\n" +
 	"\x11triggered_unix_us\x18\x04 \x01(\x03R\x0ftriggeredUnixUs\x12&\n" +
 	"\x0fstarted_unix_us\x18\x05 \x01(\x03R\rstartedUnixUs\x12\"\n" +
-	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\"\x98\x02\n" +
+	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\"\x98\x03\n" +
 	"\aRollout\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -3258,7 +3282,11 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"last_lines\x18\x05 \x01(\tR\tlastLines\x12)\n" +
 	"\x10succeeded_before\x18\x06 \x01(\bR\x0fsucceededBefore\x12;\n" +
-	"\afailure\x18\a \x01(\v2!.clusterd.registry.RolloutFailureR\afailure\"x\n" +
+	"\afailure\x18\a \x01(\v2!.clusterd.registry.RolloutFailureR\afailure\x12B\n" +
+	"\bon_trial\x18\b \x03(\v2'.clusterd.registry.Rollout.OnTrialEntryR\aonTrial\x1a:\n" +
+	"\fOnTrialEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"x\n" +
 	"\x0eRolloutFailure\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\tR\x04unit\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x14\n" +
@@ -3446,7 +3474,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bhostname\x18\x04 \x01(\tR\bhostname\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x05 \x01(\x03R\rremovedUnixMs\x12 \n" +
 	"\fused_unix_ms\x18\x06 \x01(\x03R\n" +
-	"usedUnixMs\"\xd9\x01\n" +
+	"usedUnixMs\"\xb4\x02\n" +
 	"\x06Secret\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
@@ -3456,7 +3484,10 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x03set\x18\x06 \x01(\tR\x03set\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\x04R\bprevious\x12\x1d\n" +
 	"\n" +
-	"taken_back\x18\b \x01(\tR\ttakenBack\"6\n" +
+	"taken_back\x18\b \x01(\tR\ttakenBack\x12;\n" +
+	"\afailure\x18\t \x01(\v2!.clusterd.registry.RolloutFailureR\afailure\x12\x1c\n" +
+	"\treverting\x18\n" +
+	" \x01(\bR\treverting\"6\n" +
 	"\x06Sealed\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\fR\x04text\"\xce\x01\n" +
@@ -3545,7 +3576,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(Choice)(0),                 // 1: clusterd.registry.Choice
@@ -3583,15 +3614,16 @@ var file_registry_record_proto_goTypes = []any{
 	(*Owner)(nil),               // 33: clusterd.registry.Owner
 	nil,                         // 34: clusterd.registry.Unit.ImagesEntry
 	nil,                         // 35: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 36: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 37: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 38: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 39: clusterd.registry.Machine.FactsEntry
-	nil,                         // 40: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 41: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 42: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 43: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 44: clusterd.registry.Observed.ImagesEntry
+	nil,                         // 36: clusterd.registry.Rollout.OnTrialEntry
+	nil,                         // 37: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 38: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 39: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 40: clusterd.registry.Machine.FactsEntry
+	nil,                         // 41: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 42: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 43: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 44: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 45: clusterd.registry.Observed.ImagesEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
@@ -3604,29 +3636,31 @@ var file_registry_record_proto_depIdxs = []int32{
 	6,  // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
 	11, // 8: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
 	9,  // 9: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	36, // 10: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	37, // 11: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	38, // 12: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	39, // 13: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	40, // 14: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
-	1,  // 15: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	41, // 16: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
-	2,  // 17: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
-	0,  // 18: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	42, // 19: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	43, // 20: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
-	7,  // 21: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
-	44, // 22: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	7,  // 23: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	22, // 24: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	26, // 25: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	30, // 26: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	32, // 27: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	36, // 10: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
+	37, // 11: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	38, // 12: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	39, // 13: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	40, // 14: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	41, // 15: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	1,  // 16: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
+	42, // 17: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	2,  // 18: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
+	0,  // 19: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
+	43, // 20: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	44, // 21: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	7,  // 22: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
+	45, // 23: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	7,  // 24: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
+	22, // 25: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	9,  // 26: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
+	26, // 27: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	30, // 28: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	32, // 29: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -3640,7 +3674,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

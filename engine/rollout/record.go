@@ -55,7 +55,7 @@ func TakeBack(u *registry.Unit, failed Step, alike bool, now time.Time) *registr
 	before := u.Rollout.Before
 	next := changed(u, failed.Why, now)
 	next.RestartGeneration = 0
-	if alike && !registry.SameExtras(before, u) { // otherwise the change of file restarts it
+	if alike && !registry.SameExtras(before, u) && !onlySecretsDiffer(before, u) { // otherwise the change of file or secrets restarts it
 		next.RestartGeneration = next.Generation
 	}
 	if !registry.SameVersion(before, u) {

@@ -1,6 +1,8 @@
 package secrets
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -58,6 +60,29 @@ ExecReload=/bin/kill -HUP $MAINPID
 		_, got, _ := strings.Cut(string(n.DropIn), "/secrets/web.service/db\n")
 		if got != test.want || n.Reloads != (test.want != "") {
 			t.Errorf("%s: got\n%swant\n%s", test.name, got, test.want)
+		}
+	}
+}
+
+// A unit that was given a revision gets that or does not start, whatever the machine's store has.
+func TestLostSecretIsNotTakenFromTheMachine(t *testing.T) {
+	f, err := unit.Parse(string(web), []byte("[Service]\nLoadCredential=db\nExecStart=/bin/web\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	u := hook.Unit{Name: web, Secrets: hook.RevisionsOf(map[string]uint64{"db": 2}), Loaded: container.Loaded{File: f}}
+	for name, source := range map[string]Source{
+		"removed":  func(context.Context, unit.Name) (map[string]Secret, error) { return nil, errors.New("no longer kept") },
+		"left out": func(context.Context, unit.Name) (map[string]Secret, error) { return nil, nil },
+	} {
+		h := New(hook.Env{RunDir: t.TempDir()}, source, "")
+		n := h.Needs(u)
+		if len(n.Steps) != 1 || h.Do(t.Context(), n.Steps[0], u) == nil {
+			t.Errorf("%s: the unit may start after %v", name, n.Steps)
+		}
+		// systemd searches its stores only for a credential without an absolute path.
+		if want := "LoadCredential=db:" + h.dir(web) + "/db\n"; string(n.DropIn) != want {
+			t.Errorf("%s: the drop-in is %q, want %q", name, n.DropIn, want)
 		}
 	}
 }
