@@ -27,8 +27,10 @@ var limitSources = map[string][]string{
 	"one bundled file":                        {"unit/bundle.SizeMax"},
 	"all bundled files of a unit":             {"unit/bundle.TotalMax"},
 	"bundled files and directories of a unit": {"unit/bundle.CountMax"},
-	"a secret":        {"registry/secret.SizeMax"},
-	"a secret's name": {"unit.secretNameMax"},
+	"a secret":                       {"registry/secret.SizeMax"},
+	"a secret's name":                {"unit.secretNameMax"},
+	"secrets in one `secret set`":    {"registry/api.SecretValuesMax"},
+	"all values in one `secret set`": {"registry/api.SecretValuesSizeMax"},
 
 	"units remembered for one volume":              {"registry.VolumeUsersMax"},
 	"lost volumes remembered of a removed machine": {"registry/status.LossesMax"},

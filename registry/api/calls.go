@@ -122,10 +122,12 @@ var (
 
 // Secrets.
 var (
-	SecretsCall   = Call[None, Secrets]{Method: "GET", Path: "/secrets", Allow: ForOperators, Summary: "Secrets, without their texts"}
-	SetSecretCall = Call[SecretText, SecretSet]{Method: "PUT", Path: "/secrets/{secret}", Allow: ForOperators,
+	SecretsCall   = Call[None, Secrets]{Method: "GET", Path: "/secrets", Allow: ForOperators | ForDeployers, Summary: "Secrets, without their texts"}
+	SetSecretCall = Call[SecretText, SecretSet]{Method: "PUT", Path: "/secrets/{secret}", Allow: ForOperators | ForDeployers,
 		Summary: "Set a secret", Audit: "secret set"}
-	RemoveSecretCall = Call[None, None]{Method: "DELETE", Path: "/secrets/{secret}", Allow: ForOperators,
+	SetSecretsCall = Call[SecretValues, SecretsSet]{Method: "POST", Path: "/secret-values", Allow: ForOperators | ForDeployers,
+		Summary: "Set several secrets in one step, or secrets of a set", Audit: "secret set"}
+	RemoveSecretCall = Call[None, None]{Method: "DELETE", Path: "/secrets/{secret}", Allow: ForOperators | ForDeployers,
 		Summary: "Remove a secret", Audit: "secret removed"}
 	UnitSecretsCall = Call[UnitSecretsRequest, UnitSecrets]{Method: "POST", Path: "/unit-secrets", Allow: ForMachines, Scope: ControlOnly,
 		Summary: "For machines: the secrets of their units"}

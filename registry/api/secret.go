@@ -11,10 +11,23 @@ import (
 // Secret is a text that units may name. Its value is never shown to operators.
 type Secret struct {
 	Name     string      `json:"name"`
-	Revision uint64      `json:"revision"` // starts at 1, and grows with each new value
+	Revision uint64      `json:"revision"` // the current one; revisions start at 1, and each new value has a higher one
 	Changed  time.Time   `json:"changed,omitzero"`
 	Who      string      `json:"who,omitempty"`
-	Units    []unit.Name `json:"units"` // the units that name it
+	Units    []unit.Name `json:"units"`         // the units that name it
+	Set      string      `json:"set,omitempty"` // that owns it; empty: none
+	// OldUnits are those of Units that have another revision than the current one, or none.
+	OldUnits []unit.Name `json:"oldUnits,omitempty"`
+	// TakenBack is its last change, if a unit failed with that. Changed and Who describe that change.
+	TakenBack *SecretTakenBack `json:"takenBack,omitempty"`
+}
+
+// SecretTakenBack is a revision of a secret that is no longer the current one, because a unit
+// failed with it.
+type SecretTakenBack struct {
+	Revision uint64    `json:"revision"`
+	Unit     unit.Name `json:"unit,omitempty"`
+	Why      string    `json:"why"`
 }
 
 // Secrets is a list, as Units is.
@@ -40,7 +53,44 @@ type SecretSet struct {
 	Changed bool `json:"changed"`
 	// Units are the units that got a new version, each with the generation that a
 	// client waits for.
-	Units []Unit `json:"units"`
+	Units []Unit   `json:"units"`
+	Notes []string `json:"notes,omitempty"`
+}
+
+// Limits of SecretValues, which are written in one transaction.
+const (
+	SecretValuesMax     = 16
+	SecretValuesSizeMax = 1 << 20 // bytes of all values
+)
+
+// SecretValues are new values for secrets that change together: each unit gets one new version,
+// and if a unit fails with it, all of the values are taken back.
+type SecretValues struct {
+	Secrets []SecretValue `json:"secrets"`
+	// Set is the set that owns the secrets. Empty: existing secrets keep their owner, and new ones
+	// belong to no set, or to the deployer's.
+	Set string `json:"set,omitempty"`
+	Why string `json:"why,omitempty"`
+}
+
+// SecretValue is a new value for the secret of that name.
+type SecretValue struct {
+	Name string `json:"name"`
+	Text []byte `json:"text"`
+}
+
+// SecretsSet is the answer to SecretValues.
+type SecretsSet struct {
+	Secrets []SecretResult `json:"secrets"` // in the request's order
+	Units   []Unit         `json:"units"`   // as those of SecretSet
+	Notes   []string       `json:"notes,omitempty"`
+}
+
+// SecretResult is a secret after it was set.
+type SecretResult struct {
+	Name     string `json:"name"`
+	Revision uint64 `json:"revision"`
+	Changed  bool   `json:"changed"` // false if it already had this value
 }
 
 // UnitSecretsRequest is sent by a machine, for a unit that is assigned to it.
@@ -68,6 +118,11 @@ func (c *Client) Secrets(ctx context.Context) (Secrets, error) {
 // SetSecret makes or changes a secret; the units that name it get a new version.
 func (c *Client) SetSecret(ctx context.Context, name string, text SecretText) (SecretSet, error) {
 	return SetSecretCall.At(name).Do(ctx, c, text)
+}
+
+// SetSecrets makes or changes several secrets in one step.
+func (c *Client) SetSecrets(ctx context.Context, values SecretValues) (SecretsSet, error) {
+	return SetSecretsCall.Do(ctx, c, values)
 }
 
 // RemoveSecret removes a secret, which is refused while units name it.

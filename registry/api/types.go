@@ -185,6 +185,9 @@ type Apply struct {
 	AllowUnknown bool `json:"allowUnknown,omitempty"`
 
 	Since registry.Revision `json:"-"` // like WithSince, which takes precedence; 0: no condition
+	// OnTrial is set only by the server: the new revisions of secrets that are taken back if one of
+	// these units fails.
+	OnTrial map[string]uint64 `json:"-"`
 }
 
 // Change is the requested change of one unit.

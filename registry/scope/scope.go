@@ -136,6 +136,8 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 		return edited(s, rec, s.ownsVolume(last), func(v *registry.Volume) { v.Units = s.ownOf(v.Units) })
 	case registry.LossesPrefix:
 		return edited(s, rec, true, s.keepOwnLosses)
+	case registry.SecretsPrefix: // never the values, which lie one level below
+		return edited[registry.Secret](s, rec, last == "" && s.hasSet(registry.Lookup[registry.Secret](s.whole, rec.Key).GetSet()), nil)
 	case registry.GrantsPrefix:
 		return rec, s.hasSet(rest)
 	}

@@ -138,6 +138,8 @@ func (about target) bodies() []any {
 		api.JournalRequest{Units: []string{"*"}, Lines: 10},
 		api.JournalRequest{Units: []string{"ssh.service"}, Lines: -1},
 		api.JournalRequest{Units: []string{"clusterd.service"}, Control: true, Lines: -1},
+		api.SecretText{Text: []byte("new")},
+		api.SecretValues{Secrets: []api.SecretValue{{Name: about["secret"], Text: []byte("new")}}, Set: "shop"},
 		api.Exec{Argv: []string{"id"}},
 		api.VerifyRequest{Files: []api.VerifyFile{{Name: name, File: text}}},
 		api.Apply{Changes: []api.Change{{Name: name, Restart: true}}},

@@ -45,7 +45,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
-		secrets.Routes(e, w, c.Authority, applier.Write),
+		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		snapshots.Handlers{Env: seen, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
 		volumes.Routes(seen, w, remote, s.Volumes, c.ForeseeMove),

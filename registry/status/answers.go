@@ -120,23 +120,6 @@ func AnswerVolumes(p *Snapshot, _ *http.Request) (*api.Volumes, error) {
 	return &api.Volumes{Volumes: p.Volumes(""), Stale: p.Stale, Notice: p.Notice}, nil
 }
 
-// AnswerSecrets answers api.SecretsCall.
-func AnswerSecrets(p *Snapshot, _ *http.Request) (*api.Secrets, error) {
-	users := p.SecretUsers()
-	list := api.Secrets{Secrets: []api.Secret{}, Stale: p.Stale, Notice: p.Notice}
-	for name, rec := range registry.Under[string](p.View, registry.SecretsPrefix) {
-		if strings.Contains(name, "/") {
-			continue // the secret's value
-		}
-		one := api.Secret{Name: name, Units: append([]unit.Name{}, users[name]...)}
-		if r, err := registry.Decode[registry.Secret](rec); err == nil {
-			one.Revision, one.Changed, one.Who = r.GetRevision(), time.UnixMilli(r.GetChangedUnixMs()), r.GetWho()
-		}
-		list.Secrets = append(list.Secrets, one)
-	}
-	return &list, nil
-}
-
 // AnswerOperators answers api.OperatorsCall.
 func AnswerOperators(p *Snapshot, _ *http.Request) (*api.Operators, error) {
 	list := api.Operators{Operators: []api.Operator{}, Stale: p.Stale}

@@ -3,10 +3,13 @@ package status
 import (
 	"bytes"
 	"iter"
+	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -89,4 +92,29 @@ func (p *Snapshot) StoredUnits() iter.Seq2[unit.Name, *registry.Unit] {
 			}
 		}
 	}
+}
+
+// AnswerSecrets answers api.SecretsCall.
+func AnswerSecrets(p *Snapshot, _ *http.Request) (*api.Secrets, error) {
+	users, old := p.SecretUsers(), map[string][]unit.Name{}
+	for name, u := range p.StoredUnits() {
+		for _, secret := range p.OldSecrets(u, p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets) {
+			old[secret] = append(old[secret], name)
+		}
+	}
+	list := api.Secrets{Secrets: []api.Secret{}, Stale: p.Stale, Notice: p.Notice}
+	for name := range registry.Under[string](p.View, registry.SecretsPrefix) {
+		if strings.Contains(name, "/") {
+			continue // the secret's value
+		}
+		one := api.Secret{Name: name, Units: append([]unit.Name{}, users[name]...), OldUnits: old[name]}
+		if r := p.Secret(name); r != nil {
+			one.Revision, one.Changed, one.Who, one.Set = registry.CurrentRevision(r), time.UnixMilli(r.ChangedUnixMs), r.Who, r.Set
+			if r.TakenBack != "" {
+				one.TakenBack = &api.SecretTakenBack{Revision: r.Revision, Unit: unit.Name(r.Failure.GetUnit()), Why: r.TakenBack}
+			}
+		}
+		list.Secrets = append(list.Secrets, one)
+	}
+	return &list, nil
 }

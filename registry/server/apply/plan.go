@@ -158,7 +158,7 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	if next.Target, err = targetOf(change, old, !present || leaving, known); err != nil {
 		return s, err
 	}
-	if err := c.resolveSecrets(view, change, old, next, &s); err != nil {
+	if err := c.resolveSecrets(p, change, old, next, &s); err != nil {
 		return s, err
 	}
 	// Asking for a state once more counts: a unit that ended is started again.
@@ -335,34 +335,6 @@ func (c *changeSet) checkKnownFile(view registry.View, name unit.Name, hash unit
 	}
 	if err := usable(name, src); err != nil {
 		return api.BadRequest("%v", err)
-	}
-	return nil
-}
-
-// resolveSecrets says which revisions of its secrets the unit has after a change. They
-// stay with its version: a new text takes the current ones, and so does a change that asks
-// for them.
-func (c *changeSet) resolveSecrets(view registry.View, change api.Change, old, next *registry.Unit, s *step) error {
-	if next.File == old.GetFile() && !change.NewSecrets && old.GetTarget() != registry.Target_GONE {
-		return nil
-	}
-	next.Secrets = nil
-	for _, name := range status.SecretsIn(change.Name, c.text(view, unit.Hash(next.File))) {
-		rec, set := view.Get(registry.SecretKey(name))
-		s.guards = append(s.guards, registry.Guard{Key: registry.SecretKey(name), Modified: rec.Modified})
-		if !set { // the machine may have a secret of its own by that name
-			continue
-		}
-		r, err := registry.Decode[registry.Secret](rec)
-		if err != nil {
-			return api.Conflict("%s: its secret %s: %v", change.Name, name, err)
-		}
-		if next.Secrets == nil {
-			next.Secrets = map[string]uint64{}
-		}
-		if next.Secrets[name] = registry.CurrentRevision(r); old.GetSecrets()[name] == 0 || old.GetTarget() == registry.Target_GONE {
-			s.touch = append(s.touch, rec) // a removal that looked before this unit named it fails
-		}
 	}
 	return nil
 }

@@ -147,7 +147,7 @@ func (c *changeSet) rollout(p *status.Snapshot, change api.Change, old, next *re
 	} else if alike && registry.SameExtras(old, next) && !c.mayMove(p.View, change.Name, old, next) && !(change.Restart && c.restartsSeveral(p.View, change.Name, next)) {
 		return nil
 	}
-	return &registry.Rollout{Generation: next.Generation, Before: before, SucceededBefore: succeeded}
+	return &registry.Rollout{Generation: next.Generation, Before: before, SucceededBefore: succeeded, OnTrial: c.onTrial(p, change, old, next, before)}
 }
 
 // restartsSeveral says that a restart is one of several that belong together:

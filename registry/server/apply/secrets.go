@@ -1,0 +1,72 @@
+package apply
+
+import (
+	"cmp"
+	"maps"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// resolveSecrets says which revisions of its secrets the unit has after a change. They
+// stay with its version: a new text takes the current ones, and so does a change that asks
+// for them.
+func (c *changeSet) resolveSecrets(p *status.Snapshot, change api.Change, old, next *registry.Unit, s *step) error {
+	newText := next.File != old.GetFile() || old.GetTarget() == registry.Target_GONE
+	if !newText && !change.NewSecrets {
+		return nil
+	}
+	next.Secrets = nil
+	for _, name := range status.SecretsIn(change.Name, c.text(p.View, unit.Hash(next.File))) {
+		rec, set := p.View.Get(registry.SecretKey(name))
+		s.guards = append(s.guards, registry.Guard{Key: registry.SecretKey(name), Modified: rec.Modified})
+		if !set { // the machine may have a secret of its own by that name
+			continue
+		}
+		r, err := registry.Decode[registry.Secret](rec)
+		if err != nil {
+			return api.Conflict("%s: its secret %s: %v", change.Name, name, err)
+		}
+		if old.GetSecrets()[name] == 0 || old.GetTarget() == registry.Target_GONE {
+			if may := mayNewlyUse(p, change, next, name, r.Set); !may && newText {
+				return api.Refused("%s: its secret %s belongs to another set, whose deployers can change it; use a secret with another name, "+
+					"or apply the unit as part of that set; see clusterctl secret list", change.Name, name)
+			} else if !may {
+				continue // it named the secret before that existed, and keeps the machine's
+			}
+			s.touch = append(s.touch, rec) // a removal that looked before this unit named it fails
+		}
+		if next.Secrets == nil {
+			next.Secrets = map[string]uint64{}
+		}
+		next.Secrets[name] = registry.CurrentRevision(r)
+	}
+	return nil
+}
+
+// mayNewlyUse reports whether a unit may begin to use a secret that belongs to the set owner.
+// Otherwise a deployer could create secrets under the names that other units are likely to use.
+func mayNewlyUse(p *status.Snapshot, change api.Change, next *registry.Unit, secret, owner string) bool {
+	template := p.Template(change.Name)
+	return owner == "" || owner == cmp.Or(change.Set, next.GetSet(), template.GetSet()) ||
+		template.GetTarget() != registry.Target_GONE && template.GetSecrets()[secret] != 0 // its template had the secret before the set did
+}
+
+// onTrial are the revisions of secrets that are taken back if a unit fails in its rollout from
+// before to next. They are blamed only if the unit ran until they were set, and has had no other
+// new version since.
+func (c *changeSet) onTrial(p *status.Snapshot, change api.Change, old, next *registry.Unit, before *registry.UnitVersion) map[string]uint64 {
+	if before.GetFile() != next.File || change.Version != 0 || len(change.Images) > 0 {
+		return nil
+	}
+	trial := map[string]uint64{}
+	if status.UnderWay(old) {
+		maps.Copy(trial, old.Rollout.OnTrial)
+	}
+	if len(c.OnTrial) > 0 && (len(trial) > 0 || p.Runs(change.Name)) {
+		maps.Copy(trial, c.OnTrial)
+	}
+	return trial
+}
