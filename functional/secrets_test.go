@@ -159,7 +159,7 @@ func (c *cluster) snapshot() []byte {
 }
 
 // TestChangedSecretReachesItsUnits: by a restart, or by a reload where the unit has
-// one; a container has the new file then, too.
+// one; a container has the new file then, too. Values with which a unit fails are taken back.
 //
 //test:systemd each version mounts credentials in its own way
 func TestChangedSecretReachesItsUnits(t *testing.T) {
@@ -193,5 +193,36 @@ func TestChangedSecretReachesItsUnits(t *testing.T) {
 	}
 	if said := c.setSecret("d07", text); !strings.Contains(said, "says that already") {
 		t.Errorf("set to the same, it said %s", said)
+	}
+	c.badSecretsAreTakenBack()
+}
+
+// badSecretsAreTakenBack changes two secrets of a global unit, which fails unless they are equal,
+// and of a unit that takes any.
+func (c *cluster) badSecretsAreTakenBack() {
+	const proxy, other, late = "d07-proxy.service", "d07-other.service", "d07-late.service"
+	c.destroyed(proxy, other, late)
+	const both = "[X-Cluster]\nUpdateSettle=1s\n[Service]\nLoadCredential=d07-cert\nLoadCredential=d07-key\n" +
+		"ExecStart=/bin/sh -c 'cd $$CREDENTIALS_DIRECTORY; echo has $$(cat d07-cert d07-key); %s exec sleep infinity'\n"
+	strict := fmt.Sprintf(both, `test "$$(cat d07-cert)" = "$$(cat d07-key)" &&`)
+	a, b := c.file("a", "a"), c.file("b", "b")
+	c.ctl("secret", "set", "d07-cert="+a, "d07-key="+a)
+	c.ctl("start", c.file(proxy, strict+"[X-Cluster]\nGlobal=yes\n"), c.file(other, fmt.Sprintf(both, "")))
+	machines, before := []string{"m1", "m2", "m3"}, map[string]string{}
+	for _, m := range machines {
+		before[m] = c.identity(m, proxy)
+	}
+	c.refused(1, []string{"d07-cert: revision 2 was taken back", "d07-key: revision 2 was taken back"}, "secret", "set", "d07-cert="+b, "d07-key="+c.file("c", "c"))
+	if restarted := slices.DeleteFunc(slices.Clone(machines), func(m string) bool { return c.identity(m, proxy) == before[m] }); len(restarted) != 1 {
+		c.Errorf("the copies on %v were restarted; only one had the bad values", restarted)
+	}
+	c.printed(c.active(other)[other].Hostname, other, "has aa", 2)
+	c.ctl("start", c.file(late, strict))
+	c.printed(c.active(late)[late].Hostname, late, "has aa", 1)
+	if said := c.ctl("secret", "set", "d07-cert="+b, "d07-key="+b); !strings.Contains(said, "d07-cert set, revision 3") {
+		c.Errorf("a value that was taken back is set again: %s", said)
+	}
+	for _, m := range machines {
+		c.printed(m, proxy, "has bb", 1)
 	}
 }

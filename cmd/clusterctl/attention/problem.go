@@ -72,6 +72,23 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	return t, true
 }
 
+// OfOldSecrets says that a unit lacks the current revisions of secrets; false if it has them, or is
+// on no machine.
+func OfOldSecrets(u api.Unit) (Problem, bool) {
+	if len(u.OldSecrets) == 0 || len(u.States) == 0 {
+		return Problem{}, false
+	}
+	t := Problem{About: strings.TrimSuffix(string(u.Name), ".service"), What: "has an old revision of the secret " + u.OldSecrets[0],
+		Next: "set the current value again: clusterctl secret set " + u.OldSecrets[0]}
+	if len(u.OldSecrets) > 1 {
+		t.What = "has old revisions of the secrets " + output.SomeOf(u.OldSecrets)
+	}
+	if u.Set != "" {
+		t.Next = "apply the directory of the set " + u.Set + " again: clusterctl apply DIRECTORY"
+	}
+	return t, true
+}
+
 // A unit that was restarted this often, and this recently, does not count as healthy
 // even if it is running.
 const (
@@ -126,6 +143,9 @@ func List(machines []api.Machine, units []api.Unit, now time.Time) []Problem {
 	}
 	for _, u := range units {
 		if t, ok := OfUnit(u, now); ok {
+			all = append(all, t)
+		}
+		if t, ok := OfOldSecrets(u); ok {
 			all = append(all, t)
 		}
 	}

@@ -92,6 +92,9 @@ func (r unitRow) sub() string {
 	case r.Unit.Rollout != nil && r.Unit.Rollout.Failed == "" && s.Generation < r.Unit.Rollout.Generation:
 		notes = append(notes, "waits for its turn") // it still runs the previous version
 	}
+	if len(r.Unit.OldSecrets) > 0 && s.Assigned != "gone" {
+		notes = append(notes, "old secret")
+	}
 	notes = append(notes, s.Reason)
 	if p := r.Unit.Pending; p != nil && p.Text != "" && (s.Assigned == "loaded" || s.Assigned == "launched") {
 		notes = append(notes, "pending: "+p.Text)

@@ -31,7 +31,8 @@ placed has a line, too, with the reason.
 
 HEALTH is the result of a container's health check. RESTARTS, on a terminal, is how often
 systemd started the unit again. (behind) marks instances whose template has a newer text; a
-restart gives it to them.
+restart gives it to them. (old secret) marks units that lack the current revision of a secret;
+clusterctl apply of their directory gives it to them.
 
 --state takes the values of ACTIVE, SUB and HEALTH, and pending.`
 

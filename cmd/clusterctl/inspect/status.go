@@ -175,6 +175,9 @@ func (s *statusPrinter) showUnit(ctx context.Context, u api.Unit, brief bool) er
 	if t, ok := attention.OfUnit(u, time.Now()); ok {
 		attention.PrintNext(s.Program, t)
 	}
+	if t, ok := attention.OfOldSecrets(u); ok {
+		attention.PrintNext(s.Program, t)
+	}
 	for _, t := range s.data.List(ctx, s.client, u.Name) {
 		attention.PrintNext(s.Program, t)
 	}

@@ -1,23 +1,19 @@
 package secretcmd
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -40,126 +36,6 @@ func NewSecret(p *cli.Program) *cobra.Command {
 	return cmd
 }
 
-func newSecretSet(p *cli.Program) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:     "set NAME [FILE|-]",
-		Aliases: []string{"create"},
-		Short:   "Create or change a secret, from a file or standard input",
-		Long: `Create or change a secret. Its text comes from a file or from standard input, byte for
-byte; on a terminal you are asked for it. Units that use the secret are restarted if
-the text is new.` + secretLong,
-		Example: `  clusterctl secret set db-password
-  clusterctl secret set tls.key ./tls.key
-  openssl rand -hex 32 | clusterctl secret set session-key -`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 2 {
-				return cli.ArgsError(cmd, fmt.Sprintf("%d arguments given", len(args)))
-			}
-			return secretArgs(cmd, args[:min(len(args), 1)])
-		},
-	}
-	wait, why := await.AddFlags(cmd), cli.AddMessageFlag(cmd)
-	cmd.RunE = wait.Checked("secret set", func(cmd *cobra.Command, args []string) error {
-		text, err := readSecret(cmd.Context(), p, args[0], append(args, "-")[1])
-		if err != nil {
-			return fmt.Errorf("secret set %s: %w", args[0], err)
-		}
-		client, err := p.Client()
-		if err != nil {
-			return err
-		}
-		set, err := client.SetSecret(cmd.Context(), args[0], api.SecretText{Text: text, Why: *why})
-		if err != nil {
-			return fmt.Errorf("secret set: %w", err)
-		}
-		return secretSet(cmd.Context(), p, client, args[0], set, wait)
-	})
-	return cmd
-}
-
-// secretSet reports the result of setting a secret, and waits for the units that restart.
-func secretSet(ctx context.Context, p *cli.Program, client *api.Client, name string, set api.SecretSet, wait *await.Flags) error {
-	var goals []deploy.Goal
-	for _, u := range set.Units {
-		if u.Target == "launched" && !u.Finished { // a finished job doesn't run again for a secret
-			goals = append(goals, deploy.Goal{Verb: deploy.VerbRestart, Name: u.Name, Generation: u.Generation})
-		}
-	}
-	said := fmt.Sprintf("Secret %s says that already", name)
-	if set.Changed {
-		said = fmt.Sprintf("Secret %s set, revision %d", name, set.Revision)
-	}
-	if len(goals) > 0 {
-		said += "; it goes to " + output.Join(output.Map(goals, func(g deploy.Goal) unit.Name { return g.Name }), ", ")
-	}
-	fmt.Fprintln(p.Stdout, said)
-	if len(goals) == 0 || wait.NoBlock {
-		return nil
-	}
-	return await.Wait(ctx, p, client, "secret set", goals, wait.Timeout)
-}
-
-// readSecret reads a file, standard input, or what is typed there.
-func readSecret(ctx context.Context, p *cli.Program, name, file string) ([]byte, error) {
-	var from io.Reader = os.Stdin
-	switch {
-	case file != "-":
-		f, err := os.Open(file)
-		if err != nil {
-			return nil, cli.UsageError("%v; give the secret in a file or on standard input, never as an argument", cli.FileError(err))
-		}
-		defer f.Close()
-		from = f
-	case output.IsTerminal(os.Stdin):
-		return p.ReadPassword(ctx, "Secret "+name+": ")
-	}
-	text, err := io.ReadAll(io.LimitReader(from, api.SecretMax+1))
-	switch {
-	case err != nil:
-		return nil, cli.FileError(err)
-	case len(text) == 0:
-		return nil, cli.UsageError("it is empty; a secret has at least 1 byte")
-	case len(text) > api.SecretMax:
-		return nil, cli.UsageError("it is larger than %d KiB; put large data into a volume", api.SecretMax>>10)
-	}
-	for _, note := range secretNotes(text) {
-		p.Note("clusterctl: note: %s", note)
-	}
-	return text, nil
-}
-
-// secretNotes names what an editor or a shell has probably added to a secret. The secret is
-// stored as it is in any case.
-func secretNotes(text []byte) (notes []string) {
-	switch {
-	case isUTF16(text):
-		return []string{"the secret seems to be in UTF-16, and is stored unchanged; most programs expect UTF-8: iconv -f UTF-16 -t UTF-8 FILE"}
-	case bytes.HasPrefix(text, []byte("\ufeff")):
-		notes = append(notes, "the byte order mark at its beginning is part of the secret; to leave it out: tail -c +4 FILE")
-	}
-	if bytes.IndexByte(text, '\n') == len(text)-1 {
-		end := len(text) - len(bytes.TrimSuffix(text[:len(text)-1], []byte("\r")))
-		notes = append(notes, fmt.Sprintf("the final newline is part of the secret; to leave it out: printf '%%s' TEXT, or head -c -%d FILE", end))
-	}
-	return notes
-}
-
-// isUTF16 recognizes UTF-16 by its byte order mark, or by a zero in every second byte.
-func isUTF16(text []byte) bool {
-	if len(text)%2 != 0 || len(text) < 4 {
-		return false
-	}
-	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) {
-		return true
-	}
-	for i := 0; i < len(text); i += 2 {
-		if (text[i] == 0) == (text[i+1] == 0) || (text[i] == 0) != (text[0] == 0) {
-			return false
-		}
-	}
-	return true
-}
-
 // secretArgs wants at least one name of a secret.
 func secretArgs(cmd *cobra.Command, names []string) error {
 	for _, name := range names {
@@ -177,6 +53,41 @@ func secretColumns(bool) []output.Column[api.Secret] {
 		{Name: "changed", Cell: func(s api.Secret) string { return s.Changed.Local().Format(time.DateTime) }},
 		{Name: "who", Cell: func(s api.Secret) string { return s.Who }},
 		{Name: "units", Cell: func(s api.Secret) string { return output.Join(s.Units, ",") }},
+		{Name: "set", Cell: func(s api.Secret) string { return s.Set }},
+		{Name: "taken-back", Cell: takenBackRevision},
+		{Name: "old", Cell: func(s api.Secret) string { return output.Join(s.OldUnits, ",") }},
+	}
+}
+
+func takenBackRevision(s api.Secret) string {
+	if s.TakenBack == nil {
+		return ""
+	}
+	return strconv.FormatUint(s.TakenBack.Revision, 10)
+}
+
+// withFilled adds to the usual columns the others that have something to show.
+func withFilled(fields []string, secrets []api.Secret) []string {
+	fields = slices.Clone(fields)
+	for _, c := range secretColumns(false) {
+		if !slices.Contains(fields, c.Name) && slices.ContainsFunc(secrets, func(s api.Secret) bool { return c.Cell(s) != "" }) {
+			fields = append(fields, c.Name)
+		}
+	}
+	return fields
+}
+
+// noteStates explains the columns TAKEN-BACK and OLD.
+func noteStates(p *cli.Program, secrets []api.Secret) {
+	for _, s := range secrets {
+		if b := s.TakenBack; b != nil {
+			p.Note("clusterctl: note: revision %d of %s was taken back: %s", b.Revision, s.Name, strings.Map(output.Printable, b.Why))
+		}
+		if len(s.OldUnits) > 0 {
+			p.Note("clusterctl: note: %s of %s: %s; to update: clusterctl apply DIRECTORY, or set the current value again",
+				output.Plural(len(s.OldUnits), "unit has an old revision", "units have an old revision"), s.Name,
+				output.SomeOf(output.Map(s.OldUnits, func(u unit.Name) string { return string(u) })))
+		}
 	}
 }
 
@@ -185,6 +96,9 @@ func newSecretList(p *cli.Program) *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List the secrets and the units that use them",
+		Long: `List the secrets and the units that use them. REVISION is the current one. Three more
+columns appear when they apply: SET owns the secret, TAKEN-BACK is a newer revision with which
+a unit failed, and OLD are the units that don't have the current revision.`,
 		Example: "  clusterctl secret list",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -194,7 +108,12 @@ func newSecretList(p *cli.Program) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("secret list: %w", err)
 		}
-		return cli.PrintList(p, flags.ForTerminal(cmd, p.Stdout, "", "who"), secretColumns, list.Secrets, list.Secrets, list.Stale)
+		shown := flags.ForTerminal(cmd, p.Stdout, "", "old", "who")
+		if !cmd.Flags().Changed("fields") && shown.Output == "table" {
+			shown.Fields = withFilled(shown.Fields, list.Secrets)
+			defer noteStates(p, list.Secrets)
+		}
+		return cli.PrintList(p, shown, secretColumns, list.Secrets, list.Secrets, list.Stale)
 	}
 	return cmd
 }

@@ -277,8 +277,19 @@ func (n needs) of(d unitfile.Source) []string {
 func (n needs) unset(d unitfile.Source) (said []string) {
 	for _, name := range d.Secrets() {
 		if !slices.ContainsFunc(n.secrets, func(s api.Secret) bool { return s.Name == name }) {
-			said = append(said, fmt.Sprintf("%s: it uses the secret %s, which is not set; unless its machine has it in /etc/credstore: clusterctl secret set %s", d.File, name, name))
+			said = append(said, fmt.Sprintf("%s: it uses the secret %s, which is not set; unless its machine has it in /etc/credstore: clusterctl secret set %s%s", d.File, name, name, n.withoutPrefix(d.Name, name)))
 		}
 	}
 	return said
+}
+
+// withoutPrefix points out a secret that was set without the prefix that apply --as has given to
+// a unit and its secrets; empty if there is none.
+func (n needs) withoutPrefix(of unit.Name, name string) string {
+	for _, s := range n.secrets {
+		if prefix, ok := strings.CutSuffix(name, "-"+s.Name); ok && strings.HasPrefix(string(of), prefix+"-") {
+			return fmt.Sprintf(" (%s is another secret: the name needs the prefix %s-)", s.Name, prefix)
+		}
+	}
+	return ""
 }
