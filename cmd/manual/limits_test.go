@@ -62,6 +62,8 @@ var limitSources = map[string][]string{
 	"a metadata value":                     {"registry/status.metadataValueMax"},
 	"the registry":                         {"registry/etcd.DefaultQuotaBytes"},
 	"an operator's certificate":            {"cmd/clusterd/identity.daysMax"},
+	"sets of one deployer":                 {"registry/pki.SetsMax"},
+	"the name of a deployer's set":         {"registry/pki.setNameMax"},
 	"certificates listed for one operator": {"registry/server/operators.certificatesMax"},
 
 	"a configuration, certificate, key or passphrase file": {"registry/smallfile.SizeMax"},

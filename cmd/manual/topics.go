@@ -22,7 +22,7 @@ var topics = []string{
 	"containers", "flags", "container-units", "images", "mounts", "networks", "health", "isolation",
 	"directories", "updates", "naming", "data", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
-	"command-line", "access", "certificates", "security", "registry",
+	"command-line", "access", "deployers", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
 
@@ -67,6 +67,8 @@ func TopicFor(word string) string {
 		return "api"
 	case "certificate", "tls", "pki":
 		return "certificates"
+	case "deployer", "ci":
+		return "deployers"
 	case "etcd":
 		return "registry"
 	}

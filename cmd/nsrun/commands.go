@@ -46,6 +46,7 @@ func verbs() []verb {
 		{"restart", "", startAgain("restart")},
 		{"cleanup", "clean up after a stopped unit", (*app).cleanup},
 		{"exec-unit", "", (*app).execUnit},
+		{"exec-confined", "", (*app).execConfined},
 		{"compile-profile", "", (*app).compileProfile},
 		{"refresh-secret", "", (*app).refreshSecret},
 		{"info", "show what this machine can do", (*app).info},

@@ -16,6 +16,7 @@ type execOptions struct {
 	env      []string
 	envFiles []string
 	explain  bool
+	confined bool // refuse a container without a user namespace
 }
 
 func execFlags(o *execOptions) []flag {
@@ -76,6 +77,9 @@ func (a *app) execIn(name string, o *execOptions) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", target.Name, err)
 	}
+	if o.confined && !plan.UserNS {
+		return fmt.Errorf("%s: it runs with the machine's user IDs, so a deployer may run no program in it; ask an operator", target.Name)
+	}
 	if o.explain {
 		fmt.Fprint(a.stdout, plan)
 		return nil
@@ -127,14 +131,11 @@ func (a *app) execUnit(args []string) error {
 	if err != nil {
 		return err
 	}
-	all, err := a.dir.List()
-	if err != nil {
+	switch name, err := a.containerOf(unit); {
+	case err != nil:
 		return err
-	}
-	for _, c := range all {
-		if c.Unit == unit && c.Running() && !c.Hold {
-			return a.execIn(c.Name, o)
-		}
+	case name != "":
+		return a.execIn(name, o)
 	}
 	pid, err := mainProcess(unit)
 	if err != nil {
@@ -147,6 +148,35 @@ func (a *app) execUnit(args []string) error {
 	code, err := service.Become(o.spec)
 	fmt.Fprintf(a.stderr, "%s: exec: %s: %v\n", a.name, unit, err)
 	return exitError(code)
+}
+
+// execConfined is execUnit for a deployer. It never joins the unit's main process: while the
+// container starts, that is nsrun itself, which is root on the machine.
+func (a *app) execConfined(args []string) error {
+	o, unit, err := a.parseExec("exec-confined", "UNIT", args)
+	if err != nil {
+		return err
+	}
+	name, err := a.containerOf(unit)
+	if err != nil {
+		return err
+	}
+	if name == "" {
+		return errors.New(unit + " has no running container")
+	}
+	o.confined = true
+	return a.execIn(name, o)
+}
+
+// containerOf returns the name of a unit's running container; empty if it has none.
+func (a *app) containerOf(unit string) (string, error) {
+	all, err := a.dir.List()
+	for _, c := range all {
+		if c.Unit == unit && c.Running() && !c.Hold {
+			return c.Name, err
+		}
+	}
+	return "", err
 }
 
 // mainProcess asks systemd for a unit's main process.

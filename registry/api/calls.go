@@ -42,15 +42,15 @@ var (
 
 // Changes of units, and their checks.
 var (
-	ApplyCall = Call[Apply, Applied]{Method: "POST", Path: "/apply", Allow: ForOperators,
+	ApplyCall = Call[Apply, Applied]{Method: "POST", Path: "/apply", Allow: ForOperators | ForDeployers,
 		Summary: "Change units: submit, load, start, stop, destroy", Audit: "unit changed"}
-	ApplySinceCall = Call[Apply, Applied]{Method: "POST", Path: "/apply/{since}", Allow: ForOperators,
+	ApplySinceCall = Call[Apply, Applied]{Method: "POST", Path: "/apply/{since}", Allow: ForOperators | ForDeployers,
 		Summary: "Change units, unless one of them has changed after that revision of the registry", Audit: "unit changed"}
-	DryRunApplyCall = Call[Apply, DryRun]{Method: "POST", Path: "/dry-run/apply", Allow: ForViewers,
+	DryRunApplyCall = Call[Apply, DryRun]{Method: "POST", Path: "/dry-run/apply", Allow: ForViewers | ForDeployers,
 		Summary: "Make all checks of POST /apply, and change nothing"}
-	DryRunApplySinceCall = Call[Apply, DryRun]{Method: "POST", Path: "/dry-run/apply/{since}", Allow: ForViewers,
+	DryRunApplySinceCall = Call[Apply, DryRun]{Method: "POST", Path: "/dry-run/apply/{since}", Allow: ForViewers | ForDeployers,
 		Summary: "Make all checks of POST /apply/{since}, and change nothing"}
-	VerifyCall = Call[VerifyRequest, None]{Method: "POST", Path: "/verify", Allow: ForViewers, Media: MediaText,
+	VerifyCall = Call[VerifyRequest, None]{Method: "POST", Path: "/verify", Allow: ForViewers | ForDeployers, Media: MediaText,
 		Summary: "Verify unit files with a machine's systemd"}
 	LocalVerifyCall = Call[VerifyRequest, None]{Method: "POST", Path: "/local/verify", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
 		Summary: "Verify unit files with this machine's systemd"}
@@ -62,7 +62,7 @@ var (
 		Summary: "Read a unit's properties or dependencies with systemctl"}
 	OrderCall = Call[Order, None]{Method: "POST", Path: "/units/{unit}/order", Query: "machine", Allow: ForOperators, Media: MediaText,
 		Summary: "Run a systemctl command on a unit", Audit: "order given to a unit"}
-	ExecCall = Call[Exec, None]{Method: "POST", Path: "/units/{unit}/exec", Query: "machine", Allow: ForOperators, Upgrade: ExecProtocol,
+	ExecCall = Call[Exec, None]{Method: "POST", Path: "/units/{unit}/exec", Query: "machine", Allow: ForOperators | ForDeployers, Upgrade: ExecProtocol,
 		Summary: "Run a program in a unit; the connection is upgraded to " + ExecProtocol, Audit: "program run"}
 	ExecOnCall = Call[Exec, None]{Method: "POST", Path: "/machines/{machine}/exec", Allow: ForOperators, Upgrade: ExecProtocol,
 		Summary: "Run a program on a machine; the connection is upgraded to " + ExecProtocol, Audit: "program run"}
@@ -74,6 +74,8 @@ var (
 		Summary: "Run a program on this machine; the connection is upgraded to " + ExecProtocol}
 	LocalExecCall = Call[Exec, None]{Method: "POST", Path: "/local/exec/{unit}", Allow: ForControl, Scope: EachMachine, Upgrade: ExecProtocol,
 		Summary: "Run a program in a unit of this machine; the connection is upgraded to " + ExecProtocol}
+	LocalExecConfinedCall = Call[Exec, None]{Method: "POST", Path: "/local/exec-confined/{unit}", Allow: ForControl, Scope: EachMachine, Upgrade: ExecProtocol,
+		Summary: "Run a program in a unit's container, if that has a user namespace; the connection is upgraded to " + ExecProtocol}
 )
 
 // Journals.

@@ -27,6 +27,10 @@ type Exec struct {
 	Size    TTYSize  `json:"size,omitzero"`   // of that terminal
 
 	Bytes *ExecBytes `json:"bytes,omitempty"` // takes the place of Argv, Env, User and WorkDir
+
+	// Confined allows only a container in a user namespace. It is sent as another path, which an
+	// older clusterd refuses. Only the server sets it.
+	Confined bool `json:"-"`
 }
 
 // TTYSize is how large a terminal is, in characters.
@@ -182,6 +186,9 @@ func (c *Client) MayExecOn(ctx context.Context, m registry.MachineID) error {
 func (c *Client) LocalExec(ctx context.Context, name unit.Name, e Exec) (*Session, error) {
 	if name == "" {
 		return c.session(ctx, LocalExecOnCall, e)
+	}
+	if e.Confined {
+		return c.session(ctx, LocalExecConfinedCall.At(string(name)), e)
 	}
 	return c.session(ctx, LocalExecCall.At(string(name)), e)
 }

@@ -17,8 +17,8 @@ const setParameter = "set"
 const (
 	// SetsMax is how many sets one certificate may name.
 	SetsMax = 64
-	// setNameMax is the longest name of such a set, in bytes.
-	setNameMax = 128
+	// setNameMax is the longest name of such a set, in bytes, as for clusterctl apply --set.
+	setNameMax = 100
 )
 
 // CheckSets refuses a list of sets that can't be a deployer's.

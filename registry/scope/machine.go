@@ -2,6 +2,7 @@ package scope
 
 import (
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -10,4 +11,10 @@ import (
 // ssh.service, and must not get the journal or the processes of the machine's own.
 func Loaded(view registry.View, m registry.MachineID, name unit.Name) unit.Hash {
 	return unit.Hash(registry.Lookup[registry.Observed](view, registry.ObservedKey(m, name)).GetFile())
+}
+
+// Unconfined returns the lines of an own unit's text that a deployer could not have applied.
+func (s *Scope) Unconfined(name unit.Name, text []byte) []unit.SyntaxError {
+	set := registry.Lookup[registry.Unit](s.whole, registry.UnitKey(name)).GetSet()
+	return ownership.New(s.whole, nil).Judge(ownership.Member{Name: name, Set: set, Text: text}, s.whole.File)
 }

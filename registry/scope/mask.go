@@ -2,7 +2,6 @@ package scope
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -16,14 +15,13 @@ const Masked = "another unit"
 // unitName matches what may be a unit's name.
 var unitName = regexp.MustCompile(`[\w:.@\\-]+\.[a-z]+`)
 
-// Mask replaces the names of hidden units in a text. It leaves the given ones: the caller has
-// written them itself.
-func (s *Scope) Mask(text string, given ...unit.Name) string {
+// Mask replaces the names of hidden units in a text.
+func (s *Scope) Mask(text string) string {
 	if !strings.Contains(text, ".") {
 		return text
 	}
 	return unitName.ReplaceAllStringFunc(text, func(word string) string {
-		if name := unit.Name(word); s.Hides(name) && !slices.Contains(given, name) {
+		if s.Hides(unit.Name(word)) {
 			return Masked
 		}
 		return word

@@ -16,22 +16,22 @@ type Scope struct {
 	sets  []string
 
 	mu    sync.Mutex
-	units map[unit.Name]ownership // those that were looked up
-	texts map[unit.Hash]bool      // of the own ones among them, in all versions
+	units map[unit.Name]standing // those that were looked up
+	texts map[unit.Hash]bool     // of the own ones among them, in all versions
 	files func() map[unit.Hash]bool
 }
 
-type ownership uint8
+type standing uint8
 
 const (
-	absent ownership = iota
+	absent standing = iota
 	foreign
 	own
 )
 
 // New returns the scope of some sets in a view of the whole registry.
 func New(whole registry.View, sets []string) *Scope {
-	s := &Scope{whole: whole, sets: sets, units: map[unit.Name]ownership{}, texts: map[unit.Hash]bool{}}
+	s := &Scope{whole: whole, sets: sets, units: map[unit.Name]standing{}, texts: map[unit.Hash]bool{}}
 	s.files = sync.OnceValue(s.allFiles)
 	return s
 }
@@ -41,14 +41,14 @@ func New(whole registry.View, sets []string) *Scope {
 func (s *Scope) View() registry.View { return s.whole.Filtered(s.show) }
 
 // Owns reports whether a unit belongs to one of the sets.
-func (s *Scope) Owns(name unit.Name) bool { return s.ownership(name) == own }
+func (s *Scope) Owns(name unit.Name) bool { return s.standing(name) == own }
 
 // Hides reports whether a unit exists outside the sets.
-func (s *Scope) Hides(name unit.Name) bool { return s.ownership(name) == foreign }
+func (s *Scope) Hides(name unit.Name) bool { return s.standing(name) == foreign }
 
 func (s *Scope) hasSet(set string) bool { return set != "" && slices.Contains(s.sets, set) }
 
-func (s *Scope) ownership(name unit.Name) ownership {
+func (s *Scope) standing(name unit.Name) standing {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	is, known := s.units[name]
@@ -57,7 +57,7 @@ func (s *Scope) ownership(name unit.Name) ownership {
 	}
 	if rec, there := s.whole.Get(registry.UnitKey(name)); there {
 		is = foreign // also if the record can't be read
-		if u, err := registry.Decode[registry.Unit](rec); err == nil && s.hasSet(s.setOf(name, u)) {
+		if u, err := registry.Decode[registry.Unit](rec); err == nil && s.hasSet(u.GetSet()) {
 			is = own
 			s.texts[unit.Hash(u.GetFile())] = true
 			for _, v := range u.GetHistory() {
@@ -67,21 +67,6 @@ func (s *Scope) ownership(name unit.Name) ownership {
 	}
 	s.units[name] = is
 	return is
-}
-
-// setOf is a unit's set. An instance that has none is in its template's set, if it has only had
-// texts of that template: start, scale and the engine make such instances.
-func (s *Scope) setOf(name unit.Name, u *registry.Unit) string {
-	of, isInstance := name.Template()
-	if u.GetSet() != "" || !isInstance {
-		return u.GetSet()
-	}
-	template := registry.Lookup[registry.Unit](s.whole, registry.UnitKey(of))
-	sameText := func(v *registry.UnitVersion) bool { return v.GetFile() == u.GetFile() }
-	if u.GetFile() == template.GetFile() || slices.ContainsFunc(template.GetHistory(), sameText) {
-		return template.GetSet()
-	}
-	return ""
 }
 
 // HasFile reports whether a file is the text of a version that the sets have, or is bundled with one.
@@ -95,7 +80,7 @@ func (s *Scope) HasFile(hash unit.Hash) bool {
 // allFiles reads all units. Most files are asked for right after their unit, which avoids that.
 func (s *Scope) allFiles() map[unit.Hash]bool {
 	for name := range registry.Under[unit.Name](s.whole, registry.UnitsPrefix) {
-		s.ownership(name)
+		s.standing(name)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -25,9 +25,9 @@ const planted = "zebra"
 
 const (
 	ownUnit     = unit.Name("shop-web.service")
-	ownText     = "[Container]\nImage=example.test/shop:1\n"
+	ownText     = "[Container]\nImage=example.test/shop:1\nUserNS=auto\n"
 	otherUnit   = unit.Name("zebra-db.service")
-	otherText   = "[Unit]\nDescription=zebra's text\n[Container]\nImage=example.test/zebra:1\nVolume=zebra-lost:/data\n"
+	otherText   = "[Unit]\nDescription=zebra's text\n[Container]\nImage=example.test/zebra:1\nUserNS=auto\nVolume=zebra-lost:/data\n"
 	setlessUnit = unit.Name("zebra-admin.service")
 	namesOther  = "runs the conflicting zebra-db.service"
 )
@@ -141,7 +141,8 @@ func (about target) bodies() []any {
 		api.SecretText{Text: []byte("new")},
 		api.SecretValues{Secrets: []api.SecretValue{{Name: about["secret"], Text: []byte("new")}}, Set: "shop"},
 		api.Exec{Argv: []string{"id"}},
-		api.VerifyRequest{Files: []api.VerifyFile{{Name: name, File: text}}},
+		api.VerifyRequest{Files: []api.VerifyFile{{Name: name, File: []byte(ownText)}}},
+		api.ConfinedRequest{Files: []api.VerifyFile{{Name: name, File: []byte(ownText)}}},
 		api.Apply{Changes: []api.Change{{Name: name, Restart: true}}},
 		api.Apply{Changes: []api.Change{{Name: name, Version: 7}}},
 		api.Apply{Changes: []api.Change{{Name: "shop-copy.service", File: hash, Set: "shop"}}},
@@ -223,6 +224,10 @@ func TestDeployerAtEveryCall(t *testing.T) {
 	r := twoSets(t)
 	ci, before := httpClient(t, r.deployerCredentials("shop").ClientTLS()), r.outsideShop()
 	for _, call := range r.server.table {
+		fits := func(body any) bool { return reflect.TypeOf(body) == reflect.TypeOf(call.In) }
+		if call.Allow.Has(pki.Deployer) && call.In != nil && !slices.ContainsFunc(targets()[0].bodies(), fits) {
+			t.Errorf("%s %s is open to deployers; add a %T to bodies", call.Method, call.Path, call.In)
+		}
 		r.answersOf(t, ci, call, func(request string, status int, answer string) {
 			if !call.Allow.Has(pki.Deployer) && (status != http.StatusForbidden || !strings.Contains(answer, `"exit":5`)) {
 				t.Errorf("%s is not for deployers, and was answered: %d %s", request, status, answer)

@@ -128,3 +128,81 @@ func TestDeployersCertificateOnAnOrdinaryMachine(t *testing.T) {
 		t.Errorf("a program on a machine: %v", err)
 	}
 }
+
+func TestDeployerGetsNoFileByItsHash(t *testing.T) {
+	r := twoSets(t)
+	text := ownText + "Environment=PASSWORD=zebra\n"
+	r.applyTo("zebra", "zebra-web.service", text)
+	ci, hash := r.deployer("shop"), unit.HashOf([]byte(text))
+	_, err := ci.Apply(r.ctx, api.Apply{Changes: []api.Change{{Name: "shop-copy.service", File: hash, Set: "shop"}}})
+	if api.ExitCode(err) != api.ExitUsage || !strings.Contains(err.Error(), "is not in the registry") {
+		t.Errorf("apply: %v", err)
+	}
+	if _, err := ci.File(r.ctx, hash); api.ExitCode(err) != api.ExitUnknown {
+		t.Errorf("read: %v", err)
+	}
+}
+
+// confinedExecutor says whether it was told to keep a program in a container.
+type confinedExecutor struct{ fakeExecutor }
+
+func (confinedExecutor) Exec(_ context.Context, _ unit.Name, e api.Exec, s *api.Session) (int, error) {
+	_, err := fmt.Fprint(s.Writer(api.FrameOutput), "confined: ", e.Confined)
+	return 0, err
+}
+
+func TestDeployerRunsProgramsOnlyInConfinedContainers(t *testing.T) {
+	r := twoSets(t)
+	r.server.Executor = confinedExecutor{}
+	r.reconfigure()
+	var running sync.WaitGroup
+	ctx, cancel := context.WithCancel(r.ctx)
+	t.Cleanup(func() { cancel(); running.Wait() })
+	_, _, tcp := serve(t, ctx, &running, Config{Cluster: testCluster, Machine: machineB, Credentials: r.credentials(pki.Machine, string(machineB)),
+		Local: fakeLocal{"B"}, Executor: confinedExecutor{}})
+	r.machine(machineB, "beta", tcp)
+	r.alive(machineB)
+	const plain = "[Service]\nExecStart=/bin/true\n"
+	loaded := func(m registry.MachineID, name unit.Name, hash unit.Hash) {
+		r.assign(m, name, registry.Target_LAUNCHED)
+		r.put(registry.ObservedKey(m, name), &registry.Observed{Active: "active", File: string(hash), Incarnation: "boot-" + string(m)})
+	}
+	loaded(machineB, ownUnit, unit.HashOf([]byte(ownText)))
+	r.applyTo("shop", "plain.service", plain)
+	r.applyTo("shop", "wide.service", ownText+"Network=host\n")
+	r.applyTo("shop", "borrower.service", ownText+"Volume=zebra-data:/data\n")
+	r.applyTo("shop", "updating.service", plain)
+	r.applyTo("shop", "updating.service", ownText)
+	loaded(machineA, "updating.service", unit.HashOf([]byte(plain)))
+	r.applyTo("shop", "cron.service", ownText)
+	loaded(machineA, "cron.service", "")
+	ci := r.deployer("shop")
+	for _, test := range []struct {
+		name    string
+		unit    unit.Name
+		machine registry.MachineID
+		env     []string
+		want    string
+	}{
+		{"its container here", ownUnit, machineA, []string{"A=b"}, "confined: true"},
+		{"its container on another machine", ownUnit, machineB, nil, "confined: true"},
+		{"a variable of the machine", ownUnit, machineA, []string{"PATH"}, "exit 2"},
+		{"an ordinary service", "plain.service", "", nil, "exit 5"},
+		{"a container in the machine's network", "wide.service", "", nil, "exit 5"},
+		{"a container with another set's volume", "borrower.service", "", nil, "exit 5"},
+		{"an unconfined version that still runs", "updating.service", "", nil, "exit 5"},
+		{"the machine's own unit of that name", "cron.service", "", nil, "exit 1"},
+	} {
+		var got strings.Builder
+		s, err := ci.Exec(r.ctx, test.unit, test.machine, api.Exec{Argv: []string{"id"}, Env: test.env})
+		if err == nil {
+			_, err = s.Play(nil, &got, &got)
+		}
+		if err != nil {
+			fmt.Fprint(&got, "exit ", api.ExitCode(err))
+		}
+		if got.String() != test.want {
+			t.Errorf("%s: %s, want %s: %v", test.name, &got, test.want, err)
+		}
+	}
+}

@@ -108,7 +108,11 @@ func (t *Runner) inside(u unit.Name, e api.Exec) []string {
 		}
 		return append(args, e.Argv...)
 	}
-	args = append(args, t.Nsrun, "exec-unit")
+	verb := "exec-unit"
+	if e.Confined {
+		verb = "exec-confined"
+	}
+	args = append(args, t.Nsrun, verb)
 	for _, flag := range []struct {
 		name string
 		set  bool

@@ -153,7 +153,7 @@ func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error
 			return nil, &commitError{len(results), len(a.Changes), err}
 		}
 	}
-	return h.applied(ctx, want, results, revision), nil
+	return h.applied(ctx, want, results, revision, r.Caller), nil
 }
 
 // prepare makes every check of the changes, and plans them. It is all that a dry run does, so
@@ -197,7 +197,7 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller route.Call
 	if err := rest.confine(p.View, steps, caller); err != nil {
 		return nil, err
 	}
-	return steps, h.Names.Claim(p, func(yield func(unit.Name, []byte) bool) {
+	err = h.Names.Claim(p, func(yield func(unit.Name, []byte) bool) {
 		for _, s := range steps {
 			stays := s.record != nil && s.record.GetTarget() != registry.Target_GONE
 			if stays && s.name.Type() == "service" && !yield(s.name, want.text(p.View, s.file)) {
@@ -205,6 +205,7 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller route.Call
 			}
 		}
 	})
+	return steps, masked(err, p.View, caller)
 }
 
 // commit writes the batches one after the other and notes what is done.
@@ -236,7 +237,10 @@ func (h Applier) commit(ctx context.Context, batches []batch, results map[unit.N
 }
 
 // applied is the answer: the units as they are after the changes.
-func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.Name]*registry.Unit, revision registry.Revision) *api.Applied {
+func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.Name]*registry.Unit, revision registry.Revision, caller route.Caller) *api.Applied {
+	if caller.IsDeployer() {
+		h.Env = h.Within(caller.Sets)
+	}
 	// Best effort: without an answer, states are as old as the copy.
 	p, err := h.Fresh(ctx)
 	if err != nil {

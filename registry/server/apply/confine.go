@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ownership"
+	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -43,7 +44,7 @@ func (c *changeSet) admit(view registry.View, caller route.Caller) error {
 		}
 		c.Changes[i].Set = set
 	}
-	return nil
+	return c.checkFilesSeen(scope.New(view, caller.Sets))
 }
 
 // setOf returns the Set for a deployer's change. stray says that machines have a unit of that name
@@ -198,6 +199,10 @@ func (h Applier) verifyConfined(r *route.Request, in api.ConfinedRequest) (*api.
 	for _, f := range in.Files {
 		members = append(members, ownership.Member{Name: f.Name, Set: set, Text: f.File})
 	}
+	seen := p.View
+	if r.Caller.IsDeployer() {
+		seen = scope.New(p.View, r.Caller.Sets).View()
+	}
 	out, ledger := &api.Confined{Set: set}, ownership.New(p.View, members)
 	for _, m := range members {
 		old := registry.Lookup[registry.Unit](p.View, registry.UnitKey(m.Name))
@@ -207,7 +212,7 @@ func (h Applier) verifyConfined(r *route.Request, in api.ConfinedRequest) (*api.
 		if old.GetSet() == set && isFileOf(p.View, m.Name, unit.HashOf(m.Text)) && r.Caller.IsDeployer() {
 			continue // it stays as it is
 		}
-		for _, e := range ledger.Judge(m, p.View.File) {
+		for _, e := range ledger.Judge(m, seen.File) {
 			out.Refused = append(out.Refused, api.RefusedLine{Unit: m.Name, Line: e.Line, What: e.What, Fix: e.Fix})
 		}
 	}

@@ -329,7 +329,7 @@ func (c *changeSet) checkKnownFile(view registry.View, name unit.Name, hash unit
 	if !ok {
 		rec, inRegistry := view.Get(registry.FileKey(hash))
 		if !inRegistry {
-			return api.BadRequest("%s: file %s is not in the registry; include its content in the request", name, hash.Short())
+			return errNotStored(name, hash)
 		}
 		src = rec.Value
 	}
@@ -337,6 +337,10 @@ func (c *changeSet) checkKnownFile(view registry.View, name unit.Name, hash unit
 		return api.BadRequest("%v", err)
 	}
 	return nil
+}
+
+func errNotStored(name unit.Name, hash unit.Hash) error {
+	return api.BadRequest("%s: file %s is not in the registry; include its content in the request", name, hash.Short())
 }
 
 // checkSecrets refuses a change that starts a unit, or gives it a new text, if its secrets are

@@ -45,6 +45,7 @@ func Routes(e *route.Env, remote *route.Remote, executor Executor) []route.Route
 		route.Stream(api.ExecOnCall, checkExec(h.machineExec)),
 		route.Stream(api.LocalExecCall, checkExec(h.localExec)),
 		route.Stream(api.LocalExecOnCall, checkExec(h.localExec)),
+		route.Stream(api.LocalExecConfinedCall, checkExec(h.localExecConfined)),
 	}
 }
 
@@ -73,6 +74,11 @@ func (h handlers) localExec(r *route.Request, e api.Exec) error {
 	return h.runHere(r, name, e)
 }
 
+func (h handlers) localExecConfined(r *route.Request, e api.Exec) error {
+	e.Confined = true
+	return h.localExec(r, e)
+}
+
 // unitExec runs a program in a unit, on the machine where that is.
 func (h handlers) unitExec(r *route.Request, e api.Exec) error {
 	if len(e.Argv) == 0 {
@@ -81,6 +87,11 @@ func (h handlers) unitExec(r *route.Request, e api.Exec) error {
 	u, err := h.LocateOne(r, "exec")
 	if err != nil {
 		return err
+	}
+	if e.Confined = r.Caller.IsDeployer(); e.Confined {
+		if err := checkForDeployer(h.Scope(), u.On[0].Machine, u.Name, e); err != nil {
+			return err
+		}
 	}
 	return h.execAt(r, u.On[0].Machine, u.Name, e)
 }
@@ -115,6 +126,9 @@ func (h handlers) execAt(r *route.Request, m registry.MachineID, name unit.Name,
 	ctx, cancel := r.StreamContext()
 	defer cancel()
 	there, err := client.LocalExec(ctx, name, e)
+	if e.Confined && err != nil && api.IDOf(err) == api.OlderClusterd {
+		return api.Refused("exec %s: refused: the clusterd of machine %s is too old to keep a deployer's program in its container; upgrade it", name, m.Short())
+	}
 	if err != nil {
 		return fmt.Errorf("machine %s: %w", m.Short(), err)
 	}

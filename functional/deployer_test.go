@@ -1,0 +1,62 @@
+package functional
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// A deployer works over TLS with the real programs. Which call shows what is tested in
+// registry/server.
+func TestDeployer(t *testing.T) {
+	c := clusterPool.cluster(t)
+	c.destroyed("till", "till-plain", "ledger")
+	dir := c.must("m1", "mktemp", "-d")
+	c.must("m1", "sh", "-c", "cd "+dir+" && mkdir till && clusterd operator till-ci --role deployer --set till")
+	c.ctl("start", c.file("ledger.service", sleeper("")))
+	ci := func(code int, command, want string) string {
+		t.Helper()
+		out, got := c.on("m1", "sh", "-c", "cd "+dir+" && clusterctl --endpoint https://10.77.0.11:7421 --cert till-ci.crt --key till-ci.key --ca till-ci-ca.crt "+command)
+		if got != code || !strings.Contains(out, want) || strings.Contains(out, "ledger") && !strings.Contains(command, "ledger") {
+			t.Errorf("%s: want exit code %d and %q, and no word of the other unit; got %d:\n%s", command, code, want, got, out)
+		}
+		return out
+	}
+	for _, version := range []string{"one", "two"} {
+		text := fmt.Sprintf("[Container]\nImage=busybox\nUserNS=auto\nEnvironment=VERSION=%s\nRunInit=true\nExec=sh -c 'echo serving %[1]s; exec sleep infinity'\n[X-Cluster]\nUpdateSettle=1\n", version)
+		c.pipe("m1", []byte(text), "cat >"+dir+"/till/till.container")
+		ci(0, "verify ./till", "ok")
+		ci(8, "apply --dry-run ./till", "till.service")
+		ci(0, "apply --yes ./till", "till.service")
+	}
+	c.eventually("the deployer reads the journal", soon, func() (string, bool) {
+		out := ci(0, "journal till", "")
+		return out, strings.Contains(out, "serving one") && strings.Contains(out, "serving two")
+	})
+	ci(0, "status till", "serving two")
+	ci(0, "exec till -- env", "VERSION=two")
+	ci(0, "cp till-ci.crt till:/tmp/", "")
+	ci(0, "rollback till", "")
+	ci(0, "exec till -- env", "VERSION=one")
+	for _, command := range []string{"list-units", "list-unit-files", "explain till", "top --once", "stop --dry-run till", "stop till", "start till", "restart till"} {
+		ci(0, command, "till")
+	}
+	ci(0, "cat till", "VERSION=one")
+	ci(0, "history till", "till-ci")
+	ci(0, "volume list", "")
+
+	for _, command := range []string{"status ledger", "journal ledger", "journal clusterd", "cat ledger", "exec ledger -- true", "stop ledger"} {
+		ci(4, command, "")
+	}
+	for _, command := range []string{"list-machines", "events", "port-forward till 8080", "snapshot state"} {
+		ci(5, command, "")
+	}
+	c.ctl("apply", "--yes", "--set", "till", c.file("till-plain.service", sleeper("")), c.file("till.container", c.must("m1", "cat", dir+"/till/till.container")+"\n"))
+	ci(5, "exec till-plain -- true", "only in confined containers")
+	on := c.becomeActive("till-plain")["till-plain.service"].Hostname
+	if out, code := c.on(on, "nsrun", "exec-confined", "till-plain.service", "true"); code == 0 || !strings.Contains(out, "has no running container") {
+		t.Errorf("the machine itself must refuse it, too; got exit code %d: %s", code, out)
+	}
+	ci(0, "status --machine "+c.becomeActive("till")["till.service"].Hostname+" till", "active")
+	ci(0, "destroy till", "")
+}
