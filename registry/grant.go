@@ -18,3 +18,7 @@ func (g *Grant) Covers(p unit.Port) bool {
 	}
 	return true
 }
+
+// PortOwnerKey holds an Owner: the set that was last granted a port. Every such grant writes it,
+// so that two of them conflict.
+const PortOwnerKey = "owners/ports"

@@ -70,6 +70,35 @@ func (f *File) Resources(n Name) (Resources, error) {
 	return Resources{cmp.Or(own.Memory, o.Requests.Memory), cmp.Or(own.CPU, o.Requests.CPU), cmp.Or(own.Tasks, o.Requests.Tasks)}, nil
 }
 
+// Unbounded says of which resources a unit may use any amount.
+type Unbounded struct{ Memory, CPU bool }
+
+// Unbounded reports for which of needs, the unit's [File.Resources], systemd enforces no fixed
+// amount. Requests= and MemoryHigh= enforce nothing, newer systemds ignore MemoryLimit=, and a
+// percentage of memory differs from machine to machine. A unit that runs no program needs no bound.
+func (f *File) Unbounded(n Name, needs Resources) Unbounded {
+	if !f.runsProgram(n) {
+		return Unbounded{}
+	}
+	return Unbounded{Memory: needs.Memory.From != "MemoryMax" || needs.Memory.Amount == 0, CPU: needs.CPU.From != "CPUQuota"}
+}
+
+// runsProgram reports whether a unit is a service that does more than the services of .volume,
+// .network and .image files do.
+func (f *File) runsProgram(n Name) bool {
+	if n.Type() != "service" {
+		return false
+	}
+	for _, key := range [...]string{"ExecStart", "ExecStartPre", "ExecStartPost", "ExecCondition", "ExecReload", "ExecStop", "ExecStopPost"} {
+		for _, v := range f.Values("Service", key) {
+			if _, args := containerVerb(v.Text); len(args) == 0 || args[0] != "volume" && args[0] != "network" && args[0] != "pull" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Section is the section with the settings of the unit's type, such as Service; empty for
 // a target.
 func (n Name) Section() string { return sectionOf(n.Type()) }
@@ -121,6 +150,18 @@ func parseMemory(s string) (Resource, bool) {
 	}
 	n, ok := parseSize(s)
 	return Resource{Amount: n}, ok && n > 0
+}
+
+// ParseBytes reads an amount of memory above 0, such as 512M, as MemoryMax= does.
+func ParseBytes(s string) (uint64, bool) {
+	n, ok := parseSize(s)
+	return n, ok && n > 0
+}
+
+// ParseCPUs reads a number of CPUs above 0, as Requests= does, and returns thousandths.
+func ParseCPUs(s string) (uint64, bool) {
+	r, ok := parseCPUs(s)
+	return r.Amount, ok
 }
 
 // parseQuota reads a share of one CPU: 150% is 1500 thousandths.

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/accesscmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/backupcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/grantcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/inspect"
 	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/labcmd"
@@ -93,6 +94,7 @@ func commands() []command {
 		{"backup", "cluster", backupcmd.NewBackup, cli.PrintsData | cli.CleansUp},
 		{"token", "cluster", accesscmd.NewToken, 0},
 		{"operator", "cluster", accesscmd.NewOperator, 0},
+		{"grant", "cluster", grantcmd.NewGrant, cli.TakesReason},
 		{"lab", "cluster", labcmd.NewLab, cli.Relays | cli.CleansUp},
 
 		{"version", "", newVersion, 0},

@@ -54,6 +54,7 @@ var limitSources = map[string][]string{
 	"units in one `look` request":                      {"registry/api.OrderUnitsMax"},
 	"unit files on standard input":                     {"cmd/clusterctl/unitfile.streamBytesMax"},
 	"units on standard input":                          {"cmd/clusterctl/unitfile.streamUnitsMax"},
+	"volumes and secrets in one `grant`":               {"registry/grant.NamesMax"},
 	"a set's name":                                     {"cmd/clusterctl/unitcmd.setMax"},
 	"names in the answer to a `PTR` query":             {"registry/server/names.onMachineMax"},
 

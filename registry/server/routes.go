@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/fleet"
+	"github.com/clusterd/clusterd/registry/server/grants"
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/names"
@@ -41,6 +42,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		applier.Routes(),
 		exec.Routes(seen, remote, s.Executor),
 		fleet.Routes(seen, w, applier.Apply),
+		grants.Routes(e, w),
 		journal.Routes(seen, remote, s.Journal, c.journalBytes),
 		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),

@@ -38,6 +38,12 @@ type About struct {
 	StopsWith   []unit.Name // see unit.File.StopsWith
 }
 
+// Ports are the ports that the unit needs on its machine.
+func (a About) Ports() []unit.Port { return a.ports }
+
+// NamesVolume reports whether the unit mounts or makes a named volume.
+func (a About) NamesVolume(name string) bool { return a.data[name] != datacheck.Former }
+
 // fileCacheMax limits the cache; above it, the cache is emptied.
 const fileCacheMax = 1 << 16
 

@@ -1,0 +1,105 @@
+package grants
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/grant"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+type handlers struct {
+	*route.Env
+	*route.Writer
+}
+
+// Routes are the calls about grants.
+func Routes(e *route.Env, w *route.Writer) []route.Route {
+	h := handlers{e, w}
+	return []route.Route{
+		route.JSON(grant.ListCall, h.list),
+		route.JSON(grant.AddCall, func(r *route.Request, asked grant.Grant) (*grant.Result, error) {
+			return h.change(r, func(p *status.Snapshot) (*plan, error) { return planAddition(p, asked) })
+		}),
+		route.JSON(grant.RemoveCall, func(r *route.Request, asked grant.Removal) (*grant.Result, error) {
+			return h.change(r, func(p *status.Snapshot) (*plan, error) { return planRemoval(p, asked) })
+		}),
+	}
+}
+
+func (h handlers) change(r *route.Request, makePlan func(*status.Snapshot) (*plan, error)) (*grant.Result, error) {
+	var done *plan
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
+		if done, err = makePlan(p); err != nil {
+			return nil, nil, err
+		}
+		return done.guards, done.ops, nil
+	}); err != nil {
+		return nil, err
+	}
+	for _, c := range done.changes {
+		r.Audit.Add("set", done.has.Set, c.kind, c.value)
+	}
+	r.Audit.Skip = len(done.changes) == 0
+	return &grant.Result{Grant: done.has, Changed: len(done.changes) > 0, Warnings: done.warnings}, nil
+}
+
+func (h handlers) list(r *route.Request, _ api.None) (*grant.List, error) {
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	all, err := readGrants(p.View, r.Caller.Sees)
+	if err != nil {
+		return nil, err
+	}
+	list := &grant.List{Grants: []grant.Grant{}, Stale: p.Stale}
+	for _, set := range slices.Sorted(maps.Keys(all)) {
+		list.Grants = append(list.Grants, *all[set])
+	}
+	return list, nil
+}
+
+func emptyGrant(set string) *grant.Grant {
+	return &grant.Grant{Set: set, Items: grant.Items{Ports: []string{}, Volumes: []string{}, Secrets: []string{}}}
+}
+
+// readGrants returns what the wanted sets have, by set.
+func readGrants(view registry.View, wanted func(set string) bool) (map[string]*grant.Grant, error) {
+	all := map[string]*grant.Grant{}
+	of := func(set string) *grant.Grant {
+		if all[set] == nil {
+			all[set] = emptyGrant(set)
+		}
+		return all[set]
+	}
+	for set, rec := range registry.Under[string](view, registry.GrantsPrefix) {
+		if !wanted(set) {
+			continue
+		}
+		record, err := registry.Decode[registry.Grant](rec)
+		if err != nil {
+			return nil, err
+		}
+		g := of(set)
+		g.Ports, g.MemoryBytes, g.CPUMillis = grant.PortsOf(record).Texts(), record.MemoryBytes, record.CpuMillis
+	}
+	for name, rec := range registry.Under[string](view, registry.VolumeOwnersPrefix) {
+		if owner, _ := registry.Decode[registry.Owner](rec); owner.GetSet() != "" && wanted(owner.Set) {
+			of(owner.Set).Volumes = append(of(owner.Set).Volumes, name)
+		}
+	}
+	for name, rec := range registry.Under[string](view, registry.SecretsPrefix) {
+		if strings.Contains(name, "/") {
+			continue // the secret's value
+		}
+		if secret, _ := registry.Decode[registry.Secret](rec); secret.GetSet() != "" && wanted(secret.Set) {
+			of(secret.Set).Secrets = append(of(secret.Set).Secrets, name)
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,84 @@
+package grants
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// user is a unit whose file names a port, a volume or a secret.
+type user struct {
+	name unit.Name
+	set  string
+	port unit.Port // unset for a volume or a secret
+}
+
+// users are the units that use what a request names, each list sorted by name.
+type users struct {
+	ports            []user
+	volumes, secrets map[string][]user
+}
+
+// findUsers reads all units once. Until a new version has settled, the previous one counts too,
+// because the unit may go back to it.
+func (pl *plan) findUsers() users {
+	found := users{volumes: map[string][]user{}, secrets: map[string][]user{}}
+	if len(pl.ports)+len(pl.volumes)+len(pl.secrets) == 0 {
+		return found
+	}
+	for name, u := range pl.StoredUnits() {
+		files := []string{u.File}
+		if status.UnderWay(u) {
+			files = append(files, u.Rollout.Before.GetFile())
+		}
+		for _, file := range files {
+			about := pl.Files.About(pl.View, unit.Hash(file), name)
+			for _, port := range about.Ports() {
+				if slices.ContainsFunc(pl.ports, port.Clashes) {
+					found.ports = append(found.ports, user{name, u.Set, port})
+				}
+			}
+			for _, volume := range pl.volumes {
+				if about.NamesVolume(volume) {
+					found.volumes[volume] = append(found.volumes[volume], user{name: name, set: u.Set})
+				}
+			}
+			for _, secret := range about.Secrets {
+				if slices.Contains(pl.secrets, secret) {
+					found.secrets[secret] = append(found.secrets[secret], user{name: name, set: u.Set})
+				}
+			}
+		}
+	}
+	return found
+}
+
+func (us users) ofPort(port unit.Port) []user {
+	return slices.DeleteFunc(slices.Clone(us.ports), func(u user) bool { return !u.port.Clashes(port) })
+}
+
+// ofSet returns the users that belong to a set, each once.
+func ofSet(all []user, set string) (names []unit.Name) {
+	for _, u := range all {
+		if u.set == set {
+			names = append(names, u.name)
+		}
+	}
+	return slices.Compact(names)
+}
+
+// someOf names the first few units, and counts the rest.
+func someOf(names []unit.Name) string {
+	const most = 10
+	var texts []string
+	for _, name := range names[:min(len(names), most)] {
+		texts = append(texts, string(name))
+	}
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(texts, ", "), len(names)-most)
+	}
+	return strings.Join(texts, ", ")
+}

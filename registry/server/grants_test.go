@@ -1,0 +1,72 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/grant"
+	"github.com/clusterd/clusterd/registry/pki"
+)
+
+func portGrant(set, port string) grant.Grant {
+	return grant.Grant{Set: set, Items: grant.Items{Ports: []string{port}}}
+}
+
+func TestGrants_DeployerReadsOnlyItsOwn(t *testing.T) {
+	r := newRig(t)
+	admin, deployer := r.as(pki.Admin, "ann"), r.deployer("shop")
+	for set, port := range map[string]string{"shop": "8080", "blog": "8081"} {
+		_, err := grant.AddCall.Do(r.ctx, admin, portGrant(set, port))
+		must(t, err)
+		r.put(registry.VolumeOwnerKey(set+"-data"), &registry.Owner{Set: set})
+		r.put(registry.SecretKey(set+"-key"), &registry.Secret{Set: set})
+	}
+	list, err := grant.ListCall.Do(r.ctx, deployer, api.None{})
+	if got, want := fmt.Sprint(list.Grants), "[{shop {[8080/tcp] [shop-data] [shop-key]} 0 0}]"; err != nil || got != want {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+	if _, err := grant.AddCall.Do(r.ctx, deployer, portGrant("shop", "80")); api.ExitCode(err) != api.ExitRefused {
+		t.Errorf("a deployer grants itself a port: %v", err)
+	}
+}
+
+func TestGrants_OneSetGetsAPort(t *testing.T) {
+	r := newRig(t)
+	admin := r.as(pki.Admin, "ann")
+	for port := 8000; port < 8020; port++ {
+		var granted atomic.Int32
+		var asking sync.WaitGroup
+		for set := range 6 {
+			asking.Go(func() {
+				if _, err := grant.AddCall.Do(r.ctx, admin, portGrant(fmt.Sprint("set", set), fmt.Sprint(port))); err == nil {
+					granted.Add(1)
+				} else if api.ExitCode(err) != api.ExitRefused {
+					t.Error(err)
+				}
+			})
+		}
+		if asking.Wait(); granted.Load() != 1 {
+			t.Fatalf("%d sets got port %d", granted.Load(), port)
+		}
+	}
+	r.machine(machineC, "c", "10.0.0.3:9443")
+	if _, err := grant.AddCall.Do(r.ctx, admin, portGrant("shop", "9443")); api.ExitCode(err) != api.ExitRefused {
+		t.Errorf("the port of a machine's API: %v", err)
+	}
+}
+
+func TestGrants_OlderLeaderIgnoresLimits(t *testing.T) {
+	r := newRig(t)
+	for _, current := range []bool{false, true} {
+		r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Releases: current})
+		done, err := grant.AddCall.Do(r.ctx, r.as(pki.Admin, "ann"), grant.Grant{Set: "shop", MemoryBytes: 1 << 30})
+		if warned := strings.Contains(fmt.Sprint(done.Warnings), "older clusterd"); err != nil || warned == current {
+			t.Errorf("leader is current: %v; warnings %q, %v", current, done.Warnings, err)
+		}
+	}
+}
