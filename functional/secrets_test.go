@@ -216,7 +216,10 @@ func (c *cluster) badSecretsAreTakenBack() {
 	if restarted := slices.DeleteFunc(slices.Clone(machines), func(m string) bool { return c.identity(m, proxy) == before[m] }); len(restarted) != 1 {
 		c.Errorf("the copies on %v were restarted; only one had the bad values", restarted)
 	}
-	c.printed(c.active(other)[other].Hostname, other, "has aa", 2)
+	c.eventually(other+" has the previous values again", soon, func() (string, bool) {
+		seen := c.must(c.active(other)[other].Hostname, "journalctl", "-o", "cat", "-u", other)
+		return seen, strings.LastIndex(seen, "has aa") > strings.LastIndex(seen, "has bc")
+	})
 	c.ctl("start", c.file(late, strict))
 	c.printed(c.active(late)[late].Hostname, late, "has aa", 1)
 	if said := c.ctl("secret", "set", "d07-cert="+b, "d07-key="+b); !strings.Contains(said, "d07-cert set, revision 3") {
