@@ -182,3 +182,37 @@ func TestSecretsBelongToSets(t *testing.T) {
 		}
 	}
 }
+
+// An instance that an operator starts is in no set, but may use the secret of its template's.
+func TestSecretOfAnInstanceOutsideItsSet(t *testing.T) {
+	r := newRig(t)
+	shop := r.deployer("shop")
+	r.setValues(shop, "", "db=1")
+	text := []byte(usesDB)
+	_, err := r.client.Apply(r.ctx, api.Apply{Files: map[unit.Hash][]byte{unit.HashOf(text): text},
+		Changes: []api.Change{{Name: "web@.service", File: unit.HashOf(text), Set: "shop"}}})
+	must(t, err)
+	r.change(api.Change{Name: "web@1.service", Target: api.TargetLaunched})
+	r.wantText("its secrets", fmt.Sprint(r.unit("web@1.service").Secrets), "map[db:1]")
+	r.wantText("outside the set", r.setValues(shop, "", "db=2"), "exit 5: pin:outside db operator")
+	r.change(api.Change{Name: "web@1.service", Set: "shop"})
+	r.wantText("in the set", r.setValues(shop, "", "db=2"), "db 2 shop; web@.service generation 2; web@1.service generation 2")
+}
+
+func TestDeployerCannotGoBackToTheMachinesSecret(t *testing.T) {
+	r := newRig(t)
+	shop := r.deployer("shop")
+	must(t, r.useSecrets("web.service", "shop", "db"))
+	r.setValues(shop, "", "db=1")
+	r.setValues(shop, "", "db=2")
+	back := func(version uint64) error {
+		_, err := shop.Apply(r.ctx, api.Apply{Changes: []api.Change{{Name: "web.service", Existing: true, Version: version}}})
+		return err
+	}
+	if err := back(1); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "refused web.service db machine") {
+		t.Errorf("back to the version from before the secret was set: %v", err)
+	}
+	if err := back(2); err != nil {
+		t.Errorf("back to an earlier revision: %v", err)
+	}
+}

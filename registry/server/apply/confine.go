@@ -106,7 +106,8 @@ func (c *changeSet) confine(view registry.View, steps []step, caller route.Calle
 	return refusal(refused)
 }
 
-// bringsNew says whether a step gives its unit a text, an image or a set that it doesn't have.
+// bringsNew says whether a step gives its unit a text, an image or a set that it doesn't have,
+// or the machine's secret in place of the cluster's.
 // Whatever else happens to a unit, it runs what was accepted before, maybe from an admin.
 func (s *step) bringsNew(view registry.View) bool {
 	if s.record == nil || s.record.GetTarget() == registry.Target_GONE {
@@ -114,7 +115,7 @@ func (s *step) bringsNew(view registry.View) bool {
 	}
 	old := registry.Lookup[registry.Unit](view, registry.UnitKey(s.name))
 	return old.GetTarget() == registry.Target_GONE || old.GetFile() != s.record.GetFile() || old.GetSet() != s.record.GetSet() ||
-		!maps.Equal(old.GetImages(), s.record.GetImages())
+		!maps.Equal(old.GetImages(), s.record.GetImages()) || losesSecret(old, s.record)
 }
 
 func (c *changeSet) member(view registry.View, s step) ownership.Member {

@@ -54,6 +54,16 @@ func mayNewlyUse(p *status.Snapshot, change api.Change, next *registry.Unit, sec
 		template.GetTarget() != registry.Target_GONE && template.GetSecrets()[secret] != 0 // its template had the secret before the set did
 }
 
+// losesSecret reports whether a unit no longer has a revision of one of its secrets.
+func losesSecret(old, next *registry.Unit) bool {
+	for name := range old.GetSecrets() {
+		if next.GetSecrets()[name] == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // onTrial are the revisions of secrets that are taken back if a unit fails in its rollout from
 // before to next. They are blamed only if the unit ran until they were set, and has had no other
 // new version since.
