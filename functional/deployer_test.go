@@ -10,7 +10,7 @@ import (
 // registry/server.
 func TestDeployer(t *testing.T) {
 	c := clusterPool.cluster(t)
-	c.destroyed("till", "till-plain", "ledger")
+	c.destroyed("till", "till-plain", "till-job@.service", "till-job@1", "ledger")
 	dir := c.must("m1", "mktemp", "-d")
 	c.must("m1", "sh", "-c", "cd "+dir+" && mkdir till && clusterd operator till-ci --role deployer --set till")
 	c.ctl("start", c.file("ledger.service", sleeper("")))
@@ -22,6 +22,7 @@ func TestDeployer(t *testing.T) {
 		}
 		return out
 	}
+	c.pipe("m1", []byte("[Container]\nImage=busybox\nUserNS=auto\nRunInit=true\nExec=sleep infinity\n"), "cat >"+dir+"/till/till-job@.container")
 	for _, version := range []string{"one", "two"} {
 		text := fmt.Sprintf("[Container]\nImage=busybox\nUserNS=auto\nEnvironment=VERSION=%s\nRunInit=true\nExec=sh -c 'echo serving %[1]s; exec sleep infinity'\n[X-Cluster]\nUpdateSettle=1\n", version)
 		c.pipe("m1", []byte(text), "cat >"+dir+"/till/till.container")
@@ -38,12 +39,15 @@ func TestDeployer(t *testing.T) {
 	ci(0, "cp till-ci.crt till:/tmp/", "")
 	ci(0, "rollback till", "")
 	ci(0, "exec till -- env", "VERSION=one")
-	for _, command := range []string{"list-units", "list-unit-files", "explain till", "top --once", "stop --dry-run till", "stop till", "start till", "restart till"} {
+	for _, command := range []string{"list-units", "list-unit-files", "explain till", "top --once", "stop till", "start --dry-run till", "start till"} {
 		ci(0, command, "till")
 	}
 	ci(0, "cat till", "VERSION=one")
+	ci(0, "diff till", "VERSION=two")
 	ci(0, "history till", "till-ci")
 	ci(0, "volume list", "")
+	ci(0, "scale till-job@ 1", "till-job@1")
+	ci(0, "list-units", "till-job@1")
 
 	for _, command := range []string{"status ledger", "journal ledger", "journal clusterd", "cat ledger", "exec ledger -- true", "stop ledger"} {
 		ci(4, command, "")
