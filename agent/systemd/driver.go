@@ -91,7 +91,8 @@ func New(c Config) *Driver {
 		tracked: map[unit.Name]*tracked{}, paths: map[godbus.ObjectPath]unit.Name{}, unreported: map[unit.Name]bool{}, news: make(chan struct{}, 1),
 		unseen: map[unit.Name][]link{}, starts: map[unit.Name]<-chan string{}, reloaded: make(chan struct{}, 1),
 	}
-	d.tools = tools.New(tools.Config{UnitDir: c.UnitDir, Nsrun: c.Nsrun, Restarts: d.restarts, Log: c.Log})
+	d.tools = tools.New(tools.Config{UnitDir: c.UnitDir, Nsrun: c.Nsrun, Restarts: d.restarts, Log: c.Log,
+		HasOwn: func(u unit.Name) bool { return d.taken(u) != "" }})
 	return d
 }
 

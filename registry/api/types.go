@@ -240,6 +240,9 @@ type VerifyRequest struct {
 	// Alone ignores the machine's own units, which is faster: it is not checked
 	// whether a file's dependencies exist.
 	Alone bool `json:"alone,omitempty"`
+	// Names asks a machine which of these units it has of its own. It answers with a line for each.
+	// Such a request needs no Files.
+	Names []unit.Name `json:"names,omitempty"`
 }
 
 // VerifyFile is one file of a VerifyRequest.

@@ -311,6 +311,11 @@ func (f fakeLocal) Status(_ context.Context, name unit.Name, w io.Writer) (int, 
 
 func (f fakeLocal) Verify(_ context.Context, r api.VerifyRequest, w io.Writer) (int, error) {
 	exit := 0
+	for _, name := range r.Names {
+		if name.Prefix() == "own-of-"+f.name {
+			fmt.Fprintln(w, name)
+		}
+	}
 	for _, file := range r.Files {
 		if text := string(file.File); strings.Contains(text, "Objectionable") {
 			fmt.Fprintf(w, "%s:1: %s objects\n", file.Name, f.name)

@@ -36,6 +36,13 @@ const (
 // front where the unit can run anyway, on another machine at least. The
 // exit code is 0 when there is nothing but warnings, otherwise 1. Nothing is run.
 func (t *Runner) Verify(ctx context.Context, r api.VerifyRequest, w io.Writer) (exit int, err error) {
+	for _, name := range r.Names {
+		if _, err := unit.ParseName(string(name)); err == nil && t.HasOwn != nil && t.HasOwn(name) {
+			if _, err := fmt.Fprintln(w, name); err != nil {
+				return 1, err
+			}
+		}
+	}
 	for files := range slices.Chunk(r.Files, verifyBatchMax) {
 		said, err := t.analyze(ctx, files, r.AllowUnknown, r.Alone)
 		if err != nil {

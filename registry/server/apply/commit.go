@@ -177,6 +177,9 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 		}
 	}
 	steps, err := h.planRest(want, p, caller, nil)
+	if err == nil && caller.IsDeployer() {
+		err = h.checkOwnUnits(ctx, p, want.newlyStarted(p.View, steps))
+	}
 	if err == nil {
 		want.noteDependents(p, steps, caller)
 	}

@@ -51,6 +51,7 @@ func (h Applier) verify(r *route.Request, in api.VerifyRequest) error {
 	if err != nil {
 		return err
 	}
+	in.Names = nil // only for a machine that is asked directly
 	if err := checkForm(in.Files, r.Caller); err != nil {
 		return err
 	}
@@ -128,9 +129,10 @@ func verifyNotes(in api.VerifyRequest, parsed []*unit.File, hosts hosts) (string
 }
 
 func (h Applier) localVerify(r *route.Request, in api.VerifyRequest) error {
-	_, err := parseFiles(in)
-	if err != nil {
-		return err
+	if len(in.Files) > 0 || len(in.Names) == 0 {
+		if _, err := parseFiles(in); err != nil {
+			return err
+		}
 	}
 	if h.Local == nil {
 		return route.RunsNothing()

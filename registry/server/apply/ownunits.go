@@ -1,0 +1,82 @@
+package apply
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/confine"
+)
+
+// A machine refuses a unit of the cluster that has the name of one of its own. But a key such as
+// Wants= would then start the machine's unit, although the name is that of a unit of the set. Only
+// the machines know their units, so they are asked when a deployer's unit begins to name one.
+
+// newlyStarted returns the services and timers that units start with themselves after the steps,
+// and did not before.
+func (c *changeSet) newlyStarted(view registry.View, steps []step) (names []unit.Name) {
+	for _, s := range steps {
+		if !s.bringsNew(view) {
+			continue
+		}
+		old := registry.Lookup[registry.Unit](view, registry.UnitKey(s.name))
+		before := confine.Holds(s.name, view.File(unit.Hash(old.GetFile())))
+		for _, claim := range confine.Holds(s.name, c.member(view, s).Text) {
+			if name := unit.Name(claim.Name); claim.Kind == confine.Unit && name.Type() != "target" && !slices.Contains(before, claim) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// askedAtOnce is how many machines are asked for their units at the same time.
+const askedAtOnce = 32
+
+// checkOwnUnits refuses the names if a live machine has such a unit, or doesn't say.
+func (h Applier) checkOwnUnits(ctx context.Context, p *status.Snapshot, names []unit.Name) error {
+	if len(names) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, verifyWait)
+	defer cancel()
+	for some := range slices.Chunk(liveHosts(p.View).machines, askedAtOnce) {
+		errs := make([]error, len(some))
+		var asking sync.WaitGroup
+		for i, m := range some {
+			// A snapshot caches what it has read, so each goroutine needs its own.
+			own := status.New(p.View, p.Files, p.Health, p.Now)
+			asking.Go(func() { errs[i] = h.askOwnUnits(ctx, own, m, names) })
+		}
+		asking.Wait()
+		if err := cmp.Or(errs...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (h Applier) askOwnUnits(ctx context.Context, p *status.Snapshot, m host, names []unit.Name) error {
+	ctx, cancel := context.WithTimeout(ctx, askWait)
+	defer cancel()
+	var said bytes.Buffer
+	_, err := h.Ask(p, m.id, func(at route.Local) (int, error) { return at.Verify(ctx, api.VerifyRequest{Names: names}, &said) })
+	switch own := strings.Fields(said.String()); {
+	case api.ExitCode(err) == api.ExitUsage: // Older release: it misses the files
+		return api.OlderClusterd.Errorf("apply: machine %s can't say whether it has a unit %s of its own, which a deployer's unit must not start; upgrade its clusterd", m.machine, names[0])
+	case err != nil:
+		return api.NoAnswer("apply: ask whether a machine has a unit %s of its own: %v; nothing was changed, try again", names[0], err)
+	case len(own) > 0:
+		return api.Refused("%s: machine %s has a unit of that name, which the set's units would start instead; rename it", strings.Join(own, ", "), m.machine)
+	}
+	return nil
+}
