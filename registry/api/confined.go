@@ -9,7 +9,7 @@ var VerifyConfinedCall = Call[ConfinedRequest, Confined]{Method: "POST", Path: "
 // ConfinedRequest has files with different names, which may refer to each other.
 type ConfinedRequest struct {
 	// Set is the set that they would join. Without one, a deployer's files are checked for the set
-	// that has one of these units, or for its only set; those of other callers are not checked.
+	// that they name or are in, or for its only set; those of other callers are not checked.
 	Set   string       `json:"set,omitempty"`
 	Files []VerifyFile `json:"files"`
 }

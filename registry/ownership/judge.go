@@ -45,12 +45,15 @@ func (l *Ledger) heldBefore(m Member) []confine.Claim {
 func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what, fix string) {
 	switch need.Kind {
 	case confine.Label, confine.Container, confine.Network:
-		// A unit outside the set that requires a unit of this name would start the deployer's.
-		wanted := confine.Claim{Kind: confine.Unit, Name: string(m.Name)}
-		if slices.Contains(held, need.Claim) || !l.usedOutside(m.Set, need.Claim) && (need.Line != 0 || !l.usedOutside(m.Set, wanted)) {
+		if slices.Contains(held, need.Claim) || !l.isTaken(m, need.Claim) {
 			return "", ""
 		}
 		return fmt.Sprintf("the %s %s is taken", need.Kind, need.Name), "choose another name"
+	case confine.Prefix:
+		if need.Name == m.Set {
+			return "", ""
+		}
+		return fmt.Sprintf("AppliedAs=%s is not the unit's set, %s", need.Name, m.Set), "leave it out: clusterctl apply --as adds it"
 	case confine.Volume:
 		return l.judgeVolumes(m.Set, need.Name)
 	case confine.Unit, confine.VolumeFile, confine.NetworkFile:
@@ -67,6 +70,21 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 		return fmt.Sprintf("the port %s is not granted to the set %s", need.Name, m.Set), fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --port %s", m.Set, need.Name)
 	}
 	return fmt.Sprintf("a deployer may not use the %s %s", need.Kind, need.Name), "leave it out"
+}
+
+// isTaken says whether a name is in use outside a unit's set, or would attract what is outside.
+func (l *Ledger) isTaken(m Member, name confine.Claim) bool {
+	// A unit that requires one of this name would start the deployer's.
+	if l.usedOutside(m.Set, name) || name == confine.LabelOf(m.Name) && l.usedOutside(m.Set, confine.Claim{Kind: confine.Unit, Name: string(m.Name)}) {
+		return true
+	}
+	// A set that was applied with --as has all names with its prefix. The longest prefix decides.
+	for end := len(name.Name) - 1; end > 0 && name.Name[:end] != m.Set; end-- {
+		if name.Name[end] == '-' && l.usedOutside(m.Set, confine.Claim{Kind: confine.Prefix, Name: name.Name[:end]}) {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *Ledger) judgeVolumes(set string, volumes ...string) (what, fix string) {

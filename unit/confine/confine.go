@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // Result is what Check found.
@@ -181,6 +182,9 @@ func (c *checker) checkOptions() {
 	}
 	if v, ok := c.source.Last("X-Cluster", "Name"); ok && o.Name != "" && !byInstance(c.name, v.Text) {
 		c.need(Label, o.Name, v.Line)
+	}
+	for _, v := range c.source.Values("X-Cluster", scope.KeyName) {
+		c.need(Prefix, v.Text, v.Line)
 	}
 	for _, list := range []struct {
 		key      string

@@ -96,7 +96,7 @@ func timerRules() keyRules {
 func clusterRules() keyRules {
 	k := keyRules{}
 	k.allow("Global MachineID MachineMetadata Fencing Spread Prefer Requests MinAvailable UpdateSettle Start Instances Data")
-	k.allow("MachineOf After Conflicts Replaces Name") // see checkOptions
+	k.allow("MachineOf After Conflicts Replaces Name AppliedAs") // see checkOptions
 	k.refuse("Priority", "it would rank the unit against those of other sets", leaveOut)
 	return k
 }

@@ -22,6 +22,8 @@ const (
 	Unit   Kind = "unit"
 	Secret Kind = "secret"
 	Port   Kind = "port"
+	// Prefix is the name of a set that was applied with --as. Its units look up names with it first.
+	Prefix Kind = "prefix"
 	// VolumeFile is the unit of a .volume file, whose volume a container mounts.
 	VolumeFile Kind = "volume file"
 	// NetworkFile is the unit of a .network file, whose network a container joins.
@@ -64,6 +66,7 @@ func Holds(name unit.Name, text []byte) []Claim {
 	add(Volume, f.Volumes(name)...)
 	add(Network, f.Networks()...)
 	add(Container, f.ContainerNames()...)
+	add(Prefix, f.AppliedAs())
 	if o, err := f.Options(name); err == nil {
 		add(Label, o.Name)
 	}

@@ -24,7 +24,7 @@ import (
 // Config is what a Runner works with.
 type Config struct {
 	// HasOwn says whether the machine has a unit of that name that is not the cluster's; nil: it has none.
-	HasOwn func(unit.Name) bool
+	HasOwn  func(unit.Name) bool
 	UnitDir string // where the cluster's unit files are
 	Nsrun   string // the program that enters a unit
 	// Restarts returns the cluster's units on this machine, with the restart count of each.

@@ -25,6 +25,7 @@ import (
 type finding struct {
 	Text    string `json:"text"` // file:line: what; fix
 	Warning bool   `json:"warning,omitempty"`
+	Refused bool   `json:"refused,omitempty"` // the line is correct, but a deployer may not use it
 }
 
 // verified is what verify found in one file.
@@ -51,6 +52,9 @@ First they are checked as with submit. Then systemd-analyze verify checks them o
 machine of the cluster, unless --offline is given. A program or another unit that this
 machine doesn't have is only a warning. The exit code is 2 if a file has an error.
 
+For a deployer, and with --set, each line that a deployer may not use is named, and the
+exit code is 5: see clusterctl help confinement.
+
 With --as and --image, the files are checked as apply would send them.
 
 With -, files come from standard input, as with submit.`,
@@ -60,6 +64,7 @@ With -, files come from standard input, as with submit.`,
 	offline := cmd.Flags().Bool("offline", false, "check locally, without the cluster")
 	machine := cmd.Flags().String("machine", "", "machine whose systemd checks the files: id or host name (default: one that fits the unit)")
 	format := cmd.Flags().StringP("output", "o", "", "json for scripts")
+	set := cmd.Flags().String("set", "", "also check that a deployer of this set may apply the files")
 	stdin := unitfile.AddName(cmd)
 	allow := unitfile.AddAllowUnknown(cmd)
 	env := unitfile.AddEnvironment(cmd)
@@ -87,31 +92,49 @@ With -, files come from standard input, as with submit.`,
 				results[i].add(finding{Text: fmt.Sprintf("%s: %s makes %s, too; keep one of them", d.File, first[place], d.Name)})
 			}
 		}
+		if *offline && *set != "" {
+			verifyConfinedAlone(files, results)
+			p.Note("clusterctl: note: with --offline, it is not checked whether names, volumes, secrets and ports are those of the set")
+		}
 		if !*offline {
-			client, err := p.Client()
-			if err != nil {
-				return err
-			}
-			for i, d := range files {
-				if !results[i].OK && unitfile.IsForNewer(cmd.Context(), client, d) {
-					results[i] = &verified{File: d.File, Unit: d.Name, OK: true}
-				}
-			}
 			request := api.VerifyRequest{Machine: registry.MachineID(*machine), AllowUnknown: *allow}
-			if err := verifyThere(cmd.Context(), client, request, files, results); err != nil {
+			if err := verifyInCluster(cmd.Context(), p, request, *set, files, results); err != nil {
 				return err
-			}
-			if has, err := lookUpNeeds(cmd.Context(), client); err == nil { // an older cluster has neither
-				for i, d := range files {
-					for _, text := range has.of(d) {
-						results[i].add(finding{text, true})
-					}
-				}
 			}
 		}
 		return showVerified(p, results, *format == "json")
 	}
 	return cmd
+}
+
+// verifyInCluster adds what only the cluster and its machines can find.
+func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequest, set string, files []unitfile.Source, results []*verified) error {
+	client, err := p.Client()
+	if err != nil {
+		return err
+	}
+	for i, d := range files {
+		if !results[i].OK && unitfile.IsForNewer(ctx, client, d) {
+			results[i] = &verified{File: d.File, Unit: d.Name, OK: true}
+		}
+	}
+	if err := verifyConfined(ctx, client, set, files, results); err != nil {
+		return err
+	}
+	if err := verifyThere(ctx, client, request, files, results); err != nil {
+		return err
+	}
+	if has, err := lookUpNeeds(ctx, client); err == nil { // an older cluster has neither
+		for i, d := range files {
+			if slices.ContainsFunc(results[i].Findings, func(f finding) bool { return f.Refused }) {
+				continue // the advice is for operators
+			}
+			for _, text := range has.of(d) {
+				results[i].add(finding{Text: text, Warning: true})
+			}
+		}
+	}
+	return nil
 }
 
 func filesToVerify(p *cli.Program, cmd *cobra.Command, env *unitfile.Environment, args []string, stdin string) ([]unitfile.Source, error) {
@@ -140,11 +163,11 @@ func verifyAlone(d unitfile.Source, allowUnknown bool) *verified {
 		v.File = d.Arg // its file is the template's, which has a result of its own
 	}
 	for _, problem := range unitfile.ProblemsOf(d, allowUnknown) {
-		v.add(finding{problem.Error(), problem.Warning})
+		v.add(finding{Text: problem.Error(), Warning: problem.Warning})
 	}
 	if f, err := unit.Parse(string(d.Name), d.Text); err == nil {
 		if warning, nameless := f.Nameless(d.Name); nameless {
-			v.add(finding{v.File + ": " + warning, true})
+			v.add(finding{Text: v.File + ": " + warning, Warning: true})
 		}
 	}
 	return v
@@ -191,7 +214,7 @@ func verifyThere(ctx context.Context, client *api.Client, request api.VerifyRequ
 				if ok {
 					text = files[i].LocateMessage(rest)
 				}
-				results[i].add(finding{text, warning})
+				results[i].add(finding{Text: text, Warning: warning})
 				break
 			}
 		}
@@ -207,10 +230,16 @@ func verifyThere(ctx context.Context, client *api.Client, request api.VerifyRequ
 
 // showVerified prints the results, errors and warnings to stderr.
 func showVerified(p *cli.Program, results []*verified, asJSON bool) error {
-	bad := false
+	exit := 0
 	said := map[finding]bool{}
 	for _, v := range results {
-		bad = bad || !v.OK
+		for _, f := range v.Findings {
+			if f.Refused {
+				exit = cmp.Or(exit, api.ExitRefused)
+			} else if !f.Warning {
+				exit = api.ExitUsage
+			}
+		}
 		if asJSON {
 			continue
 		}
@@ -233,8 +262,8 @@ func showVerified(p *cli.Program, results []*verified, asJSON bool) error {
 			return err
 		}
 	}
-	if bad {
-		return cli.ExitStatus(api.ExitUsage)
+	if exit != 0 {
+		return cli.ExitStatus(exit)
 	}
 	return nil
 }

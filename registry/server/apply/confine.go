@@ -223,6 +223,9 @@ func (h Applier) verifyConfined(r *route.Request, in api.ConfinedRequest) (*api.
 func setToVerify(view registry.View, in api.ConfinedRequest, caller route.Caller) (string, error) {
 	set := in.Set
 	for _, f := range in.Files {
+		if parsed, err := unit.Parse(string(f.Name), f.File); err == nil {
+			set = cmp.Or(set, parsed.AppliedAs())
+		}
 		if has := registry.Lookup[registry.Unit](view, registry.UnitKey(f.Name)).GetSet(); caller.Sees(has) {
 			set = cmp.Or(set, has)
 		}
