@@ -14,6 +14,7 @@ import (
 // change is what is written together or not at all.
 type change struct {
 	unit    unit.Name          // empty for files
+	set     string             // whose record it changes; empty: none
 	machine registry.MachineID // the one it is for; empty for none
 	guards  []registry.Guard
 	ops     []registry.Op
@@ -100,6 +101,7 @@ const (
 	noteSecretDone   = "secret taken back from all units"
 	noteDestroyed    = "unit destroyed"
 	noteInterrupted  = "timer's run interrupted"
+	noteRelease      = "release advanced"
 )
 
 // eventOf is the kind of event that a change is, by its note. Other changes only clean up after an event.

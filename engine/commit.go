@@ -173,6 +173,10 @@ func (k *committer) leads(ctx context.Context) bool {
 
 // logChange logs what changed in the world.
 func (k *committer) logChange(c change) {
+	if c.set != "" {
+		k.log.Info(c.note, "set", c.set, "reason", c.reason, registry.EventKey, registry.EventRelease)
+		return
+	}
 	level := slog.LevelInfo
 	if c.unit == "" {
 		level = slog.LevelDebug

@@ -85,6 +85,9 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 				}
 			}
 		}
+		if changes := x.releases.decide(x.identity, now); len(changes) > 0 && !yield(changes) {
+			return
+		}
 		x.queue.sweepOn(x.records)
 		if changes := x.reboots.decide(now); len(changes) > 0 && !yield(changes) {
 			return
@@ -174,7 +177,7 @@ func (x *index) deadline(now time.Time) time.Time {
 	if x.late {
 		next = earlier(next, now.Add(time.Second/time.Duration(x.timing.EvictionsPerSecond)*10))
 	}
-	return earlier(next, x.files.deadline())
+	return earlier(earlier(next, x.releases.deadline()), x.files.deadline())
 }
 
 // departure is what becomes of a unit on a machine that units are to leave.

@@ -27,6 +27,7 @@ type index struct {
 	refusals *refusals
 	rollouts *rollouts
 	secrets  *secrets
+	releases *releases
 	reboots  *reboots
 	jobs     *jobs
 	restore  *restore
@@ -52,6 +53,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 		log: log, timing: timing, cluster: cluster, records: records, queue: queue, machines: machines, files: files,
 		refusals: newRefusals(cluster, queue, machines, files),
 		rollouts: &rollouts{cluster: cluster, records: records, machines: machines, files: files, byFamily: map[unit.Name]*familyState{}},
+		releases: &releases{conditions: conditions{cluster, records, machines, files}, retry: timing.Retry, kept: map[string]map[string][]unit.Hash{}, underWay: map[string]*releaseState{}},
 		jobs:     &jobs{cluster: cluster, machines: machines, files: files},
 		restore:  &restore{cluster: cluster, queue: queue, machines: machines, awaiting: map[unit.Name]bool{}},
 		handlers: newHandlers(cluster, records, queue, machines, files),
@@ -88,6 +90,8 @@ func (x *index) apply(e registry.Event, now time.Time) {
 		x.applyMachine(prefix+"/", rest, e, now)
 	case registry.SecretsPrefix:
 		x.secrets.apply(rest, e)
+	case registry.SetsPrefix:
+		x.releases.apply(rest, e)
 	case registry.VolumesPrefix:
 		x.applyVolume(rest, e)
 	case registry.AssignmentsPrefix, registry.ObservedPrefix:

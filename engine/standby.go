@@ -55,6 +55,7 @@ func (x *index) resume() {
 	}
 	x.queue.sweep, x.queue.sweeping = registry.UnitsPrefix, false
 	x.rollouts.resume()
+	x.releases.resume()
 }
 
 // pause is the end of a term: others decide now.
@@ -63,4 +64,5 @@ func (x *index) pause() {
 	x.reboots.pause()
 	x.files.pause()
 	x.rollouts.pause()
+	x.releases.pause()
 }

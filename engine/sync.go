@@ -84,6 +84,7 @@ func (x *index) syncUnit(u *unitEntry) {
 		maps.Copy(x.queue.dirty, x.kept.siblings(name)) // MinAvailable= may keep them for its sake
 	}
 	x.rollouts.note(u)
+	x.releases.note(name)
 	setMember(x.records.unrecorded, name, u.rec == nil && !u.nothing())
 	setMember(x.globals, name, after.Wanted && after.Options.Global)
 	if !after.Wanted {

@@ -23,6 +23,7 @@ const (
 	EventOOM         = "out-of-memory" // the kernel killed one of its processes
 	EventInterrupted = "interrupted"   // a timer left its machine during a run, which is repeated
 	EventMachine     = "machine"       // state says how it is from then on
+	EventRelease     = "release"       // of a set; reason says how far it is
 	EventLeader      = "leader"        // a machine's engine leads
 )
 
@@ -38,5 +39,5 @@ const (
 // Events are all kinds of events.
 func Events() []string {
 	return []string{EventChange, EventPlaced, EventMoved, EventTakenOff, EventPending, EventUpdated, EventSettled, EventTakenBack,
-		EventDestroyed, EventStarted, EventStopped, EventFailed, EventRestarted, EventHealth, EventOOM, EventInterrupted, EventMachine, EventLeader}
+		EventDestroyed, EventStarted, EventStopped, EventFailed, EventRestarted, EventHealth, EventOOM, EventInterrupted, EventMachine, EventLeader, EventRelease}
 }

@@ -41,7 +41,6 @@ const (
 	SecretsPrefix      = "secrets/"
 	LossesPrefix       = "losses/"
 	SetsPrefix         = "sets/"
-	ReleasesPrefix     = "releases/"
 	GrantsPrefix       = "grants/"
 	VolumeOwnersPrefix = "owners/volumes/"
 	LastClaimKey       = "owners/last"
@@ -130,7 +129,7 @@ func (r Range) Contains(key string) bool {
 func (r Range) Cut() []Range {
 	kinds := []string{
 		AlivePrefix, AssignmentsPrefix, ClusterPrefix, FilesPrefix, LossesPrefix, MachinesPrefix, ObservedPrefix,
-		PendingPrefix, ReleasesPrefix, SecretsPrefix, SettingsPrefix, TokensPrefix, UnitsPrefix, VolumesPrefix,
+		PendingPrefix, SecretsPrefix, SettingsPrefix, TokensPrefix, UnitsPrefix, VolumesPrefix,
 	}
 	return r.cutAt(slices.Values(kinds))
 }

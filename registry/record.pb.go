@@ -83,6 +83,55 @@ func (Target) EnumDescriptor() ([]byte, []int) {
 	return file_registry_record_proto_rawDescGZIP(), []int{0}
 }
 
+type ReleaseStage int32
+
+const (
+	ReleaseStage_STAGE_PREPARED ReleaseStage = 0 // the unit is new, and is not started before its turn
+	ReleaseStage_STAGE_TAKEN    ReleaseStage = 1 // it has what the release wants
+	ReleaseStage_STAGE_UNDONE   ReleaseStage = 2 // the release has failed, and the unit has what it had before
+)
+
+// Enum value maps for ReleaseStage.
+var (
+	ReleaseStage_name = map[int32]string{
+		0: "STAGE_PREPARED",
+		1: "STAGE_TAKEN",
+		2: "STAGE_UNDONE",
+	}
+	ReleaseStage_value = map[string]int32{
+		"STAGE_PREPARED": 0,
+		"STAGE_TAKEN":    1,
+		"STAGE_UNDONE":   2,
+	}
+)
+
+func (x ReleaseStage) Enum() *ReleaseStage {
+	p := new(ReleaseStage)
+	*p = x
+	return p
+}
+
+func (x ReleaseStage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ReleaseStage) Descriptor() protoreflect.EnumDescriptor {
+	return file_registry_record_proto_enumTypes[1].Descriptor()
+}
+
+func (ReleaseStage) Type() protoreflect.EnumType {
+	return &file_registry_record_proto_enumTypes[1]
+}
+
+func (x ReleaseStage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ReleaseStage.Descriptor instead.
+func (ReleaseStage) EnumDescriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{1}
+}
+
 // Choice says whether an operator wants a machine to be a control machine.
 type Choice int32
 
@@ -117,11 +166,11 @@ func (x Choice) String() string {
 }
 
 func (Choice) Descriptor() protoreflect.EnumDescriptor {
-	return file_registry_record_proto_enumTypes[1].Descriptor()
+	return file_registry_record_proto_enumTypes[2].Descriptor()
 }
 
 func (Choice) Type() protoreflect.EnumType {
-	return &file_registry_record_proto_enumTypes[1]
+	return &file_registry_record_proto_enumTypes[2]
 }
 
 func (x Choice) Number() protoreflect.EnumNumber {
@@ -130,7 +179,7 @@ func (x Choice) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Choice.Descriptor instead.
 func (Choice) EnumDescriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{1}
+	return file_registry_record_proto_rawDescGZIP(), []int{2}
 }
 
 type RebootPhase int32
@@ -169,11 +218,11 @@ func (x RebootPhase) String() string {
 }
 
 func (RebootPhase) Descriptor() protoreflect.EnumDescriptor {
-	return file_registry_record_proto_enumTypes[2].Descriptor()
+	return file_registry_record_proto_enumTypes[3].Descriptor()
 }
 
 func (RebootPhase) Type() protoreflect.EnumType {
-	return &file_registry_record_proto_enumTypes[2]
+	return &file_registry_record_proto_enumTypes[3]
 }
 
 func (x RebootPhase) Number() protoreflect.EnumNumber {
@@ -182,7 +231,7 @@ func (x RebootPhase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RebootPhase.Descriptor instead.
 func (RebootPhase) EnumDescriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{2}
+	return file_registry_record_proto_rawDescGZIP(), []int{3}
 }
 
 // Cluster is kept under cluster/id. Without it nobody acts.
@@ -605,10 +654,10 @@ func (x *Unit) GetRelease() *ReleaseMark {
 // ReleaseMark says which release last wrote a unit's record.
 type ReleaseMark struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"` // of the unit, after that write
-	Undone        bool                   `protobuf:"varint,3,opt,name=undone,proto3" json:"undone,omitempty"`         // the release has failed, and the write restored what the unit had before
-	Watched       bool                   `protobuf:"varint,4,opt,name=watched,proto3" json:"watched,omitempty"`       // the unit was started without a rollout, so the release judges it
+	Stage         ReleaseStage           `protobuf:"varint,3,opt,name=stage,proto3,enum=clusterd.registry.ReleaseStage" json:"stage,omitempty"`
+	Watched       bool                   `protobuf:"varint,4,opt,name=watched,proto3" json:"watched,omitempty"` // the unit was started without a rollout, so the release judges it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -643,11 +692,11 @@ func (*ReleaseMark) Descriptor() ([]byte, []int) {
 	return file_registry_record_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *ReleaseMark) GetId() uint64 {
+func (x *ReleaseMark) GetId() string {
 	if x != nil {
 		return x.Id
 	}
-	return 0
+	return ""
 }
 
 func (x *ReleaseMark) GetGeneration() uint64 {
@@ -657,11 +706,11 @@ func (x *ReleaseMark) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *ReleaseMark) GetUndone() bool {
+func (x *ReleaseMark) GetStage() ReleaseStage {
 	if x != nil {
-		return x.Undone
+		return x.Stage
 	}
-	return false
+	return ReleaseStage_STAGE_PREPARED
 }
 
 func (x *ReleaseMark) GetWatched() bool {
@@ -3254,13 +3303,13 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"o\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x8e\x01\n" +
 	"\vReleaseMark\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\x12\x16\n" +
-	"\x06undone\x18\x03 \x01(\bR\x06undone\x12\x18\n" +
+	"generation\x125\n" +
+	"\x05stage\x18\x03 \x01(\x0e2\x1f.clusterd.registry.ReleaseStageR\x05stage\x12\x18\n" +
 	"\awatched\x18\x04 \x01(\bR\awatched\"\xf0\x01\n" +
 	"\n" +
 	"TimerState\x12\x1e\n" +
@@ -3552,7 +3601,11 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"\x06LOADED\x10\x02\x12\f\n" +
 	"\bLAUNCHED\x10\x03\x12\b\n" +
-	"\x04GONE\x10\x04*;\n" +
+	"\x04GONE\x10\x04*E\n" +
+	"\fReleaseStage\x12\x12\n" +
+	"\x0eSTAGE_PREPARED\x10\x00\x12\x0f\n" +
+	"\vSTAGE_TAKEN\x10\x01\x12\x10\n" +
+	"\fSTAGE_UNDONE\x10\x02*;\n" +
 	"\x06Choice\x12\x16\n" +
 	"\x12CHOICE_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bPROMOTED\x10\x01\x12\v\n" +
@@ -3575,92 +3628,94 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 	return file_registry_record_proto_rawDescData
 }
 
-var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
-	(Choice)(0),                 // 1: clusterd.registry.Choice
-	(RebootPhase)(0),            // 2: clusterd.registry.RebootPhase
-	(*Cluster)(nil),             // 3: clusterd.registry.Cluster
-	(*Member)(nil),              // 4: clusterd.registry.Member
-	(*Unit)(nil),                // 5: clusterd.registry.Unit
-	(*ReleaseMark)(nil),         // 6: clusterd.registry.ReleaseMark
-	(*TimerState)(nil),          // 7: clusterd.registry.TimerState
-	(*Rollout)(nil),             // 8: clusterd.registry.Rollout
-	(*RolloutFailure)(nil),      // 9: clusterd.registry.RolloutFailure
-	(*Wish)(nil),                // 10: clusterd.registry.Wish
-	(*UnitVersion)(nil),         // 11: clusterd.registry.UnitVersion
-	(*Machine)(nil),             // 12: clusterd.registry.Machine
-	(*Alive)(nil),               // 13: clusterd.registry.Alive
-	(*Settings)(nil),            // 14: clusterd.registry.Settings
-	(*Away)(nil),                // 15: clusterd.registry.Away
-	(*Reboot)(nil),              // 16: clusterd.registry.Reboot
-	(*Removed)(nil),             // 17: clusterd.registry.Removed
-	(*Assignment)(nil),          // 18: clusterd.registry.Assignment
-	(*Observed)(nil),            // 19: clusterd.registry.Observed
-	(*Volume)(nil),              // 20: clusterd.registry.Volume
-	(*Loss)(nil),                // 21: clusterd.registry.Loss
-	(*LostVolume)(nil),          // 22: clusterd.registry.LostVolume
-	(*Secret)(nil),              // 23: clusterd.registry.Secret
-	(*Sealed)(nil),              // 24: clusterd.registry.Sealed
-	(*Pending)(nil),             // 25: clusterd.registry.Pending
-	(*Refusal)(nil),             // 26: clusterd.registry.Refusal
-	(*Leader)(nil),              // 27: clusterd.registry.Leader
-	(*Token)(nil),               // 28: clusterd.registry.Token
-	(*Operator)(nil),            // 29: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 30: clusterd.registry.OperatorCertificate
-	(*Grant)(nil),               // 31: clusterd.registry.Grant
-	(*PortRange)(nil),           // 32: clusterd.registry.PortRange
-	(*Owner)(nil),               // 33: clusterd.registry.Owner
-	nil,                         // 34: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 35: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 36: clusterd.registry.Rollout.OnTrialEntry
-	nil,                         // 37: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 38: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 39: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 40: clusterd.registry.Machine.FactsEntry
-	nil,                         // 41: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 42: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 43: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 44: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 45: clusterd.registry.Observed.ImagesEntry
+	(ReleaseStage)(0),           // 1: clusterd.registry.ReleaseStage
+	(Choice)(0),                 // 2: clusterd.registry.Choice
+	(RebootPhase)(0),            // 3: clusterd.registry.RebootPhase
+	(*Cluster)(nil),             // 4: clusterd.registry.Cluster
+	(*Member)(nil),              // 5: clusterd.registry.Member
+	(*Unit)(nil),                // 6: clusterd.registry.Unit
+	(*ReleaseMark)(nil),         // 7: clusterd.registry.ReleaseMark
+	(*TimerState)(nil),          // 8: clusterd.registry.TimerState
+	(*Rollout)(nil),             // 9: clusterd.registry.Rollout
+	(*RolloutFailure)(nil),      // 10: clusterd.registry.RolloutFailure
+	(*Wish)(nil),                // 11: clusterd.registry.Wish
+	(*UnitVersion)(nil),         // 12: clusterd.registry.UnitVersion
+	(*Machine)(nil),             // 13: clusterd.registry.Machine
+	(*Alive)(nil),               // 14: clusterd.registry.Alive
+	(*Settings)(nil),            // 15: clusterd.registry.Settings
+	(*Away)(nil),                // 16: clusterd.registry.Away
+	(*Reboot)(nil),              // 17: clusterd.registry.Reboot
+	(*Removed)(nil),             // 18: clusterd.registry.Removed
+	(*Assignment)(nil),          // 19: clusterd.registry.Assignment
+	(*Observed)(nil),            // 20: clusterd.registry.Observed
+	(*Volume)(nil),              // 21: clusterd.registry.Volume
+	(*Loss)(nil),                // 22: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 23: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 24: clusterd.registry.Secret
+	(*Sealed)(nil),              // 25: clusterd.registry.Sealed
+	(*Pending)(nil),             // 26: clusterd.registry.Pending
+	(*Refusal)(nil),             // 27: clusterd.registry.Refusal
+	(*Leader)(nil),              // 28: clusterd.registry.Leader
+	(*Token)(nil),               // 29: clusterd.registry.Token
+	(*Operator)(nil),            // 30: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 31: clusterd.registry.OperatorCertificate
+	(*Grant)(nil),               // 32: clusterd.registry.Grant
+	(*PortRange)(nil),           // 33: clusterd.registry.PortRange
+	(*Owner)(nil),               // 34: clusterd.registry.Owner
+	nil,                         // 35: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 36: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 37: clusterd.registry.Rollout.OnTrialEntry
+	nil,                         // 38: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 39: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 40: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 41: clusterd.registry.Machine.FactsEntry
+	nil,                         // 42: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 43: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 44: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 45: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 46: clusterd.registry.Observed.ImagesEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
-	11, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
-	10, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	34, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	35, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
-	8,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
-	7,  // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
-	6,  // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
-	11, // 8: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
-	9,  // 9: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	36, // 10: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
-	37, // 11: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	38, // 12: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	39, // 13: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	40, // 14: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	41, // 15: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
-	1,  // 16: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	42, // 17: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
-	2,  // 18: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
-	0,  // 19: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	43, // 20: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	44, // 21: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
-	7,  // 22: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
-	45, // 23: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	7,  // 24: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	22, // 25: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	9,  // 26: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
-	26, // 27: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	30, // 28: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	32, // 29: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
-	30, // [30:30] is the sub-list for method output_type
-	30, // [30:30] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	12, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
+	11, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
+	35, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	36, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	9,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
+	8,  // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
+	7,  // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
+	1,  // 8: clusterd.registry.ReleaseMark.stage:type_name -> clusterd.registry.ReleaseStage
+	12, // 9: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
+	10, // 10: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
+	37, // 11: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
+	38, // 12: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	39, // 13: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	40, // 14: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	41, // 15: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	42, // 16: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	2,  // 17: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
+	43, // 18: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	3,  // 19: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
+	0,  // 20: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
+	44, // 21: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	45, // 22: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	8,  // 23: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
+	46, // 24: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	8,  // 25: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
+	23, // 26: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	10, // 27: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
+	27, // 28: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	31, // 29: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	33, // 30: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
+	31, // [31:31] is the sub-list for method output_type
+	31, // [31:31] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -3673,7 +3728,7 @@ func file_registry_record_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -11,6 +11,10 @@ import (
 // VersionsMax is how many versions of a unit are kept, the present one included.
 const VersionsMax = 10
 
+// DiesAtOnce is how long a program has to run before its start counts as a success. systemd
+// calls it running before it has even begun.
+const DiesAtOnce = 150 * time.Millisecond
+
 // Versions are the versions of a unit that are kept, newest first: the first is the
 // present one, if the unit has a text at all. Each has a number. Those from before
 // versions had one, or that an older clusterd added since, are numbered from the
@@ -106,6 +110,26 @@ func firstUnixMs(kept []*UnitVersion) int64 {
 	}
 	oldest := kept[len(kept)-1]
 	return cmp.Or(oldest.GetFirstUnixMs(), oldest.GetSubmittedUnixMs())
+}
+
+// UnderWay says that a unit's present version has not settled yet. A clusterd that
+// knows nothing of rollouts leaves one behind when it changes the unit.
+func UnderWay(u *Unit) bool {
+	return u.GetRollout().GetBefore() != nil && u.Rollout.Generation == u.Generation
+}
+
+// NewRollout returns the rollout of a unit's change from old to next; nil if the change reaches
+// all machines at once, and is not watched. disturbs reports whether it restarts or moves the unit.
+func NewRollout(old, next *Unit, disturbs func() bool) *Rollout {
+	switch {
+	case old.GetTarget() != Target_LAUNCHED || next.GetTarget() != Target_LAUNCHED || old.GetFile() == "" || IsFinished(next):
+		return nil
+	case UnderWay(old): // the versions since then have not settled yet
+		return &Rollout{Generation: next.Generation, Before: old.Rollout.Before, SucceededBefore: old.Rollout.SucceededBefore}
+	case !disturbs():
+		return nil
+	}
+	return &Rollout{Generation: next.Generation, Before: Present(old), SucceededBefore: IsFinished(old) && old.Failure == ""}
 }
 
 // IsFinished says that a unit is a job that had its run for what was asked last.

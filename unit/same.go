@@ -55,3 +55,9 @@ func (o *Options) SameMachines(other *Options) bool {
 	return o.MachineID == other.MachineID && slices.EqualFunc(o.Requirements, other.Requirements, sameRequirement) &&
 		slices.Equal(o.MachineOf, other.MachineOf) && slices.Equal(o.Conflicts, other.Conflicts)
 }
+
+// MayMove says that a running unit may have to go to another machine when its options change to next.
+// A unit that becomes global, or stops being global, does not count as moving.
+func (o *Options) MayMove(next *Options) bool {
+	return o.Global == next.Global && !o.SameMachines(next)
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
 	"github.com/clusterd/clusterd/cmd/clusterctl/secretcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/volumecmd"
 	"github.com/clusterd/clusterd/cmd/manual"
@@ -61,6 +62,7 @@ func commands() []command {
 
 		{"list-units", "look", inspect.NewListUnits, 0},
 		{"list-unit-files", "look", inspect.NewListUnitFiles, 0},
+		{"list-sets", "look", setcmd.NewListSets, 0},
 		{"list-machines", "look", machinecmd.NewListMachines, 0},
 		{"list-timers", "look", inspect.NewListTimers, 0},
 		{"names", "look", inspect.NewNames, 0},

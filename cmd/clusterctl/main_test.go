@@ -140,7 +140,7 @@ func newCluster() (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := served.SetControl(&server.Control{Store: c.store, Copy: mirror, Authority: authority, PeerAuthority: authority, Notice: func() string { s, _ := c.notice.Load().(string); return s }}); err != nil {
+	if err := served.SetControl(&server.Control{Store: releasingStore{c.store}, Copy: mirror, Authority: authority, PeerAuthority: authority, Notice: func() string { s, _ := c.notice.Load().(string); return s }}); err != nil {
 		return nil, err
 	}
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: c.socket, Net: "unix"})

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -124,7 +123,7 @@ func (w *world) order(text string, u unit.Name, change func(next *registry.Unit,
 			ops = append(ops, registry.Op{Key: registry.FileKey(h), Value: []byte(file)})
 		}
 		switch runs := now.Target == registry.Target_LAUNCHED && next.Target == registry.Target_LAUNCHED; {
-		case runs && status.UnderWay(now):
+		case runs && registry.UnderWay(now):
 			next.Rollout = &registry.Rollout{Generation: next.Generation, Before: now.Rollout.Before}
 		case runs && now.File != next.File:
 			next.Rollout = &registry.Rollout{Generation: next.Generation, Before: registry.Present(now)}

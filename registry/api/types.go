@@ -10,28 +10,29 @@ import (
 // Unit is one unit as the cluster knows it. A unit that only runs somewhere,
 // unknown to the registry, has Known false.
 type Unit struct {
-	Name        unit.Name   `json:"name"`
-	Known       bool        `json:"known"`
-	Hash        unit.Hash   `json:"hash,omitempty"`
-	Description string      `json:"description,omitempty"`
-	Target      string      `json:"target,omitempty"` // inactive, loaded, launched, gone
-	Generation  uint64      `json:"generation,omitempty"`
-	Global      bool        `json:"global,omitempty"`
-	Template    bool        `json:"template,omitempty"`
-	Broken      string      `json:"broken,omitempty"` // why its record or file doesn't parse
-	Pending     *Pending    `json:"pending,omitempty"`
-	States      []UnitState `json:"states,omitempty"` // one for each machine it is assigned to or seen on, sorted by machine
-	Who         string      `json:"who,omitempty"`
-	Why         string      `json:"why,omitempty"`
-	Set         string      `json:"set,omitempty"` // of units that were applied together
-	Changed     time.Time   `json:"changed,omitzero"`
-	Version     uint64      `json:"version,omitempty"` // counts its texts, files, images and secrets together, from 1
-	Behind      bool        `json:"behind,omitempty"`  // its template has a newer text, which it takes when it is restarted
-	Wish        *Wish       `json:"wish,omitempty"`
-	Rollout     *Rollout    `json:"rollout,omitempty"`   // nil: its present version has settled wherever it is
-	Finished    bool        `json:"finished,omitempty"`  // a job that had its run; it gets another when it is started again
-	Failure     string      `json:"failure,omitempty"`   // why that run failed; empty: it didn't
-	Activates   unit.Name   `json:"activates,omitempty"` // what a timer, socket or path starts
+	Name        unit.Name    `json:"name"`
+	Known       bool         `json:"known"`
+	Hash        unit.Hash    `json:"hash,omitempty"`
+	Description string       `json:"description,omitempty"`
+	Target      string       `json:"target,omitempty"` // inactive, loaded, launched, gone
+	Generation  uint64       `json:"generation,omitempty"`
+	Global      bool         `json:"global,omitempty"`
+	Template    bool         `json:"template,omitempty"`
+	Broken      string       `json:"broken,omitempty"` // why its record or file doesn't parse
+	Pending     *Pending     `json:"pending,omitempty"`
+	States      []UnitState  `json:"states,omitempty"` // one for each machine it is assigned to or seen on, sorted by machine
+	Who         string       `json:"who,omitempty"`
+	Why         string       `json:"why,omitempty"`
+	Set         string       `json:"set,omitempty"` // of units that were applied together
+	Changed     time.Time    `json:"changed,omitzero"`
+	Version     uint64       `json:"version,omitempty"` // counts its texts, files, images and secrets together, from 1
+	Behind      bool         `json:"behind,omitempty"`  // its template has a newer text, which it takes when it is restarted
+	Wish        *Wish        `json:"wish,omitempty"`
+	Rollout     *Rollout     `json:"rollout,omitempty"`   // nil: its present version has settled wherever it is
+	Finished    bool         `json:"finished,omitempty"`  // a job that had its run; it gets another when it is started again
+	Failure     string       `json:"failure,omitempty"`   // why that run failed; empty: it didn't
+	Activates   unit.Name    `json:"activates,omitempty"` // what a timer, socket or path starts
+	Release     *UnitRelease `json:"release,omitempty"`   // nil: no release has changed it, or its turn is still to come
 	// OldSecrets are the secrets of which it has another revision than the current one.
 	OldSecrets []string `json:"oldSecrets,omitempty"`
 	// VolumeMove is that of the Apply that made its last change; see StoppedForVolumes.
@@ -216,7 +217,7 @@ type Change struct {
 	// its name.
 	Images map[string]string `json:"images,omitempty"`
 
-	NewSecrets bool `json:"-"` // set only by the server: the unit takes the current values of its secrets
+	NewSecrets bool `json:"newSecrets,omitempty"` // the unit takes the current values of its secrets
 }
 
 // Applied is the units after the changes, in the changes' order, each with

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -84,6 +85,13 @@ func (s *Scope) allFiles() map[unit.Hash]bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for _, set := range s.sets {
+		for _, r := range registry.Lookup[registry.Set](s.whole, registry.SetKey(set)).GetReleases() {
+			for v := range sets.Versions(s.whole, r) {
+				s.texts[unit.Hash(v.File)] = true
+			}
+		}
+	}
 	all := map[unit.Hash]bool{}
 	for text := range s.texts {
 		all[text] = true

@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/names"
 	"github.com/clusterd/clusterd/registry/server/operators"
+	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
@@ -47,6 +48,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
+		releases.Routes(applier),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		snapshots.Handlers{Env: seen, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),

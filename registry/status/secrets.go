@@ -67,7 +67,7 @@ func (p *Snapshot) SecretUsers() map[string][]unit.Name {
 		for _, secret := range named {
 			users[secret] = append(users[secret], name)
 		}
-		if !UnderWay(u) {
+		if !registry.UnderWay(u) {
 			continue
 		}
 		for secret := range u.Rollout.Before.GetSecrets() {

@@ -41,6 +41,7 @@ type Snapshot struct {
 	Leader     registry.MachineID
 	Settles    bool                          // rollouts are finished; an older leader ignores them
 	Reboots    bool                          // machines are rebooted on request; an older leader ignores that, too
+	Releases   bool                          // releases of sets are carried out
 	Choices    bool                          // machines are promoted and demoted on request
 	loaded     []registry.MachineID          // machinesWithUnits, once it was asked for
 	pended     map[unit.Name]registry.Record // all pending records; nil: look each one up
@@ -58,9 +59,9 @@ func New(view registry.View, files *Files, h Health, now time.Time) *Snapshot {
 			return Presence{Living: living, Missing: now}
 		}
 	}
-	p := &Snapshot{View: view, Files: files, Now: now, Health: h, machines: map[registry.MachineID]*Machine{}, Settles: true}
+	p := &Snapshot{View: view, Files: files, Now: now, Health: h, machines: map[registry.MachineID]*Machine{}, Settles: true, Releases: true}
 	if l := registry.Lookup[registry.Leader](view, registry.LeaderKey); l != nil {
-		p.Leader, p.Settles, p.Reboots, p.Choices = registry.MachineID(l.Machine), l.Rollouts, l.Reboots, l.Choices
+		p.Leader, p.Settles, p.Reboots, p.Choices, p.Releases = registry.MachineID(l.Machine), l.Rollouts, l.Reboots, l.Choices, l.Releases
 	}
 	return p
 }

@@ -29,6 +29,9 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	u.Target = TargetWords[r.GetTarget()]
 	u.Generation = r.GetGeneration()
 	u.Set = r.GetSet()
+	if mark := r.GetRelease(); mark.GetStage() == registry.ReleaseStage_STAGE_TAKEN {
+		u.Release = &api.UnitRelease{ID: mark.Id, Generation: mark.Generation}
+	}
 	if u.Version = r.GetNumber(); u.Version == 0 { // it was written before versions had numbers
 		u.Version = registry.Present(r).GetNumber()
 	}
@@ -119,16 +122,10 @@ func markFinished(u *api.Unit, r *registry.Unit) {
 	}
 }
 
-// UnderWay says that a unit's present version has not settled yet. A clusterd that
-// knows nothing of rollouts leaves one behind when it changes the unit.
-func UnderWay(u *registry.Unit) bool {
-	return u.GetRollout().GetBefore() != nil && u.Rollout.Generation == u.Generation
-}
-
 // RolloutOf describes a unit's rollout, given its states on its machines.
 func RolloutOf(u *registry.Unit, states []api.UnitState) *api.Rollout {
 	r := u.GetRollout()
-	under := UnderWay(u)
+	under := registry.UnderWay(u)
 	if !under && (r.GetFailed() == "" || u.GetGeneration() != r.GetGeneration()+1) {
 		return nil // a change ended it
 	}

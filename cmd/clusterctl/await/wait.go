@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
@@ -62,10 +63,10 @@ func (w *Flags) Wait(ctx context.Context, p *cli.Program, client *api.Client, ve
 }
 
 const (
-	NoticeAfter  = time.Second            // silence before the user is told what is waited for
-	unsureFor    = 3 * time.Second        // how long an answer to an older change is doubted
-	diesAtOnce   = 150 * time.Millisecond // how long a program has to run; systemd calls it running before it has even begun
-	journalsMax  = 3                      // failed units whose journal is shown
+	NoticeAfter  = time.Second     // silence before the user is told what is waited for
+	unsureFor    = 3 * time.Second // how long an answer to an older change is doubted
+	diesAtOnce   = registry.DiesAtOnce
+	journalsMax  = 3 // failed units whose journal is shown
 	journalLines = 8
 	journalRead  = 50  // lines read to find those
 	journalOfRun = 200 // lines read to find one run among later ones
@@ -88,6 +89,12 @@ type waiter struct {
 	stood   map[unit.Name]time.Time // since when a unit has been waiting for the same thing
 	tried   map[unit.Name][]attempt // of a new version that has not settled yet
 	backs   map[string]*rollback    // by the reason
+	timeout time.Duration
+	over    <-chan time.Time // when that has passed; nil: there is no limit
+
+	release     *Release // nil: the goals belong to none
+	sets        <-chan setUpdate
+	olderLeader bool
 }
 
 // Update is what the watch saw: a unit, or the watch's end.
@@ -96,10 +103,13 @@ type Update struct {
 	Err  error
 }
 
-func newWaiter(p *cli.Program, verb string, goals []deploy.Goal) *waiter {
+func newWaiter(p *cli.Program, verb string, goals []deploy.Goal, timeout time.Duration) *waiter {
 	w := &waiter{p: p, verb: verb, goals: goals, open: map[unit.Name]int{}, last: map[unit.Name]deploy.Outcome{},
 		errs: make([]error, len(goals)), since: map[unit.Name]time.Time{}, refused: map[unit.Name][]string{}, runs: map[unit.Name]time.Time{},
 		live: p.Live(), stood: map[unit.Name]time.Time{}, tried: map[unit.Name][]attempt{}, backs: map[string]*rollback{}}
+	if w.timeout = timeout; timeout > 0 {
+		w.over = time.After(timeout)
+	}
 	for i, g := range goals {
 		w.open[g.Name] = i
 	}
@@ -108,14 +118,26 @@ func newWaiter(p *cli.Program, verb string, goals []deploy.Goal) *waiter {
 
 // Wait returns once all goals are done, or the time is over, or ctx ends.
 func Wait(ctx context.Context, p *cli.Program, client *api.Client, verb string, goals []deploy.Goal, timeout time.Duration) error {
-	w := newWaiter(p, verb, goals)
-	updates, stop := Follow(ctx, client, output.Map(goals, func(g deploy.Goal) unit.Name { return g.Name }))
-	err := w.loop(ctx, updates, timeout)
-	w.live.Clear()
-	stop()
-	if err != nil {
+	w := newWaiter(p, verb, goals, timeout)
+	if err := w.watch(ctx, client); err != nil {
 		return err
 	}
+	return w.result(ctx, client)
+}
+
+// watch follows the open goals until they are done, or until their release has ended.
+func (w *waiter) watch(ctx context.Context, client *api.Client) error {
+	defer w.live.Clear()
+	if len(w.open) == 0 {
+		return w.loop(ctx, nil)
+	}
+	updates, stop := Follow(ctx, client, w.openNames())
+	defer stop()
+	return w.loop(ctx, updates)
+}
+
+// result is the errors of all goals.
+func (w *waiter) result(ctx context.Context, client *api.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, journalWait)
 	defer cancel()
 	w.showJournals(ctx, client)
@@ -201,14 +223,10 @@ func sendUpdates(ctx context.Context, client *api.Client, names []unit.Name, upd
 	}
 }
 
-func (w *waiter) loop(ctx context.Context, updates <-chan Update, timeout time.Duration) error {
-	var over <-chan time.Time
-	if timeout > 0 {
-		over = time.After(timeout)
-	}
+func (w *waiter) loop(ctx context.Context, updates <-chan Update) error {
 	tick := time.NewTicker(NoticeAfter)
 	defer tick.Stop()
-	for len(w.open) > 0 {
+	for w.releasing() || w.sets == nil && len(w.open) > 0 {
 		var settled <-chan time.Time
 		if len(w.runs) > 0 {
 			settled = time.After(diesAtOnce / 3)
@@ -229,12 +247,22 @@ func (w *waiter) loop(ctx context.Context, updates <-chan Update, timeout time.D
 			if w.noticed != "" {
 				w.show(time.Now())
 			}
+		case u := <-w.sets:
+			if ctx.Err() != nil {
+				return w.interrupted()
+			}
+			if u.err != nil {
+				return fmt.Errorf("%s: wait for the result: %w", w.verb, u.err)
+			}
+			if err := w.observeSet(u.Set); err != nil {
+				return err
+			}
 		case now := <-tick.C:
 			w.acceptUnsure(now)
 			w.notice()
 			w.show(now)
-		case <-over:
-			return w.timedOut(timeout)
+		case <-w.over:
+			return w.timedOut()
 		case <-ctx.Done():
 			return w.interrupted()
 		}
@@ -249,6 +277,10 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 		return
 	}
 	g := &w.goals[i]
+	if !g.Admit(u) {
+		w.last[u.Name] = deploy.Outcome{Waiting: "its turn in the release", Queued: true}
+		return
+	}
 	g.Seen = g.Seen || u.Known && u.Generation >= g.Generation
 	if g.Verb == deploy.VerbStart || g.Verb == deploy.VerbLoad {
 		w.noteRefused(u)
@@ -317,6 +349,11 @@ func (w *waiter) acceptUnsure(now time.Time) {
 
 func (w *waiter) finish(i int, o deploy.Outcome) {
 	g := w.goals[i]
+	if w.releasing() && (o.Err != nil || o.Back) {
+		w.last[g.Name] = deploy.Outcome{Waiting: cmp.Or(o.Waiting, "the engine to judge it")}
+		return
+	}
+	w.last[g.Name] = o
 	delete(w.open, g.Name)
 	w.live.Clear()
 	if o.Back {
@@ -337,12 +374,23 @@ func (w *waiter) finish(i int, o deploy.Outcome) {
 	}
 }
 
-// waiting says what the first open goals wait for.
-func (w *waiter) waiting() string {
-	var names []unit.Name
+// openNames are the units of the open goals, in their order.
+func (w *waiter) openNames() (names []unit.Name) {
 	for _, g := range w.goals {
 		if _, open := w.open[g.Name]; open {
 			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+// waiting says what the first open goals wait for. In a release, those whose turn has come are first.
+func (w *waiter) waiting() string {
+	names := w.openNames()
+	if w.releasing() {
+		r := w.release.Release
+		if names = slices.DeleteFunc(names, func(name unit.Name) bool { return w.last[name].Queued }); len(names) == 0 || r.State == api.ReleaseRollingBack {
+			return fmt.Sprintf("release %d of %s (%s)", r.Number, w.release.Set, r.State)
 		}
 	}
 	return output.Described(names, output.NamesMax, func(name unit.Name) string {
@@ -352,7 +400,7 @@ func (w *waiter) waiting() string {
 
 // notice tells the user what is waited for, whenever that changes.
 func (w *waiter) notice() {
-	if len(w.open) == 0 {
+	if len(w.open) == 0 && !w.releasing() {
 		return
 	}
 	if text := w.waiting(); text != w.noticed {
@@ -369,6 +417,9 @@ func (w *waiter) show(now time.Time) {
 		return
 	}
 	var lines, queued []string
+	if w.releasing() {
+		lines = []string{fmt.Sprintf("release %d of %s: %s", w.release.Release.Number, w.release.Set, w.release.Release.State)}
+	}
 	for _, g := range w.goals {
 		if _, open := w.open[g.Name]; !open {
 			continue
@@ -387,8 +438,8 @@ func (w *waiter) show(now time.Time) {
 	w.live.Show(append(lines, queued...)...)
 }
 
-func (w *waiter) timedOut(timeout time.Duration) error {
-	return cli.Failure(api.ExitTimeout, "%s: not done after %s; last seen: %s\nthe cluster continues the operation; see clusterctl list-units", w.verb, timeout, w.waiting())
+func (w *waiter) timedOut() error {
+	return cli.Failure(api.ExitTimeout, "%s: not done after %s; last seen: %s\nthe cluster continues the operation; see clusterctl list-units", w.verb, w.timeout, w.waiting())
 }
 
 func (w *waiter) interrupted() error {

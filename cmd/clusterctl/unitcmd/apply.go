@@ -2,12 +2,12 @@ package unitcmd
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -29,6 +29,10 @@ func NewApply(p *cli.Program) *cobra.Command {
 		Long: `Make the cluster match a directory of unit files. New units are started, changed
 ones restarted, and those whose file is gone are destroyed. First the command shows
 what it would do, and asks.
+
+All changes of a set are one release: units change in the order of After=, and if one
+fails, all get back what they had. The cluster finishes a release by itself. See
+clusterctl help releases.
 
 Units remember the set they belong to. Its name is that of the directory, or the one
 that --set gives. Units of another set are refused. So is a directory that shares no
@@ -55,6 +59,7 @@ systemctl cat writes them.`,
 	env := unitfile.AddEnvironment(cmd)
 	yes := flags.BoolP("yes", "y", false, "don't ask")
 	dry := flags.Bool("dry-run", false, "show what would be done, and change nothing")
+	jobTimeout := flags.Duration("job-timeout", api.JobTimeout, "how long a job that other units come after may run")
 	allow := unitfile.AddAllowUnknown(cmd)
 	why := cli.AddMessageFlag(cmd)
 	stdin := unitfile.AddName(cmd)
@@ -73,6 +78,10 @@ systemctl cat writes them.`,
 			return err
 		}
 		a := &application{p: p, client: client, env: env, images: env.Images, request: api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: *allow, Why: *why}}
+		a.jobTimeout = *jobTimeout
+		if err := a.readSet(cmd.Context(), target.Name); err != nil {
+			return err
+		}
 		if err := a.prepare(cmd.Context(), target, args, *stdin); err != nil {
 			return err
 		}
@@ -87,10 +96,9 @@ systemctl cat writes them.`,
 // setName returns the set that the units of a directory belong to; empty if only
 // files are given.
 func setName(given string, args []string) (string, error) {
-	const setMax = 100
 	if given != "" {
-		if strings.ContainsFunc(given, func(c rune) bool { return c <= ' ' || c == 0x7f }) || len(given) > setMax {
-			return "", cli.UsageError("apply: --set=%q can't be a name; write one word, %d letters at most", given, setMax)
+		if api.CheckSetName(given) != nil || len(given) > api.SetNameMax {
+			return "", cli.UsageError("apply: --set=%q can't be a name; write one word, %d letters at most", given, api.SetNameMax)
 		}
 		return given, nil
 	}
@@ -107,7 +115,7 @@ func setName(given string, args []string) (string, error) {
 		if name != "" && name != base {
 			return "", cli.UsageError("apply: %s and %s are two directories; apply them one by one, or give both one set: --set NAME", name, base)
 		}
-		if name = base; strings.ContainsAny(name, " \t\n") || name == "/" {
+		if name = base; api.CheckSetName(name) != nil || name == "/" {
 			return "", cli.UsageError("apply %s: its units are kept as a set, which can't be called %q; give them another name: --set NAME", arg, name)
 		}
 	}
@@ -146,6 +154,7 @@ type application struct {
 	plan    deploy.Plan
 	diffs   map[unit.Name]string // how a changed unit's text differs
 	request api.Apply
+	releaser
 }
 
 // prepare reads the files and the cluster, and makes the plan and its request.
@@ -174,6 +183,10 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	a.sources = map[*deploy.Text]unitfile.Source{}
 	for _, d := range sources {
 		f := deploy.NewFile(d.Name, d.File, d.Text)
+		f.Locate = func(line int) string {
+			file, there := d.Origin.At(line)
+			return fmt.Sprintf("%s:%d", cmp.Or(file, d.File), there)
+		}
 		set.Files, a.sources[f.Text] = append(set.Files, f), d
 	}
 	if set.Files, err = deploy.WithInstances(set.Files); err != nil {
@@ -276,15 +289,16 @@ func (a *application) source(s deploy.Step) unitfile.Source {
 func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, err error) {
 	a.print()
 	a.warnOfUnsetSecrets(ctx)
+	a.noteRelease()
 	switch {
-	case len(a.request.Changes) == 0:
+	case !a.hasWork():
 		return dry, nil // the result of an earlier start may still be to come
 	case yes && !dry:
 		return false, nil
 	case !dry && !output.IsTerminal(os.Stdin):
 		return false, cli.UsageError("apply: there is no terminal to ask for confirmation; check the plan with --dry-run, then add --yes")
 	}
-	result, err := dryRun(ctx, a.p, a.client, "apply", a.request) // nobody is asked to agree to what would be refused
+	result, err := a.check(ctx) // nobody is asked to agree to what would be refused
 	if err != nil {
 		return true, err
 	}
@@ -292,6 +306,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 		a.noteUnplanned(result)
 		return true, cli.ExitStatus(api.ExitChanges)
 	}
+	a.pin()
 	return false, a.p.Confirm(ctx, "apply", "Do that?")
 }
 
@@ -314,6 +329,9 @@ func (a *application) print() {
 		fmt.Fprintln(out)
 		if diff := a.diffs[s.Name]; diff != "" {
 			fmt.Fprintln(out, output.Indented(diff))
+		}
+		for _, name := range s.Secrets {
+			fmt.Fprintln(out, output.Indented("gets the current revision of the secret "+name))
 		}
 	}
 	for _, action := range []deploy.Action{deploy.Create, deploy.Replace, deploy.Start, deploy.Adopt, deploy.Remove} {
@@ -357,6 +375,9 @@ func (a *application) noteUnplanned(applied api.Applied) {
 
 // send sends the changes and waits until the cluster is as the files say.
 func (a *application) send(ctx context.Context, wait *await.Flags) (err error) {
+	if a.set != nil && a.hasWork() {
+		return a.release(ctx, wait)
+	}
 	var applied api.Applied
 	if len(a.request.Changes) > 0 {
 		if applied, err = a.client.Apply(ctx, a.request); err != nil {

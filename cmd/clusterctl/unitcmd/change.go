@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
+	"github.com/clusterd/clusterd/cmd/clusterctl/setcmd"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -131,7 +132,7 @@ func NewDestroy(p *cli.Program) *cobra.Command {
 		SuggestFor: []string{"rm", "delete"},
 		Short:      "Stop units and remove them from the cluster",
 		Long:       "Stop units and remove them from the cluster, and wait until they are gone. This also removes units\nthat a machine has and the cluster doesn't know.",
-		Example:    "  clusterctl destroy busybox 'web@*'",
+		Example:    "  clusterctl destroy busybox 'web@*'\n  clusterctl destroy --set shop",
 	}, func(u api.Unit) (api.Change, string) {
 		return api.Change{Name: u.Name, Target: "gone"}, ""
 	})
@@ -146,9 +147,10 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 	if verb := cmd.Name(); verb == "unload" || verb == "destroy" { // the others move nothing
 		dry = addPlan(cmd)
 	}
-	asks := func(context.Context, string, []string, []api.Unit) error { return nil }
+	asks, guard := func(context.Context, string, []string, []api.Unit) error { return nil }, cli.Guard{}
 	if verb := cmd.Name(); verb == "stop" || verb == "unload" || verb == "destroy" {
-		asks = p.AddGuard(cmd).Units
+		guard = p.AddGuard(cmd)
+		asks = guard.Units
 	}
 	cmd.Args = cli.UnitArgs
 	verb := cmd.Name()[strings.LastIndexByte(cmd.Name(), '-')+1:] // try-restart promises what restart does
@@ -179,6 +181,12 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 		}
 		return Apply(cmd.Context(), p, client, verb, request, names, nil, wait)
 	}))
+	if verb == "destroy" {
+		setcmd.AddFlag(p, cmd, "destroy all units of this set, and list the volumes and secrets that stay", 0, func(client *api.Client, set string, _ []uint64) error {
+			ask := func(names []string) error { return guard.Check(cmd.Context(), verb, "unit", true, names) }
+			return setcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait}.Destroy(cmd.Context(), ask)
+		})
+	}
 	return cmd
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -33,10 +34,15 @@ If you name several units, each gets its previous version.
 The command shows the differences, and stores the result as a new version. A unit that
 runs is changed as with start --replace.
 
+With --set, the whole set goes back to a release that proved good: the one whose number
+you give, or the previous one. Jobs are neither run nor undone.
+
 ` + versionNames,
 		Example: `  clusterctl rollback web
   clusterctl rollback web 3 -m "4 leaks memory"
-  clusterctl rollback 'web@*'`,
+  clusterctl rollback 'web@*'
+  clusterctl rollback --set shop
+  clusterctl rollback --set shop 3`,
 		Args: cli.UnitArgs,
 	}
 	wait := await.AddFlags(cmd)
@@ -57,6 +63,9 @@ runs is changed as with start --replace.
 		}
 		return rollBack(cmd.Context(), p, client, request, texts, wait)
 	}))
+	setcmd.AddFlag(p, cmd, "roll all units of this set back to an earlier release", 1, func(client *api.Client, set string, numbers []uint64) error {
+		return setcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait}.Rollback(cmd.Context(), numbers)
+	})
 	return cmd
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -174,7 +175,8 @@ func NewHistory(p *cli.Program) *cobra.Command {
 files that come with it, the digests of its images and the revisions of its secrets.`,
 		Example: `  clusterctl history web
   clusterctl diff web.service@3
-  clusterctl rollback web 3`,
+  clusterctl rollback web 3
+  clusterctl history --set shop`,
 		Args: cli.OneUnit,
 	}
 	table := output.AddTableFlags(cmd, versionColumns, "version", "since", "who", "changed", "why")
@@ -188,6 +190,9 @@ files that come with it, the digests of its images and the revisions of its secr
 			return err
 		}
 		return output.PrintList(p.Stdout, table, versionColumns, h.Versions, h)
+	})
+	setcmd.AddFlag(p, cmd, "list the releases of this set instead", 0, func(client *api.Client, set string, _ []uint64) error {
+		return setcmd.History(cmd, p, client, set, *table)
 	})
 	return cmd
 }
@@ -229,17 +234,21 @@ func shortDigest(digest string, full bool) string {
 
 // NewDiff builds the command diff.
 func NewDiff(p *cli.Program) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "diff UNIT[@VERSION] [UNIT[@VERSION]]",
 		Short: "Show how two versions of a unit differ",
 		Long: `Show how two versions of a unit differ: the text, the files that come with it, the
 digests of its images, its secrets. If you name one version, it is compared with the
 present one. If you name none, the present one is compared with the previous version.
 
+With --set, the arguments are the numbers of up to two releases, in the same way.
+
 ` + versionNames,
 		Example: `  clusterctl diff web
   clusterctl diff web.service@3
-  clusterctl diff web.service@3 web.service@5`,
+  clusterctl diff web.service@3 web.service@5
+  clusterctl diff --set shop
+  clusterctl diff --set shop 3 5`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 2 {
 				return cli.UsageError("%s%d versions given; it compares two", cli.ErrorPrefix(cmd), len(args))
@@ -266,6 +275,10 @@ present one. If you name none, the present one is compared with the previous ver
 			return err
 		}),
 	}
+	setcmd.AddFlag(p, cmd, "compare releases of this set instead", 2, func(client *api.Client, set string, numbers []uint64) error {
+		return setcmd.Diff(cmd.Context(), p, client, set, numbers)
+	})
+	return cmd
 }
 
 // versionOf is a version and whose it is.

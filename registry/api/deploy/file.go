@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
 // InstancesMax is how many instances one request may ask for.
@@ -20,10 +21,13 @@ type File struct {
 
 // Text is a unit file. A template and its instances share one, so that it is parsed once.
 type Text struct {
-	Path   string // for messages
+	Path string // for messages
+	// Locate returns FILE:LINE for a line of a text that has drop-ins; nil: all lines are in Path.
+	Locate func(line int) string
 	Bytes  []byte
 	Hash   unit.Hash
 	parsed *unit.File // empty if the text has an error
+	runs   *unit.File // see Runs; nil until it is asked for
 }
 
 // NewFile parses a unit file. Errors in it are left to the caller's check.
@@ -32,7 +36,20 @@ func NewFile(name unit.Name, path string, text []byte) File {
 	if err != nil {
 		parsed = &unit.File{}
 	}
-	return File{Name: name, Text: &Text{path, text, unit.HashOf(text), parsed}}
+	return File{Name: name, Text: &Text{Path: path, Bytes: text, Hash: unit.HashOf(text), parsed: parsed}}
+}
+
+// Runs returns the text as systemd gets it: a Quadlet file is rendered, once for all instances.
+func (f File) Runs() *unit.File {
+	if f.runs != nil {
+		return f.runs
+	}
+	if f.runs = f.parsed; container.Has(f.parsed) {
+		if l, err := container.Load(f.Name, f.Bytes); err == nil {
+			f.runs = l.File
+		}
+	}
+	return f.runs
 }
 
 func (f File) options() unit.Options {

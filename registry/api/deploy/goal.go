@@ -37,6 +37,9 @@ type Goal struct {
 	Revision   registry.Revision  // of a move: when it was asked for
 	Seen       bool               // the change was seen in the unit: from then on a missing unit means it was destroyed
 	Back       *api.Rollout       // the change was taken back; nil: it wasn't
+	Release    string             // the ID of the release that makes the change; see Admit
+
+	submitted bool // the release doesn't start the unit
 }
 
 // Outcome is how far a goal is. When it is done, Err or Line says how.
@@ -62,6 +65,8 @@ func (g Goal) Evaluate(u api.Unit) Outcome {
 		return g.judgeMove(u)
 	}
 	switch {
+	case g.submitted:
+		return Outcome{Done: true}
 	case g.Seen && u.Known && u.Generation < g.Generation:
 		return g.failed(api.ExitFailed, "%s destroyed and submitted it again meanwhile", cmp.Or(u.Who, "someone"))
 	case !u.Known && !g.Seen, u.Known && u.Generation < g.Generation:

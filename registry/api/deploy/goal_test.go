@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -18,7 +17,7 @@ func say(o Outcome) string {
 	case o.Unsure:
 		return "perhaps: " + strings.ReplaceAll(o.Err.Error(), "\n", " | ")
 	case o.Err != nil:
-		return fmt.Sprintf("exit %d: %s", cli.ExitCode(o.Err), strings.ReplaceAll(o.Err.Error(), "\n", " | "))
+		return fmt.Sprintf("exit %d: %s", api.ExitCode(o.Err), strings.ReplaceAll(o.Err.Error(), "\n", " | "))
 	case o.Done:
 		return "done: " + o.Line
 	}

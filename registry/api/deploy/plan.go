@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
@@ -68,8 +69,14 @@ type Step struct {
 	With   unit.Name  // of RestartsWith: the unit that takes it along
 	Reason string     // of Unplaceable: why no machine fits
 
-	alike   bool   // both texts mean the same to machines
-	awaited uint64 // the generation of an earlier start that has no result yet; 0: there is none
+	Secrets []string // of which it gets the current revisions
+
+	generation uint64            // of the unit now; 0: there is none
+	revision   registry.Revision // of its record
+	starts     bool              // it is to be launched
+	again      bool              // it is, but has failed or was stopped
+	alike      bool              // both texts mean the same to machines
+	awaited    uint64            // the generation of an earlier start that has no result yet; 0: there is none
 }
 
 // Plan has a step for each file, in their order, then for each unit that is removed.
@@ -117,12 +124,16 @@ func NewPlan(set Set, c Cluster) (Plan, error) {
 	removed := map[unit.Name]bool{}
 	for _, u := range c.Members {
 		if !given[u.Name] {
-			plan = append(plan, Step{File: File{Name: u.Name}, Action: Remove, Change: api.Change{Name: u.Name, Target: api.TargetGone}})
+			plan = append(plan, Step{File: File{Name: u.Name}, Action: Remove, Change: api.Change{Name: u.Name, Target: api.TargetGone}, generation: u.Generation, revision: u.Revision})
 			removed[u.Name] = true
 		}
 	}
 	plan.markRestarts(known)
-	return plan, checkRemovals(removed, files)
+	if err := checkRemovals(removed, files); err != nil || !slices.ContainsFunc(plan, func(s Step) bool { return s.Action != Keep }) {
+		return plan, err
+	}
+	_, err := Order(files)
+	return plan, err
 }
 
 func exists(u api.Unit) bool { return u.Known && u.Target != api.TargetGone }
@@ -149,12 +160,12 @@ func followers(set Set, given map[unit.Name]bool, c Cluster) (all []File) {
 // planUnit says what happens to one unit. u is the unit as it is now, or zero if there is
 // none. alike says that its text and the file's mean the same to machines.
 func planUnit(set string, f File, u api.Unit, alike, starts bool) Step {
-	s := Step{File: f, Before: u.Hash, alike: alike, Change: api.Change{Name: f.Name, Set: set}}
+	s := Step{File: f, Before: u.Hash, generation: u.Generation, revision: u.Revision, starts: starts, alike: alike && len(u.OldSecrets) == 0, Secrets: u.OldSecrets, Change: api.Change{Name: f.Name, Set: set}}
 	started := u.Target == api.TargetLaunched
 	if starts && started {
 		now := Goal{Verb: VerbStart, Name: u.Name, Generation: u.Generation}.Evaluate(u)
 		if failed := now.Err != nil && now.Machine != ""; failed || now.Done && now.Err == nil && f.staysUp() && isDown(u) {
-			started = false // the unit that it lacked, or that stopped it, may be there now
+			started, s.again = false, true // the unit that it lacked, or that stopped it, may be there now
 		} else if now.Err != nil || !now.Done {
 			s.awaited = u.Generation
 		}
@@ -170,6 +181,8 @@ func planUnit(set string, f File, u api.Unit, alike, starts bool) Step {
 		if starts && u.Finished && !alike { // a job's new text is a new run
 			s.Change.Target = api.TargetLaunched
 		}
+	case len(u.OldSecrets) > 0:
+		s.Action, s.Change.NewSecrets = Replace, true
 	case s.Action == Keep && set != "" && u.Set != set:
 		s.Action = Adopt
 	case s.Action == Keep:
@@ -262,13 +275,27 @@ func (p Plan) Changes() (changes []api.Change) {
 	return changes
 }
 
-// Goals returns what to wait for, given the cluster's answer to the plan's changes.
-func (p Plan) Goals(applied api.Applied) (goals []Goal) {
+// Revision returns the revision of the registry at which the plan's units last changed.
+func (p Plan) Revision() (last registry.Revision) {
+	for _, s := range p {
+		last = max(last, s.revision)
+	}
+	return max(last, 1) // 0 would be no condition
+}
+
+// Awaited returns the goals of unchanged units whose earlier start has no result yet.
+func (p Plan) Awaited() (goals []Goal) {
 	for _, s := range p {
 		if s.Action == Keep && s.awaited > 0 {
 			goals = append(goals, Goal{Verb: VerbStart, Applied: true, Name: s.Name, Generation: s.awaited})
 		}
 	}
+	return goals
+}
+
+// Goals returns what to wait for, given the cluster's answer to the plan's changes.
+func (p Plan) Goals(applied api.Applied) []Goal {
+	goals := p.Awaited()
 	for i, change := range p.Changes() {
 		g := Goal{Verb: VerbStart, Applied: true, Name: change.Name}
 		if i < len(applied.Units) {

@@ -13,7 +13,7 @@ import (
 // Command is what the user typed.
 func (g Goal) Command() string {
 	if g.Applied {
-		return "apply"
+		return cmp.Or(g.Typed, "apply")
 	}
 	return cmp.Or(g.Typed, string(g.Verb))
 }

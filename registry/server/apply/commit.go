@@ -113,7 +113,7 @@ func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error
 	results := map[unit.Name]*registry.Unit{}
 	defer func() {
 		if err != nil { // some units may have changed anyway
-			auditUnits(r, slices.DeleteFunc(slices.Clone(a.Changes), func(change api.Change) bool { return results[change.Name] == nil }))
+			AuditUnits(r, slices.DeleteFunc(slices.Clone(a.Changes), func(change api.Change) bool { return results[change.Name] == nil }))
 		}
 	}()
 	var revision registry.Revision
@@ -200,7 +200,11 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller route.Call
 	if err := rest.confine(p.View, steps, caller); err != nil {
 		return nil, err
 	}
-	err = h.Names.Claim(p, func(yield func(unit.Name, []byte) bool) {
+	removed := map[unit.Name]bool{}
+	for _, s := range steps {
+		removed[s.name] = s.record.GetTarget() == registry.Target_GONE
+	}
+	err = h.Names.Claim(p, removed, func(yield func(unit.Name, []byte) bool) {
 		for _, s := range steps {
 			stays := s.record != nil && s.record.GetTarget() != registry.Target_GONE
 			if stays && s.name.Type() == "service" && !yield(s.name, want.text(p.View, s.file)) {

@@ -191,9 +191,7 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	if back != nil || next.File != "" && (images != nil || next.File != old.GetFile() || !maps.Equal(next.Secrets, old.GetSecrets())) {
 		c.newVersion(next, old, alike, back, images, who, now)
 	}
-	if next.Rollout = c.rollout(p, change, old, next, alike); registry.IsFinished(next) {
-		next.Rollout = nil // nothing of it runs
-	}
+	next.Rollout = c.rollout(p, change, old, next, alike)
 	s.record, s.result = next, next
 	return s, c.checkSecrets(view, change, old, next)
 }

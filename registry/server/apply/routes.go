@@ -24,7 +24,8 @@ type Applier struct {
 // Names knows by which names units are found.
 type Names interface {
 	// Claim refuses these services with these texts if two units would have the same name.
-	Claim(p *status.Snapshot, services iter.Seq2[unit.Name, []byte]) error
+	// The names of the removed units are free.
+	Claim(p *status.Snapshot, removed map[unit.Name]bool, services iter.Seq2[unit.Name, []byte]) error
 }
 
 // Routes are the calls that change units, or check such changes.
@@ -58,7 +59,7 @@ func (h Applier) Apply(r *route.Request, a api.Apply) (*api.Applied, error) {
 	r.Audit.Because(a.Why)
 	applied, err := h.Write(r, a)
 	if err == nil {
-		auditUnits(r, a.Changes)
+		AuditUnits(r, a.Changes)
 	}
 	return applied, err
 }
@@ -87,8 +88,9 @@ const (
 	unitsShared  = 500
 )
 
-// auditUnits writes an entry for each unit that was changed, with what was asked for.
-func auditUnits(r *route.Request, changes []api.Change) {
+// AuditUnits writes an entry for each unit that was changed, with what was asked for, and with
+// the names and values in more.
+func AuditUnits(r *route.Request, changes []api.Change, more ...any) {
 	own := changes[:min(len(changes), unitsAudited)]
 	for _, c := range own {
 		about := []any{"unit", c.Name}
@@ -104,13 +106,13 @@ func auditUnits(r *route.Request, changes []api.Change) {
 		if c.Version != 0 {
 			about = append(about, "version", c.Version)
 		}
-		r.Audit.Add(about...)
+		r.Audit.Add(append(about, more...)...)
 	}
 	for some := range slices.Chunk(changes[len(own):], unitsShared) {
 		names := make([]string, len(some))
 		for i, c := range some {
 			names[i] = string(c.Name)
 		}
-		r.Audit.Add("units", strings.Join(names, " "))
+		r.Audit.Add(append([]any{"units", strings.Join(names, " ")}, more...)...)
 	}
 }

@@ -72,7 +72,7 @@ func (c *changeSet) onTrial(p *status.Snapshot, change api.Change, old, next *re
 		return nil
 	}
 	trial := map[string]uint64{}
-	if status.UnderWay(old) {
+	if registry.UnderWay(old) {
 		maps.Copy(trial, old.Rollout.OnTrial)
 	}
 	if len(c.OnTrial) > 0 && (len(trial) > 0 || p.Runs(change.Name)) {

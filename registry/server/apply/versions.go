@@ -138,16 +138,16 @@ func (c *changeSet) newImages(change api.Change, old *registry.Unit) (map[string
 // written for it, so that a newer leader, maybe days later, does not judge that change by what
 // has happened to the unit since.
 func (c *changeSet) rollout(p *status.Snapshot, change api.Change, old, next *registry.Unit, alike bool) *registry.Rollout {
-	if !p.Settles || old.GetTarget() != registry.Target_LAUNCHED || next.GetTarget() != registry.Target_LAUNCHED || old.GetFile() == "" {
+	if !p.Settles {
 		return nil
 	}
-	before, succeeded := registry.Present(old), registry.IsFinished(old) && old.Failure == ""
-	if status.UnderWay(old) {
-		before, succeeded = old.Rollout.Before, old.Rollout.SucceededBefore // the versions since then have not settled yet
-	} else if alike && registry.SameExtras(old, next) && !c.mayMove(p.View, change.Name, old, next) && !(change.Restart && c.restartsSeveral(p.View, change.Name, next)) {
-		return nil
+	r := registry.NewRollout(old, next, func() bool {
+		return !alike || !registry.SameExtras(old, next) || c.mayMove(p.View, change.Name, old, next) || change.Restart && c.restartsSeveral(p.View, change.Name, next)
+	})
+	if r != nil {
+		r.OnTrial = c.onTrial(p, change, old, next, r.Before)
 	}
-	return &registry.Rollout{Generation: next.Generation, Before: before, SucceededBefore: succeeded, OnTrial: c.onTrial(p, change, old, next, before)}
+	return r
 }
 
 // restartsSeveral says that a restart is one of several that belong together:
@@ -173,7 +173,7 @@ func (c *changeSet) mayMove(view registry.View, name unit.Name, old, next *regis
 		return false
 	}
 	before, after := c.options(view, name, old), c.options(view, name, next)
-	return before.Global == after.Global && !before.SameMachines(&after)
+	return before.MayMove(&after)
 }
 
 // options are those of a unit's file; none if it can't be read.

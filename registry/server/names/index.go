@@ -62,7 +62,7 @@ func (d *Directory) namesOfUnits(units []unit.Name) (names []string) {
 }
 
 // Claim refuses services with these texts if that would give the same name to units of two different files.
-func (d *Directory) Claim(p *status.Snapshot, services iter.Seq2[unit.Name, []byte]) error {
+func (d *Directory) Claim(p *status.Snapshot, removed map[unit.Name]bool, services iter.Seq2[unit.Name, []byte]) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	claimed := map[string]unit.Name{} // by these changes
@@ -81,7 +81,7 @@ func (d *Directory) Claim(p *status.Snapshot, services iter.Seq2[unit.Name, []by
 				others = append(others, other)
 			}
 			for _, other := range others {
-				if name, _ := other.Called(); name != own && !leaving(p.View, other) {
+				if name, _ := other.Called(); name != own && !removed[other] && !leaving(p.View, other) {
 					return api.Conflict("%s: other units would find it as %s, but that name belongs to %s; destroy that unit first, or choose another Name=", service, called, other)
 				}
 			}

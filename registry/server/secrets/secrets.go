@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -58,7 +59,7 @@ func checkSecretName(name string) error {
 	return nil
 }
 
-// neededRevisions are those that some version of a unit has, to which it may go back.
+// neededRevisions are those that a version of a unit or a release of a set has, to which it may go back.
 func neededRevisions(p *status.Snapshot, name string) map[uint64]bool {
 	needed := map[uint64]bool{}
 	for _, u := range p.StoredUnits() {
@@ -66,6 +67,14 @@ func neededRevisions(p *status.Snapshot, name string) map[uint64]bool {
 		needed[u.GetRollout().GetBefore().GetSecrets()[name]] = true
 		for _, v := range u.GetHistory() {
 			needed[v.GetSecrets()[name]] = true
+		}
+	}
+	for _, rec := range registry.Under[string](p.View, registry.SetsPrefix) {
+		set, _ := registry.Decode[registry.Set](rec)
+		for _, r := range set.GetReleases() {
+			for v := range sets.Versions(p.View, r) {
+				needed[v.Secrets[name]] = true
+			}
 		}
 	}
 	return needed

@@ -156,7 +156,7 @@ func nextRecord(p *status.Snapshot, name string, old *registry.Secret, deletesMa
 // isOnTrial reports whether a unit is still being watched with a new revision of a secret.
 func isOnTrial(p *status.Snapshot, name string, revision uint64) bool {
 	for _, u := range p.StoredUnits() {
-		if status.UnderWay(u) && u.Rollout.OnTrial[name] == revision {
+		if registry.UnderWay(u) && u.Rollout.OnTrial[name] == revision {
 			return true
 		}
 	}

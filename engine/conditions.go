@@ -1,0 +1,105 @@
+package engine
+
+import (
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/release"
+	"github.com/clusterd/clusterd/engine/rollout"
+	"github.com/clusterd/clusterd/registry"
+)
+
+// conditions tells a release how its units are doing.
+type conditions struct {
+	cluster  *placement.Cluster
+	records  *records
+	machines *machines
+	files    *files
+}
+
+// of returns a unit's condition, without the time.
+func (cs conditions) of(u *unitEntry) release.Condition {
+	options := cs.cluster.Unit(u.name).Options
+	c := release.Condition{State: release.Stranded, Told: true, Settle: options.UpdateSettle}
+	pending := u.pending != nil && u.pending.Generation >= u.rec.GetGeneration()
+	launched, copies := u.rec.GetTarget() == registry.Target_LAUNCHED && !u.finished(), 0
+	for id, a := range u.assigned.all() {
+		if a.Assignment == nil || launched && !a.live() {
+			continue
+		}
+		copies++
+		if cs.isDead(id) && (!launched || options.Global || u.pending != nil) {
+			continue
+		}
+		c.Told = c.Told && (!a.live() || rollout.Took(u.rec, a.Assignment))
+		if state, why := cs.ofCopy(u, id, launched); state > c.State {
+			c.State, c.Why, c.Machine = state, why, id
+		}
+	}
+	switch {
+	case u.finished() && u.rec.Failure != "":
+		c.State, c.Why = release.Failed, u.rec.Failure
+	case pending && !u.finished() && (u.pending.KeepsVersion || launched && copies == 0) && !cs.roomIsComing(u.pending):
+		c.State, c.Why = release.Unplaced, u.pending.Text
+	case launched && copies == 0:
+		c.State = release.Busy
+	case u.finished() && u.rec.Rollout.GetFailed() == "", !launched && c.State == release.Stranded:
+		c.State = release.Done
+	}
+	return c
+}
+
+// ofCopy returns the state of a unit on one machine. A unit that is not launched only has to stop.
+func (cs conditions) ofCopy(u *unitEntry, id registry.MachineID, launched bool) (release.State, string) {
+	m, a, o := cs.machines.byID[id], u.assigned.at(id), u.observed.at(id)
+	switch {
+	case m == nil || m.known.State != placement.Ready || !cs.machines.isCurrent(id, o) || !a.live() || !rollout.Took(u.rec, a.Assignment):
+		return release.Busy, ""
+	case !launched && o.Generation < a.Generation:
+		return release.Busy, ""
+	case !launched:
+		return release.Done, ""
+	}
+	ending := cs.files.endingOf(u.name, a.File)
+	state, why := rollout.Judge(a.Assignment, o.Observed, true, ending != never)
+	switch {
+	case state == rollout.Well:
+		return release.Well, ""
+	case state == rollout.Finished:
+		return release.Done, ""
+	case ending == jobAgain && o.Active != "failed": // it tries until it succeeds
+	case state == rollout.Failing && o.Active == "inactive" && o.Reason == "" && o.Result == "success" && rollout.PhaseOf(u.rec) == rollout.Settled:
+		return release.Done, "" // it has done its work, though its file doesn't call it a job
+	case state == rollout.Failing:
+		return release.Failing, why
+	case state == rollout.Failed:
+		return release.Failed, why
+	}
+	return release.Busy, ""
+}
+
+func (cs conditions) roomIsComing(p *registry.Pending) bool {
+	refusals := make([]placement.Refusal, len(p.Refusals))
+	for i, r := range p.Refusals {
+		refusals[i].Rule = r.Rule
+		for _, id := range r.Machines {
+			if m := cs.machines.byID[registry.MachineID(id)]; m != nil && m.known.ID != "" {
+				refusals[i].Machines = append(refusals[i].Machines, m.id)
+			}
+		}
+	}
+	return cs.cluster.RoomIsComing(refusals)
+}
+
+func (cs conditions) isDead(id registry.MachineID) bool {
+	m := cs.machines.byID[id]
+	return m != nil && m.known.State == placement.Lost
+}
+
+// deadMachinesOf returns the dead machines that still have a copy of a unit.
+func (cs conditions) deadMachinesOf(u *unitEntry) (dead []*machineEntry) {
+	for _, id := range u.machines() {
+		if _, assigned := u.assigned.get(id); cs.isDead(id) && (assigned || cs.cluster.Unit(u.name).Options.Global) {
+			dead = append(dead, cs.machines.byID[id])
+		}
+	}
+	return dead
+}

@@ -1,0 +1,216 @@
+package api
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Sets and their releases.
+var (
+	SetsCall = Call[None, Sets]{Method: "GET", Path: "/sets", Allow: ForViewers | ForDeployers, Summary: "Sets, with their latest releases"}
+	SetCall  = Call[None, Set]{Method: "GET", Path: "/sets/{set}", Query: "revision", Allow: ForViewers | ForDeployers,
+		Summary: "A set's releases; with a revision, the answer waits up to 2 s for another"}
+	ReleaseUnitsCall = Call[None, ReleaseUnits]{Method: "GET", Path: "/sets/{set}/releases/{release}", Allow: ForViewers | ForDeployers,
+		Summary: "The units of a release; with 0, those that the set has now"}
+	ReleaseCall = Call[ReleaseRequest, Released]{Method: "POST", Path: "/sets/{set}/releases", Allow: ForOperators | ForDeployers,
+		Summary: "Begin a release: change all units of a set, or none", Audit: "unit changed"}
+	DryRunReleaseCall = Call[ReleaseRequest, DryRun]{Method: "POST", Path: "/dry-run/sets/{set}/releases", Allow: ForViewers | ForDeployers,
+		Summary: "Make all checks of POST /sets/{set}/releases, and change nothing"}
+	StoreFilesCall = Call[StoredFiles, None]{Method: "POST", Path: "/sets/{set}/files", Allow: ForOperators,
+		Summary: "Store the files of a release that is too large for one request", Audit: "files stored"}
+	DestroySetCall = Call[None, DestroyedSet]{Method: "DELETE", Path: "/sets/{set}", Allow: ForOperators | ForDeployers,
+		Summary: "Destroy a set's units, and forget its releases", Audit: "unit changed"}
+	DryRunDestroySetCall = Call[None, DestroyedSet]{Method: "DELETE", Path: "/dry-run/sets/{set}", Allow: ForViewers | ForDeployers,
+		Summary: "List what DELETE /sets/{set} would destroy and leave"}
+)
+
+// SetNameMax is how many bytes the name of a set may have, unless it is that of a directory.
+const SetNameMax = 100
+
+// CheckSetName refuses what can't be the name of a set.
+func CheckSetName(name string) error {
+	if name == "" || strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c == 0x7f }) || name == "." || name == ".." {
+		return BadRequest("--set=%q can't be a name; write one word, %d letters at most", name, SetNameMax)
+	}
+	return nil
+}
+
+// JobTimeout is how long a release waits for a job, unless its request has another limit.
+const JobTimeout = 30 * time.Minute
+
+// Sets is a list, as Units is.
+type Sets struct {
+	Sets   []Set         `json:"sets"`
+	Stale  time.Duration `json:"staleNanoseconds,omitempty"`
+	Notice string        `json:"notice,omitempty"`
+}
+
+// Set is the units that are applied together.
+type Set struct {
+	Name     string    `json:"name"`
+	Releases []Release `json:"releases"` // newest first; in Sets only that one
+	// The numbers of units are only in Sets.
+	Units      int `json:"units,omitempty"`
+	OldSecrets int `json:"oldSecrets,omitempty"` // units that lack the current revision of a secret
+	// Revision is that of the set's record in the registry; 0: it has no releases.
+	Revision registry.Revision `json:"revision,omitempty"`
+	// OlderLeader says that the leading control machine has a clusterd that doesn't carry out releases.
+	OlderLeader bool          `json:"olderLeader,omitempty"`
+	Stale       time.Duration `json:"staleNanoseconds,omitempty"`
+}
+
+// Latest returns the newest release; the zero Release if there is none.
+func (s Set) Latest() Release {
+	if len(s.Releases) == 0 {
+		return Release{}
+	}
+	return s.Releases[0]
+}
+
+// The words of Release.State.
+const (
+	ReleaseInProgress  = "in progress"
+	ReleaseRollingBack = "rolling back"
+	ReleaseGood        = "good"
+	ReleaseFailed      = "failed" // a unit has failed, but going back would not have helped it
+	ReleaseRolledBack  = "rolled back"
+	ReleaseSuperseded  = "superseded"
+)
+
+// Release is one change of a set.
+type Release struct {
+	ID        string            `json:"id"`
+	Number    uint64            `json:"number"`
+	State     string            `json:"state"`
+	Who       string            `json:"who,omitempty"`
+	Why       string            `json:"why,omitempty"`
+	Submitted time.Time         `json:"submitted,omitzero"`
+	Ended     time.Time         `json:"ended,omitzero"`
+	Digest    string            `json:"digest"`           // equal for releases with the same units, texts and secrets
+	Images    map[string]string `json:"images,omitempty"` // as in its request
+	BackTo    uint64            `json:"backTo,omitempty"`
+	Added     int               `json:"added"` // how many units
+	Changed   int               `json:"changed"`
+	Removed   int               `json:"removed"`
+	Failure   *ReleaseFailure   `json:"failure,omitempty"`
+	JobsRun   []string          `json:"jobsRun,omitempty"` // that had succeeded when the release failed; at most 20
+	// DeadMachines have copies that the release did not wait for; at most 20.
+	DeadMachines []string `json:"deadMachines,omitempty"`
+}
+
+// UnderWay reports whether the release has yet to end.
+func (r Release) UnderWay() bool {
+	return r.State == ReleaseInProgress || r.State == ReleaseRollingBack
+}
+
+// ReleaseFailure is the first failure of a release.
+type ReleaseFailure struct {
+	Unit        unit.Name          `json:"unit,omitempty"`
+	Machine     registry.MachineID `json:"machine,omitempty"`
+	Hostname    string             `json:"hostname,omitempty"`
+	Cause       string             `json:"cause"`
+	Unplaceable bool               `json:"unplaceable,omitempty"` // no machine took the unit
+	Update      bool               `json:"update,omitempty"`      // the unit was launched before, and its new version failed
+	At          time.Time          `json:"at,omitzero"`
+}
+
+// UnitRelease says which release has given a unit its state.
+type UnitRelease struct {
+	ID         string `json:"id"`
+	Generation uint64 `json:"generation"` // of the unit, after that change
+}
+
+// ReleaseRequest is all that a set is to have. Its other units are removed.
+type ReleaseRequest struct {
+	Units []ReleaseUnit `json:"units,omitempty"`
+	// Files are the texts and bundled files that the registry doesn't have yet.
+	Files map[unit.Hash][]byte `json:"files,omitempty"`
+	// BackTo is the number of a good release whose units are restored, in place of Units.
+	BackTo       uint64 `json:"backTo,omitempty"`
+	Why          string `json:"why,omitempty"`
+	AllowUnknown bool   `json:"allowUnknown,omitempty"` // as in Apply
+	// Images records which images have replaced those in the user's files, by unit.
+	Images     map[string]string `json:"images,omitempty"`
+	JobTimeout time.Duration     `json:"jobTimeoutNanoseconds,omitempty"` // 0: the default
+	// Basis is the state from which the request was planned: see [Basis]. In any other state
+	// the request is refused. Empty: no condition.
+	Basis string `json:"basis,omitempty"`
+}
+
+// ReleaseUnit is one unit of a release.
+type ReleaseUnit struct {
+	Name    unit.Name `json:"name"`
+	File    unit.Hash `json:"file"`
+	Start   bool      `json:"start,omitempty"`   // it is to be launched; otherwise it keeps its target
+	Again   bool      `json:"again,omitempty"`   // it is launched, but has failed or was stopped by others
+	Follows bool      `json:"follows,omitempty"` // it takes its template's text, and does not join the set
+	// Secrets are the revisions of its secrets. A request always gets the current ones.
+	Secrets map[string]uint64 `json:"secrets,omitempty"`
+}
+
+// ReleaseUnits are the units of a release, by name.
+type ReleaseUnits struct {
+	Units []ReleaseUnit `json:"units"`
+}
+
+// Released is the answer to a ReleaseRequest.
+type Released struct {
+	Release Release     `json:"release"`
+	Changes []unit.Name `json:"changes"`           // the units that it adds, changes or starts
+	Removes []unit.Name `json:"removes,omitempty"` // the units that it removes
+	Notes   []string    `json:"notes,omitempty"`   // as in Applied
+}
+
+// StoredFiles are files by their hashes. They are deleted after a while if nothing names them.
+type StoredFiles struct {
+	Files map[unit.Hash][]byte `json:"files"`
+}
+
+// DestroyedSet is the answer to the destruction of a set.
+type DestroyedSet struct {
+	Units   []Unit   `json:"units"`             // each with the generation that a client waits for
+	Volumes []string `json:"volumes,omitempty"` // that its units used, and that stay; also directories of machines
+	Secrets []string `json:"secrets,omitempty"` // that its units used or that it owns, and that stay
+}
+
+// Basis identifies the state of a set: its latest release, and the generations of its units and of
+// the other existing units that a request names.
+func Basis(latest string, generations map[unit.Name]uint64) string {
+	sum := sha256.New()
+	fmt.Fprintln(sum, latest)
+	for _, name := range slices.Sorted(maps.Keys(generations)) {
+		fmt.Fprintln(sum, name, generations[name])
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil))
+}
+
+// Split takes the files out of a request that would be too large, and returns them in parts.
+func (r *ReleaseRequest) Split() (parts []StoredFiles) {
+	total := len(r.Why) * 6
+	for _, u := range r.Units {
+		total += Change{Name: u.Name}.bytes()
+	}
+	for _, content := range r.Files {
+		total += fileBytes(content)
+	}
+	if total <= BodyMax {
+		return nil
+	}
+	size := partBytes
+	for _, hash := range slices.Sorted(maps.Keys(r.Files)) {
+		if size >= partBytes {
+			parts, size = append(parts, StoredFiles{Files: map[unit.Hash][]byte{}}), 0
+		}
+		parts[len(parts)-1].Files[hash] = r.Files[hash]
+		size += fileBytes(r.Files[hash])
+	}
+	r.Files = nil
+	return parts
+}

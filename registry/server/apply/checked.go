@@ -1,0 +1,63 @@
+package apply
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Checked are changes that have passed all checks, for a caller that writes the units' records
+// in its own way.
+type Checked struct {
+	Units map[unit.Name]*registry.Unit // as they would be after the changes
+	Notes []string
+	Text  func(unit.Hash) []byte // a file that was sent, or that the registry has
+	Texts []registry.Op          // store the files that were sent
+	// Claims make sure of the units' secrets and volumes. Each has the guard of its own key.
+	Claims []Claim
+}
+
+// Claim is a write on condition that its record is still the one that was checked.
+type Claim struct {
+	registry.Guard
+	Op registry.Op
+}
+
+// Check makes every check of Write, and writes nothing. dry says that the caller won't either.
+func (h Applier) Check(r *route.Request, p *status.Snapshot, a api.Apply, dry bool) (Checked, error) {
+	want, err := checkApply(a)
+	if err != nil {
+		return Checked{}, err
+	}
+	want.hidesSecrets = dry && !r.Caller.Operates()
+	steps, err := h.prepare(r.Context(), want, p, r.Caller)
+	if err != nil {
+		return Checked{}, err
+	}
+	c := Checked{Units: make(map[unit.Name]*registry.Unit, len(steps)), Notes: want.notes, Text: func(h unit.Hash) []byte { return want.text(p.View, h) }}
+	texts, claims := map[string][]byte{}, map[string][]byte{}
+	for _, op := range slices.Concat(want.contents(p.View, registry.OpsMin)...) {
+		texts[op.Key] = op.Value
+	}
+	for _, s := range steps {
+		c.Units[s.name] = s.result
+		if text, sent := want.Files[s.file]; sent { // also if it is stored: the engine may be about to delete it
+			texts[registry.FileKey(s.file)] = text
+		}
+		for _, rec := range s.touch {
+			claims[rec.Key] = rec.Value
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(texts)) {
+		c.Texts = append(c.Texts, registry.Op{Key: key, Value: texts[key]})
+	}
+	for _, key := range slices.Sorted(maps.Keys(claims)) {
+		c.Claims = append(c.Claims, Claim{p.View.Unchanged(key), registry.Op{Key: key, Value: claims[key]}})
+	}
+	return c, nil
+}

@@ -1,0 +1,233 @@
+package releases
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/apply"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
+)
+
+// plan is a release that has passed all checks.
+type plan struct {
+	sets.Proposal
+	apply.Checked
+}
+
+func (h handlers) dryRun(r *route.Request, set string, in api.ReleaseRequest) (*api.DryRun, error) {
+	p, err := h.plan(r, set, in, true)
+	return &api.DryRun{Notes: p.Notes}, err
+}
+
+// release stores the files, and then begins the release with one write.
+func (h handlers) release(r *route.Request, set string, in api.ReleaseRequest) (*api.Released, error) {
+	r.Audit.Because(in.Why)
+	for try := 1; ; try++ {
+		p, err := h.plan(r, set, in, false)
+		if err != nil {
+			return nil, err
+		}
+		if err = h.commit(r.Context(), p); err == nil {
+			return p.answer(r, set), nil
+		}
+		if errors.Is(err, registry.ErrNoAnswer) || errors.Is(err, context.DeadlineExceeded) {
+			return nil, fmt.Errorf("set %s: %w; it is not known whether the release has begun; it is safe to run the same command again", set, err)
+		}
+		if !errors.Is(err, registry.ErrGuard) || !route.MayRetry(r.Context(), try) {
+			return nil, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
+		}
+	}
+}
+
+func (h handlers) commit(ctx context.Context, p plan) error {
+	if len(p.Set) == 0 {
+		return nil
+	}
+	all, guards := slices.Concat(p.Texts, p.Files), map[string]registry.Guard{p.Guard.Key: p.Guard}
+	for _, c := range p.Claims {
+		all, guards[c.Key] = append(all, c.Op), c.Guard
+	}
+	for ops := range registry.Batches(append(all, p.Set...)) { // most releases need only one
+		var own []registry.Guard
+		for _, op := range ops {
+			if g, guarded := guards[op.Key]; guarded {
+				own = append(own, g)
+			}
+		}
+		if _, err := h.Commit(ctx, own, ops); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// answer describes the release that has begun, and adds its units to the audit log.
+func (p plan) answer(r *route.Request, set string) *api.Released {
+	out := &api.Released{Release: describe(p.Release, nil), Changes: []unit.Name{}, Notes: p.Notes}
+	var changes []api.Change
+	for name, u := range sets.Units(p.Content) {
+		change := api.Change{Name: name}
+		switch {
+		case !u.Touched:
+			continue
+		case u.Want == nil:
+			out.Removes, change.Target = append(out.Removes, name), api.TargetGone
+		default:
+			out.Changes = append(out.Changes, name)
+			if u.Again || u.Want.Target != u.Before.GetTarget() {
+				change.Target = status.TargetWords[u.Want.Target]
+			}
+			if u.Want.Version.File != u.Before.GetVersion().GetFile() {
+				change.File = unit.Hash(u.Want.Version.File)
+			}
+		}
+		changes = append(changes, change)
+	}
+	if r.Audit.Skip = len(p.Set) == 0; !r.Audit.Skip {
+		apply.AuditUnits(r, changes, "set", set, "release", p.Release.Number)
+	}
+	return out
+}
+
+// plan makes every check of a release, and works out its records.
+func (h handlers) plan(r *route.Request, set string, in api.ReleaseRequest, dry bool) (p plan, err error) {
+	if in.JobTimeout < 0 || len(in.Units) == 0 == (in.BackTo == 0) {
+		return p, api.BadRequest("set %s: give either units or the release to go back to, and no negative time limit", set)
+	}
+	snapshot, err := h.Fresh(r.Context())
+	if err != nil {
+		return p, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
+	}
+	if !snapshot.Releases {
+		return p, api.OlderClusterd.Errorf("set %s: the leading control machine has an older clusterd, which doesn't carry out releases; upgrade the control machines", set)
+	}
+	release := &registry.Release{Id: rand.Text(), Who: r.Caller.ID.Name, Why: in.Why, SubmittedUnixMs: h.Now().UnixMilli(),
+		Images: in.Images, BackTo: in.BackTo, JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds()}
+	var earlier map[unit.Name]*registry.UnitState
+	if in.BackTo != 0 {
+		if in.Units, earlier, err = restored(snapshot, set, release); err != nil {
+			return p, err
+		}
+	}
+	request := applyOf(snapshot, set, in)
+	if in.BackTo == 0 && r.Caller.Operates() {
+		addStored(snapshot, &request)
+	}
+	if p.Checked, err = h.Check(r, snapshot, request, dry); err != nil {
+		return p, err
+	}
+	if err := checkBasis(snapshot, set, in.Basis, request.Changes); err != nil {
+		return p, err
+	}
+	wanted := make([]sets.Wanted, len(in.Units))
+	for i, u := range in.Units {
+		state := sets.StateOf(p.Units[u.Name])
+		if state == nil || u.File == "" {
+			return p, api.BadRequest("%s: give the hash of its file", u.Name)
+		}
+		if state.Finished, state.Failure = false, ""; !u.Start {
+			state.Target = registry.Target_TARGET_UNSPECIFIED
+		}
+		if was := earlier[u.Name]; was != nil {
+			p.Notes = append(p.Notes, restore(snapshot, u.Name, state, was)...)
+		}
+		wanted[i] = sets.Wanted{Name: u.Name, State: state, Again: u.Start && u.Again}
+	}
+	p.Proposal, err = sets.Propose(snapshot.View, sets.Request{Set: set, Units: wanted, Release: release, Text: p.Text})
+	if errors.Is(err, registry.ErrUnreadable) {
+		err = unreadable(set, err)
+	}
+	return p, err
+}
+
+// applyOf returns the changes that would have the release's result at once.
+func applyOf(p *status.Snapshot, set string, in api.ReleaseRequest) api.Apply {
+	a := api.Apply{Files: map[unit.Hash][]byte{}, Why: in.Why, AllowUnknown: in.AllowUnknown}
+	maps.Copy(a.Files, in.Files)
+	named := make(map[unit.Name]bool, len(in.Units))
+	for _, u := range in.Units {
+		has := registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name))
+		change := api.Change{Name: u.Name, File: u.File, Replace: true, NewSecrets: true}
+		if !u.Follows || sets.StateOf(has) == nil {
+			change.Set = set
+		}
+		if u.Start && (u.Again || has.GetTarget() != registry.Target_LAUNCHED) {
+			change.Target = api.TargetLaunched
+		}
+		a.Changes, named[u.Name] = append(a.Changes, change), true
+	}
+	for _, name := range p.OfSet(set) {
+		if !named[name] {
+			a.Changes = append(a.Changes, api.Change{Name: name, Target: api.TargetGone})
+		}
+	}
+	return a
+}
+
+// addStored adds the new texts that an earlier request has stored, so that they are checked like
+// those that are sent.
+func addStored(p *status.Snapshot, a *api.Apply) {
+	for _, c := range a.Changes {
+		if c.File == "" || a.Files[c.File] != nil || registry.Lookup[registry.Unit](p.View, registry.UnitKey(c.Name)).GetFile() == string(c.File) {
+			continue
+		}
+		for _, h := range append(bundle.Stored(p.View.File(c.File)), c.File) {
+			if content := p.View.File(h); content != nil {
+				a.Files[h] = content
+			}
+		}
+	}
+}
+
+// checkBasis refuses a plan that was made from another state than the present one.
+func checkBasis(p *status.Snapshot, set, basis string, changes []api.Change) error {
+	if basis == "" {
+		return nil
+	}
+	generations, last := map[unit.Name]uint64{}, &registry.Unit{}
+	for _, change := range changes {
+		u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(change.Name))
+		if u != nil && u.Target != registry.Target_GONE {
+			if generations[change.Name] = u.Generation; u.Set == set && u.ChangedUnixMs > last.ChangedUnixMs {
+				last = u
+			}
+		}
+	}
+	latest := sets.Latest(registry.Lookup[registry.Set](p.View, registry.SetKey(set)))
+	if api.Basis(latest.GetId(), generations) == basis {
+		return nil
+	}
+	who := last.Who
+	if latest.GetSubmittedUnixMs() > last.ChangedUnixMs {
+		who = latest.Who
+	}
+	return api.ChangedSince.Errorf("set %s: it has changed since the plan was made, last by %s; nothing was changed; run the command again to see the new plan", set, cmp.Or(who, "someone"))
+}
+
+func (h handlers) storeFiles(r *route.Request, in api.StoredFiles) error {
+	var all []registry.Op
+	for _, hash := range slices.Sorted(maps.Keys(in.Files)) {
+		if content := in.Files[hash]; unit.HashOf(content) != hash || len(content) > registry.BatchBytes {
+			return api.BadRequest("file %s: it has another hash, or more than %d KiB", hash.Short(), registry.BatchBytes>>10)
+		}
+		all = append(all, registry.Op{Key: registry.FileKey(hash), Value: in.Files[hash]})
+	}
+	for ops := range registry.Batches(all) {
+		if _, err := h.Commit(r.Context(), nil, ops); err != nil {
+			return fmt.Errorf("store files: %w", err)
+		}
+	}
+	r.Audit.Add("set", r.PathValue("set"), "files", len(all))
+	return nil
+}

@@ -1,0 +1,84 @@
+package releases
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func (h handlers) dryRunDestroy(r *route.Request, set string, _ api.None) (*api.DestroyedSet, error) {
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	names := p.OfSet(set)
+	if _, released := p.View.Get(registry.SetKey(set)); !released && len(names) == 0 {
+		return nil, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
+	}
+	out := leftBehind(p, set, names)
+	out.Units = p.UnitsNamed(names)
+	return out, nil
+}
+
+// destroy deletes the set's record first: that ends a release under way, which might add units.
+func (h handlers) destroy(r *route.Request, set string, _ api.None) (*api.DestroyedSet, error) {
+	if _, err := h.dryRunDestroy(r, set, api.None{}); err != nil {
+		return nil, err
+	}
+	if _, err := h.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.SetKey(set))}}); err != nil {
+		return nil, fmt.Errorf("destroy set %s: %w", set, err)
+	}
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return nil, fmt.Errorf("destroy set %s: %w; run the same command again to finish", set, err)
+	}
+	names := p.OfSet(set)
+	out := leftBehind(p, set, names)
+	if len(names) == 0 {
+		r.Audit.Add("set", set)
+	}
+	for some := range slices.Chunk(names, api.ChangesMax) {
+		a := api.Apply{Why: api.ReasonOf(r.Header)}
+		for _, name := range some {
+			a.Changes = append(a.Changes, api.Change{Name: name, Target: api.TargetGone})
+		}
+		applied, err := h.Apply(r, a)
+		if err != nil {
+			return nil, err
+		}
+		out.Units = append(out.Units, applied.Units...)
+	}
+	return out, nil
+}
+
+// leftBehind lists the data and the secrets that outlast a set's units.
+func leftBehind(p *status.Snapshot, set string, names []unit.Name) *api.DestroyedSet {
+	out := &api.DestroyedSet{Units: []api.Unit{}}
+	volumes, secrets := map[string]bool{}, map[string]bool{}
+	for rest, rec := range registry.Under[string](p.View, registry.VolumesPrefix) {
+		v, _ := registry.Decode[registry.Volume](rec)
+		_, volume, _ := strings.Cut(rest, "/")
+		volumes[volume] = volumes[volume] || registry.Lookup[registry.Owner](p.View, registry.VolumeOwnerKey(volume)).GetSet() == set ||
+			slices.ContainsFunc(v.GetUnits(), func(user string) bool { _, ours := slices.BinarySearch(names, unit.Name(user)); return ours })
+	}
+	for _, name := range names {
+		for secret := range registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetSecrets() {
+			secrets[secret] = true
+		}
+	}
+	for name, rec := range registry.Under[string](p.View, registry.SecretsPrefix) {
+		if s, _ := registry.Decode[registry.Secret](rec); !strings.Contains(name, "/") && s.GetSet() == set {
+			secrets[name] = true
+		}
+	}
+	maps.DeleteFunc(volumes, func(_ string, ours bool) bool { return !ours })
+	out.Volumes, out.Secrets = slices.Sorted(maps.Keys(volumes)), slices.Sorted(maps.Keys(secrets))
+	return out
+}

@@ -1,0 +1,80 @@
+package releases
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// restored returns the units of the release that a new one goes back to, and their states then.
+// It completes the new release's record.
+func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.ReleaseUnit, map[unit.Name]*registry.UnitState, error) {
+	earlier, later, content, err := find(p, set, release.BackTo)
+	if err != nil {
+		return nil, nil, err
+	}
+	if earlier.Phase != registry.ReleasePhase_RELEASE_GOOD {
+		return nil, nil, api.Conflict("set %s: release %d has not proved good: it is %s; see clusterctl history --set %[1]s", set, earlier.Number, sets.Words[earlier.Phase])
+	}
+	release.Images, release.Why = earlier.Images, strings.TrimSuffix(fmt.Sprintf("back to release %d: %s", earlier.Number, release.Why), ": ")
+	var units []api.ReleaseUnit
+	states := map[unit.Name]*registry.UnitState{}
+	for name, u := range sets.Units(content) {
+		if u.Want == nil {
+			continue
+		}
+		has, follows := sets.StateOf(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))), u.Want.Set != set
+		if follows && (has == nil || has.Set != u.Want.Set) {
+			continue
+		}
+		states[name] = u.Want
+		units = append(units, api.ReleaseUnit{Name: name, File: unit.Hash(u.Want.Version.File), Start: u.Want.Target == registry.Target_LAUNCHED, Follows: follows})
+	}
+	if len(later) > 0 { // digests are found when a version first runs, so only the next release has them
+		next, _ := sets.Content(p.View, later[len(later)-1])
+		for name, u := range sets.Units(next) {
+			if state := states[name]; state != nil && u.Before.GetVersion().GetFile() == state.Version.File && len(state.Version.Images) == 0 {
+				state.Version.Images = u.Before.Version.Images
+			}
+		}
+	}
+	for _, state := range states {
+		if !state.Finished { // instances share their state
+			state.Finished = state.Target == registry.Target_LAUNCHED && isJob(p, state)
+		}
+	}
+	return units, states, nil
+}
+
+// isJob reports whether a state has the text of a job. An earlier version of a job is not run
+// again: an old migration knows nothing of the present data.
+func isJob(p *status.Snapshot, state *registry.UnitState) bool {
+	text := p.View.File(unit.Hash(state.Version.File))
+	return strings.Contains(string(text), "oneshot") && deploy.NewFile("job@1.service", "", text).Runs().IsJob()
+}
+
+// restore gives a state the version that the unit had earlier. Where a secret no longer has that
+// revision, the state keeps the current one, and a note says so.
+func restore(p *status.Snapshot, name unit.Name, state, earlier *registry.UnitState) (notes []string) {
+	secrets := maps.Clone(state.Version.Secrets)
+	for _, secret := range slices.Sorted(maps.Keys(secrets)) {
+		revision := earlier.Version.Secrets[secret]
+		if _, kept := p.View.Get(registry.SealedKey(secret, revision)); kept {
+			secrets[secret] = revision
+		} else if revision != 0 {
+			notes = append(notes, fmt.Sprintf("%s: revision %d of the secret %s is no longer kept; it gets the current one", name, revision, secret))
+		}
+	}
+	v := earlier.Version
+	state.Version = &registry.UnitVersion{File: v.File, Secrets: secrets, Images: v.Images, AllowUnknown: v.AllowUnknown, VerifiedBy: v.VerifiedBy, NeedsSystemd: v.NeedsSystemd}
+	state.Finished = earlier.Finished
+	return notes
+}

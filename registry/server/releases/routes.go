@@ -1,0 +1,211 @@
+package releases
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/server/apply"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+type handlers struct{ apply.Applier }
+
+// Routes are the calls about sets.
+func Routes(a apply.Applier) []route.Route {
+	h := handlers{a}
+	return []route.Route{
+		route.JSON(api.SetsCall, h.list),
+		route.JSON(api.SetCall, inSet(h.set)),
+		route.JSON(api.ReleaseUnitsCall, inSet(h.releaseUnits)),
+		route.JSON(api.ReleaseCall, inSet(h.release)),
+		route.JSON(api.DryRunReleaseCall, inSet(h.dryRun)),
+		route.Action(api.StoreFilesCall, h.storeFiles),
+		route.JSON(api.DestroySetCall, inSet(h.destroy)),
+		route.JSON(api.DryRunDestroySetCall, inSet(h.dryRunDestroy)),
+	}
+}
+
+// inSet hands the set in a call's path to a handler, if the caller has rights there.
+func inSet[In, Out any](handle func(*route.Request, string, In) (*Out, error)) func(*route.Request, In) (*Out, error) {
+	return func(r *route.Request, in In) (*Out, error) {
+		set := r.PathValue("set")
+		if err := api.CheckSetName(set); err != nil {
+			return nil, err
+		}
+		if !r.Caller.Sees(set) {
+			return nil, api.Refused("set %s: refused to %s, whose sets are %s; name one of them with --set or --as", set, r.Caller, strings.Join(r.Caller.Sets, ", "))
+		}
+		return handle(r, set, in)
+	}
+}
+
+func (h handlers) list(r *route.Request, _ api.None) (*api.Sets, error) {
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]*api.Set{}
+	named := func(name string) *api.Set {
+		if all[name] == nil {
+			all[name] = &api.Set{Name: name, Releases: []api.Release{}}
+		}
+		return all[name]
+	}
+	for name, rec := range registry.Under[string](p.View, registry.SetsPrefix) {
+		s := named(name)
+		if record, err := registry.Decode[registry.Set](rec); err == nil && sets.Latest(record) != nil {
+			s.Revision, s.Releases = rec.Modified, []api.Release{describe(sets.Latest(record), h.mask(r))}
+		}
+	}
+	for name, u := range p.StoredUnits() {
+		if u.Set == "" {
+			continue
+		}
+		if named(u.Set).Units++; len(p.OldSecrets(u, p.Files.About(p.View, unit.Hash(u.File), name).Secrets)) > 0 {
+			all[u.Set].OldSecrets++
+		}
+	}
+	list := &api.Sets{Sets: []api.Set{}, Stale: p.Stale}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if r.Caller.Sees(name) {
+			list.Sets = append(list.Sets, *all[name])
+		}
+	}
+	return list, nil
+}
+
+// changeWait is how long a call waits for a set's next revision.
+const changeWait = 2 * time.Second
+
+func (h handlers) set(r *route.Request, name string, _ api.None) (*api.Set, error) {
+	if known := r.URL.Query().Get("revision"); known != "" {
+		revision, err := strconv.ParseUint(known, 10, 63)
+		if err != nil {
+			return nil, api.BadRequest("set %s: %s is not a revision", name, known)
+		}
+		h.awaitChange(r.Context(), registry.SetKey(name), registry.Revision(revision))
+	}
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	record, guard, err := sets.Read(p.View, name)
+	if err != nil {
+		return nil, unreadable(name, err)
+	}
+	set := &api.Set{Name: name, Releases: []api.Release{}, Revision: guard.Modified, OlderLeader: !p.Releases, Stale: p.Stale}
+	for _, release := range record.Releases {
+		set.Releases = append(set.Releases, describe(release, h.mask(r)))
+	}
+	return set, nil
+}
+
+func unreadable(set string, err error) error {
+	return api.Conflict("set %s: %v; to start again: clusterctl destroy --set %[1]s", set, err)
+}
+
+func (h handlers) awaitChange(ctx context.Context, key string, known registry.Revision) {
+	ctx, cancel := context.WithTimeout(ctx, changeWait)
+	defer cancel()
+	for ctx.Err() == nil {
+		changed := h.Copy.Changed()
+		if rec, _ := h.Copy.Get(key); rec.Modified != known {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (h handlers) releaseUnits(r *route.Request, set string, _ api.None) (*api.ReleaseUnits, error) {
+	number, err := strconv.ParseUint(r.PathValue("release"), 10, 63)
+	if err != nil {
+		return nil, api.BadRequest("set %s: %s is not the number of a release", set, r.PathValue("release"))
+	}
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	list := &api.ReleaseUnits{Units: []api.ReleaseUnit{}}
+	add := func(name unit.Name, s *registry.UnitState) {
+		if s != nil {
+			list.Units = append(list.Units, api.ReleaseUnit{Name: name, File: unit.Hash(s.Version.File), Secrets: s.Version.Secrets,
+				Start: s.Target == registry.Target_LAUNCHED, Follows: s.Set != set})
+		}
+	}
+	if number == 0 {
+		for _, name := range p.OfSet(set) {
+			add(name, sets.StateOf(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))))
+		}
+		return list, nil
+	}
+	_, _, content, err := find(p, set, number)
+	if err != nil {
+		return nil, err
+	}
+	for name, u := range sets.Units(content) {
+		add(name, u.Want)
+	}
+	slices.SortFunc(list.Units, func(a, b api.ReleaseUnit) int { return strings.Compare(string(a.Name), string(b.Name)) })
+	return list, nil
+}
+
+// find returns a release with its content, and the releases after it, newest first.
+func find(p *status.Snapshot, set string, number uint64) (r *registry.Release, later []*registry.Release, content *registry.ReleaseContent, err error) {
+	record, _, err := sets.Read(p.View, set)
+	if err != nil {
+		return nil, nil, nil, unreadable(set, err)
+	}
+	i := slices.IndexFunc(record.Releases, func(r *registry.Release) bool { return r.Number == number })
+	if i < 0 {
+		return nil, nil, nil, api.NotFound("set %s: it has no release %d; see clusterctl history --set %[1]s", set, number)
+	}
+	if content, err = sets.Content(p.View, record.Releases[i]); err != nil {
+		return nil, nil, nil, api.Conflict("set %s: %v", set, err)
+	}
+	return record.Releases[i], record.Releases[:i], content, nil
+}
+
+// mask hides the units of other sets from a deployer; nil for other callers.
+func (h handlers) mask(r *route.Request) *scope.Scope {
+	if !r.Caller.IsDeployer() {
+		return nil
+	}
+	return h.Within(r.Caller.Sets).Scope()
+}
+
+// describe returns a release in the API's types. seen may be nil.
+func describe(r *registry.Release, seen *scope.Scope) api.Release {
+	out := api.Release{
+		ID: r.Id, Number: r.Number, State: sets.Words[r.Phase], Who: r.Who, Why: r.Why, Submitted: timeOf(r.SubmittedUnixMs), Ended: timeOf(r.EndedUnixMs),
+		Digest: r.Digest, Images: r.Images, BackTo: r.BackTo, Added: int(r.Added), Changed: int(r.Changed), Removed: int(r.Removed),
+		JobsRun: r.JobsRun, DeadMachines: r.DeadMachines,
+	}
+	if f := r.Failure; f != nil {
+		out.Failure = &api.ReleaseFailure{Unit: unit.Name(f.Unit), Machine: registry.MachineID(f.Machine), Hostname: f.Hostname,
+			Cause: f.Cause, Unplaceable: f.Unplaceable, Update: f.Rollout, At: timeOf(f.UnixMs)}
+		if seen != nil {
+			out.Failure.Cause = seen.Mask(f.Cause)
+		}
+	}
+	return out
+}
+
+func timeOf(unixMs int64) time.Time {
+	if unixMs == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(unixMs)
+}

@@ -1,0 +1,222 @@
+package sets
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// ReleasesMax is how many releases of a set are kept.
+const ReleasesMax = 10
+
+// Wanted is a unit of a new release.
+type Wanted struct {
+	Name unit.Name
+	// State is what the unit is to have. Without a target it keeps its own, or is only submitted.
+	State *registry.UnitState
+	Again bool // it is started though it is launched already: it has failed, or was stopped
+}
+
+// Request is a new release, before it is compared with the registry.
+type Request struct {
+	Set   string
+	Units []Wanted
+	// Release has the ID, the author, the time and the options. Propose fills in the rest of a copy.
+	Release *registry.Release
+	Text    func(unit.Hash) []byte // the units' files, which may not be in the registry yet
+}
+
+// Proposal is what has to be written to begin a release.
+type Proposal struct {
+	Release *registry.Release
+	Content *registry.ReleaseContent
+	Files   []registry.Op // to be written first; they have no effect by themselves
+	Guard   registry.Guard
+	Set     []registry.Op // none: the release that is under way is the same, and is in Release
+}
+
+// member is a unit of a release.
+type member struct {
+	name unit.Name
+	*registry.ReleaseUnits
+}
+
+// Propose compares the wanted units with the registry. Units of the set that are not among them
+// are removed. A release that is under way is superseded: the new one starts from the units as they
+// are, and goes back to what they had before both.
+func Propose(view View, r Request) (Proposal, error) {
+	record, guard, err := Read(view, r.Set)
+	if err != nil {
+		return Proposal{}, err
+	}
+	latest, release := Latest(record), proto.CloneOf(r.Release)
+	release.Digest = digest(r.Units)
+	if latest.GetPhase() == registry.ReleasePhase_RELEASE_FORWARD && latest.Digest == release.Digest && !slices.ContainsFunc(r.Units, func(w Wanted) bool { return w.Again }) {
+		if content, err := Content(view, latest); err == nil {
+			return Proposal{Release: latest, Content: content}, nil
+		}
+	}
+	present := unitsOf(view, r.Set, r.Units)
+	members := compare(r, present, unfinished(view, latest))
+	p := Proposal{Release: release, Guard: guard}
+	if p.Content, err = arrange(members, r.Text); err != nil {
+		return Proposal{}, err
+	}
+	count(release, members)
+	if latest == nil && !release.First {
+		record.Releases, p.Files = asFound(r, present)
+	}
+	if UnderWay(latest) {
+		supersede(latest, release.SubmittedUnixMs)
+	}
+	release.Number, release.Phase = Latest(record).GetNumber()+1, registry.ReleasePhase_RELEASE_FORWARD
+	p.Files = append(p.Files, store(release, p.Content)...)
+	record.Releases = bounded(append([]*registry.Release{release}, record.Releases...))
+	p.Set = []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}
+	return p, nil
+}
+
+// unitsOf reads the units that belong to a set or are wanted in it.
+func unitsOf(view View, set string, wanted []Wanted) map[unit.Name]*registry.Unit {
+	units := make(map[unit.Name]*registry.Unit, len(wanted))
+	for _, w := range wanted {
+		units[w.Name] = nil
+	}
+	for rec := range view.Range(registry.Prefix(registry.UnitsPrefix)) {
+		name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix))
+		u, err := registry.Decode[registry.Unit](rec)
+		if _, named := units[name]; err == nil && u.Target != registry.Target_GONE && (named || u.Set == set) {
+			units[name] = u
+		}
+	}
+	return units
+}
+
+// unfinished returns the units that a release which is under way may have changed, unless its
+// changes are there to stay.
+func unfinished(view View, r *registry.Release) map[unit.Name]*registry.ReleaseUnits {
+	if !UnderWay(r) || r.First || r.Phase == registry.ReleasePhase_RELEASE_REMOVING {
+		return nil
+	}
+	content, _ := Content(view, r) // without it, the units' present states are all there is
+	units := map[unit.Name]*registry.ReleaseUnits{}
+	for name, u := range Units(content) {
+		if u.Touched {
+			units[name] = u
+		}
+	}
+	return units
+}
+
+// compare returns the wanted units, then those that are removed.
+func compare(r Request, present map[unit.Name]*registry.Unit, unfinished map[unit.Name]*registry.ReleaseUnits) []member {
+	members := make([]member, 0, len(present))
+	add := func(name unit.Name, u *registry.ReleaseUnits) {
+		if earlier := unfinished[name]; earlier != nil {
+			u.Before, u.Inherited, u.Touched = earlier.Before, true, true
+		}
+		members = append(members, member{name, u})
+	}
+	removed := maps.Clone(present)
+	for _, w := range r.Units {
+		delete(removed, w.Name)
+		has, want := StateOf(present[w.Name]), proto.CloneOf(w.State)
+		want.Target = cmp.Or(want.Target, has.GetTarget(), registry.Target_INACTIVE)
+		same := has != nil && Has(has.Version, want.Version) && has.Target == want.Target && has.Set == want.Set
+		add(w.Name, &registry.ReleaseUnits{Want: want, Before: has, Again: w.Again, Touched: !same || w.Again})
+	}
+	for _, name := range slices.Sorted(maps.Keys(removed)) {
+		add(name, &registry.ReleaseUnits{Before: StateOf(removed[name]), Touched: true})
+	}
+	return members
+}
+
+// count notes in a release what it changes.
+func count(r *registry.Release, members []member) {
+	r.First = true
+	for _, m := range members {
+		r.First = r.First && m.Before == nil && !m.Inherited
+		switch {
+		case m.Before == nil && m.Want != nil:
+			r.Added++
+		case m.Before != nil && m.Want == nil:
+			r.Removed++
+		case m.Before != nil && !Has(m.Before.Version, m.Want.Version):
+			r.Changed++
+		}
+	}
+}
+
+// digest identifies the units of a release by their texts and secrets.
+func digest(units []Wanted) string {
+	lines := make([]string, len(units))
+	for i, w := range units {
+		lines[i] = fmt.Sprintln(w.Name, w.State.Version.File, w.State.Version.Secrets) // maps are printed in order
+	}
+	slices.Sort(lines)
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(lines, ""))))
+}
+
+// asFound records the units of a set that has no releases, as its first one, so that a rollback
+// can restore them. There is none if the set has no units, or if they have not all proved good.
+func asFound(r Request, present map[unit.Name]*registry.Unit) ([]*registry.Release, []registry.Op) {
+	found := &registry.Release{Id: r.Release.Id + "-found", Number: 1, Phase: registry.ReleasePhase_RELEASE_GOOD, Why: "the units that the set had before its first release"}
+	var members []member
+	var units []Wanted
+	for _, name := range slices.Sorted(maps.Keys(present)) {
+		u := present[name]
+		state := StateOf(u)
+		if state.GetSet() != r.Set {
+			continue
+		}
+		if registry.UnderWay(u) || state.Failure != "" {
+			return nil, nil
+		}
+		if u.ChangedUnixMs > found.SubmittedUnixMs {
+			found.Who, found.SubmittedUnixMs, found.EndedUnixMs = u.Who, u.ChangedUnixMs, u.ChangedUnixMs
+		}
+		members, units = append(members, member{name, &registry.ReleaseUnits{Want: state}}), append(units, Wanted{Name: name, State: state})
+	}
+	if len(members) == 0 {
+		return nil, nil
+	}
+	count(found, members)
+	found.Digest = digest(units)
+	return []*registry.Release{found}, store(found, &registry.ReleaseContent{Steps: []*registry.ReleaseStep{{Units: merge(members)}}})
+}
+
+// supersede ends a release that is under way. One that has only removals left has proved good.
+func supersede(r *registry.Release, nowUnixMs int64) {
+	proved := r.Phase == registry.ReleasePhase_RELEASE_REMOVING && r.Failure == nil
+	if r.Phase, r.EndedUnixMs = registry.ReleasePhase_RELEASE_SUPERSEDED, nowUnixMs; proved {
+		r.Phase = registry.ReleasePhase_RELEASE_GOOD
+	}
+}
+
+// goodMin is how many good releases are kept, however many failed ones follow them.
+const goodMin = ReleasesMax / 2
+
+// bounded drops the oldest release, if there are too many.
+func bounded(releases []*registry.Release) []*registry.Release {
+	if len(releases) <= ReleasesMax {
+		return releases
+	}
+	good, oldest := 0, 0
+	for i, r := range releases {
+		if r.Phase == registry.ReleasePhase_RELEASE_GOOD {
+			if good++; good <= goodMin {
+				continue
+			}
+		}
+		oldest = i
+	}
+	return slices.Delete(releases, oldest, oldest+1)
+}
