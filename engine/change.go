@@ -14,7 +14,7 @@ import (
 // change is what is written together or not at all.
 type change struct {
 	unit    unit.Name          // empty for files
-	set     string             // whose record it changes; empty: none
+	set     string             // whose release has news; empty: none
 	machine registry.MachineID // the one it is for; empty for none
 	guards  []registry.Guard
 	ops     []registry.Op

@@ -29,7 +29,7 @@ func (cs conditions) of(u *unitEntry) release.Condition {
 		if cs.isDead(id) && (!launched || options.Global || u.pending != nil) {
 			continue
 		}
-		c.Told = c.Told && (!a.live() || rollout.Took(u.rec, a.Assignment))
+		c.Told = c.Told && (!a.live() || a.Generation >= u.rec.GetGeneration())
 		if state, why := cs.ofCopy(u, id, launched); state > c.State {
 			c.State, c.Why, c.Machine = state, why, id
 		}
@@ -51,7 +51,7 @@ func (cs conditions) of(u *unitEntry) release.Condition {
 func (cs conditions) ofCopy(u *unitEntry, id registry.MachineID, launched bool) (release.State, string) {
 	m, a, o := cs.machines.byID[id], u.assigned.at(id), u.observed.at(id)
 	switch {
-	case m == nil || m.known.State != placement.Ready || !cs.machines.isCurrent(id, o) || !a.live() || !rollout.Took(u.rec, a.Assignment):
+	case m == nil || m.known.State != placement.Ready || !cs.machines.isCurrent(id, o) || !a.live() || a.Generation < u.rec.GetGeneration():
 		return release.Busy, ""
 	case !launched && o.Generation < a.Generation:
 		return release.Busy, ""

@@ -209,7 +209,10 @@ func (rs *releases) enter(r *releaseState, d release.Decision, now time.Time) ch
 		}
 	}
 	next.DeadMachines = slices.Sorted(maps.Keys(dead))[:min(len(dead), namedMax)]
-	c := change{set: r.Set, note: noteRelease, reason: sets.Describe(next)}
+	c := change{note: noteRelease, reason: sets.Describe(r.Set, next)}
+	if d.Phase != registry.ReleasePhase_RELEASE_REMOVING { // that is no news
+		c.set = r.Set
+	}
 	c.put(registry.SetKey(r.Set), record, r.modified)
 	return c
 }

@@ -141,8 +141,8 @@ var Words = map[registry.ReleasePhase]string{
 }
 
 // Describe says in one line how far a release is.
-func Describe(r *registry.Release) string {
-	text := fmt.Sprintf("release %d: %s", r.Number, Words[r.Phase])
+func Describe(set string, r *registry.Release) string {
+	text := fmt.Sprintf("release %d of %s is %s", r.Number, set, Words[r.Phase])
 	if f := r.Failure; f != nil {
 		text += ": " + strings.TrimPrefix(f.Unit+": "+f.Cause, ": ")
 	}

@@ -39,7 +39,7 @@ func (f *Flags) Release(ctx context.Context, p *cli.Program, client *api.Client,
 	}
 	goals := slices.Clone(r.Others)
 	for _, name := range r.Changes {
-		goals = append(goals, deploy.Goal{Verb: deploy.VerbStart, Name: name, Release: r.Release.ID})
+		goals = append(goals, deploy.Goal{Verb: deploy.VerbStart, Name: name, Release: r.Release.ID, Restores: r.Release.BackTo != 0})
 	}
 	for _, name := range r.Removes {
 		goals = append(goals, deploy.Goal{Verb: deploy.VerbDestroy, Name: name, Release: r.Release.ID})

@@ -38,6 +38,7 @@ type Goal struct {
 	Seen       bool               // the change was seen in the unit: from then on a missing unit means it was destroyed
 	Back       *api.Rollout       // the change was taken back; nil: it wasn't
 	Release    string             // the ID of the release that makes the change; see Admit
+	Restores   bool               // that release is a rollback, which runs no jobs
 
 	submitted bool // the release doesn't start the unit
 }

@@ -43,7 +43,7 @@ func (g *Goal) Admit(u api.Unit) bool {
 	case u.Release == nil || u.Release.ID != g.Release:
 		return false
 	}
-	g.Generation, g.submitted = u.Release.Generation, u.Target != api.TargetLaunched && u.Generation == u.Release.Generation
+	g.Generation, g.submitted = u.Release.Generation, (u.Target != api.TargetLaunched || g.Restores && u.Finished) && u.Generation == u.Release.Generation
 	return true
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -31,7 +31,7 @@ func (pl *plan) findUsers() users {
 	}
 	for name, u := range pl.StoredUnits() {
 		files := []string{u.File}
-		if status.UnderWay(u) {
+		if registry.UnderWay(u) {
 			files = append(files, u.Rollout.Before.GetFile())
 		}
 		for _, file := range files {
