@@ -80,9 +80,11 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 		Memory:  m.rec.GetMemoryBytes(), CPU: 1000 * uint64(m.rec.GetCpus()), Tasks: m.rec.GetTasksMax(),
 	}
 	to.Sure, _ = fencedUpTo(m, now)
+	to.SetNames = m.rec.GetFacts()[registry.FactSetNames] != ""
 	to.Fences = m.promise.Within > 0
 	to.HidesVolumes = !to.Fences // both came with the same release
 	if m.rec == nil || m.unreadable {
+		to.SetNames = m.known.SetNames
 		to.Metadata, to.Memory, to.CPU, to.Tasks = m.known.Metadata, m.known.Memory, m.known.CPU, m.known.Tasks
 	}
 	if m.living && m.rec != nil && m.unreadable {
@@ -111,7 +113,7 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 
 func sameMachine(a, b placement.Machine) bool {
 	return a.Hostname == b.Hostname && a.State == b.State && a.Why == b.Why && a.Cordoned == b.Cordoned &&
-		a.Drained == b.Drained && a.Passing == b.Passing && a.Sure == b.Sure && a.Fences == b.Fences && a.Systemd == b.Systemd && a.Memory == b.Memory && a.CPU == b.CPU && a.Tasks == b.Tasks && maps.Equal(a.Metadata, b.Metadata)
+		a.Drained == b.Drained && a.Passing == b.Passing && a.Sure == b.Sure && a.Fences == b.Fences && a.SetNames == b.SetNames && a.Systemd == b.Systemd && a.Memory == b.Memory && a.CPU == b.CPU && a.Tasks == b.Tasks && maps.Equal(a.Metadata, b.Metadata)
 }
 
 func (x *index) dropMachine(m *machineEntry) {

@@ -60,6 +60,8 @@ const (
 	FactSystemd = "systemd" // the version of systemd, as it reports it
 	FactOS      = "os"      // the distribution and its version, such as debian-12
 	FactFencing = "fencing" // what it promises of units with Fencing=lease: see Fencing; units can't ask for it
+	// FactSetNames says that it resolves the names of sets that were applied with --as; units can't ask for it.
+	FactSetNames = "set-names"
 )
 
 // IsFact says whether a key names a fact, which operators can't change.

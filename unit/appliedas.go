@@ -1,6 +1,11 @@
 package unit
 
-import "github.com/clusterd/clusterd/unit/scope"
+import (
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/unit/scope"
+)
 
 // AppliedAs returns the name that the unit's set was given with clusterctl apply --as; empty:
 // it was not renamed. See package scope.
@@ -10,4 +15,15 @@ func (f *File) AppliedAs() string {
 		return ""
 	}
 	return v.Text
+}
+
+// CallsRuntime says whether a command of the service is nsrun, docker or podman.
+func (f *File) CallsRuntime() bool {
+	return slices.ContainsFunc(f.assignments, func(a assignment) bool {
+		if a.section != "Service" || !strings.HasPrefix(a.key, "Exec") {
+			return false
+		}
+		program, _ := containerVerb(a.Text)
+		return program != ""
+	})
 }

@@ -136,35 +136,31 @@ func IsDirectory(place string) bool { return strings.HasPrefix(place, "/") }
 // pathList returns the paths of a setting such as BindPaths=, without their prefixes and options.
 func (f *File) pathList(key string) (paths []string) {
 	for _, v := range f.Values("Service", key) {
-		_, words, err := SplitCommand("list " + v.Text) // they are quoted like the arguments of a command
-		if err != nil {
-			continue
-		}
-		for _, word := range words[1:] {
-			p, _, _ := strings.Cut(strings.TrimLeft(word, "-+"), ":")
-			paths = append(paths, p)
-		}
+		paths = append(paths, pathsIn(v.Text)...)
+	}
+	return paths
+}
+
+// pathsIn is pathList for one value.
+func pathsIn(value string) (paths []string) {
+	_, words, err := SplitCommand("list " + value) // they are quoted like the arguments of a command
+	if err != nil {
+		return nil
+	}
+	for _, word := range words[1:] {
+		p, _, _ := strings.Cut(strings.TrimLeft(word, "-+"), ":")
+		paths = append(paths, p)
 	}
 	return paths
 }
 
 // writableBinds returns the sources of a container's bind mounts that are not read-only.
 func writableBinds(command string) (paths []string) {
-	read := docker.Reader{Open: func(part string) bool { return strings.ContainsAny(part, "%$") }}
-	_, args := startsContainer(command)
-	flagsOf(args, func(f *docker.Flag, g docker.Given) {
-		var v docker.Volume
-		switch { // what nsrun would refuse is reported by Check
-		case f == nil:
-		case f.Name == "volume":
-			v, _ = read.Volume(g.Value)
-		case f.Name == "mount":
-			v, _, _ = read.Mount(g.Value)
-		}
-		if v.Source != "" && !v.ReadOnly {
+	for _, v := range binds(command) {
+		if !v.ReadOnly {
 			paths = append(paths, v.Source)
 		}
-	})
+	}
 	return paths
 }
 

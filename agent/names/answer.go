@@ -13,12 +13,12 @@ import (
 )
 
 // own returns the answer to a question about the cluster's names; nil: it isn't one.
-func (s *Server) own(ctx context.Context, r *dns.Msg, from netip.Addr) *dns.Msg {
+func (s *Server) own(ctx context.Context, r *dns.Msg, from, to netip.Addr) *dns.Msg {
 	m := new(dns.Msg).SetReply(r)
 	m.Authoritative, m.RecursionAvailable = true, true
-	q, maybeUnit := s.Zone.read(r.Question[0].Name)
+	q, maybeUnit := s.readFrom(r.Question[0].Name, from, to)
 	answered := s.answerReverse(ctx, m) || s.answerSearch(m, q, from) || s.answerAlias(ctx, m, q, from) ||
-		maybeUnit && s.answerUnit(ctx, m, q, from)
+		maybeUnit && s.answerUnit(ctx, m, q, from) || s.answerSetSearch(m, q, from)
 	if !answered {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (s *Server) answerReverse(ctx context.Context, m *dns.Msg) bool {
 // answerSearch keeps a resolver that got no address for a name of ours from finding somebody
 // else's under the machine's search domains.
 func (s *Server) answerSearch(m *dns.Msg, q question, from netip.Addr) bool {
-	if q.inZone {
+	if q.inZone || q.labelled {
 		return false
 	}
 	name := "." + q.short + "."
@@ -78,7 +78,7 @@ func (s *Server) answerSearch(m *dns.Msg, q question, from netip.Addr) bool {
 // endSearch notes that a question below the cluster's domain has got no answer, although the
 // name is ours or may be.
 func (s *Server) endSearch(m *dns.Msg, q question, from netip.Addr) {
-	if !q.inZone {
+	if !q.inZone && !q.labelled {
 		return
 	}
 	rcode := m.Rcode
@@ -104,7 +104,7 @@ func (s *Server) answerAlias(ctx context.Context, m *dns.Msg, q question, from n
 	}
 	for _, network := range s.attached.networks(from) {
 		found, err := s.lookup(ctx, api.NetworkName(network), q)
-		if _, declared := slices.BinarySearch(found.Aliases, name); !declared {
+		if !q.declares(found.Aliases, name) {
 			if err == nil || !mustKnow(m, q) {
 				continue
 			}
@@ -123,7 +123,7 @@ func (s *Server) answerUnit(ctx context.Context, m *dns.Msg, q question, from ne
 		m.Answer = s.Zone.apex(asked)
 		return q.inZone
 	}
-	found, err := s.lookup(ctx, q.name, q)
+	name, found, err := s.lookupInSet(ctx, q)
 	places := q.choose(found.Places)
 	switch {
 	case err != nil && s.Cache.isAway():
@@ -134,15 +134,16 @@ func (s *Server) answerUnit(ctx context.Context, m *dns.Msg, q question, from ne
 		m.Rcode = dns.RcodeServerFailure
 	case len(places) == 0 && !q.inZone:
 		return false
-	case len(places) == 0:
+	case len(places) == 0, q.withholds(places):
 		m.Rcode = dns.RcodeNameError
 		return true
 	default:
 		// Programs take the first, so the order is shuffled.
 		rand.Shuffle(len(places), func(i, j int) { places[i], places[j] = places[j], places[i] })
 		if q.searched {
-			asked.Name = q.short + "." + string(s.Zone)
+			asked.Name = strings.TrimSuffix(q.short, q.name) + name + "." + string(s.Zone)
 		}
+		q.name = name
 		m.Answer, m.Extra = s.Zone.answer(asked, q, places)
 	}
 	if len(m.Answer) == 0 {

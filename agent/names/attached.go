@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -24,10 +25,21 @@ type attached struct {
 	mu   sync.Mutex
 	read fs.FileInfo // of the file when it was read
 	of   map[netip.Addr][]string
+	sets map[netip.Addr]string
 }
 
 // networks returns all names of the networks of the container with an address.
 func (a *attached) networks(from netip.Addr) []string { return a.all()[from] }
+
+// set returns the renamed set of the container with an address; empty: it has none.
+func (a *attached) set(from netip.Addr) string {
+	if a.all() == nil {
+		return ""
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.sets[from]
+}
 
 // all returns the networks by address. The map is never changed afterwards.
 func (a *attached) all() map[netip.Addr][]string {
@@ -41,11 +53,12 @@ func (a *attached) all() map[netip.Addr][]string {
 		return a.of
 	}
 	if text, err := os.ReadFile(a.file); err == nil {
-		a.read, a.of = info, map[netip.Addr][]string{}
+		a.read, a.of, a.sets = info, map[netip.Addr][]string{}, map[netip.Addr]string{}
 		for line := range strings.Lines(string(text)) {
 			first, names, _ := strings.Cut(line, " ")
 			if address, err := netip.ParseAddr(first); err == nil {
-				a.of[address] = strings.Fields(names)
+				names, set, _ := strings.Cut(names, network.SetPrefix)
+				a.of[address], a.sets[address] = strings.Fields(names), strings.TrimSpace(set)
 			}
 		}
 	}

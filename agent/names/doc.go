@@ -10,6 +10,8 @@
 // A name of ours leads nowhere else while its unit is down: not through the machine's search
 // domains, and not from an alias on a container network to the cluster's unit of that name.
 //
+// To a unit of a set that was applied with --as, a name means that set's unit if there is one.
+//
 // The DNS itself is the work of github.com/miekg/dns. Which units a name has, and which of
 // them are healthy, is decided at the control machine, see
 // [github.com/clusterd/clusterd/registry/status.Snapshot.Named].

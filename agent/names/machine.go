@@ -26,6 +26,8 @@ import (
 var (
 	Near = netip.AddrFrom4([4]byte(network.NamesNear.Bytes()))
 	Far  = netip.AddrFrom4([4]byte(network.NamesFar.Bytes()))
+	// OfSets is where the units of renamed sets ask that use the machine's network.
+	OfSets = netip.AddrFrom4([4]byte(network.NamesOfSets.Bytes()))
 )
 
 // Prepare gives the machine the address Far, and writes a file for containers in the form

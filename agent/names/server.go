@@ -98,7 +98,8 @@ func (s *Server) Serve(ctx context.Context, packets []*net.UDPConn, streams []ne
 func (s *Server) reply(ctx context.Context, w dns.ResponseWriter, r *dns.Msg) {
 	if r.Opcode == dns.OpcodeQuery && r.Question[0].Qclass == dns.ClassINET {
 		from, _ := netip.ParseAddrPort(w.RemoteAddr().String()) // UDP and TCP have no other form
-		if m := s.own(ctx, r, from.Addr().Unmap()); m != nil {
+		to, _ := netip.ParseAddrPort(w.LocalAddr().String())
+		if m := s.own(ctx, r, from.Addr().Unmap(), to.Addr().Unmap()); m != nil {
 			m.Compress = true
 			m.Truncate(int(sizeFor(w.RemoteAddr().Network(), r)))
 			s.write(w.WriteMsg(m))

@@ -22,6 +22,10 @@ type question struct {
 	inZone   bool   // nobody else has an answer
 	short    string // all that was asked for, without the cluster's domain and the last dot
 	searched bool   // the domain was added by the resolver of a container on a named network
+
+	set        string // the renamed set of the caller; empty: it has none
+	labelled   bool   // the set was in the question, and is taken off
+	setUnknown bool   // the caller has such a set, and the question doesn't say which
 }
 
 // read takes a question apart. One for a name without the domain may be meant for others.

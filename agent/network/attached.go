@@ -18,7 +18,8 @@ const SearchLabel = "via-search"
 
 // AttachedFile is where the cluster's name server, which can't read the records, finds the
 // networks of the containers in this network namespace. Each line has an address of a
-// container, and then all names of all its networks.
+// container, and then all names of all its networks. That of a container of a renamed set has
+// the set, too, after SetPrefix.
 func (d *Dir) AttachedFile() string {
 	return filepath.Join(d.names, "networks."+filepath.Base(d.own))
 }
@@ -33,7 +34,11 @@ func attached(s State, live []Record) string {
 				names = slices.Concat(names, []string{n.Name}, n.Aliases)
 			}
 		}
-		for _, e := range r.Endpoints {
+		ends := r.Endpoints
+		if r.Set != "" {
+			ends, names = r.All(), append(names, SetPrefix+r.Set)
+		}
+		for _, e := range ends {
 			text.WriteString(e.Address.String() + " " + strings.Join(names, " ") + "\n")
 		}
 	}

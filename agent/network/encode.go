@@ -39,6 +39,7 @@ func (r *Record) fields(c *kvfile.Codec) {
 	kvfile.Text(c, "host", &r.Host)
 	kvfile.Text(c, "file", &r.File)
 	kvfile.List(c, "way", &r.GatewayNames)
+	kvfile.Text(c, "set", &r.Set)
 }
 
 func encodeEndpoint(e Endpoint) []string {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // hostsMark ends the lines of /etc/hosts that are ours. All others are the
@@ -31,7 +33,7 @@ func (r Record) Hosts(text string, live []Record) string {
 		}
 	}
 	for _, e := range r.Endpoints {
-		line(e, append([]string{r.Host, r.Name}, e.Aliases...)...)
+		line(e, append([]string{r.Host, r.Name, r.shortName(r)}, e.Aliases...)...)
 		if e.Address == r.Address && len(r.GatewayNames) > 0 {
 			line(Endpoint{Address: e.Gateway}, slices.Clone(r.GatewayNames)...)
 		}
@@ -40,9 +42,17 @@ func (r Record) Hosts(text string, live []Record) string {
 	for _, o := range others {
 		for _, e := range o.Endpoints {
 			if o.ID != r.ID && !o.Pending && e.Network != "" && slices.ContainsFunc(r.Endpoints, func(mine Endpoint) bool { return mine.Network == e.Network }) {
-				line(e, append(append([]string{o.Name}, e.Aliases...), o.Host)...)
+				line(e, append(append([]string{o.Name, r.shortName(o)}, e.Aliases...), o.Host)...)
 			}
 		}
 	}
 	return b.String()
+}
+
+// shortName is what r calls a container of its own renamed set; empty for any other.
+func (r Record) shortName(other Record) string {
+	if short, ok := scope.ShortObject(r.Set, other.Name); ok && r.Set != "" && other.Set == r.Set {
+		return short
+	}
+	return ""
 }

@@ -26,7 +26,8 @@ type Record struct {
 	Hardware string
 	Aliases  []string
 	Ports    []Forward
-	Pending  bool // its cable isn't connected yet: the ports are taken, and lead nowhere
+	Set      string // that its unit was applied as; see package scope
+	Pending  bool   // its cable isn't connected yet: the ports are taken, and lead nowhere
 
 	// Endpoints are its interfaces, eth0 and so on, if it is on named networks.
 	// Address and Hardware are then those of the one that leads out.

@@ -20,10 +20,11 @@ const (
 const Asker = Address(169<<24 | 254<<16 | 86<<8 | 2)
 
 // Where the cluster's name server answers, whatever port 53 is published for: programs of
-// the machine ask NamesNear, and containers NamesFar.
+// the machine ask NamesNear, and containers NamesFar. For NamesOfSets, see ResolvOfSet.
 const (
-	NamesNear = Address(127<<24 | 86<<8 | 53)
-	NamesFar  = Address(169<<24 | 254<<16 | 86<<8 | 53)
+	NamesNear   = Address(127<<24 | 86<<8 | 53)
+	NamesOfSets = Address(127<<24 | 86<<8 | 54)
+	NamesFar    = Address(169<<24 | 254<<16 | 86<<8 | 53)
 )
 
 // NamesFile is there on a machine with the cluster's name server, and says so in the form
@@ -127,16 +128,17 @@ type (
 
 // The conditions and verdicts that are always the same.
 const (
-	FromLoopback Match = "ip saddr 127.0.0.0/8"
-	ToLoopback   Match = "ip daddr 127.0.0.0/8"
-	ToMachine    Match = "fib daddr type local"
-	ToNamesNear  Match = "ip daddr 127.0.86.53"
-	ToNamesFar   Match = "ip daddr 169.254.86.53"
-	Established  Match = "ct state established,related"
-	Published    Match = "ct status dnat"
-	IsRouter     Match = "meta protocol @router"
-	Unmarked     Match = "meta mark 0"
-	Marked       Match = "meta mark 0x56000000"
+	FromLoopback  Match = "ip saddr 127.0.0.0/8"
+	ToLoopback    Match = "ip daddr 127.0.0.0/8"
+	ToMachine     Match = "fib daddr type local"
+	ToNamesNear   Match = "ip daddr 127.0.86.53"
+	ToNamesOfSets Match = "ip daddr 127.0.86.54"
+	ToNamesFar    Match = "ip daddr 169.254.86.53"
+	Established   Match = "ct state established,related"
+	Published     Match = "ct status dnat"
+	IsRouter      Match = "meta protocol @router"
+	Unmarked      Match = "meta mark 0"
+	Marked        Match = "meta mark 0x56000000"
 
 	Accept     Verdict = "accept"
 	Drop       Verdict = "drop"
@@ -250,6 +252,7 @@ func (r Ruleset) Chains() []Chain {
 		}},
 		{"from-machine", "nat", "output", -100, []Rule{
 			rule(Return, ToNamesNear),
+			rule(Return, ToNamesOfSets),
 			rule(Return, ToNamesFar),
 			rule(ToTargetAt),
 			rule(ToTarget, ToMachine),

@@ -190,7 +190,7 @@ func etcContents(s Spec) map[string]string {
 
 // affects says whether n asks for something that a file of store.EtcFiles has to tell.
 func (n Names) affects(file string) bool {
-	return file == "hosts" && len(n.Hosts) > 0 || file == "resolv.conf" && len(n.Servers)+len(n.Search)+len(n.Options) > 0
+	return file == "hosts" && len(n.Hosts) > 0 || file == "resolv.conf" && len(n.Servers)+len(n.Search)+len(n.Options)+len(n.Set) > 0
 }
 
 // undo takes back what was done before the gate opened.

@@ -10,6 +10,11 @@ import (
 
 // resolvOf is the resolv.conf of a container.
 func resolvOf(s Spec) string {
+	if s.Names.Set != "" && s.Network == NetworkHost {
+		cluster, _ := kvfile.ReadFile(network.NamesFile) // without either it has fewer search domains
+		machine, _ := kvfile.ReadFile("/etc/resolv.conf")
+		return s.Names.resolv(network.ResolvOfSet(s.Names.Set, string(cluster), string(machine)))
+	}
 	text := s.Names.resolv(resolvFor(s.Network))
 	if s.Network != NetworkBridge || len(s.Bridge.Joins) == 0 || len(s.Names.Servers) > 0 {
 		return text

@@ -119,6 +119,7 @@ type Names struct {
 	Servers []string // name servers; none means the machine's, and so on
 	Search  []string // "." means none
 	Options []string
+	Set     string // that its unit was applied as, whose names come first; see package scope
 }
 
 // env returns the value of name in a NAME=value list, the last one winning.

@@ -89,7 +89,7 @@ func serveNames(ctx context.Context, file string, log *slog.Logger) error {
 	server := names.NewServer(names.Config{
 		Zone: zone, Cache: book, Resolv: "/etc/resolv.conf", Attached: networks.AttachedFile(),
 		Callers: names.NewCallers(names.Inside), Log: log,
-	}, names.Near, names.Far)
+	}, names.Near, names.Far, names.OfSets)
 	return server.Serve(ctx, packets, streams)
 }
 

@@ -263,6 +263,7 @@ func (c *connector) Connect(s runtime.Spec, pid int, start uint64, netns int) (f
 	add("--mac", s.Bridge.Hardware)
 	add("--alias", s.Bridge.Aliases...)
 	add("--networks", c.networks)
+	add("--set", s.Names.Set)
 	if len(s.Bridge.Joins) > 0 {
 		add("--join", joinArgs(s.Bridge.Joins)...)
 		add("--host", s.Hostname)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // fromSystemd takes over what systemd tells us about ourselves, and passes on
@@ -19,6 +20,11 @@ func (o *runOptions) fromSystemd() (err error) {
 	s.Unit, s.Invocation = ownUnit(), os.Getenv("INVOCATION_ID")
 	if s.Unit == "" {
 		s.Invocation = ""
+	}
+	if s.Names.Set = os.Getenv(scope.Variable); s.Names.Set != "" {
+		if err := scope.Check(s.Names.Set); err != nil {
+			return fmt.Errorf("%s=%q: %w", scope.Variable, s.Names.Set, err)
+		}
 	}
 	if o.notify == "container" && os.Getenv("NOTIFY_SOCKET") != "" {
 		if s.Notify, err = runtime.PrepareNotify(os.Getenv("NOTIFY_SOCKET")); err != nil {

@@ -13,6 +13,7 @@ type class struct {
 	key     string
 	refs    int
 	options unit.Options
+	renamed bool // it was applied with --as
 	systemd int
 	source  string
 	mask    *mask // nil: any machine will do
@@ -49,7 +50,7 @@ func (u Unit) wants() wants {
 // key identifies a class. Line numbers and warnings are not part of it.
 func (w wants) key(to []byte) []byte {
 	o := &w.options
-	to = append(appendText(to, w.source), flag(o.Global), flag(o.Fresh))
+	to = append(appendText(to, w.source), flag(o.Global), flag(o.Fresh), flag(isRenamed(o)))
 	to = append(to, byte(o.Fencing))
 	to = appendInt(appendInt(to, w.systemd), o.Priority)
 	to = appendText(to, o.MachineID)
@@ -106,7 +107,7 @@ func (c *Cluster) classOf(w wants) *class {
 	k := c.classes[string(c.buffer)]
 	if k == nil {
 		k = &class{key: string(c.buffer), options: w.options, systemd: w.systemd, source: w.source, needs: w.needs, ports: w.ports, volumes: w.volumes}
-		k.needy = needy(w.needs)
+		k.needy, k.renamed = needy(w.needs), isRenamed(&k.options)
 		k.mask = c.maskOf(k)
 		for _, text := range w.options.Conflicts {
 			k.conflicts = append(k.conflicts, c.conflicts.acquire(text))
@@ -168,6 +169,7 @@ type mask struct {
 	pin     string
 	systemd int
 	fenced  bool // it needs a machine that ends units by itself
+	renamed bool // it needs one that knows renamed sets
 	needs   []unit.Requirement
 	epoch   int // of the table
 	seen    int // how many of the table's changes it includes
@@ -176,13 +178,13 @@ type mask struct {
 func (c *Cluster) maskOf(k *class) *mask {
 	o := &k.options
 	fenced := o.Fencing == unit.FencingLease
-	if o.MachineID == "" && k.systemd == 0 && len(o.Requirements) == 0 && !fenced {
+	if o.MachineID == "" && k.systemd == 0 && len(o.Requirements) == 0 && !fenced && !k.renamed {
 		return nil
 	}
-	key := appendRequirements(appendText(append(appendInt(nil, k.systemd), flag(fenced)), o.MachineID), o.Requirements)
+	key := appendRequirements(appendText(append(appendInt(nil, k.systemd), flag(fenced), flag(k.renamed)), o.MachineID), o.Requirements)
 	m := c.masks[string(key)]
 	if m == nil {
-		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, needs: o.Requirements}
+		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, renamed: k.renamed, needs: o.Requirements}
 		c.masks[m.key] = m
 	}
 	m.refs++
@@ -208,7 +210,7 @@ func (t *table) fit(m *mask) *set {
 
 // takes says whether a machine has what m asks of metadata and systemd.
 func (m *mask) takes(on *machine) bool {
-	if m.systemd > on.systemd && on.systemd > 0 || m.fenced && !on.Fences {
+	if m.systemd > on.systemd && on.systemd > 0 || m.fenced && !on.Fences || m.renamed && !on.SetNames {
 		return false
 	}
 	for _, r := range m.needs {

@@ -28,6 +28,7 @@ type Machine struct {
 	Why      string       // why it isn't Ready, such as "is dead"
 	Help     string       // what would make it Ready; empty: bringing it back
 	Sure     unit.Fencing // of a Lost one: up to this kind, units have surely ended there
+	SetNames bool         // it resolves the names of sets that were applied with --as
 	Fences   bool         // it ends units with Fencing=lease by itself
 	// HidesVolumes says that its clusterd is too old to report volumes: it may have any.
 	HidesVolumes bool

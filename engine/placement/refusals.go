@@ -66,6 +66,7 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	}
 	r.systemd()
 	r.fencing()
+	r.setNames()
 	r.data()
 	if why := c.awaits(u); why != "" && len(c.group) == 0 {
 		return []Refusal{c.later(why)}

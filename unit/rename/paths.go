@@ -12,15 +12,10 @@ import (
 	"github.com/clusterd/clusterd/unit/scope"
 )
 
-// managedTrees are where systemd makes the directories that a setting names.
-var managedTrees = map[string]struct{ path, specifier string }{
-	"StateDirectory": {"/var/lib/", "%S/"}, "CacheDirectory": {"/var/cache/", "%C/"}, "LogsDirectory": {"/var/log/", "%L/"},
-	"RuntimeDirectory": {"/run/", "%t/"}, "ConfigurationDirectory": {"/etc/", "%E/"},
-}
-
 // managedDirectory renames a word of StateDirectory= or its kin: DIRECTORY[:LINK[:FLAGS]].
 func (r *renamer) managedDirectory(word string) string {
-	parts, tree := strings.SplitN(word, ":", 3), managedTrees[r.Key]
+	parts := strings.SplitN(word, ":", 3)
+	tree, specifier := unit.ManagedTree(r.Key)
 	for i, dir := range parts[:min(len(parts), 2)] {
 		if dir == "" {
 			continue
@@ -30,14 +25,14 @@ func (r *renamer) managedDirectory(word string) string {
 		// Of shop/%i, other lines may name shop alone.
 		top, _, _ := strings.Cut(short, "/")
 		written, _, _ := strings.Cut(dir, "/")
-		for _, before := range []string{tree.path, tree.specifier} {
+		for _, before := range []string{tree, specifier} {
 			r.managed[before+top] = before + scope.Name(r.set, top)
 			if written != top && !strings.HasPrefix(written, "%") { // data-%N is not what it would become by itself
 				r.managed[before+written] = before + scope.Name(r.set, top)
 			}
 		}
-		if !slices.Contains(r.ownsPaths, tree.path+top) {
-			r.ownsPaths = append(r.ownsPaths, tree.path+top)
+		if !slices.Contains(r.ownsPaths, tree+top) {
+			r.ownsPaths = append(r.ownsPaths, tree+top)
 		}
 	}
 	return strings.Join(parts, ":")

@@ -106,12 +106,13 @@ func (r *renamer) clusterSetting() string {
 
 // systemdSetting renames a setting of one of systemd's own sections.
 func (r *renamer) systemdSetting() string {
+	tree, _ := unit.ManagedTree(r.Key)
 	switch key := r.Key; {
 	case r.Section == "Unit" && unit.NamesUnits(key):
 		return eachField(r.Value, r.reference)
 	case strings.HasPrefix(key, "Exec") && key != "ExecSearchPath" && key != "ExecPaths":
 		return r.commands()
-	case managedTrees[key].path != "":
+	case tree != "":
 		return eachField(r.Value, r.managedDirectory)
 	}
 	switch r.Key {

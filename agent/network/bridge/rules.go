@@ -209,6 +209,8 @@ func match(m network.Match, o objects) []expr.Any {
 		}
 	case network.ToNamesNear:
 		return is(destination, network.NamesNear)
+	case network.ToNamesOfSets:
+		return is(destination, network.NamesOfSets)
 	case network.ToNamesFar:
 		return is(destination, network.NamesFar)
 	case network.Established:

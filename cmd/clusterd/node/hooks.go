@@ -5,8 +5,10 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/bundle"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/pull"
+	"github.com/clusterd/clusterd/agent/hook/scoped"
 	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/agent/hook/volumes"
+	"github.com/clusterd/clusterd/agent/network"
 	unitbundle "github.com/clusterd/clusterd/unit/bundle"
 )
 
@@ -18,5 +20,6 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		paths.New(env),
 		pull.New(env, pull.NewPuller(d.NsrunPath)),
 		volumes.New(env, d.volumes),
+		scoped.New(env, network.NamesFile, "/etc/resolv.conf"),
 	}
 }

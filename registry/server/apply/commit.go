@@ -172,6 +172,9 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 				return nil, err
 			}
 		}
+		if err := want.checkRenamed(p.View); err != nil {
+			return nil, err
+		}
 		if err := want.verify(ctx, h, p, hosts); err != nil {
 			return nil, err
 		}

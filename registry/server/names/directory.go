@@ -25,6 +25,7 @@ type Directory struct {
 	lowercased nameIndex // of files whose names have capitals
 	aliases    aliases
 	locations  locations
+	departures departures
 	checked    time.Time // when all these machines were looked at last
 }
 
@@ -54,7 +55,7 @@ type follower struct {
 // NewDirectory makes an empty one; Update fills it.
 func NewDirectory() *Directory {
 	return &Directory{names: map[string]*followedName{}, machines: map[registry.MachineID]*followedMachine{},
-		declared: newNameIndex(), lowercased: newNameIndex(), aliases: newAliases(), locations: newLocations()}
+		declared: newNameIndex(), lowercased: newNameIndex(), aliases: newAliases(), locations: newLocations(), departures: newDepartures()}
 }
 
 func newFollower() *follower {
@@ -89,9 +90,13 @@ func (d *Directory) Update(news registry.Changes, view registry.View) {
 // index notes the names that a unit's changed record gives it.
 func (d *Directory) index(name unit.Name, e registry.Event, view registry.View) {
 	var file registry.Record
-	if u, err := registry.Decode[registry.Unit](e.Record); err == nil && !e.Deleted && u.GetTarget() != registry.Target_GONE {
+	u, err := registry.Decode[registry.Unit](e.Record)
+	if err != nil || e.Deleted {
+		u = nil
+	} else if u.GetTarget() != registry.Target_GONE {
 		file, _ = view.Get(registry.FileKey(unit.Hash(u.GetFile())))
 	}
+	d.noteDeparture(name, u, view)
 	before := d.declared.of[name]
 	d.declared.set(name, status.ExtraName(name, file.Value))
 	if n := d.names[before]; n != nil && d.declared.of[name] != before {
@@ -280,6 +285,9 @@ func (d *Directory) find(n *followedName, p *status.Snapshot) {
 		}
 	}
 	found := api.NamedUnits{Name: n.name, Places: p.Named(n.name, n.units)}
+	if len(found.Places) == 0 {
+		found.Places = d.departures.places(n.name)
+	}
 	if network, ok := strings.CutPrefix(n.name, api.NetworkPrefix); ok {
 		found.Aliases = d.aliases.on(network)
 	}
