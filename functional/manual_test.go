@@ -19,10 +19,11 @@ import (
 
 // notTyped are the pages whose commands TestManual doesn't type, and where they are tested.
 var notTyped = map[string]string{
-	"packages": "it installs and removes packages; TestPackages does that",
-	"figures":  "its commands are benchmarks; TestPagesNameWhatExists in cmd/manual looks for them",
-	"code":     "its commands are make targets; TestPagesNameWhatExists in cmd/manual looks for them",
-	"upgrade":  "it needs packages of two releases; TestPackages types it",
+	"packages":     "it installs and removes packages; TestPackages does that",
+	"figures":      "its commands are benchmarks; TestPagesNameWhatExists in cmd/manual looks for them",
+	"code":         "its commands are make targets; TestPagesNameWhatExists in cmd/manual looks for them",
+	"environments": "TestEnvironments types it, and goes on with its sets",
+	"upgrade":      "it needs packages of two releases; TestPackages types it",
 }
 
 // inTheLab are the pages that have the reader boot a lab. They wait for machines to die, so

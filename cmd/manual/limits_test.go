@@ -55,6 +55,7 @@ var limitSources = map[string][]string{
 	"unit files on standard input":                     {"cmd/clusterctl/unitfile.streamBytesMax"},
 	"units on standard input":                          {"cmd/clusterctl/unitfile.streamUnitsMax"},
 	"volumes and secrets in one `grant`":               {"registry/grant.NamesMax"},
+	"the name after `--as`":                            {"unit/scope.NameMax"},
 	"a set's name":                                     {"cmd/clusterctl/unitcmd.setMax"},
 	"names in the answer to a `PTR` query":             {"registry/server/names.onMachineMax"},
 

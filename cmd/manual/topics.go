@@ -20,7 +20,7 @@ var pages embed.FS
 var topics = []string{
 	"first-cluster", "concepts", "moving", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "mounts", "networks", "health", "isolation",
-	"directories", "updates", "naming", "data", "timers", "fencing",
+	"directories", "environments", "updates", "naming", "data", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
 	"command-line", "access", "deployers", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
@@ -49,6 +49,8 @@ func TopicFor(word string) string {
 		return "networks"
 	case "apply", "files", "secret", "secrets":
 		return "directories"
+	case "staging", "overlay", "git", "gitops":
+		return "environments"
 	case "rollback":
 		return "updates"
 	case "names", "dns", "load-balancing":

@@ -47,7 +47,7 @@ func (r claimReader) of(name unit.Name, file unit.Hash) (claims []unit.Claim) {
 		if l, err := container.Load(name, r.text(file)); err == nil { // otherwise it doesn't run
 			written = l.File.Claims(name)
 			for i := range written {
-				written[i].Line = l.Line(written[i].Line)
+				written[i].Line = l.Line(lineOf(l.Text, written[i]))
 			}
 		}
 		r.known[key] = written
@@ -59,6 +59,24 @@ func (r claimReader) of(name unit.Name, file unit.Hash) (claims []unit.Claim) {
 		}
 	}
 	return claims
+}
+
+// lineOf is the line of a rendered text that has a claim. Each flag of a rendered command has a
+// line of its own, which stands for another of the user's.
+func lineOf(text []byte, c unit.Claim) int {
+	n := 0
+	for line := range bytes.Lines(text) {
+		if n++; n < c.Line {
+			continue
+		}
+		if bytes.Contains(line, []byte(c.Name)) {
+			return n
+		}
+		if !bytes.HasSuffix(line, []byte("\\\n")) {
+			break
+		}
+	}
+	return c.Line
 }
 
 func mayBeRenamed(text []byte) bool { return bytes.Contains(text, []byte(scope.KeyName+"=")) }

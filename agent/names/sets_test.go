@@ -1,0 +1,69 @@
+package names
+
+import (
+	"net/netip"
+	"os"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// withSets has production's db and cache, and the db of the set s, which is up or down.
+func withSets(t *testing.T, leftOut string) *rig {
+	r := newRig(t)
+	r.directory.change(func() {
+		r.directory.places["db"] = []api.Place{{Unit: "db@2.service", Address: "10.0.0.8"}}
+		r.directory.places["cache"] = []api.Place{{Unit: "cache.service", Address: "10.0.0.8"}}
+		r.directory.places["s-db"] = []api.Place{{Unit: "s-db@2.service", Address: "10.0.0.9", LeftOut: leftOut}}
+		r.directory.aliases = map[string][]string{api.NetworkName("s-net"): {"s-cache"}}
+	})
+	return r
+}
+
+func TestContainerOfASet(t *testing.T) {
+	for leftOut, want := range map[string]string{"": "10.0.0.9", "it is failed": "NOERROR"} {
+		r := withSets(t, leftOut)
+		r.expect("db. A: 10.0.0.8")
+		must(t, os.WriteFile(r.attached, []byte("127.0.0.1 s-net set=s\n"), 0o644))
+		r.expect("db. A: "+want, "2.db. A: "+want, "db.cluster.internal. A: "+want, "s-db. A: "+want,
+			"cache. A: NOERROR", // its set's container of that name is down
+			"cache.cluster.internal. A: 10.0.0.8")
+	}
+}
+
+func TestServiceOfASet(t *testing.T) {
+	const in = ".s.in-set.cluster.internal. A: "
+	withSets(t, "it is failed").expect(
+		"db"+in+"NOERROR", "db.corp.example. A: NOERROR", "db.cluster.internal"+in+"NOERROR",
+		"wiki"+in+"NXDOMAIN", "wiki.corp.example. A: "+stranger,
+		"example.org"+in+"NXDOMAIN", "example.org.corp.example. A: NXDOMAIN",
+	)
+	r := withSets(t, "")
+	for name, want := range map[string]string{"db": "s-db", "2.db.cluster.internal": "2.s-db", "cache": "cache"} {
+		m := r.ask("udp", name+".s.in-set.cluster.internal.", dns.TypeA)
+		if len(m.Answer) != 2 || m.Answer[1].Header().Name != want+".cluster.internal." {
+			t.Errorf("%s: %v", name, m.Answer)
+		}
+	}
+}
+
+func TestUnknownSetGetsNoUnit(t *testing.T) {
+	s := NewServer(Config{Zone: "cluster.internal.", Cache: withSets(t, "").cache})
+	for name, want := range map[string]int{"db.": 0, "2.db.": 0, "db.cluster.internal.": 0, "10-0-0-9.s-db.cluster.internal.": 1} {
+		m := s.own(t.Context(), new(dns.Msg).SetQuestion(name, dns.TypeA), netip.MustParseAddr("127.0.0.1"), OfSets)
+		if m == nil || len(m.Answer) != want {
+			t.Errorf("%s: %v", name, m)
+		}
+	}
+}
+
+// A control machine that is away must not turn the cached db of production into the set's own.
+func TestSetWithoutControlMachine(t *testing.T) {
+	r := withSets(t, "")
+	r.expect("db. A: 10.0.0.8")
+	r.directory.change(func() { r.directory.away = true })
+	must(t, os.WriteFile(r.attached, []byte("127.0.0.1 set=s\n"), 0o644))
+	r.expect("db.cluster.internal. A: SERVFAIL")
+}

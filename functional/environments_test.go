@@ -1,0 +1,78 @@
+package functional
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// clientsOfDB are a database with a published port, and one client of each kind.
+var clientsOfDB = map[string]string{
+	"sql.container":    "[Container]\nImage=busybox\nPublishPort=8095:80\nSecret=greeting\nExec=httpd -f -h /run/secrets\nStopSignal=KILL\n",
+	"bridge.container": "[Container]\nImage=busybox\nExec=sleep infinity\nRunInit=yes\n",
+	"host.container":   "[Container]\nImage=busybox\nNetwork=host\nExec=sleep infinity\nRunInit=yes\n",
+	"plain.service":    "[Service]\nLoadCredential=greeting\nStateDirectory=plain\nExecStartPre=cp %d/greeting /var/lib/plain/\nExecStart=sleep infinity\n",
+}
+
+// TestEnvironments types the page on environments, with its timer that pulls a git repository. Then
+// two copies of a directory run side by side, and neither reaches the other's database.
+func TestEnvironments(t *testing.T) {
+	takeTurn(t)
+	r := newReader(t, ownCluster(t, lab.Options{Name: "environments", Machines: 2}).lab)
+	r.do(r.steps("environments"))
+	r.eventually("staging runs the commit", soon, func() (string, bool) {
+		_, env := r.shell(r.dir, "clusterctl exec shop-staging-web env")
+		return env, strings.Contains(env, "LOG=trace")
+	})
+
+	dir := filepath.Join(r.dir, "clients")
+	for name, text := range clientsOfDB {
+		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if code, out := r.shell(r.dir, "echo test | clusterctl secret set test-greeting && clusterctl apply --yes clients && clusterctl apply --yes --as test clients"); code != 0 {
+		t.Fatal(out)
+	}
+	// get is what a unit gets from a server; empty: nothing.
+	get := func(client, host string) string {
+		_, out := r.shell(r.dir, "clusterctl exec "+client+" busybox wget -qO- http://"+host+"/greeting 2>/dev/null")
+		return strings.TrimSpace(out)
+	}
+	gets := func(client, host, want string) {
+		t.Helper()
+		r.eventually(client+" gets "+want+" from "+host, soon, func() (string, bool) {
+			got := get(client, host)
+			if got != want && got != "" {
+				t.Fatalf("%s has reached %s as %s", client, got, host)
+			}
+			return got, got == want
+		})
+	}
+	kinds, hosts := []string{"bridge", "host", "plain"}, []string{"sql:8095", "sql.cluster.internal:8095"}
+	for _, kind := range kinds {
+		for _, host := range hosts {
+			gets(kind, host, "production")
+			gets("test-"+kind, host, "test")
+		}
+	}
+	gets("shop-staging-web", "sql:8095", "production") // a name that its own set doesn't have
+	if got := r.ctl("exec", "test-plain", "cat", "/var/lib/test-plain/greeting"); strings.TrimSpace(got) != "test" {
+		t.Errorf("the plain service's credential and directory: %q", got)
+	}
+
+	r.ctl("stop", "test-sql", "shop-staging-db")
+	for _, kind := range kinds {
+		for _, host := range append(hosts, "sql.cluster.internal.:8095") {
+			gets("test-"+kind, host, "")
+			gets(kind, host, "production")
+		}
+	}
+	if code, out := r.shell(r.dir, "clusterctl exec shop-staging-web busybox ping -c1 db"); code == 0 || !strings.Contains(out, "bad address") {
+		t.Errorf("staging's db is stopped, and the name leads somewhere:\n%s", out)
+	}
+}
