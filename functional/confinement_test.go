@@ -1,0 +1,59 @@
+package functional
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestConfinedContainerRuns: a deployer's container gets its volume, its secret and its bundled
+// file, with IDs that aren't the machine's. A machine's own unit is not started through the set.
+func TestConfinedContainerRuns(t *testing.T) {
+	c := clusterPool.cluster(t)
+	c.destroyed("kiosk", "kiosk-volume", "kiosk-network")
+	dir := c.must("m1", "mktemp", "-d")
+	c.must("m1", "sh", "-c", "cd "+dir+" && mkdir kiosk && printf sesame >key && clusterd operator kiosk-ci --role deployer --set kiosk")
+	write := func(file, text string) { c.pipe("m1", []byte(text), "cat >"+dir+"/kiosk/"+file) }
+	address := c.machineCalled("m1").Address
+	ci := func(code int, command, want string) {
+		t.Helper()
+		as := " && clusterctl --endpoint https://" + address + ":7421 --cert kiosk-ci.crt --key kiosk-ci.key --ca kiosk-ci-ca.crt "
+		if out, got := c.on("m1", "sh", "-c", "cd "+dir+as+command); got != code || !strings.Contains(out, want) {
+			t.Fatalf("%s: want exit code %d and %q, got %d:\n%s", command, code, want, got, out)
+		}
+	}
+	const confined = `[Container]
+Image=busybox
+UserNS=auto
+RunInit=yes
+Secret=kiosk-key
+Network=kiosk.network
+Volume=kiosk.volume:/data
+Volume=./motto:/motto:ro
+Exec=sh -c 'cat /run/secrets/kiosk-key >/data/key && echo has $(cat /data/key /motto /proc/self/uid_map) && exec sleep infinity'
+[X-Cluster]
+MachineID=m1
+UpdateSettle=1
+`
+	write("kiosk.volume", "[Volume]\n[X-Cluster]\nUpdateSettle=1\n")
+	write("kiosk.network", "[Network]\nNetworkDeleteOnStop=yes\n[X-Cluster]\nUpdateSettle=1\n")
+	write("motto", " open\n")
+	write("kiosk.container", confined)
+	ci(5, "verify kiosk", "kiosk/kiosk.container:5: the set kiosk has no secret kiosk-key")
+	ci(0, "secret set --set kiosk kiosk-key key", "")
+	ci(0, "apply --yes kiosk", "kiosk.service")
+	has := regexp.MustCompile(`has sesame open 0 [1-9][0-9]+ 65536\n?`)
+	c.eventually("it has all three, and a range of IDs of its own", soon, func() (string, bool) {
+		seen := c.journal("m1", "kiosk.service")
+		return seen, has.MatchString(seen)
+	})
+
+	c.hostUnit("m2", "/etc/systemd/system", "kiosk-own.service", "kiosk-own.service")
+	write("kiosk-own.container", "[Container]\nImage=busybox\nUserNS=auto\n")
+	write("kiosk.container", confined+"[Unit]\nWants=kiosk-own.service\n")
+	ci(5, "apply --yes kiosk", "machine m2 has a unit of that name")
+
+	c.ctl("destroy", "kiosk", "kiosk-volume", "kiosk-network")
+	c.ctl("secret", "rm", "kiosk-key")
+	c.ctl("volume", "rm", "--yes", "systemd-kiosk")
+}
