@@ -131,6 +131,10 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 		return edited(s, rec, true, s.keepOwnLosses)
 	case registry.SecretsPrefix: // never the values, which lie one level below
 		return edited[registry.Secret](s, rec, last == "" && s.hasSet(registry.Lookup[registry.Secret](s.whole, rec.Key).GetSet()), nil)
+	case registry.SetsPrefix:
+		return edited[registry.Set](s, rec, s.hasSet(rest), nil)
+	case "owners/":
+		return rec, rec.Key == registry.VolumeOwnerKey(last) && s.ownsVolume(last)
 	case registry.GrantsPrefix:
 		return rec, s.hasSet(rest)
 	}

@@ -103,6 +103,8 @@ func twoSets(t *testing.T) *rig {
 	r.put(registry.LossKey(machineC), &registry.Loss{Volumes: []*registry.LostVolume{{Name: "zebra-lost", Units: []string{string(otherUnit)}}}})
 	r.put(registry.SecretKey("zebra-password"), &registry.Secret{Revision: 1, Kept: []uint64{1}, Set: "zebra"})
 	r.put(registry.SecretKey("zebra-token"), &registry.Secret{Revision: 1, Kept: []uint64{1}})
+	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Releases: true})
+	r.put(registry.SetKey("zebra"), &registry.Set{Releases: []*registry.Release{{Number: 1, Why: "zebra's reason"}}})
 	r.put(registry.GrantKey("zebra"), &registry.Grant{MemoryBytes: 1 << 30})
 	r.put(registry.OperatorKey("zebra-keeper"), &registry.Operator{RevokedUnixMs: 1})
 	return r
@@ -140,6 +142,9 @@ func (about target) bodies() []any {
 		api.JournalRequest{Units: []string{"clusterd.service"}, Control: true, Lines: -1},
 		api.SecretText{Text: []byte("new")},
 		api.SecretValues{Secrets: []api.SecretValue{{Name: about["secret"], Text: []byte("new")}}, Set: "shop"},
+		api.ReleaseRequest{Units: []api.ReleaseUnit{{Name: name, File: hash, Start: true, Again: true}}, Files: files},
+		api.ReleaseRequest{Units: []api.ReleaseUnit{{Name: name, File: hash, Follows: true}}},
+		api.ReleaseRequest{BackTo: 1},
 		api.Exec{Argv: []string{"id"}},
 		api.VerifyRequest{Files: []api.VerifyFile{{Name: name, File: []byte(ownText)}}},
 		api.ConfinedRequest{Files: []api.VerifyFile{{Name: name, File: []byte(ownText)}}},
@@ -221,9 +226,14 @@ func (r *rig) outsideShop() (records []string) {
 // Every call of the route table, about the deployer's own set and about others. A call that is
 // added to the table is tried without a change here; one with a new type of body needs a line in bodies.
 func TestDeployerAtEveryCall(t *testing.T) {
+	s, err := bareServer()
+	must(t, err)
 	r := twoSets(t)
-	ci, before := httpClient(t, r.deployerCredentials("shop").ClientTLS()), r.outsideShop()
-	for _, call := range r.server.table {
+	for _, call := range s.table {
+		if call.Allow.Has(pki.Deployer) {
+			r = twoSets(t) // an earlier call may have destroyed the set
+		}
+		ci, before := httpClient(t, r.deployerCredentials("shop").ClientTLS()), r.outsideShop()
 		fits := func(body any) bool { return reflect.TypeOf(body) == reflect.TypeOf(call.In) }
 		if call.Allow.Has(pki.Deployer) && call.In != nil && !slices.ContainsFunc(targets()[0].bodies(), fits) {
 			t.Errorf("%s %s is open to deployers; add a %T to bodies", call.Method, call.Path, call.In)
@@ -242,9 +252,9 @@ func TestDeployerAtEveryCall(t *testing.T) {
 				t.Errorf("%s shows what is outside the set: %d %s", request, status, answer)
 			}
 		})
-	}
-	if after := r.outsideShop(); !slices.Equal(before, after) {
-		t.Errorf("records outside the set have changed:\n%v\n%v", before, after)
+		if after := r.outsideShop(); !slices.Equal(before, after) {
+			t.Errorf("%s %s has changed records outside the set:\n%v\n%v", call.Method, call.Path, before, after)
+		}
 	}
 }
 

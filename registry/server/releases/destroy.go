@@ -13,8 +13,16 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// seenBy is the cluster as the caller sees it.
+func (h handlers) seenBy(r *route.Request) *route.Env {
+	if r.Caller.IsDeployer() {
+		return h.Within(r.Caller.Sets)
+	}
+	return h.Env
+}
+
 func (h handlers) dryRunDestroy(r *route.Request, set string, _ api.None) (*api.DestroyedSet, error) {
-	p, err := h.Fresh(r.Context())
+	p, err := h.seenBy(r).Fresh(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +43,7 @@ func (h handlers) destroy(r *route.Request, set string, _ api.None) (*api.Destro
 	if _, err := h.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.SetKey(set))}}); err != nil {
 		return nil, fmt.Errorf("destroy set %s: %w", set, err)
 	}
-	p, err := h.Fresh(r.Context())
+	p, err := h.seenBy(r).Fresh(r.Context())
 	if err != nil {
 		return nil, fmt.Errorf("destroy set %s: %w; run the same command again to finish", set, err)
 	}
