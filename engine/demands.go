@@ -18,18 +18,20 @@ type demands struct {
 	needs   unit.Resources
 	ports   []unit.Port
 	// requires are the units that it requires on its machine.
-	requires []unit.Name
-	volumes  []string // and directories, whose data it needs
+	requires  []unit.Name
+	volumes   []string // and directories, whose data it needs
+	unbounded unit.Unbounded
 }
 
 // applyTo adds to what placement knows of a unit what its file asks.
 func (a demands) applyTo(to *placement.Unit) {
 	to.Options, to.Needs, to.Ports, to.Requires, to.Volumes = a.options, a.needs, a.ports, a.requires, a.volumes
+	to.Unbounded = a.unbounded
 }
 
 // demandsIn is what placement has of a unit's file.
 func demandsIn(u placement.Unit) demands {
-	return demands{u.Options, u.Needs, u.Ports, u.Requires, u.Volumes}
+	return demands{u.Options, u.Needs, u.Ports, u.Requires, u.Volumes, u.Unbounded}
 }
 
 // demandsOf reads what a unit's file asks. If before, which placement already has,
@@ -116,7 +118,8 @@ func (p parsed) demands(name unit.Name) (demands, error) {
 	if err != nil {
 		return demands{}, err
 	}
-	return demands{options, needs, p.runs.Ports(name), p.runs.Required(name), append(p.runs.Volumes(name), p.runs.Directories(name)...)}, nil
+	data := append(p.runs.Volumes(name), p.runs.Directories(name)...)
+	return demands{options, needs, p.runs.Ports(name), p.runs.Required(name), data, p.runs.Unbounded(name, needs)}, nil
 }
 
 // Prospective is a unit that isn't there, or isn't wanted, as placement would

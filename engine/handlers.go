@@ -170,8 +170,11 @@ func (hs *handlers) place(u *unitEntry, d placement.Decision) placement.Decision
 			}
 		}
 	}
-	for id := range on {
-		if a := u.assigned.at(id); !a.leaving() {
+	for _, id := range sortedKeys(on) {
+		if refusals := hs.cluster.AdmitOn(id, u.name); refusals != nil {
+			d.Refusals = refusals
+			delete(on, id)
+		} else if a := u.assigned.at(id); !a.leaving() {
 			hs.cluster.Put(id, u.name, placement.Place{Since: a.created})
 		}
 	}

@@ -32,6 +32,7 @@ type index struct {
 	jobs     *jobs
 	restore  *restore
 	handlers *handlers
+	limits   *setLimits
 
 	identity registry.Identity
 	frozen   string // why nothing may be decided; empty when all is well
@@ -63,6 +64,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 	}
 	x.secrets = newSecrets(records)
 	x.rollouts.secrets = x.secrets
+	x.limits = &setLimits{cluster: cluster, records: records, queue: queue, files: files, handlers: x.handlers}
 	x.reboots = newReboots(log, timing, cluster, records, machines, x.departureOf)
 	return x
 }
@@ -92,6 +94,8 @@ func (x *index) apply(e registry.Event, now time.Time) {
 		x.secrets.apply(rest, e)
 	case registry.SetsPrefix:
 		x.releases.apply(rest, e)
+	case registry.GrantsPrefix:
+		x.limits.apply(rest, e, !x.listed)
 	case registry.VolumesPrefix:
 		x.applyVolume(rest, e)
 	case registry.AssignmentsPrefix, registry.ObservedPrefix:

@@ -23,6 +23,9 @@ func (x *index) pendingOf(u *unitEntry, d placement.Decision) *registry.Pending 
 	}
 	unheard := cmp.Or(x.restore.unheardFor(u), x.restore.staysAsChanged(u, d))
 	switch {
+	case isOverLimit(d) && !d.Unplaceable: // also a handler, which is not wanted
+		p.Text, p.Refusals = d.Refusals[0].Detail, refusalRecords(d.Refusals)
+		return p
 	case !u.wanted(x.cluster):
 		return nil
 	case len(d.On) == 1 && unheard != "":

@@ -20,6 +20,7 @@ func (x *index) syncDirty() []unit.Name {
 	var all []unit.Name
 	for len(todo) > 0 {
 		x.records.eachUnit(todo, x.syncUnit)
+		x.limits.wake()
 		all = append(all, todo...)
 		if len(x.queue.dirty) == len(all) {
 			break
@@ -54,6 +55,7 @@ func (x *index) syncUnit(u *unitEntry) {
 		was = append(was, place{id, p.Leaving})
 	}
 	after := x.toPlacement(u, before)
+	x.limits.complete(u, &after)
 	if u.modified == 0 && len(u.assigned) == 0 {
 		after.Source = ""
 		x.cluster.DropUnit(name)

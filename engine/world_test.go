@@ -25,6 +25,7 @@ import (
 //	reboot m1 waiting
 //	away m1 | shutdown m1 | confirmed m1
 //	unit web.service launched [g3] [needs:254] [wish:m2] [was:Priority=1] [file=TEXT] [Requires=db.service] [Conflicts=db.service] [Global=yes] ...
+//	limit shop 4G, for units with set:shop
 //	volume m1 pgdata [db.service] ...
 //	assigned m1 web.service launched [g3] [old]
 //	observed m1 web.service active [g3] [unclaimed] [gone] [past] [old] [health=...] [reason=...] [restarts=1]
@@ -110,6 +111,9 @@ func (w *world) say(text string) {
 			w.observed(registry.MachineID(words[1]), unit.Name(words[2]), words[3], words[4:])
 		case "volume":
 			w.put(registry.VolumeKey(registry.MachineID(words[1]), words[2]), &registry.Volume{Units: words[3:]})
+		case "limit":
+			bytes, _ := unit.ParseBytes(words[2])
+			w.put(registry.GrantKey(words[1]), &registry.Grant{MemoryBytes: bytes})
 		case "garbage":
 			w.commit(registry.Op{Key: words[1], Value: []byte("\xff\xfenot a record")})
 		default:
@@ -173,7 +177,7 @@ func (w *world) file(options []string) unit.Hash {
 			section = "[Unit]\n"
 		case "Volume":
 			section, option = "[Service]\n", "ExecStartPre=nsrun volume create "+strings.TrimPrefix(option, "Volume=")
-		case "Type", "RemainAfterExit", "Restart", "Nice":
+		case "Type", "RemainAfterExit", "Restart", "Nice", "MemoryMax":
 			section = "[Service]\n"
 		}
 		if i := strings.LastIndex(text, "["); !strings.HasPrefix(text[i:], section) {
@@ -208,13 +212,15 @@ func generation(words []string) uint64 {
 func (w *world) unit(name, to string, words []string) {
 	var options []string
 	h := unit.Hash("")
-	needs := 0
+	needs, set := 0, ""
 	var wish *registry.Wish
 	var roll *registry.Rollout
 	for _, word := range words {
 		switch {
 		case strings.HasPrefix(word, "needs:"):
 			needs, _ = strconv.Atoi(strings.TrimPrefix(word, "needs:"))
+		case strings.HasPrefix(word, "set:"):
+			set = strings.TrimPrefix(word, "set:")
 		case strings.HasPrefix(word, "wish:"):
 			wish = &registry.Wish{Machine: strings.TrimPrefix(word, "wish:"), Who: "root"}
 		case strings.HasPrefix(word, "was:"):
@@ -228,7 +234,7 @@ func (w *world) unit(name, to string, words []string) {
 	if h == "" {
 		h = w.file(options)
 	}
-	rec := &registry.Unit{File: string(h), Target: target(w.t, to), Generation: generation(words), NeedsSystemd: uint32(needs), Wish: wish, Rollout: roll}
+	rec := &registry.Unit{File: string(h), Target: target(w.t, to), Generation: generation(words), NeedsSystemd: uint32(needs), Wish: wish, Rollout: roll, Set: set}
 	if roll != nil && unit.Name(name).IsTemplate() { // which has no rollout of its own
 		rec.Rollout, rec.Number = nil, 2
 		rec.History = []*registry.UnitVersion{{File: rec.File, Number: 2}, {File: roll.Before.File, Number: 1}}

@@ -89,6 +89,9 @@ func (f *File) runsProgram(n Name) bool {
 	if n.Type() != "service" {
 		return false
 	}
+	if _, remains := f.Last("Service", "RemainAfterExit"); !remains {
+		return true // most units, and their commands needn't be split
+	}
 	for _, key := range [...]string{"ExecStart", "ExecStartPre", "ExecStartPost", "ExecCondition", "ExecReload", "ExecStop", "ExecStopPost"} {
 		for _, v := range f.Values("Service", key) {
 			if _, args := containerVerb(v.Text); len(args) == 0 || args[0] != "volume" && args[0] != "network" && args[0] != "pull" {

@@ -22,7 +22,7 @@ var topics = []string{
 	"containers", "flags", "container-units", "images", "mounts", "networks", "health", "isolation",
 	"directories", "environments", "updates", "naming", "data", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
-	"command-line", "access", "deployers", "confinement", "certificates", "security", "registry",
+	"command-line", "access", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
 

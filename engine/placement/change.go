@@ -34,6 +34,8 @@ const (
 	UnloadUnit     // Other
 	UpgradeSystemd // of Machine, to Amount
 	changeKinds
+	// FitLimit is about the limit of the unit's set, by doing Value. It is tried before all others.
+	FitLimit
 )
 
 // Change is one thing that could be done.
@@ -76,6 +78,8 @@ func (ch Change) String() string {
 		return "take Replaces=" + ch.Value + " out of " + string(ch.Unit)
 	case DropConflicts:
 		return "take Conflicts=" + ch.Value + " out of " + string(ch.Unit)
+	case FitLimit:
+		return ch.Value
 	case AwaitUnit:
 		return "wait until " + string(ch.Other) + " has stopped on " + ch.Hostname
 	case UnloadUnit:

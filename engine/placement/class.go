@@ -26,6 +26,8 @@ type class struct {
 
 	needs      unit.Resources
 	needy      bool // it needs some
+	unbounded  unit.Unbounded
+	set        string
 	ports      []unit.Port
 	preference preference
 	shortage   shortage
@@ -39,19 +41,21 @@ type wants struct {
 	ports   []unit.Port
 	source  string
 	// requires are as in Unit.
-	requires []unit.Name
-	volumes  []string
+	requires  []unit.Name
+	volumes   []string
+	set       string
+	unbounded unit.Unbounded
 }
 
 func (u Unit) wants() wants {
-	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes}
+	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Set, u.Unbounded}
 }
 
 // key identifies a class. Line numbers and warnings are not part of it.
 func (w wants) key(to []byte) []byte {
 	o := &w.options
 	to = append(appendText(to, w.source), flag(o.Global), flag(o.Fresh), flag(isRenamed(o)))
-	to = append(to, byte(o.Fencing))
+	to = appendText(append(to, byte(o.Fencing), flag(w.unbounded.Memory), flag(w.unbounded.CPU)), w.set)
 	to = appendInt(appendInt(to, w.systemd), o.Priority)
 	to = appendText(to, o.MachineID)
 	for _, list := range [][]string{o.MachineOf, o.After, o.Conflicts, o.Replaces, o.Spread} {
@@ -108,6 +112,7 @@ func (c *Cluster) classOf(w wants) *class {
 	if k == nil {
 		k = &class{key: string(c.buffer), options: w.options, systemd: w.systemd, source: w.source, needs: w.needs, ports: w.ports, volumes: w.volumes}
 		k.needy, k.renamed = needy(w.needs), isRenamed(&k.options)
+		k.set, k.unbounded = w.set, w.unbounded
 		k.mask = c.maskOf(k)
 		for _, text := range w.options.Conflicts {
 			k.conflicts = append(k.conflicts, c.conflicts.acquire(text))

@@ -21,6 +21,15 @@ type Unit struct {
 	// the ports that nothing else on its machine may have.
 	Needs unit.Resources
 	Ports []unit.Port
+	// Set is the set whose limit it counts against, and Unbounded says of which resources it
+	// may use more than Needs.
+	Set       string
+	Unbounded unit.Unbounded
+	// Settling says that a change of its version is under way, and may be rolled back. Until
+	// then its set's limit counts the larger version.
+	Settling bool
+	// Handler says that the caller puts it on machines by itself; see Cluster.AdmitOn.
+	Handler bool
 	// Systemd is the oldest systemd that supports it; 0: any.
 	Systemd int
 	// Requires are the units that it requires on its machine, as from
@@ -88,6 +97,8 @@ type Cluster struct {
 	volumes                   volumes
 	ports                     map[portKey]*tally
 	parked                    map[*class]map[*member]bool // units that wait for something
+	limits                    map[string]*setLimit        // by set
+	charges                   map[unit.Name]charge        // of the units in those sets
 
 	adrift int    // how many units are adrift; see member.adrift
 	trial  *trial // while Simulate lets things happen
@@ -121,6 +132,8 @@ type member struct {
 	reached  bool // see Unit
 	stopped  bool // see Unit
 	updating bool // see Unit
+	settling bool // see Unit
+	handler  bool // see Unit
 	owns     bool // it is known, and not destroyed
 
 	launched, active bool // see Unit
@@ -130,6 +143,7 @@ type member struct {
 // extras are what few units have.
 type extras struct {
 	places  map[*machine]*spot // beyond the first
+	staying int                // how many of these it is not leaving
 	unfit   map[string]string
 	running []registry.MachineID
 	moveTo  registry.MachineID
@@ -171,6 +185,8 @@ func New() *Cluster {
 		volumes:   newVolumes(),
 		ports:     map[portKey]*tally{},
 		parked:    map[*class]map[*member]bool{},
+		limits:    map[string]*setLimit{},
+		charges:   map[unit.Name]charge{},
 	}
 	c.blank = c.classOf(wants{})
 	return c
@@ -277,7 +293,7 @@ func (c *Cluster) SetUnit(to Unit) {
 	}
 	c.setOwner(u, !to.Destroyed)
 	u.wanted, u.drawn, u.changed, u.reached, u.stopped = to.Wanted, to.Drawn, to.Changed, to.Reached, to.Stopped
-	u.updating = to.Updating
+	u.updating, u.settling, u.handler = to.Updating, to.Settling, to.Handler
 	u.serve(to.Launched, to.Active)
 	if u.more != nil || len(to.Unfit) > 0 || len(to.Running) > 0 || to.MoveTo != "" {
 		e := u.extra()
@@ -287,6 +303,9 @@ func (c *Cluster) SetUnit(to Unit) {
 		}
 	}
 	c.adrift += u.countsAsUnplaced()
+	if len(c.limits) > 0 {
+		c.recharge(u, false)
+	}
 }
 
 // countsAsUnplaced is 1 for a unit that is to be on one machine and has no place to stay, else 0.
@@ -359,7 +378,11 @@ func (c *Cluster) DropUnit(name unit.Name) {
 
 // Put places a unit on a machine, or changes its place there.
 func (c *Cluster) Put(id registry.MachineID, name unit.Name, p Place) {
-	c.put(c.machine(id), c.unit(name), p)
+	u := c.unit(name)
+	c.put(c.machine(id), u, p)
+	if len(c.limits) > 0 {
+		c.recharge(u, !p.Leaving)
+	}
 }
 
 func (c *Cluster) put(m *machine, u *member, p Place) {
@@ -421,6 +444,9 @@ func (c *Cluster) Remove(id registry.MachineID, name unit.Name) {
 		delete(u.more.places, m)
 	}
 	c.adrift += u.countsAsUnplaced()
+	if len(c.limits) > 0 {
+		c.recharge(u, false)
+	}
 	c.forget(m)
 	c.leave(u)
 }
@@ -428,6 +454,9 @@ func (c *Cluster) Remove(id registry.MachineID, name unit.Name) {
 // count adds what a unit's place means for others, or subtracts it.
 func (c *Cluster) count(u *member, s spot, by int) {
 	if !s.leaving {
+		if s.m != u.place.m {
+			u.more.staying += by
+		}
 		s.m.load += by
 		if s.m.registered && s.m.slot >= 0 {
 			c.load.put(s.m.slot, int32(s.m.load))

@@ -23,6 +23,9 @@
 // isn't known of a machine. Sums keep units from coming, and never make them
 // go.
 //
+// A set may have a limit for the memory and CPU of all its units together. It is checked
+// before a machine is chosen; see limits.go and admission.go.
+//
 // A decision costs about the same whether there are ten machines or ten
 // thousand. Machines have slots, in the order of their ids, and what they have
 // in common is a [set] of slots: facts, levels of load, and for each pattern of

@@ -76,7 +76,9 @@ func (c *Cluster) ExplainUnit(name unit.Name) (Explanation, bool) {
 		return cmp.Or(-cmp.Compare(a.Machines, b.Machines), cmp.Compare(a.Rule, b.Rule))
 	})
 	if e.Pending = u.wanted && !c.content(u); e.Pending {
-		e.Change = c.remedy(u, e.Machines)
+		if e.Change = c.limitRemedy(u); e.Change == nil {
+			e.Change = c.remedy(u, e.Machines)
+		}
 	}
 	return e, true
 }
@@ -87,6 +89,8 @@ func (c *Cluster) ExplainAs(would Unit) Explanation {
 	is := c.units.get(would.Name)
 	known := is != nil && is.known
 	was := c.Unit(would.Name)
+	defer c.setCharge(would.Name, c.charges[would.Name])
+	would.Set = c.setOf(would)
 	c.SetUnit(would)
 	e, _ := c.ExplainUnit(would.Name)
 	if known {
@@ -109,6 +113,9 @@ func listed(problems []problem) []Problem {
 // enough: first its own problems, then those of the units that must be with it.
 func (c *Cluster) problems(u *member, m *machine) []problem {
 	found := c.refuseBy(&checks{all: true}, u, m)
+	if e := c.excessAgainst(u, m); e != nil {
+		found = append(found, problem{RuleSetLimit, e.String()})
+	}
 	if len(c.group) == 0 {
 		return found
 	}
@@ -167,10 +174,12 @@ func (c *Cluster) remedy(u *member, machines []MachineReasons) *Change {
 	}
 	for _, changes := range r.found {
 		for _, ch := range changes {
+			charged := c.charges[ch.Other]
 			undo := ch.applyTo(c)
 			c.settle()
 			helps := c.content(u)
 			undo()
+			c.setCharge(ch.Other, charged)
 			c.settle()
 			if helps {
 				return &ch

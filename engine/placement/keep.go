@@ -34,10 +34,13 @@ func (c *Cluster) keepVersion(u *member, v *verdict) (kept bool) {
 }
 
 // RoomIsComing says whether some machine refuses a unit only for what may pass when the units
-// that are leaving it have stopped.
+// that are leaving it have stopped, or when smaller versions in its set have settled.
 func (c *Cluster) RoomIsComing(said []Refusal) bool {
 	passing := map[registry.MachineID]bool{}
 	for _, r := range said {
+		if r.passing {
+			return true
+		}
 		passes := r.Rule == RuleConflicts || r.Rule == RulePorts || r.Rule == RuleResources
 		for _, id := range r.Machines {
 			if _, seen := passing[id]; !seen || !passes {

@@ -131,6 +131,8 @@ type verdict struct {
 	on, off  []*machine
 	reason   string
 	refusals []Refusal
+	// holds says that it must not leave for a version that isn't admitted: its machine may still run it.
+	holds bool
 }
 
 func (p *planning) decide(u *member) {
@@ -196,7 +198,7 @@ func (p *planning) begin(u *member) {
 // was on p.before.
 func (p *planning) conclude(u *member, v verdict) {
 	c := p.cluster
-	kept := u.updating && c.keepVersion(u, &v)
+	kept := (u.updating || v.holds) && c.keepVersion(u, &v)
 	if v.reason != "" && len(u.class.volumes) > 0 {
 		left := c.leftDirectories(u, v.on)
 		for _, d := range left {
@@ -205,6 +207,9 @@ func (p *planning) conclude(u *member, v verdict) {
 		c.trial.noteLeft(u.name, left)
 	}
 	c.applyVerdict(u, v)
+	if len(c.limits) > 0 && !kept && len(v.on) > 0 {
+		c.admit(u)
+	}
 	c.park(u, u.wanted && (len(v.on) == 0 || len(v.refusals) > 0 || v.on[0].Drained || // a unit adopted on a drained machine has to move
 		u.class.options.Global && len(v.on) < c.registered.n))
 	p.decisions = append(p.decisions, Decision{
@@ -254,6 +259,14 @@ const newest = registry.Revision(1<<63 - 1)
 
 // everywhere decides about a global unit.
 func (c *Cluster) everywhere(u *member) verdict {
+	v := c.everywhereUnlimited(u)
+	if c.IsLimited(u.class.set) {
+		return c.limitCopies(u, v)
+	}
+	return v
+}
+
+func (c *Cluster) everywhereUnlimited(u *member) verdict {
 	var v verdict
 	for s := range u.spots() {
 		if !s.leaving && !s.m.registered {
@@ -287,6 +300,11 @@ func (c *Cluster) everywhere(u *member) verdict {
 
 // somewhere decides about a unit that is to be on one machine.
 func (c *Cluster) somewhere(u *member, placed []*machine) verdict {
+	if len(c.limits) > 0 && !c.isAdopted(u) {
+		if e := c.excessOf(u, 1); e != nil {
+			return c.notAdmitted(u, e)
+		}
+	}
 	if u.more != nil && u.more.moveTo != "" {
 		if v, granted := c.decideMove(u, placed); granted {
 			return v

@@ -20,6 +20,7 @@ type Refusal struct {
 	Missing  unit.Name            // of RuleMissing: the unit that they haven't got
 	Home     registry.MachineID   // of RuleData: the machine that has it; empty: several
 	Volume   string               // of RuleData: one that it has
+	passing  bool                 // of RuleSetLimit: an update that is under way will free some of the limit
 }
 
 // refusals collects what keeps a unit off machines, each thing with the set of
@@ -329,7 +330,7 @@ func (c *Cluster) Explain(said []Refusal) string {
 	if text, ok := c.explainData(said); ok {
 		return text
 	}
-	if len(said) == 1 && (Keeps(said[0].Rule) || said[0].Rule == RuleAfter) {
+	if len(said) == 1 && (Keeps(said[0].Rule) || said[0].Rule == RuleAfter || said[0].Rule == RuleSetLimit) {
 		return said[0].Detail
 	}
 	parts := make([]string, 0, len(said))

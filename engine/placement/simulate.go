@@ -141,6 +141,7 @@ type original struct {
 	Unit
 	known, waits bool
 	declined     []string
+	charge       charge
 	places       map[registry.MachineID]Place
 }
 
@@ -159,7 +160,7 @@ func (t *trial) touch(u *member) {
 	if _, ok := t.units[u.name]; ok {
 		return
 	}
-	was := original{Unit: t.c.Unit(u.name), known: u.known, waits: u.waits, places: t.c.Places(u.name)}
+	was := original{Unit: t.c.Unit(u.name), known: u.known, waits: u.waits, places: t.c.Places(u.name), charge: t.c.charges[u.name]}
 	if u.more != nil {
 		was.declined = u.more.declined
 	}
@@ -178,6 +179,7 @@ func (t *trial) undo() {
 		} else {
 			t.c.DropUnit(name)
 		}
+		t.c.setCharge(name, was.charge)
 		if u := t.c.units.get(name); u != nil {
 			t.c.park(u, was.waits)
 			if u.more != nil {
@@ -257,8 +259,9 @@ func (t *trial) happen(s Scenario, todo map[unit.Name]bool) {
 	}
 	set := func(u Unit, wanted bool) {
 		t.touch(c.unit(u.Name))
-		u.Wanted = wanted
+		u.Wanted, u.Set = wanted, c.setOf(u)
 		c.SetUnit(u)
+		c.settleCharge(c.unit(u.Name))
 		todo[u.Name] = true
 	}
 	for _, name := range s.Remove {

@@ -25,6 +25,11 @@ type home struct {
 // required ones run, else where most of them run. One that runs where it may is not moved for the
 // others' sake: those that can't come there wait.
 func (c *Cluster) unite() []verdict {
+	if len(c.limits) > 0 {
+		if verdicts := c.uniteWithinLimits(); verdicts != nil {
+			return verdicts
+		}
+	}
 	homes := c.homes()
 	if len(homes) == 1 && c.atRest(homes[0]) {
 		return c.gather(homes[0].m, "")
