@@ -108,6 +108,7 @@ type reporter struct {
 	mu          sync.Mutex
 	waiting     map[unit.Name][]byte
 	written     map[unit.Name][]byte      // nil until it was read
+	forgotten   int                       // how often forget was called
 	throttled   map[unit.Name]tokenBucket // of units that change unattended
 	later       bool                      // what is held back of them is going to be written
 	leaving     bool                      // everything is to be written now
@@ -162,6 +163,7 @@ func (r *reporter) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.written = nil
+	r.forgotten++
 }
 
 const (
@@ -238,7 +240,7 @@ func (r *reporter) flush(ctx context.Context) error {
 // differs.
 func (r *reporter) read(ctx context.Context) error {
 	r.mu.Lock()
-	known := r.written != nil
+	known, forgotten := r.written != nil, r.forgotten
 	r.mu.Unlock()
 	if known {
 		return nil
@@ -249,7 +251,9 @@ func (r *reporter) read(ctx context.Context) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.written = has
+	if r.forgotten == forgotten { // otherwise the list may be out of date, and nothing counts as written
+		r.written = has
+	}
 	r.repairTimer.Reset(lateMax)
 	return nil
 }
@@ -269,7 +273,8 @@ func (r *reporter) list(ctx context.Context) (map[unit.Name][]byte, error) {
 	return has, nil
 }
 
-// repairLateWrites writes again what a late, older write has replaced.
+// repairLateWrites writes again what a late, older write has replaced, and the missing reports
+// of units that run.
 func (r *reporter) repairLateWrites(ctx context.Context) error {
 	has, err := r.list(ctx)
 	if err != nil {
@@ -280,16 +285,23 @@ func (r *reporter) repairLateWrites(ctx context.Context) error {
 	defer r.mu.Unlock()
 	for u, reported := range r.written {
 		value, there := has[u]
-		if !there || bytes.Equal(value, reported) {
+		if bytes.Equal(value, reported) || !there && !saysRunning(reported) {
 			continue // the leader deletes what it no longer needs
 		}
-		r.written[u] = value
+		if r.written[u] = value; !there {
+			delete(r.written, u)
+		}
 		if r.waiting[u] == nil {
 			r.waiting[u] = reported
 		}
 		hook.Signal(r.wake)
 	}
 	return nil
+}
+
+func saysRunning(report []byte) bool {
+	o, _ := registry.Decode[registry.Observed](registry.Record{Value: report})
+	return running(o.GetActive())
 }
 
 // batch takes what one transaction may write, and drops what needs no writing.

@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"context"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -53,4 +55,59 @@ func (w *world) revision() registry.Revision {
 	all, err := w.store.Range(w.t.Context(), registry.Single(registry.ClusterKey))
 	must(w.t, err)
 	return all.Revision
+}
+
+// A restored registry that is past the revisions of the agent's watches is followed without an
+// error, and no event says that assignments and reports are gone. Only the epoch shows it.
+func TestReportsAreWrittenToARegistryRestoredUnderTheAgent(t *testing.T) {
+	withAgent(t, func(t *testing.T, w *world) {
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		time.Sleep(2 * lateMax)
+		w.commit(registry.Op{Delete: registry.Single(registry.ObservedKey(me, web))},
+			registry.Op{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: "c1", Epoch: 2})})
+		w.settle()
+		w.want("after the restore", w.observed(web), "loaded/active/running generation 1")
+	})
+}
+
+// The leader deletes the reports of a machine that it doesn't know yet.
+func TestDeletedReportOfARunningUnitIsWrittenAgain(t *testing.T) {
+	withAgent(t, func(t *testing.T, w *world) {
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		w.settle()
+		w.commit(registry.Op{Delete: registry.Single(registry.ObservedKey(me, web))})
+		time.Sleep(lateMax)
+		w.want("after a while", w.observed(web), "loaded/active/running generation 1")
+	})
+}
+
+// overtakenStore calls a function once, between reading a range and answering.
+type overtakenStore struct {
+	registry.Records
+	meanwhile func()
+}
+
+func (s *overtakenStore) Range(ctx context.Context, r registry.Range) (registry.Snapshot, error) {
+	found, err := s.Records.Range(ctx, r)
+	if do := s.meanwhile; do != nil {
+		s.meanwhile = nil
+		do()
+	}
+	return found, err
+}
+
+func TestListFromBeforeForgetIsNotBelieved(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		o := &registry.Observed{Load: "loaded", Active: "active", Sub: "running", Generation: 1}
+		w.put(registry.ObservedKey(me, web), o)
+		store := &overtakenStore{Records: w.store}
+		r := newReporter(store, me, slog.New(slog.DiscardHandler))
+		store.meanwhile = func() {
+			w.commit(registry.Op{Delete: registry.Single(registry.ObservedKey(me, web))})
+			r.forget()
+		}
+		r.set(web, o, true)
+		must(t, r.flush(t.Context()))
+		w.want("observed", w.observed(web), "loaded/active/running generation 1")
+	})
 }
