@@ -16,9 +16,6 @@ import (
 	"github.com/clusterd/clusterd/unit/run"
 )
 
-// setMax is how many bytes the name of a set may have.
-const setMax = 100
-
 // plan is one change of a set's grants, which is written in one transaction.
 type plan struct {
 	*status.Snapshot
@@ -43,8 +40,8 @@ type change struct{ kind, value string }
 func newPlan(p *status.Snapshot, set string, items grant.Items) (*plan, error) {
 	unique := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 	pl := &plan{Snapshot: p, set: set, volumes: unique(items.Volumes), secrets: unique(items.Secrets)}
-	if set == "" || len(set) > setMax || strings.ContainsFunc(set, func(c rune) bool { return c <= ' ' || c == 0x7f }) {
-		return nil, api.BadRequest("%q can't be the name of a set; write one word, %d letters at most", set, setMax)
+	if err := api.CheckSetName(set); err != nil {
+		return nil, err
 	}
 	if n := len(pl.volumes) + len(pl.secrets); n > grant.NamesMax {
 		return nil, api.BadRequest("%d volumes and secrets at once; give at most %d", n, grant.NamesMax)
