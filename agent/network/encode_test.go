@@ -16,7 +16,7 @@ func TestRecordsComeBack(t *testing.T) {
 	whole := Record{
 		ID: "abc", Name: "web", PID: 12, Start: 1 << 63, Address: address, Hardware: "02:42:0a:56:00:02",
 		Aliases: []string{"a", "b"}, Ports: []Forward{{Address: address, Port: 8080, Protocol: "tcp", Inside: 80}, {Port: 53, Protocol: "udp", Inside: 53, IPv6: "::1"}},
-		Pending: true, Host: "webhost", File: "/var/lib/nsrun/containers/web/hosts", GatewayNames: []string{"gw"},
+		Set: "shop", Pending: true, Host: "webhost", File: "/var/lib/nsrun/containers/web/hosts", GatewayNames: []string{"gw"},
 		Endpoints: []Endpoint{{Network: "def", Name: "shop", Address: address, Gateway: address - 1, IPv6: "fd00::2", Hardware: "02:42:0a:56:00:02", Aliases: []string{"www"}}, {Address: address + 1}},
 	}
 	named := Named{

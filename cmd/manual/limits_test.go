@@ -56,7 +56,7 @@ var limitSources = map[string][]string{
 	"units on standard input":                          {"cmd/clusterctl/unitfile.streamUnitsMax"},
 	"volumes and secrets in one `grant`":               {"registry/grant.NamesMax"},
 	"the name after `--as`":                            {"unit/scope.NameMax"},
-	"a set's name":                                     {"cmd/clusterctl/unitcmd.setMax"},
+	"a set's name":                                     {"registry/api.SetNameMax"},
 	"names in the answer to a `PTR` query":             {"registry/server/names.onMachineMax"},
 
 	"metadata keys of a machine":           {"registry/status.metadataMax"},

@@ -83,6 +83,9 @@ func (r *renamer) commands() string {
 		case isRuntime(name):
 			r.runsContainer = true
 			r.runtimeCommand(name, args)
+			if !r.startsContainer() {
+				r.fail("a service that calls "+name+" gets the set's names only in its containers, and ExecStart= runs none", "move this command into a unit of its own")
+			}
 		case name == "systemctl":
 			verb := firstOperand(args)
 			for i := verb + 1; i < len(args); i++ {
@@ -94,6 +97,15 @@ func (r *renamer) commands() string {
 				words[i] = r.paths(words[i])
 			}
 		}
+	})
+}
+
+// startsContainer says whether the unit is a Quadlet file, or has a runtime in ExecStart=.
+func (r *renamer) startsContainer() bool {
+	return container.Has(r.file) || slices.ContainsFunc(r.file.Values("Service", "ExecStart"), func(v unit.Value) bool {
+		_, words, _ := unit.SplitCommand(v.Text) // errors are reported when the text is checked
+		name, _ := program(words)
+		return isRuntime(name)
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -38,6 +39,22 @@ func (r *renamer) managedDirectory(word string) string {
 	return strings.Join(parts, ":")
 }
 
+// clusterResolv is the resolv.conf that the manual has plain services bind, to find units by name.
+const clusterResolv = "/run/clusterd/resolv.conf"
+
+// bind renames a word of BindPaths=. The machine binds the set's own resolv.conf, and of two
+// mounts at one place systemd keeps either.
+func (r *renamer) bind(word string) string {
+	parts := strings.Split(strings.TrimPrefix(word, "-"), ":")
+	switch {
+	case parts[min(1, len(parts)-1)] != "/etc/resolv.conf" || r.runsContainer:
+		return r.paths(word)
+	case parts[0] != clusterResolv:
+		r.fail("with another resolv.conf the service would not find the set's own units by name", "take "+word+" out")
+	}
+	return strings.Replace(word, clusterResolv, path.Join(path.Dir(clusterResolv), scope.ResolvDir, r.set), 1)
+}
+
 // paths makes the paths of the machine in a text follow the renamed directories and credentials.
 func (r *renamer) paths(text string) string {
 	if !strings.Contains(text, "/") {
@@ -55,10 +72,10 @@ func (r *renamer) paths(text string) string {
 }
 
 // replacePath replaces a path wherever it is whole, or the beginning of a longer one.
-func replacePath(text, old, path string) string {
+func replacePath(text, old, with string) string {
 	var out strings.Builder
 	for at := findWhole(text, old); at >= 0; at = findWhole(text, old) {
-		out.WriteString(text[:at] + path)
+		out.WriteString(text[:at] + with)
 		text = text[at+len(old):]
 	}
 	return out.String() + text

@@ -95,6 +95,8 @@ func TestSettings(t *testing.T) {
 			{"EnvironmentFile=-./%p.env", "-./web.env"},
 			{"ImportCredential=a*", "can't rename"},
 			{"StateDirectory=%N a/b:link", "s-web s-a/b:s-link"},
+			{"BindReadOnlyPaths=/a -/run/clusterd/resolv.conf:/etc/resolv.conf", "/a -/run/clusterd/resolv.d/s:/etc/resolv.conf"},
+			{"BindReadOnlyPaths=/srv/dns:/etc/resolv.conf", "with another resolv.conf"},
 			{"Sockets=web.socket", "s-web.socket"},
 			{`ExecStart=/bin/x --dir=/var/lib/pg 'a b' "/var/lib/pg/a b" /mnt/var/lib/pg`, `/bin/x --dir=/var/lib/s-pg 'a b' "/var/lib/s-pg/a b" /mnt/var/lib/pg`},
 			{"ExecStart=docker run --rm --name %n -itv v1:/d --net=back --secret key -e 'A=b c' img -v v2:/d", "docker run --rm --name s-web.service -itv s-v1:/d --net=s-back --secret s-key,target=key -e 'A=b c' img -v v2:/d"},
@@ -114,6 +116,9 @@ func TestSettings(t *testing.T) {
 	} {
 		for _, row := range rows {
 			text := "[" + section + "]\n" + row[0]
+			if strings.HasPrefix(row[0], "Exec") && section == "Service" && !strings.Contains(row[0], "cluster.internal") {
+				text = "[Container]\n" + text
+			}
 			key, _, _ := strings.Cut(text, "=")
 			got := renamed("web.service", text)
 			if ok := got == key+"="+row[1] || got == text && row[1] == "same" || strings.HasPrefix(got, "error") && strings.Contains(got, row[1]); !ok {
@@ -134,6 +139,8 @@ func TestFiles(t *testing.T) {
 		{"a.service", "[Container]\nSecret=k\n[Service]\nLoadCredential=k:./k", "[Container]\nSecret=k\n[Service]\nLoadCredential=k:./k"},
 		{"a.service", "[Service]\nExecStartPre=cat %d/k\nSetCredential=k:x\n[Container]\nSecret=k", "[Service]\nExecStartPre=cat %d/s-k\nSetCredential=s-k:x\n[Container]\nSecret=s-k,target=k"},
 		{"a.service", "[Container]\n[Service]\nExecStartPre=migrate db.cluster.internal", "error 0:3: ExecStartPre=: this command runs beside the container"},
+		{"a.service", "[Service]\nExecStartPre=docker pull x\nExecStart=/bin/app", "error 0:2: ExecStartPre=: a service that calls docker"},
+		{"a.service", "[Service]\nExecStop=docker stop %n\nExecStart=docker run --name=%n x", "[Service]\nExecStop=docker stop s-a.service\nExecStart=docker run --name=s-a.service x"},
 		{"srv.mount", "[Mount]\nWhat=/dev/x", "error 0:1: srv.mount is named after its path"},
 		{unit.Name(strings.Repeat("a", 62) + ".service"), "[Service]", "error 0:1: with its prefix the unit's DNS name"},
 		{unit.Name(strings.Repeat("a", 233) + ".timer"), "[Timer]", "error 0:1: with its prefix the unit's name"},

@@ -129,6 +129,8 @@ func (r *renamer) systemdSetting() string {
 	case "EnvironmentFile":
 		file := strings.TrimPrefix(r.Value, "-")
 		return r.Value[:len(r.Value)-len(file)] + r.beside(file)
+	case "BindPaths", "BindReadOnlyPaths":
+		return eachField(r.Value, r.bind)
 	case "ImportCredential":
 		r.fail("it takes the machine's credentials by their names, which --as can't rename", "write LoadCredential=NAME for each")
 	case "BusName":

@@ -19,6 +19,9 @@ const KeyName = "AppliedAs"
 // Variable tells nsrun, and the unit's program, the name of the set.
 const Variable = "CLUSTER_APPLIED_AS"
 
+// ResolvDir, in the run directory of clusterd, has a resolv.conf for each set, for its plain services.
+const ResolvDir = "resolv.d"
+
 // NameMax is how many bytes the name of such a set may have. It leaves room in a DNS label.
 const NameMax = 50
 

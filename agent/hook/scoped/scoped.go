@@ -29,7 +29,7 @@ type Hook struct {
 // New returns the hook. cluster is the path of network.NamesFile, and machine that of the
 // machine's own resolv.conf.
 func New(env hook.Env, cluster, machine string) *Hook {
-	return &Hook{dir: filepath.Join(env.RunDir, "resolv.d"), cluster: cluster, machine: machine}
+	return &Hook{dir: filepath.Join(env.RunDir, scope.ResolvDir), cluster: cluster, machine: machine}
 }
 
 // bypasses are where glibc asks a daemon of the machine in place of the servers of resolv.conf.

@@ -172,7 +172,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 				return nil, err
 			}
 		}
-		if err := want.checkRenamed(p.View); err != nil {
+		if err := want.checkRenamed(p.View, caller); err != nil {
 			return nil, err
 		}
 		if err := want.verify(ctx, h, p, hosts); err != nil {

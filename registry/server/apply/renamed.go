@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/run"
@@ -83,7 +84,7 @@ func mayBeRenamed(text []byte) bool { return bytes.Contains(text, []byte(scope.K
 
 // checkRenamed refuses new claims that collide with those of another set, if one of the two sets is
 // renamed. A claim that a unit has already is never refused, so its other settings can change.
-func (c *changeSet) checkRenamed(view registry.View) error {
+func (c *changeSet) checkRenamed(view registry.View, caller route.Caller) error {
 	reader := claimReader{func(h unit.Hash) []byte { return c.text(view, h) }, map[claimedFile][]unit.Claim{}}
 	renamedText := map[unit.Hash]bool{}
 	isRenamed := func(file unit.Hash) bool {
@@ -130,7 +131,7 @@ func (c *changeSet) checkRenamed(view registry.View) error {
 		}
 		for _, other.Claim = range reader.of(name, unit.Hash(u.GetFile())) {
 			if mine, found := wanted.collision(other); found {
-				return c.collisionError(mine, other)
+				return collisionError(mine, other, caller)
 			}
 		}
 	}
@@ -188,9 +189,11 @@ func (x *claimIndex) collision(other claimant) (claimant, bool) {
 	return claimant{}, false
 }
 
-func (c *changeSet) collisionError(mine, other claimant) error {
+func collisionError(mine, other claimant, caller route.Caller) error {
 	owner := string(other.unit)
-	if other.set != "" {
+	if caller.IsDeployer() && !slices.Contains(caller.Sets, other.set) {
+		owner = "a unit of another set"
+	} else if other.set != "" {
 		owner += " of the set " + other.set
 	}
 	if other.Kind != unit.ClaimWritten {
