@@ -3,10 +3,12 @@ package ownership
 import (
 	"bytes"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
 )
@@ -50,7 +52,8 @@ func (l *Ledger) member(name unit.Name) Member {
 }
 
 // texts yields each text that a unit has or may get: the stored one, even while it is being
-// destroyed, the one that a rollout would go back to, and the one of the change.
+// destroyed, the one that a rollout would go back to, those of a release under way, and the one of
+// the change.
 func (l *Ledger) texts() iter.Seq[Member] {
 	return func(yield func(Member) bool) {
 		for name, rec := range registry.Under[unit.Name](l.view, registry.UnitsPrefix) {
@@ -66,12 +69,32 @@ func (l *Ledger) texts() iter.Seq[Member] {
 				return
 			}
 		}
-		for _, m := range l.changed {
+		for _, m := range append(l.released(), slices.Collect(maps.Values(l.changed))...) {
 			if m.Text != nil && !yield(m) {
 				return
 			}
 		}
 	}
+}
+
+// released returns the texts that releases under way may still give to units. The engine writes
+// a unit's record only when its step has come.
+func (l *Ledger) released() (all []Member) {
+	for set, rec := range registry.Under[string](l.view, registry.SetsPrefix) {
+		record, _ := registry.Decode[registry.Set](rec) // the engine can't carry out one that can't be read
+		if !sets.UnderWay(sets.Latest(record)) {
+			continue
+		}
+		content, _ := sets.Content(l.view, sets.Latest(record))
+		for name, u := range sets.Units(content) {
+			for _, state := range []*registry.UnitState{u.GetWant(), u.GetBefore()} {
+				if state != nil {
+					all = append(all, Member{name, set, l.view.File(unit.Hash(state.GetVersion().GetFile()))})
+				}
+			}
+		}
+	}
+	return all
 }
 
 // index returns the sets that use each claim, from the texts that pass a filter.

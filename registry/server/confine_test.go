@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -124,6 +125,18 @@ func TestDeployersUnitsAreConfined(t *testing.T) {
 			}
 		}
 	}
+	// verify finds the set by itself, and keeps what is not confined from the machines.
+	files := []api.VerifyFile{{Name: "web.service", File: []byte(confinedBase + "Volume=coins:/x\nNetwork=host\n")}, {Name: "tool.service", File: []byte(plain)}}
+	verified, err := api.VerifyConfinedCall.Do(r.ctx, ci, api.ConfinedRequest{Files: files})
+	if must(t, err); verified.Set != "shop" || len(verified.Refused) != 2 || verified.Refused[0].Line != 4 || verified.Refused[1].Line != 5 {
+		t.Errorf("verify: got %+v, want lines 4 and 5 of web.service in shop", verified)
+	}
+	if _, err := ci.Verify(r.ctx, api.VerifyRequest{Files: files[:1]}, io.Discard); api.ExitCode(err) != api.ExitRefused {
+		t.Errorf("verify on a machine: got %v, want a refusal", err)
+	}
+	if _, err := ci.Verify(r.ctx, api.VerifyRequest{Files: files[1:]}, io.Discard); err != nil {
+		t.Errorf("verify an admin's unit that is unchanged: %v", err)
+	}
 	if got := r.unit("part@new.service").GetSet(); got != "shop" {
 		t.Errorf("a new instance is in the set %q, want its template's", got)
 	}
@@ -151,5 +164,36 @@ func TestOneOfSeveralDeployersGetsAName(t *testing.T) {
 	running.Wait()
 	if got := fmt.Sprint(exits); strings.Count(got, "0") != 1 || strings.Count(got, "5") != len(exits)-1 {
 		t.Errorf("the exit codes are %s, want one 0, and 5 for the others", got)
+	}
+}
+
+// No engine runs here, so the first release stays under way, and its units have no records.
+func TestReleaseUnderWayHoldsItsNames(t *testing.T) {
+	r := newRig(t)
+	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Rollouts: true, Releases: true})
+	release := func(set string, name unit.Name, lines string) string {
+		text := []byte(confinedBase + lines)
+		_, err := api.ReleaseCall.At(set).Do(r.ctx, r.deployer(set), api.ReleaseRequest{
+			Units: []api.ReleaseUnit{{Name: name, File: unit.HashOf(text), Start: true}}, Files: map[unit.Hash][]byte{unit.HashOf(text): text}})
+		return fmt.Sprint(api.ExitCode(err), " ", err)
+	}
+	for _, tt := range []struct {
+		set         string
+		name        unit.Name
+		lines, want string
+	}{
+		{"shop", "web.service", "ContainerName=front\nVolume=data:/x\n", "0"},
+		{"shop", "web.service", "ContainerName=front\nVolume=data:/y\n", "0"},
+		{"blog", "web.service", "", "5 web.service: the name web is taken"},
+		{"blog", "blog.service", "ContainerName=front\n", "5 blog.service:4: the container name front is taken"},
+		{"blog", "blog.service", "Volume=data:/x\n", "5 blog.service:4: the volume data does not belong"},
+		{"blog", "blog.service", "Volume=/srv:/x\n", "5 blog.service:4: a deployer may not mount /srv"},
+	} {
+		if got := release(tt.set, tt.name, tt.lines); !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%s of %s with %q: got %q, want %q", tt.name, tt.set, tt.lines, got, tt.want)
+		}
+	}
+	if got := r.volumeOwner("data"); got != "shop" {
+		t.Errorf("the volume belongs to %q, want shop", got)
 	}
 }

@@ -169,12 +169,15 @@ func refusal(refused []unit.SyntaxError) error {
 
 // checkForm keeps a deployer's files from a machine's systemd unless they are confined: its
 // messages would say which paths and units the machine has.
-func checkForm(files []api.VerifyFile, caller route.Caller) error {
+func checkForm(view registry.View, files []api.VerifyFile, caller route.Caller) error {
 	if !caller.IsDeployer() {
 		return nil
 	}
 	var refused []unit.SyntaxError
 	for _, f := range files {
+		if caller.Sees(registry.Lookup[registry.Unit](view, registry.UnitKey(f.Name)).GetSet()) && isFileOf(view, f.Name, unit.HashOf(f.File)) {
+			continue // maybe an admin's, and it stays as it is
+		}
 		refused = append(refused, confine.Check(f.Name, f.File, func(unit.Hash) []byte { return nil }).Refused...)
 	}
 	return refusal(refused)
@@ -207,7 +210,8 @@ func (h Applier) verifyConfined(r *route.Request, in api.ConfinedRequest) (*api.
 	out, ledger := &api.Confined{Set: set}, ownership.New(p.View, members)
 	for _, m := range members {
 		old := registry.Lookup[registry.Unit](p.View, registry.UnitKey(m.Name))
-		if old != nil && old.GetSet() != set && (!r.Caller.IsDeployer() || !r.Caller.Sees(old.GetSet())) {
+		mayMove := r.Caller.IsDeployer() && r.Caller.Sees(old.GetSet())
+		if old != nil && old.GetSet() != set && !mayMove {
 			out.Refused = append(out.Refused, api.RefusedLine{Unit: m.Name, What: "the name is taken", Fix: "choose another name"})
 		}
 		if old.GetSet() == set && isFileOf(p.View, m.Name, unit.HashOf(m.Text)) && r.Caller.IsDeployer() {

@@ -52,11 +52,11 @@ func (h Applier) verify(r *route.Request, in api.VerifyRequest) error {
 		return err
 	}
 	in.Names = nil // only for a machine that is asked directly
-	if err := checkForm(in.Files, r.Caller); err != nil {
-		return err
-	}
 	p, err := h.Recent(r.Context())
 	if err != nil {
+		return err
+	}
+	if err := checkForm(p.View, in.Files, r.Caller); err != nil {
 		return err
 	}
 	hosts := liveHosts(p.View)
