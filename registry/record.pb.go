@@ -1055,6 +1055,7 @@ type UnitVersion struct {
 	Failed          string                 `protobuf:"bytes,11,opt,name=failed,proto3" json:"failed,omitempty"`                                                                             // why it was taken back; empty: it wasn't
 	Handler         bool                   `protobuf:"varint,12,opt,name=handler,proto3" json:"handler,omitempty"`                                                                          // the engine made it, since other units name the instance as their handler
 	FirstUnixMs     int64                  `protobuf:"varint,13,opt,name=first_unix_ms,json=firstUnixMs,proto3" json:"first_unix_ms,omitempty"`                                             // of the oldest version that is kept: when the unit was first submitted; 0: with this version
+	Unsettled       bool                   `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`                                                                      // the next version came while it was still watched
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1178,6 +1179,13 @@ func (x *UnitVersion) GetFirstUnixMs() int64 {
 		return x.FirstUnixMs
 	}
 	return 0
+}
+
+func (x *UnitVersion) GetUnsettled() bool {
+	if x != nil {
+		return x.Unsettled
+	}
+	return false
 }
 
 // Machine is kept under machines/<machine>, durable.
@@ -3344,7 +3352,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04Wish\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12\x1a\n" +
-	"\bdeclined\x18\x03 \x03(\tR\bdeclined\"\xcc\x04\n" +
+	"\bdeclined\x18\x03 \x03(\tR\bdeclined\"\xea\x04\n" +
 	"\vUnitVersion\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12*\n" +
 	"\x11submitted_unix_ms\x18\x02 \x01(\x03R\x0fsubmittedUnixMs\x12\x10\n" +
@@ -3360,7 +3368,8 @@ const file_registry_record_proto_rawDesc = "" +
 	" \x01(\rR\fneedsSystemd\x12\x16\n" +
 	"\x06failed\x18\v \x01(\tR\x06failed\x12\x18\n" +
 	"\ahandler\x18\f \x01(\bR\ahandler\x12\"\n" +
-	"\rfirst_unix_ms\x18\r \x01(\x03R\vfirstUnixMs\x1a9\n" +
+	"\rfirst_unix_ms\x18\r \x01(\x03R\vfirstUnixMs\x12\x1c\n" +
+	"\tunsettled\x18\x0e \x01(\bR\tunsettled\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

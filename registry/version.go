@@ -82,8 +82,9 @@ func NoteImages(u *Unit, found map[string]string, newest bool) {
 func AddVersion(u *Unit, v *UnitVersion) {
 	kept := Versions(u)
 	next := proto.CloneOf(v)
-	next.Number, next.Failed, next.FirstUnixMs = 1, "", 0
+	next.Number, next.Failed, next.FirstUnixMs, next.Unsettled = 1, "", 0, false
 	if len(kept) > 0 {
+		kept[0].Unsettled = Unsettled(u)
 		next.Number = kept[0].Number + 1
 	}
 	kept = append([]*UnitVersion{next}, kept...)
@@ -117,6 +118,9 @@ func firstUnixMs(kept []*UnitVersion) int64 {
 func UnderWay(u *Unit) bool {
 	return u.GetRollout().GetBefore() != nil && u.Rollout.Generation == u.Generation
 }
+
+// Unsettled says that a unit's present version has yet to prove good. A restart does not put that in doubt.
+func Unsettled(u *Unit) bool { return UnderWay(u) && !SameText(u.Rollout.Before, u) }
 
 // NewRollout returns the rollout of a unit's change from old to next; nil if the change reaches
 // all machines at once, and is not watched. disturbs reports whether it restarts or moves the unit.

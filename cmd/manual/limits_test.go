@@ -57,6 +57,8 @@ var limitSources = map[string][]string{
 	"volumes and secrets in one `grant`":               {"registry/grant.NamesMax"},
 	"the name after `--as`":                            {"unit/scope.NameMax"},
 	"a set's name":                                     {"registry/api.SetNameMax"},
+	"releases kept of a set":                           {"registry/sets.ReleasesMax"},
+	"jobs or dead machines named for a release":        {"engine.namedMax"},
 	"names in the answer to a `PTR` query":             {"registry/server/names.onMachineMax"},
 
 	"metadata keys of a machine":           {"registry/status.metadataMax"},

@@ -107,7 +107,9 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 			version.Images = has.Version.Images
 		}
 		version.Who, version.Why, version.SubmittedUnixMs = next.Who, next.Why, next.ChangedUnixMs
-		registry.AddVersion(next, version)
+		if registry.AddVersion(next, version); has != nil {
+			next.History[1].Unsettled = registry.Unsettled(old)
+		}
 	}
 	if alike && !maps.Equal(registry.Pinned(old), registry.Pinned(next)) && next.Target == registry.Target_LAUNCHED {
 		next.RestartGeneration = next.Generation // machines only notice a change of the text

@@ -35,6 +35,8 @@ type UnitVersion struct {
 	Lost bool `json:"lost,omitempty"`
 	// Failed is why a rollout of this version was taken back.
 	Failed string `json:"failed,omitempty"`
+	// Unsettled says that the next version replaced it before it had proved good.
+	Unsettled bool `json:"unsettled,omitempty"`
 }
 
 // ExplainRequest asks why a unit is where it is, or nowhere.

@@ -3,6 +3,7 @@ package await
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -114,7 +115,7 @@ func (w *waiter) observeSet(set api.Set) error {
 func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 	r := w.release.Release
 	if r.State == api.ReleaseRolledBack {
-		return w.releaseError(ctx, client)
+		return errors.Join(w.releaseError(ctx, client), w.stillFailing(ctx, client))
 	}
 	units, err := cli.Lookup(ctx, client, w.openNames())
 	if err != nil {
@@ -151,6 +152,21 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 		return err
 	}
 	return w.releaseError(ctx, client) // the unit may be between two failures
+}
+
+// stillFailing names the units of a rolled-back release that don't work with their previous version either.
+func (w *waiter) stillFailing(ctx context.Context, client *api.Client) error {
+	names := slices.Concat(w.release.Changes, w.release.Removes)
+	units, _ := cli.Lookup(ctx, client, names) // without an answer, the release's own error is all there is
+	names = slices.DeleteFunc(names, func(name unit.Name) bool {
+		u := units[name]
+		o := deploy.Goal{Verb: deploy.VerbStart, Name: name}.Concluded(u)
+		return u.Target != api.TargetLaunched || u.Finished || o.Err == nil || o.Unsure
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("not running with the previous version either: %s; see clusterctl status %s", output.SomeOf(names), names[0])
 }
 
 func waitsForDead(u api.Unit) bool { return slices.ContainsFunc(u.States, deploy.IsOnDead) }

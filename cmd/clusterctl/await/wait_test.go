@@ -67,7 +67,7 @@ func TestStartOfWhatDiesAtOnce(t *testing.T) {
 // is not the result yet.
 func TestStartThatIsOvertaken(t *testing.T) {
 	p := &cli.Program{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}
-	w := newWaiter(p, "start", []deploy.Goal{{Verb: "start", Name: "web.service", Generation: 3}})
+	w := newWaiter(p, "start", []deploy.Goal{{Verb: "start", Name: "web.service", Generation: 3}}, 0)
 	now := time.Now()
 	see := func(s api.UnitState) {
 		w.observe(api.Unit{Name: "web.service", Known: true, Generation: 3, Target: "launched", States: []api.UnitState{s}}, now)

@@ -34,7 +34,11 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if err != nil {
 		return err
 	}
-	to, err := rollbackTarget(set, numbers)
+	present, err := contentOf(ctx, c.Client, c.Set, 0)
+	if err != nil {
+		return fmt.Errorf("rollback: %w", err)
+	}
+	to, err := c.rollbackTarget(ctx, set, present, numbers)
 	if err != nil {
 		return err
 	}
@@ -42,7 +46,7 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if _, err := api.DryRunReleaseCall.At(c.Set).Do(ctx, c.Client, request); err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
-	text, err := c.differences(ctx, to)
+	text, err := c.differences(ctx, present, to)
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
@@ -64,9 +68,9 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	return c.Wait.Release(ctx, c.Program, c.Client, "rollback", await.Release{Released: released, Set: c.Set})
 }
 
-// rollbackTarget is the release with a number, or else the newest good one that differs from
-// the release in effect. The cluster refuses a release that has not proved good.
-func rollbackTarget(set api.Set, numbers []uint64) (api.Release, error) {
+// rollbackTarget is the release with a number, or else the newest good one that the set has left.
+// The cluster refuses a release that has not proved good.
+func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content, numbers []uint64) (api.Release, error) {
 	if len(numbers) > 0 {
 		if i := slices.IndexFunc(set.Releases, func(r api.Release) bool { return r.Number == numbers[0] }); i >= 0 {
 			return set.Releases[i], nil
@@ -76,24 +80,34 @@ func rollbackTarget(set api.Set, numbers []uint64) (api.Release, error) {
 	inEffect := ""
 	for _, r := range set.Releases {
 		switch {
-		case r.State == api.ReleaseRollingBack:
-			inEffect = r.Digest // the rollback goes where that release is going
-		case inEffect == "" && r.State != api.ReleaseRolledBack && r.State != api.ReleaseSuperseded:
+		case r.State == api.ReleaseFailed && inEffect == "":
 			inEffect = r.Digest
-		case r.State == api.ReleaseGood && (r.Digest != inEffect || set.Latest().UnderWay()):
+		case r.State != api.ReleaseGood:
+		case set.Latest().UnderWay(), inEffect != "" && r.Digest != inEffect:
 			return r, nil
+		case inEffect == "":
+			if units, err := contentOf(ctx, c.Client, c.Set, r.Number); err != nil || replacedSince(units, present) {
+				return r, err
+			}
+			inEffect = r.Digest
 		}
 	}
 	return api.Release{}, cli.Failure(api.ExitFailed, "rollback --set %s: no earlier release that proved good is kept; see clusterctl history --set %[1]s", set.Name)
 }
 
-// differences compares the set's present units with those of a release.
-func (c Change) differences(ctx context.Context, to api.Release) (string, error) {
-	earlier, err := contentOf(ctx, c.Client, c.Set, to.Number)
-	if err != nil {
-		return "", err
+// replacedSince reports whether a unit has got another text outside a release, as by start --replace.
+func replacedSince(release, present content) bool {
+	for name, u := range release {
+		if now, has := present[name]; has && now.File != u.File {
+			return true
+		}
 	}
-	present, err := contentOf(ctx, c.Client, c.Set, 0)
+	return false
+}
+
+// differences compares the set's present units with those of a release.
+func (c Change) differences(ctx context.Context, present content, to api.Release) (string, error) {
+	earlier, err := contentOf(ctx, c.Client, c.Set, to.Number)
 	if err != nil {
 		return "", err
 	}

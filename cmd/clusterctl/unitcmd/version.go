@@ -139,11 +139,11 @@ func findVersion(verb string, h api.History, number uint64) (api.UnitVersion, er
 }
 
 // previousVersion is the version to go back to from the present one: the newest that differs and
-// wasn't rolled back. It is false when there is none.
+// has proved good. It is false when there is none.
 func previousVersion(h api.History) (api.UnitVersion, bool) {
 	present := h.Versions[0]
 	for _, v := range h.Versions[1:] {
-		if v.Failed == "" && !sameVersion(v, present) {
+		if v.Failed == "" && !v.Unsettled && !sameVersion(v, present) {
 			return v, true
 		}
 	}

@@ -163,7 +163,7 @@ func planUnit(set string, f File, u api.Unit, alike, starts bool) Step {
 	s := Step{File: f, Before: u.Hash, generation: u.Generation, revision: u.Revision, starts: starts, alike: alike && len(u.OldSecrets) == 0, Secrets: u.OldSecrets, Change: api.Change{Name: f.Name, Set: set}}
 	started := u.Target == api.TargetLaunched
 	if starts && started {
-		now := Goal{Verb: VerbStart, Name: u.Name, Generation: u.Generation}.Evaluate(u)
+		now := Goal{Verb: VerbStart, Name: u.Name, Generation: u.Generation}.Concluded(u)
 		if failed := now.Err != nil && now.Machine != ""; failed || now.Done && now.Err == nil && f.staysUp() && isDown(u) {
 			started, s.again = false, true // the unit that it lacked, or that stopped it, may be there now
 		} else if now.Err != nil || !now.Done {

@@ -50,7 +50,7 @@ func (g *Goal) Admit(u api.Unit) bool {
 // IsOnDead says that a state is that of a dead machine.
 func IsOnDead(s api.UnitState) bool { return s.MachineIs == api.StateDead }
 
-// Concluded is Evaluate for a goal whose release has ended: copies on dead machines don't count.
+// Concluded is Evaluate for a change that is no longer being rolled out: copies on dead machines don't count.
 func (g Goal) Concluded(u api.Unit) Outcome {
 	if dead := slices.IndexFunc(u.States, IsOnDead); dead >= 0 && !g.submitted {
 		place := g.place(&u.States[dead])
