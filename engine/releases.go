@@ -228,6 +228,9 @@ func (rs *releases) locate(f *registry.ReleaseFailure) {
 	}
 	if m := rs.machines.byID[registry.MachineID(f.Machine)]; m != nil {
 		f.Hostname = m.name()
+		if u := rs.records.unit(unit.Name(f.Unit)); u.rec != nil && u.observed.at(m.id).GetFile() != "" {
+			f.LoadedSinceUnixMs = registry.FirstSubmitted(u.rec).UnixMilli()
+		}
 	}
 }
 

@@ -35,7 +35,7 @@ func TestApplyReportsRollouts(t *testing.T) {
 	good := c.ctl("cat", "d08@3")
 
 	write("echo this is bad; exit 3")
-	c.refused(9, []string{"apply d08@1.service: version 3 failed on m", "the previous version was restored, also of d08@2.service, d08@3.service", "| this is bad"}, apply...)
+	c.refused(9, []string{"apply d08@1.service: release 3 failed on m", "the previous version was restored, of all units in d08", "| this is bad"}, apply...)
 	c.active("d08@?")
 	for _, name := range []string{"d08@3", "d08@"} {
 		if now := c.ctl("cat", name); now != good {

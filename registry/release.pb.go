@@ -332,16 +332,18 @@ func (x *Release) GetDeadMachines() []string {
 
 // ReleaseFailure is the first failure of a release.
 type ReleaseFailure struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Unit          string                 `protobuf:"bytes,1,opt,name=unit,proto3" json:"unit,omitempty"`       // empty: the release itself can't be read
-	Machine       string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"` // empty: the unit was on none
-	Hostname      string                 `protobuf:"bytes,3,opt,name=hostname,proto3" json:"hostname,omitempty"`
-	Cause         string                 `protobuf:"bytes,4,opt,name=cause,proto3" json:"cause,omitempty"`
-	Unplaceable   bool                   `protobuf:"varint,5,opt,name=unplaceable,proto3" json:"unplaceable,omitempty"` // no machine took the unit
-	Rollout       bool                   `protobuf:"varint,6,opt,name=rollout,proto3" json:"rollout,omitempty"`         // the unit's own rollout found it
-	UnixMs        int64                  `protobuf:"varint,7,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Unit        string                 `protobuf:"bytes,1,opt,name=unit,proto3" json:"unit,omitempty"`       // empty: the release itself can't be read
+	Machine     string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"` // empty: the unit was on none
+	Hostname    string                 `protobuf:"bytes,3,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	Cause       string                 `protobuf:"bytes,4,opt,name=cause,proto3" json:"cause,omitempty"`
+	Unplaceable bool                   `protobuf:"varint,5,opt,name=unplaceable,proto3" json:"unplaceable,omitempty"` // no machine took the unit
+	Rollout     bool                   `protobuf:"varint,6,opt,name=rollout,proto3" json:"rollout,omitempty"`         // the unit's own rollout found it
+	UnixMs      int64                  `protobuf:"varint,7,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	// loaded_since_unix_ms is since when entries of this name in the machine's journal are the set's; 0: none are.
+	LoadedSinceUnixMs int64 `protobuf:"varint,8,opt,name=loaded_since_unix_ms,json=loadedSinceUnixMs,proto3" json:"loaded_since_unix_ms,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ReleaseFailure) Reset() {
@@ -419,6 +421,13 @@ func (x *ReleaseFailure) GetRollout() bool {
 func (x *ReleaseFailure) GetUnixMs() int64 {
 	if x != nil {
 		return x.UnixMs
+	}
+	return 0
+}
+
+func (x *ReleaseFailure) GetLoadedSinceUnixMs() int64 {
+	if x != nil {
+		return x.LoadedSinceUnixMs
 	}
 	return 0
 }
@@ -738,7 +747,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\rdead_machines\x18\x13 \x03(\tR\fdeadMachines\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc5\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf6\x01\n" +
 	"\x0eReleaseFailure\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\tR\x04unit\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x1a\n" +
@@ -746,7 +755,8 @@ const file_registry_release_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12 \n" +
 	"\vunplaceable\x18\x05 \x01(\bR\vunplaceable\x12\x18\n" +
 	"\arollout\x18\x06 \x01(\bR\arollout\x12\x17\n" +
-	"\aunix_ms\x18\a \x01(\x03R\x06unixMs\"`\n" +
+	"\aunix_ms\x18\a \x01(\x03R\x06unixMs\x12/\n" +
+	"\x14loaded_since_unix_ms\x18\b \x01(\x03R\x11loadedSinceUnixMs\"`\n" +
 	"\x0eReleaseContent\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x124\n" +
 	"\x05steps\x18\x02 \x03(\v2\x1e.clusterd.registry.ReleaseStepR\x05steps\"\x9c\x01\n" +

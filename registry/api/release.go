@@ -19,6 +19,8 @@ var (
 		Summary: "A set's releases; with a revision, the answer waits up to 2 s for another"}
 	ReleaseUnitsCall = Call[None, ReleaseUnits]{Method: "GET", Path: "/sets/{set}/releases/{release}", Allow: ForViewers | ForDeployers,
 		Summary: "The units of a release; with 0, those that the set has now"}
+	FailureJournalCall = Call[None, None]{Method: "GET", Path: "/sets/{set}/releases/{release}/journal", Allow: ForViewers | ForDeployers, Media: MediaLines,
+		Summary: "The last journal entries of the unit at which a release failed"}
 	ReleaseCall = Call[ReleaseRequest, Released]{Method: "POST", Path: "/sets/{set}/releases", Allow: ForOperators | ForDeployers,
 		Summary: "Begin a release: change all units of a set, or none", Audit: "unit changed"}
 	DryRunReleaseCall = Call[ReleaseRequest, DryRun]{Method: "POST", Path: "/dry-run/sets/{set}/releases", Allow: ForViewers | ForDeployers,

@@ -202,7 +202,9 @@ func (w *waiter) releaseError(ctx context.Context, client *api.Client) error {
 	if f.Machine != "" && !w.neverRan(f) {
 		ctx, cancel := context.WithTimeout(ctx, journalWait)
 		defer cancel()
-		if lines := journalOf(ctx, client, f.Unit, f.Machine, w.failedAt(f)); len(lines) > 0 {
+		var journal strings.Builder // without an answer, the error names the command that shows it
+		_, _ = api.FailureJournalCall.At(set).At(fmt.Sprint(r.Number)).Copy(ctx, client, api.None{}, &journal)
+		if lines := lastLines(runAt(journal.String(), w.failedAt(f))); len(lines) > 0 {
 			text += "\n  | " + strings.Join(lines, "\n  | ")
 		}
 	}

@@ -35,6 +35,7 @@ func Routes(e *route.Env, remote *route.Remote, reader Reader, memoryBytes int) 
 	return []route.Route{
 		route.Stream(api.ReadJournalCall, h.readJournals),
 		route.Stream(api.LocalEntriesCall, h.localEntries),
+		route.Stream(api.FailureJournalCall, h.failureJournal),
 		// Older release: it knows only these two.
 		route.Raw(api.JournalCall, h.unitJournal),
 		route.Raw(api.LocalJournalCall, h.localJournal),

@@ -1,0 +1,42 @@
+package journal
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+)
+
+// failureLines is how many entries are read to find the run that failed among later ones.
+const failureLines = 200
+
+// failureJournal sends the last entries of the unit at which a release failed. A unit that the
+// release had added is destroyed by then, so only the release's record shows that a deployer may
+// read them.
+func (h handlers) failureJournal(r *route.Request, _ api.None) error {
+	set, number := r.PathValue("set"), r.PathValue("release")
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return err
+	}
+	releases := registry.Lookup[registry.Set](h.Copy.View(), registry.SetKey(set)).GetReleases()
+	i := slices.IndexFunc(releases, func(release *registry.Release) bool { return fmt.Sprint(release.Number) == number })
+	if !r.Caller.Sees(set) || i < 0 || releases[i].Failure.GetLoadedSinceUnixMs() == 0 || releases[i].EndedUnixMs == 0 {
+		return api.NotFound("set %s: no release %s has ended with a unit that failed on a machine; see clusterctl history --set %[1]s", set, number)
+	}
+	f := releases[i].Failure
+	m, since, until := registry.MachineID(f.Machine), time.UnixMilli(f.LoadedSinceUnixMs), time.UnixMilli(releases[i].EndedUnixMs)
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		err := copyEntries(ctx, h.wholeJournalOf(p, m), api.JournalRequest{Units: []string{f.Unit}, Lines: failureLines}, func(e api.JournalEntry) {
+			if !r.Caller.IsDeployer() || slices.Contains(fieldsOf(e).units(), f.Unit) && !e.Time.Before(since) && !e.Time.After(until) {
+				fmt.Fprintf(out, "%s\n", e.JSON)
+			}
+		})
+		return 0, route.MachineError(p, m, err)
+	})
+}

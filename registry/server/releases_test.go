@@ -1,0 +1,72 @@
+package server
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func releaseOf(name unit.Name, text string) api.ReleaseRequest {
+	hash := unit.HashOf([]byte(text))
+	return api.ReleaseRequest{Units: []api.ReleaseUnit{{Name: name, File: hash, Start: true}}, Files: map[unit.Hash][]byte{hash: []byte(text)}}
+}
+
+func TestRelease_Basis(t *testing.T) {
+	const text = "[Service]\nExecStart=/bin/true\n"
+	for name, meanwhile := range map[string]func(*rig, *api.Client){
+		"another release": func(r *rig, c *api.Client) {
+			_, err := api.ReleaseCall.At("shop").Do(t.Context(), c, releaseOf("other.service", text))
+			must(r.t, err)
+		},
+		"a unit was stopped":    func(r *rig, _ *api.Client) { r.change(api.Change{Name: "web.service", Target: api.TargetLoaded}) },
+		"a unit was destroyed":  func(r *rig, _ *api.Client) { r.change(api.Change{Name: "web.service", Target: api.TargetGone}) },
+		"a unit joined the set": func(r *rig, _ *api.Client) { r.change(api.Change{Name: "own.service", Set: "shop"}) },
+		"nothing":               nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			c := r.as(pki.Operator, "ada")
+			r.mustSubmit(text, api.TargetLaunched, "web.service", "own.service")
+			r.change(api.Change{Name: "web.service", Set: "shop"})
+			request := releaseOf("web.service", text+"# 2\n")
+			request.Basis = api.Basis("", map[unit.Name]uint64{"web.service": r.unit("web.service").Generation})
+			if meanwhile != nil {
+				meanwhile(r, c)
+			}
+			_, err := api.ReleaseCall.At("shop").Do(t.Context(), c, request)
+			if refused := err != nil && api.IDOf(err) == api.ChangedSince; refused != (meanwhile != nil) || err != nil && !refused {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+}
+
+func TestRelease_OlderLeader(t *testing.T) {
+	r := newRig(t)
+	c := r.as(pki.Operator, "ada")
+	r.put(registry.LeaderKey, &registry.Leader{Rollouts: true})
+	_, err := api.ReleaseCall.At("shop").Do(t.Context(), c, releaseOf("web.service", "[Service]\nExecStart=/bin/true\n"))
+	set, _ := api.SetCall.At("shop").Do(t.Context(), c, api.None{})
+	if err == nil || api.IDOf(err) != api.OlderClusterd || !set.OlderLeader || len(set.Releases) > 0 {
+		t.Errorf("got %v and %+v; want a refusal, and no release", err, set)
+	}
+}
+
+// A text that an earlier request has stored passes the same checks as one that is sent.
+func TestRelease_StoredFiles(t *testing.T) {
+	r := newRig(t)
+	c := r.as(pki.Operator, "ada")
+	for text, want := range map[string]string{"[Service]\nExecStart=/bin/true\n": "", "[Service]\nExecStart=/bin/true\nExecStrat=x\n": "web.service:3"} {
+		request := releaseOf("web.service", text)
+		must(t, api.StoreFilesCall.At("shop").Send(t.Context(), c, api.StoredFiles{Files: request.Files}))
+		request.Files = nil
+		_, err := api.ReleaseCall.At("shop").Do(t.Context(), c, request)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
