@@ -148,6 +148,8 @@ func (w *world) machine(name string, words []string) {
 			rec.TasksMax, _ = strconv.ParseUint(strings.TrimPrefix(word, "tasks:"), 10, 64)
 		case word == "fences":
 			rec.Facts = map[string]string{registry.FactFencing: registry.Fencing{Within: 15 * time.Second, Away: 15 * time.Minute}.String()}
+		case word == "set-names":
+			rec.Facts = map[string]string{registry.FactSetNames: "yes"}
 		case strings.HasPrefix(word, "arch:"):
 			rec.Facts = map[string]string{registry.FactArch: strings.TrimPrefix(word, "arch:")}
 		case strings.HasPrefix(word, "runs:"):

@@ -28,7 +28,7 @@ const NameMax = 50
 // Key declares AppliedAs=.
 func Key() option.Key[string] {
 	return option.New(KeyName, option.OneWord|option.Literal, option.Restarts, "shop-staging",
-		"`clusterctl apply --as` adds it: the unit looks up names in that set first. See [environments](environments.md).",
+		"`clusterctl apply --as NAME` adds it: the unit looks up names in that set first. See [environments](environments.md).",
 		func(_ string, w option.Word) (string, error) { return w.Text, Check(w.Text) })
 }
 
