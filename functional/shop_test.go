@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -253,6 +254,13 @@ func (s *shop) served(do func()) {
 // servedAt is served with the proxy of a machine.
 func (s *shop) servedAt(machine string, do func()) {
 	s.Helper()
+	s.servedWith(machine, regexp.MustCompile(""), do)
+}
+
+// servedWith is servedAt for pages that must match a pattern. It returns how many requests were
+// sent before do ended.
+func (s *shop) servedWith(machine string, want *regexp.Regexp, do func()) (during int) {
+	s.Helper()
 	customer := s.customer()
 	ctx, cancel := context.WithCancel(s.Context())
 	var (
@@ -268,8 +276,15 @@ func (s *shop) servedAt(machine string, do func()) {
 		defer tick.Stop()
 		for ; ctx.Err() == nil || asked < 100; asked++ {
 			<-tick.C
+			if ctx.Err() == nil {
+				during++
+			}
 			waiting.Go(func() {
-				if _, err := s.get(customer, machine); err != nil {
+				page, err := s.get(customer, machine)
+				if err == nil && !want.MatchString(page) {
+					err = fmt.Errorf("the page %q does not match %s", page, want)
+				}
+				if err != nil {
 					guard.Lock()
 					defer guard.Unlock()
 					failed = append(failed, time.Now().Format("15:04:05.000 ")+err.Error())
@@ -286,6 +301,7 @@ func (s *shop) servedAt(machine string, do func()) {
 	if len(failed) > 0 {
 		s.Errorf("%d of %d requests failed:\n%s", len(failed), asked, strings.Join(failed[:min(len(failed), 10)], "\n"))
 	}
+	return during
 }
 
 // proxySteps leave only HAProxy and its libraries in an image: four machines pull it, and all of
@@ -297,28 +313,34 @@ cp -L --parents /etc/passwd /etc/group /usr/sbin/haproxy $(ldd /usr/sbin/haproxy
 // pushProxy makes an image of HAProxy that is started as the official one is.
 func (c *cluster) pushProxy() {
 	c.Helper()
-	path := filepath.Join(c.TempDir(), "haproxy.tar")
+	c.push(images.Recipe{
+		Name: "haproxy", Steps: proxySteps, Only: "/only",
+		Config: v1.Config{User: "haproxy", StopSignal: "SIGUSR1", Cmd: []string{"haproxy", "-W", "-db", "-f", "/usr/local/etc/haproxy/haproxy.cfg"}},
+	})
+}
+
+// push makes an image, puts it into the lab's registry, and pulls it on each machine.
+func (c *cluster) push(recipe images.Recipe) {
+	c.Helper()
+	path := filepath.Join(c.TempDir(), recipe.Name+".tar")
 	f, err := os.Create(path)
 	if err != nil {
 		c.Fatal(err)
 	}
 	defer f.Close()
-	err = images.DefaultCache().Write(c.Context(), images.Recipe{
-		Name: "haproxy", Steps: proxySteps, Only: "/only",
-		Config: v1.Config{User: "haproxy", StopSignal: "SIGUSR1", Cmd: []string{"haproxy", "-W", "-db", "-f", "/usr/local/etc/haproxy/haproxy.cfg"}},
-	}, f)
+	err = images.DefaultCache().Write(c.Context(), recipe, f)
 	var image v1.Image
 	if err == nil {
 		image, err = tarball.ImageFromPath(path, nil)
 	}
 	if err == nil {
-		err = c.lab.Push(c.Context(), map[string]v1.Image{"library/haproxy:latest": image})
+		err = c.lab.Push(c.Context(), map[string]v1.Image{"library/" + recipe.Name + ":latest": image})
 	}
 	if err != nil {
-		c.Fatalf("push the proxy: %v", err)
+		c.Fatalf("push the image %s: %v", recipe.Name, err)
 	}
 	// All machines share the processors: four pulls at once would make web servers miss their start timeout.
 	for _, m := range c.running() {
-		c.must(m, "nsrun", "pull", "-q", "haproxy")
+		c.must(m, "nsrun", "pull", "-q", recipe.Name)
 	}
 }

@@ -1,0 +1,180 @@
+package functional
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/images"
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// pgshopSteps leave Debian's PostgreSQL and PHP in one image, with no more than they need.
+// PostgreSQL is only unpacked: installing it would add Perl and LLVM, and initialize a database.
+const pgshopSteps = `version=$(apt-cache depends postgresql | sed -n 's/.*Depends: postgresql-//p')
+debs="postgresql-$version postgresql-client-$version"
+packages php-cli php-pgsql busybox-static $(apt-cache depends $debs | awk '$1 == "Depends:" && $2 ~ /^lib/ && $2 !~ /llvm/ { print $2 }')
+cd /tmp
+apt-get download $debs
+for deb in *.deb; do dpkg-deb -x $deb /; done
+useradd --system postgres
+pg=/usr/lib/postgresql/$version
+programs="/bin/sh /usr/bin/php /usr/bin/setpriv $(php -r 'echo PHP_EXTENSION_DIR;')/pgsql.so $pg/lib/plpgsql.so $pg/lib/dict_snowball.so"
+mkdir -p /only/usr/local/bin /only/var/lib/postgresql/data /only/tmp
+chmod 1777 /only/tmp
+for name in postgres initdb psql pg_isready; do
+	programs="$programs $pg/bin/$name"
+	ln -s $pg/bin/$name /only/usr/local/bin
+done
+cp -rL --parents /etc/passwd /etc/group /bin/busybox /usr/share/postgresql /usr/share/zoneinfo/UTC $programs $(ldd $programs | grep -o '/[^ ]* ' | sort -u) /only`
+
+// environment is one set that runs testdata/pgshop.
+type environment struct {
+	prefix string // of its units and secrets
+	book   string // the only row in its database
+}
+
+var (
+	production = environment{"", "Emma"}
+	staging    = environment{"shop-staging-", "Draft"}
+)
+
+// TestPostgres releases an application with a real database under load, and runs it twice.
+// Requests go through HAProxy, which repeats only those that reached no web server.
+func TestPostgres(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "postgres", Machines: 2})
+	c.pushProxy()
+	c.push(images.Recipe{Name: "pgshop", Steps: pgshopSteps, Only: "/only"})
+	dir := filepath.Join(t.TempDir(), "shop")
+	if err := os.CopyFS(dir, os.DirFS("testdata/pgshop")); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		name string
+		do   func(s *shop)
+	}{
+		{"production starts", (*shop).productionStarts},
+		{"a good migration", (*shop).migratesWell},
+		{"a failing migration", (*shop).migratesBadly},
+		{"staging starts", (*shop).stagingStarts},
+		{"staging's database stops", func(s *shop) { s.losesDatabase(staging, production) }},
+		{"production's database stops", func(s *shop) { s.losesDatabase(production, staging) }},
+	} {
+		if !t.Run(step.name, func(t *testing.T) { step.do(&shop{newCluster(t, c.lab), dir}) }) {
+			return // each step begins where the one before ended
+		}
+	}
+}
+
+func (s *shop) productionStarts() {
+	s.deploy(production)
+	s.shows(production, "version 1: Emma")
+}
+
+// migratesWell releases a version that fails on each request until the migration has ended.
+func (s *shop) migratesWell() {
+	s.edit("schema.sql", "-- next migration", "SELECT pg_sleep(3);\nALTER TABLE books ADD IF NOT EXISTS price int DEFAULT 7;\n-- next migration")
+	s.edit("app.php", "VERSION = 1", "VERSION = 2")
+	s.edit("app.php", "COLUMNS = 'title'", "COLUMNS = 'title, price'")
+	s.keepsUnits("a good migration", s.active("db", "proxy"), func() {
+		s.underLoad("version 1: Emma|version 2: Emma 7", func() { s.ctl("apply", "--yes", s.dir) })
+	})
+	s.shows(production, "version 2: Emma 7")
+}
+
+// migratesBadly tries a version whose column cannot be added, and then takes the edits back.
+func (s *shop) migratesBadly() {
+	edits := [][3]string{
+		{"schema.sql", "-- next migration", "SELECT pg_sleep(3);\nALTER TABLE books ADD isbn text NOT NULL;"},
+		{"app.php", "VERSION = 2", "VERSION = 3"},
+		{"app.php", "'title, price'", "'title, price, isbn'"},
+	}
+	for _, e := range edits {
+		s.edit(e[0], e[1], e[2])
+	}
+	s.keepsUnits("a failing migration", s.active("web@*", "db", "proxy"), func() {
+		s.underLoad("version 2: Emma 7", func() {
+			s.refused(9, []string{"migrate.service", `column "isbn" of relation "books" contains null values`}, "apply", "--yes", s.dir)
+		})
+	})
+	for _, e := range edits {
+		s.edit(e[0], e[2], e[1])
+	}
+	s.ctl("apply", "--dry-run", s.dir) // exit code 8 if the failed release left anything
+}
+
+// stagingStarts runs the same directory again, and production does not notice.
+func (s *shop) stagingStarts() {
+	s.keepsUnits("staging", s.active("web@*", "db", "proxy"), func() {
+		s.underLoad("version 2: Emma 7", func() { s.deploy(staging, "--as", "shop-staging") })
+	})
+	s.shows(staging, "version 2: Draft 7")
+	for _, volume := range []string{"systemd-data", "systemd-shop-staging-data"} {
+		if listed := s.ctl("volume", "ls"); !strings.Contains(listed, volume+" ") {
+			s.Errorf("there is no volume %s:\n%s", volume, listed)
+		}
+	}
+}
+
+// losesDatabase stops one database. Its web servers connect again at each request, and must find
+// no address. The error matters: the other database would refuse them, too, for their password.
+func (s *shop) losesDatabase(down, up environment) {
+	s.servedWith(s.proxyOf(up), regexp.MustCompile("^version 2: "+up.book+" 7$"), func() {
+		s.ctl("stop", down.prefix+"db")
+		s.shows(down, `could not translate host name "db"`)
+		s.ctl("start", down.prefix+"db")
+	})
+	s.shows(down, fmt.Sprintf("version 2: %s 7", down.book))
+	db := s.active(up.prefix + "db")[up.prefix+"db.service"]
+	if log := s.journal(db.Hostname, up.prefix+"db.service"); !strings.Contains(log, "ready to accept connections") || strings.Contains(log, "authentication failed") {
+		s.Errorf("want a database that has refused no password; its log:\n%s", log)
+	}
+}
+
+// deploy applies the directory for the first time, with a password and a row of the set's own.
+func (s *shop) deploy(e environment, flags ...string) {
+	s.Helper()
+	s.ctl("secret", "set", e.prefix+"db-password", s.file("password", "swordfish-"+e.book))
+	s.ctl(append([]string{"apply", "--yes", s.dir}, flags...)...)
+	s.ctl("exec", e.prefix+"db", "--", "psql", "-h", "/tmp", "-U", "postgres", "-c", "INSERT INTO books (title) VALUES ('"+e.book+"')")
+}
+
+// proxyOf is the machine at which customers reach an environment.
+func (s *shop) proxyOf(e environment) string {
+	s.Helper()
+	return s.active(e.prefix + "proxy")[e.prefix+"proxy.service"].Hostname
+}
+
+// underLoad fails unless production answers each request with one of the pages while do runs.
+// Each migration takes three seconds, so even a busy host has the time for 100 requests.
+func (s *shop) underLoad(pages string, do func()) {
+	s.Helper()
+	if during := s.servedWith(s.proxyOf(production), regexp.MustCompile("^("+pages+")$"), do); during < 100 {
+		s.Errorf("only %d requests were sent during the release", during)
+	}
+}
+
+// shows waits until nine answers in a row, three rounds of the web servers, have a text. An answer
+// with any row but the environment's own ends the test at once.
+func (s *shop) shows(e environment, text string) {
+	s.Helper()
+	customer, proxy := s.customer(), s.proxyOf(e)
+	s.eventually(fmt.Sprintf("%sproxy answers %q", e.prefix, text), soon, func() (string, bool) {
+		for range 9 {
+			page, err := s.get(customer, proxy)
+			if err != nil {
+				page = err.Error()
+			} else if !regexp.MustCompile(`^version \d: ` + e.book + `( 7)?$`).MatchString(page) {
+				s.Fatalf("%sproxy answers %q; its only book is %s", e.prefix, page, e.book)
+			}
+			if !strings.Contains(page, text) {
+				return page, false
+			}
+		}
+		return "", true
+	})
+}

@@ -1,0 +1,2 @@
+CREATE TABLE IF NOT EXISTS books (title text);
+-- next migration

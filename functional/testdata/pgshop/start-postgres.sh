@@ -1,0 +1,11 @@
+# As the official image does: initialize an empty volume, and run as the user postgres.
+export PGDATA=/var/lib/postgresql/data
+as="setpriv --reuid postgres --regid postgres --clear-groups"
+busybox chown postgres: $PGDATA
+if [ ! -s $PGDATA/PG_VERSION ]; then
+	busybox cp /run/secrets/db-password /tmp/password
+	busybox chown postgres: /tmp/password
+	$as initdb --no-sync --auth-local=trust --auth-host=scram-sha-256 --pwfile=/tmp/password
+	echo 'host all all all scram-sha-256' >>$PGDATA/pg_hba.conf
+fi
+exec $as postgres -h '*' -k /tmp -c jit=off
