@@ -63,7 +63,9 @@ func (w *world) check(c registry.Changes) {
 		case registry.AlivePrefix:
 			w.checkAlive(registry.MachineID(rest), e.Deleted)
 		case registry.UnitsPrefix:
-			w.checkOrder(unit.Name(rest), e)
+			if w.shop == nil {
+				w.checkOrder(unit.Name(rest), e)
+			}
 		case registry.FilesPrefix:
 			w.checkFile(rest, e)
 		case registry.SettingsPrefix:
@@ -77,7 +79,9 @@ func (w *world) check(c registry.Changes) {
 	for _, u := range slices.Sorted(maps.Keys(touched)) {
 		w.checkPlaces(u, w.placesOf(before, u), w.placesOf(w.latest, u))
 	}
-	if w.healthy != nil {
+	if w.shop != nil {
+		w.checkRelease(before, c)
+	} else if w.healthy != nil {
 		w.checkAvailable(before)
 	}
 }
@@ -117,8 +121,7 @@ func (w *world) checkOrder(u unit.Name, e registry.Event) {
 		if order.Target != registry.Target_GONE {
 			w.broken("the record of %s is deleted, which is to be %s", u, word(order.Target))
 		}
-		delete(w.book.work, u) // another one of that name counts from 1 again
-		maps.DeleteFunc(w.book.worked, func(did string, _ bool) bool { return strings.HasPrefix(did, string(u)+" ") })
+		w.forget(u)
 		return
 	}
 	now, err := registry.Decode[registry.Unit](e.Record)
@@ -142,6 +145,12 @@ func (w *world) checkOrder(u unit.Name, e registry.Event) {
 	case now.Generation != order.Generation || now.Target != order.Target || now.File != order.File:
 		w.broken("%s is to be %s in generation %d, and its record says %s in %d", u, word(order.Target), order.Generation, word(now.Target), now.Generation)
 	}
+}
+
+// forget is told of each unit that is deleted: another one of that name counts from 1 again.
+func (w *world) forget(u unit.Name) {
+	delete(w.book.work, u)
+	maps.DeleteFunc(w.book.worked, func(did string, _ bool) bool { return strings.HasPrefix(did, string(u)+" ") })
 }
 
 // isBroken says that the unit's text doesn't run.
@@ -205,7 +214,7 @@ func (w *world) placesOf(records map[string]registry.Record, u unit.Name) []*mac
 
 // checkPlaces checks that a unit is on one machine, and only leaves it for a reason.
 func (w *world) checkPlaces(u unit.Name, before, now []*machine) {
-	if len(now) > 1 {
+	if len(now) > 1 && kindOf(u) != globalKind {
 		w.broken("%s is assigned to %d machines", u, len(now))
 	}
 	for _, m := range now {
@@ -240,7 +249,7 @@ func (w *world) staysOn(u unit.Name, m *machine) string {
 	switch asked := max(time.Since(w.book.drained[m.id]), 0); {
 	case !w.book.drained[m.id].IsZero() && asked < slack, time.Since(w.book.wished[u]) < time.Minute:
 		return ""
-	case w.wasRemoved(m.id), m.leavesToReboot(), w.followsVolume(u, m):
+	case w.wasRemoved(m.id), m.leavesToReboot(), w.followsVolume(u, m), w.losesNothing(u, m):
 		return ""
 	case !silent:
 		return "which is well"

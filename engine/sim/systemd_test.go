@@ -276,6 +276,7 @@ func (s *systemd) begin(u unit.Name, r *running) {
 		return
 	}
 	s.onlyCopy(u)
+	s.holdsAlone(u)
 	s.opensVolume(u, r)
 	s.machine.actsFor("start " + string(u))
 	s.machine.pids++
@@ -283,12 +284,12 @@ func (s *systemd) begin(u unit.Name, r *running) {
 	s.becomes(u, r, "activating")
 	takes, end := 500*time.Millisecond, "active"
 	switch {
-	case isJob(r.file):
-		takes, end = 8*time.Second, "inactive"
 	case strings.Contains(r.file, "broken"):
 		end = "failed"
+	case isJob(r.file):
+		takes, end = 8*time.Second, "inactive"
 	}
-	s.later(u, takes, func() {
+	finish := func() {
 		if r.active != "activating" {
 			return
 		}
@@ -296,7 +297,12 @@ func (s *systemd) begin(u unit.Name, r *running) {
 			s.worked(u, r)
 		}
 		s.becomes(u, r, end)
-	})
+	}
+	if strings.Contains(r.file, slow) {
+		s.after(jobTimeout+slack, func() { s.later(u, takes, finish) })
+	} else {
+		s.later(u, takes, finish)
+	}
 }
 
 // later makes something happen to a unit in a while, unless the machine is off by then.

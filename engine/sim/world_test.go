@@ -46,6 +46,7 @@ type world struct {
 	years    *years                  // nil: machines don't change
 	hasData  bool                    // machines have volumes
 	healthy  map[unit.Name]time.Time // when instances last were; nil: there are none
+	shop     *shop                   // nil: there are no releases
 	machines []*machine
 	dead     *machine                   // it doesn't come back; nil: all do
 	told     int                        // how much of past the rules have seen

@@ -1,0 +1,267 @@
+package sim
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// The rules for releases know only the operators' directories and the units' records. They don't
+// read a release's steps.
+
+const (
+	forward    = registry.ReleasePhase_RELEASE_FORWARD
+	removing   = registry.ReleasePhase_RELEASE_REMOVING
+	goingBack  = registry.ReleasePhase_RELEASE_BACK
+	good       = registry.ReleasePhase_RELEASE_GOOD
+	failed     = registry.ReleasePhase_RELEASE_FAILED
+	rolledBack = registry.ReleasePhase_RELEASE_ROLLED_BACK
+)
+
+// checkRelease looks at a change of the registry.
+func (w *world) checkRelease(before records, c registry.Changes) {
+	for _, e := range c.Events {
+		prefix, rest, _ := strings.Cut(e.Key, "/")
+		switch prefix + "/" {
+		case registry.SetsPrefix:
+			w.checkSet(e)
+		case registry.UnitsPrefix:
+			was, _ := registry.Decode[registry.Unit](before[e.Key])
+			w.checkWrite(unit.Name(rest), was, before)
+		case registry.FilesPrefix:
+			if e.Deleted {
+				w.checkKept(rest)
+			}
+		}
+	}
+	w.checkInstances(before)
+}
+
+func (s *shop) plan() *planned { return s.plans[s.release.Id] }
+
+// checkSet follows the newest release, and works out what it has to go back to.
+func (w *world) checkSet(e registry.Event) {
+	record, _ := registry.Decode[registry.Set](e.Record)
+	s, last := w.shop, w.shop.release
+	s.release = sets.Latest(record)
+	w.say("registry: %s (%v)", sets.Describe(setName, s.release), s.release.Phase)
+	switch {
+	case s.release.Id == last.GetId():
+		w.checkPhase()
+	case last.GetPhase() == removing && !last.First:
+		s.old = s.plans[last.Id].want.statuses()
+	case !sets.UnderWay(last) || last.First:
+		s.old = s.plan().saw
+		if last.GetPhase() == removing {
+			maps.DeleteFunc(s.old, func(u unit.Name, _ status) bool { return s.plans[last.Id].want[u] == "" })
+		}
+	}
+	w.interfere(8)
+}
+
+// checkPhase checks that a release ends wholly new or wholly old, and for a reason.
+func (w *world) checkPhase() {
+	s, now := w.shop, w.statuses()
+	r, want := s.release, s.plan().want.statuses()
+	switch r.Phase {
+	case rolledBack:
+		want = s.old
+	case failed, good:
+	case goingBack:
+		if len(s.old) == 0 && r.Number == 1 {
+			w.broken("the first release goes back")
+		}
+		if u := unit.Name(r.Failure.Unit); !s.faults && s.old[u].file == want[u].file && flawOf(s.plan().want[u]) == "broken" && kindOf(u) != "job" && !r.Failure.Rollout {
+			w.broken("release %d goes back for %s, which it has not changed", r.Number, u)
+		}
+		return
+	default:
+		return
+	}
+	for u, has := range now {
+		if r.First && r.Phase == failed && want[u].file == has.file {
+			want[u] = has // it is not started after a failed job
+		}
+		if w.unitNow(u).Rollout.GetFailed() != "" && s.mayBeStranded(u) {
+			want[u] = has // its machine has returned since, and its own rollout has judged it
+		}
+	}
+	for _, u := range append(slices.Clone(w.names), template) {
+		if now[u] != want[u] {
+			w.broken("%s is %v, not %v, though %s", u, now[u], want[u], sets.Describe(setName, r))
+		}
+	}
+	w.checkVerdict()
+}
+
+// checkVerdict checks that only bad versions fail, and that they do.
+func (w *world) checkVerdict() {
+	s := w.shop
+	r, p := s.release, s.plan()
+	if f := r.Failure; f != nil && flawOf(p.want[unit.Name(f.Unit)]) == "" {
+		if excused := f.Unplaceable || strings.Contains(f.Cause, "--job-timeout"); s.calm || !excused {
+			w.broken("%s, which is a good version", sets.Describe(setName, r))
+		}
+	}
+	for u, want := range p.want.statuses() {
+		flaw := flawOf(p.want[u])
+		harmless := flaw == "" || u.IsTemplate() || kindOf(u) == "job" && p.back || flaw == slow && (!p.want.isAwaited(u) || !s.calm)
+		if r.Phase == good && !harmless && s.old[u] != want && !s.mayBeStranded(u) {
+			w.broken("release %d is good, and its %s is %s", r.Number, u, flaw)
+		}
+	}
+}
+
+// checkWrite checks the order in which a release changes units.
+func (w *world) checkWrite(u unit.Name, was *registry.Unit, before records) {
+	s, now := w.shop, w.unitNow(u)
+	if !slices.Contains(w.names, u) && !u.IsTemplate() {
+		w.names = append(w.names, u)
+	}
+	if now.Wish != nil {
+		w.book.wished[u] = time.Now()
+	}
+	if now.File == "" {
+		w.forget(u)
+		return
+	}
+	if now.File == was.GetFile() && now.Target == was.GetTarget() || now.Generation != now.Release.GetGeneration() {
+		return // it is not a change, or its own rollout takes it back
+	}
+	r, d := s.release, s.plan().want
+	w.interfere(40)
+	switch {
+	case now.Release.Id != r.Id || !sets.UnderWay(r):
+		w.broken("%s is changed by a release that is over", u)
+	case r.Phase == goingBack:
+		w.checkUndo(u, before)
+	case d[u] != "" && now.Target == registry.Target_LAUNCHED:
+		w.checkTurn(u)
+	case d[u] != "":
+	case now.Target == registry.Target_GONE && r.Phase != removing:
+		w.broken("%s is removed before release %d has proved good", u, r.Number)
+	case r.Phase != removing && !(isExclusive(u) && slices.ContainsFunc(d.names(), func(other unit.Name) bool { return kindOf(other) == kindOf(u) })):
+		w.broken("%s is stopped first, though no unit needs what it holds", u)
+	}
+}
+
+// checkTurn checks that the units before one have their new texts, and that jobs have succeeded.
+func (w *world) checkTurn(u unit.Name) {
+	p := w.shop.plan()
+	for _, earlier := range p.want.after(u) {
+		rec := w.unitNow(earlier)
+		switch {
+		case w.textOf(rec.File) != p.want[earlier] && rec.Rollout.GetFailed() == "":
+			w.broken("%s changes before %s", u, earlier)
+		case kindOf(earlier) == "job" && !p.back && !w.book.worked[run(earlier, rec.Generation)] && (!registry.IsFinished(rec) || rec.Failure != ""):
+			w.broken("%s changes, and %s has not succeeded", u, earlier)
+		}
+	}
+}
+
+// checkUndo checks that the units after one have gone back before it does.
+func (w *world) checkUndo(u unit.Name, before records) {
+	d := w.shop.plan().want
+	for _, later := range d.names() {
+		rec, _ := registry.Decode[registry.Unit](before[registry.UnitKey(later)])
+		if slices.Contains(d.after(later), u) && sets.StateOf(rec) != nil && rec.File != w.shop.old[later].file {
+			w.broken("%s goes back before %s", u, later)
+		}
+	}
+}
+
+// checkKept checks that no file of a kept release is deleted.
+func (w *world) checkKept(file string) {
+	record, _, _ := sets.Read(records(w.latest), setName)
+	for _, r := range record.Releases {
+		texts := slices.Collect(maps.Values(w.shop.plans[r.Id].want.statuses()))
+		if slices.Contains(r.Parts, file) || slices.ContainsFunc(texts, func(s status) bool { return s.file == file }) {
+			w.broken("a file of release %d is deleted", r.Number)
+		}
+	}
+}
+
+// checkInstances checks that a release leaves MinAvailable= instances healthy, as checkAvailable
+// does for an update. Removed instances count too, unless faults may have hit the others.
+func (w *world) checkInstances(before records) {
+	s := w.shop
+	var stopped, left []unit.Name
+	for _, u := range w.names {
+		if kindOf(u) != instanceKind {
+			continue
+		}
+		if m, was := w.serving(before, u); was != nil && was.Target == registry.Target_LAUNCHED {
+			w.healthy[u] = time.Now()
+			now, _ := registry.Decode[registry.Assignment](w.latest[registry.AssignmentKey(m.id, u)])
+			if now.GetTarget() == registry.Target_LAUNCHED && now.File != was.File || now.GetTarget() == registry.Target_GONE && s.calm {
+				stopped = append(stopped, u)
+				delete(w.healthy, u)
+			}
+		}
+		if time.Since(w.healthy[u]) <= slack {
+			left = append(left, u)
+		}
+	}
+	if len(stopped) > 0 && len(left) < minAvailable && w.unitNow(instanceKind+"@1.service").Target == registry.Target_LAUNCHED {
+		w.broken("a release stops %v, and leaves only %v healthy", stopped, left)
+	}
+}
+
+// losesNothing says that a unit may leave a machine for a version that no machine takes, since it
+// doesn't run there.
+func (w *world) losesNothing(u unit.Name, m *machine) bool {
+	r := m.systemd.runs[u]
+	return w.shop != nil && flawOf(w.textOf(w.unitNow(u).File)) == nowhere && (r == nil || !r.alive())
+}
+
+// holdsAlone is told of each start: a unit's predecessor has given up its volume or its port.
+func (s *systemd) holdsAlone(u unit.Name) {
+	if s.shop == nil || s.shop.faults || !isExclusive(u) {
+		return
+	}
+	for other, r := range s.runs {
+		if other != u && kindOf(other) == kindOf(u) && r.alive() {
+			s.broken("%s starts %s while %s still runs", s.machine.name, u, other)
+		}
+	}
+}
+
+// checkCopies checks that all machines run what the records say, and nothing else.
+func (w *world) checkCopies() {
+	all := w.statuses()
+	for _, u := range w.names {
+		text, runs := w.textOf(all[u].file), 0
+		for _, m := range w.machines {
+			if r := m.systemd.runs[u]; r != nil && r.alive() && flawOf(text) != nowhere {
+				if runs++; !runAlike(r.file, text) {
+					w.broken("%s runs on %s with another text than its own", u, m.name)
+				}
+			}
+		}
+		wanted := 0
+		if all[u].target == registry.Target_LAUNCHED && kindOf(u) != "job" && flawOf(text) == "" {
+			if wanted = 1; kindOf(u) == globalKind {
+				wanted = len(w.machines)
+			}
+		}
+		if runs != wanted {
+			w.broken("%s is %v, and runs %d times", u, all[u], runs)
+		}
+	}
+}
+
+// runAlike reports whether two texts are the same for a machine.
+func runAlike(a, b string) bool {
+	a, _, _ = strings.Cut(a, "[X-Cluster]")
+	b, _, _ = strings.Cut(b, "[X-Cluster]")
+	return a == b
+}
+
+// mayBeStranded reports whether all copies of a unit may have been on dead machines, where a
+// release can't judge them.
+func (s *shop) mayBeStranded(u unit.Name) bool { return s.faults || !s.calm && isExclusive(u) }
