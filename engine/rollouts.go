@@ -145,6 +145,7 @@ func (ro *rollouts) decide(now time.Time) (may []unit.Name, changes []change) {
 		for _, g := range ro.groupsOf(r, now) {
 			g.Others.Well -= taken
 			next := rollout.Next(g.Group, now)
+			next.Done = next.Done && !g.obstructed
 			if g.verdict != nil {
 				next = *g.verdict
 			} else if g.unplaceable != nil {
@@ -185,6 +186,7 @@ type group struct {
 	verdict *rollout.Step
 	// unplaceable says which unit finds no machine with the new version, and why.
 	unplaceable *registry.RolloutFailure
+	obstructed  bool // one finds none so far, so the new version can't settle
 }
 
 // groupsOf are the groups of a family. Most have one.
@@ -263,14 +265,15 @@ func (ro *rollouts) countOthers(g *group) {
 // stateOf returns the state of a copy.
 func (ro *rollouts) stateOf(u *unitEntry, id registry.MachineID, a assignment, g *group) rollout.Copy {
 	c := rollout.Copy{Name: string(u.name), New: rollout.Took(u.rec, a.Assignment)}
-	if ro.cluster.Unit(u.name).Options.Global {
+	global := ro.cluster.Unit(u.name).Options.Global
+	if global {
 		c.Hostname = ro.machines.entry(id).name()
 	}
 	m, o := ro.machines.byID[id], u.observed.at(id)
 	c.Untouched = c.New && !g.Back && a.File != u.rec.File && registry.SameExtras(u.rec.Rollout.GetBefore(), u.rec) &&
 		ro.files.alike(u.rec.Rollout.GetBefore().GetFile(), u.rec.File) // see textFor
 	switch {
-	case !c.New && m != nil && m.known.State == placement.Lost && len(u.pending.GetRefusals()) > 0:
+	case !c.New && m != nil && m.known.State == placement.Lost && (global || len(u.pending.GetRefusals()) > 0):
 		c.State = rollout.Unplaced
 	case m == nil || m.known.State != placement.Ready:
 		c.State = rollout.Away
@@ -278,6 +281,7 @@ func (ro *rollouts) stateOf(u *unitEntry, id registry.MachineID, a assignment, g
 		c.State = rollout.Changing
 	default:
 		c.State, c.Why = rollout.Judge(a.Assignment, o.Observed, c.New && !c.Untouched, ro.files.endingOf(u.name, a.File) != never)
+		c.Unconfirmed = o.Generation < a.Generation && o.File == a.File && o.Reason == "" && o.Serves()
 	}
 	return c
 }

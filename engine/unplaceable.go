@@ -75,7 +75,7 @@ func (r *familyState) judgeObstacle(g *group, u *unitEntry, now time.Time) {
 		delete(r.obstacles, u.name)
 		return
 	}
-	if o.since.IsZero() {
+	if g.obstructed = true; o.since.IsZero() {
 		o.since = now
 		r.obstacles[u.name] = o
 	}

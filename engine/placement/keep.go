@@ -13,11 +13,15 @@ func (c *Cluster) keepVersion(u *member, v *verdict) (kept bool) {
 	if !u.wanted || len(v.off) == 0 {
 		return false
 	}
+	nowhere := len(v.on) == 0
+	if u.class.options.Global && !nowhere && !slices.ContainsFunc(v.on, func(m *machine) bool { return m.State == Ready }) {
+		nowhere, v.refusals = true, c.refusals(u) // a machine that doesn't answer keeps its copy, whether or not it fits
+	}
 	var stay, off []*machine
 	for _, m := range v.off {
 		p, refused := m.taken[u.name]
 		switch global := u.class.options.Global; {
-		case m.registered && len(v.on) == 0 && (global || len(stay) == 0):
+		case m.registered && nowhere && (global || len(stay) == 0):
 			stay = append(stay, m)
 		case m.registered && global && refused:
 			stay = append(stay, m)

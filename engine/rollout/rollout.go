@@ -12,7 +12,7 @@ type State int
 
 const (
 	Away     State = iota // its machine is silent: how the copy is isn't known
-	Unplaced              // its machine is dead, and no other one fits it with the version that it has
+	Unplaced              // its machine is dead, and it is global, or no other one fits it with the version that it has
 	Changing              // its machine is working on it: it is stopping, pulling or starting, or isn't healthy yet
 	Well                  // it does what it is for
 	Finished              // it has done its work, and need not settle
@@ -36,9 +36,12 @@ type Copy struct {
 	// Untouched says that the new version changes nothing for it: it has not moved, and was not
 	// restarted. It isn't watched, and its State is judged as for the old version.
 	Untouched bool
-	State     State
-	Since     time.Time // since when that is so, as far as is known
-	Why       string    // why it is Failing or Failed
+	// Unconfirmed says that it is Changing, though it served when its machine last reported. Its
+	// last change may need no restart, so it is neither counted on nor taken as one that is down.
+	Unconfirmed bool
+	State       State
+	Since       time.Time // since when that is so, as far as is known
+	Why         string    // why it is Failing or Failed
 }
 
 func (c Copy) fine() bool { return c.State == Well || c.State == Finished }
@@ -141,7 +144,7 @@ func (g Group) pick(n count) []int {
 	var take []int
 	first := n.fresh
 	for i, c := range g.Copies {
-		if !c.New && !c.fine() && c.State != Away {
+		if !c.New && !c.fine() && c.State != Away && !c.Unconfirmed {
 			take = append(take, i)
 			if c.there() {
 				first++
