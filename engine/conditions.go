@@ -37,6 +37,8 @@ func (cs conditions) of(u *unitEntry) release.Condition {
 	switch {
 	case u.finished() && u.rec.Failure != "":
 		c.State, c.Why = release.Failed, u.rec.Failure
+	case launched && copies == 0 && len(cs.cluster.PlacedOn(u.name)) > 0: // in this pass; its pending record is out of date
+		c.State = release.Busy
 	case pending && !u.finished() && (u.pending.KeepsVersion || launched && copies == 0) && !cs.roomIsComing(u.pending):
 		c.State, c.Why = release.Unplaced, u.pending.Text
 	case launched && copies == 0:

@@ -143,7 +143,9 @@ func (rs *releases) decide(cluster registry.Identity, now time.Time) (changes []
 		}
 		r.due = d.At
 		for _, w := range d.Writes {
-			changes = append(changes, rs.write(r, w, cluster, now))
+			if rs.records.unit(w.Name).rec.GetGeneration() == w.Record.GetGeneration() { // or its event is on the way
+				changes = append(changes, rs.write(r, w, cluster, now))
+			}
 		}
 		if d.Phase != registry.ReleasePhase_RELEASE_UNSPECIFIED {
 			changes, r.due = append(changes, rs.enter(r, d, now)), now.Add(rs.retry)

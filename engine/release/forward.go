@@ -99,7 +99,7 @@ func (p *pass) judge(s *Step, m *Member) progress {
 		return p.failRollout(m)
 	case s.AwaitedJob && m.Want.Target == registry.Target_LAUNCHED:
 		return p.judgeJob(s, m)
-	case m.State == Stranded:
+	case m.State == Stranded, m.State == Done && registry.IsFinished(u):
 		return passed
 	case m.State == Unplaced && (u.Release.Watched || !m.Told || rollout.PhaseOf(u) == rollout.Forward):
 		return p.judgeUnplaced(s, m)

@@ -34,7 +34,8 @@ func Record(r *Release, w Write, files Files, generation uint64, now time.Time) 
 		next, mark.Stage = c.to(withTarget(w.Want, registry.Target_INACTIVE)), registry.ReleaseStage_STAGE_PREPARED
 	case Take:
 		next = c.to(w.Want)
-		wasDown := w.Again || w.Before.GetTarget() != registry.Target_LAUNCHED || !w.exists()
+		wasDown := w.Again || w.Before.GetTarget() != registry.Target_LAUNCHED || w.Record.GetTarget() != registry.Target_LAUNCHED ||
+			w.Inherited && w.Record.Release.GetWatched() // the superseded release has not finished judging it
 		mark.Watched = wasDown && rollout.PhaseOf(next) != rollout.Forward
 	case Stop:
 		next = c.to(withTarget(sets.StateOf(w.Record), registry.Target_INACTIVE))
@@ -157,13 +158,14 @@ func (c change) undone() *registry.Unit {
 		before.Finished, before.Failure = true, "its run was interrupted by a release that failed"
 	}
 	next := c.to(before)
-	if restored {
-		return next
+	if !restored {
+		next.History[1].Failed = next.Why
 	}
-	next.History[1].Failed = next.Why
-	if next.Rollout != nil { // copies go back one after the other, and are not watched
+	// Copies go back one after the other, and are not watched. A superseded release may have begun that
+	// as an update, which could fail and bring its version back.
+	if versions := registry.Versions(next); rollout.PhaseOf(next) == rollout.Forward && len(versions) > 1 {
 		f := c.Failure
-		next.Rollout = &registry.Rollout{Generation: next.Generation - 1, Failed: next.Why, Number: next.History[1].Number,
+		next.Rollout = &registry.Rollout{Generation: next.Generation - 1, Failed: c.failure(), Number: versions[1].Number,
 			Failure: &registry.RolloutFailure{Unit: f.GetUnit(), Hostname: f.GetHostname(), Cause: f.GetCause(), Unplaceable: f.GetUnplaceable()}}
 	}
 	return next

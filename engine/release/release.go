@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -26,6 +27,7 @@ type Member struct {
 	*registry.ReleaseUnits
 	Record *registry.Unit // nil: there is none
 	Condition
+	extra bool // it is an instance that was added to others
 }
 
 // Condition is how a unit is doing with its present record.
@@ -58,12 +60,19 @@ func (s State) String() string {
 // New returns a release whose members have no records or conditions yet.
 func New(set string, r *registry.Release, content *registry.ReleaseContent) *Release {
 	release := &Release{Release: r, Set: set}
+	families := map[unit.Name]bool{} // that had units before
+	for name, units := range sets.Units(content) {
+		if units.Before != nil && !name.IsTemplate() {
+			families[familyOf(name)] = true
+		}
+	}
 	for _, s := range content.GetSteps() {
 		step := Step{ReleaseStep: s}
 		for _, units := range s.Units {
 			for _, name := range units.Names {
 				if units.Touched {
-					step.Members = append(step.Members, &Member{Name: unit.Name(name), ReleaseUnits: units})
+					m := &Member{Name: unit.Name(name), ReleaseUnits: units}
+					m.extra, step.Members = units.Before == nil && families[familyOf(m.Name)], append(step.Members, m)
 				}
 			}
 		}
@@ -131,17 +140,17 @@ func (r *Release) foreign(m *Member) bool {
 	if !m.exists() || m.Record.Set == r.Set {
 		return false
 	}
-	if m.Before == nil && m.Record.Set == "" && m.Record.Target == registry.Target_INACTIVE && m.Name != m.family() {
+	if m.Before == nil && m.Record.Set == "" && m.Record.Target == registry.Target_INACTIVE && m.Name != familyOf(m.Name) {
 		return false // the engine has made this instance for a unit that requires it
 	}
 	return m.Before == nil || m.Before.Set != m.Record.Set
 }
 
-func (m *Member) family() unit.Name {
-	if template, ok := m.Name.Template(); ok {
+func familyOf(name unit.Name) unit.Name {
+	if template, ok := name.Template(); ok {
 		return template
 	}
-	return m.Name
+	return name
 }
 
 // remove destroys the units that the release lacks, and then ends it.
@@ -161,38 +170,4 @@ func (r *Release) remove() (d Decision) {
 		d.Phase = registry.ReleasePhase_RELEASE_GOOD
 	}
 	return d
-}
-
-// back undoes each step once those after it are undone.
-func (r *Release) back() (d Decision) {
-	held, over := make([]bool, len(r.Steps)), true
-	for i := len(r.Steps) - 1; i >= 0; i-- {
-		s := &r.Steps[i]
-		if held[i] || !r.undo(s, &d) {
-			over = false
-			for _, earlier := range s.After {
-				held[earlier] = true
-			}
-		}
-	}
-	if over {
-		d.Phase = registry.ReleasePhase_RELEASE_ROLLED_BACK
-	}
-	return d
-}
-
-// undo adds the writes that take a step back, and reports whether it is over. If the previous
-// version doesn't work either, waiting for it would not help.
-func (r *Release) undo(s *Step, d *Decision) (over bool) {
-	writes, busy, stuck := len(d.Writes), false, false
-	for _, m := range s.Members {
-		switch {
-		case r.at(m, registry.ReleaseStage_STAGE_UNDONE):
-			busy = busy || m.State == Busy
-			stuck = stuck || m.State >= Failing
-		case m.exists() && !r.foreign(m) && (m.Inherited || m.Record.Release.GetId() == r.Id):
-			d.Writes = append(d.Writes, Write{Undo, m, s})
-		}
-	}
-	return len(d.Writes) == writes && (!busy || stuck)
 }

@@ -55,16 +55,16 @@ func arrange(members []member, text func(unit.Hash) []byte) (*registry.ReleaseCo
 			s.requires = append(s.requires, steps[other])
 		}
 	}
+	steps = append(steps, removals(steps, removed, texts)...)
 	jobsFirst(steps)
-	steps = sorted(steps)
-	return contentOf(sorted(append(steps, removals(steps, removed, texts)...))), nil
+	return contentOf(sorted(steps)), nil
 }
 
-// noteAwaited is called for a step that another comes after. A job that is to run, or still runs
-// from an earlier start, has to succeed first.
+// noteAwaited is called for a step that another comes after. A job that is to run, or has not
+// succeeded since an earlier start, has to succeed first.
 func (s *step) noteAwaited() {
 	for _, m := range s.members {
-		runs := m.Want.Target == registry.Target_LAUNCHED && !m.Want.Finished && (m.Touched || !m.Before.Finished)
+		runs := m.Want.Target == registry.Target_LAUNCHED && !m.Want.Finished && (m.Touched || !m.Before.Finished || m.Before.Failure != "")
 		if s.isJob && runs {
 			s.awaitedJob, m.Touched = true, true
 		}
@@ -93,7 +93,8 @@ func jobsFirst(steps []*step) {
 		}
 	}
 	for _, s := range steps {
-		if !needed[s] && slices.ContainsFunc(s.members, func(m member) bool { return m.Touched && m.Before != nil }) {
+		changes := func(m member) bool { return m.Touched && m.Before != nil && (m.Want != nil || s.stopsFirst) }
+		if !needed[s] && slices.ContainsFunc(s.members, changes) {
 			s.after = append(s.after, jobs...)
 		}
 	}
@@ -105,13 +106,16 @@ func jobsFirst(steps []*step) {
 func removals(steps []*step, removed []member, texts texts) (added []*step) {
 	last := &step{}
 	stops := map[*step]*step{} // by the first step that needs them
-	var needs []claims
-	if len(removed) > 0 {
-		needs = newClaims(steps, texts)
+	if len(removed) == 0 {
+		return nil
+	}
+	needs := make([]needs, len(steps))
+	for i, s := range steps {
+		needs[i] = texts.needs(s)
 	}
 	for _, m := range removed {
 		var stop *step
-		holds := texts.claims(m.name, m.Before)
+		holds := texts.mayHold(m)
 		for i, s := range steps {
 			if !needs[i].overlaps(holds) {
 				continue

@@ -2,6 +2,8 @@ package sets
 
 import (
 	"cmp"
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,13 +13,15 @@ import (
 
 // claims are the things that two running units can't both have.
 type claims struct {
-	ports []unit.Port
+	ports map[unit.Port]bool // without their lines
 	// names are those of volumes, of directories, which begin with a slash, and of containers and
 	// services, each after a word for its kind.
 	names map[string]bool
 	// called is the service's own name. Its instances share it, so it competes only with a Name=.
 	called string
 }
+
+func noClaims() claims { return claims{ports: map[unit.Port]bool{}, names: map[string]bool{}} }
 
 // claims returns what a unit holds while it runs in a state, which may be nil.
 func (t texts) claims(name unit.Name, state *registry.UnitState) claims {
@@ -26,7 +30,11 @@ func (t texts) claims(name unit.Name, state *registry.UnitState) claims {
 	}
 	f := t.file(name, state.Version)
 	runs := f.Runs()
-	c := claims{ports: runs.Ports(name), names: map[string]bool{}}
+	c := noClaims()
+	for _, p := range runs.Ports(name) {
+		p.Line = 0
+		c.ports[p] = true
+	}
 	for _, written := range append(runs.Volumes(name), runs.Directories(name)...) {
 		if full, err := name.Expand(written); err == nil {
 			c.names[full] = true
@@ -49,62 +57,97 @@ func (t texts) claims(name unit.Name, state *registry.UnitState) claims {
 	return c
 }
 
-// newClaims returns for each step what its units need, and none of them had before. So the
-// instances that remain after scaling down don't compete with the removed ones.
-func newClaims(steps []*step, t texts) []claims {
-	all := make([]claims, len(steps))
-	for i, s := range steps {
-		var needs, had claims
-		for _, m := range s.members {
-			if m.Touched {
-				needs.add(t.claims(m.name, m.Want))
-				had.add(t.claims(m.name, m.Before))
-			}
-		}
-		needs.ports = slices.DeleteFunc(needs.ports, func(p unit.Port) bool { return hasPort(had.ports, p) })
-		for name := range had.names {
-			delete(needs.names, name)
-		}
-		all[i] = needs
+// mayHold returns what a unit holds in any of the states that it may be in.
+func (t texts) mayHold(m member) claims {
+	all := noClaims()
+	for _, state := range m.may {
+		all.add(t.claims(m.name, state))
 	}
 	return all
 }
 
+// holds returns what a unit holds in each of the states that it may be in.
+func (t texts) holds(m member) claims {
+	if slices.ContainsFunc(m.may, func(s *registry.UnitState) bool { return s.GetTarget() < registry.Target_LOADED }) {
+		return claims{}
+	}
+	all := t.claims(m.name, m.may[0])
+	for _, state := range m.may[1:] {
+		other := t.claims(m.name, state)
+		maps.DeleteFunc(all.ports, func(p unit.Port, _ bool) bool { return !other.ports[p] })
+		maps.DeleteFunc(all.names, func(name string, _ bool) bool { return !other.names[name] })
+	}
+	return all
+}
+
+// needs are the claims of a step's units that none of them has yet. So the instances that remain
+// after scaling down don't compete with the removed ones.
+type needs struct {
+	claims
+	above map[string]bool // the directories that contain a claimed one
+}
+
+func (t texts) needs(s *step) needs {
+	n, had := needs{noClaims(), map[string]bool{}}, noClaims()
+	for _, m := range s.members {
+		if m.Touched {
+			n.add(t.claims(m.name, m.Want))
+		}
+	}
+	if len(n.ports)+len(n.names) == 0 {
+		return n
+	}
+	for _, m := range s.members {
+		had.add(t.holds(m))
+	}
+	maps.DeleteFunc(n.ports, func(p unit.Port, _ bool) bool { return had.ports[p] })
+	maps.DeleteFunc(n.names, func(name string, _ bool) bool { return had.names[name] })
+	for name := range n.names {
+		for dir := range parents(name) {
+			n.above[dir] = true
+		}
+	}
+	return n
+}
+
 func (c *claims) add(other claims) {
 	c.called = cmp.Or(c.called, other.called)
-	for _, p := range other.ports {
-		if !hasPort(c.ports, p) {
-			c.ports = append(c.ports, p)
+	maps.Copy(c.ports, other.ports)
+	maps.Copy(c.names, other.names)
+}
+
+// parents yields the directories above a directory, and nothing for other names.
+func parents(name string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for strings.HasPrefix(name, "/") {
+			if name = name[:strings.LastIndex(name, "/")]; name != "" && !yield(name) {
+				return
+			}
 		}
-	}
-	for name := range other.names {
-		if c.names == nil {
-			c.names = map[string]bool{}
-		}
-		c.names[name] = true
 	}
 }
 
-func hasPort(ports []unit.Port, p unit.Port) bool {
-	return slices.ContainsFunc(ports, func(q unit.Port) bool { q.Line = p.Line; return q == p })
-}
-
-// overlaps reports whether two sets of claims have something in common. A directory includes
-// those below it.
-func (c claims) overlaps(other claims) bool {
-	clashes := func(p unit.Port) bool { return slices.ContainsFunc(c.ports, p.Clashes) }
-	if slices.ContainsFunc(other.ports, clashes) || c.names["service "+other.called] || other.names["service "+c.called] {
+// overlaps reports whether a unit holds something that is needed. A directory includes those below it.
+func (n needs) overlaps(held claims) bool {
+	if n.names["service "+held.called] || held.names["service "+n.called] {
 		return true
 	}
-	for name := range other.names {
-		if c.names[name] {
+	for name := range held.names {
+		if n.names[name] || n.above[name] {
 			return true
 		}
-		if !strings.HasPrefix(name, "/") {
-			continue
+		for dir := range parents(name) {
+			if n.names[dir] {
+				return true
+			}
 		}
-		for own := range c.names {
-			if strings.HasPrefix(own, name+"/") || strings.HasPrefix(name, own+"/") {
+	}
+	for p := range held.ports {
+		if n.ports[p] {
+			return true
+		}
+		for own := range n.ports {
+			if p.Clashes(own) {
 				return true
 			}
 		}

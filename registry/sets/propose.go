@@ -47,6 +47,9 @@ type Proposal struct {
 type member struct {
 	name unit.Name
 	*registry.ReleaseUnits
+	// may are the states that it may be in before its turn; nil stands for none. There are several
+	// if a superseded release has touched it: that one writes until this one is committed.
+	may []*registry.UnitState
 }
 
 // Propose compares the wanted units with the registry. Units of the set that are not among them
@@ -59,13 +62,15 @@ func Propose(view View, r Request) (Proposal, error) {
 	}
 	latest, release := Latest(record), proto.CloneOf(r.Release)
 	release.Digest = digest(r.Units)
-	if latest.GetPhase() == registry.ReleasePhase_RELEASE_FORWARD && latest.Digest == release.Digest && !slices.ContainsFunc(r.Units, func(w Wanted) bool { return w.Again }) {
-		if content, err := Content(view, latest); err == nil {
-			return Proposal{Release: latest, Content: content}, nil
-		}
+	var underWay *registry.ReleaseContent
+	if UnderWay(latest) {
+		underWay, _ = Content(view, latest) // without it, the units' present states are all there is
+	}
+	if latest.GetPhase() == registry.ReleasePhase_RELEASE_FORWARD && latest.Digest == release.Digest && covers(underWay, r.Units) {
+		return Proposal{Release: latest, Content: underWay}, nil
 	}
 	present := unitsOf(view, r.Set, r.Units)
-	members := compare(r, present, unfinished(view, latest))
+	members := compare(r, present, unfinished(latest, underWay, present))
 	p := Proposal{Release: release, Guard: guard}
 	if p.Content, err = arrange(members, r.Text); err != nil {
 		return Proposal{}, err
@@ -84,6 +89,17 @@ func Propose(view View, r Request) (Proposal, error) {
 	return p, nil
 }
 
+// covers reports whether a release with the same texts starts all that is to be started.
+func covers(content *registry.ReleaseContent, wanted []Wanted) bool {
+	targets := map[unit.Name]registry.Target{}
+	for name, u := range Units(content) {
+		targets[name] = u.Want.GetTarget()
+	}
+	return content != nil && !slices.ContainsFunc(wanted, func(w Wanted) bool {
+		return w.Again || cmp.Or(w.State.Target, targets[w.Name]) != targets[w.Name]
+	})
+}
+
 // unitsOf reads the units that belong to a set or are wanted in it.
 func unitsOf(view View, set string, wanted []Wanted) map[unit.Name]*registry.Unit {
 	units := make(map[unit.Name]*registry.Unit, len(wanted))
@@ -100,41 +116,59 @@ func unitsOf(view View, set string, wanted []Wanted) map[unit.Name]*registry.Uni
 	return units
 }
 
-// unfinished returns the units that a release which is under way may have changed, unless its
-// changes are there to stay.
-func unfinished(view View, r *registry.Release) map[unit.Name]*registry.ReleaseUnits {
-	if !UnderWay(r) || r.First || r.Phase == registry.ReleasePhase_RELEASE_REMOVING {
-		return nil
-	}
-	content, _ := Content(view, r) // without it, the units' present states are all there is
-	units := map[unit.Name]*registry.ReleaseUnits{}
+// legacy is what a release leaves to the one that supersedes it, about one unit.
+type legacy struct {
+	before *registry.UnitState   // to go back to
+	target registry.Target       // that it keeps; a release stops or loads units only for a while
+	may    []*registry.UnitState // see member
+}
+
+// unfinished returns the units that a release which is under way has changed, or may still change.
+func unfinished(r *registry.Release, content *registry.ReleaseContent, present map[unit.Name]*registry.Unit) map[unit.Name]legacy {
+	units := map[unit.Name]legacy{}
 	for name, u := range Units(content) {
-		if u.Touched {
-			units[name] = u
+		l := legacy{before: u.Before, target: cmp.Or(u.Want.GetTarget(), u.Before.GetTarget()), may: []*registry.UnitState{u.Before, u.Want}}
+		switch {
+		case !u.Touched, r.Phase == registry.ReleasePhase_RELEASE_REMOVING && u.Want != nil:
+			continue
+		case r.Phase == registry.ReleasePhase_RELEASE_REMOVING: // it stands, without this unit
+			l.before = nil
+		case r.First: // its changes stay in any case, but they have yet to be judged
+			l.before, l.may = StateOf(present[name]), l.may[1:]
+		case r.Phase == registry.ReleasePhase_RELEASE_BACK:
+			l.target = u.Before.GetTarget()
 		}
+		units[name] = l
 	}
 	return units
 }
 
 // compare returns the wanted units, then those that are removed.
-func compare(r Request, present map[unit.Name]*registry.Unit, unfinished map[unit.Name]*registry.ReleaseUnits) []member {
+func compare(r Request, present map[unit.Name]*registry.Unit, unfinished map[unit.Name]legacy) []member {
 	members := make([]member, 0, len(present))
-	add := func(name unit.Name, u *registry.ReleaseUnits) {
-		if earlier := unfinished[name]; earlier != nil {
-			u.Before, u.Inherited, u.Touched = earlier.Before, true, true
-		}
-		members = append(members, member{name, u})
+	removed := make(map[unit.Name]bool, len(present))
+	for name := range present {
+		removed[name] = true
 	}
-	removed := maps.Clone(present)
+	for name := range unfinished { // it may be created before this release is committed
+		removed[name] = true
+	}
+	add := func(name unit.Name, u *registry.ReleaseUnits) {
+		m := member{name, u, []*registry.UnitState{u.Before}}
+		if l, inherited := unfinished[name]; inherited {
+			u.Before, u.Inherited, u.Touched, m.may = l.before, true, true, append(m.may, l.may...)
+		}
+		members = append(members, m)
+	}
 	for _, w := range r.Units {
 		delete(removed, w.Name)
 		has, want := StateOf(present[w.Name]), proto.CloneOf(w.State)
-		want.Target = cmp.Or(want.Target, has.GetTarget(), registry.Target_INACTIVE)
+		want.Target = cmp.Or(want.Target, unfinished[w.Name].target, has.GetTarget(), registry.Target_INACTIVE)
 		same := has != nil && Has(has.Version, want.Version) && has.Target == want.Target && has.Set == want.Set
 		add(w.Name, &registry.ReleaseUnits{Want: want, Before: has, Again: w.Again, Touched: !same || w.Again})
 	}
 	for _, name := range slices.Sorted(maps.Keys(removed)) {
-		add(name, &registry.ReleaseUnits{Before: StateOf(removed[name]), Touched: true})
+		add(name, &registry.ReleaseUnits{Before: StateOf(present[name]), Touched: true})
 	}
 	return members
 }
@@ -183,7 +217,7 @@ func asFound(r Request, present map[unit.Name]*registry.Unit) ([]*registry.Relea
 		if u.ChangedUnixMs > found.SubmittedUnixMs {
 			found.Who, found.SubmittedUnixMs, found.EndedUnixMs = u.Who, u.ChangedUnixMs, u.ChangedUnixMs
 		}
-		members, units = append(members, member{name, &registry.ReleaseUnits{Want: state}}), append(units, Wanted{Name: name, State: state})
+		members, units = append(members, member{name: name, ReleaseUnits: &registry.ReleaseUnits{Want: state}}), append(units, Wanted{Name: name, State: state})
 	}
 	if len(members) == 0 {
 		return nil, nil
