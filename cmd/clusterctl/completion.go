@@ -40,9 +40,9 @@ func completeNames(p *cli.Program, cmd *cobra.Command) {
 			return found(p, find[at], args, begun), files
 		}
 	}
-	if cmd.Flags().Lookup("machine") != nil {
-		_ = cmd.RegisterFlagCompletionFunc("machine", func(_ *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-			return found(p, findMachines, args, begun), cobra.ShellCompDirectiveNoFileComp
+	for flag, find := range map[string]finder{"machine": findMachines, "set": findSets} {
+		_ = cmd.RegisterFlagCompletionFunc(flag, func(_ *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+			return found(p, find, args, begun), cobra.ShellCompDirectiveNoFileComp
 		}) // fails for a flag that isn't there
 	}
 }
@@ -106,6 +106,11 @@ func findUnits(ctx context.Context, client *api.Client, _ []string, begun string
 func findMachines(ctx context.Context, client *api.Client, _ []string, _ string) ([]string, error) {
 	list, err := client.MachinesUncounted(ctx)
 	return output.Map(list.Machines, func(m api.Machine) string { return output.MachineName(m) + "\t" + m.State }), err
+}
+
+func findSets(ctx context.Context, client *api.Client, _ []string, _ string) ([]string, error) {
+	list, err := api.SetsCall.Do(ctx, client, api.None{})
+	return output.Map(list.Sets, func(s api.Set) string { return s.Name }), err
 }
 
 func findSecrets(ctx context.Context, client *api.Client, _ []string, _ string) ([]string, error) {

@@ -21,6 +21,7 @@ const partBytes = 16 << 20
 // DryRun is the answer to an Apply that passed all checks and was not carried out.
 type DryRun struct {
 	Notes []string `json:"notes,omitempty"` // as in Applied
+	Joins bool     `json:"joins,omitempty"` // of a release: the same one is under way, and would only be waited for
 }
 
 // Apply changes units. The changes of one call are validated together and done

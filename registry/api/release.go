@@ -142,7 +142,7 @@ type ReleaseRequest struct {
 	Images     map[string]string `json:"images,omitempty"`
 	JobTimeout time.Duration     `json:"jobTimeoutNanoseconds,omitempty"` // 0: the default
 	// Basis is the state from which the request was planned: see [Basis]. In any other state
-	// the request is refused. Empty: no condition.
+	// the request is refused. To only join a release under way, it is that release's ID. Empty: no condition.
 	Basis string `json:"basis,omitempty"`
 }
 
@@ -155,6 +155,7 @@ type ReleaseUnit struct {
 	Follows bool      `json:"follows,omitempty"` // it takes its template's text, and does not join the set
 	// Secrets are the revisions of its secrets. A request always gets the current ones.
 	Secrets map[string]uint64 `json:"secrets,omitempty"`
+	Images  map[string]string `json:"images,omitempty"` // the digests that are known, by name; not read in a request
 }
 
 // ReleaseUnits are the units of a release, by name.

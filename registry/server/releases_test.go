@@ -70,3 +70,40 @@ func TestRelease_StoredFiles(t *testing.T) {
 		}
 	}
 }
+
+// An older clusterctl applies a set without a release.
+func TestRelease_SupersededByPlainApply(t *testing.T) {
+	const text = "[Service]\nExecStart=/bin/true\n"
+	r := newRig(t)
+	c := r.as(pki.Operator, "ada")
+	r.mustSubmit(text, api.TargetLaunched, "web.service")
+	_, err := api.ReleaseCall.At("shop").Do(t.Context(), c, releaseOf("web.service", text+"# 2\n"))
+	must(t, err)
+	for _, step := range []struct{ set, want string }{{"", api.ReleaseInProgress}, {"shop", api.ReleaseSuperseded}} {
+		r.change(api.Change{Name: "web.service", Target: api.TargetLaunched, Set: step.set})
+		if set, err := api.SetCall.At("shop").Do(t.Context(), c, api.None{}); set.Latest().State != step.want {
+			t.Errorf("after a change with the set %q: got %+v, %v; want %s", step.set, set, err, step.want)
+		}
+	}
+}
+
+// A rollback restores the image with which a release first ran, though its tag has moved on.
+func TestRelease_Digests(t *testing.T) {
+	const text = "[Container]\nImage=registry.example/web\n"
+	r := newRig(t)
+	c := r.as(pki.Operator, "ada")
+	request := releaseOf("web.service", text)
+	released, err := api.ReleaseCall.At("shop").Do(t.Context(), c, request)
+	must(t, err)
+	u := &registry.Unit{Target: registry.Target_LAUNCHED, Set: "shop", Generation: 2}
+	for _, digest := range []string{"sha256:first", "sha256:later"} {
+		registry.AddVersion(u, &registry.UnitVersion{File: string(request.Units[0].File), SubmittedUnixMs: released.Release.Submitted.UnixMilli(), Images: map[string]string{"web": digest}})
+	}
+	r.put(registry.UnitKey("web.service"), u)
+	for number, want := range map[string]string{"1": "sha256:first", "0": "sha256:later"} {
+		list, err := api.ReleaseUnitsCall.At("shop").At(number).Do(t.Context(), c, api.None{})
+		if err != nil || len(list.Units) != 1 || list.Units[0].Images["web"] != want {
+			t.Errorf("release %s: got %+v, %v; want %s", number, list, err, want)
+		}
+	}
+}

@@ -80,7 +80,7 @@ func Propose(view View, r Request) (Proposal, error) {
 		record.Releases, p.Files = asFound(r, present)
 	}
 	if UnderWay(latest) {
-		supersede(latest, release.SubmittedUnixMs)
+		Supersede(latest, release.SubmittedUnixMs)
 	}
 	release.Number, release.Phase = Latest(record).GetNumber()+1, registry.ReleasePhase_RELEASE_FORWARD
 	p.Files = append(p.Files, store(release, p.Content)...)
@@ -227,8 +227,8 @@ func asFound(r Request, present map[unit.Name]*registry.Unit) ([]*registry.Relea
 	return []*registry.Release{found}, store(found, &registry.ReleaseContent{Steps: []*registry.ReleaseStep{{Units: merge(members)}}})
 }
 
-// supersede ends a release that is under way. One that has only removals left has proved good.
-func supersede(r *registry.Release, nowUnixMs int64) {
+// Supersede ends a release that is under way. One that has only removals left has proved good.
+func Supersede(r *registry.Release, nowUnixMs int64) {
 	proved := r.Phase == registry.ReleasePhase_RELEASE_REMOVING && r.Failure == nil
 	if r.Phase, r.EndedUnixMs = registry.ReleasePhase_RELEASE_SUPERSEDED, nowUnixMs; proved {
 		r.Phase = registry.ReleasePhase_RELEASE_GOOD

@@ -2,6 +2,7 @@ package status
 
 import (
 	"bytes"
+	"cmp"
 	"iter"
 	"net/http"
 	"slices"
@@ -46,16 +47,25 @@ func (p *Snapshot) Secret(name string) *registry.Secret {
 
 // OldSecrets are those of the secrets named by a unit's text that are set, and of which the unit
 // has another revision than the current one, or none.
-func (p *Snapshot) OldSecrets(u *registry.Unit, named []string) (old []string) {
+func (p *Snapshot) OldSecrets(user unit.Name, u *registry.Unit, named []string) (old []string) {
 	if u.GetTarget() == registry.Target_GONE {
 		return nil
 	}
 	for _, name := range named {
-		if current := registry.CurrentRevision(p.Secret(name)); current != 0 && current != u.GetSecrets()[name] {
+		current, has := registry.CurrentRevision(p.Secret(name)), u.GetSecrets()[name]
+		if current != 0 && current != has && (has != 0 || p.MayNewlyUse(user, u.GetSet(), name)) {
 			old = append(old, name)
 		}
 	}
 	return old
+}
+
+// MayNewlyUse reports whether a unit of a set may begin to use a secret, which may belong to another.
+// Otherwise a deployer could create secrets under the names that other units are likely to use.
+func (p *Snapshot) MayNewlyUse(user unit.Name, set, secret string) bool {
+	owner, template := p.Secret(secret).GetSet(), p.Template(user)
+	return owner == "" || owner == cmp.Or(set, template.GetSet()) ||
+		template.GetTarget() != registry.Target_GONE && template.GetSecrets()[secret] != 0 // its template had the secret before the set did
 }
 
 // SecretUsers are the units that name each secret, sorted. Until a new version has
@@ -98,7 +108,7 @@ func (p *Snapshot) StoredUnits() iter.Seq2[unit.Name, *registry.Unit] {
 func AnswerSecrets(p *Snapshot, _ *http.Request) (*api.Secrets, error) {
 	users, old := p.SecretUsers(), map[string][]unit.Name{}
 	for name, u := range p.StoredUnits() {
-		for _, secret := range p.OldSecrets(u, p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets) {
+		for _, secret := range p.OldSecrets(name, u, p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets) {
 			old[secret] = append(old[secret], name)
 		}
 	}

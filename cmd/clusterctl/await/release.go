@@ -76,6 +76,9 @@ func followSet(ctx context.Context, client *api.Client, name string) <-chan setU
 		err := cli.Reconnecting(ctx, func() (heard bool, err error) {
 			for next := call; ; heard = true {
 				set, err := next.Do(ctx, client, api.None{})
+				if cli.IsUnknownCall(err) {
+					err = api.NoAnswer("only a control machine with an older clusterd answers; the cluster continues the release")
+				}
 				if err != nil {
 					return heard, err
 				}
@@ -88,6 +91,48 @@ func followSet(ctx context.Context, client *api.Client, name string) <-chan setU
 		send(setUpdate{err: err})
 	}()
 	return updates
+}
+
+// Turns waits until the releases that are about to change some of the units have ended. Until then the
+// units' states are those of their previous versions.
+func Turns(ctx context.Context, client *api.Client, units []api.Unit) error {
+	bySet := map[string][]api.Unit{}
+	for _, u := range units {
+		bySet[u.Set] = append(bySet[u.Set], u)
+	}
+	delete(bySet, "")
+	for name, members := range bySet {
+		if err := awaitTurns(ctx, client, name, members); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func awaitTurns(ctx context.Context, client *api.Client, name string, members []api.Unit) error {
+	set, err := api.SetCall.At(name).Do(ctx, client, api.None{})
+	if err != nil || set.Latest().State != api.ReleaseInProgress {
+		return nil // an older cluster has no releases, and other errors show at the next call
+	}
+	list, err := api.ReleaseUnitsCall.At(name).At(fmt.Sprint(set.Latest().Number)).Do(ctx, client, api.None{})
+	if err != nil {
+		return err
+	}
+	has := map[unit.Name]unit.Hash{}
+	for _, u := range members {
+		has[u.Name] = u.Hash
+	}
+	if !slices.ContainsFunc(list.Units, func(u api.ReleaseUnit) bool { return cmp.Or(has[u.Name], u.File) != u.File }) {
+		return nil
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	for u := range followSet(ctx, client, name) {
+		if u.err != nil || !u.Latest().UnderWay() {
+			return u.err
+		}
+	}
+	return ctx.Err()
 }
 
 // releasing says that a release is waited for, and has not ended.
@@ -105,8 +150,11 @@ func (w *waiter) observeSet(set api.Set) error {
 		w.p.Note("clusterctl: note: the leader now has an older clusterd; release %d continues when an upgraded control machine leads", r.Number)
 	}
 	if *r, w.olderLeader = set.Releases[i], set.OlderLeader; r.State == api.ReleaseSuperseded {
-		by := set.Releases[max(i-1, 0)]
-		return cli.Failure(api.ExitFailed, "%s: release %d of %s was superseded by release %d, from %s; see clusterctl history --set %[3]s", w.verb, r.Number, set.Name, by.Number, cmp.Or(by.Who, "someone"))
+		by := "an apply without a release"
+		if i > 0 {
+			by = fmt.Sprintf("release %d, from %s", set.Releases[i-1].Number, cmp.Or(set.Releases[i-1].Who, "someone"))
+		}
+		return cli.Failure(api.ExitFailed, "%s: release %d of %s was superseded by %s; see clusterctl history --set %[3]s", w.verb, r.Number, set.Name, by)
 	}
 	return nil
 }
@@ -126,7 +174,9 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 		i, u := w.open[name], units[name]
 		g := &w.goals[i]
 		if u.Name = name; g.Verb == deploy.VerbDestroy {
-			g.Release, g.Generation = "", cmp.Or(g.Generation, u.Generation)
+			if g.Release, g.Generation = "", cmp.Or(g.Generation, u.Generation); u.Known && u.Target != api.TargetGone {
+				w.finish(i, deploy.Outcome{}) // a later release has kept it
+			}
 			continue
 		}
 		if !g.Admit(u) {
@@ -135,7 +185,7 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 			continue
 		}
 		// What is still open after a good release is waited for as after any change.
-		if o := g.Concluded(u); o.Done && o.Err == nil && g.Release != "" && u.Rollout == nil || r.Failure != nil || waitsForDead(u) {
+		if o := g.Concluded(u); o.Done && o.Err == nil && g.Release != "" && u.Rollout == nil || r.Failure != nil || waitsForDead(u) && (o.Done || g.Release != "") {
 			w.finish(i, o)
 		}
 	}

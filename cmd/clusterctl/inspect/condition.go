@@ -168,7 +168,8 @@ func NewWait(p *cli.Program) *cobra.Command {
 		Short: "Wait until units are active, healthy, gone or in another state",
 		Long: `Wait until all units are in the state that --for names: active, healthy, inactive, failed,
 placed (on a machine) or gone. A unit on several machines must be in that state on all of
-them. A unit without a health check is healthy when it is active.`,
+them. A unit without a health check is healthy when it is active. If a release is about
+to change a unit, the command first waits for the end of that release.`,
 		Example: "  clusterctl wait --for=healthy --timeout 1m web\n  clusterctl wait --for=gone web",
 		Args:    cli.UnitArgs,
 	}
@@ -204,7 +205,9 @@ them. A unit without a health check is healthy when it is active.`,
 		for _, u := range units {
 			open[u.Name] = u
 		}
-		err = awaitState(ctx, client, open, so)
+		if err = await.Turns(ctx, client, units); err == nil {
+			err = awaitState(ctx, client, open, so)
+		}
 		if cmd.Context().Err() == nil && errors.Is(err, context.DeadlineExceeded) {
 			var left []string
 			for _, name := range slices.Sorted(maps.Keys(open)) {

@@ -58,7 +58,7 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if c.DryRun {
 		return cli.ExitStatus(api.ExitChanges)
 	}
-	released, err := api.ReleaseCall.At(c.Set).Do(ctx, c.Client, request)
+	released, err := Begin(ctx, c.Client, c.Set, request)
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
@@ -66,6 +66,15 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 		c.Note("clusterctl: note: %s", note)
 	}
 	return c.Wait.Release(ctx, c.Program, c.Client, "rollback", await.Release{Released: released, Set: c.Set})
+}
+
+// Begin begins a release.
+func Begin(ctx context.Context, client *api.Client, set string, request api.ReleaseRequest) (api.Released, error) {
+	released, err := api.ReleaseCall.At(set).Do(ctx, client, request)
+	if err != nil && (ctx.Err() != nil || api.IDOf(err) == api.NotReached) {
+		err = fmt.Errorf("%w; the release has begun as a whole, or not at all; see clusterctl history --set %s", err, set)
+	}
+	return released, err
 }
 
 // rollbackTarget is the release with a number, or else the newest good one that the set has left.
@@ -76,6 +85,9 @@ func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content
 			return set.Releases[i], nil
 		}
 		return api.Release{Number: numbers[0]}, nil
+	}
+	if latest := set.Latest(); latest.State == api.ReleaseInProgress && latest.BackTo != 0 { // the command is repeated
+		return c.rollbackTarget(ctx, set, present, []uint64{latest.BackTo})
 	}
 	inEffect := ""
 	for _, r := range set.Releases {
@@ -95,10 +107,11 @@ func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content
 	return api.Release{}, cli.Failure(api.ExitFailed, "rollback --set %s: no earlier release that proved good is kept; see clusterctl history --set %[1]s", set.Name)
 }
 
-// replacedSince reports whether a unit has got another text outside a release, as by start --replace.
+// replacedSince reports whether a unit has got another text or image outside a release, as by
+// start --replace or auto-update.
 func replacedSince(release, present content) bool {
 	for name, u := range release {
-		if now, has := present[name]; has && now.File != u.File {
+		if now, has := present[name]; has && (now.File != u.File || len(otherImages(u, now)) > 0) {
 			return true
 		}
 	}
@@ -112,14 +125,14 @@ func (c Change) differences(ctx context.Context, present content, to api.Release
 		return "", err
 	}
 	text, err := compare(ctx, c.Client, present, earlier)
-	var stopped []string
+	var targets []string
 	for name, u := range earlier {
-		if now, has := present[name]; has && u.Start && !now.Start {
-			stopped = append(stopped, fmt.Sprintf("%-9s %s\n", deploy.Start, name))
+		if now, has := present[name]; has && u.Start != now.Start {
+			targets = append(targets, fmt.Sprintf("%-9s %s\n", map[bool]deploy.Action{true: deploy.Start, false: "stopped"}[u.Start], name))
 		}
 	}
-	slices.Sort(stopped)
-	return text + strings.Join(stopped, ""), err
+	slices.Sort(targets)
+	return text + strings.Join(targets, ""), err
 }
 
 // describe says which release it is, in the words of its author.

@@ -81,11 +81,11 @@ func compare(ctx context.Context, client *api.Client, old, next content) (string
 			fmt.Fprintf(&out, "%-9s %s\n", deploy.Remove, name)
 			continue
 		}
-		if a.File == b.File && maps.Equal(a.Secrets, b.Secrets) {
+		if a.File == b.File && maps.Equal(a.Secrets, b.Secrets) && len(otherImages(a, b)) == 0 {
 			continue
 		}
 		fmt.Fprintf(&out, "%-9s %s\n", deploy.Replace, name)
-		if key := fmt.Sprint(a.File, b.File, a.Secrets, b.Secrets); !shown[key] {
+		if key := fmt.Sprint(a.File, b.File, a.Secrets, b.Secrets, otherImages(a, b)); !shown[key] {
 			shown[key] = true
 			text, err := compareUnit(ctx, client, a, b)
 			if err != nil {
@@ -114,5 +114,15 @@ func compareUnit(ctx context.Context, client *api.Client, a, b api.ReleaseUnit) 
 			text += fmt.Sprintf("secret %s: revision %d, was %d\n", name, is, was)
 		}
 	}
-	return text, nil
+	return text + strings.Join(otherImages(a, b), ""), nil
+}
+
+// otherImages has a line for each image whose digest is known on both sides, and differs.
+func otherImages(a, b api.ReleaseUnit) (lines []string) {
+	for _, name := range slices.Sorted(maps.Keys(b.Images)) {
+		if was, is := a.Images[name], b.Images[name]; was != is && was != "" {
+			lines = append(lines, fmt.Sprintf("image %s: %s, was %s\n", name, is, was))
+		}
+	}
+	return lines
 }

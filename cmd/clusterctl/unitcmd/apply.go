@@ -104,7 +104,7 @@ func setName(given string, args []string) (string, error) {
 	}
 	var name string
 	for _, arg := range args {
-		if info, err := os.Stat(arg); err != nil || !info.IsDir() {
+		if !isDirectory(arg) {
 			continue
 		}
 		dir, err := filepath.Abs(arg)
@@ -182,11 +182,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	unitfile.WarnOfFiles(a.p, sources, a.request.AllowUnknown)
 	a.sources = map[*deploy.Text]unitfile.Source{}
 	for _, d := range sources {
-		f := deploy.NewFile(d.Name, d.File, d.Text)
-		f.Locate = func(line int) string {
-			file, there := d.Origin.At(line)
-			return fmt.Sprintf("%s:%d", cmp.Or(file, d.File), there)
-		}
+		f := planFile(d)
 		set.Files, a.sources[f.Text] = append(set.Files, f), d
 	}
 	if set.Files, err = deploy.WithInstances(set.Files); err != nil {
@@ -218,6 +214,16 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 		}
 	}
 	return nil
+}
+
+// planFile returns a local file as package deploy takes it.
+func planFile(d unitfile.Source) deploy.File {
+	f := deploy.NewFile(d.Name, d.File, d.Text)
+	f.Locate = func(line int) string {
+		file, there := d.Origin.At(line)
+		return fmt.Sprintf("%s:%d", cmp.Or(file, d.File), there)
+	}
+	return f
 }
 
 // readCluster asks for what the cluster has of the files' units.
@@ -296,6 +302,8 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 		return dry, nil // the result of an earlier start may still be to come
 	case yes && !dry:
 		return false, nil
+	case a.joins(ctx) && (!dry || len(a.request.Changes) == 0):
+		return dry, nil
 	case !dry && !output.IsTerminal(os.Stdin):
 		return false, cli.UsageError("apply: there is no terminal to ask for confirmation; check the plan with --dry-run, then add --yes")
 	}
@@ -381,7 +389,12 @@ func (a *application) send(ctx context.Context, wait *await.Flags) (err error) {
 	}
 	var applied api.Applied
 	if len(a.request.Changes) > 0 {
-		if applied, err = a.client.Apply(ctx, a.request); err != nil {
+		applied, err = a.client.Apply(ctx, a.request)
+		if err != nil && api.IDOf(err) == api.OlderClusterd && a.request.Since != 0 { // Older release: it takes no condition.
+			a.request.Since = 0
+			applied, err = a.client.Apply(ctx, a.request)
+		}
+		if err != nil {
 			return fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, ExplainCutOff(ctx, a.client, a.request, err)))
 		}
 		a.noteUnplanned(applied)

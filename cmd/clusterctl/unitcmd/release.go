@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/setcmd"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 )
@@ -60,7 +61,7 @@ func (a *application) noteRelease() {
 func (a *application) pin() {
 	if a.set != nil {
 		a.basis = a.plan.Basis(a.set.Latest().ID)
-	} else if !a.tooOld {
+	} else {
 		a.request.Since = a.plan.Revision()
 	}
 }
@@ -68,6 +69,19 @@ func (a *application) pin() {
 func (a *application) releaseRequest() api.ReleaseRequest {
 	return api.ReleaseRequest{Units: a.plan.Units(), Files: a.request.Files, Why: a.request.Why, AllowUnknown: a.request.AllowUnknown,
 		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis}
+}
+
+// joins reports whether the release that is under way is the plan's own, so that there is nothing
+// to confirm. The request is then refused if it would do anything else.
+func (a *application) joins(ctx context.Context) bool {
+	if a.set == nil || !a.set.Latest().UnderWay() {
+		return false
+	}
+	result, err := api.DryRunReleaseCall.At(a.set.Name).Do(ctx, a.client, a.releaseRequest())
+	if err == nil && result.Joins {
+		a.basis = a.set.Latest().ID
+	}
+	return err == nil && result.Joins
 }
 
 // check has the cluster make its checks of the plan, and returns its notes.
@@ -91,10 +105,7 @@ func (a *application) release(ctx context.Context, wait *await.Flags) error {
 			return fmt.Errorf("apply: %w; nothing was changed", err)
 		}
 	}
-	released, err := api.ReleaseCall.At(a.set.Name).Do(ctx, a.client, request)
-	if err != nil && (ctx.Err() != nil || api.IDOf(err) == api.NotReached) {
-		return fmt.Errorf("apply: %w; the release has begun as a whole, or not at all; it is safe to run the same command again", err)
-	}
+	released, err := setcmd.Begin(ctx, a.client, a.set.Name, request)
 	if err != nil {
 		return fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, err))
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -92,6 +93,9 @@ With -, files come from standard input, as with submit.`,
 				results[i].add(finding{Text: fmt.Sprintf("%s: %s makes %s, too; keep one of them", d.File, first[place], d.Name)})
 			}
 		}
+		if err := verifyOrder(files); err != nil && len(results) > 0 {
+			results[0].add(finding{Text: err.Error()})
+		}
 		if *offline && *set != "" {
 			verifyConfinedAlone(files, results)
 			p.Note("clusterctl: note: with --offline, it is not checked whether names, volumes, secrets and ports are those of the set")
@@ -105,6 +109,12 @@ With -, files come from standard input, as with submit.`,
 		return showVerified(p, results, *format == "json")
 	}
 	return cmd
+}
+
+// verifyOrder finds a cycle in After= among the files, which apply would refuse.
+func verifyOrder(sources []unitfile.Source) error {
+	_, err := deploy.Order(output.Map(sources, planFile))
+	return err
 }
 
 // verifyInCluster adds what only the cluster and its machines can find.

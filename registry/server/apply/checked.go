@@ -28,9 +28,13 @@ type Claim struct {
 	Op registry.Op
 }
 
+// releaseChangesMax leaves room for the most instances that one apply may have, for as many that it
+// removes, and for other units.
+const releaseChangesMax = 3 * api.ChangesMax
+
 // Check makes every check of Write, and writes nothing. dry says that the caller won't either.
 func (h Applier) Check(r *route.Request, p *status.Snapshot, a api.Apply, dry bool) (Checked, error) {
-	want, err := checkApply(a)
+	want, err := checkApply(a, releaseChangesMax)
 	if err != nil {
 		return Checked{}, err
 	}

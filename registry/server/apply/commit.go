@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -106,7 +107,7 @@ func (e *commitError) Unwrap() error { return e.err }
 // Write validates the changes together and carries them out in the caller's name.
 func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error) {
 	ctx := r.Context()
-	want, err := checkApply(a)
+	want, err := checkApply(a, api.ChangesMax)
 	if err != nil {
 		return nil, err
 	}
@@ -135,6 +136,9 @@ func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error
 			return nil, err
 		}
 		if try == 0 {
+			if err := h.supersede(ctx, p, a.Changes); err != nil {
+				return nil, &commitError{0, len(a.Changes), err}
+			}
 			for _, ops := range want.contents(p.View, h.Store.OpsMax()) {
 				if _, err := h.Commit(ctx, nil, ops); err != nil {
 					return nil, &commitError{0, len(a.Changes), err}
@@ -156,10 +160,38 @@ func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error
 	return h.applied(ctx, want, results, revision, r.Caller), nil
 }
 
+// supersede ends the releases under way of the sets that are applied without one, as an older
+// clusterctl does, and a newer one under an older leader. They would overwrite the changes later.
+func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []api.Change) error {
+	seen := map[string]bool{"": true}
+	for _, change := range changes {
+		if seen[change.Set] {
+			continue
+		}
+		if seen[change.Set] = true; !sets.UnderWay(sets.Latest(registry.Lookup[registry.Set](p.View, registry.SetKey(change.Set)))) {
+			continue
+		}
+		if _, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+			record, guard, err := sets.Read(p.View, change.Set)
+			if err != nil || !sets.UnderWay(sets.Latest(record)) {
+				return nil, nil, err
+			}
+			sets.Supersede(sets.Latest(record), p.Now.UnixMilli())
+			return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // prepare makes every check of the changes, and plans them. It is all that a dry run does, so
 // a new check belongs here.
 func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapshot, caller route.Caller) ([]step, error) {
 	if err := want.admit(p.View, caller); err != nil {
+		return nil, err
+	}
+	if err := want.checkRenamed(p.View, caller); err != nil {
 		return nil, err
 	}
 	if want.brings(p.View) {
@@ -171,9 +203,6 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 			if _, err := h.planRest(want, p, caller, nil); err != nil {
 				return nil, err
 			}
-		}
-		if err := want.checkRenamed(p.View, caller); err != nil {
-			return nil, err
 		}
 		if err := want.verify(ctx, h, p, hosts); err != nil {
 			return nil, err

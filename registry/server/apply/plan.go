@@ -33,12 +33,12 @@ type changeSet struct {
 }
 
 // checkApply refuses what is wrong regardless of what the registry holds.
-func checkApply(a api.Apply) (*changeSet, error) {
+func checkApply(a api.Apply, changesMax int) (*changeSet, error) {
 	if len(a.Changes) == 0 {
 		return nil, api.BadRequest("apply: no changes are given")
 	}
-	if len(a.Changes) > api.ChangesMax {
-		return nil, api.BadRequest("apply: %d changes at once; give at most %d", len(a.Changes), api.ChangesMax)
+	if len(a.Changes) > changesMax {
+		return nil, api.BadRequest("apply: %d changes at once; give at most %d", len(a.Changes), changesMax)
 	}
 	for hash, src := range a.Files {
 		if unit.HashOf(src) != hash {

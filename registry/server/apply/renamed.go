@@ -80,39 +80,54 @@ func lineOf(text []byte, c unit.Claim) int {
 	return c.Line
 }
 
-func mayBeRenamed(text []byte) bool { return bytes.Contains(text, []byte(scope.KeyName+"=")) }
+// appliedAs returns a function that says under which name a text was applied; empty if it was not
+// renamed. It reads each text once.
+func (c *changeSet) appliedAs(view registry.View) func(unit.Name, unit.Hash) string {
+	known := map[unit.Hash]string{}
+	return func(name unit.Name, file unit.Hash) string {
+		as, read := known[file]
+		if text := c.text(view, file); !read && bytes.Contains(text, []byte(scope.KeyName+"=")) {
+			if f, err := unit.Parse(string(name), text); err == nil {
+				as = f.AppliedAs()
+			}
+		}
+		known[file] = as
+		return as
+	}
+}
 
 // checkRenamed refuses new claims that collide with those of another set, if one of the two sets is
 // renamed. A claim that a unit has already is never refused, so its other settings can change.
 func (c *changeSet) checkRenamed(view registry.View, caller route.Caller) error {
 	reader := claimReader{func(h unit.Hash) []byte { return c.text(view, h) }, map[claimedFile][]unit.Claim{}}
-	renamedText := map[unit.Hash]bool{}
-	isRenamed := func(file unit.Hash) bool {
-		is, known := renamedText[file]
-		if !known {
-			is = mayBeRenamed(c.text(view, file))
-			renamedText[file] = is
-		}
-		return is
-	}
+	appliedAs := c.appliedAs(view)
 	wanted := newClaimIndex()
-	for _, change := range c.fresh {
-		renamed := c.parsed[change.Name].AppliedAs() != ""
-		if !renamed && !bytes.Contains(c.Files[change.File], []byte("/")) && !bytes.Contains(c.Files[change.File], []byte("Directory")) {
+	for _, change := range c.Changes {
+		if change.File == "" || isFileOf(view, change.Name, change.File) {
+			continue
+		}
+		text, as := c.text(view, change.File), appliedAs(change.Name, change.File) // also a text that a rollback brings back
+		renamed := as != ""
+		if !renamed && !bytes.Contains(text, []byte("/")) && !bytes.Contains(text, []byte("Directory")) {
 			continue // it names no path
 		}
 		old := registry.Lookup[registry.Unit](view, registry.UnitKey(change.Name))
 		if old.GetTarget() == registry.Target_GONE {
 			old = nil
 		}
-		if renamed && change.Set != "" && old.GetSet() != "" && old.GetSet() != change.Set {
-			return api.BadRequest("%s:1: with its prefix the unit is %[1]s, which belongs to another set; rename the file, or choose another name for --as", change.Name)
+		if renamed && change.Set != "" && old != nil && cmp.Or(old.Set, appliedAs(change.Name, unit.Hash(old.File))) != change.Set {
+			return api.BadRequest("%s:1: with its prefix the unit is %[1]s, which exists outside this set; rename the file, or choose another name for --as", change.Name)
 		}
 		had := reader.of(change.Name, unit.Hash(old.GetFile()))
 		for _, claim := range reader.of(change.Name, change.File) {
 			isNew := !slices.ContainsFunc(had, func(h unit.Claim) bool { return h.Kind == claim.Kind && h.Name == claim.Name })
+			if isNew && renamed && claim.Kind == unit.ClaimVolume {
+				if owner := registry.Lookup[registry.Owner](view, registry.VolumeOwnerKey(claim.Name)).GetSet(); owner != "" && owner != cmp.Or(change.Set, as) {
+					return api.BadRequest("%s:%d: with its prefix the volume is %s, which belongs to another set; rename it, or choose another name for --as", change.Name, claim.Line, claim.Name)
+				}
+			}
 			if isNew && (renamed || claim.Kind == unit.ClaimWritten) {
-				wanted.add(claimant{claim, change.Name, cmp.Or(change.Set, old.GetSet(), c.parsed[change.Name].AppliedAs()), renamed})
+				wanted.add(claimant{claim, change.Name, cmp.Or(change.Set, old.GetSet(), as), renamed})
 			}
 		}
 	}
@@ -125,7 +140,7 @@ func (c *changeSet) checkRenamed(view registry.View, caller route.Caller) error 
 		if err != nil || u.GetTarget() == registry.Target_GONE || changes[name].File != "" || changes[name].Target == api.TargetGone {
 			continue
 		}
-		other := claimant{unit: name, set: u.GetSet(), renamed: isRenamed(unit.Hash(u.GetFile()))}
+		other := claimant{unit: name, set: u.GetSet(), renamed: appliedAs(name, unit.Hash(u.GetFile())) != ""}
 		if !other.renamed && !wanted.renamed {
 			continue
 		}

@@ -66,7 +66,7 @@ func (h Applier) Apply(r *route.Request, a api.Apply) (*api.Applied, error) {
 
 // dryRun answers as Apply would, up to the first write.
 func (h Applier) dryRun(r *route.Request, a api.Apply) (*api.DryRun, error) {
-	want, err := checkApply(a)
+	want, err := checkApply(a, api.ChangesMax)
 	if err != nil {
 		return nil, err
 	}

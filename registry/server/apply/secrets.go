@@ -30,7 +30,7 @@ func (c *changeSet) resolveSecrets(p *status.Snapshot, change api.Change, old, n
 			return api.Conflict("%s: its secret %s: %v", change.Name, name, err)
 		}
 		if old.GetSecrets()[name] == 0 || old.GetTarget() == registry.Target_GONE {
-			if may := mayNewlyUse(p, change, next, name, r.Set); !may && newText {
+			if may := p.MayNewlyUse(change.Name, cmp.Or(change.Set, next.GetSet()), name); !may && newText {
 				return api.Refused("%s: its secret %s belongs to another set, whose deployers can change it; use a secret with another name, "+
 					"or apply the unit as part of that set; see clusterctl secret list", change.Name, name)
 			} else if !may {
@@ -44,14 +44,6 @@ func (c *changeSet) resolveSecrets(p *status.Snapshot, change api.Change, old, n
 		next.Secrets[name] = registry.CurrentRevision(r)
 	}
 	return nil
-}
-
-// mayNewlyUse reports whether a unit may begin to use a secret that belongs to the set owner.
-// Otherwise a deployer could create secrets under the names that other units are likely to use.
-func mayNewlyUse(p *status.Snapshot, change api.Change, next *registry.Unit, secret, owner string) bool {
-	template := p.Template(change.Name)
-	return owner == "" || owner == cmp.Or(change.Set, next.GetSet(), template.GetSet()) ||
-		template.GetTarget() != registry.Target_GONE && template.GetSecrets()[secret] != 0 // its template had the secret before the set did
 }
 
 // losesSecret reports whether a unit no longer has a revision of one of its secrets.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -23,11 +24,12 @@ import (
 type plan struct {
 	sets.Proposal
 	apply.Checked
+	led bool // the cluster has a leader
 }
 
 func (h handlers) dryRun(r *route.Request, set string, in api.ReleaseRequest) (*api.DryRun, error) {
 	p, err := h.plan(r, set, in, true)
-	return &api.DryRun{Notes: p.Notes}, err
+	return &api.DryRun{Notes: p.Notes, Joins: len(p.Set) == 0}, err
 }
 
 // release stores the files, and then begins the release with one write.
@@ -39,6 +41,7 @@ func (h handlers) release(r *route.Request, set string, in api.ReleaseRequest) (
 			return nil, err
 		}
 		if err = h.commit(r.Context(), p); err == nil {
+			h.awaitNewUnits(r.Context(), p)
 			return p.answer(r, set), nil
 		}
 		if errors.Is(err, registry.ErrNoAnswer) || errors.Is(err, context.DeadlineExceeded) {
@@ -46,6 +49,17 @@ func (h handlers) release(r *route.Request, set string, in api.ReleaseRequest) (
 		}
 		if !errors.Is(err, registry.ErrGuard) || !route.MayRetry(r.Context(), try) {
 			return nil, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
+		}
+	}
+}
+
+// awaitNewUnits gives the engine a moment to create a release's new units, which it does first: the
+// caller's next command may name them.
+func (h handlers) awaitNewUnits(ctx context.Context, p plan) {
+	deadline := time.Now().Add(changeWait)
+	for name, u := range sets.Units(p.Content) {
+		if u.Before == nil && u.Want != nil && p.led && !h.Await(ctx, registry.UnitKey(name), true, time.Until(deadline)) {
+			return
 		}
 	}
 }
@@ -127,9 +141,7 @@ func (h handlers) plan(r *route.Request, set string, in api.ReleaseRequest, dry 
 	if p.Checked, err = h.Check(r, snapshot, request, dry); err != nil {
 		return p, err
 	}
-	if err := checkBasis(snapshot, set, in.Basis, request.Changes); err != nil {
-		return p, err
-	}
+	p.led = snapshot.Leader != ""
 	wanted := make([]sets.Wanted, len(in.Units))
 	for i, u := range in.Units {
 		state := sets.StateOf(p.Units[u.Name])
@@ -148,7 +160,10 @@ func (h handlers) plan(r *route.Request, set string, in api.ReleaseRequest, dry 
 	if errors.Is(err, registry.ErrUnreadable) {
 		err = unreadable(set, err)
 	}
-	return p, err
+	if err != nil || len(p.Set) == 0 { // to join a release changes nothing
+		return p, err
+	}
+	return p, checkBasis(snapshot, set, in.Basis, request.Changes)
 }
 
 // applyOf returns the changes that would have the release's result at once.

@@ -26,7 +26,7 @@ func (h handlers) dryRunDestroy(r *route.Request, set string, _ api.None) (*api.
 	if err != nil {
 		return nil, err
 	}
-	names := p.OfSet(set)
+	names := withInstances(p, set)
 	if _, released := p.View.Get(registry.SetKey(set)); !released && len(names) == 0 {
 		return nil, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
 	}
@@ -47,7 +47,7 @@ func (h handlers) destroy(r *route.Request, set string, _ api.None) (*api.Destro
 	if err != nil {
 		return nil, fmt.Errorf("destroy set %s: %w; run the same command again to finish", set, err)
 	}
-	names := p.OfSet(set)
+	names := withInstances(p, set)
 	out := leftBehind(p, set, names)
 	if len(names) == 0 {
 		r.Audit.Add("set", set)
@@ -64,6 +64,18 @@ func (h handlers) destroy(r *route.Request, set string, _ api.None) (*api.Destro
 		out.Units = append(out.Units, applied.Units...)
 	}
 	return out, nil
+}
+
+// withInstances returns a set's units, sorted, with the instances of its templates that scale or
+// start have made: those belong to no set.
+func withInstances(p *status.Snapshot, set string) (names []unit.Name) {
+	for name, u := range p.StoredUnits() {
+		template := p.Template(name)
+		if u.Set == set || u.Set == "" && template.GetSet() == set && (u.File == template.File || status.Behind(template, u.File)) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // leftBehind lists the data and the secrets that outlast a set's units.

@@ -17,7 +17,7 @@ import (
 // restored returns the units of the release that a new one goes back to, and their states then.
 // It completes the new release's record.
 func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.ReleaseUnit, map[unit.Name]*registry.UnitState, error) {
-	earlier, later, content, err := find(p, set, release.BackTo)
+	earlier, content, err := find(p, set, release.BackTo)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -38,20 +38,39 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 		states[name] = u.Want
 		units = append(units, api.ReleaseUnit{Name: name, File: unit.Hash(u.Want.Version.File), Start: u.Want.Target == registry.Target_LAUNCHED, Follows: follows})
 	}
-	if len(later) > 0 { // digests are found when a version first runs, so only the next release has them
-		next, _ := sets.Content(p.View, later[len(later)-1])
-		for name, u := range sets.Units(next) {
-			if state := states[name]; state != nil && u.Before.GetVersion().GetFile() == state.Version.File && len(state.Version.Images) == 0 {
-				state.Version.Images = u.Before.Version.Images
-			}
-		}
-	}
 	for _, state := range states {
 		if !state.Finished { // instances share their state
 			state.Finished = state.Target == registry.Target_LAUNCHED && isJob(p, state)
 		}
 	}
 	return units, states, nil
+}
+
+// addDigests completes the content of the last of some releases. The digests of its images were found
+// only when they first ran, so they are in the units' histories, or else in the next release.
+func addDigests(p *status.Snapshot, releases []*registry.Release, content *registry.ReleaseContent) {
+	lacking, since := map[unit.Name]*registry.UnitVersion{}, releases[len(releases)-1].SubmittedUnixMs
+	for name, u := range sets.Units(content) {
+		want := u.Want.GetVersion()
+		if want == nil || len(want.Images) > 0 {
+			continue
+		}
+		for _, v := range registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetHistory() {
+			if v.File == want.File && v.SubmittedUnixMs >= since && len(v.Images) > 0 {
+				want.Images = v.Images // the oldest counts
+			}
+		}
+		lacking[name] = want
+	}
+	if len(releases) == 1 {
+		return
+	}
+	next, _ := sets.Content(p.View, releases[len(releases)-2])
+	for name, u := range sets.Units(next) {
+		if want := lacking[name]; want != nil && len(want.Images) == 0 && u.Before.GetVersion().GetFile() == want.File {
+			want.Images = u.Before.Version.Images
+		}
+	}
 }
 
 // isJob reports whether a state has the text of a job. An earlier version of a job is not run
@@ -75,6 +94,6 @@ func restore(p *status.Snapshot, name unit.Name, state, earlier *registry.UnitSt
 	}
 	v := earlier.Version
 	state.Version = &registry.UnitVersion{File: v.File, Secrets: secrets, Images: v.Images, AllowUnknown: v.AllowUnknown, VerifiedBy: v.VerifiedBy, NeedsSystemd: v.NeedsSystemd}
-	state.Finished = earlier.Finished
+	state.Target, state.Finished = earlier.Target, earlier.Finished
 	return notes
 }

@@ -71,7 +71,7 @@ func (h handlers) list(r *route.Request, _ api.None) (*api.Sets, error) {
 		if u.Set == "" {
 			continue
 		}
-		if named(u.Set).Units++; len(p.OldSecrets(u, p.Files.About(p.View, unit.Hash(u.File), name).Secrets)) > 0 {
+		if named(u.Set).Units++; len(p.OldSecrets(name, u, p.Files.About(p.View, unit.Hash(u.File), name).Secrets)) > 0 {
 			all[u.Set].OldSecrets++
 		}
 	}
@@ -141,7 +141,7 @@ func (h handlers) releaseUnits(r *route.Request, set string, _ api.None) (*api.R
 	list := &api.ReleaseUnits{Units: []api.ReleaseUnit{}}
 	add := func(name unit.Name, s *registry.UnitState) {
 		if s != nil {
-			list.Units = append(list.Units, api.ReleaseUnit{Name: name, File: unit.Hash(s.Version.File), Secrets: s.Version.Secrets,
+			list.Units = append(list.Units, api.ReleaseUnit{Name: name, File: unit.Hash(s.Version.File), Secrets: s.Version.Secrets, Images: s.Version.Images,
 				Start: s.Target == registry.Target_LAUNCHED, Follows: s.Set != set})
 		}
 	}
@@ -151,7 +151,7 @@ func (h handlers) releaseUnits(r *route.Request, set string, _ api.None) (*api.R
 		}
 		return list, nil
 	}
-	_, _, content, err := find(p, set, number)
+	_, content, err := find(p, set, number)
 	if err != nil {
 		return nil, err
 	}
@@ -162,20 +162,21 @@ func (h handlers) releaseUnits(r *route.Request, set string, _ api.None) (*api.R
 	return list, nil
 }
 
-// find returns a release with its content, and the releases after it, newest first.
-func find(p *status.Snapshot, set string, number uint64) (r *registry.Release, later []*registry.Release, content *registry.ReleaseContent, err error) {
+// find returns a release with its content.
+func find(p *status.Snapshot, set string, number uint64) (r *registry.Release, content *registry.ReleaseContent, err error) {
 	record, _, err := sets.Read(p.View, set)
 	if err != nil {
-		return nil, nil, nil, unreadable(set, err)
+		return nil, nil, unreadable(set, err)
 	}
 	i := slices.IndexFunc(record.Releases, func(r *registry.Release) bool { return r.Number == number })
 	if i < 0 {
-		return nil, nil, nil, api.NotFound("set %s: it has no release %d; see clusterctl history --set %[1]s", set, number)
+		return nil, nil, api.NotFound("set %s: it has no release %d; see clusterctl history --set %[1]s", set, number)
 	}
 	if content, err = sets.Content(p.View, record.Releases[i]); err != nil {
-		return nil, nil, nil, api.Conflict("set %s: %v", set, err)
+		return nil, nil, api.Conflict("set %s: %v", set, err)
 	}
-	return record.Releases[i], record.Releases[:i], content, nil
+	addDigests(p, record.Releases[:i+1], content)
+	return record.Releases[i], content, nil
 }
 
 // mask hides the units of other sets from a deployer; nil for other callers.

@@ -170,7 +170,7 @@ func (h handlers) renewUnits(r *route.Request, names []string, a api.Apply) ([]a
 		return nil, err
 	}
 	for name, u := range p.StoredUnits() {
-		old := p.OldSecrets(u, p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets)
+		old := p.OldSecrets(name, u, p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets)
 		if slices.ContainsFunc(old, func(s string) bool { return slices.Contains(names, s) }) && seesAll(p, r.Caller, name) {
 			a.Changes = append(a.Changes, api.Change{Name: name, Existing: true, NewSecrets: true})
 		}
