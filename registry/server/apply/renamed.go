@@ -121,11 +121,6 @@ func (c *changeSet) checkRenamed(view registry.View, caller route.Caller) error 
 		had := reader.of(change.Name, unit.Hash(old.GetFile()))
 		for _, claim := range reader.of(change.Name, change.File) {
 			isNew := !slices.ContainsFunc(had, func(h unit.Claim) bool { return h.Kind == claim.Kind && h.Name == claim.Name })
-			if isNew && renamed && claim.Kind == unit.ClaimVolume {
-				if owner := registry.Lookup[registry.Owner](view, registry.VolumeOwnerKey(claim.Name)).GetSet(); owner != "" && owner != cmp.Or(change.Set, as) {
-					return api.BadRequest("%s:%d: with its prefix the volume is %s, which belongs to another set; rename it, or choose another name for --as", change.Name, claim.Line, claim.Name)
-				}
-			}
 			if isNew && (renamed || claim.Kind == unit.ClaimWritten) {
 				wanted.add(claimant{claim, change.Name, cmp.Or(change.Set, old.GetSet(), as), renamed})
 			}
@@ -147,6 +142,18 @@ func (c *changeSet) checkRenamed(view registry.View, caller route.Caller) error 
 		for _, other.Claim = range reader.of(name, unit.Hash(u.GetFile())) {
 			if mine, found := wanted.collision(other); found {
 				return collisionError(mine, other, caller)
+			}
+		}
+	}
+	return wanted.checkOwners(view)
+}
+
+// checkOwners refuses a renamed volume that another set has left behind.
+func (x *claimIndex) checkOwners(view registry.View) error {
+	for name, rec := range registry.Under[string](view, registry.VolumeOwnersPrefix) {
+		for _, c := range x.exact[claimKey{unit.ClaimVolume, name}] {
+			if owner, err := registry.Decode[registry.Owner](rec); err == nil && c.renamed && owner.Set != c.set {
+				return api.BadRequest("%s:%d: with its prefix the volume is %s, which belongs to another set; rename it, or choose another name for --as", c.unit, c.Line, name)
 			}
 		}
 	}
