@@ -228,8 +228,13 @@ func planFile(d unitfile.Source) deploy.File {
 
 // readCluster asks for what the cluster has of the files' units.
 func readCluster(ctx context.Context, client *api.Client, files []deploy.File, members func() (api.Units, error)) (c deploy.Cluster, err error) {
+	list, err := members()
+	if err != nil {
+		return c, err
+	}
+	c.Members, c.Texts = list.Units, map[unit.Hash][]byte{}
 	names := output.Map(files, func(f deploy.File) unit.Name { return f.Name })
-	if c.Units, err = cli.Lookup(ctx, client, names); err != nil {
+	if c.Units, err = lookUpBesides(ctx, client, names, c.Members); err != nil {
 		return c, err
 	}
 	var globs []string
@@ -245,17 +250,34 @@ func readCluster(ctx context.Context, client *api.Client, files []deploy.File, m
 		}
 		c.Instances = list.Units
 	}
-	list, err := members()
-	if err != nil {
-		return c, err
-	}
-	c.Members, c.Texts = list.Units, map[unit.Hash][]byte{}
 	for _, hash := range c.Replaced(files) {
 		if c.Texts[hash], err = client.File(ctx, hash); err != nil {
 			return c, err
 		}
 	}
 	return c, nil
+}
+
+// lookUpBesides is [cli.Lookup], but does not ask again for units that were just read. Of a set
+// that exists, those are nearly all.
+func lookUpBesides(ctx context.Context, client *api.Client, names []unit.Name, read []api.Unit) (map[unit.Name]api.Unit, error) {
+	index := make(map[unit.Name]int, len(read))
+	for i, u := range read {
+		index[u.Name] = i
+	}
+	found, err := cli.Lookup(ctx, client, slices.DeleteFunc(slices.Clone(names), func(name unit.Name) bool {
+		_, known := index[name]
+		return known
+	}))
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if i, known := index[name]; known {
+			found[name] = read[i]
+		}
+	}
+	return found, nil
 }
 
 // fillRequest checks the texts that are sent, adds them to the request, and notes how they

@@ -173,11 +173,17 @@ func (l *lister) read(u *found) {
 	if u.name, err = UnitOf(filepath.Base(u.path)); err != nil {
 		return
 	}
-	dropIns, _ := l.layers.findDropIns(u.file, u.name) // Read has the same error
+	dropIns, err := l.layers.findDropIns(u.file, u.name)
 	for _, dir := range dropIns.dirs {
 		l.taken[dir] = true
 	}
-	text, _, err := l.layers.Read(u.file, u.name)
+	if err != nil {
+		return // errors are reported when the unit is read for its command
+	}
+	text, err := readFile(u.file)
+	if err == nil {
+		text, _, err = l.layers.join(u.file, u.name, text, dropIns)
+	}
 	if err != nil {
 		return
 	}

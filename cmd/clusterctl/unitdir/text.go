@@ -66,16 +66,20 @@ func Read(file string, name unit.Name) ([]byte, Origin, error) { return Layers(n
 
 // Read is the function [Read], with the drop-ins of all layers.
 func (ls Layers) Read(file string, name unit.Name) ([]byte, Origin, error) {
-	var origin Origin
 	text, err := readFile(file)
 	if err != nil {
-		return nil, origin, err
+		return nil, Origin{}, err
 	}
 	found, err := ls.findDropIns(file, name)
 	if err != nil {
-		return nil, origin, err
+		return nil, Origin{}, err
 	}
-	origin.Ignored = found.ignored
+	return ls.join(file, name, text, found)
+}
+
+// join appends the drop-ins that were found to the text of a unit's file.
+func (ls Layers) join(file string, name unit.Name, text []byte, found dropIns) ([]byte, Origin, error) {
+	origin := Origin{Ignored: found.ignored}
 	if len(found.files) > 0 && !container.IsQuadlet(filepath.Base(file)) {
 		if _, err := unit.Parse(file, text); err != nil {
 			return text, origin, nil // reported when the text is checked; no drop-in unmasks an empty file
@@ -139,7 +143,7 @@ func readFile(path string) ([]byte, error) {
 	if info.Size() > unit.FileMax {
 		return nil, fmt.Errorf("%s has %d bytes; a unit file has at most %d", path, info.Size(), unit.FileMax)
 	}
-	f, err := os.Open(path)
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // or package os sets and clears that flag itself
 	if err != nil {
 		return nil, err
 	}
@@ -251,6 +255,9 @@ func (ls Layers) findDropIns(file string, name unit.Name) (dropIns, error) {
 func (d *dropIns) readDirectory(dir string, byName map[string]string) error {
 	if slices.Contains(d.dirs, dir) {
 		return nil
+	}
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
+		return nil // as for nearly all; this takes one system call, and the way below two
 	}
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENAMETOOLONG) {
