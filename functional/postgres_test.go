@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/functional/images"
 	"github.com/clusterd/clusterd/functional/lab"
@@ -80,10 +81,16 @@ func (s *shop) migratesWell() {
 	s.edit("schema.sql", "-- next migration", "SELECT pg_sleep(3);\nALTER TABLE books ADD IF NOT EXISTS price int DEFAULT 7;\n-- next migration")
 	s.edit("app.php", "VERSION = 1", "VERSION = 2")
 	s.edit("app.php", "COLUMNS = 'title'", "COLUMNS = 'title, price'")
+	earliestEnd := time.Now().Add(3 * time.Second) // of the migration
+	before := len(s.turns())
 	s.keepsUnits("a good migration", s.active("db", "proxy"), func() {
 		s.underLoad("version 1: Emma|version 2: Emma 7", func() { s.ctl("apply", "--yes", s.dir) })
 	})
 	s.shows(production, "version 2: Emma 7")
+	// A web server that begins too early may be slow enough to fail no request.
+	if turns := s.turns()[before:]; len(turns) == 0 || turns[0].at.Before(earliestEnd) {
+		s.Errorf("want the web servers to change after %v; their stops and starts: %+v", earliestEnd, turns)
+	}
 }
 
 // migratesBadly tries a version whose column cannot be added, and then takes the edits back.
