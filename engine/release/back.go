@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // stray reports whether a superseded release has added the unit, and this one lacks it. It has no
@@ -15,8 +16,28 @@ func (m *Member) stopped() bool {
 	return m.Record.GetTarget() == registry.Target_INACTIVE && m.Before.GetTarget() > registry.Target_INACTIVE
 }
 
+// retreat is one look at the steps of a release that goes back.
+type retreat struct {
+	*Release
+	// stuck are the families whose previous version doesn't work either. Waiting for them would not
+	// help, and MinAvailable= may keep their other instances from ever having their turn.
+	stuck map[unit.Name]bool
+}
+
+func (r *Release) retreat() retreat {
+	stuck := map[unit.Name]bool{}
+	for _, s := range r.Steps {
+		for _, m := range s.Members {
+			if m.State >= Unplaced && r.at(m, registry.ReleaseStage_STAGE_UNDONE) {
+				stuck[familyOf(m.Name)] = true
+			}
+		}
+	}
+	return retreat{r, stuck}
+}
+
 // back undoes each step once those after it are undone.
-func (r *Release) back() (d Decision) {
+func (r retreat) back() (d Decision) {
 	held, over, awaitsRoom := make([]bool, len(r.Steps)), true, false
 	var room Decision // strays may hold what a stopped unit needs
 	hasRoom := r.undoAll(&room, func(m *Member) bool { return m.stray() && !m.extra })
@@ -40,13 +61,13 @@ func (r *Release) back() (d Decision) {
 }
 
 // undoStep takes a step back. Extra instances go last, since MinAvailable= has counted on them.
-func (r *Release) undoStep(s *Step, d *Decision) (over bool) {
+func (r retreat) undoStep(s *Step, d *Decision) (over bool) {
 	return r.undo(s, d, func(m *Member) bool { return !m.stray() && !m.extra }) &&
 		r.undo(s, d, func(m *Member) bool { return !m.stray() && m.extra })
 }
 
 // undoAll is undo for all steps at once.
-func (r *Release) undoAll(d *Decision, which func(*Member) bool) (over bool) {
+func (r retreat) undoAll(d *Decision, which func(*Member) bool) (over bool) {
 	over = true
 	for i := range r.Steps {
 		over = r.undo(&r.Steps[i], d, which) && over
@@ -55,18 +76,16 @@ func (r *Release) undoAll(d *Decision, which func(*Member) bool) (over bool) {
 }
 
 // undo adds the writes that take some units of a step back, and reports whether they are back.
-// If the previous version doesn't work either, waiting for it would not help.
-func (r *Release) undo(s *Step, d *Decision, which func(*Member) bool) (over bool) {
-	writes, busy, stuck := len(d.Writes), false, false
+func (r retreat) undo(s *Step, d *Decision, which func(*Member) bool) (over bool) {
+	writes, busy := len(d.Writes), false
 	for _, m := range s.Members {
 		switch {
 		case !which(m):
 		case r.at(m, registry.ReleaseStage_STAGE_UNDONE):
-			busy = busy || m.State == Busy
-			stuck = stuck || m.State >= Failing
+			busy = busy || m.State == Busy && !r.stuck[familyOf(m.Name)]
 		case m.exists() && !r.foreign(m) && (m.Inherited || m.Record.Release.GetId() == r.Id):
 			d.Writes = append(d.Writes, Write{Undo, m, s})
 		}
 	}
-	return len(d.Writes) == writes && (!busy || stuck)
+	return len(d.Writes) == writes && !busy
 }

@@ -120,7 +120,7 @@ func Next(r *Release, now time.Time) Decision {
 	case registry.ReleasePhase_RELEASE_REMOVING:
 		return r.remove()
 	case registry.ReleasePhase_RELEASE_BACK:
-		return r.back()
+		return r.retreat().back()
 	}
 	return Decision{}
 }
