@@ -70,6 +70,8 @@ func TestNext(t *testing.T) {
 		{name: "a single unit changes at once", copies: "old well", want: "take 1"},
 		{name: "and is watched", copies: "new well 4s", want: "wait, again in 6s"},
 		{name: "until it has settled", copies: "new well 10s", want: "done"},
+		{name: "one that served until its last change is not taken as down", copies: "old changing, old changing, old changing", want: "take 1",
+			change: func(g *Group) { g.Copies[1].Unconfirmed, g.Copies[2].Unconfirmed = true, true }},
 		{name: "the first goes alone", copies: "old well, old well, old well", want: "take 1"},
 		{name: "the next waits for it", copies: "new well 4s, old well, old well", want: "wait, again in 6s"},
 		{name: "also while it starts", copies: "new changing, old well, old well", want: "wait"},

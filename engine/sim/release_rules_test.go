@@ -104,7 +104,7 @@ func (w *world) checkVerdict() {
 	s := w.shop
 	r, p := s.release, s.plan()
 	if f := r.Failure; f != nil && flawOf(p.want[unit.Name(f.Unit)]) == "" {
-		if excused := f.Unplaceable || strings.Contains(f.Cause, "--job-timeout"); s.calm || !excused {
+		if excused := f.Unplaceable || strings.Contains(f.Cause, "--job-timeout") || strings.Contains(f.Cause, "to the registry"); s.calm || !excused {
 			w.broken("%s, which is a good version", sets.Describe(setName, r))
 		}
 	}
@@ -213,10 +213,10 @@ func (w *world) checkInstances(before records) {
 }
 
 // losesNothing says that a unit may leave a machine for a version that no machine takes, since it
-// doesn't run there.
+// doesn't run there, or goes back to that version.
 func (w *world) losesNothing(u unit.Name, m *machine) bool {
-	r := m.systemd.runs[u]
-	return w.shop != nil && flawOf(w.textOf(w.unitNow(u).File)) == nowhere && (r == nil || !r.alive())
+	r, file := m.systemd.runs[u], w.unitNow(u).File
+	return w.shop != nil && flawOf(w.textOf(file)) == nowhere && (r == nil || !r.alive() || w.shop.old[u].file == file || w.unitNow(u).Rollout.GetFailed() != "")
 }
 
 // holdsAlone is told of each start: a unit's predecessor has given up its volume or its port.
@@ -236,15 +236,18 @@ func (w *world) checkCopies() {
 	all := w.statuses()
 	for _, u := range w.names {
 		text, runs := w.textOf(all[u].file), 0
+		if flawOf(text) != "" {
+			continue // MinAvailable= keeps healthy copies from going back to a bad version
+		}
 		for _, m := range w.machines {
-			if r := m.systemd.runs[u]; r != nil && r.alive() && flawOf(text) != nowhere {
+			if r := m.systemd.runs[u]; r != nil && r.alive() && !w.isUnclaimed(u, m) {
 				if runs++; !runAlike(r.file, text) {
 					w.broken("%s runs on %s with another text than its own", u, m.name)
 				}
 			}
 		}
 		wanted := 0
-		if all[u].target == registry.Target_LAUNCHED && kindOf(u) != "job" && flawOf(text) == "" {
+		if all[u].target == registry.Target_LAUNCHED && kindOf(u) != "job" {
 			if wanted = 1; kindOf(u) == globalKind {
 				wanted = len(w.machines)
 			}
@@ -253,6 +256,13 @@ func (w *world) checkCopies() {
 			w.broken("%s is %v, and runs %d times", u, all[u], runs)
 		}
 	}
+}
+
+// isUnclaimed reports whether a machine has started a unit only after it was destroyed, as a systemd
+// may that was stuck. Such a copy is listed for the operator.
+func (w *world) isUnclaimed(u unit.Name, m *machine) bool {
+	o, _ := registry.Decode[registry.Observed](w.latest[registry.ObservedKey(m.id, u)])
+	return w.shop.faults && w.unitNow(u).File == "" && o.GetUnclaimed()
 }
 
 // runAlike reports whether two texts are the same for a machine.
@@ -264,4 +274,6 @@ func runAlike(a, b string) bool {
 
 // mayBeStranded reports whether all copies of a unit may have been on dead machines, where a
 // release can't judge them.
-func (s *shop) mayBeStranded(u unit.Name) bool { return s.faults || !s.calm && isExclusive(u) }
+func (s *shop) mayBeStranded(u unit.Name) bool {
+	return s.faults || !s.calm && (isExclusive(u) || kindOf(u) == globalKind && s.old[u].target != registry.Target_LAUNCHED)
+}

@@ -33,9 +33,10 @@ type mutant struct {
 type tale struct{ test, count string }
 
 var (
-	changes = tale{"^TestMachinesChange$", "-changes"}
-	data    = tale{"^TestUnitsKeepTheirData$", "-data"}
-	updates = tale{"^TestUpdatesKeepInstances$", "-updates"}
+	changes  = tale{"^TestMachinesChange$", "-changes"}
+	data     = tale{"^TestUnitsKeepTheirData$", "-data"}
+	updates  = tale{"^TestUpdatesKeepInstances$", "-updates"}
+	releases = tale{"^TestReleasesEndWhole$", "-releases"}
 )
 
 // TestMutantsApply checks that the list matches the source. It builds nothing.
