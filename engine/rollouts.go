@@ -156,7 +156,7 @@ func (ro *rollouts) decide(now time.Time) (may []unit.Name, changes []change) {
 			case ro.secrets.blame(g, next): // its units go back once that is written
 				r.changed = true
 			case !g.Back && (next.Why != "" || next.Done):
-				changes = append(changes, ro.conclude(g, next, now))
+				changes = append(changes, ro.conclude(g, next, now)...)
 			case next.Done: // until something changes about one of them
 				for _, u := range g.units {
 					delete(r.units, u.name)
@@ -292,7 +292,7 @@ const concludedMax = registry.OpsMin - 20
 // conclude writes what became of a new version: it has settled, or is rolled back for the
 // reason why. Where that takes several transactions, the first marks one unit, and the
 // last takes the mark away: a leader in between has to reach the same result.
-func (ro *rollouts) conclude(g *group, verdict rollout.Step, now time.Time) change {
+func (ro *rollouts) conclude(g *group, verdict rollout.Step, now time.Time) (changes []change) {
 	why := verdict.Why
 	c := change{unit: g.units[0].name, note: noteSettled, reason: why}
 	if why != "" {
@@ -305,22 +305,25 @@ func (ro *rollouts) conclude(g *group, verdict rollout.Step, now time.Time) chan
 			next.Rollout.Before = nil
 		}
 		c.put(registry.UnitKey(units[0].name), next, units[0].modified)
-		return c
+		return []change{c}
 	}
 	if len(units) > concludedMax {
 		units = slices.DeleteFunc(slices.Clone(units), func(u *unitEntry) bool { return rollout.Verdict(u.rec) != nil })
-		units = units[:min(len(units), concludedMax)]
 	}
-	for _, u := range units {
-		c.put(registry.UnitKey(u.name), ro.concluded(u, verdict, now), u.modified)
+	for some := range slices.Chunk(units, concludedMax) { // all in one pass, since each pass reads the whole group
+		part := change{unit: c.unit, note: c.note, reason: why}
+		for _, u := range some {
+			part.put(registry.UnitKey(u.name), ro.concluded(u, verdict, now), u.modified)
+		}
+		changes = append(changes, part)
 	}
 	if name, ok := c.unit.Template(); ok && why != "" && len(units) > 0 {
 		rec, _ := ro.records.Get(registry.UnitKey(name))
 		if next := rollout.TakeTemplateBack(read[registry.Unit](ro.records, rec), units[0].rec, why, now); next != nil {
-			c.put(rec.Key, next, rec.Modified)
+			changes[0].put(rec.Key, next, rec.Modified)
 		}
 	}
-	return c
+	return changes
 }
 
 // concluded returns a unit's record after its rollout.
