@@ -293,6 +293,9 @@ func (k *kernel) attachVeth(c veth, n network.Named, e network.Endpoint, inside 
 	if err != nil {
 		return fmt.Errorf("make the veth pair %s: %w", attrs.Name, unavailable(err))
 	}
+	if err := k.takeAddress(veth, n.Link+"-"+e.Address.String()); err != nil {
+		return fmt.Errorf("remove the link of the previous container with the address %s: %w", e.Address, err)
+	}
 	// Where the machine looks at packets within the bridge (br_netfilter), a
 	// container's way to its own published port begins and ends at the same link.
 	if c.hairpin {
@@ -331,6 +334,26 @@ func (k *kernel) attachVeth(c veth, n network.Named, e network.Endpoint, inside 
 		return fmt.Errorf("add the machine's neighbour entry for %s: %w", e.Address, err)
 	}
 	return errors.Join(awaitCarrier(inside, c.inside), awaitCarrier(k.links, attrs.Name), awaitCarrier(k.links, n.Link))
+}
+
+// takeAddress removes the link of an ended container that had the same address. The kernel keeps
+// a container's network for as long as it has a TCP connection to close, which may be minutes. It
+// would answer for the address meanwhile, and refuse the new container's clients.
+//
+// Each link has its bridge and address as an alternative name, so the usual case takes one
+// request. Kernels before 5.5 have no such names, and keep the old link.
+func (k *kernel) takeAddress(link netlink.Link, name string) error {
+	if err := k.links.LinkAddAltName(link, name); !errors.Is(err, unix.EEXIST) {
+		return nil
+	}
+	old, err := k.links.LinkByName(name)
+	if err == nil {
+		err = k.links.LinkDel(old)
+	}
+	if err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) && !errors.Is(err, unix.ENODEV) { // or it has just gone
+		return err
+	}
+	return k.links.LinkAddAltName(link, name)
 }
 
 // awaitCarrier waits until a link that is up carries packets: the kernel starts
