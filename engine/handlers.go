@@ -191,6 +191,10 @@ func (hs *handlers) place(u *unitEntry, d placement.Decision) placement.Decision
 // submit submits the instances that a unit has as handlers, and of which only the template
 // exists. made are the instances made in this pass.
 func (hs *handlers) submit(name unit.Name, made map[unit.Name]bool) []change {
+	// A deployer can't name an instance as a handler, but its handler can require one.
+	if hs.users[name] != nil && hs.records.mayBeDeployers(name) {
+		return nil
+	}
 	var changes []change
 	for _, handler := range hs.of[name] {
 		if _, there := hs.records.Get(registry.UnitKey(handler)); !there {
@@ -223,7 +227,7 @@ func (hs *handlers) update(name unit.Name) change {
 	if !there {
 		return c
 	}
-	if of := read[registry.Unit](hs.records, rec); status.Behind(of, u.rec.File) {
+	if of := read[registry.Unit](hs.records, rec); status.Behind(of, u.rec.File) && !hs.records.mayBeDeployers(template) {
 		next := proto.CloneOf(u.rec)
 		next.Generation++
 		next.Who, next.Why, next.ChangedUnixMs = of.Who, string(sortedKeys(users)[0])+registry.WhyHandler, of.ChangedUnixMs

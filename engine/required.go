@@ -50,9 +50,24 @@ func (x *index) instantiate(name unit.Name, made map[unit.Name]bool) []change {
 	}
 	var changes []change
 	for _, required := range x.cluster.Unknown(name) {
-		changes = append(changes, submitInstance(x.records, required, name, false, made)...)
+		if !x.records.mayBeDeployers(name) {
+			changes = append(changes, submitInstance(x.records, required, name, false, made)...)
+		}
 	}
 	return append(changes, x.handlers.submit(name, made)...)
+}
+
+// mayBeDeployers says whether a deployer may have written a unit's text, or its template's.
+// What a template means depends on the instance's name, and only the API checks that against a
+// set's confinement. So the engine makes no instance for such a unit, or from it.
+func (rd *records) mayBeDeployers(name unit.Name) bool {
+	if rec, there := rd.Get(registry.UnitKey(name)); there {
+		if _, deployed := rd.Get(registry.DeployedKey(read[registry.Unit](rd, rec).GetSet())); deployed {
+			return true
+		}
+	}
+	template, isInstance := name.Template()
+	return isInstance && rd.mayBeDeployers(template)
 }
 
 // submitInstance submits an instance for the sake of another unit, if its template exists.
@@ -63,7 +78,7 @@ func submitInstance(rd *records, name, user unit.Name, handler bool, made map[un
 	}
 	rec, there := rd.Get(registry.UnitKey(template))
 	of := read[registry.Unit](rd, rec)
-	if !there || of == nil || of.Target == registry.Target_GONE {
+	if !there || of == nil || of.Target == registry.Target_GONE || rd.mayBeDeployers(template) {
 		return nil
 	}
 	made[name] = true

@@ -287,3 +287,27 @@ func TestAfter(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) { story(t, nil, tt.steps...) })
 	}
 }
+
+// Nobody would check such an instance against the set's confinement.
+func TestNoInstancesInDeployersSets(t *testing.T) {
+	const web = "put assignments/m1/web.service launched g1"
+	for _, tt := range []struct{ name, given, want string }{
+		{"for its unit", "unit part@.service inactive\n unit web.service launched set:shop Requires=part@x.service", web},
+		{"from its template", "unit part@.service inactive set:shop\n unit web.service launched Requires=part@x.service", web},
+		{"from its template, as a handler", "unit part@.service inactive set:shop\n unit web.service launched OnFailure=part@x.service", web},
+		{"for an instance without a set", "unit part@.service inactive\n unit web@.service inactive set:shop\n unit web@1.service launched Requires=part@x.service",
+			"put assignments/m1/web@1.service launched g1"},
+		{"for its handler", `unit part@.service inactive
+			unit alert.service inactive set:shop Requires=part@x.service
+			unit web.service launched set:shop OnFailure=alert.service`, "put assignments/m1/alert.service loaded g1\n" + web},
+		{"no update of a handler", `unit part@.service inactive set:shop Nice=3 was:Nice=2
+			unit part@x.service inactive Nice=2
+			unit web.service launched OnFailure=part@x.service`, "put assignments/m1/part@x.service loaded g1\n" + web},
+		{"but an operator's handler", "unit part@.service inactive\n unit web.service launched set:shop OnFailure=part@x.service", "put units/part@x.service"},
+		{"and in other sets", "unit part@.service inactive set:blog\n unit web.service launched set:blog Requires=part@x.service", "put units/part@x.service"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			story(t, nil, step{given: "machine m1\n deployed shop\n" + tt.given, want: tt.want})
+		})
+	}
+}

@@ -26,6 +26,7 @@ import (
 //	away m1 | shutdown m1 | confirmed m1
 //	unit web.service launched [g3] [needs:254] [wish:m2] [was:Priority=1] [file=TEXT] [Requires=db.service] [Conflicts=db.service] [Global=yes] ...
 //	limit shop 4G, for units with set:shop
+//	deployed shop, by a deployer
 //	volume m1 pgdata [db.service] ...
 //	assigned m1 web.service launched [g3] [old]
 //	observed m1 web.service active [g3] [unclaimed] [gone] [past] [old] [health=...] [reason=...] [restarts=1]
@@ -114,6 +115,8 @@ func (w *world) say(text string) {
 		case "limit":
 			bytes, _ := unit.ParseBytes(words[2])
 			w.put(registry.GrantKey(words[1]), &registry.Grant{MemoryBytes: bytes})
+		case "deployed":
+			w.put(registry.DeployedKey(words[1]), &registry.Owner{Set: words[1]})
 		case "garbage":
 			w.commit(registry.Op{Key: words[1], Value: []byte("\xff\xfenot a record")})
 		default:

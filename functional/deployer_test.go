@@ -10,7 +10,7 @@ import (
 // registry/server.
 func TestDeployer(t *testing.T) {
 	c := clusterPool.cluster(t)
-	c.destroyed("till", "till-plain", "till-job@.service", "till-job@1", "ledger")
+	c.destroyed("till", "till-plain", "till-job@.service", "till-job@1", "till-migrate", "ledger")
 	dir := c.must("m1", "mktemp", "-d")
 	c.must("m1", "sh", "-c", "cd "+dir+" && mkdir till && clusterd operator till-ci --role deployer --set till")
 	c.ctl("start", c.file("ledger.service", sleeper("")))
@@ -30,6 +30,10 @@ func TestDeployer(t *testing.T) {
 		ci(8, "apply --dry-run ./till", "till.service")
 		ci(0, "apply --yes ./till", "till.service")
 	}
+	c.pipe("m1", []byte("[Container]\nImage=busybox\nUserNS=auto\nExec=sh -c 'echo no such table | tr a-z A-Z; exit 3'\n[Service]\nType=oneshot\n[Unit]\nBefore=till.service\n"),
+		"cat >"+dir+"/till/till-migrate.container")
+	ci(9, "apply --yes ./till", "NO SUCH TABLE") // the job's output, not its text
+	c.must("m1", "rm", dir+"/till/till-migrate.container")
 	c.eventually("the deployer reads the journal", soon, func() (string, bool) {
 		out := ci(0, "journal till", "")
 		return out, strings.Contains(out, "serving one") && strings.Contains(out, "serving two")
@@ -37,6 +41,9 @@ func TestDeployer(t *testing.T) {
 	ci(0, "status till", "serving two")
 	ci(0, "exec till -- env", "VERSION=two")
 	ci(0, "cp till-ci.crt till:/tmp/", "")
+	ci(0, "rollback --set till 1", "")
+	ci(0, "exec till -- env", "VERSION=one")
+	ci(0, "apply --yes ./till", "till.service")
 	ci(0, "rollback till", "")
 	ci(0, "exec till -- env", "VERSION=one")
 	for _, command := range []string{"list-units", "list-unit-files", "explain till", "top --once", "stop till", "start --dry-run till", "start till"} {

@@ -43,6 +43,7 @@ const (
 	SetsPrefix         = "sets/"
 	GrantsPrefix       = "grants/"
 	VolumeOwnersPrefix = "owners/volumes/"
+	DeployedPrefix     = "owners/deployed/"
 	LastClaimKey       = "owners/last"
 )
 
@@ -79,6 +80,10 @@ func ObservedKey(m MachineID, u unit.Name) string {
 func SetKey(set string) string          { return SetsPrefix + set }
 func GrantKey(set string) string        { return GrantsPrefix + set }
 func VolumeOwnerKey(name string) string { return VolumeOwnersPrefix + name }
+
+// DeployedKey holds an Owner from the first time that a deployer gives a text to a unit of the set.
+// It is never deleted, because histories and releases can bring such a text back.
+func DeployedKey(set string) string { return DeployedPrefix + set }
 
 // FormerKey holds a copy of the record under [RemovedKey] where every machine can read it.
 func FormerKey(m MachineID) string { return FormerPrefix + string(m) }

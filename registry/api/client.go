@@ -358,7 +358,12 @@ func ReasonOf(header http.Header) string {
 	if err != nil {
 		return ""
 	}
-	return why[:min(len(why), ReasonMax)]
+	return ClipReason(why)
+}
+
+// ClipReason returns the part of a reason that is kept. It is valid UTF-8, as a record must be.
+func ClipReason(why string) string {
+	return strings.ToValidUTF8(why[:min(len(why), ReasonMax)], "")
 }
 
 // Within returns a client whose calls are answered by a handler in this process, without

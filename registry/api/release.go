@@ -47,6 +47,21 @@ func CheckSetName(name string) error {
 // JobTimeout is how long a release waits for a job, unless its request has another limit.
 const JobTimeout = 30 * time.Minute
 
+// Limits of what a request adds to the registry's records.
+const (
+	JobTimeoutDaysMax    = 7
+	ReleaseImagesSizeMax = 32 << 10 // the ImagesSize of a ReleaseRequest
+	UnitImagesSizeMax    = 8 << 10  // the ImagesSize of a unit's digests, after a Change
+)
+
+// ImagesSize is the number of bytes in a map of images.
+func ImagesSize(images map[string]string) (size int) {
+	for key, value := range images {
+		size += len(key) + len(value)
+	}
+	return size
+}
+
 // Sets is a list, as Units is.
 type Sets struct {
 	Sets   []Set         `json:"sets"`

@@ -57,7 +57,7 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 	case confine.Volume:
 		return l.judgeVolumes(m.Set, need.Name)
 	case confine.Unit, confine.VolumeFile, confine.NetworkFile:
-		return l.judgeUnit(m.Set, need)
+		return l.judgeUnit(m, need)
 	case confine.Secret:
 		if registry.Lookup[registry.Secret](l.view, registry.SecretKey(need.Name)).GetSet() == m.Set {
 			return "", ""
@@ -97,12 +97,19 @@ func (l *Ledger) judgeVolumes(set string, volumes ...string) (what, fix string) 
 	return "", ""
 }
 
-// judgeUnit allows a unit of the set. An instance that doesn't exist is the set's if its template is.
-func (l *Ledger) judgeUnit(set string, need confine.Need) (what, fix string) {
-	name := unit.Name(need.Name)
+// judgeUnit allows a unit of the set. An instance must exist, or come with the change: only then
+// is it judged.
+func (l *Ledger) judgeUnit(m Member, need confine.Need) (what, fix string) {
+	name, set := unit.Name(need.Name), m.Set
 	named := l.member(name)
-	if template, ok := name.Template(); ok && named.Text == nil && need.Kind == confine.Unit {
-		named = l.member(template)
+	if template, ok := name.Template(); ok && l.member(template).Text != nil && l.member(template).Set == set {
+		if named.Text == nil {
+			return fmt.Sprintf("the instance %s does not exist, and is not created automatically for a deployer's unit", name),
+				fmt.Sprintf("write Instances= in [X-Cluster] of %s, or create it first: clusterctl submit %s", template, name)
+		}
+		if named.Set == "" && l.detached[m.Name] {
+			named.Set = set
+		}
 	}
 	switch {
 	case named.Text == nil || named.Set != set:
@@ -120,4 +127,18 @@ func (l *Ledger) Serialize(set string) (registry.Guard, registry.Op) {
 	rec, _ := l.view.Get(registry.LastClaimKey)
 	return registry.Guard{Key: registry.LastClaimKey, Modified: rec.Modified},
 		registry.Op{Key: registry.LastClaimKey, Value: registry.Encode(&registry.Owner{Set: set})}
+}
+
+// MarkDeployed returns the write, if one is needed, which notes that a set has a deployer's text.
+func (l *Ledger) MarkDeployed(set string) []registry.Op {
+	if IsDeployed(l.view, set) {
+		return nil
+	}
+	return []registry.Op{{Key: registry.DeployedKey(set), Value: registry.Encode(&registry.Owner{Set: set})}}
+}
+
+// IsDeployed says whether a deployer has ever given a text to a unit of a set.
+func IsDeployed(view registry.View, set string) bool {
+	_, deployed := view.Get(registry.DeployedKey(set))
+	return deployed
 }

@@ -3,12 +3,11 @@ package ownership
 import (
 	"bytes"
 	"iter"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
 )
@@ -23,21 +22,26 @@ type Member struct {
 // Ledger answers questions about one change. Make it with New. It reads the other units only
 // when a question needs them.
 type Ledger struct {
-	view    registry.View
-	changed map[unit.Name]Member
-	holders map[confine.Claim][]string // the sets that use each; nil until it is needed
-	volumes map[confine.Claim][]string // the same for volumes alone, which is cheaper to find
-	copies  map[string]bool            // the volumes that machines have; nil until it is needed
+	view     registry.View
+	changed  map[unit.Name]Member
+	detached map[unit.Name]bool         // see Detach
+	holders  map[confine.Claim][]string // the sets that use each; nil until it is needed
+	volumes  map[confine.Claim][]string // the same for volumes alone, which is cheaper to find
+	copies   map[string]bool            // the volumes that machines have; nil until it is needed
 }
 
 // New returns the ledger for a change of these units.
 func New(view registry.View, changed []Member) *Ledger {
-	l := &Ledger{view: view, changed: make(map[unit.Name]Member, len(changed))}
+	l := &Ledger{view: view, changed: make(map[unit.Name]Member, len(changed)), detached: map[unit.Name]bool{}}
 	for _, m := range changed {
 		l.changed[m.Name] = m
 	}
 	return l
 }
+
+// Detach notes that a member is an operator's instance of a template of its set. It may name
+// other instances of the set's templates that have no set.
+func (l *Ledger) Detach(name unit.Name) { l.detached[name] = true }
 
 // member returns a unit as it will be; its Text is nil if there will be none.
 func (l *Ledger) member(name unit.Name) Member {
@@ -69,32 +73,17 @@ func (l *Ledger) texts() iter.Seq[Member] {
 				return
 			}
 		}
-		for _, m := range append(l.released(), slices.Collect(maps.Values(l.changed))...) {
+		for r := range status.UnderRelease(l.view) {
+			if text := l.view.File(r.File); text != nil && !yield(Member{r.Name, r.Set, text}) {
+				return
+			}
+		}
+		for _, m := range l.changed {
 			if m.Text != nil && !yield(m) {
 				return
 			}
 		}
 	}
-}
-
-// released returns the texts that releases under way may still give to units. The engine writes
-// a unit's record only when its step has come.
-func (l *Ledger) released() (all []Member) {
-	for set, rec := range registry.Under[string](l.view, registry.SetsPrefix) {
-		record, _ := registry.Decode[registry.Set](rec) // the engine can't carry out one that can't be read
-		if !sets.UnderWay(sets.Latest(record)) {
-			continue
-		}
-		content, _ := sets.Content(l.view, sets.Latest(record))
-		for name, u := range sets.Units(content) {
-			for _, state := range []*registry.UnitState{u.GetWant(), u.GetBefore()} {
-				if state != nil {
-					all = append(all, Member{name, set, l.view.File(unit.Hash(state.GetVersion().GetFile()))})
-				}
-			}
-		}
-	}
-	return all
 }
 
 // index returns the sets that use each claim, from the texts that pass a filter.

@@ -6,7 +6,9 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -20,6 +22,8 @@ type Scope struct {
 	units map[unit.Name]standing // those that were looked up
 	texts map[unit.Hash]bool     // of the own ones among them, in all versions
 	files func() map[unit.Hash]bool
+	// coming are the units that releases of other sets have, whether or not they have records yet.
+	coming func() map[unit.Name]bool
 }
 
 type standing uint8
@@ -34,6 +38,7 @@ const (
 func New(whole registry.View, sets []string) *Scope {
 	s := &Scope{whole: whole, sets: sets, units: map[unit.Name]standing{}, texts: map[unit.Hash]bool{}}
 	s.files = sync.OnceValue(s.allFiles)
+	s.coming = sync.OnceValue(s.othersReleased)
 	return s
 }
 
@@ -44,8 +49,36 @@ func (s *Scope) View() registry.View { return s.whole.Filtered(s.show) }
 // Owns reports whether a unit belongs to one of the sets.
 func (s *Scope) Owns(name unit.Name) bool { return s.standing(name) == own }
 
-// Hides reports whether a unit exists outside the sets.
-func (s *Scope) Hides(name unit.Name) bool { return s.standing(name) == foreign }
+// Hides reports whether a unit exists outside the sets, or is part of a release under way there.
+func (s *Scope) Hides(name unit.Name) bool {
+	is := s.standing(name)
+	return is == foreign || is == absent && s.coming()[name]
+}
+
+func (s *Scope) othersReleased() map[unit.Name]bool {
+	names := map[unit.Name]bool{}
+	for r := range status.UnderRelease(s.whole) {
+		if !s.hasSet(r.Set) {
+			names[r.Name] = true
+		}
+	}
+	return names
+}
+
+// Detached reports whether a unit is an instance of one of the sets' templates, and has no set itself.
+func (s *Scope) Detached(name unit.Name) bool {
+	template, isInstance := name.Template()
+	if !isInstance || !s.Owns(template) {
+		return false
+	}
+	u := registry.Lookup[registry.Unit](s.whole, registry.UnitKey(name))
+	return u != nil && u.Set == "" && u.Target != registry.Target_GONE
+}
+
+// DetachedError refuses a deployer's call that concerns such an instance.
+func DetachedError(name unit.Name) error {
+	return api.Refused("%s: an operator has created this instance outside the set, so a deployer can't change it; ask an operator to run: clusterctl destroy %[1]s", name)
+}
 
 func (s *Scope) hasSet(set string) bool { return set != "" && slices.Contains(s.sets, set) }
 
@@ -76,6 +109,16 @@ func (s *Scope) HasFile(hash unit.Hash) bool {
 	seen := s.texts[hash]
 	s.mu.Unlock()
 	return seen || s.files()[hash]
+}
+
+// HasText is HasFile without the files that are only bundled.
+func (s *Scope) HasText(hash unit.Hash) bool {
+	if !s.HasFile(hash) {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.texts[hash]
 }
 
 // allFiles reads all units. Most files are asked for right after their unit, which avoids that.

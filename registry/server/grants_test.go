@@ -70,3 +70,17 @@ func TestGrants_OlderLeaderIgnoresLimits(t *testing.T) {
 		}
 	}
 }
+
+// No engine runs here, so the release's unit has no record.
+func TestGrants_ReleaseUnderWayCounts(t *testing.T) {
+	r := newRig(t)
+	r.setValues(r.client, "", "key=value")
+	r.put(registry.VolumeKey(machineA, "data"), &registry.Volume{}) // so that the release does not claim it
+	r.answers("0", r.beginRelease(r.client, releaseOf("web.service", confinedBase+"PublishPort=8080:80\nVolume=data:/x\nSecret=key\n")))
+	for _, items := range []grant.Items{{Ports: []string{"8080"}}, {Volumes: []string{"data"}}, {Secrets: []string{"key"}}} {
+		done, err := grant.AddCall.Do(r.ctx, r.as(pki.Admin, "ann"), grant.Grant{Set: "blog", Items: items})
+		if got := fmt.Sprint(done, err); !strings.Contains(got, "web.service") {
+			t.Errorf("%v for another set: got %s, want a word of web.service", items, got)
+		}
+	}
+}

@@ -194,7 +194,7 @@ func TestSecretOfAnInstanceOutsideItsSet(t *testing.T) {
 	must(t, err)
 	r.change(api.Change{Name: "web@1.service", Target: api.TargetLaunched})
 	r.wantText("its secrets", fmt.Sprint(r.unit("web@1.service").Secrets), "map[db:1]")
-	r.wantText("outside the set", r.setValues(shop, "", "db=2"), "exit 5: pin:outside db operator")
+	r.wantText("outside the set", r.setValues(shop, "", "db=2"), "exit 5: pin:outside db web@1.service operator")
 	r.change(api.Change{Name: "web@1.service", Set: "shop"})
 	r.wantText("in the set", r.setValues(shop, "", "db=2"), "db 2 shop; web@.service generation 2; web@1.service generation 2")
 }

@@ -69,7 +69,8 @@ func (p *Snapshot) MayNewlyUse(user unit.Name, set, secret string) bool {
 }
 
 // SecretUsers are the units that name each secret, sorted. Until a new version has
-// settled, the previous one counts too, because the unit may go back to it.
+// settled, the previous one counts too, because the unit may go back to it. So do the versions of
+// releases under way.
 func (p *Snapshot) SecretUsers() map[string][]unit.Name {
 	users := map[string][]unit.Name{}
 	for name, u := range p.StoredUnits() {
@@ -85,6 +86,15 @@ func (p *Snapshot) SecretUsers() map[string][]unit.Name {
 				users[secret] = append(users[secret], name)
 			}
 		}
+	}
+	for r := range UnderRelease(p.View) {
+		for _, secret := range p.Files.About(p.View, r.File, r.Name).Secrets {
+			users[secret] = append(users[secret], r.Name)
+		}
+	}
+	for secret, names := range users {
+		slices.Sort(names)
+		users[secret] = slices.Compact(names)
 	}
 	return users
 }

@@ -192,7 +192,7 @@ func (c *checker) namesUnits(key string, v unit.Value) {
 			c.refuse(v.Line, key+"="+clip(word)+" is not a unit of the set", "write the name of one, with no specifier that depends on the machine")
 		case isPassive(key, name):
 		case (key == "OnFailure" || key == "OnSuccess") && strings.Contains(text, "@"):
-			// The engine would create that instance, and nobody would check it.
+			// The engine relies on this: it takes a unit that names such a handler for an operator's.
 			c.refuse(v.Line, key+"="+clip(word)+": a deployer's handler may not be an instance of a template", "name a container of the set that has no @ in its name")
 		default:
 			c.needUnit(c.name.Companion(name), v.Line)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -224,6 +225,9 @@ func (c *changeSet) handlerNote(view registry.View, changes map[unit.Name]api.Ch
 		if template, ok := d.Unit.Template(); ok {
 			lacking = template
 			_, file = has(template)
+			if set := registry.Lookup[registry.Unit](view, registry.UnitKey(template)).GetSet(); file != "" && ownership.IsDeployed(view, set) {
+				return fmt.Sprintf("%s, which is not created automatically, because deployers change the set %s; submit %s", where, set, d.Unit)
+			}
 		}
 		if file != "" || d.Unit.Type() == "target" {
 			return ""

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
+	"google.golang.org/protobuf/proto"
 )
 
 // Checked are changes that have passed all checks, for a caller that writes the units' records
@@ -20,6 +21,8 @@ type Checked struct {
 	Texts []registry.Op          // store the files that were sent
 	// Claims make sure of the units' secrets and volumes. Each has the guard of its own key.
 	Claims []Claim
+
+	want *changeSet
 }
 
 // Claim is a write on condition that its record is still the one that was checked.
@@ -43,7 +46,7 @@ func (h Applier) Check(r *route.Request, p *status.Snapshot, a api.Apply, dry bo
 	if err != nil {
 		return Checked{}, err
 	}
-	c := Checked{Units: make(map[unit.Name]*registry.Unit, len(steps)), Notes: want.notes, Text: func(h unit.Hash) []byte { return want.text(p.View, h) }}
+	c := Checked{Units: make(map[unit.Name]*registry.Unit, len(steps)), Notes: want.notes, want: want, Text: func(h unit.Hash) []byte { return want.text(p.View, h) }}
 	texts, claims := map[string][]byte{}, map[string][]byte{}
 	for _, op := range slices.Concat(want.contents(p.View, registry.OpsMin)...) {
 		texts[op.Key] = op.Value
@@ -64,4 +67,23 @@ func (h Applier) Check(r *route.Request, p *status.Snapshot, a api.Apply, dry bo
 		c.Claims = append(c.Claims, Claim{p.View.Unchanged(key), registry.Op{Key: key, Value: claims[key]}})
 	}
 	return c, nil
+}
+
+// CheckRestored refuses a deployer's rollback if it may not give the units the digests and the
+// revisions of secrets of these earlier versions. They have the texts that were checked.
+func (c Checked) CheckRestored(view registry.View, caller route.Caller, versions map[unit.Name]*registry.UnitVersion) error {
+	if !caller.IsDeployer() || len(versions) == 0 {
+		return nil
+	}
+	var steps []step
+	for _, name := range slices.Sorted(maps.Keys(c.Units)) {
+		record := proto.CloneOf(c.Units[name])
+		if v := versions[name]; v != nil {
+			if record.Secrets = v.Secrets; len(v.Images) > 0 && !maps.Equal(v.Images, registry.Pinned(record)) {
+				record.Images = v.Images
+			}
+		}
+		steps = append(steps, step{name: name, record: record})
+	}
+	return c.want.confine(view, steps, caller)
 }

@@ -210,6 +210,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 	}
 	steps, err := h.planRest(want, p, caller, nil)
 	if err == nil && caller.IsDeployer() {
+		want.noteDetached(p.View, steps, caller)
 		err = h.checkOwnUnits(ctx, p, want.newlyStarted(p.View, steps))
 	}
 	if err == nil {

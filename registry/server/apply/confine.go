@@ -60,6 +60,8 @@ func setOf(view registry.View, change api.Change, stray bool, caller route.Calle
 	starts := change.Restart || change.Target == api.TargetLaunched || change.Target == api.TargetLoaded
 	usesTemplate := template != nil && (!stored || change.File == "" && starts && old.GetFile() != template.GetFile())
 	switch {
+	case stored && old.GetSet() == "" && old.GetTarget() != registry.Target_GONE && caller.Sees(template.GetSet()):
+		return "", scope.DetachedError(change.Name)
 	case stray, stored && !caller.Sees(old.GetSet()), usesTemplate && !caller.Sees(template.GetSet()):
 		if change.File == "" {
 			return "", status.UnknownUnit(change.Name)
@@ -76,11 +78,19 @@ func setOf(view registry.View, change api.Change, stray bool, caller route.Calle
 // confine refuses the steps that give a deployer's unit what it may not have. For any caller, it
 // adds the writes that record the owners of new volumes.
 func (c *changeSet) confine(view registry.View, steps []step, caller route.Caller) error {
+	if caller.IsDeployer() {
+		if err := checkRevisions(view, steps); err != nil {
+			return err
+		}
+	} else {
+		c.markConfined(view, steps)
+	}
 	var ledger *ownership.Ledger
 	var refused []unit.SyntaxError
 	for i := range steps {
 		s := &steps[i]
-		if s.record.GetSet() == "" && !caller.IsDeployer() || !s.bringsNew(view) {
+		judged := caller.IsDeployer() || s.confinedTo != ""
+		if s.record.GetSet() == "" && !judged || !s.bringsNew(view) {
 			continue
 		}
 		if ledger == nil {
@@ -89,9 +99,14 @@ func (c *changeSet) confine(view registry.View, steps []step, caller route.Calle
 		m := c.member(view, *s)
 		guards, ops := ledger.ClaimVolumes(m)
 		if caller.IsDeployer() {
-			if !caller.Sees(m.Set) {
-				return api.Refused("%s: a deployer's unit must belong to one of its sets; run clusterctl apply", s.name)
+			if err := mayDeploy(view, m, caller); err != nil {
+				return err
 			}
+			ops = append(ops, ledger.MarkDeployed(m.Set)...)
+		} else if judged && s.record.GetSet() == "" {
+			ledger.Detach(m.Name)
+		}
+		if judged {
 			if refused = append(refused, c.judge(view, ledger, m, s.record)...); len(refused) > refusalsMax {
 				break
 			}
@@ -103,7 +118,59 @@ func (c *changeSet) confine(view registry.View, steps []step, caller route.Calle
 			s.touch = append(s.touch, registry.Record{Key: op.Key, Value: op.Value})
 		}
 	}
+	if len(refused) > 0 && !caller.IsDeployer() {
+		return api.Refused("%v\na deployer may have written the template, so its instances are confined; see clusterctl help confinement", refusal(refused))
+	}
 	return refusal(refused)
+}
+
+// mayDeploy refuses a deployer's new text for reasons that don't lie in the text.
+func mayDeploy(view registry.View, m ownership.Member, caller route.Caller) error {
+	if !caller.Sees(m.Set) {
+		return api.Refused("%s: a deployer's unit must belong to one of its sets; run clusterctl apply", m.Name)
+	}
+	// Older release: as the leader it creates instances of any template, and nobody checks them.
+	if leader := registry.Lookup[registry.Leader](view, registry.LeaderKey); leader != nil && !leader.Releases {
+		return api.OlderClusterd.Errorf("%s: the leading control machine has an older clusterd, which doesn't confine a deployer's units; upgrade the control machines", m.Name)
+	}
+	return nil
+}
+
+// markConfined finds an operator's steps in which an instance takes a text of its template that a
+// deployer may have written. The operator has not seen that text, and the deployer knows the
+// names of the instances.
+func (c *changeSet) markConfined(view registry.View, steps []step) {
+	templates := map[unit.Name]*registry.Unit{} // nil: not in a deployer's set
+	passes := map[string]bool{}
+	for i := range steps {
+		s, file := &steps[i], steps[i].record.GetFile()
+		name, isInstance := s.name.Template()
+		if _, sent := c.Files[unit.Hash(file)]; !isInstance || sent || file == "" {
+			continue
+		}
+		template, looked := templates[name]
+		if !looked {
+			if template = registry.Lookup[registry.Unit](view, registry.UnitKey(name)); !ownership.IsDeployed(view, template.GetSet()) {
+				template = nil
+			}
+			templates[name] = template
+		}
+		if !hasHad(template, file) || hasHad(registry.Lookup[registry.Unit](view, registry.UnitKey(s.name)), file) {
+			continue
+		}
+		key := string(name) + file
+		if _, checked := passes[key]; !checked { // one that doesn't pass is an operator's
+			passes[key] = len(confine.Check(name, view.File(unit.Hash(file)), view.File).Refused) == 0
+		}
+		if passes[key] {
+			s.confinedTo = template.GetSet()
+		}
+	}
+}
+
+// hasHad says whether a file is that of one of a unit's kept versions. The unit may be nil.
+func hasHad(u *registry.Unit, file string) bool {
+	return u.GetFile() == file || slices.ContainsFunc(u.GetHistory(), func(v *registry.UnitVersion) bool { return v.GetFile() == file })
 }
 
 // bringsNew says whether a step gives its unit a text, an image or a set that it doesn't have,
@@ -119,7 +186,7 @@ func (s *step) bringsNew(view registry.View) bool {
 }
 
 func (c *changeSet) member(view registry.View, s step) ownership.Member {
-	m := ownership.Member{Name: s.name, Set: s.record.GetSet()}
+	m := ownership.Member{Name: s.name, Set: cmp.Or(s.confinedTo, s.record.GetSet())}
 	if s.record.GetTarget() != registry.Target_GONE {
 		m.Text = c.text(view, unit.Hash(s.record.GetFile()))
 	}

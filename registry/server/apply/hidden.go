@@ -18,13 +18,34 @@ func (c *changeSet) checkFilesSeen(within *scope.Scope) error {
 			continue
 		}
 		checked[change.File] = true
-		for _, hash := range append(bundle.Stored(c.Files[change.File]), change.File) {
+		// A bundled file can look like a unit's text, with a list of files that nobody has checked.
+		if _, sent := c.Files[change.File]; !sent && !within.HasText(change.File) {
+			return errNotStored(change.Name, change.File)
+		}
+		for _, hash := range bundle.Stored(c.Files[change.File]) {
 			if _, sent := c.Files[hash]; !sent && !within.HasFile(hash) {
 				return errNotStored(change.Name, hash)
 			}
 		}
 	}
 	return nil
+}
+
+// noteDetached tells a deployer of the instances that a template's new text doesn't reach.
+func (c *changeSet) noteDetached(view registry.View, steps []step, caller route.Caller) {
+	within := scope.New(view, caller.Sets)
+	for _, s := range steps {
+		if !s.name.IsTemplate() || s.record == nil {
+			continue
+		}
+		prefix := s.name.Prefix() + "@"
+		for rest := range registry.Under[string](view, registry.UnitsPrefix+prefix) {
+			if name := unit.Name(prefix + rest); name.Type() == s.name.Type() && within.Detached(name) {
+				c.notes = append(c.notes, scope.DetachedError(name).Error())
+				break
+			}
+		}
+	}
 }
 
 // masked is an error without the names of the units that are hidden from the caller.

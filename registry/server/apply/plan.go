@@ -45,6 +45,7 @@ func checkApply(a api.Apply, changesMax int) (*changeSet, error) {
 			return nil, api.BadRequest("apply: file %s has the hash %s; send it again", hash.Short(), unit.HashOf(src).Short())
 		}
 	}
+	a.Why = api.ClipReason(a.Why)
 	c := &changeSet{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{},
 		groups: map[checkGroup]*unit.File{}, perInstance: map[unit.Hash]bool{}, secretSizes: secrets.Sizes{}}
 	seen := map[unit.Name]bool{}
@@ -102,6 +103,8 @@ type step struct {
 	guards []registry.Guard
 	file   unit.Hash         // that the record refers to
 	touch  []registry.Record // written again unchanged, so that a concurrent removal of them notices
+
+	confinedTo string // the set as whose unit it is judged, although the caller is an operator; see markConfined
 }
 
 // plan says what the changes result in, given what the registry holds. It reads

@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"maps"
+	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -71,4 +72,22 @@ func (c *changeSet) onTrial(p *status.Snapshot, change api.Change, old, next *re
 		maps.Copy(trial, c.OnTrial)
 	}
 	return trial
+}
+
+// checkRevisions refuses a deployer's steps that give a unit another revision of a secret which is
+// not its set's. A unit that keeps its text is not judged, and the secret may have a new owner.
+func checkRevisions(view registry.View, steps []step) error {
+	for _, s := range steps {
+		if len(s.record.GetSecrets()) == 0 || s.bringsNew(view) {
+			continue
+		}
+		had := registry.Lookup[registry.Unit](view, registry.UnitKey(s.name)).GetSecrets()
+		for _, name := range slices.Sorted(maps.Keys(s.record.Secrets)) {
+			if s.record.Secrets[name] != had[name] && registry.Lookup[registry.Secret](view, registry.SecretKey(name)).GetSet() != s.record.Set {
+				return api.Refused("%s: it would get another value of the secret %s, which does not belong to the set %s; "+
+					"use a secret of the set, or ask an operator to make this change", s.name, name, s.record.Set)
+			}
+		}
+	}
+	return nil
 }

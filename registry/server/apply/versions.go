@@ -126,6 +126,9 @@ func (c *changeSet) newImages(change api.Change, old *registry.Unit) (map[string
 	if maps.Equal(images, registry.Present(old).GetImages()) {
 		return nil, nil
 	}
+	if api.ImagesSize(images) > api.UnitImagesSizeMax {
+		return nil, api.BadRequest("%s: the names and digests of its images would have more than %d KiB; give only those of its file", change.Name, api.UnitImagesSizeMax>>10)
+	}
 	return images, nil
 }
 

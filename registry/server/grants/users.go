@@ -1,11 +1,13 @@
 package grants
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -23,33 +25,37 @@ type users struct {
 }
 
 // findUsers reads all units once. Until a new version has settled, the previous one counts too,
-// because the unit may go back to it.
+// because the unit may go back to it. So do the versions of releases under way.
 func (pl *plan) findUsers() users {
 	found := users{volumes: map[string][]user{}, secrets: map[string][]user{}}
 	if len(pl.ports)+len(pl.volumes)+len(pl.secrets) == 0 {
 		return found
 	}
+	all := slices.Collect(status.UnderRelease(pl.View))
 	for name, u := range pl.StoredUnits() {
-		files := []string{u.File}
+		all = append(all, status.Released{Name: name, Set: u.Set, File: unit.Hash(u.File)})
 		if registry.UnderWay(u) {
-			files = append(files, u.Rollout.Before.GetFile())
+			all = append(all, status.Released{Name: name, Set: u.Set, File: unit.Hash(u.Rollout.Before.GetFile())})
 		}
-		for _, file := range files {
-			about := pl.Files.About(pl.View, unit.Hash(file), name)
-			for _, port := range about.Ports() {
-				if slices.ContainsFunc(pl.ports, port.Clashes) {
-					found.ports = append(found.ports, user{name, u.Set, port})
-				}
+	}
+	slices.SortFunc(all, func(a, b status.Released) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Set, b.Set), cmp.Compare(a.File, b.File))
+	})
+	for _, v := range slices.Compact(all) {
+		about := pl.Files.About(pl.View, v.File, v.Name)
+		for _, port := range about.Ports() {
+			if slices.ContainsFunc(pl.ports, port.Clashes) {
+				found.ports = append(found.ports, user{v.Name, v.Set, port})
 			}
-			for _, volume := range pl.volumes {
-				if about.NamesVolume(volume) {
-					found.volumes[volume] = append(found.volumes[volume], user{name: name, set: u.Set})
-				}
+		}
+		for _, volume := range pl.volumes {
+			if about.NamesVolume(volume) {
+				found.volumes[volume] = append(found.volumes[volume], user{name: v.Name, set: v.Set})
 			}
-			for _, secret := range about.Secrets {
-				if slices.Contains(pl.secrets, secret) {
-					found.secrets[secret] = append(found.secrets[secret], user{name: name, set: u.Set})
-				}
+		}
+		for _, secret := range about.Secrets {
+			if slices.Contains(pl.secrets, secret) {
+				found.secrets[secret] = append(found.secrets[secret], user{name: v.Name, set: v.Set})
 			}
 		}
 	}

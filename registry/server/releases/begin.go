@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/sets"
@@ -42,7 +43,7 @@ func (h handlers) release(r *route.Request, set string, in api.ReleaseRequest) (
 		}
 		if err = h.commit(r.Context(), p); err == nil {
 			h.awaitNewUnits(r.Context(), p)
-			return p.answer(r, set), nil
+			return p.answer(r, set, h.mask(r)), nil
 		}
 		if errors.Is(err, registry.ErrNoAnswer) || errors.Is(err, context.DeadlineExceeded) {
 			return nil, fmt.Errorf("set %s: %w; it is not known whether the release has begun; it is safe to run the same command again", set, err)
@@ -87,13 +88,13 @@ func (h handlers) commit(ctx context.Context, p plan) error {
 }
 
 // answer describes the release that has begun, and adds its units to the audit log.
-func (p plan) answer(r *route.Request, set string) *api.Released {
-	out := &api.Released{Release: describe(p.Release, nil), Changes: []unit.Name{}, Notes: p.Notes}
+func (p plan) answer(r *route.Request, set string, seen *scope.Scope) *api.Released {
+	out := &api.Released{Release: describe(p.Release, seen), Changes: []unit.Name{}, Notes: p.Notes}
 	var changes []api.Change
 	for name, u := range sets.Units(p.Content) {
 		change := api.Change{Name: name}
 		switch {
-		case !u.Touched:
+		case !u.Touched, seen != nil && len(p.Set) == 0 && seen.Hides(name): // a joined release may be an operator's
 			continue
 		case u.Want == nil:
 			out.Removes, change.Target = append(out.Removes, name), api.TargetGone
@@ -114,10 +115,23 @@ func (p plan) answer(r *route.Request, set string) *api.Released {
 	return out
 }
 
+// checkRequest refuses what is wrong regardless of what the registry holds.
+func checkRequest(set string, in api.ReleaseRequest) error {
+	switch {
+	case in.JobTimeout < 0 || len(in.Units) == 0 == (in.BackTo == 0):
+		return api.BadRequest("set %s: give either units or the release to go back to, and no negative time limit", set)
+	case in.JobTimeout > api.JobTimeoutDaysMax*24*time.Hour:
+		return api.BadRequest("set %s: the time limit for jobs is %s; give at most %d days", set, in.JobTimeout, api.JobTimeoutDaysMax)
+	case api.ImagesSize(in.Images) > api.ReleaseImagesSizeMax:
+		return api.BadRequest("set %s: the replaced images have more than %d KiB together; write them into the unit files", set, api.ReleaseImagesSizeMax>>10)
+	}
+	return nil
+}
+
 // plan makes every check of a release, and works out its records.
 func (h handlers) plan(r *route.Request, set string, in api.ReleaseRequest, dry bool) (p plan, err error) {
-	if in.JobTimeout < 0 || len(in.Units) == 0 == (in.BackTo == 0) {
-		return p, api.BadRequest("set %s: give either units or the release to go back to, and no negative time limit", set)
+	if err := checkRequest(set, in); err != nil {
+		return p, err
 	}
 	snapshot, err := h.Fresh(r.Context())
 	if err != nil {
@@ -126,7 +140,7 @@ func (h handlers) plan(r *route.Request, set string, in api.ReleaseRequest, dry 
 	if !snapshot.Releases {
 		return p, api.OlderClusterd.Errorf("set %s: the leading control machine has an older clusterd, which doesn't carry out releases; upgrade the control machines", set)
 	}
-	release := &registry.Release{Id: rand.Text(), Who: r.Caller.ID.Name, Why: in.Why, SubmittedUnixMs: h.Now().UnixMilli(),
+	release := &registry.Release{Id: rand.Text(), Who: r.Caller.ID.Name, Why: api.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
 		Images: in.Images, BackTo: in.BackTo, JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds()}
 	var earlier map[unit.Name]*registry.UnitState
 	if in.BackTo != 0 {
@@ -142,7 +156,7 @@ func (h handlers) plan(r *route.Request, set string, in api.ReleaseRequest, dry 
 		return p, err
 	}
 	p.led = snapshot.Leader != ""
-	wanted := make([]sets.Wanted, len(in.Units))
+	wanted, versions := make([]sets.Wanted, len(in.Units)), map[unit.Name]*registry.UnitVersion{}
 	for i, u := range in.Units {
 		state := sets.StateOf(p.Units[u.Name])
 		if state == nil || u.File == "" {
@@ -153,8 +167,12 @@ func (h handlers) plan(r *route.Request, set string, in api.ReleaseRequest, dry 
 		}
 		if was := earlier[u.Name]; was != nil {
 			p.Notes = append(p.Notes, restore(snapshot, u.Name, state, was)...)
+			versions[u.Name] = state.Version
 		}
 		wanted[i] = sets.Wanted{Name: u.Name, State: state, Again: u.Start && u.Again}
+	}
+	if err := p.CheckRestored(snapshot.View, r.Caller, versions); err != nil {
+		return p, err
 	}
 	p.Proposal, err = sets.Propose(snapshot.View, sets.Request{Set: set, Units: wanted, Release: release, Text: p.Text})
 	if errors.Is(err, registry.ErrUnreadable) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -30,9 +31,28 @@ func (h handlers) dryRunDestroy(r *route.Request, set string, _ api.None) (*api.
 	if _, released := p.View.Get(registry.SetKey(set)); !released && len(names) == 0 {
 		return nil, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
 	}
+	if err := h.checkDetached(r, set); err != nil {
+		return nil, err
+	}
 	out := leftBehind(p, set, names)
 	out.Units = p.UnitsNamed(names)
 	return out, nil
+}
+
+// checkDetached refuses a deployer's destruction of a set if it would leave instances running.
+func (h handlers) checkDetached(r *route.Request, set string) error {
+	if !r.Caller.IsDeployer() {
+		return nil
+	}
+	whole, err := h.Recent(r.Context())
+	if err != nil {
+		return err
+	}
+	names := withInstances(whole, set)
+	if i := slices.IndexFunc(names, scope.New(whole.View, []string{set}).Detached); i >= 0 {
+		return scope.DetachedError(names[i])
+	}
+	return nil
 }
 
 // destroy deletes the set's record first: that ends a release under way, which might add units.

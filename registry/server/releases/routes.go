@@ -140,7 +140,7 @@ func (h handlers) releaseUnits(r *route.Request, set string, _ api.None) (*api.R
 	}
 	list := &api.ReleaseUnits{Units: []api.ReleaseUnit{}}
 	add := func(name unit.Name, s *registry.UnitState) {
-		if s != nil {
+		if s != nil && r.Caller.Sees(s.Set) {
 			list.Units = append(list.Units, api.ReleaseUnit{Name: name, File: unit.Hash(s.Version.File), Secrets: s.Version.Secrets, Images: s.Version.Images,
 				Start: s.Target == registry.Target_LAUNCHED, Follows: s.Set != set})
 		}
@@ -198,7 +198,13 @@ func describe(r *registry.Release, seen *scope.Scope) api.Release {
 		out.Failure = &api.ReleaseFailure{Unit: unit.Name(f.Unit), Machine: registry.MachineID(f.Machine), Hostname: f.Hostname,
 			Cause: f.Cause, Unplaceable: f.Unplaceable, Update: f.Rollout, At: timeOf(f.UnixMs)}
 		if seen != nil {
-			out.Failure.Cause = seen.Mask(f.Cause)
+			out.Failure.Unit, out.Failure.Cause = unit.Name(seen.Mask(f.Unit)), seen.Mask(f.Cause)
+		}
+	}
+	if seen != nil {
+		out.JobsRun = slices.Clone(r.JobsRun)
+		for i, job := range out.JobsRun {
+			out.JobsRun[i] = seen.Mask(job)
 		}
 	}
 	return out

@@ -87,7 +87,7 @@ func (a *Audit) AddNow(about ...any) {
 // Because gives a reason from the call's body, in place of the one in its header.
 func (a *Audit) Because(why string) {
 	if why != "" {
-		a.Why = why[:min(len(why), api.ReasonMax)]
+		a.Why = api.ClipReason(why)
 	}
 }
 

@@ -32,7 +32,7 @@ func (o ownership) ownerOf(name string, old *registry.Secret) (string, error) {
 	}
 	if old != nil && o.caller.Sees(old.Set) && (o.asked == "" || o.asked == old.Set) {
 		if !seesAll(o.p, o.caller, o.users[name]...) {
-			return "", sharedError(name)
+			return "", sharedError(o.p, o.caller, name, o.users[name])
 		}
 		return old.Set, nil
 	}
@@ -127,6 +127,9 @@ func seesAll(p *status.Snapshot, caller route.Caller, units ...unit.Name) bool {
 }
 
 // sharedError refuses a deployer's change of a secret that others depend on.
-func sharedError(name string) error {
+func sharedError(p *status.Snapshot, caller route.Caller, name string, users []unit.Name) error {
+	if i := slices.IndexFunc(users, scope.New(p.View, caller.Sets).Detached); i >= 0 {
+		return scope.DetachedError(users[i])
+	}
 	return api.Refused("a unit outside your sets names the secret %s too, so only an operator can change it; ask one, or use a secret with another name", name)
 }

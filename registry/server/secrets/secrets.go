@@ -107,7 +107,7 @@ func (h handlers) removeSecret(r *route.Request, _ api.None) error {
 		}
 		users := p.SecretUsers()[name]
 		if !seesAll(p, r.Caller, users...) {
-			return nil, nil, sharedError(name)
+			return nil, nil, sharedError(p, r.Caller, name, users)
 		}
 		if len(users) > 0 {
 			return nil, nil, &api.Problem{Status: http.StatusConflict, Exit: api.ExitRefused,
