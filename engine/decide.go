@@ -85,7 +85,7 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 				}
 			}
 		}
-		if changes := x.releases.decide(x.identity, now); len(changes) > 0 && !yield(changes) {
+		if changes := x.releases.decide(x.identity, x.restore.revision, now); len(changes) > 0 && !yield(changes) {
 			return
 		}
 		x.queue.sweepOn(x.records)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -36,6 +37,8 @@ type releaseState struct {
 	stale    map[unit.Name]bool // members whose records or conditions have to be read again
 	due      time.Time          // when to decide again at the latest; zero: when something changes
 }
+
+var errRestored = errors.New("the cluster was restored or recovered while it was under way; apply the directory again")
 
 // atOnce is a time that has always come.
 var atOnce = time.Unix(0, 0)
@@ -126,8 +129,9 @@ func (rs *releases) deadline() (next time.Time) {
 	return next
 }
 
-// decide returns what has to be written for the releases that have changed or are due.
-func (rs *releases) decide(cluster registry.Identity, now time.Time) (changes []change) {
+// decide returns what has to be written for the releases that have changed or are due. restored
+// is when the registry was last restored: the units may have changed since an older release stopped.
+func (rs *releases) decide(cluster registry.Identity, restored registry.Revision, now time.Time) (changes []change) {
 	for _, set := range sortedKeys(rs.underWay) {
 		r := rs.underWay[set]
 		if len(r.stale) == 0 && (r.due.IsZero() || now.Before(r.due)) {
@@ -138,6 +142,9 @@ func (rs *releases) decide(cluster registry.Identity, now time.Time) (changes []
 		}
 		r.stale = emptied(r.stale)
 		d := release.Next(r.Release, now)
+		if r.modified < restored {
+			r.err = errRestored
+		}
 		if r.err != nil {
 			d = release.Decision{Phase: registry.ReleasePhase_RELEASE_FAILED, Failure: &registry.ReleaseFailure{Cause: r.err.Error()}}
 		}

@@ -13,11 +13,18 @@ import (
 
 // benchSet is a set of instances on machines that do at once what they are told.
 type benchSet struct {
-	b        *testing.B
+	b        testing.TB
 	x        *index
 	m        mirror
 	now      time.Time
 	revision int64
+}
+
+func newBenchSet(b testing.TB) *benchSet {
+	s := &benchSet{b: b, now: start, revision: 1}
+	s.x, s.m = benchIndex(1000)
+	s.x.releases.resume()
+	return s
 }
 
 func (s *benchSet) write(ops []registry.Op) {
@@ -25,8 +32,8 @@ func (s *benchSet) write(ops []registry.Op) {
 	s.m.tell(s.x, s.revision, ops...)
 }
 
-// release gives n instances a text, and returns how many passes the engine needed.
-func (s *benchSet) release(n int, text string) (passes int) {
+// propose begins a release that gives n instances a text.
+func (s *benchSet) propose(n int, text string) {
 	h := unit.HashOf([]byte(text))
 	r := sets.Request{Set: "load", Release: &registry.Release{Id: string(h)}, Text: func(unit.Hash) []byte { return []byte(text) }}
 	state := &registry.UnitState{Version: &registry.UnitVersion{File: string(h)}, Target: registry.Target_LAUNCHED, Set: r.Set}
@@ -36,11 +43,16 @@ func (s *benchSet) release(n int, text string) (passes int) {
 	p, err := sets.Propose(s.m, r)
 	must(s.b, err)
 	s.write(append(append(p.Files, registry.Op{Key: registry.FileKey(h), Value: []byte(text)}), p.Set...))
+}
+
+// release is propose, and returns how many passes the engine then needed.
+func (s *benchSet) release(n int, text string) (passes int) {
+	s.propose(n, text)
 	for ; len(s.x.releases.underWay) > 0; passes++ {
 		s.pass()
 	}
-	if record, _, _ := sets.Read(s.m, r.Set); sets.Latest(record).GetPhase() != registry.ReleasePhase_RELEASE_GOOD {
-		s.b.Fatal(sets.Describe(r.Set, sets.Latest(record)))
+	if record, _, _ := sets.Read(s.m, "load"); sets.Latest(record).GetPhase() != registry.ReleasePhase_RELEASE_GOOD {
+		s.b.Fatal(sets.Describe("load", sets.Latest(record)))
 	}
 	return passes
 }
@@ -73,9 +85,7 @@ func BenchmarkRelease(b *testing.B) {
 	for _, n := range []int{10_000, 100_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			for b.Loop() {
-				s := benchSet{b: b, now: start, revision: 1}
-				s.x, s.m = benchIndex(1000)
-				s.x.releases.resume()
+				s := newBenchSet(b)
 				for version, kind := range []string{"add", "change"} {
 					began := time.Now()
 					b.ReportMetric(float64(s.release(n, fmt.Sprintf(text, version))), kind+"-passes")

@@ -279,6 +279,8 @@ func (ro *rollouts) stateOf(u *unitEntry, id registry.MachineID, a assignment, g
 		c.State = rollout.Away
 	case !ro.machines.isCurrent(id, o):
 		c.State = rollout.Changing
+	case c.New && u.finished() && u.rec.Failure == "": // maybe on a machine that was cut off; its second run is stopped
+		c.State = rollout.Finished
 	default:
 		c.State, c.Why = rollout.Judge(a.Assignment, o.Observed, c.New && !c.Untouched, ro.files.endingOf(u.name, a.File) != never)
 		c.Unconfirmed = o.Generation < a.Generation && o.File == a.File && o.Reason == "" && o.Serves()

@@ -68,6 +68,7 @@ func (sl *setLimits) complete(u *unitEntry, to *placement.Unit) {
 	}
 	file := unit.Hash(u.rec.File)
 	to.Settling = to.Wanted && (rollout.PhaseOf(u.rec) == rollout.Forward || sources(to.Source).current() != file)
+	to.Restored = u.rec.Release.GetPlacedBefore() && u.rec.Release.Generation == u.rec.Generation
 	to.Handler = sl.handlers.users[u.name] != nil && !to.Destroyed && (!to.Launched || u.finished())
 	if to.Wanted || !to.Handler {
 		return

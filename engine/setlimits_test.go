@@ -45,6 +45,10 @@ func TestSetLimit(t *testing.T) {
 			{given: "unit db.service inactive g2 set:shop MemoryMax=2G", want: "put assignments/m1/db.service gone g2"},
 			{want: newStarted},
 		},
+		"a failed release gets its previous version back, whatever the limit": {
+			{given: shopIsFull},
+			{given: "unit web.service launched g2 set:shop restored", want: "put assignments/m2/web.service launched g2"},
+		},
 		"other sets are not limited": {
 			{given: shopIsFull + "unit blog.service launched set:blog", want: "put assignments/m1/blog.service launched g1"},
 		},

@@ -25,7 +25,7 @@ import (
 //	reboot m1 waiting
 //	away m1 | shutdown m1 | confirmed m1
 //	unit web.service launched [g3] [needs:254] [wish:m2] [was:Priority=1] [file=TEXT] [Requires=db.service] [Conflicts=db.service] [Global=yes] ...
-//	limit shop 4G, for units with set:shop
+//	limit shop 4G, for units with set:shop [restored]
 //	deployed shop, by a deployer
 //	volume m1 pgdata [db.service] ...
 //	assigned m1 web.service launched [g3] [old]
@@ -240,6 +240,9 @@ func (w *world) unit(name, to string, words []string) {
 		h = w.file(options)
 	}
 	rec := &registry.Unit{File: string(h), Target: target(w.t, to), Generation: generation(words), NeedsSystemd: uint32(needs), Wish: wish, Rollout: roll, Set: set}
+	if slices.Contains(words, "restored") {
+		rec.Release = &registry.ReleaseMark{Generation: rec.Generation, Stage: registry.ReleaseStage_STAGE_UNDONE, PlacedBefore: true}
+	}
 	if roll != nil && unit.Name(name).IsTemplate() { // which has no rollout of its own
 		rec.Rollout, rec.Number = nil, 2
 		rec.History = []*registry.UnitVersion{{File: rec.File, Number: 2}, {File: roll.Before.File, Number: 1}}

@@ -73,6 +73,7 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 	}
 	if released == secondRelease {
 		names = append(names, c.with(released, "m1").duplicateVolume()...)
+		c.with(released, "m1").ctl(c.setOfOne("1")...)
 	}
 	was := c.runs(names)
 	control, leader, err := c.members("m1")
@@ -109,6 +110,9 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 		if released == firstRelease {
 			c.newThings(leader, plain[0])
 		}
+		if released == secondRelease { // with or without a release, as the leader can
+			c.with("", control[0]).ctl(c.setOfOne("2")...)
+		}
 	}
 	if released == firstRelease { // what the last machine was too old for
 		c.ctl("start", "d14-new@"+plain[0])
@@ -130,6 +134,12 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 		if got := c.try("status").stdout; !strings.Contains(got, "volume d14-twice exists on 2 machines") {
 			c.Errorf("status doesn't name the duplicate volume:\n%s", got)
 		}
+		c.ctl(c.setOfOne("3")...)
+		c.ctl("rollback", "--set", "older")
+		if got := c.ctl("cat", "in-set"); !strings.Contains(got, "VERSION=2") {
+			c.Errorf("after the rollback, the unit of a set from before the upgrade is:\n%s", got)
+		}
+		c.ctl("destroy", "--set", "older")
 	}
 	c.ctl("destroy", "d14*")
 	c.eventually("nothing is left of them on any machine", soon, func() (string, bool) {
@@ -221,6 +231,11 @@ func (c *cluster) upgrade(machine string) {
 		rm -f `+restartPolicy+` && sh /root/installed.sh`)
 	c.awaitAlive()
 	c.runsNewPrograms(machine)
+}
+
+// setOfOne returns the command that applies a version of a set with one unit.
+func (c *cluster) setOfOne(version string) []string {
+	return []string{"apply", "--yes", "--set", "older", c.file("in-set.service", brief("Environment=VERSION="+version+"\n"))}
 }
 
 // oldUnits starts a unit of each kind that the first release knew.

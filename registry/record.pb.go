@@ -657,7 +657,8 @@ type ReleaseMark struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"` // of the unit, after that write
 	Stage         ReleaseStage           `protobuf:"varint,3,opt,name=stage,proto3,enum=clusterd.registry.ReleaseStage" json:"stage,omitempty"`
-	Watched       bool                   `protobuf:"varint,4,opt,name=watched,proto3" json:"watched,omitempty"` // the unit was started without a rollout, so the release judges it
+	Watched       bool                   `protobuf:"varint,4,opt,name=watched,proto3" json:"watched,omitempty"`                               // the unit was started without a rollout, so the release judges it
+	PlacedBefore  bool                   `protobuf:"varint,5,opt,name=placed_before,json=placedBefore,proto3" json:"placed_before,omitempty"` // with STAGE_UNDONE: the unit had a machine with this version, so its set's limit admits it again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -716,6 +717,13 @@ func (x *ReleaseMark) GetStage() ReleaseStage {
 func (x *ReleaseMark) GetWatched() bool {
 	if x != nil {
 		return x.Watched
+	}
+	return false
+}
+
+func (x *ReleaseMark) GetPlacedBefore() bool {
+	if x != nil {
+		return x.PlacedBefore
 	}
 	return false
 }
@@ -3311,14 +3319,15 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x8e\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb3\x01\n" +
 	"\vReleaseMark\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x125\n" +
 	"\x05stage\x18\x03 \x01(\x0e2\x1f.clusterd.registry.ReleaseStageR\x05stage\x12\x18\n" +
-	"\awatched\x18\x04 \x01(\bR\awatched\"\xf0\x01\n" +
+	"\awatched\x18\x04 \x01(\bR\awatched\x12#\n" +
+	"\rplaced_before\x18\x05 \x01(\bR\fplacedBefore\"\xf0\x01\n" +
 	"\n" +
 	"TimerState\x12\x1e\n" +
 	"\n" +

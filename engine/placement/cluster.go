@@ -28,6 +28,9 @@ type Unit struct {
 	// Settling says that a change of its version is under way, and may be rolled back. Until
 	// then its set's limit counts the larger version.
 	Settling bool
+	// Restored says that a failed release has brought back a version that was placed. The limit of
+	// its set admits that again, even if it was set or lowered since.
+	Restored bool
 	// Handler says that the caller puts it on machines by itself; see Cluster.AdmitOn.
 	Handler bool
 	// Systemd is the oldest systemd that supports it; 0: any.
@@ -133,6 +136,7 @@ type member struct {
 	stopped  bool // see Unit
 	updating bool // see Unit
 	settling bool // see Unit
+	restored bool // see Unit
 	handler  bool // see Unit
 	owns     bool // it is known, and not destroyed
 
@@ -293,7 +297,7 @@ func (c *Cluster) SetUnit(to Unit) {
 	}
 	c.setOwner(u, !to.Destroyed)
 	u.wanted, u.drawn, u.changed, u.reached, u.stopped = to.Wanted, to.Drawn, to.Changed, to.Reached, to.Stopped
-	u.updating, u.settling, u.handler = to.Updating, to.Settling, to.Handler
+	u.updating, u.settling, u.restored, u.handler = to.Updating, to.Settling, to.Restored, to.Handler
 	u.serve(to.Launched, to.Active)
 	if u.more != nil || len(to.Unfit) > 0 || len(to.Running) > 0 || to.MoveTo != "" {
 		e := u.extra()

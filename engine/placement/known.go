@@ -79,7 +79,7 @@ func (c *Cluster) Unit(name unit.Name) Unit {
 	k := u.class
 	to := Unit{Name: name, Options: k.options, Needs: k.needs, Ports: k.ports, Systemd: k.systemd, Source: k.source, Requires: k.needed(), Volumes: k.volumes, Wanted: u.wanted, Drawn: u.drawn, Reached: u.reached, Changed: u.changed, Launched: u.launched, Active: u.active}
 	to.Updating, to.Stopped, to.Destroyed = u.updating, u.stopped, u.known && !u.owns
-	to.Set, to.Unbounded, to.Settling, to.Handler = k.set, k.unbounded, u.settling, u.handler
+	to.Set, to.Unbounded, to.Settling, to.Restored, to.Handler = k.set, k.unbounded, u.settling, u.restored, u.handler
 	if u.more != nil {
 		to.Unfit, to.Running, to.MoveTo = u.more.unfit, u.more.running, u.more.moveTo
 	}

@@ -227,6 +227,9 @@ type request struct {
 
 // add asks for so many copies of a unit, and reports whether that is more than it has.
 func (r *request) add(u *member, has charge, copies uint64) (asks bool) {
+	if u.restored && copies <= max(has.copies, 1) {
+		return false
+	}
 	if has.unchecked {
 		for i, n := range has.each {
 			r.unchecked[i] += n * has.copies

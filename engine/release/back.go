@@ -83,7 +83,7 @@ func (r retreat) undo(s *Step, d *Decision, which func(*Member) bool) (over bool
 		case !which(m):
 		case r.at(m, registry.ReleaseStage_STAGE_UNDONE):
 			busy = busy || m.State == Busy && !r.stuck[familyOf(m.Name)]
-		case m.exists() && !r.foreign(m) && (m.Inherited || m.Record.Release.GetId() == r.Id):
+		case m.exists() && !r.foreign(m) && !r.replaced(m) && (m.Inherited || m.Record.Release.GetId() == r.Id):
 			d.Writes = append(d.Writes, Write{Undo, m, s})
 		}
 	}

@@ -77,6 +77,10 @@ func (p *pass) advance(s *Step, m *Member, hasTurn bool) progress {
 		return p.fail(s, m, fmt.Sprintf("the name is taken by a unit that is not in the set %s", p.Set))
 	case p.at(m, registry.ReleaseStage_STAGE_TAKEN):
 		return p.judge(s, m)
+	case m.Want != nil && m.Before != nil && !m.exists():
+		return p.failOvertaken(m, "it was destroyed meanwhile")
+	case m.Want != nil && p.replaced(m):
+		return p.failOvertaken(m, m.Record.History[0].Who+" has replaced it meanwhile")
 	case hasTurn && m.Want == nil:
 		action = Stop
 	case hasTurn:
@@ -180,6 +184,12 @@ func (p *pass) fail(s *Step, m *Member, cause string) progress {
 		return blocked
 	}
 	return passed
+}
+
+// failOvertaken takes the release back from a unit whose later change must not be overwritten.
+func (p *pass) failOvertaken(m *Member, cause string) progress {
+	p.note(&registry.ReleaseFailure{Unit: string(m.Name), Cause: cause, UnixMs: p.now.UnixMilli()}, !p.First)
+	return blocked
 }
 
 // failRollout notes that a unit's rollout has taken its new version back.

@@ -43,6 +43,7 @@ func Record(r *Release, w Write, files Files, generation uint64, now time.Time) 
 		next = c.destroyed()
 	case Undo:
 		next, mark.Stage = c.undone(), registry.ReleaseStage_STAGE_UNDONE
+		mark.PlacedBefore = w.Before.GetPlaced()
 	}
 	mark.Generation, next.Release = next.Generation, mark
 	return next
@@ -72,7 +73,7 @@ func (c change) begin() *registry.Unit {
 	next.Generation, next.Wish, next.Rollout = c.generation, nil, nil
 	next.Who, next.Why, next.ChangedUnixMs = c.Who, c.Release.Why, c.now.UnixMilli()
 	if c.Action == Undo {
-		next.Who, next.Why = "clusterd", c.failure()
+		next.Who, next.Why = rollout.Engine, c.failure()
 	}
 	return next
 }

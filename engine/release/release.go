@@ -3,6 +3,7 @@ package release
 import (
 	"time"
 
+	"github.com/clusterd/clusterd/engine/rollout"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
@@ -144,6 +145,17 @@ func (r *Release) foreign(m *Member) bool {
 		return false // the engine has made this instance for a unit that requires it
 	}
 	return m.Before == nil || m.Before.Set != m.Record.Set
+}
+
+// replaced reports whether a person has given the unit a third text since the release was made.
+func (r *Release) replaced(m *Member) bool {
+	u := m.Record
+	if !m.exists() || len(u.History) == 0 || u.Generation == u.Release.GetGeneration() {
+		return false
+	}
+	v := u.History[0]
+	return v.SubmittedUnixMs >= r.SubmittedUnixMs && v.Who != rollout.Engine && !v.Handler &&
+		u.File != m.Want.GetVersion().GetFile() && u.File != m.Before.GetVersion().GetFile()
 }
 
 func familyOf(name unit.Name) unit.Name {

@@ -100,6 +100,11 @@ func (r *Release) hear(s *Step, m *Member, word string) {
 		m.Record.Generation++
 	case "foreign":
 		m.Record = &registry.Unit{File: "x", Target: registry.Target_LAUNCHED, Set: "other"}
+	case "destroyed":
+		m.Record = nil
+	case "replaced":
+		registry.AddVersion(m.Record, &registry.UnitVersion{File: "x", Who: "ada", SubmittedUnixMs: now.UnixMilli()})
+		m.Record.Generation++
 	case "untold":
 		m.Told = false
 	case "late":
@@ -160,6 +165,9 @@ func TestNext(t *testing.T) {
 		{"removals come last", "removing", "a v1> stop; b v1>; c v1> foreign", "remove a, remove b"},
 		{"and end the release", "removing", "a v1> remove", "good"},
 
+		{"a unit that was destroyed before its turn stays so", "forward", "a v1>v2 take; b v1>v2 destroyed after:0", "back: b: it was destroyed meanwhile"},
+		{"a later text is not overwritten", "forward", "a v1>v2 take; b v1>v2 replaced after:0", "back: b: ada has replaced it meanwhile"},
+		{"nor undone", "back", "a v1>v2 take; b v1>v2 take replaced", "undo a"},
 		{"the last step goes back first", "back", "a v1>v2 take; b v1>v2 take after:0", "undo b"},
 		{"and is waited for", "back", "a v1>v2 take; b v1>v2 take undo busy after:0", "wait"},
 		{"unless its previous version fails", "back", "a v1>v2 take; w@1 v1>v2 take undo failed, w@2 v1>v2 take undo busy after:0", "undo a"},

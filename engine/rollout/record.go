@@ -9,6 +9,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
+// Engine is the author of the changes that the engine makes by itself.
+const Engine = "clusterd"
+
 // Phase is how far a unit's rollout is.
 type Phase int
 
@@ -85,7 +88,7 @@ func TakeTemplateBack(template, instance *registry.Unit, why string, now time.Ti
 func changed(u *registry.Unit, why string, now time.Time) *registry.Unit {
 	next := proto.CloneOf(u)
 	next.Generation++
-	next.Who, next.Why, next.ChangedUnixMs = "clusterd", why, now.UnixMilli()
+	next.Who, next.Why, next.ChangedUnixMs = Engine, why, now.UnixMilli()
 	return next
 }
 

@@ -70,7 +70,7 @@ func Propose(view View, r Request) (Proposal, error) {
 		return Proposal{Release: latest, Content: underWay}, nil
 	}
 	present := unitsOf(view, r.Set, r.Units)
-	members := compare(r, present, unfinished(latest, underWay, present))
+	members := compare(view, r, present, unfinished(latest, underWay, present))
 	p := Proposal{Release: release, Guard: guard}
 	if p.Content, err = arrange(members, r.Text); err != nil {
 		return Proposal{}, err
@@ -144,7 +144,7 @@ func unfinished(r *registry.Release, content *registry.ReleaseContent, present m
 }
 
 // compare returns the wanted units, then those that are removed.
-func compare(r Request, present map[unit.Name]*registry.Unit, unfinished map[unit.Name]legacy) []member {
+func compare(view Records, r Request, present map[unit.Name]*registry.Unit, unfinished map[unit.Name]legacy) []member {
 	members := make([]member, 0, len(present))
 	removed := make(map[unit.Name]bool, len(present))
 	for name := range present {
@@ -154,9 +154,15 @@ func compare(r Request, present map[unit.Name]*registry.Unit, unfinished map[uni
 		removed[name] = true
 	}
 	add := func(name unit.Name, u *registry.ReleaseUnits) {
+		if _, pending := view.Get(registry.PendingKey(name)); u.Before.GetTarget() >= registry.Target_LOADED {
+			u.Before.Placed = !pending && !registry.Unsettled(present[name])
+		}
 		m := member{name, u, []*registry.UnitState{u.Before}}
 		if l, inherited := unfinished[name]; inherited {
-			u.Before, u.Inherited, u.Touched, m.may = l.before, true, true, append(m.may, l.may...)
+			if u.Before != nil { // otherwise it doesn't exist, and is not to come back
+				u.Before = l.before
+			}
+			u.Inherited, u.Touched, m.may = true, true, append(m.may, l.may...)
 		}
 		members = append(members, m)
 	}

@@ -40,6 +40,11 @@ func Word(to string, words iter.Seq[string]) string {
 	return best
 }
 
+// IsTypo reports whether two words differ by one slip of the hand.
+func IsTypo(a, b string) bool {
+	return max(len(a), len(b))-min(len(a), len(b)) <= 1 && edits(a, b) == 1
+}
+
 // edits counts the insertions, deletions, replacements and swaps of neighbours
 // between two words.
 func edits(a, b string) int {

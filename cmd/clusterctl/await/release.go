@@ -198,10 +198,16 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 	if err := w.watch(ctx, client); err != nil {
 		return err
 	}
-	if err := w.result(ctx, client); err != nil || r.Failure == nil {
+	if err := w.result(ctx, client); err != nil {
 		return err
 	}
-	return w.releaseError(ctx, client) // the unit may be between two failures
+	if r.Failure != nil { // the unit may be between two failures
+		return w.releaseError(ctx, client)
+	}
+	if w.noticed != "" || w.live.Terminal() {
+		w.p.Note("release %d of %s is good", r.Number, w.release.Set)
+	}
+	return nil
 }
 
 // stillFailing names the units of a rolled-back release that don't work with their previous version either.
@@ -211,7 +217,7 @@ func (w *waiter) stillFailing(ctx context.Context, client *api.Client) error {
 	names = slices.DeleteFunc(names, func(name unit.Name) bool {
 		u := units[name]
 		o := deploy.Goal{Verb: deploy.VerbStart, Name: name}.Concluded(u)
-		return u.Target != api.TargetLaunched || u.Finished || o.Err == nil || o.Unsure
+		return u.Target != api.TargetLaunched || u.Finished || deploy.Runs(u) || o.Err == nil || o.Unsure
 	})
 	if len(names) == 0 {
 		return nil

@@ -350,7 +350,7 @@ func (w *waiter) acceptUnsure(now time.Time) {
 func (w *waiter) finish(i int, o deploy.Outcome) {
 	g := w.goals[i]
 	if w.releasing() && (o.Err != nil || o.Back) {
-		w.last[g.Name] = deploy.Outcome{Waiting: cmp.Or(o.Waiting, "the engine to judge it")}
+		w.last[g.Name] = deploy.Outcome{Waiting: cmp.Or(o.Waiting, "it has failed")}
 		return
 	}
 	w.last[g.Name] = o

@@ -65,7 +65,10 @@ func UnitDiff(ctx context.Context, client *api.Client, old, text []byte, brought
 		case known && was.Hash != f.Hash:
 			fmt.Fprintf(&out, "./%s differs\n", f.Path)
 			a, err := client.File(ctx, was.Hash)
-			b := brought[f.Hash]
+			b, sent := brought[f.Hash]
+			if !sent && err == nil {
+				b, err = client.File(ctx, f.Hash)
+			}
 			if err == nil && len(a)+len(b) <= shownMax && utf8.Valid(a) && utf8.Valid(b) {
 				out.WriteString(Diff(string(a), string(b)))
 			}

@@ -113,7 +113,7 @@ func setName(given string, args []string) (string, error) {
 		}
 		base := filepath.Base(dir)
 		if name != "" && name != base {
-			return "", cli.UsageError("apply: %s and %s are two directories; apply them one by one, or give both one set: --set NAME", name, base)
+			return "", cli.UsageError("apply: %s and %s are two directories; apply them one by one, give both one set with --set NAME, or read the second as an overlay with --as NAME", name, base)
 		}
 		if name = base; api.CheckSetName(name) != nil || name == "/" {
 			return "", cli.UsageError("apply %s: its units are kept as a set, which can't be called %q; give them another name: --set NAME", arg, name)
@@ -319,6 +319,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	a.warnOfUnsetSecrets(ctx)
 	a.p.WarnEach(a.plan.RequiredOneshots())
 	a.noteRelease()
+	a.p.WarnEach(a.plan.LostOrderings())
 	switch {
 	case !a.hasWork():
 		return dry, nil // the result of an earlier start may still be to come

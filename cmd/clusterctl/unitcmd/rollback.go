@@ -47,6 +47,7 @@ you give, or the previous one. Jobs are neither run nor undone.
 	}
 	wait := await.AddFlags(cmd)
 	why := cli.AddMessageFlag(cmd)
+	cli.AcceptIgnoredFlag(cmd, "yes", "y") // it never asks, but scripts give it as to apply
 	dry := cmd.Flags().Bool("dry-run", false, "show the differences, and change nothing; exit 8 if there are any")
 	cmd.RunE = wait.Checked(cmd.Name(), p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		asked, err := toRollBack(cmd.Context(), client, args)

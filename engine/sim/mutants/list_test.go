@@ -298,8 +298,8 @@ var mutants = []mutant{
 	{
 		what: "a release goes back only as far as the one that it superseded had got",
 		file: "registry/sets/propose.go",
-		old:  "u.Before, u.Inherited, u.Touched, m.may = l.before, true, true,",
-		new:  "u.Inherited, u.Touched, m.may = true, true,",
+		old:  "u.Before = l.before",
+		new:  "_ = l.before",
 		seed: 6, tale: releases,
 	},
 	{

@@ -33,7 +33,8 @@ func (h handlers) failureJournal(r *route.Request, _ api.None) error {
 	m, since, until := registry.MachineID(f.Machine), time.UnixMilli(f.LoadedSinceUnixMs), time.UnixMilli(releases[i].EndedUnixMs)
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
 		err := copyEntries(ctx, h.wholeJournalOf(p, m), api.JournalRequest{Units: []string{f.Unit}, Lines: failureLines}, func(e api.JournalEntry) {
-			if !r.Caller.IsDeployer() || slices.Contains(fieldsOf(e).units(), f.Unit) && !e.Time.Before(since) && !e.Time.After(until) {
+			own := slices.Contains(fieldsOf(e).units(), f.Unit) && !e.Time.Before(since) && !e.Time.After(until)
+			if e.Time.UnixMilli() >= releases[i].SubmittedUnixMs && (own || !r.Caller.IsDeployer()) {
 				fmt.Fprintf(out, "%s\n", e.JSON)
 			}
 		})
