@@ -68,6 +68,7 @@ func (cs conditions) ofCopy(u *unitEntry, id registry.MachineID, launched bool) 
 	case state == rollout.Finished:
 		return release.Done, ""
 	case ending == jobAgain && o.Active != "failed": // it tries until it succeeds
+	case state == rollout.Failing && o.Active == "activating" && o.Reason == "": // not healthy yet; its start has a time limit
 	case state == rollout.Failing && o.Active == "inactive" && o.Reason == "" && o.Result == "success" && rollout.PhaseOf(u.rec) == rollout.Settled:
 		return release.Done, "" // it has done its work, though its file doesn't call it a job
 	case state == rollout.Failing:

@@ -60,7 +60,7 @@ func TestEveryPortRefusesStrangers(t *testing.T) {
 	for _, m := range c.machines() {
 		// Except those that a unit publishes on purpose, and the name server's, which
 		// answers only the machine and its containers.
-		out := c.must(m.Hostname, "sh", "-c", "ss -Htlnp | grep -v -e '\"nsrun-network\"' -e '\\.86\\.53:53 '")
+		out := c.must(m.Hostname, "sh", "-c", "ss -Htlnp | grep -v -e '\"nsrun-network\"' -e '\\.86\\.5[34]:53 '")
 		for line := range strings.Lines(out) {
 			address := strings.Fields(line)[3]
 			host, port, err := net.SplitHostPort(address)

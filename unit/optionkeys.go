@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/clusterd/clusterd/unit/appliedas"
 	"github.com/clusterd/clusterd/unit/option"
-	"github.com/clusterd/clusterd/unit/scope"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
 
@@ -69,7 +69,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		field("Name", option.OneWord, option.NoRestart, "db",
 			"A second name by which other units find this one: see [names](naming.md).",
 			each((*optionReader).name), func(r *optionReader) { r.Name = "" }),
-		feature(scope.Key()),
+		feature(appliedas.Key()),
 	}
 })
 

@@ -2,7 +2,7 @@ package placement
 
 import (
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/appliedas"
 )
 
 // RuleAppliedAs keeps a renamed set off a machine that would give it the names of other sets.
@@ -10,7 +10,7 @@ const RuleAppliedAs = "applied-as"
 
 const lacksSetNames = "can't keep the names of a set apart, as apply --as requires: its clusterd is too old"
 
-var appliedAsKey = scope.Key()
+var appliedAsKey = appliedas.Key()
 
 // isRenamed says whether a unit was applied with --as.
 func isRenamed(o *unit.Options) bool {

@@ -9,8 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-
-	"github.com/clusterd/clusterd/unit/option"
 )
 
 // KeyName is the key of [X-Cluster] that has the set's name.
@@ -24,13 +22,6 @@ const ResolvDir = "resolv.d"
 
 // NameMax is how many bytes the name of such a set may have. It leaves room in a DNS label.
 const NameMax = 50
-
-// Key declares AppliedAs=.
-func Key() option.Key[string] {
-	return option.New(KeyName, option.OneWord|option.Literal, option.Restarts, "shop-staging",
-		"`clusterctl apply --as NAME` adds it: the unit looks up names in that set first. See [environments](environments.md).",
-		func(_ string, w option.Word) (string, error) { return w.Text, Check(w.Text) })
-}
 
 // Check says why a set's name can't be a prefix of names.
 func Check(set string) error {

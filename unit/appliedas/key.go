@@ -1,0 +1,13 @@
+package appliedas
+
+import (
+	"github.com/clusterd/clusterd/unit/option"
+	"github.com/clusterd/clusterd/unit/scope"
+)
+
+// Key declares AppliedAs=.
+func Key() option.Key[string] {
+	return option.New(scope.KeyName, option.OneWord|option.Literal, option.Restarts, "shop-staging",
+		"`clusterctl apply --as NAME` adds it: the unit looks up names in that set first. See [environments](environments.md).",
+		func(_ string, w option.Word) (string, error) { return w.Text, scope.Check(w.Text) })
+}
