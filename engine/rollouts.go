@@ -54,20 +54,12 @@ type sample struct {
 	since      time.Time
 }
 
-// familyOf returns the family within which a unit's copies change together.
-func familyOf(name unit.Name) unit.Name {
-	if template, ok := name.Template(); ok {
-		return template
-	}
-	return name
-}
-
 // note keeps which units have a rollout, and that something changed about one.
 func (ro *rollouts) note(u *unitEntry) {
 	if len(ro.byFamily) == 0 && u.rec.GetRollout() == nil {
 		return
 	}
-	family := familyOf(u.name)
+	family := rollout.FamilyOf(u.name)
 	r, now := ro.byFamily[family], rollout.PhaseOf(u.rec)
 	if r == nil && now == rollout.Settled {
 		return
@@ -398,6 +390,6 @@ func (ro *rollouts) fileNow(u *unitEntry, before placement.Unit) unit.Hash {
 }
 
 func (ro *rollouts) mayTake(c unitCopy) bool {
-	r := ro.byFamily[familyOf(c.unit)]
+	r := ro.byFamily[rollout.FamilyOf(c.unit)]
 	return r != nil && r.may[c]
 }

@@ -31,7 +31,7 @@ func (ro *rollouts) noteObstacle(d placement.Decision) bool {
 	if len(ro.byFamily) == 0 {
 		return false
 	}
-	r := ro.byFamily[familyOf(d.Unit)]
+	r := ro.byFamily[rollout.FamilyOf(d.Unit)]
 	if r == nil {
 		return false
 	}

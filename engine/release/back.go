@@ -3,6 +3,7 @@ package release
 import (
 	"slices"
 
+	"github.com/clusterd/clusterd/engine/rollout"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -29,7 +30,7 @@ func (r *Release) retreat() retreat {
 	for _, s := range r.Steps {
 		for _, m := range s.Members {
 			if m.State >= Unplaced && r.at(m, registry.ReleaseStage_STAGE_UNDONE) {
-				stuck[familyOf(m.Name)] = true
+				stuck[rollout.FamilyOf(m.Name)] = true
 			}
 		}
 	}
@@ -82,7 +83,7 @@ func (r retreat) undo(s *Step, d *Decision, which func(*Member) bool) (over bool
 		switch {
 		case !which(m):
 		case r.at(m, registry.ReleaseStage_STAGE_UNDONE):
-			busy = busy || m.State == Busy && !r.stuck[familyOf(m.Name)]
+			busy = busy || m.State == Busy && !r.stuck[rollout.FamilyOf(m.Name)]
 		case m.exists() && !r.foreign(m) && !r.replaced(m) && (m.Inherited || m.Record.Release.GetId() == r.Id):
 			d.Writes = append(d.Writes, Write{Undo, m, s})
 		}

@@ -64,7 +64,7 @@ func New(set string, r *registry.Release, content *registry.ReleaseContent) *Rel
 	families := map[unit.Name]bool{} // that had units before
 	for name, units := range sets.Units(content) {
 		if units.Before != nil && !name.IsTemplate() {
-			families[familyOf(name)] = true
+			families[rollout.FamilyOf(name)] = true
 		}
 	}
 	for _, s := range content.GetSteps() {
@@ -73,7 +73,7 @@ func New(set string, r *registry.Release, content *registry.ReleaseContent) *Rel
 			for _, name := range units.Names {
 				if units.Touched {
 					m := &Member{Name: unit.Name(name), ReleaseUnits: units}
-					m.extra, step.Members = units.Before == nil && families[familyOf(m.Name)], append(step.Members, m)
+					m.extra, step.Members = units.Before == nil && families[rollout.FamilyOf(m.Name)], append(step.Members, m)
 				}
 			}
 		}
@@ -141,7 +141,7 @@ func (r *Release) foreign(m *Member) bool {
 	if !m.exists() || m.Record.Set == r.Set {
 		return false
 	}
-	if m.Before == nil && m.Record.Set == "" && m.Record.Target == registry.Target_INACTIVE && m.Name != familyOf(m.Name) {
+	if m.Before == nil && m.Record.Set == "" && m.Record.Target == registry.Target_INACTIVE && m.Name != rollout.FamilyOf(m.Name) {
 		return false // the engine has made this instance for a unit that requires it
 	}
 	return m.Before == nil || m.Before.Set != m.Record.Set
@@ -156,13 +156,6 @@ func (r *Release) replaced(m *Member) bool {
 	v := u.History[0]
 	return v.SubmittedUnixMs >= r.SubmittedUnixMs && v.Who != rollout.Engine && !v.Handler &&
 		u.File != m.Want.GetVersion().GetFile() && u.File != m.Before.GetVersion().GetFile()
-}
-
-func familyOf(name unit.Name) unit.Name {
-	if template, ok := name.Template(); ok {
-		return template
-	}
-	return name
 }
 
 // remove destroys the units that the release lacks, and then ends it.

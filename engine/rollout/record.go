@@ -7,10 +7,19 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // Engine is the author of the changes that the engine makes by itself.
 const Engine = "clusterd"
+
+// FamilyOf returns the family within which a unit's copies change together.
+func FamilyOf(name unit.Name) unit.Name {
+	if template, ok := name.Template(); ok {
+		return template
+	}
+	return name
+}
 
 // Phase is how far a unit's rollout is.
 type Phase int

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -104,7 +105,7 @@ func setName(given string, args []string) (string, error) {
 	}
 	var name string
 	for _, arg := range args {
-		if !isDirectory(arg) {
+		if !unitdir.IsDirectory(arg) {
 			continue
 		}
 		dir, err := filepath.Abs(arg)

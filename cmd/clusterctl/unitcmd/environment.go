@@ -1,12 +1,12 @@
 package unitcmd
 
 import (
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
@@ -21,18 +21,13 @@ func chooseSet(cmd *cobra.Command, env *unitfile.Environment, given string, args
 	switch {
 	case env.As != "" && given != "":
 		return deploy.Set{}, cli.UsageError("apply: --as names the set, too; take --set out")
-	case env.As != "" && !slices.ContainsFunc(args, isDirectory):
+	case env.As != "" && !slices.ContainsFunc(args, unitdir.IsDirectory):
 		return deploy.Set{}, cli.UsageError("apply: --as replaces a whole set, so single files would remove its other units; give the directory")
 	case env.As != "":
 		return deploy.Set{Name: env.As, Renamed: true}, nil
 	}
 	name, err := setName(given, args)
 	return deploy.Set{Name: name, Named: given != ""}, err
-}
-
-func isDirectory(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir()
 }
 
 // locate makes an error about a renamed unit name the user's file.

@@ -198,7 +198,7 @@ func (l *lister) read(u *found) {
 		for _, dir := range l.realBeside(u) {
 			if at := filepath.Join(dir, named.Path); named.Path != "." && at != u.real {
 				l.travels[at] = u
-				if to, err := filepath.EvalSymlinks(at); err == nil && !within(u.real, to) && isDirectory(to) {
+				if to, err := filepath.EvalSymlinks(at); err == nil && !within(u.real, to) && IsDirectory(to) {
 					l.travels[to] = u
 				}
 			}
@@ -220,7 +220,8 @@ func (l *lister) realBeside(u *found) []string {
 	return dirs
 }
 
-func isDirectory(path string) bool {
+// IsDirectory reports whether a path leads to a directory.
+func IsDirectory(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
 }

@@ -60,14 +60,13 @@ func (e *Environment) Check(cmd *cobra.Command, args []string) error {
 	if err := scope.Check(e.As); err != nil {
 		return cli.UsageError("%s: --as=%q can't be a name: %v; write one such as shop-staging", verb, e.As, err)
 	}
-	isDirectory := func(arg string) bool { info, err := os.Stat(arg); return err == nil && info.IsDir() }
-	if !slices.ContainsFunc(args, isDirectory) {
+	if !slices.ContainsFunc(args, unitdir.IsDirectory) {
 		return nil
 	}
 	for _, arg := range args {
 		if _, err := os.Stat(arg); err != nil && arg != "-" {
 			return cli.UsageError("%s %s: %s; give the path of a directory", verb, arg, whyMissing(arg))
-		} else if !isDirectory(arg) {
+		} else if !unitdir.IsDirectory(arg) {
 			return cli.UsageError("%s: %s is not a directory; with --as, give one directory and its overlay directories, or only files", verb, arg)
 		}
 	}
