@@ -142,7 +142,7 @@ func (rs *releases) decide(cluster registry.Identity, restored registry.Revision
 		}
 		r.stale = emptied(r.stale)
 		d := release.Next(r.Release, now)
-		if r.modified < restored {
+		if r.modified <= restored { // a small backup is written in one transaction
 			r.err = errRestored
 		}
 		if r.err != nil {
