@@ -45,6 +45,8 @@ var (
 
 // TestPostgres releases an application with a real database under load, and runs it twice.
 // Requests go through HAProxy, which repeats only those that reached no web server.
+//
+//test:retry each request starts a database process, and none may fail
 func TestPostgres(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "postgres", Machines: 2})

@@ -257,8 +257,14 @@ func (s *shop) servedAt(machine string, do func()) {
 	s.servedWith(machine, regexp.MustCompile(""), do)
 }
 
+// unansweredMax is how many requests of servedWith may wait at once.
+const unansweredMax = 8
+
 // servedWith is servedAt for pages that must match a pattern. It returns how many requests were
 // sent before do ended.
+//
+// A host that can't answer so many gets fewer. Without that limit, waiting requests would take
+// the processors from those that are being answered, and from all other labs.
 func (s *shop) servedWith(machine string, want *regexp.Regexp, do func()) (during int) {
 	s.Helper()
 	customer := s.customer()
@@ -269,6 +275,7 @@ func (s *shop) servedWith(machine string, want *regexp.Regexp, do func()) (durin
 		guard   sync.Mutex
 		waiting sync.WaitGroup
 		ended   = make(chan struct{})
+		slots   = make(chan struct{}, unansweredMax)
 	)
 	go func() {
 		defer close(ended)
@@ -276,10 +283,12 @@ func (s *shop) servedWith(machine string, want *regexp.Regexp, do func()) (durin
 		defer tick.Stop()
 		for ; ctx.Err() == nil || asked < 100; asked++ {
 			<-tick.C
+			slots <- struct{}{}
 			if ctx.Err() == nil {
 				during++
 			}
 			waiting.Go(func() {
+				defer func() { <-slots }()
 				page, err := s.get(customer, machine)
 				if err == nil && !want.MatchString(page) {
 					err = fmt.Errorf("the page %q does not match %s", page, want)
