@@ -44,6 +44,8 @@ const (
 	GrantsPrefix       = "grants/"
 	VolumeOwnersPrefix = "owners/volumes/"
 	DeployedPrefix     = "owners/deployed/"
+	NetworksPrefix     = "networks/"
+	TunnelsPrefix      = "tunnels/"
 	LastClaimKey       = "owners/last"
 )
 

@@ -1211,17 +1211,18 @@ type Machine struct {
 	MemoryBytes       uint64                 `protobuf:"varint,10,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	Cpus              uint32                 `protobuf:"varint,11,opt,name=cpus,proto3" json:"cpus,omitempty"`
 	CertificateSha256 string                 `protobuf:"bytes,12,opt,name=certificate_sha256,json=certificateSha256,proto3" json:"certificate_sha256,omitempty"`
-	Software          string                 `protobuf:"bytes,13,opt,name=software,proto3" json:"software,omitempty"`                              // clusterd's version
-	TakenNames        []string               `protobuf:"bytes,14,rep,name=taken_names,json=takenNames,proto3" json:"taken_names,omitempty"`        // reserved
-	TasksMax          uint64                 `protobuf:"varint,15,opt,name=tasks_max,json=tasksMax,proto3" json:"tasks_max,omitempty"`             // processes and threads its kernel allows; 0: not known
-	TakesReboots      bool                   `protobuf:"varint,16,opt,name=takes_reboots,json=takesReboots,proto3" json:"takes_reboots,omitempty"` // its clusterd carries out a Reboot; an older one lets it be
-	RebootNeeded      string                 `protobuf:"bytes,17,opt,name=reboot_needed,json=rebootNeeded,proto3" json:"reboot_needed,omitempty"`  // why its system wants a reboot; empty: it doesn't
-	RebootsNow        bool                   `protobuf:"varint,18,opt,name=reboots_now,json=rebootsNow,proto3" json:"reboots_now,omitempty"`       // so it may, by itself: it is to, and its window is open
-	MemberFault       string                 `protobuf:"bytes,19,opt,name=member_fault,json=memberFault,proto3" json:"member_fault,omitempty"`     // why its etcd member doesn't run; empty: it does, or there is none
-	MemberLost        uint64                 `protobuf:"varint,20,opt,name=member_lost,json=memberLost,proto3" json:"member_lost,omitempty"`       // the etcd member whose data it can't use any more, and that is to be replaced; 0: none
-	DiskPercent       uint32                 `protobuf:"varint,21,opt,name=disk_percent,json=diskPercent,proto3" json:"disk_percent,omitempty"`    // how full the disk of its data is, in steps; 0: not full enough to be told
-	WasControl        bool                   `protobuf:"varint,22,opt,name=was_control,json=wasControl,proto3" json:"was_control,omitempty"`       // its journal has events from when it was a control machine
-	KeySha256         string                 `protobuf:"bytes,23,opt,name=key_sha256,json=keySha256,proto3" json:"key_sha256,omitempty"`           // of its public key, which outlasts renewals; empty from an older clusterd
+	Software          string                 `protobuf:"bytes,13,opt,name=software,proto3" json:"software,omitempty"`                                      // clusterd's version
+	TakenNames        []string               `protobuf:"bytes,14,rep,name=taken_names,json=takenNames,proto3" json:"taken_names,omitempty"`                // reserved
+	TasksMax          uint64                 `protobuf:"varint,15,opt,name=tasks_max,json=tasksMax,proto3" json:"tasks_max,omitempty"`                     // processes and threads its kernel allows; 0: not known
+	TakesReboots      bool                   `protobuf:"varint,16,opt,name=takes_reboots,json=takesReboots,proto3" json:"takes_reboots,omitempty"`         // its clusterd carries out a Reboot; an older one lets it be
+	RebootNeeded      string                 `protobuf:"bytes,17,opt,name=reboot_needed,json=rebootNeeded,proto3" json:"reboot_needed,omitempty"`          // why its system wants a reboot; empty: it doesn't
+	RebootsNow        bool                   `protobuf:"varint,18,opt,name=reboots_now,json=rebootsNow,proto3" json:"reboots_now,omitempty"`               // so it may, by itself: it is to, and its window is open
+	MemberFault       string                 `protobuf:"bytes,19,opt,name=member_fault,json=memberFault,proto3" json:"member_fault,omitempty"`             // why its etcd member doesn't run; empty: it does, or there is none
+	MemberLost        uint64                 `protobuf:"varint,20,opt,name=member_lost,json=memberLost,proto3" json:"member_lost,omitempty"`               // the etcd member whose data it can't use any more, and that is to be replaced; 0: none
+	DiskPercent       uint32                 `protobuf:"varint,21,opt,name=disk_percent,json=diskPercent,proto3" json:"disk_percent,omitempty"`            // how full the disk of its data is, in steps; 0: not full enough to be told
+	WasControl        bool                   `protobuf:"varint,22,opt,name=was_control,json=wasControl,proto3" json:"was_control,omitempty"`               // its journal has events from when it was a control machine
+	KeySha256         string                 `protobuf:"bytes,23,opt,name=key_sha256,json=keySha256,proto3" json:"key_sha256,omitempty"`                   // of its public key, which outlasts renewals; empty from an older clusterd
+	OverlaySoftware   string                 `protobuf:"bytes,24,opt,name=overlay_software,json=overlaySoftware,proto3" json:"overlay_software,omitempty"` // equal to software if its clusterd has overlay networks; an older one keeps a stale value
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1413,6 +1414,13 @@ func (x *Machine) GetWasControl() bool {
 func (x *Machine) GetKeySha256() string {
 	if x != nil {
 		return x.KeySha256
+	}
+	return ""
+}
+
+func (x *Machine) GetOverlaySoftware() string {
+	if x != nil {
+		return x.OverlaySoftware
 	}
 	return ""
 }
@@ -1989,20 +1997,22 @@ type Observed struct {
 	ExitStatus        int32                  `protobuf:"varint,9,opt,name=exit_status,json=exitStatus,proto3" json:"exit_status,omitempty"`
 	Reason            string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"` // why a step failed, in words; empty when none did; see RefusalReason
 	Incarnation       string                 `protobuf:"bytes,11,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	Generation        uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                                                  // the last generation whose steps were done (or failed: see reason)
-	Unclaimed         bool                   `protobuf:"varint,13,opt,name=unclaimed,proto3" json:"unclaimed,omitempty"`                                                                    // runs here without an assignment
-	SinceUnixUs       int64                  `protobuf:"varint,14,opt,name=since_unix_us,json=sinceUnixUs,proto3" json:"since_unix_us,omitempty"`                                           // systemd's StateChangeTimestamp
-	Gone              bool                   `protobuf:"varint,15,opt,name=gone,proto3" json:"gone,omitempty"`                                                                              // a GONE was carried out: nothing of it is left here
-	Health            string                 `protobuf:"bytes,16,opt,name=health,proto3" json:"health,omitempty"`                                                                           // of its container, if that has a check: starting, healthy, unhealthy
-	HealthReason      string                 `protobuf:"bytes,17,opt,name=health_reason,json=healthReason,proto3" json:"health_reason,omitempty"`                                           // what the check said that made it unhealthy
-	Restarts          uint32                 `protobuf:"varint,18,opt,name=restarts,proto3" json:"restarts,omitempty"`                                                                      // systemd's NRestarts: how often it was started again by itself
-	Images            map[string]string      `protobuf:"bytes,19,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the digests that its images have here, by their names in the file
-	LastTriggerUnixUs int64                  `protobuf:"varint,20,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                       // of a timer: systemd's LastTriggerUSec
-	NextTriggerUnixUs int64                  `protobuf:"varint,21,opt,name=next_trigger_unix_us,json=nextTriggerUnixUs,proto3" json:"next_trigger_unix_us,omitempty"`                       // of a timer: when it elapses next
-	Timer             *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                             // absent from an older machine, and for a timer that is on each machine
-	OomKills          uint32                 `protobuf:"varint,23,opt,name=oom_kills,json=oomKills,proto3" json:"oom_kills,omitempty"`                                                      // processes that the kernel killed for lack of memory, since its file was written
-	LastOomUnixUs     int64                  `protobuf:"varint,24,opt,name=last_oom_unix_us,json=lastOomUnixUs,proto3" json:"last_oom_unix_us,omitempty"`                                   // when the latest of them was noticed
-	OutOfMemory       bool                   `protobuf:"varint,25,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`                                           // such a kill ended the last run that has ended
+	Generation        uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                                                        // the last generation whose steps were done (or failed: see reason)
+	Unclaimed         bool                   `protobuf:"varint,13,opt,name=unclaimed,proto3" json:"unclaimed,omitempty"`                                                                          // runs here without an assignment
+	SinceUnixUs       int64                  `protobuf:"varint,14,opt,name=since_unix_us,json=sinceUnixUs,proto3" json:"since_unix_us,omitempty"`                                                 // systemd's StateChangeTimestamp
+	Gone              bool                   `protobuf:"varint,15,opt,name=gone,proto3" json:"gone,omitempty"`                                                                                    // a GONE was carried out: nothing of it is left here
+	Health            string                 `protobuf:"bytes,16,opt,name=health,proto3" json:"health,omitempty"`                                                                                 // of its container, if that has a check: starting, healthy, unhealthy
+	HealthReason      string                 `protobuf:"bytes,17,opt,name=health_reason,json=healthReason,proto3" json:"health_reason,omitempty"`                                                 // what the check said that made it unhealthy
+	Restarts          uint32                 `protobuf:"varint,18,opt,name=restarts,proto3" json:"restarts,omitempty"`                                                                            // systemd's NRestarts: how often it was started again by itself
+	Images            map[string]string      `protobuf:"bytes,19,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // the digests that its images have here, by their names in the file
+	LastTriggerUnixUs int64                  `protobuf:"varint,20,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                             // of a timer: systemd's LastTriggerUSec
+	NextTriggerUnixUs int64                  `protobuf:"varint,21,opt,name=next_trigger_unix_us,json=nextTriggerUnixUs,proto3" json:"next_trigger_unix_us,omitempty"`                             // of a timer: when it elapses next
+	Timer             *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                   // absent from an older machine, and for a timer that is on each machine
+	OomKills          uint32                 `protobuf:"varint,23,opt,name=oom_kills,json=oomKills,proto3" json:"oom_kills,omitempty"`                                                            // processes that the kernel killed for lack of memory, since its file was written
+	LastOomUnixUs     int64                  `protobuf:"varint,24,opt,name=last_oom_unix_us,json=lastOomUnixUs,proto3" json:"last_oom_unix_us,omitempty"`                                         // when the latest of them was noticed
+	OutOfMemory       bool                   `protobuf:"varint,25,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`                                                 // such a kill ended the last run that has ended
+	Addresses         map[string]string      `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // that it has on overlay networks, by network
+	Withdrawn         bool                   `protobuf:"varint,27,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                                                                          // it is about to be stopped, and is to get no new calls
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2208,6 +2218,20 @@ func (x *Observed) GetLastOomUnixUs() int64 {
 func (x *Observed) GetOutOfMemory() bool {
 	if x != nil {
 		return x.OutOfMemory
+	}
+	return false
+}
+
+func (x *Observed) GetAddresses() map[string]string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *Observed) GetWithdrawn() bool {
+	if x != nil {
+		return x.Withdrawn
 	}
 	return false
 }
@@ -2764,6 +2788,7 @@ type Leader struct {
 	Reboots       bool                   `protobuf:"varint,5,opt,name=reboots,proto3" json:"reboots,omitempty"`   // it carries out machines' reboots; an older one lets them be
 	Choices       bool                   `protobuf:"varint,6,opt,name=choices,proto3" json:"choices,omitempty"`   // it heeds which machines were promoted or demoted; an older one doesn't
 	Releases      bool                   `protobuf:"varint,7,opt,name=releases,proto3" json:"releases,omitempty"` // it carries out releases of sets; an older one ignores them
+	Overlays      bool                   `protobuf:"varint,8,opt,name=overlays,proto3" json:"overlays,omitempty"` // it gives addresses to overlay networks; an older one doesn't
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2843,6 +2868,13 @@ func (x *Leader) GetChoices() bool {
 func (x *Leader) GetReleases() bool {
 	if x != nil {
 		return x.Releases
+	}
+	return false
+}
+
+func (x *Leader) GetOverlays() bool {
+	if x != nil {
+		return x.Overlays
 	}
 	return false
 }
@@ -3384,7 +3416,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x80\a\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xab\a\n" +
 	"\aMachine\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
@@ -3414,7 +3446,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vwas_control\x18\x16 \x01(\bR\n" +
 	"wasControl\x12\x1d\n" +
 	"\n" +
-	"key_sha256\x18\x17 \x01(\tR\tkeySha256\x1a;\n" +
+	"key_sha256\x18\x17 \x01(\tR\tkeySha256\x12)\n" +
+	"\x10overlay_software\x18\x18 \x01(\tR\x0foverlaySoftware\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
@@ -3487,7 +3520,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xfd\x06\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa3\b\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -3517,8 +3550,13 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05timer\x18\x16 \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x12\x1b\n" +
 	"\toom_kills\x18\x17 \x01(\rR\boomKills\x12'\n" +
 	"\x10last_oom_unix_us\x18\x18 \x01(\x03R\rlastOomUnixUs\x12\"\n" +
-	"\rout_of_memory\x18\x19 \x01(\bR\voutOfMemory\x1a9\n" +
+	"\rout_of_memory\x18\x19 \x01(\bR\voutOfMemory\x12H\n" +
+	"\taddresses\x18\x1a \x03(\v2*.clusterd.registry.Observed.AddressesEntryR\taddresses\x12\x1c\n" +
+	"\twithdrawn\x18\x1b \x01(\bR\twithdrawn\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
+	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x01\n" +
 	"\x06Volume\x12\x18\n" +
@@ -3571,7 +3609,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
 	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
-	"\x06others\x18\x04 \x01(\rR\x06others\"\xca\x01\n" +
+	"\x06others\x18\x04 \x01(\rR\x06others\"\xe6\x01\n" +
 	"\x06Leader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12 \n" +
@@ -3579,7 +3617,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\brollouts\x18\x04 \x01(\bR\brollouts\x12\x18\n" +
 	"\areboots\x18\x05 \x01(\bR\areboots\x12\x18\n" +
 	"\achoices\x18\x06 \x01(\bR\achoices\x12\x1a\n" +
-	"\breleases\x18\a \x01(\bR\breleases\"w\n" +
+	"\breleases\x18\a \x01(\bR\breleases\x12\x1a\n" +
+	"\boverlays\x18\b \x01(\bR\boverlays\"w\n" +
 	"\x05Token\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x10\n" +
@@ -3647,7 +3686,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(ReleaseStage)(0),           // 1: clusterd.registry.ReleaseStage
@@ -3696,6 +3735,7 @@ var file_registry_record_proto_goTypes = []any{
 	nil,                         // 44: clusterd.registry.Assignment.ImagesEntry
 	nil,                         // 45: clusterd.registry.Assignment.SecretsEntry
 	nil,                         // 46: clusterd.registry.Observed.ImagesEntry
+	nil,                         // 47: clusterd.registry.Observed.AddressesEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
@@ -3724,16 +3764,17 @@ var file_registry_record_proto_depIdxs = []int32{
 	8,  // 23: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
 	46, // 24: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
 	8,  // 25: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	23, // 26: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	10, // 27: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
-	27, // 28: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	31, // 29: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	33, // 30: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	47, // 26: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
+	23, // 27: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	10, // 28: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
+	27, // 29: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	31, // 30: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	33, // 31: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -3747,7 +3788,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   43,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -32,6 +32,7 @@ type Named struct {
 	Labels   []string
 	Options  []string
 	Created  time.Time
+	Blocks   []Prefix // of an overlay network: its addresses on all machines, of which Subnet is a slice
 }
 
 // ErrNoNetwork says that there is no network of that name.

@@ -27,12 +27,14 @@ func MachineRights(m registry.MachineID) Rights {
 			registry.Prefix(registry.ClusterPrefix),
 			registry.Single(registry.MachineKey(m)),
 			registry.Single(registry.AliveKey(m)),
+			registry.Single(registry.TunnelKey(m)),
 		},
 		Write: []registry.Range{
 			registry.Prefix(registry.ObservedOf(m)),
 			registry.Prefix(registry.VolumesOf(m)),
 			registry.Single(registry.MachineKey(m)),
 			registry.Single(registry.AwayKey(m)),
+			registry.Single(registry.TunnelKey(m)),
 		},
 		Leased: []registry.Range{
 			registry.Single(registry.AliveKey(m)),

@@ -1,0 +1,39 @@
+package registry
+
+import (
+	"strings"
+
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	slicesPart = "slices"
+	namesPart  = "names"
+)
+
+func NetworkKey(n unit.Network) string                     { return NetworksPrefix + string(n) }
+func SlicesOf(n unit.Network) string                       { return NetworkKey(n) + "/" + slicesPart + "/" }
+func SliceKey(n unit.Network, m MachineID) string          { return SlicesOf(n) + string(m) }
+func ServiceAddressesOf(n unit.Network) string             { return NetworkKey(n) + "/" + namesPart + "/" }
+func ServiceAddressKey(n unit.Network, name string) string { return ServiceAddressesOf(n) + name }
+func TunnelKey(m MachineID) string                         { return TunnelsPrefix + string(m) }
+
+// CutNetworkKey splits what follows [NetworksPrefix] in a key. A [Slice] has a machine, a
+// [ServiceAddress] has a name, and the [Network] itself has neither. ok is false for other keys.
+func CutNetworkKey(rest string) (n unit.Network, m MachineID, name string, ok bool) {
+	network, rest, below := strings.Cut(rest, "/")
+	switch part, last, _ := strings.Cut(rest, "/"); {
+	case !below:
+		return unit.Network(network), "", "", true
+	case part == slicesPart && last != "":
+		return unit.Network(network), MachineID(last), "", true
+	case part == namesPart && last != "":
+		return unit.Network(network), "", last, true
+	}
+	return "", "", "", false
+}
+
+// HasOverlays says whether the machine's clusterd has overlay networks.
+func (m *Machine) HasOverlays() bool {
+	return m.GetOverlaySoftware() != "" && m.GetOverlaySoftware() == m.GetSoftware()
+}

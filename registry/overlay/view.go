@@ -1,0 +1,71 @@
+package overlay
+
+import (
+	"net/netip"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Port is the UDP port of the tunnel.
+const Port = 7425
+
+// View is one network at one moment. It is the same for all of its machines. Its lists are sorted.
+type View struct {
+	Name     unit.Network   `json:"name"`
+	Epoch    uint64         `json:"epoch"`
+	Revision int64          `json:"revision"`       // of the registry at its last change; within an epoch, a higher one is newer
+	Range    netip.Prefix   `json:"range,omitzero"` // the cluster's, if the blocks come from it
+	Blocks   []netip.Prefix `json:"blocks"`
+	Pools    []netip.Prefix `json:"pools"` // the parts of Blocks that have the service addresses
+	Internal bool           `json:"internal,omitempty"`
+	Peers    []Peer         `json:"peers"`
+	Services []Service      `json:"services"`
+	// Running are the addresses of all instances that may still answer on a connection, whether
+	// or not they get new ones. An address that leaves this list is lost.
+	Running []netip.Addr `json:"running"`
+}
+
+// Peer is a machine with a slice of a network.
+type Peer struct {
+	Machine  registry.MachineID `json:"machine"`
+	Hostname string             `json:"hostname"`
+	Slice    netip.Prefix       `json:"slice"`
+	Key      string             `json:"key,omitempty"`     // public, in base64; empty: it has reported none
+	Endpoint netip.AddrPort     `json:"endpoint,omitzero"` // zero without a Key
+	Lost     bool               `json:"lost,omitempty"`    // it is dead, so nobody waits for it
+}
+
+// Gateway is the machine's own address in its slice.
+func (p Peer) Gateway() netip.Addr { return p.Slice.Addr().Next() }
+
+// Service is a name on a network.
+type Service struct {
+	Name    string       `json:"name"`             // see [unit.ServiceName]
+	Alias   bool         `json:"alias,omitempty"`  // no unit has it as its name in the cluster
+	Address netip.Addr   `json:"address,omitzero"` // zero: none is left, or none is given yet
+	Ready   []netip.Addr `json:"ready"`            // the instances that get new calls
+}
+
+// Peer returns a machine's part in the network; false: it has no slice.
+func (v View) Peer(m registry.MachineID) (Peer, bool) {
+	for _, p := range v.Peers {
+		if p.Machine == m {
+			return p, true
+		}
+	}
+	return Peer{}, false
+}
+
+// FollowRequest names the networks that a machine has units on.
+type FollowRequest struct {
+	Networks []unit.Network `json:"networks"`
+}
+
+// FollowCall sends the view of each network, and sends it again after each change. A machine gets
+// only the networks in which it has a slice, and gets them once it has one. Nothing is sent for a
+// network that the registry lacks, or whose addresses are not settled after a restore. An empty
+// line is sent at each [api.WatchBeat] without news.
+var FollowCall = api.Call[FollowRequest, View]{Method: "POST", Path: "/networks/follow", Allow: api.ForMachines, Media: api.MediaLines,
+	Summary: "The overlay networks of a machine, and their changes"}
