@@ -3,11 +3,14 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
+	"iter"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -169,6 +172,48 @@ func (k Call[In, Out]) Copy(ctx context.Context, c *Client, in In, w io.Writer) 
 		return 0, err
 	}
 	return copyStream(ctx, res, w)
+}
+
+// Lines makes a call whose answer has one value on each line, and yields them. An error is the
+// last thing yielded, and begins with verb if the connection is lost or has been silent for
+// c.SilenceMax: a machine that is gone may not close it.
+func (k Call[In, Out]) Lines(ctx context.Context, c *Client, in In, verb string) iter.Seq2[Out, error] {
+	return func(yield func(Out, error) bool) {
+		var none Out
+		listening, hangUp := context.WithCancel(ctx)
+		defer hangUp()
+		res, err := k.Open(listening, c, in)
+		if err != nil {
+			yield(none, err)
+			return
+		}
+		defer res.Body.Close()
+		silence := time.AfterFunc(c.SilenceMax, hangUp)
+		defer silence.Stop()
+		lines := json.NewDecoder(notifyingReader{res.Body, func() { silence.Reset(c.SilenceMax) }})
+		for {
+			var out Out
+			switch err := lines.Decode(&out); {
+			case errors.Is(err, io.EOF):
+				if err = trailerError(res); err != nil {
+					yield(none, err)
+				}
+				return
+			case ctx.Err() != nil:
+				yield(none, ctx.Err())
+				return
+			case listening.Err() != nil:
+				c.forgetAnswers()
+				yield(none, NoAnswer("%s: nothing was received for %v; try again", verb, c.SilenceMax))
+				return
+			case err != nil:
+				yield(none, NoAnswer("%s: %v; try again", verb, err))
+				return
+			case !yield(out, nil):
+				return
+			}
+		}
+	}
 }
 
 // decode makes a call and reads its answer into out.

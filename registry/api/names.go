@@ -2,12 +2,8 @@ package api
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"io"
 	"iter"
 	"strings"
-	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -63,45 +59,11 @@ type NamedPort struct {
 // ends or an error occurs. Without Follow the answer may be old: then it ends with an
 // ExitNoAnswer error that says so.
 func (c *Client) Names(ctx context.Context, r NamesRequest) iter.Seq2[NamedUnits, error] {
-	return readNames(ctx, c, NamesCall, r)
+	return NamesCall.Lines(ctx, c, r, "follow names")
 }
 
 // NamesAt returns the names of units on the machine that has an address; there are none if
 // no machine of the cluster has it. Only the socket for names answers this.
 func (c *Client) NamesAt(ctx context.Context, address string) iter.Seq2[NamedUnits, error] {
-	return readNames(ctx, c, NamesAtCall.At(address), None{})
-}
-
-func readNames[In any](ctx context.Context, c *Client, call Call[In, NamedUnits], in In) iter.Seq2[NamedUnits, error] {
-	return func(yield func(NamedUnits, error) bool) {
-		res, err := call.Open(ctx, c, in)
-		if err != nil {
-			yield(NamedUnits{}, err)
-			return
-		}
-		defer res.Body.Close()
-		// A control machine that is gone may just fall silent, without closing the connection.
-		silence := time.AfterFunc(c.SilenceMax, func() { res.Body.Close() })
-		defer silence.Stop()
-		lines := json.NewDecoder(notifyingReader{res.Body, func() { silence.Reset(c.SilenceMax) }})
-		for {
-			var n NamedUnits
-			err := lines.Decode(&n)
-			switch {
-			case errors.Is(err, io.EOF):
-				if err = trailerError(res); err != nil {
-					yield(n, err)
-				}
-				return
-			case ctx.Err() != nil:
-				yield(n, ctx.Err())
-				return
-			case err != nil:
-				yield(n, NoAnswer("follow names: %v; try again", err))
-				return
-			case !yield(n, nil):
-				return
-			}
-		}
-	}
+	return NamesAtCall.At(address).Lines(ctx, c, None{}, "follow names")
 }

@@ -1,6 +1,8 @@
 package overlay
 
 import (
+	"context"
+	"iter"
 	"net/netip"
 
 	"github.com/clusterd/clusterd/registry"
@@ -15,7 +17,7 @@ const Port = 7425
 type View struct {
 	Name     unit.Network   `json:"name"`
 	Epoch    uint64         `json:"epoch"`
-	Revision int64          `json:"revision"`       // of the registry at its last change; within an epoch, a higher one is newer
+	Revision int64          `json:"revision"`       // of the registry when the view was made; see [View.OlderThan]
 	Range    netip.Prefix   `json:"range,omitzero"` // the cluster's, if the blocks come from it
 	Blocks   []netip.Prefix `json:"blocks"`
 	Pools    []netip.Prefix `json:"pools"` // the parts of Blocks that have the service addresses
@@ -58,6 +60,12 @@ func (v View) Peer(m registry.MachineID) (Peer, bool) {
 	return Peer{}, false
 }
 
+// OlderThan reports whether v is to be skipped by a machine that has held. Views of the same
+// revision differ in what gossip and time have changed, so the one that came last counts.
+func (v View) OlderThan(held View) bool {
+	return v.Epoch < held.Epoch || v.Epoch == held.Epoch && v.Revision < held.Revision
+}
+
 // FollowRequest names the networks that a machine has units on.
 type FollowRequest struct {
 	Networks []unit.Network `json:"networks"`
@@ -69,3 +77,17 @@ type FollowRequest struct {
 // line is sent at each [api.WatchBeat] without news.
 var FollowCall = api.Call[FollowRequest, View]{Method: "POST", Path: "/networks/follow", Allow: api.ForMachines, Media: api.MediaLines,
 	Summary: "The overlay networks of a machine, and their changes"}
+
+// Follow yields the views that [FollowCall] sends. It always ends with an error: ctx's, the
+// server's, or that the server has stopped or fallen silent. The caller then calls it again, and
+// skips the views that are [View.OlderThan] those it has.
+func Follow(ctx context.Context, c *api.Client, networks []unit.Network) iter.Seq2[View, error] {
+	return func(yield func(View, error) bool) {
+		for v, err := range FollowCall.Lines(ctx, c, FollowRequest{Networks: networks}, "follow networks") {
+			if !yield(v, err) || err != nil {
+				return
+			}
+		}
+		yield(View{}, api.NoAnswer("follow networks: the control machine has ended the call; try again"))
+	}
+}
