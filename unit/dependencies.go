@@ -46,6 +46,7 @@ func isDependency(key string) bool {
 // unit's own instance, or else of its prefix. What only the machine can tell,
 // and what is not a unit's name, is left out. The order is that of the file.
 // In a Quadlet file, the name of another one stands for the unit that it makes.
+// Network= in [X-Cluster] stands for Requires= and After= on the network's unit.
 func (f *File) Dependencies(n Name) []Dependency {
 	var all []Dependency
 	quadlet := f.isQuadlet()
@@ -62,6 +63,10 @@ func (f *File) Dependencies(n Name) []Dependency {
 				}
 			}
 		}
+	}
+	networks, line := f.joined(n)
+	for _, network := range networks {
+		all = append(all, Dependency{"Requires", network.Service(), line}, Dependency{"After", network.Service(), line})
 	}
 	slices.SortStableFunc(all, func(a, b Dependency) int { return a.Line - b.Line })
 	if t, ok := f.triggered(n); ok {

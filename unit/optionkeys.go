@@ -69,6 +69,9 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		field("Name", option.OneWord, option.NoRestart, "db",
 			"A second name by which other units find this one: see [names](naming.md).",
 			each((*optionReader).name), func(r *optionReader) { r.Name = "" }),
+		field("Network", option.List, option.Restarts, "shop.network",
+			"Gives a service without a container an address of its own on this network, and takes it off the machine's network.",
+			each((*optionReader).network), func(r *optionReader) { r.Networks = nil }),
 		feature(appliedas.Key()),
 	}
 })

@@ -65,6 +65,8 @@ type Options struct {
 	Instances int
 	// Name is a further name by which other units find this one.
 	Name string
+	// Networks are those that a service without a container joins.
+	Networks []Network
 	// Warnings are about what was ignored, in the form "name:line: what; fix".
 	Warnings []string
 
@@ -416,6 +418,7 @@ func (r *optionReader) combinations() {
 		r.fail(r.line("Replaces"), "Replaces= names the unit itself", "name another unit, or take it out")
 	}
 	r.requestsWithinLimits()
+	r.mayJoin()
 }
 
 // peer refuses a MachineOf= that no machine can satisfy.

@@ -2,6 +2,7 @@ package unit
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -61,9 +62,10 @@ type ServiceName struct {
 // Memberships returns the .network files that a unit is on, whatever their driver, with its
 // names on each, sorted. f is the file as systemd gets it.
 func (f *File) Memberships(n Name) map[Network][]ServiceName {
-	var networks []Network
-	for _, text := range append(f.Networks(), f.joined()...) {
-		if text, err := n.Expand(text); err == nil && Network(text).Service() != "" {
+	networks, _ := f.joined(n)
+	for _, text := range f.Networks() {
+		// The unit that makes a network is not on it.
+		if text, err := n.Expand(text); err == nil && Network(text).Service() != "" && Network(text).Service() != n {
 			networks = append(networks, Network(text))
 		}
 	}
@@ -84,12 +86,55 @@ func (f *File) Memberships(n Name) map[Network][]ServiceName {
 	return all
 }
 
-// joined are the values of Network= in [X-Cluster].
-func (f *File) joined() (networks []string) {
-	for _, v := range f.Values(clusterSection, "Network") {
-		networks = append(networks, strings.Fields(v.Text)...)
+// joined returns the networks of Network= in [X-Cluster], and a line that has the key.
+func (f *File) joined(n Name) (networks []Network, line int) {
+	for _, a := range f.assignments {
+		if a.key == "Network" && isClusterSection(a.section) {
+			line = a.Line
+		}
 	}
-	return networks
+	if line == 0 {
+		return nil, 0
+	}
+	o, _ := f.Options(n) // a file with a wrong option is never run
+	return o.Networks, line
+}
+
+func (r *optionReader) network(text string, a assignment) {
+	network := Network(text)
+	service, err := ParseName(string(network.Service()))
+	switch {
+	case err != nil || service != network.Service():
+		r.fail(a.Line, fmt.Sprintf("%s=%s is not the name of a .network file", a.key, excerpt(text)), "write for example "+a.key+"=shop.network")
+	case service.IsTemplate() && !r.unit.IsTemplate():
+		r.fail(a.Line, fmt.Sprintf("%s=%s is a template", a.key, excerpt(text)), "name an instance, such as "+strings.Replace(text, "@.", "@1.", 1))
+	case !slices.Contains(r.Networks, network):
+		r.Networks = append(r.Networks, network)
+	}
+}
+
+// mayJoin refuses Network= for a unit that can't be given a network namespace.
+func (r *optionReader) mayJoin() {
+	if len(r.Networks) == 0 {
+		return
+	}
+	line, first := r.line("Network"), string(r.Networks[0])
+	runsContainer := func(v Value) bool { program, _ := startsContainer(v.Text); return program != "" }
+	switch {
+	case r.file.fromQuadlet():
+		r.fail(line, "Network= in [X-Cluster] is for services without a container", "write Network="+first+" in [Container] or [Pod]")
+	case r.unit.Type() != "service":
+		r.fail(line, "Network= is for services, and this is "+string(r.unit), "move it to the service")
+	case slices.ContainsFunc(r.file.Values("Service", "ExecStart"), runsContainer):
+		r.fail(line, "Network= in [X-Cluster] is for services without a container", "give the container --network="+first+", and write Requires= and After= with "+string(r.Networks[0].Service())+" in [Unit]")
+	}
+	private, _ := r.file.Last("Service", "PrivateNetwork")
+	if yes, _ := parseBool(private.Text); yes {
+		r.fail(line, fmt.Sprintf("Network= and PrivateNetwork= in line %d contradict each other", private.Line), "take PrivateNetwork= out; with Internal=yes in "+first+" the service reaches only that network")
+	}
+	if v, ok := r.file.Last("Service", "NetworkNamespacePath"); ok && v.Text != "" {
+		r.fail(line, fmt.Sprintf("Network= and NetworkNamespacePath= in line %d contradict each other", v.Line), "take one of them out")
+	}
 }
 
 // ownNames are the names that a unit has in the whole cluster.

@@ -40,6 +40,7 @@ func (r *Record) fields(c *kvfile.Codec) {
 	kvfile.Text(c, "file", &r.File)
 	kvfile.List(c, "way", &r.GatewayNames)
 	kvfile.Text(c, "set", &r.Set)
+	kvfile.Text(c, "unit", &r.Unit)
 }
 
 func encodeEndpoint(e Endpoint) []string {

@@ -168,6 +168,7 @@ func (n *Named) fields(c *kvfile.Codec) {
 	kvfile.List(c, "labels", &n.Labels)
 	kvfile.List(c, "options", &n.Options)
 	kvfile.Time(c, "created", &n.Created)
+	kvfile.Each(c, "block", &n.Blocks, func(p Prefix) []string { return []string{p.String()} }, func(l kvfile.Line) (Prefix, error) { return ParsePrefix(l.Text()) })
 }
 
 // ParseRoute reads ADDRESS/BITS, which may be as small as one address.

@@ -1,6 +1,11 @@
 package network
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Tunnel is the link by which the packets of overlay networks leave and enter the machine.
 const Tunnel = "clusterd0"
@@ -19,3 +24,33 @@ func Overlay(name string, slice Prefix, blocks []Prefix, internal bool, mtu int)
 		Subnet: slice, Gateway: slice.Gateway(), Blocks: blocks, Internal: internal, MTU: mtu,
 	}
 }
+
+// IsOverlay says whether n is a slice of an overlay network.
+func (n Named) IsOverlay() bool { return len(n.Blocks) > 0 }
+
+// UnitAddresses returns the addresses of connected containers on overlay networks: by the unit,
+// and then by the network's name. Of several containers of one unit, the newest counts.
+// It needs no lock, and is for records that [Split] has found alive.
+func UnitAddresses(live []Record) map[string]map[string]Address {
+	all := map[string]map[string]Address{}
+	for _, r := range slices.SortedFunc(slices.Values(live), func(a, b Record) int { return cmp.Compare(a.Start, b.Start) }) {
+		for _, e := range r.Endpoints {
+			if r.Unit == "" || r.Pending || !e.onOverlay() {
+				continue
+			}
+			if all[r.Unit] == nil {
+				all[r.Unit] = map[string]Address{}
+			}
+			all[r.Unit][e.Name] = e.Address
+		}
+	}
+	return all
+}
+
+// onOverlay says whether the endpoint is on an overlay network.
+func (e Endpoint) onOverlay() bool {
+	return strings.HasPrefix(e.Network[min(16, len(e.Network)):], overlayZeros)
+}
+
+// overlayZeros are the digits that the ID of each overlay network has in its middle, and a random ID has not.
+const overlayZeros = "00000000000000000000000000000000"

@@ -27,6 +27,7 @@ type Record struct {
 	Aliases  []string
 	Ports    []Forward
 	Set      string // that its unit was applied as; see package scope
+	Unit     string // the service that it runs in, or whose network it holds; empty: none
 	Pending  bool   // its cable isn't connected yet: the ports are taken, and lead nowhere
 
 	// Endpoints are its interfaces, eth0 and so on, if it is on named networks.

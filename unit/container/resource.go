@@ -32,6 +32,11 @@ func (r *renderer) create(what string) {
 func (r *renderer) volumeUnit() { r.create("volume") }
 
 func (r *renderer) networkUnit() {
+	if _, ok := r.f.Overlay(); ok {
+		r.overlayUnit()
+		return
+	}
+	r.driverByArgs()
 	r.create("network")
 	if v, _ := r.f.Last(r.Section, "NetworkDeleteOnStop"); r.isOn("NetworkDeleteOnStop", false) {
 		r.run(v.Line, "ExecStopPost=-", "network rm "+quote(r.name))
@@ -127,7 +132,7 @@ func networkKeys() map[string]key {
 		"NetworkName":          {do: (*renderer).containerName},
 		"NetworkDeleteOnStop":  {do: checkBoolean}, // see networkUnit
 		"Label":                {do: (*renderer).label, scope: eachWord},
-		"Driver":               oneOf("driver", "write bridge, or leave it out: containers are on a bridge of the machine; for a network of its own on a link write Network=host in [Container]", "bridge"),
+		"Driver":               oneOf("driver", "write overlay for a network across machines, or leave it out for a bridge of one machine; for a network of its own on a link write Network=host in [Container]", "bridge", "overlay"),
 		"Subnet":               prefixes("subnet", "write for example 10.89.1.0/24"),
 		"Gateway":              addresses("gateway", "write an address of the subnet, such as 10.89.1.1"),
 		"IPRange":              {do: (*renderer).ipRange, scope: eachValue},
