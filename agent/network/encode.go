@@ -35,7 +35,15 @@ func (r *Record) fields(c *kvfile.Codec) {
 		kvfile.Text(c, "ipv6", &r.Ports[len(r.Ports)-1].IPv6)
 	}
 	kvfile.Flag(c, "pending", &r.Pending)
-	kvfile.Each(c, "end", &r.Endpoints, encodeEndpoint, decodeEndpoint)
+	// So does a line overlay to the end before it.
+	if c.Writing() {
+		for _, e := range r.Endpoints {
+			kvfile.Each(c, "end", &[]Endpoint{e}, encodeEndpoint, decodeEndpoint)
+			kvfile.Flag(c, "overlay", &e.Overlay)
+		}
+	} else if kvfile.Each(c, "end", &r.Endpoints, encodeEndpoint, decodeEndpoint); len(r.Endpoints) > 0 {
+		kvfile.Flag(c, "overlay", &r.Endpoints[len(r.Endpoints)-1].Overlay)
+	}
 	kvfile.Text(c, "host", &r.Host)
 	kvfile.Text(c, "file", &r.File)
 	kvfile.List(c, "way", &r.GatewayNames)

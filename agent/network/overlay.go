@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // Tunnel is the link by which the packets of overlay networks leave and enter the machine.
@@ -35,7 +34,7 @@ func UnitAddresses(live []Record) map[string]map[string]Address {
 	all := map[string]map[string]Address{}
 	for _, r := range slices.SortedFunc(slices.Values(live), func(a, b Record) int { return cmp.Compare(a.Start, b.Start) }) {
 		for _, e := range r.Endpoints {
-			if r.Unit == "" || r.Pending || !e.onOverlay() {
+			if r.Unit == "" || r.Pending || !e.Overlay {
 				continue
 			}
 			if all[r.Unit] == nil {
@@ -46,11 +45,3 @@ func UnitAddresses(live []Record) map[string]map[string]Address {
 	}
 	return all
 }
-
-// onOverlay says whether the endpoint is on an overlay network.
-func (e Endpoint) onOverlay() bool {
-	return strings.HasPrefix(e.Network[min(16, len(e.Network)):], overlayZeros)
-}
-
-// overlayZeros are the digits that the ID of each overlay network has in its middle, and a random ID has not.
-const overlayZeros = "00000000000000000000000000000000"

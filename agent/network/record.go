@@ -47,6 +47,7 @@ type Endpoint struct {
 	IPv6     string // empty: none
 	Hardware string
 	Aliases  []string
+	Overlay  bool // the network is an overlay network
 }
 
 // All returns the ends of a container, also of one that is on the machine's own

@@ -141,6 +141,7 @@ func parse(args []string) (o *options, err error) {
 	set.Func("ip", "", func(v string) (err error) { o.request.Address, err = network.ParseAddress(v); return err })
 	set.Func("mac", "", func(v string) error { o.request.Hardware = v; _, err := network.ParseHardware(v); return err })
 	set.StringVar(&o.request.Set, "set", "", "")
+	set.StringVar(&o.request.Unit, "unit", "", "")
 	set.StringVar(&o.request.Host, "host", "", "")
 	set.StringVar(&o.request.File, "hosts", "", "")
 	set.Func("gateway", "", func(v string) error { o.request.GatewayNames = append(o.request.GatewayNames, v); return nil })

@@ -266,6 +266,7 @@ func (c *connector) Connect(s runtime.Spec, pid int, start uint64, netns int) (f
 	add("--set", s.Names.Set)
 	if len(s.Bridge.Joins) > 0 {
 		add("--join", joinArgs(s.Bridge.Joins)...)
+		add("--unit", s.Unit)
 		add("--host", s.Hostname)
 		add("--hosts", s.Bridge.Hosts)
 		add("--gateway", s.Bridge.Gateway...)

@@ -89,6 +89,8 @@ func (r *renamer) clusterSetting() string {
 	switch r.Key {
 	case "MachineOf", "X-ConditionMachineOf", "After", "Conflicts", "X-Conflicts", "Replaces":
 		return eachField(r.Value, r.pattern)
+	case "Network":
+		return eachField(r.Value, func(file string) string { return r.use(aNetwork, file) })
 	case "Name":
 		return eachField(r.Value, func(short string) string {
 			r.hosts[r.fixed(short)] = true

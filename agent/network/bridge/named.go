@@ -59,7 +59,7 @@ func (w Request) endpoints(networks []network.Named, live []network.Record) (end
 	who := network.Owner(live)
 	for i, j := range w.Joins {
 		n := networks[i]
-		e := network.Endpoint{Network: n.ID, Name: n.Name, Gateway: n.Gateway, Hardware: j.Hardware, Aliases: j.Aliases}
+		e := network.Endpoint{Network: n.ID, Name: n.Name, Gateway: n.Gateway, Hardware: j.Hardware, Aliases: j.Aliases, Overlay: n.IsOverlay()}
 		either := who
 		if n.Subnet6 != "" && j.IPv6 == "" { // the one that goes with it must be free, too
 			either = func(a network.Address) string { return cmp.Or(who(a), owner6(live, n.Address6(a))) }

@@ -25,15 +25,15 @@ func (e unavailableError) Is(target error) bool { return target == ErrUnavailabl
 
 // Request is what a container wants of the bridge.
 type Request struct {
-	ID, Name string
-	PID      int    // its first process, which hasn't begun yet ...
-	Start    uint64 // ... and when that started, in ticks since boot
-	Netns    int    // descriptor of its network namespace
-	Address  network.Address
-	Hardware string // empty: derived from the address
-	Aliases  []string
-	Publish  []publish.Port
-	Set      string // see network.Record
+	ID, Name  string
+	PID       int    // its first process, which hasn't begun yet ...
+	Start     uint64 // ... and when that started, in ticks since boot
+	Netns     int    // descriptor of its network namespace
+	Address   network.Address
+	Hardware  string // empty: derived from the address
+	Aliases   []string
+	Publish   []publish.Port
+	Set, Unit string // see network.Record
 
 	Joins        []Join              // named networks to join; none: the machine's own bridge
 	Networks     network.Definitions // where they are defined
@@ -151,7 +151,7 @@ func admit(d *network.Dir, r network.Record, alive Alive) (network.Record, error
 
 // record decides what the container gets.
 func (w Request) record(subnet network.Prefix, networks []network.Named, live []network.Record) (network.Record, error) {
-	r := network.Record{ID: w.ID, Name: w.Name, PID: w.PID, Start: w.Start, Hardware: w.Hardware, Aliases: w.Aliases, Set: w.Set, Pending: true, Host: w.Host, File: w.File, GatewayNames: w.GatewayNames}
+	r := network.Record{ID: w.ID, Name: w.Name, PID: w.PID, Start: w.Start, Hardware: w.Hardware, Aliases: w.Aliases, Set: w.Set, Unit: w.Unit, Pending: true, Host: w.Host, File: w.File, GatewayNames: w.GatewayNames}
 	var err error
 	if len(networks) > 0 {
 		if r.Endpoints, err = w.endpoints(networks, live); err != nil {
