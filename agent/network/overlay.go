@@ -7,7 +7,7 @@ import (
 )
 
 // Tunnel is the link by which the packets of overlay networks leave and enter the machine.
-const Tunnel = "clusterd0"
+const Tunnel = "clusterd-wg"
 
 // Overlays has this machine's slices of overlay networks. clusterd-overlay.service puts one there
 // when its tunnel and routes are ready.
