@@ -83,11 +83,12 @@ func (x *index) changesOf(u *unitEntry, d placement.Decision) []change {
 // beforeReturn removes from a decision the machines that still have to stop the unit and are
 // to get it again. An agent carries out a generation once: told to run a generation that it
 // is just stopping, it would leave the unit stopped. So the stop has to finish first. Until
-// then the unit also stays as it is on other machines.
+// then the unit also stays as it is on other machines. The same holds for its overlay networks.
 func (x *index) beforeReturn(u *unitEntry, d placement.Decision) (now placement.Decision, returns bool) {
 	on := slices.DeleteFunc(slices.Clone(d.On), func(id registry.MachineID) bool {
 		a := u.assigned.at(id)
-		return a.GetTarget() == registry.Target_GONE && (a.Generation >= u.rec.GetGeneration() || x.rollouts.waiting(u, id) != nil)
+		return a.GetTarget() == registry.Target_GONE && (a.Generation >= u.rec.GetGeneration() || x.rollouts.waiting(u, id) != nil) ||
+			x.overlays.awaitedOn(id, u.name)
 	})
 	if len(on) == 0 && len(d.On) > 0 {
 		d.Off, returns = nil, true
@@ -101,7 +102,7 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 	want := &registry.Assignment{
 		Version: registry.RecordVersion, File: x.textFor(u, id), Target: x.jobs.targetOn(u, id),
 		Generation: u.rec.Generation, RestartGeneration: u.rec.RestartGeneration,
-		Global:       x.cluster.Unit(u.name).Options.Global || x.handlers.follows(u),
+		Global:       x.cluster.Unit(u.name).Options.Global || x.follows(u),
 		AllowUnknown: u.rec.AllowUnknown, VerifiedBy: u.rec.VerifiedBy,
 		Secrets: u.rec.Secrets, Images: registry.Pinned(u.rec),
 	}
@@ -230,6 +231,8 @@ func (x *index) unneeded(u *unitEntry, id registry.MachineID, d placement.Decisi
 	switch {
 	case u.rec == nil || x.records.trouble[u.name] != "":
 		return false
+	case x.cluster.IsOverlay(u.name):
+		return x.machines.byID[id].known.State == placement.Ready && !x.overlays.neededOn(id, u.name)
 	case !u.wanted(x.cluster):
 		return ordered
 	case x.cluster.Unit(u.name).Options.Global:

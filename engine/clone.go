@@ -38,7 +38,7 @@ func (e *Engine) Rebalance(ctx context.Context) (moves []placement.Move, err err
 // stays where it is until its rollout is over.
 func (x *index) mobility(name unit.Name) (counts, moves bool) {
 	u := x.records.unit(name)
-	return !x.handlers.follows(u), u.rec.GetRollout() == nil
+	return !x.follows(u), u.rec.GetRollout() == nil
 }
 
 func (e *Engine) withClone(ctx context.Context, f func(*index)) error {

@@ -17,8 +17,8 @@ type conditions struct {
 
 // of returns a unit's condition, without the time.
 func (cs conditions) of(u *unitEntry) release.Condition {
-	options := cs.cluster.Unit(u.name).Options
-	c := release.Condition{State: release.Stranded, Told: true, Settle: options.UpdateSettle}
+	is := cs.cluster.Unit(u.name)
+	c := release.Condition{State: release.Stranded, Told: true, Settle: is.Options.UpdateSettle}
 	pending := u.pending != nil && u.pending.Generation >= u.rec.GetGeneration()
 	launched, copies := u.rec.GetTarget() == registry.Target_LAUNCHED && !u.finished(), 0
 	for id, a := range u.assigned.all() {
@@ -26,7 +26,7 @@ func (cs conditions) of(u *unitEntry) release.Condition {
 			continue
 		}
 		copies++
-		if cs.isDead(id) && (!launched || options.Global || u.pending != nil) {
+		if cs.isDead(id) && (!launched || is.OnSeveral() || u.pending != nil) {
 			continue
 		}
 		c.Told = c.Told && (!a.live() || a.Generation >= u.rec.GetGeneration())
@@ -39,6 +39,8 @@ func (cs conditions) of(u *unitEntry) release.Condition {
 		c.State, c.Why = release.Failed, u.rec.Failure
 	case launched && copies == 0 && len(cs.cluster.PlacedOn(u.name)) > 0: // in this pass; its pending record is out of date
 		c.State = release.Busy
+	case is.Overlay && copies == 0: // no member is placed
+		c.State = release.Done
 	case pending && !u.finished() && (u.pending.KeepsVersion || launched && copies == 0) && !cs.roomIsComing(u.pending):
 		c.State, c.Why = release.Unplaced, u.pending.Text
 	case launched && copies == 0:

@@ -116,7 +116,7 @@ func (x *index) decidePart(names []unit.Name, written map[unit.Name]bool) []chan
 	}
 	var changes []change
 	made := map[unit.Name]bool{}
-	for _, d := range x.handlers.addTo(x.cluster.Plan(decidable)) {
+	for _, d := range x.overlays.addTo(x.handlers.addTo(x.cluster.Plan(decidable)), decidable) {
 		if written[d.Unit] {
 			x.queue.dirty[d.Unit] = true
 			continue
@@ -137,8 +137,24 @@ func (x *index) decidePart(names []unit.Name, written map[unit.Name]bool) []chan
 	for name := range others {
 		changes = append(changes, x.changesOf(x.records.unit(name), placement.Decision{Unit: name})...)
 	}
-	slices.SortStableFunc(changes, func(a, b change) int { return cmp.Compare(a.unit, b.unit) })
+	slices.SortStableFunc(changes, x.inWritingOrder)
 	return changes
+}
+
+// inWritingOrder sorts changes by unit, with overlay networks before their members.
+func (x *index) inWritingOrder(a, b change) int {
+	switch first, second := x.cluster.IsOverlay(a.unit), x.cluster.IsOverlay(b.unit); {
+	case first && !second:
+		return -1
+	case second && !first:
+		return 1
+	}
+	return cmp.Compare(a.unit, b.unit)
+}
+
+// follows says whether a unit is on its machines only for the sake of other units there.
+func (x *index) follows(u *unitEntry) bool {
+	return x.cluster.IsOverlay(u.name) || x.handlers.follows(u)
 }
 
 // postpone says that the limit on evictions keeps a unit on its lost machine a
@@ -184,7 +200,7 @@ func (x *index) deadline(now time.Time) time.Time {
 type departure int
 
 const (
-	unconcerned   departure = iota // nothing of it runs, or it goes with the units that name it as their handler
+	unconcerned   departure = iota // nothing of it runs, or it follows other units
 	staysPut                       // no other machine takes it
 	leavesSoon                     // it is leaving, or has yet to be decided
 	keptAvailable                  // MinAvailable= keeps it there
@@ -192,7 +208,7 @@ const (
 
 func (x *index) departureOf(id registry.MachineID, name unit.Name) departure {
 	switch u := x.records.unit(name); {
-	case u.finished(), x.handlers.follows(u):
+	case u.finished(), x.follows(u):
 		return unconcerned
 	case x.globals[name], x.records.trouble[name] != "":
 		return staysPut

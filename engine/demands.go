@@ -126,9 +126,13 @@ func (p parsed) demands(name unit.Name) (demands, error) {
 // know it if it were to run with the file src, which needs that version of systemd.
 // The error is the file's.
 func Prospective(name unit.Name, src []byte, systemd int) (placement.Unit, error) {
-	a, err := parse(name, src).demands(name)
+	p := parse(name, src)
+	a, err := p.demands(name)
 	if err != nil {
 		return placement.Unit{}, err
+	}
+	if p.file.IsOverlay(name) {
+		return placement.Unit{Name: name, Overlay: true, Reached: true}, nil
 	}
 	would := placement.Unit{Name: name, Wanted: true, Launched: true, Systemd: systemd}
 	a.applyTo(&would)

@@ -13,7 +13,7 @@
 //
 // The index coordinates types that each own one concern and hold only the parts they need:
 // records, machines, files and the queue of dirty units; on top of them refusals, handlers,
-// jobs, restore, rollouts, releases and reboots. None of them refers to the index. A new concern is
+// overlays, jobs, restore, rollouts, releases and reboots. None of them refers to the index. A new concern is
 // such a type: newIndex makes it, syncUnit or apply informs it, and decide asks it for changes.
 //
 // Engine never talks to machines. It writes what they are to do, and reads what

@@ -58,9 +58,9 @@ func (hs *handlers) note(u *unitEntry) {
 }
 
 // neededBy returns the units that have to be wherever u is, sorted: its handlers, and if
-// it is a handler itself, the units that it requires.
+// it is a handler itself or an overlay network, the units that it requires.
 func (hs *handlers) neededBy(u *unitEntry) []unit.Name {
-	isHandler := hs.users[u.name] != nil
+	isHandler := hs.users[u.name] != nil || hs.cluster.IsOverlay(u.name)
 	h := unit.Hash(u.rec.GetFile())
 	if f := hs.files.byHash[h]; !isHandler && f != nil && f.noHandlers {
 		return nil
@@ -101,7 +101,7 @@ func (hs *handlers) neededBy(u *unitEntry) []unit.Name {
 // is to run keeps to its own machine, and so does one that has data or companions there.
 func (hs *handlers) follows(u *unitEntry) bool {
 	switch {
-	case hs.users[u.name] == nil, u.rec == nil, u.rec.Target == registry.Target_GONE, hs.records.trouble[u.name] != "":
+	case hs.users[u.name] == nil, u.rec == nil, u.rec.Target == registry.Target_GONE, hs.records.trouble[u.name] != "", hs.cluster.IsOverlay(u.name):
 		return false
 	case !u.wanted(hs.cluster):
 		return true

@@ -32,6 +32,7 @@ type index struct {
 	jobs     *jobs
 	restore  *restore
 	handlers *handlers
+	overlays *overlays
 	limits   *setLimits
 
 	identity registry.Identity
@@ -58,6 +59,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 		jobs:     &jobs{cluster: cluster, machines: machines, files: files},
 		restore:  &restore{cluster: cluster, queue: queue, machines: machines, awaiting: map[unit.Name]bool{}},
 		handlers: newHandlers(cluster, records, queue, machines, files),
+		overlays: &overlays{cluster: cluster, records: records, queue: queue, machines: machines, files: files, waiting: unitSets{}},
 		frozen:   registry.ErrNoCluster.Error(),
 		unplaced: map[unit.Name]bool{}, globals: map[unit.Name]bool{}, kept: unitSets{},
 		limit: limiter{perSecond: timing.EvictionsPerSecond},

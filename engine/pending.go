@@ -26,7 +26,7 @@ func (x *index) pendingOf(u *unitEntry, d placement.Decision) *registry.Pending 
 	case isOverLimit(d) && !d.Unplaceable: // also a handler, which is not wanted
 		p.Text, p.Refusals = d.Refusals[0].Detail, refusalRecords(d.Refusals)
 		return p
-	case !u.wanted(x.cluster):
+	case !u.wanted(x.cluster), x.cluster.IsOverlay(u.name):
 		return nil
 	case len(d.On) == 1 && unheard != "":
 		p.Text = unheard

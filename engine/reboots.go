@@ -210,7 +210,7 @@ func (rb *reboots) stateOf(m *machineEntry) reboot.Machine {
 
 // isWell says whether a unit works again as it did before its machine was rebooted.
 func (rb *reboots) isWell(u *unitEntry, id registry.MachineID) bool {
-	if u.rec.GetTarget() != registry.Target_LAUNCHED {
+	if u.rec.GetTarget() != registry.Target_LAUNCHED || rb.cluster.IsOverlay(u.name) { // its members show whether it works
 		return true
 	}
 	if is := rb.cluster.Unit(u.name); is.Wanted && is.Options.Global {

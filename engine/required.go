@@ -20,7 +20,7 @@ func (x *index) markRequired(before, after placement.Unit) {
 	}
 	for _, u := range []placement.Unit{before, after} {
 		for _, name := range x.cluster.Known(u) {
-			if !x.cluster.Wanted(name) || x.cluster.IsDrawn(name) {
+			if !x.cluster.Wanted(name) && !x.cluster.IsOverlay(name) || x.cluster.IsDrawn(name) {
 				x.queue.resync[name] = true
 			}
 		}

@@ -36,11 +36,11 @@ func (re *restore) unheardFor(u *unitEntry) string {
 	if len(re.unheard) == 0 || len(u.assigned) > 0 || target == registry.Target_INACTIVE {
 		return ""
 	}
-	options := re.cluster.Unit(u.name).Options
-	if options.Global || u.finished() || len(re.machines.runningUnclaimed(u)) > 0 {
+	is := re.cluster.Unit(u.name)
+	if is.OnSeveral() || u.finished() || len(re.machines.runningUnclaimed(u)) > 0 {
 		return ""
 	}
-	fencing := options.Fencing
+	fencing := is.Options.Fencing
 	if target == registry.Target_GONE {
 		fencing = unit.FencingNone
 	}
@@ -68,7 +68,7 @@ func (re *restore) unheardFor(u *unitEntry) string {
 // it elsewhere, or not started: it was changed since, and runs. That ends when anyone changes
 // it again, or makes it leave that machine; empty: it doesn't stay.
 func (re *restore) staysAsChanged(u *unitEntry, d placement.Decision) string {
-	if re.revision == 0 || u.modified > re.revision || len(u.assigned) > 0 || len(d.On) != 1 {
+	if re.revision == 0 || u.modified > re.revision || len(u.assigned) > 0 || len(d.On) != 1 || re.cluster.IsOverlay(u.name) {
 		return ""
 	}
 	running := re.machines.runningUnclaimed(u)

@@ -215,7 +215,7 @@ func (ro *rollouts) groupsOf(r *familyState, now time.Time) []*group {
 			seen[at] = sample{c.State, a.Generation, c.Since}
 			g.Copies, g.copies = append(g.Copies, c), append(g.copies, at)
 		}
-		if len(g.Copies) == copies && !u.finished() { // it is missing, which MinAvailable= must know
+		if len(g.Copies) == copies && !u.finished() && !ro.cluster.IsOverlay(name) { // it is missing, which MinAvailable= must know
 			c := rollout.Copy{Name: string(name), New: true, State: rollout.Changing}
 			if u.pended != 0 && len(u.assigned) == 0 {
 				c.State = rollout.Unplaced
@@ -257,7 +257,7 @@ func (ro *rollouts) countOthers(g *group) {
 // stateOf returns the state of a copy.
 func (ro *rollouts) stateOf(u *unitEntry, id registry.MachineID, a assignment, g *group) rollout.Copy {
 	c := rollout.Copy{Name: string(u.name), New: rollout.Took(u.rec, a.Assignment)}
-	global := ro.cluster.Unit(u.name).Options.Global
+	global := ro.cluster.Unit(u.name).OnSeveral()
 	if global {
 		c.Hostname = ro.machines.entry(id).name()
 	}
@@ -355,7 +355,7 @@ func (ro *rollouts) waiting(u *unitEntry, id registry.MachineID) *registry.Assig
 		}
 		return has.Assignment
 	}
-	if ro.cluster.Unit(u.name).Options.Global {
+	if ro.cluster.Unit(u.name).OnSeveral() {
 		return nil
 	}
 	return ro.before(u) // it moves as it is
@@ -375,7 +375,7 @@ func (ro *rollouts) before(u *unitEntry) *registry.Assignment {
 // fileNow is the file by which a unit is placed. As long as it waits for its turn, what
 // its new version asks of machines doesn't count.
 func (ro *rollouts) fileNow(u *unitEntry, before placement.Unit) unit.Hash {
-	if u.rec.GetRollout() != nil && rollout.PhaseOf(u.rec) != rollout.Settled && !before.Options.Global {
+	if u.rec.GetRollout() != nil && rollout.PhaseOf(u.rec) != rollout.Settled && !before.OnSeveral() {
 		if a := ro.before(u); a != nil {
 			file := a.File
 			if last := u.rec.Rollout.Before.GetFile(); last != "" && ro.files.alike(file, last) {

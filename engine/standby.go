@@ -35,7 +35,7 @@ func (x *index) atRest(u *unitEntry) bool {
 	if x.records.trouble[u.name] != "" {
 		return len(x.changesOf(u, d)) == 0
 	}
-	if wanted.Options.Global || wanted.MoveTo != "" || wanted.Wanted != (len(d.On) == 1) {
+	if wanted.OnSeveral() || wanted.MoveTo != "" || wanted.Wanted != (len(d.On) == 1) {
 		return false
 	}
 	for _, id := range d.On {

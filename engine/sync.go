@@ -55,6 +55,9 @@ func (x *index) syncUnit(u *unitEntry) {
 		was = append(was, place{id, p.Leaving})
 	}
 	after := x.toPlacement(u, before)
+	if x.handlers.users[name] != nil {
+		x.overlays.readHandler(u, &after)
+	}
 	x.limits.complete(u, &after)
 	if u.modified == 0 && len(u.assigned) == 0 {
 		after.Source = ""
@@ -77,6 +80,7 @@ func (x *index) syncUnit(u *unitEntry) {
 	}
 	x.markRequired(before, after)
 	x.handlers.note(u)
+	x.overlays.note(before, after)
 	if name.IsTemplate() {
 		x.queue.mark(x.cluster.AwaitingInstance(name)...)
 	}
@@ -140,6 +144,11 @@ func (x *index) toPlacement(u *unitEntry, before placement.Unit) placement.Unit 
 	case u.rec == nil && u.modified != 0:
 		x.records.trouble[u.name] = "its record is not readable"
 		return before
+	case x.overlays.isNetwork(u, before.Overlay):
+		return x.overlays.toPlacement(u, before, files)
+	case before.Overlay: // whether others require it counts again
+		x.cluster.SetUnit(to)
+		return x.toPlacement(u, to)
 	case u.rec == nil || !u.wanted(x.cluster):
 		return to
 	case u.name.IsTemplate():

@@ -20,7 +20,7 @@ import (
 // world is a registry built from sentences, one a line:
 //
 //	restored
-//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64] [fences] [GiB:4] [tasks:100]
+//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64] [fences] [overlays] [GiB:4] [tasks:100]
 //	drain m1 | restore m1
 //	reboot m1 waiting
 //	away m1 | shutdown m1 | confirmed m1
@@ -151,6 +151,8 @@ func (w *world) machine(name string, words []string) {
 			rec.TasksMax, _ = strconv.ParseUint(strings.TrimPrefix(word, "tasks:"), 10, 64)
 		case word == "fences":
 			rec.Facts = map[string]string{registry.FactFencing: registry.Fencing{Within: 15 * time.Second, Away: 15 * time.Minute}.String()}
+		case word == "overlays":
+			rec.Software, rec.OverlaySoftware = "2", "2"
 		case word == "set-names":
 			rec.Facts = map[string]string{registry.FactSetNames: "yes"}
 		case strings.HasPrefix(word, "arch:"):
@@ -175,11 +177,16 @@ func (w *world) machine(name string, words []string) {
 // file puts a unit file into the world and returns its hash.
 func (w *world) file(options []string) unit.Hash {
 	text := "[Service]\nExecStart=/bin/true\n"
+	if len(options) > 0 && strings.HasPrefix(options[0], "Driver=") {
+		text = "[Network]\n"
+	}
 	for _, option := range options {
 		section := "[X-Cluster]\n"
 		switch key, _, _ := strings.Cut(option, "="); key {
 		case "Requires", "OnFailure", "OnSuccess":
 			section = "[Unit]\n"
+		case "Driver", "Subnet", "Label":
+			section = "[Network]\n"
 		case "Volume":
 			section, option = "[Service]\n", "ExecStartPre=nsrun volume create "+strings.TrimPrefix(option, "Volume=")
 		case "Type", "RemainAfterExit", "Restart", "Nice", "MemoryMax":

@@ -53,6 +53,13 @@ func (f *File) Overlay() (Overlay, bool) {
 	return Overlay{}, false
 }
 
+// IsOverlay says whether f makes n the unit of an overlay network.
+func (f *File) IsOverlay(n Name) bool {
+	_, named := n.Network()
+	_, is := f.Overlay()
+	return named && is
+}
+
 // ServiceName is a name that leads to a unit on a network.
 type ServiceName struct {
 	Name  string // in lower case: web, or 2.web for an instance

@@ -31,8 +31,9 @@ const (
 	DropMachineOf // Value, as are the next two
 	DropReplaces
 	DropConflicts
-	UnloadUnit     // Other
-	UpgradeSystemd // of Machine, to Amount
+	UnloadUnit      // Other
+	UpgradeSystemd  // of Machine, to Amount
+	UpgradeClusterd // of Machine
 	changeKinds
 	// FitLimit is about the limit of the unit's set, by doing Value. It is tried before all others.
 	FitLimit
@@ -86,6 +87,8 @@ func (ch Change) String() string {
 		return "unload " + string(ch.Other) // a stopped unit would still have its place
 	case UpgradeSystemd:
 		return fmt.Sprintf("upgrade systemd on %s to %d", ch.Hostname, ch.Amount)
+	case UpgradeClusterd:
+		return "upgrade clusterd on " + ch.Hostname
 	}
 	return "no change"
 }
@@ -106,7 +109,7 @@ type changeable interface {
 // applyTo makes the change, and returns a function that undoes it.
 func (ch Change) applyTo(c changeable) (undo func()) {
 	switch ch.Kind {
-	case Uncordon, EndDrain, SetMetadata, RemoveMetadata, BringBack, UpgradeSystemd:
+	case Uncordon, EndDrain, SetMetadata, RemoveMetadata, BringBack, UpgradeSystemd, UpgradeClusterd:
 		was, _ := c.Machine(ch.Machine)
 		c.SetMachine(ch.machine(was))
 		return func() { c.SetMachine(was) }
@@ -149,6 +152,8 @@ func (ch Change) machine(m Machine) Machine {
 		m.State, m.Why, m.Help = Ready, "", ""
 	case UpgradeSystemd:
 		m.Systemd = fmt.Sprint(ch.Amount)
+	case UpgradeClusterd:
+		m.Overlays = true
 	case SetMetadata, RemoveMetadata:
 		metadata := map[string]string{}
 		maps.Copy(metadata, m.Metadata)

@@ -33,6 +33,8 @@ type Unit struct {
 	Restored bool
 	// Handler says that the caller puts it on machines by itself; see Cluster.AdmitOn.
 	Handler bool
+	// Overlay says that it is the unit of an overlay network. It is never Wanted; see overlays.go.
+	Overlay bool
 	// Systemd is the oldest systemd that supports it; 0: any.
 	Systemd int
 	// Requires are the units that it requires on its machine, as from
@@ -102,6 +104,9 @@ type Cluster struct {
 	parked                    map[*class]map[*member]bool // units that wait for something
 	limits                    map[string]*setLimit        // by set
 	charges                   map[unit.Name]charge        // of the units in those sets
+	overlays                  map[unit.Name]*overlay      // by their units
+	stale                     map[*overlay]bool           // those with touched machines
+	networks                  map[unit.Network]Network
 
 	adrift int    // how many units are adrift; see member.adrift
 	trial  *trial // while Simulate lets things happen
@@ -191,6 +196,9 @@ func New() *Cluster {
 		parked:    map[*class]map[*member]bool{},
 		limits:    map[string]*setLimit{},
 		charges:   map[unit.Name]charge{},
+		overlays:  map[unit.Name]*overlay{},
+		stale:     map[*overlay]bool{},
+		networks:  map[unit.Network]Network{},
 	}
 	c.blank = c.classOf(wants{})
 	return c
@@ -296,7 +304,8 @@ func (c *Cluster) SetUnit(to Unit) {
 		c.introduce(u)
 	}
 	c.setOwner(u, !to.Destroyed)
-	u.wanted, u.drawn, u.changed, u.reached, u.stopped = to.Wanted, to.Drawn, to.Changed, to.Reached, to.Stopped
+	c.setOverlay(u, to.Overlay)
+	u.wanted, u.drawn, u.changed, u.reached, u.stopped = to.Wanted && !to.Overlay, to.Drawn, to.Changed, to.Reached, to.Stopped
 	u.updating, u.settling, u.restored, u.handler = to.Updating, to.Settling, to.Restored, to.Handler
 	u.serve(to.Launched, to.Active)
 	if u.more != nil || len(to.Unfit) > 0 || len(to.Running) > 0 || to.MoveTo != "" {
@@ -506,7 +515,11 @@ func (c *Cluster) carry(u *member, s spot, by int) {
 	for _, p := range u.class.victims {
 		p.carrying.change(s.m.slot, by)
 	}
+	c.countMember(u, s.m, by)
 }
+
+// OnSeveral says that the unit may have a copy on any number of machines.
+func (u Unit) OnSeveral() bool { return u.Options.Global || u.Overlay }
 
 // TakesUp says whether to, the same unit as it is now, keeps others off its
 // machine differently from u.

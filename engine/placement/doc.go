@@ -17,6 +17,9 @@
 // group: one machine is chosen for all, and they leave it together. One that runs
 // isn't moved for the others' sake. See ties.go and unite.go.
 //
+// An overlay network ties nothing together. Its members go to machines that can have it: the
+// instances of a template apart, other units together. See overlays.go.
+//
 // Resources are what units' own limits, or their Requests=, add up to, with
 // those that are leaving, against what the machine has. A share refers to each
 // machine's own total; infinity, and no limit, count for nothing, as does what

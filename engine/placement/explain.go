@@ -263,6 +263,8 @@ func (r *remedies) ofMachine(m *machine, problems []Problem) {
 		on.Kind, on.Value = FreeName, m.taken[r.u.name].detail
 	case RuleSystemd:
 		on.Kind, on.Amount = UpgradeSystemd, uint64(r.u.class.systemd)
+	case RuleNoOverlays:
+		on.Kind = UpgradeClusterd
 	case RuleMetadata:
 		r.metadata(m, on)
 		return

@@ -30,6 +30,7 @@ type Machine struct {
 	Sure     unit.Fencing // of a Lost one: up to this kind, units have surely ended there
 	SetNames bool         // it resolves the names of sets that were applied with --as
 	Fences   bool         // it ends units with Fencing=lease by itself
+	Overlays bool         // its clusterd has overlay networks
 	// HidesVolumes says that its clusterd is too old to report volumes: it may have any.
 	HidesVolumes bool
 	Cordoned     bool   // takes no new units
@@ -69,6 +70,7 @@ type table struct {
 	drained    set            // those ready that are being drained
 	open       set            // those ready that are neither
 	passing    set            // those that will soon be drained
+	overlaying set            // those that can have overlay networks
 	unready    map[string]set // those registered and not ready, by Why
 	metadata   map[string]*attribute
 	versions   map[string]*set // by version of systemd
@@ -94,6 +96,7 @@ func newTable() table {
 		versions: map[string]*set{}, hostnames: map[string]*set{}, epoch: 1,
 	}
 	t.open.widen()
+	t.overlaying.widen()
 	return t
 }
 
@@ -168,6 +171,7 @@ func (t *table) note(m *machine, in bool) {
 	t.cordoned.set(m.slot, in && m.State == Ready && m.Cordoned && !m.Drained)
 	t.open.set(m.slot, in && m.State == Ready && !m.Cordoned && !m.Drained)
 	t.passing.set(m.slot, in && m.Passing)
+	t.overlaying.set(m.slot, in && m.Overlays)
 	if m.State != Ready {
 		s := t.unready[m.Why]
 		s.set(m.slot, in)
@@ -282,13 +286,16 @@ func (c *Cluster) makeRoom(joining []*machine) {
 	for _, t := range c.ports {
 		t.move(to)
 	}
+	for _, n := range c.overlays {
+		n.members.move(to)
+	}
 	for _, r := range c.relations() {
 		r.move(to)
 	}
 }
 
 func (t *table) move(to []int32) {
-	for _, s := range []*set{&t.registered, &t.ready, &t.cordoned, &t.drained, &t.open} {
+	for _, s := range []*set{&t.registered, &t.ready, &t.cordoned, &t.drained, &t.open, &t.passing, &t.overlaying} {
 		s.move(to)
 	}
 	for why, s := range t.unready {

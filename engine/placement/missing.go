@@ -39,7 +39,7 @@ func (c *Cluster) setAbsent(m *machine, name unit.Name, absent bool) {
 // that require it.
 func (c *Cluster) Has(name unit.Name) bool {
 	u := c.units.get(name)
-	return u != nil && u.known && u.wanted
+	return u != nil && u.known && u.wanted || c.IsOverlay(name)
 }
 
 // lackingUnit returns the machines that lack a required unit, and whether that

@@ -27,7 +27,7 @@ type Decision struct {
 // Plan decides where units are to be, and takes them as placed there. Units
 // that must be on another's machine are decided after that one; when it
 // moves, they are decided too, though they were not asked for. Names that are
-// not known to the cluster are left out.
+// not known to the cluster are left out, and so are overlay networks: see Follow.
 func (c *Cluster) Plan(names []unit.Name) []Decision {
 	c.settle()
 	c.pass++
@@ -137,7 +137,7 @@ type verdict struct {
 
 func (p *planning) decide(u *member) {
 	c := p.cluster
-	if u.decided == c.pass || !u.known {
+	if u.decided == c.pass || !u.known || c.IsOverlay(u.name) {
 		return
 	}
 	if group := c.groupOf(u); group != nil {
@@ -443,6 +443,10 @@ func (c *Cluster) reason(u *member) string {
 		return "it is the best match for Prefer="
 	case len(o.Spread) > 0:
 		return "it is the best match for Spread="
+	case u.family.key != "" && c.isOnOverlay(u):
+		return "it has the fewest instances of this template"
+	case c.isOnOverlay(u):
+		return "it is the best match for the unit's overlay network"
 	case u.class.needy:
 		return "it has the most free resources"
 	}

@@ -69,6 +69,7 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	r.fencing()
 	r.setNames()
 	r.data()
+	r.networks()
 	if why := c.awaits(u); why != "" && len(c.group) == 0 {
 		return []Refusal{c.later(why)}
 	}

@@ -8,9 +8,9 @@ import (
 
 // Among the machines that suit a unit, the better ones are: those that meet more of
 // its Prefer=, then those with fewer instances of its template for their value of its
-// Spread=, then those that it need not leave again soon, then the less loaded. All but
-// the last are ladders: sets of machines, the best first, that together cover all
-// machines.
+// Spread=, then those that it need not leave again soon, then those that its overlay networks
+// favour, then the less loaded. All but the last are ladders: sets of machines, the best
+// first, that together cover all machines that suit.
 
 // ladders returns the ladders for a unit.
 func (c *Cluster) ladders(u *member) [][]*set {
@@ -28,7 +28,7 @@ func (c *Cluster) ladders(u *member) [][]*set {
 		lasting.minus(&c.passing)
 		all = append(all, []*set{&lasting, &c.passing})
 	}
-	return all
+	return c.networkLadders(u, all)
 }
 
 // preference is a class's ladder by how many of its Prefer= a machine meets.

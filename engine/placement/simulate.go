@@ -260,6 +260,11 @@ func (t *trial) happen(s Scenario, todo map[unit.Name]bool) {
 	set := func(u Unit, wanted bool) {
 		t.touch(c.unit(u.Name))
 		u.Wanted, u.Set = wanted, c.setOf(u)
+		if u.Overlay != c.IsOverlay(u.Name) {
+			for _, name := range c.Requiring(u.Name) {
+				todo[name] = true
+			}
+		}
 		c.SetUnit(u)
 		c.settleCharge(c.unit(u.Name))
 		todo[u.Name] = true

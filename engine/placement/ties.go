@@ -202,7 +202,7 @@ func (u *member) joins() bool { return u.wanted && !u.class.options.Global }
 // IsRequired says whether some unit that is wanted for its own sake requires this one,
 // directly or through others; and whether one of them is on each machine.
 func (c *Cluster) IsRequired(name unit.Name) (required, everywhere bool) {
-	if len(c.ties) == 0 {
+	if len(c.ties) == 0 || c.IsOverlay(name) {
 		return false, false
 	}
 	seen := map[unit.Name]bool{name: true}

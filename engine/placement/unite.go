@@ -260,7 +260,7 @@ func (c *Cluster) isCompanion(p *pattern, u *member) bool {
 func (c *Cluster) lead() *member {
 	weight := func(u *member) int {
 		o := &u.class.options
-		return 2*min(len(o.Prefer)+len(o.Spread), 1) + int(flag(u.class.needy))
+		return 4*min(len(o.Prefer)+len(o.Spread), 1) + 2*int(flag(c.isOnOverlay(u))) + int(flag(u.class.needy))
 	}
 	return slices.MaxFunc(c.group, func(a, b *member) int { return cmp.Compare(weight(a), weight(b)) })
 }
@@ -409,7 +409,7 @@ func (c *Cluster) homeFor() *machine {
 		if k := u.class.mask; k != nil && u != lead {
 			s.within(c.fit(k))
 		}
-		if u != lead && !s.toData(u) {
+		if u != lead && !(s.toData(u) && s.toNetworks(u)) {
 			return nil
 		}
 	}

@@ -17,6 +17,7 @@ type Unit struct {
 	Target      string       `json:"target,omitempty"` // inactive, loaded, launched, gone
 	Generation  uint64       `json:"generation,omitempty"`
 	Global      bool         `json:"global,omitempty"`
+	Overlay     bool         `json:"overlay,omitempty"` // it is an overlay network, and on the machines of its members, if any
 	Template    bool         `json:"template,omitempty"`
 	Broken      string       `json:"broken,omitempty"` // why its record or file doesn't parse
 	Pending     *Pending     `json:"pending,omitempty"`

@@ -29,6 +29,7 @@ type About struct {
 	makers      []unit.Name // the units of the .volume files whose volumes it uses
 	description string
 	Global      bool
+	Overlay     bool                      // it is an overlay network
 	fresh       bool                      // Data=fresh
 	data        map[string]datacheck.Need // its volumes and directories
 	fenced      bool                      // it must never run twice
@@ -90,11 +91,12 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 				about.makers = append(about.makers, u)
 			}
 		}
+		about.Overlay = f.IsOverlay(name)
 		about.ports = runs.Ports(name)
 		o, err := f.Options(name)
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
 		about.fenced = o.Fencing >= unit.FencingLease
-		if about.Global = o.Global; err != nil {
+		if about.Global = o.Global && !about.Overlay; err != nil {
 			about.broken = err.Error()
 		}
 	}

@@ -52,7 +52,7 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 		}
 	}
 	about := p.Files.About(p.View, u.Hash, name)
-	u.Description, u.Global, u.Broken = about.description, about.Global, about.broken
+	u.Description, u.Global, u.Overlay, u.Broken = about.description, about.Global, about.Overlay, about.broken
 	for i := range states { // an assignment is marked as global for either reason
 		states[i].Follows = states[i].Follows && !u.Global
 	}

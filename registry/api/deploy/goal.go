@@ -171,6 +171,9 @@ func (g Goal) judgeRaise(u api.Unit) Outcome {
 	if len(on) == 0 && u.Finished && u.Failure == "" {
 		return Outcome{Done: true, Line: fmt.Sprintf("Unit %s has done its work", g.Name)}
 	}
+	if len(on) == 0 && u.Overlay {
+		return Outcome{Done: true, Line: fmt.Sprintf("Unit %s %s; as an overlay network, it goes to the machines of its members", g.Name, u.Target)}
+	}
 	if len(on) == 0 {
 		return g.judgePending(u)
 	}
