@@ -1,0 +1,14 @@
+// Package balancer makes the service addresses of overlay networks lead to instances, and ends
+// the flows of instances that are gone.
+//
+// The caller's machine translates a service address in an nftables table of its own, so no
+// process is in the path. [Balancer.Apply] compares a description of that table with the one
+// applied before, and sends the difference in one transaction. [Balancer.Run] loads the table
+// again when somebody else has changed it, and compares the kernel's tracked flows with the
+// networks whenever an instance has left.
+//
+// Isolation, and masquerade for calls that return to the caller's bridge, are in nsrun's table;
+// routes and the tunnel are package keeper's job.
+//
+// The process needs CAP_NET_ADMIN and CAP_NET_RAW, and sockets of AF_NETLINK and AF_INET.
+package balancer

@@ -1,0 +1,191 @@
+package balancer
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/network/dump"
+)
+
+// sweeper carries out what judge decides.
+//
+// A reset needs the sequence number that the local end expects, which connection tracking doesn't
+// reveal. So the connection is put into resetSet and forgotten, and the local end is sent a
+// segment outside its window. It answers with an acknowledgement, and a rule resets that.
+type sweeper struct {
+	balancer *Balancer
+	suspects map[netip.Addr]suspect
+}
+
+func (s *sweeper) sweep(ctx context.Context) error {
+	b, began := s.balancer, time.Now()
+	before, left := b.snapshot()
+	if len(before.bridges) == 0 {
+		return nil
+	}
+	conntrack, err := netlink.NewHandle(unix.NETLINK_NETFILTER)
+	if err != nil {
+		return fmt.Errorf("list tracked flows: %w", err)
+	}
+	defer conntrack.Close()
+	flows, open, err := listFlows(conntrack)
+	if err != nil {
+		return fmt.Errorf("list tracked flows: %w", err)
+	}
+	// No flow may be newer than the rules that judge it. But an address or a machine must have been
+	// lost before the listing, which otherwise lacks some of its flows; the next sweep has the others.
+	d, _ := b.snapshot()
+	d.alive = slices.Concat(d.alive, before.alive)
+	v := judge(d, flows, left, s.suspects, time.Now())
+	var ends []tuple
+	for _, f := range v.reset {
+		if open[f] {
+			ends = append(ends, d.localEnds(f)...)
+		}
+	}
+	if err := b.end(conntrack, v.forget, ends); err != nil {
+		return err
+	}
+	for a, suspect := range v.suspects {
+		if _, old := s.suspects[a]; !old {
+			time.AfterFunc(time.Until(suspect.due), b.sweeps.raise)
+		}
+	}
+	s.suspects = v.suspects
+	err = b.settle(v.settled)
+	// A listing takes long on a busy machine, and must not occupy a whole processor.
+	select {
+	case <-ctx.Done():
+	case <-time.After(time.Since(began)):
+	}
+	return err
+}
+
+// snapshot returns what is applied, and the addresses that have left it.
+func (b *Balancer) snapshot() (description, addresses) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.applied, b.known.without(b.wanted.running)
+}
+
+// settle forgets addresses, unless they are running again.
+func (b *Balancer) settle(settled addresses) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(settled, func(a netip.Addr, _ bool) bool { return !b.known[a] || b.wanted.running[a] })
+	maps.DeleteFunc(b.known, func(a netip.Addr, _ bool) bool { return settled[a] })
+	if len(settled) == 0 || !b.intact {
+		return nil
+	}
+	if err := b.transact(func(k *kernel) { k.elements(k.conn.SetDeleteElements, knownSet, keys(settled)) }); err != nil {
+		return fmt.Errorf("write the nftables table ip %s: %w", Table, err)
+	}
+	return nil
+}
+
+// end forgets flows, and resets the connections of these local ends.
+func (b *Balancer) end(conntrack *netlink.Handle, forget map[flow]bool, ends []tuple) error {
+	if len(forget) == 0 {
+		return nil
+	}
+	if len(ends) > 0 {
+		b.mu.Lock()
+		err := b.transact(func(k *kernel) { k.addResets(ends) })
+		b.mu.Unlock()
+		if err != nil {
+			return fmt.Errorf("write the nftables table ip %s: %w", Table, err)
+		}
+		b.log.Info("resetting connections of lost instances", "connections", len(ends))
+	}
+	_, err := dump.Consistent(func() (uint, error) {
+		return conntrack.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, among(forget))
+	})
+	if err != nil {
+		err = fmt.Errorf("delete tracked flows: %w", err)
+	}
+	return errors.Join(err, provoke(ends))
+}
+
+// listFlows returns the tracked flows, and which of them are TCP connections that an end may wait on.
+func listFlows(conntrack *netlink.Handle) (flows []flow, open map[flow]bool, err error) {
+	entries, err := dump.Consistent(func() ([]*netlink.ConntrackFlow, error) {
+		return conntrack.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
+	})
+	open = map[flow]bool{}
+	for _, e := range entries {
+		f := flowOf(e)
+		flows = append(flows, f)
+		if tcp, ok := e.ProtoInfo.(*netlink.ProtoInfoTCP); ok && tcp.State >= nl.TCP_CONNTRACK_SYN_RECV && tcp.State <= nl.TCP_CONNTRACK_LAST_ACK {
+			open[f] = true
+		}
+	}
+	return flows, open, err
+}
+
+func flowOf(e *netlink.ConntrackFlow) flow {
+	end := func(ip net.IP, port uint16) netip.AddrPort {
+		a, _ := netip.AddrFromSlice(ip)
+		return netip.AddrPortFrom(a.Unmap(), port)
+	}
+	sends := func(t netlink.IPTuple) tuple { return tuple{end(t.SrcIP, t.SrcPort), end(t.DstIP, t.DstPort)} }
+	return flow{e.Forward.Protocol, sends(e.Forward), sends(e.Reverse)}
+}
+
+// among is a filter for tracked flows.
+type among map[flow]bool
+
+func (all among) MatchConntrackFlow(e *netlink.ConntrackFlow) bool { return all[flowOf(e)] }
+
+// provoke makes local ends send an acknowledgement. Of two segments half the sequence space apart,
+// one is outside the window. They carry data, because Linux limits the rate of its answers to
+// empty segments and to SYNs.
+func provoke(ends []tuple) error {
+	byAddress := map[netip.Addr][]tuple{}
+	for _, t := range ends {
+		byAddress[t.from.Addr()] = append(byAddress[t.from.Addr()], t)
+	}
+	// Each has its own socket: the segments for a container that is gone wait for ARP, and fill the buffer.
+	for a, ends := range byAddress {
+		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.IPPROTO_RAW)
+		if err != nil {
+			return fmt.Errorf("reset idle connections: open a raw socket: %w; the service needs CAP_NET_RAW and AF_INET", err)
+		}
+		for _, t := range ends {
+			for _, sequence := range []uint32{0, 1 << 31} {
+				// It fails if the container or its bridge is gone, and the connection with it.
+				_ = unix.Sendto(fd, segment(t.to, t.from, sequence), 0, &unix.SockaddrInet4{Addr: a.As4()})
+			}
+		}
+		unix.Close(fd)
+	}
+	return nil
+}
+
+// segment is an IPv4 packet with one byte of TCP data. The kernel fills in its length and the checksum of IP.
+func segment(from, to netip.AddrPort, sequence uint32) []byte {
+	const headerWords, ttl, checksum = 5, 64, 16
+	tcp := make([]byte, 4*headerWords+1)
+	binary.BigEndian.PutUint16(tcp[sourcePort:], from.Port())
+	binary.BigEndian.PutUint16(tcp[destinationPort:], to.Port())
+	binary.BigEndian.PutUint32(tcp[4:], sequence)
+	tcp[12], tcp[tcpFlags] = headerWords<<4, flagACK
+	both := append(from.Addr().AsSlice(), to.Addr().AsSlice()...)
+	sum := uint32(unix.IPPROTO_TCP + len(tcp))
+	for pair := range slices.Chunk(slices.Concat(both, tcp, []byte{0}), 2) {
+		sum += uint32(binary.BigEndian.Uint16(pair))
+	}
+	sum = sum>>16 + sum&0xffff
+	binary.BigEndian.PutUint16(tcp[checksum:], ^uint16(sum+sum>>16))
+	return slices.Concat([]byte{4<<4 | headerWords, 0, 0, 0, 0, 0, 0, 0, ttl, unix.IPPROTO_TCP, 0, 0}, both, tcp)
+}
