@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
@@ -46,6 +47,8 @@ type Config struct {
 	// Checks calls changed with the health of a unit's container, and again
 	// when that changes, until ctx ends; nil: nobody checks.
 	Checks func(ctx context.Context, changed func(u unit.Name, h Health))
+	// CheckOf reads what Checks is yet to tell of a container, by its name; nil: Checks alone counts.
+	CheckOf func(container string) Health
 	// Version asks the service manager for its version, a fact of Machine; nil leaves it.
 	Version func(ctx context.Context) (string, error)
 	// Fence ends units with Fencing=lease when the cluster can't be reached; nil: this
@@ -76,6 +79,8 @@ type Agent struct {
 	presence *presence
 	timers   *timers
 	rebooter *rebooter
+	epoch    atomic.Uint64 // see hook.Env
+	routed   atomic.Int64  // how many units get calls through a hook.Router
 	inbox    chan func()
 	workers  sync.WaitGroup
 
@@ -123,6 +128,8 @@ type managed struct {
 	planned   Desired   // what the steps under way lead to
 	ran       time.Time // since when, as it was last seen to come up
 	retry     time.Duration
+	restart   bool // a hook has asked for a restart, for the reason in its entry
+	routing   routing
 }
 
 // New returns an Agent over what an earlier one left in RunDir.
@@ -161,12 +168,15 @@ func New(c Config) (*Agent, error) {
 		frozen:         "the registry was not read yet",
 	}
 	if c.Hooks != nil {
-		a.hooks = c.Hooks(hook.Env{Agent: hookAgent{a}, Store: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log})
+		a.hooks = c.Hooks(hook.Env{
+			Agent: hookAgent{a}, Units: hookAgent{a}, Epoch: a.epoch.Load,
+			Store: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log,
+		})
 	}
 	a.presence = &presence{Config: &a.Config, again: make(chan struct{}, 1), leaseWatch: leaseWatch{ttl: c.LeaseTTL}, fence: a.newFencing()}
-	a.executor = &executor{Config: &a.Config, ledger: l, fencing: a.presence.fence, hooks: a.hooks, schedules: schedules}
+	a.executor = &executor{Config: &a.Config, ledger: l, fencing: a.presence.fence, hooks: a.hooks, schedules: schedules, withdrawFirst: a.withdrawFirst}
 	a.timers = &timers{Config: &a.Config, ledger: l, fencing: a.presence.fence, schedules: schedules, units: a.units, byService: map[unit.Name]unit.Name{}}
-	a.rebooter = &rebooter{Config: &a.Config, orders: make(chan bool, 1)}
+	a.rebooter = &rebooter{Config: &a.Config, orders: make(chan bool, 1), withdrawAll: a.withdrawAll}
 	a.Machine.TakesReboots = a.Reboot != nil
 	a.leftovers = true // of an earlier boot
 	a.cluster.restored = func() {
@@ -322,6 +332,7 @@ func (a *Agent) leave(ctx context.Context) {
 	if !a.verified || a.cluster.foreign {
 		return
 	}
+	a.settleWithdrawals(!handover && a.routed.Load() > 0 && a.Stopping(ctx))
 	a.reporter.leave()
 	_ = a.reporter.flush(ctx) // logged there; the next clusterd reports again
 	if handover {

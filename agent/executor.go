@@ -24,14 +24,17 @@ type executor struct {
 	fencing   *fencing
 	hooks     hook.List
 	schedules *schedule.Tracker
+	// withdrawFirst makes a Stop or Restart withdraw the units that it stops.
+	withdrawFirst func(context.Context, *withdrawal, *Request)
 }
 
 // task is one unit's plan, and what came of it.
 type task struct {
-	unit    hook.Unit
-	steps   []Action
-	failure string // why the unit itself failed
-	worked  bool   // a stop found that its run had ended well
+	unit       hook.Unit
+	steps      []Action
+	failure    string // why the unit itself failed
+	worked     bool   // a stop found that its run had ended well
+	withdrawal withdrawal
 }
 
 // carryOut runs one unit's steps in order. Units go side by side, so that a
@@ -124,7 +127,11 @@ func (x *executor) start(ctx context.Context, t *task, s Action, e entry) error 
 	if err := x.hooks.Notify(ctx, hook.Starting, t.unit); err != nil {
 		return err
 	}
-	err := x.send(ctx, s.Unit, Request{Action: s, Begun: func() { x.begun(e, s.Desired) }})
+	r := Request{Action: s, Begun: func() { x.begun(e, s.Desired) }}
+	if s.Verb == Restart {
+		x.withdrawFirst(ctx, &t.withdrawal, &r)
+	}
+	err := x.send(ctx, s.Unit, r)
 	if failure := (*Failure)(nil); s.Fenced && errors.As(err, &failure) && !x.Fence.Held() {
 		// That is not the unit's fault: it has to be tried again.
 		return cmp.Or(x.ledger.put(e), fence.ErrNoLease)
@@ -155,6 +162,7 @@ func (x *executor) stop(ctx context.Context, t *task, s Action, e entry) error {
 			r.Dependents = func(units []unit.Name) error { x.interrupt(true, units...); return nil }
 		}
 	}
+	x.withdrawFirst(ctx, &t.withdrawal, &r)
 	err := x.send(ctx, t.unit.Name, r)
 	_ = x.hooks.Notify(ctx, hook.Stopped, t.unit) // which can't fail
 	return err

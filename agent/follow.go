@@ -69,7 +69,11 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 // handleClusterRecord handles the cluster's own record.
 func (a *Agent) handleClusterRecord(e registry.Event) {
 	before, epoch := a.cluster.frozen, a.cluster.epoch
-	a.cluster.apply(e)
+	if a.cluster.apply(e); a.cluster.frozen == "" {
+		a.epoch.Store(a.cluster.epoch)
+	} else {
+		a.epoch.Store(0)
+	}
 	if a.cluster.frozen == before {
 		if a.cluster.epoch != epoch { // restored under the watches, which don't say that the reports are gone
 			a.reportAgain()

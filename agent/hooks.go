@@ -43,6 +43,31 @@ func (h hookAgent) WithdrawRefusal(ctx context.Context, u unit.Name) (done bool)
 	}) && done
 }
 
+func (h hookAgent) Report(ctx context.Context, u unit.Name) {
+	h.a.post(ctx, func() {
+		if m := h.a.units[u]; m != nil {
+			h.a.publish(u, m)
+		}
+	})
+}
+
+func (h hookAgent) Restart(ctx context.Context, u unit.Name, why string) {
+	a := h.a
+	a.post(ctx, func() {
+		m := a.units[u]
+		e, ours := a.ledger.get(u)
+		if m == nil || !ours || m.working || !m.state.up() || m.want == nil || m.want.Target != registry.Target_LAUNCHED {
+			return
+		}
+		e.Again = why
+		if err := a.ledger.put(e); err != nil {
+			a.Log.Warn("unit not restarted", "unit", u, "error", err)
+			return
+		}
+		m.restart, a.dirty[u] = true, true
+	})
+}
+
 // unitsHere are the units whose files are on this machine.
 func (a *Agent) unitsHere(yield func(hook.Unit) bool) {
 	for _, u := range slices.Sorted(maps.Keys(a.units)) {

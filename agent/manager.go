@@ -30,8 +30,8 @@ type Request struct {
 	Action
 	// Begun is called once the service manager has accepted a Start or Restart.
 	Begun func()
-	// Dependents is called by a Stop with the running units that stop with the unit: those
-	// that require it, or are part of it. Nothing was stopped yet, and nothing is after an error.
+	// Dependents is called by a Stop or Restart with the running units that stop with the unit:
+	// those that require it, or are part of it. Nothing was stopped yet, and nothing is after an error.
 	Dependents func([]unit.Name) error
 	// Interrupts is called with true by a Stop that finds the unit running or about to, before
 	// it stops it; and afterwards with false if that run had ended by itself after all.

@@ -124,6 +124,7 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 		File: m.hash, Ours: ours, Taken: m.state.Taken,
 		Loaded: m.state.Loaded(), Active: m.state.Active,
 		Done: e.Done, Outlived: e.Outlived, Restarted: e.Restarted, Begun: e.Begun, Again: e.Again, Secrets: e.Secrets,
+		Restart: m.restart,
 	}
 	if e.Cut && e.Outlived && o.Again == "" {
 		o.Again = "it was stopped for a change that was lost with the registry"

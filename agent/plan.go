@@ -92,6 +92,8 @@ type Observed struct {
 	// Again says why it is to be started once more, though its generation is
 	// carried out or begun; empty when it isn't.
 	Again string
+	// Restart says that Again holds even though it runs.
+	Restart bool
 	// Worked says that its run of the generation that is to be gone has ended well.
 	Worked bool
 }
@@ -330,8 +332,12 @@ func (p *planner) again() {
 	itsFile := p.has.File == p.want.File || len(p.steps) > 0 // it is to be written
 	// Since a restore of the registry, the file may be a newer one than is wanted. The unit
 	// goes on as it was.
-	if p.want.Target == registry.Target_LAUNCHED && stopped && (itsFile || p.has.Outlived) {
+	switch {
+	case p.want.Target != registry.Target_LAUNCHED || !itsFile && !p.has.Outlived:
+	case stopped:
 		p.add(Start, p.has.Again)
+	case p.has.Restart:
+		p.add(Restart, p.has.Again)
 	}
 	p.add(Done, "it is where it should be again")
 }

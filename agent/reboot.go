@@ -17,6 +17,8 @@ type rebooter struct {
 	*Config
 	ordered bool      // what the registry says, trusted or not; only the loop touches it
 	orders  chan bool // whether the machine is to reboot, as last heard
+	// withdrawAll takes all units out of service, until undo is called.
+	withdrawAll func(context.Context) (undo func())
 }
 
 // handleOrder records that this machine is to be rebooted, or isn't any more.
@@ -54,6 +56,7 @@ func (b *rebooter) run(ctx context.Context) {
 	again := time.NewTimer(0)
 	again.Stop()
 	defer again.Stop()
+	undo := func() {}
 	for logged := ""; ; {
 		select {
 		case <-ctx.Done():
@@ -61,6 +64,7 @@ func (b *rebooter) run(ctx context.Context) {
 		case now := <-b.orders:
 			if again.Stop(); !now {
 				logged = ""
+				undo()
 				continue
 			}
 		case <-again.C:
@@ -72,6 +76,10 @@ func (b *rebooter) run(ctx context.Context) {
 			continue
 		}
 		if err == nil {
+			if logged == "" { // a machine that keeps refusing would interrupt its units' calls at each try
+				undo()
+				undo = b.withdrawAll(ctx)
+			}
 			err = b.Reboot(ctx)
 		}
 		if err == nil {
@@ -79,6 +87,7 @@ func (b *rebooter) run(ctx context.Context) {
 			again.Reset(rebootAgain)
 			continue
 		}
+		undo()
 		if err.Error() != logged && ctx.Err() == nil {
 			logged = err.Error()
 			b.Log.Warn("machine's reboot", "machine", b.ID, "hostname", b.Machine.Hostname, "state", "waits: "+logged, registry.EventKey, registry.EventMachine)

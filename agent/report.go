@@ -103,7 +103,7 @@ type reporter struct {
 	log     *slog.Logger
 	wake    chan struct{}
 	urgent  chan struct{}
-	ended   chan struct{} // a run has ended well: if the machine died now, a job would be run again
+	ended   chan struct{} // ends the pause between writes: callers wait for a report, or a job has ended and must not run again
 
 	mu          sync.Mutex
 	waiting     map[unit.Name][]byte

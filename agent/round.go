@@ -218,12 +218,12 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		// A start is waited for until its end; what happens on the way to it can
 		// wait; otherwise the end would wait for its own turn.
 		done := m.want == nil || o.Generation == m.want.Generation
-		runEnded := a.timers.report(u, m, o)
+		runEnded, rerouted := a.timers.report(u, m, o), a.reportRoute(u, m, o)
 		repeats := m.changesUnattended(u) && o.Generation == m.reported
 		m.reported = o.Generation
 		a.reporter.setThrottled(u, m.changesUnattended(u))
-		a.reporter.set(u, o, runEnded || done && !m.working && !repeats)
-		if runEnded || e.Begun == o.Generation && o.Active == "inactive" && o.Reason == "" {
+		a.reporter.set(u, o, runEnded || rerouted || done && !m.working && !repeats)
+		if runEnded || rerouted || e.Begun == o.Generation && o.Active == "inactive" && o.Reason == "" {
 			hook.Signal(a.reporter.ended)
 		}
 	}
@@ -277,7 +277,7 @@ func (a *Agent) begin(ctx context.Context, m *managed, t *task, barrier *barrier
 	a.workers.Go(func() {
 		defer cancel()
 		err := a.executor.carryOut(work, t, barrier)
-		dependents := a.ledger.dependents(u)
+		dependents := append(a.ledger.dependents(u), t.withdrawal.along...)
 		states, seen := a.Manager.Observe(ctx, append(dependents, u))
 		a.post(ctx, func() {
 			m.working = false
@@ -286,6 +286,7 @@ func (a *Agent) begin(ctx context.Context, m *managed, t *task, barrier *barrier
 				a.updateDependents(dependents, states)
 			}
 			a.finish(ctx, m, t, err)
+			a.endWithdrawal(&t.withdrawal)
 		})
 	})
 }
@@ -293,7 +294,7 @@ func (a *Agent) begin(ctx context.Context, m *managed, t *task, barrier *barrier
 // finish records how a unit's steps ended.
 func (a *Agent) finish(ctx context.Context, m *managed, t *task, err error) {
 	u := t.unit.Name
-	a.dirty[u] = true
+	a.dirty[u], m.restart = true, false
 	a.leftovers = a.leftovers || indexOf(t.steps, Write, Remove) >= 0
 	current := m.want != nil && m.want.same(m.planned)
 	m.worked = m.worked || current && t.worked

@@ -1,9 +1,11 @@
 package hook
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"log/slog"
+	"maps"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -51,6 +53,23 @@ type Reporter interface {
 type Sweeper interface {
 	// Sweep removes the data of files that are not in use. No step is under way meanwhile.
 	Sweep(inUse func(unit.Hash) bool)
+}
+
+// Router is a Hook through which calls reach units. Such a unit's reports are written without
+// delay, and the agent withdraws it before it stops it: it reports Observed.withdrawn and waits.
+type Router interface {
+	// Route says how calls reach a running unit; false: none do. It must be quick, and must not
+	// call the agent. After a change, the hook calls [Supervisor.Report].
+	Route(u unit.Name) (Route, bool)
+	// AwaitWithdrawn returns when a withdrawn unit gets no new calls, or ctx ends. It names the
+	// machines that may still send some.
+	AwaitWithdrawn(ctx context.Context, u unit.Name) (late []string)
+}
+
+// Route is how calls reach the present run of a unit.
+type Route struct {
+	Addresses map[string]string // by network
+	Container string            // the name of the container that answers; empty: not known
 }
 
 // Needs is what a unit needs of hooks.
@@ -109,7 +128,11 @@ func (r *Refusal) Error() string { return r.Reason }
 
 // Env is what every hook gets from the agent.
 type Env struct {
-	Agent   Agent
+	Agent Agent
+	Units Supervisor
+	// Epoch is the cluster's, or 0 while the agent ignores the registry or has not read it yet.
+	// [Reporter.ReportAgain] follows when there is a new one.
+	Epoch   func() uint64
 	Store   registry.Records
 	Machine registry.MachineID
 	RunDir  string                    // lasts until the machine is rebooted
@@ -126,6 +149,14 @@ type Agent interface {
 	// WithdrawRefusal plans the unit again or, if it has left, tells the cluster that it may
 	// come back. It returns false if that can't be done yet.
 	WithdrawRefusal(ctx context.Context, u unit.Name) bool
+}
+
+// Supervisor is what a [Router] may ask of the agent, from Run.
+type Supervisor interface {
+	// Report reports a unit again, because its [Route] has changed.
+	Report(ctx context.Context, u unit.Name)
+	// Restart restarts a unit that is launched and running, unless it has steps under way.
+	Restart(ctx context.Context, u unit.Name, why string)
 }
 
 // List is an agent's hooks, in order.
@@ -172,6 +203,22 @@ func (l List) Notify(ctx context.Context, e Event, u Unit) error {
 		}
 	}
 	return nil
+}
+
+// Route is how calls reach a running unit through any [Router].
+func (l List) Route(u unit.Name) (all Route, routed bool) {
+	Each(l, func(r Router) {
+		route, ok := r.Route(u)
+		if !ok {
+			return
+		}
+		if !routed {
+			all.Addresses, routed = map[string]string{}, true
+		}
+		maps.Copy(all.Addresses, route.Addresses)
+		all.Container = cmp.Or(all.Container, route.Container)
+	})
+	return all, routed
 }
 
 // Each calls do with each hook that is a T.

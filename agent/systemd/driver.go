@@ -174,6 +174,9 @@ func (d *Driver) Do(ctx context.Context, s agent.Request) error {
 	case agent.Start:
 		return d.start(ctx, b, "StartUnit", s)
 	case agent.Restart:
+		if err := b.noteDependents(ctx, s); err != nil {
+			return err
+		}
 		return d.start(ctx, b, "RestartUnit", s)
 	case agent.Reload:
 		return d.reloadUnit(ctx, b, s)

@@ -19,14 +19,8 @@ const stopTries = 5
 
 func (d *Driver) stop(ctx context.Context, b *bus, s agent.Request) error {
 	u := s.Unit
-	if s.Dependents != nil {
-		units, err := b.dependents(ctx, u)
-		if err != nil {
-			return err
-		}
-		if err := s.Dependents(units); err != nil {
-			return err
-		}
+	if err := b.noteDependents(ctx, s); err != nil {
+		return err
 	}
 	starting, err := b.noteInterruption(ctx, s)
 	if err != nil {
@@ -52,6 +46,18 @@ func (d *Driver) stop(ctx context.Context, b *bus, s agent.Request) error {
 		return fmt.Errorf("stop %s: systemd's job ended as %s", u, result)
 	}
 	return nil
+}
+
+// noteDependents calls a request's Dependents, if it has one.
+func (b *bus) noteDependents(ctx context.Context, s agent.Request) error {
+	if s.Dependents == nil {
+		return nil
+	}
+	units, err := b.dependents(ctx, s.Unit)
+	if err != nil {
+		return err
+	}
+	return s.Dependents(units)
 }
 
 // dependents returns the running units that stop when u does, and that systemd

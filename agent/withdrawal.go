@@ -1,0 +1,142 @@
+package agent
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// withdrawMax is how long a stop waits for callers to turn away from its units.
+const withdrawMax = 2 * time.Second
+
+// withdrawal takes units out of service for one task, or for a reboot. It is kept in memory
+// only: the next agent reports the units as they are, and withdraws again what is still to stop.
+type withdrawal struct {
+	along []unit.Name // the units that stop with the task's own
+	sent  bool        // the service manager was told to stop them
+}
+
+// routing is what decides whether a unit gets calls through a [hook.Router].
+type routing struct {
+	reported    *registry.Observed // its last report; nil: it had no route
+	withdrawals []*withdrawal      // of its present run
+}
+
+// reportRoute adds a unit's route to its report, and says whether that changes anything for callers.
+func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (changed bool) {
+	was := m.routing.reported
+	route, routed := hook.Route{}, running(m.state.Active) && running(o.Active)
+	if routed {
+		route, routed = a.hooks.Route(u)
+	}
+	if !routed {
+		if was != nil {
+			a.routed.Add(-1)
+		}
+		m.routing = routing{}
+		return was != nil
+	}
+	// Checks may lag behind the service manager, and still have the last run's health, or none.
+	if route.Container != "" && a.CheckOf != nil {
+		h := a.CheckOf(route.Container)
+		o.Health, o.HealthReason = h.Status, h.Why
+	}
+	o.Addresses, o.Withdrawn = route.Addresses, len(m.routing.withdrawals) > 0
+	m.routing.reported = o
+	if was == nil {
+		a.routed.Add(1)
+		return true
+	}
+	return was.Active != o.Active || was.Health != o.Health || was.Withdrawn != o.Withdrawn || !maps.Equal(was.Addresses, o.Addresses)
+}
+
+// withdrawFirst makes a Stop or Restart withdraw its unit, and those that stop with it.
+func (a *Agent) withdrawFirst(ctx context.Context, w *withdrawal, r *Request) {
+	if a.routed.Load() == 0 {
+		return // finding the dependents takes several calls to systemd
+	}
+	u, next := r.Unit, r.Dependents
+	r.Dependents = func(along []unit.Name) error {
+		others := a.withdraw(ctx, w, func(other unit.Name) bool { return other == u || slices.Contains(along, other) })
+		w.along = append(w.along, slices.DeleteFunc(others, func(other unit.Name) bool { return other == u })...)
+		err := ctx.Err()
+		if err == nil && next != nil {
+			err = next(along)
+		}
+		w.sent = w.sent || err == nil
+		return err
+	}
+}
+
+// withdrawAll withdraws all units, until undo is called.
+func (a *Agent) withdrawAll(ctx context.Context) (undo func()) {
+	w := &withdrawal{}
+	a.withdraw(ctx, w, func(unit.Name) bool { return true })
+	return sync.OnceFunc(func() { a.post(ctx, func() { a.endWithdrawal(w) }) })
+}
+
+// withdraw reports the chosen units as withdrawn if they get calls, waits for their callers, and
+// returns these units. The loop goes on meanwhile, and so does fencing.
+func (a *Agent) withdraw(ctx context.Context, w *withdrawal, chosen func(unit.Name) bool) []unit.Name {
+	var units []unit.Name
+	marked := a.call(ctx, func() {
+		for u, m := range a.units {
+			if ctx.Err() == nil && m.routing.reported != nil && chosen(u) {
+				m.routing.withdrawals, units = append(m.routing.withdrawals, w), append(units, u)
+				a.publish(u, m)
+			}
+		}
+	})
+	if !marked {
+		return nil
+	}
+	waiting, cancel := context.WithTimeout(ctx, withdrawMax)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, u := range units {
+		hook.Each(a.hooks, func(r hook.Router) {
+			all.Go(func() {
+				if late := r.AwaitWithdrawn(waiting, u); len(late) > 0 && ctx.Err() == nil {
+					a.Log.Warn("unit stops although some machines may still send calls to it", "unit", u, "late", late, "waited", withdrawMax)
+				}
+			})
+		})
+	}
+	all.Wait()
+	return units
+}
+
+// endWithdrawal is called when the state of the units is known again: each has stopped, is in a
+// new run, or was not stopped after all.
+func (a *Agent) endWithdrawal(w *withdrawal) {
+	if a.routed.Load() == 0 {
+		return
+	}
+	for u, m := range a.units {
+		if slices.Contains(m.routing.withdrawals, w) {
+			m.routing.withdrawals = slices.DeleteFunc(m.routing.withdrawals, func(other *withdrawal) bool { return other == w })
+			a.publish(u, m)
+		}
+	}
+}
+
+// settleWithdrawals makes the reports that stand while no agent runs. A unit that this agent did
+// not get to stop is in service again, and none is on a machine that shuts down.
+func (a *Agent) settleWithdrawals(shutdown bool) {
+	for u, m := range a.units {
+		if m.routing.reported == nil {
+			continue
+		}
+		m.routing.withdrawals = slices.DeleteFunc(m.routing.withdrawals, func(w *withdrawal) bool { return !w.sent })
+		if shutdown {
+			m.routing.withdrawals = []*withdrawal{{}}
+		}
+		a.publish(u, m)
+	}
+}
