@@ -13,8 +13,13 @@ const Tunnel = "clusterd-wg"
 // when its tunnel and routes are ready.
 const Overlays Definitions = RunDir + "/overlays"
 
+// OverlayLinkPrefix begins the name of each bridge of an overlay network.
+const OverlayLinkPrefix = "nso-"
+
 // OverlayLink is the name of the bridge that has a slice. No two slices of a machine overlap.
-func OverlayLink(slice Prefix) string { return fmt.Sprintf("nso-%08x", uint32(slice.Base)) }
+func OverlayLink(slice Prefix) string {
+	return fmt.Sprintf("%s%08x", OverlayLinkPrefix, uint32(slice.Base))
+}
 
 // Overlay is a machine's slice of an overlay network.
 func Overlay(name string, slice Prefix, blocks []Prefix, internal bool, mtu int) Named {

@@ -359,7 +359,10 @@ func (d *Dir) PutProxied(live []Record) error {
 
 // WatchedDirs are the directories in which something changes when records or the file
 // of Proxied do.
-func (d *Dir) WatchedDirs() []string { return []string{d.own, filepath.Join(d.own, "live")} }
+func (d *Dir) WatchedDirs() []string { return []string{d.own, d.LiveDir()} }
+
+// LiveDir has the records. It comes with the first container and goes with the last.
+func (d *Dir) LiveDir() string { return filepath.Join(d.own, "live") }
 
 // Clear removes everything of this network namespace. The lock is held.
 func (d *Dir) Clear() error {

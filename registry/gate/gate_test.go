@@ -243,6 +243,7 @@ func TestMachineKeepsToItsOwnKeys(t *testing.T) {
 		{"watches its assignments", watch(registry.Prefix(registry.AssignmentsOf(machineA))), true},
 		{"reads one of its assignments", read(registry.Single(registry.AssignmentKey(machineA, "a.service"))), true},
 		{"reads files", read(registry.Prefix(registry.FilesPrefix)), true},
+		{"reads the blocks of a network", read(registry.Single(registry.NetworkKey("shop.network"))), true},
 		{"reads its settings", read(registry.Prefix(registry.SettingsPrefix + string(machineA) + "/")), true},
 		{"reads the cluster's record", read(registry.Single(registry.ClusterKey)), true},
 		{"watches the members", watch(registry.Prefix(registry.MembersPrefix)), true},

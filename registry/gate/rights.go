@@ -23,6 +23,7 @@ func MachineRights(m registry.MachineID) Rights {
 			registry.Prefix(registry.ObservedOf(m)),
 			registry.Prefix(registry.VolumesOf(m)),
 			registry.Prefix(registry.FilesPrefix),
+			registry.Prefix(registry.NetworksPrefix), // to see that a network which it has refused has other blocks
 			registry.Prefix(registry.SettingsPrefix + string(m) + "/"),
 			registry.Prefix(registry.ClusterPrefix),
 			registry.Single(registry.MachineKey(m)),

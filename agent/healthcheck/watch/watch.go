@@ -2,6 +2,7 @@ package watch
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -82,6 +83,25 @@ func Units(ctx context.Context, dir *store.Dir, log *slog.Logger, changed func(u
 		}
 		if ctx.Err() == nil {
 			log.Debug("health of containers not monitored", "error", err)
+			select {
+			case <-ctx.Done():
+			case <-time.After(time.Second):
+			}
+		}
+	}
+}
+
+// Changes calls changed whenever a file in dir may have come, changed or gone, until ctx ends.
+// The directory itself may come and go.
+func Changes(ctx context.Context, dir string, log *slog.Logger, changed func()) {
+	for ctx.Err() == nil {
+		err := appears(ctx, dir)
+		if err == nil {
+			err = Files(ctx, dir, func(string) { changed() })
+		}
+		changed()
+		if ctx.Err() == nil && !errors.Is(err, os.ErrNotExist) {
+			log.Debug("directory not watched", "directory", dir, "error", err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(time.Second):

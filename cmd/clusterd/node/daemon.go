@@ -24,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/pull"
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/systemd"
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
@@ -50,6 +51,7 @@ type daemon struct {
 	justBooted   bool // this is the first clusterd of this boot, and has not read the registry yet
 	driver       *systemd.Driver
 	volumes      volume.Outside
+	containers   *store.Dir
 	gossip       *gossip.Gossip
 	server       *server.Server
 	log          *slog.Logger
@@ -173,6 +175,11 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	if d.volumes, err = Volumes(); err != nil {
 		return nil, err
 	}
+	containers, err := runtime.SystemDir()
+	if err != nil {
+		return nil, err
+	}
+	d.containers = containers.Dir
 	d.metrics = engine.NewMetrics()
 	own := prometheus.NewRegistry()
 	own.MustRegister(d.metrics)
@@ -245,7 +252,7 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
 		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
-		Checks: d.watchHealth, Hooks: d.hooks, Fence: fenced, End: fence.KillNow,
+		Checks: d.watchHealth, CheckOf: d.healthOf, Hooks: d.hooks, Fence: fenced, End: fence.KillNow,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: d.MachineLease * 3 / 10, Log: d.log,
 	})
 	if err == nil {
@@ -272,14 +279,18 @@ func (d *daemon) updateMetadata() {
 
 // watchHealth tells an agent what the checks of units' containers say.
 func (d *daemon) watchHealth(ctx context.Context, changed func(unit.Name, agent.Health)) {
-	dir, err := runtime.SystemDir()
-	if err != nil {
-		d.log.Warn("health of containers not monitored", "error", err)
-		return
-	}
-	watch.Units(ctx, dir.Dir, d.log, func(u string, r watch.Report) {
+	watch.Units(ctx, d.containers, d.log, func(u string, r watch.Report) {
 		changed(unit.Name(u), agent.Health{Status: string(r.Status), Why: r.Why})
 	})
+}
+
+// healthOf reads what the check of a container says now.
+func (d *daemon) healthOf(container string) agent.Health {
+	h, err := d.containers.HealthNews(container)
+	if err != nil { // it has no check
+		return agent.Health{}
+	}
+	return agent.Health{Status: string(h.Status), Why: h.Because}
 }
 
 // record is what the cluster is told of this machine.
@@ -288,6 +299,7 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
+	record.OverlaySoftware = record.Software
 	record.Api = d.id.HostPort(d.APIPort)
 	record.Gossip = d.id.HostPort(d.GossipPort)
 	record.RebootNeeded = machine.RebootNeeded("")
