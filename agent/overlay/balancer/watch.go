@@ -53,9 +53,9 @@ func (b *Balancer) watch(ctx context.Context) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	_ = conn.SetReadBuffer(eventBytes) // a smaller one costs only needless loads
-	b.listen(&events{conn: conn})
-	defer b.listen(nil)
-	b.distrust() // nobody has watched until now
+	e := &events{conn: conn}
+	defer b.distrust(nil)
+	b.distrust(e) // nobody has watched until now
 	for {
 		messages, err := conn.Receive()
 		switch {
@@ -63,28 +63,20 @@ func (b *Balancer) watch(ctx context.Context) error {
 			return nil
 		case err != nil && !errors.Is(err, unix.ENOBUFS):
 			return fmt.Errorf("listen for changes to the firewall: %w", err)
-		case err != nil || slices.ContainsFunc(messages, isOurs):
-			// One transaction has many events, and one load must do for all.
-			if err := drain(conn); err != nil && ctx.Err() == nil {
-				return fmt.Errorf("listen for changes to the firewall: %w", err)
-			}
-			if b.distrust() {
-				b.log.Info("restoring service addresses after a change to the firewall")
-			}
+		case (err != nil || slices.ContainsFunc(messages, isOurs)) && b.distrust(e):
+			b.log.Info("restoring service addresses after a change to the firewall")
 		}
 	}
 }
 
-func (b *Balancer) listen(e *events) {
+// distrust has the table loaded again; false: there is none, or that is already due. e tells of
+// the changes after that, and one load does for all that it has told so far.
+func (b *Balancer) distrust(e *events) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.events = e
-}
-
-// distrust has the table loaded again; false: there is none, or that is already due.
-func (b *Balancer) distrust() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	if b.events = e; e != nil {
+		e.drain()
+	}
 	if !b.intact || len(b.applied.bridges) == 0 {
 		return false
 	}
@@ -104,13 +96,13 @@ func isOurs(m netlink.Message) bool {
 	return string(table) == Table || string(table) == timeoutTable
 }
 
-// drain discards the events that have come.
-func drain(conn *netlink.Conn) error {
-	raw, err := conn.SyscallConn()
+// drain discards the events that have come. If the socket is broken, the next read says so.
+func (e *events) drain() {
+	raw, err := e.conn.SyscallConn()
 	if err != nil {
-		return err
+		return
 	}
-	return raw.Control(func(fd uintptr) {
+	_ = raw.Control(func(fd uintptr) {
 		for buffer := make([]byte, 1); ; {
 			if _, err := unix.Read(int(fd), buffer); err != nil && !errors.Is(err, unix.ENOBUFS) {
 				return
