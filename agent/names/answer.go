@@ -17,7 +17,10 @@ func (s *Server) own(ctx context.Context, r *dns.Msg, from, to netip.Addr) *dns.
 	m := new(dns.Msg).SetReply(r)
 	m.Authoritative, m.RecursionAvailable = true, true
 	q, maybeUnit := s.readFrom(r.Question[0].Name, from, to)
-	answered := s.answerReverse(ctx, m) || s.answerSearch(m, q, from) || s.answerAlias(ctx, m, q, from) ||
+	member := s.membership(from)
+	maybeUnit = maybeUnit && (q.inZone || !member.hides(q))
+	answered := s.answerOverlayReverse(m, member) || s.answerReverse(ctx, m) || s.answerOverlay(ctx, m, q, from, member) ||
+		s.answerSearch(m, q, from) || s.answerAlias(ctx, m, q, from, member) ||
 		maybeUnit && s.answerUnit(ctx, m, q, from) || s.answerSetSearch(m, q, from)
 	if !answered {
 		return nil
@@ -94,7 +97,7 @@ func (s *Server) endSearch(m *dns.Msg, q question, from netip.Addr) {
 
 // answerAlias answers "no address" for a name that a unit declares on one of the caller's
 // networks. While its container runs, the caller has it in /etc/hosts and doesn't ask.
-func (s *Server) answerAlias(ctx context.Context, m *dns.Msg, q question, from netip.Addr) bool {
+func (s *Server) answerAlias(ctx context.Context, m *dns.Msg, q question, from netip.Addr, member membership) bool {
 	name, short := q.short, q.one == ""
 	if short {
 		name = q.name // also for _http._tcp.NAME
@@ -103,6 +106,9 @@ func (s *Server) answerAlias(ctx context.Context, m *dns.Msg, q question, from n
 		return false
 	}
 	for _, network := range s.attached.networks(from) {
+		if member.includes(network) {
+			continue // answerOverlay knows its names without asking
+		}
 		found, err := s.lookup(ctx, api.NetworkName(network), q)
 		if !q.declares(found.Aliases, name) {
 			if err == nil || !mustKnow(m, q) {

@@ -66,12 +66,15 @@ func (a *attached) all() map[netip.Addr][]string {
 }
 
 // follow has the cache follow the aliases of all these networks until ctx ends. Every short
-// name of a container depends on them, so they must be known before an outage.
-func (a *attached) follow(ctx context.Context, cache *Cache) {
+// name of a container depends on them, so they must be known before an outage. Those of
+// overlay networks are in files.
+func (a *attached) follow(ctx context.Context, cache *Cache, overlays *overlays) {
 	for more := true; more; more = registry.Sleep(ctx, attachedEvery) {
 		for _, networks := range a.all() {
 			for _, network := range networks {
-				cache.prefetch(api.NetworkName(network))
+				if !membership(overlays.all()).includes(network) {
+					cache.prefetch(api.NetworkName(network))
+				}
 			}
 		}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/miekg/dns"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/clusterd/clusterd/agent/overlay"
 )
 
 // Config is what a server needs.
@@ -20,6 +22,8 @@ type Config struct {
 	Resolv string
 	// Attached is the file with the networks of containers, see network.Dir.AttachedFile.
 	Attached string
+	// Overlays has this machine's overlay networks; empty: it has none.
+	Overlays overlay.Dir
 	// Callers says who may ask.
 	Callers *Callers
 	Log     *slog.Logger
@@ -30,12 +34,16 @@ type Server struct {
 	Config
 	others   upstreams
 	attached attached
+	overlays overlays
 	searches searches
 }
 
 // NewServer makes a server that is reached at these addresses.
 func NewServer(c Config, at ...netip.Addr) *Server {
-	return &Server{Config: c, others: upstreams{file: c.Resolv, ours: at, port: "53"}, attached: attached{file: c.Attached}}
+	return &Server{
+		Config: c, others: upstreams{file: c.Resolv, ours: at, port: "53"},
+		attached: attached{file: c.Attached}, overlays: overlays{dir: c.Overlays, log: c.Log},
+	}
 }
 
 const (
@@ -66,7 +74,7 @@ func (s *Server) Serve(ctx context.Context, packets []*net.UDPConn, streams []ne
 	}
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error {
-		s.attached.follow(ctx, s.Cache)
+		s.attached.follow(ctx, s.Cache, &s.overlays)
 		return nil
 	})
 	late, cancel := context.WithCancel(context.WithoutCancel(ctx))

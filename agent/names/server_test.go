@@ -18,6 +18,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/clusterd/clusterd/agent/overlay"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -99,6 +100,7 @@ type rig struct {
 	cache     *Cache
 	resolv    string // the file that says whom else to ask
 	attached  string // the file with the networks of containers
+	overlays  overlay.Dir
 }
 
 func newRig(t *testing.T) *rig {
@@ -106,6 +108,7 @@ func newRig(t *testing.T) *rig {
 	log := slog.New(slog.DiscardHandler)
 	r.cache = NewCache(r.directory, log)
 	r.resolv = filepath.Join(t.TempDir(), "resolv.conf")
+	r.overlays = overlay.Dir(filepath.Join(t.TempDir(), "overlays"))
 	r.attached = filepath.Join(t.TempDir(), "networks")
 	must(t, os.WriteFile(r.resolv, []byte("nameserver "+Near.String()+"\nnameserver 127.0.0.9\nsearch Corp.Example\n"), 0o644))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -114,7 +117,7 @@ func newRig(t *testing.T) *rig {
 	running.Go(func() { r.cache.Run(ctx) })
 	packets, stream := listenAt(t, "127.0.0.1")
 	r.address = stream.Addr().String()
-	s := NewServer(Config{Zone: "cluster.internal.", Cache: r.cache, Resolv: r.resolv, Attached: r.attached, Callers: NewCallers(netip.Addr.IsLoopback), Log: log}, Near, Far)
+	s := NewServer(Config{Zone: "cluster.internal.", Cache: r.cache, Resolv: r.resolv, Attached: r.attached, Overlays: r.overlays, Callers: NewCallers(netip.Addr.IsLoopback), Log: log}, Near, Far)
 	s.others.port = r.others(ctx, &running)
 	running.Go(func() {
 		if err := s.Serve(ctx, []*net.UDPConn{packets}, []net.Listener{stream}); err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/names"
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/overlay"
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/node"
 	"github.com/clusterd/clusterd/registry/api"
@@ -88,7 +89,7 @@ func serveNames(ctx context.Context, file string, log *slog.Logger) error {
 	running.Go(func() { book.Run(ctx) })
 	server := names.NewServer(names.Config{
 		Zone: zone, Cache: book, Resolv: "/etc/resolv.conf", Attached: networks.AttachedFile(),
-		Callers: names.NewCallers(names.Inside), Log: log,
+		Overlays: overlay.Networks, Callers: names.NewCallers(names.Inside), Log: log,
 	}, names.Near, names.Far, names.OfSets)
 	return server.Serve(ctx, packets, streams)
 }
