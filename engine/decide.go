@@ -45,6 +45,7 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 			x.queue.mark(turns...)
 			todo = x.syncDirty()
 		}
+		versions = append(versions, x.networks.decide()...)
 		todo = x.queue.withDue(todo)
 		x.queue.dirty = emptied(x.queue.dirty)
 		x.late = false

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -81,6 +82,8 @@ type Config struct {
 	Log         *slog.Logger
 	Gossip      Gossip // nil: nothing is known of any machine
 	Timing      Timing
+	// OverlayRange is where the blocks of overlay networks come from; zero: subnet.DefaultRange.
+	OverlayRange netip.Prefix
 	// WhileLeading is other work that only the leader does. It is called each
 	// time this engine is elected, with the guard that every write of it must
 	// carry, and returns when ctx ends; nil: there is none.
@@ -166,7 +169,7 @@ func (e *Engine) Run(ctx context.Context) error {
 // stand stands for election until ctx ends. An election that is won just then is
 // given up like any other; otherwise its lease would be kept forever.
 func (e *Engine) stand(ctx context.Context, l *loop) error {
-	me := &registry.Leader{Machine: string(e.config.Machine), Incarnation: e.config.Incarnation, Rollouts: true, Reboots: true, Choices: true, Releases: true}
+	me := &registry.Leader{Machine: string(e.config.Machine), Incarnation: e.config.Incarnation, Rollouts: true, Reboots: true, Choices: true, Releases: true, Overlays: true}
 	for {
 		leadership, err := registry.Campaign(ctx, e.config.Store, me, e.timing.Lease, e.timing.KeepAlive, e.log)
 		switch {

@@ -24,6 +24,8 @@ type files struct {
 	unused  map[unit.Hash]time.Time          // since when
 	parsed  parsed                           // the last file that was parsed
 	same    bundle.Alike                     // the last question to alike
+
+	anyNetworks bool // some file has, or had, networkSuffix in it
 }
 
 func newFiles(grace time.Duration, records *records, queue *queue) *files {
@@ -39,6 +41,7 @@ type fileEntry struct {
 	refs       int               // units that need it kept, and texts that it comes with
 	bundled    []unit.Hash       // what comes with it, while it is there
 	ends       ending            // how a unit that runs it ends; set when first asked
+	networks   bool              // it is there, and has networkSuffix in it
 	noHandlers bool              // it is there, and has neither OnFailure= nor OnSuccess=
 	// same is what the file asks for each instance of the template sameOf, once
 	// that is known, and no specifier makes it differ.
@@ -138,6 +141,8 @@ func (fs *files) apply(h unit.Hash, e registry.Event) {
 	f := fs.entry(h)
 	f.modified, f.same, f.ends = modified(e), nil, unasked
 	f.noHandlers = !e.Deleted && !bytes.Contains(e.Value, []byte("OnFailure")) && !bytes.Contains(e.Value, []byte("OnSuccess"))
+	f.networks = !e.Deleted && bytes.Contains(e.Value, []byte(networkSuffix))
+	fs.anyNetworks = fs.anyNetworks || f.networks
 	before := f.bundled // they are kept for as long as the text is
 	f.bundled = bundle.Stored(e.Value)
 	for _, other := range f.bundled {
@@ -196,6 +201,12 @@ func (fs *files) pause() {
 	for h := range fs.unused {
 		fs.unused[h] = time.Time{}
 	}
+}
+
+// mentionsNetwork says whether a unit with this file may be on a network.
+func (fs *files) mentionsNetwork(h unit.Hash) bool {
+	f := fs.byHash[h]
+	return f != nil && f.networks
 }
 
 // has says whether the registry has a file.

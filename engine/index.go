@@ -34,6 +34,7 @@ type index struct {
 	handlers *handlers
 	overlays *overlays
 	limits   *setLimits
+	networks *networks
 
 	identity registry.Identity
 	frozen   string // why nothing may be decided; empty when all is well
@@ -66,6 +67,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 	}
 	x.secrets = newSecrets(records)
 	x.rollouts.secrets = x.secrets
+	x.networks = newNetworks(records, machines, files, x.restore)
 	x.limits = &setLimits{cluster: cluster, records: records, queue: queue, files: files, handlers: x.handlers}
 	x.reboots = newReboots(log, timing, cluster, records, machines, x.departureOf)
 	return x
@@ -100,6 +102,10 @@ func (x *index) apply(e registry.Event, now time.Time) {
 		x.limits.apply(rest, e, !x.listed)
 	case registry.VolumesPrefix:
 		x.applyVolume(rest, e)
+	case registry.NetworksPrefix:
+		x.networks.apply(rest, e)
+	case registry.TunnelsPrefix:
+		x.networks.applyTunnel(registry.MachineID(rest), e)
 	case registry.AssignmentsPrefix, registry.ObservedPrefix:
 		if m, name, ok := registry.CutMachineUnit(rest); ok {
 			x.markReported(m, name)
@@ -118,6 +124,7 @@ func (x *index) confirm(e registry.Event) bool {
 		return false
 	}
 	m, name, ok := registry.CutMachineUnit(rest)
+	x.networks.noteAssigned(name)
 	return ok && x.records.strays[name] == nil && x.cluster.SetSince(m, name, e.Created)
 }
 
@@ -142,4 +149,5 @@ func (x *index) applyCluster(e registry.Event) {
 		x.restore.revision = e.Modified
 	}
 	x.identity, x.frozen = now, ""
+	x.networks.setEpoch(now.Epoch)
 }

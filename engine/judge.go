@@ -43,6 +43,7 @@ func (x *index) applyMachine(prefix, rest string, e registry.Event, now time.Tim
 	case which == "reboot":
 		x.reboots.apply(m, e, x.listed, now)
 	}
+	x.networks.noteMachine(m)
 }
 
 // judgeMachines updates the placement index with each machine's fate at this

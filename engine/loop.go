@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"time"
@@ -38,6 +39,7 @@ func newLoop(e *Engine) *loop {
 		inbox:  inbox{arrived: make(chan struct{}, 1)},
 		terms:  make(chan activeTerm),
 	}
+	l.index.networks.from = cmp.Or(e.config.OverlayRange, l.index.networks.from)
 	e.config.Copy.Subscribe(l.inbox.add)
 	return l
 }

@@ -50,6 +50,13 @@ func setInner[K, I comparable, V any](m map[K]map[I]V, key K, inner I, value V) 
 	m[key][inner] = value
 }
 
+// deleteInner deletes m[key][inner], and the inner map with its last entry.
+func deleteInner[K, I comparable, V any](m map[K]map[I]V, key K, inner I) {
+	if delete(m[key], inner); len(m[key]) == 0 {
+		delete(m, key)
+	}
+}
+
 func setMember[K comparable](set map[K]bool, key K, in bool) {
 	if in {
 		set[key] = true

@@ -19,6 +19,7 @@ func (x *index) followAsStandby(now time.Time) {
 	for _, name := range x.syncDirty() {
 		setMember(x.queue.due, name, !x.atRest(x.records.unit(name)))
 	}
+	x.networks.members.sync()
 	x.queue.dirty = emptied(x.queue.dirty)
 	x.queue.sweepOn(x.records)
 }
@@ -56,6 +57,7 @@ func (x *index) resume() {
 	x.queue.sweep, x.queue.sweeping = registry.UnitsPrefix, false
 	x.rollouts.resume()
 	x.releases.resume()
+	x.networks.resume()
 }
 
 // pause is the end of a term: others decide now.

@@ -91,6 +91,7 @@ func (x *index) syncUnit(u *unitEntry) {
 	}
 	x.rollouts.note(u)
 	x.releases.note(name)
+	x.networks.members.note(u)
 	setMember(x.records.unrecorded, name, u.rec == nil && !u.nothing())
 	setMember(x.globals, name, after.Wanted && after.Options.Global)
 	if !after.Wanted {

@@ -135,8 +135,8 @@ func (r Range) Contains(key string) bool {
 // part has to hold all kinds.
 func (r Range) Cut() []Range {
 	kinds := []string{
-		AlivePrefix, AssignmentsPrefix, ClusterPrefix, FilesPrefix, LossesPrefix, MachinesPrefix, ObservedPrefix,
-		PendingPrefix, SecretsPrefix, SettingsPrefix, TokensPrefix, UnitsPrefix, VolumesPrefix,
+		AlivePrefix, AssignmentsPrefix, ClusterPrefix, FilesPrefix, LossesPrefix, MachinesPrefix, NetworksPrefix, ObservedPrefix,
+		PendingPrefix, SecretsPrefix, SettingsPrefix, TokensPrefix, TunnelsPrefix, UnitsPrefix, VolumesPrefix,
 	}
 	return r.cutAt(slices.Values(kinds))
 }

@@ -33,6 +33,11 @@ func CutNetworkKey(rest string) (n unit.Network, m MachineID, name string, ok bo
 	return "", "", "", false
 }
 
+// IsServiceName says whether a name can have a [ServiceAddress]: it fits in DNS, and in a key.
+func IsServiceName(name string) bool {
+	return name != "" && len(name) <= 253 && !strings.ContainsAny(name, "/\x00")
+}
+
 // HasOverlays says whether the machine's clusterd has overlay networks.
 func (m *Machine) HasOverlays() bool {
 	return m.GetOverlaySoftware() != "" && m.GetOverlaySoftware() == m.GetSoftware()

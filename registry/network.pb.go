@@ -37,6 +37,7 @@ type Network struct {
 	Epoch         uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`                          // of the cluster; after a restore, written once what machines hold is recorded
 	Problem       string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`                       // why no machine can have it, with the fix; empty: none
 	Full          string                 `protobuf:"bytes,9,opt,name=full,proto3" json:"full,omitempty"`                             // why no further machine or name gets addresses, with the fix; empty: it isn't
+	Note          string                 `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`                            // what else an operator should know, such as a Subnet= that is not in effect yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -134,6 +135,13 @@ func (x *Network) GetFull() string {
 	return ""
 }
 
+func (x *Network) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
 // Slice is kept under networks/<network>/slices/<machine>, written by the leader.
 type Slice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -192,6 +200,7 @@ type ServiceAddress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Kept          bool                   `protobuf:"varint,3,opt,name=kept,proto3" json:"kept,omitempty"` // no member has the name; after a restore, it is kept for a unit that may run unclaimed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -238,6 +247,13 @@ func (x *ServiceAddress) GetAddress() string {
 		return x.Address
 	}
 	return ""
+}
+
+func (x *ServiceAddress) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
 }
 
 // Tunnel is kept under tunnels/<machine>, written by a machine while it has overlay networks.
@@ -407,7 +423,7 @@ var File_registry_network_proto protoreflect.FileDescriptor
 
 const file_registry_network_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/network.proto\x12\x11clusterd.registry\"\xe6\x01\n" +
+	"\x16registry/network.proto\x12\x11clusterd.registry\"\xfa\x01\n" +
 	"\aNetwork\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
 	"\x06blocks\x18\x02 \x03(\tR\x06blocks\x12\x1d\n" +
@@ -418,13 +434,16 @@ const file_registry_network_proto_rawDesc = "" +
 	"\binternal\x18\x06 \x01(\bR\binternal\x12\x14\n" +
 	"\x05epoch\x18\a \x01(\x04R\x05epoch\x12\x18\n" +
 	"\aproblem\x18\b \x01(\tR\aproblem\x12\x12\n" +
-	"\x04full\x18\t \x01(\tR\x04full\"9\n" +
+	"\x04full\x18\t \x01(\tR\x04full\x12\x12\n" +
+	"\x04note\x18\n" +
+	" \x01(\tR\x04note\"9\n" +
 	"\x05Slice\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
-	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"D\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"X\n" +
 	"\x0eServiceAddress\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
-	"\aaddress\x18\x02 \x01(\tR\aaddress\"\xa7\x01\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
+	"\x04kept\x18\x03 \x01(\bR\x04kept\"\xa7\x01\n" +
 	"\x06Tunnel\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1d\n" +
 	"\n" +

@@ -16,6 +16,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/engine/subnet"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -127,6 +128,7 @@ func settings() []setting {
 		text("EtcdPasswordFile", "file with the password of EtcdUser, readable by its owner only", func(c *config.Config) *string { return &c.EtcdPassword }, absolute),
 		controlSetting(),
 		text("Domain", "domain below which units are found by name, see clusterd names", func(c *config.Config) *string { return &c.Domain }, domain),
+		overlayRangeSetting(),
 		text("KeyPrefix", "prefix of the cluster's records in etcd, fixed once the cluster exists; clusters that share an etcd need different prefixes", func(c *config.Config) *string { return &c.KeyPrefix }, keyPrefix),
 		{
 			key: "LogLevel", help: "debug, info, warn or error",
@@ -152,6 +154,17 @@ func text(key, help string, field func(*config.Config) *string, check func(strin
 			return nil
 		},
 		get: func(c *config.Config) string { return *field(c) },
+	}
+}
+
+func overlayRangeSetting() setting {
+	return setting{
+		key: "OverlayRange", help: "private IPv4 network, /8 to /20, from which overlay networks get their addresses; the same on all control machines",
+		set: func(c *config.Config, v string) (err error) {
+			c.OverlayRange, err = subnet.ParseRange(v)
+			return err
+		},
+		get: func(c *config.Config) string { return c.OverlayRange.String() },
 	}
 }
 

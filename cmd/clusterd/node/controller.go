@@ -239,7 +239,7 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 			Lease: c.EngineLease, KeepAlive: c.EngineLease * 3 / 10,
 			Grace: c.Grace, AwayLimit: c.AwayLimit, Brake: c.BrakeFraction, Reboot: c.RebootLimit,
 		},
-		Metrics: c.metrics,
+		Metrics: c.metrics, OverlayRange: c.OverlayRange,
 		WhileLeading: func(ctx context.Context, guard registry.Guard) {
 			if c.member == nil {
 				return

@@ -1,0 +1,186 @@
+package engine
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// networkSuffix is in the file or the name of every member of a network.
+const networkSuffix = ".network"
+
+// members reads from unit files which overlay networks there are, and which names are on them.
+// Until there is such a network, it only notes the units that may be members, and parses nothing.
+type members struct {
+	records *records
+	files   *files
+	changed map[unit.Network]bool // it adds the networks for which it has news
+
+	overlays map[unit.Network]unit.Overlay
+	unknown  map[unit.Network]bool           // their unit's record or file can't be read
+	unread   map[unit.Name]bool              // units that changed, and are or may be members
+	of       map[unit.Name]membership        // by member
+	names    map[unit.Network]map[string]int // how many members have each name
+	parsed   parsed                          // the last file that was read
+	parsedAs unit.Name                       // for which template, or unit
+}
+
+// membership is a unit's names on networks of any driver, and the files that they were read from.
+type membership struct {
+	files []unit.Hash
+	names []networkName
+}
+
+type networkName struct {
+	network unit.Network
+	name    string
+}
+
+func newMembers(records *records, files *files, changed map[unit.Network]bool) *members {
+	return &members{
+		records: records, files: files, changed: changed,
+		overlays: map[unit.Network]unit.Overlay{}, unknown: map[unit.Network]bool{}, unread: map[unit.Name]bool{},
+		of: map[unit.Name]membership{}, names: map[unit.Network]map[string]int{},
+	}
+}
+
+// note is called for each unit that is loaded or synced.
+func (ms *members) note(u *unitEntry) {
+	if n, ok := u.name.Network(); ok {
+		ms.define(n, u)
+		return
+	}
+	_, member := ms.of[u.name]
+	if member || ms.mayBeMember(u) {
+		ms.unread[u.name] = true
+	} else {
+		delete(ms.unread, u.name)
+	}
+}
+
+// mayBeMember also looks at earlier files: a unit that is loaded comes without its assignments.
+func (ms *members) mayBeMember(u *unitEntry) bool {
+	return u.rec != nil && !u.name.IsTemplate() && (strings.Contains(string(u.name), networkSuffix) ||
+		ms.files.anyNetworks && slices.ContainsFunc(u.appendFiles(make([]unit.Hash, 0, fewFiles)), ms.files.mentionsNetwork))
+}
+
+// define reads a network's unit. Its assignments may have changed, too.
+func (ms *members) define(n unit.Network, u *unitEntry) {
+	_, was := ms.overlays[n]
+	delete(ms.overlays, n)
+	exists := u.modified != 0 && u.rec.GetTarget() != registry.Target_GONE
+	src := ms.records.text(unit.Hash(u.rec.GetFile()))
+	setMember(ms.unknown, n, exists && src == nil)
+	switch {
+	case ms.unknown[n] && u.rec != nil:
+		setInner(ms.files.lacking, unit.Hash(u.rec.File), u.name, true)
+	case exists && bytes.Contains(src, []byte("overlay")):
+		if f, err := unit.Parse(string(u.name), src); err == nil {
+			if overlay, is := f.Overlay(); is {
+				ms.overlays[n] = overlay
+			}
+		}
+	}
+	_, is := ms.overlays[n]
+	if _, recorded := ms.records.Get(registry.NetworkKey(n)); was || is || recorded {
+		ms.changed[n] = true
+	}
+}
+
+// sync reads the units that changed.
+func (ms *members) sync() {
+	if len(ms.overlays) == 0 || len(ms.unread) == 0 {
+		return
+	}
+	for _, name := range sortedKeys(ms.unread) { // the instances of a template follow each other
+		ms.read(ms.records.unit(name))
+	}
+	ms.unread = emptied(ms.unread)
+}
+
+// read counts a unit's names: those in its file, and in the files that machines still run.
+func (ms *members) read(u *unitEntry) {
+	if u.rec == nil && u.modified != 0 { // it can't be read, and keeps its names
+		return
+	}
+	before, now := ms.of[u.name], membership{files: u.filesInUse()}
+	if len(now.files) > 0 && slices.Equal(before.files, now.files) {
+		return
+	}
+	for _, h := range now.files {
+		now.names = append(now.names, ms.namesIn(u.name, h)...)
+	}
+	ms.count(now.names, 1)
+	ms.count(before.names, -1)
+	now.files = slices.DeleteFunc(now.files, func(h unit.Hash) bool { return !ms.files.has(h) }) // to be read again
+	if ms.of[u.name] = now; len(now.names) == 0 && len(now.files) == 0 {
+		delete(ms.of, u.name)
+	}
+}
+
+// filesInUse are a unit's file and those that it is assigned with, sorted.
+func (u *unitEntry) filesInUse() []unit.Hash {
+	if u.rec == nil || u.rec.Target == registry.Target_GONE {
+		return nil
+	}
+	files := []unit.Hash{unit.Hash(u.rec.File)}
+	for _, a := range u.assigned.all() {
+		if h := unit.Hash(a.GetFile()); h != "" && !slices.Contains(files, h) {
+			files = append(files, h)
+		}
+	}
+	slices.Sort(files)
+	return files
+}
+
+func (ms *members) namesIn(name unit.Name, h unit.Hash) (names []networkName) {
+	src := ms.records.text(h)
+	if src == nil {
+		setInner(ms.files.lacking, h, name, true)
+		return nil
+	}
+	family, isInstance := name.Template()
+	if !isInstance {
+		family = name
+	}
+	if ms.parsed.hash != h || ms.parsedAs != family || ms.parsed.specific {
+		ms.parsed, ms.parsedAs = parse(name, src), family
+		ms.parsed.hash = h
+	}
+	if ms.parsed.runs == nil {
+		return nil
+	}
+	for network, all := range ms.parsed.runs.Memberships(name) {
+		for _, s := range all {
+			if registry.IsServiceName(s.Name) {
+				names = append(names, networkName{network, s.Name})
+			}
+		}
+	}
+	return names
+}
+
+func (ms *members) count(names []networkName, by int) {
+	for _, n := range names {
+		before := ms.names[n.network][n.name]
+		setInner(ms.names, n.network, n.name, before+by)
+		if before+by == 0 {
+			deleteInner(ms.names, n.network, n.name)
+		}
+		if _, is := ms.overlays[n.network]; is && (before == 0 || before+by == 0) {
+			ms.changed[n.network] = true
+		}
+	}
+}
+
+// namesOn returns the names on a network, as a set that the caller owns.
+func (ms *members) namesOn(n unit.Network) map[string]bool {
+	names := make(map[string]bool, len(ms.names[n]))
+	for name := range ms.names[n] {
+		names[name] = true
+	}
+	return names
+}

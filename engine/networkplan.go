@@ -1,0 +1,144 @@
+package engine
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/engine/subnet"
+	"github.com/clusterd/clusterd/registry"
+)
+
+// networkPlan is what a network's records should be, and what they are.
+type networkPlan struct {
+	subnet.Network
+	epoch    uint64
+	internal bool
+	kept     map[string]bool // the names with ServiceAddress.kept
+	adopts   bool            // machines must not see the network until all of this is written
+
+	stored  storedNetwork
+	tunnels *tunnels
+}
+
+// networkRecordsMax is how many slices and service addresses are written in one change. Each has up
+// to two guards.
+const networkRecordsMax = registry.OpsMin/2 - 2
+
+// changes returns one change if that can hold the whole difference. Otherwise the Network record
+// is written alone: before the others if it has their blocks and pools, and after them if it ends
+// an adoption or is deleted. Each write has the network planned again.
+func (p networkPlan) changes() (changes []change) {
+	parts, rec := append(p.addressChanges(), p.sliceChanges()...), p.record()
+	if len(parts) > networkRecordsMax {
+		if p.adopts && rec != nil {
+			rec.Epoch = p.stored.rec.GetEpoch()
+		}
+		if rec == nil || proto.Equal(rec, p.stored.rec) {
+			for some := range slices.Chunk(parts, networkRecordsMax) {
+				changes = append(changes, p.join(some))
+			}
+			return changes
+		}
+		parts = nil
+	}
+	c, key := p.join(parts), registry.NetworkKey(p.stored.name)
+	switch {
+	case rec == nil && p.stored.rec != nil:
+		c.note = "network's addresses freed"
+		c.ops = append(c.ops, registry.Op{Delete: registry.Single(key)})
+	case rec != nil && !proto.Equal(rec, p.stored.rec):
+		c.reason = cmp.Or(p.Problem, p.Full, p.Note)
+		c.ops = append(c.ops, registry.Op{Key: key, Value: registry.Encode(rec)})
+	case len(parts) == 0:
+		return nil
+	}
+	return []change{c}
+}
+
+// join makes one change of several. If it doesn't commit, the network's unit is synced again.
+func (p networkPlan) join(parts []change) change {
+	c := change{unit: p.stored.name.Service(), note: "network's addresses changed"}
+	c.guard(registry.NetworkKey(p.stored.name), p.stored.modified)
+	for _, part := range parts {
+		c.guards, c.ops = append(c.guards, part.guards...), append(c.ops, part.ops...)
+	}
+	return c
+}
+
+// record returns the Network record; nil: there is to be none.
+func (p networkPlan) record() *registry.Network {
+	if len(p.Blocks) == 0 && p.Problem == "" {
+		return nil
+	}
+	rec := &registry.Network{
+		Version: registry.RecordVersion, Blocks: prefixTexts(p.Blocks), PieceBits: uint32(p.PieceBits), Pools: prefixTexts(p.Pools),
+		Internal: p.internal, Epoch: p.epoch, Problem: p.Problem, Full: p.Full, Note: p.Note,
+	}
+	if p.Range.IsValid() {
+		rec.Range = p.Range.String()
+	}
+	if p.stored.rec != nil {
+		rec.ProtoReflect().SetUnknown(p.stored.rec.ProtoReflect().GetUnknown())
+	}
+	return rec
+}
+
+func prefixTexts(prefixes []netip.Prefix) (texts []string) {
+	for _, p := range prefixes {
+		texts = append(texts, p.String())
+	}
+	return texts
+}
+
+// sliceChanges takes a slice from a machine only if the machine has reported nothing since.
+func (p networkPlan) sliceChanges() (changes []change) {
+	for _, id := range differing(p.stored.Slices, p.Slices) {
+		c, key := change{}, registry.SliceKey(p.stored.name, id)
+		if slice, has := p.Slices[id]; has {
+			c.put(key, &registry.Slice{Prefix: slice.String()}, p.stored.revisions[key])
+		} else {
+			c.delete(key, p.stored.revisions[key])
+		}
+		if p.stored.revisions[key] != 0 && !p.tunnels.doubted[id] { // otherwise that record is being deleted
+			c.guard(registry.TunnelKey(id), p.tunnels.get(id).modified)
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}
+
+func (p networkPlan) addressChanges() (changes []change) {
+	names := append(differing(p.stored.Addresses, p.Addresses), differing(p.stored.kept, p.kept)...)
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		c, key := change{}, registry.ServiceAddressKey(p.stored.name, name)
+		if address, has := p.Addresses[name]; has {
+			c.put(key, &registry.ServiceAddress{Address: address.String(), Kept: p.kept[name]}, p.stored.revisions[key])
+		} else if p.stored.revisions[key] != 0 {
+			c.delete(key, p.stored.revisions[key])
+		} else {
+			continue
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}
+
+// differing returns the keys that only one map has, or with different values, sorted.
+func differing[K cmp.Ordered, V comparable](a, b map[K]V) (keys []K) {
+	for key, before := range a {
+		if after, has := b[key]; !has || after != before {
+			keys = append(keys, key)
+		}
+	}
+	for key := range b {
+		if _, had := a[key]; !had {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}

@@ -1,0 +1,354 @@
+package engine
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/subnet"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// networks gives out the addresses of overlay networks. For each network that a change concerns,
+// it reads the records, asks engine/subnet what they should be, and writes the difference.
+//
+// After a restore, a network is stale until its record has the new epoch. Nothing is written until
+// the machines have reported; then a stale network adopts what they hold. Only then does a
+// machine's word get it a slice. A network that no unit defines stays stale, so that machines keep
+// it as they have it until a unit does.
+type networks struct {
+	records  *records
+	machines *machines
+	restore  *restore
+	members  *members
+	tunnels  *tunnels
+
+	from      netip.Prefix // the cluster's range
+	epoch     uint64
+	epochs    map[unit.Network]uint64                      // of the networks' records
+	slicesOf  map[registry.MachineID]map[unit.Network]bool // the networks in which a machine has a slice
+	given     subnet.Space                                 // blocks that are recorded, or are being written
+	addresses *subnet.Space                                // of machines; nil until a network needs them
+
+	dirty map[unit.Network]bool
+	tight map[unit.Network]bool // to be planned again when blocks or addresses change
+	moved bool                  // they did, or a machine reported, since the last pass
+
+	heard    bool                                // the machines have reported in this epoch, or are lost
+	stale    map[unit.Network]bool               // recorded in an earlier epoch, or known only to machines
+	adopting map[unit.Network]bool               // known only to machines at the moment when all were heard
+	keptFor  map[unit.Network]registry.MachineID // it keeps names without members, which this machine may run
+}
+
+func newNetworks(records *records, machines *machines, files *files, restore *restore) *networks {
+	dirty := map[unit.Network]bool{}
+	return &networks{
+		records: records, machines: machines, restore: restore, members: newMembers(records, files, dirty), tunnels: newTunnels(records, machines),
+		from: subnet.DefaultRange(), epochs: map[unit.Network]uint64{}, slicesOf: map[registry.MachineID]map[unit.Network]bool{},
+		dirty: dirty, tight: map[unit.Network]bool{},
+		stale: map[unit.Network]bool{}, adopting: map[unit.Network]bool{}, keptFor: map[unit.Network]registry.MachineID{},
+	}
+}
+
+func (ns *networks) restored() bool { return ns.epoch > 1 }
+
+func (ns *networks) setEpoch(epoch uint64) {
+	if epoch != ns.epoch {
+		ns.epoch, ns.heard = epoch, epoch <= 1
+		ns.resume()
+	}
+}
+
+// resume has all networks planned again: the last leader may have gone in the middle of one.
+func (ns *networks) resume() {
+	for n := range ns.epochs {
+		ns.mark(n)
+	}
+	for n := range ns.tunnels.listing {
+		ns.mark(n)
+	}
+	for n := range ns.members.overlays {
+		ns.mark(n)
+	}
+}
+
+// mark has a network planned again.
+func (ns *networks) mark(n unit.Network) {
+	epoch, recorded := ns.epochs[n]
+	setMember(ns.stale, n, ns.restored() && epoch != ns.epoch && (recorded || ns.tunnels.listing[n] != nil))
+	if !ns.stale[n] {
+		delete(ns.adopting, n)
+	}
+	_, defined := ns.members.overlays[n]
+	if recorded || defined || ns.stale[n] {
+		ns.dirty[n] = true
+	}
+}
+
+// apply takes a record below registry.NetworksPrefix.
+func (ns *networks) apply(rest string, e registry.Event) {
+	n, id, name, ok := registry.CutNetworkKey(rest)
+	switch {
+	case !ok:
+		return
+	case id != "" && e.Deleted:
+		deleteInner(ns.slicesOf, id, n)
+	case id != "":
+		setInner(ns.slicesOf, id, n, true)
+	case name == "":
+		rec := readEvent[registry.Network](ns.records, e)
+		if ns.epochs[n] = rec.GetEpoch(); e.Deleted {
+			delete(ns.epochs, n)
+		}
+		ns.heard = ns.heard || rec.GetEpoch() == ns.epoch // a leader has waited
+		ns.given.Set(string(n), subnet.ReadPrefixes(rec.GetBlocks())...)
+		ns.moved = true
+	}
+	ns.mark(n)
+	ns.dirty[n] = true
+}
+
+// applyTunnel takes a record below registry.TunnelsPrefix.
+func (ns *networks) applyTunnel(id registry.MachineID, e registry.Event) {
+	before := ns.tunnels.get(id).networks
+	wasStale := len(ns.stale) > 0
+	ns.tunnels.apply(id, e)
+	for n := range before {
+		ns.mark(n)
+	}
+	ns.markMachine(id)
+	ns.moved = ns.moved || wasStale || len(ns.stale) > 0
+}
+
+// noteMachine is called when a machine's record has changed, or it came or went.
+func (ns *networks) noteMachine(m *machineEntry) {
+	if ns.tunnels.of[m.id] != nil {
+		ns.tunnels.doubted[m.id] = true
+	}
+	ns.markMachine(m.id)
+	if ns.addresses != nil && ns.addresses.Set(string(m.id), addressOf(m)...) {
+		ns.moved = true
+		for _, address := range addressOf(m) {
+			if n, _ := ns.given.Overlap(address, ""); n != "" {
+				ns.mark(unit.Network(n))
+			}
+		}
+	}
+}
+
+func (ns *networks) markMachine(id registry.MachineID) {
+	for n := range ns.slicesOf[id] {
+		ns.mark(n)
+	}
+	for n := range ns.tunnels.get(id).networks {
+		ns.mark(n)
+	}
+}
+
+// noteAssigned is called for a new assignment with which the unit is not synced again.
+func (ns *networks) noteAssigned(name unit.Name) {
+	if n, ok := name.Network(); ok {
+		ns.mark(n)
+	}
+}
+
+func addressOf(m *machineEntry) []netip.Prefix {
+	if a, err := netip.ParseAddr(m.rec.GetAddress()); err == nil && a.Is4() {
+		return []netip.Prefix{netip.PrefixFrom(a, 32)}
+	}
+	return nil
+}
+
+// decide returns what has to be written about networks. The units have been synced, and none has
+// been placed since, so the assignments that it goes by are in the registry.
+func (ns *networks) decide() []change {
+	ns.members.sync()
+	changes := ns.tunnels.collect(ns.epoch)
+	if !ns.haveHeard() {
+		return changes
+	}
+	for n, id := range ns.keptFor {
+		if !ns.mayRunUnknown(id) {
+			ns.dirty[n] = true
+		}
+	}
+	if ns.moved {
+		maps.Copy(ns.dirty, ns.tight)
+		maps.Copy(ns.dirty, ns.stale)
+	}
+	if ns.moved = false; len(ns.dirty) == 0 {
+		return changes
+	}
+	cluster := ns.cluster()
+	for _, n := range sortedKeys(ns.dirty) {
+		delete(ns.dirty, n)
+		changes = append(changes, ns.plan(cluster, n)...)
+	}
+	return changes
+}
+
+// haveHeard says whether the wait for machines after a restore is over. It is not begun again for
+// a machine that falls silent later.
+func (ns *networks) haveHeard() bool {
+	if ns.heard {
+		return true
+	}
+	for _, id := range ns.restore.unheard {
+		if m := ns.machines.byID[id]; m != nil && m.known.State == placement.Held {
+			return false
+		}
+	}
+	ns.heard, ns.adopting = true, maps.Clone(ns.stale)
+	return true
+}
+
+// cluster is what a network's plan has to know of the others.
+func (ns *networks) cluster() subnet.Cluster {
+	if ns.addresses == nil {
+		ns.addresses = &subnet.Space{}
+		for id, m := range ns.machines.byID {
+			ns.addresses.Set(string(id), addressOf(m)...)
+		}
+	}
+	held := &subnet.Space{}
+	for n := range ns.stale {
+		blocks := map[netip.Prefix]bool{}
+		for _, claim := range ns.tunnels.claims(n, ns.epoch) {
+			for _, b := range claim.Blocks {
+				blocks[b] = true
+			}
+		}
+		held.Set(string(n), slices.Collect(maps.Keys(blocks))...)
+	}
+	return subnet.Cluster{Range: ns.from, Given: &ns.given, Held: held, Machines: ns.addresses, Hostname: ns.hostname, Restored: ns.restored()}
+}
+
+func (ns *networks) hostname(id registry.MachineID) string {
+	if m := ns.machines.byID[id]; m != nil {
+		return m.name()
+	}
+	return id.Short()
+}
+
+// plan returns the changes of one network's records.
+func (ns *networks) plan(cluster subnet.Cluster, n unit.Network) []change {
+	delete(ns.tight, n)
+	delete(ns.keptFor, n)
+	stored := readNetwork(ns.records, n)
+	if stored.rec == nil && stored.modified != 0 || ns.members.unknown[n] {
+		return nil
+	}
+	has, claims := stored.Network, ns.tunnels.claims(n, ns.epoch)
+	if ns.stale[n] {
+		var ok bool
+		if has, ok = cluster.Adopt(n, has, claims, func(other unit.Network) bool { return ns.stale[other] }); !ok {
+			return nil
+		}
+	}
+	want := ns.demand(n, stored)
+	next := networkPlan{stored: stored, tunnels: ns.tunnels, kept: ns.keepNames(stored, has, want), epoch: stored.rec.GetEpoch(), internal: stored.rec.GetInternal()}
+	next.Network = cluster.Plan(has, want)
+	if want.Overlay != nil {
+		next.epoch, next.internal, next.adopts = ns.epoch, want.Overlay.Internal, ns.stale[n] && len(claims) > 0
+	}
+	// Blocks that it gives up stay reserved until that is seen in the registry.
+	blocks := slices.DeleteFunc(slices.Clone(next.Blocks), func(b netip.Prefix) bool { return slices.Contains(stored.Blocks, b) })
+	ns.moved = ns.given.Set(string(n), slices.Concat(stored.Blocks, blocks)...) || ns.moved
+	setMember(ns.tight, n, next.Tight())
+	return next.changes()
+}
+
+// demand returns who needs a network.
+func (ns *networks) demand(n unit.Network, stored storedNetwork) subnet.Demand {
+	want := subnet.Demand{Name: n, Machines: map[registry.MachineID]subnet.Machine{}, Names: ns.members.namesOn(n)}
+	var assigned perMachine[assignment]
+	if overlay, defined := ns.members.overlays[n]; defined {
+		want.Overlay, assigned = &overlay, ns.records.unit(n.Service()).assigned
+	}
+	believed := ns.stale[n] && (stored.rec != nil || ns.adopting[n])
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(stored.Slices)), maps.Keys(ns.tunnels.listing[n]))
+	for id := range assigned.all() {
+		ids = append(ids, id)
+	}
+	for _, id := range ids {
+		if ns.tunnels.removed(id, ns.epoch) {
+			continue
+		}
+		a, isAssigned := assigned.get(id)
+		_, recorded := stored.Slices[id]
+		t, m := ns.tunnels.get(id), ns.machines.byID[id]
+		held := t.networks[n]
+		mayUse := held.claim.Slice.IsValid() || t.unreadable || m == nil || !m.living
+		want.Machines[id] = subnet.Machine{
+			Wants: a.live(), Keeps: recorded && isAssigned || (recorded || believed) && mayUse,
+			Refuses: held.refuses && !held.claim.Slice.IsValid(), Holds: held.claim,
+		}
+	}
+	return want
+}
+
+// keepNames adds to the names in want those that came from before a restore and have no member, and
+// returns them. Their units may run unclaimed, and are to find their addresses once they are adopted.
+func (ns *networks) keepNames(stored storedNetwork, has subnet.Network, want subnet.Demand) map[string]bool {
+	kept := map[string]bool{}
+	for name := range has.Addresses {
+		if !want.Names[name] && (ns.stale[want.Name] || stored.kept[name]) {
+			kept[name] = true
+		}
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	for _, id := range sortedKeys(want.Machines) {
+		if m := want.Machines[id]; (m.Keeps || m.Holds.Slice.IsValid()) && ns.mayRunUnknown(id) {
+			ns.keptFor[want.Name] = id
+			maps.Copy(want.Names, kept)
+			return kept
+		}
+	}
+	return nil
+}
+
+// mayRunUnknown says whether a machine may run units that are not assigned to it.
+func (ns *networks) mayRunUnknown(id registry.MachineID) bool {
+	m := ns.machines.byID[id]
+	return m == nil || !m.living || len(m.strays) > 0
+}
+
+// storedNetwork is a network's records.
+type storedNetwork struct {
+	subnet.Network
+	name      unit.Network
+	rec       *registry.Network // nil when there is none, or it isn't readable
+	modified  registry.Revision
+	revisions map[string]registry.Revision // of its slices and service addresses, by key
+	kept      map[string]bool              // the names with ServiceAddress.kept
+}
+
+// readNetwork reads a network's records. A slice or address that can't be read is there, and zero.
+func readNetwork(rd *records, n unit.Network) storedNetwork {
+	s := storedNetwork{name: n, revisions: map[string]registry.Revision{}, kept: map[string]bool{}}
+	if rec, ok := rd.Get(registry.NetworkKey(n)); ok {
+		s.rec, s.modified = read[registry.Network](rd, rec), rec.Modified
+	}
+	s.Network = subnet.Network{
+		Blocks: subnet.ReadPrefixes(s.rec.GetBlocks()), PieceBits: int(s.rec.GetPieceBits()), Pools: subnet.ReadPrefixes(s.rec.GetPools()),
+		Slices: map[registry.MachineID]netip.Prefix{}, Addresses: map[string]netip.Addr{}, Full: s.rec.GetFull(),
+	}
+	s.Range, _ = netip.ParsePrefix(s.rec.GetRange())
+	for rec := range rd.Range(registry.Prefix(registry.NetworkKey(n) + "/")) {
+		s.revisions[rec.Key] = rec.Modified
+		switch _, id, name, _ := registry.CutNetworkKey(strings.TrimPrefix(rec.Key, registry.NetworksPrefix)); {
+		case id != "":
+			s.Slices[id], _ = netip.ParsePrefix(read[registry.Slice](rd, rec).GetPrefix())
+		case name != "":
+			address := read[registry.ServiceAddress](rd, rec)
+			s.Addresses[name], _ = netip.ParseAddr(address.GetAddress())
+			setMember(s.kept, name, address.GetKept())
+		}
+	}
+	return s
+}
