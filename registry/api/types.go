@@ -98,6 +98,8 @@ type UnitState struct {
 	// memory. OutOfMemory says that such a kill ended the last run that has ended.
 	OOMKills    uint32 `json:"oomKills,omitempty"`
 	OutOfMemory bool   `json:"outOfMemory,omitempty"`
+	// Withdrawn says that it is about to be stopped, and gets no new calls.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 }
 
 // Unknown is the state of a unit on a machine that is not heard from: the unit may or may

@@ -2,6 +2,7 @@ package openapi
 
 import (
 	"encoding/json"
+	"net/netip"
 	"reflect"
 	"strings"
 	"time"
@@ -22,6 +23,8 @@ func (known schemas) of(t reflect.Type) object {
 		return object{"type": "integer", "format": "int64", "description": "nanoseconds"}
 	case reflect.TypeFor[json.RawMessage]():
 		return object{}
+	case reflect.TypeFor[netip.Addr](), reflect.TypeFor[netip.AddrPort](), reflect.TypeFor[netip.Prefix]():
+		return object{"type": "string"}
 	}
 	switch t.Kind() {
 	case reflect.String:

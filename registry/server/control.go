@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/names"
+	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/volumes"
@@ -72,6 +73,7 @@ type Control struct {
 	files *status.Files
 	// directory holds the state for clients that follow names.
 	directory *names.Directory
+	networks  *networks.Directory
 	tally     *status.Tally // for the metrics
 	mu        sync.Mutex
 	// absences are of machines that are missing or away.
@@ -103,9 +105,15 @@ func (c *Control) prepare(now func() time.Time) error {
 	c.AwayLimit = cmp.Or(c.AwayLimit, status.AwayLimit)
 	c.now, c.files = now, status.NewFiles()
 	c.directory = names.NewDirectory()
+	c.networks = networks.NewDirectory(c.snapshotOf, func(ctx context.Context) error {
+		_, err := c.Fresh(ctx)
+		return err
+	})
 	c.tally = status.NewTally()
 	c.Copy.Subscribe(func(news registry.Changes) {
-		c.directory.Update(news, c.Copy.View())
+		view := c.Copy.View()
+		c.networks.Update(news, view)
+		c.directory.Update(news, view)
 		c.tally.Note(news)
 	})
 	c.absences = map[registry.MachineID]absence{}
@@ -250,7 +258,9 @@ func (c *Control) Recent(ctx context.Context) (*status.Snapshot, error) {
 }
 
 // Cached implements route.Registry.
-func (c *Control) Cached() *status.Snapshot {
+func (c *Control) Cached() *status.Snapshot { return c.snapshotOf(c.Copy.View()) }
+
+func (c *Control) snapshotOf(view registry.View) *status.Snapshot {
 	now := c.now()
-	return status.New(c.Copy.View(), c.files, c.health(now), now)
+	return status.New(view, c.files, c.health(now), now)
 }

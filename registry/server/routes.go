@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/names"
+	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/route"
@@ -47,6 +48,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		journal.Routes(seen, remote, s.Journal, c.journalBytes),
 		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),
+		networks.Routes(seen, c.networks),
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
 		releases.Routes(applier),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),

@@ -37,6 +37,8 @@ type About struct {
 	ports       []unit.Port
 	Secrets     []string    // the secrets that it names
 	StopsWith   []unit.Name // see unit.File.StopsWith
+	// Networks are its [unit.File.Memberships].
+	Networks map[unit.Network][]unit.ServiceName
 }
 
 // Ports are the ports that the unit needs on its machine.
@@ -93,6 +95,9 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		}
 		about.Overlay = f.IsOverlay(name)
 		about.ports = runs.Ports(name)
+		if MayNameNetwork(rec.Value) {
+			about.Networks = runs.Memberships(name)
+		}
 		o, err := f.Options(name)
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
 		about.fenced = o.Fencing >= unit.FencingLease

@@ -37,7 +37,8 @@ type Machine struct {
 	Record      *registry.Machine
 	State       string
 	why         string
-	Incarnation string // empty if nobody knows it
+	Incarnation string      // empty if nobody knows it
+	gossip      gossipState // read before State was judged
 }
 
 // Machine looks a machine up; one without a record is not known, but may be
@@ -46,7 +47,7 @@ func (p *Snapshot) Machine(m registry.MachineID) *Machine {
 	if info, ok := p.machines[m]; ok {
 		return info
 	}
-	info := &Machine{Record: &registry.Machine{}}
+	info := &Machine{Record: &registry.Machine{}, gossip: p.gossipOf(m)}
 	if rec, ok := p.View.Get(registry.MachineKey(m)); ok {
 		info.known = true
 		if r, err := registry.Decode[registry.Machine](rec); err != nil {

@@ -17,8 +17,8 @@ import (
 // machines where they were seen.
 func (p *Snapshot) Named(called string, units map[unit.Name][]registry.MachineID) []api.Place {
 	var places []api.Place
-	var doubtful []int
-	led, owner, unpublished := false, "", map[unit.Hash]bool{}
+	var lastResorts []int
+	best, owner, unpublished := Unfit, "", map[unit.Hash]bool{}
 	for name := range units {
 		owner = max(owner, spelling(name, called))
 	}
@@ -33,11 +33,11 @@ func (p *Snapshot) Named(called string, units map[unit.Name][]registry.MachineID
 				place.LeftOut = "the name belongs to " + owner + "; set Name="
 			}
 			if place.LeftOut == "" {
-				if place.LeftOut = p.whyAvoided(m); place.LeftOut != "" {
-					doubtful = append(doubtful, len(places))
-				} else {
-					led = true
+				var rank Rank
+				if rank, place.LeftOut = p.rank(m); rank == LastResort {
+					lastResorts = append(lastResorts, len(places))
 				}
+				best = max(best, rank)
 			}
 			places = append(places, place)
 		}
@@ -46,14 +46,37 @@ func (p *Snapshot) Named(called string, units map[unit.Name][]registry.MachineID
 			places = append(places, api.Place{Unit: name, Ports: portsAt("", about.ports), LeftOut: "it is on no machine"})
 		}
 	}
-	if !led { // a place that may be gone is better than none
-		for _, i := range doubtful {
-			if p.Machine(places[i].Machine).State != api.StateSilent || p.outOfTouch() {
-				places[i].LeftOut = ""
-			}
+	if LastResort.Serves(best) {
+		for _, i := range lastResorts {
+			places[i].LeftOut = ""
 		}
 	}
 	return places
+}
+
+// Rank says how fit an instance is for new calls.
+type Rank uint8
+
+// The ranks, from worst to best.
+const (
+	Unfit      Rank = iota
+	LastResort      // an instance that may be gone is better than none
+	Preferred
+)
+
+// Serves reports whether an instance gets calls, given the best rank among those of its name.
+func (r Rank) Serves(best Rank) bool { return r != Unfit && r >= best }
+
+// rank is the rank of a ready unit on a machine, and why it isn't Preferred.
+func (p *Snapshot) rank(m registry.MachineID) (Rank, string) {
+	switch why := p.whyAvoided(m); {
+	case why == "":
+		return Preferred, ""
+	case p.Machine(m).State != api.StateSilent || p.outOfTouch():
+		return LastResort, why
+	default:
+		return Unfit, why
+	}
 }
 
 // spelling is how a unit writes a name that it has. Of units whose names differ only in case,
@@ -122,9 +145,13 @@ func (p *Snapshot) outOfTouch() bool {
 	if p.mostSilent != nil {
 		return *p.mostSilent
 	}
+	living := map[registry.MachineID]bool{} // judging these, too, would take far longer
+	for m := range registry.Under[registry.MachineID](p.View, registry.AlivePrefix) {
+		living[m] = true
+	}
 	silent, all := 0, 0
 	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if all++; p.Machine(m).State == api.StateSilent {
+		if all++; !living[m] && p.Machine(m).State == api.StateSilent {
 			silent++
 		}
 	}
@@ -141,6 +168,8 @@ func (p *Snapshot) notReady(s api.UnitState) string {
 		return "the cluster knows nothing of it"
 	case s.Assigned == api.TargetGone:
 		return "it is leaving this machine"
+	case s.Withdrawn:
+		return "it is about to be stopped"
 	case s.Active == api.Unknown && s.Assigned == api.TargetLaunched:
 		return "" // whyAvoided handles this case
 	case s.Active == "activating" || !s.Reported && s.Assigned == api.TargetLaunched:

@@ -60,13 +60,14 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	switch {
 	case !info.heard():
 		if s.Active, s.Sub = api.Unknown, api.Unknown; info.lives() {
+			s.Withdrawn = o.GetWithdrawn()
 			return o
 		}
 		return nil
 	case info.Incarnation != "" && o.GetIncarnation() != info.Incarnation:
 		return nil
 	}
-	s.Reported = true
+	s.Reported, s.Withdrawn = true, o.GetWithdrawn()
 	s.Load, s.Active, s.Sub = o.GetLoad(), o.GetActive(), o.GetSub()
 	s.Hash = unit.Hash(o.GetFile())
 	s.MainPID = o.GetMainPid()

@@ -1,0 +1,310 @@
+package networks
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	// roundPause is the least time between two rounds of making views. A change after a quiet
+	// moment waits for nothing, and a burst of changes makes few views.
+	roundPause = 5 * time.Millisecond
+	// pollInterval is how often machines are checked for what gossip and time have changed.
+	pollInterval = 200 * time.Millisecond
+)
+
+// Directory keeps the views of the networks that machines follow. A change costs work only for
+// the networks that it affects, and only the changed machine's records are read again.
+type Directory struct {
+	see     func(registry.View) *status.Snapshot
+	confirm func(context.Context) error
+	running sync.Mutex    // held by Run
+	work    chan struct{} // there may be views to make
+	joined  chan struct{} // there may be followers
+
+	mu        sync.Mutex
+	view      registry.View    // that the indexes describe
+	snapshot  *status.Snapshot // of view, for one round; nil: not made yet
+	slices    relation[registry.MachineID, unit.Network]
+	addresses addressIndex
+	members   memberIndex
+	keys      keyIndex
+	followed  map[unit.Network]*network
+	stale     map[*network]bool
+	followers map[*follower]bool
+	early     map[*follower]bool // those whose floor is ahead of view
+}
+
+// network is one that is followed.
+type network struct {
+	name      unit.Network
+	followers map[*follower]bool
+	parts     map[registry.MachineID]*part // nil: not read yet
+	changed   map[registry.MachineID]bool  // whose parts are out of date
+	declared  map[string]overlay.Service   // nil: out of date
+	encoded   []byte                       // the view, with revision 0; nil: there is none to send
+	version   int                          // of encoded
+	revision  registry.Revision            // at which encoded was last found to be right
+}
+
+// NewDirectory makes an empty one; Update fills it, and Run makes the views. see judges a view of
+// the copy, and confirm waits until the copy has all that the registry has.
+func NewDirectory(see func(registry.View) *status.Snapshot, confirm func(context.Context) error) *Directory {
+	return &Directory{
+		see: see, confirm: confirm, work: make(chan struct{}, 1), joined: make(chan struct{}, 1),
+		slices:    relation[registry.MachineID, unit.Network]{},
+		addresses: addressIndex{map[unitCopy][]unit.Network{}, relation[site, unit.Name]{}},
+		members:   memberIndex{map[unit.Name]bool{}, map[unit.Name]map[unit.Network][]unit.ServiceName{}, relation[unit.Network, unit.Name]{}},
+		keys:      keyIndex{map[registry.MachineID]claim{}, relation[string, registry.MachineID]{}},
+		followed:  map[unit.Network]*network{}, stale: map[*network]bool{}, followers: map[*follower]bool{}, early: map[*follower]bool{},
+	}
+}
+
+// Update notes what has changed in the registry, which view has already.
+func (d *Directory) Update(news registry.Changes, view registry.View) {
+	if news.Err != nil {
+		d.dismiss(news.Err)
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.view, d.snapshot = view, nil
+	for _, e := range news.Events {
+		d.note(e)
+	}
+	for f := range d.early {
+		if f.floor <= view.Revision() {
+			delete(d.early, f)
+			signal(f.wake)
+			signal(d.work)
+		}
+	}
+}
+
+func (d *Directory) note(e registry.Event) {
+	kind, rest, _ := strings.Cut(e.Key, "/")
+	machine, name, _ := registry.CutMachineUnit(rest)
+	switch kind + "/" {
+	case registry.NetworksPrefix:
+		d.noteNetwork(rest, e.Deleted)
+	case registry.ObservedPrefix:
+		for _, n := range d.addresses.update(unitCopy{machine, name}, e) {
+			d.siteChanged(site{n, machine})
+		}
+	case registry.AssignmentsPrefix:
+		for _, n := range d.addresses.networks[unitCopy{machine, name}] {
+			d.siteChanged(site{n, machine})
+		}
+	case registry.UnitsPrefix:
+		if d.members.update(unit.Name(rest), e, d.view) && len(d.followed) > 0 {
+			signal(d.work)
+		}
+	case registry.TunnelsPrefix:
+		for _, m := range append(d.keys.update(machine, e), machine) {
+			d.machineChanged(m)
+		}
+	case registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
+		d.machineChanged(machine)
+	case registry.ClusterPrefix:
+		if e.Key == registry.ClusterKey {
+			for _, n := range d.followed {
+				d.markStale(n)
+			}
+		}
+	}
+}
+
+func (d *Directory) noteNetwork(key string, deleted bool) {
+	name, m, _, _ := registry.CutNetworkKey(key)
+	if m != "" {
+		d.slices.set(m, name, !deleted)
+		d.siteChanged(site{name, m})
+	} else {
+		d.namesChanged(name)
+	}
+}
+
+func (d *Directory) machineChanged(m registry.MachineID) {
+	for n := range d.slices[m] {
+		d.siteChanged(site{n, m})
+	}
+}
+
+func (d *Directory) siteChanged(s site) {
+	if n := d.followed[s.network]; n != nil {
+		n.changed[s.machine] = true
+		d.markStale(n)
+	}
+}
+
+func (d *Directory) namesChanged(name unit.Network) {
+	if n := d.followed[name]; n != nil {
+		n.declared = nil
+		d.markStale(n)
+	}
+}
+
+func (d *Directory) markStale(n *network) {
+	d.stale[n] = true
+	signal(d.work)
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Run makes the views until ctx ends, and then ends the calls of all followers. Without
+// followers it does nothing.
+func (d *Directory) Run(ctx context.Context) {
+	d.running.Lock()
+	defer d.running.Unlock()
+	var polling sync.WaitGroup
+	defer polling.Wait()
+	polling.Go(func() { d.poll(ctx) })
+	for {
+		select {
+		case <-ctx.Done():
+			d.dismiss(api.NoAnswer("this machine no longer serves as a control machine"))
+			return
+		case <-d.work:
+			d.round()
+			registry.Sleep(ctx, roundPause)
+		}
+	}
+}
+
+// round makes the views that are stale. The copy waits for one network at a time, not for all.
+func (d *Directory) round() {
+	d.mu.Lock()
+	var stale map[*network]bool
+	if d.snapshot = nil; d.view.Revision() > 0 {
+		d.readMembers()
+		stale = maps.Clone(d.stale)
+	}
+	d.mu.Unlock()
+	for n := range stale {
+		d.mu.Lock()
+		if d.stale[n] {
+			d.remake(n)
+		}
+		d.mu.Unlock()
+	}
+}
+
+func (d *Directory) current() *status.Snapshot {
+	if d.snapshot == nil {
+		d.snapshot = d.see(d.view)
+	}
+	return d.snapshot
+}
+
+func (d *Directory) readMembers() {
+	if len(d.members.unread) > 0 {
+		for _, name := range d.members.read(d.current()) {
+			d.namesChanged(name)
+		}
+	}
+}
+
+// remake brings a network's view up to date, and wakes the followers that lack it.
+func (d *Directory) remake(n *network) {
+	d.readMembers()
+	delete(d.stale, n)
+	p := d.current()
+	if n.parts == nil {
+		n.parts = map[registry.MachineID]*part{}
+		for m := range registry.Under[registry.MachineID](p.View, registry.SlicesOf(n.name)) {
+			n.changed[m] = true
+		}
+	}
+	for m := range n.changed {
+		if n.parts[m] = d.partOf(p, site{n.name, m}); n.parts[m] == nil {
+			delete(n.parts, m)
+		}
+	}
+	clear(n.changed)
+	if n.declared == nil {
+		n.declared = d.declaredNames(p.View, n.name)
+	}
+	var encoded []byte
+	if r := registry.Lookup[registry.Network](p.View, registry.NetworkKey(n.name)); settled(p.View, r) {
+		encoded, _ = json.Marshal(viewOf(n.name, r, n.parts, n.declared)) // it always has a JSON form
+		encoded = append(encoded, '\n')
+	}
+	if !bytes.Equal(encoded, n.encoded) {
+		n.encoded = encoded
+		n.version++
+	}
+	n.revision = p.View.Revision()
+	for f := range n.followers {
+		if f.lacks(n) {
+			signal(f.wake)
+		}
+	}
+}
+
+// poll notices the changes that come without an event in the registry, until ctx ends. A control
+// machine that is cut off takes all others for dead, so the copy is confirmed before such a change
+// is sent, and at each beat.
+func (d *Directory) poll(ctx context.Context) {
+	for confirmed := time.Now(); d.awaitFollowers(ctx) && registry.Sleep(ctx, pollInterval); {
+		changed := d.drifted()
+		if len(changed) == 0 && time.Since(confirmed) < api.WatchBeat {
+			continue
+		}
+		if err := d.confirm(ctx); err != nil {
+			d.dismiss(err)
+			continue
+		}
+		confirmed = time.Now()
+		d.mu.Lock()
+		d.snapshot = nil
+		for _, s := range changed {
+			d.siteChanged(s)
+		}
+		d.mu.Unlock()
+	}
+}
+
+// awaitFollowers returns when there are followers; false: ctx has ended.
+func (d *Directory) awaitFollowers(ctx context.Context) bool {
+	d.mu.Lock()
+	some := len(d.followers) > 0
+	d.mu.Unlock()
+	if !some {
+		select {
+		case <-ctx.Done():
+		case <-d.joined:
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// drifted returns the sites whose machines are no longer as alive as their parts say.
+func (d *Directory) drifted() (sites []site) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.snapshot = nil
+	for _, n := range d.followed {
+		for m, part := range n.parts {
+			if d.current().Differs(m, part.liveness) {
+				sites = append(sites, site{n.name, m})
+			}
+		}
+	}
+	return sites
+}

@@ -1,0 +1,122 @@
+package networks
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// follower is one machine's call.
+type follower struct {
+	machine registry.MachineID
+	// floor is the registry's revision when the call began. No view that the machine has from
+	// another control machine is newer, so none is sent with a lower revision.
+	floor registry.Revision
+	sent  map[*network]int // the version that it has of each of its networks
+	wake  chan struct{}
+	ended error // why it is to ask another control machine
+}
+
+// lacks reports whether f is entitled to a network's view and doesn't have it.
+func (f *follower) lacks(n *network) bool {
+	return n.encoded != nil && f.sent[n] != n.version && n.parts[f.machine] != nil
+}
+
+// follow subscribes a machine to networks.
+func (d *Directory) follow(m registry.MachineID, floor registry.Revision, names []unit.Network) *follower {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f := &follower{machine: m, floor: floor, sent: map[*network]int{}, wake: make(chan struct{}, 1)}
+	for _, name := range names {
+		n := d.followed[name]
+		if n == nil {
+			n = &network{name: name, followers: map[*follower]bool{}, changed: map[registry.MachineID]bool{}}
+			d.followed[name] = n
+			d.markStale(n)
+		}
+		n.followers[f], f.sent[n] = true, 0
+	}
+	if d.followers[f] = true; floor > d.view.Revision() {
+		d.early[f] = true
+	}
+	signal(f.wake)
+	signal(d.joined)
+	return f
+}
+
+// leave ends what follow began.
+func (d *Directory) leave(f *follower) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for n := range f.sent {
+		if delete(n.followers, f); len(n.followers) == 0 {
+			delete(d.followed, n.name)
+			delete(d.stale, n)
+		}
+	}
+	delete(d.followers, f)
+	delete(d.early, f)
+}
+
+// dismiss ends the calls of all followers, because the copy may be stale.
+func (d *Directory) dismiss(cause error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for f := range d.followers {
+		f.ended = api.NoAnswer("follow networks: %v; ask another control machine", cause)
+		signal(f.wake)
+	}
+}
+
+// revisionZero is in each encoded view once, near its beginning: inside a string, quotes are escaped.
+const revisionZero = `"revision":0`
+
+// news returns the views that f lacks, in pieces that are shared with other followers.
+func (d *Directory) news(f *follower) (pieces [][]byte, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if f.ended != nil || d.early[f] {
+		return nil, f.ended
+	}
+	for n := range f.sent {
+		// A stale view was right at its own revision, but perhaps not at the floor.
+		if !f.lacks(n) || d.stale[n] && n.revision < f.floor {
+			continue
+		}
+		f.sent[n] = n.version
+		head, tail, _ := bytes.Cut(n.encoded, []byte(revisionZero))
+		pieces = append(pieces, fmt.Appendf(nil, `%s"revision":%d`, head, max(n.revision, f.floor)), tail)
+	}
+	return pieces, nil
+}
+
+// stream writes f's views as they change, and an empty line at each beat. A slow follower skips
+// to the latest view. The error is nil if ctx has ended or the follower has left.
+func (d *Directory) stream(ctx context.Context, f *follower, out io.Writer, beat time.Duration) error {
+	beats := time.NewTicker(beat)
+	defer beats.Stop()
+	for {
+		pieces := [][]byte{{'\n'}}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-beats.C:
+		case <-f.wake:
+			var err error
+			if pieces, err = d.news(f); err != nil {
+				return err
+			}
+		}
+		for _, piece := range pieces {
+			if _, err := out.Write(piece); err != nil {
+				return nil
+			}
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package networks
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// networksMax bounds how many networks one call may follow, and nameMax how long each name is.
+const (
+	networksMax = 10_000
+	nameMax     = 255
+)
+
+type handlers struct {
+	*route.Env
+	directory *Directory
+}
+
+// Routes are the calls for overlay networks.
+func Routes(seen *route.Env, d *Directory) []route.Route {
+	h := handlers{seen, d}
+	return []route.Route{route.Stream(overlay.FollowCall, h.follow)}
+}
+
+func (h handlers) follow(r *route.Request, request overlay.FollowRequest) error {
+	switch {
+	case len(request.Networks) == 0 || len(request.Networks) > networksMax:
+		return api.BadRequest("follow networks: %d are given; ask for 1 to %d", len(request.Networks), networksMax)
+	case slices.ContainsFunc(request.Networks, func(n unit.Network) bool { return len(n) > nameMax }):
+		return api.BadRequest("follow networks: a name has at most %d characters", nameMax)
+	}
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return err
+	}
+	f := h.directory.follow(registry.MachineID(r.Caller.ID.Name), p.View.Revision(), request.Networks)
+	defer h.directory.leave(f)
+	ctx, cancel := r.StreamContext()
+	defer cancel()
+	out := r.Open()
+	err = h.directory.stream(ctx, f, out, h.Heartbeat)
+	out.End(0, cmp.Or(err, route.CutShort(ctx)))
+	return nil
+}

@@ -1,0 +1,159 @@
+package networks
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"net/netip"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// part is what one machine contributes to the view of a network.
+type part struct {
+	peer      overlay.Peer
+	instances []status.Instance
+	liveness  status.Liveness
+}
+
+// peerOf describes a machine of a network, and says why it has no key; false: it has no slice.
+func (d *Directory) peerOf(p *status.Snapshot, s site) (peer overlay.Peer, keyless string, ok bool) {
+	slice, err := netip.ParsePrefix(registry.Lookup[registry.Slice](p.View, registry.SliceKey(s.network, s.machine)).GetPrefix())
+	if _, removed := p.View.Get(registry.RemovedKey(s.machine)); err != nil || removed {
+		return overlay.Peer{}, "", false
+	}
+	info := p.Machine(s.machine)
+	peer = overlay.Peer{Machine: s.machine, Hostname: info.Record.GetHostname(), Slice: slice, Lost: info.State == api.StateDead}
+	tunnel := registry.Lookup[registry.Tunnel](p.View, registry.TunnelKey(s.machine))
+	address, _ := netip.ParseAddr(info.Record.GetAddress())
+	switch owner := d.keys.owner(s.machine); {
+	case tunnel.GetPublicKey() == "":
+		return peer, "", true
+	case !isKey(tunnel.GetPublicKey()) || tunnel.GetPort() == 0 || tunnel.GetPort() > math.MaxUint16:
+		return peer, "the key or the port of its tunnel is not valid; restart its clusterd", true
+	case owner != s.machine:
+		return peer, "its tunnel has the key of machine " + p.Called(owner) + "; reboot it, which makes a new key", true
+	case !address.IsValid() || address.IsUnspecified() || address.IsMulticast() || address.Zone() != "":
+		return peer, "its address is not one that a tunnel can lead to; set Address= in its clusterd.conf", true
+	}
+	peer.Key, peer.Endpoint = tunnel.GetPublicKey(), netip.AddrPortFrom(address.Unmap(), uint16(tunnel.GetPort()))
+	return peer, "", true
+}
+
+// partOf reads a machine's part; nil: it has no slice.
+func (d *Directory) partOf(p *status.Snapshot, s site) *part {
+	peer, _, ok := d.peerOf(p, s)
+	if !ok {
+		return nil
+	}
+	out := &part{peer: peer, liveness: p.Liveness(s.machine)}
+	for name := range d.addresses.units[s] {
+		if in, ok := p.Instance(s.network, peer.Slice, name, s.machine); ok && in.Address.IsValid() {
+			out.instances = append(out.instances, in)
+		}
+	}
+	return out
+}
+
+// declaredNames returns the names that have a service address or belong to a submitted member,
+// without their instances.
+func (d *Directory) declaredNames(view registry.View, n unit.Network) map[string]overlay.Service {
+	all := map[string]overlay.Service{}
+	for name, rec := range registry.Under[string](view, registry.ServiceAddressesOf(n)) {
+		r, _ := registry.Decode[registry.ServiceAddress](rec) // one that can't be read has no address
+		address, _ := netip.ParseAddr(r.GetAddress())
+		all[name] = overlay.Service{Name: name, Alias: true, Address: address}
+	}
+	for member := range d.members.units[n] {
+		for _, name := range d.members.names[member][n] {
+			all[name.Name] = withName(all[name.Name], name)
+		}
+	}
+	return all
+}
+
+// withName returns a service, which may be the zero one, after a unit was found to have its name.
+func withName(s overlay.Service, name unit.ServiceName) overlay.Service {
+	s.Name, s.Alias = name.Name, name.Alias && (s.Alias || s.Name == "")
+	return s
+}
+
+// bestRanks returns the best rank among the instances of each name.
+func bestRanks(instances []status.Instance) map[string]status.Rank {
+	best := map[string]status.Rank{}
+	for _, in := range instances {
+		for _, name := range in.Names {
+			best[name.Name] = max(best[name.Name], in.Rank)
+		}
+	}
+	return best
+}
+
+// servicesOf returns the declared names and those of the instances, with the instances that serve them.
+func servicesOf(declared map[string]overlay.Service, instances []status.Instance) []overlay.Service {
+	all, best := maps.Clone(declared), bestRanks(instances)
+	for _, in := range instances {
+		for _, name := range in.Names {
+			s := withName(all[name.Name], name)
+			if in.Rank.Serves(best[name.Name]) {
+				s.Ready = append(s.Ready, in.Address)
+			}
+			all[name.Name] = s
+		}
+	}
+	services := make([]overlay.Service, 0, len(all))
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		s := all[name]
+		s.Ready = sortedSet(s.Ready)
+		services = append(services, s)
+	}
+	return services
+}
+
+// sortedSet sorts addresses in place and drops duplicates. It never returns nil, which JSON has as null.
+func sortedSet(addresses []netip.Addr) []netip.Addr {
+	if addresses == nil {
+		return []netip.Addr{}
+	}
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	return slices.Compact(addresses)
+}
+
+// settled reports whether a network has the cluster's epoch. After a restore it lacks that until
+// the leader knows which addresses the machines hold.
+func settled(view registry.View, r *registry.Network) bool {
+	cluster := registry.Lookup[registry.Cluster](view, registry.ClusterKey)
+	return r != nil && cluster != nil && r.GetEpoch() == cluster.GetEpoch()
+}
+
+// viewOf puts a network's view together, without its revision.
+func viewOf(name unit.Network, r *registry.Network, parts map[registry.MachineID]*part, declared map[string]overlay.Service) overlay.View {
+	v := overlay.View{Name: name, Epoch: r.GetEpoch(), Blocks: prefixes(r.GetBlocks()), Pools: prefixes(r.GetPools()), Internal: r.GetInternal()}
+	v.Range, _ = netip.ParsePrefix(r.GetRange()) // there is none with Subnet=
+	v.Peers = make([]overlay.Peer, 0, len(parts))
+	instances := make([]status.Instance, 0, len(parts))
+	for _, m := range slices.Sorted(maps.Keys(parts)) {
+		v.Peers, instances = append(v.Peers, parts[m].peer), append(instances, parts[m].instances...)
+	}
+	for _, in := range instances {
+		v.Running = append(v.Running, in.Address)
+	}
+	v.Running, v.Services = sortedSet(v.Running), servicesOf(declared, instances)
+	return v
+}
+
+func prefixes(texts []string) []netip.Prefix {
+	all := []netip.Prefix{}
+	for _, text := range texts {
+		if p, err := netip.ParsePrefix(text); err == nil {
+			all = append(all, p)
+		}
+	}
+	slices.SortFunc(all, func(a, b netip.Prefix) int { return cmp.Or(a.Addr().Compare(b.Addr()), a.Bits()-b.Bits()) })
+	return all
+}

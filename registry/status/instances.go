@@ -1,0 +1,121 @@
+package status
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// MayNameNetwork is a quick check of a unit's text or of an encoded record: without it, neither
+// names a .network file.
+func MayNameNetwork(data []byte) bool { return bytes.Contains(data, []byte(".network")) }
+
+// Instance is a unit's copy on one machine, as a member of an overlay network.
+type Instance struct {
+	Address netip.Addr         // where it may answer on a connection; zero: nowhere
+	Names   []unit.ServiceName // in the version of its file that it runs
+	Rank    Rank
+	Why     string // it isn't Preferred
+}
+
+// Instance describes a unit's copy on a machine that has this slice of a network; false: there
+// is none. It is ranked by the same rule as the places of a name.
+func (p *Snapshot) Instance(network unit.Network, slice netip.Prefix, name unit.Name, m registry.MachineID) (Instance, bool) {
+	s, file, ok := p.copyOn(name, m)
+	o, info := registry.Lookup[registry.Observed](p.View, registry.ObservedKey(m, name)), p.Machine(m)
+	// After an outage, machines come back one by one. Until the leader gives up a unit, it is
+	// not lost merely because its machine has no lease yet.
+	leaseless := s.Assigned == api.TargetLaunched && p.lacksOnlyLease(m)
+	reported := o != nil && (info.lives() || leaseless) && (info.Incarnation == "" || info.Incarnation == o.GetIncarnation())
+	if reported && s.Active == api.Unknown {
+		s.MachineIs, s.Reported, s.Active, s.Health, s.Withdrawn = api.StateSilent, true, o.GetActive(), o.GetHealth(), o.GetWithdrawn()
+		file = p.fileOfCopy(name, unit.Hash(o.GetFile()), p.record(registry.AssignmentKey(m, name)))
+	}
+	var in Instance
+	address, err := netip.ParseAddr(o.GetAddresses()[string(network)])
+	if reported && err == nil && mayAnswer(o) && forInstances(slice, address) {
+		in.Address = address
+	}
+	if !ok {
+		in.Why = "it is no longer assigned to this machine"
+		return in, in.Address.IsValid()
+	}
+	in.Names = p.Files.About(p.View, file, name).Networks[network]
+	switch in.Why = p.notReady(s); {
+	case in.Why != "":
+	case reported && err == nil && !forInstances(slice, address):
+		in.Why = "its address " + address.String() + " is not among those that its machine gives out"
+	case !in.Address.IsValid():
+		in.Why = "it has reported no address"
+	default:
+		if in.Rank, in.Why = p.rank(m); leaseless {
+			in.Rank = LastResort
+		}
+	}
+	return in, true
+}
+
+func (p *Snapshot) record(key string) registry.Record {
+	rec, _ := p.View.Get(key)
+	return rec
+}
+
+// mayAnswer reports whether a unit is starting, running or stopping.
+func mayAnswer(o *registry.Observed) bool {
+	waits := o.GetSub() == "auto-restart" || o.GetSub() == "auto-restart-queued"
+	return !o.GetGone() && !waits && !slices.Contains([]string{"", "inactive", "failed"}, o.GetActive())
+}
+
+// forInstances reports whether an address is in a slice, and is not its first, its gateway or its last.
+func forInstances(slice netip.Prefix, a netip.Addr) bool {
+	return slice.Contains(a.Prev().Prev()) && slice.Contains(a.Next())
+}
+
+// lacksOnlyLease reports whether gossip still hears the clusterd of a machine that has lost its lease.
+func (p *Snapshot) lacksOnlyLease(m registry.MachineID) bool {
+	info := p.Machine(m)
+	return !info.heard() && info.gossip.boot != "" && !info.gossip.suspected && p.record(registry.AwayKey(m)).Key == ""
+}
+
+// gossipState is what gossip says of a machine.
+type gossipState struct {
+	suspected bool
+	boot      string
+}
+
+func (p *Snapshot) gossipOf(m registry.MachineID) (g gossipState) {
+	if p.Health.Suspected != nil {
+		g.suspected = p.Health.Suspected(m)
+	}
+	if p.Health.Boot != nil {
+		g.boot = p.Health.Boot(m)
+	}
+	return g
+}
+
+// Liveness is all that the instances of a machine depend on and that can change while the
+// machine's records don't: by gossip, with time, or with the states of other machines.
+type Liveness struct {
+	gossip     gossipState
+	state      string
+	outOfTouch bool
+}
+
+// Liveness returns a machine's, for [Snapshot.Differs] of a later snapshot.
+func (p *Snapshot) Liveness(m registry.MachineID) Liveness {
+	info := p.Machine(m)
+	return Liveness{info.gossip, info.State, info.State == api.StateSilent && p.outOfTouch()}
+}
+
+// Differs reports whether gossip or time have changed a machine's liveness. It reads no record
+// of a machine that was alive.
+func (p *Snapshot) Differs(m registry.MachineID, was Liveness) bool {
+	if was.state == api.StateAlive {
+		return p.gossipOf(m) != was.gossip
+	}
+	return p.Liveness(m) != was
+}
