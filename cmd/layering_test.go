@@ -61,6 +61,7 @@ func bans() []ban {
 		{of: "agent/service", banned: []string{"registry/...", "agent/runtime/...", "agent/network/...", "net"}, reason: "nsrun, doctor and the lab read declarations without the services' code"},
 		{of: "agent/...", banned: []string{"agent/service/catalog"}, reason: "only clusterd links the code of all services"},
 		{of: "cmd/clusterctl/...", banned: []string{"agent/service/catalog"}, reason: "only clusterd links the code of all services"},
+		{of: "cmd/clusterd-tunnel", banned: []string{"agent/...", "registry/...", "unit/...", "net/http/..."}, reason: "the tunnel stays small, and outlives upgrades of all other programs"},
 		{of: "cmd/nsrun", banned: slices.Concat(etcd, dbus, []string{"google.golang.org/grpc/...", "net/http/..."}), reason: "nsrun must start in about a millisecond"},
 		{of: "cmd/clusterctl/...", banned: slices.Concat(etcd, []string{"google.golang.org/grpc/..."}), reason: "clusterctl sees the cluster through the API"},
 		{of: "cmd/clusterctl/...", banned: []string{"engine", "engine/placement/...", "engine/sim/..."}, direct: true, reason: "clusterctl sees the cluster through the API; of a saved one engine/advice answers"},

@@ -14,9 +14,10 @@
 //  2. Add that function to catalog.All.
 //
 // clusterd then installs the service when it starts, and systemd runs it as a process of
-// its own. Give its unit RestartPreventExitStatus=2: after a downgrade clusterd doesn't
-// know the service, and exits with that code.
+// its own. After a downgrade clusterd doesn't know the service, and exits with code 2. Its
+// units must then retire, as those of package keeper do.
 //
 // The units of package fence are neither in the list nor installed by Ensure: only the
 // units that need them may start them, and restarting or removing them would stop those units.
+// Nor is clusterd-tunnel.service in the list, which must run on through an upgrade.
 package service

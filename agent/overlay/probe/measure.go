@@ -89,9 +89,9 @@ func (p *pinger) ping(size int) (arrived bool, err error) {
 	p.id += 2
 	large, small := message{kind: echo, id: p.id}, message{kind: echo, id: p.id + 1}
 	began, buffer := time.Now(), make([]byte, messageBytes)
-	for range tries {
+	for try := range tries {
 		p.conn.SetDeadline(time.Now().Add(answerWait))
-		if size > 0 {
+		if size > 0 && try == 0 { // the tunnel may send both as one batch, which is lost as a whole
 			padded := append(large.encode(), make([]byte, size-smallestBytes)...)
 			if _, err := p.conn.Write(padded); err != nil && !errors.Is(err, unix.EMSGSIZE) {
 				return false, err

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"github.com/clusterd/clusterd/agent/overlay/keeper"
 	"github.com/clusterd/clusterd/agent/service"
 )
 
@@ -8,6 +9,7 @@ import (
 func All() []service.Service {
 	hosted := []service.Service{
 		// One line for each service with Run.
+		keeper.Service(),
 	}
 	return append(hosted, service.Builtin()...)
 }

@@ -1,0 +1,70 @@
+package keeper
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	retryFirst = 50 * time.Millisecond
+	retryMax   = 5 * time.Second
+)
+
+// backoff returns the pause that follows one of this length.
+func backoff(pause, most time.Duration) time.Duration { return min(max(2*pause, retryFirst), most) }
+
+// stage applies the latest of the values that one goroutine gives it.
+type stage[T any] struct {
+	values chan T
+	woken  chan struct{}
+}
+
+func newStage[T any]() stage[T] { return stage[T]{make(chan T, 1), make(chan struct{}, 1)} }
+
+func (s stage[T]) set(v T) {
+	select {
+	case <-s.values:
+	default:
+	}
+	s.values <- v
+}
+
+// wake has the last value applied again. Anybody may call it.
+func (s stage[T]) wake() {
+	select {
+	case s.woken <- struct{}{}:
+	default:
+	}
+}
+
+// run calls apply for each value, after a failure, and once a minute. However often it is woken,
+// that takes a fifth of its time at most; a new value never waits for this.
+func (s stage[T]) run(ctx context.Context, apply func(T) (ok bool)) {
+	var value T
+	select {
+	case value = <-s.values:
+	case <-ctx.Done():
+	}
+	for pause := time.Duration(0); ctx.Err() == nil; {
+		began, next := time.Now(), time.Minute
+		if apply(value) {
+			pause = 0
+		} else {
+			pause = backoff(pause, retryMax)
+			next = pause
+		}
+		due, rested := time.After(next), time.After(min(10*time.Millisecond+4*time.Since(began), time.Second))
+		var woken chan struct{}
+		for waiting := true; waiting; {
+			waiting = false
+			select {
+			case <-rested:
+				woken, waiting = s.woken, true
+			case value = <-s.values:
+			case <-woken:
+			case <-due:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
