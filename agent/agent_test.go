@@ -46,6 +46,7 @@ type world struct {
 	secrets secrets.Source
 	volumes volumes.Store
 	fence   *fence.Switch
+	router  *fakeRouter
 }
 
 func newWorld(t *testing.T) *world {
@@ -101,6 +102,9 @@ func (w *world) agent() *Agent {
 		Fence: w.fence, End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
 	})
 	must(w.t, err)
+	if w.router != nil {
+		a.CheckOf, a.Reboot = w.router.checkOf, w.router.reboot
+	}
 	return a
 }
 
@@ -112,6 +116,10 @@ func (w *world) hooks(env hook.Env) hook.List {
 	}
 	if w.volumes != nil {
 		list = append(list, volumes.New(env, w.volumes))
+	}
+	if w.router != nil {
+		w.router.env = env
+		list = append(list, w.router)
 	}
 	return list
 }

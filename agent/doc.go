@@ -14,6 +14,9 @@
 // refuse the unit ([Unfit]), as it refuses one whose name it uses itself, and what
 // runs here goes on. The engine looks for a machine with another systemd.
 //
+// A unit that gets calls through a [hook.Router] is stopped in two steps: the agent reports
+// it as withdrawn and waits briefly for its callers, and only then stops it.
+//
 // Nothing but a step of a plan stops a unit: neither a registry that is gone,
 // empty or another cluster's, nor the end of the agent itself.
 //

@@ -115,6 +115,20 @@ func (f *fakeManager) Do(ctx context.Context, s Request) error {
 		x = &fakeUnit{}
 		f.units[s.Unit] = x
 	}
+	var along []unit.Name
+	for _, u := range f.bound[s.Unit] {
+		if x := f.units[u]; x != nil && x.Active == "active" {
+			along = append(along, u)
+		}
+	}
+	if s.Dependents != nil {
+		f.mu.Unlock()
+		err := s.Dependents(along)
+		f.mu.Lock()
+		if err != nil {
+			return err
+		}
+	}
 	if s.Verb == Start || s.Verb == Stop || s.Verb == Restart || s.Verb == Write || s.Verb == Remove {
 		f.log = append(f.log, s.String())
 	}
@@ -137,17 +151,6 @@ func (f *fakeManager) Do(ctx context.Context, s Request) error {
 	case AwaitUnloaded:
 		x.Status = Status{}
 	case Stop:
-		var along []unit.Name
-		for _, u := range f.bound[s.Unit] {
-			if x := f.units[u]; x != nil && x.Active == "active" {
-				along = append(along, u)
-			}
-		}
-		if s.Dependents != nil {
-			if err := s.Dependents(along); err != nil {
-				return err
-			}
-		}
 		for _, u := range append(along, s.Unit) {
 			f.set(u, "inactive", "dead")
 		}
