@@ -51,6 +51,7 @@ func New(log *slog.Logger) *Balancer {
 
 // Apply makes the table that of these networks; without any it removes the table. When it
 // returns, new calls follow. Run then attends to the open flows, and retries after an error.
+// The states' lists must not be modified afterwards.
 func (b *Balancer) Apply(states []overlay.State) error {
 	wanted := describe(states)
 	b.mu.Lock()
@@ -74,12 +75,7 @@ func (b *Balancer) Apply(states []overlay.State) error {
 func (b *Balancer) InService(instance netip.Addr) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, ready := range b.applied.services {
-		if slices.Contains(ready, instance) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(b.applied.names, func(n name) bool { return slices.Contains(n.ready, instance) })
 }
 
 // Run repairs the table after a firewall reload, and ends the flows of instances that have left,
@@ -127,13 +123,16 @@ func (b *Balancer) reconcile() error {
 	if len(b.wanted.bridges) == 0 {
 		return b.remove()
 	}
-	old, unknown := b.applied, b.wanted.running.without(b.known)
-	maps.Copy(b.known, unknown)
+	old := b.applied
 	fresh := !b.intact || len(old.bridges) == 0
 	if fresh {
-		old, unknown = description{}, b.known
+		old = description{}
 	}
 	c := diff(old, b.wanted)
+	unknown := c.started
+	if maps.Copy(b.known, unknown); fresh {
+		unknown = b.known
+	}
 	err := b.transact(func(k *kernel) {
 		if fresh {
 			k.replaceTable()

@@ -42,15 +42,16 @@ type verdict struct {
 // are, and suspects those of the verdict before.
 func judge(d description, flows []flow, left addresses, suspects map[netip.Addr]suspect, now time.Time) verdict {
 	v := verdict{forget: map[flow]bool{}, suspects: map[netip.Addr]suspect{}, settled: addresses{}}
+	running, services := setOf(d.running), byService(d.names)
 	for a, s := range suspects {
-		if !d.running[a] && now.Before(s.due) {
+		if !running[a] && now.Before(s.due) {
 			v.suspects[a] = s
 		}
 	}
 	// isLost is for an end that may also be a container which isn't reported yet.
 	isLost := func(a netip.Addr, f flow) bool {
-		if s, ok := suspects[a]; ok || d.running[a] {
-			return !d.running[a] && s.flows[f] && !now.Before(s.due)
+		if s, ok := suspects[a]; ok || running[a] {
+			return !running[a] && s.flows[f] && !now.Before(s.due)
 		}
 		if left[a] || !contains(d.alive, a) {
 			if v.suspects[a].flows == nil {
@@ -66,12 +67,12 @@ func judge(d description, flows []flow, left addresses, suspects map[netip.Addr]
 		if i < 0 {
 			continue
 		}
-		byService := contains(d.bridges[i].pools, called)
-		ready := slices.Contains(d.services[service{d.bridges[i].slice, called}], callee)
+		balanced := contains(d.bridges[i].pools, called)
+		ready := slices.Contains(services[service{d.bridges[i].slice, called}], callee)
 		switch connected := f.protocol == unix.IPPROTO_TCP || f.protocol == unix.IPPROTO_SCTP; {
-		case byService && !f.translated(), byService && !ready && !connected:
+		case balanced && !f.translated(), balanced && !ready && !connected:
 			v.forget[f] = true
-		case byService && !ready && !d.running[callee], isLost(caller, f), !byService && isLost(callee, f):
+		case balanced && !ready && !running[callee], isLost(caller, f), !balanced && isLost(callee, f):
 			v.forget[f], v.reset = true, append(v.reset, f)
 		}
 	}

@@ -121,10 +121,10 @@ func (k *kernel) change(c change, next description, isNew bool) {
 		k.conn.DelChain(&nftables.Chain{Table: k.table, Name: s.chain()})
 	}
 	for _, s := range c.changed {
-		k.putChain(k.table, roundRobin(s, next.services[s]), false)
+		k.putChain(k.table, roundRobin(s), false)
 	}
 	for _, s := range c.added {
-		k.putChain(k.table, roundRobin(s, next.services[s]), true)
+		k.putChain(k.table, roundRobin(s), true)
 	}
 	for slice, added := range bySlice(c.added, true) {
 		k.elements(k.conn.SetAddElements, linkOf(slice), added)
@@ -139,7 +139,7 @@ func (k *kernel) change(c change, next description, isNew bool) {
 	}
 }
 
-func bySlice(services []service, withVerdict bool) map[netip.Prefix][]nftables.SetElement {
+func bySlice(services []name, withVerdict bool) map[netip.Prefix][]nftables.SetElement {
 	all := map[netip.Prefix][]nftables.SetElement{}
 	for _, s := range services {
 		e := nftables.SetElement{Key: s.address.AsSlice()}

@@ -118,11 +118,11 @@ func refusing(bridges []bridge) (refuse, correct []rule) {
 // roundRobin has a rule for each instance: the first takes one call of n, the second one of the
 // other n-1, and so on. A map in each chain would take quadratic time to load, since the kernel
 // keeps a table's sets in a list.
-func roundRobin(s service, ready []netip.Addr) chain {
-	c := chain{name: s.chain()}
-	for i, a := range ready {
+func roundRobin(n name) chain {
+	c := chain{name: n.chain()}
+	for i, a := range n.ready {
 		var turn rule
-		if left := len(ready) - i; left > 1 {
+		if left := len(n.ready) - i; left > 1 {
 			turn = rule{&expr.Numgen{Register: reg, Type: unix.NFT_NG_INCREMENTAL, Modulus: uint32(left)}, equals(0, 0, 0, 0)}
 		}
 		c.rules = append(c.rules, append(turn,

@@ -76,14 +76,18 @@ func (s *sweeper) sweep(ctx context.Context) error {
 func (b *Balancer) snapshot() (description, addresses) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.applied, b.known.without(b.wanted.running)
+	return b.applied, b.known.without(setOf(b.wanted.running))
 }
 
 // settle forgets addresses, unless they are running again.
 func (b *Balancer) settle(settled addresses) error {
+	if len(settled) == 0 {
+		return nil
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	maps.DeleteFunc(settled, func(a netip.Addr, _ bool) bool { return !b.known[a] || b.wanted.running[a] })
+	running := setOf(b.wanted.running)
+	maps.DeleteFunc(settled, func(a netip.Addr, _ bool) bool { return !b.known[a] || running[a] })
 	maps.DeleteFunc(b.known, func(a netip.Addr, _ bool) bool { return settled[a] })
 	if len(settled) == 0 || !b.intact {
 		return nil
