@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -26,6 +27,9 @@ type hierarchy struct {
 	Dir string
 	// Options are the mount options that name a v1 hierarchy; empty for v2.
 	Options string
+	// NSDelegate is the mount option of v2 that systemd sets: a process in a cgroup namespace
+	// can't move a process across its boundary.
+	NSDelegate bool
 }
 
 func (h hierarchy) v2() bool { return h.Options == "" }
@@ -47,12 +51,13 @@ func chooseHierarchies(mounts []mount) ([]hierarchy, error) {
 	for _, m := range mounts {
 		switch m.Type {
 		case "cgroup2":
+			delegate := slices.Contains(strings.Split(m.SuperOptions, ","), "nsdelegate")
 			if m.Point == "/sys/fs/cgroup" {
-				return []hierarchy{{Mount: m.Point}}, nil
+				return []hierarchy{{Mount: m.Point, NSDelegate: delegate}}, nil
 			}
 			if !seen["2"] {
 				seen["2"] = true
-				found = append(found, hierarchy{Mount: m.Point, Dir: "unified"})
+				found = append(found, hierarchy{Mount: m.Point, Dir: "unified", NSDelegate: delegate})
 			}
 		case "cgroup":
 			options := cgroupOptions(m.SuperOptions)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -46,13 +47,14 @@ func (p places) shell(ctx context.Context, r record, argv []string, stdin io.Rea
 		}
 	}
 	cmd.SysProcAttr = &unix.SysProcAttr{}
-	err = startIn(hs, leaf, cmd, func() error { return enter(r, cmd) })
+	delegated := slices.ContainsFunc(hs, func(h hierarchy) bool { return h.NSDelegate })
+	err = startIn(hs, leaf, cmd, func() error { return enter(r, cmd, delegated) })
 	for tries := 0; errors.Is(err, errCgroup) && tries < 10; tries++ {
 		// Not made yet, or a systemd that has just come up has tidied it away.
 		if err := makeCgroup(hs, leaf); err != nil {
 			return -1, err
 		}
-		err = startIn(hs, leaf, cmd, func() error { return enter(r, cmd) })
+		err = startIn(hs, leaf, cmd, func() error { return enter(r, cmd, delegated) })
 	}
 	switch {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, unix.ENOENT):
@@ -69,7 +71,10 @@ func (p places) shell(ctx context.Context, r record, argv []string, stdin io.Rea
 
 // enter moves the present thread into every namespace of the machine, and
 // finds the command's program there.
-func enter(r record, cmd *exec.Cmd) error {
+//
+// With nsdelegate, a thread that has entered the cgroup namespace from outside can't start a process
+// in the machine's cgroup: clone3 returns ENOENT. The command then enters that namespace last, by nsenter.
+func enter(r record, cmd *exec.Cmd, nsdelegate bool) error {
 	pidfd, err := unix.PidfdOpen(r.PID, 0)
 	if err != nil {
 		return err
@@ -82,13 +87,21 @@ func enter(r record, cmd *exec.Cmd) error {
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
 		return err
 	}
-	const all = unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC |
-		unix.CLONE_NEWNET | unix.CLONE_NEWCGROUP
-	if err := unix.Setns(pidfd, all); err != nil {
+	namespaces := unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC | unix.CLONE_NEWNET
+	if !nsdelegate {
+		namespaces |= unix.CLONE_NEWCGROUP
+	}
+	if err := unix.Setns(pidfd, namespaces); err != nil {
 		return fmt.Errorf("enter its namespaces: %w", err)
 	}
-	cmd.Path, err = lookPath(cmd.Args[0])
-	return err
+	if cmd.Path, err = lookPath(cmd.Args[0]); err != nil || !nsdelegate {
+		return err
+	}
+	if cmd.Path, err = lookPath("nsenter"); err != nil {
+		return errors.New("it has no nsenter; install util-linux in its system")
+	}
+	cmd.Args = append([]string{"nsenter", "--cgroup=/proc/1/ns/cgroup", "--"}, cmd.Args...)
+	return nil
 }
 
 // lookPath finds a program in the machine's usual places, whatever PATH the
