@@ -18,7 +18,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems faults fuzz soak mutants bench bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults fuzz soak mutants bench bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -141,7 +141,7 @@ quick: format ## the daily command: formatting, and the unit tests that are fast
 
 # lint takes the processor time that tests leave while they wait.
 test: PACKAGES += debootstrap musl-tools fish zsh
-test: deps lab-programs ## run all tests but the slow sets: test-simulated, test-images, test-systems (root)
+test: deps lab-programs ## run all tests but the slow sets: test-simulated, test-images, test-systems, test-kernel (root)
 	@nice -n 19 $(MAKE) --no-print-directory lint & lint=$$!; functional/tests.sh all; tests=$$?; wait $$lint && exit $$tests
 
 check: lint lint-arches test-unit test-simulated fuzz ## everything that boots no machine, and some fuzzing
@@ -207,6 +207,14 @@ test-systems: deps lab-programs ## run functional tests on machines with other s
 	  echo "$$(. $$root/usr/lib/os-release; echo $$PRETTY_NAME), $$(chroot $$root systemctl --version | sed -n 1p), Linux $$(uname -r)" && \
 	  functional/tests.sh system $$root || failed="$$failed $$s"; done; \
 	[ -z "$$failed" ] || { echo "make: failed on$$failed" >&2; exit 1; }
+
+# Debian 12 with its own kernel, as a virtual machine. It is made once, and kept.
+bin/guests/%: | deps
+	@MIRROR='$(MIRROR)' functional/kernel/guest.sh make $* $@
+
+test-kernel: PACKAGES += debootstrap e2fsprogs qemu-system-x86
+test-kernel: deps build bin/guests/bookworm ## run a few tests on Debian's own kernel, under qemu (root; TESTS=, MINUTES=)
+	@functional/kernel/guest.sh test bin/guests/bookworm
 
 SEED ?= 1
 ROUNDS ?= 50

@@ -19,7 +19,8 @@
 #   systemd  a lab test that depends on systemd's version: CI runs it on a newer system, too
 #
 # Each group has its complement, so every test runs in exactly one. go test selects by name, so a
-# mark also covers tests of the same name in other packages.
+# mark also covers tests of the same name in other packages. The tests of functional/kernel are in
+# no group: they run in a virtual machine, by make test-kernel.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=${GO:-go}
@@ -28,7 +29,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 # One line for each test and each mark: PACKAGE TEST MARK. TEST is - for the whole package.
-find . \( -name '.?*' -o -name bin -o -name testdata \) -prune -o -name '*_test.go' -print0 | xargs -0 awk -v module="$module" '
+find . \( -name '.?*' -o -name bin -o -name testdata -o -path ./functional/kernel \) -prune -o -name '*_test.go' -print0 | xargs -0 awk -v module="$module" '
   function refuse(why) { print FILENAME ":" FNR ": " why >"/dev/stderr"; bad = 1 }
   /^[ \t]*\/\/ ?test:[a-z]+( |$)/ {
     if ($0 !~ /^\/\/test:(root|slow|norace|lab|retry|systemd) ./) refuse("write //test:MARK and a reason; see functional/tests.sh")

@@ -1,0 +1,108 @@
+package kernel
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+var guest = flag.Bool("guest", false, "this is the virtual machine of make test-kernel")
+
+// soon is how long anything may take. The guest has one emulated processor.
+const soon = 3 * time.Minute
+
+// config keeps machines alive while that processor is busy.
+const config = "[Clusterd]\nMachineLease=60s\nEngineLease=60s\n"
+
+// machines are m1 and m2, which all tests share.
+var machines *lab.Lab
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if !*guest {
+		fmt.Println("these tests change the kernel, so they run only in a virtual machine: make test-kernel")
+		return
+	}
+	if err := boot(context.Background()); err != nil {
+		fmt.Fprintf(os.Stderr, "kernel tests: %v\n", err)
+		os.Exit(1)
+	}
+	m.Run() // the lab ends with the guest
+}
+
+// boot starts one machine after the other: the lab's time limits are made for real processors.
+func boot(ctx context.Context) (err error) {
+	machines, err = lab.Up(ctx, lab.Options{Machines: 1, Bin: "/usr/bin", Link: true, Config: config, Progress: os.Stdout})
+	if err == nil {
+		_, err = machines.Add(ctx, lab.Kind{})
+	}
+	return err
+}
+
+// try runs a shell script on a machine, and returns its output and exit code.
+func try(t *testing.T, machine, script string) (string, int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), soon) // cleanups call it, too
+	defer cancel()
+	var out bytes.Buffer
+	code, err := machines.Shell(ctx, machine, []string{"sh", "-ec", script}, nil, &out, &out)
+	if err != nil {
+		t.Fatalf("on %s: %s: %v\n%s", machine, script, err, &out)
+	}
+	return strings.TrimSpace(out.String()), code
+}
+
+// run runs a script that must succeed.
+func run(t *testing.T, machine, script string) string {
+	t.Helper()
+	out, code := try(t, machine, script)
+	if code != 0 {
+		t.Fatalf("on %s: %s: exit code %d\n%s", machine, script, code, out)
+	}
+	return out
+}
+
+// await repeats a script until its output contains want, and returns that output.
+func await(t *testing.T, machine, script, want string) string {
+	t.Helper()
+	for deadline := time.Now().Add(soon); ; <-time.After(time.Second) {
+		out, _ := try(t, machine, script)
+		if strings.Contains(out, want) {
+			return out
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("on %s: %s: no %q within %v; last seen:\n%s", machine, script, want, soon, out)
+		}
+	}
+}
+
+// write puts a unit file on m1, and returns its path there.
+func write(t *testing.T, name, text string) string {
+	t.Helper()
+	path := "/srv/" + name
+	run(t, "m1", "cat >"+path+" <<'EOF'\n"+text+"\nEOF")
+	return path
+}
+
+// start runs a busybox container on a machine until the test ends. keys are further lines of
+// [Container]; other sections may follow them.
+func start(t *testing.T, machine, name, keys string) {
+	t.Helper()
+	path := write(t, name+".container", fmt.Sprintf(
+		"[X-Cluster]\nMachineMetadata=hostname=%s\n[Container]\nImage=busybox\nContainerName=%s\nRunInit=yes\n%s", machine, name, keys))
+	t.Cleanup(func() {
+		if t.Failed() {
+			out, _ := try(t, machine, "journalctl --no-pager -n 60 -u 'clusterd*' -u 'nsrun*' -u '*-network.service' -u "+name)
+			t.Logf("the journal of %s:\n%s", machine, out)
+		}
+		run(t, "m1", "clusterctl destroy "+name)
+	})
+	run(t, "m1", "clusterctl start "+path)
+}
