@@ -36,6 +36,8 @@ type index struct {
 	limits   *setLimits
 	networks *networks
 
+	overlayLimits *overlayLimits
+
 	identity registry.Identity
 	frozen   string // why nothing may be decided; empty when all is well
 	listed   bool   // the whole registry was applied; what comes now is news
@@ -69,6 +71,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 	x.rollouts.secrets = x.secrets
 	x.networks = newNetworks(records, machines, files, x.restore)
 	x.limits = &setLimits{cluster: cluster, records: records, queue: queue, files: files, handlers: x.handlers}
+	x.overlayLimits = newOverlayLimits(cluster, records, queue)
 	x.reboots = newReboots(log, timing, cluster, records, machines, x.departureOf)
 	return x
 }
@@ -104,8 +107,10 @@ func (x *index) apply(e registry.Event, now time.Time) {
 		x.applyVolume(rest, e)
 	case registry.NetworksPrefix:
 		x.networks.apply(rest, e)
+		x.overlayLimits.applyNetwork(rest, e)
 	case registry.TunnelsPrefix:
 		x.networks.applyTunnel(registry.MachineID(rest), e)
+		x.overlayLimits.applyTunnel(registry.MachineID(rest), e)
 	case registry.AssignmentsPrefix, registry.ObservedPrefix:
 		if m, name, ok := registry.CutMachineUnit(rest); ok {
 			x.markReported(m, name)

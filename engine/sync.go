@@ -12,6 +12,7 @@ import (
 // syncDirty updates the placement index from the dirty units' records, and from
 // those of the units that this affects in turn. It returns them all, sorted.
 func (x *index) syncDirty() []unit.Name {
+	x.overlayLimits.wake()
 	if len(x.queue.dirty) == 0 {
 		return nil
 	}
@@ -21,6 +22,7 @@ func (x *index) syncDirty() []unit.Name {
 	for len(todo) > 0 {
 		x.records.eachUnit(todo, x.syncUnit)
 		x.limits.wake()
+		x.overlayLimits.wake()
 		all = append(all, todo...)
 		if len(x.queue.dirty) == len(all) {
 			break
@@ -81,6 +83,7 @@ func (x *index) syncUnit(u *unitEntry) {
 	x.markRequired(before, after)
 	x.handlers.note(u)
 	x.overlays.note(before, after)
+	x.overlayLimits.note(u)
 	if name.IsTemplate() {
 		x.queue.mark(x.cluster.AwaitingInstance(name)...)
 	}

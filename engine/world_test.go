@@ -27,6 +27,9 @@ import (
 //	unit web.service launched [g3] [needs:254] [wish:m2] [was:Priority=1] [file=TEXT] [Requires=db.service] [Conflicts=db.service] [Global=yes] ...
 //	limit shop 4G, for units with set:shop [restored]
 //	deployed shop, by a deployer
+//	network shop.network usable | full WHY | problem WHY
+//	slice shop.network m1
+//	tunnel m1 [shop.network [REFUSAL]]
 //	volume m1 pgdata [db.service] ...
 //	assigned m1 web.service launched [g3] [old]
 //	observed m1 web.service active [g3] [unclaimed] [gone] [past] [old] [health=...] [reason=...] [restarts=1]
@@ -112,6 +115,22 @@ func (w *world) say(text string) {
 			w.observed(registry.MachineID(words[1]), unit.Name(words[2]), words[3], words[4:])
 		case "volume":
 			w.put(registry.VolumeKey(registry.MachineID(words[1]), words[2]), &registry.Volume{Units: words[3:]})
+		case "network":
+			n := &registry.Network{}
+			if text := strings.Join(words[3:], " "); words[2] == "full" {
+				n.Full = text
+			} else if words[2] == "problem" {
+				n.Problem = text
+			}
+			w.put(registry.NetworkKey(unit.Network(words[1])), n)
+		case "slice":
+			w.put(registry.SliceKey(unit.Network(words[1]), registry.MachineID(words[2])), &registry.Slice{})
+		case "tunnel":
+			t := &registry.Tunnel{}
+			if len(words) > 2 {
+				t.Networks = []*registry.HeldNetwork{{Name: words[2], Refusal: strings.Join(words[3:], " ")}}
+			}
+			w.put(registry.TunnelKey(registry.MachineID(words[1])), t)
 		case "limit":
 			bytes, _ := unit.ParseBytes(words[2])
 			w.put(registry.GrantKey(words[1]), &registry.Grant{MemoryBytes: bytes})

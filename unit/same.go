@@ -8,9 +8,28 @@ import (
 )
 
 // SameOnMachine says that a machine gets the same result from two files: they differ at
-// most in what [X-Cluster] asks of the engine.
+// most in what [X-Cluster] asks of the engine, or in what the cluster makes of an overlay network.
 func (f *File) SameOnMachine(other *File) bool {
+	if a, b := f.overlayOnMachine(), other.overlayOnMachine(); a != nil && b != nil {
+		return slices.Equal(a, b)
+	}
 	return slices.Equal(f.onMachine(optionKeys()), other.onMachine(optionKeys()))
+}
+
+// overlayOnMachine are the settings of an overlay network that are worth a restart of its members;
+// nil for other files. [Network] reaches the machines through the network's records.
+func (f *File) overlayOnMachine() []string {
+	if _, is := f.Overlay(); !is {
+		return nil
+	}
+	settings := []string{}
+	for _, a := range f.assignments {
+		describes := a.section == "Unit" && (a.key == "Description" || a.key == "Documentation")
+		if !describes && a.section != networkQuadlet.Section && !isClusterSection(a.section) {
+			settings = append(settings, a.section+" "+a.key+"="+a.Text)
+		}
+	}
+	return settings
 }
 
 // onMachine are the lines that count on a machine. Where a section begins is judged as

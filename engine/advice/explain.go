@@ -50,7 +50,7 @@ func decides(eng *engine.Engine, what string) error {
 }
 
 func explanation(e placement.Explanation) api.Explanation {
-	out := api.Explanation{Unit: e.Unit, Pending: e.Pending, With: e.With}
+	out := api.Explanation{Unit: e.Unit, Overlay: e.Overlay, Pending: e.Pending, With: e.With}
 	on := map[registry.MachineID]bool{}
 	for _, id := range e.On {
 		on[id] = true

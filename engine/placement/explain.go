@@ -14,6 +14,7 @@ import (
 // Explanation says for a unit what each machine has against it.
 type Explanation struct {
 	Unit     unit.Name
+	Overlay  bool                 // it is an overlay network: the problems are those of any member
 	On       []registry.MachineID // where it is
 	With     []unit.Name          // the units that have to be on the same machine
 	Machines []MachineReasons     // all that are registered, by id
@@ -49,7 +50,7 @@ func (c *Cluster) ExplainUnit(name unit.Name) (Explanation, bool) {
 		return Explanation{}, false
 	}
 	c.settle()
-	e := Explanation{Unit: name, On: c.PlacedOn(name)}
+	e := Explanation{Unit: name, Overlay: c.IsOverlay(name), On: c.PlacedOn(name)}
 	counts := map[string]int{}
 	c.group = c.groupOf(u)
 	for slot := range c.registered.all() {
@@ -113,6 +114,11 @@ func listed(problems []problem) []Problem {
 // enough: first its own problems, then those of the units that must be with it.
 func (c *Cluster) problems(u *member, m *machine) []problem {
 	found := c.refuseBy(&checks{all: true}, u, m)
+	if n := c.overlays[u.name]; n != nil {
+		if p := c.against(n, m); p.rule != "" {
+			found = append(found, p)
+		}
+	}
 	if e := c.excessAgainst(u, m); e != nil {
 		found = append(found, problem{RuleSetLimit, e.String()})
 	}

@@ -316,7 +316,7 @@ func (c *oracle) leftBehind(u *omember, followers []unit.Name, m *omachine) int 
 				}
 			}
 		}
-		ok = ok && (f.Options.Global || c.taken(k, f, m) && c.suits(k, f, m))
+		ok = ok && (f.Options.Global || c.taken(k, f, m) && c.suits(k, f, m) && c.joins(k, f, m, false))
 		if !ok {
 			n++
 		}

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,7 +32,7 @@ func (c *oracle) refuseBy(k *checks, u *omember, m *omachine) []problem {
 	}
 	_ = c.machineID(k, u, m, false) && c.metadata(k, u, m) && c.machineOf(k, u, m) &&
 		c.conflicts(k, u, m) &&
-		c.room(k, u, m) && c.ports(k, u, m) && c.resources(k, u, m) && c.taken(k, u, m) && c.suits(k, u, m)
+		c.room(k, u, m) && c.ports(k, u, m) && c.resources(k, u, m) && c.taken(k, u, m) && c.suits(k, u, m) && c.joins(k, u, m, false)
 	return k.found
 }
 
@@ -41,7 +42,7 @@ func (c *oracle) refuseBy(k *checks, u *omember, m *omachine) []problem {
 func (c *oracle) expel(u *omember, m *omachine) []problem {
 	k := &checks{first: true}
 	_ = c.machineID(k, u, m, true) && c.metadata(k, u, m) && c.peersElsewhere(k, u, m) &&
-		c.yields(k, u, m) && c.ousted(k, u, m) && c.portsYield(k, u, m) && c.taken(k, u, m) && c.suits(k, u, m)
+		c.yields(k, u, m) && c.ousted(k, u, m) && c.portsYield(k, u, m) && c.taken(k, u, m) && c.suits(k, u, m) && c.joins(k, u, m, true)
 	return k.found
 }
 
@@ -251,6 +252,32 @@ func (c *oracle) suits(k *checks, u *omember, m *omachine) bool {
 	}
 	if why, ok := u.Unfit[m.Systemd]; ok {
 		return k.add(RuleUnfit, why)
+	}
+	return true
+}
+
+// overlays are the units of u's overlay networks.
+func (c *oracle) overlays(u *omember) []unit.Name {
+	return slices.DeleteFunc(slices.Clone(u.Requires), func(name unit.Name) bool { return !c.Unit(name).Overlay })
+}
+
+// joins looks at whether m can have u's overlay networks.
+func (c *oracle) joins(k *checks, u *omember, m *omachine, stays bool) bool {
+	for _, service := range c.overlays(u) {
+		name, _ := service.Network()
+		n, rule, why := c.networks[name], RuleNetwork, ""
+		switch has := n.Slices[m.ID]; {
+		case !m.Overlays:
+			rule, why = RuleNoOverlays, "its clusterd is too old for overlay networks; upgrade it"
+		case stays && has && n.Refused[m.ID] == "":
+		case has:
+			why = cmp.Or(n.Problem, n.Refused[m.ID])
+		default:
+			why = cmp.Or(n.Problem, n.Refused[m.ID], n.Full)
+		}
+		if why != "" && !k.add(rule, "can't join "+string(name)+": "+why) {
+			return false
+		}
 	}
 	return true
 }

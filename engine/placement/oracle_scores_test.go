@@ -212,7 +212,11 @@ func (c *oracle) rank(u *omember, m *omachine) []int {
 		}
 	}
 	template, instance, _ := strings.Cut(string(u.Name), "@")
-	for _, key := range u.Options.Spread {
+	spread := u.Options.Spread
+	if len(c.overlays(u)) > 0 {
+		spread = append(slices.Clone(spread), "hostname")
+	}
+	for _, key := range spread {
 		value, ok := m.Metadata[key]
 		if instance == "" {
 			continue
@@ -231,6 +235,15 @@ func (c *oracle) rank(u *omember, m *omachine) []int {
 			n = 1 << 30
 		}
 		rank = append(rank, n)
+	}
+	for _, network := range c.overlays(u) {
+		alone := 1
+		for name, leaving := range m.units {
+			if !leaving && slices.Contains(c.units[name].Requires, network) {
+				alone = 0
+			}
+		}
+		rank = append(rank, alone)
 	}
 	if oNeed(u, m) != (amounts{}) || u.Needs.Memory.Share+u.Needs.Tasks.Share+u.Needs.CPU.Share > 0 {
 		most := 0
@@ -253,6 +266,10 @@ func (c *oracle) reason(u *omember) string {
 		return "it is the best match for Prefer="
 	case len(o.Spread) > 0:
 		return "it is the best match for Spread="
+	case len(c.overlays(u)) > 0 && strings.Contains(string(u.Name), "@"):
+		return "it has the fewest instances of this template"
+	case len(c.overlays(u)) > 0:
+		return "it is the best match for the unit's overlay network"
 	case u.Needs != unit.Resources{}:
 		return "it has the most free resources"
 	}

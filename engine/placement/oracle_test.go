@@ -20,6 +20,7 @@ type oracle struct {
 	units     map[unit.Name]*omember
 	followers map[string]map[unit.Name]bool // units by what they name in MachineOf=, patterns too
 	globs     map[string]int                // the patterns among those, with how many name them
+	networks  map[unit.Network]Network
 }
 
 // machine is a machine with what is on it. One that has units but isn't
@@ -48,6 +49,7 @@ func newOracle() *oracle {
 		units:     map[unit.Name]*omember{},
 		followers: map[string]map[unit.Name]bool{},
 		globs:     map[string]int{},
+		networks:  map[unit.Network]Network{},
 	}
 }
 

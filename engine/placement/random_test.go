@@ -21,6 +21,7 @@ type pair struct {
 	units    []unit.Name
 	story    []string
 	since    registry.Revision
+	networks []unit.Network // that units may be members of
 }
 
 func newPair(t testing.TB, seed uint64) *pair {
@@ -56,6 +57,10 @@ func (p *pair) say(format string, args ...any) {
 
 // event makes something happen.
 func (p *pair) event() {
+	if len(p.networks) > 0 && p.r.IntN(6) == 0 {
+		p.networkEvent(p.networks[p.r.IntN(len(p.networks))])
+		return
+	}
 	switch id, name := p.anyMachine(), p.anyUnit(); p.r.IntN(16) {
 	case 0, 1, 2, 3:
 		m := p.randomMachine(id)
@@ -97,6 +102,24 @@ func (p *pair) event() {
 	}
 }
 
+// networkEvent changes a network's driver and limits.
+func (p *pair) networkEvent(name unit.Network) {
+	u := Unit{Name: name.Service(), Overlay: p.r.IntN(8) > 0}
+	n := Network{Slices: map[registry.MachineID]bool{}, Refused: map[registry.MachineID]string{}}
+	n.Problem, n.Full = p.pick("", "", "", "", "", "it overlaps"), p.pick("", "", "it is full")
+	for range p.r.IntN(len(p.machines) + 1) {
+		n.Slices[p.anyMachine()] = true
+	}
+	for range p.r.IntN(3) {
+		n.Refused[p.anyMachine()] = p.pick("it has a route", "it has another route")
+	}
+	p.say("network %s, overlay %t: %+v", name, u.Overlay, n)
+	p.c.SetUnit(u)
+	p.o.SetUnit(u)
+	p.c.SetNetwork(name, n)
+	p.o.networks[name] = n
+}
+
 // take removes one of a unit's places, preferably one that it is leaving.
 func (p *pair) take(name unit.Name) {
 	for id, place := range p.c.Places(name) {
@@ -118,6 +141,7 @@ func (p *pair) randomMachine(id registry.MachineID) Machine {
 	if p.r.IntN(3) > 0 {
 		m.Memory, m.CPU, m.Tasks = []uint64{4, 8}[p.r.IntN(2)]<<30, 2000, uint64(p.r.IntN(2))*1000
 	}
+	m.Overlays = len(p.networks) > 0 && p.r.IntN(6) > 0
 	switch p.r.IntN(12) {
 	case 0:
 		m.State, m.Why = Held, p.pick("is silent", "is away")
@@ -134,6 +158,11 @@ func (p *pair) randomMachine(id registry.MachineID) Machine {
 func (p *pair) randomUnit(name unit.Name) Unit {
 	u := Unit{Name: name, Wanted: p.r.IntN(6) > 0, Changed: p.r.IntN(5) == 0}
 	o := &u.Options
+	for _, network := range p.networks {
+		if p.r.IntN(2) == 0 {
+			u.Requires = append(u.Requires, network.Service())
+		}
+	}
 	for range p.r.IntN(3) {
 		switch p.r.IntN(14) {
 		case 8:
@@ -204,6 +233,7 @@ func (p *pair) decide(names []unit.Name) {
 func TestSameAsOracle(t *testing.T) {
 	for seed := range uint64(seeds(t)) {
 		p := newPair(t, seed)
+		p.networks = []unit.Network{"a.network", "b.network"}[:seed%3]
 		p.say("seed %d", seed)
 		for range 2 * len(p.machines) {
 			p.event()

@@ -49,6 +49,8 @@ type ExplainRequest struct {
 // Explanation says for each machine what keeps a unit off it.
 type Explanation struct {
 	Unit unit.Name `json:"unit"`
+	// Overlay says that it is an overlay network: the reasons are those against any member.
+	Overlay bool `json:"overlay,omitempty"`
 	// Wanted says that the unit is to run now. If it is false, the rest assumes that it were.
 	Wanted bool `json:"wanted"`
 	// Pending says that it is not, or would not be, where it should be.

@@ -35,6 +35,24 @@ func TestOlderLeader(t *testing.T) {
 	}
 }
 
+// An older leader would keep all members of an overlay network on one machine, without addresses.
+func TestOverlayNeedsANewLeader(t *testing.T) {
+	text := []byte("[Network]\nDriver=overlay\n")
+	h := unit.HashOf(text)
+	for _, overlays := range []bool{false, true} {
+		r := newRig(t)
+		r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Overlays: overlays})
+		change := api.Change{Name: "shop-network.service", File: h, Target: api.TargetLaunched}
+		_, err := r.client.Apply(r.ctx, api.Apply{Files: map[unit.Hash][]byte{h: text}, Changes: []api.Change{change}})
+		if (err == nil) != overlays || err != nil && api.IDOf(err) != api.OlderClusterd {
+			t.Errorf("a leader with overlay networks: %v; got %v", overlays, err)
+		}
+		if u, _ := r.client.Unit(r.ctx, change.Name); overlays && !u.Overlay {
+			t.Errorf("the unit is not shown as an overlay network: %+v", u)
+		}
+	}
+}
+
 // TestOlderLeaderIsNotCorrected: what changed under a leader that watches no versions is
 // not taken back by a newer one, which would find each restart of the unit since.
 func TestOlderLeaderIsNotCorrected(t *testing.T) {

@@ -69,6 +69,9 @@ func (r unitRow) sub() string {
 		if !deploy.Wanted(r.Unit) {
 			return "dead"
 		}
+		if r.Unit.Overlay {
+			return "unused (no member is placed)"
+		}
 		if r.Unit.Pending != nil && r.Unit.Pending.Text != "" {
 			return "pending (" + r.Unit.Pending.Text + ")"
 		}
@@ -112,7 +115,7 @@ func finished(u api.Unit) string {
 
 // active is systemd's ACTIVE state; a unit that is to be nowhere is inactive.
 func (r unitRow) active() string {
-	if r.State == nil && !deploy.Wanted(r.Unit) {
+	if r.State == nil && (!deploy.Wanted(r.Unit) || r.Unit.Overlay) {
 		return "inactive"
 	}
 	return r.state().Active
@@ -172,7 +175,7 @@ func listUnits(p *cli.Program, cmd *cobra.Command, patterns []string) (api.Units
 
 // fileState is how close a unit is to its target, in fleet's words.
 func fileState(u api.Unit) string {
-	if u.Global {
+	if u.Global || u.Overlay {
 		return ""
 	}
 	state := "inactive"
@@ -198,6 +201,9 @@ func fileState(u api.Unit) string {
 func fileTarget(u api.Unit, called func(*api.UnitState) string) string {
 	if u.Global {
 		return "global"
+	}
+	if u.Overlay {
+		return "overlay"
 	}
 	for i := range u.States {
 		if s := &u.States[i]; s.Assigned == "loaded" || s.Assigned == "launched" {

@@ -190,7 +190,7 @@ func (r unitRow) states() []string {
 	if r.State != nil {
 		words = append(words, r.State.Load, r.State.Sub, r.State.Health)
 	}
-	if r.Unit.Pending != nil || r.State == nil && deploy.Wanted(r.Unit) && !r.Unit.Finished {
+	if r.Unit.Pending != nil || r.State == nil && deploy.Wanted(r.Unit) && !r.Unit.Finished && !r.Unit.Overlay {
 		words = append(words, "pending")
 	}
 	if r.Unit.Failure != "" {

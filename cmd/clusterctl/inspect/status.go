@@ -423,6 +423,9 @@ func unreportedStatus(u api.Unit) string {
 	for i := range u.States {
 		fmt.Fprintf(&b, "     Placed: %s\n", deploy.Describe(&u.States[i]))
 	}
+	if u.Overlay && len(u.States) == 0 {
+		b.WriteString("     Placed: with its members, as an overlay network; none is placed\n")
+	}
 	if u.Broken != "" {
 		fmt.Fprintf(&b, "     Broken: %s\n", u.Broken)
 	}

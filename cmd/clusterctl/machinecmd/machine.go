@@ -82,7 +82,7 @@ A machine that comes back is used as before.` + cli.MachineLong,
 func noteMovingUnits(p *cli.Program, units []api.Unit, m api.Machine) {
 	move := 0
 	for _, u := range units {
-		if s := u.On(m.ID); !u.Global && (s.Assigned == "loaded" || s.Assigned == "launched") {
+		if s := u.On(m.ID); !u.Global && !u.Overlay && (s.Assigned == "loaded" || s.Assigned == "launched") {
 			move++
 		}
 	}

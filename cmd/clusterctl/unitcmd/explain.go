@@ -207,6 +207,8 @@ func verdict(e api.Explanation) string {
 	switch {
 	case len(e.Machines) == 0:
 		return fmt.Sprintf("%s %s without a place: no machine is registered", e.Unit, as)
+	case e.Overlay:
+		return fmt.Sprintf("%s is an overlay network, and goes where its members are; it fits %d of %s", e.Unit, fits, of)
 	case e.Pending && len(on) > 0:
 		return fmt.Sprintf("%s %s on %s, but should move, or also run elsewhere; it fits %d of %s", e.Unit, as, named(on), fits, of)
 	case e.Pending:

@@ -50,7 +50,7 @@ The unit may move again later. To tie it to a machine, write MachineID= into its
 		if err != nil {
 			return fmt.Errorf("move: %w", err)
 		}
-		if s := before.On(to.ID); s != nil && before.Wish == nil && (s.Assigned == "loaded" || s.Assigned == "launched") && !before.Global {
+		if s := before.On(to.ID); s != nil && before.Wish == nil && (s.Assigned == "loaded" || s.Assigned == "launched") && !before.Global && !before.Overlay {
 			fmt.Fprintf(p.Stdout, "Unit %s is on %s already\n", name, deploy.Place(s, false))
 			return nil
 		}

@@ -129,7 +129,7 @@ func (m *volumeMove) resume(plan *api.VolumePlan, all []api.Volume, stopped []ap
 		follows := slices.ContainsFunc(all, func(v api.Volume) bool {
 			return v.Machine == m.to.ID && slices.Contains(m.names, v.Name) && slices.Contains(v.Units, u.Name)
 		})
-		if follows && !u.Global && u.On(m.to.ID) == nil && !slices.Contains(plan.Move, u.Name) {
+		if follows && !u.Global && !u.Overlay && u.On(m.to.ID) == nil && !slices.Contains(plan.Move, u.Name) {
 			plan.Move = append(plan.Move, u.Name)
 		}
 	}

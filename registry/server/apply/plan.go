@@ -196,7 +196,7 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	}
 	next.Rollout = c.rollout(p, change, old, next, alike)
 	s.record, s.result = next, next
-	return s, c.checkSecrets(view, change, old, next)
+	return s, cmp.Or(c.checkLeader(view, change.Name, old, next), c.checkSecrets(view, change, old, next))
 }
 
 // keep leaves the unit as it is, except for the set that it belongs to, which does not count

@@ -154,7 +154,7 @@ func (c *changeSet) rollout(p *status.Snapshot, change api.Change, old, next *re
 }
 
 // restartsSeveral says that a restart is one of several that belong together:
-// instances of one template, or the copies of a global unit.
+// instances of one template, or the copies of a global unit or an overlay network.
 func (c *changeSet) restartsSeveral(view registry.View, name unit.Name, next *registry.Unit) bool {
 	if template, ok := name.Template(); ok {
 		if c.restarts == nil {
@@ -167,7 +167,27 @@ func (c *changeSet) restartsSeveral(view registry.View, name unit.Name, next *re
 		}
 		return c.restarts[template] > 1
 	}
-	return c.options(view, name, next).Global
+	return c.options(view, name, next).Global || c.isOverlay(view, name, next)
+}
+
+// isOverlay says whether a unit's file is an overlay network's.
+func (c *changeSet) isOverlay(view registry.View, name unit.Name, u *registry.Unit) bool {
+	if _, named := name.Network(); !named {
+		return false
+	}
+	f, err := unit.Parse(string(name), c.text(view, unit.Hash(u.GetFile())))
+	return err == nil && f.IsOverlay(name)
+}
+
+// checkLeader refuses a new overlay network that the leader would take for a network of one machine.
+func (c *changeSet) checkLeader(view registry.View, name unit.Name, old, next *registry.Unit) error {
+	if next.File == old.GetFile() || !c.isOverlay(view, name, next) {
+		return nil
+	}
+	if leader := registry.Lookup[registry.Leader](view, registry.LeaderKey); leader != nil && !leader.Overlays {
+		return api.OlderClusterd.Errorf("%s: the leading control machine has an older clusterd, which doesn't have overlay networks; upgrade the control machines", name)
+	}
+	return nil
 }
 
 // mayMove says that a unit's new text asks for other machines than the old one.

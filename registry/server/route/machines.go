@@ -172,6 +172,9 @@ func WhereIs(u api.Unit) string {
 		if u.Target != "" {
 			text += ", its target is " + u.Target
 		}
+		if u.Overlay {
+			text += ": it is an overlay network, and no member is placed"
+		}
 		if u.Pending != nil {
 			text += ": " + u.Pending.Text
 		}

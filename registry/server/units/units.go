@@ -135,6 +135,8 @@ func planMove(p *status.Snapshot, name unit.Name, machine, who string) ([]regist
 		return nil, nil, status.UnknownUnit(name)
 	case name.IsTemplate():
 		return nil, nil, api.BadRequest("move %s: it is a template; name an instance, such as %s", name, name.InstanceOf("1"))
+	case p.Files.About(p.View, unit.Hash(old.GetFile()), name).Overlay:
+		return nil, nil, api.BadRequest("move %s: it is an overlay network, and on the machines of its members; move those", name)
 	case old.GetTarget() == registry.Target_INACTIVE:
 		return nil, nil, api.Conflict("move %s: it is on no machine, and should not be (target inactive); start it first: clusterctl start %s", name, name)
 	case p.Files.About(p.View, unit.Hash(old.GetFile()), name).Global:
