@@ -21,6 +21,12 @@ type step struct {
 
 func story(t *testing.T, gossip Gossip, steps ...step) {
 	t.Helper()
+	storyWithout(t, gossip, func(change) bool { return false }, steps...)
+}
+
+// storyWithout is a story in which some changes are not carried out.
+func storyWithout(t *testing.T, gossip Gossip, omit func(change) bool, steps ...step) {
+	t.Helper()
 	w := newWorld(t, "")
 	x := w.index(gossip)
 	same := func(got, want string) bool { return golden.Equal(t, got, want) } // each line can end in a pin
@@ -28,7 +34,7 @@ func story(t *testing.T, gossip Gossip, steps ...step) {
 		w.say(s.given)
 		now := start.Add(s.after)
 		w.feed(x, now)
-		got := w.carryOut(x.decided(now))
+		got := w.carryOut(slices.DeleteFunc(x.decided(now), omit))
 		if want := unindent(s.want); !slices.EqualFunc(strings.Split(got, "\n"), strings.Split(want, "\n"), same) {
 			t.Fatalf("step %d: got\n%s\nwant\n%s", i+1, got, want)
 		}

@@ -1,6 +1,13 @@
 package engine
 
-import "testing"
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/engine/release"
+	"github.com/clusterd/clusterd/registry"
+)
 
 const (
 	threeWithOverlays = "machine m1 overlays\nmachine m2 overlays\nmachine m3 overlays\n"
@@ -17,6 +24,14 @@ const (
 		observed m2 shop-network.service active
 		`
 )
+
+// overlayStory leaves the records of networks to the steps.
+func overlayStory(t *testing.T, steps ...step) {
+	t.Helper()
+	storyWithout(t, says{}, func(c change) bool {
+		return strings.HasPrefix(c.ops[0].Key+c.ops[0].Delete.From, registry.NetworksPrefix)
+	}, steps...)
+}
 
 func TestOverlayFollowsItsMembers(t *testing.T) {
 	for _, tt := range []struct {
@@ -76,6 +91,25 @@ func TestOverlayFollowsItsMembers(t *testing.T) {
 			want: `put assignments/m1/shop-network.service launched g1
 				put assignments/m1/db.service launched g1`,
 		}, {}}},
+		{"it leaves a dead machine with its members", []step{{
+			given: shopOnTwo,
+		}, {
+			given: "shutdown m1", after: time.Second,
+			want: `put assignments/m3/shop-network.service launched g1
+				delete assignments/m1/shop-network.service
+				put assignments/m3/web@1.service launched g1 + delete assignments/m1/web@1.service`,
+		}}},
+		{"stopped, it stays loaded; destroyed, it leaves", []step{{
+			given: shopOnTwo,
+		}, {
+			given: "unit shop-network.service loaded g2 Driver=overlay",
+			want: `put assignments/m1/shop-network.service loaded g2
+				put assignments/m2/shop-network.service loaded g2`,
+		}, {
+			given: "unit shop-network.service gone g3 Driver=overlay",
+			want: `put assignments/m1/shop-network.service gone g3
+				put assignments/m2/shop-network.service gone g3`,
+		}}},
 		{"a bridge network keeps its units together", []step{{
 			given: threeWithOverlays + "unit shop-network.service launched Driver=bridge\nunit web@1.service launched" + inShop + "\nunit web@2.service launched" + inShop,
 			want: `put assignments/m1/shop-network.service launched g1
@@ -83,6 +117,141 @@ func TestOverlayFollowsItsMembers(t *testing.T) {
 				put assignments/m1/web@2.service launched g1`,
 		}}},
 	} {
-		t.Run(tt.name, func(t *testing.T) { story(t, says{}, tt.steps...) })
+		t.Run(tt.name, func(t *testing.T) { overlayStory(t, tt.steps...) })
+	}
+}
+
+func TestOverlayLimitsItsMembers(t *testing.T) {
+	const db = "unit db.service launched" + inShop
+	const onM1 = `put assignments/m1/shop-network.service launched g1
+		put assignments/m1/db.service launched g1`
+	const leavesM1 = "observed m1 db.service inactive gone"
+	for _, tt := range []struct {
+		name  string
+		steps []step
+	}{
+		{"a machine is too old until it is upgraded", []step{{
+			given: "machine m1\n" + shopNetwork + db,
+			want:  "put pending/db.service [no-overlays m1] no machine fits: can't join shop.network: its clusterd is too old for overlay networks; upgrade it (m1)",
+		}, {
+			given: "machine m1 overlays",
+			want:  onM1 + " + delete pending/db.service",
+		}}},
+		{"a problem refuses all machines until it ends", []step{{
+			given: threeWithOverlays + shopNetwork + "network shop.network problem it overlaps\n" + db,
+			want:  "put pending/db.service [network m1 m2 m3] no machine fits: can't join shop.network: it overlaps (m1, m2, m3)",
+		}, {
+			given: "network shop.network usable",
+			want:  onM1 + " + delete pending/db.service",
+		}}},
+		{"of two machines only one gets the last slice", []step{{
+			given: shopOnTwo,
+		}, {
+			given: "slice shop.network m1\nnetwork shop.network full it is full",
+			want:  "put assignments/m1/web@2.service launched g1 + put assignments/m2/web@2.service gone g1",
+		}}},
+		{"a member that runs stays", []step{{
+			given: shopOnTwo + "observed m2 web@2.service active",
+		}, {
+			given: "tunnel m2 shop.network it has a route",
+		}}},
+		{"a refusal outlasts the network's stay, until the network is started again", []step{{
+			given: "machine m1 overlays\n" + shopNetwork + db,
+			want:  onM1,
+		}, {
+			given: "tunnel m1 shop.network remove the route",
+			want: "put assignments/m1/db.service gone g1 + put pending/db.service [network m1] " +
+				"no machine fits: can't join shop.network: remove the route; then: clusterctl start shop.network (m1)",
+		}, {
+			given: leavesM1,
+			want:  "delete assignments/m1/db.service + delete observed/m1/db.service",
+		}, {
+			want: "put assignments/m1/shop-network.service gone g1",
+		}, {
+			given: "tunnel m1\nobserved m1 shop-network.service inactive gone",
+			want:  "delete assignments/m1/shop-network.service + delete observed/m1/shop-network.service",
+		}, {}, {
+			given: "unit shop-network.service launched g2 Driver=overlay",
+			want: `put assignments/m1/shop-network.service launched g2
+				put assignments/m1/db.service launched g1 + delete pending/db.service`,
+		}}},
+	} {
+		t.Run(tt.name, func(t *testing.T) { overlayStory(t, tt.steps...) })
+	}
+}
+
+func TestOverlayChanges(t *testing.T) {
+	const bridged = threeWithOverlays + `unit shop-network.service launched Driver=bridge
+		unit web@1.service launched` + inShop + `
+		assigned m1 shop-network.service launched
+		assigned m1 web@1.service launched
+		observed m1 shop-network.service active
+		observed m1 web@1.service active`
+	const toOverlay = "unit shop-network.service launched g2 Driver=overlay was:Driver=bridge"
+	const running = shopOnTwo + "observed m1 web@1.service active\nobserved m2 web@2.service active"
+	for _, tt := range []struct {
+		name  string
+		steps []step
+	}{
+		{"a bridge becomes an overlay where it is, and new members spread", []step{
+			{given: bridged},
+			{given: toOverlay, want: "put assignments/m1/shop-network.service launched g2"},
+			{after: time.Second, given: "observed m1 shop-network.service active g2"},
+			{after: 11 * time.Second, want: "put units/shop-network.service"},
+			{after: 12 * time.Second, given: "unit web@2.service launched" + inShop, want: `
+				put assignments/m2/shop-network.service launched g2
+				put assignments/m2/web@2.service launched g1`},
+		}},
+		{"members stay on a machine that refuses it, and get the bridge back", []step{
+			{given: bridged},
+			{given: toOverlay, want: "put assignments/m1/shop-network.service launched g2"},
+			{given: "tunnel m1 shop.network it has a route\nobserved m1 web@1.service failed"},
+			{given: "observed m1 shop-network.service failed g2 reason=exit-code", want: "put units/shop-network.service g3 taken back: shop-network.service on m1: exit-code"},
+			{want: "put assignments/m1/shop-network.service launched g3"},
+			{},
+		}},
+		{"an overlay that becomes a bridge gathers its members", []step{
+			{given: running},
+			{given: "unit shop-network.service launched g2 Driver=bridge was:Driver=overlay", want: `
+				put assignments/m1/shop-network.service launched g2 + put assignments/m2/shop-network.service gone g2
+				put assignments/m1/web@2.service launched g1 + put assignments/m2/web@2.service gone g1`},
+			{after: time.Second, given: "observed m1 shop-network.service active g2"},
+			{after: 11 * time.Second, want: "put units/shop-network.service"},
+		}},
+		{"a new text that restarts members goes to one machine after the other", []step{
+			{given: running},
+			{given: "unit shop-network.service launched g2 Driver=overlay Nice=1 was:Driver=overlay", want: "put assignments/m1/shop-network.service launched g2"},
+			{after: time.Second, given: "observed m1 shop-network.service active g2"},
+			{after: 11 * time.Second, want: "put assignments/m2/shop-network.service launched g2"},
+		}},
+		{"without members a new version settles at once", []step{
+			{given: threeWithOverlays + toOverlay, want: "put units/shop-network.service"},
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) { overlayStory(t, tt.steps...) })
+	}
+}
+
+func TestOverlayWithoutMembersIsReleased(t *testing.T) {
+	w := newWorld(t, shopNetwork)
+	x := w.index(nil)
+	w.feed(x, start)
+	x.decided(start)
+	if got := x.releases.of(x.records.unit("shop-network.service")); got.State != release.Done || !got.Told {
+		t.Errorf("its condition is %+v, want done", got)
+	}
+}
+
+// A leader that has only listed the registry knows the members, also one that is leaving.
+func TestOverlayStaysWithANewLeader(t *testing.T) {
+	w := newWorld(t, shopOnTwo+"unit web@2.service inactive g2"+inShop+"\nassigned m2 web@2.service gone g2")
+	x, all := w.index(nil), w.records(registry.Everything())
+	x.records.setView(snapshot(all))
+	for _, rec := range all {
+		x.load(rec, start)
+	}
+	x.finishLoad(start)
+	if got := w.carryOut(x.decided(start)); strings.Contains(got, registry.AssignmentsPrefix) {
+		t.Errorf("it writes\n%s", got)
 	}
 }

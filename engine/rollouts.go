@@ -215,9 +215,11 @@ func (ro *rollouts) groupsOf(r *familyState, now time.Time) []*group {
 			seen[at] = sample{c.State, a.Generation, c.Since}
 			g.Copies, g.copies = append(g.Copies, c), append(g.copies, at)
 		}
-		if len(g.Copies) == copies && !u.finished() && !ro.cluster.IsOverlay(name) { // it is missing, which MinAvailable= must know
+		if len(g.Copies) == copies && !u.finished() { // it is missing, which MinAvailable= must know
 			c := rollout.Copy{Name: string(name), New: true, State: rollout.Changing}
-			if u.pended != 0 && len(u.assigned) == 0 {
+			if ro.cluster.IsOverlay(name) { // without members, there is nothing to watch
+				c.State = rollout.Finished
+			} else if u.pended != 0 && len(u.assigned) == 0 {
 				c.State = rollout.Unplaced
 			}
 			g.Copies, g.copies = append(g.Copies, c), append(g.copies, unitCopy{unit: name})

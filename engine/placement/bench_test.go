@@ -133,18 +133,22 @@ func BenchmarkFull(b *testing.B) {
 func BenchmarkScores(b *testing.B) {
 	prefer, _ := unit.ParseRequirements("disk=d1 region!=r2")
 	for name, u := range map[string]Unit{
-		"load":   {},
-		"memory": {Needs: unit.Resources{Memory: unit.Resource{Amount: 200 << 20}}},
-		"ports":  {Ports: []unit.Port{{Protocol: "tcp", Number: 80, Last: 80}}},
-		"prefer": {Options: unit.Options{Prefer: prefer}},
-		"spread": {Options: unit.Options{Spread: []string{"rack"}}},
+		"load":    {},
+		"memory":  {Needs: unit.Resources{Memory: unit.Resource{Amount: 200 << 20}}},
+		"ports":   {Ports: []unit.Port{{Protocol: "tcp", Number: 80, Last: 80}}},
+		"prefer":  {Options: unit.Options{Prefer: prefer}},
+		"spread":  {Options: unit.Options{Spread: []string{"rack"}}},
+		"overlay": {Requires: []unit.Name{"a-network.service"}},
 	} {
 		b.Run(name, func(b *testing.B) {
 			c, _ := fleet(b, 10000, 0)
 			for i := range 10000 {
 				m, _ := c.Machine(registry.MachineID(fleetID(i)))
-				m.Memory = uint64(64+i%3*64) << 30
+				m.Memory, m.Overlays = uint64(64+i%3*64)<<30, true
 				c.SetMachine(m)
+			}
+			for _, network := range u.Requires {
+				c.SetUnit(Unit{Name: network, Overlay: true})
 			}
 			var names []unit.Name
 			for i := range 1000 {

@@ -3,6 +3,7 @@ package placement
 // clone returns an index that knows the same and shares nothing that changes.
 func (c *Cluster) clone() *Cluster {
 	to := New()
+	to.networks = c.networks
 	for _, m := range c.machines {
 		if m.registered {
 			to.SetMachine(m.Machine)

@@ -145,8 +145,12 @@ func lines(text string) string {
 // are few machines, no smaller kind of change does.
 func TestExplainSameAsOracle(t *testing.T) {
 	suggested := map[ChangeKind]int{}
-	for seed := range uint64(seeds(t)) {
+	plain := uint64(seeds(t))
+	for seed := range plain + 40 {
 		p := newPair(t, seed)
+		if seed >= plain {
+			p.networks = []unit.Network{"a.network"}
+		}
 		for range 3 * len(p.machines) {
 			p.event()
 		}
@@ -187,7 +191,7 @@ func TestExplainSameAsOracle(t *testing.T) {
 		p.decide(p.units)
 	}
 	t.Log("suggested:", suggested)
-	want := int(changeKinds) - 4
+	want := int(changeKinds) - 5
 	if testing.Short() {
 		want -= 3 // some are rare
 	}
@@ -269,6 +273,7 @@ func (p *pair) allChanges(name unit.Name) []Change {
 				add(on)
 			}
 		}
+		add(Change{Kind: UpgradeClusterd, Machine: m.ID})
 		if u.Systemd > m.systemd {
 			add(Change{Kind: UpgradeSystemd, Machine: m.ID, Amount: uint64(u.Systemd)})
 		}
@@ -283,7 +288,7 @@ func (p *pair) allChanges(name unit.Name) []Change {
 		}
 	}
 	for other, o := range p.o.units {
-		if other != name && o.known {
+		if other != name && o.known && !o.Overlay {
 			add(Change{Kind: UnloadUnit, Other: other})
 		}
 	}

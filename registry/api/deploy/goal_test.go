@@ -49,6 +49,8 @@ func TestGoal(t *testing.T) {
 			States: []api.UnitState{apitest.State(apitest.M1, "launched", "active", "running", 2)}, Pending: &api.Pending{Text: registry.PendingKeepsVersion + "none fits", Generation: 3, KeepsVersion: true}},
 			"exit 6: start web.service: it goes on with its previous version: pin:keeps-version none fits rollback"},
 		{"not placed", "start", launched, "waiting for pin:placement"},
+		{"an overlay network needs no machine", "start", api.Unit{Name: "web.service", Known: true, Target: "launched", Generation: 3, Overlay: true},
+			"done: Unit web.service launched; as an overlay network, it goes to the machines of its members"},
 		{"nothing fits", "start", pending(3), "exit 6: pin:not-placed web.service metadata region=eu 11111111... 22222222... unload"},
 		{"nothing fitted before, which may be another matter now", "load", pending(2), "waiting for pin:engine"},
 		{"assigned", "start", at("launched", apitest.State(apitest.M1, "launched", "", "", 0)), "waiting for 11111111.../10.0.0.1: pin:not-begun"},
