@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -253,5 +254,38 @@ func TestOverlayStaysWithANewLeader(t *testing.T) {
 	x.finishLoad(start)
 	if got := w.carryOut(x.decided(start)); strings.Contains(got, registry.AssignmentsPrefix) {
 		t.Errorf("it writes\n%s", got)
+	}
+}
+
+// More machines get members in one pass than the subnet has slices.
+func TestOverlayMembersEndUpWithSlices(t *testing.T) {
+	const members = 12
+	w := newWorld(t, "unit shop-network.service launched Driver=overlay Subnet=10.64.0.0/25")
+	for i := range members {
+		w.say(fmt.Sprintf("machine m%d overlays\nunit web@%[1]d.service launched"+inShop, i))
+	}
+	x := w.index(nil)
+	for pass, wrote := 0, "something"; wrote != ""; pass++ {
+		if pass > 20 {
+			t.Fatalf("it does not settle:\n%s", wrote)
+		}
+		w.feed(x, start)
+		wrote = w.carryOut(x.decided(start))
+		for _, rec := range w.records(registry.Prefix(registry.AssignmentsPrefix)) {
+			if a, _ := registry.Decode[registry.Assignment](rec); a.Target == registry.Target_GONE {
+				id, name, _ := registry.CutMachineUnit(strings.TrimPrefix(rec.Key, registry.AssignmentsPrefix))
+				w.observed(id, name, "inactive", []string{"gone"})
+			}
+		}
+	}
+	assigned, slices := w.records(registry.Prefix(registry.AssignmentsPrefix)), len(w.records(registry.Prefix(registry.SlicesOf("shop.network"))))
+	if slices >= members || len(assigned) != members+slices {
+		t.Errorf("%d assignments on %d slices, want each member, and the network on each slice", len(assigned), slices)
+	}
+	for _, rec := range assigned {
+		id, _, _ := registry.CutMachineUnit(strings.TrimPrefix(rec.Key, registry.AssignmentsPrefix))
+		if len(w.records(registry.Single(registry.SliceKey("shop.network", id)))) == 0 {
+			t.Errorf("%s is on a machine without a slice", rec.Key)
+		}
 	}
 }
