@@ -33,7 +33,11 @@ func (r Record) Hosts(text string, live []Record) string {
 		}
 	}
 	for _, e := range r.Endpoints {
-		line(e, append([]string{r.Host, r.Name, r.shortName(r)}, e.Aliases...)...)
+		if e.Overlay { // its other names lead to service addresses, which the name server has
+			line(e, r.Host)
+		} else {
+			line(e, append([]string{r.Host, r.Name, r.shortName(r)}, e.Aliases...)...)
+		}
 		if e.Address == r.Address && len(r.GatewayNames) > 0 {
 			line(Endpoint{Address: e.Gateway}, slices.Clone(r.GatewayNames)...)
 		}
@@ -41,7 +45,7 @@ func (r Record) Hosts(text string, live []Record) string {
 	others := slices.SortedFunc(slices.Values(live), func(a, b Record) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
 	for _, o := range others {
 		for _, e := range o.Endpoints {
-			if o.ID != r.ID && !o.Pending && e.Network != "" && slices.ContainsFunc(r.Endpoints, func(mine Endpoint) bool { return mine.Network == e.Network }) {
+			if o.ID != r.ID && !o.Pending && !e.Overlay && e.Network != "" && slices.ContainsFunc(r.Endpoints, func(mine Endpoint) bool { return mine.Network == e.Network }) {
 				line(e, append(append([]string{o.Name, r.shortName(o)}, e.Aliases...), o.Host)...)
 			}
 		}

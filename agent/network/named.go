@@ -42,6 +42,9 @@ var ErrNoNetwork = errors.New("no such network")
 // changes something must hold the lock of [Dir].
 type Definitions string
 
+// SystemDefinitions is where root's networks are, unless NSRUN_DIR says otherwise.
+const SystemDefinitions Definitions = "/var/lib/nsrun/networks"
+
 // List returns all networks in the order of their names. A file that can't be read
 // was never finished.
 func (d Definitions) List() ([]Named, error) {
@@ -61,13 +64,20 @@ func (d Definitions) List() ([]Named, error) {
 	return all, nil
 }
 
+// Get returns the network that has exactly this name.
+func (d Definitions) Get(name string) (Named, bool) {
+	if name == "" || strings.ContainsAny(name, "/\x00") || name[0] == '.' {
+		return Named{}, false
+	}
+	n, err := readNamed(filepath.Join(string(d), name))
+	return n, err == nil && n.Name == name
+}
+
 // Find returns a network by its name, by what units call it, or by the beginning of
 // its id.
 func (d Definitions) Find(name string) (Named, error) {
-	if name != "" && !strings.ContainsAny(name, "/\x00") && name[0] != '.' {
-		if n, err := readNamed(filepath.Join(string(d), name)); err == nil && n.Name == name {
-			return n, nil
-		}
+	if n, ok := d.Get(name); ok {
+		return n, nil
 	}
 	all, err := d.List()
 	if err != nil {
@@ -232,6 +242,10 @@ func (n Named) Choose(name string, wanted Address, who func(Address) string) (Ad
 			return a, nil
 		}
 	}
+	if n.IsOverlay() {
+		const notForContainers = 3 // the first address, the gateway and the last
+		return 0, fmt.Errorf("network %s: %w in this machine's slice %s, which has room for %d containers; run some members on other machines", n.Name, ErrFull, n.Subnet, count-notForContainers)
+	}
 	return 0, fmt.Errorf("network %s: %w; make one with a larger --subnet or --ip-range", n.Name, ErrFull)
 }
 
@@ -253,3 +267,7 @@ func FreeSubnet(taken []Prefix) (Prefix, error) {
 	}
 	return Prefix{}, fmt.Errorf("%w: this machine has routes into each of %v; name one that is free: --subnet", ErrNoSubnet, pools())
 }
+
+// Needed says whether n is to have its bridge and rules. An overlay network has them without
+// containers, too.
+func (n Named) Needed(live []Record) bool { return n.IsOverlay() || len(Users(live, n.ID)) > 0 }

@@ -3,15 +3,21 @@ package network
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"time"
 )
 
 // Tunnel is the link by which the packets of overlay networks leave and enter the machine.
 const Tunnel = "clusterd-wg"
 
 // Overlays has this machine's slices of overlay networks. clusterd-overlay.service puts one there
-// when its tunnel and routes are ready.
+// when its tunnel and routes are ready. It runs nsrun-network overlays after it has added, changed
+// or removed one, and after it has made the tunnel's link anew.
 const Overlays Definitions = RunDir + "/overlays"
+
+// ProbePort is the UDP port at which machines ask each other's gateways, through the tunnel.
+const ProbePort = 7426
 
 // OverlayLinkPrefix begins the name of each bridge of an overlay network.
 const OverlayLinkPrefix = "nso-"
@@ -31,6 +37,32 @@ func Overlay(name string, slice Prefix, blocks []Prefix, internal bool, mtu int)
 
 // IsOverlay says whether n is a slice of an overlay network.
 func (n Named) IsOverlay() bool { return len(n.Blocks) > 0 }
+
+// SameOverlay says whether two definitions of one slice agree.
+func (n Named) SameOverlay(other Named) bool {
+	return n.Internal == other.Internal && n.MTU == other.MTU && slices.Equal(n.Blocks, other.Blocks)
+}
+
+// HasOverlays says whether an overlay network has its bridge and rules.
+func (s State) HasOverlays() bool { return slices.ContainsFunc(s.Nets, Named.IsOverlay) }
+
+// Overlays is [Overlays] for the run directory of d.
+func (d *Dir) Overlays() Definitions {
+	return Definitions(filepath.Join(filepath.Dir(d.root), filepath.Base(string(Overlays))))
+}
+
+// Await returns an overlay network as soon as it is defined.
+func (d Definitions) Await(name string, limit time.Duration) (Named, error) {
+	const pause = 10 * time.Millisecond // it happens once for each network and machine
+	for end := time.Now().Add(limit); ; time.Sleep(pause) {
+		if n, ok := d.Get(name); ok {
+			return n, nil
+		}
+		if time.Now().After(end) {
+			return Named{}, fmt.Errorf("overlay network %s has not reached this machine in %s; see clusterctl network list, and on this machine systemctl status clusterd-overlay.service", name, limit)
+		}
+	}
+}
 
 // UnitAddresses returns the addresses of connected containers on overlay networks: by the unit,
 // and then by the network's name. Of several containers of one unit, the newest counts.

@@ -13,6 +13,11 @@ type Policy struct {
 	From, To string // prefixes; empty: any
 	Link     string // by which the packet came in; empty: any
 	Drop     bool   // drop the packet if it has no mark; otherwise use the main routing table
+	Refuse   bool   // with Drop: its sender gets "permission denied"
+
+	// The packet's IP protocol and ports; zero: any.
+	Protocol         int
+	FromPort, ToPort uint16
 }
 
 // Priorities of the policies. They leave room before them, because ip-rule(8) numbers
@@ -42,7 +47,7 @@ func (r Ruleset) Policies() (all []Policy) {
 			all = append(all, Policy{Priority: policyFromBridge, Link: n.Link, Drop: true})
 		}
 	}
-	return all
+	return append(all, r.tunnelPolicies()...)
 }
 
 // Policies6 returns the routing policy for IPv6, which has no reverse path filter.
@@ -66,6 +71,9 @@ func (r Ruleset) marking() []Chain {
 	var rules []Rule
 	for _, n := range r.Bridges() {
 		rules = append(rules, rule(SetMark, Unmarked, From(n.Link)), rule(SetMark, Unmarked, Match("ip daddr "+n.Subnet.String())))
+	}
+	if len(r.Overlays()) > 0 {
+		rules = append(rules, rule(SetMark, Unmarked, From(Tunnel)))
 	}
 	// The machine's own packet for 127.0.0.1:PORT is routed again when it is translated, at -100.
 	return append(markForwarded(rules),

@@ -221,7 +221,11 @@ func (d *Dir) Stale(alive func(pid int, start uint64) bool) bool {
 	if len(dead) > 0 || len(live) > 0 {
 		return len(dead) > 0
 	}
-	return unix.Access(d.own, unix.F_OK) == nil
+	if unix.Access(d.own, unix.F_OK) != nil {
+		return false
+	}
+	overlays, _ := d.Overlays().List() // they keep the bridge
+	return len(overlays) == 0
 }
 
 // DropSilent drops the records of containers that have ended if that is all there

@@ -53,7 +53,8 @@ type Ruleset struct {
 	Others  Others
 	Routers []string // links that forward packets anyway
 	Targets []Target
-	Nets    []Named // the named networks that containers are on
+	Open    []OpenPort
+	Nets    []Named // the named networks that containers are on, and the overlay networks
 }
 
 // Others says what becomes of packets that are neither from nor to the bridge.
@@ -84,9 +85,9 @@ type Target struct {
 // Rules returns the ruleset for the live containers. It depends on their
 // records only, and not on their order.
 func Rules(s State, others Others, live []Record) Ruleset {
-	r := Ruleset{Subnet: s.Subnet, Others: others, Routers: s.Routers}
+	r := Ruleset{Subnet: s.Subnet, Others: others, Routers: s.Routers, Open: openPorts(live)}
 	for _, n := range s.Nets {
-		if len(Users(live, n.ID)) > 0 {
+		if n.Needed(live) {
 			r.Nets = append(r.Nets, n)
 		}
 	}
@@ -142,6 +143,7 @@ const (
 
 	Accept     Verdict = "accept"
 	Drop       Verdict = "drop"
+	Reject     Verdict = "reject"
 	Return     Verdict = "return"
 	Masquerade Verdict = "masquerade"
 	ToTarget   Verdict = "dnat ip to meta l4proto . th dport map @ports"
@@ -159,6 +161,8 @@ func From(link string) Match  { return Match(`iifname "` + link + `"`) }
 func To(link string) Match    { return Match(`oifname "` + link + `"`) }
 func NotTo(link string) Match { return Match(`oifname != "` + link + `"`) }
 
+func notFrom(link string) Match { return Match(`iifname != "` + link + `"`) }
+
 // Sender holds for packets whose sender is in p, NotSender for all others.
 func Sender(p Prefix) Match    { return Match("ip saddr " + p.String()) }
 func NotSender(p Prefix) Match { return Match("ip saddr != " + p.String()) }
@@ -173,7 +177,8 @@ func (r Ruleset) Bridges() []Named {
 // passing says which packets are forwarded from and to the bridges. Only answers, and packets
 // for a published port, may come in. Otherwise a neighbour could reach containers by their own
 // addresses, and the containers of one network could reach those of others.
-func (r Ruleset) passing() (rules []Rule) {
+func (r Ruleset) passing() []Rule {
+	rules := r.tunnelPassing()
 	for _, n := range r.Nets {
 		if n.Internal {
 			rules = append(rules, rule(Accept, From(n.Link), To(n.Link)), rule(Drop, From(n.Link)), rule(Drop, To(n.Link)))
@@ -182,10 +187,14 @@ func (r Ruleset) passing() (rules []Rule) {
 	var out []Rule
 	for _, n := range r.Bridges() {
 		if !n.Internal {
+			published := rule(Accept, To(n.Link), Published)
+			if n.IsOverlay() { // not whatever another table has translated
+				published.If = append(published.If, ToOpenPort)
+			}
 			rules = append(rules,
 				rule(Accept, From(n.Link), To(n.Link)),
 				rule(Accept, To(n.Link), Established),
-				rule(Accept, To(n.Link), Published),
+				published,
 				rule(Drop, To(n.Link)),
 			)
 			out = append(out, rule(Accept, From(n.Link)))
@@ -200,7 +209,7 @@ func (r Ruleset) guards() (rules []Rule) {
 	for _, n := range r.Bridges() {
 		rules = append(rules, rule(Drop, From(n.Link), ToLoopback), rule(Drop, From(n.Link), NotSender(n.Subnet)))
 	}
-	return rules
+	return append(rules, r.tunnelGuards()...)
 }
 
 // leaving makes packets leave with the machine's address. As for the last two rules
@@ -208,12 +217,15 @@ func (r Ruleset) guards() (rules []Rule) {
 // from one container to the other.
 func (r Ruleset) leaving() (rules []Rule) {
 	for _, n := range r.Bridges() {
+		out := rule(Masquerade, NotTo(n.Link), Sender(n.Subnet))
+		if n.IsOverlay() {
+			out.If = append(out.If, NotTo(Tunnel), NotTo("lo"))
+		}
 		if !n.Internal {
-			rules = append(rules,
-				rule(Masquerade, NotTo(n.Link), Sender(n.Subnet)),
-				rule(Masquerade, To(n.Link), FromLoopback),
-				rule(Masquerade, To(n.Link), Sender(n.Subnet), Published),
-			)
+			rules = append(rules, out, rule(Masquerade, To(n.Link), FromLoopback))
+		}
+		if !n.Internal || n.IsOverlay() { // service addresses are translated, too
+			rules = append(rules, rule(Masquerade, To(n.Link), Sender(n.Subnet), Published))
 		}
 	}
 	return rules
@@ -240,16 +252,20 @@ func (r Ruleset) Chains() []Chain {
 	case DropOthers:
 		forward = append(forward, rule(Drop))
 	}
+	var notPublished []Rule
+	if len(r.Overlays()) > 0 { // a gateway has no published ports for the tunnel, and one must not take the probes
+		notPublished = []Rule{rule(Return, From(Tunnel))}
+	}
 	return slices.Concat([]Chain{
 		{"early", "filter", "prerouting", -300, r.guards()},
 		// A packet for 127.0.0.1 that comes by a cable is invalid; if translated, it
 		// would reach what is published on 127.0.0.1.
-		{"from-outside", "nat", "prerouting", -100, []Rule{
+		{"from-outside", "nat", "prerouting", -100, append(notPublished,
 			rule(Return, ToLoopback),
 			rule(Return, ToNamesFar),
 			rule(ToTargetAt),
 			rule(ToTarget, ToMachine),
-		}},
+		)},
 		{"from-machine", "nat", "output", -100, []Rule{
 			rule(Return, ToNamesNear),
 			rule(Return, ToNamesOfSets),
@@ -259,7 +275,7 @@ func (r Ruleset) Chains() []Chain {
 		}},
 		{"leaving", "nat", "postrouting", 100, r.leaving()},
 		{"passing", "filter", "forward", 0, forward},
-	}, asking, r.marking())
+	}, asking, r.marking(), r.tunnelChains())
 }
 
 // String is the ruleset as nft(8) reads it. Package bridge makes the same of it by
@@ -272,6 +288,7 @@ func (r Ruleset) String() string {
 	if r.Others == AskForOthers {
 		b.WriteString("\tset router {\n\t\ttype ether_type\n\t\tsize 1\n\t\tflags dynamic\n\t}\n")
 	}
+	r.writeOpen(&b)
 	writeChains(&b, r.Chains())
 	b.WriteString("}\n")
 	return b.String()

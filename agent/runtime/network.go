@@ -45,6 +45,7 @@ type Join struct {
 	IPv6     string
 	Hardware string
 	Aliases  []string
+	Overlay  bool // its names come from the cluster's name server
 }
 
 func (b Bridge) names() (names []string) {

@@ -15,12 +15,24 @@ func resolvOf(s Spec) string {
 		machine, _ := kvfile.ReadFile("/etc/resolv.conf")
 		return s.Names.resolv(network.ResolvOfSet(s.Names.Set, string(cluster), string(machine)))
 	}
+	if len(s.Names.Search) > 0 && slices.ContainsFunc(s.Bridge.Joins, func(j Join) bool { return j.Overlay }) {
+		cluster, _ := kvfile.ReadFile(network.NamesFile) // nsrun has made sure that it is there
+		s.Names.Search = withClusterDomain(s.Names.Search, string(cluster))
+	}
 	text := s.Names.resolv(resolvFor(s.Network))
 	if s.Network != NetworkBridge || len(s.Bridge.Joins) == 0 || len(s.Names.Servers) > 0 {
 		return text
 	}
 	cluster, _ := kvfile.ReadFile(network.NamesFile) // without it there is no cluster's name server
 	return markSearch(text, string(cluster))
+}
+
+// withClusterDomain puts the cluster's domain before a container's own search domains: short
+// names on an overlay network are found through it.
+func withClusterDomain(search []string, cluster string) []string {
+	_, domain, _ := strings.Cut(cluster, "\nsearch ")
+	domain = strings.TrimSpace(domain)
+	return append([]string{domain}, slices.DeleteFunc(slices.Clone(search), func(d string) bool { return d == "." || d == domain })...)
 }
 
 // markSearch puts network.SearchLabel before the cluster's domain in the search list of a

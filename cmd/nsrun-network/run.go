@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -26,7 +27,7 @@ import (
 const help = `nsrun-network connects containers to a bridge of this machine. nsrun calls it.
 
   nsrun-network up --run DIR --id ID --name NAME --pid PID --start TICKS [--ip ADDRESS]
-      [--mac ADDRESS] [--alias NAME]… [--publish PORT]… [--host NAME]
+      [--mac ADDRESS] [--alias NAME]… [--publish PORT]… [--host NAME] [--unit NAME]
       [--networks DIR --join NETWORK[,ip=…][,ip6=…][,mac=…][,alias=…]… [--hosts FILE]
       [--gateway NAME]…]
           connect the network namespace on descriptor 3; print the container's
@@ -36,6 +37,9 @@ const help = `nsrun-network connects containers to a bridge of this machine. nsr
   nsrun-network reconcile --run DIR
           clean up after containers that have ended; when none is running,
           the bridge and its rules, too
+  nsrun-network overlays --run DIR [--networks DIR]
+          bring bridges, rules and running containers up to date with the overlay
+          networks of this machine; clusterd-overlay.service runs it
   nsrun-network rules --run DIR
           print the rules for the running containers, as nft would
   nsrun-network proxy --run DIR
@@ -210,6 +214,8 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 		return o.up(d, stdout, stderr)
 	case "reconcile":
 		return bridge.Reconcile(d, runtime.Alive)
+	case "overlays":
+		return o.overlays(d, stderr)
 	case "repair":
 		_, err := bridge.Repair(d, runtime.Alive)
 		return err
@@ -281,17 +287,29 @@ func (o *options) up(d *network.Dir, stdout, stderr io.Writer) error {
 	}
 	fmt.Fprintln(stdout, r.Address, gateway)
 	unix.CloseOnExec(w.Netns)
-	o.register(d, r, stderr)
+	o.register(d, "up", r, stderr)
 	return nil
 }
 
+func (o *options) overlays(d *network.Dir, stderr io.Writer) error {
+	config, err := network.LoadConfig(o.config)
+	if err != nil {
+		return err
+	}
+	err = bridge.UpdateOverlays(d, config, cmp.Or(o.request.Networks, network.SystemDefinitions), runtime.Alive)
+	if s, _, _ := d.State(); s.HasOverlays() {
+		o.register(d, "overlays", network.Record{}, stderr)
+	}
+	return err
+}
+
 // register has systemd run the services that a container needs. It runs without them, too.
-func (o *options) register(d *network.Dir, r network.Record, stderr io.Writer) {
+func (o *options) register(d *network.Dir, verb string, r network.Record, stderr io.Writer) {
 	if !network.UnderSystemd() {
 		return
 	}
 	if err := service.Firewall().Ensure(service.Options{RunDir: o.run, File: d.StateFile()}); err != nil {
-		fmt.Fprintf(stderr, "nsrun-network: up: warning: nothing restores the containers' rules after a firewall reload: %v\n", err)
+		fmt.Fprintf(stderr, "nsrun-network: %s: warning: nothing restores the containers' rules after a firewall reload: %v\n", verb, err)
 	}
 	if !slices.ContainsFunc(r.Ports, func(f network.Forward) bool { return f.IPv6 != "" }) || !network.ServesIPv6() {
 		return

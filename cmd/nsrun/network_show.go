@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
@@ -83,7 +84,11 @@ func (a *app) allNetworks() ([]network.Named, error) {
 		{Name: runtime.NetworkNone, ID: "e98fea1867a18fb946374092fbeecbe59b0466bae2badd32d061105a0ccfba61"},
 	}
 	others, err := a.definitions().List()
-	return append(all, others...), err
+	overlays, err2 := network.Overlays.List()
+	if errors.Is(err2, fs.ErrPermission) { // only root has them
+		err2 = nil
+	}
+	return slices.Concat(all, others, overlays), errors.Join(err, err2)
 }
 
 // builtIn says whether a network is the machine's own.
@@ -91,12 +96,21 @@ func builtIn(n network.Named) bool { return n.Link == "" }
 
 func driver(n network.Named) string {
 	switch {
+	case n.IsOverlay():
+		return driverOverlay
 	case !builtIn(n), n.Name == runtime.NetworkBridge:
 		return "bridge"
 	case n.Name == runtime.NetworkHost:
 		return "host"
 	}
 	return "null"
+}
+
+func scopeOf(n network.Named) string {
+	if n.IsOverlay() {
+		return "cluster"
+	}
+	return "local"
 }
 
 func (a *app) listNetworks(args []string) error {
@@ -130,7 +144,7 @@ func (a *app) listNetworks(args []string) error {
 			id = id[:12]
 		}
 		rows = append(rows, map[string]string{
-			"ID": id, "Name": n.Name, "Driver": driver(n), "Scope": "local", "Internal": strconv.FormatBool(n.Internal), "IPv4": "true",
+			"ID": id, "Name": n.Name, "Driver": driver(n), "Scope": scopeOf(n), "Internal": strconv.FormatBool(n.Internal), "IPv4": "true",
 			"IPv6": strconv.FormatBool(n.Subnet6 != ""), "Labels": strings.Join(n.Labels, ","), "CreatedAt": moment(n.Created),
 		})
 	}
@@ -173,7 +187,7 @@ func (a *app) inspectNetworks(args []string) error {
 		var n network.Named
 		if i >= 0 {
 			n = own[i]
-		} else if n, err = a.definitions().Find(name); err != nil {
+		} else if n, err = a.findNetwork(name); err != nil {
 			errs = append(errs, err)
 			continue
 		}
@@ -230,7 +244,7 @@ func describeNetwork(n network.Named) (object, error) {
 		}
 	}
 	return object{
-		{"Name", n.Name}, {"Id", n.ID}, {"Created", moment(n.Created)}, {"Scope", "local"}, {"Driver", kind},
+		{"Name", n.Name}, {"Id", n.ID}, {"Created", moment(n.Created)}, {"Scope", scopeOf(n)}, {"Driver", kind},
 		{"EnableIPv4", true}, {"EnableIPv6", n.Subnet6 != ""},
 		{"IPAM", object{{"Driver", "default"}, {"Options", object{}}, {"Config", config}}},
 		{"Internal", n.Internal}, {"Attachable", false}, {"Ingress", false}, {"ConfigFrom", object{{"Network", ""}}}, {"ConfigOnly", false},

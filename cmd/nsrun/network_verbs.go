@@ -41,7 +41,7 @@ func (a *app) network(args []string) error {
 			err = usageError{errors.New("write one name")}
 		}
 		if err == nil {
-			if _, err := a.definitions().Find(names[0]); err != nil {
+			if _, err := a.findNetwork(names[0]); err != nil {
 				return exitError(1)
 			}
 		}
@@ -68,7 +68,7 @@ func networkCreateFlags(o *networkCreate) []flag {
 		{long: "ipv6", set: boolean(&o.ipv6), about: "have IPv6 as well"},
 		{long: "label", text: list(&o.labels), arg: "NAME[=VALUE]", about: "set a label on the network"},
 		{long: "opt", short: 'o', text: list(&o.options), arg: "NAME=VALUE", about: "mtu=BYTES; others are kept and do nothing"},
-		{long: "driver", short: 'd', text: text(&o.driver), arg: "bridge", about: "the only supported driver"},
+		{long: "driver", short: 'd', text: text(&o.driver), arg: "bridge", about: "the only driver outside a cluster; see Driver=overlay in a .network file"},
 		{long: "alias", text: list(&o.aliases), arg: "FILE.network", about: "the name by which units refer to it"},
 		{long: "ignore", set: boolean(&o.ignore), about: "do nothing if the network exists"},
 		{long: "interface-name", text: text(&o.link), arg: "NAME", about: "name of its bridge on the machine"},
@@ -93,6 +93,8 @@ func (a *app) createNetwork(args []string) error {
 		return err
 	case len(names) != 1:
 		return usageError{errors.New("write one name: network create NAME")}
+	case o.driver == driverOverlay:
+		return a.awaitOverlay(names[0])
 	case !store.ValidName(names[0]):
 		return usageError{fmt.Errorf("%q: letters, digits, _ . and - only, two at least, a letter or digit first", names[0])}
 	case slices.Contains(kinds, names[0]):
@@ -338,6 +340,9 @@ func (a *app) removeNetwork(name string) error {
 	}
 	defer unlock()
 	n, err := a.definitions().Find(name)
+	if overlay, e := a.findNetwork(name); e == nil && overlay.IsOverlay() && n.Name != name {
+		return fmt.Errorf("network %s is an overlay network of the cluster, and leaves this machine with its last member; see clusterctl network list", overlay.Name)
+	}
 	if errors.Is(err, network.ErrNoNetwork) { // without Find's advice to make it
 		return fmt.Errorf("network %s: %w; list the networks: nsrun network ls", name, network.ErrNoNetwork)
 	}

@@ -45,12 +45,15 @@ func someRules(others network.Others) network.Ruleset {
 	})
 }
 
-// withNetworks adds two named networks to rules, one of them without a way out.
+// withNetworks adds two named networks and two overlay networks to rules, one of each without a way out.
 func withNetworks(r network.Ruleset) network.Ruleset {
 	r.Nets = []network.Named{
 		{ID: "1", Link: "nsr1", Subnet: network.Prefix{Base: 10<<24 | 87<<16, Bits: 24}, Subnet6: "fd00:1::/64"},
 		{ID: "2", Link: "nsr2", Subnet: network.Prefix{Base: 10<<24 | 87<<16 | 1<<8, Bits: 24}, Subnet6: "fd00:2:8000::/33", Internal: true},
+		slice("shop.network", "10.48.0.0/24", false, "10.48.0.0/21", "10.48.16.0/20"),
+		slice("back.network", "10.48.8.0/24", true, "10.48.8.0/21"),
 	}
+	r.Open = []network.OpenPort{{Address: 10<<24 | 48<<16 | 9, Protocol: "tcp", Port: 80}}
 	return r
 }
 

@@ -2,11 +2,13 @@ package bridge
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -35,18 +37,26 @@ func open() (*kernel, error) {
 
 func (k *kernel) close() { k.links.Close() }
 
-// routes returns where the machine has routes to, except those of one of its links,
+// route is where one of the machine's routes leads.
+type route struct {
+	network.Prefix
+	unreachable bool
+}
+
+// routes returns the machine's routes, except those of some of its links,
 // and the MTU of its outgoing link, zero if it has none.
-func (k *kernel) routes(but string) (taken []network.Prefix, mtu int, err error) {
+func (k *kernel) routes(but ...string) (all []route, mtu int, err error) {
 	routes, err := dump.Consistent(func() ([]netlink.Route, error) {
 		return k.links.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
 	})
 	if err != nil {
 		return nil, 0, fmt.Errorf("list the machine's routes: %w", err)
 	}
-	var own int
-	if link, err := k.links.LinkByName(but); err == nil {
-		own = link.Attrs().Index // left by somebody without a record
+	var own []int
+	for _, name := range but {
+		if link, err := k.links.LinkByName(name); err == nil {
+			own = append(own, link.Attrs().Index) // left by somebody without a record
+		}
 	}
 	for _, r := range routes {
 		if r.Dst == nil || r.Dst.IP.IsUnspecified() {
@@ -55,12 +65,29 @@ func (k *kernel) routes(but string) (taken []network.Prefix, mtu int, err error)
 			}
 			continue
 		}
-		ip := r.Dst.IP.To4()
-		if bits, _ := r.Dst.Mask.Size(); ip != nil && r.LinkIndex != own {
-			taken = append(taken, network.Prefix{Base: network.Address(ip[0])<<24 | network.Address(ip[1])<<16 | network.Address(ip[2])<<8 | network.Address(ip[3]), Bits: bits})
+		ip, unreachable := r.Dst.IP.To4(), r.Type == unix.RTN_UNREACHABLE
+		if bits, _ := r.Dst.Mask.Size(); ip != nil && (unreachable || r.LinkIndex != 0 && !slices.Contains(own, r.LinkIndex)) {
+			all = append(all, route{network.Prefix{Base: network.Address(binary.BigEndian.Uint32(ip)), Bits: bits}, unreachable})
 		}
 	}
-	return taken, mtu, nil
+	return all, mtu, nil
+}
+
+// taken is routes for the choice of a subnet. Beside a tunnel, an unreachable route reserves
+// addresses for overlay networks; elsewhere it only says that nobody has them.
+func (k *kernel) taken(but ...string) (taken []network.Prefix, mtu int, err error) {
+	routes, mtu, err := k.routes(but...)
+	for _, r := range routes {
+		if !r.unreachable || k.hasTunnel() {
+			taken = append(taken, r.Prefix)
+		}
+	}
+	return taken, mtu, err
+}
+
+func (k *kernel) hasTunnel() bool {
+	_, err := k.links.LinkByName(network.Tunnel)
+	return err == nil
 }
 
 // Routes returns where this machine has routes to.
@@ -70,14 +97,14 @@ func Routes() ([]network.Prefix, error) {
 		return nil, err
 	}
 	defer k.close()
-	taken, _, err := k.routes("")
+	taken, _, err := k.taken()
 	return taken, err
 }
 
 // choose decides what the bridge is to be like, by what the machine has and which
 // named networks there are.
 func (k *kernel) choose(c network.Config, named network.Definitions) (s network.State, err error) {
-	taken, mtu, err := k.routes(network.Bridge)
+	taken, mtu, err := k.taken(network.Bridge)
 	if err != nil {
 		return s, err
 	}
@@ -118,7 +145,7 @@ func set(name, value string) error {
 // fresh is the container that is new.
 func (k *kernel) install(s network.State, live, dead []network.Record, fresh network.Record) error {
 	if fresh.ID == "" { // otherwise it is connected to the bridge already
-		if err := errors.Join(k.makeBridge(s), k.makeBridges(s, live)); err != nil {
+		if err := errors.Join(k.makeBridge(s), k.makeBridges(s, live, true)); err != nil {
 			return err
 		}
 	}
@@ -191,6 +218,11 @@ func (k *kernel) completeBridge(n network.Named, mtu int) error {
 	if link.Type() != "bridge" {
 		return fmt.Errorf("there is a link of that name, a %s; remove it: ip link del %s", link.Type(), n.Link)
 	}
+	if n.IsOverlay() {
+		if err := k.tuneOverlay(link, mtu); err != nil {
+			return err
+		}
+	}
 	if err := k.links.AddrReplace(link, &netlink.Addr{IPNet: ipNet(n.Gateway, n.Subnet.Bits)}); err != nil {
 		return err
 	}
@@ -249,11 +281,8 @@ func plug(r network.Record, s network.State, ns int) error {
 		if !ok {
 			return fmt.Errorf("network %s: its bridge is gone", e.Name)
 		}
-		c := veth{link: network.LinkName(r.ID), inside: fmt.Sprintf("eth%d", i), mtu: cmp.Or(n.MTU, s.MTU), ns: ns}
-		if i > 0 {
-			c.link = network.ExtraLinkName(r.ID, i)
-		}
-		c.hairpin, c.out = len(r.Ports) > 0 && e.Address == r.Address, !n.Internal && e.Address == r.Address
+		c := cableOf(r, i, n, s)
+		c.ns = ns
 		if err := k.attachVeth(c, n, e, inside); err != nil {
 			return err
 		}
@@ -268,6 +297,7 @@ type veth struct {
 	ns           int  // where the second is
 	hairpin      bool // the bridge may send a packet back through the cable it came from
 	out          bool // it is the container's way out
+	names        bool // it leads to the cluster's name server, which knows members by their addresses
 }
 
 // attachVeth connects a cable to the bridge of n, and gives the container its addresses there.
@@ -314,9 +344,12 @@ func (k *kernel) attachVeth(c veth, n network.Named, e network.Endpoint, inside 
 		return fmt.Errorf("set the container's end of the veth pair up: %w", err)
 	}
 	if c.out {
-		if err := inside.RouteAdd(&netlink.Route{LinkIndex: eth.Attrs().Index, Gw: net.IP(n.Gateway.Bytes())}); err != nil {
+		if err := inside.RouteReplace(viaGateway(eth, n)); err != nil {
 			return fmt.Errorf("set the container's default route via %s: %w", n.Gateway, err)
 		}
+	}
+	if err := routeBlocks(c, n, eth, inside); err != nil {
+		return err
 	}
 	if e.IPv6 != "" {
 		if err := inside.AddrAdd(eth, address6Of(e.IPv6, n.Subnet6)); err != nil {

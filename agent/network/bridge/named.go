@@ -21,11 +21,20 @@ type Join struct {
 
 // networks returns those that w names, in its order, and notes the ones whose
 // bridges are still to be made. The lock is held, so that nobody removes one.
-func (k *kernel) networks(d *network.Dir, s *network.State, w Request) ([]network.Named, error) {
+func (k *kernel) networks(d *network.Dir, s *network.State, w Request, live []network.Record) ([]network.Named, error) {
 	var all []network.Named
 	for _, j := range w.Joins {
 		if j.Network == "" {
 			all = append(all, s.Own())
+			continue
+		}
+		if n, ok := d.Overlays().Get(j.Network); ok {
+			if made, there := s.Net(n.ID); there { // see UpdateOverlays
+				n = made
+			} else if err := k.adopt(d, s, n, live); err != nil {
+				return nil, err
+			}
+			all = append(all, n)
 			continue
 		}
 		n, err := w.Networks.Find(j.Network)
@@ -37,7 +46,7 @@ func (k *kernel) networks(d *network.Dir, s *network.State, w Request) ([]networ
 			all = append(all, made)
 			continue
 		}
-		routes, _, err := k.routes(n.Link)
+		routes, _, err := k.taken(n.Link)
 		if err != nil {
 			return nil, err
 		}
@@ -88,11 +97,11 @@ func firstExternal(networks []network.Named) int {
 	return -1
 }
 
-// makeBridges makes the bridges of the named networks that live containers are
-// on, or what is missing of them.
-func (k *kernel) makeBridges(s network.State, live []network.Record) error {
+// makeBridges makes the bridges of the named networks that live containers are on, or what is
+// missing of them. With idle, overlay networks without a container get theirs, too.
+func (k *kernel) makeBridges(s network.State, live []network.Record, idle bool) error {
 	for _, n := range s.Nets {
-		if len(network.Users(live, n.ID)) > 0 {
+		if len(network.Users(live, n.ID)) > 0 || n.IsOverlay() && idle {
 			if err := k.makeBridgeOf(n, s.MTU); err != nil {
 				return err
 			}
@@ -101,22 +110,25 @@ func (k *kernel) makeBridges(s network.State, live []network.Record) error {
 	return nil
 }
 
-// dropBridges removes those that nobody is on any more.
+// dropBridges removes those that nobody is on any more. For overlay networks see dropOverlays.
 func (k *kernel) dropBridges(d *network.Dir, s network.State, live []network.Record) error {
 	for _, n := range s.Nets {
-		if len(network.Users(live, n.ID)) > 0 {
-			continue
-		}
-		link, err := k.links.LinkByName(n.Link)
-		if err == nil && link.Type() == "bridge" && link.Attrs().Group == linkGroup {
-			err = k.links.LinkDel(link)
-		}
-		if err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) {
-			return fmt.Errorf("remove the bridge %s: %w", n.Link, err)
-		}
-		if err := d.DropNet(n.ID); err != nil {
-			return err
+		if !n.Needed(live) {
+			if err := k.dropBridge(d, n); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+func (k *kernel) dropBridge(d *network.Dir, n network.Named) error {
+	link, err := k.links.LinkByName(n.Link)
+	if err == nil && link.Type() == "bridge" && link.Attrs().Group == linkGroup {
+		err = k.links.LinkDel(link)
+	}
+	if err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) {
+		return fmt.Errorf("remove the bridge %s: %w", n.Link, err)
+	}
+	return d.DropNet(n.ID)
 }

@@ -93,6 +93,34 @@ func withdrawNames(c *nftables.Conn) error {
 	return c.Flush()
 }
 
+// ourTunnel marks the rule of admitTunnel.
+const ourTunnel = "nsrun: probes of overlay networks"
+
+// admitTunnel lets packets from the tunnel pass the same chains, or takes that back. Our own table
+// decides which of them reach the machine.
+func admitTunnel(c *nftables.Conn, wanted bool) error {
+	chains, err := inputs(c)
+	if err != nil {
+		return err
+	}
+	for _, chain := range chains {
+		rule, err := commented(c, chain, ourTunnel)
+		if err == nil && rule != nil && !wanted {
+			err = c.DelRule(rule)
+		}
+		if err != nil {
+			return err
+		}
+		if rule == nil && wanted {
+			c.InsertRule(&nftables.Rule{
+				Table: chain.Table, Chain: chain, UserData: userdata.AppendString(nil, userdata.TypeComment, ourTunnel),
+				Exprs: append(link(expr.MetaKeyIIFNAME, expr.CmpOpEq, network.Tunnel), &expr.Verdict{Kind: expr.VerdictAccept}),
+			})
+		}
+	}
+	return c.Flush()
+}
+
 // inputs are the chains that packets for the machine itself pass.
 func inputs(c *nftables.Conn) (found []*nftables.Chain, err error) {
 	for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyINet} {
@@ -111,12 +139,17 @@ func inputs(c *nftables.Conn) (found []*nftables.Chain, err error) {
 
 // namesRule is our rule in a chain; nil: there is none.
 func namesRule(c *nftables.Conn, chain *nftables.Chain) (*nftables.Rule, error) {
+	return commented(c, chain, ourNames, ourNamesChain)
+}
+
+// commented is the first rule of a chain with one of these comments; nil: there is none.
+func commented(c *nftables.Conn, chain *nftables.Chain, comments ...string) (*nftables.Rule, error) {
 	rules, err := c.GetRules(chain.Table, chain)
 	if err != nil {
 		return nil, err
 	}
 	for _, r := range rules {
-		if comment, ok := userdata.GetString(r.UserData, userdata.TypeComment); ok && (comment == ourNames || comment == ourNamesChain) {
+		if comment, ok := userdata.GetString(r.UserData, userdata.TypeComment); ok && slices.Contains(comments, comment) {
 			return r, nil
 		}
 	}

@@ -44,7 +44,9 @@ func (k *kernel) comparePolicies(family int, wanted []network.Policy) (missing, 
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // adding a rule twice does no harm
 		return nil, nil, err
 	}
-	key := func(r netlink.Rule) string { return fmt.Sprint(r.Priority, r.Src, r.Dst, r.IifName) }
+	key := func(r netlink.Rule) string {
+		return fmt.Sprint(r.Priority, r.Src, r.Dst, r.IifName, r.IPProto, r.Sport, r.Dport)
+	}
 	present := map[string]netlink.Rule{}
 	for _, r := range all {
 		if r.Protocol == unix.RTPROT_KERNEL && network.PolicyFirst <= r.Priority && r.Priority <= network.PolicyLast {
@@ -70,9 +72,19 @@ func policyRule(family int, p network.Policy) netlink.Rule {
 	r.Protocol = unix.RTPROT_KERNEL // systemd-networkd deletes all other rules that it has not made
 	_, r.Src, _ = net.ParseCIDR(p.From)
 	_, r.Dst, _ = net.ParseCIDR(p.To)
+	r.IPProto = p.Protocol
+	if p.FromPort != 0 {
+		r.Sport = netlink.NewRulePortRange(p.FromPort, p.FromPort)
+	}
+	if p.ToPort != 0 {
+		r.Dport = netlink.NewRulePortRange(p.ToPort, p.ToPort)
+	}
 	if p.Drop {
 		whole := uint32(math.MaxUint32)
 		r.Type, r.Mask = unix.RTN_BLACKHOLE, &whole
+		if p.Refuse {
+			r.Type = unix.RTN_PROHIBIT
+		}
 	} else {
 		r.Table = unix.RT_TABLE_MAIN
 	}
@@ -80,11 +92,18 @@ func policyRule(family int, p network.Policy) netlink.Rule {
 }
 
 // checkReversePaths makes the kernel look up the route to the sender of each packet from a
-// bridge, with the packet's mark; see network.Ruleset.Policies. The filter is the loose
+// bridge or the tunnel, with the packet's mark; see network.Ruleset.Policies. The filter is the loose
 // one, because somebody else's mark may lead the lookup to another link.
 func checkReversePaths(r network.Ruleset) error {
+	var links []string
 	for _, n := range r.Bridges() {
-		conf := "ipv4/conf/" + n.Link
+		links = append(links, n.Link)
+	}
+	if len(r.Overlays()) > 0 {
+		links = append(links, network.Tunnel)
+	}
+	for _, link := range links {
+		conf := "ipv4/conf/" + link
 		for _, err := range []error{set(conf+"/src_valid_mark", "1"), set(conf+"/rp_filter", "2")} {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) { // a start may not have made the bridge yet
 				return err

@@ -34,8 +34,8 @@ func table() *nftables.Table {
 
 // objects are what rules refer to.
 type objects struct {
-	ports, addresses, router *nftables.Set
-	ask                      int // index of the link
+	ports, addresses, router, open *nftables.Set
+	ask                            int // index of the link
 }
 
 // apply puts the table into the kernel in place of the one that is there, in one
@@ -74,6 +74,11 @@ func apply(r network.Ruleset, ask int, again bool) error {
 			return err
 		}
 	}
+	if len(r.Overlays()) > 0 {
+		if o.open, err = addOpenPorts(c, t, r.Open); err != nil {
+			return err
+		}
+	}
 	addChains(c, t, r.Chains(), o)
 	c.AddChain(&nftables.Chain{Name: name, Table: t})
 	if err := c.Flush(); err != nil {
@@ -81,6 +86,7 @@ func apply(r network.Ruleset, ask int, again bool) error {
 	}
 	// What others keep there must not make a start fail.
 	_ = admitBridges(c, nftables.TableFamilyIPv4, r.Nets)
+	_ = admitTunnel(c, len(r.Overlays()) > 0)
 	return nil
 }
 
@@ -107,7 +113,8 @@ func remove() error {
 		return err
 	}
 	defer c.CloseLasting()
-	_ = withdrawNames(c) // best effort, as when it was added
+	_ = admitTunnel(c, false) // best effort, as when they were added
+	_ = withdrawNames(c)
 	_ = withdrawBridges(c, nftables.TableFamilyIPv4)
 	c.DelTable(table())
 	if err := c.Flush(); err != nil && !errors.Is(err, unix.ENOENT) {
@@ -160,18 +167,34 @@ func addMap(c *nftables.Conn, t *nftables.Table, name string, targets []network.
 		e.Key = append(append(e.Key, protocol(n.Protocol), 0, 0, 0), port(n.Port)...)
 		elements = append(elements, e)
 	}
+	return m, addSet(c, m, elements)
+}
+
+func addOpenPorts(c *nftables.Conn, t *nftables.Table, ports []network.OpenPort) (*nftables.Set, error) {
+	set := &nftables.Set{
+		Table: t, Name: "open", Concatenation: true,
+		KeyType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService),
+	}
+	var elements []nftables.SetElement
+	for _, p := range ports {
+		elements = append(elements, nftables.SetElement{Key: slices.Concat(p.Address.Bytes(), []byte{protocol(p.Protocol), 0, 0, 0}, port(p.Port))})
+	}
+	return set, addSet(c, set, elements)
+}
+
+func addSet(c *nftables.Conn, m *nftables.Set, elements []nftables.SetElement) error {
 	// In one message to the kernel the length of what is nested is written in 16
 	// bits; the library doesn't check that.
 	if err := c.AddSet(m, nil); err != nil {
-		return nil, err
+		return err
 	}
 	const atOnce = 500
 	for some := range slices.Chunk(elements, atOnce) {
 		if err := c.SetAddElements(m, some); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return m, nil
+	return nil
 }
 
 // port is a port in a register of 32 bits.
@@ -222,13 +245,35 @@ func match(m network.Match, o objects) []expr.Any {
 		return hasMark(0)
 	case network.Marked:
 		return hasMark(network.Mark)
+	case network.IsICMP:
+		return isProtocol(unix.IPPROTO_ICMP)
+	case network.ToProbePort:
+		return append(isProtocol(unix.IPPROTO_UDP),
+			&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
+			&expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: port(network.ProbePort)[:2]},
+		)
+	case network.ToOpenPort:
+		return []expr.Any{
+			&expr.Payload{DestRegister: word0, Base: expr.PayloadBaseNetworkHeader, Offset: destination, Len: 4},
+			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: word1},
+			&expr.Payload{DestRegister: word1 + 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
+			&expr.Lookup{SourceRegister: reg, SetID: o.open.ID, SetName: o.open.Name},
+		}
 	case network.IsRouter:
 		return []expr.Any{
 			&expr.Meta{Key: expr.MetaKeyPROTOCOL, Register: reg},
 			&expr.Lookup{SourceRegister: reg, SetID: o.router.ID, SetName: o.router.Name},
 		}
 	}
-	// The others are of three words or four: iifname "eth0", ip saddr != 10.86.0.0/16.
+	return comparison(m)
+}
+
+func isProtocol(number byte) []expr.Any {
+	return []expr.Any{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: reg}, &expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: []byte{number}}}
+}
+
+// comparison is a condition of three words or four: iifname "eth0", ip saddr != 10.86.0.0/16.
+func comparison(m network.Match) []expr.Any {
 	words, op := strings.Fields(string(m)), expr.CmpOpEq
 	if len(words) > 2 && words[len(words)-2] == "!=" {
 		op = expr.CmpOpNeq
@@ -247,6 +292,9 @@ func match(m network.Match, o objects) []expr.Any {
 		offset := map[string]uint32{"saddr": source, "daddr": destination}[words[1]]
 		if p, err := network.ParsePrefix(value); err == nil && offset > 0 {
 			return within(offset, op, p.Base.Bytes(), p.Bits)
+		}
+		if a, err := network.ParseAddress(value); err == nil && offset > 0 && op == expr.CmpOpEq {
+			return is(offset, a)
 		}
 	}
 	panic("a condition of no rule: " + string(m))
@@ -303,6 +351,9 @@ func verdict(v network.Verdict, o objects) []expr.Any {
 		return []expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}}
 	case network.Drop:
 		return []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}}
+	case network.Reject:
+		const portUnreachable = 3
+		return []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: portUnreachable}}
 	case network.Return:
 		return []expr.Any{&expr.Verdict{Kind: expr.VerdictReturn}}
 	case network.Masquerade:

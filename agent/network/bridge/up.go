@@ -62,7 +62,10 @@ func Up(d *network.Dir, c network.Config, w Request, alive Alive) (network.Recor
 	if err == nil {
 		r, err = admit(d, r, alive)
 	}
-	if err = errors.Join(err, <-cable); err != nil {
+	if err = errors.Join(err, <-cable); err == nil {
+		err = catchUp(d, r, s, alive)
+	}
+	if err != nil {
 		return r, s, errors.Join(err, undo(d, w.ID, alive))
 	}
 	return r, s, nil
@@ -86,21 +89,10 @@ func claim(d *network.Dir, c network.Config, w Request, alive Alive) (r network.
 		return r, s, err
 	}
 	defer k.close()
-	s, there, err := d.State()
-	if err != nil {
+	if s, err = k.state(d, c, w.Networks, live); err != nil {
 		return r, s, err
 	}
-	// The number of a namespace is given to another when it is gone, and then the
-	// state belongs to the earlier one.
-	if !there || len(live) == 0 && !k.installed() {
-		if s, err = k.choose(c, w.Networks); err != nil {
-			return r, s, err
-		}
-		if err := d.PutState(s); err != nil {
-			return r, s, err
-		}
-	}
-	networks, err := k.networks(d, &s, w)
+	networks, err := k.networks(d, &s, w, live)
 	if err == nil {
 		r, err = w.record(s.Subnet, networks, live)
 	}
@@ -108,7 +100,7 @@ func claim(d *network.Dir, c network.Config, w Request, alive Alive) (r network.
 		err = d.Put(r)
 	}
 	if err == nil {
-		err = errors.Join(k.makeBridge(s), k.makeBridges(s, []network.Record{r}))
+		err = errors.Join(k.makeBridge(s), k.makeBridges(s, []network.Record{r}, false))
 	}
 	// The address may be a dead container's, whose ports must not lead to the new one.
 	if err == nil && slices.ContainsFunc(dead, func(old network.Record) bool { return len(old.Ports) > 0 }) {
@@ -118,6 +110,20 @@ func claim(d *network.Dir, c network.Config, w Request, alive Alive) (r network.
 		return r, s, errors.Join(err, k.reconcile(d, live, append(dead, r), network.Record{}))
 	}
 	return r, s, nil
+}
+
+// state returns the bridge's state, and begins one if there is none. The lock is held.
+func (k *kernel) state(d *network.Dir, c network.Config, named network.Definitions, live []network.Record) (network.State, error) {
+	s, there, err := d.State()
+	// The number of a namespace is given to another when it is gone, and then the
+	// state belongs to the earlier one.
+	if err != nil || there && (len(live) > 0 || k.installed()) {
+		return s, err
+	}
+	if s, err = k.choose(c, named); err != nil {
+		return s, err
+	}
+	return s, d.PutState(s)
 }
 
 // admit lets packets for a container's ports in, now that it is connected.
@@ -203,7 +209,7 @@ func ephemeral() (first, last uint16, err error) {
 }
 
 // Reconcile removes what is left of containers that have ended, and everything
-// when no container is alive.
+// when no container is alive and no overlay network is defined.
 func Reconcile(d *network.Dir, alive Alive) error { return undo(d, "", alive) }
 
 // undo is Reconcile with one container taken for dead, by its id.
@@ -240,7 +246,10 @@ func (k *kernel) reconcile(d *network.Dir, live, dead []network.Record, fresh ne
 	if err != nil {
 		return err
 	}
-	if len(live) == 0 {
+	if err := k.dropOverlays(d, &s, live); err != nil {
+		return err
+	}
+	if len(live) == 0 && !s.HasOverlays() {
 		if there {
 			if err := k.dismantle(s, dead); err != nil {
 				return err

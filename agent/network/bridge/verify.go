@@ -46,7 +46,7 @@ func withState(d *network.Dir, alive Alive, f func(*kernel, network.State, []net
 	defer k.close()
 	live, _ := network.Split(all, alive)
 	// The first container's rules are installed once it is connected.
-	if !slices.ContainsFunc(all, func(r network.Record) bool { return !r.Pending }) {
+	if !s.HasOverlays() && !slices.ContainsFunc(all, func(r network.Record) bool { return !r.Pending }) {
 		return nil
 	}
 	return f(k, s, live)

@@ -10,6 +10,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 
+	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
 
@@ -21,7 +22,11 @@ const firewalldZones = "/etc/firewalld/zones"
 // that it makes again at each change; and so may tables that somebody wrote, such as
 // in /etc/nftables.conf. Nil: nothing.
 func Warning(links ...string) *suggest.Error {
-	if warning := firewalldWarning(firewalldZones, slices.Clone(links)); warning != nil {
+	trusted := slices.Clone(links)
+	if slices.ContainsFunc(links, func(link string) bool { return strings.HasPrefix(link, network.OverlayLinkPrefix) }) {
+		trusted = append(trusted, network.Tunnel) // firewalld goes by the link that a packet comes from
+	}
+	if warning := firewalldWarning(firewalldZones, trusted); warning != nil {
 		return warning
 	}
 	c, err := nftables.New()

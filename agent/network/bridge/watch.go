@@ -163,6 +163,10 @@ func readmit(r network.Ruleset) {
 	}
 	defer c.CloseLasting()
 	_ = admitBridges(c, nftables.TableFamilyIPv4, r.Nets)
+	if len(r.Overlays()) > 0 {
+		_ = admitNames(c)
+		_ = admitTunnel(c, true)
+	}
 	if r.Chains6() != nil {
 		_ = admitBridges(c, nftables.TableFamilyIPv6, r.Nets)
 	}

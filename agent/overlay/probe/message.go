@@ -3,10 +3,12 @@ package probe
 import (
 	"encoding/binary"
 	"net/netip"
+
+	"github.com/clusterd/clusterd/agent/network"
 )
 
 // Port is the UDP port at which gateway addresses answer.
-const Port = 7426
+const Port = network.ProbePort
 
 const (
 	version       = 1
