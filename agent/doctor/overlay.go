@@ -1,0 +1,58 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	local "github.com/clusterd/clusterd/agent/overlay"
+	"github.com/clusterd/clusterd/agent/overlay/probe"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/overlay"
+)
+
+// overlays probes the tunnel to each living machine that shares a network with this one.
+func overlays(ctx context.Context) []Finding {
+	states, err := local.Networks.List()
+	if err == nil && len(states) == 0 {
+		return nil
+	}
+	paths, seen := make([][]overlay.Path, len(states)), map[registry.MachineID]bool{}
+	var checking sync.WaitGroup
+	for i, s := range states {
+		s.Peers = slices.DeleteFunc(s.Peers, func(p overlay.Peer) bool { return p.Lost || seen[p.Machine] })
+		for _, p := range s.Peers {
+			seen[p.Machine] = true
+		}
+		checking.Go(func() { paths[i] = probe.Check(ctx, s) })
+	}
+	checking.Wait()
+	return tunnelFindings(probe.ReadStatus(ctx).Problems, slices.Concat(paths...))
+}
+
+// tunnelFindings names each problem once, the worst first, and only the first few of many.
+func tunnelFindings(problems []string, paths []overlay.Path) (found []Finding) {
+	const about, findingsMax = "overlay networks", 5
+	var doubts []Finding
+	for _, text := range problems {
+		is, fix, _ := strings.Cut(text, "; ")
+		found = append(found, Finding{about, Bad, is, fix})
+	}
+	for _, p := range paths {
+		switch f := (Finding{about, Bad, p.Problem, p.Fix}); {
+		case p.Problem == "" || slices.Contains(found, f):
+		case p.RoundTrip > 0:
+			f.Grade = Doubt
+			doubts = append(doubts, f)
+		default:
+			found = append(found, f)
+		}
+	}
+	found = append(found, doubts...)
+	if more := len(found) - findingsMax; more > 1 {
+		found = append(found[:findingsMax], Finding{about, Doubt, fmt.Sprintf("%d more problems", more), "see clusterctl network check NETWORK"})
+	}
+	return found
+}

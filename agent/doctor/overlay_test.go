@@ -1,0 +1,35 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry/overlay"
+)
+
+func TestTunnelFindings(t *testing.T) {
+	var many []overlay.Path
+	for i := range 8 {
+		many = append(many, overlay.Path{Problem: fmt.Sprint("m", i), Fix: "open"})
+	}
+	for _, c := range []struct {
+		name     string
+		problems []string
+		paths    []overlay.Path
+		want     string
+	}{
+		{"a working tunnel is not mentioned", nil, []overlay.Path{{RoundTrip: 1}}, ""},
+		{"a path that works comes last", nil, []overlay.Path{{RoundTrip: 1, Problem: "MTU", Fix: "lower"}, {Problem: "blocked", Fix: "open"}}, "bad blocked: open, doubt MTU: lower"},
+		{"the service's problem is named once", []string{"stopped; start"}, []overlay.Path{{Problem: "stopped", Fix: "start"}}, "bad stopped: start"},
+		{"many are counted", nil, many, "bad m0: open, bad m1: open, bad m2: open, bad m3: open, bad m4: open, doubt 3 more problems: see clusterctl network check NETWORK"},
+	} {
+		var got []string
+		for _, f := range tunnelFindings(c.problems, c.paths) {
+			got = append(got, fmt.Sprintf("%s %s: %s", f.Grade, f.Is, f.Fix))
+		}
+		if got := strings.Join(got, ", "); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
