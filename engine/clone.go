@@ -71,7 +71,6 @@ func (x *index) clone() *index {
 		to.machines.byID[id] = &is
 	}
 	to.refusals.copyFrom(x.refusals)
-	to.overlayLimits.copyFrom(x.overlayLimits)
 	to.unplaced = maps.Clone(x.unplaced)
 	return to
 }

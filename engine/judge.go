@@ -96,7 +96,6 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 	if booted {
 		if m.boot != "" {
 			x.refusals.forgetMachine(m.id)
-			x.overlayLimits.forgetMachine(m.id)
 		}
 		m.boot = m.alive.GetIncarnation()
 	}
@@ -126,7 +125,6 @@ func (x *index) dropMachine(m *machineEntry) {
 	m.known, m.removed = placement.Machine{}, false
 	m.boot = ""
 	x.cluster.DropMachine(m.id)
-	x.overlayLimits.forgetMachine(m.id)
 	x.markMachine(m)
 	if x.machines.isUnused(m) {
 		delete(x.machines.byID, m.id)

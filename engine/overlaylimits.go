@@ -11,39 +11,20 @@ import (
 
 // overlayLimits tells placement which machines can have an overlay network, from the network's
 // records and from what machines say in theirs.
-//
-// A machine reports a refusal only while it has the network's unit. So a refusal is remembered
-// until an operator changes or starts that unit, or the machine reboots; otherwise members
-// would be sent back.
+// A machine keeps a refusal there for as long as its cause lasts.
 type overlayLimits struct {
 	cluster *placement.Cluster
 	records *records
 	queue   *queue
 
-	refusals map[unit.Network]map[registry.MachineID]networkRefusal
-	changed  map[unit.Network]bool // their members are to be decided again
+	refused map[registry.MachineID][]unit.Network
+	changed map[unit.Network]bool // their members are to be decided again
 }
 
 func newOverlayLimits(cluster *placement.Cluster, records *records, queue *queue) *overlayLimits {
 	return &overlayLimits{
 		cluster: cluster, records: records, queue: queue,
-		refusals: map[unit.Network]map[registry.MachineID]networkRefusal{}, changed: map[unit.Network]bool{},
-	}
-}
-
-// networkRefusal is why a machine can't have a network.
-type networkRefusal struct {
-	detail     string
-	generation uint64 // of the network's unit, when the machine began to refuse
-	reported   bool   // the machine's record still has it
-}
-
-// copyFrom takes over the refusals of another index.
-func (ol *overlayLimits) copyFrom(other *overlayLimits) {
-	for network, by := range other.refusals {
-		for id, r := range by {
-			ol.setRefusal(network, id, r)
-		}
+		refused: map[registry.MachineID][]unit.Network{}, changed: map[unit.Network]bool{},
 	}
 }
 
@@ -74,67 +55,38 @@ func (ol *overlayLimits) applyTunnel(id registry.MachineID, e registry.Event) {
 	if rec == nil && !e.Deleted {
 		return
 	}
-	for network, by := range ol.refusals {
-		if r := by[id]; r.reported && !slices.ContainsFunc(rec.GetNetworks(), func(held *registry.HeldNetwork) bool { return held.Name == string(network) }) {
-			r.reported = false
-			by[id] = r
-			ol.queue.mark(network.Service()) // see note
-		}
-	}
+	was, now := ol.refused[id], []unit.Network(nil)
+	id = registry.MachineID(strings.Clone(string(id)))
 	for _, held := range rec.GetNetworks() {
-		network := unit.Network(held.Name)
-		r := ol.refusals[network][id]
-		if !r.reported && held.Refusal != "" {
-			r.generation = readUnit(ol.records, network.Service(), &ol.records.units).unit.GetGeneration()
+		if held.Refusal != "" {
+			now = append(now, unit.Network(held.Name))
+			ol.setRefusal(unit.Network(held.Name), id, held.Refusal)
 		}
-		r.detail, r.reported = held.Refusal, true
-		ol.setRefusal(network, registry.MachineID(strings.Clone(string(id))), r)
+	}
+	for _, network := range was {
+		if !slices.Contains(now, network) {
+			ol.setRefusal(network, id, "")
+		}
+	}
+	if delete(ol.refused, id); len(now) > 0 {
+		ol.refused[id] = now
 	}
 }
 
-// setRefusal remembers a refusal, or forgets it if it has no detail.
-func (ol *overlayLimits) setRefusal(network unit.Network, id registry.MachineID, r networkRefusal) {
-	if r.detail != ol.refusals[network][id].detail {
-		ol.changed[network] = true
-	} else if r.detail == "" {
-		return
-	}
+// setRefusal tells placement why a machine can't have a network; empty: it can.
+func (ol *overlayLimits) setRefusal(network unit.Network, id registry.MachineID, why string) {
 	n := ol.cluster.Network(network)
-	if r.detail == "" {
-		delete(n.Refused, id)
-		if delete(ol.refusals[network], id); len(ol.refusals[network]) == 0 {
-			delete(ol.refusals, network)
-		}
-	} else {
-		if n.Refused == nil {
-			n.Refused = map[registry.MachineID]string{}
-		}
-		n.Refused[id] = r.detail + "; then: clusterctl start " + string(network)
-		setInner(ol.refusals, network, id, r)
-	}
-	ol.cluster.SetNetwork(network, n)
-}
-
-// note forgets the refusals of a network whose unit has changed since.
-func (ol *overlayLimits) note(u *unitEntry) {
-	if len(ol.refusals) == 0 {
+	if n.Refused[id] == why {
 		return
 	}
-	network, _ := u.name.Network()
-	for id, r := range ol.refusals[network] {
-		if !r.reported && (u.rec == nil || u.rec.Generation != r.generation) {
-			ol.setRefusal(network, id, networkRefusal{})
-		}
+	if n.Refused == nil {
+		n.Refused = map[registry.MachineID]string{}
 	}
-}
-
-// forgetMachine forgets what a machine refused before it was rebooted or removed.
-func (ol *overlayLimits) forgetMachine(id registry.MachineID) {
-	for network, by := range ol.refusals {
-		if !by[id].reported {
-			ol.setRefusal(network, id, networkRefusal{})
-		}
+	if n.Refused[id] = why; why == "" {
+		delete(n.Refused, id)
 	}
+	ol.changed[network] = true
+	ol.cluster.SetNetwork(network, n)
 }
 
 // wake marks the members of the networks whose limits have changed.

@@ -156,25 +156,24 @@ func TestOverlayLimitsItsMembers(t *testing.T) {
 		}, {
 			given: "tunnel m2 shop.network it has a route",
 		}}},
-		{"a refusal outlasts the network's stay, until the network is started again", []step{{
+		{"a refusal lasts as long as the machine's record has it", []step{{
 			given: "machine m1 overlays\n" + shopNetwork + db,
 			want:  onM1,
 		}, {
 			given: "tunnel m1 shop.network remove the route",
 			want: "put assignments/m1/db.service gone g1 + put pending/db.service [network m1] " +
-				"no machine fits: can't join shop.network: remove the route; then: clusterctl start shop.network (m1)",
+				"no machine fits: can't join shop.network: remove the route (m1)",
 		}, {
 			given: leavesM1,
 			want:  "delete assignments/m1/db.service + delete observed/m1/db.service",
 		}, {
 			want: "put assignments/m1/shop-network.service gone g1",
 		}, {
-			given: "tunnel m1\nobserved m1 shop-network.service inactive gone",
+			given: "observed m1 shop-network.service inactive gone",
 			want:  "delete assignments/m1/shop-network.service + delete observed/m1/shop-network.service",
 		}, {}, {
-			given: "unit shop-network.service launched g2 Driver=overlay",
-			want: `put assignments/m1/shop-network.service launched g2
-				put assignments/m1/db.service launched g1 + delete pending/db.service`,
+			given: "tunnel m1",
+			want:  onM1 + " + delete pending/db.service",
 		}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) { overlayStory(t, tt.steps...) })

@@ -83,7 +83,6 @@ func (x *index) syncUnit(u *unitEntry) {
 	x.markRequired(before, after)
 	x.handlers.note(u)
 	x.overlays.note(before, after)
-	x.overlayLimits.note(u)
 	if name.IsTemplate() {
 		x.queue.mark(x.cluster.AwaitingInstance(name)...)
 	}
