@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -111,6 +112,9 @@ func (m *machine) start() {
 		config.Hooks = func(env hook.Env) hook.List { return hook.List{volumehook.New(env, &m.volumes)} }
 		config.IsNsrun = func(string) bool { return true }
 	}
+	if m.lans != nil {
+		config.Hooks, config.Machine.Software, config.Machine.OverlaySoftware = l.overlayHook, "2", "2"
+	}
 	if m.years != nil {
 		config.Reboot, config.Stopping = l.reboot, func(context.Context) bool { return c.stopping.Load() }
 	}
@@ -140,7 +144,7 @@ func (m *machine) stand(ctx context.Context, c *clusterd) {
 	log := m.logOf(l.who)
 	mirror := registry.NewCopy(l, []registry.Range{registry.Everything()}, log)
 	e, err := engine.New(engine.Config{
-		Store: l, Copy: mirror, Machine: m.id, Incarnation: m.incarnation(), Log: log, Gossip: gossip{m},
+		Store: l, Copy: mirror, Machine: m.id, Incarnation: m.incarnation(), Log: log, Gossip: gossip{m}, OverlayRange: netip.MustParsePrefix(overlayRange),
 		Timing: engine.Timing{KeepAlive: m.by(1500 * time.Millisecond), Grace: m.by(grace), Settle: m.by(settle), AwayLimit: m.by(awayLimit), Reboot: m.by(rebootLimit)},
 	})
 	if err != nil {

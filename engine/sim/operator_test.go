@@ -19,6 +19,9 @@ var kinds = map[string]string{
 
 	dataKind:     dataText,
 	instanceKind: instanceText,
+	networkKind:  "[Network]\nDriver=overlay\n",
+	"me1":        memberText("1"),
+	"me2":        memberText("2"),
 }
 
 // kindOf is what kind a unit is of.

@@ -55,6 +55,9 @@ func (w *world) restore(from backup.Cluster, orders map[unit.Name]*registry.Unit
 	}
 	w.begin(store, at)
 	w.forgive(orders)
+	if w.lans != nil {
+		w.noteRestore()
+	}
 	for _, m := range w.machines {
 		m.hearOfRestore()
 	}

@@ -79,6 +79,9 @@ func (w *world) check(c registry.Changes) {
 	for _, u := range slices.Sorted(maps.Keys(touched)) {
 		w.checkPlaces(u, w.placesOf(before, u), w.placesOf(w.latest, u))
 	}
+	if w.lans != nil {
+		w.checkNetworks(before, c)
+	}
 	if w.shop != nil {
 		w.checkRelease(before, c)
 	} else if w.healthy != nil {
@@ -214,6 +217,9 @@ func (w *world) placesOf(records map[string]registry.Record, u unit.Name) []*mac
 
 // checkPlaces checks that a unit is on one machine, and only leaves it for a reason.
 func (w *world) checkPlaces(u unit.Name, before, now []*machine) {
+	if kindOf(u) == networkKind { // it follows its members
+		return
+	}
 	if len(now) > 1 && kindOf(u) != globalKind {
 		w.broken("%s is assigned to %d machines", u, len(now))
 	}

@@ -126,6 +126,9 @@ func (w *world) found() {
 	for i := range 3 {
 		name := fmt.Sprint("m", i+1)
 		m := &machine{world: w, id: registry.MachineID(name), name: name, control: i < 2, pace: 0.9 + 0.2*w.dice("pace"+name).Float64()}
+		if w.lans != nil { // the search for a slice starts at a hash of the id
+			m.id += registry.MachineID(fmt.Sprint("-", w.dice("id"+name).IntN(1000)))
+		}
 		w.machines = append(w.machines, m)
 		w.after(w.dice(name).upTo(time.Second), m.boot)
 	}

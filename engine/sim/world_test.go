@@ -47,6 +47,7 @@ type world struct {
 	hasData  bool                    // machines have volumes
 	healthy  map[unit.Name]time.Time // when instances last were; nil: there are none
 	shop     *shop                   // nil: there are no releases
+	lans     *lans                   // nil: there are no overlay networks
 	machines []*machine
 	dead     *machine                   // it doesn't come back; nil: all do
 	told     int                        // how much of past the rules have seen

@@ -1,0 +1,410 @@
+package sim
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"iter"
+	"maps"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/overlays"
+	"github.com/clusterd/clusterd/agent/overlay"
+	"github.com/clusterd/clusterd/engine/subnet"
+	"github.com/clusterd/clusterd/registry"
+	views "github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/unit"
+)
+
+var networkSeeds = flag.Uint64("networks", 30, "how many seeds TestAddressesAreGivenOnce runs")
+
+// TestAddressesAreGivenOnce has members come and go on two overlay networks while everything goes
+// wrong, in half of the seeds also a restore. The machines run the real hook.
+//
+//test:norace it simulates many clusters
+//test:slow it simulates many clusters
+func TestAddressesAreGivenOnce(t *testing.T) {
+	tale{"TestAddressesAreGivenOnce", (*world).liveOnNetworks}.try(t, *networkSeeds)
+}
+
+const (
+	networkKind = "lan"
+	// The range has two blocks, so that networks compete for them.
+	overlayRange = "10.48.0.0/20"
+)
+
+// memberText is the text of the units me1-… and me2-…, by their digit.
+func memberText(digit string) string {
+	return "[Unit]\nRequires=lan" + digit + "-network.service\n[Service]\nExecStart=/bin/serve\n[X-Cluster]\nNetwork=lan" + digit + ".network\n"
+}
+
+// lans is what the rules know of overlay networks.
+type lans struct {
+	texts    map[unit.Network]string     // as operators gave them last
+	changed  map[unit.Network]bool       // its Subnet= was changed, so its names may get new addresses
+	ended    map[string]bool             // the names whose units were destroyed, or lost with the registry
+	members  int                         // how many were submitted
+	restored time.Time                   // when the registry was
+	heard    map[registry.MachineID]bool // alive since then
+	late     map[registry.MachineID]bool // not heard when the leader stopped waiting; nil: it still waits
+}
+
+func (w *world) liveOnNetworks() {
+	w.lans = &lans{texts: map[unit.Network]string{}, changed: map[unit.Network]bool{}, ended: map[string]bool{}}
+	w.found()
+	r := w.dice("operator")
+	for range 3 + r.IntN(4) {
+		w.after(r.upTo(90*time.Second), func() { w.submitMembers(w.dice("members")) })
+	}
+	for range r.IntN(8) {
+		do := pick(r, w.command, w.command, w.command, w.changeSubnet)
+		w.after(r.upTo(2*time.Minute), func() { do(w.dice("command")) })
+	}
+	if r := w.dice("restore"); r.sometimes(2) {
+		w.after(r.upTo(time.Minute), func() { w.backUp(r.upTo(time.Minute)) })
+	}
+	w.suffer(2 * time.Minute)
+	if w.restores > 0 {
+		w.run(time.Minute)
+		for _, n := range slices.Sorted(maps.Keys(w.lans.texts)) {
+			w.define(n, w.lans.texts[n])
+		}
+		w.adopt()
+	}
+	since := time.Now()
+	if w.run(100 * time.Second); !w.endless {
+		w.settled(since)
+		w.checkJoined()
+		w.destroyAll()
+	}
+}
+
+func networkText(r dice, n unit.Network) string {
+	fixed := fmt.Sprintf("Subnet=10.20%c.%d.0/25\n", n[len(networkKind)], r.IntN(2))
+	return "[Network]\nDriver=overlay\n" + pick(r, "", fixed)
+}
+
+// define submits a network, unless the registry has it with this text.
+func (w *world) define(n unit.Network, text string) {
+	w.lans.changed[n] = w.lans.changed[n] || w.lans.texts[n] != "" && w.lans.texts[n] != text
+	if w.lans.texts[n] = text; w.unitNow(n.Service()).File != string(unit.HashOf([]byte(text))) {
+		w.order(submit, n.Service(), func(next *registry.Unit, _ string) string {
+			next.Target = registry.Target_INACTIVE
+			return text
+		})
+	}
+}
+
+func (w *world) changeSubnet(r dice) {
+	if n := pick[unit.Network](r, "lan1.network", "lan2.network"); w.lans.texts[n] != "" {
+		w.define(n, networkText(r, n))
+	}
+}
+
+// submitMembers starts a member, and submits some more: their names fill the pools of a Subnet=.
+func (w *world) submitMembers(r dice) {
+	digit := pick(r, "1", "2")
+	if n := unit.Network(networkKind + digit + ".network"); w.lans.texts[n] == "" {
+		w.define(n, networkText(r, n))
+	}
+	for i := range 1 + r.IntN(6) {
+		w.lans.members++
+		u := unit.Name(fmt.Sprintf("me%s-%d.service", digit, w.lans.members))
+		if i == 0 {
+			w.names = append(w.names, u)
+			w.submit(u)
+			continue
+		}
+		w.order(submit, u, func(next *registry.Unit, text string) string {
+			next.Target = registry.Target_INACTIVE
+			return text
+		})
+	}
+}
+
+// destroyAll checks that no record of a network outlasts its units.
+func (w *world) destroyAll() {
+	if m := w.dead; m != nil {
+		w.dead = nil
+		m.boot()
+		w.run(10 * time.Second)
+	}
+	all := maps.Clone(w.book.orders)
+	for _, m := range w.machines { // a machine may have brought back units that the registry lacks
+		for u := range m.systemd.files {
+			all[u] = nil
+		}
+	}
+	for _, u := range slices.Sorted(maps.Keys(all)) {
+		if w.unitNow(u).File == "" {
+			w.order(submit, u, func(next *registry.Unit, text string) string { next.Target = registry.Target_GONE; return text })
+		}
+		w.order("destroy", u, func(next *registry.Unit, _ string) string { next.Target = registry.Target_GONE; return "" })
+	}
+	w.run(20 * time.Second)
+	for _, key := range slices.Sorted(maps.Keys(w.latest)) {
+		if strings.HasPrefix(key, registry.NetworksPrefix) || strings.HasPrefix(key, registry.TunnelsPrefix) {
+			w.broken("all units were destroyed, and %s is still there", key)
+		}
+	}
+}
+
+// overlayHook is the real hook on a machine without containers and routes.
+func (l *link) overlayHook(env hook.Env) hook.List {
+	return hook.List{overlays.New(env, overlays.Config{
+		Follow: func(ctx context.Context, networks []unit.Network) iter.Seq2[views.View, error] {
+			return func(yield func(views.View, error) bool) {
+				if err := l.follow(ctx, networks, env.Epoch(), yield); err != nil {
+					yield(views.View{}, err)
+				}
+			}
+		},
+		Routes:         func() ([]overlays.Route, error) { return nil, nil },
+		Containers:     func() ([]overlays.Container, error) { return nil, nil },
+		Alive:          func(overlays.Container) bool { return false },
+		Watch:          func(context.Context, func()) {},
+		Defined:        func(unit.Network) netip.Prefix { return netip.Prefix{} },
+		AwaitWithdrawn: func(context.Context, overlay.State, netip.Addr) []string { return nil },
+	})}
+}
+
+// follow does what a control machine does for a machine's stream of views, until there is an error.
+func (l *link) follow(ctx context.Context, networks []unit.Network, epoch uint64, yield func(views.View, error) bool) error {
+	for {
+		got, err := l.Range(ctx, registry.Prefix(registry.NetworksPrefix))
+		if err != nil {
+			return err
+		}
+		all := viewsIn(slices.Values(got.Records))
+		for _, n := range networks {
+			if v := all[n]; v.Epoch == epoch {
+				if v.Revision = int64(got.Revision); !yield(v, nil) {
+					return nil
+				}
+			}
+		}
+		watching, cancel := context.WithCancel(ctx)
+		for c := range l.Watch(watching, registry.Prefix(registry.NetworksPrefix), got.Revision) {
+			if len(c.Events) > 0 || c.Err != nil {
+				break
+			}
+		}
+		cancel()
+	}
+}
+
+// viewsIn returns the addresses in the records of networks.
+func viewsIn(records iter.Seq[registry.Record]) map[unit.Network]views.View {
+	all := map[unit.Network]views.View{}
+	for rec := range records {
+		rest, ok := strings.CutPrefix(rec.Key, registry.NetworksPrefix)
+		if !ok {
+			continue
+		}
+		n, m, name, _ := registry.CutNetworkKey(rest)
+		v := all[n]
+		switch v.Name = n; {
+		case m != "":
+			slice, _ := registry.Decode[registry.Slice](rec)
+			v.Peers = append(v.Peers, views.Peer{Machine: m, Slice: netip.MustParsePrefix(slice.Prefix)})
+		case name != "":
+			address, _ := registry.Decode[registry.ServiceAddress](rec)
+			v.Services = append(v.Services, views.Service{Name: name, Address: netip.MustParseAddr(address.Address)})
+		default:
+			network, _ := registry.Decode[registry.Network](rec)
+			v.Epoch, v.Blocks, v.Pools = network.Epoch, subnet.ReadPrefixes(network.Blocks), subnet.ReadPrefixes(network.Pools)
+		}
+		all[n] = v
+	}
+	return all
+}
+
+// networks returns the networks that a machine's programs use.
+func (m *machine) networks() []overlay.State {
+	if !m.on {
+		return nil
+	}
+	states, err := overlay.Dir(filepath.Join(m.dir, "networks")).List()
+	if err != nil {
+		panic(err)
+	}
+	return states
+}
+
+func addressIn(v views.View, name string) netip.Addr {
+	if i := slices.IndexFunc(v.Services, func(s views.Service) bool { return s.Name == name }); i >= 0 {
+		return v.Services[i].Address
+	}
+	return netip.Addr{}
+}
+
+// epoch is the registry's.
+func (w *world) epoch() uint64 {
+	cluster, _ := registry.Decode[registry.Cluster](w.latest[registry.ClusterKey])
+	return cluster.GetEpoch()
+}
+
+// checkNetworks looks at a change of the registry.
+func (w *world) checkNetworks(before map[string]registry.Record, c registry.Changes) {
+	written := false
+	for _, e := range c.Events {
+		switch kind, rest, _ := strings.Cut(e.Key, "/"); kind + "/" {
+		case registry.NetworksPrefix:
+			written = true
+		case registry.TunnelsPrefix:
+			w.after(2*latency, w.checkHeld) // the machine writes its files once it has the answer
+		case registry.AlivePrefix:
+			if w.restores > 0 && !e.Deleted {
+				w.lans.heard[registry.MachineID(rest)] = true
+			}
+		case registry.UnitsPrefix:
+			if name := strings.TrimSuffix(rest, ".service"); w.unitNow(unit.Name(rest)).Target == registry.Target_GONE {
+				w.lans.ended[name] = true
+			}
+		}
+	}
+	if !written {
+		return
+	}
+	w.checkWaited()
+	was, now := viewsIn(maps.Values(before)), viewsIn(maps.Values(w.latest))
+	maps.DeleteFunc(now, func(_ unit.Network, v views.View) bool { return v.Epoch != w.epoch() })
+	w.checkRecords(now)
+	for _, n := range slices.Sorted(maps.Keys(now)) {
+		if was[n].Epoch == now[n].Epoch {
+			w.checkNames(was[n], now[n])
+		} else if w.restores > 0 {
+			w.checkAdopted(now[n])
+		}
+	}
+}
+
+// noteRestore is told of the restore. The backup may lack units, and have other texts of networks.
+func (w *world) noteRestore() {
+	w.lans.restored, w.lans.heard = time.Now(), map[registry.MachineID]bool{}
+	for i := range w.lans.members {
+		for _, name := range []string{fmt.Sprint("me1-", i+1), fmt.Sprint("me2-", i+1)} {
+			w.lans.ended[name] = w.lans.ended[name] || w.unitNow(unit.Name(name+".service")).File == ""
+		}
+	}
+}
+
+// checkWaited checks the first write after a restore: only a machine that is lost is not waited for.
+func (w *world) checkWaited() {
+	if w.restores == 0 || w.lans.late != nil {
+		return
+	}
+	w.lans.late = map[registry.MachineID]bool{}
+	for _, m := range w.machines {
+		if w.lans.late[m.id] = !w.lans.heard[m.id]; w.lans.late[m.id] && time.Since(w.lans.restored) < settle*9/10 {
+			w.broken("addresses change after a restore before %s could report", m.name)
+		}
+	}
+}
+
+// checkRecords checks that no address has two owners in the registry.
+func (w *world) checkRecords(all map[unit.Network]views.View) {
+	var blocks []netip.Prefix
+	for _, v := range all {
+		pieces, addresses := slices.Clone(v.Pools), []netip.Prefix{}
+		for _, p := range v.Peers {
+			pieces = append(pieces, p.Slice)
+		}
+		for _, s := range v.Services {
+			addresses = append(addresses, netip.PrefixFrom(s.Address, 32))
+		}
+		if !fit(pieces, v.Blocks) || !fit(addresses, v.Pools) {
+			w.broken("%s has an address twice, or outside its blocks: %v", v.Name, v)
+		}
+		blocks = append(blocks, v.Blocks...)
+	}
+	if !fit(blocks, blocks) {
+		w.broken("two networks overlap: %v", blocks)
+	}
+}
+
+// fit says that prefixes lie in others, and don't overlap.
+func fit(all, in []netip.Prefix) bool {
+	for i, p := range all {
+		if slices.ContainsFunc(all[:i], p.Overlaps) || !slices.ContainsFunc(in, p.Overlaps) {
+			return false
+		}
+	}
+	return true
+}
+
+// checkNames checks that names keep their addresses.
+func (w *world) checkNames(was, now views.View) {
+	for _, s := range was.Services {
+		if a := addressIn(now, s.Name); a != s.Address && !w.lans.ended[s.Name] && !w.lans.changed[now.Name] {
+			w.broken("%s had %s, and has %s", s.Name, s.Address, a)
+		}
+	}
+}
+
+// checkAdopted checks that a restored network has what the machines have that reported in time.
+func (w *world) checkAdopted(now views.View) {
+	for _, m := range w.machines {
+		for _, s := range m.networks() {
+			if s.Name != now.Name || w.lans.late[m.id] {
+				continue
+			}
+			if p, _ := now.Peer(m.id); p.Slice != s.Own.Slice {
+				w.broken("%s holds %s of %s, and is given %s after the restore", m.name, s.Own.Slice, s.Name, p.Slice)
+			}
+			w.checkNames(s.View, now)
+			for _, service := range s.Services {
+				r := m.systemd.runs[unit.Name(service.Name+".service")]
+				if a := addressIn(now, service.Name); r != nil && r.outlives && a != service.Address {
+					w.broken("%s runs on %s with %s, and has %s after the restore", service.Name, m.name, service.Address, a)
+				}
+			}
+		}
+	}
+}
+
+// checkHeld checks that no two machines use the same addresses. The exception is a machine that
+// was lost while the registry was restored, until it has the network from the new registry.
+func (w *world) checkHeld() {
+	var used []netip.Prefix
+	for _, m := range w.machines {
+		for _, s := range m.networks() {
+			if s.Epoch != w.epoch() && w.lans.late[m.id] {
+				continue
+			}
+			if slices.ContainsFunc(used, s.Own.Slice.Overlaps) {
+				w.broken("%s uses %s of %s, which is in use elsewhere", m.name, s.Own.Slice, s.Name)
+			}
+			used = append(used, s.Own.Slice)
+		}
+	}
+}
+
+// checkJoined checks that each member has its address, and that its machine has the network.
+func (w *world) checkJoined() {
+	all := viewsIn(maps.Values(w.latest))
+	for _, u := range slices.Sorted(maps.Keys(w.book.orders)) {
+		if kindOf(u) == networkKind || w.book.orders[u].Target == registry.Target_GONE {
+			continue
+		}
+		name, v := strings.TrimSuffix(string(u), ".service"), all[unit.Network(networkKind+kindOf(u)[2:]+".network")]
+		if !addressIn(v, name).IsValid() {
+			w.broken("%s has no service address", u)
+		}
+		for _, m := range w.machines {
+			p, _ := v.Peer(m.id)
+			joined := slices.ContainsFunc(m.networks(), func(s overlay.State) bool {
+				return s.Name == v.Name && s.Own.Slice == p.Slice && addressIn(s.View, name) == addressIn(v, name)
+			})
+			if r := m.systemd.runs[u]; r != nil && r.alive() && !joined {
+				w.broken("%s runs on %s, which doesn't have %s as the registry has it", u, m.name, v.Name)
+			}
+		}
+	}
+}
