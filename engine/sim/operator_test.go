@@ -60,6 +60,8 @@ func (w *world) command(r dice) {
 	most := len(commands)
 	if kindOf(u) == "job" {
 		most = 4 // a job keeps its text
+	} else if w.lans != nil {
+		most = 5 // no broken texts: one that fails just before a restore stays failed
 	}
 	c := commands[r.IntN(most)]
 	w.order(c.text, u, c.do)

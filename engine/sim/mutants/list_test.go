@@ -316,4 +316,25 @@ var mutants = []mutant{
 		new:  "len(u.pending.GetRefusals()) > 0",
 		seed: 25, tale: releases,
 	},
+	{
+		what: "addresses are given after a restore before the machines have reported",
+		file: "engine/networks.go",
+		old:  "m != nil && m.known.State == placement.Held {",
+		new:  "m != nil && m.known.State == placement.Held && false {",
+		seed: 1, tale: networks,
+	},
+	{
+		what: "a restored network doesn't adopt the service addresses that machines hold",
+		file: "engine/subnet/adopt.go",
+		old:  "	d.adoptAddresses(claims)\n",
+		new:  "",
+		seed: 1, tale: networks,
+	},
+	{
+		what: "an engine that has just started forgets the names of units at rest",
+		file: "engine/load.go",
+		old:  "	x.networks.members.note(u)\n",
+		new:  "",
+		seed: 1, tale: networks,
+	},
 }

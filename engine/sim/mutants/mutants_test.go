@@ -37,6 +37,7 @@ var (
 	data     = tale{"^TestUnitsKeepTheirData$", "-data"}
 	updates  = tale{"^TestUpdatesKeepInstances$", "-updates"}
 	releases = tale{"^TestReleasesEndWhole$", "-releases"}
+	networks = tale{"^TestAddressesAreGivenOnce$", "-networks"}
 )
 
 // TestMutantsApply checks that the list matches the source. It builds nothing.
