@@ -35,11 +35,11 @@ func TestAddressesAreGivenOnce(t *testing.T) {
 
 const (
 	networkKind = "lan"
-	// The range has two blocks, so that networks compete for them.
+	// The range has two blocks, and both networks try the same one first.
 	overlayRange = "10.48.0.0/20"
 )
 
-// memberText is the text of the units me1-… and me2-…, by their digit.
+// memberText is the text of the units me3-… and me2-…, by their digit.
 func memberText(digit string) string {
 	return "[Unit]\nRequires=lan" + digit + "-network.service\n[Service]\nExecStart=/bin/serve\n[X-Cluster]\nNetwork=lan" + digit + ".network\n"
 }
@@ -102,14 +102,14 @@ func (w *world) define(n unit.Network, text string) {
 }
 
 func (w *world) changeSubnet(r dice) {
-	if n := pick[unit.Network](r, "lan1.network", "lan2.network"); w.lans.texts[n] != "" {
+	if n := pick[unit.Network](r, "lan3.network", "lan2.network"); w.lans.texts[n] != "" {
 		w.define(n, networkText(r, n))
 	}
 }
 
 // submitMembers starts a member, and submits some more: their names fill the pools of a Subnet=.
 func (w *world) submitMembers(r dice) {
-	digit := pick(r, "1", "2")
+	digit := pick(r, "2", "3")
 	if n := unit.Network(networkKind + digit + ".network"); w.lans.texts[n] == "" {
 		w.define(n, networkText(r, n))
 	}
@@ -289,7 +289,7 @@ func (w *world) checkNetworks(before map[string]registry.Record, c registry.Chan
 func (w *world) noteRestore() {
 	w.lans.restored, w.lans.heard = time.Now(), map[registry.MachineID]bool{}
 	for i := range w.lans.members {
-		for _, name := range []string{fmt.Sprint("me1-", i+1), fmt.Sprint("me2-", i+1)} {
+		for _, name := range []string{fmt.Sprint("me3-", i+1), fmt.Sprint("me2-", i+1)} {
 			w.lans.ended[name] = w.lans.ended[name] || w.unitNow(unit.Name(name+".service")).File == ""
 		}
 	}

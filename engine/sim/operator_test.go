@@ -20,7 +20,7 @@ var kinds = map[string]string{
 	dataKind:     dataText,
 	instanceKind: instanceText,
 	networkKind:  "[Network]\nDriver=overlay\n",
-	"me1":        memberText("1"),
+	"me3":        memberText("3"),
 	"me2":        memberText("2"),
 }
 
