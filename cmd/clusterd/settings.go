@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -164,7 +165,7 @@ func overlayRangeSetting() setting {
 			c.OverlayRange, err = subnet.ParseRange(v)
 			return err
 		},
-		get: func(c *config.Config) string { return c.OverlayRange.String() },
+		get: func(c *config.Config) string { return cmp.Or(c.OverlayRange, subnet.DefaultRange()).String() },
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/machine"
-	"github.com/clusterd/clusterd/engine/subnet"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/smallfile"
 )
@@ -61,7 +60,7 @@ type Config struct {
 	Control       bool              // with an outside etcd: this is a control machine
 	NeverControl  bool              // Control=no was said, so the cluster doesn't choose this machine
 	Domain        string            // below which units are found by name
-	OverlayRange  netip.Prefix      // where overlay networks get their addresses from
+	OverlayRange  netip.Prefix      // where overlay networks get their addresses from; zero: the default
 	KeyPrefix     string            // the prefix of the cluster's records in etcd
 }
 
@@ -74,7 +73,7 @@ func Defaults() Config {
 		Grace: 30 * time.Second, AwayLimit: 15 * time.Minute, RebootLimit: 15 * time.Minute,
 		OperatorCert: "/etc/clusterd/operator.crt", OperatorKey: "/etc/clusterd/operator.key",
 		NsrunPath: "/usr/bin/nsrun", BrakeFraction: 0.5, Domain: "cluster.internal", KeyPrefix: etcd.DefaultPrefix,
-		EtcdQuotaMiB: etcd.DefaultQuotaBytes >> 20, EtcdElection: etcd.DefaultElection, OverlayRange: subnet.DefaultRange(),
+		EtcdQuotaMiB: etcd.DefaultQuotaBytes >> 20, EtcdElection: etcd.DefaultElection,
 	}
 }
 
