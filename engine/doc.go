@@ -13,8 +13,9 @@
 //
 // The index coordinates types that each own one concern and hold only the parts they need:
 // records, machines, files and the queue of dirty units; on top of them refusals, handlers,
-// overlays, jobs, restore, rollouts, releases and reboots. None of them refers to the index. A new concern is
-// such a type: newIndex makes it, syncUnit or apply informs it, and decide asks it for changes.
+// overlays, networks, jobs, restore, rollouts, releases and reboots. None of them refers to the index.
+// A new concern is such a type: newIndex makes it, syncUnit or apply informs it, and decide asks it
+// for changes.
 //
 // Engine never talks to machines. It writes what they are to do, and reads what
 // they observe; package agent does the rest.

@@ -51,7 +51,6 @@ func newMembers(records *records, files *files, changed map[unit.Network]bool) *
 func (ms *members) note(u *unitEntry) {
 	if n, ok := u.name.Network(); ok {
 		ms.define(n, u)
-		return
 	}
 	_, member := ms.of[u.name]
 	if member || ms.mayBeMember(u) {
@@ -155,7 +154,7 @@ func (ms *members) namesIn(name unit.Name, h unit.Hash) (names []networkName) {
 	}
 	for network, all := range ms.parsed.runs.Memberships(name) {
 		for _, s := range all {
-			if registry.IsServiceName(s.Name) {
+			if registry.IsServiceName(s.Name) && network.Service() != name { // a network's unit names it, too
 				names = append(names, networkName{network, s.Name})
 			}
 		}

@@ -104,8 +104,7 @@ func (ns *networks) apply(rest string, e registry.Event) {
 			delete(ns.epochs, n)
 		}
 		ns.heard = ns.heard || rec.GetEpoch() == ns.epoch // a leader has waited
-		ns.given.Set(string(n), subnet.ReadPrefixes(rec.GetBlocks())...)
-		ns.moved = true
+		ns.moved = ns.given.Set(string(n), subnet.ReadPrefixes(rec.GetBlocks())...) || ns.moved || len(ns.stale) > 0
 	}
 	ns.mark(n)
 	ns.dirty[n] = true

@@ -154,6 +154,13 @@ func TestNamesKeepTheirAddresses(t *testing.T) {
 	}
 }
 
+func TestMemberMayBeNamedLikeANetwork(t *testing.T) {
+	w := newAddressWorld(t, "")
+	w.network("shop.network", "# shop.network is no member of itself")
+	w.member("social-network.service", "ContainerName=social")
+	w.expect("submitted", "[] [social social-network]")
+}
+
 func TestManyNamesAreWrittenInParts(t *testing.T) {
 	w := newAddressWorld(t, "")
 	w.network("shop.network")
