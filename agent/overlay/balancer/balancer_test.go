@@ -40,16 +40,16 @@ func TestCallsGoRoundReadyInstances(t *testing.T) {
 			t.Errorf("%s: answers %v, want 4 of each instance", protocol, answers)
 		}
 	}
-	expect(t, "a call from the tunnel", m.call("tcp", one, web), refused)
-	_, err := net.DialTimeout("tcp", web.String()+":80", patience)
-	expect(t, "a call of the machine", cause(err), refused)
+	stranger, err := m.dial("udp", one, web, 80)
+	must(t, err)
+	expect(t, "a call from the tunnel", askWithin(stranger, patience), refused)
 
 	m.apply(shop(list{two}, everybody))
 	if m.InService(one) || !m.InService(two) {
 		t.Errorf("in service: one %v, two %v", m.InService(one), m.InService(two))
 	}
 	m.apply()
-	expect(t, "tables without networks", run(t, "", "nft", "list", "tables"), "table ip other\n")
+	expect(t, "tables without networks", run(t, "", "nft", "list", "tables"), "table ip nsrun\n")
 }
 
 // awaitIntact waits until Run watches, and has loaded the table for the last time.
@@ -186,6 +186,7 @@ func TestTableIsRepaired(t *testing.T) {
 	for _, damage := range []string{"flush ruleset", "flush table ip " + Table, "flush map ip " + Table + " nso-0a300000", "delete table ip " + timeoutTable,
 		"add table ip " + Table + " { flags dormant; }", "flush ruleset\n" + run(t, "", "nft", "list", "ruleset")} {
 		run(t, damage, "nft", "-f", "-")
+		m.otherRules()
 		eventually(t, "the table is back after "+damage, func() bool { return ruleset(t) == want })
 		expect(t, "an open connection", ask(tcp), one)
 	}
@@ -292,5 +293,6 @@ func TestManyNames(t *testing.T) {
 	expect(t, "the rules of another name", handles(), before)
 	run(t, "", "nft", "flush", "ruleset")
 	timed("repair", func() { eventually(t, "the table is back", func() bool { return readKnown()[one] }) })
+	m.otherRules()
 	expect(t, "after the repair", m.call("tcp", client, last.Address), one)
 }

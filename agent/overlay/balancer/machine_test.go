@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -33,7 +34,7 @@ var (
 	web, unused       = netip.MustParseAddr("10.48.7.1"), netip.MustParseAddr("10.48.7.9")
 )
 
-const patience = 30 * time.Second
+const patience = 4 * time.Second
 
 type list = []netip.Addr
 
@@ -117,13 +118,42 @@ func newMachine(t *testing.T) *machine {
 	run(t, fmt.Sprintf("link set cable0 master %[1]s\nlink set cable1 master %[1]s\naddress add 10.48.1.1/24 dev %[2]s\nroute add 10.48.0.0/21 via 10.48.1.2\n",
 		link, network.Tunnel), "ip", "-batch", "-")
 	m.otherRules()
+	m.otherPolicies()
+	sysctl(t, "ipv4/conf/"+link+"/src_valid_mark", "1")
+	sysctl(t, "ipv4/conf/"+link+"/rp_filter", "2")
 	m.start()
 	return m
 }
 
-// otherRules loads what the balancer relies on in nsrun's table.
+// nsrunRules are the rules beside which the balancer's must work.
+func nsrunRules() network.Ruleset {
+	const base = 10<<24 | 48<<16
+	shop := network.Overlay("shop.network", network.Prefix{Base: base, Bits: 24}, []network.Prefix{{Base: base, Bits: 21}}, false, 1420)
+	return network.Ruleset{Subnet: network.Subnets()[0], Nets: []network.Named{shop}}
+}
+
 func (m *machine) otherRules() {
-	run(m.t, `table ip other { chain leaving { type nat hook postrouting priority 100; oifname "nso-*" ip saddr 10.48.0.0/24 ct status dnat masquerade; }; }`, "nft", "-f", "-")
+	run(m.t, "table ip nsrun\ndelete table ip nsrun\n"+nsrunRules().String(), "nft", "-f", "-")
+}
+
+func (m *machine) otherPolicies() {
+	script := ""
+	for _, p := range nsrunRules().Policies() {
+		script += fmt.Sprintf("rule add priority %d from %s to %s", p.Priority, cmp.Or(p.From, "all"), cmp.Or(p.To, "all"))
+		for word, value := range map[string]string{"iif": cmp.Or(p.Link, "0"), "ipproto": fmt.Sprint(p.Protocol), "sport": fmt.Sprint(p.FromPort), "dport": fmt.Sprint(p.ToPort)} {
+			if value != "0" {
+				script += " " + word + " " + value
+			}
+		}
+		switch {
+		case p.Refuse:
+			script += " fwmark 0/0xffffffff prohibit"
+		case p.Drop:
+			script += " fwmark 0/0xffffffff blackhole"
+		}
+		script += "\n"
+	}
+	run(m.t, script, "ip", "-batch", "-")
 }
 
 // start is the start of the service.
