@@ -12,6 +12,7 @@ import (
 // Conditions that only these rules have.
 const (
 	ToProbePort Match = "udp dport 7426"
+	Untracked   Match = "ct state untracked"
 	IsICMP      Match = "meta l4proto icmp"
 	ToOpenPort  Match = "ip daddr . meta l4proto . th dport @open"
 )
@@ -112,7 +113,8 @@ func (r Ruleset) tunnelChains() []Chain {
 		for _, allowed := range []Match{ToProbePort, IsICMP, Established} {
 			in = append(in, rule(Accept, From(Tunnel), toGateway, allowed))
 		}
-		out = append(out, rule(Accept, toGateway))
+		// The balancer exempts the segments that reset a connection from tracking.
+		out = append(out, rule(Accept, toGateway), rule(Accept, To(n.Link), Untracked))
 		for _, block := range n.Blocks {
 			to := receiver(block)
 			out = append(out,

@@ -238,6 +238,8 @@ func match(m network.Match, o objects) []expr.Any {
 		return is(destination, network.NamesFar)
 	case network.Established:
 		return tracked(expr.CtKeySTATE, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED)
+	case network.Untracked:
+		return tracked(expr.CtKeySTATE, expr.CtStateBitUNTRACKED)
 	case network.Published:
 		const ipsDstNAT = 1 << 5 // IPS_DST_NAT
 		return tracked(expr.CtKeySTATUS, ipsDstNAT)
