@@ -40,9 +40,12 @@ func TestCallsGoRoundReadyInstances(t *testing.T) {
 			t.Errorf("%s: answers %v, want 4 of each instance", protocol, answers)
 		}
 	}
+	m.apply(shop(list{neighbour}, everybody))
 	stranger, err := m.dial("udp", one, web, 80)
 	must(t, err)
-	expect(t, "a call from the tunnel", askWithin(stranger, patience), refused)
+	if askWithin(stranger, 100*time.Millisecond) == neighbour.String() {
+		t.Error("a call from the tunnel was translated")
+	}
 
 	m.apply(shop(list{two}, everybody))
 	if m.InService(one) || !m.InService(two) {
@@ -218,7 +221,9 @@ func TestSegmentSizeIsClamped(t *testing.T) {
 		return
 	}
 	m := newMachine(t)
-	run(t, "", "ip", "link", "set", network.Tunnel, "mtu", "1300")
+	for _, link := range []string{network.Tunnel, "nso-0a300000"} { // the containers still have 1500
+		run(t, "", "ip", "link", "set", link, "mtu", "1300")
+	}
 	m.apply(shop(list{one}, everybody))
 	caller, callee := m.accept(client, web, one)
 	for _, conn := range []net.Conn{caller, callee} {

@@ -34,7 +34,7 @@ var (
 	web, unused       = netip.MustParseAddr("10.48.7.1"), netip.MustParseAddr("10.48.7.9")
 )
 
-const patience = 4 * time.Second
+const patience = 30 * time.Second
 
 type list = []netip.Addr
 

@@ -136,6 +136,7 @@ func roundRobin(n name) chain {
 func (s service) chain() string { return linkOf(s.slice) + "-" + s.address.String() }
 
 // clamp lowers the segment size of a SYN that enters or leaves the tunnel to what its route can carry.
+// For one that leaves it, that is the bridge's MTU: nsrun's policy denies the reverse lookup.
 func clamp(side expr.MetaKey) rule {
 	const maxSegment = 2 // the option's kind
 	return slices.Concat(hasFlags(flagSYN|flagRST, flagSYN), onLink(side, network.Tunnel), rule{
