@@ -225,6 +225,7 @@ faults: deps build ## random faults on lab machines, ROUNDS= of them; SEED= says
 bench: PACKAGES += dnsmasq-base
 bench: deps build ## measure clusters of lab machines, ten minutes at most (root)
 	$(GO) test -run '^$$' -bench Answer ./agent/names/
+	$(GO) test -run '^$$' -bench Change -benchtime 200x ./registry/server/networks/
 	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 15m ./functional/
 
 bench-runtime: PACKAGES += runc podman bubblewrap

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/labcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/networkcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
 	"github.com/clusterd/clusterd/cmd/clusterctl/secretcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/setcmd"
@@ -92,6 +93,7 @@ func commands() []command {
 		{"doctor", "cluster", machinecmd.NewDoctor, 0},
 		{"secret", "cluster", secretcmd.NewSecret, 0},
 		{"volume", "cluster", volumecmd.NewVolume, 0},
+		{"network", "cluster", networkcmd.NewNetwork, 0},
 		{"snapshot", "cluster", backupcmd.NewSnapshot, cli.PrintsData | cli.CleansUp},
 		{"backup", "cluster", backupcmd.NewBackup, cli.PrintsData | cli.CleansUp},
 		{"token", "cluster", accesscmd.NewToken, 0},

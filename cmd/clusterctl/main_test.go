@@ -84,6 +84,7 @@ func TestScripts(t *testing.T) {
 			"takeback": takeBack,
 			"push":     push,
 			"oldfleet": oldFleet,
+			"overlay":  overlayRecord,
 			"run":      runInstances,
 		},
 	})
@@ -132,7 +133,7 @@ func newCluster() (*cluster, error) {
 	log := slog.New(slog.DiscardHandler)
 	mirror := registry.NewCopy(c.store, server.CopyRanges(), log)
 	served, err := server.New(server.Config{Version: "test", Cluster: "test", Machine: m1, Log: log, Local: local{}, Journal: local{}, Executor: local{}, Newest: c.ask,
-		Volumes: volume.New(c.volumes()), Peers: c})
+		Volumes: volume.New(c.volumes()), Peers: c, Probe: c.probe})
 	if err != nil {
 		return nil, err
 	}

@@ -47,6 +47,14 @@ type Place struct {
 	// Unpublished says that the unit is a container without a published port, so that
 	// nothing reaches it at Address.
 	Unpublished bool `json:"unpublished,omitempty"`
+	// Networks are the overlay networks on which their members reach it by this name.
+	Networks []ServiceAddress `json:"networks,omitempty"`
+}
+
+// ServiceAddress is the address of a name on an overlay network.
+type ServiceAddress struct {
+	Network unit.Network `json:"network"`
+	Address string       `json:"address"`
 }
 
 // NamedPort is a port of its machine at which a unit can be reached.

@@ -15,7 +15,7 @@ const Masked = "another unit"
 // unitName matches what may be a unit's name.
 var unitName = regexp.MustCompile(`[\w:.@\\-]+\.[a-z]+`)
 
-// Mask replaces the names of hidden units in a text.
+// Mask replaces the names of hidden units and networks in a text.
 func (s *Scope) Mask(text string) string {
 	if !strings.Contains(text, ".") {
 		return text
@@ -23,6 +23,9 @@ func (s *Scope) Mask(text string) string {
 	return unitName.ReplaceAllStringFunc(text, func(word string) string {
 		if s.Hides(unit.Name(word)) {
 			return Masked
+		}
+		if service := unit.Network(word).Service(); service != "" && s.Hides(service) {
+			return "another network"
 		}
 		return word
 	})

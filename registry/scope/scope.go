@@ -176,6 +176,14 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 		return edited[registry.Secret](s, rec, last == "" && s.hasSet(registry.Lookup[registry.Secret](s.whole, rec.Key).GetSet()), nil)
 	case registry.SetsPrefix:
 		return edited[registry.Set](s, rec, s.hasSet(rest), nil)
+	case registry.NetworksPrefix:
+		n, _, _, _ := registry.CutNetworkKey(rest)
+		if last == "" {
+			return edited[registry.Network](s, rec, s.Owns(n.Service()), nil)
+		}
+		return rec, s.Owns(n.Service())
+	case registry.TunnelsPrefix:
+		return edited(s, rec, true, s.keepOwnNetworks)
 	case "owners/":
 		return rec, rec.Key == registry.VolumeOwnerKey(last) && s.ownsVolume(last)
 	case registry.GrantsPrefix:
@@ -186,6 +194,10 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 
 func (s *Scope) ownOf(units []string) []string {
 	return slices.DeleteFunc(units, func(name string) bool { return !s.Owns(unit.Name(name)) })
+}
+
+func (s *Scope) keepOwnNetworks(t *registry.Tunnel) {
+	t.Networks = slices.DeleteFunc(t.Networks, func(n *registry.HeldNetwork) bool { return !s.Owns(unit.Network(n.GetName()).Service()) })
 }
 
 func (s *Scope) keepOwnLosses(loss *registry.Loss) {

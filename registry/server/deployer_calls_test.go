@@ -15,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/unit"
@@ -101,6 +102,14 @@ func twoSets(t *testing.T) *rig {
 		}
 	}
 	r.put(registry.LossKey(machineC), &registry.Loss{Volumes: []*registry.LostVolume{{Name: "zebra-lost", Units: []string{string(otherUnit)}}}})
+	for _, set := range []string{"shop", "zebra"} {
+		n := unit.Network(set + ".network")
+		r.put(registry.UnitKey(n.Service()), &registry.Unit{Set: set, Target: registry.Target_LOADED})
+		r.put(registry.NetworkKey(n), &registry.Network{Problem: "its subnet overlaps zebra.network"})
+		r.put(registry.SliceKey(n, machineA), &registry.Slice{Prefix: "10.48.1.0/24"})
+		r.put(registry.ServiceAddressKey(n, "zebra-db"), &registry.ServiceAddress{Address: "10.48.0.2"})
+	}
+	r.put(registry.TunnelKey(machineA), &registry.Tunnel{Networks: []*registry.HeldNetwork{{Name: "zebra.network", Refusal: "zebra's route"}}})
 	r.put(registry.SecretKey("zebra-password"), &registry.Secret{Revision: 1, Kept: []uint64{1}, Set: "zebra"})
 	r.put(registry.SecretKey("zebra-token"), &registry.Secret{Revision: 1, Kept: []uint64{1}})
 	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Releases: true})
@@ -116,7 +125,7 @@ type target map[string]string
 func targets() []target {
 	about := func(name unit.Name, text, set, secret string) target {
 		return target{"unit": string(name), "text": text, "hash": string(unit.HashOf([]byte(text))), "set": set,
-			"secret": secret, "volume": set + "-data", "machine": "alpha", "since": "1000000"}
+			"secret": secret, "volume": set + "-data", "network": set + ".network", "machine": "alpha", "since": "1000000"}
 	}
 	return []target{
 		about(ownUnit, ownText, "shop", "shop-password"),
@@ -242,7 +251,7 @@ func TestDeployerAtEveryCall(t *testing.T) {
 			if !call.Allow.Has(pki.Deployer) && (status != http.StatusForbidden || !strings.Contains(answer, `"exit":5`)) {
 				t.Errorf("%s is not for deployers, and was answered: %d %s", request, status, answer)
 			}
-			for _, given := range []string{string(otherUnit), string(setlessUnit), "zebra-password", "zebra-token", "zebra-data"} {
+			for _, given := range []string{string(otherUnit), string(setlessUnit), "zebra-password", "zebra-token", "zebra-data", "zebra.network"} {
 				if strings.Contains(request, given) {
 					answer = strings.ReplaceAll(answer, given, "GIVEN")
 				}
@@ -264,7 +273,8 @@ func TestViewerSeesWhatDeployerDoesNot(t *testing.T) {
 	viewer := httpClient(t, r.credentials(pki.Viewer, "vera").ClientTLS())
 	for _, call := range []api.Spec{api.Spec(api.UnitsCall), api.Spec(api.UnitCall), api.Spec(api.FileCall), api.Spec(api.WatchCall),
 		api.Spec(api.StatusCall), api.Spec(api.JournalCall), api.Spec(api.ReadJournalCall), api.Spec(api.ExplainCall), api.Spec(api.SimulateCall),
-		api.Spec(api.UsageCall), api.Spec(api.VolumesCall), api.Spec(api.DataProblemsCall), api.Spec(api.DryRunApplyCall)} {
+		api.Spec(api.UsageCall), api.Spec(api.VolumesCall), api.Spec(api.DataProblemsCall), api.Spec(api.DryRunApplyCall),
+		api.Spec(overlay.ListCall), api.Spec(overlay.ProblemsCall)} {
 		shown := false
 		i := slices.IndexFunc(r.server.table, func(r route.Route) bool { return r.Spec == call })
 		r.answersOf(t, viewer, r.server.table[i], func(request string, _ int, answer string) {

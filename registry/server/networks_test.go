@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -76,4 +77,25 @@ func TestRemovedMachineLeavesViewsAndLosesItsStream(t *testing.T) {
 	r.put(registry.RemovedKey(machineB), &registry.Removed{RemovedUnixMs: time.Now().UnixMilli()})
 	a("1 peers [{web false 10.48.0.2 []}]")
 	b("exit 5: refused: machine " + string(machineB) + " was removed")
+}
+
+func TestCheckAsksAnotherMachine(t *testing.T) {
+	r := overlayRig(t)
+	ctx, cancel := context.WithCancel(r.ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	_, socket, address := serve(t, ctx, &running, Config{Cluster: testCluster, Machine: machineB, Credentials: r.credentials(pki.Machine, string(machineB)),
+		Probe: func(context.Context, unit.Network) ([]overlay.Path, error) {
+			return []overlay.Path{{To: machineA, MTU: 1440}}, nil
+		}})
+	r.machine(machineB, "beta", address)
+	check, err := overlay.CheckCall.At("shop.network").Do(ctx, r.client, api.None{})
+	must(t, err)
+	if len(check.Pairs) != 2 || check.Pairs[0].Problem == "" || check.Pairs[1].From.Hostname != "beta" || check.Pairs[1].MTU != 1440 {
+		t.Errorf("got %+v, want a problem from alpha, which can't probe, and a path from beta", check.Pairs)
+	}
+	if _, err := overlay.LocalCheckCall.At("../shop.network").Do(ctx, r.dial(socket, nil), api.None{}); api.ExitCode(err) != api.ExitUsage {
+		t.Errorf("a path as a network's name: %v", err)
+	}
 }

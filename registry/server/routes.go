@@ -48,7 +48,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		journal.Routes(seen, remote, s.Journal, c.journalBytes),
 		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),
-		networks.Routes(seen, c.networks),
+		networks.Routes(seen, remote, c.networks, s.Probe),
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
 		releases.Routes(applier),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),

@@ -24,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/machines"
+	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 )
@@ -45,6 +46,8 @@ type Config struct {
 	Volumes volumes.Store
 	// Newest looks up new images for this machine's units; nil: it has none.
 	Newest api.ImageAsker
+	// Probe checks the tunnels of this machine's overlay networks; nil: it has none.
+	Probe networks.Prober
 	// MachineAt says which machine has an address, as far as this one knows; nil: none has.
 	MachineAt func(address string) (registry.MachineID, bool)
 	// MemberFault says why this machine's etcd member doesn't run; nil or empty: no such fault.

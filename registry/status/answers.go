@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -18,6 +19,7 @@ func Answers() map[string]func(p *Snapshot, r *http.Request) (any, error) {
 		api.DataProblemsCall.Path: untyped(AnswerDataProblems),
 		api.MachinesCall.Path:     untyped(AnswerMachines),
 		api.MachineUnitsCall.Path: untyped(AnswerMachineUnits),
+		overlay.ProblemsCall.Path: untyped(answerNetworkProblems),
 		api.OperatorsCall.Path:    untyped(AnswerOperators),
 		api.SecretsCall.Path:      untyped(AnswerSecrets),
 		api.UnitsCall.Path:        untyped(AnswerUnits),

@@ -2,6 +2,7 @@ package status
 
 import (
 	"bytes"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -57,6 +58,22 @@ func (p *Snapshot) Instance(network unit.Network, slice netip.Prefix, name unit.
 		}
 	}
 	return in, true
+}
+
+// ServiceAddress is the address of a name on a network; zero: it has none.
+func (p *Snapshot) ServiceAddress(n unit.Network, name string) netip.Addr {
+	address, _ := netip.ParseAddr(registry.Lookup[registry.ServiceAddress](p.View, registry.ServiceAddressKey(n, name)).GetAddress())
+	return address
+}
+
+// serviceAddresses are those of a name on the overlay networks of a unit's file.
+func (p *Snapshot) serviceAddresses(about About, called string) (all []api.ServiceAddress) {
+	for _, n := range slices.Sorted(maps.Keys(about.Networks)) {
+		if address := p.ServiceAddress(n, called); address.IsValid() {
+			all = append(all, api.ServiceAddress{Network: n, Address: address.String()})
+		}
+	}
+	return all
 }
 
 func (p *Snapshot) record(key string) registry.Record {

@@ -25,7 +25,7 @@ func (p *Snapshot) Named(called string, units map[unit.Name][]registry.MachineID
 	for _, name := range slices.Sorted(maps.Keys(units)) {
 		before := len(places)
 		for _, m := range units[name] {
-			place, ok := p.place(name, m, unpublished)
+			place, ok := p.place(called, name, m, unpublished)
 			if !ok {
 				continue
 			}
@@ -43,7 +43,7 @@ func (p *Snapshot) Named(called string, units map[unit.Name][]registry.MachineID
 		}
 		if _, known := p.View.Get(registry.UnitKey(name)); known && len(places) == before {
 			about := p.Files.About(p.View, p.fileOfCopy(name, "", registry.Record{}), name)
-			places = append(places, api.Place{Unit: name, Ports: portsAt("", about.ports), LeftOut: "it is on no machine"})
+			places = append(places, api.Place{Unit: name, Ports: portsAt("", about.ports), Networks: p.serviceAddresses(about, called), LeftOut: "it is on no machine"})
 		}
 	}
 	if LastResort.Serves(best) {
@@ -90,13 +90,15 @@ func spelling(name unit.Name, called string) string {
 
 // place describes a service's copy on a machine; false: there is none. The ports of its
 // socket unit count as its own. unpublished saves parsing a file for each of its instances.
-func (p *Snapshot) place(name unit.Name, m registry.MachineID, unpublished map[unit.Hash]bool) (api.Place, bool) {
+func (p *Snapshot) place(called string, name unit.Name, m registry.MachineID, unpublished map[unit.Hash]bool) (api.Place, bool) {
 	s, file, ok := p.copyOn(name, m)
 	if !ok {
 		return api.Place{}, false
 	}
 	place := api.Place{Unit: name, Machine: m, Hostname: s.Hostname, Address: s.Address, LeftOut: p.notReady(s)}
-	ports := p.Files.About(p.View, file, name).ports
+	about := p.Files.About(p.View, file, name)
+	ports := about.ports
+	place.Networks = p.serviceAddresses(about, called)
 	socket := unit.Name(strings.TrimSuffix(string(name), "service") + "socket")
 	if state, file, ok := p.copyOn(socket, m); ok {
 		listens := p.Files.About(p.View, file, socket).ports

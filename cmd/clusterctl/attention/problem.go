@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -197,6 +199,19 @@ func (d *DataLookup) List(ctx context.Context, client *api.Client, of unit.Name)
 		if of == "" || slices.Contains(problem.Units, of) {
 			all = append(all, OfData(problem))
 		}
+	}
+	return all
+}
+
+// OfNetworks asks the cluster for the problems of its overlay networks.
+func OfNetworks(ctx context.Context, client *api.Client) (all []Problem) {
+	list, err := overlay.ProblemsCall.Do(ctx, client, api.None{})
+	if err != nil && api.IDOf(err) != api.OlderClusterd { // which has none
+		return []Problem{{About: "networks", What: "their problems are not known: " + err.Error(), Next: "clusterctl network list"}}
+	}
+	for _, p := range list.Problems {
+		next := cmp.Or(strings.Map(output.Printable, p.Fix), "clusterctl network list "+shellWord(string(p.Network)))
+		all = append(all, Problem{About: string(p.Network), What: p.Text, Next: next, Bad: p.Unusable})
 	}
 	return all
 }

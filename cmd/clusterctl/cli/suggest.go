@@ -62,7 +62,6 @@ var foreignCommands = map[string]string{
 	"port":        "see clusterctl names UNIT",
 	"rename":      "a unit is named after its file: submit it under the new name, and destroy the old one",
 	"login":       "logins are kept on the machines: nsrun login there",
-	"network":     "a network is a file next to the unit files: clusterctl apply --help",
 	"service":     "services are units: clusterctl --help",
 	"stack":       "a stack is a directory: clusterctl apply --help",
 	"compose":     "a project is a directory of units: clusterctl apply --help",

@@ -46,15 +46,24 @@ func nameColumns(full bool) []output.Column[namedPlace] {
 			return strings.Join(ports, ",")
 		}},
 		{Name: "answered", Cell: func(p namedPlace) string {
-			if p.LeftOut != "" {
+			switch {
+			case p.LeftOut != "":
 				return "no: " + p.LeftOut
-			}
-			if p.Unpublished {
+			case len(p.Networks) > 0 && p.Unpublished:
+				return "yes, on " + p.networks()
+			case len(p.Networks) > 0:
+				return "yes, also on " + p.networks()
+			case p.Unpublished:
 				return "yes, but it publishes no port"
 			}
 			return "yes"
 		}},
+		{Name: "networks", Cell: namedPlace.networks},
 	}
+}
+
+func (p namedPlace) networks() string {
+	return strings.Join(output.Map(p.Networks, func(s api.ServiceAddress) string { return string(s.Network) + " at " + s.Address }), ", ")
 }
 
 // NewNames builds the command names.
@@ -67,6 +76,7 @@ func NewNames(p *cli.Program) *cobra.Command {
 api is the name of api.service and of all instances api@…; 2.api is one instance. Programs
 on every machine find it as api.cluster.internal, and containers also as api. The addresses
 are those of the machines where it is healthy; ANSWERED says why an address is left out.
+Members of an overlay network get the name's address on that network, which ANSWERED shows, too.
 
 Case doesn't matter. A unit with a dot in its name, such as shop.api.service, has a name
 only if Name= in [X-Cluster] gives it one.`,

@@ -195,7 +195,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		Keep:    d.id.PKI,
 		Log:     log,
 
-		MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
+		Probe: probeNetwork, MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
 	})
 	return d, err
 }

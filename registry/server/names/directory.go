@@ -78,6 +78,10 @@ func (d *Directory) Update(news registry.Changes, view registry.View) {
 			if len(d.names) > 0 {
 				d.unitChanged(name, view)
 			}
+		case registry.NetworksPrefix:
+			if _, _, name, _ := registry.CutNetworkKey(rest); d.names[name] != nil {
+				d.names[name].changed()
+			}
 		case registry.AlivePrefix, registry.MachinesPrefix, registry.SettingsPrefix:
 			m, _, _ := strings.Cut(rest, "/")
 			if h := d.machines[registry.MachineID(m)]; h != nil {

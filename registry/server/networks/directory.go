@@ -238,7 +238,7 @@ func (d *Directory) remake(n *network) {
 	}
 	clear(n.changed)
 	if n.declared == nil {
-		n.declared = d.declaredNames(p.View, n.name)
+		n.declared = d.declaredNames(p, n.name)
 	}
 	var encoded []byte
 	if r := registry.Lookup[registry.Network](p.View, registry.NetworkKey(n.name)); settled(p.View, r) {

@@ -19,13 +19,21 @@ const (
 
 type handlers struct {
 	*route.Env
+	remote    *route.Remote
 	directory *Directory
+	probe     Prober
 }
 
-// Routes are the calls for overlay networks.
-func Routes(seen *route.Env, d *Directory) []route.Route {
-	h := handlers{seen, d}
-	return []route.Route{route.Stream(overlay.FollowCall, h.follow)}
+// Routes are the calls for overlay networks. probe is nil on a machine that runs no units.
+func Routes(seen *route.Env, remote *route.Remote, d *Directory, probe Prober) []route.Route {
+	h := handlers{seen, remote, d, probe}
+	return []route.Route{
+		route.Stream(overlay.FollowCall, h.follow),
+		route.Status(seen, overlay.ListCall, h.list),
+		route.Status(seen, overlay.ProblemsCall, h.allProblems),
+		route.JSON(overlay.CheckCall, h.check),
+		route.JSON(overlay.LocalCheckCall, h.localCheck),
+	}
 }
 
 func (h handlers) follow(r *route.Request, request overlay.FollowRequest) error {

@@ -22,7 +22,8 @@ type part struct {
 }
 
 // peerOf describes a machine of a network, and says why it has no key; false: it has no slice.
-func (d *Directory) peerOf(p *status.Snapshot, s site) (peer overlay.Peer, keyless string, ok bool) {
+// owner is the machine that its key belongs to.
+func peerOf(p *status.Snapshot, s site, owner registry.MachineID) (peer overlay.Peer, keyless string, ok bool) {
 	slice, err := netip.ParsePrefix(registry.Lookup[registry.Slice](p.View, registry.SliceKey(s.network, s.machine)).GetPrefix())
 	if _, removed := p.View.Get(registry.RemovedKey(s.machine)); err != nil || removed {
 		return overlay.Peer{}, "", false
@@ -31,7 +32,7 @@ func (d *Directory) peerOf(p *status.Snapshot, s site) (peer overlay.Peer, keyle
 	peer = overlay.Peer{Machine: s.machine, Hostname: info.Record.GetHostname(), Slice: slice, Lost: info.State == api.StateDead}
 	tunnel := registry.Lookup[registry.Tunnel](p.View, registry.TunnelKey(s.machine))
 	address, _ := netip.ParseAddr(info.Record.GetAddress())
-	switch owner := d.keys.owner(s.machine); {
+	switch {
 	case tunnel.GetPublicKey() == "":
 		return peer, "", true
 	case !isKey(tunnel.GetPublicKey()) || tunnel.GetPort() == 0 || tunnel.GetPort() > math.MaxUint16:
@@ -47,7 +48,7 @@ func (d *Directory) peerOf(p *status.Snapshot, s site) (peer overlay.Peer, keyle
 
 // partOf reads a machine's part; nil: it has no slice.
 func (d *Directory) partOf(p *status.Snapshot, s site) *part {
-	peer, _, ok := d.peerOf(p, s)
+	peer, _, ok := peerOf(p, s, d.keys.owner(s.machine))
 	if !ok {
 		return nil
 	}
@@ -62,12 +63,10 @@ func (d *Directory) partOf(p *status.Snapshot, s site) *part {
 
 // declaredNames returns the names that have a service address or belong to a submitted member,
 // without their instances.
-func (d *Directory) declaredNames(view registry.View, n unit.Network) map[string]overlay.Service {
+func (d *Directory) declaredNames(p *status.Snapshot, n unit.Network) map[string]overlay.Service {
 	all := map[string]overlay.Service{}
-	for name, rec := range registry.Under[string](view, registry.ServiceAddressesOf(n)) {
-		r, _ := registry.Decode[registry.ServiceAddress](rec) // one that can't be read has no address
-		address, _ := netip.ParseAddr(r.GetAddress())
-		all[name] = overlay.Service{Name: name, Alias: true, Address: address}
+	for name := range registry.Under[string](p.View, registry.ServiceAddressesOf(n)) {
+		all[name] = overlay.Service{Name: name, Alias: true, Address: p.ServiceAddress(n, name)}
 	}
 	for member := range d.members.units[n] {
 		for _, name := range d.members.names[member][n] {

@@ -1,0 +1,62 @@
+package status
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Networks are the overlay networks that have a record.
+func (p *Snapshot) Networks() (names []unit.Network) {
+	for rest := range registry.Under[string](p.View, registry.NetworksPrefix) {
+		if !strings.Contains(rest, "/") {
+			names = append(names, unit.Network(rest))
+		}
+	}
+	return names
+}
+
+// NetworkProblem makes a problem of a sentence that has its fix after the first semicolon.
+func NetworkProblem(n unit.Network, sentence string) overlay.Problem {
+	text, fix, _ := strings.Cut(sentence, "; ")
+	return overlay.Problem{Network: n, Text: text, Fix: fix}
+}
+
+// NetworkProblems are those that the leader and the machines have recorded, by network.
+func (p *Snapshot) NetworkProblems() []overlay.Problem {
+	all := []overlay.Problem{}
+	for _, n := range p.Networks() {
+		r, err := registry.Decode[registry.Network](p.record(registry.NetworkKey(n)))
+		if err != nil {
+			r = &registry.Network{Problem: err.Error()}
+		}
+		if problem := NetworkProblem(n, r.GetProblem()); problem.Text != "" {
+			problem.Unusable = true
+			all = append(all, problem)
+		}
+		if r.GetFull() != "" {
+			all = append(all, NetworkProblem(n, r.GetFull()))
+		}
+	}
+	for m, rec := range registry.Under[registry.MachineID](p.View, registry.TunnelsPrefix) {
+		t, _ := registry.Decode[registry.Tunnel](rec) // one that can't be read refuses nothing
+		for _, held := range t.GetNetworks() {
+			n := unit.Network(held.GetName())
+			if held.GetRefusal() != "" && p.record(registry.NetworkKey(n)).Key != "" && p.record(registry.RemovedKey(m)).Key == "" {
+				all = append(all, NetworkProblem(n, "machine "+p.Called(m)+" refuses it: "+held.GetRefusal()))
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b overlay.Problem) int { return cmp.Compare(a.Network, b.Network) })
+	return all
+}
+
+// answerNetworkProblems answers overlay.ProblemsCall for a saved cluster.
+func answerNetworkProblems(p *Snapshot, _ *http.Request) (*overlay.Problems, error) {
+	return &overlay.Problems{Problems: p.NetworkProblems()}, nil
+}
