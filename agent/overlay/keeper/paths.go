@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/clusterd/clusterd/agent/overlay/probe"
@@ -29,6 +30,7 @@ type paths struct {
 	log     *slog.Logger
 	changed func()
 	slots   chan struct{}
+	retries *rate.Limiter // of handshakes; many silent peers have another cause, and each retry is costly
 	watched map[path]context.CancelFunc
 	running sync.WaitGroup
 
@@ -46,7 +48,10 @@ type path struct {
 }
 
 func newPaths(log *slog.Logger, changed func()) *paths {
-	return &paths{log: log, changed: changed, slots: make(chan struct{}, probesAtOnce), mtus: map[wgtypes.Key]int{}, silent: map[wgtypes.Key]bool{}}
+	return &paths{
+		log: log, changed: changed, slots: make(chan struct{}, probesAtOnce), retries: rate.NewLimiter(0.2, 16),
+		mtus: map[wgtypes.Key]int{}, silent: map[wgtypes.Key]bool{},
+	}
 }
 
 // follow probes exactly the plan's living peers from now on, until ctx ends.
@@ -105,7 +110,7 @@ func (p *paths) watch(ctx context.Context, way path) {
 		case <-ctx.Done():
 			return
 		}
-		if unanswered && retries > 0 {
+		if unanswered && retries > 0 && p.retries.Allow() {
 			retries--
 			p.mu.Lock()
 			p.silent[way.key] = true

@@ -22,7 +22,8 @@ func Service() service.Service {
 	return service.Service{Name: "clusterd-overlay", Run: Run, Trigger: service.Path, TriggerUnit: head + `
 [Path]
 PathExistsGlob=` + string(overlay.Networks) + `/*` + suffix + `
-`, Unit: head + `
+`, Unit: head + `CollectMode=inactive-or-failed
+
 [Service]
 ExecStart=` + service.RunCommand + `
 ExecStopPost=-sh -c '[ "$$SERVICE_RESULT" != exit-code ] || @PROGRAM@ service list | grep -q ^%n || { rm -f /run/systemd/system/%N.known; systemctl --no-block stop %N.path %n; }'

@@ -77,7 +77,7 @@ func (o outcome) path(status Status, now time.Time) overlay.Path {
 	host := p.Hostname
 	openPort := fmt.Sprintf("open UDP port %[1]d on both machines and in any firewall between them: ufw allow %[1]d/udp, or "+
 		"firewall-cmd --permanent --add-port=%[1]d/udp && firewall-cmd --reload, or nft insert rule inet filter input udp dport %[1]d accept", overlay.Port)
-	trustLink := fmt.Sprintf("on %s, accept packets from the tunnel: ufw allow in on %[2]s, or "+
+	trustLink := fmt.Sprintf("let the firewall of %s accept the tunnel's packets: ufw allow in on %[2]s, or "+
 		"firewall-cmd --permanent --zone=trusted --add-interface=%[2]s && firewall-cmd --reload, or nft insert rule inet filter input iifname %[2]s accept", host, network.Tunnel)
 	switch {
 	case o.err == nil && o.MTU < o.linkMTU:
@@ -94,7 +94,7 @@ func (o outcome) path(status Status, now time.Time) overlay.Path {
 		p.Problem, p.Fix = host+" has not reported a key for the tunnel", "see journalctl -u clusterd on "+host
 	case errors.Is(o.err, unix.ECONNREFUSED):
 		p.Problem = fmt.Sprintf("the tunnel works, but %s refuses probes at UDP port %d", host, Port)
-		p.Fix = "see systemctl status clusterd-overlay on " + host + "; if it runs, then " + trustLink
+		p.Fix = "see systemctl status clusterd-overlay on " + host + "; if it runs, " + trustLink
 	case len(status.Problems) > 0:
 		p.Problem, p.Fix, _ = strings.Cut(status.Problems[0], "; ")
 	case now.Sub(p.Handshake) > sessionMax:

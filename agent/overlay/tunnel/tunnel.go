@@ -101,11 +101,11 @@ func (t *Tunnel) link() (netlink.Link, error) {
 	default:
 		err = fmt.Errorf("a link of type %s has the name %s; rename or delete it", link.Type(), network.Tunnel)
 	}
-	if err == nil {
-		link, err = t.kernel.LinkByName(network.Tunnel)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("start the tunnel: %w", err)
+	}
+	if link, err = t.kernel.LinkByName(network.Tunnel); err != nil {
+		return nil, fmt.Errorf("find %s: %w", network.Tunnel, err)
 	}
 	return link, nil
 }
