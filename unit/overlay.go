@@ -93,6 +93,12 @@ func (f *File) Memberships(n Name) map[Network][]ServiceName {
 	return all
 }
 
+// Joined are the networks of Network= in [X-Cluster], in the order of the file.
+func (f *File) Joined(n Name) []Network {
+	networks, _ := f.joined(n)
+	return networks
+}
+
 // joined returns the networks of Network= in [X-Cluster], and a line that has the key.
 func (f *File) joined(n Name) (networks []Network, line int) {
 	for _, a := range f.assignments {
@@ -126,13 +132,12 @@ func (r *optionReader) mayJoin() {
 		return
 	}
 	line, first := r.line("Network"), string(r.Networks[0])
-	runsContainer := func(v Value) bool { program, _ := startsContainer(v.Text); return program != "" }
 	switch {
 	case r.file.fromQuadlet():
 		r.fail(line, "Network= in [X-Cluster] is for services without a container", "write Network="+first+" in [Container] or [Pod]")
 	case r.unit.Type() != "service":
 		r.fail(line, "Network= is for services, and this is "+string(r.unit), "move it to the service")
-	case slices.ContainsFunc(r.file.Values("Service", "ExecStart"), runsContainer):
+	case r.file.CallsRuntime():
 		r.fail(line, "Network= in [X-Cluster] is for services without a container", "give the container --network="+first+", and write Requires= and After= with "+string(r.Networks[0].Service())+" in [Unit]")
 	}
 	private, _ := r.file.Last("Service", "PrivateNetwork")

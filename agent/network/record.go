@@ -38,6 +38,10 @@ type Record struct {
 	GatewayNames []string // names it has there for the machine
 }
 
+// HolderVariable names, in the environment of nsrun run --infra, the service whose network the
+// container holds. Its record then has that service as its Unit.
+const HolderVariable = "NSRUN_NETWORK_OF"
+
 // Endpoint is what a container has on one network.
 type Endpoint struct {
 	Network  string // its id; empty: the machine's own bridge

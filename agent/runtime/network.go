@@ -153,7 +153,7 @@ func (d *Dir) ShareNetwork(s *Spec) error {
 	if !c.Live.Alive() { // the pid belonged to another process by then
 		return fmt.Errorf("--network=%s: container %s has just ended; start it first", s.Network, c.Name)
 	}
-	if file := d.hostsFile(c.Name); len(c.Networks) > 0 && unix.Access(file, unix.R_OK) == nil {
+	if file := d.HostsFile(c.Name); len(c.Networks) > 0 && unix.Access(file, unix.R_OK) == nil {
 		share.hosts = file
 	}
 	if s.Hostname != "" {
@@ -241,8 +241,8 @@ func sysFS() (int, error) {
 	return fd, nil
 }
 
-// hostsFile is where the /etc/hosts of a container on named networks is.
-func (d *Dir) hostsFile(name string) string { return filepath.Join(d.Container(name), "hosts") }
+// HostsFile is where the /etc/hosts of a container on named networks is.
+func (d *Dir) HostsFile(name string) string { return filepath.Join(d.Container(name), "hosts") }
 
 // sharesHosts says whether others write into the container's /etc/hosts while it
 // runs: on named networks, its own or another's, unless it has brought its own file.
@@ -260,7 +260,7 @@ func (l *launch) makeHosts() (err error) {
 		l.fds["hosts"], err = resolvedTree(other.hosts, -1, attr|unix.MOUNT_ATTR_RDONLY)
 		return err
 	}
-	file := l.dir.hostsFile(l.plan.Spec.Name)
+	file := l.dir.HostsFile(l.plan.Spec.Name)
 	err = kvfile.WriteFile(file, []byte(etcContents(l.plan.Spec)["hosts"]), 0o644)
 	if err == nil {
 		err = os.Chown(file, int(l.ids), int(l.ids))

@@ -266,6 +266,9 @@ func (c *connector) Connect(s runtime.Spec, pid int, start uint64, netns int) (f
 	add("--set", s.Names.Set)
 	if len(s.Bridge.Joins) > 0 {
 		add("--join", joinArgs(s.Bridge.Joins)...)
+		if held := os.Getenv(network.HolderVariable); s.Hold && held != "" {
+			s.Unit = held
+		}
 		add("--unit", s.Unit)
 		add("--host", s.Hostname)
 		add("--hosts", s.Bridge.Hosts)

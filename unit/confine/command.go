@@ -186,6 +186,9 @@ func (c *checker) checkCreate(kind Kind, cmd command) subject {
 		return subject{}
 	}
 	name := rest[0]
+	if _, overlay := c.source.Overlay(); overlay && kind == Network {
+		return subject{name: name.text} // that of its file, which the unit's name claims
+	}
 	if v, ok := c.source.Last(c.section, c.section+"Name"); ok {
 		name.line = v.Line
 	} else if c.name.IsTemplate() {

@@ -32,17 +32,18 @@ func New(env hook.Env, cluster, machine string) *Hook {
 	return &Hook{dir: filepath.Join(env.RunDir, scope.ResolvDir), cluster: cluster, machine: machine}
 }
 
-// bypasses are where glibc asks a daemon of the machine in place of the servers of resolv.conf.
-const bypasses = "-/run/systemd/resolve/io.systemd.Resolve -/run/nscd/socket"
+// Bypasses are where glibc asks a daemon of the machine in place of the servers of resolv.conf.
+const Bypasses = "-/run/systemd/resolve/io.systemd.Resolve -/run/nscd/socket"
 
 // setOf returns the set that a service was applied as, and whether it gets a resolv.conf from
-// here. One that runs nsrun doesn't: that needs the machine's own mounts.
+// here. One that runs nsrun doesn't: that needs the machine's own mounts. One that has joined a
+// network gets its own from package joined.
 func setOf(u hook.Unit) (set string, plain bool) {
 	if u.File == nil || u.Name.Type() != "service" {
 		return "", false
 	}
 	set = u.File.AppliedAs()
-	return set, set != "" && !u.File.CallsRuntime()
+	return set, set != "" && !u.File.CallsRuntime() && len(u.File.Joined(u.Name)) == 0
 }
 
 // Needs tells a service its set.
@@ -52,7 +53,7 @@ func (h *Hook) Needs(u hook.Unit) (n hook.Needs) {
 		n.DropIn = fmt.Appendf(nil, "Environment=%s=%s\n", scope.Variable, set)
 	}
 	if plain {
-		n.DropIn = fmt.Appendf(n.DropIn, "BindReadOnlyPaths=%s:/etc/resolv.conf\nInaccessiblePaths=%s\n", filepath.Join(h.dir, set), bypasses)
+		n.DropIn = fmt.Appendf(n.DropIn, "BindReadOnlyPaths=%s:/etc/resolv.conf\nInaccessiblePaths=%s\n", filepath.Join(h.dir, set), Bypasses)
 	}
 	return n
 }

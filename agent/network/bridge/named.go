@@ -29,9 +29,8 @@ func (k *kernel) networks(d *network.Dir, s *network.State, w Request, live []ne
 			continue
 		}
 		if n, ok := d.Overlays().Get(j.Network); ok {
-			if made, there := s.Net(n.ID); there { // see UpdateOverlays
-				n = made
-			} else if err := k.adopt(d, s, n, live); err != nil {
+			n, err := k.joinOverlay(d, s, n, live)
+			if err != nil {
 				return nil, err
 			}
 			all = append(all, n)

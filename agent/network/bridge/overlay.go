@@ -22,11 +22,11 @@ func UpdateOverlays(d *network.Dir, c network.Config, named network.Definitions,
 		return err
 	}
 	defer unlock()
-	defined, err := d.Overlays().List()
+	wanted, err := d.Overlays().List()
 	if err != nil {
 		return err
 	}
-	if _, there, err := d.State(); err != nil || !there && len(defined) == 0 {
+	if _, there, err := d.State(); err != nil || !there && len(wanted) == 0 {
 		return err
 	}
 	all, err := d.Records()
@@ -44,7 +44,7 @@ func UpdateOverlays(d *network.Dir, c network.Config, named network.Definitions,
 		return err
 	}
 	var errs []error // one network's problem must not keep the others from their rules
-	for _, n := range defined {
+	for _, n := range wanted {
 		errs = append(errs, k.adopt(d, &s, n, live))
 	}
 	errs = append(errs, k.reconcile(d, live, dead, network.Record{}))
@@ -66,31 +66,55 @@ func (k *kernel) adopt(d *network.Dir, s *network.State, n network.Named, live [
 	if err := k.dropOverlays(d, s, live); err != nil {
 		return err
 	}
+	for i, other := range s.Nets {
+		// Its containers are on an earlier slice, as after a restore, and its blocks may be n's by now.
+		if other.IsOverlay() && !defined(d, other) {
+			s.Nets[i].Blocks, s.Nets[i].Internal = nil, true
+			if err := d.PutNet(s.Nets[i]); err != nil {
+				return err
+			}
+		}
+	}
 	for _, other := range s.Nets {
 		if users := network.Users(live, other.ID); len(users) > 0 && other.Subnet.Overlaps(n.Subnet) {
 			return fmt.Errorf("network %s has %s on this machine, and container %s still has an address of %s from network %s; stop it: nsrun stop %s", n.Name, n.Subnet, users[0].Name, other.Subnet, other.Name, users[0].Name)
-		}
-	}
-	routes, _, err := k.routes(n.Link, network.Tunnel)
-	if err != nil {
-		return err
-	}
-	for _, r := range routes {
-		if !r.unreachable && r.Bits > 0 && r.Overlaps(n.Subnet) {
-			return fmt.Errorf("network %s has %s on this machine, which also has a route to %s; remove that route, or choose other addresses with Subnet= in %s", n.Name, n.Subnet, r.Prefix, n.Name)
 		}
 	}
 	s.Nets = append(s.Nets, n)
 	return d.PutNet(n)
 }
 
+// joinOverlay returns the overlay network n as a new container gets it. The lock is held.
+func (k *kernel) joinOverlay(d *network.Dir, s *network.State, n network.Named, live []network.Record) (network.Named, error) {
+	if made, there := s.Net(n.ID); there && made.IsOverlay() { // changes are left to UpdateOverlays
+		n = made
+	} else if err := k.adopt(d, s, n, live); err != nil {
+		return n, err
+	}
+	if len(network.Users(live, n.ID)) > 0 {
+		return n, nil
+	}
+	routes, _, err := k.routes(n.Link, network.Tunnel)
+	for _, r := range routes {
+		if r.main && !r.unreachable && r.Bits > 1 && r.Overlaps(n.Subnet) { // a VPN replaces the default route with its two halves
+			return n, fmt.Errorf("network %s has %s on this machine, which also has a route to %s by now; remove that route, or choose other addresses with Subnet= in %s", n.Name, n.Subnet, r.Prefix, n.Name)
+		}
+	}
+	return n, err
+}
+
+// defined says whether n is still the machine's slice of its overlay network.
+func defined(d *network.Dir, n network.Named) bool {
+	now, ok := d.Overlays().Get(n.Name)
+	return ok && now.ID == n.ID
+}
+
 // dropOverlays removes the overlay networks that have neither a definition nor a container.
 func (k *kernel) dropOverlays(d *network.Dir, s *network.State, live []network.Record) error {
 	var kept []network.Named
 	for _, n := range s.Nets {
-		if !n.IsOverlay() || len(network.Users(live, n.ID)) > 0 {
-			kept = append(kept, n)
-		} else if now, ok := d.Overlays().Get(n.Name); ok && now.ID == n.ID {
+		// By the link: adopt takes the blocks from an earlier slice.
+		if n.Link != network.OverlayLink(n.Subnet) || len(network.Users(live, n.ID)) > 0 || defined(d, n) {
 			kept = append(kept, n)
 		} else if err := k.dropBridge(d, n); err != nil {
 			return err

@@ -401,12 +401,28 @@ func TestOverlayChanges(t *testing.T) {
 		}
 		return errors.Join(err, err2)
 	})
+}
+
+// TestOverlayAfterARestore: the machine gets other slices while containers run.
+func TestOverlayAfterARestore(t *testing.T) {
+	p := newPair(t)
+	stray, db := p.m1.start("stray", "", "shop.network"), p.m2.start("db", "", "shop.network")
+	p.m1.define(slice("shop.network", "10.48.2.0/24", false, "10.48.0.0/21"))
+	web := p.m1.start("web", "", "shop.network")
+	checkCalls(t,
+		call{name: "from the new slice", from: web, to: db.address + echoPort, at: db, sender: web.address},
+		call{name: "from the old slice", from: stray, to: db.address + echoPort, at: db},
+	)
 	for fix, n := range map[string]network.Named{
-		"nsrun stop job":    slice("next.network", "10.48.8.0/24", false, "10.48.8.0/21"),
+		"nsrun stop stray":  slice("next.network", "10.48.0.0/24", false, "10.48.0.0/21"),
 		"remove that route": slice("next.network", "192.0.2.0/27", false, "192.0.2.0/24"),
 	} {
 		must(t, p.m1.dir.Overlays().Put(n))
-		if err := p.m1.try(func() error { return UpdateOverlays(p.m1.dir, network.Config{}, "", always) }); !strings.Contains(fmt.Sprint(err), fix) {
+		err := p.m1.try(func() error {
+			_, _, err := claim(p.m1.dir, network.Config{}, Request{ID: "1", Joins: []Join{{Network: n.Name}}}, always)
+			return err
+		})
+		if !strings.Contains(fmt.Sprint(err), fix) {
 			t.Errorf("with %s: got %v, want %q in it", n.Subnet, err, fix)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os/exec"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/network"
@@ -18,6 +19,8 @@ import (
 // definitions tells nsrun which networks are ready.
 type definitions struct {
 	told bool // nsrun-network has run since the last change
+	// newLink: the tunnel's link has yet to get its settings from nsrun-network.
+	newLink atomic.Bool
 }
 
 func define(states []overlay.State, mtu int) (all []network.Named) {
@@ -41,7 +44,7 @@ func sameDefinition(a, b network.Named) bool {
 
 func (d *definitions) apply(ctx context.Context, wanted []network.Named) error {
 	err := d.write(wanted)
-	if !d.told {
+	if d.newLink.Swap(false) || !d.told {
 		failed := updateContainers(ctx)
 		d.told, err = failed == nil, errors.Join(err, failed)
 	}

@@ -146,6 +146,7 @@ func (k *keeper) connect(ctx context.Context, plan tunnel.Plan) error {
 	mtus, silent := k.paths.results()
 	link, err := k.tunnel.Apply(plan, mtus)
 	if link != k.link && link.Index != 0 {
+		k.definitions.newLink.Store(true)
 		k.log.Info("tunnel is up", "link", network.Tunnel, "mtu", link.MTU, "kernel", link.Kernel)
 	}
 	if k.link = link; link.Index == 0 {

@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/bundle"
+	"github.com/clusterd/clusterd/agent/hook/joined"
 	"github.com/clusterd/clusterd/agent/hook/overlays"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/pull"
@@ -23,5 +24,6 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		volumes.New(env, d.volumes),
 		scoped.New(env, network.NamesFile, "/etc/resolv.conf"),
 		overlays.New(env, overlays.OnThisMachine(network.Definitions(d.containers.Path("networks")), d.newViews().follow, d.log)),
+		&joined.Hook{UnitDir: d.driver.UnitDir(), Nsrun: d.NsrunPath, RunDir: network.RunDir, HostsFile: d.containers.HostsFile},
 	}
 }
