@@ -180,7 +180,7 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 		switch f.Name {
 		case "network":
 			network = g.Value
-		case "rootfs":
+		case "rootfs", "infra": // neither has an image
 			rootfs = true
 		}
 		if f.Setting != "" && byMachine {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -240,9 +239,6 @@ func sysFS() (int, error) {
 	}
 	return fd, nil
 }
-
-// HostsFile is where the /etc/hosts of a container on named networks is.
-func (d *Dir) HostsFile(name string) string { return filepath.Join(d.Container(name), "hosts") }
 
 // sharesHosts says whether others write into the container's /etc/hosts while it
 // runs: on named networks, its own or another's, unless it has brought its own file.

@@ -271,3 +271,20 @@ func FuzzCheck(f *testing.F) {
 		}
 	})
 }
+
+// TestOverlayNetworks: a set may have its own, and a member needs its file to be the set's.
+func TestOverlayNetworks(t *testing.T) {
+	const overlay = "[Network]\nDriver=overlay\nInternal=yes\nNetworkName=other\n"
+	for _, name := range []unit.Name{"shop-network.service", "shop-network@.service", "shop-network@1.service"} {
+		if r := check(name, overlay); len(r.Refused) > 0 || len(r.Needs) != 1 || r.Needs[0].Claim != LabelOf(name) {
+			t.Errorf("%s: got %+v", name, r)
+		}
+	}
+	if r := check("shop-network.service", overlay+"Subnet=10.64.0.0/20\n"); !slices.Equal(r.lines(), []int{5}) {
+		t.Errorf("with Subnet=: got %v", r.Refused)
+	}
+	r := check("web.service", base+"Network=shop.network\n")
+	if !slices.Contains(r.Needs, Need{Claim: Claim{NetworkFile, "shop-network.service"}, Line: 4}) {
+		t.Errorf("a member needs %v", r.Needs)
+	}
+}

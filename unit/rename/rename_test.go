@@ -51,6 +51,8 @@ func TestSettings(t *testing.T) {
 			{"MachineOf=*b.service", "s-*b.service"},
 			{`After="api@1" mail`, `"s-api@1" mail`},
 			{"Name=shop", "s-shop"},
+			{"Network=net.network", "s-net.network"},
+			{"Network=other.network", "no file of this directory makes the network"},
 			{"Name=" + strings.Repeat("n", 62), "has 64 bytes; it may have 63"},
 			{"AppliedAs=other", "already renamed"},
 		},

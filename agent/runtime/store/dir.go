@@ -64,6 +64,9 @@ func (d *Dir) Path(elem ...string) string {
 func (d *Dir) Container(name string) string { return filepath.Join(d.data, "containers", name) }
 func (d *Dir) liveFile(name string) string  { return filepath.Join(d.run, "live", name) }
 
+// HostsFile is where the /etc/hosts of a container on named networks is.
+func (d *Dir) HostsFile(name string) string { return filepath.Join(d.Container(name), "hosts") }
+
 // Lock takes the lock, having made the directories if need be; call the
 // result to unlock. What is done under it takes milliseconds; nothing waits for
 // a container there.
