@@ -34,6 +34,17 @@
 // file of the machine that is mounted into the container, so that a program that
 // updates the kernel writes there, too. Nothing of that can fail a start.
 //
+// # Overlay networks
+//
+// The machine's slice of an overlay network is a named network with [Named.Blocks], which
+// clusterd-overlay.service defines in [Overlays]. It has its bridge and its rules for as long as it
+// is defined, with or without containers, since the [Tunnel] also leads to the machine itself.
+// A packet passes between that bridge and the tunnel only if both of its addresses are in the
+// blocks, and is not masqueraded. The machine's own programs reach published ports only; from the
+// tunnel the machine takes only probes and ICMP, at its gateway address. Names come from the
+// cluster's name server, not from /etc/hosts. While the table is missing, the policy closes all of
+// this, except that the machine's programs reach the containers of its own slice.
+//
 // # What a container on the bridge can reach, and who can reach it
 //
 //   - Containers reach each other by address, on all ports, and the machine and

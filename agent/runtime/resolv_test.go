@@ -14,3 +14,11 @@ func TestMarkSearch(t *testing.T) {
 		}
 	}
 }
+
+func TestWithClusterDomain(t *testing.T) {
+	for _, own := range [][]string{{"lan"}, {"lan", "cluster.internal"}, {".", "lan"}} {
+		if got := withClusterDomain(own, "nameserver 169.254.86.53\nsearch cluster.internal\n"); len(got) != 2 || got[0] != "cluster.internal" || got[1] != "lan" {
+			t.Errorf("%q becomes %q", own, got)
+		}
+	}
+}

@@ -100,7 +100,7 @@ func (a *app) createNetwork(args []string) error {
 	case slices.Contains(kinds, names[0]):
 		return usageError{fmt.Errorf("%s: that name is reserved for the machine's network; choose another name", names[0])}
 	case o.driver != "" && o.driver != runtime.NetworkBridge:
-		return usageError{fmt.Errorf("--driver=%s: only bridge is supported; for the machine's own network run --network=host", o.driver)}
+		return usageError{fmt.Errorf("--driver=%s: only bridge is supported, and overlay in a cluster; for the machine's own network run --network=host", o.driver)}
 	case !runtime.Root():
 		return errors.New("networks need root; without root use --network=none or --network=host")
 	}
