@@ -5,9 +5,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/clusterd/clusterd/functional/images"
 	"github.com/clusterd/clusterd/functional/lab"
@@ -32,6 +35,11 @@ for name in postgres initdb psql pg_isready; do
 done
 cp -rL --parents /etc/passwd /etc/group /bin/busybox /usr/share/postgresql /usr/share/zoneinfo/UTC $programs $(ldd $programs | grep -o '/[^ ]* ' | sort -u) /only`
 
+// nginxSteps leave only nginx and its libraries in an image.
+const nginxSteps = `packages nginx-light
+mkdir -p /only/etc/nginx /only/var/lib/nginx /only/var/log/nginx /only/tmp
+cp -L --parents /etc/passwd /etc/group /usr/sbin/nginx $(ldd /usr/sbin/nginx | grep -o '/[^ ]*') /only`
+
 // environment is one set that runs testdata/pgshop.
 type environment struct {
 	prefix string // of its units and secrets
@@ -44,14 +52,18 @@ var (
 )
 
 // TestPostgres releases an application with a real database under load, and runs it twice.
-// Requests go through HAProxy, which repeats only those that reached no web server.
+// nginx and PostgreSQL are on different machines of an overlay network, and no request is repeated.
 //
 //test:retry each request starts a database process, and none may fail
 func TestPostgres(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "postgres", Machines: 2})
-	c.pushProxy()
+	c := ownCluster(t, lab.Options{Name: "postgres", Machines: 3})
+	c.push(images.Recipe{
+		Name: "nginx", Steps: nginxSteps, Only: "/only",
+		Config: v1.Config{StopSignal: "SIGQUIT", Cmd: []string{"nginx", "-e", "stderr", "-g", "daemon off;"}},
+	})
 	c.push(images.Recipe{Name: "pgshop", Steps: pgshopSteps, Only: "/only"})
+	c.forbidClearText("FROM books")
 	dir := filepath.Join(t.TempDir(), "shop")
 	if err := os.CopyFS(dir, os.DirFS("testdata/pgshop")); err != nil {
 		t.Fatal(err)
@@ -63,6 +75,7 @@ func TestPostgres(t *testing.T) {
 		{"production starts", (*shop).productionStarts},
 		{"a good migration", (*shop).migratesWell},
 		{"a failing migration", (*shop).migratesBadly},
+		{"a drain and a power cut", (*shop).losesWebServer},
 		{"staging starts", (*shop).stagingStarts},
 		{"staging's database stops", func(s *shop) { s.losesDatabase(staging, production) }},
 		{"production's database stops", func(s *shop) { s.losesDatabase(production, staging) }},
@@ -116,6 +129,31 @@ func (s *shop) migratesBadly() {
 	s.ctl("apply", "--dry-run", s.dir) // exit code 8 if the failed release left anything
 }
 
+// losesWebServer drains the machine that has neither nginx nor the database, and cuts its power
+// once a web server is back on it. nginx is never reloaded.
+func (s *shop) losesWebServer() {
+	staying := s.active("db", "proxy")
+	third := slices.DeleteFunc(s.running(), func(m string) bool {
+		return m == staying["db.service"].Hostname || m == staying["proxy.service"].Hostname
+	})[0]
+	s.keepsUnits("a drain and a power cut", staying, func() {
+		s.ctl("move", "web@1", third)
+		s.servedAt(s.proxyOf(production), func() { s.ctl("machine", "drain", third) })
+		s.ctl("machine", "restore", third)
+		s.servedAt(s.proxyOf(production), func() { s.ctl("move", "web@1", third) })
+		s.cutPower(third)
+		s.eventually("three web servers are on the other machines", 2*soon, func() (string, bool) {
+			seen := summary(s.units("web@*"))
+			return seen, strings.Count(seen, "active/running") == 3 && !strings.Contains(seen, third)
+		})
+		s.shows(production, "version 2: Emma 7")
+	})
+	if err := s.lab.Start(s.Context(), third); err != nil {
+		s.Fatal(err)
+	}
+	s.awaitAlive()
+}
+
 // stagingStarts runs the same directory again, and production does not notice.
 func (s *shop) stagingStarts() {
 	s.keepsUnits("staging", s.active("web@*", "db", "proxy"), func() {
@@ -129,12 +167,12 @@ func (s *shop) stagingStarts() {
 	}
 }
 
-// losesDatabase stops one database. Its web servers connect again at each request, and must find
-// no address. The error matters: the other database would refuse them, too, for their password.
+// losesDatabase stops one database. Its web servers connect again at each request, and must be
+// refused. The error matters: the other database would reject them, too, for their password.
 func (s *shop) losesDatabase(down, up environment) {
 	s.servedWith(s.proxyOf(up), regexp.MustCompile("^version 2: "+up.book+" 7$"), func() {
 		s.ctl("stop", down.prefix+"db")
-		s.shows(down, `could not translate host name "db"`)
+		s.shows(down, "Connection refused")
 		s.ctl("start", down.prefix+"db")
 	})
 	s.shows(down, fmt.Sprintf("version 2: %s 7", down.book))

@@ -1,0 +1,162 @@
+package functional
+
+import (
+	"strings"
+)
+
+// The steps of TestOverlayNetwork in which something breaks.
+
+// underCalls runs do while calls to the database go on, for the capture to see. They may fail.
+func (o overlay) underCalls(unit string, do func()) {
+	o.Helper()
+	o.background(unit, "load", "db")
+	defer o.must("m1", "systemctl", "stop", unit)
+	o.says("m1", unit, "answered:")
+	do()
+	o.reachesAll()
+}
+
+func (o overlay) outlivesFirewallReload() {
+	o.underCalls("reload", func() {
+		for range 3 {
+			o.everywhere("nft", "flush", "ruleset")
+		}
+	})
+}
+
+func (o overlay) outlivesTunnelRestart() {
+	o.underCalls("restart", func() {
+		o.everywhere("systemctl", "try-restart", "clusterd-tunnel")
+		o.reaches("client", "db", "shopdb")
+		o.must("m1", "ip", "link", "delete", "clusterd0")
+	})
+}
+
+// dropping makes m2 drop packets that match, for as long as do runs.
+func (o overlay) dropping(match string, do func()) {
+	o.Helper()
+	o.must("m2", "nft", "table ip test { chain in { type filter hook prerouting priority -500; iifname != clusterd0 "+match+" drop; }; }")
+	defer o.must("m2", "nft", "delete table ip test")
+	do()
+}
+
+// doctorSays waits until doctor has a text about the cluster.
+func (o overlay) doctorSays(text string) {
+	o.Helper()
+	o.eventually("doctor says "+text, 2*soon, func() (string, bool) {
+		r := o.try("doctor")
+		return r.String(), strings.Contains(r.stdout, text)
+	})
+}
+
+func (o overlay) namesBlockedPort() {
+	o.dropping("udp dport 7425", func() {
+		if r := o.try("network", "check", "shop"); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "7425") {
+			o.Errorf("network check names no port: %v", r)
+		}
+		o.doctorSays("7425")
+	})
+	o.reachesAll()
+}
+
+// followsNarrowPath has a path that drops large packets in silence, while both ends say 1500.
+func (o overlay) followsNarrowPath() {
+	o.dropping("udp dport 7425 meta length > 1400", func() {
+		o.doctorSays("MTU")
+		o.must("m1", inContainer("client", "/caller", "bulk", "db", "4")...)
+	})
+}
+
+func (o overlay) refusesBadSubnets() {
+	o.must("m3", "ip", "route", "add", "10.99.0.0/16", "dev", "lo")
+	defer o.must("m3", "ip", "route", "delete", "10.99.0.0/16")
+	for name, bad := range map[string]struct{ subnet, why string }{
+		"routed": {"10.99.1.0/24", "10.99.0.0/16"},
+		"taken":  {"10.48.0.0/12", "overlaps"},
+	} {
+		o.ctl("submit", o.file(name+".network", overlayNetwork+"Subnet="+bad.subnet+"\n"))
+		o.try("start", "--no-block", o.file(name+".container", member(name+".network", "sleep infinity", pinned("m3"))))
+		o.eventually("explain says why "+name+" is not placed", soon, func() (string, bool) {
+			r := o.try("explain", name)
+			return r.String(), strings.Contains(r.stdout, bad.why) && strings.Contains(r.stdout, "Subnet=") && strings.Contains(summary(o.units(name)), "pending")
+		})
+		o.ctl("destroy", name, name+".network")
+	}
+}
+
+// webOn returns the number of a web server on a machine.
+func (o overlay) webOn(machine string) string {
+	o.Helper()
+	for name, s := range o.active("web@*") {
+		if s.Hostname == machine {
+			return strings.TrimSuffix(strings.TrimPrefix(name, "web@"), ".service")
+		}
+	}
+	o.Fatalf("no web server is on %s", machine)
+	return ""
+}
+
+// resetsCallsToLostMachine has an idle connection and a UDP flow to an instance that moves.
+func (o overlay) resetsCallsToLostMachine() {
+	n := o.webOn("m3")
+	address := o.resolve(n + ".web")
+	o.background("hold", "hold", n+".web")
+	o.background("flow", "flow", n+".web")
+	defer o.must("m1", "systemctl", "stop", "flow")
+	o.says("m1", "hold", "web@"+n)
+	o.says("m1", "flow", "web@"+n)
+	o.cutPower("m3")
+	o.eventually("the connection is reset", 2*soon, func() (string, bool) {
+		seen := o.journal("m1", "hold")
+		return seen, strings.Contains(seen, "connection reset")
+	})
+	o.reachesAll()
+	if now := o.resolve(n + ".web"); now != address {
+		o.Errorf("%s.web had the address %s, and has %s", n, address, now)
+	}
+	o.eventually("the UDP flow is answered again", soon, func() (string, bool) {
+		seen := o.journal("m1", "flow")
+		return seen, strings.Contains(seen, "nobody") && strings.LastIndex(seen, "web@"+n) > strings.LastIndex(seen, "nobody")
+	})
+}
+
+// followsReturningMachine boots m3, which gives it a new key, and then changes its address.
+func (o overlay) followsReturningMachine() {
+	if err := o.lab.Start(o.Context(), "m3"); err != nil {
+		o.Fatal(err)
+	}
+	o.awaitAlive()
+	o.ctl("start", o.file("late.container", member("shop.network", "/caller serve %N", pinned("m3"))))
+	o.reaches("client", "late", "late")
+	if err := o.lab.SetAddress("m3", "10.77.0.33"); err != nil {
+		o.Fatal(err)
+	}
+	o.reaches("client", "late", "late")
+	o.eventually("m3 has its new address", 2*soon, func() (string, bool) {
+		seen := o.machineCalled("m3").Address
+		return seen, seen == "10.77.0.33"
+	})
+	o.awaitAlive()
+}
+
+// dropsRemovedMachine removes a machine that doesn't notice: its container and its tunnel go on.
+func (o overlay) dropsRemovedMachine() {
+	db := o.addressOf("shopdb")
+	call := func() (string, bool) {
+		out, _ := o.on("m3", inContainer("late", "timeout", "2", "/caller", "tcp", db)...)
+		return out, strings.HasPrefix(out, "shopdb ")
+	}
+	o.eventually("m3 reaches the database", soon, call)
+	o.must("m3", "systemctl", "stop", "clusterd")
+	o.ctl("machine", "remove", "--yes", "--force", "m3")
+	o.eventually("m3 no longer reaches the database", soon, func() (string, bool) {
+		seen, reached := call()
+		return seen, !reached
+	})
+	o.reaches("client", "db", "shopdb")
+	o.cutPower("m3")
+	o.ctl("destroy", "late")
+	if seen := o.ctl("network", "list", "shop"); strings.Contains(seen, "m3") {
+		o.Errorf("m3 is still listed:\n%s", seen)
+	}
+}
