@@ -19,8 +19,8 @@ var pages embed.FS
 // topics are the pages, in the order in which somebody new needs them.
 var topics = []string{
 	"first-cluster", "concepts", "moving", "units", "quadlet", "keys",
-	"containers", "flags", "container-units", "images", "mounts", "networks", "health", "isolation",
-	"directories", "releases", "environments", "updates", "naming", "data", "timers", "fencing",
+	"containers", "flags", "container-units", "images", "mounts", "bridges", "health", "isolation",
+	"directories", "releases", "environments", "updates", "networks", "naming", "data", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
 	"command-line", "access", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
@@ -45,11 +45,13 @@ func TopicFor(word string) string {
 		return "quadlet"
 	case "nsrun":
 		return "containers"
-	case "network", "ports", "pods", "firewall", "firewalls":
+	case "network", "overlay", "wireguard", "tunnel":
 		return "networks"
+	case "bridge", "ports", "pods", "firewall", "firewalls":
+		return "bridges"
 	case "apply", "files", "secret", "secrets":
 		return "directories"
-	case "staging", "overlay", "git", "gitops":
+	case "staging", "git", "gitops":
 		return "environments"
 	case "rollback":
 		return "updates"
