@@ -222,7 +222,7 @@ MACHINES ?= 3
 faults: deps build ## random faults on lab machines, ROUNDS= of them; SEED= says which (root)
 	$(GO) test -count=1 -v -run '^TestOneCopyAfterRandomFaults$$' -timeout 0 ./functional/ -args -seed $(SEED) -rounds $(ROUNDS) -machines $(MACHINES)
 
-bench: PACKAGES += dnsmasq-base
+bench: PACKAGES += dnsmasq-base wireguard-tools
 bench: deps build ## measure clusters of lab machines, ten minutes at most (root)
 	$(GO) test -run '^$$' -bench Answer ./agent/names/
 	$(GO) test -run '^$$' -bench Change -benchtime 200x ./registry/server/networks/

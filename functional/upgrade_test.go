@@ -109,6 +109,7 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 		}
 		if released == firstRelease {
 			c.newThings(leader, plain[0])
+			c.overlayAvoidsOldMachine(leader, plain[0])
 		}
 		if released == secondRelease { // with or without a release, as the leader can
 			c.with("", control[0]).ctl(c.setOfOne("2")...)
@@ -210,6 +211,16 @@ MachineMetadata=hostname=%i
 		return seen, strings.Contains(seen, "here is "+old) && strings.Contains(seen, "here is "+upgraded)
 	})
 	c.ctl("destroy", "d14-says")
+}
+
+// overlayAvoidsOldMachine starts a member of an overlay network on an upgraded machine, and fails to on another.
+func (c *cluster) overlayAvoidsOldMachine(upgraded, old string) {
+	c.Helper()
+	const text = "[Container]\nImage=busybox\nNetwork=d14.network\nExec=sleep infinity\nRunInit=yes\n"
+	c.ctl("submit", c.file("d14.network", overlayNetwork))
+	c.ctl("start", c.file("d14-member.container", text+pinned(upgraded)))
+	c.refused(6, []string{"too old", "upgrade"}, "start", c.file("d14-outsider.container", text+pinned(old)))
+	c.ctl("destroy", "d14-member", "d14-outsider", "d14.network")
 }
 
 // upgrade does on a machine what the manual says: make install, which ends with the

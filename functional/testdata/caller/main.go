@@ -8,6 +8,7 @@
 //	caller bulk HOST MIB  sends so many MiB and prints the bytes per second
 //	caller echo HOST      prints the median round trip on one connection, in nanoseconds
 //	caller turns HOST     calls each millisecond, and prints the time when calls begin to fail or to work
+//	caller check FILE     fails if FILE exists, and appends the time and its result to FILE.log
 package main
 
 import (
@@ -57,6 +58,8 @@ func main() {
 		echo(must(net.DialTimeout("tcp", address, patience)))
 	case "turns":
 		turns(must(net.ResolveTCPAddr("tcp", address)).String())
+	case "check":
+		check(os.Args[2])
 	default:
 		log.Fatalf("no mode %s", mode)
 	}
@@ -181,4 +184,12 @@ func turns(address string) {
 			fmt.Println(time.Now().UnixMicro(), worked)
 		}
 	})
+}
+
+func check(file string) {
+	_, err := os.Stat(file)
+	fmt.Fprintln(must(os.OpenFile(file+".log", os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)), time.Now().UnixMicro(), err != nil)
+	if err == nil {
+		os.Exit(1)
+	}
 }
