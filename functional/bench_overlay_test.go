@@ -61,7 +61,7 @@ func (o overlay) bareTunnel() string {
 	for m, other := range map[string]string{"m1": "m2", "m2": "m1"} {
 		o.eventually("the bare tunnel is set up on "+m, soon, func() (string, bool) {
 			out, code := o.on(m, "sh", "-euc", fmt.Sprintf(`wg set bare0 private-key /run/bare.key listen-port 7525 peer %s endpoint %s:7525 allowed-ips 192.0.2.0/24
-				ip address replace 192.0.2.%s/24 dev bare0; ip link set bare0 mtu $(cat /sys/class/net/clusterd0/mtu) up`, keys[other], o.machineCalled(other).Address, m[1:]))
+				ip address replace 192.0.2.%s/24 dev bare0; ip link set bare0 mtu $(cat /sys/class/net/clusterd-wg/mtu) up`, keys[other], o.machineCalled(other).Address, m[1:]))
 			return out, code == 0
 		})
 	}

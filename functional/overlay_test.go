@@ -151,7 +151,7 @@ func (o overlay) background(unit string, args ...string) {
 
 // traces lists what overlay networks have on a machine.
 const traces = `systemctl is-active clusterd-overlay.service clusterd-tunnel.service | grep -vx inactive
-ip -o link | grep -oE 'clusterd0|nso-[0-9a-f]+'; ip route | grep '10\.48\.'; nft list tables | grep clusterd; true`
+ip -o link | grep -oE 'clusterd-wg|nso-[0-9a-f]+'; ip route | grep '10\.48\.'; nft list tables | grep clusterd; true`
 
 func (o overlay) leavesNoTrace() {
 	for _, m := range o.running() {

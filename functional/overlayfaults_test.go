@@ -28,14 +28,14 @@ func (o overlay) outlivesTunnelRestart() {
 	o.underCalls("restart", func() {
 		o.everywhere("systemctl", "try-restart", "clusterd-tunnel")
 		o.reaches("client", "db", "shopdb")
-		o.must("m1", "ip", "link", "delete", "clusterd0")
+		o.must("m1", "ip", "link", "delete", "clusterd-wg")
 	})
 }
 
 // dropping makes m2 drop packets that match, for as long as do runs.
 func (o overlay) dropping(match string, do func()) {
 	o.Helper()
-	o.must("m2", "nft", "table ip test { chain in { type filter hook prerouting priority -500; iifname != clusterd0 "+match+" drop; }; }")
+	o.must("m2", "nft", "table ip test { chain in { type filter hook prerouting priority -500; iifname != clusterd-wg "+match+" drop; }; }")
 	defer o.must("m2", "nft", "delete table ip test")
 	do()
 }
