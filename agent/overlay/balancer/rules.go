@@ -56,18 +56,19 @@ const (
 
 // frame returns the chains that don't depend on the names.
 func frame(bridges []bridge) []chain {
-	var calls, refusals []rule
+	var calls, refusals, ownRefusals []rule
 	for _, b := range bridges {
 		link := linkOf(b.slice)
 		calls = append(calls, slices.Concat(onLink(expr.MetaKeyIIFNAME, link), within(source, b.slice), rule{
 			ipField(reg, destination), &expr.Lookup{SourceRegister: reg, SetName: link, IsDestRegSet: true},
 		}))
 		for _, pool := range b.pools {
-			refusals = append(refusals, append(within(destination, pool), &expr.Verdict{Kind: expr.VerdictGoto, Chain: refuseChain}))
+			refuse := append(within(destination, pool), &expr.Verdict{Kind: expr.VerdictGoto, Chain: refuseChain})
+			// Others than members get no answer: it would leave the machine from an address of the network.
+			refusals, ownRefusals = append(refusals, slices.Concat(onLink(expr.MetaKeyIIFNAME, link), refuse)), append(ownRefusals, refuse)
 		}
 	}
 	skipKnown := append(inState(expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED), &expr.Verdict{Kind: expr.VerdictAccept})
-	refusals = slices.Insert(refusals, 0, skipKnown)
 	refuse, correct := refusing(bridges)
 	const filter, nat = nftables.ChainTypeFilter, nftables.ChainTypeNAT
 	prerouting, output := nftables.ChainHookPrerouting, nftables.ChainHookOutput
@@ -78,13 +79,13 @@ func frame(bridges []bridge) []chain {
 			hasFlags(flagSYN|flagRST, 0), toReset(source, destination, sourcePort, destinationPort), rule{tcpReset()},
 		)}},
 		{"calls", nat, prerouting, -110, calls},
-		{"untranslated", filter, prerouting, -90, refusals},
+		{"untranslated", filter, prerouting, -90, slices.Insert(refusals, 0, skipKnown)},
 		{"clamping", filter, nftables.ChainHookForward, -150, []rule{clamp(expr.MetaKeyOIFNAME), clamp(expr.MetaKeyIIFNAME)}},
 		// If the segment that provoke sends were tracked, its answer would count as established.
 		{"sending", filter, output, -300, append(correct, slices.Concat(
 			isProtocol(unix.IPPROTO_TCP), toReset(destination, source, destinationPort, sourcePort), rule{&expr.Notrack{}},
 		))},
-		{"untranslated-output", filter, output, -90, refusals},
+		{"untranslated-output", filter, output, -90, slices.Insert(ownRefusals, 0, skipKnown)},
 	}
 }
 
