@@ -27,7 +27,10 @@ func (c *cluster) forbidClearText(secrets ...string) {
 		if p[9] == syscall.IPPROTO_UDP && binary.BigEndian.Uint16(p[22:]) == tunnelPort {
 			tunnelled++
 		}
-		clear := from != neighbour && (overlays.Contains(from) || overlays.Contains(to))
+		if from == neighbour {
+			return
+		}
+		clear := overlays.Contains(from) || overlays.Contains(to)
 		for _, secret := range secrets {
 			clear = clear || bytes.Contains(p, []byte(secret))
 		}

@@ -215,10 +215,19 @@ func (o overlay) nobodyElseReachesThem() {
 	neighbour := fmt.Sprintf(`ip route add 10.48.0.0/12 via %s && trap 'ip route del 10.48.0.0/12' EXIT &&
 		for to in %s %s; do for protocol in tcp udp; do timeout 2 %s $protocol $to & done; done; wait; echo tried`,
 		o.machineCalled("m2").Address, own, service, filepath.Join(o.lab.Dir("m2"), "lib/caller"))
-	out, err := exec.CommandContext(o.Context(), "nsenter", "--net="+o.lab.Netns(), "sh", "-c", neighbour).CombinedOutput()
-	if err != nil || strings.Contains(string(out), "shopdb") {
-		o.Errorf("a neighbour with a route: %v: %s", err, out)
+	if out := o.beside(neighbour); strings.Contains(out, "shopdb") {
+		o.Errorf("a neighbour with a route reaches the database: %s", out)
 	}
+}
+
+// beside runs a script in the lab's own network namespace, which has the other end of each machine's link.
+func (c *cluster) beside(script string) string {
+	c.Helper()
+	out, err := exec.Command("nsenter", "--net="+c.lab.Netns(), "sh", "-c", script).CombinedOutput()
+	if err != nil {
+		c.Fatalf("%s: %v: %s", script, err, out)
+	}
+	return string(out)
 }
 
 func (o overlay) plainServiceJoins() {

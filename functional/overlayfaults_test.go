@@ -32,14 +32,6 @@ func (o overlay) outlivesTunnelRestart() {
 	})
 }
 
-// dropping makes m2 drop packets that match, for as long as do runs.
-func (o overlay) dropping(match string, do func()) {
-	o.Helper()
-	o.must("m2", "nft", "table ip test { chain in { type filter hook prerouting priority -500; iifname != clusterd-wg "+match+" drop; }; }")
-	defer o.must("m2", "nft", "delete table ip test")
-	do()
-}
-
 // doctorSays waits until doctor has a text about the cluster.
 func (o overlay) doctorSays(text string) {
 	o.Helper()
@@ -50,21 +42,22 @@ func (o overlay) doctorSays(text string) {
 }
 
 func (o overlay) namesBlockedPort() {
-	o.dropping("udp dport 7425", func() {
-		if r := o.try("network", "check", "shop"); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "7425") {
-			o.Errorf("network check names no port: %v", r)
-		}
-		o.doctorSays("7425")
-	})
+	o.must("m2", "nft", "table ip test { chain in { type filter hook input priority 0; udp dport 7425 drop; }; }")
+	if r := o.try("network", "check", "shop"); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "7425") {
+		o.Errorf("network check names no port: %v", r)
+	}
+	o.doctorSays("7425")
+	o.must("m2", "nft", "delete table ip test")
 	o.reachesAll()
 }
 
 // followsNarrowPath has a path that drops large packets in silence, while both ends say 1500.
 func (o overlay) followsNarrowPath() {
-	o.dropping("udp dport 7425 meta length > 1400", func() {
-		o.doctorSays("MTU")
-		o.must("m1", inContainer("client", "/caller", "bulk", "db", "4")...)
-	})
+	o.beside("ip link set v-m2 mtu 1400")
+	defer o.beside("ip link set v-m2 mtu 1500")
+	o.everywhere("systemctl", "restart", "clusterd-overlay") // it would probe again within a minute
+	o.doctorSays("MTU")
+	o.must("m1", inContainer("client", "/caller", "bulk", "db", "4")...)
 }
 
 func (o overlay) refusesBadSubnets() {
