@@ -1,8 +1,8 @@
 package main
 
 import (
+	"errors"
 	"fmt"
-	"net"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -13,7 +13,7 @@ import (
 // port while the link is down, and open it again without root's buffers.
 type link struct {
 	tun.Device
-	events chan tun.Event
+	events <-chan tun.Event
 }
 
 func (l link) Events() <-chan tun.Event { return l.events }
@@ -35,20 +35,37 @@ func openLink(name string) (tun.Device, error) {
 	if err != nil {
 		return nil, err
 	}
-	present, err := net.InterfaceByName(name)
+	// The library's own monitor closes the device when it misses events, as it does on a busy
+	// machine where many containers start at once.
+	device, _, err := tun.CreateUnmonitoredTUNFromFD(fd)
 	if err != nil {
 		return nil, err
 	}
-	device, err := tun.CreateTUNFromFile(os.NewFile(uintptr(fd), "/dev/net/tun"), present.MTU)
+	events, err := watchLinks()
+	if err != nil {
+		return nil, fmt.Errorf("watch links: %w", err)
+	}
+	return link{device, events}, nil
+}
+
+// watchLinks asks WireGuard to read the MTU again whenever any link has changed, or events were lost.
+func watchLinks() (<-chan tun.Event, error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE)
 	if err != nil {
 		return nil, err
 	}
-	l := link{device, make(chan tun.Event)}
+	socket := os.NewFile(uintptr(fd), "netlink")
+	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: unix.RTMGRP_LINK}); err != nil {
+		return nil, err
+	}
+	events := make(chan tun.Event)
 	go func() {
-		defer close(l.events)
-		for e := range device.Events() {
-			l.events <- e & tun.EventMTUUpdate
+		for discarded := make([]byte, 1); ; {
+			if _, err := socket.Read(discarded); err != nil && !errors.Is(err, unix.ENOBUFS) {
+				return
+			}
+			events <- tun.EventMTUUpdate
 		}
 	}()
-	return l, nil
+	return events, nil
 }
