@@ -2,6 +2,7 @@
 package balancer
 
 import (
+	"encoding/binary"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -102,6 +103,53 @@ func TestWithdrawnInstanceKeepsConnectionsAndLosesDatagrams(t *testing.T) {
 	expect(t, "the old connection", ask(tcp), one)
 	m.apply(shop(nil, everybody))
 	eventually(t, "the datagrams are refused", func() bool { return askWithin(udp, time.Second) == refused })
+}
+
+func TestSegmentOutsideTheWindowEndsNoConnection(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := newMachine(t)
+	run(t, "", "nft", "flush chain ip nsrun overlay-output") // which lets the machine reach published ports
+	for _, instance := range (list{one, neighbour}) {
+		m.apply(shop(list{instance}, everybody))
+		caller, callee := m.accept(client, web, instance)
+		m.sendStray(instance, callee)
+		expect(t, "a later call", m.call("tcp", client, web), instance) // a reset would come before it
+		_, err := io.WriteString(callee, "still there")
+		must(t, err)
+		expect(t, "the connection", read(caller, patience), "still there")
+	}
+}
+
+// sendStray sends a segment with the right acknowledgement, but far beyond the window.
+func (m *machine) sendStray(from netip.Addr, conn net.Conn) {
+	const receiveQueue, sendQueue = 1, 2
+	raw, err := conn.(*net.TCPConn).SyscallConn()
+	must(m.t, err)
+	next := map[int]int{}
+	must(m.t, raw.Control(func(fd uintptr) {
+		must(m.t, unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_REPAIR, unix.TCP_REPAIR_ON))
+		for _, queue := range []int{receiveQueue, sendQueue} {
+			must(m.t, unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_REPAIR_QUEUE, queue))
+			next[queue], err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUEUE_SEQ)
+			must(m.t, err)
+		}
+		must(m.t, unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_REPAIR, unix.TCP_REPAIR_OFF_NO_WP))
+	}))
+	to := netip.MustParseAddrPort(conn.RemoteAddr().String())
+	stray := segment(netip.MustParseAddrPort(conn.LocalAddr().String()), to, uint32(next[sendQueue])+1<<30)
+	tcp, ack := stray[20:], uint32(next[receiveQueue])
+	binary.BigEndian.PutUint32(tcp[8:], ack)
+	sum := uint32(^binary.BigEndian.Uint16(tcp[16:])) + ack>>16 + ack&0xffff
+	sum = sum>>16 + sum&0xffff
+	binary.BigEndian.PutUint16(tcp[16:], ^uint16(sum+sum>>16))
+	m.inside(from, func() {
+		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_RAW, unix.IPPROTO_RAW)
+		must(m.t, err)
+		defer unix.Close(fd)
+		must(m.t, unix.Sendto(fd, stray, 0, &unix.SockaddrInet4{Addr: to.Addr().As4()}))
+	})
 }
 
 // cutOff silences an address of the other machine, like a power cut.

@@ -80,6 +80,7 @@ func frame(bridges []bridge) []chain {
 		)}},
 		{"calls", nat, prerouting, -110, calls},
 		{"untranslated", filter, prerouting, -90, slices.Insert(refusals, 0, skipKnown)},
+		{"strays", filter, prerouting, -80, slices.Insert(strays(bridges), 0, skipKnown)},
 		{"clamping", filter, nftables.ChainHookForward, -150, []rule{clamp(expr.MetaKeyOIFNAME), clamp(expr.MetaKeyIIFNAME)}},
 		// If the segment that provoke sends were tracked, its answer would count as established.
 		{"sending", filter, output, -300, append(correct, slices.Concat(
@@ -114,6 +115,21 @@ func refusing(bridges []bridge) (refuse, correct []rule) {
 		}))
 	}
 	return append(refuse, rule{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: portUnreachable}}), correct
+}
+
+// strays keep a segment outside the window from ending its connection. Such a segment is invalid
+// and isn't translated back, so its receiver knows no connection, and answers with a reset that
+// the instance accepts. The receiver is the caller or, for a call from the same bridge, the machine.
+func strays(bridges []bridge) (rules []rule) {
+	invalid, drop := inState(expr.CtStateBitINVALID), rule{&expr.Verdict{Kind: expr.VerdictDrop}}
+	for _, b := range bridges {
+		gateway := netip.PrefixFrom(b.slice.Addr().Next(), 32)
+		rules = append(rules, slices.Concat(invalid, within(destination, gateway), isProtocol(unix.IPPROTO_TCP), drop))
+		for _, block := range b.blocks {
+			rules = append(rules, slices.Concat(invalid, within(source, b.slice), within(destination, block), hasFlags(flagRST, flagRST), drop))
+		}
+	}
+	return rules
 }
 
 // roundRobin has a rule for each instance: the first takes one call of n, the second one of the
