@@ -146,6 +146,16 @@ func testWatch(m *machine) {
 			m.Errorf("the published port doesn't answer after: %s", damage)
 		}
 	}
+	for _, damage := range []string{"echo 1 >ip_forward; echo 0 >ip_forward", "echo 0 >conf/nsrun0/forwarding"} {
+		// One attempt could be repaired by a check that an earlier event has caused.
+		for range 3 {
+			m.must("sh", "-c", "cd /proc/sys/net/ipv4; "+damage)
+			m.eventually("the bridge forwards after: "+damage, func() bool {
+				return !strings.HasPrefix(m.must("cat", "/proc/sys/net/ipv4/conf/nsrun0/forwarding"), "0")
+			})
+		}
+	}
+	m.served(machineAddress + ":8080")
 	m.nsrun("rm", "-f", "web", "six")
 	m.clean(before)
 	if err := <-ended; err != nil {

@@ -6,9 +6,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/google/nftables"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
@@ -22,8 +25,8 @@ const (
 )
 
 // Watch restores the rules whenever the kernel reports a change to nftables or to the
-// routing policy, until the bridge is gone. It keeps no state, so another run can take
-// over at any moment.
+// routing policy, or that a link no longer forwards, until the bridge is gone. It keeps no state,
+// so another run can take over at any moment.
 func Watch(d *network.Dir, alive Alive, log io.Writer) error {
 	events, err := subscribe(d)
 	defer func() {
@@ -76,13 +79,13 @@ func retire(d *network.Dir) (gone bool, err error) {
 	return true, errors.Join(k.setPolicies(unix.AF_INET, nil), k.setPolicies(unix.AF_INET6, nil))
 }
 
-// subscribe returns descriptors that become readable when nftables or the routing policy
-// change, or when the state's file is removed. The caller closes them, after an error too.
+// subscribe returns descriptors that become readable when nftables, the routing policy or a link's
+// settings change, or when the state's file is removed. The caller closes them, after an error too.
 func subscribe(d *network.Dir) (events []unix.PollFd, err error) {
 	group := func(n uint32) uint32 { return 1 << (n - 1) }
 	for protocol, groups := range map[int]uint32{
 		unix.NETLINK_NETFILTER: group(unix.NFNLGRP_NFTABLES),
-		unix.NETLINK_ROUTE:     group(unix.RTNLGRP_IPV4_RULE) | group(unix.RTNLGRP_IPV6_RULE),
+		unix.NETLINK_ROUTE:     group(unix.RTNLGRP_IPV4_RULE) | group(unix.RTNLGRP_IPV6_RULE) | group(unix.RTNLGRP_IPV4_NETCONF),
 	} {
 		fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
 		if err != nil {
@@ -105,25 +108,47 @@ func subscribe(d *network.Dir) (events []unix.PollFd, err error) {
 	return events, err
 }
 
-// awaitEvents waits for an event and discards all that have come: what has changed is
+// awaitEvents waits for an event that matters and discards all that have come: what has changed is
 // found by looking, so it does not matter if some were lost (ENOBUFS).
 func awaitEvents(events []unix.PollFd, timeoutMs int) error {
-	if _, err := unix.Poll(events, timeoutMs); err != nil && !errors.Is(err, unix.EINTR) {
-		return err
-	}
 	buffer := make([]byte, 4096)
-	for _, e := range events {
-		for {
-			_, err := unix.Read(int(e.Fd), buffer)
-			if errors.Is(err, unix.EAGAIN) {
-				break
-			}
-			if err != nil && !errors.Is(err, unix.ENOBUFS) && !errors.Is(err, unix.EINTR) {
-				return err
+	for done := false; !done; {
+		if _, err := unix.Poll(events, timeoutMs); err != nil && !errors.Is(err, unix.EINTR) {
+			return err
+		}
+		done = timeoutMs >= 0
+		for _, e := range events {
+			for {
+				n, err := unix.Read(int(e.Fd), buffer)
+				if errors.Is(err, unix.EAGAIN) {
+					break
+				}
+				if err != nil && !errors.Is(err, unix.ENOBUFS) && !errors.Is(err, unix.EINTR) {
+					return err
+				}
+				done = done || err != nil || !harmlessSetting(buffer[:n])
 			}
 		}
 	}
 	return nil
+}
+
+// harmlessSetting says whether an event is about a link's settings, and doesn't end its forwarding.
+// Each container's start causes such events, and must not wait for a check.
+func harmlessSetting(event []byte) bool {
+	const header, attributeForwarding = 4, 2 // struct netconfmsg, padded; NETCONFA_FORWARDING
+	messages, err := syscall.ParseNetlinkMessage(event)
+	if err != nil || len(messages) != 1 || len(messages[0].Data) < header {
+		return false
+	}
+	m := messages[0]
+	if m.Header.Type != unix.RTM_NEWNETCONF {
+		return m.Header.Type == unix.RTM_DELNETCONF
+	}
+	attributes, err := nl.ParseRouteAttr(m.Data[header:])
+	return err == nil && !slices.ContainsFunc(attributes, func(a syscall.NetlinkRouteAttr) bool {
+		return a.Attr.Type == attributeForwarding && string(a.Value) == "\x00\x00\x00\x00"
+	})
 }
 
 // Repair brings the rules up to date, and says what it found damaged. Unlike [Reconcile]
