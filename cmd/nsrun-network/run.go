@@ -82,6 +82,16 @@ type options struct {
 	request     bridge.Request
 }
 
+// lastingBridges are those that the machine has without any container.
+func lastingBridges() []string {
+	links := []string{network.Bridge}
+	overlays, _ := network.Overlays.List() // a member's start reports the error
+	for _, n := range overlays {
+		links = append(links, n.Link)
+	}
+	return links
+}
+
 func run(args []string, stdout, stderr io.Writer) int {
 	if len(args) == 0 {
 		args = []string{"help"}
@@ -99,7 +109,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "nsrun-network: check: %v\n", err)
 		return exitUnavailable
 	case "firewall":
-		warnings := slices.DeleteFunc([]*suggest.Error{bridge.Warning(network.Bridge), bridge.ClusterWarning()}, func(w *suggest.Error) bool { return w == nil })
+		warnings := slices.DeleteFunc([]*suggest.Error{bridge.Warning(lastingBridges()...), bridge.ClusterWarning()}, func(w *suggest.Error) bool { return w == nil })
 		if slices.Contains(args, "--json") {
 			_ = json.NewEncoder(stdout).Encode(warnings) // it fails only if the reader has left
 			return 0

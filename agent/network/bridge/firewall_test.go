@@ -136,6 +136,14 @@ func TestFirewalldWarning(t *testing.T) {
 	if got := firewalldWarning(zones, []string{"nsrun0", "shop0"}); got == nil || !strings.Contains(got.Fix, "--add-interface=shop0") {
 		t.Errorf("it wasn't told of a network's bridge, and the warning is %q", got)
 	}
+	overlays := []string{"nso-0a300000", "nso-0a300800", "clusterd-wg"}
+	if got := firewalldWarning(zones, overlays); got == nil || !strings.Contains(got.Fix, "trusted --add-interface=nso-+ --add-interface=clusterd-wg &&") {
+		t.Errorf("it wasn't told of overlay networks, and the warning is %q", got)
+	}
+	must(t, os.WriteFile(filepath.Join(zones, "trusted.xml"), []byte(`<zone><interface name="nso-+"/><interface name="clusterd-wg"/></zone>`), 0o644))
+	if got := firewalldWarning(zones, overlays); got != nil {
+		t.Errorf("it was told of overlay networks, and there is a warning: %s", got)
+	}
 }
 
 // TestClosedWarning: a firewall that was written by hand is named with what to allow.
@@ -158,5 +166,15 @@ func TestClosedWarning(t *testing.T) {
 		if got := closedWarning(c, []string{"nsrun0"}); (got == nil) != (row.want == "") || got != nil && !strings.Contains(got.Fix, row.want) {
 			t.Errorf("%s: the warning is %q, want %q", row.name, got, row.want)
 		}
+	}
+
+	nft(t, "flush ruleset\ntable inet fw {\nchain forward {\n"+chain+"drop;\n}\n}\n", "-f", "-")
+	warning := closedWarning(c, []string{"nso-0a300000"})
+	if warning == nil {
+		t.Fatal("no warning for an overlay network")
+	}
+	nft(t, strings.Split(warning.Fix, "'")[1]+"\n", "-f", "-")
+	if got := closedWarning(c, []string{"nso-0a300800"}); got != nil {
+		t.Errorf("after %q another slice has the warning %s", warning.Fix, got)
 	}
 }

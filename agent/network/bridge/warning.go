@@ -60,12 +60,21 @@ func closedWarning(c *nftables.Conn, links []string) *suggest.Error {
 				name := family + " " + chain.Table.Name + " " + chain.Name
 				return &suggest.Error{
 					What: fmt.Sprintf("the firewall's chain %s drops packets by default, and has no rule for the bridge %s, so published ports may not answer, and containers may not reach other hosts", name, link),
-					Fix:  fmt.Sprintf("allow it, in /etc/nftables.conf too: nft 'insert rule %[1]s iifname %[2]s accept; insert rule %[1]s oifname %[2]s accept'", name, link),
+					Fix:  fmt.Sprintf("allow it, in /etc/nftables.conf too: nft 'insert rule %[1]s iifname %[2]s accept; insert rule %[1]s oifname %[2]s accept'", name, lastingName(link, `"`+network.OverlayLinkPrefix+`*"`)),
 				}
 			}
 		}
 	}
 	return nil
+}
+
+// lastingName is link, or pattern for the bridge of an overlay network. That bridge is named
+// after its slice, which differs between machines, and changes when the network comes back.
+func lastingName(link, pattern string) string {
+	if strings.HasPrefix(link, network.OverlayLinkPrefix) {
+		return pattern
+	}
+	return link
 }
 
 // mentionsLink says whether a rule names a link, by itself, by a prefix or in a set.
@@ -92,10 +101,13 @@ func firewalldWarning(zones string, links []string) *suggest.Error {
 	if _, err := os.Stat(zones); err != nil {
 		return nil
 	}
+	const overlays = network.OverlayLinkPrefix + "+"
 	files, _ := filepath.Glob(filepath.Join(zones, "*.xml"))
 	for _, file := range files {
 		if data, err := os.ReadFile(file); err == nil {
-			links = slices.DeleteFunc(links, func(link string) bool { return strings.Contains(string(data), `"`+link+`"`) })
+			links = slices.DeleteFunc(links, func(link string) bool {
+				return strings.Contains(string(data), `"`+link+`"`) || strings.Contains(string(data), `"`+lastingName(link, overlays)+`"`)
+			})
 		}
 	}
 	if len(links) == 0 {
@@ -108,8 +120,14 @@ func firewalldWarning(zones string, links []string) *suggest.Error {
 	if t, err := c.ListTableOfFamily("firewalld", nftables.TableFamilyINet); err != nil || t == nil {
 		return nil // it doesn't run
 	}
+	flags := ""
+	for _, link := range links {
+		if flag := " --add-interface=" + lastingName(link, overlays); !strings.Contains(flags+" ", flag+" ") {
+			flags += flag
+		}
+	}
 	return &suggest.Error{
 		What: "firewalld is active and doesn't allow the bridge " + links[0] + ", so containers may not reach other hosts",
-		Fix:  "allow it: firewall-cmd --permanent --zone=trusted --add-interface=" + links[0] + " && firewall-cmd --reload",
+		Fix:  "allow it: firewall-cmd --permanent --zone=trusted" + flags + " && firewall-cmd --reload",
 	}
 }
