@@ -5,7 +5,7 @@
 #   test DIR           boot them with the programs of bin/, and run the tests that match $TESTS
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-minutes=${MINUTES:-20}
+minutes=${MINUTES:-30}
 
 fail() { echo "make: $*" >&2; exit 1; }
 
@@ -34,6 +34,7 @@ pack() {
   make -s install DESTDIR="$stage" PREFIX=/usr >/dev/null
   mkdir -p "$stage/usr/local/bin"
   "${GO:-go}" test -c -vet=off -o "$stage/usr/local/bin/kernel.test" ./functional/kernel
+  "${GO:-go}" build -o "$stage/usr/local/bin/" ./functional/kernel/peer
   install /dev/stdin "$stage/usr/local/bin/run-tests" <<EOF
 #!/bin/bash
 exec >/dev/ttyS1 2>&1

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -16,10 +17,10 @@ import (
 var guest = flag.Bool("guest", false, "this is the virtual machine of make test-kernel")
 
 // soon is how long anything may take. The guest has one emulated processor.
-const soon = 3 * time.Minute
+const soon = 5 * time.Minute
 
 // config keeps machines alive while that processor is busy.
-const config = "[Clusterd]\nMachineLease=60s\nEngineLease=60s\n"
+const config = "[Clusterd]\nMachineLease=30s\nEngineLease=30s\n"
 
 // machines are m1 and m2, which all tests share.
 var machines *lab.Lab
@@ -96,13 +97,15 @@ func write(t *testing.T, name, text string) string {
 func start(t *testing.T, machine, name, keys string) {
 	t.Helper()
 	path := write(t, name+".container", fmt.Sprintf(
-		"[X-Cluster]\nMachineMetadata=hostname=%s\n[Container]\nImage=busybox\nContainerName=%s\nRunInit=yes\n%s", machine, name, keys))
+		"[X-Cluster]\nMachineMetadata=hostname=%s\n[Service]\nTimeoutStartSec=%.0f\n[Container]\nImage=busybox\nContainerName=%s\nRunInit=yes\n%s",
+		machine, soon.Seconds(), name, keys))
 	t.Cleanup(func() {
 		if t.Failed() {
-			out, _ := try(t, machine, "journalctl --no-pager -n 60 -u 'clusterd*' -u 'nsrun*' -u '*-network.service' -u "+name)
+			out, _ := exec.Command("journalctl", "-D", machines.Dir(machine)+"/log/journal", "-n", "60",
+				"-u", "clusterd*", "-u", "*-network.service", "-u", name).CombinedOutput()
 			t.Logf("the journal of %s:\n%s", machine, out)
 		}
-		run(t, "m1", "clusterctl destroy "+name)
+		run(t, "m1", "clusterctl destroy --no-block "+name) // its machine may be off
 	})
 	run(t, "m1", "clusterctl start "+path)
 }
