@@ -40,7 +40,7 @@ pack() {
 exec >/dev/ttyS1 2>&1
 stty -F /dev/ttyS1 -opost
 uname -sr
-kernel.test -guest -test.v -test.timeout ${minutes}m -test.run $(printf %q "${TESTS:-.}")
+kernel.test -guest -test.v -test.run $(printf %q "${TESTS:-.}")
 echo "exit code \$?"
 sync
 stty -F /dev/ttyS1 -opost # waits until all output is sent
@@ -55,8 +55,9 @@ boot() {
     mitigations=off cryptomgr.notests systemd.mask=systemd-udev-trigger.service # these save minutes
     'systemd.run="tar -x --no-overwrite-dir -f /dev/vdb -C /"' systemd.run=/usr/local/bin/run-tests
     systemd.run_success_action=poweroff-immediate systemd.run_failure_action=poweroff-immediate)
-  # The tests time out first, and then say where they are.
-  timeout --foreground -k 10 $((minutes + 5))m nice -n 10 qemu-system-x86_64 -accel tcg -cpu qemu64 -m 3072 \
+  # With -icount, the guest's clock counts instructions while it works. So no lease or timeout
+  # expires there because this host is busy.
+  timeout --foreground -k 10 "${minutes}m" nice -n 10 qemu-system-x86_64 -accel tcg -icount shift=0 -cpu qemu64 -m 3072 \
     -nodefaults -nic none -display none -no-reboot -serial "file:$dir.console" -serial stdio \
     -kernel "$dir/vmlinuz" -initrd "$dir/initrd" -append "${options[*]}" \
     -drive "file=$dir/disk,format=raw,if=virtio,snapshot=on" \
@@ -71,7 +72,7 @@ test_guest() {
   boot "$dir" | tee "$work/output" || code=$?
   case $code in
   0) ;;
-  124 | 137) fail "the guest still ran after $((minutes + 5)) minutes; see $dir.console, or allow more time: MINUTES=$((minutes * 2))" ;;
+  124 | 137) fail "the guest still ran after $minutes minutes; see $dir.console, or allow more time: MINUTES=$((minutes * 2))" ;;
   *) fail "qemu ended with exit code $code" ;;
   esac
   grep -q '^exit code ' "$work/output" || fail "the guest stopped before the tests ended; see $dir.console"

@@ -16,10 +16,10 @@ import (
 
 var guest = flag.Bool("guest", false, "this is the virtual machine of make test-kernel")
 
-// soon is how long anything may take. The guest has one emulated processor.
-const soon = 5 * time.Minute
+// soon is how long anything may take, by the guest's clock.
+const soon = 2 * time.Minute
 
-// config keeps machines alive while that processor is busy.
+// config keeps machines alive while the guest's only processor is busy.
 const config = "[Clusterd]\nMachineLease=30s\nEngineLease=30s\n"
 
 // machines are m1 and m2, which all tests share.
@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 	m.Run() // the lab ends with the guest
 }
 
-// boot starts one machine after the other: the lab's time limits are made for real processors.
+// boot starts one machine after the other: the guest has one processor.
 func boot(ctx context.Context) (err error) {
 	machines, err = lab.Up(ctx, lab.Options{Machines: 1, Bin: "/usr/bin", Link: true, Config: config, Progress: os.Stdout})
 	if err == nil {
