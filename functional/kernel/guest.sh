@@ -5,7 +5,7 @@
 #   test DIR           boot them with the programs of bin/, and run the tests that match $TESTS
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-minutes=${MINUTES:-30}
+minutes=${MINUTES:-45}
 
 fail() { echo "make: $*" >&2; exit 1; }
 
