@@ -16,6 +16,7 @@ make_guest() {
   work=$dir.new
   rm -rf --one-file-system "$work"
   mkdir -p "$work"
+  touch "$work/go.mod" # keeps ./... out of the system and its /proc
   debootstrap --variant=minbase --include=$packages "$release" "$work/root" ${MIRROR:+"$MIRROR"} >"$dir.log" 2>&1 || {
     tail -n 5 "$dir.log" >&2
     fail "debootstrap did not make $release; if the mirror can't be reached, try again later, or name another: MIRROR=URL"
