@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 	"strings"
 
@@ -17,7 +18,8 @@ const networkSuffix = ".network"
 type members struct {
 	records *records
 	files   *files
-	changed map[unit.Network]bool // it adds the networks for which it has news
+	changed map[unit.Network]bool      // it adds the networks whose units have changed
+	renamed func(unit.Network, string) // a name got its first member, or lost its last
 
 	overlays map[unit.Network]unit.Overlay
 	unknown  map[unit.Network]bool           // their unit's record or file can't be read
@@ -39,9 +41,9 @@ type networkName struct {
 	name    string
 }
 
-func newMembers(records *records, files *files, changed map[unit.Network]bool) *members {
+func newMembers(records *records, files *files, changed map[unit.Network]bool, renamed func(unit.Network, string)) *members {
 	return &members{
-		records: records, files: files, changed: changed,
+		records: records, files: files, changed: changed, renamed: renamed,
 		overlays: map[unit.Network]unit.Overlay{}, unknown: map[unit.Network]bool{}, unread: map[unit.Name]bool{},
 		of: map[unit.Name]membership{}, names: map[unit.Network]map[string]int{},
 	}
@@ -170,16 +172,16 @@ func (ms *members) count(names []networkName, by int) {
 			deleteInner(ms.names, n.network, n.name)
 		}
 		if _, is := ms.overlays[n.network]; is && (before == 0 || before+by == 0) {
-			ms.changed[n.network] = true
+			ms.renamed(n.network, n.name)
 		}
 	}
 }
 
-// namesOn returns the names on a network, as a set that the caller owns.
-func (ms *members) namesOn(n unit.Network) map[string]bool {
-	names := make(map[string]bool, len(ms.names[n]))
-	for name := range ms.names[n] {
-		names[name] = true
+// namesOn returns the names among some that are on a network, as a set that the caller owns.
+func (ms *members) namesOn(n unit.Network, some iter.Seq[string]) map[string]bool {
+	names := map[string]bool{}
+	for name := range some {
+		setMember(names, name, ms.names[n][name] > 0)
 	}
 	return names
 }

@@ -9,7 +9,59 @@ import (
 
 	"github.com/clusterd/clusterd/engine/subnet"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
+
+// storedNetwork is a network's records.
+type storedNetwork struct {
+	subnet.Network
+	name      unit.Network
+	rec       *registry.Network // nil when there is none, or it isn't readable
+	modified  registry.Revision
+	revisions map[string]registry.Revision // of its slices and service addresses, by key
+	kept      map[string]bool              // the names with ServiceAddress.kept
+}
+
+// readNetworkRecord reads a network without its slices and service addresses.
+func readNetworkRecord(rd *records, n unit.Network) storedNetwork {
+	s := storedNetwork{name: n, revisions: map[string]registry.Revision{}, kept: map[string]bool{}}
+	if rec, ok := rd.Get(registry.NetworkKey(n)); ok {
+		s.rec, s.modified = read[registry.Network](rd, rec), rec.Modified
+	}
+	s.Network = subnet.Network{
+		Blocks: subnet.ReadPrefixes(s.rec.GetBlocks()), PieceBits: int(s.rec.GetPieceBits()), Pools: subnet.ReadPrefixes(s.rec.GetPools()),
+		Slices: map[registry.MachineID]netip.Prefix{}, Addresses: map[string]netip.Addr{}, Full: s.rec.GetFull(),
+	}
+	s.Range, _ = netip.ParsePrefix(s.rec.GetRange())
+	return s
+}
+
+// readSlices adds all slices. One that can't be read is there, and zero.
+func (s storedNetwork) readSlices(rd *records) {
+	prefix := registry.SlicesOf(s.name)
+	for rec := range rd.Range(registry.Prefix(prefix)) {
+		s.revisions[rec.Key] = rec.Modified
+		s.Slices[registry.MachineID(rec.Key[len(prefix):])], _ = netip.ParsePrefix(read[registry.Slice](rd, rec).GetPrefix())
+	}
+}
+
+// readAddresses adds all service addresses.
+func (s storedNetwork) readAddresses(rd *records) {
+	prefix := registry.ServiceAddressesOf(s.name)
+	for rec := range rd.Range(registry.Prefix(prefix)) {
+		s.readAddress(rd, rec.Key[len(prefix):])
+	}
+}
+
+// readAddress adds a name's service address, if it has one. One that can't be read is there, and zero.
+func (s storedNetwork) readAddress(rd *records, name string) {
+	if rec, ok := rd.Get(registry.ServiceAddressKey(s.name, name)); ok {
+		address := read[registry.ServiceAddress](rd, rec)
+		s.revisions[rec.Key] = rec.Modified
+		s.Addresses[name], _ = netip.ParseAddr(address.GetAddress())
+		setMember(s.kept, name, address.GetKept())
+	}
+}
 
 // networkPlan is what a network's records should be, and what they are.
 type networkPlan struct {

@@ -4,7 +4,8 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/subnet"
@@ -33,6 +34,9 @@ type networks struct {
 	given     subnet.Space                                 // blocks that are recorded, or are being written
 	addresses *subnet.Space                                // of machines; nil until a network needs them
 
+	settled map[unit.Network]*settledNames // only while this engine leads
+	renamed map[unit.Network]bool          // some of their settled names were opened again
+
 	dirty map[unit.Network]bool
 	tight map[unit.Network]bool // to be planned again when blocks or addresses change
 	moved bool                  // they did, or a machine reported, since the last pass
@@ -44,13 +48,14 @@ type networks struct {
 }
 
 func newNetworks(records *records, machines *machines, files *files, restore *restore) *networks {
-	dirty := map[unit.Network]bool{}
-	return &networks{
-		records: records, machines: machines, restore: restore, members: newMembers(records, files, dirty), tunnels: newTunnels(records, machines),
+	ns := &networks{
+		records: records, machines: machines, restore: restore, tunnels: newTunnels(records, machines),
 		from: subnet.DefaultRange(), epochs: map[unit.Network]uint64{}, slicesOf: map[registry.MachineID]map[unit.Network]bool{},
-		dirty: dirty, tight: map[unit.Network]bool{},
+		settled: map[unit.Network]*settledNames{}, renamed: map[unit.Network]bool{}, dirty: map[unit.Network]bool{}, tight: map[unit.Network]bool{},
 		stale: map[unit.Network]bool{}, adopting: map[unit.Network]bool{}, keptFor: map[unit.Network]registry.MachineID{},
 	}
+	ns.members = newMembers(records, files, ns.dirty, ns.noteName)
+	return ns
 }
 
 func (ns *networks) restored() bool { return ns.epoch > 1 }
@@ -75,6 +80,9 @@ func (ns *networks) resume() {
 	}
 }
 
+// pause is the end of a term.
+func (ns *networks) pause() { clear(ns.settled) }
+
 // mark has a network planned again.
 func (ns *networks) mark(n unit.Network) {
 	epoch, recorded := ns.epochs[n]
@@ -98,7 +106,10 @@ func (ns *networks) apply(rest string, e registry.Event) {
 		deleteInner(ns.slicesOf, id, n)
 	case id != "":
 		setInner(ns.slicesOf, id, n, true)
-	case name == "":
+	case name != "":
+		ns.noteName(n, name)
+		return
+	default:
 		rec := readEvent[registry.Network](ns.records, e)
 		if ns.epochs[n] = rec.GetEpoch(); e.Deleted {
 			delete(ns.epochs, n)
@@ -178,14 +189,16 @@ func (ns *networks) decide() []change {
 		maps.Copy(ns.dirty, ns.tight)
 		maps.Copy(ns.dirty, ns.stale)
 	}
-	if ns.moved = false; len(ns.dirty) == 0 {
+	if ns.moved = false; len(ns.dirty)+len(ns.renamed) == 0 {
 		return changes
 	}
 	cluster := ns.cluster()
-	for _, n := range sortedKeys(ns.dirty) {
-		delete(ns.dirty, n)
+	maps.Copy(ns.renamed, ns.dirty)
+	for _, n := range sortedKeys(ns.renamed) {
 		changes = append(changes, ns.plan(cluster, n)...)
 	}
+	clear(ns.dirty)
+	clear(ns.renamed)
 	return changes
 }
 
@@ -232,26 +245,45 @@ func (ns *networks) hostname(id registry.MachineID) string {
 	return id.Short()
 }
 
-// plan returns the changes of one network's records.
+// plan returns the changes of one network's records. It leaves out the settled names, and the
+// machines if only names have changed. Such a plan holds as long as the Network record stays as it
+// is; otherwise the whole network is planned.
 func (ns *networks) plan(cluster subnet.Cluster, n unit.Network) []change {
+	stored, settled := readNetworkRecord(ns.records, n), ns.settled[n]
+	whole := settled == nil || settled.record != stored.modified || ns.stale[n]
+	withMachines := whole || ns.dirty[n] || ns.tight[n]
+	delete(ns.settled, n)
 	delete(ns.tight, n)
 	delete(ns.keptFor, n)
-	stored := readNetwork(ns.records, n)
 	if stored.rec == nil && stored.modified != 0 || ns.members.unknown[n] {
 		return nil
 	}
-	has, claims := stored.Network, ns.tunnels.claims(n, ns.epoch)
-	if ns.stale[n] {
-		var ok bool
-		if has, ok = cluster.Adopt(n, has, claims, func(other unit.Network) bool { return ns.stale[other] }); !ok {
-			return nil
-		}
+	want := subnet.Demand{Name: n}
+	if overlay, defined := ns.members.overlays[n]; defined {
+		want.Overlay = &overlay
 	}
-	want := ns.demand(n, stored)
-	next := networkPlan{stored: stored, tunnels: ns.tunnels, kept: ns.keepNames(stored, has, want), epoch: stored.rec.GetEpoch(), internal: stored.rec.GetInternal()}
-	next.Network = cluster.Plan(has, want)
-	if want.Overlay != nil {
-		next.epoch, next.internal, next.adopts = ns.epoch, want.Overlay.Internal, ns.stale[n] && len(claims) > 0
+	if withMachines {
+		stored.readSlices(ns.records)
+		want.Machines = ns.machinesOf(stored)
+	}
+	if whole {
+		stored.readAddresses(ns.records)
+		settled, want.Names = newSettledNames(stored.modified), ns.members.namesOn(n, maps.Keys(ns.members.names[n]))
+	} else {
+		for name := range settled.open {
+			stored.readAddress(ns.records, name)
+		}
+		want.Names, want.Taken = ns.members.namesOn(n, maps.Keys(settled.open)), settled.taken
+	}
+	next, ok := ns.planFor(cluster, stored, want)
+	if !ok {
+		return nil
+	}
+	if want.Overlay != nil && !ns.stale[n] && len(next.kept) == 0 && proto.Equal(next.record(), stored.rec) {
+		settled.settle(next, want.Names)
+		ns.settled[n] = settled
+	} else if !whole {
+		return ns.plan(cluster, n)
 	}
 	// Blocks that it gives up stay reserved until that is seen in the registry.
 	blocks := slices.DeleteFunc(slices.Clone(next.Blocks), func(b netip.Prefix) bool { return slices.Contains(stored.Blocks, b) })
@@ -260,12 +292,30 @@ func (ns *networks) plan(cluster subnet.Cluster, n unit.Network) []change {
 	return next.changes()
 }
 
-// demand returns who needs a network.
-func (ns *networks) demand(n unit.Network, stored storedNetwork) subnet.Demand {
-	want := subnet.Demand{Name: n, Machines: map[registry.MachineID]subnet.Machine{}, Names: ns.members.namesOn(n)}
+// planFor returns what a network's records should be; false: another network has to be adopted first.
+func (ns *networks) planFor(cluster subnet.Cluster, stored storedNetwork, want subnet.Demand) (networkPlan, bool) {
+	n, has, claimed := stored.name, stored.Network, false
+	if ns.stale[n] {
+		claims, ok := ns.tunnels.claims(n, ns.epoch), false
+		if has, ok = cluster.Adopt(n, has, claims, func(other unit.Network) bool { return ns.stale[other] }); !ok {
+			return networkPlan{}, false
+		}
+		claimed = len(claims) > 0
+	}
+	next := networkPlan{stored: stored, tunnels: ns.tunnels, kept: ns.keepNames(stored, has, want), epoch: stored.rec.GetEpoch(), internal: stored.rec.GetInternal()}
+	next.Network = cluster.Plan(has, want)
+	if want.Overlay != nil {
+		next.epoch, next.internal, next.adopts = ns.epoch, want.Overlay.Internal, claimed
+	}
+	return next, true
+}
+
+// machinesOf returns the machines that have a part in a network.
+func (ns *networks) machinesOf(stored storedNetwork) map[registry.MachineID]subnet.Machine {
+	n, all := stored.name, map[registry.MachineID]subnet.Machine{}
 	var assigned perMachine[assignment]
-	if overlay, defined := ns.members.overlays[n]; defined {
-		want.Overlay, assigned = &overlay, ns.records.unit(n.Service()).assigned
+	if _, defined := ns.members.overlays[n]; defined {
+		assigned = ns.records.unit(n.Service()).assigned
 	}
 	believed := ns.stale[n] && (stored.rec != nil || ns.adopting[n])
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(stored.Slices)), maps.Keys(ns.tunnels.listing[n]))
@@ -281,12 +331,12 @@ func (ns *networks) demand(n unit.Network, stored storedNetwork) subnet.Demand {
 		t, m := ns.tunnels.get(id), ns.machines.byID[id]
 		held := t.networks[n]
 		mayUse := held.claim.Slice.IsValid() || t.unreadable || m == nil || !m.living
-		want.Machines[id] = subnet.Machine{
+		all[id] = subnet.Machine{
 			Wants: a.live(), Keeps: recorded && isAssigned || (recorded || believed) && mayUse,
 			Refuses: held.refuses && !held.claim.Slice.IsValid(), Holds: held.claim,
 		}
 	}
-	return want
+	return all
 }
 
 // keepNames adds to the names in want those that came from before a restore and have no member, and
@@ -315,39 +365,4 @@ func (ns *networks) keepNames(stored storedNetwork, has subnet.Network, want sub
 func (ns *networks) mayRunUnknown(id registry.MachineID) bool {
 	m := ns.machines.byID[id]
 	return m == nil || !m.living || len(m.strays) > 0
-}
-
-// storedNetwork is a network's records.
-type storedNetwork struct {
-	subnet.Network
-	name      unit.Network
-	rec       *registry.Network // nil when there is none, or it isn't readable
-	modified  registry.Revision
-	revisions map[string]registry.Revision // of its slices and service addresses, by key
-	kept      map[string]bool              // the names with ServiceAddress.kept
-}
-
-// readNetwork reads a network's records. A slice or address that can't be read is there, and zero.
-func readNetwork(rd *records, n unit.Network) storedNetwork {
-	s := storedNetwork{name: n, revisions: map[string]registry.Revision{}, kept: map[string]bool{}}
-	if rec, ok := rd.Get(registry.NetworkKey(n)); ok {
-		s.rec, s.modified = read[registry.Network](rd, rec), rec.Modified
-	}
-	s.Network = subnet.Network{
-		Blocks: subnet.ReadPrefixes(s.rec.GetBlocks()), PieceBits: int(s.rec.GetPieceBits()), Pools: subnet.ReadPrefixes(s.rec.GetPools()),
-		Slices: map[registry.MachineID]netip.Prefix{}, Addresses: map[string]netip.Addr{}, Full: s.rec.GetFull(),
-	}
-	s.Range, _ = netip.ParsePrefix(s.rec.GetRange())
-	for rec := range rd.Range(registry.Prefix(registry.NetworkKey(n) + "/")) {
-		s.revisions[rec.Key] = rec.Modified
-		switch _, id, name, _ := registry.CutNetworkKey(strings.TrimPrefix(rec.Key, registry.NetworksPrefix)); {
-		case id != "":
-			s.Slices[id], _ = netip.ParsePrefix(read[registry.Slice](rd, rec).GetPrefix())
-		case name != "":
-			address := read[registry.ServiceAddress](rd, rec)
-			s.Addresses[name], _ = netip.ParseAddr(address.GetAddress())
-			setMember(s.kept, name, address.GetKept())
-		}
-	}
-	return s
 }

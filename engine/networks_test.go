@@ -2,6 +2,8 @@ package engine
 
 import (
 	"fmt"
+	"iter"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -79,7 +81,10 @@ func (w *addressWorld) elect() {
 func (w *addressWorld) stored(n unit.Network) storedNetwork {
 	w.t.Helper()
 	w.settle()
-	return readNetwork(w.x.records, n)
+	s := readNetworkRecord(w.x.records, n)
+	s.readSlices(w.x.records)
+	s.readAddresses(w.x.records)
+	return s
 }
 
 // expect checks which machines and names of shop.network have addresses.
@@ -172,6 +177,71 @@ func TestManyNamesAreWrittenInParts(t *testing.T) {
 	}
 	w.remove(registry.UnitKey(shopUnit))
 	w.expect("destroyed", "nothing")
+}
+
+// countingView counts the records below networks/ that are read.
+type countingView struct {
+	view
+	count *int
+}
+
+func (v countingView) Get(key string) (registry.Record, bool) {
+	if strings.HasPrefix(key, registry.NetworksPrefix) {
+		*v.count++
+	}
+	return v.view.Get(key)
+}
+
+func (v countingView) Range(r registry.Range) iter.Seq[registry.Record] {
+	for rec := range v.view.Range(r) {
+		v.Get(rec.Key)
+	}
+	return v.view.Range(r)
+}
+
+// The two pools of the subnet have room for 28 names, so new ones often start at a taken address.
+func TestOneChangeReadsFewRecords(t *testing.T) {
+	w := newAddressWorld(t, "machine m1\nassigned m1 shop-network.service loaded")
+	w.network("shop.network", "Subnet=10.200.0.0/25")
+	add := func(name string) { w.member(unit.Name(name+".service"), "ContainerName="+name) }
+	for i := range 20 {
+		add(fmt.Sprint("old", i))
+	}
+	w.settle()
+	decide := func(readsMax int) []change {
+		t.Helper()
+		reads := 0
+		w.feed(w.x, w.now)
+		w.x.syncDirty()
+		clear(w.x.queue.dirty)
+		w.x.records.view = countingView{w.x.records.view, &reads}
+		changes := w.x.networks.decide()
+		if reads > readsMax {
+			t.Fatalf("%d records were read, want at most %d", reads, readsMax)
+		}
+		return changes
+	}
+	for i := range 8 {
+		add(fmt.Sprint("new", i))
+		w.carryOut(decide(2))
+		decide(2)
+	}
+	w.say("unit old0.service gone g2")
+	w.x.revert([]unit.Name{decide(2)[0].unit}) // it doesn't commit
+	w.carryOut(decide(3))
+	w.say("garbage networks/shop.network/names/old1")
+	w.settle()
+	w.put(registry.ServiceAddressKey("shop.network", "old2"), &registry.ServiceAddress{Address: w.stored("shop.network").Addresses["old3"].String()})
+	for i := range 3 {
+		add(fmt.Sprint("beyond", i))
+	}
+	s, distinct := w.stored("shop.network"), map[netip.Addr]bool{}
+	for _, a := range s.Addresses {
+		setMember(distinct, a, a.IsValid())
+	}
+	if len(s.Addresses) != 30 || len(distinct) != 30 || len(s.Pools) != 3 || len(s.Slices) != 1 {
+		t.Errorf("the network is %+v, want 30 names with addresses of their own", s.Network)
+	}
 }
 
 func TestNetworkProblemsEnd(t *testing.T) {

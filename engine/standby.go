@@ -62,6 +62,7 @@ func (x *index) resume() {
 
 // pause is the end of a term: others decide now.
 func (x *index) pause() {
+	x.networks.pause()
 	x.queue.sweep, x.queue.sweeping, x.late = "", false, false
 	x.reboots.pause()
 	x.files.pause()

@@ -80,6 +80,7 @@ type draft struct {
 	pieces map[netip.Prefix]bool // that can't be given
 	pools  map[netip.Prefix]bool
 	taken  map[netip.Addr]bool // service addresses that can't be given
+	others map[netip.Addr]bool // the same, from Demand.Taken
 }
 
 func newDraft(pieceBits int, from netip.Prefix) *draft {
@@ -126,7 +127,7 @@ func (d *draft) addSlice(m registry.MachineID, p netip.Prefix) {
 // addAddress leaves a name that has an address as it is.
 func (d *draft) addAddress(name string, a netip.Addr) bool {
 	pool := netip.PrefixFrom(a, d.PieceBits).Masked()
-	if _, has := d.Addresses[name]; has || d.taken[a] || !d.pools[pool] || a == pool.Addr() || !pool.Contains(a.Next()) {
+	if _, has := d.Addresses[name]; has || d.taken[a] || d.others[a] || !d.pools[pool] || a == pool.Addr() || !pool.Contains(a.Next()) {
 		return false
 	}
 	d.Addresses[name], d.taken[a] = a, true
@@ -177,7 +178,7 @@ func (d *draft) piece(i int) netip.Prefix {
 // poolSize is the number of service addresses in a pool: all but its first and last address.
 func (d *draft) poolSize() int { return 1<<(32-d.PieceBits) - 2 }
 
-func (d *draft) freeAddresses() int { return len(d.Pools)*d.poolSize() - len(d.taken) }
+func (d *draft) freeAddresses() int { return len(d.Pools)*d.poolSize() - len(d.taken) - len(d.others) }
 
 // giveAddress gives a service address to a name without one. One must be free.
 func (d *draft) giveAddress(name string) {

@@ -29,6 +29,9 @@ type Demand struct {
 	Overlay  *unit.Overlay // nil: its unit is gone, or is no overlay network
 	Machines map[registry.MachineID]Machine
 	Names    map[string]bool
+	// Taken are the service addresses of names that are left out, both here and in the network
+	// that is planned. The plan is valid only if it keeps the pools.
+	Taken map[netip.Addr]bool
 }
 
 // Machine is a machine's part in a network. The zero value has none, and loses its slice.
@@ -46,6 +49,7 @@ func (c Cluster) Plan(has Network, want Demand) Network {
 	for _, b := range has.Blocks {
 		d.addBlock(b)
 	}
+	d.others = want.Taken
 	d.addAll(has)
 	freed := d.free(want)
 	if want.Overlay == nil {
