@@ -170,6 +170,7 @@ func (l *link) overlayHook(env hook.Env) hook.List {
 		Alive:          func(overlays.Container) bool { return false },
 		Watch:          func(context.Context, func()) {},
 		Defined:        func(unit.Network) netip.Prefix { return netip.Prefix{} },
+		Drain:          func(context.Context, int) {},
 		AwaitWithdrawn: func(context.Context, overlay.State, netip.Addr) []string { return nil },
 	})}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
+	"github.com/clusterd/clusterd/agent/overlay/drain"
 	"github.com/clusterd/clusterd/agent/overlay/probe"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit"
@@ -28,6 +29,7 @@ func OnThisMachine(named network.Definitions, follow Follow, log *slog.Logger) C
 		Routes:         func() ([]Route, error) { return routesHere(named) },
 		Alive:          func(c Container) bool { return alive(c.PID, c.Start) },
 		AwaitWithdrawn: probe.AwaitWithdrawn,
+		Drain:          drain.Await,
 		Containers: func() ([]Container, error) {
 			if err != nil {
 				return nil, err

@@ -93,7 +93,8 @@ func (h *Hook) Route(u unit.Name) (hook.Route, bool) {
 	return hook.Route{Addresses: r.addresses, Container: r.container.Name}, ok
 }
 
-// AwaitWithdrawn waits until no machine sends new calls to any of a unit's addresses.
+// AwaitWithdrawn waits until no machine sends new calls to any of a unit's addresses, and its
+// program has taken the last ones.
 func (h *Hook) AwaitWithdrawn(ctx context.Context, u unit.Name) (late []string) {
 	var all sync.WaitGroup
 	h.mu.Lock()
@@ -105,6 +106,7 @@ func (h *Hook) AwaitWithdrawn(ctx context.Context, u unit.Name) (late []string) 
 	}
 	h.mu.Unlock()
 	all.Wait()
+	h.Drain(ctx, r.container.PID)
 	close(results)
 	for machines := range results {
 		late = append(late, machines...)

@@ -36,6 +36,8 @@ type Config struct {
 	Defined func(unit.Network) netip.Prefix
 	// AwaitWithdrawn waits until an address is out of service, and names the machines where it isn't.
 	AwaitWithdrawn func(context.Context, overlay.State, netip.Addr) (late []string)
+	// Drain waits for the calls that have already reached the container with a process.
+	Drain func(ctx context.Context, pid int)
 }
 
 // Hook keeps a machine on its overlay networks. Make it with New.

@@ -111,6 +111,7 @@ func (m *machine) prepare() {
 				}
 			}
 		},
+		Drain: func(context.Context, int) {},
 		AwaitWithdrawn: func(_ context.Context, s overlay.State, a netip.Addr) []string {
 			return []string{fmt.Sprint(s.Name, " ", a)}
 		},

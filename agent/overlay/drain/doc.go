@@ -1,0 +1,6 @@
+// Package drain waits for the calls that reached a withdrawn instance last.
+//
+// A program that is told to stop closes its listening socket, and the kernel resets the connections
+// that it has not accepted yet. Many programs also drop those whose request they have not read.
+// Connections that stay open, as a pool's do, must not hold up each stop, so they get only a moment.
+package drain
