@@ -194,30 +194,30 @@ func (o overlay) membersReachEachOther() {
 	o.ctl("network", "check", "shop")
 }
 
-// nobodyElseReachesThem tries the database's own address and its service address. The callers
-// run side by side, because a dropped call takes as long as they wait.
+// nobodyElseReachesThem tries the database's own address and its service address. The calls run
+// side by side, because one that is dropped takes as long as its caller waits.
 func (o overlay) nobodyElseReachesThem() {
-	own, service := o.addressOf("shopdb"), o.resolve("db")
-	try := func(machine string, argv ...string) {
+	script := func(program string) string {
+		return fmt.Sprintf(`for to in %s %s; do for protocol in tcp udp; do %s $protocol $to & done; done; wait`, o.addressOf("shopdb"), o.resolve("db"), program)
+	}
+	inside, outside := script("/caller brief"), script("/var/lib/caller brief")
+	if out := o.must("m1", inContainer("client", "sh", "-c", inside)...); strings.Count(out, "shopdb ") != 4 {
+		o.Fatalf("want four answers to a member:\n%s", out)
+	}
+	fails := func(who, out string) {
 		o.Helper()
-		const script = `for to in $1 $2; do for protocol in tcp udp; do timeout 2 $0 $protocol $to & done; done; wait; echo tried`
-		out, _ := o.on(machine, append(argv[:len(argv)-1:len(argv)-1], "sh", "-c", script, argv[len(argv)-1], own, service)...)
-		if strings.Contains(out, "shopdb") || !strings.HasSuffix(out, "tried") {
-			o.Errorf("%s on %s reaches the database, or did not try: %s", argv, machine, out)
+		if strings.Count(out, "failed:") != 4 {
+			o.Errorf("want four failed calls of %s:\n%s", who, out)
 		}
 	}
-	try("m1", inContainer("blogclient", "/caller")...)
-	try("m2", inContainer("blogdb", "/caller")...)
-	for _, m := range []string{"m1", "m2"} {
-		try(m, "nsrun", "run", "--rm", "-v", "/var/lib/caller:/caller:ro", "busybox", "/caller")
-		try(m, "/var/lib/caller")
+	for machine, other := range map[string]string{"m1": "blogclient", "m2": "blogdb"} {
+		fails("another network on "+machine, o.must(machine, inContainer(other, "sh", "-c", inside)...))
+		fails("the default bridge on "+machine, o.must(machine, "nsrun", "run", "--rm", "-v", "/var/lib/caller:/caller:ro", "busybox", "sh", "-c", inside))
+		fails("a program of "+machine, o.must(machine, "sh", "-c", outside))
 	}
-	neighbour := fmt.Sprintf(`ip route add 10.48.0.0/12 via %s && trap 'ip route del 10.48.0.0/12' EXIT &&
-		for to in %s %s; do for protocol in tcp udp; do timeout 2 %s $protocol $to & done; done; wait; echo tried`,
-		o.machineCalled("m2").Address, own, service, filepath.Join(o.lab.Dir("m2"), "lib/caller"))
-	if out := o.beside(neighbour); strings.Contains(out, "shopdb") {
-		o.Errorf("a neighbour with a route reaches the database: %s", out)
-	}
+	o.beside("ip route add 10.48.0.0/12 via " + o.machineCalled("m2").Address)
+	defer o.beside("ip route del 10.48.0.0/12")
+	fails("a neighbour with a route", o.beside(script(filepath.Join(o.lab.Dir("m2"), "lib/caller")+" brief")))
 }
 
 // beside runs a script in the lab's own network namespace, which has the other end of each machine's link.

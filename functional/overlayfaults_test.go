@@ -134,18 +134,21 @@ func (o overlay) followsReturningMachine() {
 
 // dropsRemovedMachine removes a machine that doesn't notice: its container and its tunnel go on.
 func (o overlay) dropsRemovedMachine() {
-	db := o.addressOf("shopdb")
+	db, late := o.addressOf("shopdb"), o.addressOf("late")
 	call := func() (string, bool) {
-		out, _ := o.on("m3", inContainer("late", "timeout", "2", "/caller", "tcp", db)...)
+		out, _ := o.on("m3", inContainer("late", "/caller", "brief", "tcp", db)...)
 		return out, strings.HasPrefix(out, "shopdb ")
 	}
 	o.eventually("m3 reaches the database", soon, call)
 	o.must("m3", "systemctl", "stop", "clusterd")
 	o.ctl("machine", "remove", "--yes", "--force", "m3")
-	o.eventually("m3 no longer reaches the database", soon, func() (string, bool) {
-		seen, reached := call()
-		return seen, !reached
+	o.eventually("m2 has no route to m3's slice", soon, func() (string, bool) {
+		seen, _ := o.on("m2", "ip", "route", "get", late, "ipproto", "icmp")
+		return seen, strings.Contains(seen, "No route to host")
 	})
+	if seen, _ := call(); !strings.HasPrefix(seen, "failed:") {
+		o.Errorf("a call from the removed machine: %s", seen)
+	}
 	o.reaches("client", "db", "shopdb")
 	o.cutPower("m3")
 	o.ctl("destroy", "late")

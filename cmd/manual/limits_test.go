@@ -97,6 +97,8 @@ var limitSources = map[string][]string{
 	"entries of an image archive":          {"agent/image/archive.entriesMax"},
 	"images pulled at once on a machine":   {"agent/hook/pull.pullsMax"},
 
+	"machines that `network check` asks": {"registry/overlay.AskedMax"},
+
 	"DNS queries of one container in a second":                 {"agent/names.questionsMax"},
 	"DNS queries of one container that wait for other servers": {"agent/names.passedMax"},
 	"DNS connections of one container":                         {"agent/names.connectionsMax"},

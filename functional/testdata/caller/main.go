@@ -1,14 +1,15 @@
 // Command caller is both ends of calls on a network, for tests and benchmarks.
 //
-//	caller serve NAME     answers lines on TCP and UDP with NAME, the caller's address and the line
-//	caller tcp HOST       makes one call and prints the answer; udp does the same by UDP
-//	caller hold HOST      makes a call, keeps the connection, and prints how it ends
-//	caller flow HOST      sends on one UDP socket, and prints who answers whenever that changes
-//	caller load HOST      resolves HOST once, calls it 50 times a second, and prints each failure
-//	caller bulk HOST MIB  sends so many MiB and prints the bytes per second
-//	caller echo HOST      prints the median round trip on one connection, in nanoseconds
-//	caller turns HOST     calls each millisecond, and prints the time when calls begin to fail or to work
-//	caller check FILE     fails if FILE exists, and appends the time and its result to FILE.log
+//	caller serve NAME      answers lines on TCP and UDP with NAME, the caller's address and the line
+//	caller tcp HOST        makes one call and prints the answer; udp does the same by UDP
+//	caller brief tcp HOST  the same, but it waits only two seconds, and prints "failed:" before an error
+//	caller hold HOST       makes a call, keeps the connection, and prints how it ends
+//	caller flow HOST       sends on one UDP socket, and prints who answers whenever that changes
+//	caller load HOST       resolves HOST once, calls it 50 times a second, and prints each failure
+//	caller bulk HOST MIB   sends so many MiB and prints the bytes per second
+//	caller echo HOST       prints the median round trip on one connection, in nanoseconds
+//	caller turns HOST      calls each millisecond, and prints the time when calls begin to fail or to work
+//	caller check FILE      fails if FILE exists, and appends the time and its result to FILE.log
 package main
 
 import (
@@ -40,7 +41,10 @@ func main() {
 	case "serve":
 		serve(os.Args[2])
 	case "tcp", "udp":
-		fmt.Println(must(call(mode, address)))
+		fmt.Println(must(call(mode, address, patience)))
+	case "brief":
+		log.SetPrefix("failed: ")
+		fmt.Println(must(call(os.Args[2], net.JoinHostPort(os.Args[3], port), 2*time.Second)))
 	case "hold":
 		c := must(net.DialTimeout("tcp", address, patience))
 		fmt.Println(must(exchange(c, patience)))
@@ -101,13 +105,13 @@ func serve(name string) {
 	}
 }
 
-func call(network, address string) (string, error) {
-	c, err := net.DialTimeout(network, address, patience)
+func call(network, address string, within time.Duration) (string, error) {
+	c, err := net.DialTimeout(network, address, within)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
-	return exchange(c, patience)
+	return exchange(c, within)
 }
 
 func exchange(c net.Conn, within time.Duration) (string, error) {
@@ -143,7 +147,7 @@ func flow(c net.Conn) {
 func load(address string) {
 	calls := 0
 	every(20*time.Millisecond, func() {
-		if _, err := call("tcp", address); err != nil {
+		if _, err := call("tcp", address, patience); err != nil {
 			fmt.Println("failed:", time.Now().Format("15:04:05.000"), err)
 		} else if calls++; calls%20 == 0 {
 			fmt.Println("answered:", calls)
@@ -179,7 +183,7 @@ func echo(c net.Conn) {
 func turns(address string) {
 	worked := true
 	every(time.Millisecond, func() {
-		if _, err := call("tcp", address); (err == nil) != worked {
+		if _, err := call("tcp", address, patience); (err == nil) != worked {
 			worked = !worked
 			fmt.Println(time.Now().UnixMicro(), worked)
 		}
