@@ -116,14 +116,18 @@ func (f *fakeManager) Do(ctx context.Context, s Request) error {
 		f.units[s.Unit] = x
 	}
 	var along []unit.Name
-	for _, u := range f.bound[s.Unit] {
-		if x := f.units[u]; x != nil && x.Active == "active" {
-			along = append(along, u)
+	for _, tell := range []func([]unit.Name) error{s.Withdraw, s.Dependents} {
+		along = nil
+		for _, u := range f.bound[s.Unit] {
+			if x := f.units[u]; x != nil && x.Active == "active" {
+				along = append(along, u)
+			}
 		}
-	}
-	if s.Dependents != nil {
+		if tell == nil {
+			continue
+		}
 		f.mu.Unlock()
-		err := s.Dependents(along)
+		err := tell(along)
 		f.mu.Lock()
 		if err != nil {
 			return err

@@ -33,6 +33,9 @@ type Request struct {
 	// Dependents is called by a Stop or Restart with the running units that stop with the unit:
 	// those that require it, or are part of it. Nothing was stopped yet, and nothing is after an error.
 	Dependents func([]unit.Name) error
+	// Withdraw is called in the same way before Dependents, and may take seconds. Units can start
+	// meanwhile, so Dependents gets a new list.
+	Withdraw func([]unit.Name) error
 	// Interrupts is called with true by a Stop that finds the unit running or about to, before
 	// it stops it; and afterwards with false if that run had ended by itself after all.
 	Interrupts func(bool)

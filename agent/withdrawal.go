@@ -62,11 +62,13 @@ func (a *Agent) withdrawFirst(ctx context.Context, w *withdrawal, r *Request) {
 		return // finding the dependents takes several calls to systemd
 	}
 	u, next := r.Unit, r.Dependents
-	r.Dependents = func(along []unit.Name) error {
+	r.Withdraw = func(along []unit.Name) error {
 		others := a.withdraw(ctx, w, func(other unit.Name) bool { return other == u || slices.Contains(along, other) })
 		w.along = append(w.along, slices.DeleteFunc(others, func(other unit.Name) bool { return other == u })...)
-		err := ctx.Err()
-		if err == nil && next != nil {
+		return ctx.Err()
+	}
+	r.Dependents = func(along []unit.Name) (err error) {
+		if next != nil {
 			err = next(along)
 		}
 		w.sent = w.sent || err == nil

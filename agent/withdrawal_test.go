@@ -128,6 +128,19 @@ func TestDependentsAreWithdrawnWithTheirUnit(t *testing.T) {
 	})
 }
 
+func TestADependentThatStartsDuringAWithdrawalIsStartedAgain(t *testing.T) {
+	withRouter(t, func(t *testing.T, w *world) {
+		w.manager.bound = map[unit.Name][]unit.Name{web: {"plain.service"}}
+		w.assign(web, "v2", registry.Target_LAUNCHED, 2)
+		w.assign("plain.service", "p", registry.Target_LAUNCHED, 1)
+		w.settle()
+		w.want("while callers follow", w.manager.took(), "write plain.service@"+hashOf("p")+"; start plain.service")
+		close(w.router.followed)
+		w.settle()
+		w.want("once they have", w.manager.took(), "stop web.service; write web.service@"+hashOf("v2")+"; start web.service; start plain.service")
+	})
+}
+
 func TestAWithdrawalEndsIfTheStopDoesNotHappen(t *testing.T) {
 	for name, instead := range map[string]func(*world){
 		"it is to run after all": func(w *world) { w.assign(web, "v1", registry.Target_LAUNCHED, 3); w.settle() },

@@ -48,16 +48,21 @@ func (d *Driver) stop(ctx context.Context, b *bus, s agent.Request) error {
 	return nil
 }
 
-// noteDependents calls a request's Dependents, if it has one.
+// noteDependents calls a request's Withdraw and Dependents, if it has them.
 func (b *bus) noteDependents(ctx context.Context, s agent.Request) error {
-	if s.Dependents == nil {
-		return nil
+	for _, tell := range []func([]unit.Name) error{s.Withdraw, s.Dependents} {
+		if tell == nil {
+			continue
+		}
+		units, err := b.dependents(ctx, s.Unit)
+		if err != nil {
+			return err
+		}
+		if err := tell(units); err != nil {
+			return err
+		}
 	}
-	units, err := b.dependents(ctx, s.Unit)
-	if err != nil {
-		return err
-	}
-	return s.Dependents(units)
+	return nil
 }
 
 // dependents returns the running units that stop when u does, and that systemd
