@@ -15,6 +15,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
 
 	"golang.org/x/sys/unix"
@@ -35,6 +36,7 @@ func Choose(root string, c Choice) (address, network string, err error) {
 }
 
 func chooseFrom(has []located, root string, c Choice) (address, network string, err error) {
+	has = slices.DeleteFunc(slices.Clone(has), func(a located) bool { return forOverlays(a.on) })
 	address = choose(has, c)
 	switch {
 	case address == "" && c.Asked != "":
@@ -179,7 +181,13 @@ func first(has []located, root string) (string, error) {
 
 // forContainers says whether an interface is, by its name, a bridge that leads to no other machine.
 func forContainers(name string) bool {
-	return slices.ContainsFunc([]string{"nsrun", "docker", "podman"}, func(p string) bool { return strings.HasPrefix(name, p) })
+	return forOverlays(name) || slices.ContainsFunc([]string{"nsr", "docker", "podman"}, func(p string) bool { return strings.HasPrefix(name, p) })
+}
+
+// forOverlays says whether an interface belongs to overlay networks. Its address is never the
+// machine's, even if it is in the network that Address= names.
+func forOverlays(name string) bool {
+	return name == network.Tunnel || strings.HasPrefix(name, network.OverlayLinkPrefix)
 }
 
 // addresses are those by which others can reach an interface, one for each, IPv4 first.

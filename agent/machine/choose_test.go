@@ -79,7 +79,12 @@ func TestAnIPv6AddressThatLasts(t *testing.T) {
 }
 
 func TestABridgeForContainersIsNotTheMachinesAddress(t *testing.T) {
-	has := []located{{on: "nsrun0", prefix: netip.MustParsePrefix("10.88.0.1/16")}, {on: "eth0", prefix: netip.MustParsePrefix("10.0.0.5/24")}}
+	overlay := []located{{on: "clusterd-wg", prefix: netip.MustParsePrefix("10.48.1.1/32")}, {on: "nso-0a300100", prefix: netip.MustParsePrefix("10.48.1.1/24")}}
+	if got, _, err := chooseFrom(overlay, t.TempDir(), Choice{Asked: "10.0.0.0/8"}); err == nil {
+		t.Errorf("with only the addresses of an overlay network: %q", got)
+	}
+	has := append(overlay, located{on: "nsrun0", prefix: netip.MustParsePrefix("10.88.0.1/16")},
+		located{on: "nsr89ce3cdda993", prefix: netip.MustParsePrefix("10.87.0.1/24")}, located{on: "eth0", prefix: netip.MustParsePrefix("10.0.0.5/24")})
 	if got, _, err := chooseFrom(has, t.TempDir(), Choice{}); got != "10.0.0.5" || err != nil {
 		t.Errorf("without a default route: %q, %v", got, err)
 	}
