@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"net/netip"
+	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -27,6 +28,8 @@ type View struct {
 	// Running are the addresses of all instances that may still answer on a connection, whether
 	// or not they get new ones. An address that leaves this list is lost.
 	Running []netip.Addr `json:"running"`
+	// Unclaimed are those of Running that would get calls if they were assigned; see [View.After].
+	Unclaimed []netip.Addr `json:"unclaimed,omitempty"`
 }
 
 // Peer is a machine with a slice of a network.
@@ -64,6 +67,29 @@ func (v View) Peer(m registry.MachineID) (Peer, bool) {
 // revision differ in what gossip and time have changed, so the one that came last counts.
 func (v View) OlderThan(held View) bool {
 	return v.Epoch < held.Epoch || v.Epoch == held.Epoch && v.Revision < held.Revision
+}
+
+// After returns v for a machine that has held: an unclaimed instance goes on serving the names that
+// it has served. A restored registry may lack its file, and so can't know these names.
+func (v View) After(held View) View {
+	if len(v.Unclaimed) == 0 {
+		return v
+	}
+	served := map[string][]netip.Addr{}
+	for _, s := range held.Services {
+		served[s.Name] = s.Ready
+	}
+	v.Services = slices.Clone(v.Services)
+	for i := range v.Services {
+		s := &v.Services[i]
+		for _, a := range served[s.Name] {
+			if slices.Contains(v.Unclaimed, a) {
+				s.Ready = append(slices.Clip(s.Ready), a)
+				slices.SortFunc(s.Ready, netip.Addr.Compare)
+			}
+		}
+	}
+	return v
 }
 
 // FollowRequest names the networks that a machine has units on.

@@ -21,6 +21,8 @@ type Instance struct {
 	Names   []unit.ServiceName // in the version of its file that it runs
 	Rank    Rank
 	Why     string // it isn't Preferred
+	// Unclaimed says that it would be ready if it were assigned.
+	Unclaimed bool
 }
 
 // Instance describes a unit's copy on a machine that has this slice of a network; false: there
@@ -46,6 +48,10 @@ func (p *Snapshot) Instance(network unit.Network, slice netip.Prefix, name unit.
 		return in, in.Address.IsValid()
 	}
 	in.Names = p.Files.About(p.View, file, name).Networks[network]
+	if claimed := s; s.Unclaimed {
+		claimed.Unclaimed = false
+		in.Unclaimed = p.notReady(claimed) == ""
+	}
 	switch in.Why = p.notReady(s); {
 	case in.Why != "":
 	case reported && err == nil && !forInstances(slice, address):

@@ -117,7 +117,7 @@ func (h *Hook) apply(v views.View) error {
 	if !ok || !holds && !h.units[v.Name] || v.OlderThan(held.View) || v.OlderThan(h.pending[v.Name].View) {
 		return nil
 	}
-	s := overlay.State{View: v, Own: own}
+	s := overlay.State{View: v.After(held.View), Own: own}
 	defer hook.Signal(h.record) // which writes only what has changed
 	if holds && own.Slice == held.Own.Slice {
 		h.reread = h.reread || own.Key != h.key // the record is lost, or the view is yet to show it

@@ -161,6 +161,27 @@ func TestViews(t *testing.T) {
 	}
 }
 
+func TestAnUnclaimedInstanceServesOnlyWhereItHasServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := shopCluster(t)
+		f := c.join("c", shop)
+		held := c.received(f)[0]
+		for _, step := range []struct {
+			write []registry.Op
+			ready string
+		}{
+			{[]registry.Op{drop(registry.AssignmentKey("b", webB.unit)), drop(registry.UnitKey(webB.unit))}, "ready [1.2 2.2]"},
+			{[]registry.Op{webB.reported(unhealthy)}, "ready [1.2]"},
+			{[]registry.Op{webB.reported(nil)}, "ready [1.2]"},
+		} {
+			c.write(step.write...)
+			if held = c.received(f)[0].After(held); !strings.Contains(summary(held), step.ready) {
+				t.Errorf("got %s, want %s", summary(held), step.ready)
+			}
+		}
+	})
+}
+
 func TestNamesAreThoseOfTheRunningVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := shopCluster(t)

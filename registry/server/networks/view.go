@@ -140,8 +140,11 @@ func viewOf(name unit.Network, r *registry.Network, parts map[registry.MachineID
 		v.Peers, instances = append(v.Peers, parts[m].peer), append(instances, parts[m].instances...)
 	}
 	for _, in := range instances {
-		v.Running = append(v.Running, in.Address)
+		if v.Running = append(v.Running, in.Address); in.Unclaimed {
+			v.Unclaimed = append(v.Unclaimed, in.Address)
+		}
 	}
+	slices.SortFunc(v.Unclaimed, netip.Addr.Compare)
 	v.Running, v.Services = sortedSet(v.Running), servicesOf(declared, instances)
 	return v
 }
