@@ -33,6 +33,7 @@ type Named struct {
 	Options  []string
 	Created  time.Time
 	Blocks   []Prefix // of an overlay network: its addresses on all machines, of which Subnet is a slice
+	Pending  bool     // of an overlay network: it is to get its rules, and has no routes yet
 }
 
 // ErrNoNetwork says that there is no network of that name.
@@ -174,6 +175,7 @@ func (n *Named) fields(c *kvfile.Codec) {
 	kvfile.Text(c, "subnetsix", &n.Subnet6)
 	kvfile.Text(c, "gatewaysix", &n.Gateway6)
 	kvfile.Flag(c, "internal", &n.Internal)
+	kvfile.Flag(c, "pending", &n.Pending)
 	kvfile.Int(c, "mtu", &n.MTU)
 	kvfile.List(c, "labels", &n.Labels)
 	kvfile.List(c, "options", &n.Options)

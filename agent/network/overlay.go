@@ -1,7 +1,6 @@
 package network
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -12,8 +11,8 @@ import (
 const Tunnel = "clusterd-wg"
 
 // Overlays has this machine's slices of overlay networks. clusterd-overlay.service puts one there
-// when its tunnel and routes are ready. It runs nsrun-network overlays after it has added, changed
-// or removed one, and after it has made the tunnel's link anew.
+// as [Named.Pending] until it has rules, and then routes. It runs nsrun-network overlays after it
+// has added, changed or removed one, and after it has made the tunnel's link anew.
 const Overlays Definitions = RunDir + "/overlays"
 
 // ProbePort is the UDP port at which machines ask each other's gateways, through the tunnel.
@@ -38,9 +37,9 @@ func Overlay(name string, slice Prefix, blocks []Prefix, internal bool, mtu int)
 // IsOverlay says whether n is a slice of an overlay network.
 func (n Named) IsOverlay() bool { return len(n.Blocks) > 0 }
 
-// SameOverlay says whether two definitions of one slice agree.
+// SameOverlay says whether two definitions give a slice the same bridge and rules.
 func (n Named) SameOverlay(other Named) bool {
-	return n.Internal == other.Internal && n.MTU == other.MTU && slices.Equal(n.Blocks, other.Blocks)
+	return n.ID == other.ID && n.Internal == other.Internal && n.MTU == other.MTU && slices.Equal(n.Blocks, other.Blocks)
 }
 
 // HasOverlays says whether an overlay network has its bridge and rules.
@@ -51,34 +50,15 @@ func (d *Dir) Overlays() Definitions {
 	return Definitions(filepath.Join(filepath.Dir(d.root), filepath.Base(string(Overlays))))
 }
 
-// Await returns an overlay network as soon as it is defined.
+// Await returns an overlay network as soon as it works.
 func (d Definitions) Await(name string, limit time.Duration) (Named, error) {
 	const pause = 10 * time.Millisecond // it happens once for each network and machine
 	for end := time.Now().Add(limit); ; time.Sleep(pause) {
-		if n, ok := d.Get(name); ok {
+		if n, ok := d.Get(name); ok && !n.Pending {
 			return n, nil
 		}
 		if time.Now().After(end) {
 			return Named{}, fmt.Errorf("overlay network %s has not reached this machine in %s; see clusterctl network list, and on this machine systemctl status clusterd-overlay.service", name, limit)
 		}
 	}
-}
-
-// UnitAddresses returns the addresses of connected containers on overlay networks: by the unit,
-// and then by the network's name. Of several containers of one unit, the newest counts.
-// It needs no lock, and is for records that [Split] has found alive.
-func UnitAddresses(live []Record) map[string]map[string]Address {
-	all := map[string]map[string]Address{}
-	for _, r := range slices.SortedFunc(slices.Values(live), func(a, b Record) int { return cmp.Compare(a.Start, b.Start) }) {
-		for _, e := range r.Endpoints {
-			if r.Unit == "" || r.Pending || !e.Overlay {
-				continue
-			}
-			if all[r.Unit] == nil {
-				all[r.Unit] = map[string]Address{}
-			}
-			all[r.Unit][e.Name] = e.Address
-		}
-	}
-	return all
 }

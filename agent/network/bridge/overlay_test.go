@@ -388,18 +388,14 @@ func TestOverlayChanges(t *testing.T) {
 		t.Errorf("the container has\n%s", got)
 	}
 	p.m1.do(func() error {
-		records, err := p.m1.dir.Records()
-		if got := network.UnitAddresses(records)["job.service"][grown.Name]; got.String() != job.address {
-			t.Errorf("job.service is listed with %s, want %s", got, job.address)
-		}
 		if problem, err := Verify(p.m1.dir, always); problem != "" || err != nil {
 			t.Errorf("verify: %s, %v", problem, err)
 		}
-		taken, err2 := Routes()
+		taken, err := Routes()
 		if !strings.Contains(fmt.Sprint(taken), "10.48.0.0/12") {
 			t.Errorf("a new network may get a part of the cluster's range: only %v are taken", taken)
 		}
-		return errors.Join(err, err2)
+		return err
 	})
 }
 

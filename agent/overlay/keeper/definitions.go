@@ -16,30 +16,62 @@ import (
 	"github.com/clusterd/clusterd/agent/overlay"
 )
 
-// definitions tells nsrun which networks are ready.
+// request is what the second stage wants of the third after one of its passes.
+type request struct {
+	pass     uint64
+	networks []network.Named
+}
+
+// definitions tells nsrun which networks need rules, and which are ready.
 type definitions struct {
-	told bool // nsrun-network has run since the last change
+	ruled atomic.Uint64 // the latest pass whose networks have all got their rules
+	told  bool          // nsrun-network has run since the last change
 	// newLink: the tunnel's link has yet to get its settings from nsrun-network.
 	newLink atomic.Bool
 }
 
-func define(states []overlay.State, mtu int) (all []network.Named) {
+// define returns the networks' definitions, without an MTU.
+func define(states []overlay.State) (all []network.Named) {
 	for _, s := range states {
 		var blocks []network.Prefix
 		for _, b := range s.Blocks {
 			blocks = append(blocks, prefix(b))
 		}
-		all = append(all, network.Overlay(string(s.Name), prefix(s.Own.Slice), blocks, s.Internal, mtu))
+		all = append(all, network.Overlay(string(s.Name), prefix(s.Own.Slice), blocks, s.Internal, 0))
 	}
 	return all
 }
 
-func prefix(p netip.Prefix) network.Prefix {
-	return network.Prefix{Base: network.Address(binary.BigEndian.Uint32(p.Addr().AsSlice())), Bits: p.Bits()}
+// slicesSince has, by a definition's ID, the pass since which it has been in every plan. A slice
+// that leaves and returns may lose its rules meanwhile, so it counts as new.
+type slicesSince map[string]uint64
+
+// inheritSlices returns the slices that an earlier process has connected. Their traffic goes on.
+func inheritSlices() (slicesSince, error) {
+	since := slicesSince{}
+	present, err := network.Overlays.List()
+	for _, n := range present {
+		if !n.Pending {
+			since[n.ID] = 0
+		}
+	}
+	return since, err
 }
 
-func sameDefinition(a, b network.Named) bool {
-	return a.Name == b.Name && a.Subnet == b.Subnet && a.Internal == b.Internal && a.MTU == b.MTU && slices.Equal(a.Blocks, b.Blocks)
+// next returns the slices after a pass that has these networks.
+func (before slicesSince) next(pass uint64, networks []network.Named) slicesSince {
+	since := slicesSince{}
+	for _, n := range networks {
+		since[n.ID] = pass
+		if first, known := before[n.ID]; known {
+			since[n.ID] = first
+		}
+	}
+	return since
+}
+
+func prefix(p netip.Prefix) network.Prefix {
+	return network.Prefix{Base: network.Address(binary.BigEndian.Uint32(p.Addr().AsSlice())), Bits: p.Bits()}
 }
 
 func (d *definitions) apply(ctx context.Context, wanted []network.Named) error {
@@ -52,8 +84,9 @@ func (d *definitions) apply(ctx context.Context, wanted []network.Named) error {
 }
 
 func (d *definitions) write(wanted []network.Named) error {
+	same := func(a, b network.Named) bool { return a.SameOverlay(b) && a.Pending == b.Pending }
 	present, err := network.Overlays.List()
-	if err != nil || slices.EqualFunc(present, wanted, sameDefinition) {
+	if err != nil || slices.EqualFunc(present, wanted, same) {
 		return err
 	}
 	dir, err := network.Open(network.RunDir)
@@ -65,14 +98,14 @@ func (d *definitions) write(wanted []network.Named) error {
 		return err
 	}
 	defer unlock()
-	d.told = false
+	d.told = d.told && slices.EqualFunc(present, wanted, network.Named.SameOverlay)
 	for _, n := range present {
 		if !slices.ContainsFunc(wanted, func(w network.Named) bool { return w.Name == n.Name }) {
 			err = errors.Join(err, network.Overlays.Drop(n.Name))
 		}
 	}
 	for _, n := range wanted {
-		if !slices.ContainsFunc(present, func(p network.Named) bool { return sameDefinition(p, n) }) {
+		if !slices.ContainsFunc(present, func(p network.Named) bool { return same(p, n) }) {
 			err = errors.Join(err, network.Overlays.Put(n))
 		}
 	}

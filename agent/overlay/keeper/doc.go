@@ -7,7 +7,10 @@
 //  1. A changed file goes to the balancer at once. If only instances have changed, that is all.
 //  2. The tunnel gets its peers and routes. This stage also runs after changes of the machine's
 //     links and routes, when the userspace tunnel has ended, and when probes find another MTU.
-//  3. nsrun gets the networks' definitions, which lets their containers start.
+//  3. nsrun gets the networks' definitions, and writes their rules.
+//
+// A new slice passes the last two stages twice: it gets peers and routes only when it has rules,
+// and its containers start after that. A slice that goes loses its rules last.
 //
 // Each stage compares what is wanted with what is there, and retries after an error. So the
 // service can stop at any moment: traffic goes on, and the next process continues. When the last

@@ -30,8 +30,10 @@ type keeper struct {
 	link      tunnel.Link
 	paths     *paths
 	responder probe.Responder
+	pass      uint64
+	since     slicesSince
 
-	ready       stage[[]network.Named]
+	ready       stage[request]
 	definitions definitions
 }
 
@@ -40,10 +42,13 @@ func Run(ctx context.Context, stderr io.Writer) (err error) {
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
 	k := &keeper{
 		log: log, problems: problems{log: log, byPart: map[string][]string{}},
-		balancer: balancer.New(log), plans: newStage[tunnel.Plan](), ready: newStage[[]network.Named](),
+		balancer: balancer.New(log), plans: newStage[tunnel.Plan](), ready: newStage[request](),
 	}
 	k.paths = newPaths(log, k.plans.wake)
 	k.responder.InService = func(a netip.Addr) bool { return !k.balanced.Load() || k.balancer.InService(a) }
+	if k.since, err = inheritSlices(); err != nil {
+		return err
+	}
 	process := &userspace{ended: k.plans.wake}
 	defer process.close()
 	if k.tunnel, err = tunnel.Open(process); err != nil {
@@ -60,8 +65,11 @@ func Run(ctx context.Context, stderr io.Writer) (err error) {
 	} else if err != nil {
 		return err
 	}
+	if err = k.tunnel.Remove(); err == nil { // a tunnel that stays keeps its rules
+		err = k.definitions.apply(ctx, nil)
+	}
 	// An error here is not returned, because a restart would meet it again, without end.
-	if k.problems.note("removal", errors.Join(k.definitions.apply(ctx, nil), k.balancer.Apply(nil), k.tunnel.Remove())) {
+	if k.problems.note("removal", errors.Join(err, k.balancer.Apply(nil))) {
 		log.Info("tunnel removed", "reason", "no overlay network is left")
 	}
 	return nil
@@ -95,8 +103,14 @@ func (k *keeper) keep(ctx context.Context, files *files) error {
 		k.plans.run(ctx, func(p tunnel.Plan) bool { return k.problems.note("tunnel", k.connect(ctx, p)) })
 	})
 	running.Go(func() {
-		k.ready.run(ctx, func(all []network.Named) bool {
-			err := k.definitions.apply(ctx, all)
+		k.ready.run(ctx, func(r request) bool {
+			err := k.definitions.apply(ctx, r.networks)
+			if err == nil {
+				k.definitions.ruled.Store(r.pass)
+				if slices.ContainsFunc(r.networks, func(n network.Named) bool { return n.Pending }) {
+					k.plans.urge()
+				}
+			}
 			return ctx.Err() != nil || k.problems.note("definitions", err)
 		})
 	})
@@ -144,6 +158,14 @@ func sameTunnel(a, b overlay.State) bool {
 // connect is the second stage.
 func (k *keeper) connect(ctx context.Context, plan tunnel.Plan) error {
 	mtus, silent := k.paths.results()
+	networks, ruled := define(plan.Networks), k.definitions.ruled.Load()
+	k.pass++
+	k.since = k.since.next(k.pass, networks)
+	for i, n := range networks {
+		if networks[i].Pending = k.since[n.ID] > ruled; networks[i].Pending {
+			plan.Closed = append(plan.Closed, plan.Networks[i].Own.Gateway())
+		}
+	}
 	link, err := k.tunnel.Apply(plan, mtus)
 	if link != k.link && link.Index != 0 {
 		k.definitions.newLink.Store(true)
@@ -156,7 +178,10 @@ func (k *keeper) connect(ctx context.Context, plan tunnel.Plan) error {
 		err = errors.Join(err, k.tunnel.RetryHandshakes(silent))
 	}
 	err = errors.Join(err, k.responder.Apply(plan.Networks, link.Index))
-	k.ready.set(define(plan.Networks, link.MTU))
-	k.paths.follow(ctx, plan, link)
+	for i := range networks {
+		networks[i].MTU = link.MTU
+	}
+	k.ready.set(request{k.pass, networks})
+	k.paths.follow(ctx, plan.Open(), link)
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/agent/network"
+	local "github.com/clusterd/clusterd/agent/overlay"
 	"github.com/clusterd/clusterd/registry/overlay"
 )
 
@@ -16,7 +17,7 @@ func (m *machine) awaitDefinition(mtu, blocks int) {
 	m.t.Helper()
 	m.eventually("the definition", func() (string, bool) {
 		n, err := network.Definitions(m.path(string(network.Overlays))).Find("shop.network")
-		return m.sh(definition + " || true"), err == nil && n.MTU == mtu && len(n.Blocks) == blocks && n.Subnet == prefix(m.Slice)
+		return m.sh(definition + " || true"), err == nil && !n.Pending && n.MTU == mtu && len(n.Blocks) == blocks && n.Subnet == prefix(m.Slice)
 	})
 }
 
@@ -51,6 +52,46 @@ func TestTunnelOutlivesTheServiceButNotTheNetworks(t *testing.T) {
 	m1.awaitExit()
 	if after := m1.sh(everything + "; ls " + string(network.Overlays)); after != before {
 		t.Errorf("left is:\n%s\nwant:\n%s", after, before)
+	}
+}
+
+//test:slow it starts processes
+func TestNoSliceHasRoutesWithoutRules(t *testing.T) {
+	m1, m2, _ := pair(t)
+	m1.sh("touch /run/broken")
+	tell(shop(m1, m2), m1, m2)
+	m1.start()
+	m2.start()
+	staysClosed := func(name, slice string) {
+		t.Helper()
+		m1.await("status", "$0", "update containers' networks")
+		if _, err := network.Definitions(m1.path(string(network.Overlays))).Await(name, 0); err == nil {
+			t.Errorf("containers may start on %s", name)
+		}
+		if route := m1.sh("ip route show " + slice); route != "" {
+			t.Errorf("%s has the route %s", name, route)
+		}
+		m1.sh("rm /run/broken")
+		m1.await("", "ip route", slice)
+		m1.await("status", "$0", "[]")
+	}
+	staysClosed("shop.network", "10.48.2.0/24")
+	m1.awaitDefinition(1440, 1)
+
+	m1.sh("touch /run/broken")
+	second := shop(m1, m2)
+	second.Name, second.Blocks, second.Pools = "back.network", []netip.Prefix{netip.MustParsePrefix("10.48.8.0/21")}, nil
+	second.Peers[0].Slice, second.Peers[1].Slice = netip.MustParsePrefix("10.48.9.0/24"), netip.MustParsePrefix("10.48.10.0/24")
+	must(t, m1.files().Put(local.State{View: second, Own: second.Peers[0]}))
+	m1.awaitPath("")
+	staysClosed("back.network", "10.48.10.0/24")
+
+	must(t, m1.files().Drop("back.network"))
+	m1.await("", "tail -n1 /run/nsrun-network.log; ls "+string(network.Overlays), " 1 routes\nshop.network")
+	must(t, m1.files().Drop("shop.network"))
+	m1.awaitExit()
+	if last := m1.sh("tail -n1 /run/nsrun-network.log"); !strings.HasSuffix(last, " 0 routes") {
+		t.Errorf("the rules were removed with: %s", last)
 	}
 }
 

@@ -107,7 +107,7 @@ func serveTransfers() error {
 
 var install = sync.OnceValue(func() error {
 	for name, script := range map[string]string{
-		"nsrun-network": `echo "$@" >>/run/nsrun-network.log`,
+		"nsrun-network": `echo "$@" $(ip route | grep -c clusterd-wg) routes >>/run/nsrun-network.log; [ ! -e /run/broken ]`,
 		"systemctl": `case "$*" in
 			*" start "*) flock -n /run/tunnel.lock sh -c "echo \$\$ >/run/tunnel.pid; exec $(sed -n 's/^ExecStart=//p' /run/systemd/system/clusterd-tunnel.service)" >>/run/log 2>&1 & ;;
 			stop*) kill $(cat /run/tunnel.pid); flock /run/tunnel.lock true ;;

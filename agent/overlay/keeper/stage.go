@@ -17,9 +17,12 @@ func backoff(pause, most time.Duration) time.Duration { return min(max(2*pause, 
 type stage[T any] struct {
 	values chan T
 	woken  chan struct{}
+	urged  chan struct{}
 }
 
-func newStage[T any]() stage[T] { return stage[T]{make(chan T, 1), make(chan struct{}, 1)} }
+func newStage[T any]() stage[T] {
+	return stage[T]{make(chan T, 1), make(chan struct{}, 1), make(chan struct{}, 1)}
+}
 
 func (s stage[T]) set(v T) {
 	select {
@@ -30,9 +33,14 @@ func (s stage[T]) set(v T) {
 }
 
 // wake has the last value applied again. Anybody may call it.
-func (s stage[T]) wake() {
+func (s stage[T]) wake() { nudge(s.woken) }
+
+// urge is wake without the wait for the stage's rest.
+func (s stage[T]) urge() { nudge(s.urged) }
+
+func nudge(c chan struct{}) {
 	select {
-	case s.woken <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -62,6 +70,7 @@ func (s stage[T]) run(ctx context.Context, apply func(T) (ok bool)) {
 				woken, waiting = s.woken, true
 			case value = <-s.values:
 			case <-woken:
+			case <-s.urged:
 			case <-due:
 			case <-ctx.Done():
 			}

@@ -18,6 +18,7 @@ type Plan struct {
 	Unreachable []netip.Prefix
 	Own         netip.Addr // the machine's address outside of the tunnel; zero: not known yet
 	Peers       map[wgtypes.Key]Peer
+	Closed      []netip.Addr // the gateways of networks that must not have peers and routes yet
 }
 
 // Peer is a machine that shares a network with this one.
@@ -75,6 +76,19 @@ func NewPlan(states []overlay.State) (Plan, error) {
 		}
 	}
 	return plan, errors.Join(problems...)
+}
+
+// Open returns the plan without the peers and routes of its closed networks.
+func (p Plan) Open() Plan {
+	all := p.Peers
+	p.Peers = map[wgtypes.Key]Peer{}
+	for key, peer := range all {
+		peer.Routes = slices.DeleteFunc(slices.Clone(peer.Routes), func(r Route) bool { return slices.Contains(p.Closed, r.Source) })
+		if len(peer.Routes) > 0 {
+			p.Peers[key] = peer
+		}
+	}
+	return p
 }
 
 // Carries says whether a network is among the plan's.

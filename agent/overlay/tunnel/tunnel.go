@@ -71,6 +71,7 @@ func (t *Tunnel) Apply(p Plan, probed map[wgtypes.Key]int) (Link, error) {
 	if err := t.raise(link, mtu); err != nil {
 		return Link{}, fmt.Errorf("bring %s up: %w", network.Tunnel, err)
 	}
+	p = p.Open() // only now, so that the MTU stays when a network opens
 	routes := map[netip.Prefix]route{}
 	for key, peer := range p.Peers {
 		for _, r := range peer.Routes {
