@@ -17,6 +17,9 @@ const (
 	ToOpenPort  Match = "ip daddr . meta l4proto . th dport @open"
 )
 
+// OverlayInput is a chain that the table has only with overlay networks.
+const OverlayInput = "overlay-input"
+
 // OpenPort is a port of a container on an overlay network, to which a published port leads.
 type OpenPort struct {
 	Address  Address
@@ -131,7 +134,7 @@ func (r Ruleset) tunnelChains() []Chain {
 		return nil
 	}
 	return []Chain{
-		{"overlay-input", "filter", "input", 0, append(in, rule(Drop, From(Tunnel)))},
+		{OverlayInput, "filter", "input", 0, append(in, rule(Drop, From(Tunnel)))},
 		{"overlay-output", "filter", "output", 0, append(out, rule(Drop, To(Tunnel)))},
 		{"overlay-leaving", "filter", "postrouting", 0, last},
 	}

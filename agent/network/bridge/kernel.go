@@ -41,7 +41,6 @@ func (k *kernel) close() { k.links.Close() }
 type route struct {
 	network.Prefix
 	unreachable bool
-	main        bool // it is in the main table
 }
 
 // routes returns the machine's routes, except those of some of its links,
@@ -68,7 +67,7 @@ func (k *kernel) routes(but ...string) (all []route, mtu int, err error) {
 		}
 		ip, unreachable := r.Dst.IP.To4(), r.Type == unix.RTN_UNREACHABLE
 		if bits, _ := r.Dst.Mask.Size(); ip != nil && (unreachable || r.LinkIndex != 0 && !slices.Contains(own, r.LinkIndex)) {
-			all = append(all, route{network.Prefix{Base: network.Address(binary.BigEndian.Uint32(ip)), Bits: bits}, unreachable, r.Table == unix.RT_TABLE_MAIN})
+			all = append(all, route{network.Prefix{Base: network.Address(binary.BigEndian.Uint32(ip)), Bits: bits}, unreachable})
 		}
 	}
 	return all, mtu, nil

@@ -87,20 +87,9 @@ func (k *kernel) adopt(d *network.Dir, s *network.State, n network.Named, live [
 // joinOverlay returns the overlay network n as a new container gets it. The lock is held.
 func (k *kernel) joinOverlay(d *network.Dir, s *network.State, n network.Named, live []network.Record) (network.Named, error) {
 	if made, there := s.Net(n.ID); there && made.IsOverlay() { // changes are left to UpdateOverlays
-		n = made
-	} else if err := k.adopt(d, s, n, live); err != nil {
-		return n, err
+		return made, nil
 	}
-	if len(network.Users(live, n.ID)) > 0 {
-		return n, nil
-	}
-	routes, _, err := k.routes(n.Link, network.Tunnel)
-	for _, r := range routes {
-		if r.main && !r.unreachable && r.Bits > 1 && r.Overlaps(n.Subnet) { // a VPN replaces the default route with its two halves
-			return n, fmt.Errorf("network %s has %s on this machine, which also has a route to %s by now; remove that route, or choose other addresses with Subnet= in %s", n.Name, n.Subnet, r.Prefix, n.Name)
-		}
-	}
-	return n, err
+	return n, k.adopt(d, s, n, live)
 }
 
 // defined says whether n is still the machine's slice of its overlay network.

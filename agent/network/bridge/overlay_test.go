@@ -409,17 +409,29 @@ func TestOverlayAfterARestore(t *testing.T) {
 		call{name: "from the new slice", from: web, to: db.address + echoPort, at: db, sender: web.address},
 		call{name: "from the old slice", from: stray, to: db.address + echoPort, at: db},
 	)
-	for fix, n := range map[string]network.Named{
-		"nsrun stop stray":  slice("next.network", "10.48.0.0/24", false, "10.48.0.0/21"),
-		"remove that route": slice("next.network", "192.0.2.0/27", false, "192.0.2.0/24"),
-	} {
-		must(t, p.m1.dir.Overlays().Put(n))
-		err := p.m1.try(func() error {
-			_, _, err := claim(p.m1.dir, network.Config{}, Request{ID: "1", Joins: []Join{{Network: n.Name}}}, always)
-			return err
-		})
-		if !strings.Contains(fmt.Sprint(err), fix) {
-			t.Errorf("with %s: got %v, want %q in it", n.Subnet, err, fix)
+	must(t, p.m1.dir.Overlays().Put(slice("next.network", "10.48.0.0/24", false, "10.48.0.0/21")))
+	err := p.m1.try(func() error {
+		_, _, err := claim(p.m1.dir, network.Config{}, Request{ID: "1", Joins: []Join{{Network: "next.network"}}}, always)
+		return err
+	})
+	if !strings.Contains(fmt.Sprint(err), "nsrun stop stray") {
+		t.Errorf("with the earlier slice: got %v", err)
+	}
+}
+
+func TestOtherFirewallsAdmitTheTunnelUntilTheLastNetworkGoes(t *testing.T) {
+	for _, withContainer := range []bool{false, true} {
+		m := newPair(t).m1
+		m.nft("table ip filter { chain INPUT { type filter hook input priority 0; policy drop; }; }")
+		m.do(func() error { _, err := Repair(m.dir, always); return err })
+		if withContainer {
+			m.start("plain", "")
+		}
+		before := m.nft("list table ip filter")
+		must(t, os.RemoveAll(string(m.dir.Overlays())))
+		m.define()
+		if after := m.nft("list table ip filter"); !strings.Contains(before, ourTunnel) || strings.Contains(after, ourTunnel) {
+			t.Errorf("with a container: %t\nbefore: %s\nafter: %s", withContainer, before, after)
 		}
 	}
 }

@@ -56,6 +56,7 @@ func apply(r network.Ruleset, ask int, again bool) error {
 	if found, err := c.ListChain(t, name); err == nil && found != nil && !again {
 		return nil
 	}
+	hadOverlays := hasOverlayRules(c)
 	c.AddTable(t) // so that there is one to delete
 	c.DelTable(t)
 	c.AddTable(t)
@@ -86,8 +87,16 @@ func apply(r network.Ruleset, ask int, again bool) error {
 	}
 	// What others keep there must not make a start fail.
 	_ = admitBridges(c, nftables.TableFamilyIPv4, r.Nets)
-	_ = admitTunnel(c, len(r.Overlays()) > 0)
+	if wanted := len(r.Overlays()) > 0; wanted || hadOverlays {
+		_ = admitTunnel(c, wanted)
+	}
 	return nil
+}
+
+// hasOverlayRules says whether the table in the kernel is for overlay networks, too.
+func hasOverlayRules(c *nftables.Conn) bool {
+	found, err := c.ListChain(table(), network.OverlayInput)
+	return err == nil && found != nil
 }
 
 func addChains(c *nftables.Conn, t *nftables.Table, chains []network.Chain, o objects) {
@@ -113,7 +122,9 @@ func remove() error {
 		return err
 	}
 	defer c.CloseLasting()
-	_ = admitTunnel(c, false) // best effort, as when they were added
+	if hasOverlayRules(c) {
+		_ = admitTunnel(c, false) // best effort, as when they were added
+	}
 	_ = withdrawNames(c)
 	_ = withdrawBridges(c, nftables.TableFamilyIPv4)
 	c.DelTable(table())
