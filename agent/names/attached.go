@@ -22,10 +22,11 @@ const attachedEvery = time.Second
 type attached struct {
 	file string
 
-	mu   sync.Mutex
-	read fs.FileInfo // of the file when it was read
-	of   map[netip.Addr][]string
-	sets map[netip.Addr]string
+	mu       sync.Mutex
+	read     fs.FileInfo // of the file when it was read
+	of       map[netip.Addr][]string
+	sets     map[netip.Addr]string
+	enclosed map[netip.Addr]bool
 }
 
 // networks returns all names of the networks of the container with an address.
@@ -41,6 +42,16 @@ func (a *attached) set(from netip.Addr) string {
 	return a.sets[from]
 }
 
+// isEnclosed says whether the container with an address is [network.Enclosed].
+func (a *attached) isEnclosed(from netip.Addr) bool {
+	if a.all() == nil {
+		return false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.enclosed[from]
+}
+
 // all returns the networks by address. The map is never changed afterwards.
 func (a *attached) all() map[netip.Addr][]string {
 	info, err := os.Stat(a.file)
@@ -54,10 +65,12 @@ func (a *attached) all() map[netip.Addr][]string {
 	}
 	if text, err := os.ReadFile(a.file); err == nil {
 		a.read, a.of, a.sets = info, map[netip.Addr][]string{}, map[netip.Addr]string{}
+		a.enclosed = map[netip.Addr]bool{}
 		for line := range strings.Lines(string(text)) {
 			first, names, _ := strings.Cut(line, " ")
 			if address, err := netip.ParseAddr(first); err == nil {
 				names, set, _ := strings.Cut(names, network.SetPrefix)
+				names, _, a.enclosed[address] = strings.Cut(names, network.Enclosed)
 				a.of[address], a.sets[address] = strings.Fields(names), strings.TrimSpace(set)
 			}
 		}

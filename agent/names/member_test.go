@@ -79,6 +79,15 @@ func TestNetworksAreSearchedInTheOrderOfJoining(t *testing.T) {
 	r.expect("db. A: 10.48.15.1", "only-a. A: 10.48.7.2", "only-c. A: NXDOMAIN")
 }
 
+func TestNothingIsForwardedFromInternalNetworks(t *testing.T) {
+	r := newRig(t)
+	r.putOverlay("shop.network", asContainer, "db=10.48.7.1")
+	r.expect("wiki.corp.example. A: " + stranger)
+	must(t, os.WriteFile(r.attached, []byte("127.0.0.1 shop.network internal=yes set=s\n"), 0o644))
+	r.putOverlay("shop.network", asContainer, "s-db=10.48.7.1")
+	r.expect("wiki.corp.example. A: NXDOMAIN", "db. A: 10.48.7.1")
+}
+
 func TestMemberOfASet(t *testing.T) {
 	r := withSets(t, "")
 	must(t, os.WriteFile(r.attached, []byte("127.0.0.1 shared.network s-shop.network set=s\n"), 0o644))

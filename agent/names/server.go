@@ -104,8 +104,8 @@ func (s *Server) Serve(ctx context.Context, packets []*net.UDPConn, streams []ne
 
 // reply answers a question, or lets the machine's own servers answer it.
 func (s *Server) reply(ctx context.Context, w dns.ResponseWriter, r *dns.Msg) {
+	from, _ := netip.ParseAddrPort(w.RemoteAddr().String()) // UDP and TCP have no other form
 	if r.Opcode == dns.OpcodeQuery && r.Question[0].Qclass == dns.ClassINET {
-		from, _ := netip.ParseAddrPort(w.RemoteAddr().String()) // UDP and TCP have no other form
 		to, _ := netip.ParseAddrPort(w.LocalAddr().String())
 		if m := s.own(ctx, r, from.Addr().Unmap(), to.Addr().Unmap()); m != nil {
 			m.Compress = true
@@ -113,6 +113,12 @@ func (s *Server) reply(ctx context.Context, w dns.ResponseWriter, r *dns.Msg) {
 			s.write(w.WriteMsg(m))
 			return
 		}
+	}
+	if s.attached.isEnclosed(from.Addr().Unmap()) { // a question would carry data out
+		m := new(dns.Msg).SetRcode(r, dns.RcodeNameError) // after which a resolver's search goes on
+		m.RecursionAvailable = true
+		s.write(w.WriteMsg(m))
+		return
 	}
 	done, ok := s.Callers.begin(w.RemoteAddr())
 	if !ok {

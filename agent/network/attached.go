@@ -19,20 +19,30 @@ const SearchLabel = "via-search"
 // AttachedFile is where the cluster's name server, which can't read the records, finds the
 // networks of the containers in this network namespace. Each line has an address of a
 // container, and then all names of all its networks. That of a container of a renamed set has
-// the set, too, after SetPrefix.
+// the set, too, after SetPrefix. Before that comes Enclosed, where it applies.
 func (d *Dir) AttachedFile() string {
 	return filepath.Join(d.names, "networks."+filepath.Base(d.own))
 }
+
+// Enclosed is the word in [Dir.AttachedFile] for a member of an overlay network whose networks
+// are all internal.
+const Enclosed = "internal=yes"
 
 // attached is the text of AttachedFile.
 func attached(s State, live []Record) string {
 	var text strings.Builder
 	for _, r := range live {
 		var names []string
+		member, internal := false, true
 		for _, e := range r.Endpoints {
-			if n, ok := s.Net(e.Network); ok && e.Network != "" {
+			n, ok := s.Net(e.Network)
+			if ok && e.Network != "" {
 				names = slices.Concat(names, []string{n.Name}, n.Aliases)
 			}
+			member, internal = member || e.Overlay, internal && n.Internal
+		}
+		if member && internal {
+			names = append(names, Enclosed)
 		}
 		ends := r.Endpoints
 		if r.Set != "" {

@@ -41,3 +41,19 @@ func TestHostsOnAnOverlay(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
+
+func TestWhoIsEnclosed(t *testing.T) {
+	s := State{Nets: []Named{{ID: "back", Internal: true}, {ID: "shop"}, {ID: "local", Internal: true}}}
+	back, shop, local := Endpoint{Network: "back", Overlay: true}, Endpoint{Network: "shop", Overlay: true}, Endpoint{Network: "local"}
+	for _, c := range []struct {
+		on   []Endpoint
+		want bool
+	}{
+		{[]Endpoint{back}, true}, {[]Endpoint{local, back}, true},
+		{[]Endpoint{back, shop}, false}, {[]Endpoint{{}, back}, false}, {[]Endpoint{local}, false},
+	} {
+		if text := attached(s, []Record{{Endpoints: c.on}}); strings.Contains(text, Enclosed) != c.want {
+			t.Errorf("%+v: got %q", c.on, text)
+		}
+	}
+}
