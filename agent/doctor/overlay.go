@@ -29,7 +29,18 @@ func overlays(ctx context.Context) []Finding {
 		checking.Go(func() { paths[i] = probe.Check(ctx, s) })
 	}
 	checking.Wait()
-	return tunnelFindings(probe.ReadStatus(ctx).Problems, slices.Concat(paths...))
+	return tunnelFindings(append(leftOut(states), probe.ReadStatus(ctx).Problems...), slices.Concat(paths...))
+}
+
+// leftOut names the blocks that this machine can't use, as "problem; fix".
+func leftOut(states []local.State) (problems []string) {
+	for _, s := range states {
+		for _, why := range s.LeftOut {
+			problems = append(problems, fmt.Sprintf("a part of %s is unreachable from this machine: %s", s.Name, why))
+		}
+	}
+	slices.Sort(problems)
+	return problems
 }
 
 // tunnelFindings names each problem once, the worst first, and only the first few of many.

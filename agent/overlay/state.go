@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 
@@ -26,6 +27,8 @@ const (
 type State struct {
 	overlay.View
 	Own overlay.Peer `json:"own"` // this machine, which is among the peers, too
+	// LeftOut has the blocks that were taken out of the view with all their addresses, and why: "cause; fix".
+	LeftOut map[netip.Prefix]string `json:"leftOut,omitempty"`
 }
 
 // Dir has a file for each network, which everybody may read. A file is replaced as a whole.

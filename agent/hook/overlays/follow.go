@@ -119,6 +119,11 @@ func (h *Hook) apply(v views.View) error {
 	}
 	s := overlay.State{View: v.After(held.View), Own: own}
 	defer hook.Signal(h.record) // which writes only what has changed
+	if holds {
+		if err := h.leaveOut(&s, held); err != nil {
+			return err
+		}
+	}
 	if holds && own.Slice == held.Own.Slice {
 		h.reread = h.reread || own.Key != h.key // the record is lost, or the view is yet to show it
 		return h.hold(s)

@@ -438,6 +438,27 @@ func TestARunningNetworkIsNeverRefused(t *testing.T) {
 	})
 }
 
+func TestANewBlockThatOverlapsARouteIsLeftOut(t *testing.T) {
+	joined(t, func(m *machine) {
+		lan, inLAN := netip.MustParsePrefix("10.48.17.0/24"), netip.MustParseAddr("10.48.17.2")
+		grown := view(1, 11, slice1)
+		grown.Blocks = append(grown.Blocks, netip.MustParsePrefix("10.48.16.0/20"), netip.MustParsePrefix("10.48.32.0/19"))
+		grown.Peers = append(grown.Peers, views.Peer{Machine: "third", Slice: lan})
+		grown.Pools, grown.Running = []netip.Prefix{netip.MustParsePrefix("10.48.16.0/24")}, []netip.Addr{inLAN}
+		grown.Services = []views.Service{{Name: "db", Address: netip.MustParseAddr("10.48.16.1"), Ready: []netip.Addr{inLAN}}}
+		filed := func(routes ...Route) string {
+			m.change(func() { m.kernel = routes })
+			m.send(grown)
+			s, err := m.dir.Get(shop)
+			m.must(err)
+			return fmt.Sprint(s.Blocks, len(s.Peers), s.Pools, s.Running, s.Services, s.LeftOut)
+		}
+		m.want("with the route", filed(Route{lan, "a route"}), "[10.48.0.0/21 10.48.32.0/19] 2 [] [] [{db false invalid IP []}] "+
+			"map[10.48.16.0/20:its addresses 10.48.16.0/20 overlap a route; set another Subnet= in shop.network]")
+		m.want("without it", filed(), "[10.48.0.0/21 10.48.16.0/20 10.48.32.0/19] 3 [10.48.16.0/24] [10.48.17.2] [{db false 10.48.16.1 [10.48.17.2]}] map[]")
+	})
+}
+
 func TestWhichRoutesConflict(t *testing.T) {
 	links := map[int]string{1: "eth0", 2: network.Tunnel, 3: network.OverlayLinkPrefix + "0a300100", 4: network.Bridge}
 	for _, tt := range []struct {

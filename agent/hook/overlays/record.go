@@ -159,6 +159,8 @@ func tunnel(key string, epoch uint64, held map[unit.Network]overlay.State, refus
 	t := &registry.Tunnel{PublicKey: key, Port: views.Port, Epoch: epoch}
 	for n, s := range held {
 		record := &registry.HeldNetwork{Name: string(n), Blocks: texts(s.Blocks), Slice: s.Own.Slice.String(), Pools: texts(s.Pools)}
+		// They are still the network's, and the slice may be in one.
+		record.Blocks = append(record.Blocks, slices.Sorted(slices.Values(texts(slices.Collect(maps.Keys(s.LeftOut)))))...)
 		if s.Epoch < epoch { // callers may have resolved names that the restored registry doesn't know
 			record.Addresses = map[string]string{}
 			for _, service := range s.Services {

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/overlay"
 	"github.com/clusterd/clusterd/registry"
+	views "github.com/clusterd/clusterd/registry/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -36,6 +38,45 @@ func conflict(n unit.Network, blocks []netip.Prefix, fromRange bool, routes []Ro
 		}
 	}
 	return ""
+}
+
+// leaveOut takes the new blocks that overlap a route out of s: their rules would cut the machine
+// off from that subnet. The next view checks them again.
+func (h *Hook) leaveOut(s *overlay.State, held overlay.State) error {
+	added := slices.DeleteFunc(slices.Clone(s.Blocks), func(b netip.Prefix) bool { return slices.Contains(held.Blocks, b) })
+	if len(added) == 0 {
+		return nil
+	}
+	routes, err := h.Routes()
+	if err != nil {
+		return err
+	}
+	s.LeftOut = map[netip.Prefix]string{}
+	for _, block := range added {
+		why := conflict(s.Name, []netip.Prefix{block}, s.Range.IsValid(), routes)
+		if why == "" {
+			continue
+		}
+		if s.LeftOut[block] = why; why != held.LeftOut[block] {
+			h.env.Log.Warn("part of an overlay network is unreachable from this machine", "network", s.Name, "reason", why)
+		}
+		s.View = without(s.View, block)
+	}
+	return nil
+}
+
+// without returns a view that has no address of a block.
+func without(v views.View, block netip.Prefix) views.View {
+	v.Blocks, v.Pools = slices.DeleteFunc(slices.Clone(v.Blocks), block.Overlaps), slices.DeleteFunc(slices.Clone(v.Pools), block.Overlaps)
+	v.Peers = slices.DeleteFunc(slices.Clone(v.Peers), func(p views.Peer) bool { return block.Overlaps(p.Slice) })
+	v.Running, v.Services = slices.DeleteFunc(slices.Clone(v.Running), block.Contains), slices.Clone(v.Services)
+	for i, service := range v.Services {
+		v.Services[i].Ready = slices.DeleteFunc(slices.Clone(service.Ready), block.Contains)
+		if block.Contains(service.Address) {
+			v.Services[i].Address = netip.Addr{}
+		}
+	}
+	return v
 }
 
 // refuse notes why the machine can't have a network that it doesn't hold.
