@@ -180,6 +180,9 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if sources, err = a.env.Change("apply", sources); err != nil {
 		return err
 	}
+	if err := unit.Errors(slices.Concat(unitfile.OverlayProblems(sources)...)); err != nil { // of unchanged members, too
+		return cli.Failure(api.ExitUsage, "%v", err)
+	}
 	unitfile.WarnOfFiles(a.p, sources, a.request.AllowUnknown)
 	a.sources = map[*deploy.Text]unitfile.Source{}
 	for _, d := range sources {

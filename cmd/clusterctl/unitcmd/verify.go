@@ -86,8 +86,9 @@ With -, files come from standard input, as with submit.`,
 		}
 		results := make([]*verified, len(files))
 		first := map[string]string{} // files, by their directory and unit
+		ruledOut := unitfile.OverlayProblems(files)
 		for i, d := range files {
-			results[i] = verifyAlone(d, *allow)
+			results[i] = verifyAlone(d, *allow, ruledOut[i])
 			place := filepath.Join(filepath.Dir(d.File), string(d.Name))
 			if first[place] = cmp.Or(first[place], d.File); first[place] != d.File {
 				results[i].add(finding{Text: fmt.Sprintf("%s: %s makes %s, too; keep one of them", d.File, first[place], d.Name)})
@@ -124,7 +125,7 @@ func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequ
 		return err
 	}
 	for i, d := range files {
-		if !results[i].OK && unitfile.IsForNewer(ctx, client, d) {
+		if !results[i].OK && unit.Errors(unitfile.ProblemsOf(d, request.AllowUnknown)) != nil && unitfile.IsForNewer(ctx, client, d) {
 			results[i] = &verified{File: d.File, Unit: d.Name, OK: true}
 		}
 	}
@@ -166,13 +167,13 @@ func filesToVerify(p *cli.Program, cmd *cobra.Command, env *unitfile.Environment
 	return env.Change("verify", files)
 }
 
-// verifyAlone makes our own checks.
-func verifyAlone(d unitfile.Source, allowUnknown bool) *verified {
+// verifyAlone makes our own checks, and adds the problems that other files cause.
+func verifyAlone(d unitfile.Source, allowUnknown bool, caused []unit.Problem) *verified {
 	v := &verified{File: d.File, Unit: d.Name, OK: true}
 	if d.Origin.Differs {
 		v.File = d.Arg // its file is the template's, which has a result of its own
 	}
-	for _, problem := range unitfile.ProblemsOf(d, allowUnknown) {
+	for _, problem := range slices.Concat(unitfile.ProblemsOf(d, allowUnknown), caused) {
 		v.add(finding{Text: problem.Error(), Warning: problem.Warning})
 	}
 	if f, err := unit.Parse(string(d.Name), d.Text); err == nil {
