@@ -37,8 +37,8 @@ const viaSearch = ".via-search.cluster.internal. "
 func TestMemberGetsServiceAddressesWithoutControlMachine(t *testing.T) {
 	r := newRig(t)
 	r.directory.change(func() { r.directory.away = true })
-	must(t, os.WriteFile(r.attached, []byte("127.0.0.1 shop.network\n"), 0o644))
 	r.putOverlay("shop.network", asContainer, "db=10.48.7.1", "2.db=10.48.7.2", "~cache=10.48.7.3", "~pay.example.org=10.48.7.4", "late=")
+	must(t, os.WriteFile(r.attached, []byte("127.0.0.1 shop.network\n"), 0o644))
 	r.expect(
 		"db. A: 10.48.7.1", "DB.cluster.internal. A: 10.48.7.1", "db"+viaSearch+"A: 10.48.7.1, db.cluster.internal.",
 		"2.db. A: 10.48.7.2", "2.db.cluster.internal. A: 10.48.7.2", "3.db.cluster.internal. A: NXDOMAIN",
