@@ -141,6 +141,20 @@ func TestManyPorts(t *testing.T) {
 	}
 }
 
+// TestManyNetworks: so have the kernel's answers to it.
+func TestManyNetworks(t *testing.T) {
+	ownNetwork(t)
+	r := network.Ruleset{Subnet: network.Subnets()[0]}
+	for i := range network.Address(100) {
+		block := network.Prefix{Base: 10<<24 | 48<<16 + i<<11, Bits: 21}
+		r.Nets = append(r.Nets, network.Overlay(block.String(), network.Prefix{Base: block.Base, Bits: 24}, []network.Prefix{block}, false, 1420))
+	}
+	must(t, apply(r, 0, false))
+	if last := r.Nets[len(r.Nets)-1].Link; !strings.Contains(nft(t, "", "list", "chain", "ip", network.Table, "passing"), last) {
+		t.Errorf("there is no rule for %s", last)
+	}
+}
+
 func TestCheck(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Fatal("this test makes a network: run it as root")

@@ -118,7 +118,7 @@ func table6() *nftables.Table {
 
 // apply6 is apply for the table of IPv6.
 func apply6(r network.Ruleset, again bool) error {
-	c, err := nftables.New(nftables.AsLasting())
+	c, err := dialForTable()
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
@@ -38,12 +39,22 @@ type objects struct {
 	ask                            int // index of the link
 }
 
+// dialForTable connects to nftables with room for a whole table. A transaction is one message, and
+// the kernel queues an answer for each of its rules before we can read any: the usual buffers
+// overflow with about ten networks. Only what is queued takes memory.
+func dialForTable() (*nftables.Conn, error) {
+	const bufferBytes = 256 << 20
+	return nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(c *netlink.Conn) error {
+		return errors.Join(c.SetReadBuffer(bufferBytes), c.SetWriteBuffer(bufferBytes))
+	}))
+}
+
 // apply puts the table into the kernel in place of the one that is there, in one
 // transaction. ask is the index of the link network.Ask, where the rules need it.
 // With again it does so even if the same rules are there: they forget what they
 // have learned of the machine.
 func apply(r network.Ruleset, ask int, again bool) error {
-	c, err := nftables.New(nftables.AsLasting())
+	c, err := dialForTable()
 	if err != nil {
 		return err
 	}
