@@ -15,9 +15,8 @@ import (
 // NewNetwork builds the command network.
 func NewNetwork(p *cli.Program) *cobra.Command {
 	cmd := cli.AsGroup(&cobra.Command{
-		Use:     "network",
-		Aliases: []string{"networks"},
-		Short:   "List the overlay networks, and check their tunnels",
+		Use:   "network",
+		Short: "List the overlay networks, and check their tunnels",
 		Long: `List the overlay networks, and check their tunnels.
 
 A network is a .network file next to the unit files: apply makes it, and destroy removes it.
