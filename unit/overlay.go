@@ -14,6 +14,10 @@ type Network string
 // networkQuadlet is the kind of those files.
 var networkQuadlet = Quadlet{"Network", "-network"}
 
+// HolderPrefix begins the name of the container, and of its unit, that holds the network namespace
+// of a service with Network= in [X-Cluster].
+const HolderPrefix = "nsrun-netns-"
+
 // Service is the unit that the file makes.
 func (n Network) Service() Name {
 	service, _ := networkQuadlet.Service(string(n))

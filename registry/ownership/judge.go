@@ -22,6 +22,12 @@ func (l *Ledger) Judge(m Member, content func(unit.Hash) []byte) []unit.SyntaxEr
 			refused = append(refused, unit.SyntaxError{File: string(m.Name), Line: need.Line, What: what, Fix: fix})
 		}
 	}
+	if l.exceedsOverlays(m) {
+		refused = append(refused, unit.SyntaxError{
+			File: string(m.Name), What: fmt.Sprintf("the set %s would have more than %d overlay networks, the limit for a deployer", m.Set, overlaysMax),
+			Fix: "let units share a network, or destroy one that is unused",
+		})
+	}
 	slices.SortStableFunc(refused, func(a, b unit.SyntaxError) int { return cmp.Compare(a.Line, b.Line) })
 	return refused
 }

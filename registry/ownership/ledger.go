@@ -24,10 +24,11 @@ type Member struct {
 type Ledger struct {
 	view     registry.View
 	changed  map[unit.Name]Member
-	detached map[unit.Name]bool         // see Detach
-	holders  map[confine.Claim][]string // the sets that use each; nil until it is needed
-	volumes  map[confine.Claim][]string // the same for volumes alone, which is cheaper to find
-	copies   map[string]bool            // the volumes that machines have; nil until it is needed
+	detached map[unit.Name]bool            // see Detach
+	holders  map[confine.Claim][]string    // the sets that use each; nil until it is needed
+	volumes  map[confine.Claim][]string    // the same for volumes alone, which is cheaper to find
+	copies   map[string]bool               // the volumes that machines have; nil until it is needed
+	overlays map[string]map[unit.Name]bool // the units of overlay networks, by set; nil until it is needed
 }
 
 // New returns the ledger for a change of these units.

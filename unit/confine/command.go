@@ -1,6 +1,7 @@
 package confine
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -154,6 +155,7 @@ func (c *checker) checkRun(cmd command) (s subject) {
 			c.checkFlag(name, value)
 		}
 	}
+	c.checkAliases(flags)
 	if !s.ownIDs {
 		line := cmd.line
 		if v, ok := c.source.Last(container.Section, "UserNS"); ok {
@@ -168,6 +170,25 @@ func (c *checker) checkRun(cmd command) (s subject) {
 	s.image = rest[0].text
 	c.checkImage(rest[0])
 	return s
+}
+
+// aliasesMax bounds a container's aliases: on an overlay network, each takes an address of the cluster's range.
+const aliasesMax = 32
+
+func (c *checker) checkAliases(flags []word) {
+	aliases := 0
+	for _, w := range flags {
+		switch name, value := w.flag(); name {
+		case "network-alias":
+			aliases++
+		case "network":
+			aliases += strings.Count(value.text, "alias=")
+		}
+		if aliases > aliasesMax {
+			c.refuse(w.line, fmt.Sprintf("a deployer's container may have at most %d network aliases", aliasesMax), "remove some from NetworkAlias= or Network=")
+			return
+		}
+	}
 }
 
 // checkCreate checks the command of a .volume or .network file.
@@ -209,6 +230,8 @@ func (c *checker) needName(kind Kind, w word) {
 	case byInstance(c.name, w.written):
 	case !run.IsName(w.text) || container.IsQuadlet(w.text):
 		c.refuse(w.line, clip(w.text)+" can't be a deployer's "+string(kind), "use letters, digits and _.- only, and no suffix of a unit file")
+	case kind == Container && strings.HasPrefix(w.text, unit.HolderPrefix):
+		c.refuse(w.line, "container names that begin with "+unit.HolderPrefix+" are reserved for the machine", "choose another name")
 	case len(w.text) >= idPrefixMin && strings.Trim(w.text, "0123456789abcdef") == "":
 		c.refuse(w.line, "the "+string(kind)+" "+clip(w.text)+" could be the ID of another one", "choose a name that is not a hexadecimal number")
 	default:

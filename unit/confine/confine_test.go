@@ -288,3 +288,29 @@ func TestOverlayNetworks(t *testing.T) {
 		t.Errorf("a member needs %v", r.Needs)
 	}
 }
+
+func TestHoldersNamesAreReserved(t *testing.T) {
+	const holder = unit.HolderPrefix + "web-0123456789"
+	if r := check("web.service", base+"ContainerName="+holder+"\n"); !slices.Equal(r.lines(), []int{4}) {
+		t.Errorf("as a container's name: got %v", r.Refused)
+	}
+	if r := check("web@netns.service", base+"ContainerName=nsrun-%i-web-0123456789\n"); !slices.Equal(r.lines(), []int{4}) {
+		t.Errorf("by a specifier: got %v", r.Refused)
+	}
+	if r := check(holder+".service", base+"ContainerName=web\n"); len(r.Refused) != 1 {
+		t.Errorf("as a unit's name: got %v", r.Refused)
+	}
+}
+
+func TestAliasesAreBounded(t *testing.T) {
+	text := base + "Network=shop.network:alias=a,alias=b\n"
+	for i := range aliasesMax - 2 {
+		text += "NetworkAlias=" + strings.Repeat("w", i+1) + "\n"
+	}
+	if r := check("web.service", text); len(r.Refused) > 0 {
+		t.Errorf("at the limit: got %v", r.Refused)
+	}
+	if r := check("web.service", text+"NetworkAlias=more\n"); len(r.Refused) != 1 || !strings.Contains(r.Refused[0].What, "at most 32") {
+		t.Errorf("over the limit: got %v", r.Refused)
+	}
+}

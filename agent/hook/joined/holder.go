@@ -59,7 +59,7 @@ func holderName(service unit.Name) string {
 		}
 		return '_'
 	}, strings.ToLower(strings.TrimSuffix(string(service), ".service")))
-	return "nsrun-netns-" + stem[:min(len(stem), shown)] + "-" + string(unit.HashOf([]byte(service)))[:10]
+	return unit.HolderPrefix + stem[:min(len(stem), shown)] + "-" + string(unit.HashOf([]byte(service)))[:10]
 }
 
 // needs are the lines of [Unit] for units that must be started first.
