@@ -264,6 +264,7 @@ type Tunnel struct {
 	Port          uint32                 `protobuf:"varint,3,opt,name=port,proto3" json:"port,omitempty"`                           // UDP, at the machine's address
 	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`                         // of the cluster, when this was written
 	Networks      []*HeldNetwork         `protobuf:"bytes,5,rep,name=networks,proto3" json:"networks,omitempty"`                    // by name
+	KeyProof      []byte                 `protobuf:"bytes,6,opt,name=key_proof,json=keyProof,proto3" json:"key_proof,omitempty"`    // that this machine has the private key; see overlay.Proves
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -329,6 +330,13 @@ func (x *Tunnel) GetEpoch() uint64 {
 func (x *Tunnel) GetNetworks() []*HeldNetwork {
 	if x != nil {
 		return x.Networks
+	}
+	return nil
+}
+
+func (x *Tunnel) GetKeyProof() []byte {
+	if x != nil {
+		return x.KeyProof
 	}
 	return nil
 }
@@ -443,14 +451,15 @@ const file_registry_network_proto_rawDesc = "" +
 	"\x0eServiceAddress\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
-	"\x04kept\x18\x03 \x01(\bR\x04kept\"\xa7\x01\n" +
+	"\x04kept\x18\x03 \x01(\bR\x04kept\"\xc4\x01\n" +
 	"\x06Tunnel\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x02 \x01(\tR\tpublicKey\x12\x12\n" +
 	"\x04port\x18\x03 \x01(\rR\x04port\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12:\n" +
-	"\bnetworks\x18\x05 \x03(\v2\x1e.clusterd.registry.HeldNetworkR\bnetworks\"\x8a\x02\n" +
+	"\bnetworks\x18\x05 \x03(\v2\x1e.clusterd.registry.HeldNetworkR\bnetworks\x12\x1b\n" +
+	"\tkey_proof\x18\x06 \x01(\fR\bkeyProof\"\x8a\x02\n" +
 	"\vHeldNetwork\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06blocks\x18\x02 \x03(\tR\x06blocks\x12\x14\n" +

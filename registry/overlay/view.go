@@ -30,6 +30,8 @@ type View struct {
 	Running []netip.Addr `json:"running"`
 	// Unclaimed are those of Running that would get calls if they were assigned; see [View.After].
 	Unclaimed []netip.Addr `json:"unclaimed,omitempty"`
+	// RangeShared says that a machine of the cluster has its own address in Range.
+	RangeShared bool `json:"rangeShared,omitempty"`
 }
 
 // Peer is a machine with a slice of a network.

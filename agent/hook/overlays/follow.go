@@ -125,7 +125,7 @@ func (h *Hook) apply(v views.View) error {
 		}
 	}
 	if holds && own.Slice == held.Own.Slice {
-		h.reread = h.reread || own.Key != h.key // the record is lost, or the view is yet to show it
+		h.reread = h.reread || own.Key != h.key.Public // the record is lost, or the view is yet to show it
 		return h.hold(s)
 	}
 	if !holds {

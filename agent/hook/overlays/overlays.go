@@ -59,7 +59,7 @@ type Hook struct {
 	found    []Container                    // by the last scan
 	routes   map[unit.Name]route            // made of found and held
 	rerouted map[unit.Name]bool             // changes of routes that the agent was not told of
-	key      string                         // the public one; empty: not needed yet
+	key      views.Key                      // zero: not needed yet
 	reread   bool                           // the registry may not have what was written
 	restream bool                           // views are to be asked for again
 

@@ -3,9 +3,8 @@ package overlays
 import (
 	"bytes"
 	"context"
-	"crypto/ecdh"
+	"crypto/ed25519"
 	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -146,8 +145,8 @@ func (h *Hook) wantedRecord(epoch uint64) (states map[unit.Network]overlay.State
 	if maps.Copy(states, h.pending); len(states)+len(h.refusals) == 0 {
 		return nil, nil, nil
 	}
-	if h.key == "" {
-		if h.key, err = publicKey(h.keyFile); err != nil {
+	if h.key.Public == "" {
+		if h.key, err = makeKey(h.keyFile, h.env.Machine); err != nil {
 			return nil, nil, fmt.Errorf("make the tunnel's key %s: %w", h.keyFile, err)
 		}
 	}
@@ -155,8 +154,8 @@ func (h *Hook) wantedRecord(epoch uint64) (states map[unit.Network]overlay.State
 }
 
 // tunnel is the record of a machine that holds some networks and refuses others.
-func tunnel(key string, epoch uint64, held map[unit.Network]overlay.State, refusals map[unit.Network]string) *registry.Tunnel {
-	t := &registry.Tunnel{PublicKey: key, Port: views.Port, Epoch: epoch}
+func tunnel(key views.Key, epoch uint64, held map[unit.Network]overlay.State, refusals map[unit.Network]string) *registry.Tunnel {
+	t := &registry.Tunnel{PublicKey: key.Public, KeyProof: key.Proof, Port: views.Port, Epoch: epoch}
 	for n, s := range held {
 		record := &registry.HeldNetwork{Name: string(n), Blocks: texts(s.Blocks), Slice: s.Own.Slice.String(), Pools: texts(s.Pools)}
 		// They are still the network's, and the slice may be in one.
@@ -185,21 +184,22 @@ func texts(prefixes []netip.Prefix) (all []string) {
 	return all
 }
 
-// publicKey returns the public half of the key in a file, which it makes if there is none.
-func publicKey(file string) (string, error) {
-	text, err := os.ReadFile(file)
+// makeKey writes the machine's key to a file. The seed is kept beside it, and made if there is none.
+func makeKey(file string, m registry.MachineID) (views.Key, error) {
+	var seed [ed25519.SeedSize]byte
+	stored, err := os.ReadFile(file + ".seed")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
+		return views.Key{}, err
 	}
-	private, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text))) // a damaged key is replaced
-	key, err := ecdh.X25519().NewPrivateKey(private)
-	if err != nil {
-		if key, err = ecdh.X25519().GenerateKey(rand.Reader); err != nil {
-			return "", err
-		}
-		if err := atomicfile.Write(file, []byte(base64.StdEncoding.EncodeToString(key.Bytes())+"\n"), 0o600); err != nil {
-			return "", err
+	if copy(seed[:], stored) < len(seed) { // a damaged one is replaced
+		_, _ = rand.Read(seed[:]) // it never fails
+		if err := atomicfile.Write(file+".seed", seed[:], 0o600); err != nil {
+			return views.Key{}, err
 		}
 	}
-	return base64.StdEncoding.EncodeToString(key.PublicKey().Bytes()), nil
+	key := views.NewKey(seed, m)
+	if err := atomicfile.Write(file, []byte(key.Private+"\n"), 0o600); err != nil {
+		return views.Key{}, err
+	}
+	return key, nil
 }

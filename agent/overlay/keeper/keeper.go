@@ -126,7 +126,7 @@ func (k *keeper) follow(files *files) error {
 		k.problems.note("files", err)
 		changed := !slices.EqualFunc(states, planned, sameTunnel)
 		if changed {
-			plan, err = tunnel.NewPlan(states)
+			plan, err = tunnel.NewPlan(states, outside()...)
 			k.problems.note("plan", err)
 			tunnel.AddUnreachable(plan) // the next stage retries it, and reports the error
 			planned = slices.Clone(states)
@@ -152,7 +152,8 @@ func (k *keeper) follow(files *files) error {
 
 // sameTunnel says whether two states differ in nothing that the later stages use.
 func sameTunnel(a, b overlay.State) bool {
-	return a.Name == b.Name && a.Own == b.Own && a.Range == b.Range && a.Internal == b.Internal && slices.Equal(a.Blocks, b.Blocks) && slices.Equal(a.Peers, b.Peers)
+	return a.Name == b.Name && a.Own == b.Own && a.Range == b.Range && a.RangeShared == b.RangeShared && a.Internal == b.Internal &&
+		slices.Equal(a.Blocks, b.Blocks) && slices.Equal(a.Peers, b.Peers)
 }
 
 // connect is the second stage.

@@ -39,11 +39,18 @@ type Route struct {
 //
 // While a machine's new key has reached only some of the views, both keys are peers, each with
 // the slices of its views.
-func NewPlan(states []overlay.State) (Plan, error) {
+//
+// outside are addresses that the machine needs apart from the tunnel. If the cluster's range has
+// one of them, or a machine's address, only the blocks are unreachable.
+func NewPlan(states []overlay.State, outside ...netip.Addr) (Plan, error) {
 	plan := Plan{Peers: map[wgtypes.Key]Peer{}}
 	var problems []error
 	newest := map[wgtypes.Key]overlay.State{}
 	for _, s := range states {
+		shares := func(other overlay.State) bool { return other.RangeShared && other.Range == s.Range }
+		if slices.ContainsFunc(states, shares) || slices.ContainsFunc(outside, s.Range.Contains) {
+			s.Range = netip.Prefix{}
+		}
 		for _, p := range append([]netip.Prefix{s.Range}, s.Blocks...) {
 			if isSubnet(p) && !slices.Contains(plan.Unreachable, p) {
 				plan.Unreachable = append(plan.Unreachable, p)

@@ -135,3 +135,17 @@ func TestRouteMTU(t *testing.T) {
 		}
 	}
 }
+
+func TestASharedRangeStaysReachable(t *testing.T) {
+	const blocks = "10.48.0.0/21 10.49.0.0/21]"
+	for _, c := range []struct {
+		shared        bool
+		outside, want string
+	}{{false, "10.64.0.2", "[10.48.0.0/12 " + blocks}, {false, "10.50.0.2", "[" + blocks}, {true, "10.64.0.2", "[" + blocks}} {
+		second := state(49)
+		second.RangeShared = c.shared
+		if plan, _ := NewPlan([]local.State{state(48), second}, netip.MustParseAddr(c.outside)); fmt.Sprint(plan.Unreachable) != c.want {
+			t.Errorf("%+v: got %v", c, plan.Unreachable)
+		}
+	}
+}

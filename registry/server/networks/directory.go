@@ -40,6 +40,7 @@ type Directory struct {
 	addresses addressIndex
 	members   memberIndex
 	keys      keyIndex
+	machines  machineAddresses
 	followed  map[unit.Network]*network
 	stale     map[*network]bool
 	followers map[*follower]bool
@@ -67,6 +68,7 @@ func NewDirectory(see func(registry.View) *status.Snapshot, confirm func(context
 		addresses: addressIndex{map[unitCopy][]unit.Network{}, relation[site, unit.Name]{}},
 		members:   memberIndex{map[unit.Name]bool{}, map[unit.Name]map[unit.Network][]unit.ServiceName{}, relation[unit.Network, unit.Name]{}},
 		keys:      keyIndex{map[registry.MachineID]claim{}, relation[string, registry.MachineID]{}},
+		machines:  machineAddresses{},
 		followed:  map[unit.Network]*network{}, stale: map[*network]bool{}, followers: map[*follower]bool{}, early: map[*follower]bool{},
 	}
 }
@@ -114,14 +116,22 @@ func (d *Directory) note(e registry.Event) {
 		for _, m := range append(d.keys.update(machine, e), machine) {
 			d.machineChanged(m)
 		}
-	case registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
+	case registry.MachinesPrefix:
+		if d.machineChanged(machine); d.machines.update(machine, e) {
+			d.markAllStale()
+		}
+	case registry.AlivePrefix, registry.SettingsPrefix:
 		d.machineChanged(machine)
 	case registry.ClusterPrefix:
 		if e.Key == registry.ClusterKey {
-			for _, n := range d.followed {
-				d.markStale(n)
-			}
+			d.markAllStale()
 		}
+	}
+}
+
+func (d *Directory) markAllStale() {
+	for _, n := range d.followed {
+		d.markStale(n)
 	}
 }
 
@@ -242,7 +252,9 @@ func (d *Directory) remake(n *network) {
 	}
 	var encoded []byte
 	if r := registry.Lookup[registry.Network](p.View, registry.NetworkKey(n.name)); settled(p.View, r) {
-		encoded, _ = json.Marshal(viewOf(n.name, r, n.parts, n.declared)) // it always has a JSON form
+		v := viewOf(n.name, r, n.parts, n.declared)
+		v.RangeShared = d.machines.anyIn(v.Range)
+		encoded, _ = json.Marshal(v) // it always has a JSON form
 		encoded = append(encoded, '\n')
 	}
 	if !bytes.Equal(encoded, n.encoded) {

@@ -138,7 +138,9 @@ func TestViews(t *testing.T) {
 		{name: "and a port out of range", write: ops{tunnel("b", keyOf("b"), 1<<16)}, want: "a b(keyless) c; ready [1.2 2.2]; running [1.2 2.2]"},
 		{name: "a key stays with its first machine, also when that writes again", write: ops{tunnel("a", keyOf("b"), 1), tunnel("b", keyOf("b"), 2)},
 			want: "a(keyless) b c; ready [1.2 2.2]; running [1.2 2.2]"},
-		{name: "and is free when that has dropped it", write: ops{tunnel("a", keyOf("b"), 1), drop(registry.TunnelKey("b"))},
+		{name: "a proof beats the order, which a restart forgets", write: ops{proven("a"), proven("b")},
+			want: "a(keyless) b c; ready [1.2 2.2]; running [1.2 2.2]"},
+		{name: "a key is free when its machine has dropped it", write: ops{tunnel("a", keyOf("b"), 1), drop(registry.TunnelKey("b"))},
 			want: "a b(keyless) c; ready [1.2 2.2]; running [1.2 2.2]"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -314,5 +316,30 @@ func TestChangeWakesOnlyItsNetwork(t *testing.T) {
 		if len(c.followed)+len(c.followers) > 0 {
 			t.Errorf("%d networks and %d followers are left", len(c.followed), len(c.followers))
 		}
+	})
+}
+
+// proven is a tunnel with the key and the proof of machine b.
+func proven(m registry.MachineID) registry.Op {
+	key := overlay.NewKey([32]byte{}, "b")
+	return put(registry.TunnelKey(m), &registry.Tunnel{PublicKey: key.Public, KeyProof: key.Proof, Port: overlay.Port})
+}
+
+func TestAMachineInTheRangeIsNoticed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := shopCluster(t)
+		c.write(put(registry.NetworkKey(shop), &registry.Network{Epoch: 1, Range: "10.48.0.0/12", Blocks: []string{"10.48.0.0/21"}}))
+		f := c.join("c", shop)
+		expect := func(shared bool) {
+			t.Helper()
+			if views := c.received(f); len(views) == 0 || views[len(views)-1].RangeShared != shared {
+				t.Fatalf("got %+v, want a view with a shared range: %v", views, shared)
+			}
+		}
+		expect(false)
+		c.write(put(registry.MachineKey("z"), &registry.Machine{Address: "10.50.0.1"})) // it is not on the network
+		expect(true)
+		c.write(drop(registry.MachineKey("z")))
+		expect(false)
 	})
 }

@@ -1,11 +1,14 @@
 package networks
 
 import (
+	"cmp"
 	"encoding/base64"
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/overlay"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -115,38 +118,66 @@ type keyIndex struct {
 }
 
 // claim is a machine's key, and the first revision at which its record was seen with that key.
-// A machine that rewrites its record therefore doesn't lose its key to one that has copied it.
+// That revision is lost at a restart, so it decides only where the proofs don't.
 type claim struct {
 	key   string
+	proof []byte
 	since registry.Revision
 }
 
 // update records a changed tunnel, and returns the other machines that have its old or new key.
 func (x keyIndex) update(m registry.MachineID, e registry.Event) []registry.MachineID {
-	before, key := x.claims[m].key, ""
+	before, now := x.claims[m], claim{since: e.Modified}
 	if t, err := registry.Decode[registry.Tunnel](e.Record); err == nil && !e.Deleted && isKey(t.GetPublicKey()) {
-		key = t.GetPublicKey()
+		now.key, now.proof = t.GetPublicKey(), t.GetKeyProof()
 	}
-	if key == before {
+	if now.key == before.key && slices.Equal(now.proof, before.proof) {
 		return nil
 	}
-	x.machines.set(before, m, false)
-	others := slices.AppendSeq(slices.Collect(maps.Keys(x.machines[before])), maps.Keys(x.machines[key]))
-	if delete(x.claims, m); key != "" {
-		x.claims[m] = claim{key, e.Modified}
-		x.machines.set(key, m, true)
+	x.machines.set(before.key, m, false)
+	others := slices.AppendSeq(slices.Collect(maps.Keys(x.machines[before.key])), maps.Keys(x.machines[now.key]))
+	if delete(x.claims, m); now.key != "" {
+		x.claims[m] = now
+		x.machines.set(now.key, m, true)
 	}
 	return others
 }
 
-// owner is the machine that had m's key first.
+// owner is the machine that proves m's key to be its own, or else the one that had it first.
 func (x keyIndex) owner(m registry.MachineID) registry.MachineID {
-	for other := range x.machines[x.claims[m].key] {
-		if a, b := x.claims[other].since, x.claims[m].since; a < b || a == b && other < m {
-			m = other
+	key := x.claims[m].key
+	if len(x.machines[key]) < 2 {
+		return m
+	}
+	all := slices.SortedFunc(maps.Keys(x.machines[key]), func(a, b registry.MachineID) int {
+		return cmp.Or(cmp.Compare(x.claims[a].since, x.claims[b].since), cmp.Compare(a, b))
+	})
+	proven := slices.IndexFunc(all, func(m registry.MachineID) bool { return overlay.Proves(x.claims[m].proof, key, m) })
+	return all[max(proven, 0)]
+}
+
+// machineAddresses are the machines' own IPv4 addresses.
+type machineAddresses map[registry.MachineID]netip.Addr
+
+// update records a changed machine, and reports whether its address has changed.
+func (x machineAddresses) update(m registry.MachineID, e registry.Event) bool {
+	before := x[m]
+	delete(x, m)
+	if r, err := registry.Decode[registry.Machine](e.Record); err == nil && !e.Deleted {
+		if a, _ := netip.ParseAddr(r.GetAddress()); a.Unmap().Is4() {
+			x[m] = a.Unmap()
 		}
 	}
-	return m
+	return x[m] != before
+}
+
+func (x machineAddresses) anyIn(p netip.Prefix) bool {
+	for _, a := range x {
+		if p.Contains(a) {
+			return true
+		}
+	}
+	return false
 }
 
 // isKey reports whether a text is a WireGuard key, in the only spelling that it has.
