@@ -182,7 +182,7 @@ func Repair(d *network.Dir, alive Alive) (problem string, err error) {
 // readmit puts our rules back into the chains of iptables(8), whose reloads leave our own
 // tables alone. As at a start, what others keep there must not make this fail.
 func readmit(r network.Ruleset) {
-	c, err := nftables.New(nftables.AsLasting())
+	c, err := dialForTable()
 	if err != nil {
 		return
 	}
