@@ -117,7 +117,9 @@ func (x *index) decidePart(names []unit.Name, written map[unit.Name]bool) []chan
 	}
 	var changes []change
 	made := map[unit.Name]bool{}
-	for _, d := range x.overlays.addTo(x.handlers.addTo(x.cluster.Plan(decidable)), decidable) {
+	decisions := x.handlers.addTo(x.cluster.Plan(decidable))
+	x.restore.unplaceWaitingMembers(decisions, x.records)
+	for _, d := range x.overlays.addTo(decisions, decidable) {
 		if written[d.Unit] {
 			x.queue.dirty[d.Unit] = true
 			continue

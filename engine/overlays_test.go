@@ -92,6 +92,14 @@ func TestOverlayFollowsItsMembers(t *testing.T) {
 			want: `put assignments/m1/shop-network.service launched g1
 				put assignments/m1/db.service launched g1`,
 		}, {}}},
+		{"it waits with a member that may run elsewhere after a restore", []step{{
+			given: "machine m1 overlays\nmachine m2 overlays\nmachine m3 dead overlays\n" + shopNetwork + "unit db.service launched" + inShop + "\nrestored",
+			want:  "put pending/db.service m3 is silent, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead m3",
+		}, {}, {
+			after: 31 * time.Second,
+			want: `put assignments/m1/shop-network.service launched g1
+				put assignments/m1/db.service launched g1 + delete pending/db.service`,
+		}}},
 		{"it leaves a dead machine with its members", []step{{
 			given: shopOnTwo,
 		}, {

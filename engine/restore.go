@@ -87,6 +87,21 @@ func (re *restore) staysAsChanged(u *unitEntry, d placement.Decision) string {
 	return fmt.Sprintf("it runs on %s, where the restored registry doesn't allow it; to keep it running: clusterctl adopt %s; to move it: clusterctl restart %s", m.name(), u.name, u.name)
 }
 
+// unplaceWaitingMembers takes back the places of overlay networks' members that are not going to be
+// assigned. Their networks would follow them to another machine with each decision.
+func (re *restore) unplaceWaitingMembers(decisions []placement.Decision, records *records) {
+	for _, d := range decisions {
+		if re.revision == 0 || len(re.cluster.Overlays(d.Unit)) == 0 {
+			continue
+		}
+		if u := records.unit(d.Unit); re.unheardFor(u) != "" || re.staysAsChanged(u, d) != "" {
+			for _, id := range d.On {
+				re.cluster.Remove(id, d.Unit)
+			}
+		}
+	}
+}
+
 // mayHave says whether a machine that was not heard of may run a unit.
 func (re *restore) mayHave(u *unitEntry, m *machineEntry, fencing unit.Fencing) bool {
 	switch {
