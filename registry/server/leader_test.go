@@ -35,12 +35,17 @@ func TestOlderLeader(t *testing.T) {
 	}
 }
 
+func upgradedControl() *registry.Machine {
+	return &registry.Machine{Hostname: "alpha", Gate: "127.0.0.1:7422", Software: "2", OverlaySoftware: "2"}
+}
+
 // An older leader would keep all members of an overlay network on one machine, without addresses.
 func TestOverlayNeedsANewLeader(t *testing.T) {
 	text := []byte("[Network]\nDriver=overlay\n")
 	h := unit.HashOf(text)
 	for _, overlays := range []bool{false, true} {
 		r := newRig(t)
+		r.put(registry.MachineKey(machineA), upgradedControl())
 		r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Overlays: overlays})
 		change := api.Change{Name: "shop-network.service", File: h, Target: api.TargetLaunched}
 		_, err := r.client.Apply(r.ctx, api.Apply{Files: map[unit.Hash][]byte{h: text}, Changes: []api.Change{change}})
@@ -49,6 +54,21 @@ func TestOverlayNeedsANewLeader(t *testing.T) {
 		}
 		if u, _ := r.client.Unit(r.ctx, change.Name); overlays && !u.Overlay {
 			t.Errorf("the unit is not shown as an overlay network: %+v", u)
+		}
+	}
+}
+
+// Any control machine may be the next leader.
+func TestOverlayNeedsNewControlMachines(t *testing.T) {
+	text := []byte("[Network]\nDriver=overlay\n")
+	h := unit.HashOf(text)
+	for _, gate := range []string{"10.0.0.9:7421", ""} {
+		r := newRig(t)
+		r.put(registry.MachineKey(machineA), upgradedControl())
+		r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "old", Gate: gate, Software: "1"})
+		_, err := r.client.Apply(r.ctx, api.Apply{Files: map[unit.Hash][]byte{h: text}, Changes: []api.Change{{Name: "shop-network.service", File: h, Target: api.TargetLaunched}}})
+		if (err == nil) != (gate == "") || err != nil && api.IDOf(err) != api.OlderClusterd {
+			t.Errorf("an older machine with the gate %q: got %v", gate, err)
 		}
 	}
 }

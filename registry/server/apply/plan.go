@@ -26,6 +26,8 @@ type changeSet struct {
 	restarts   map[unit.Name]int // how many instances of a template are to be restarted; see restartsSeveral
 	same       bundle.Alike      // the last question to sameOnMachine
 
+	controlChecked bool // all control machines have overlay networks
+
 	groups       map[checkGroup]*unit.File // parsed once for each group
 	perInstance  map[unit.Hash]bool        // see groupOf
 	secretSizes  secrets.Sizes
@@ -196,7 +198,7 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	}
 	next.Rollout = c.rollout(p, change, old, next, alike)
 	s.record, s.result = next, next
-	return s, cmp.Or(c.checkLeader(view, change.Name, old, next), c.checkSecrets(view, change, old, next))
+	return s, cmp.Or(c.checkControl(p, change.Name, old, next), c.checkSecrets(view, change, old, next))
 }
 
 // keep leaves the unit as it is, except for the set that it belongs to, which does not count

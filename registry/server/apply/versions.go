@@ -179,14 +179,22 @@ func (c *changeSet) isOverlay(view registry.View, name unit.Name, u *registry.Un
 	return err == nil && f.IsOverlay(name)
 }
 
-// checkLeader refuses a new overlay network that the leader would take for a network of one machine.
-func (c *changeSet) checkLeader(view registry.View, name unit.Name, old, next *registry.Unit) error {
-	if next.File == old.GetFile() || !c.isOverlay(view, name, next) {
+// checkControl refuses a new overlay network while a control machine has an older clusterd. As the
+// leader, that one would move all members to one machine.
+func (c *changeSet) checkControl(p *status.Snapshot, name unit.Name, old, next *registry.Unit) error {
+	view := p.View
+	if c.controlChecked || next.File == old.GetFile() || !c.isOverlay(view, name, next) {
 		return nil
 	}
 	if leader := registry.Lookup[registry.Leader](view, registry.LeaderKey); leader != nil && !leader.Overlays {
 		return api.OlderClusterd.Errorf("%s: the leading control machine has an older clusterd, which doesn't have overlay networks; upgrade the control machines", name)
 	}
+	for m := range registry.Under[registry.MachineID](view, registry.MachinesPrefix) {
+		if r := p.Machine(m).Record; r.GetGate() != "" && !r.HasOverlays() {
+			return api.OlderClusterd.Errorf("%s: the control machine %s has an older clusterd, which doesn't have overlay networks; upgrade it, or remove it if it is permanently gone", name, p.Called(m))
+		}
+	}
+	c.controlChecked = true
 	return nil
 }
 
