@@ -55,19 +55,12 @@ func (ts *tunnels) apply(id registry.MachineID, e registry.Event) {
 	rec := read[registry.Tunnel](ts.records, e.Record)
 	t := &tunnel{modified: e.Modified, epoch: rec.GetEpoch(), unreadable: rec == nil, networks: map[unit.Network]heldNetwork{}}
 	for _, held := range rec.GetNetworks() {
-		if n := unit.Network(held.GetName()); isNetworkName(n) {
+		if n := unit.Network(held.GetName()); n.IsValid() {
 			t.networks[n] = heldNetwork{subnet.ReadClaim(held), held.Refusal != ""}
 			setInner(ts.listing, n, id, true)
 		}
 	}
 	ts.of[id] = t
-}
-
-// isNetworkName says whether a unit could define a network of this name.
-func isNetworkName(n unit.Network) bool {
-	service, err := unit.ParseName(string(n.Service()))
-	back, _ := service.Network()
-	return err == nil && back == n
 }
 
 // removed says that a machine is no longer in the cluster. After a restore, a machine that the

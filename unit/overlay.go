@@ -171,3 +171,10 @@ func (f *File) ownNames(n Name) (names []ServiceName) {
 	}
 	return names
 }
+
+// IsValid says whether a unit could define a network of this name.
+func (n Network) IsValid() bool {
+	service, err := ParseName(string(n.Service()))
+	back, _ := service.Network()
+	return err == nil && back == n
+}

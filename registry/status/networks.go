@@ -51,9 +51,20 @@ func (p *Snapshot) NetworkProblems() []overlay.Problem {
 				all = append(all, NetworkProblem(n, "machine "+p.Called(m)+" refuses it: "+held.GetRefusal()))
 			}
 		}
+		if i := slices.IndexFunc(t.GetNetworks(), p.isUnrecorded); i >= 0 && p.record(registry.RemovedKey(m)).Key == "" {
+			all = append(all, NetworkProblem(unit.Network(t.Networks[i].Name), "machine "+p.Called(m)+
+				" holds addresses of it, but the registry has no such network; submit its .network file, or destroy its members there, or remove that machine"))
+		}
 	}
 	slices.SortStableFunc(all, func(a, b overlay.Problem) int { return cmp.Compare(a.Network, b.Network) })
 	return all
+}
+
+// isUnrecorded says whether a machine holds a network that has no record. After a restore, the
+// leader takes its word and gives those blocks to no other network.
+func (p *Snapshot) isUnrecorded(held *registry.HeldNetwork) bool {
+	n := unit.Network(held.GetName())
+	return held.GetSlice() != "" && n.IsValid() && p.record(registry.NetworkKey(n)).Key == ""
 }
 
 // answerNetworkProblems answers overlay.ProblemsCall for a saved cluster.

@@ -121,7 +121,7 @@ func (h handlers) probeHere(ctx context.Context, n unit.Network) ([]overlay.Path
 	if h.probe == nil {
 		return nil, route.RunsNothing()
 	}
-	if name, err := unit.ParseName(string(n.Service())); err != nil || name != n.Service() { // it becomes a file's name
+	if !n.IsValid() { // it becomes a file's name
 		return nil, api.BadRequest("%q is not the name of a .network file; write it as shop.network", n)
 	}
 	paths, err := h.probe(ctx, n)
