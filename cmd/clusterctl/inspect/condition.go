@@ -130,7 +130,7 @@ problems on standard error, and exit with 1.`,
 		if err != nil {
 			return fmt.Errorf("%s: %w", cmd.Name(), err)
 		}
-		all := attention.List(machines.Machines, units.Units, time.Now())
+		all := append(attention.List(machines.Machines, units.Units, time.Now()), attention.OfNetworks(cmd.Context(), client)...)
 		word, exit := "running", 0
 		if len(all) > 0 {
 			word, exit = "degraded", api.ExitFailed
@@ -148,14 +148,20 @@ problems on standard error, and exit with 1.`,
 
 // conditions are what can be waited for, by what --for= says.
 var conditions = map[string]func(api.Unit) bool{
-	"active":   func(u api.Unit) bool { return deploy.ActiveState(u) == "active" },
+	"active":   func(u api.Unit) bool { return deploy.ActiveState(u) == "active" || startedUnused(u) },
 	"inactive": func(u api.Unit) bool { return deploy.ActiveState(u) == "inactive" },
 	"failed":   func(u api.Unit) bool { return deploy.ActiveState(u) == "failed" },
-	"placed":   func(u api.Unit) bool { return len(u.States) > 0 && u.Pending == nil },
+	"placed":   func(u api.Unit) bool { return len(u.States) > 0 && u.Pending == nil || startedUnused(u) },
 	"gone":     func(u api.Unit) bool { return !u.Known && len(u.States) == 0 },
 	"healthy": func(u api.Unit) bool {
-		return deploy.ActiveState(u) == "active" && !slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Health != "" && s.Health != "healthy" })
+		return startedUnused(u) || deploy.ActiveState(u) == "active" && !slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Health != "" && s.Health != "healthy" })
 	},
+}
+
+// startedUnused says that a unit is a started overlay network without a placed member. Nothing more
+// will happen to it.
+func startedUnused(u api.Unit) bool {
+	return u.Overlay && u.Target == api.TargetLaunched && len(u.States) == 0
 }
 
 // kubectlConditions are kubectl's names for some of the conditions.
@@ -169,7 +175,8 @@ func NewWait(p *cli.Program) *cobra.Command {
 		Long: `Wait until all units are in the state that --for names: active, healthy, inactive, failed,
 placed (on a machine) or gone. A unit on several machines must be in that state on all of
 them. A unit without a health check is healthy when it is active. If a release is about
-to change a unit, the command first waits for the end of that release.`,
+to change a unit, the command first waits for the end of that release. A started overlay
+network without members counts as active, healthy and placed.`,
 		Example: "  clusterctl wait --for=healthy --timeout 1m web\n  clusterctl wait --for=gone web",
 		Args:    cli.UnitArgs,
 	}
