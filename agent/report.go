@@ -138,7 +138,11 @@ func (r *reporter) set(u unit.Name, o *registry.Observed, atOnce bool) {
 		delete(r.throttled, u)
 		return
 	}
-	r.waiting[u] = registry.Encode(o)
+	report := registry.Encode(o)
+	if _, waits := r.waiting[u]; !waits && bytes.Equal(report, r.written[u]) {
+		return // a flush of nothing would delay the next report by its pause
+	}
+	r.waiting[u] = report
 	hook.Signal(r.wake)
 	if atOnce {
 		hook.Signal(r.urgent)
