@@ -103,3 +103,14 @@ func TestUnitsThatCannotJoin(t *testing.T) {
 		}
 	}
 }
+
+func TestLikelyFile(t *testing.T) {
+	for name, want := range map[unit.Name]string{
+		"fg-network.service": "fg.network", "data-volume@1.service": "data@1.volume", "a-pod.service": "a.pod", "a-image.service": "a.image",
+		"db.service": "db.service", "a-network.target": "a-network.target", "-pod.service": "-pod.service", "a-build.service": "a-build.service",
+	} {
+		if got := name.LikelyFile(); got != want {
+			t.Errorf("%s comes from %s, want %s", name, got, want)
+		}
+	}
+}

@@ -36,6 +36,22 @@ func (q Quadlet) Service(file string) (service string, ok bool) {
 	return stem + ".service", true
 }
 
+// LikelyFile is the file that a unit probably comes from: shop.network for shop-network.service,
+// and likewise for volumes, pods and images. For other units it is their name.
+func (n Name) LikelyFile() string {
+	for _, q := range Quadlets {
+		stem, ok := strings.CutSuffix(n.Prefix(), q.Ending)
+		if !ok || q.Ending == "" || q.Section == "Build" {
+			continue
+		}
+		file := stem + strings.TrimSuffix(string(n)[len(n.Prefix()):], ".service") + q.Suffix()
+		if service, _ := q.Service(file); service == string(n) {
+			return file
+		}
+	}
+	return string(n)
+}
+
 // serviceOfQuadlet is what a Quadlet file makes, whatever its kind.
 func serviceOfQuadlet(file string) (service string, ok bool) {
 	for _, q := range Quadlets {

@@ -326,7 +326,7 @@ func (c *Cluster) Explain(said []Refusal) string {
 	}
 	if len(said) > 0 && said[0].Missing != "" && len(said[0].Machines) == c.ready.n {
 		name := said[0].Missing
-		return fmt.Sprintf("it requires %s, which no machine has; submit it, too: clusterctl submit %s", name, name)
+		return fmt.Sprintf("it requires %s, which no machine has; submit it, too: clusterctl submit %s", name, name.LikelyFile())
 	}
 	if text, ok := c.explainData(said); ok {
 		return text
