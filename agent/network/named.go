@@ -109,7 +109,7 @@ func missing(name string) error {
 	if file, ok := strings.CutSuffix(name, ".network"); ok {
 		return fmt.Errorf("network %s: %w; %s-network.service makes it", name, ErrNoNetwork, file)
 	}
-	return fmt.Errorf("network %s: %w; make it: nsrun network create %s", name, ErrNoNetwork, name)
+	return fmt.Errorf("network %s: %w; make it: nsrun network create %[1]s, or for a Quadlet file write Network=%[1]s.network", name, ErrNoNetwork)
 }
 
 // Put writes a network, and takes its aliases from those that had them.
