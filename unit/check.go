@@ -229,6 +229,12 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		}
 	}
 	what := fmt.Sprintf("[%s] has no setting %s=", a.section, excerpt(a.key))
+	for _, section := range c.file.Sections() {
+		if section = strings.TrimPrefix(section, "X-"); a.key == "Network" && (section == "Container" || section == "Pod") {
+			c.unknown(a.Line, what, "move it to ["+section+"]")
+			return
+		}
+	}
 	if optionKeys().find(a.key) != nil {
 		c.unknown(a.Line, what, "move it to ["+clusterSection+"]")
 		return
