@@ -116,7 +116,7 @@ only if Name= in [X-Cluster] gives it one.`,
 				rows = append(rows, namedPlace{n.Name, place})
 			}
 			if len(n.Places) == 0 && len(args) > 0 {
-				unknown = append(unknown, fmt.Errorf("no unit is called %s; clusterctl names shows all names", n.Name))
+				unknown = append(unknown, fmt.Errorf("no unit is called %s; clusterctl names shows all names, and clusterctl network list the aliases on overlay networks", n.Name))
 			}
 		}
 		if err := output.PrintList(p.Stdout, flags.ForTerminal(cmd, p.Stdout, "", "ports", "address", "unit"), nameColumns, rows, found); err != nil {
