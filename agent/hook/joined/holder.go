@@ -88,6 +88,7 @@ InaccessiblePaths=%[3]s
 }
 
 // text is the holder's unit file. Programs look up the machine's host name, which the service keeps.
+// journalctl --unit finds root's entries by OBJECT_SYSTEMD_UNIT, so the service's journal says why its holder failed.
 func (h holder) text(nsrun string) []byte {
 	word := func(s string) string { return strings.ReplaceAll(s, `\`, `\\`) } // units' names have no other special character
 	environment, flags := network.HolderVariable+"="+word(string(h.service)), ""
@@ -116,9 +117,10 @@ RestartPreventExitStatus=125
 OOMScoreAdjust=-900
 RuntimeDirectory=%%N
 Environment=%[3]s
+LogExtraFields=OBJECT_SYSTEMD_UNIT=%[6]s
 ExecStart=%[4]s run --infra --rm --replace --name=%%N --add-host=%%H:127.0.1.1%[5]s
 ExecStartPost=sh -ec 'p=/proc/$$(%[4]s inspect --format={{.State.Pid}} %%N); cp $$p/root/etc/resolv.conf /run/%%N/; ln -s $$p/ns/net /run/%%N/'
 ExecStop=-%[4]s stop --unit %%n
 ExecStopPost=-%[4]s cleanup --unit %%n
-`, h.service, needs(h.networkUnits()...), environment, nsrun, flags)
+`, h.service, needs(h.networkUnits()...), environment, nsrun, flags, word(string(h.service)))
 }

@@ -51,6 +51,9 @@ func TestHolder(t *testing.T) {
 	if want := `Environment=NSRUN_NETWORK_OF=s-db@a\\x2db.service CLUSTER_APPLIED_AS=s`; !strings.Contains(string(text), want) {
 		t.Errorf("no %s in\n%s", want, text)
 	}
+	if v, _ := holder.Last("Service", "LogExtraFields"); v.Text != `OBJECT_SYSTEMD_UNIT=s-db@a\\x2db.service` {
+		t.Errorf("the holder's output is filed under %q", v.Text)
+	}
 	dropIn, err := unit.Parse(string(u.Name), slices.Concat([]byte("[Service]\n"), h.Needs(u).DropIn, []byte("Environment=NEXT=hook\n")))
 	must(t, err)
 	if _, next := dropIn.Last("Service", "Environment"); !next || !slices.Contains(dropIn.Required(u.Name), name) {
