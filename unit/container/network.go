@@ -64,6 +64,21 @@ func (r *renderer) network(key string, _ unit.Value) {
 		}
 		r.flag(v.Line, "network", text)
 	}
+	if slices.ContainsFunc(values, func(v unit.Value) bool { return strings.Contains(v.Text, ".network") }) {
+		r.longNames()
+	}
+}
+
+// longNames warns of names that no DNS query can hold. See RFC 1035, 2.3.4.
+func (r *renderer) longNames() {
+	long := func(label string) bool { return len(label) > 63 && !variable(label) }
+	for _, key := range []string{"ContainerName", "NetworkAlias"} {
+		for _, v := range r.f.Values(r.Section, key) {
+			if slices.ContainsFunc(strings.Split(bare(v.Text), "."), long) {
+				r.note(v.Line, key+"="+clip(v.Text)+" can't be resolved: DNS allows 63 characters between dots", "shorten it")
+			}
+		}
+	}
 }
 
 func networkOptions(list string) bool {

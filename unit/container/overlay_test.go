@@ -58,3 +58,21 @@ func TestOverlayErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesTooLongForDNS(t *testing.T) {
+	label := strings.Repeat("a", 63)
+	for keys, want := range map[string]bool{
+		"Network=a.network\nNetworkAlias=b" + label:       true,
+		"Network=a.network\nContainerName=b" + label:      true,
+		"Network=a.network\nNetworkAlias=" + label + ".b": false,
+		"Network=host\nContainerName=b" + label:           false,
+	} {
+		r, err := render(t, "web.container", "[Container]\nImage=web\n"+keys+"\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(fmt.Sprint(r.Notes), "can't be resolved"); got != want {
+			t.Errorf("%s: the notes are %q", keys, r.Notes)
+		}
+	}
+}
