@@ -2,6 +2,7 @@ package functional
 
 import (
 	"strings"
+	"time"
 )
 
 // The steps of TestOverlayNetwork in which something breaks.
@@ -141,11 +142,13 @@ func (o overlay) dropsRemovedMachine() {
 	}
 	o.eventually("m3 reaches the database", soon, call)
 	o.must("m3", "systemctl", "stop", "clusterd")
+	begun := time.Now()
 	o.ctl("machine", "remove", "--yes", "--force", "m3")
 	o.eventually("m2 has no route to m3's slice", soon, func() (string, bool) {
 		seen, _ := o.on("m2", "ip", "route", "get", late, "ipproto", "icmp")
 		return seen, strings.Contains(seen, "No route to host")
 	})
+	o.Logf("m2 dropped m3 within %v", time.Since(begun).Round(time.Millisecond))
 	if seen, _ := call(); !strings.HasPrefix(seen, "failed:") {
 		o.Errorf("a call from the removed machine: %s", seen)
 	}

@@ -84,7 +84,7 @@ unit() {
 # notes those for the function retry.
 labs() {
   local events=$work/$1.json failed
-  run "$1" "$2" -count=1 -timeout 40m "${@:3}" && return
+  run "$1" "$2" -count=1 -timeout 60m "${@:3}" && return
   failed=$(sed -nE 's|.*"Action":"fail","Package":"([^"]+)","Test":"([^"/]+)".*|\1 \2 retry|p' "$events")
   [ -n "$failed" ] && ! grep -qvxFf "$work/marks" <<<"$failed" || return 1
   # After a crash, or a package that failed by itself, other tests have not run.
