@@ -218,7 +218,9 @@ func (c *cluster) overlayAvoidsOldMachine(upgraded, old string) {
 	c.Helper()
 	const text = "[Container]\nImage=busybox\nNetwork=d14.network\nExec=sleep infinity\nRunInit=yes\n"
 	c.ctl("submit", c.file("d14.network", overlayNetwork))
-	c.ctl("start", c.file("d14-member.container", text+pinned(upgraded)))
+	if r := c.try("start", c.file("d14-member.container", text+pinned(upgraded))); r.code != 0 {
+		c.Fatalf("start a member: %v\n%s\n%s", r, c.try("network", "list").stdout, c.journal(upgraded, "d14-network", "clusterd-overlay", "clusterd-tunnel"))
+	}
 	c.refused(6, []string{"too old", "upgrade"}, "start", c.file("d14-outsider.container", text+pinned(old)))
 	c.ctl("destroy", "d14-member", "d14-outsider", "d14.network")
 }
