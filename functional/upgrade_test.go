@@ -217,6 +217,7 @@ MachineMetadata=hostname=%i
 func (c *cluster) overlayAvoidsOldMachine(upgraded, old string) {
 	c.Helper()
 	const text = "[Container]\nImage=busybox\nNetwork=d14.network\nExec=sleep infinity\nRunInit=yes\n"
+	c.must(upgraded, "sh", "-c", "mkdir -p /dev/net && mknod /dev/net/tun c 10 200") // a released lab has none
 	c.ctl("submit", c.file("d14.network", overlayNetwork))
 	if r := c.try("start", c.file("d14-member.container", text+pinned(upgraded))); r.code != 0 {
 		c.Fatalf("start a member: %v\n%s\n%s", r, c.try("network", "list").stdout, c.journal(upgraded, "d14-network", "clusterd-overlay", "clusterd-tunnel"))
