@@ -27,6 +27,7 @@ type presence struct {
 	condition atomic.Pointer[Condition]
 
 	registered func()           // called when the registry did not know the machine, and does now
+	wasUnknown bool             // that call is due: a registration may succeed although its answer is lost
 	lease      registry.LeaseID // 0: none, or gone
 	logged     registry.LeaseID // the last lease with which the log says "registered"
 	leaseWatch leaseWatch
@@ -249,6 +250,7 @@ func (p *presence) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	p.wasUnknown = p.wasUnknown || known == nil
 	var ops []registry.Op
 	if wanted := withUnknown(p.Machine, known); known == nil || !proto.Equal(known, wanted) {
 		ops = append(ops, registry.Op{Key: registry.MachineKey(p.ID), Value: registry.Encode(wanted)})
@@ -260,20 +262,20 @@ func (p *presence) register(ctx context.Context) error {
 	if away.Key != "" {
 		ops = append(ops, registry.Op{Delete: registry.Single(registry.AwayKey(p.ID))})
 	}
-	if len(ops) == 0 {
-		return nil
-	}
 	if away.Key != "" {
 		if err := p.fence.back(); err != nil {
 			return err
 		}
 	}
-	if err := p.commit(ctx, rec, ops); err != nil {
-		return fmt.Errorf("register machine %s: %w", p.ID, err)
+	if len(ops) > 0 {
+		if err := p.commit(ctx, rec, ops); err != nil {
+			return fmt.Errorf("register machine %s: %w", p.ID, err)
+		}
 	}
-	if known == nil && p.registered != nil {
+	if p.wasUnknown && p.registered != nil {
 		p.registered()
 	}
+	p.wasUnknown = false
 	return nil
 }
 
