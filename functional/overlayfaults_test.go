@@ -23,6 +23,41 @@ func (o overlay) outlivesFirewallReload() {
 			o.everywhere("nft", "flush", "ruleset")
 		}
 	})
+	o.staysClosedWithoutRules()
+	o.machineReachesPublishedPort()
+}
+
+// machineReachesPublishedPort also calls the member's own address, as the proxy for IPv6 callers does.
+func (o overlay) machineReachesPublishedPort() {
+	o.ctl("start", o.file("public.container", member("shop.network", "/caller serve %N", "PublishPort=7000:7000\n"+pinned("m2"))))
+	defer o.ctl("destroy", "public")
+	for _, address := range []string{"127.0.0.1", o.machineCalled("m2").Address, o.addressOf("public")} {
+		o.eventually("m2 reaches the published port at "+address, soon, func() (string, bool) {
+			out, _ := o.on("m2", "/var/lib/caller", "brief", "tcp", address)
+			return out, strings.HasPrefix(out, "public ")
+		})
+	}
+}
+
+// staysClosedWithoutRules prolongs the moment after a reload in which nsrun's table is missing.
+func (o overlay) staysClosedWithoutRules() {
+	db, service := o.addressOf("shopdb"), o.resolve("db")
+	signal := func(name string) { o.must("m2", "systemctl", "kill", "-s", name, "nsrun-firewall.service") }
+	defer o.reachesAll()
+	defer signal("CONT")
+	signal("STOP")
+	o.must("m2", "nft", "flush", "ruleset")
+	for _, protocol := range []string{"tcp", "udp"} {
+		if out, _ := o.on("m2", "/var/lib/caller", "brief", protocol, db); !strings.HasPrefix(out, "failed:") {
+			o.Errorf("a program of m2 calls the database by %s: %s", protocol, out)
+		}
+	}
+	if out := o.must("m2", inContainer("shopdb", "nslookup", "-type=a", "db")...); !strings.Contains(out, service) {
+		o.Errorf("a member on m2 does not resolve db to %s:\n%s", service, out)
+	}
+	if tables := o.must("m2", "nft", "list", "tables"); strings.Contains(tables, "nsrun") {
+		o.Errorf("nsrun's table was back before the calls ended:\n%s", tables)
+	}
 }
 
 func (o overlay) outlivesTunnelRestart() {

@@ -20,6 +20,10 @@ const (
 // OverlayInput is a chain that the table has only with overlay networks.
 const OverlayInput = "overlay-input"
 
+// GuardPriority is that of the output chain in which clusterd-overlay.service drops the machine's
+// own packets for members, unless they have a mark. It comes after other firewalls' chains.
+const GuardPriority = 10001
+
 // OpenPort is a port of a container on an overlay network, to which a published port leads.
 type OpenPort struct {
 	Address  Address
@@ -109,7 +113,12 @@ func (r Ruleset) tunnelPassing() (rules []Rule) {
 
 // tunnelChains keep the machine itself out of overlay networks, and their packets on their own links.
 func (r Ruleset) tunnelChains() []Chain {
-	var in, out, last []Rule
+	var in, last []Rule
+	// The chain that judges a packet also marks it, so that a reload can't come between the two.
+	out := []Rule{rule(SetMark, Unmarked, To(Tunnel))}
+	for _, n := range r.Overlays() {
+		out = append(out, rule(SetMark, Unmarked, To(n.Link)))
+	}
 	for _, n := range r.Overlays() {
 		toGateway, fromGateway := Match("ip daddr "+n.Gateway.String()), Match("ip saddr "+n.Gateway.String())
 		in = append(in, rule(Drop, notIn(n, "saddr", From(Tunnel), toGateway)...))
@@ -135,7 +144,8 @@ func (r Ruleset) tunnelChains() []Chain {
 	}
 	return []Chain{
 		{OverlayInput, "filter", "input", 0, append(in, rule(Drop, From(Tunnel)))},
-		{"overlay-output", "filter", "output", 0, append(out, rule(Drop, To(Tunnel)))},
+		{"overlay-output", "filter", "output", GuardPriority - 1, append(out, rule(Drop, To(Tunnel)))},
+		{"overlay-unmarking", "filter", "output", GuardPriority + 1, []Rule{rule(ClearMark, Marked)}},
 		{"overlay-leaving", "filter", "postrouting", 0, last},
 	}
 }

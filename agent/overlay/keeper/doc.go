@@ -12,6 +12,8 @@
 // A new slice passes the last two stages twice: it gets peers and routes only when it has rules,
 // and its containers start after that. A slice that goes loses its rules last.
 //
+// The process also holds a small table that no firewall reload can remove; see holdGuard.
+//
 // Each stage compares what is wanted with what is there, and retries after an error. So the
 // service can stop at any moment: traffic goes on, and the next process continues. When the last
 // file is gone, it removes everything and exits.

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/overlay"
 	"github.com/clusterd/clusterd/agent/overlay/balancer"
@@ -48,6 +50,11 @@ func Run(ctx context.Context, stderr io.Writer) (err error) {
 	k.responder.InService = func(a netip.Addr) bool { return !k.balanced.Load() || k.balancer.InService(a) }
 	if k.since, err = inheritSlices(); err != nil {
 		return err
+	}
+	if guard, err := holdGuard(); errors.Is(err, unix.EINVAL) {
+		log.Warn("this machine's programs can reach members during a firewall reload", "reason", "the kernel is older than Linux 5.13", "error", err)
+	} else if k.problems.note("guard", err) {
+		defer guard.CloseLasting()
 	}
 	process := &userspace{ended: k.plans.wake}
 	defer process.close()

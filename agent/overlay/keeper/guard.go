@@ -1,0 +1,85 @@
+package keeper
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/network"
+)
+
+const guardTable = "clusterd-guard"
+
+// holdGuard keeps the machine's own programs from members while nsrun's table is missing. The
+// routing policy can't: it must find a route for their packets before any table can mark them.
+//
+// The guard is a table that belongs to the returned connection, so that "nft flush ruleset" skips
+// it, and the kernel removes it when the connection is closed. It knows no addresses: nsrun's table
+// decides, and marks the packets. Before Linux 5.13 tables have no owners, and the error is EINVAL.
+func holdGuard() (*nftables.Conn, error) {
+	c, err := nftables.New(nftables.AsLasting(), nftables.WithSockOptions(addOwnedTable))
+	if err != nil {
+		return nil, fmt.Errorf("add nftables table %s: %w", guardTable, err)
+	}
+	table := &nftables.Table{Name: guardTable, Family: nftables.TableFamilyIPv4}
+	chain := c.AddChain(&nftables.Chain{
+		Name: "output", Table: table, Type: nftables.ChainTypeFilter,
+		Hooknum: nftables.ChainHookOutput, Priority: nftables.ChainPriorityRef(network.GuardPriority),
+	})
+	for _, rule := range guardRules() {
+		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule})
+	}
+	if err := c.Flush(); err != nil {
+		_ = c.CloseLasting()
+		return nil, fmt.Errorf("add rules to nftables table %s: %w", guardTable, err)
+	}
+	return c, nil
+}
+
+// guardRules drop unmarked packets for the bridges and the tunnel, except answers and probes.
+func guardRules() [][]expr.Any {
+	const reply = 1 // IP_CT_DIR_REPLY, which ICMP errors about a member's call have, too
+	meta := func(key expr.MetaKey) expr.Any { return &expr.Meta{Key: key, Register: 1} }
+	is := func(data ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data} }
+	accept, drop := &expr.Verdict{Kind: expr.VerdictAccept}, &expr.Verdict{Kind: expr.VerdictDrop}
+	link, mark := meta(expr.MetaKeyOIFNAME), meta(expr.MetaKeyMARK)
+	tunnel, anyBridge := is([]byte(network.Tunnel+"\x00")...), is([]byte(network.OverlayLinkPrefix)...)
+	port := &expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2}
+	return [][]expr.Any{
+		{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: 1}, is(reply), accept},
+		{link, tunnel, meta(expr.MetaKeyL4PROTO), is(unix.IPPROTO_UDP), port, is(binary.BigEndian.AppendUint16(nil, network.ProbePort)...), accept},
+		{link, tunnel, mark, is(0, 0, 0, 0), drop},
+		{link, anyBridge, mark, is(0, 0, 0, 0), drop},
+	}
+}
+
+// addOwnedTable adds the guard's table, or closes c. Package nftables can't set a table's flags.
+func addOwnedTable(c *netlink.Conn) error {
+	const owner = 2 // NFT_TABLE_F_OWNER
+	attributes, err := netlink.MarshalAttributes([]netlink.Attribute{
+		{Type: unix.NFTA_TABLE_NAME, Data: []byte(guardTable + "\x00")},
+		{Type: unix.NFTA_TABLE_FLAGS, Data: binary.BigEndian.AppendUint32(nil, owner)},
+	})
+	batch := []byte{unix.AF_UNSPEC, unix.NFNETLINK_V0, 0, unix.NFNL_SUBSYS_NFTABLES} // struct nfgenmsg
+	if err == nil {
+		_, err = c.SendMessages([]netlink.Message{
+			{Header: netlink.Header{Type: unix.NFNL_MSG_BATCH_BEGIN, Flags: netlink.Request}, Data: batch},
+			{
+				Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWTABLE, Flags: netlink.Request | netlink.Acknowledge | netlink.Create},
+				Data:   append([]byte{unix.NFPROTO_IPV4, unix.NFNETLINK_V0, 0, 0}, attributes...),
+			},
+			{Header: netlink.Header{Type: unix.NFNL_MSG_BATCH_END, Flags: netlink.Request}, Data: batch},
+		})
+	}
+	if err == nil {
+		_, err = c.Receive()
+	}
+	if err != nil {
+		c.Close()
+	}
+	return err
+}
