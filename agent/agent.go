@@ -173,7 +173,7 @@ func New(c Config) (*Agent, error) {
 			Store: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log,
 		})
 	}
-	a.presence = &presence{Config: &a.Config, again: make(chan struct{}, 1), leaseWatch: leaseWatch{ttl: c.LeaseTTL}, fence: a.newFencing()}
+	a.presence = &presence{Config: &a.Config, epoch: a.epoch.Load, again: make(chan struct{}, 1), leaseWatch: leaseWatch{ttl: c.LeaseTTL}, fence: a.newFencing()}
 	a.executor = &executor{Config: &a.Config, ledger: l, fencing: a.presence.fence, hooks: a.hooks, schedules: schedules, withdrawFirst: a.withdrawFirst}
 	a.timers = &timers{Config: &a.Config, ledger: l, fencing: a.presence.fence, schedules: schedules, units: a.units, byService: map[unit.Name]unit.Name{}}
 	a.rebooter = &rebooter{Config: &a.Config, orders: make(chan bool, 1), withdrawAll: a.withdrawAll}

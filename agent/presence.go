@@ -27,6 +27,7 @@ type presence struct {
 	condition atomic.Pointer[Condition]
 
 	registered func()           // called when the registry did not know the machine, and does now
+	epoch      func() uint64    // the cluster's; see hook.Env
 	wasUnknown bool             // that call is due: a registration may succeed although its answer is lost
 	lease      registry.LeaseID // 0: none, or gone
 	logged     registry.LeaseID // the last lease with which the log says "registered"
@@ -252,7 +253,9 @@ func (p *presence) register(ctx context.Context) error {
 	}
 	p.wasUnknown = p.wasUnknown || known == nil
 	var ops []registry.Op
-	if wanted := withUnknown(p.Machine, known); known == nil || !proto.Equal(known, wanted) {
+	// A record that is younger than a restore tells the leader that this machine has reported since.
+	restored := alive == nil && p.epoch != nil && p.epoch() > 1
+	if wanted := withUnknown(p.Machine, known); known == nil || restored || !proto.Equal(known, wanted) {
 		ops = append(ops, registry.Op{Key: registry.MachineKey(p.ID), Value: registry.Encode(wanted)})
 	}
 	if alive == nil || alive.Incarnation != p.Incarnation || rec.Lease != p.lease {

@@ -20,6 +20,9 @@ import (
 // the machines have reported; then a stale network adopts what they hold. Only then does a
 // machine's word get it a slice. A network that no unit defines stays stale, so that machines keep
 // it as they have it until a unit does.
+//
+// A machine that is lost before it reports may hold any block or piece. While one is awaited,
+// machines get only what they hold, and a network that none holds stays stale.
 type networks struct {
 	records  *records
 	machines *machines
@@ -45,6 +48,10 @@ type networks struct {
 	stale    map[unit.Network]bool               // recorded in an earlier epoch, or known only to machines
 	adopting map[unit.Network]bool               // known only to machines at the moment when all were heard
 	keptFor  map[unit.Network]registry.MachineID // it keeps names without members, which this machine may run
+
+	awaited    []registry.MachineID        // they have not reported in this epoch, and may be running
+	late       map[registry.MachineID]bool // they were awaited
+	unrecorded map[unit.Network]bool       // not stale, but a machine holds a block that no network has
 }
 
 func newNetworks(records *records, machines *machines, files *files, restore *restore) *networks {
@@ -53,6 +60,7 @@ func newNetworks(records *records, machines *machines, files *files, restore *re
 		from: subnet.DefaultRange(), epochs: map[unit.Network]uint64{}, slicesOf: map[registry.MachineID]map[unit.Network]bool{},
 		settled: map[unit.Network]*settledNames{}, renamed: map[unit.Network]bool{}, dirty: map[unit.Network]bool{}, tight: map[unit.Network]bool{},
 		stale: map[unit.Network]bool{}, adopting: map[unit.Network]bool{}, keptFor: map[unit.Network]registry.MachineID{},
+		late: map[registry.MachineID]bool{}, unrecorded: map[unit.Network]bool{},
 	}
 	ns.members = newMembers(records, files, ns.dirty, ns.noteName)
 	return ns
@@ -130,7 +138,7 @@ func (ns *networks) applyTunnel(id registry.MachineID, e registry.Event) {
 		ns.mark(n)
 	}
 	ns.markMachine(id)
-	ns.moved = ns.moved || wasStale || len(ns.stale) > 0
+	ns.moved = ns.moved || wasStale || len(ns.stale)+len(ns.unrecorded) > 0
 }
 
 // noteMachine is called when a machine's record has changed, or it came or went.
@@ -180,6 +188,7 @@ func (ns *networks) decide() []change {
 	if !ns.haveHeard() {
 		return changes
 	}
+	ns.findAwaited()
 	for n, id := range ns.keptFor {
 		if !ns.mayRunUnknown(id) {
 			ns.dirty[n] = true
@@ -225,17 +234,10 @@ func (ns *networks) cluster() subnet.Cluster {
 			ns.addresses.Set(string(id), addressOf(m)...)
 		}
 	}
-	held := &subnet.Space{}
-	for n := range ns.stale {
-		blocks := map[netip.Prefix]bool{}
-		for _, claim := range ns.tunnels.claims(n, ns.epoch) {
-			for _, b := range claim.Blocks {
-				blocks[b] = true
-			}
-		}
-		held.Set(string(n), slices.Collect(maps.Keys(blocks))...)
+	return subnet.Cluster{
+		Range: ns.from, Given: &ns.given, Held: ns.heldBlocks(), Machines: ns.addresses, Hostname: ns.hostname,
+		Restored: ns.restored(), Awaited: ns.awaitedText(),
 	}
-	return subnet.Cluster{Range: ns.from, Given: &ns.given, Held: held, Machines: ns.addresses, Hostname: ns.hostname, Restored: ns.restored()}
 }
 
 func (ns *networks) hostname(id registry.MachineID) string {
@@ -303,6 +305,11 @@ func (ns *networks) planFor(cluster subnet.Cluster, stored storedNetwork, want s
 		claimed = len(claims) > 0
 	}
 	next := networkPlan{stored: stored, tunnels: ns.tunnels, kept: ns.keepNames(stored, has, want), epoch: stored.rec.GetEpoch(), internal: stored.rec.GetInternal()}
+	if cluster.Awaited != "" && want.Overlay != nil && !claimed && (ns.stale[n] || len(has.Blocks) == 0) {
+		next.Network = has
+		next.Problem, next.Full = cluster.Awaited, ""
+		return next, true
+	}
 	next.Network = cluster.Plan(has, want)
 	if want.Overlay != nil {
 		next.epoch, next.internal, next.adopts = ns.epoch, want.Overlay.Internal, claimed
@@ -332,7 +339,7 @@ func (ns *networks) machinesOf(stored storedNetwork) map[registry.MachineID]subn
 		held := t.networks[n]
 		mayUse := held.claim.Slice.IsValid() || t.unreadable || m == nil || !m.living
 		all[id] = subnet.Machine{
-			Wants: a.live(), Keeps: recorded && isAssigned || (recorded || believed) && mayUse,
+			Wants: a.live(), Keeps: recorded && isAssigned || (recorded || believed) && mayUse, Late: ns.late[id] && t.epoch == ns.epoch,
 			Refuses: held.refuses && !held.claim.Slice.IsValid(), Holds: held.claim,
 		}
 	}
@@ -351,8 +358,8 @@ func (ns *networks) keepNames(stored storedNetwork, has subnet.Network, want sub
 	if len(kept) == 0 {
 		return nil
 	}
-	for _, id := range sortedKeys(want.Machines) {
-		if m := want.Machines[id]; (m.Keeps || m.Holds.Slice.IsValid()) && ns.mayRunUnknown(id) {
+	for _, id := range slices.Concat(ns.awaited, sortedKeys(want.Machines)) {
+		if m := want.Machines[id]; (m.Keeps || m.Holds.Slice.IsValid() || slices.Contains(ns.awaited, id)) && ns.mayRunUnknown(id) {
 			ns.keptFor[want.Name] = id
 			maps.Copy(want.Names, kept)
 			return kept

@@ -303,7 +303,7 @@ func TestRestoreAdoptsWhatMachinesHold(t *testing.T) {
 	w.remove(registry.ObservedKey("m2", "db.service"))
 	w.expect("db is stopped", "[m1 m2] [web]")
 	w.say("dies m1")
-	if w.network("newer.network"); w.stored("newer.network").rec == nil {
+	if w.network("newer.network"); len(w.stored("newer.network").Blocks) == 0 {
 		t.Error("a new network waits for a machine that fell silent after the restore")
 	}
 }
@@ -319,10 +319,56 @@ func TestLateMachineIsAdopted(t *testing.T) {
 	}
 	w.holds("m2", 2, m2)
 	w.say("returns m2 boot1")
-	w.expect("it has no unit there", "[m1] [web]")
-	w.say("assigned m2 shop-network.service loaded")
-	if s := w.expect("it has", "[m1 m2] [web]"); s.Slices["m2"].String() != m2.Slice {
-		t.Errorf("m2 got %s, and holds %s", s.Slices["m2"], m2.Slice)
+	if s := w.expect("it is back", "[m1 m2] [web]"); s.Slices["m2"].String() != m2.Slice || s.rec.Full != "" {
+		t.Errorf("m2 got %s, and holds %s; full: %q", s.Slices["m2"], m2.Slice, s.rec.Full)
+	}
+}
+
+func TestNothingNewIsGivenWhileAMachineIsAwaited(t *testing.T) {
+	for name, end := range map[string]func(w *addressWorld){
+		"confirmed dead": func(w *addressWorld) {
+			w.put(registry.AwayKey("m2"), &registry.Away{Shutdown: true, ConfirmedBy: "operator"})
+		},
+		"removed": func(w *addressWorld) { w.remove(registry.MachineKey("m2")) },
+		"reported, and died": func(w *addressWorld) {
+			w.say("machine m2\ndies m2")
+			w.elect()
+			w.settle()
+			w.now = w.now.Add(time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, m1, _ := backUp(t)
+			w.holds("m1", 2, m1)
+			w.say("returns m1 boot1\nmachine m3\nassigned m3 shop-network.service loaded")
+			w.network("new.network")
+			w.settle()
+			w.now = w.now.Add(time.Minute)
+			const fix = "clusterctl machine confirm-dead m2"
+			shop, other := w.expect("m2 is dead", "[m1] [web]"), w.stored("new.network")
+			if !strings.HasSuffix(shop.rec.Full, fix) || !strings.HasSuffix(other.rec.Problem, fix) || len(other.Blocks) > 0 {
+				t.Fatalf("the networks are %v and %v", shop.rec, other.rec)
+			}
+			end(w)
+			shop, other = w.expect("m2 is not awaited", "[m1 m3] [web]"), w.stored("new.network")
+			if shop.rec.Full != "" || other.rec.Problem != "" || len(other.Blocks) == 0 {
+				t.Errorf("the networks are %v and %v", shop.rec, other.rec)
+			}
+		})
+	}
+}
+
+func TestUnknownMachineGetsNoSliceThatIsInUse(t *testing.T) {
+	w, m1, _ := backUp(t)
+	w.holds("m1", 2, m1)
+	w.say("returns m1 boot1\nreturns m2 boot1\nmachine m2")
+	w.expect("all known machines have reported", "[m1] [web]")
+	w.holds("m9", 2, m1)
+	w.say("machine m9")
+	w.expect("m9 returns with the slice of m1", "[m1] [web]")
+	w.say("assigned m9 shop-network.service loaded")
+	if s := w.expect("it has a member", "[m1 m9] [web]"); s.Slices["m1"].String() != m1.Slice || s.Slices["m9"] == s.Slices["m1"] {
+		t.Errorf("the slices are %v", s.Slices)
 	}
 }
 

@@ -53,6 +53,7 @@ type lans struct {
 	restored time.Time                   // when the registry was
 	heard    map[registry.MachineID]bool // alive since then
 	late     map[registry.MachineID]bool // not heard when the leader stopped waiting; nil: it still waits
+	unknown  map[registry.MachineID]bool // the backup lacks it
 }
 
 func (w *world) liveOnNetworks() {
@@ -72,6 +73,12 @@ func (w *world) liveOnNetworks() {
 	w.suffer(2 * time.Minute)
 	if w.restores > 0 {
 		w.run(time.Minute)
+		if m := w.dead; m != nil && !w.lans.heard[m.id] {
+			w.write(func() { w.say("operator: confirm-dead %s", m.name) }, func() []registry.Op {
+				away := &registry.Away{Version: registry.RecordVersion, SinceUnixMs: time.Now().UnixMilli(), Shutdown: true, ConfirmedBy: "operator"}
+				return []registry.Op{{Key: registry.AwayKey(m.id), Value: registry.Encode(away)}}
+			})
+		}
 		for _, n := range slices.Sorted(maps.Keys(w.lans.texts)) {
 			w.define(n, w.lans.texts[n])
 		}
@@ -289,6 +296,18 @@ func (w *world) checkNetworks(before map[string]registry.Record, c registry.Chan
 // noteRestore is told of the restore. The backup may lack units, and have other texts of networks.
 func (w *world) noteRestore() {
 	w.lans.restored, w.lans.heard = time.Now(), map[registry.MachineID]bool{}
+	w.lans.unknown = map[registry.MachineID]bool{}
+	for _, m := range w.machines {
+		w.lans.unknown[m.id] = w.latest[registry.MachineKey(m.id)].Key == ""
+	}
+	if r := w.dice("unreachable"); r.sometimes(2) { // for longer than the leader waits for a report
+		m := pick(r, w.machines...)
+		w.say("%s is cut off", m.name)
+		m.cut = true
+		w.spread()
+		w.after(settle+r.upTo(time.Minute), m.heal)
+		w.after(settle+r.upTo(10*time.Second), func() { w.submitMembers(w.dice("members")) })
+	}
 	for i := range w.lans.members {
 		for _, name := range []string{fmt.Sprint("me3-", i+1), fmt.Sprint("me2-", i+1)} {
 			w.lans.ended[name] = w.lans.ended[name] || w.unitNow(unit.Name(name+".service")).File == ""
@@ -307,6 +326,25 @@ func (w *world) checkWaited() {
 			w.broken("addresses change after a restore before %s could report", m.name)
 		}
 	}
+}
+
+// cannotJoin says that a member was placed on a machine that gets no slice while another is awaited.
+func (w *world) cannotJoin(u unit.Name, m *machine) bool {
+	if w.lans == nil || !w.awaitsMachine() {
+		return false
+	}
+	n := unit.Network(networkKind + kindOf(u)[2:] + ".network")
+	return !slices.ContainsFunc(m.networks(), func(s overlay.State) bool { return s.Name == n })
+}
+
+// awaitsMachine says that a network's record asks for a machine to be confirmed dead.
+func (w *world) awaitsMachine() bool {
+	for n := range w.lans.texts {
+		if rec, _ := registry.Decode[registry.Network](w.latest[registry.NetworkKey(n)]); strings.Contains(rec.GetProblem()+rec.GetFull(), "confirm-dead") {
+			return true
+		}
+	}
+	return false
 }
 
 // checkRecords checks that no address has two owners in the registry.
@@ -371,12 +409,13 @@ func (w *world) checkAdopted(now views.View) {
 }
 
 // checkHeld checks that no two machines use the same addresses. The exception is a machine that
-// was lost while the registry was restored, until it has the network from the new registry.
+// joined after the backup and was unreachable during the restore, until it has the network from the
+// new registry.
 func (w *world) checkHeld() {
 	var used []netip.Prefix
 	for _, m := range w.machines {
 		for _, s := range m.networks() {
-			if s.Epoch != w.epoch() && w.lans.late[m.id] {
+			if s.Epoch != w.epoch() && w.lans.late[m.id] && w.lans.unknown[m.id] {
 				continue
 			}
 			if slices.ContainsFunc(used, s.Own.Slice.Overlaps) {

@@ -255,7 +255,7 @@ func (w *world) staysOn(u unit.Name, m *machine) string {
 	switch asked := max(time.Since(w.book.drained[m.id]), 0); {
 	case !w.book.drained[m.id].IsZero() && asked < slack, time.Since(w.book.wished[u]) < time.Minute:
 		return ""
-	case w.wasRemoved(m.id), m.leavesToReboot(), w.followsVolume(u, m), w.losesNothing(u, m):
+	case w.wasRemoved(m.id), m.leavesToReboot(), w.followsVolume(u, m), w.losesNothing(u, m), w.cannotJoin(u, m):
 		return ""
 	case !silent:
 		return "which is well"

@@ -64,13 +64,19 @@ func (h Claim) matches(n Network) bool {
 
 // Adopt corrects a network from a backup by what machines hold. Where they differ, the machines
 // win. Of two machines that differ, the one that agrees with the backup keeps its slice, and a
-// service address goes by the majority.
+// service address goes by the majority. While machines are awaited, the backup's slices are dropped,
+// and so are its blocks and pools if machines hold the network: they may have had other owners since.
 //
 // stale says whether another network is still as in the backup. If such a network has a block that
 // machines hold for this one, ok is false: that network has to be adopted first, and gives it up.
 func (c Cluster) Adopt(name unit.Network, has Network, claims map[registry.MachineID]Claim, stale func(unit.Network) bool) (now Network, ok bool) {
 	has, claims = c.choose(has, claims)
-	ids := sortedKeys(claims)
+	ids, backup := sortedKeys(claims), has
+	if c.Awaited != "" {
+		if has.Slices = nil; len(claims) > 0 {
+			has.Blocks, has.Pools = nil, nil
+		}
+	}
 	d := newDraft(has.PieceBits, has.Range)
 	for _, b := range has.Blocks {
 		if other, _ := c.Held.Overlap(b, string(name)); other == "" || c.holds(name, b) {
@@ -89,7 +95,7 @@ func (c Cluster) Adopt(name unit.Network, has Network, claims map[registry.Machi
 			}
 		}
 	}
-	d.adoptPieces(has, claims)
+	d.adoptPieces(backup, claims)
 	d.adoptAddresses(claims)
 	d.addAll(has)
 	return d.Network, true

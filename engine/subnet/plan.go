@@ -2,6 +2,7 @@ package subnet
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -15,12 +16,15 @@ import (
 type Cluster struct {
 	Range    netip.Prefix
 	Given    *Space // the blocks in networks' records, by network
-	Held     *Space // the blocks that machines hold of networks that are not adopted yet, by network
+	Held     *Space // the blocks that machines hold from before a restore and that are not adopted yet, by network
 	Machines *Space // machines' own addresses, by machine
 	// Hostname is what texts call a machine.
 	Hostname func(registry.MachineID) string
 	// Restored says that the registry may lack blocks that are in use.
 	Restored bool
+	// Awaited says, with the fix, which machines have not reported what they hold since the restore;
+	// empty: all have. Any block or piece may be theirs, so none is given unless a machine holds it.
+	Awaited string
 }
 
 // Demand is who needs a network.
@@ -38,6 +42,7 @@ type Demand struct {
 type Machine struct {
 	Wants   bool  // it is to get a slice
 	Keeps   bool  // if it has a slice, it may be using it
+	Late    bool  // a restore has waited for it, so it gets the slice that it holds
 	Refuses bool  // it says that it can't use the blocks
 	Holds   Claim // what it says that it uses
 }
@@ -74,7 +79,9 @@ func (c Cluster) Plan(has Network, want Demand) Network {
 	}
 	c.giveSlices(d, want)
 	unserved := c.giveAddresses(d, want)
-	if freed == 0 { // otherwise the next plan has room
+	if c.Awaited != "" {
+		d.Full = c.Awaited
+	} else if freed == 0 { // otherwise the next plan has room
 		d.Full = c.full(d, want.Name, unserved)
 	} else if len(d.pieces) >= d.pieceCount() {
 		d.Full = has.Full
@@ -138,6 +145,9 @@ func (c Cluster) outdated(d *draft, want Demand) string {
 
 // layOut starts a network with its first block and pool.
 func (c Cluster) layOut(want Demand) (*draft, error) {
+	if c.Awaited != "" {
+		return nil, errors.New(c.Awaited)
+	}
 	d := newDraft(rangePieceBits, c.Range)
 	if want.Overlay.Subnet != "" {
 		block, err := c.checkSubnet(want)
@@ -202,9 +212,9 @@ func (d *draft) nextBlockBits() int {
 	return max(bits, blockBitsMin)
 }
 
-// makeRoom adds a block if no piece is free. It reports whether one is free then.
+// makeRoom adds a block if no piece is free. It reports whether one can be given then.
 func (c Cluster) makeRoom(d *draft, name unit.Network) bool {
-	return len(d.pieces) < d.pieceCount() || d.addBlock(c.nextBlock(d, name))
+	return c.Awaited == "" && (len(d.pieces) < d.pieceCount() || d.addBlock(c.nextBlock(d, name)))
 }
 
 // giveSlices gives a machine the slice that it holds, if that is free, and otherwise a new one.
@@ -214,10 +224,10 @@ func (c Cluster) giveSlices(d *draft, want Demand) {
 	for _, id := range ids {
 		m := want.Machines[id]
 		_, has := d.Slices[id]
-		if m.Wants && !has {
+		if (m.Wants || m.Late) && !has {
 			c.adoptBlock(d, want.Name, m.Holds)
 		}
-		if (m.Wants || has) && d.takePiece(m.Holds.Slice) {
+		if (m.Wants || m.Late || has) && d.takePiece(m.Holds.Slice) {
 			d.Slices[id] = m.Holds.Slice
 		}
 	}

@@ -324,6 +324,13 @@ var mutants = []mutant{
 		seed: 2, tale: networks,
 	},
 	{
+		what: "addresses are given after a restore while a lost machine may hold them",
+		file: "engine/networkrestore.go",
+		old:  "return m == nil || m.modified",
+		new:  "return true || m.modified",
+		seed: 1, tale: networks,
+	},
+	{
 		what: "a restored network doesn't adopt the service addresses that machines hold",
 		file: "engine/subnet/adopt.go",
 		old:  "	d.adoptAddresses(claims)\n",
