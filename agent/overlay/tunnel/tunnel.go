@@ -55,6 +55,7 @@ func (t *Tunnel) Close() { t.kernel.Close() }
 // Apply makes the link, its peers, addresses and routes match the plan. probed has the MTUs that
 // probes have found. The link may work in spite of an error, which then concerns some routes.
 func (t *Tunnel) Apply(p Plan, probed map[wgtypes.Key]int) (Link, error) {
+	t.dropKeys(p)
 	if err := t.setUnreachable(p.Unreachable); err != nil {
 		return Link{}, err
 	}
@@ -142,6 +143,24 @@ func CheckPort() error {
 		return errPortTaken()
 	}
 	return nil
+}
+
+// dropKeys removes the peers that the plan no longer has. It comes before the steps whose time grows
+// with the number of peers. configure does the same later, and reports the errors.
+func (t *Tunnel) dropKeys(p Plan) {
+	var c wgtypes.Config
+	for key := range t.applied {
+		if _, ok := p.Peers[key]; !ok {
+			c.Peers = append(c.Peers, wgtypes.PeerConfig{PublicKey: key, Remove: true})
+		}
+	}
+	if len(c.Peers) == 0 {
+		return
+	}
+	if client, err := wgctrl.New(); err == nil {
+		defer client.Close()
+		_ = client.ConfigureDevice(network.Tunnel, c)
+	}
 }
 
 func (t *Tunnel) configure(p Plan) error {
