@@ -54,6 +54,8 @@ type lans struct {
 	heard    map[registry.MachineID]bool // alive since then
 	late     map[registry.MachineID]bool // not heard when the leader stopped waiting; nil: it still waits
 	unknown  map[registry.MachineID]bool // the backup lacks it
+	answered map[registry.MachineID]bool // it has written its tunnel or an away mark, or is confirmed dead
+	claimed  map[string]bool             // the slices that machines have reported
 }
 
 func (w *world) liveOnNetworks() {
@@ -262,6 +264,7 @@ func (w *world) epoch() uint64 {
 func (w *world) checkNetworks(before map[string]registry.Record, c registry.Changes) {
 	written := false
 	for _, e := range c.Events {
+		w.noteAnswer(e)
 		switch kind, rest, _ := strings.Cut(e.Key, "/"); kind + "/" {
 		case registry.NetworksPrefix:
 			written = true
@@ -285,6 +288,7 @@ func (w *world) checkNetworks(before map[string]registry.Record, c registry.Chan
 	maps.DeleteFunc(now, func(_ unit.Network, v views.View) bool { return v.Epoch != w.epoch() })
 	w.checkRecords(now)
 	for _, n := range slices.Sorted(maps.Keys(now)) {
+		w.checkAwaited(now[n])
 		if was[n].Epoch == now[n].Epoch {
 			w.checkNames(was[n], now[n])
 		} else if w.restores > 0 {
@@ -296,7 +300,7 @@ func (w *world) checkNetworks(before map[string]registry.Record, c registry.Chan
 // noteRestore is told of the restore. The backup may lack units, and have other texts of networks.
 func (w *world) noteRestore() {
 	w.lans.restored, w.lans.heard = time.Now(), map[registry.MachineID]bool{}
-	w.lans.unknown = map[registry.MachineID]bool{}
+	w.lans.unknown, w.lans.answered, w.lans.claimed = map[registry.MachineID]bool{}, map[registry.MachineID]bool{}, map[string]bool{}
 	for _, m := range w.machines {
 		w.lans.unknown[m.id] = w.latest[registry.MachineKey(m.id)].Key == ""
 	}
@@ -324,6 +328,33 @@ func (w *world) checkWaited() {
 	for _, m := range w.machines {
 		if w.lans.late[m.id] = !w.lans.heard[m.id]; w.lans.late[m.id] && time.Since(w.lans.restored) < settle*9/10 {
 			w.broken("addresses change after a restore before %s could report", m.name)
+		}
+	}
+}
+
+// noteAnswer notes what a restored registry learns of machines, other than that they are alive.
+func (w *world) noteAnswer(e registry.Event) {
+	for _, m := range w.machines {
+		if w.restores > 0 && !e.Deleted && (e.Key == registry.TunnelKey(m.id) || e.Key == registry.AwayKey(m.id)) {
+			w.lans.answered[m.id] = true
+			t, _ := registry.Decode[registry.Tunnel](w.latest[registry.TunnelKey(m.id)])
+			for _, held := range t.GetNetworks() {
+				w.lans.claimed[held.Slice] = true
+			}
+		}
+	}
+}
+
+// checkAwaited checks that a network has only reported slices while a machine of the backup is silent.
+func (w *world) checkAwaited(now views.View) {
+	for _, m := range w.machines {
+		if w.restores == 0 || w.lans.unknown[m.id] || w.lans.heard[m.id] || w.lans.answered[m.id] {
+			continue
+		}
+		for _, p := range now.Peers {
+			if !w.lans.claimed[p.Slice.String()] {
+				w.broken("%s of %s is given while %s may hold it", p.Slice, now.Name, m.name)
+			}
 		}
 	}
 }

@@ -328,14 +328,14 @@ var mutants = []mutant{
 		file: "engine/networkrestore.go",
 		old:  "return m == nil || m.modified",
 		new:  "return true || m.modified",
-		seed: 1, tale: networks,
+		seed: 20, tale: networks,
 	},
 	{
 		what: "a restored network doesn't adopt the service addresses that machines hold",
 		file: "engine/subnet/adopt.go",
 		old:  "	d.adoptAddresses(claims)\n",
 		new:  "",
-		seed: 24, tale: networks,
+		seed: 187, tale: networks,
 	},
 	{
 		what: "a network is given the block of another one",
