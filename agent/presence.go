@@ -255,7 +255,7 @@ func (p *presence) register(ctx context.Context) error {
 	var ops []registry.Op
 	// A record that is younger than a restore tells the leader that this machine has reported since.
 	restored := alive == nil && p.epoch != nil && p.epoch() > 1
-	if wanted := withUnknown(p.Machine, known); known == nil || restored || !proto.Equal(known, wanted) {
+	if wanted := withUnknown(p.Machine, known); restored || known == nil || !proto.Equal(known, wanted) {
 		ops = append(ops, registry.Op{Key: registry.MachineKey(p.ID), Value: registry.Encode(wanted)})
 	}
 	if alive == nil || alive.Incarnation != p.Incarnation || rec.Lease != p.lease {
