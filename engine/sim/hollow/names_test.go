@@ -38,7 +38,7 @@ func BenchmarkScaleNames(b *testing.B) {
 		b.Run(fmt.Sprintf("names=%d", each), func(b *testing.B) {
 			empty := heap()
 			begun := time.Now()
-			ch := startChild(b, "names", lookersConfig{API: d.address, CA: d.ca, CAKey: d.key, Machines: machines, Names: each, Units: units})
+			ch := startChild(b, "names", callersConfig{API: d.address, CA: d.ca, CAKey: d.key, Machines: machines, Names: each, Units: units})
 			defer ch.end()
 			waitFor(b, "names told", machines*each, 10*time.Minute, func() int { return int(ask[[2]int64](ch, "count")[0]) })
 			told := time.Since(begun)
@@ -100,19 +100,25 @@ type directory struct {
 	failed  map[int]bool // units that don't run
 }
 
-// newDirectory fills a registry with units that run, spread over machines.
-func newDirectory(tb testing.TB, machines, units int) *directory {
+// newMachines fills a registry with living machines.
+func newMachines(tb testing.TB, machines int) *directory {
 	authority, err := pki.NewAuthority(clusterID, "cluster", time.Now())
 	check(tb, err)
-	d := &directory{TB: tb, store: mem.New(mem.Options{}), failed: map[int]bool{}, ca: authority.CertificatePEM(), each: (units + machines - 1) / machines}
+	d := &directory{TB: tb, store: mem.New(mem.Options{}), failed: map[int]bool{}, ca: authority.CertificatePEM()}
 	d.key, err = authority.KeyPEM()
 	check(tb, err)
-	file := unit.HashOf([]byte(file))
 	d.write(registry.Op{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Version: 1, Id: clusterID, Epoch: 1, MembersWanted: 1})})
 	for i := range machines {
 		d.write(registry.Op{Key: registry.MachineKey(machineID(i)), Value: registry.Encode(record(i))},
 			registry.Op{Key: registry.AliveKey(machineID(i)), Value: registry.Encode(&registry.Alive{Incarnation: "boot"})})
 	}
+	return d
+}
+
+// newDirectory serves a registry with units that run, spread over machines.
+func newDirectory(tb testing.TB, machines, units int) *directory {
+	d, file := newMachines(tb, machines), unit.HashOf([]byte(file))
+	d.each = (units + machines - 1) / machines
 	for n := range units {
 		name, op := service(n), unitOf(n, file)
 		op.Key = registry.UnitKey(name)
@@ -120,7 +126,7 @@ func newDirectory(tb testing.TB, machines, units int) *directory {
 			Key: registry.AssignmentKey(d.machine(n), name), Value: registry.Encode(&registry.Assignment{File: string(file), Target: registry.Target_LAUNCHED, Generation: 1}),
 		})
 	}
-	d.serve(authority)
+	d.serve()
 	return d
 }
 
@@ -160,7 +166,9 @@ func (d *directory) heard(ch *child, want int) (heard int) {
 	return count()
 }
 
-func (d *directory) serve(authority *pki.Authority) {
+func (d *directory) serve() {
+	authority, err := pki.ParseAuthority(d.ca, d.key)
+	check(d, err)
 	cert, key, err := authority.NewCertificate(pki.Identity{Cluster: clusterID, Role: pki.Control, Name: string(machineID(0))}, nil, time.Now())
 	check(d, err)
 	credentials, err := pki.NewCredentials(d.ca, cert, key)
@@ -195,8 +203,8 @@ func nameAsked(machine, k, units int) int {
 	return units/10 + (machine*8+k-2)*stride%(units-units/10-1)
 }
 
-// lookersConfig is what the parent says to the process of machines that look names up.
-type lookersConfig struct {
+// callersConfig is what the parent says to the process of machines that follow names or networks.
+type callersConfig struct {
 	API       string
 	CA, CAKey []byte
 	Machines  int
@@ -204,10 +212,31 @@ type lookersConfig struct {
 	Units     int
 }
 
-// serveLookers follows names for many machines, each over a connection of its own.
+// serveLookers follows names for many machines.
 func serveLookers(in io.Reader, out io.Writer) error {
+	return serveCallers(in, out, func(ctx context.Context, config callersConfig, i int, client *api.Client, told func()) error {
+		var names []string
+		for k := range config.Names {
+			names = append(names, strings.TrimSuffix(string(service(nameAsked(i, k, config.Units))), ".service"))
+		}
+		slices.Sort(names)
+		for n, err := range client.Names(ctx, api.NamesRequest{Names: names, Follow: true}) {
+			if err != nil {
+				return err
+			}
+			if len(n.Places) != 1 {
+				return fmt.Errorf("follow names: want one place, got %v", n)
+			}
+			told()
+		}
+		return nil
+	})
+}
+
+// serveCallers runs follow for many machines, each with a connection of its own. follow calls told for each message.
+func serveCallers(in io.Reader, out io.Writer, follow func(ctx context.Context, config callersConfig, machine int, client *api.Client, told func()) error) error {
 	lines := bufio.NewReader(in)
-	var config lookersConfig
+	var config callersConfig
 	if err := readJSON(lines, &config); err != nil {
 		return err
 	}
@@ -235,26 +264,18 @@ func serveLookers(in io.Reader, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		var names []string
-		for k := range config.Names {
-			names = append(names, strings.TrimSuffix(string(service(nameAsked(i, k, config.Units))), ".service"))
-		}
-		slices.Sort(names)
 		running.Go(func() {
 			defer client.Close()
 			started := sync.OnceFunc(func() { <-starting })
 			defer started()
-			for n, err := range client.Names(ctx, api.NamesRequest{Names: names, Follow: true}) {
-				if err != nil || len(n.Places) != 1 {
-					if ctx.Err() == nil {
-						fmt.Fprintln(os.Stderr, "machine", i, "is told", n, err)
-					}
-					return
-				}
+			err := follow(ctx, config, i, client, func() {
 				started()
 				told.count.Add(1)
 				told.at[0].Store(time.Now().UnixNano())
 				woken[i].Add(1)
+			})
+			if ctx.Err() == nil {
+				fmt.Fprintln(os.Stderr, "machine", i, "no longer follows:", err)
 			}
 		})
 	}

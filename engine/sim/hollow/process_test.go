@@ -49,6 +49,8 @@ func TestMain(m *testing.M) {
 		exit(serveBare(os.Stdin, os.Stdout))
 	case "names":
 		exit(serveLookers(os.Stdin, os.Stdout))
+	case "networks":
+		exit(serveMembers(os.Stdin, os.Stdout))
 	default:
 		exit(serveFleet(os.Stdin, os.Stdout))
 	}
