@@ -226,7 +226,7 @@ bench: PACKAGES += dnsmasq-base wireguard-tools
 bench: deps build ## measure clusters of lab machines, a quarter of an hour (root)
 	$(GO) test -run '^$$' -bench Answer ./agent/names/
 	$(GO) test -run '^$$' -bench Change -benchtime 200x ./registry/server/networks/
-	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 20m ./functional/
+	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 25m ./functional/
 
 bench-runtime: PACKAGES += runc podman bubblewrap
 bench-runtime: deps build ## measure nsrun beside crun, runc, podman and bwrap (root)

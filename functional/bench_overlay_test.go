@@ -2,6 +2,7 @@ package functional
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// BenchmarkOverlay measures an overlay network beside a bare tunnel of the same kind, and beside a
-// bridge network. The two sides of a ratio take turns.
+// BenchmarkOverlay measures an overlay network beside bare tunnels of the same kind, and beside a
+// bridge network. The sides of a ratio take turns.
 func BenchmarkOverlay(b *testing.B) {
 	c := ownCluster(b, lab.Options{Name: benchName(), Machines: 2})
 	c.needsProgram("wg")
@@ -31,11 +32,10 @@ func BenchmarkOverlay(b *testing.B) {
 	o.reaches("client", "far", "far")
 	t := newTable("\toverlay\tfloor\tratio\tgoal")
 	resting := o.tunnelMemory()
-	bare := o.bareTunnel()
 	client := func(host string) []string { return inContainer("client", "/caller", "MODE", host) }
-	o.compare(t, "two machines", client("far"), []string{"/var/lib/caller", "MODE", bare}, "≥ 0.9", "≤ 1.1")
+	o.compare(t, "two machines", client("far"), o.machineFloor(), o.bridgedFloor())
 	loaded := time.Now()
-	o.compare(t, "one machine", client("near"), inContainer("customer", "/caller", "MODE", "systemd-beside"), "≥ 0.9", "-")
+	o.compare(t, "one machine", client("near"), overlayFloor{"bridge network", inContainer("customer", "/caller", "MODE", "systemd-beside"), "≥ 0.9", "-"})
 	o.compareStarts(t)
 	t.row("health change, until the caller follows\t%s\t\t\t≤ 100 ms", ms(o.healthDelay()))
 	pause(c, time.Until(loaded.Add(time.Minute)))
@@ -51,50 +51,103 @@ func (o overlay) tunnelMemory() string {
 		[ $pid = 0 ] && echo "the kernel has WireGuard" || awk '/^VmRSS/ { printf "%.1f MiB", $2/1024 }' /proc/$pid/status`)
 }
 
-// bareTunnel joins the two machines themselves by a second tunnel, and returns the address of a server at its far end.
-func (o overlay) bareTunnel() string {
+// bareTunnel joins the two machines by another tunnel, whose link has no address yet.
+func (o overlay) bareTunnel(link string, port int) {
 	keys := map[string]string{}
 	for _, m := range []string{"m1", "m2"} {
-		keys[m] = o.script(m, `ip link add bare0 type wireguard 2>/dev/null || systemd-run -q clusterd-tunnel bare0 7525
-			umask 077; wg genkey | tee /run/bare.key | wg pubkey`)
+		keys[m] = o.script(m, fmt.Sprintf(`ip link add %[1]s type wireguard 2>/dev/null || systemd-run -q clusterd-tunnel %[1]s %[2]d
+			umask 077; wg genkey | tee /run/%[1]s.key | wg pubkey`, link, port))
 	}
 	for m, other := range map[string]string{"m1": "m2", "m2": "m1"} {
-		o.eventually("the bare tunnel is set up on "+m, soon, func() (string, bool) {
-			out, code := o.on(m, "sh", "-euc", fmt.Sprintf(`wg set bare0 private-key /run/bare.key listen-port 7525 peer %s endpoint %s:7525 allowed-ips 192.0.2.0/24
-				ip address replace 192.0.2.%s/24 dev bare0; ip link set bare0 mtu $(cat /sys/class/net/clusterd-wg/mtu) up`, keys[other], o.machineCalled(other).Address, m[1:]))
+		o.eventually(link+" is set up on "+m, soon, func() (string, bool) {
+			out, code := o.on(m, "sh", "-euc", fmt.Sprintf(`wg set %[1]s private-key /run/%[1]s.key listen-port %[2]d peer %[3]s endpoint %[4]s:%[2]d allowed-ips 192.0.2.0/24
+				ip link set %[1]s mtu $(cat /sys/class/net/clusterd-wg/mtu) up`, link, port, keys[other], o.machineCalled(other).Address))
 			return out, code == 0
 		})
 	}
-	o.must("m2", "systemd-run", "/var/lib/caller", "serve", "bare")
-	o.eventually("the bare tunnel carries a call", soon, func() (string, bool) {
-		out, code := o.on("m1", "/var/lib/caller", "tcp", "192.0.2.2")
-		return out, code == 0
-	})
-	return "192.0.2.2"
 }
 
-// compare adds rows for the throughput and the round trip of two commands, which have the word MODE.
-func (o overlay) compare(t *table, what string, ours, floor []string, goals ...string) {
-	measure := func(mode string) (a, b, ratio float64) {
-		var sides [2][]float64
-		var ratios []float64
-		for round := range 15 {
-			for i, command := range [][]string{ours, floor} {
-				out := o.must("m1", strings.Fields(strings.Replace(strings.Join(command, " "), "MODE", mode, 1)+" 256")...)
-				value, err := strconv.ParseFloat(out, 64)
-				if err != nil {
-					o.Fatal(err)
-				}
-				sides[i] = append(sides[i], value)
-			}
-			ratios = append(ratios, sides[0][round]/sides[1][round])
-		}
-		return middle(sides[0]), middle(sides[1]), middle(ratios)
+// overlayFloor is a command with the word MODE that an overlay network is compared with, and the goals for the ratios.
+type overlayFloor struct {
+	name               string
+	command            []string
+	bulkGoal, echoGoal string
+}
+
+// machineFloor is a bare tunnel from machine to machine.
+func (o overlay) machineFloor() overlayFloor {
+	o.bareTunnel("bare0", 7525)
+	o.script("m1", "ip address add 192.0.2.1/24 dev bare0")
+	o.script("m2", "ip address add 192.0.2.2/24 dev bare0")
+	return overlayFloor{"bare tunnel", o.serveBare("192.0.2.2", "/var/lib/caller"), "≥ 0.9", "≤ 1.1"}
+}
+
+// bridgedFloor is a bare tunnel with a bridge and a container's network namespace at each end. The
+// tunnel's link and the bridge are in a namespace of their own, so that none of the machine's rules apply.
+func (o overlay) bridgedFloor() overlayFloor {
+	o.bareTunnel("bare1", 7526)
+	for m, base := range map[string]int{"m1": 64, "m2": 128} {
+		o.script(m, fmt.Sprintf(`set -e; gateway=192.0.2.%d address=192.0.2.%d mtu=$(cat /sys/class/net/bare1/mtu)
+			ip netns add router; ip netns add end; ip link set bare1 netns router
+			ip netns exec router sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
+			ip -n router link add bridge0 up type bridge
+			ip -n router link add port0 mtu $mtu master bridge0 up type veth peer eth0 mtu $mtu netns end
+			ip -n router address add $gateway/26 dev bridge0
+			ip -n router link set bare1 up; ip -n router route add 192.0.2.0/24 dev bare1
+			ip -n end address add $address/26 dev eth0
+			ip -n end link set eth0 up; ip -n end route add default via $gateway`, base+1, base+2))
 	}
-	a, b, ratio := measure("bulk")
-	t.row("%s: one TCP stream\t%.2f Gbit/s\t%.2f Gbit/s\t%.2f\t%s", what, a*8/1e9, b*8/1e9, ratio, goals[0])
-	a, b, ratio = measure("echo")
-	t.row("%s: round trip\t%.3f ms\t%.3f ms\t%.2f\t%s", what, a/1e6, b/1e6, ratio, goals[1])
+	return overlayFloor{"bare tunnel between bridges", o.serveBare("192.0.2.130", "nsenter", "--net=/run/netns/end", "/var/lib/caller"), "≥ 0.9", "≤ 1.1"}
+}
+
+// serveBare has caller serve on m2, and returns the command by which m1 calls it at address.
+func (o overlay) serveBare(address string, caller ...string) []string {
+	o.must("m2", slices.Concat([]string{"systemd-run"}, caller, []string{"serve", "bare"})...)
+	o.eventually("a bare tunnel carries a call to "+address, soon, func() (string, bool) {
+		out, code := o.on("m1", slices.Concat(caller, []string{"tcp", address})...)
+		return out, code == 0
+	})
+	return slices.Concat(caller, []string{"MODE", address})
+}
+
+// compare adds rows for the throughput and the round trip of ours beside each floor. A ratio is the
+// median of the rounds' ratios, with their quartiles.
+func (o overlay) compare(t *table, what string, ours []string, floors ...overlayFloor) {
+	commands := [][]string{ours}
+	for _, f := range floors {
+		commands = append(commands, f.command)
+	}
+	ratio := func(a, b []float64) string {
+		all := make([]float64, len(a))
+		for i := range all {
+			all[i] = a[i] / b[i]
+		}
+		slices.Sort(all)
+		return fmt.Sprintf("%.2f (%.2f to %.2f)", middle(all), all[len(all)/4], all[len(all)*3/4])
+	}
+	median := func(values []float64) float64 { return middle(slices.Clone(values)) } // the rounds keep their order
+	bulk, echo := o.rounds(15, "bulk", commands), o.rounds(33, "echo", commands)
+	for i, f := range floors {
+		t.row("%s, %s: one TCP stream\t%.2f Gbit/s\t%.2f Gbit/s\t%s\t%s", what, f.name, median(bulk[0])*8/1e9, median(bulk[i+1])*8/1e9, ratio(bulk[0], bulk[i+1]), f.bulkGoal)
+		t.row("%s, %s: round trip\t%.3f ms\t%.3f ms\t%s\t%s", what, f.name, median(echo[0])/1e6, median(echo[i+1])/1e6, ratio(echo[0], echo[i+1]), f.echoGoal)
+	}
+}
+
+// rounds returns each command's results. In each round all commands run once, and another one goes first.
+func (o overlay) rounds(rounds int, mode string, commands [][]string) [][]float64 {
+	results := make([][]float64, len(commands))
+	for round := range rounds {
+		for turn := range commands {
+			i := (round + turn) % len(commands)
+			out := o.must("m1", strings.Fields(strings.Replace(strings.Join(commands[i], " "), "MODE", mode, 1)+" 256")...)
+			value, err := strconv.ParseFloat(out, 64)
+			if err != nil {
+				o.Fatal(err)
+			}
+			results[i] = append(results[i], value)
+		}
+	}
+	return results
 }
 
 func (o overlay) compareStarts(t *table) {
