@@ -47,6 +47,8 @@ const (
 	NetworksPrefix     = "networks/"
 	TunnelsPrefix      = "tunnels/"
 	LastClaimKey       = "owners/last"
+	IngressKey         = "cluster/ingress"
+	CertificatesPrefix = "certificates/"
 )
 
 func MemberKey(m MachineID) string   { return MembersPrefix + string(m) }

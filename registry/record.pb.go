@@ -1223,6 +1223,8 @@ type Machine struct {
 	WasControl        bool                   `protobuf:"varint,22,opt,name=was_control,json=wasControl,proto3" json:"was_control,omitempty"`               // its journal has events from when it was a control machine
 	KeySha256         string                 `protobuf:"bytes,23,opt,name=key_sha256,json=keySha256,proto3" json:"key_sha256,omitempty"`                   // of its public key, which outlasts renewals; empty from an older clusterd
 	OverlaySoftware   string                 `protobuf:"bytes,24,opt,name=overlay_software,json=overlaySoftware,proto3" json:"overlay_software,omitempty"` // equal to software if its clusterd has overlay networks; an older one keeps a stale value
+	IngressSoftware   string                 `protobuf:"bytes,25,opt,name=ingress_software,json=ingressSoftware,proto3" json:"ingress_software,omitempty"` // the same for the ingress, floating addresses and stand-ins
+	Addresses         []string               `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty"`                                    // its own, each with the prefix length of its network; without floating ones and those of containers
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1423,6 +1425,20 @@ func (x *Machine) GetOverlaySoftware() string {
 		return x.OverlaySoftware
 	}
 	return ""
+}
+
+func (x *Machine) GetIngressSoftware() string {
+	if x != nil {
+		return x.IngressSoftware
+	}
+	return ""
+}
+
+func (x *Machine) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
 }
 
 // Alive is kept under alive/<machine>, on the machine's lease.
@@ -1850,6 +1866,7 @@ type Assignment struct {
 	LastTriggerUnixUs int64                  `protobuf:"varint,12,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                          // of a timer, where it was before
 	Timer             *TimerState            `protobuf:"bytes,13,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                // as the unit's, when the timer was started here
 	TimerMoves        bool                   `protobuf:"varint,14,opt,name=timer_moves,json=timerMoves,proto3" json:"timer_moves,omitempty"`                                                   // with GONE: the timer goes on elsewhere, so its run under way ends here
+	Lingers           bool                   `protobuf:"varint,15,opt,name=lingers,proto3" json:"lingers,omitempty"`                                                                           // the unit has moved, and goes on here until its new copy serves; only the engine acts on this
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1982,6 +1999,13 @@ func (x *Assignment) GetTimerMoves() bool {
 	return false
 }
 
+func (x *Assignment) GetLingers() bool {
+	if x != nil {
+		return x.Lingers
+	}
+	return false
+}
+
 // Observed is kept under observed/<machine>/<unit>, written by the machine
 // when it changes.
 type Observed struct {
@@ -2013,6 +2037,7 @@ type Observed struct {
 	OutOfMemory       bool                   `protobuf:"varint,25,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`                                                 // such a kill ended the last run that has ended
 	Addresses         map[string]string      `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // that it has on overlay networks, by network
 	Withdrawn         bool                   `protobuf:"varint,27,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                                                                          // it is about to be stopped, and is to get no new calls
+	Backend           *Backend               `protobuf:"bytes,28,opt,name=backend,proto3" json:"backend,omitempty"`                                                                               // absent: it has no Route=, or doesn't run
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2236,6 +2261,74 @@ func (x *Observed) GetWithdrawn() bool {
 	return false
 }
 
+func (x *Observed) GetBackend() *Backend {
+	if x != nil {
+		return x.Backend
+	}
+	return nil
+}
+
+// Backend is where a unit with Route= serves.
+type Backend struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Port          uint32                 `protobuf:"varint,1,opt,name=port,proto3" json:"port,omitempty"`
+	Network       string                 `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"` // the overlay network on which it has the port; empty: the port is its machine's
+	Problem       string                 `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"` // why it has no port, with the fix
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Backend) Reset() {
+	*x = Backend{}
+	mi := &file_registry_record_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Backend) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Backend) ProtoMessage() {}
+
+func (x *Backend) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Backend.ProtoReflect.Descriptor instead.
+func (*Backend) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Backend) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *Backend) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
+}
+
+func (x *Backend) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // Volume is kept under volumes/<machine>/<name>, written by the machine that has it. A name
 // that begins with a slash is a directory of the machine that units write to.
 type Volume struct {
@@ -2251,7 +2344,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2356,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2369,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{17}
+	return file_registry_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Volume) GetVersion() uint32 {
@@ -2326,7 +2419,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2431,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2444,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{18}
+	return file_registry_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Loss) GetVersion() uint32 {
@@ -2383,7 +2476,7 @@ type LostVolume struct {
 
 func (x *LostVolume) Reset() {
 	*x = LostVolume{}
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2488,7 @@ func (x *LostVolume) String() string {
 func (*LostVolume) ProtoMessage() {}
 
 func (x *LostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2501,7 @@ func (x *LostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostVolume.ProtoReflect.Descriptor instead.
 func (*LostVolume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{19}
+	return file_registry_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LostVolume) GetName() string {
@@ -2473,7 +2566,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2578,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2591,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{20}
+	return file_registry_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Secret) GetVersion() uint32 {
@@ -2582,7 +2675,7 @@ type Sealed struct {
 
 func (x *Sealed) Reset() {
 	*x = Sealed{}
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2594,7 +2687,7 @@ func (x *Sealed) String() string {
 func (*Sealed) ProtoMessage() {}
 
 func (x *Sealed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2607,7 +2700,7 @@ func (x *Sealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealed.ProtoReflect.Descriptor instead.
 func (*Sealed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{21}
+	return file_registry_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Sealed) GetVersion() uint32 {
@@ -2639,7 +2732,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2744,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2757,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{22}
+	return file_registry_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Pending) GetVersion() uint32 {
@@ -2722,7 +2815,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2734,7 +2827,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2747,7 +2840,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{23}
+	return file_registry_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Refusal) GetRule() string {
@@ -2789,13 +2882,14 @@ type Leader struct {
 	Choices       bool                   `protobuf:"varint,6,opt,name=choices,proto3" json:"choices,omitempty"`   // it heeds which machines were promoted or demoted; an older one doesn't
 	Releases      bool                   `protobuf:"varint,7,opt,name=releases,proto3" json:"releases,omitempty"` // it carries out releases of sets; an older one ignores them
 	Overlays      bool                   `protobuf:"varint,8,opt,name=overlays,proto3" json:"overlays,omitempty"` // it gives addresses to overlay networks; an older one doesn't
+	Ingress       bool                   `protobuf:"varint,9,opt,name=ingress,proto3" json:"ingress,omitempty"`   // it knows the ingress, floating addresses and UpdateOrder=; an older one doesn't
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Leader) Reset() {
 	*x = Leader{}
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +2901,7 @@ func (x *Leader) String() string {
 func (*Leader) ProtoMessage() {}
 
 func (x *Leader) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +2914,7 @@ func (x *Leader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leader.ProtoReflect.Descriptor instead.
 func (*Leader) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{24}
+	return file_registry_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Leader) GetVersion() uint32 {
@@ -2879,6 +2973,13 @@ func (x *Leader) GetOverlays() bool {
 	return false
 }
 
+func (x *Leader) GetIngress() bool {
+	if x != nil {
+		return x.Ingress
+	}
+	return false
+}
+
 // Token is kept under tokens/<sha256 of the secret>, on a lease of its own,
 // and deleted by the transaction that spends it.
 type Token struct {
@@ -2893,7 +2994,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2905,7 +3006,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2918,7 +3019,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{25}
+	return file_registry_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Token) GetVersion() uint32 {
@@ -2965,7 +3066,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_registry_record_proto_msgTypes[26]
+	mi := &file_registry_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2977,7 +3078,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[26]
+	mi := &file_registry_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2990,7 +3091,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{26}
+	return file_registry_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Operator) GetVersion() uint32 {
@@ -3042,7 +3143,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_registry_record_proto_msgTypes[27]
+	mi := &file_registry_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3054,7 +3155,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[27]
+	mi := &file_registry_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3067,7 +3168,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{27}
+	return file_registry_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -3119,13 +3220,15 @@ type Grant struct {
 	Ports         []*PortRange           `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`                                 // of machines, which a deployer's units may publish
 	MemoryBytes   uint64                 `protobuf:"varint,3,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"` // of all its placed units together; 0: no limit
 	CpuMillis     uint64                 `protobuf:"varint,4,opt,name=cpu_millis,json=cpuMillis,proto3" json:"cpu_millis,omitempty"`       // the same, in thousandths of a processor
+	Hosts         []string               `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`                                 // that a deployer's units may route; *.example.org covers all names below it
+	Addresses     []string               `protobuf:"bytes,6,rep,name=addresses,proto3" json:"addresses,omitempty"`                         // the floating addresses that they may have, without a prefix length
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_registry_record_proto_msgTypes[28]
+	mi := &file_registry_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3137,7 +3240,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[28]
+	mi := &file_registry_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3150,7 +3253,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{28}
+	return file_registry_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Grant) GetVersion() uint32 {
@@ -3181,6 +3284,20 @@ func (x *Grant) GetCpuMillis() uint64 {
 	return 0
 }
 
+func (x *Grant) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+func (x *Grant) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
 // PortRange is some ports of one protocol.
 type PortRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3193,7 +3310,7 @@ type PortRange struct {
 
 func (x *PortRange) Reset() {
 	*x = PortRange{}
-	mi := &file_registry_record_proto_msgTypes[29]
+	mi := &file_registry_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3205,7 +3322,7 @@ func (x *PortRange) String() string {
 func (*PortRange) ProtoMessage() {}
 
 func (x *PortRange) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[29]
+	mi := &file_registry_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3218,7 +3335,7 @@ func (x *PortRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortRange.ProtoReflect.Descriptor instead.
 func (*PortRange) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{29}
+	return file_registry_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PortRange) GetFirst() uint32 {
@@ -3253,7 +3370,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_registry_record_proto_msgTypes[30]
+	mi := &file_registry_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3265,7 +3382,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[30]
+	mi := &file_registry_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3278,7 +3395,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{30}
+	return file_registry_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Owner) GetVersion() uint32 {
@@ -3416,7 +3533,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xab\a\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf4\a\n" +
 	"\aMachine\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
@@ -3447,7 +3564,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"wasControl\x12\x1d\n" +
 	"\n" +
 	"key_sha256\x18\x17 \x01(\tR\tkeySha256\x12)\n" +
-	"\x10overlay_software\x18\x18 \x01(\tR\x0foverlaySoftware\x1a;\n" +
+	"\x10overlay_software\x18\x18 \x01(\tR\x0foverlaySoftware\x12)\n" +
+	"\x10ingress_software\x18\x19 \x01(\tR\x0fingressSoftware\x12\x1c\n" +
+	"\taddresses\x18\x1a \x03(\tR\taddresses\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
@@ -3493,7 +3612,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aRemoved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
-	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xce\x05\n" +
+	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xe8\x05\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -3514,13 +3633,14 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x14last_trigger_unix_us\x18\f \x01(\x03R\x11lastTriggerUnixUs\x123\n" +
 	"\x05timer\x18\r \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x12\x1f\n" +
 	"\vtimer_moves\x18\x0e \x01(\bR\n" +
-	"timerMoves\x1a9\n" +
+	"timerMoves\x12\x18\n" +
+	"\alingers\x18\x0f \x01(\bR\alingers\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa3\b\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd9\b\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -3552,13 +3672,18 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x10last_oom_unix_us\x18\x18 \x01(\x03R\rlastOomUnixUs\x12\"\n" +
 	"\rout_of_memory\x18\x19 \x01(\bR\voutOfMemory\x12H\n" +
 	"\taddresses\x18\x1a \x03(\v2*.clusterd.registry.Observed.AddressesEntryR\taddresses\x12\x1c\n" +
-	"\twithdrawn\x18\x1b \x01(\bR\twithdrawn\x1a9\n" +
+	"\twithdrawn\x18\x1b \x01(\bR\twithdrawn\x124\n" +
+	"\abackend\x18\x1c \x01(\v2\x1a.clusterd.registry.BackendR\abackend\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Q\n" +
+	"\aBackend\x12\x12\n" +
+	"\x04port\x18\x01 \x01(\rR\x04port\x12\x18\n" +
+	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x18\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xa8\x01\n" +
 	"\x06Volume\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\tR\x05units\x12\x1d\n" +
@@ -3609,7 +3734,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
 	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
-	"\x06others\x18\x04 \x01(\rR\x06others\"\xe6\x01\n" +
+	"\x06others\x18\x04 \x01(\rR\x06others\"\x80\x02\n" +
 	"\x06Leader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12 \n" +
@@ -3618,7 +3743,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\areboots\x18\x05 \x01(\bR\areboots\x12\x18\n" +
 	"\achoices\x18\x06 \x01(\bR\achoices\x12\x1a\n" +
 	"\breleases\x18\a \x01(\bR\breleases\x12\x1a\n" +
-	"\boverlays\x18\b \x01(\bR\boverlays\"w\n" +
+	"\boverlays\x18\b \x01(\bR\boverlays\x12\x18\n" +
+	"\aingress\x18\t \x01(\bR\aingress\"w\n" +
 	"\x05Token\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x10\n" +
@@ -3638,13 +3764,15 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0eissued_unix_ms\x18\x03 \x01(\x03R\fissuedUnixMs\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x04 \x01(\x03R\rexpiresUnixMs\x12\x17\n" +
 	"\amade_by\x18\x05 \x01(\tR\x06madeBy\x12\x12\n" +
-	"\x04sets\x18\x06 \x03(\tR\x04sets\"\x97\x01\n" +
+	"\x04sets\x18\x06 \x03(\tR\x04sets\"\xcb\x01\n" +
 	"\x05Grant\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x122\n" +
 	"\x05ports\x18\x02 \x03(\v2\x1c.clusterd.registry.PortRangeR\x05ports\x12!\n" +
 	"\fmemory_bytes\x18\x03 \x01(\x04R\vmemoryBytes\x12\x1d\n" +
 	"\n" +
-	"cpu_millis\x18\x04 \x01(\x04R\tcpuMillis\"Q\n" +
+	"cpu_millis\x18\x04 \x01(\x04R\tcpuMillis\x12\x14\n" +
+	"\x05hosts\x18\x05 \x03(\tR\x05hosts\x12\x1c\n" +
+	"\taddresses\x18\x06 \x03(\tR\taddresses\"Q\n" +
 	"\tPortRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x1a\n" +
@@ -3686,7 +3814,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(ReleaseStage)(0),           // 1: clusterd.registry.ReleaseStage
@@ -3709,72 +3837,74 @@ var file_registry_record_proto_goTypes = []any{
 	(*Removed)(nil),             // 18: clusterd.registry.Removed
 	(*Assignment)(nil),          // 19: clusterd.registry.Assignment
 	(*Observed)(nil),            // 20: clusterd.registry.Observed
-	(*Volume)(nil),              // 21: clusterd.registry.Volume
-	(*Loss)(nil),                // 22: clusterd.registry.Loss
-	(*LostVolume)(nil),          // 23: clusterd.registry.LostVolume
-	(*Secret)(nil),              // 24: clusterd.registry.Secret
-	(*Sealed)(nil),              // 25: clusterd.registry.Sealed
-	(*Pending)(nil),             // 26: clusterd.registry.Pending
-	(*Refusal)(nil),             // 27: clusterd.registry.Refusal
-	(*Leader)(nil),              // 28: clusterd.registry.Leader
-	(*Token)(nil),               // 29: clusterd.registry.Token
-	(*Operator)(nil),            // 30: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 31: clusterd.registry.OperatorCertificate
-	(*Grant)(nil),               // 32: clusterd.registry.Grant
-	(*PortRange)(nil),           // 33: clusterd.registry.PortRange
-	(*Owner)(nil),               // 34: clusterd.registry.Owner
-	nil,                         // 35: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 36: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 37: clusterd.registry.Rollout.OnTrialEntry
-	nil,                         // 38: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 39: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 40: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 41: clusterd.registry.Machine.FactsEntry
-	nil,                         // 42: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 43: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 44: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 45: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 46: clusterd.registry.Observed.ImagesEntry
-	nil,                         // 47: clusterd.registry.Observed.AddressesEntry
+	(*Backend)(nil),             // 21: clusterd.registry.Backend
+	(*Volume)(nil),              // 22: clusterd.registry.Volume
+	(*Loss)(nil),                // 23: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 24: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 25: clusterd.registry.Secret
+	(*Sealed)(nil),              // 26: clusterd.registry.Sealed
+	(*Pending)(nil),             // 27: clusterd.registry.Pending
+	(*Refusal)(nil),             // 28: clusterd.registry.Refusal
+	(*Leader)(nil),              // 29: clusterd.registry.Leader
+	(*Token)(nil),               // 30: clusterd.registry.Token
+	(*Operator)(nil),            // 31: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 32: clusterd.registry.OperatorCertificate
+	(*Grant)(nil),               // 33: clusterd.registry.Grant
+	(*PortRange)(nil),           // 34: clusterd.registry.PortRange
+	(*Owner)(nil),               // 35: clusterd.registry.Owner
+	nil,                         // 36: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 37: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 38: clusterd.registry.Rollout.OnTrialEntry
+	nil,                         // 39: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 40: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 41: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 42: clusterd.registry.Machine.FactsEntry
+	nil,                         // 43: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 44: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 45: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 46: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 47: clusterd.registry.Observed.ImagesEntry
+	nil,                         // 48: clusterd.registry.Observed.AddressesEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
 	12, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
 	11, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	35, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	36, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	36, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	37, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
 	9,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
 	8,  // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
 	7,  // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
 	1,  // 8: clusterd.registry.ReleaseMark.stage:type_name -> clusterd.registry.ReleaseStage
 	12, // 9: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
 	10, // 10: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	37, // 11: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
-	38, // 12: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	39, // 13: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	40, // 14: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	41, // 15: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	42, // 16: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	38, // 11: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
+	39, // 12: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	40, // 13: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	41, // 14: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	42, // 15: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	43, // 16: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
 	2,  // 17: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	43, // 18: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	44, // 18: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
 	3,  // 19: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
 	0,  // 20: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	44, // 21: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	45, // 22: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	45, // 21: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	46, // 22: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
 	8,  // 23: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
-	46, // 24: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	47, // 24: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
 	8,  // 25: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	47, // 26: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
-	23, // 27: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	10, // 28: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
-	27, // 29: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	31, // 30: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	33, // 31: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	48, // 26: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
+	21, // 27: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
+	24, // 28: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	10, // 29: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
+	28, // 30: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	32, // 31: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	34, // 32: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -3788,7 +3918,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   44,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -7,8 +7,11 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/unit/appliedas"
+	"github.com/clusterd/clusterd/unit/floating"
 	"github.com/clusterd/clusterd/unit/option"
+	"github.com/clusterd/clusterd/unit/route"
 	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/updateorder"
 )
 
 // optionKeys is the table of the keys of [X-Cluster], in the order in which messages and the
@@ -73,6 +76,11 @@ var optionKeys = sync.OnceValue(func() optionTable {
 			"Gives a service without a container an address of its own on this network, and takes it off the machine's network.",
 			each((*optionReader).network), func(r *optionReader) { r.Networks = nil }),
 		feature(appliedas.Key()),
+		feature(route.Key()),
+		feature(route.PortKey()),
+		feature(route.CertificateKey()),
+		feature(floating.Key()),
+		feature(updateorder.Key()),
 	}
 })
 

@@ -64,6 +64,9 @@ func (f *File) onMachine(keys optionTable) []string {
 			lines = append(lines, k.Name+"="+a.Text)
 		}
 	}
+	if len(f.Values(clusterSection, "Route")) > 0 { // its machine reports where it serves, whatever the routes are
+		lines = append(lines, "Route=")
+	}
 	return lines
 }
 

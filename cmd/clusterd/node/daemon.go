@@ -299,7 +299,7 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	record.OverlaySoftware = record.Software
+	record.OverlaySoftware, record.IngressSoftware = record.Software, record.Software
 	record.Api = d.id.HostPort(d.APIPort)
 	record.Gossip = d.id.HostPort(d.GossipPort)
 	record.RebootNeeded = machine.RebootNeeded("")

@@ -1,0 +1,25 @@
+package registry
+
+import (
+	"slices"
+
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Selects says whether a machine is an ingress machine. metadata includes what operators have
+// set. A nil Ingress selects none.
+func (i *Ingress) Selects(id MachineID, m *Machine, metadata map[string]string) bool {
+	if i == nil || !m.HasIngress() || len(i.MachineIds) > 0 && !slices.Contains(i.MachineIds, string(id)) {
+		return false
+	}
+	if i.Metadata == "" {
+		return true
+	}
+	required, err := unit.ParseRequirements(i.Metadata)
+	return err == nil && !slices.ContainsFunc(required, func(r unit.Requirement) bool { return !r.Matches(metadata) })
+}
+
+// HasIngress says whether the machine's clusterd has the ingress, floating addresses and stand-ins.
+func (m *Machine) HasIngress() bool {
+	return m.GetIngressSoftware() != "" && m.GetIngressSoftware() == m.GetSoftware()
+}

@@ -1,0 +1,82 @@
+package ingress
+
+import (
+	"net/netip"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+// The ports of an ingress machine.
+const (
+	HTTPPort  = 80
+	HTTPSPort = 443
+)
+
+// Table has all routes at one moment. It is the same for all ingress machines, and is never
+// changed once it is made. Its lists are sorted.
+type Table struct {
+	Epoch          uint64         `json:"epoch"`
+	Revision       int64          `json:"revision"`      // of the registry when the table was made
+	ACME           ACME           `json:"acme,omitzero"` // zero: the cluster's own authority signs
+	TrustedProxies []netip.Prefix `json:"trustedProxies,omitempty"`
+	Hosts          []Host         `json:"hosts"`
+}
+
+// OlderThan reports whether t is to be skipped by a machine that has held. Tables of the same
+// revision differ in what gossip and time have changed, so the one that came last counts.
+func (t *Table) OlderThan(held *Table) bool {
+	return t.Epoch < held.Epoch || t.Epoch == held.Epoch && t.Revision < held.Revision
+}
+
+// ACME is an outside certificate authority.
+type ACME struct {
+	Directory string `json:"directory"`
+	Email     string `json:"email,omitempty"`
+	Roots     string `json:"roots,omitempty"` // in PEM, for its server's certificate; empty: the system's
+}
+
+// Host is a host name or a wildcard, with its routes.
+type Host struct {
+	Name        route.Host `json:"name"`
+	Certificate Secret     `json:"certificate,omitzero"` // from RouteCertificate=; zero: the ingress gets one
+	Routes      []Route    `json:"routes"`
+}
+
+// Secret is the current revision of a secret.
+type Secret struct {
+	Name     string `json:"name"`
+	Revision uint64 `json:"revision"` // zero: there is no such secret
+}
+
+// Route is a path of a host, and the instances that serve it.
+type Route struct {
+	Path      string     `json:"path"`
+	Stopped   bool       `json:"stopped,omitempty"` // none of its units is launched, so requests don't wait
+	Instances []Instance `json:"instances"`
+}
+
+// Instance is a copy of a unit that may answer on a connection. One that leaves the table has
+// stopped, or its machine is dead.
+type Instance struct {
+	Copy
+	Address netip.AddrPort `json:"address"`
+	Ready   bool           `json:"ready,omitempty"` // it gets new requests
+}
+
+// Copy is a unit, or a stand-in, on a machine.
+type Copy struct {
+	Unit    unit.Name          `json:"unit"`
+	Machine registry.MachineID `json:"machine"`
+}
+
+// ProxyPrefix begins the paths of the calls that only ingress machines may make. clusterd makes
+// them for its machine's proxy, which has no credentials.
+const ProxyPrefix = "/ingress/proxy/"
+
+// FollowCall sends the table, and sends it again after each change. An empty line is sent at each
+// [api.WatchBeat] without news.
+var FollowCall = api.Call[api.None, Table]{Method: "GET", Path: ProxyPrefix + "table", Allow: api.ForMachines, Media: api.MediaLines, Scope: api.ControlOnly,
+	Summary: "All routes with their instances, and their changes; for ingress machines"}

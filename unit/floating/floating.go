@@ -1,0 +1,34 @@
+package floating
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+
+	"github.com/clusterd/clusterd/unit/option"
+)
+
+// Parse reads a floating address with the length of its network's prefix.
+func Parse(text string) (netip.Prefix, error) {
+	p, err := netip.ParsePrefix(text)
+	switch {
+	case err != nil:
+		return p, errors.New("it is not an IP address with the prefix length of its network")
+	case !p.Addr().IsGlobalUnicast() || p.Addr().Is4In6():
+		return p, errors.New("a loopback, link-local, multicast, mapped or unspecified address can't move between machines")
+	}
+	return p, nil
+}
+
+// Key declares Address=.
+func Key() option.Key[[]netip.Prefix] {
+	return option.New("Address", option.List, option.Restarts, "192.0.2.53/24",
+		"A [floating address](floating.md), which the unit's machine has for as long as it runs the unit.",
+		func(all []netip.Prefix, w option.Word) ([]netip.Prefix, error) {
+			p, err := Parse(w.Text)
+			if err != nil || slices.Contains(all, p) {
+				return all, err
+			}
+			return append(all, p), nil
+		})
+}

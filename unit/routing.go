@@ -1,0 +1,33 @@
+package unit
+
+import (
+	"net/netip"
+
+	"github.com/clusterd/clusterd/unit/floating"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+// Routing is what a unit asks of the ingress.
+type Routing struct {
+	Routes      []route.Route // none: the unit is not behind the ingress
+	Port        uint16        // inside the container, if there is one; zero: RoutePort= is not set
+	Certificate string        // the name of a secret; empty: the ingress gets the certificates
+}
+
+// Routing returns Route=, RoutePort= and RouteCertificate=.
+func (o *Options) Routing() (r Routing) {
+	if len(o.features) > 0 {
+		r.Routes, _ = OptionValue(o, route.Key())
+		r.Port, _ = OptionValue(o, route.PortKey())
+		r.Certificate, _ = OptionValue(o, route.CertificateKey())
+	}
+	return r
+}
+
+// Addresses returns Address=.
+func (o *Options) Addresses() (all []netip.Prefix) {
+	if len(o.features) > 0 {
+		all, _ = OptionValue(o, floating.Key())
+	}
+	return all
+}

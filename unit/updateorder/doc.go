@@ -1,0 +1,3 @@
+// Package updateorder declares the key UpdateOrder= of [X-Cluster]. Package unit decides the
+// default.
+package updateorder
