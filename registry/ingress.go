@@ -9,7 +9,12 @@ import (
 // Selects says whether a machine is an ingress machine. metadata includes what operators have
 // set. A nil Ingress selects none.
 func (i *Ingress) Selects(id MachineID, m *Machine, metadata map[string]string) bool {
-	if i == nil || !m.HasIngress() || len(i.MachineIds) > 0 && !slices.Contains(i.MachineIds, string(id)) {
+	return m.HasIngress() && i.Matches(id, metadata)
+}
+
+// Matches is Selects, whatever clusterd the machine has.
+func (i *Ingress) Matches(id MachineID, metadata map[string]string) bool {
+	if i == nil || len(i.MachineIds) > 0 && !slices.Contains(i.MachineIds, string(id)) {
 		return false
 	}
 	if i.Metadata == "" {

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/backupcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/grantcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/ingresscmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/inspect"
 	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/labcmd"
@@ -94,6 +95,7 @@ func commands() []command {
 		{"secret", "cluster", secretcmd.NewSecret, 0},
 		{"volume", "cluster", volumecmd.NewVolume, 0},
 		{"network", "cluster", networkcmd.NewNetwork, 0},
+		{"ingress", "cluster", ingresscmd.NewIngress, 0},
 		{"snapshot", "cluster", backupcmd.NewSnapshot, cli.PrintsData | cli.CleansUp},
 		{"backup", "cluster", backupcmd.NewBackup, cli.PrintsData | cli.CleansUp},
 		{"token", "cluster", accesscmd.NewToken, 0},

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/fleet"
 	"github.com/clusterd/clusterd/registry/server/grants"
+	"github.com/clusterd/clusterd/registry/server/ingresses"
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/names"
@@ -45,6 +46,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		exec.Routes(seen, remote, s.Executor),
 		fleet.Routes(seen, w, applier.Apply),
 		grants.Routes(e, w),
+		ingresses.Routes(e, w, remote, applier.Apply, s.Ingress),
 		journal.Routes(seen, remote, s.Journal, c.journalBytes),
 		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),

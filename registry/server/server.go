@@ -20,6 +20,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/journal"
@@ -48,6 +49,8 @@ type Config struct {
 	Newest api.ImageAsker
 	// Probe checks the tunnels of this machine's overlay networks; nil: it has none.
 	Probe networks.Prober
+	// Ingress reaches this machine's proxy.
+	Ingress ingress.Local
 	// MachineAt says which machine has an address, as far as this one knows; nil: none has.
 	MachineAt func(address string) (registry.MachineID, bool)
 	// MemberFault says why this machine's etcd member doesn't run; nil or empty: no such fault.

@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/pull"
+	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
@@ -195,7 +196,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		Keep:    d.id.PKI,
 		Log:     log,
 
-		Probe: probeNetwork, MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
+		Probe: probeNetwork, Ingress: ingress.Local(), MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
 	})
 	return d, err
 }

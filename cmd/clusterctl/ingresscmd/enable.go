@@ -1,0 +1,155 @@
+package ingresscmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/floating"
+)
+
+// directoryOf returns the URL of an ACME server that has a short name, and any other text as it is.
+func directoryOf(name string) string {
+	return cmp.Or(map[string]string{
+		"letsencrypt":         "https://acme-v02.api.letsencrypt.org/directory",
+		"letsencrypt-staging": "https://acme-staging-v02.api.letsencrypt.org/directory",
+	}[name], name)
+}
+
+// enableFlags are the settings as they were typed.
+type enableFlags struct {
+	machines, acme, email, acmeRoot string
+	addresses, trustedProxies       []string
+}
+
+func newEnable(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "enable",
+		Short: "Serve the routes of units on ports 80 and 443",
+		Long: `Serve the routes of units on ports 80 and 443 of all machines, or of those that --machines selects.
+These machines hold all certificates, and join all networks that have routes. Only admins may do this.
+
+With --acme you accept that authority's terms of service. Without it, the cluster's own authority
+signs the certificates, and nothing outside is contacted; clusterctl ingress ca prints its root.
+
+Run the command again to change a setting. A flag that you leave out keeps its value, and an empty
+one, such as --address=, clears it.`,
+		Example: `  clusterctl ingress enable
+  clusterctl ingress enable --machines m1,m2 --address 192.0.2.10/24
+  clusterctl ingress enable --acme letsencrypt --email ops@example.org`,
+		Args: cli.CheckArgs(cobra.NoArgs),
+	}
+	var typed enableFlags
+	flags := cmd.Flags()
+	flags.StringVar(&typed.machines, "machines", "", "the ingress machines: names such as m1,m2, or metadata such as role=edge (default all)")
+	flags.StringVar(&typed.acme, "acme", "", "where certificates come from: letsencrypt, letsencrypt-staging, or the URL of an ACME directory")
+	flags.StringVar(&typed.email, "email", "", "contact address of the ACME account")
+	flags.StringVar(&typed.acmeRoot, "acme-root", "", "PEM file with the root of a private ACME server's own certificate")
+	flags.StringSliceVar(&typed.addresses, "address", nil, "floating address with its prefix length, such as 192.0.2.10/24; may be repeated")
+	flags.StringSliceVar(&typed.trustedProxies, "trusted-proxy", nil, "address or network of a proxy in front, whose forwarding headers count; may be repeated")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
+		state, err := ingress.ShowCall.Do(cmd.Context(), client, api.None{})
+		if err == nil {
+			err = typed.applyTo(&state, flags)
+		}
+		if err == nil {
+			state, err = ingress.EnableCall.Do(cmd.Context(), client, state.Settings)
+		}
+		if err != nil {
+			return fmt.Errorf("ingress enable: %w", err)
+		}
+		hosts := output.Map(state.Machines, func(m ingress.Machine) string { return output.HostOf(m.MachineName) })
+		fmt.Fprintf(p.Stdout, "Ingress enabled on %s\n", output.SomeOf(hosts))
+		fmt.Fprintln(p.Stdout, "These machines will hold all certificates, and join all networks that have routes.")
+		printSettings(p.Stdout, state.Settings)
+		p.WarnEach(state.Warnings)
+		return nil
+	})
+	return cmd
+}
+
+// applyTo changes the settings whose flags were given.
+func (f enableFlags) applyTo(state *ingress.State, given *pflag.FlagSet) (err error) {
+	s := &state.Settings
+	switch {
+	case !given.Changed("machines"):
+		if len(s.Machines) > 0 && len(state.Machines) > 0 { // without those that were removed since
+			s.Machines = output.Map(state.Machines, func(m ingress.Machine) string { return string(m.Machine) })
+		}
+	case strings.ContainsAny(f.machines, "=<>!("):
+		s.Machines, s.Metadata = nil, f.machines
+	default:
+		s.Machines, s.Metadata = strings.Fields(strings.ReplaceAll(f.machines, ",", " ")), ""
+	}
+	if given.Changed("acme") {
+		if s.ACME.Directory = directoryOf(f.acme); f.acme == "" {
+			s.ACME = ingress.ACME{}
+		} else if s.ACME.Directory != f.acme {
+			s.ACME.Roots = "" // they were another server's
+		}
+	}
+	if given.Changed("email") {
+		s.ACME.Email = f.email
+	}
+	if given.Changed("acme-root") {
+		if s.ACME.Roots, err = readRoots(f.acmeRoot); err != nil {
+			return err
+		}
+	}
+	if given.Changed("address") {
+		if s.Addresses, err = parseAll("address", f.addresses, floating.Parse); err != nil {
+			return err
+		}
+	}
+	if given.Changed("trusted-proxy") {
+		s.TrustedProxies, err = parseAll("trusted-proxy", f.trustedProxies, parseNetwork)
+	}
+	return err
+}
+
+func readRoots(path string) (string, error) {
+	if path == "" {
+		return "", nil
+	}
+	roots, err := os.ReadFile(path)
+	if err != nil {
+		return "", cli.UsageError("--acme-root: %v", err)
+	}
+	if len(roots) == 0 {
+		return "", cli.UsageError("--acme-root: %s is empty; it takes a certificate in PEM", path)
+	}
+	return string(roots), nil
+}
+
+func parseAll(flag string, texts []string, parse func(string) (netip.Prefix, error)) (all []netip.Prefix, err error) {
+	for _, text := range texts {
+		p, err := parse(text)
+		if err != nil {
+			return nil, cli.UsageError("--%s=%q: %v; write it as 192.0.2.10/24", flag, text, err)
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+// parseNetwork reads a network, or one address.
+func parseNetwork(text string) (netip.Prefix, error) {
+	if address, err := netip.ParseAddr(text); err == nil {
+		return netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen()), nil
+	}
+	p, err := netip.ParsePrefix(text)
+	if err != nil {
+		return p, errors.New("it is neither an IP address nor a network")
+	}
+	return p, nil
+}

@@ -1,0 +1,38 @@
+package ingress
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+// Local is what a machine's API needs for the calls about its own part in the ingress.
+type Local struct {
+	Proxy     *api.Client            // on the proxy's control socket; nil: the machine runs no units
+	Listening func(port uint16) bool // whether something listens on a TCP port
+}
+
+// DrainMax is how long a stop waits for the requests that an instance has under way.
+const DrainMax = 90 * time.Second
+
+// Status is the answer of [StatusCall].
+type Status struct {
+	Revision int64                 `json:"revision"`           // of its table
+	Silent   time.Duration         `json:"silent"`             // since a control machine last answered, or since its start
+	Problems map[route.Host]string `json:"problems,omitempty"` // why a host's certificate is missing or not renewed
+}
+
+// The calls on the proxy's control socket.
+var (
+	// WithdrawnCall returns when the proxy sends no new requests to a copy.
+	WithdrawnCall = api.Call[Copy, api.None]{Method: "POST", Path: "/withdrawn"}
+	// DrainedCall returns when the copy also has no requests under way that are worth waiting for.
+	DrainedCall = api.Call[Copy, api.None]{Method: "POST", Path: "/drained"}
+	// ShedCall ends the connections that came to a floating address, each after its requests under
+	// way. It returns when they are gone, or after two seconds.
+	ShedCall   = api.Call[api.None, api.None]{Method: "POST", Path: "/shed/{address}"}
+	StatusCall = api.Call[api.None, Status]{Method: "GET", Path: "/status"}
+	// MetricsCall answers in Prometheus's text format.
+	MetricsCall = api.Call[api.None, api.None]{Method: "GET", Path: "/metrics", Media: api.MediaText}
+)

@@ -1,0 +1,64 @@
+package ingress
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// AddressUnit is the unit that has the floating addresses of the ingress.
+const AddressUnit unit.Name = "ingress-address.service"
+
+// AskedMax is how many ingress machines [ShowCall] asks for the state of their proxies.
+const AskedMax = 64
+
+// Settings are what an operator chooses for the ingress.
+type Settings struct {
+	// Machines names the ingress machines, or Metadata selects them as MachineMetadata= does.
+	// Without either, all machines are.
+	Machines       []string       `json:"machines,omitempty"`
+	Metadata       string         `json:"metadata,omitempty"`
+	ACME           ACME           `json:"acme,omitzero"`
+	TrustedProxies []netip.Prefix `json:"trustedProxies,omitempty"`
+	Addresses      []netip.Prefix `json:"addresses,omitempty"`
+}
+
+// State is the answer of [ShowCall] and [EnableCall].
+type State struct {
+	Enabled  bool          `json:"enabled"`
+	Settings Settings      `json:"settings"` // its machines by their IDs
+	Machines []Machine     `json:"machines"` // the ingress machines
+	Warnings []string      `json:"warnings,omitempty"`
+	Stale    time.Duration `json:"stale,omitempty"` // how old it is, if the registry doesn't answer
+}
+
+// Machine is an ingress machine.
+type Machine struct {
+	api.MachineName
+	State   string `json:"state"`             // as [api.Machine.State]
+	Serving bool   `json:"serving"`           // its proxy was asked, and has no problem
+	Problem string `json:"problem,omitempty"` // why its proxy doesn't serve the present routes, with the fix
+}
+
+// Proxy is the answer of [LocalProxyCall].
+type Proxy struct {
+	Status *Status  `json:"status,omitempty"` // nil: no proxy answers
+	Taken  []uint16 `json:"taken,omitempty"`  // the ports of the ingress that another program listens on
+}
+
+// The calls that enable the ingress, and describe it.
+var (
+	// EnableCall replaces all settings.
+	EnableCall = api.Call[Settings, State]{Method: "PUT", Path: "/ingress", Allow: api.ForAdmins, Audit: "ingress enabled",
+		Summary: "Enable the ingress, or change its settings"}
+	// DisableCall keeps the certificates, because authorities limit how often they are ordered.
+	DisableCall = api.Call[api.None, api.None]{Method: "DELETE", Path: "/ingress", Allow: api.ForAdmins, Audit: "ingress disabled",
+		Summary: "Disable the ingress"}
+	// ShowCall asks the proxies only with probe=yes.
+	ShowCall = api.Call[api.None, State]{Method: "GET", Path: "/ingress", Query: "probe", Allow: api.ForViewers,
+		Summary: "The settings and the machines of the ingress"}
+	LocalProxyCall = api.Call[api.None, Proxy]{Method: "GET", Path: "/local/ingress", Allow: api.ForViewers | api.ForControl, Scope: api.EachMachine,
+		Summary: "This machine's proxy, or what has its ports"}
+)
