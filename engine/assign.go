@@ -120,7 +120,7 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 	switch {
 	case has.modified == 0:
 		c.note = notePlaced
-	case has.GetTarget() == registry.Target_GONE:
+	case has.leaving():
 		c.note = notePlacedAgain
 	case sameOrders(has.Assignment, want):
 		c.note = "assignment completed" // with what the machine found out, such as an image's digest
@@ -163,7 +163,7 @@ func (x *index) takeOff(u *unitEntry, id registry.MachineID, c *change) {
 		c.delete(registry.AssignmentKey(id, u.name), has.modified)
 		c.guard(registry.AliveKey(id), 0)
 	default:
-		c.put(registry.AssignmentKey(id, u.name), x.gone(u), has.modified)
+		c.put(registry.AssignmentKey(id, u.name), x.departing(u, id), has.modified)
 		if m.known.Drained && wanted {
 			c.guard(registry.SettingsKey(id), m.set)
 			c.guard(registry.RebootKey(id), m.reboot.modified)
@@ -203,6 +203,8 @@ func (x *index) cleanUp(u *unitEntry, id registry.MachineID, d placement.Decisio
 		c.note = "assignment to a removed machine taken away"
 		c.guard(registry.MachineKey(id), 0)
 		c.delete(registry.AssignmentKey(id, u.name), a.modified)
+	case a.GetLingers() && u.rec != nil && !x.lingers(u, id):
+		return x.endLingering(u, id)
 	case assigned && a.GetTarget() == registry.Target_GONE && o.GetGone() && o.Generation >= a.Generation:
 		c.note = "unit is gone"
 		c.delete(registry.AssignmentKey(id, u.name), a.modified)

@@ -97,7 +97,7 @@ func holdsUnit(o observation) bool {
 	return o.Unclaimed || o.Load == "loaded" || o.Active != "" && o.Active != "inactive" && o.Active != "failed"
 }
 
-func (a assignment) leaving() bool { return a.GetTarget() == registry.Target_GONE }
+func (a assignment) leaving() bool { return a.GetTarget() == registry.Target_GONE || a.GetLingers() }
 
 // live says that the assignment is readable, and tells its machine to keep the unit.
 func (a assignment) live() bool { return a.Assignment != nil && !a.leaving() }

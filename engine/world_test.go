@@ -172,6 +172,8 @@ func (w *world) machine(name string, words []string) {
 			rec.Facts = map[string]string{registry.FactFencing: registry.Fencing{Within: 15 * time.Second, Away: 15 * time.Minute}.String()}
 		case word == "overlays":
 			rec.Software, rec.OverlaySoftware = "2", "2"
+		case word == "ingress":
+			rec.Software, rec.IngressSoftware = "2", "2"
 		case word == "set-names":
 			rec.Facts = map[string]string{registry.FactSetNames: "yes"}
 		case strings.HasPrefix(word, "arch:"):
@@ -408,6 +410,9 @@ func (w *world) tell(c change) string {
 			a, err := registry.Decode[registry.Assignment](rec)
 			must(w.t, err)
 			text := fmt.Sprintf("put %s %s g%d", op.Key, strings.ToLower(a.Target.String()), a.Generation)
+			if a.Lingers {
+				text += " lingers"
+			}
 			if a.LastTriggerUnixUs != 0 {
 				text += fmt.Sprintf(" elapsed at %d", a.LastTriggerUnixUs)
 			}
