@@ -25,6 +25,7 @@ type presence struct {
 	metadata  atomic.Pointer[map[string]string]
 	reboot    atomic.Pointer[RebootWish]
 	condition atomic.Pointer[Condition]
+	addresses atomic.Pointer[[]string]
 
 	registered func()           // called when the registry did not know the machine, and does now
 	epoch      func() uint64    // the cluster's; see hook.Env
@@ -194,6 +195,12 @@ func (a *Agent) SetMetadata(metadata map[string]string) {
 	a.presence.recheck()
 }
 
+// SetAddresses changes the machine's own addresses in its record.
+func (a *Agent) SetAddresses(addresses []string) {
+	a.presence.addresses.Store(&addresses)
+	a.presence.recheck()
+}
+
 // RebootWish is why this machine's system wants a reboot, empty if it doesn't, and whether
 // the cluster may do that now, by itself.
 type RebootWish struct {
@@ -228,6 +235,9 @@ func (p *presence) recheck() { hook.Signal(p.again) }
 func (p *presence) register(ctx context.Context) error {
 	if changed := p.metadata.Load(); changed != nil {
 		p.Machine.Metadata = *changed
+	}
+	if changed := p.addresses.Load(); changed != nil {
+		p.Machine.Addresses = *changed
 	}
 	if wish := p.reboot.Load(); wish != nil {
 		p.Machine.RebootNeeded, p.Machine.RebootsNow = wish.Why, wish.Now

@@ -15,8 +15,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
+	ours "github.com/clusterd/clusterd/agent/network/own"
 
 	"golang.org/x/sys/unix"
 )
@@ -36,7 +36,7 @@ func Choose(root string, c Choice) (address, network string, err error) {
 }
 
 func chooseFrom(has []located, root string, c Choice) (address, network string, err error) {
-	has = slices.DeleteFunc(slices.Clone(has), func(a located) bool { return forOverlays(a.on) })
+	has = slices.DeleteFunc(slices.Clone(has), func(a located) bool { return ours.ForOverlays(a.on) })
 	address = choose(has, c)
 	switch {
 	case address == "" && c.Asked != "":
@@ -80,7 +80,7 @@ type located struct {
 	tentative bool
 }
 
-// own returns all of this machine's addresses, those that last first.
+// own returns this machine's addresses except floating ones, those that last first.
 func own(root string) []located {
 	var all []located
 	links, addresses, _ := dump.Interfaces() // what is missing is reported later
@@ -88,11 +88,10 @@ func own(root string) []located {
 	for _, link := range links {
 		i := link.Attrs()
 		for _, a := range addresses {
-			if a.LinkIndex != i.Index {
+			if a.LinkIndex != i.Index || ours.IsFloating(a) {
 				continue
 			}
-			mask := cmp.Or(a.Peer, a.IPNet).Mask // on a point-to-point link it is given with the peer
-			if prefix, err := netip.ParsePrefix((&net.IPNet{IP: a.IP, Mask: mask}).String()); err == nil {
+			if prefix := ours.PrefixOf(a); prefix.IsValid() {
 				all = append(all, located{on: i.Name, prefix: prefix, apart: i.Flags&net.FlagUp == 0 || i.Flags&net.FlagLoopback != 0})
 			}
 		}
@@ -169,7 +168,7 @@ func first(has []located, root string) (string, error) {
 		return a, nil
 	}
 	if len(some) > 1 {
-		maps.DeleteFunc(some, func(on, _ string) bool { return forContainers(on) })
+		maps.DeleteFunc(some, func(on, _ string) bool { return ours.ForContainers(on) })
 	}
 	if len(some) == 1 {
 		for _, a := range some {
@@ -177,17 +176,6 @@ func first(has []located, root string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("find this machine's address: there is no default route, and %d interfaces have an address; set Address= in clusterd.conf", len(some))
-}
-
-// forContainers says whether an interface is, by its name, a bridge that leads to no other machine.
-func forContainers(name string) bool {
-	return forOverlays(name) || slices.ContainsFunc([]string{"nsr", "docker", "podman"}, func(p string) bool { return strings.HasPrefix(name, p) })
-}
-
-// forOverlays says whether an interface belongs to overlay networks. Its address is never the
-// machine's, even if it is in the network that Address= names.
-func forOverlays(name string) bool {
-	return name == network.Tunnel || strings.HasPrefix(name, network.OverlayLinkPrefix)
 }
 
 // addresses are those by which others can reach an interface, one for each, IPv4 first.

@@ -60,6 +60,7 @@ type daemon struct {
 	metrics      *engine.Metrics               // of all engines that ran here
 	reloaded     atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
 	agent        atomic.Pointer[agent.Agent]   // of the machine's present role
+	addresses    atomic.Pointer[[]string]      // the machine's own, as last seen
 }
 
 // leaveMax is the longest time that a stopping machine spends getting into the
@@ -98,6 +99,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		{"upkeep of the API", loop(d.server.Run)},
 		{"reload", loop(func(ctx context.Context) { d.reloadOnHangup(ctx, reload, level) })},
 		{"address changes", loop(func(ctx context.Context) { d.watchAddress(ctx, stop) })},
+		{"own addresses", func(ctx context.Context) error { return machine.WatchAddresses(ctx, d.reportAddresses) }},
 		{"reboots", loop(d.watchReboots)},
 		{"disk", loop(d.supervisor.WatchDisk)},
 	})
@@ -244,6 +246,7 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 	if err != nil {
 		return nil, err
 	}
+	addresses := record.Addresses
 	// Units outlive clusterd for as long as the engine waits for it, and no longer.
 	fenced, err := fence.New(agent.FenceDir(d.RunDir), d.driver.UnitDir(), d.MachineLease, d.AwayLimit)
 	if err != nil {
@@ -260,6 +263,9 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		d.agent.Store(a)
 		d.updateMetadata() // it may have changed meanwhile
 		d.supervisor.ReportCondition()
+		if now := d.addresses.Load(); now != nil && !slices.Equal(*now, addresses) {
+			a.SetAddresses(*now)
+		}
 	}
 	return a, err
 }
@@ -301,6 +307,9 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 		return nil, err
 	}
 	record.OverlaySoftware, record.IngressSoftware = record.Software, record.Software
+	if record.Addresses, err = machine.Addresses(); err != nil {
+		d.log.Warn("addresses of this machine are reported later", "error", err)
+	}
 	record.Api = d.id.HostPort(d.APIPort)
 	record.Gossip = d.id.HostPort(d.GossipPort)
 	record.RebootNeeded = machine.RebootNeeded("")

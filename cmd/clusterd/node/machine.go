@@ -105,6 +105,14 @@ func (d *daemon) watchAddress(ctx context.Context, stop context.CancelCauseFunc)
 	}
 }
 
+// reportAddresses gives the machine's own addresses to its agent, and keeps them for the next one.
+func (d *daemon) reportAddresses(addresses []string) {
+	d.addresses.Store(&addresses)
+	if a := d.agent.Load(); a != nil {
+		a.SetAddresses(addresses)
+	}
+}
+
 // checkNotClone returns agent.ErrDuplicate when this machine is a clone of one that runs. It
 // is asked before gossip and the etcd member begin: both would speak in the original's name.
 func (d *daemon) checkNotClone(ctx context.Context) error {
