@@ -6,7 +6,7 @@ import "github.com/clusterd/clusterd/agent/output"
 // in which an upgrade restarts them. They are declared here, not beside their code, so that
 // reading the list links none of it.
 func Builtin() []Service {
-	return []Service{Output(), Health(), Proxy(), Names(), Daemon(), Firewall()}
+	return []Service{Output(), Health(), Proxy(), Names(), Ingress(), Daemon(), Firewall()}
 }
 
 // Daemon is clusterd itself. Its unit is in cmd/clusterd.

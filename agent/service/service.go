@@ -18,7 +18,7 @@ type Service struct {
 	TriggerUnit string // the text of NAME.socket or NAME.path
 
 	// Upgrade is the command that an upgrade runs for the service. Empty: the upgrade
-	// restarts the service if it is running.
+	// restarts the service if it is running. [Reload]: it reloads the service instead.
 	Upgrade string
 	// KeepOnRemoval leaves the service running when the package is removed, for containers
 	// that outlive the package. Otherwise it is stopped.
@@ -31,6 +31,9 @@ type Service struct {
 
 // RunCommand is the ExecStart= of a service with Run.
 const RunCommand = "@PROGRAM@ service run %N"
+
+// Reload is the Upgrade of a service whose process hands over to the new program at a reload.
+const Reload = "reload"
 
 // Trigger is the type of the unit that activates a service.
 type Trigger string

@@ -11,12 +11,12 @@ if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 	# A clusterd that can't list its services is at least restarted itself.
 	{ "${PREFIX:-/usr}/bin/clusterd" service list 2>/dev/null || echo clusterd.service; } | while read -r unit _ _ upgrade; do
-		if [ -z "$upgrade" ]; then
+		if [ -z "$upgrade" ] || [ "$upgrade" = reload ]; then
 			systemctl --quiet is-active "$unit" || continue
 			if may_restart "$unit"; then
-				systemctl restart "$unit" || echo "clusterd: $unit doesn't start again; see: journalctl -u $unit" >&2
+				systemctl "${upgrade:-restart}" "$unit" || echo "clusterd: $unit doesn't start again; see: journalctl -u $unit" >&2
 			else
-				echo "clusterd: policy-rc.d forbids restarting $unit, so it runs the old program; to change that: systemctl restart $unit" >&2
+				echo "clusterd: policy-rc.d forbids restarting $unit, so it runs the old program; to change that: systemctl ${upgrade:-restart} $unit" >&2
 			fi
 		elif may_restart "$unit"; then
 			$upgrade || true

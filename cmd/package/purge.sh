@@ -17,6 +17,7 @@ if [ -n "$running" ]; then
 	data=/var/lib/clusterd
 	echo "clusterd: containers still run:$running. Their files stay; stop them, then delete /var/lib/nsrun and /var/lib/clusterd-files" >&2
 fi
+data="$data /var/lib/clusterd-ingress /var/lib/private/clusterd-ingress" # a link, and certificates with their keys
 found=
 for dir in $data; do [ ! -e "$dir" ] || found="$found $dir"; done
 answer=false

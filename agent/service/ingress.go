@@ -1,0 +1,76 @@
+package service
+
+// IngressProgram is the name of the program that [Options].Program must name for [Ingress].
+const IngressProgram = "clusterd-ingress"
+
+// Ingress is the proxy of the ingress. clusterd installs it only on ingress machines, once the
+// relay's directory exists. The paths are those of package agent/ingress.
+//
+// A port without an address means IPv4 and IPv6, or IPv4 where the kernel has nothing else. The
+// socket pulls the service in, which needs routes and certificates before the first request.
+// If a shutdown stops the service at all, to unmount /var, Before= lets it outlast the units.
+//
+// systemd 257 gives a dynamic user's directories to nobody, and maps them, unless they have other
+// owners than root or nobody. chgrp makes it give the runtime directory to the user itself.
+//
+// After a downgrade the program is gone. The process then exits, and the units retire.
+func Ingress() Service {
+	const head = "[Unit]\nDescription=Ingress of this machine\nDefaultDependencies=no\nIgnoreOnIsolate=yes\nStartLimitIntervalSec=0\n"
+	return Service{Name: IngressProgram, Upgrade: Reload, Trigger: Socket, TriggerUnit: head + `Wants=clusterd-ingress.service
+
+[Socket]
+ListenStream=80
+ListenStream=443
+ListenStream=/run/clusterd-ingress.sock
+BindIPv6Only=both
+Backlog=65535
+SocketMode=0600
+RemoveOnStop=yes
+TriggerLimitIntervalSec=0
+`, Unit: head + `Requires=clusterd-ingress.socket
+After=clusterd-ingress.socket systemd-journald.socket
+Before=basic.target
+CollectMode=inactive-or-failed
+
+[Service]
+Type=notify
+ExecStartPre=-+chgrp 1 /run/clusterd-ingress/
+ExecStart=@PROGRAM@ serve
+ExecReload=+@PROGRAM@ reload
+ExecStopPost=-+sh -c '[ -x @PROGRAM@ ] || { rm -f /run/systemd/system/%N.known; systemctl --no-block stop %N.socket %n; }'
+Restart=always
+RestartSec=100ms
+TimeoutStopSec=10
+LimitNOFILE=524288
+OOMScoreAdjust=-500
+LogRateLimitIntervalSec=30s
+LogRateLimitBurst=60000
+DynamicUser=yes
+StateDirectory=clusterd-ingress
+StateDirectoryMode=0700
+RuntimeDirectory=clusterd-ingress
+RuntimeDirectoryMode=0700
+RuntimeDirectoryPreserve=yes
+BindReadOnlyPaths=/run/clusterd/ingress/relay:/run/clusterd-relay
+UMask=0077
+CapabilityBoundingSet=
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
+RestrictNamespaces=yes
+RestrictRealtime=yes
+LockPersonality=yes
+MemoryDenyWriteExecute=yes
+SystemCallArchitectures=native
+SystemCallFilter=@system-service
+SystemCallFilter=~@privileged
+SystemCallErrorNumber=EPERM
+PrivateDevices=yes
+ProtectHome=yes
+ProtectProc=invisible
+ProtectClock=yes
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+`}
+}
