@@ -31,3 +31,25 @@ func (o *Options) Addresses() (all []netip.Prefix) {
 	}
 	return all
 }
+
+// optionValues are the assignments in force of a key of [X-Cluster] or [X-Fleet].
+func (f *File) optionValues(key string) (values []Value) {
+	for _, a := range f.assignments {
+		switch {
+		case a.key != key || !isClusterSection(a.section):
+		case a.Text == "":
+			values = nil
+		default:
+			values = append(values, a.Value)
+		}
+	}
+	return values
+}
+
+// optionLine is the first line of optionValues; 0 if the key is not in force.
+func (f *File) optionLine(key string) int {
+	if values := f.optionValues(key); len(values) > 0 {
+		return values[0].Line
+	}
+	return 0
+}

@@ -64,8 +64,10 @@ func (f *File) onMachine(keys optionTable) []string {
 			lines = append(lines, k.Name+"="+a.Text)
 		}
 	}
-	if len(f.Values(clusterSection, "Route")) > 0 { // its machine reports where it serves, whatever the routes are
-		lines = append(lines, "Route=")
+	for i := range keys {
+		if k := &keys[i]; k.Restart == option.RestartsAtFirst && f.optionLine(k.Name) != 0 {
+			lines = append(lines, k.Name+"=")
+		}
 	}
 	return lines
 }

@@ -14,7 +14,10 @@ import (
 // TestTableOfClusterKeys checks the table in units.md against the keys of [X-Cluster]; -update
 // writes it.
 func TestTableOfClusterKeys(t *testing.T) {
-	restart := map[option.Restart]string{option.Restarts: " A change restarts the unit.", option.RestartsTimer: " A change restarts a timer."}
+	restart := map[option.Restart]string{
+		option.Restarts: " A change restarts the unit.", option.RestartsTimer: " A change restarts a timer.",
+		option.RestartsAtFirst: " Adding the first value or removing the last one restarts the unit; other changes don't.",
+	}
 	var rows strings.Builder
 	for _, k := range unit.OptionKeys() {
 		fmt.Fprintf(&rows, "| `%s=%s` | %s%s |\n", k.Name, k.Example, k.Help, restart[k.Restart])

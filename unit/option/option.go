@@ -24,9 +24,10 @@ const (
 type Restart uint8
 
 const (
-	NoRestart     Restart = iota + 1 // only the engine or clusterctl reads the key
-	Restarts                         // the machine acts on the key
-	RestartsTimer                    // it does so for timers only
+	NoRestart       Restart = iota + 1 // only the engine or clusterctl reads the key
+	Restarts                           // the machine acts on the key
+	RestartsTimer                      // it does so for timers only
+	RestartsAtFirst                    // the machine acts only on whether the key is set
 )
 
 // Word is one word of a value, with its specifiers expanded.
