@@ -1,0 +1,237 @@
+package unit
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/clusterd/clusterd/unit/publish"
+	docker "github.com/clusterd/clusterd/unit/run"
+)
+
+// Backend is where the ingress calls a unit with Route=.
+type Backend struct {
+	// Port is the one on which the program listens. It is zero if it depends on ports that are
+	// not known yet: see [BackendFacts].
+	Port uint16
+	// Network is the overlay network on which the unit has Port. If it is empty, the unit is
+	// called at its machine's address, on MachinePort.
+	Network Network
+	// MachinePort is zero for a published port that is chosen when the container starts, by the
+	// runtime or by a variable.
+	MachinePort uint16
+}
+
+// BackendFacts are what a backend depends on besides the unit's file. What is not known is
+// assumed to work, so the zero value refuses only what can work nowhere.
+type BackendFacts struct {
+	// IsOverlay says whether a .network file has Driver=overlay; nil: not known.
+	IsOverlay func(Network) bool
+	// Ports returns the TCP ports that the container's image exposes, or on which the service's
+	// [File.Socket] listens; nil: not known. It is called only if the unit's file names no port.
+	Ports func() []uint16
+}
+
+// Backend decides how the ingress reaches a unit, and on which port. It prefers the unit's first
+// overlay network to a published port. f is the file as systemd gets it, and o are its options.
+// The error is a *SyntaxError.
+func (f *File) Backend(n Name, o *Options, facts BackendFacts) (Backend, error) {
+	l := f.listener(n, o)
+	refuse := func(key, what, fix string) (Backend, error) {
+		return Backend{}, &SyntaxError{f.name, cmp.Or(f.optionLine(key), f.optionLine("Route")), what, fix}
+	}
+	if what, fix := l.foreignNetwork(); what != "" {
+		return refuse("Route", what, fix)
+	}
+	overlay := slices.IndexFunc(l.networks, func(network Network) bool { return facts.IsOverlay == nil || facts.IsOverlay(network) })
+	if overlay < 0 && !l.onMachine && len(l.published) == 0 && !l.publishesMore {
+		what, fix := l.unreachable()
+		return refuse("Route", what, fix)
+	}
+	port := o.Routing().Port
+	if port == 0 {
+		var what, fix string
+		if port, what, fix = l.onlyPort(facts.Ports); what != "" {
+			return refuse("Route", what, fix)
+		}
+	}
+	switch {
+	case overlay >= 0:
+		return Backend{Port: port, Network: l.networks[overlay]}, nil
+	case l.onMachine:
+		return Backend{Port: port, MachinePort: port}, nil
+	}
+	outside, what, fix := l.machinePort(port)
+	if what != "" {
+		return refuse("RoutePort", what, fix)
+	}
+	return Backend{Port: port, MachinePort: outside}, nil
+}
+
+// Socket is the first socket unit that a service names in Sockets=, Requires=, BindsTo= or Wants=.
+func (f *File) Socket(n Name) (Name, bool) {
+	for _, v := range f.Values("Service", "Sockets") {
+		text, _ := n.Expand(v.Text) // what only the machine can expand is no name
+		if words := strings.Fields(text); len(words) > 0 {
+			return Name(words[0]), true
+		}
+	}
+	for _, d := range f.Dependencies(n) {
+		if d.Unit.Type() == "socket" && slices.Contains([]string{"Requires", "BindsTo", "Wants"}, d.Kind) {
+			return d.Unit, true
+		}
+	}
+	return "", false
+}
+
+// listener is what a service's file says of its network and its TCP ports.
+type listener struct {
+	container bool
+	infra     bool   // it is a pod, which has no image
+	pod       string // that the container is in
+	shares    string // none, container:NAME or ns:PATH, from --network
+	onMachine bool   // it is on the machine's own network
+	socket    bool   // it is a plain service with a socket unit
+	networks  []Network
+
+	published     []publish.Port
+	publishesMore bool // by --publish-all, or with a value that only the machine or an instance knows
+	exposed       []publish.Port
+}
+
+func (f *File) listener(n Name, o *Options) listener {
+	for _, v := range f.Values("Service", "ExecStart") {
+		if program, args := startsContainer(v.Text); program != "" {
+			l := listener{container: true}
+			rest := flagsOf(args, func(flag *docker.Flag, g docker.Given) {
+				if flag != nil {
+					l.addFlag(n, flag.Name, g.Value)
+				}
+			})
+			l.publishesMore = l.publishesMore || len(rest) > 0 && strings.HasPrefix(rest[0], "$") // a variable may hold further flags
+			return l
+		}
+	}
+	_, socket := f.Socket(n)
+	return listener{onMachine: len(o.Networks) == 0, socket: socket, networks: o.Networks}
+}
+
+func (l *listener) addFlag(n Name, flag, written string) {
+	value, err := n.Expand(written)
+	open := err != nil || strings.Contains(value, "$") || n.IsTemplate() && variesByInstance(written)
+	switch flag {
+	case "infra":
+		l.infra = true
+	case "pod":
+		l.pod = written
+	case "publish-all":
+		on, _ := docker.ParseBool(value)
+		l.publishesMore = l.publishesMore || on
+	case "publish":
+		if p, err := publish.Parse(value); err != nil || open {
+			l.publishesMore = true
+		} else if p.Protocol == "tcp" {
+			l.published = append(l.published, p)
+		}
+	case "expose":
+		if p, err := publish.ParseExpose(value); err == nil && p.Protocol == "tcp" {
+			l.exposed = append(l.exposed, p)
+		}
+	case "network":
+		if value == "host" {
+			l.onMachine = true
+		} else if value == "none" || sharesNetwork(value) {
+			l.shares = value
+		}
+		list, _, _ := strings.Cut(strings.TrimPrefix(value, "name="), ":")
+		for name := range strings.SplitSeq(list, ",") {
+			if Network(name).Service() != "" {
+				l.networks = append(l.networks, Network(name))
+			}
+		}
+	}
+}
+
+// foreignNetwork refuses a container that has no network of its own, and is not on the machine's.
+func (l *listener) foreignNetwork() (what, fix string) {
+	switch {
+	case l.pod != "":
+		return "Route= is not for a container in a pod, because the network belongs to the pod", "move Route= and RoutePort= to [X-Cluster] of " + excerpt(l.pod)
+	case l.shares == "none":
+		return "the ingress can't reach a container with Network=none", reachableFix
+	case strings.HasPrefix(l.shares, "container:"):
+		return "Route= is not for a container that shares the network of another", "move Route= and RoutePort= to " + excerpt(strings.TrimPrefix(l.shares, "container:"))
+	case l.shares != "":
+		return "the ingress can't reach a container with Network=" + excerpt(l.shares), reachableFix
+	}
+	return "", ""
+}
+
+const reachableFix = "put it on an overlay network with Network=NAME.network, or publish its port, as in PublishPort=8080:80"
+
+// unreachable explains a unit that has its own network, no overlay network and no published port.
+func (l *listener) unreachable() (what, fix string) {
+	if len(l.networks) == 0 {
+		return "the ingress can't reach the container: it is on no overlay network, and publishes no TCP port", reachableFix
+	}
+	fix = "write Driver=overlay in " + string(l.networks[0])
+	if l.container {
+		fix += ", or publish the container's port, as in PublishPort=8080:80"
+	}
+	return fmt.Sprintf("the ingress can't reach the unit: %s is a bridge of one machine", l.networks[0]), fix
+}
+
+// onlyPort is the default of RoutePort=. It is zero if others is nil, and the port depends on it.
+func (l *listener) onlyPort(others func() []uint16) (port uint16, what, fix string) {
+	var ports []uint16
+	for _, p := range slices.Concat(l.published, l.exposed) {
+		ports = append(ports, p.Inside, p.InsideLast)
+	}
+	source := "the unit"
+	if len(ports) == 0 && (l.container && !l.infra || l.socket) {
+		if others == nil {
+			return 0, "", ""
+		}
+		if ports, source = slices.Clone(others()), "its image"; l.socket {
+			source = "its socket"
+		}
+	}
+	slices.Sort(ports)
+	switch ports = slices.Compact(ports); len(ports) {
+	case 0:
+		return 0, "Route= needs a port, and " + source + " names none", "add the one on which the program serves HTTP, as in RoutePort=8080"
+	case 1:
+		return ports[0], "", ""
+	}
+	return 0, fmt.Sprintf("Route= needs one port, and %s names several, such as %d and %d", source, ports[0], ports[1]),
+		fmt.Sprintf("add the one on which the program serves HTTP, as in RoutePort=%d", ports[0])
+}
+
+// machinePort finds where a port of the container is published.
+func (l *listener) machinePort(port uint16) (outside uint16, what, fix string) {
+	what = fmt.Sprintf("the container's port %d is not published", port)
+	fix = fmt.Sprintf("add PublishPort=8080:%d, or put the container on an overlay network", port)
+	for _, p := range l.published {
+		address, _ := netip.ParseAddr(p.Address) // none is all of the machine's
+		switch inside := p.Inside <= port && port <= p.InsideLast; {
+		case !inside && p.First <= port && port <= p.Last:
+			what = fmt.Sprintf("RoutePort=%d is a port of the machine, and not the container's", port)
+			fix = "write RoutePort=" + strconv.Itoa(int(min(p.Inside+(port-p.First), p.InsideLast)))
+		case !inside:
+		case address.Unmap().IsLoopback():
+			what = fmt.Sprintf("the container's port %d is published only on %s, which other machines can't reach", port, p.Address)
+			fix = "take the address out of PublishPort=, or put the container on an overlay network"
+		case p.Fixed():
+			return p.First + (port - p.Inside), "", ""
+		default:
+			return 0, "", ""
+		}
+	}
+	if l.publishesMore {
+		return 0, "", ""
+	}
+	return 0, what, fix
+}
