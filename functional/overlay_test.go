@@ -80,13 +80,16 @@ func TestOverlayNetwork(t *testing.T) {
 }
 
 // installCaller puts testdata/caller on all machines.
-func (c *cluster) installCaller() {
+func (c *cluster) installCaller() { c.install("caller") }
+
+// install puts a program of testdata into /var/lib on all machines.
+func (c *cluster) install(program string) {
 	c.Helper()
 	for _, m := range c.running() {
-		build := exec.CommandContext(c.Context(), "go", "build", "-o", filepath.Join(c.lab.Dir(m), "lib/caller"), "./testdata/caller")
+		build := exec.CommandContext(c.Context(), "go", "build", "-o", filepath.Join(c.lab.Dir(m), "lib", program), "./testdata/"+program)
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
-			c.Fatalf("build caller: %v\n%s", err, out)
+			c.Fatalf("build %s: %v\n%s", program, err, out)
 		}
 	}
 }
