@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/names"
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/routes"
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/registry/status"
@@ -74,6 +75,7 @@ type Control struct {
 	// directory holds the state for clients that follow names.
 	directory *names.Directory
 	networks  *networks.Directory
+	ingress   *routes.Directory
 	tally     *status.Tally // for the metrics
 	mu        sync.Mutex
 	// absences are of machines that are missing or away.
@@ -109,9 +111,11 @@ func (c *Control) prepare(now func() time.Time) error {
 		_, err := c.Fresh(ctx)
 		return err
 	})
+	c.ingress = routes.NewDirectory(c.snapshotOf, c.Fresh)
 	c.tally = status.NewTally()
 	c.Copy.Subscribe(func(news registry.Changes) {
 		view := c.Copy.View()
+		c.ingress.Update(news, view)
 		c.networks.Update(news, view)
 		c.directory.Update(news, view)
 		c.tally.Note(news)

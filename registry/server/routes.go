@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/routes"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
 	"github.com/clusterd/clusterd/registry/server/units"
@@ -53,6 +54,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		networks.Routes(seen, remote, c.networks, s.Probe),
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
 		releases.Routes(applier),
+		routes.Routes(e, seen, c.ingress),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		snapshots.Handlers{Env: seen, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),

@@ -153,6 +153,7 @@ func (s *Server) Run(ctx context.Context) {
 		inner, cancel := context.WithCancel(ctx)
 		if c := s.control.Load(); c != nil {
 			running.Go(func() { c.watchMissing(inner) })
+			running.Go(func() { c.ingress.Run(inner) })
 			running.Go(func() { c.networks.Run(inner) })
 			running.Go(func() { s.followOperators(inner, c) })
 		}

@@ -39,6 +39,7 @@ type About struct {
 	StopsWith   []unit.Name // see unit.File.StopsWith
 	// Networks are its [unit.File.Memberships].
 	Networks map[unit.Network][]unit.ServiceName
+	Routing  unit.Routing
 }
 
 // Ports are the ports that the unit needs on its machine.
@@ -100,6 +101,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		}
 		o, err := f.Options(name)
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
+		about.Routing = o.Routing()
 		about.fenced = o.Fencing >= unit.FencingLease
 		if about.Global = o.Global && !about.Overlay; err != nil {
 			about.broken = err.Error()

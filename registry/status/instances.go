@@ -2,6 +2,7 @@ package status
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -28,6 +29,28 @@ type Instance struct {
 // Instance describes a unit's copy on a machine that has this slice of a network; false: there
 // is none. It is ranked by the same rule as the places of a name.
 func (p *Snapshot) Instance(network unit.Network, slice netip.Prefix, name unit.Name, m registry.MachineID) (Instance, bool) {
+	in, file, ok := p.instance(name, m, func(o *registry.Observed) (netip.Addr, string) { return addressIn(slice, network, o) })
+	if file != "" {
+		in.Names = p.Files.About(p.View, file, name).Networks[network]
+	}
+	return in, ok
+}
+
+// addressIn returns the address that a report gives on a network, if it is in the machine's slice.
+func addressIn(slice netip.Prefix, network unit.Network, o *registry.Observed) (address netip.Addr, whyNot string) {
+	address, err := netip.ParseAddr(o.GetAddresses()[string(network)])
+	switch {
+	case err != nil:
+		return netip.Addr{}, ""
+	case !forInstances(slice, address):
+		return netip.Addr{}, "its address " + address.String() + " is not among those that its machine gives out"
+	}
+	return address, ""
+}
+
+// instance ranks a unit's copy, and returns the file that it runs. locate finds its address in a
+// report that is still valid.
+func (p *Snapshot) instance(name unit.Name, m registry.MachineID, locate func(*registry.Observed) (address netip.Addr, whyNot string)) (Instance, unit.Hash, bool) {
 	s, file, ok := p.copyOn(name, m)
 	o, info := registry.Lookup[registry.Observed](p.View, registry.ObservedKey(m, name)), p.Machine(m)
 	// After an outage, machines come back one by one. Until the leader gives up a unit, it is
@@ -39,31 +62,28 @@ func (p *Snapshot) Instance(network unit.Network, slice netip.Prefix, name unit.
 		file = p.fileOfCopy(name, unit.Hash(o.GetFile()), p.record(registry.AssignmentKey(m, name)))
 	}
 	var in Instance
-	address, err := netip.ParseAddr(o.GetAddresses()[string(network)])
-	if reported && err == nil && mayAnswer(o) && forInstances(slice, address) {
-		in.Address = address
+	var whyNot string
+	if reported && mayAnswer(o) {
+		in.Address, whyNot = locate(o)
 	}
 	if !ok {
 		in.Why = "it is no longer assigned to this machine"
-		return in, in.Address.IsValid()
+		return in, "", in.Address.IsValid()
 	}
-	in.Names = p.Files.About(p.View, file, name).Networks[network]
 	if claimed := s; s.Unclaimed {
 		claimed.Unclaimed = false
 		in.Unclaimed = p.notReady(claimed) == ""
 	}
 	switch in.Why = p.notReady(s); {
 	case in.Why != "":
-	case reported && err == nil && !forInstances(slice, address):
-		in.Why = "its address " + address.String() + " is not among those that its machine gives out"
 	case !in.Address.IsValid():
-		in.Why = "it has reported no address"
+		in.Why = cmp.Or(whyNot, "it has reported no address")
 	default:
 		if in.Rank, in.Why = p.rank(m); leaseless {
 			in.Rank = LastResort
 		}
 	}
-	return in, true
+	return in, file, true
 }
 
 // ServiceAddress is the address of a name on a network; zero: it has none.

@@ -1,0 +1,47 @@
+package ingress
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+// List is the answer of [ListCall].
+type List struct {
+	Enabled bool          `json:"enabled"`
+	Routes  []RouteState  `json:"routes"`          // by host, path and set
+	Stale   time.Duration `json:"stale,omitempty"` // how old it is, if the registry doesn't answer
+}
+
+// RouteState is a route as the units of one set name it.
+type RouteState struct {
+	Name      string          `json:"name"` // as in Route=
+	Host      route.Host      `json:"host"`
+	Set       string          `json:"set,omitempty"`
+	Units     []unit.Name     `json:"units"`
+	Ready     int             `json:"ready"` // instances that get new requests
+	Total     int             `json:"total"` // the instances, and the launched units that are on no machine
+	Instances []InstanceState `json:"instances"`
+	Problem   string          `json:"problem,omitempty"` // why none is ready; a fix follows a semicolon
+	// Unserved says that Problem is the route's own, and not a state of its units.
+	Unserved bool `json:"unserved,omitempty"`
+}
+
+// InstanceState is a copy of a routed unit, or a stand-in.
+type InstanceState struct {
+	Unit unit.Name `json:"unit"`
+	api.MachineName
+	Address netip.AddrPort `json:"address,omitzero"`
+	Ready   bool           `json:"ready"`
+	Why     string         `json:"why,omitempty"` // it isn't ready
+	// Unusable says that it runs, but gets no requests until somebody acts; Why has the fix.
+	Unusable bool `json:"unusable,omitempty"`
+}
+
+// ListCall lists the routes that units name. With problems=yes it lists only those that need
+// attention, and none while the ingress is disabled.
+var ListCall = api.Call[api.None, List]{Method: "GET", Path: "/routes", Query: "problems", Allow: api.ForViewers | api.ForDeployers,
+	Summary: "The routes of the ingress, with their instances and certificates"}

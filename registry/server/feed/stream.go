@@ -1,0 +1,47 @@
+package feed
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/server/route"
+)
+
+// News returns the lines that a follower lacks, in pieces, or why its call is to end.
+type News func() (pieces [][]byte, err error)
+
+// Serve answers a call with [Stream].
+func Serve(r *route.Request, beat time.Duration, wake Signal, news News) {
+	ctx, cancel := r.StreamContext()
+	defer cancel()
+	out := r.Open()
+	err := Stream(ctx, out, beat, wake, news)
+	out.End(0, cmp.Or(err, route.CutShort(ctx)))
+}
+
+// Stream writes the news whenever wake is raised, and an empty line at each beat. A slow follower
+// skips to the latest news. The error is nil if ctx has ended or the follower has left.
+func Stream(ctx context.Context, out io.Writer, beat time.Duration, wake Signal, news News) error {
+	beats := time.NewTicker(beat)
+	defer beats.Stop()
+	for {
+		pieces := [][]byte{{'\n'}}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-beats.C:
+		case <-wake:
+			var err error
+			if pieces, err = news(); err != nil {
+				return err
+			}
+		}
+		for _, piece := range pieces {
+			if _, err := out.Write(piece); err != nil {
+				return nil
+			}
+		}
+	}
+}

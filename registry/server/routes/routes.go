@@ -1,0 +1,73 @@
+package routes
+
+import (
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/server/feed"
+	"github.com/clusterd/clusterd/registry/server/route"
+)
+
+type handlers struct {
+	*route.Env
+	seen      *route.Env
+	directory *Directory
+}
+
+// Routes are the calls that read the directory. e is the whole cluster, and seen is what the caller
+// sees of it.
+func Routes(e, seen *route.Env, d *Directory) []route.Route {
+	h := handlers{e, seen, d}
+	return []route.Route{
+		route.Stream(ingress.FollowCall, h.follow), // the directory checks the caller, also later on
+		route.JSON(ingress.ListCall, h.list),
+	}
+}
+
+func (h handlers) follow(r *route.Request, _ api.None) error {
+	f, err := h.directory.follow(r.Context(), registry.MachineID(r.Caller.ID.Name))
+	if err != nil {
+		return err
+	}
+	defer h.directory.leave(f)
+	feed.Serve(r, h.Heartbeat, f.wake, func() ([][]byte, error) { return h.directory.news(f) })
+	return nil
+}
+
+// OnlyIngress makes routes refuse every caller that is not an ingress machine at that moment.
+func OnlyIngress(e *route.Env, routes ...route.Route) []route.Route {
+	checked := make([]route.Route, len(routes))
+	for i, inner := range routes {
+		checked[i] = inner
+		checked[i].Handle = func(r *route.Request) error {
+			if !r.Caller.IsMachine() {
+				return api.Refused("refused to %s: the call is for ingress machines", r.Caller)
+			}
+			p, err := e.Fresh(r.Context())
+			if err != nil {
+				return err
+			}
+			if err := checkIngress(p.View, registry.MachineID(r.Caller.ID.Name)); err != nil {
+				return err
+			}
+			return inner.Handle(r)
+		}
+	}
+	return checked
+}
+
+// checkIngress refuses a machine that is not an ingress machine.
+func checkIngress(view registry.View, m registry.MachineID) error {
+	if _, removed := view.Get(registry.RemovedKey(m)); removed {
+		return route.RemovedError(m)
+	}
+	settings := registry.Lookup[registry.Ingress](view, registry.IngressKey)
+	if settings == nil {
+		return api.Refused("refused: " + disabled)
+	}
+	record := registry.Lookup[registry.Machine](view, registry.MachineKey(m))
+	if !settings.Selects(m, record, registry.EffectiveMetadata(record, registry.Lookup[registry.Settings](view, registry.SettingsKey(m)))) {
+		return api.Refused("refused: machine %s is not an ingress machine; see clusterctl ingress show", m.Short())
+	}
+	return nil
+}
