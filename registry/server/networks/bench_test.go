@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -54,7 +55,7 @@ func BenchmarkChange(b *testing.B) {
 			var took []time.Duration
 			woken, bytes, ill := 0, 0, make([]bool, len(members))
 			for i := 0; b.Loop(); i = (i + 4999) % len(members) {
-				registry.Sleep(b.Context(), 2*roundPause) // changes that come sooner are coalesced
+				registry.Sleep(b.Context(), 2*feed.RoundPause) // changes that come sooner are coalesced
 				change := members[i].reported(unhealthy)
 				if ill[i] = !ill[i]; !ill[i] {
 					change = members[i].reported(nil)

@@ -7,21 +7,12 @@ import (
 	"maps"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
-)
-
-const (
-	// roundPause is the least time between two rounds of making views. A change after a quiet
-	// moment waits for nothing, and a burst of changes makes few views.
-	roundPause = 5 * time.Millisecond
-	// pollInterval is how often machines are checked for what gossip and time have changed.
-	pollInterval = 200 * time.Millisecond
 )
 
 // Directory keeps the views of the networks that machines follow. A change costs work only for
@@ -29,9 +20,7 @@ const (
 type Directory struct {
 	see     func(registry.View) *status.Snapshot
 	confirm func(context.Context) error
-	running sync.Mutex    // held by Run
-	work    chan struct{} // there may be views to make
-	joined  chan struct{} // there may be followers
+	loop    *feed.Loop
 
 	mu        sync.Mutex
 	view      registry.View    // that the indexes describe
@@ -63,7 +52,7 @@ type network struct {
 // the copy, and confirm waits until the copy has all that the registry has.
 func NewDirectory(see func(registry.View) *status.Snapshot, confirm func(context.Context) error) *Directory {
 	return &Directory{
-		see: see, confirm: confirm, work: make(chan struct{}, 1), joined: make(chan struct{}, 1),
+		see: see, confirm: confirm, loop: feed.NewLoop(),
 		slices:    relation[registry.MachineID, unit.Network]{},
 		addresses: addressIndex{map[unitCopy][]unit.Network{}, relation[site, unit.Name]{}},
 		members:   memberIndex{map[unit.Name]bool{}, map[unit.Name]map[unit.Network][]unit.ServiceName{}, relation[unit.Network, unit.Name]{}},
@@ -88,8 +77,8 @@ func (d *Directory) Update(news registry.Changes, view registry.View) {
 	for f := range d.early {
 		if f.floor <= view.Revision() {
 			delete(d.early, f)
-			signal(f.wake)
-			signal(d.work)
+			f.wake.Raise()
+			d.loop.Work()
 		}
 	}
 }
@@ -110,7 +99,7 @@ func (d *Directory) note(e registry.Event) {
 		}
 	case registry.UnitsPrefix:
 		if d.members.update(unit.Name(rest), e, d.view) && len(d.followed) > 0 {
-			signal(d.work)
+			d.loop.Work()
 		}
 	case registry.TunnelsPrefix:
 		for _, m := range append(d.keys.update(machine, e), machine) {
@@ -167,34 +156,13 @@ func (d *Directory) namesChanged(name unit.Network) {
 
 func (d *Directory) markStale(n *network) {
 	d.stale[n] = true
-	signal(d.work)
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	d.loop.Work()
 }
 
 // Run makes the views until ctx ends, and then ends the calls of all followers. Without
 // followers it does nothing.
 func (d *Directory) Run(ctx context.Context) {
-	d.running.Lock()
-	defer d.running.Unlock()
-	var polling sync.WaitGroup
-	defer polling.Wait()
-	polling.Go(func() { d.poll(ctx) })
-	for {
-		select {
-		case <-ctx.Done():
-			d.dismiss(api.NoAnswer("this machine no longer serves as a control machine"))
-			return
-		case <-d.work:
-			d.round()
-			registry.Sleep(ctx, roundPause)
-		}
-	}
+	d.loop.Run(ctx, feed.Source{Round: d.round, Followed: d.isFollowed, Drifted: func() bool { return len(d.drifted()) > 0 }, Confirm: d.judgeAgain, Dismiss: d.dismiss})
 }
 
 // round makes the views that are stale. The copy waits for one network at a time, not for all.
@@ -264,46 +232,30 @@ func (d *Directory) remake(n *network) {
 	n.revision = p.View.Revision()
 	for f := range n.followers {
 		if f.lacks(n) {
-			signal(f.wake)
+			f.wake.Raise()
 		}
 	}
 }
 
-// poll notices the changes that come without an event in the registry, until ctx ends. A control
-// machine that is cut off takes all others for dead, so the copy is confirmed before such a change
-// is sent, and at each beat.
-func (d *Directory) poll(ctx context.Context) {
-	for confirmed := time.Now(); d.awaitFollowers(ctx) && registry.Sleep(ctx, pollInterval); {
-		changed := d.drifted()
-		if len(changed) == 0 && time.Since(confirmed) < api.WatchBeat {
-			continue
-		}
-		if err := d.confirm(ctx); err != nil {
-			d.dismiss(err)
-			continue
-		}
-		confirmed = time.Now()
-		d.mu.Lock()
-		d.snapshot = nil
-		for _, s := range changed {
-			d.siteChanged(s)
-		}
-		d.mu.Unlock()
+// judgeAgain marks the sites that have drifted, once the copy is confirmed.
+func (d *Directory) judgeAgain(ctx context.Context) error {
+	changed := d.drifted()
+	if err := d.confirm(ctx); err != nil {
+		return err
 	}
-}
-
-// awaitFollowers returns when there are followers; false: ctx has ended.
-func (d *Directory) awaitFollowers(ctx context.Context) bool {
 	d.mu.Lock()
-	some := len(d.followers) > 0
-	d.mu.Unlock()
-	if !some {
-		select {
-		case <-ctx.Done():
-		case <-d.joined:
-		}
+	defer d.mu.Unlock()
+	d.snapshot = nil
+	for _, s := range changed {
+		d.siteChanged(s)
 	}
-	return ctx.Err() == nil
+	return nil
+}
+
+func (d *Directory) isFollowed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.followers) > 0
 }
 
 // drifted returns the sites whose machines are no longer as alive as their parts say.

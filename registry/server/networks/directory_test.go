@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -130,8 +131,8 @@ func TestViews(t *testing.T) {
 		{name: "but not one that was unhealthy", write: append(ops{webB.reported(unhealthy)}, noLeases...), want: onlyA},
 		{name: "the only instance serves on the last machine without a lease", write: ops{drop(registry.AliveKey("b")), webA.reported(unhealthy)},
 			want: "a b c; ready [2.2]; running [1.2 2.2]"},
-		{name: "gossip alone makes a machine avoided", unheard: "b", after: pollInterval, want: onlyA},
-		{name: "a death needs no event", write: ops{drop(registry.AliveKey("b"))}, unheard: "b", after: 2*time.Second + pollInterval, want: "a b(lost) c; ready [1.2]; running [1.2]"},
+		{name: "gossip alone makes a machine avoided", unheard: "b", after: feed.PollInterval, want: onlyA},
+		{name: "a death needs no event", write: ops{drop(registry.AliveKey("b"))}, unheard: "b", after: 2*time.Second + feed.PollInterval, want: "a b(lost) c; ready [1.2]; running [1.2]"},
 		{name: "a removed machine leaves", write: ops{put(registry.RemovedKey("b"), &registry.Removed{})}, want: "a c; ready [1.2]; running [1.2]"},
 		{name: "a short key is refused", write: ops{tunnel("b", "AAEC", 1)}, want: "a b(keyless) c; ready [1.2 2.2]; running [1.2 2.2]"},
 		{name: "so is another spelling of a key", write: ops{tunnel("b", keyOf("a")+"\n", 1)}, want: "a b(keyless) c; ready [1.2 2.2]; running [1.2 2.2]"},
@@ -244,7 +245,7 @@ func TestFirstViewIsNotOlderThanAnyOther(t *testing.T) {
 			t.Errorf("the first view has revision %d, the registry %d", first.Revision, elsewhere.Revision)
 		}
 		c.gossipLoses("b")
-		pass(pollInterval)
+		pass(feed.PollInterval)
 		if next := c.received(f)[0]; next.OlderThan(first) {
 			t.Errorf("a change by gossip has revision %d, after %d", next.Revision, first.Revision)
 		}
@@ -253,8 +254,8 @@ func TestFirstViewIsNotOlderThanAnyOther(t *testing.T) {
 
 func TestStaleCopySendsNothing(t *testing.T) {
 	for name, notice := range map[string]func(*cluster){
-		"at a beat":             func(*cluster) { pass(api.WatchBeat + pollInterval) },
-		"before news of gossip": func(c *cluster) { c.gossipLoses("b"); pass(pollInterval) },
+		"at a beat":             func(*cluster) { pass(api.WatchBeat + feed.PollInterval) },
+		"before news of gossip": func(c *cluster) { c.gossipLoses("b"); pass(feed.PollInterval) },
 		"when its watch fails":  func(c *cluster) { c.Update(registry.Changes{Err: registry.ErrNoAnswer}, registry.View{}) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -279,7 +280,10 @@ func TestStreamBeatsWithoutNews(t *testing.T) {
 		c := shopCluster(t)
 		from, to := io.Pipe()
 		defer from.Close()
-		go func() { _ = c.stream(t.Context(), c.follow("stranger", 1, []unit.Network{shop}), to, time.Second) }()
+		f := c.follow("stranger", 1, []unit.Network{shop})
+		go func() {
+			_ = feed.Stream(t.Context(), to, time.Second, f.wake, func() ([][]byte, error) { return c.news(f) })
+		}()
 		var got [2]byte
 		if _, err := io.ReadFull(from, got[:]); err != nil || string(got[:]) != "\n\n" {
 			t.Errorf("got %q, %v", got, err)

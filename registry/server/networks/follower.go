@@ -2,13 +2,11 @@ package networks
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"io"
-	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -19,7 +17,7 @@ type follower struct {
 	// another control machine is newer, so none is sent with a lower revision.
 	floor registry.Revision
 	sent  map[*network]int // the version that it has of each of its networks
-	wake  chan struct{}
+	wake  feed.Signal
 	ended error // why it is to ask another control machine
 }
 
@@ -32,7 +30,7 @@ func (f *follower) lacks(n *network) bool {
 func (d *Directory) follow(m registry.MachineID, floor registry.Revision, names []unit.Network) *follower {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	f := &follower{machine: m, floor: floor, sent: map[*network]int{}, wake: make(chan struct{}, 1)}
+	f := &follower{machine: m, floor: floor, sent: map[*network]int{}, wake: feed.NewSignal()}
 	for _, name := range names {
 		n := d.followed[name]
 		if n == nil {
@@ -45,8 +43,8 @@ func (d *Directory) follow(m registry.MachineID, floor registry.Revision, names 
 	if d.followers[f] = true; floor > d.view.Revision() {
 		d.early[f] = true
 	}
-	signal(f.wake)
-	signal(d.joined)
+	f.wake.Raise()
+	d.loop.Joined()
 	return f
 }
 
@@ -70,7 +68,7 @@ func (d *Directory) dismiss(cause error) {
 	defer d.mu.Unlock()
 	for f := range d.followers {
 		f.ended = api.NoAnswer("follow networks: %v; ask another control machine", cause)
-		signal(f.wake)
+		f.wake.Raise()
 	}
 }
 
@@ -94,29 +92,4 @@ func (d *Directory) news(f *follower) (pieces [][]byte, err error) {
 		pieces = append(pieces, fmt.Appendf(nil, `%s"revision":%d`, head, max(n.revision, f.floor)), tail)
 	}
 	return pieces, nil
-}
-
-// stream writes f's views as they change, and an empty line at each beat. A slow follower skips
-// to the latest view. The error is nil if ctx has ended or the follower has left.
-func (d *Directory) stream(ctx context.Context, f *follower, out io.Writer, beat time.Duration) error {
-	beats := time.NewTicker(beat)
-	defer beats.Stop()
-	for {
-		pieces := [][]byte{{'\n'}}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-beats.C:
-		case <-f.wake:
-			var err error
-			if pieces, err = d.news(f); err != nil {
-				return err
-			}
-		}
-		for _, piece := range pieces {
-			if _, err := out.Write(piece); err != nil {
-				return nil
-			}
-		}
-	}
 }

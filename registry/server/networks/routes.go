@@ -1,12 +1,12 @@
 package networks
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -49,10 +49,6 @@ func (h handlers) follow(r *route.Request, request overlay.FollowRequest) error 
 	}
 	f := h.directory.follow(registry.MachineID(r.Caller.ID.Name), p.View.Revision(), request.Networks)
 	defer h.directory.leave(f)
-	ctx, cancel := r.StreamContext()
-	defer cancel()
-	out := r.Open()
-	err = h.directory.stream(ctx, f, out, h.Heartbeat)
-	out.End(0, cmp.Or(err, route.CutShort(ctx)))
+	feed.Serve(r, h.Heartbeat, f.wake, func() ([][]byte, error) { return h.directory.news(f) })
 	return nil
 }
