@@ -56,6 +56,12 @@ const help = `nsrun-network connects containers to a bridge of this machine. nsr
           print what is missing of the rules in the kernel, if anything
   nsrun-network routes --run DIR
           print where the machine has routes to, one per line
+  nsrun-network hold [--shed SOCKET --shed-path PATH --fenced FILE] ADDRESS/LENGTH
+          keep and announce a floating address until TERM; systemd runs it, as
+          nsrun-address@.service. Before the address goes, POST to PATH and the
+          address on SOCKET, unless FILE exists
+  nsrun-network release ADDRESS/LENGTH
+          remove a floating address
   nsrun-network check
           say whether this machine can have a bridge, by making a private one
   nsrun-network firewall [--json]
@@ -118,6 +124,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 			fmt.Fprintln(stdout, warning)
 		}
 		return 0
+	case "hold", "release":
+		return exit(verb, floatingAddress(verb, args[1:], stderr), stderr)
 	case "version", "--version":
 		fmt.Fprintln(stdout, "nsrun-network", release.Version())
 		return 0
@@ -126,6 +134,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if err == nil {
 		err = o.do(verb, stdout, stderr)
 	}
+	return exit(verb, err, stderr)
+}
+
+// exit prints a verb's error, and returns its exit code.
+func exit(verb string, err error, stderr io.Writer) int {
 	if err == nil {
 		return 0
 	}

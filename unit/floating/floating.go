@@ -20,6 +20,13 @@ func Parse(text string) (netip.Prefix, error) {
 	return p, nil
 }
 
+// Fits says whether a machine can have a floating address on the link that has its own address own.
+// An own address that is alone in its prefix, as from DHCPv6 or in some clouds, counts as being on
+// the floating address's network.
+func Fits(address, own netip.Prefix) bool {
+	return own.Contains(address.Addr()) || own.IsSingleIP() && address.Contains(own.Addr())
+}
+
 // Key declares Address=.
 func Key() option.Key[[]netip.Prefix] {
 	return option.New("Address", option.List, option.Restarts, "192.0.2.53/24",

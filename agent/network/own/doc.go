@@ -2,5 +2,5 @@
 // tunnels.
 //
 // The kernel's state alone decides, so all programs agree, also while clusterd is stopped: a
-// floating address has the form that [Floating] gives it.
+// floating address has the form that [AddFloating] gives it.
 package own

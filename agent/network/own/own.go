@@ -13,27 +13,37 @@ import (
 	"strings"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
+	"github.com/clusterd/clusterd/unit/floating"
 )
 
-// Floating is how the kernel gets a floating address. Alone in its prefix, it is neither the primary
-// of other addresses nor their secondary, and no route has it as its source. IPv6 chooses no
-// deprecated address as a source.
-func Floating(ip netip.Addr) *netlink.Addr {
-	a := &netlink.Addr{
-		IPNet: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(ip.BitLen(), ip.BitLen())},
-		Flags: unix.IFA_F_NOPREFIXROUTE, ValidLft: math.MaxUint32, PreferedLft: 0,
-	}
+// AddFloating gives a link a floating address. Alone in its prefix, it is neither the primary of
+// other addresses nor their secondary, and no route has it as its source. IPv6 chooses no deprecated
+// address as a source.
+func AddFloating(link netlink.Link, ip netip.Addr) error {
+	family, flags := unix.AF_INET, uint32(unix.IFA_F_NOPREFIXROUTE)
 	if ip.Is6() {
-		a.Flags |= unix.IFA_F_NODAD
+		family, flags = unix.AF_INET6, flags|unix.IFA_F_NODAD
 	}
-	return a
+	head := nl.NewIfAddrmsg(family)
+	head.Index, head.Prefixlen = uint32(link.Attrs().Index), uint8(ip.BitLen())
+	lifetimes := nl.IfaCacheInfo{IfaCacheinfo: unix.IfaCacheinfo{Prefered: 0, Valid: math.MaxUint32}} // too much for netlink.Addr on 32 bits
+	r := nl.NewNetlinkRequest(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_EXCL|unix.NLM_F_ACK)
+	r.AddData(head)
+	r.AddData(nl.NewRtAttr(unix.IFA_LOCAL, ip.AsSlice()))
+	r.AddData(nl.NewRtAttr(unix.IFA_FLAGS, nl.Uint32Attr(flags)))
+	r.AddData(nl.NewRtAttr(unix.IFA_CACHEINFO, lifetimes.Serialize()))
+	if _, err := r.Execute(unix.NETLINK_ROUTE, 0); err != nil {
+		return fmt.Errorf("add %s to %s: %w", ip, link.Attrs().Name, err)
+	}
+	return nil
 }
 
-// IsFloating says whether an address of the kernel was made by [Floating].
+// IsFloating says whether an address of the kernel was made by [AddFloating].
 func IsFloating(a netlink.Addr) bool {
 	const marks = unix.IFA_F_NOPREFIXROUTE | unix.IFA_F_DEPRECATED | unix.IFA_F_PERMANENT
 	return a.Flags&marks == marks && PrefixOf(a).IsSingleIP()
@@ -65,7 +75,7 @@ type Address struct {
 
 // List returns the machine's own lasting addresses on links that are up and have neighbours, and
 // the floating addresses that it has on any link.
-func List() (own, floating []Address, err error) {
+func List() (own, floats []Address, err error) {
 	all, err := dump.Consistent(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
 		return nil, nil, fmt.Errorf("list the machine's addresses: %w", err)
@@ -85,12 +95,29 @@ func List() (own, floating []Address, err error) {
 		}
 		switch link := links[a.LinkIndex]; {
 		case IsFloating(a):
-			floating = append(floating, Address{p, link})
+			floats = append(floats, Address{p, link})
 		case link.Attrs().Flags&(net.FlagUp|net.FlagLoopback|net.FlagPointToPoint) == net.FlagUp && !ForContainers(link.Attrs().Name):
 			own = append(own, Address{p, link})
 		}
 	}
-	return own, floating, nil
+	return own, floats, nil
+}
+
+// LinkFor returns the link for a floating address: the one with the narrowest network that fits.
+func LinkFor(address netip.Prefix, own []Address) (netlink.Link, error) {
+	var best Address
+	for _, a := range own {
+		if a.Prefix.Addr() == address.Addr() {
+			return nil, fmt.Errorf("add %s: it is this machine's own address on %s; choose a free one for Address=", address, a.Link.Attrs().Name)
+		}
+		if floating.Fits(address, a.Prefix) && a.Prefix.Bits() > best.Prefix.Bits() {
+			best = a
+		}
+	}
+	if best.Link == nil {
+		return nil, fmt.Errorf("add %s: no link of this machine is up and on that network; give the machine an address of its own in %s", address, address.Masked())
+	}
+	return best.Link, nil
 }
 
 // Watch signals changed after each change of a link or an address, until ctx ends. It also does so

@@ -1,0 +1,8 @@
+// Package holder keeps a floating address on this machine, and makes its neighbours send to it.
+//
+// [Hold] is the process of nsrun-address@.service. It adds the address, puts it back whenever it is
+// lost, and announces it: several times at first, then every few seconds, and again after another
+// host has claimed it. So when a partition heals, the holder that stays has the last word.
+//
+// A holder never gives way to another. The engine decides which machine has an address.
+package holder

@@ -1,0 +1,157 @@
+package holder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/network/own"
+)
+
+const (
+	// AnnounceEach is the longest pause between announcements. After a change, pauses begin at
+	// announceFirst, and double.
+	AnnounceEach  = 5 * time.Second
+	announceFirst = 50 * time.Millisecond
+	// answerAfter is how soon a rival's claim is answered. Two holders answer each other at this pace.
+	answerAfter = 500 * time.Millisecond
+	// checkAfter gathers changes of links: each container's start brings several.
+	checkAfter = 50 * time.Millisecond
+)
+
+// Config is what [Hold] needs.
+type Config struct {
+	Address netip.Prefix
+	Ready   func() // called once the address is there and announced
+	Leaving func() // called when the context has ended, just before the address is removed
+	Log     io.Writer
+}
+
+type holder struct {
+	Config
+	wire    *wire
+	link    netlink.Link // that has the address, or had it last
+	running bool         // the link has a carrier
+	logged  string
+}
+
+// Hold keeps the address until ctx ends, and then removes it.
+func Hold(ctx context.Context, c Config) (err error) {
+	h := holder{Config: c}
+	if h.wire, err = openWire(c.Address.Addr()); err != nil {
+		return err
+	}
+	defer h.wire.Close()
+	if _, err := h.ensure(); err != nil {
+		return err
+	}
+	h.announce()
+	c.Ready()
+	changed, claims := make(chan struct{}, 1), make(chan claim, 1)
+	all, watching := errgroup.WithContext(ctx)
+	all.Go(func() error { return own.Watch(watching, changed) })
+	all.Go(func() error { return h.wire.listen(watching, claims) })
+	h.keep(watching, changed, claims)
+	c.Leaving()
+	return errors.Join(Release(c.Address.Addr()), all.Wait())
+}
+
+func (h *holder) keep(ctx context.Context, changed <-chan struct{}, claims <-chan claim) {
+	pause := announceFirst
+	next := time.NewTimer(pause)
+	defer next.Stop()
+	var check <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			if check == nil {
+				check = time.After(checkAfter)
+			}
+		case <-check:
+			check = nil
+			if anew, err := h.ensure(); err != nil {
+				h.warn(err.Error())
+				check = time.After(time.Second)
+			} else if anew {
+				pause = announceFirst
+				next.Reset(0)
+			}
+		case c := <-claims:
+			if c.link != h.link.Attrs().Index || slices.Equal(c.from, h.link.Attrs().HardwareAddr) {
+				continue
+			}
+			h.warn(fmt.Sprintf("the host %s claims %s, too; unless a partition has just healed, choose a free address", c.from, h.Address.Addr()))
+			if pause > answerAfter {
+				pause = answerAfter
+				next.Reset(pause)
+			}
+		case <-next.C:
+			h.announce()
+			pause = min(2*pause, AnnounceEach)
+			next.Reset(pause)
+		}
+	}
+}
+
+// ensure puts the address on its link, and says whether neighbours need to hear of that.
+func (h *holder) ensure() (anew bool, err error) {
+	ip := h.Address.Addr()
+	lasting, floats, err := own.List()
+	if err != nil {
+		return false, err
+	}
+	link, err := own.LinkFor(h.Address, lasting)
+	if err != nil {
+		return false, err
+	}
+	if !slices.ContainsFunc(floats, func(a own.Address) bool { return a.Prefix.Addr() == ip && a.Link.Attrs().Index == link.Attrs().Index }) {
+		if err := errors.Join(Release(ip), own.AddFloating(link, ip)); err != nil {
+			return false, err
+		}
+		fmt.Fprintf(h.Log, "%s is on %s\n", ip, link.Attrs().Name)
+		anew, h.logged = true, ""
+	}
+	running := link.Attrs().RawFlags&unix.IFF_RUNNING != 0
+	anew = anew || running && !h.running || h.link == nil || !slices.Equal(link.Attrs().HardwareAddr, h.link.Attrs().HardwareAddr)
+	h.link, h.running = link, running
+	return anew, nil
+}
+
+func (h *holder) announce() {
+	if err := h.wire.announce(h.link.Attrs()); err != nil {
+		h.warn(fmt.Sprintf("announce %s on %s: %v", h.Address.Addr(), h.link.Attrs().Name, err))
+	}
+}
+
+func (h *holder) warn(text string) {
+	if text != h.logged {
+		fmt.Fprintln(h.Log, "<4>"+text)
+	}
+	h.logged = text
+}
+
+// Release removes a floating address, if it is there. It never removes one of the machine's own.
+func Release(ip netip.Addr) error {
+	_, floats, err := own.List()
+	for _, a := range floats {
+		if a.Prefix.Addr() != ip {
+			continue
+		}
+		at := &netlink.Addr{IPNet: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(ip.BitLen(), ip.BitLen())}}
+		if err := netlink.AddrDel(a.Link, at); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
+			return fmt.Errorf("remove %s from %s: %w", ip, a.Link.Attrs().Name, err)
+		}
+	}
+	return err
+}

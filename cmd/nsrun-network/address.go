@@ -1,0 +1,47 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/network/holder"
+	"github.com/clusterd/clusterd/unit/floating"
+)
+
+// floatingAddress carries out the verbs hold and release.
+func floatingAddress(verb string, args []string, stderr io.Writer) error {
+	var shed holder.Shed
+	set := flag.NewFlagSet("nsrun-network", flag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	set.StringVar(&shed.Socket, "shed", "", "")
+	set.StringVar(&shed.Path, "shed-path", "", "")
+	set.StringVar(&shed.Fenced, "fenced", "", "")
+	if err := set.Parse(args); err != nil || set.NArg() != 1 {
+		return fmt.Errorf("write flags and one address: %w", errUsage)
+	}
+	address, err := floating.Parse(set.Arg(0))
+	if err != nil {
+		return fmt.Errorf("%s: %w; %w", set.Arg(0), err, errUsage)
+	}
+	if verb == "release" {
+		return holder.Release(address.Addr())
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM, os.Interrupt)
+	defer stop()
+	return holder.Hold(ctx, holder.Config{
+		Address: address, Log: stderr,
+		Ready: func() { _, _ = daemon.SdNotify(false, daemon.SdNotifyReady) }, // without it, systemd ends the start
+		Leaving: func() {
+			if err := shed.Await(address.Addr()); err != nil {
+				fmt.Fprintf(stderr, "<4>the ingress's connections to %s are cut: %v\n", address.Addr(), err)
+			}
+		},
+	})
+}
