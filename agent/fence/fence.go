@@ -265,6 +265,9 @@ func (s *Switch) Ended() bool {
 	return s.has(s.path("ended"))
 }
 
+// EndedFile exists while [Switch.Ended] is true of the switch in dir.
+func EndedFile(dir string) string { return filepath.Join(dir, "ended") }
+
 // Kill kills all processes of units at once, and names the units that had any.
 type Kill func(ctx context.Context, units ...unit.Name) ([]unit.Name, error)
 

@@ -99,7 +99,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		{"upkeep of the API", loop(d.server.Run)},
 		{"reload", loop(func(ctx context.Context) { d.reloadOnHangup(ctx, reload, level) })},
 		{"address changes", loop(func(ctx context.Context) { d.watchAddress(ctx, stop) })},
-		{"own addresses", func(ctx context.Context) error { return machine.WatchAddresses(ctx, d.reportAddresses) }},
+		{"own addresses", loop(d.watchOwnAddresses)},
 		{"reboots", loop(d.watchReboots)},
 		{"disk", loop(d.supervisor.WatchDisk)},
 	})

@@ -1,7 +1,10 @@
 package node
 
 import (
+	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/address"
 	"github.com/clusterd/clusterd/agent/hook/bundle"
 	"github.com/clusterd/clusterd/agent/hook/joined"
 	"github.com/clusterd/clusterd/agent/hook/overlays"
@@ -25,5 +28,6 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		scoped.New(env, network.NamesFile, "/etc/resolv.conf"),
 		overlays.New(env, overlays.OnThisMachine(network.Definitions(d.containers.Path("networks")), d.newViews().follow, d.log)),
 		&joined.Hook{UnitDir: d.driver.UnitDir(), Nsrun: d.NsrunPath, RunDir: network.RunDir, HostsFile: d.containers.HostsFile},
+		address.New(d.driver.UnitDir(), d.NsrunPath, fence.EndedFile(agent.FenceDir(d.RunDir))),
 	}
 }

@@ -105,11 +105,16 @@ func (d *daemon) watchAddress(ctx context.Context, stop context.CancelCauseFunc)
 	}
 }
 
-// reportAddresses gives the machine's own addresses to its agent, and keeps them for the next one.
-func (d *daemon) reportAddresses(addresses []string) {
-	d.addresses.Store(&addresses)
-	if a := d.agent.Load(); a != nil {
-		a.SetAddresses(addresses)
+// watchOwnAddresses gives the machine's own addresses to its agent, and keeps them for the next one.
+func (d *daemon) watchOwnAddresses(ctx context.Context) {
+	err := machine.WatchAddresses(ctx, func(addresses []string) {
+		d.addresses.Store(&addresses)
+		if a := d.agent.Load(); a != nil {
+			a.SetAddresses(addresses)
+		}
+	})
+	if err != nil {
+		d.log.Warn("new addresses of this machine are not reported until clusterd restarts", "error", err)
 	}
 }
 
