@@ -30,7 +30,7 @@ func (x *index) changesOf(u *unitEntry, d placement.Decision) []change {
 	d, returns := x.beforeReturn(u, d)
 	if u.rec != nil && x.records.trouble[u.name] == "" && !returns {
 		main := change{note: "unit decided", reason: d.Reason}
-		waits := d.Unplaceable || x.jobs.awaitsEnd(u, d) || x.awaitsPredecessor(u, d) || x.restore.unheardFor(u) != "" || x.restore.staysAsChanged(u, d) != ""
+		waits := d.Unplaceable || x.jobs.awaitsEnd(u, d) || x.awaitsPredecessor(u, d) || x.addresses.awaited(u, d) != nil || x.restore.unheardFor(u) != "" || x.restore.staysAsChanged(u, d) != ""
 		for _, id := range d.On {
 			if waits {
 				break
@@ -242,7 +242,7 @@ func (x *index) unneeded(u *unitEntry, id registry.MachineID, d placement.Decisi
 	case len(d.On) != 1 || d.On[0] == id:
 		return false
 	}
-	if x.cluster.Unit(u.name).Options.Fencing > unit.FencingNone {
+	if o := x.cluster.Unit(u.name).Options; o.Fencing > unit.FencingNone || len(o.Addresses()) > 0 {
 		return true // its new machine waits until it is gone here
 	}
 	return (ordered || x.files.alike(u.observed.at(id).File, u.rec.File)) && x.confirmed(u, d.On[0])

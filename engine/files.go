@@ -26,6 +26,7 @@ type files struct {
 	same    bundle.Alike                     // the last question to alike
 
 	anyNetworks bool // some file has, or had, networkSuffix in it
+	anyFloats   bool // the same for the word Address
 }
 
 func newFiles(grace time.Duration, records *records, queue *queue) *files {
@@ -42,6 +43,7 @@ type fileEntry struct {
 	bundled    []unit.Hash       // what comes with it, while it is there
 	ends       ending            // how a unit that runs it ends; set when first asked
 	networks   bool              // it is there, and has networkSuffix in it
+	floats     bool              // it is there, and has the word Address
 	noHandlers bool              // it is there, and has neither OnFailure= nor OnSuccess=
 	// same is what the file asks for each instance of the template sameOf, once
 	// that is known, and no specifier makes it differ.
@@ -142,6 +144,8 @@ func (fs *files) apply(h unit.Hash, e registry.Event) {
 	f.modified, f.same, f.ends = modified(e), nil, unasked
 	f.noHandlers = !e.Deleted && !bytes.Contains(e.Value, []byte("OnFailure")) && !bytes.Contains(e.Value, []byte("OnSuccess"))
 	f.networks = !e.Deleted && bytes.Contains(e.Value, []byte(networkSuffix))
+	f.floats = !e.Deleted && bytes.Contains(e.Value, []byte("Address"))
+	fs.anyFloats = fs.anyFloats || f.floats
 	fs.anyNetworks = fs.anyNetworks || f.networks
 	before := f.bundled // they are kept for as long as the text is
 	f.bundled = bundle.Stored(e.Value)

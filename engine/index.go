@@ -37,6 +37,7 @@ type index struct {
 	networks *networks
 
 	overlayLimits *overlayLimits
+	addresses     *addresses
 
 	identity registry.Identity
 	frozen   string // why nothing may be decided; empty when all is well
@@ -67,6 +68,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 		unplaced: map[unit.Name]bool{}, globals: map[unit.Name]bool{}, kept: unitSets{},
 		limit: limiter{perSecond: timing.EvictionsPerSecond},
 	}
+	x.addresses = newAddresses(cluster, records, queue, machines, files)
 	x.secrets = newSecrets(records)
 	x.rollouts.secrets = x.secrets
 	x.networks = newNetworks(records, machines, files, x.restore)

@@ -39,6 +39,9 @@ func (x *index) pendingOf(u *unitEntry, d placement.Decision) *registry.Pending 
 	case len(d.On) == 1 && x.machines.heldText(u) != "":
 		p.Text = x.machines.heldText(u)
 		return p
+	case x.addresses.takenText(u, d) != "":
+		p.Text = x.addresses.takenText(u, d)
+		return p
 	case len(d.On) > 0 && len(d.Refusals) == 0:
 		return nil
 	}

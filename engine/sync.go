@@ -91,6 +91,7 @@ func (x *index) syncUnit(u *unitEntry) {
 	if before.Launched != after.Launched || before.Active != after.Active {
 		maps.Copy(x.queue.dirty, x.kept.siblings(name)) // MinAvailable= may keep them for its sake
 	}
+	x.addresses.note(u, &after)
 	x.rollouts.note(u)
 	x.releases.note(name)
 	x.networks.members.note(u)

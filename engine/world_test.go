@@ -174,6 +174,8 @@ func (w *world) machine(name string, words []string) {
 			rec.Software, rec.OverlaySoftware = "2", "2"
 		case word == "ingress":
 			rec.Software, rec.IngressSoftware = "2", "2"
+		case strings.HasPrefix(word, "at:"):
+			rec.Addresses = append(rec.Addresses, strings.TrimPrefix(word, "at:"))
 		case word == "set-names":
 			rec.Facts = map[string]string{registry.FactSetNames: "yes"}
 		case strings.HasPrefix(word, "arch:"):

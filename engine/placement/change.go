@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -34,6 +35,7 @@ const (
 	UnloadUnit      // Other
 	UpgradeSystemd  // of Machine, to Amount
 	UpgradeClusterd // of Machine
+	ConnectMachine  // Machine, to the network Value
 	changeKinds
 	// FitLimit is about the limit of the unit's set, by doing Value. It is tried before all others.
 	FitLimit
@@ -89,6 +91,8 @@ func (ch Change) String() string {
 		return fmt.Sprintf("upgrade systemd on %s to %d", ch.Hostname, ch.Amount)
 	case UpgradeClusterd:
 		return "upgrade clusterd on " + ch.Hostname
+	case ConnectMachine:
+		return "give " + ch.Hostname + " an address of its own in " + ch.Value
 	}
 	return "no change"
 }
@@ -109,7 +113,7 @@ type changeable interface {
 // applyTo makes the change, and returns a function that undoes it.
 func (ch Change) applyTo(c changeable) (undo func()) {
 	switch ch.Kind {
-	case Uncordon, EndDrain, SetMetadata, RemoveMetadata, BringBack, UpgradeSystemd, UpgradeClusterd:
+	case Uncordon, EndDrain, SetMetadata, RemoveMetadata, BringBack, UpgradeSystemd, UpgradeClusterd, ConnectMachine:
 		was, _ := c.Machine(ch.Machine)
 		c.SetMachine(ch.machine(was))
 		return func() { c.SetMachine(was) }
@@ -153,7 +157,10 @@ func (ch Change) machine(m Machine) Machine {
 	case UpgradeSystemd:
 		m.Systemd = fmt.Sprint(ch.Amount)
 	case UpgradeClusterd:
-		m.Overlays = true
+		m.Overlays, m.Floats = true, true
+	case ConnectMachine:
+		network, _ := netip.ParsePrefix(ch.Value) // it was written from one
+		m.Addresses = append(slices.Clone(m.Addresses), network)
 	case SetMetadata, RemoveMetadata:
 		metadata := map[string]string{}
 		maps.Copy(metadata, m.Metadata)

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"encoding/binary"
+	"net/netip"
 	"slices"
 
 	"github.com/clusterd/clusterd/unit"
@@ -70,7 +71,7 @@ func (w wants) key(to []byte) []byte {
 	for _, name := range w.requires {
 		to = appendText(to, string(name))
 	}
-	to = appendTexts(to, w.volumes)
+	to = appendAddresses(appendTexts(to, w.volumes), o.Addresses())
 	for _, p := range w.ports {
 		to = appendText(appendText(to, p.Protocol), p.Address)
 		to = appendInt(appendInt(to, int(p.Number)), int(p.Last))
@@ -176,20 +177,23 @@ type mask struct {
 	fenced  bool // it needs a machine that ends units by itself
 	renamed bool // it needs one that knows renamed sets
 	needs   []unit.Requirement
-	epoch   int // of the table
-	seen    int // how many of the table's changes it includes
+	floats  []netip.Prefix // it needs one that can have these addresses
+	epoch   int            // of the table
+	seen    int            // how many of the table's changes it includes
 }
 
 func (c *Cluster) maskOf(k *class) *mask {
 	o := &k.options
 	fenced := o.Fencing == unit.FencingLease
-	if o.MachineID == "" && k.systemd == 0 && len(o.Requirements) == 0 && !fenced && !k.renamed {
+	floats := o.Addresses()
+	if len(floats) == 0 && o.MachineID == "" && k.systemd == 0 && len(o.Requirements) == 0 && !fenced && !k.renamed {
 		return nil
 	}
 	key := appendRequirements(appendText(append(appendInt(nil, k.systemd), flag(fenced), flag(k.renamed)), o.MachineID), o.Requirements)
+	key = appendAddresses(key, floats)
 	m := c.masks[string(key)]
 	if m == nil {
-		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, renamed: k.renamed, needs: o.Requirements}
+		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, renamed: k.renamed, needs: o.Requirements, floats: floats}
 		c.masks[m.key] = m
 	}
 	m.refs++
@@ -215,7 +219,7 @@ func (t *table) fit(m *mask) *set {
 
 // takes says whether a machine has what m asks of metadata and systemd.
 func (m *mask) takes(on *machine) bool {
-	if m.systemd > on.systemd && on.systemd > 0 || m.fenced && !on.Fences || m.renamed && !on.SetNames {
+	if m.systemd > on.systemd && on.systemd > 0 || m.fenced && !on.Fences || m.renamed && !on.SetNames || on.againstAddresses(m.floats).rule != "" {
 		return false
 	}
 	for _, r := range m.needs {

@@ -6,7 +6,7 @@
 //
 // Rules come first: machine state, cordon, drain, MachineID=, MachineMetadata=, MachineOf=, After=,
 // Conflicts=, Replaces=, ports, resources, names of a machine's own units, its systemd, required
-// units that it hasn't got. Then the best of what is left: by Prefer=, by Spread=, by what is left
+// units that it hasn't got, Address=. Then the best of what is left: by Prefer=, by Spread=, by what is left
 // of the scarcest resource (for a unit that needs none, by how many units are there), and last by
 // the smaller id. What fits where it is never moves. Units with a higher Priority= are decided
 // first; no unit is evicted because of it.

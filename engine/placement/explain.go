@@ -271,6 +271,11 @@ func (r *remedies) ofMachine(m *machine, problems []Problem) {
 		on.Kind, on.Amount = UpgradeSystemd, uint64(r.u.class.systemd)
 	case RuleNoOverlays:
 		on.Kind = UpgradeClusterd
+	case RuleNoAddresses:
+		on.Kind = UpgradeClusterd
+	case RuleAddress:
+		r.network(m, on)
+		return
 	case RuleMetadata:
 		r.metadata(m, on)
 		return

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"sort"
 	"strings"
@@ -31,6 +32,9 @@ type Machine struct {
 	SetNames bool         // it resolves the names of sets that were applied with --as
 	Fences   bool         // it ends units with Fencing=lease by itself
 	Overlays bool         // its clusterd has overlay networks
+	Floats   bool         // its clusterd has floating addresses
+	// Addresses are its own, each with the prefix length of its network.
+	Addresses []netip.Prefix
 	// HidesVolumes says that its clusterd is too old to report volumes: it may have any.
 	HidesVolumes bool
 	Cordoned     bool   // takes no new units

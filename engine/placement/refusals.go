@@ -68,6 +68,7 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	r.systemd()
 	r.fencing()
 	r.setNames()
+	r.addresses()
 	r.data()
 	r.networks()
 	if why := c.awaits(u); why != "" && len(c.group) == 0 {

@@ -380,6 +380,9 @@ func (c *Cluster) suits(k *checks, u *member, m *machine) bool {
 	if u.class.renamed && !m.SetNames && !k.add(RuleAppliedAs, lacksSetNames) {
 		return false
 	}
+	if p := m.againstAddresses(u.class.options.Addresses()); p.rule != "" && !k.add(p.rule, p.detail) {
+		return false
+	}
 	if need := u.class.systemd; need > m.systemd && m.systemd > 0 &&
 		!k.add(RuleSystemd, fmt.Sprintf("runs systemd %d, and the unit needs %d", m.systemd, need)) {
 		return false

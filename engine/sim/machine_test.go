@@ -115,6 +115,9 @@ func (m *machine) start() {
 	if m.lans != nil {
 		config.Hooks, config.Machine.Software, config.Machine.OverlaySoftware = l.overlayHook, "2", "2"
 	}
+	if m.floats {
+		config.Machine.Software, config.Machine.IngressSoftware, config.Machine.Addresses = "2", "2", []string{"192.0.2." + m.name[1:] + "/24"}
+	}
 	if m.years != nil {
 		config.Reboot, config.Stopping = l.reboot, func(context.Context) bool { return c.stopping.Load() }
 	}

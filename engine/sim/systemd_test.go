@@ -278,6 +278,7 @@ func (s *systemd) begin(u unit.Name, r *running) {
 	s.onlyCopy(u)
 	s.holdsAlone(u)
 	s.opensVolume(u, r)
+	s.takesAddress(u, r)
 	s.machine.actsFor("start " + string(u))
 	s.machine.pids++
 	r.pid = s.machine.pids

@@ -1,0 +1,42 @@
+package engine
+
+import "testing"
+
+func TestOneMachineAtATimeHasAnAddress(t *testing.T) {
+	const (
+		machines = "machine m1 ingress fences at:192.0.2.1/24\nmachine m2 ingress fences at:192.0.2.2/24\n"
+		address  = " Address=192.0.2.53/24"
+		running  = "\nassigned m1 a.service launched\nobserved m1 a.service active"
+		begin    = machines + "unit a.service launched" + address + running
+		collect  = "delete assignments/m1/a.service + delete observed/m1/a.service"
+		taken    = "its address 192.0.2.53 belongs to a.service; choose another Address=, or unload that unit"
+	)
+	for name, steps := range map[string][]step{
+		"a drain stops first, and then takes one step": {{given: begin},
+			{given: "drain m1", want: "put assignments/m1/a.service gone g1"},
+			{given: "observed m1 a.service deactivating"},
+			{given: "observed m1 a.service inactive gone", want: "put assignments/m2/a.service launched g1\n" + collect}},
+		"a machine that is down is not awaited": {{given: begin},
+			{given: "confirmed m1\ndies m1", want: "put assignments/m2/a.service launched g1 + delete assignments/m1/a.service"}},
+		"a new name waits for the old one": {{given: begin},
+			{given: "unit a.service gone g2" + address + "\nunit b.service launched" + address, want: "put assignments/m1/a.service gone g2"},
+			{given: "observed m1 a.service inactive gone g2", want: collect + "\nput assignments/m1/b.service launched g1"}},
+		"a unit waits until the other's new file is on its machine": {{given: begin},
+			{given: "unit a.service launched g2\nunit b.service launched" + address, want: "put assignments/m1/a.service launched g2"},
+			{given: "observed m1 a.service active g2", want: "put assignments/m2/b.service launched g1"}},
+		"of two new units only the older gets it": {
+			{given: machines + "unit a.service launched" + address + "\nunit 0.service launched" + address,
+				want: "put pending/0.service " + taken + "\nput assignments/m2/a.service launched g1"}},
+		"a copy that was cut off goes at once": {{given: begin + "\nobserved m1 a.service activating"},
+			{given: "observed m2 a.service active unclaimed", want: "put assignments/m2/a.service gone g1"}},
+		"only machines on its network take it": {
+			{given: "machine m1 at:192.0.2.1/24\nmachine m2 ingress at:198.51.100.2/24\nunit a.service launched" + address,
+				want: "put pending/a.service [address m2; no-addresses m1] no machine fits: is on no network that has 192.0.2.53 (m2); " +
+					"can't have a floating address, as Address= requires: its clusterd is too old (m1)"},
+			{given: "machine m2 ingress at:192.0.2.2/32", want: "put assignments/m2/a.service launched g1 + delete pending/a.service"}},
+		"it leaves a machine that has lost its network": {{given: begin},
+			{given: "machine m1 ingress at:198.51.100.1/24", want: "put assignments/m1/a.service gone g1"}},
+	} {
+		t.Run(name, func(t *testing.T) { story(t, nil, steps...) })
+	}
+}
