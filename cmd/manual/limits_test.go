@@ -99,6 +99,8 @@ var limitSources = map[string][]string{
 
 	"machines that `network check` asks": {"registry/overlay.AskedMax"},
 
+	"own addresses that a machine reports": {"agent/machine.AddressesMax"},
+
 	"DNS queries of one container in a second":                 {"agent/names.questionsMax"},
 	"DNS queries of one container that wait for other servers": {"agent/names.passedMax"},
 	"DNS connections of one container":                         {"agent/names.connectionsMax"},
