@@ -182,7 +182,7 @@ func (p places) removeNetwork() error {
 // credentials, to an IP address and port of one.
 func (l *Lab) Dial(ctx context.Context, address string) (conn net.Conn, err error) {
 	err = inNetns(l.netnsPath(), func() error {
-		conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, "tcp4", address)
+		conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, "tcp", address)
 		return err
 	})
 	return conn, err
