@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -80,20 +79,10 @@ func TestFloatingAddress(t *testing.T) {
 	})
 }
 
-// beside runs a program on the machines' network.
-func (c *cluster) beside(argv ...string) string {
-	c.Helper()
-	out, err := exec.CommandContext(c.Context(), "nsenter", append([]string{"--net=" + c.lab.Netns()}, argv...)...).CombinedOutput()
-	if err != nil {
-		c.Fatalf("%v: %v: %s", argv, err, out)
-	}
-	return string(out)
-}
-
 // giveIPv6 adds a network to running machines, and waits until the cluster knows of it.
 func (c *cluster) giveIPv6(machines ...string) {
 	c.Helper()
-	c.beside("ip", "address", "replace", "fd77::1/64", "dev", "lab0", "nodad")
+	c.beside("ip address replace fd77::1/64 dev lab0 nodad")
 	for _, m := range machines {
 		c.must(m, "ip", "address", "replace", "fd77::1"+m[1:]+"/64", "dev", "eth0", "nodad")
 	}
@@ -174,10 +163,10 @@ func (c *cluster) correctsItsNeighbours(right, wrong string) {
 	c.Helper()
 	hardware := func(m string) string { return c.must(m, "cat", "/sys/class/net/eth0/address") }
 	for _, ip := range []string{floating4, floating6} {
-		c.beside("ip", "neighbour", "replace", ip, "dev", "lab0", "lladdr", hardware(wrong), "nud", "stale")
+		c.beside("ip neighbour replace " + ip + " dev lab0 nud stale lladdr " + hardware(wrong))
 	}
 	c.eventually("the neighbour knows "+right, soon, func() (string, bool) {
-		seen := c.beside("ip", "neighbour", "show", floating4) + c.beside("ip", "neighbour", "show", floating6)
+		seen := c.beside("ip neighbour show " + floating4 + "; ip neighbour show " + floating6)
 		return seen, strings.Count(seen, hardware(right)) == 2
 	})
 }
