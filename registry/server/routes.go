@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/openapi"
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/apply"
+	"github.com/clusterd/clusterd/registry/server/drains"
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/fleet"
 	"github.com/clusterd/clusterd/registry/server/grants"
@@ -44,6 +45,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
 		applier.Routes(),
+		drains.Routes(e, remote, s.Ingress.Proxy),
 		exec.Routes(seen, remote, s.Executor),
 		fleet.Routes(seen, w, applier.Apply),
 		grants.Routes(e, w),
