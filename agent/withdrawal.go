@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -22,7 +24,7 @@ type withdrawal struct {
 	sent  bool        // the service manager was told to stop them
 }
 
-// routing is what decides whether a unit gets calls through a [hook.Router].
+// routing is what decides whether a unit gets calls through a [hook.Router] or [hook.Exposer].
 type routing struct {
 	reported    *registry.Observed // its last report; nil: it had no route
 	withdrawals []*withdrawal      // of its present run
@@ -33,10 +35,11 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 	was := m.routing.reported
 	route, routed := hook.Route{}, running(m.state.Active) && running(o.Active)
 	if routed {
-		route, routed = a.hooks.Route(u)
+		route, routed = a.hooks.Route(u, hook.Run{Started: m.state.MainStart, Starting: o.Active == "activating"})
 	}
 	if !routed {
 		if was != nil {
+			hook.Each(a.hooks, func(e hook.Exposer) { e.Ended(u) })
 			a.routed.Add(-1)
 		}
 		m.routing = routing{}
@@ -47,13 +50,14 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 		h := a.CheckOf(route.Container)
 		o.Health, o.HealthReason = h.Status, h.Why
 	}
-	o.Addresses, o.Withdrawn = route.Addresses, len(m.routing.withdrawals) > 0
+	o.Addresses, o.Backend, o.Withdrawn = route.Addresses, route.Backend, len(m.routing.withdrawals) > 0
 	m.routing.reported = o
 	if was == nil {
 		a.routed.Add(1)
 		return true
 	}
-	return was.Active != o.Active || was.Health != o.Health || was.Withdrawn != o.Withdrawn || !maps.Equal(was.Addresses, o.Addresses)
+	return was.Active != o.Active || was.Health != o.Health || was.Withdrawn != o.Withdrawn ||
+		!maps.Equal(was.Addresses, o.Addresses) || !proto.Equal(was.Backend, o.Backend)
 }
 
 // withdrawFirst makes a Stop or Restart withdraw its unit, and those that stop with it.
@@ -109,6 +113,7 @@ func (a *Agent) withdraw(ctx context.Context, w *withdrawal, chosen func(unit.Na
 				}
 			})
 		})
+		hook.Each(a.hooks, func(e hook.Exposer) { all.Go(func() { e.Drain(ctx, u) }) })
 	}
 	all.Wait()
 	return units

@@ -33,7 +33,7 @@ func (x *index) startsFirst(u *unitEntry) bool {
 // servesOn says whether a unit gets calls on a machine. A routed one must also have its port.
 func (ms *machines) servesOn(u *unitEntry, id registry.MachineID) bool {
 	return ms.holdsOn(u, id, func(a *registry.Assignment, o *registry.Observed) bool {
-		return a.Target == registry.Target_LAUNCHED && o.Serves() && !o.Withdrawn && (o.Backend == nil || o.Backend.Port != 0)
+		return a.Target == registry.Target_LAUNCHED && o.Serves() && !o.Withdrawn
 	}) && ms.byID[id].known.State == placement.Ready
 }
 

@@ -46,10 +46,10 @@ func MemberDown(m *Machine, member *Member) bool {
 const VolumeUsersMax = 8
 
 // Serves says whether a unit does what it is for, as its machine sees it: it is
-// active, and healthy if that is checked.
+// active, healthy if that is checked, and listens if it has Route=.
 func (o *Observed) Serves() bool {
 	up := o.Active == "active" || o.Active == "reloading" || o.Active == "refreshing"
-	return up && (o.Health == "" || o.Health == "healthy")
+	return up && (o.Health == "" || o.Health == "healthy") && (o.Backend == nil || o.Backend.Port != 0)
 }
 
 // The keys of a machine's facts. Units may ask for them in MachineMetadata=, as

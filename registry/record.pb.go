@@ -2272,8 +2272,9 @@ func (x *Observed) GetBackend() *Backend {
 type Backend struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Port          uint32                 `protobuf:"varint,1,opt,name=port,proto3" json:"port,omitempty"`
-	Network       string                 `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"` // the overlay network on which it has the port; empty: the port is its machine's
-	Problem       string                 `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"` // why it has no port, with the fix
+	Network       string                 `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"`    // the overlay network on which it has the port; empty: the port is its machine's
+	Problem       string                 `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`    // why it has no port, with the fix; empty without a port: it doesn't listen yet
+	Draining      bool                   `protobuf:"varint,4,opt,name=draining,proto3" json:"draining,omitempty"` // its stop waits for the requests that it has under way
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2327,6 +2328,13 @@ func (x *Backend) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *Backend) GetDraining() bool {
+	if x != nil {
+		return x.Draining
+	}
+	return false
 }
 
 // Volume is kept under volumes/<machine>/<name>, written by the machine that has it. A name
@@ -3679,11 +3687,12 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Q\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"m\n" +
 	"\aBackend\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xa8\x01\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x1a\n" +
+	"\bdraining\x18\x04 \x01(\bR\bdraining\"\xa8\x01\n" +
 	"\x06Volume\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\tR\x05units\x12\x1d\n" +

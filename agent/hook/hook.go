@@ -6,6 +6,7 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -66,10 +67,28 @@ type Router interface {
 	AwaitWithdrawn(ctx context.Context, u unit.Name) (late []string)
 }
 
+// Exposer is a Hook through which the requests of the ingress reach units. The agent reports and
+// withdraws such a unit as it does one of a [Router], and also lets it finish its requests.
+type Exposer interface {
+	// Expose is [Router.Route] for a hook that looks at the processes of a run.
+	Expose(u unit.Name, run Run) (Route, bool)
+	// Ended says that a unit no longer runs. It must be quick, too.
+	Ended(u unit.Name)
+	// Drain returns when a withdrawn unit has no requests under way, or can't be waited for any longer.
+	Drain(ctx context.Context, u unit.Name)
+}
+
+// Run is one run of a unit.
+type Run struct {
+	Started  time.Time // its main process
+	Starting bool      // it is not active yet
+}
+
 // Route is how calls reach the present run of a unit.
 type Route struct {
 	Addresses map[string]string // by network
 	Container string            // the name of the container that answers; empty: not known
+	Backend   *registry.Backend // nil: the ingress doesn't call it; never changed
 }
 
 // Needs is what a unit needs of hooks.
@@ -205,10 +224,9 @@ func (l List) Notify(ctx context.Context, e Event, u Unit) error {
 	return nil
 }
 
-// Route is how calls reach a running unit through any [Router].
-func (l List) Route(u unit.Name) (all Route, routed bool) {
-	Each(l, func(r Router) {
-		route, ok := r.Route(u)
+// Route is how calls reach a running unit through any [Router] or [Exposer].
+func (l List) Route(u unit.Name, run Run) (all Route, routed bool) {
+	add := func(route Route, ok bool) {
 		if !ok {
 			return
 		}
@@ -216,8 +234,10 @@ func (l List) Route(u unit.Name) (all Route, routed bool) {
 			all.Addresses, routed = map[string]string{}, true
 		}
 		maps.Copy(all.Addresses, route.Addresses)
-		all.Container = cmp.Or(all.Container, route.Container)
-	})
+		all.Container, all.Backend = cmp.Or(all.Container, route.Container), cmp.Or(all.Backend, route.Backend)
+	}
+	Each(l, func(r Router) { add(r.Route(u)) })
+	Each(l, func(e Exposer) { add(e.Expose(u, run)) })
 	return all, routed
 }
 

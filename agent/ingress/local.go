@@ -1,7 +1,13 @@
 package ingress
 
 import (
+	"bufio"
+	"cmp"
+	"encoding/binary"
+	"encoding/hex"
 	"fmt"
+	"io"
+	"net/netip"
 	"os"
 	"strings"
 
@@ -12,19 +18,40 @@ import (
 // Local is this machine's part in the ingress, for its API. It connects to nothing yet.
 func Local() ingress.Local {
 	proxy, _ := api.Dial("unix://"+ControlSocket, nil) // the endpoint is well-formed
-	return ingress.Local{Proxy: proxy, Listening: listening}
+	return ingress.Local{Proxy: proxy, Listening: func(port uint16) bool { return len(Listeners(0, port)) > 0 }}
 }
 
-// listening reads the kernel's tables, since clusterd may not bind a port below 1024 to find out.
-func listening(port uint16) bool {
-	const listenState = "0A"
-	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		sockets, _ := os.ReadFile(table) // a kernel may lack IPv6
-		for line := range strings.Lines(string(sockets)) {
-			if f := strings.Fields(line); len(f) > 3 && f[3] == listenState && strings.HasSuffix(f[1], fmt.Sprintf(":%04X", port)) {
-				return true
-			}
+// Listeners returns the addresses at which a TCP port listens in the network namespace of a
+// process; pid 0 is this one. It reads the kernel's tables, since a connection would disturb the
+// program, and clusterd may not bind a port below 1024 to find out.
+func Listeners(pid int, port uint16) (at []netip.Addr) {
+	for _, name := range []string{"tcp", "tcp6"} {
+		if table, err := os.Open(fmt.Sprintf("/proc/%d/net/%s", cmp.Or(pid, os.Getpid()), name)); err == nil { // a kernel may lack IPv6
+			at = append(at, listeners(table, port)...)
+			table.Close()
 		}
 	}
-	return false
+	return at
+}
+
+// listeners stops at the first connection: the kernel lists the listening sockets first, and a
+// busy machine has very many others.
+func listeners(table io.Reader, port uint16) (at []netip.Addr) {
+	const listenState = "0A"
+	lines := bufio.NewScanner(table)
+	for lines.Scan(); lines.Scan(); { // after the heading
+		f := strings.Fields(lines.Text())
+		if len(f) < 4 || f[3] != listenState {
+			break
+		}
+		text, ours := strings.CutSuffix(f[1], fmt.Sprintf(":%04X", port))
+		words, _ := hex.DecodeString(text) // what is no address is left out below
+		for i := 0; i+4 <= len(words); i += 4 {
+			binary.NativeEndian.PutUint32(words[i:], binary.BigEndian.Uint32(words[i:]))
+		}
+		if address, ok := netip.AddrFromSlice(words); ok && ours {
+			at = append(at, address.Unmap())
+		}
+	}
+	return at
 }

@@ -9,6 +9,8 @@ const (
 	RelaySocket    = "api.sock"
 	// ControlSocket is held by systemd, and only root may connect.
 	ControlSocket = "/run/clusterd-ingress.sock"
+	// SelectedFile is in clusterd's data directory while the machine has the proxy.
+	SelectedFile = "ingress.json"
 	// RunDir belongs to the proxy's user, by which the machine's rules know its connections.
 	RunDir = "/run/clusterd-ingress"
 )

@@ -86,10 +86,10 @@ func (s Service) expand(o Options) (_ Service, err error) {
 	return s, nil
 }
 
-func (s Service) install(dir string, systemctl func(...string) error) error {
+// write writes the units, and says whether that has changed one that was there.
+func (s Service) write(dir string) (replaced bool, err error) {
 	units := map[string]string{s.TriggerName(): s.TriggerUnit}
 	units[s.ServiceName()] = s.Unit
-	replaced := false // systemd finds a new unit without a reload
 	for name, text := range units {
 		file := filepath.Join(dir, name)
 		old, err := os.ReadFile(file)
@@ -98,10 +98,18 @@ func (s Service) install(dir string, systemctl func(...string) error) error {
 		}
 		replaced = replaced || !errors.Is(err, fs.ErrNotExist)
 		if err := atomicfile.WritePublic(file, []byte(text)); err != nil {
-			return err
+			return false, err
 		}
 	}
-	if replaced {
+	return replaced, nil
+}
+
+func (s Service) install(dir string, systemctl func(...string) error) error {
+	replaced, err := s.write(dir)
+	if err != nil {
+		return err
+	}
+	if replaced { // systemd finds a new unit without a reload
 		err := systemctl("daemon-reload")
 		if err == nil && s.Run != nil { // an upgrade restarts it before clusterd writes its new unit
 			err = systemctl("--no-block", "try-restart", s.ServiceName())
@@ -129,6 +137,31 @@ func (s Service) Renew(o Options) error {
 		return err
 	}
 	return Systemctl("--no-block", "restart", s.TriggerName(), s.ServiceName())
+}
+
+// Remove undoes Ensure. It also deletes the directories that systemd keeps for the service.
+func (s Service) Remove() error { return s.remove(UnitDir, Systemctl) }
+
+func (s Service) remove(dir string, systemctl func(...string) error) error {
+	file := func(name string) string { return filepath.Join(dir, name) }
+	if err := os.RemoveAll(file(s.Name + ".known")); err != nil {
+		return err
+	}
+	// After a reboot the units are gone, and the directories are not. Only a unit can be cleaned.
+	s, err := s.expand(Options{})
+	if err == nil {
+		_, err = s.write(dir)
+	}
+	for _, args := range [][]string{{"daemon-reload"}, {"stop", s.TriggerName(), s.ServiceName()}, {"clean", "--what=all", s.ServiceName()}} {
+		if err == nil {
+			err = systemctl(args...)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	_ = systemctl("reset-failed", s.TriggerName(), s.ServiceName()) // it refuses a unit that systemd has forgotten
+	return errors.Join(os.RemoveAll(file(s.TriggerName())), os.RemoveAll(file(s.ServiceName())), systemctl("daemon-reload"))
 }
 
 // Systemctl runs systemctl. The error includes what it printed.

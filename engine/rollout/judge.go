@@ -42,6 +42,8 @@ func judgeWatched(a *registry.Assignment, o *registry.Observed, ends bool) (Stat
 		return Failed, ended(o)
 	case o.Serves():
 		return Well, ""
+	case o.Backend.GetProblem() != "" && o.Health != "starting": // a health check sets its own time limit
+		return Failing, o.Backend.Problem
 	case running:
 		return Changing, ""
 	case o.Active != "failed" && ends:

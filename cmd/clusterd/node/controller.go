@@ -80,6 +80,7 @@ func (c *controller) run(ctx context.Context) error {
 	defer c.engine.Store(nil)
 	waitServing := start(serving, c.stop, []task{
 		{"copy of the registry", copied.Run},
+		{"ingress", loop(c.proxy.Follow(copied, c.store))},
 		{"upkeep of etcd", loop(c.keeper.Run)},
 		{"gate", func(ctx context.Context) error {
 			defer context.AfterFunc(ctx, g.Stop)()

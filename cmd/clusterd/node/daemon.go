@@ -23,6 +23,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/pull"
 	"github.com/clusterd/clusterd/agent/ingress"
+	"github.com/clusterd/clusterd/agent/ingress/installer"
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
@@ -55,6 +56,7 @@ type daemon struct {
 	containers   *store.Dir
 	gossip       *gossip.Gossip
 	server       *server.Server
+	proxy        *installer.Installer
 	log          *slog.Logger
 	engine       atomic.Pointer[engine.Engine] // while this is a control machine
 	metrics      *engine.Metrics               // of all engines that ran here
@@ -109,6 +111,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 	if err = d.checkNotClone(ctx); err == nil { // a clone would speak in the original's name
 		waitCluster = start(rest, stop, []task{
 			{"gossip", loop(d.gossip.Run)},
+			{"ingress", loop(d.proxy.Run)},
 			{"own address", loop(func(context.Context) { d.publishAddress(ctx) })},
 			{"certificates", loop(func(ctx context.Context) { d.certificates.Run(ctx, func() { stop(nil) }) })},
 		})
@@ -175,6 +178,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		return nil, err
 	}
 	d.connectMember()
+	d.proxy = d.newInstaller()
 	if d.volumes, err = Volumes(); err != nil {
 		return nil, err
 	}

@@ -166,6 +166,9 @@ func (d *daemon) stayRemoved(ctx context.Context) {
 	notifySystemd(d.log, "STATUS=removed from the cluster; join it again: clusterd join TOKEN")
 	if !d.certificates.JoinedAgain() {
 		d.certificates.DropControlKeys()
+		if err := d.proxy.Uninstall(); err != nil {
+			d.log.Error("the proxy of the ingress stays until clusterd is restarted", "error", err)
+		}
 	}
 	d.certificates.AwaitJoin(ctx)
 }

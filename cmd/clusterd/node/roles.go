@@ -80,6 +80,7 @@ func (d *daemon) ordinary(ctx context.Context) (*etcd.Member, error) {
 	members := registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, d.log)
 	wait := start(ctx, cancel, []task{
 		{"list of control machines", members.Run},
+		{"ingress", loop(d.proxy.Follow(members, store))},
 		{"etcd member", loop(func(ctx context.Context) {
 			started = d.followMembers(ctx, members, conn)
 			cancel(agent.ErrHandover) // without effect if ctx has ended

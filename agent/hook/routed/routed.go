@@ -1,0 +1,211 @@
+package routed
+
+import (
+	"context"
+	"iter"
+	"net/netip"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	// A run that doesn't listen is looked at after a tenth of its age, within these bounds.
+	lookFirst = 20 * time.Millisecond
+	lookMax   = 5 * time.Second
+	// ListenMax is how long a program may take to listen before that is reported as a problem. It
+	// is systemd's default for a start.
+	ListenMax = 90 * time.Second
+	// loopbackMax is the same for one that listens only where the ingress can't reach it.
+	loopbackMax = 10 * time.Second
+)
+
+// Config is what the hook needs of its surroundings; see [OnThisMachine]. All fields are required.
+type Config struct {
+	Address netip.Addr // the machine's
+	// Container finds the running container of a unit, or the one that holds its network.
+	Container func(unit.Name) (Container, bool)
+	// Listeners returns the addresses at which a TCP port listens, in the network namespace of a
+	// process; pid 0 stands for the machine's.
+	Listeners func(pid int, port uint16) []netip.Addr
+}
+
+// Hook reports the backends of units, and drains them. Make it with New.
+type Hook struct {
+	hook.Nop
+	Config
+	env      hook.Env
+	controls Controls
+	wake     chan struct{}
+
+	mu      sync.Mutex
+	files   map[unit.Name]*file    // the latest of the units with Route=
+	sockets map[unit.Name][]uint16 // the TCP ports of socket units
+	runs    map[unit.Name]*run     // the latest of the units that had Route= at their start
+}
+
+// run is what is known of one run of a unit. It keeps its file, because the next one may be
+// written before the run ends.
+type run struct {
+	*file
+	started time.Time
+	active  time.Time // since when; zero: it is starting
+	next    time.Time // when it is looked at again; zero: it isn't
+	route   hook.Route
+}
+
+var (
+	_ hook.Exposer  = (*Hook)(nil)
+	_ hook.Reporter = (*Hook)(nil)
+)
+
+// New returns the hook.
+func New(env hook.Env, c Config, controls Controls) *Hook {
+	return &Hook{
+		Config: c, env: env, controls: controls, wake: make(chan struct{}, 1),
+		files: map[unit.Name]*file{}, sockets: map[unit.Name][]uint16{}, runs: map[unit.Name]*run{},
+	}
+}
+
+// Adopt notes the units that an earlier clusterd has left.
+func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
+	for u := range units {
+		h.note(u)
+	}
+}
+
+// ReportFirst does nothing: backends are a part of the units' reports.
+func (*Hook) ReportFirst(context.Context) {}
+
+// ReportAgain does nothing either.
+func (*Hook) ReportAgain() {}
+
+// Notify follows the units that come and go.
+func (h *Hook) Notify(_ context.Context, e hook.Event, u hook.Unit) error {
+	switch e {
+	case hook.Writing:
+		h.note(u)
+	case hook.Gone:
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		delete(h.files, u.Name)
+		delete(h.sockets, u.Name)
+	}
+	return nil
+}
+
+func (h *Hook) note(u hook.Unit) {
+	if u.File == nil {
+		return
+	}
+	f := fileOf(u, h.env.IsNsrun)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.files[u.Name] = f; f == nil {
+		delete(h.files, u.Name)
+	}
+	if u.Name.Type() == "socket" {
+		h.sockets[u.Name] = socketPorts(u)
+	}
+}
+
+// Expose returns the backend of a run. It looks at a run at once when that has become active:
+// after a restart of clusterd, a report without a port would take the unit out of service.
+func (h *Hook) Expose(u unit.Name, now hook.Run) (hook.Route, bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r := h.runs[u]
+	// A unit may be reported as starting with the main process of its last run.
+	if r == nil || !r.started.Equal(now.Started) || now.Starting && !r.active.IsZero() {
+		if h.files[u] == nil {
+			delete(h.runs, u)
+			return hook.Route{}, false
+		}
+		r = &run{file: h.files[u], started: now.Started, route: hook.Route{Backend: &registry.Backend{}}}
+		h.runs[u] = r
+	}
+	if !now.Starting && r.active.IsZero() {
+		r.active = time.Now()
+		r.settle(h.find(r.file, h.sockets[r.socket]))
+		hook.Signal(h.wake)
+	}
+	return r.route, true
+}
+
+// Ended forgets a unit's run.
+func (h *Hook) Ended(u unit.Name) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.runs, u)
+}
+
+// settle takes what a look has found, and says whether that changes the report.
+func (r *run) settle(f found) (changed bool) {
+	age := time.Since(r.active)
+	if r.next = (time.Time{}); f.patience > 0 {
+		r.next = time.Now().Add(min(max(age/10, lookFirst), lookMax))
+		if age < f.patience {
+			f.backend.Problem = ""
+		}
+	}
+	changed = f.container != r.route.Container || !proto.Equal(f.backend, r.route.Backend)
+	r.route = hook.Route{Container: f.container, Backend: f.backend}
+	return changed
+}
+
+// Run looks at the runs that don't listen yet, until ctx ends.
+func (h *Hook) Run(ctx context.Context) {
+	for {
+		due, next := h.due()
+		for u, r := range due {
+			if h.lookAgain(r) {
+				h.env.Units.Report(ctx, u)
+			}
+		}
+		var again <-chan time.Time
+		if !next.IsZero() {
+			again = time.After(time.Until(next))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-h.wake:
+		case <-again:
+		}
+	}
+}
+
+// due returns the runs to look at now, and the earliest time for any; zero: there is none.
+func (h *Hook) due() (due map[unit.Name]*run, next time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	due = map[unit.Name]*run{}
+	for u, r := range h.runs {
+		if r.next.IsZero() {
+			continue
+		}
+		if next.IsZero() || r.next.Before(next) {
+			next = r.next
+		}
+		if !r.next.After(time.Now()) {
+			due[u] = r
+		}
+	}
+	return due, next
+}
+
+// lookAgain doesn't hold the lock meanwhile, for which the agent's loop would wait.
+func (h *Hook) lookAgain(r *run) (changed bool) {
+	h.mu.Lock()
+	ports := h.sockets[r.socket]
+	h.mu.Unlock()
+	f := h.find(r.file, ports)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return r.settle(f)
+}

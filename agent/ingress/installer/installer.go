@@ -1,0 +1,179 @@
+package installer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
+)
+
+// The pauses after a failure, such as a port that is taken. systemd allows five starts in 10 s.
+const (
+	retryFirst = 2 * time.Second
+	retryMax   = 10 * time.Second
+)
+
+// Config is what an Installer works with. All fields are required.
+type Config struct {
+	Cluster string
+	Machine registry.MachineID
+	File    string                      // exists while the machine has the proxy, and outlasts a reboot
+	Install func() error                // starts the proxy's units; it may be called again
+	Remove  func() error                // stops and removes them, with the proxy's state
+	Relay   func(context.Context) error // serves the proxy's calls until the context ends
+	Log     *slog.Logger
+}
+
+// Installer keeps a machine's proxy as the cluster wants it. Make it with New.
+type Installer struct {
+	Config
+	wake     chan struct{}
+	read     atomic.Bool // the copy that is followed was complete
+	disabled atomic.Bool
+
+	mu     sync.Mutex
+	wanted selection
+	lost   bool // that was logged
+
+	// Only Run touches these, and Uninstall after it.
+	saved    selection // what File says
+	present  bool      // File exists
+	running  bool      // Install has succeeded
+	endRelay func()    // nil: no relay runs
+}
+
+// New returns an Installer over what an earlier one left in File.
+func New(c Config) *Installer {
+	i := &Installer{Config: c, wake: make(chan struct{}, 1)}
+	data, err := os.ReadFile(c.File)
+	i.present = !errors.Is(err, fs.ErrNotExist)
+	if i.present && json.Unmarshal(data, &i.saved) != nil {
+		i.saved = selection{Cluster: c.Cluster, Epoch: 1} // the file itself says enough
+	}
+	if i.saved.Cluster == c.Cluster {
+		i.wanted = i.saved
+	}
+	return i
+}
+
+// Disabled says that the cluster is known to have no ingress.
+func (i *Installer) Disabled() bool { return i.disabled.Load() }
+
+func (i *Installer) sight(s sighting) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	next, lost := i.wanted.after(s)
+	if lost && !i.lost {
+		i.Log.Warn("in the restored registry this is no ingress machine; its proxy serves the routes that it last knew, until clusterctl ingress enable")
+	}
+	if i.lost = lost; next != i.wanted {
+		i.wanted = next
+		hook.Signal(i.wake)
+	}
+}
+
+// Run works until ctx ends, and leaves the proxy as it is.
+func (i *Installer) Run(ctx context.Context) {
+	defer i.stopRelay()
+	for pause, logged := retryFirst, ""; ; {
+		i.mu.Lock()
+		wanted := i.wanted
+		i.mu.Unlock()
+		var again <-chan time.Time
+		if err := i.reconcile(ctx, wanted); err == nil {
+			pause, logged = retryFirst, ""
+		} else if again, pause = time.After(pause), min(2*pause, retryMax); err.Error() != logged {
+			logged = err.Error()
+			i.Log.Warn("this machine's part in the ingress is not in its desired state; clusterd keeps trying", "error", err)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-i.wake:
+		case <-again:
+		}
+	}
+}
+
+func (i *Installer) reconcile(ctx context.Context, wanted selection) error {
+	if i.saved.Cluster != wanted.Cluster { // the keys of a cluster that the machine has left go, too
+		if err := i.Uninstall(); err != nil {
+			return err
+		}
+	}
+	if wanted == (selection{}) {
+		return nil
+	}
+	if wanted != i.saved { // first, so that no crash leaves a proxy that nobody removes
+		data, _ := json.Marshal(wanted) // it has no type that fails
+		if err := atomicfile.WriteSync(filepath.Dir(i.File), i.File, data); err != nil {
+			return fmt.Errorf("install the proxy: %w", err)
+		}
+		i.saved, i.present = wanted, true
+	}
+	if i.endRelay == nil {
+		i.startRelay(ctx)
+	}
+	if i.running {
+		return nil
+	}
+	if err := i.Install(); err != nil {
+		return fmt.Errorf("install the proxy: %w", err)
+	}
+	i.running = true
+	i.Log.Info("ingress proxy installed")
+	return nil
+}
+
+// Uninstall removes the proxy, if the machine has it. Don't call it while Run runs.
+func (i *Installer) Uninstall() error {
+	if !i.present {
+		return nil
+	}
+	i.stopRelay()
+	i.running = false
+	err := i.Remove()
+	if err == nil {
+		err = os.RemoveAll(i.File)
+	}
+	if err != nil {
+		return fmt.Errorf("remove the proxy: %w", err)
+	}
+	i.saved, i.present = selection{}, false
+	i.Log.Info("ingress proxy removed, with its certificates")
+	return nil
+}
+
+func (i *Installer) startRelay(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	var relay sync.WaitGroup
+	relay.Go(func() {
+		for logged := false; ; logged = true {
+			if err := i.Relay(ctx); err != nil && !logged {
+				i.Log.Warn("the proxy gets no new routes; clusterd keeps trying", "error", err)
+			}
+			if !registry.Sleep(ctx, retryFirst) {
+				return
+			}
+		}
+	})
+	i.endRelay = func() { cancel(); relay.Wait() }
+}
+
+func (i *Installer) stopRelay() {
+	if i.endRelay != nil {
+		i.endRelay()
+		i.endRelay = nil
+	}
+}

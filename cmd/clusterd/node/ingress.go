@@ -1,0 +1,84 @@
+package node
+
+import (
+	"context"
+	"hash/crc32"
+	"iter"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/routed"
+	"github.com/clusterd/clusterd/agent/ingress"
+	"github.com/clusterd/clusterd/agent/ingress/installer"
+	"github.com/clusterd/clusterd/agent/ingress/relay"
+	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/registry/api"
+	calls "github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// newInstaller makes what keeps this machine's proxy. It needs id and peers.
+func (d *daemon) newInstaller() *installer.Installer {
+	return installer.New(installer.Config{
+		Cluster: d.id.Cluster, Machine: d.id.Machine, File: filepath.Join(d.DataDir, ingress.SelectedFile), Log: d.log,
+		Install: installProxy, Remove: service.Ingress().Remove,
+		Relay: func(ctx context.Context) error {
+			r := &relay.Relay{Endpoints: d.controlEndpoints, TLS: d.id.Credentials.ClientTLS(pki.Control)}
+			return r.Serve(ctx, filepath.Join(ingress.RelayDir, ingress.RelaySocket))
+		},
+	})
+}
+
+func installProxy() error {
+	self, err := os.Executable()
+	if err == nil {
+		err = relay.MakeDir(ingress.RelayDir)
+	}
+	if err != nil {
+		return err
+	}
+	return service.Ingress().Ensure(service.Options{Program: filepath.Join(filepath.Dir(self), service.IngressProgram)})
+}
+
+// controlEndpoints lists the control machines' APIs. A control machine begins with itself, and
+// the other machines spread evenly.
+func (d *daemon) controlEndpoints() (endpoints []string) {
+	apis := slices.Sorted(slices.Values(d.peers.APIs()))
+	first := slices.Index(apis, d.id.HostPort(d.APIPort))
+	if first < 0 {
+		first = int(crc32.ChecksumIEEE([]byte(d.id.Machine)) >> 16)
+	}
+	for i := range apis {
+		endpoints = append(endpoints, "https://"+apis[(first+i)%len(apis)])
+	}
+	return endpoints
+}
+
+func (d *daemon) routedHook(env hook.Env) *routed.Hook {
+	address, _ := netip.ParseAddr(d.id.Address) // with a host name, only ports on all addresses count
+	return routed.New(env, routed.OnThisMachine(address, d.containers), routed.Controls{
+		Endpoints: func() []string {
+			if d.proxy.Disabled() {
+				return nil
+			}
+			return d.controlEndpoints()
+		},
+		Drain: d.drainAt,
+	})
+}
+
+func (d *daemon) drainAt(ctx context.Context, endpoint string, u unit.Name) iter.Seq2[calls.Drain, error] {
+	return func(yield func(calls.Drain, error) bool) {
+		client, err := api.Dial(endpoint, d.id.Credentials.ClientTLS(pki.Control))
+		if err != nil {
+			yield(calls.Drain{}, err)
+			return
+		}
+		defer client.Close()
+		calls.DrainCall.At(string(u)).Lines(ctx, client, api.None{}, "drain "+string(u))(yield)
+	}
+}
