@@ -140,7 +140,7 @@ quick: format ## the daily command: formatting, and the unit tests that are fast
 	@functional/tests.sh quick
 
 # lint takes the processor time that tests leave while they wait.
-test: PACKAGES += debootstrap musl-tools fish zsh
+test: PACKAGES += debootstrap musl-tools fish zsh chromium-headless-shell libnss3-tools
 test: deps lab-programs ## run all tests but the slow sets: test-simulated, test-images, test-systems, test-kernel (root)
 	@nice -n 19 $(MAKE) --no-print-directory lint & lint=$$!; functional/tests.sh all; tests=$$?; wait $$lint && exit $$tests
 
@@ -179,7 +179,8 @@ soak: ## simulate SEEDS= clusters in which everything goes wrong, a million by d
 mutants: ## break the product in many ways, and see that the simulation notices each
 	$(GO) test -count=1 -v -timeout 0 ./engine/sim/mutants/ -run-mutants
 
-test-functional: lab-programs ## tests on lab machines (root)
+test-functional: PACKAGES += chromium-headless-shell libnss3-tools
+test-functional: deps lab-programs ## tests on lab machines (root)
 	@functional/tests.sh lab
 
 lab-programs: build bin/gotestsum bin/nfpm bin/prometheus bin/fleetctl

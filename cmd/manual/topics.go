@@ -20,7 +20,7 @@ var pages embed.FS
 var topics = []string{
 	"first-cluster", "concepts", "moving", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "mounts", "bridges", "health", "isolation",
-	"directories", "releases", "environments", "updates", "networks", "naming", "floating", "data", "timers", "fencing",
+	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "floating", "data", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
 	"command-line", "access", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
@@ -47,6 +47,8 @@ func TopicFor(word string) string {
 		return "containers"
 	case "network", "overlay", "wireguard", "tunnel":
 		return "networks"
+	case "route", "proxy", "website":
+		return "routing"
 	case "bridge", "ports", "pods", "firewall", "firewalls":
 		return "bridges"
 	case "apply", "files", "secret", "secrets":

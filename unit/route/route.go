@@ -88,7 +88,7 @@ func Parse(text string) (Route, error) {
 // Key declares Route=.
 func Key() option.Key[[]Route] {
 	return option.New("Route", option.List, option.RestartsAtFirst, "shop.example.org",
-		"The [ingress](ingress.md) sends HTTPS requests for this host name to the unit. It may have a path, as in `shop.example.org/api`, or be a wildcard.",
+		"The [ingress](routing.md) sends HTTPS requests for this host name to the unit. It may have a path, as in `shop.example.org/api`, or be a wildcard.",
 		func(routes []Route, w option.Word) ([]Route, error) {
 			r, err := Parse(w.Text)
 			if err != nil || slices.Contains(routes, r) {
