@@ -114,6 +114,10 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 	if before := x.rollouts.waiting(u, id); before != nil {
 		want = before
 	}
+	if guest := x.ingress.isGuest(u, id); guest != want.ForIngress {
+		want = proto.CloneOf(want)
+		want.ForIngress = guest
+	}
 	if has.Assignment != nil && proto.Equal(has.Assignment, want) {
 		return
 	}
@@ -163,7 +167,9 @@ func (x *index) takeOff(u *unitEntry, id registry.MachineID, c *change) {
 		c.delete(registry.AssignmentKey(id, u.name), has.modified)
 		c.guard(registry.AliveKey(id), 0)
 	default:
-		c.put(registry.AssignmentKey(id, u.name), x.departing(u, id), has.modified)
+		departing := x.departing(u, id)
+		departing.ForIngress = has.GetForIngress()
+		c.put(registry.AssignmentKey(id, u.name), departing, has.modified)
 		if m.known.Drained && wanted {
 			c.guard(registry.SettingsKey(id), m.set)
 			c.guard(registry.RebootKey(id), m.reboot.modified)
@@ -234,7 +240,7 @@ func (x *index) unneeded(u *unitEntry, id registry.MachineID, d placement.Decisi
 	case u.rec == nil || x.records.trouble[u.name] != "":
 		return false
 	case x.cluster.IsOverlay(u.name):
-		return x.machines.byID[id].known.State == placement.Ready && !x.overlays.neededOn(id, u.name)
+		return x.machines.byID[id].known.State == placement.Ready && !x.overlays.neededOn(id, u.name) && !x.ingress.awaitsSlice(id, u.name)
 	case !u.wanted(x.cluster):
 		return ordered
 	case x.cluster.Unit(u.name).Options.Global:

@@ -70,6 +70,7 @@ func (x *index) clone() *index {
 		is.strays = nil // fill finds them
 		to.machines.byID[id] = &is
 	}
+	to.ingress.rec = x.ingress.rec
 	to.refusals.copyFrom(x.refusals)
 	to.unplaced = maps.Clone(x.unplaced)
 	return to

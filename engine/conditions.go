@@ -22,7 +22,7 @@ func (cs conditions) of(u *unitEntry) release.Condition {
 	pending := u.pending != nil && u.pending.Generation >= u.rec.GetGeneration()
 	launched, copies := u.rec.GetTarget() == registry.Target_LAUNCHED && !u.finished(), 0
 	for id, a := range u.assigned.all() {
-		if a.Assignment == nil || launched && !a.live() {
+		if a.Assignment == nil || a.ForIngress || launched && !a.live() {
 			continue
 		}
 		copies++

@@ -119,7 +119,7 @@ func (x *index) decidePart(names []unit.Name, written map[unit.Name]bool) []chan
 	made := map[unit.Name]bool{}
 	decisions := x.handlers.addTo(x.cluster.Plan(decidable))
 	x.restore.unplaceWaitingMembers(decisions, x.records)
-	for _, d := range x.overlays.addTo(decisions, decidable) {
+	for _, d := range x.overlays.addTo(decisions, decidable, x.ingress.joined) {
 		if written[d.Unit] {
 			x.queue.dirty[d.Unit] = true
 			continue

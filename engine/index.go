@@ -33,6 +33,7 @@ type index struct {
 	restore  *restore
 	handlers *handlers
 	overlays *overlays
+	ingress  *ingress
 	limits   *setLimits
 	networks *networks
 
@@ -71,7 +72,8 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 	x.addresses = newAddresses(cluster, records, queue, machines, files)
 	x.secrets = newSecrets(records)
 	x.rollouts.secrets = x.secrets
-	x.networks = newNetworks(records, machines, files, x.restore)
+	x.ingress = newIngress(x.overlays)
+	x.networks = newNetworks(records, machines, files, x.restore, x.ingress)
 	x.limits = &setLimits{cluster: cluster, records: records, queue: queue, files: files, handlers: x.handlers}
 	x.overlayLimits = newOverlayLimits(cluster, records, queue)
 	x.reboots = newReboots(log, timing, cluster, records, machines, x.departureOf)
@@ -89,6 +91,8 @@ func (x *index) apply(e registry.Event, now time.Time) {
 	case registry.ClusterPrefix:
 		if e.Key == registry.ClusterKey {
 			x.applyCluster(e)
+		} else if e.Key == registry.IngressKey {
+			x.ingress.apply(e)
 		}
 	case registry.UnitsPrefix:
 		x.queue.dirty[unit.Name(rest)] = true
@@ -110,6 +114,7 @@ func (x *index) apply(e registry.Event, now time.Time) {
 	case registry.NetworksPrefix:
 		x.networks.apply(rest, e)
 		x.overlayLimits.applyNetwork(rest, e)
+		x.ingress.applyNetwork(rest)
 	case registry.TunnelsPrefix:
 		x.networks.applyTunnel(registry.MachineID(rest), e)
 		x.overlayLimits.applyTunnel(registry.MachineID(rest), e)

@@ -50,6 +50,7 @@ func (x *index) loadUnit(name unit.Name, rec registry.Record) {
 	x.files.refer(sources(is.Source), 1)
 	x.cluster.SetUnit(is)
 	x.handlers.note(u)
+	x.ingress.note(u, is)
 	x.networks.members.note(u)
 }
 

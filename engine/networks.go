@@ -29,6 +29,7 @@ type networks struct {
 	restore  *restore
 	members  *members
 	tunnels  *tunnels
+	ingress  *ingress
 
 	from      netip.Prefix // the cluster's range
 	epoch     uint64
@@ -54,9 +55,9 @@ type networks struct {
 	unrecorded map[unit.Network]bool       // not stale, but a machine holds a block that no network has
 }
 
-func newNetworks(records *records, machines *machines, files *files, restore *restore) *networks {
+func newNetworks(records *records, machines *machines, files *files, restore *restore, ingress *ingress) *networks {
 	ns := &networks{
-		records: records, machines: machines, restore: restore, tunnels: newTunnels(records, machines),
+		records: records, machines: machines, restore: restore, ingress: ingress, tunnels: newTunnels(records, machines),
 		from: subnet.DefaultRange(), epochs: map[unit.Network]uint64{}, slicesOf: map[registry.MachineID]map[unit.Network]bool{},
 		settled: map[unit.Network]*settledNames{}, renamed: map[unit.Network]bool{}, dirty: map[unit.Network]bool{}, tight: map[unit.Network]bool{},
 		stale: map[unit.Network]bool{}, adopting: map[unit.Network]bool{}, keptFor: map[unit.Network]registry.MachineID{},
@@ -266,7 +267,7 @@ func (ns *networks) plan(cluster subnet.Cluster, n unit.Network) []change {
 	}
 	if withMachines {
 		stored.readSlices(ns.records)
-		want.Machines = ns.machinesOf(stored)
+		want.Machines, want.Registered = ns.machinesOf(stored), ns.ingress.cluster.Registered()
 	}
 	if whole {
 		stored.readAddresses(ns.records)
@@ -321,15 +322,16 @@ func (ns *networks) planFor(cluster subnet.Cluster, stored storedNetwork, want s
 func (ns *networks) machinesOf(stored storedNetwork) map[registry.MachineID]subnet.Machine {
 	n, all := stored.name, map[registry.MachineID]subnet.Machine{}
 	var assigned perMachine[assignment]
+	var guests []registry.MachineID
 	if _, defined := ns.members.overlays[n]; defined {
-		assigned = ns.records.unit(n.Service()).assigned
+		assigned, guests = ns.records.unit(n.Service()).assigned, ns.ingress.machinesOf(n)
 	}
 	believed := ns.stale[n] && (stored.rec != nil || ns.adopting[n])
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(stored.Slices)), maps.Keys(ns.tunnels.listing[n]))
 	for id := range assigned.all() {
 		ids = append(ids, id)
 	}
-	for _, id := range ids {
+	for _, id := range append(ids, guests...) {
 		if ns.tunnels.removed(id, ns.epoch) {
 			continue
 		}
@@ -338,8 +340,9 @@ func (ns *networks) machinesOf(stored storedNetwork) map[registry.MachineID]subn
 		t, m := ns.tunnels.get(id), ns.machines.byID[id]
 		held := t.networks[n]
 		mayUse := held.claim.Slice.IsValid() || t.unreadable || m == nil || !m.living
+		_, guest := slices.BinarySearch(guests, id)
 		all[id] = subnet.Machine{
-			Wants: a.live(), Keeps: recorded && isAssigned || (recorded || believed) && mayUse, Late: ns.late[id] && t.epoch == ns.epoch,
+			Wants: a.live() && !a.ForIngress, Guest: guest, Keeps: recorded && isAssigned || (recorded || believed) && mayUse, Late: ns.late[id] && t.epoch == ns.epoch,
 			Refuses: held.refuses && !held.claim.Slice.IsValid(), Holds: held.claim,
 		}
 	}

@@ -93,6 +93,9 @@ func (ol *overlayLimits) setRefusal(network unit.Network, id registry.MachineID,
 func (ol *overlayLimits) wake() {
 	for network := range ol.changed {
 		ol.queue.mark(ol.cluster.Requiring(network.Service())...)
+		if ol.cluster.IsOverlay(network.Service()) { // for its guests
+			ol.queue.mark(network.Service())
+		}
 	}
 	clear(ol.changed)
 }

@@ -66,8 +66,8 @@ func (ov *overlays) note(before, after placement.Unit) {
 }
 
 // addTo adds the decisions about the networks among names, and those whose members were given
-// other machines.
-func (ov *overlays) addTo(decisions []placement.Decision, names []unit.Name) []placement.Decision {
+// other machines. joined returns the ingress machines of a network.
+func (ov *overlays) addTo(decisions []placement.Decision, names []unit.Name, joined func(unit.Name) []registry.MachineID) []placement.Decision {
 	networks := ov.cluster.StaleOverlays()
 	for _, name := range names {
 		if ov.cluster.IsOverlay(name) {
@@ -77,7 +77,7 @@ func (ov *overlays) addTo(decisions []placement.Decision, names []unit.Name) []p
 	slices.Sort(networks)
 	for _, name := range slices.Compact(networks) {
 		if ov.records.decidable(name) {
-			decisions = append(decisions, ov.cluster.Follow(name, func(id registry.MachineID) bool { return ov.neededOn(id, name) }))
+			decisions = append(decisions, ov.cluster.Follow(name, func(id registry.MachineID) bool { return ov.neededOn(id, name) }, joined(name)...))
 		}
 	}
 	return decisions

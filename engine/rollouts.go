@@ -203,7 +203,7 @@ func (ro *rollouts) groupsOf(r *familyState, now time.Time) []*group {
 		g.units = append(g.units, u)
 		copies := len(g.Copies)
 		for id, a := range u.assigned.all() {
-			if !a.live() {
+			if !a.live() || a.ForIngress {
 				continue
 			}
 			at := unitCopy{name, id}
@@ -352,7 +352,7 @@ func (ro *rollouts) waiting(u *unitEntry, id registry.MachineID) *registry.Assig
 	}
 	has := u.assigned.at(id)
 	if has.live() {
-		if rollout.Took(u.rec, has.Assignment) {
+		if has.ForIngress || rollout.Took(u.rec, has.Assignment) {
 			return nil
 		}
 		return has.Assignment

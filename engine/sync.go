@@ -83,6 +83,7 @@ func (x *index) syncUnit(u *unitEntry) {
 	x.markRequired(before, after)
 	x.handlers.note(u)
 	x.overlays.note(before, after)
+	x.ingress.note(u, after)
 	if name.IsTemplate() {
 		x.queue.mark(x.cluster.AwaitingInstance(name)...)
 	}

@@ -20,13 +20,14 @@ import (
 // world is a registry built from sentences, one a line:
 //
 //	restored
-//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64] [fences] [overlays] [GiB:4] [tasks:100]
+//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64] [fences] [overlays] [proxy] [GiB:4] [tasks:100]
 //	drain m1 | restore m1
 //	reboot m1 waiting
 //	away m1 | shutdown m1 | confirmed m1
 //	unit web.service launched [g3] [needs:254] [wish:m2] [was:Priority=1] [file=TEXT] [Requires=db.service] [Conflicts=db.service] [Global=yes] ...
 //	limit shop 4G, for units with set:shop [restored]
 //	deployed shop, by a deployer
+//	enabled [edge=yes] | disabled, the ingress
 //	network shop.network usable | full WHY | problem WHY
 //	slice shop.network m1
 //	tunnel m1 [shop.network [REFUSAL]]
@@ -136,6 +137,10 @@ func (w *world) say(text string) {
 			w.put(registry.GrantKey(words[1]), &registry.Grant{MemoryBytes: bytes})
 		case "deployed":
 			w.put(registry.DeployedKey(words[1]), &registry.Owner{Set: words[1]})
+		case "enabled":
+			w.put(registry.IngressKey, &registry.Ingress{Metadata: strings.Join(words[1:], " ")})
+		case "disabled":
+			w.remove(registry.IngressKey)
 		case "garbage":
 			w.commit(registry.Op{Key: words[1], Value: []byte("\xff\xfenot a record")})
 		default:
@@ -176,6 +181,8 @@ func (w *world) machine(name string, words []string) {
 			rec.Software, rec.IngressSoftware = "2", "2"
 		case strings.HasPrefix(word, "at:"):
 			rec.Addresses = append(rec.Addresses, strings.TrimPrefix(word, "at:"))
+		case word == "proxy":
+			rec.Software, rec.OverlaySoftware, rec.IngressSoftware = "2", "2", "2"
 		case word == "set-names":
 			rec.Facts = map[string]string{registry.FactSetNames: "yes"}
 		case strings.HasPrefix(word, "arch:"):

@@ -1867,6 +1867,7 @@ type Assignment struct {
 	Timer             *TimerState            `protobuf:"bytes,13,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                // as the unit's, when the timer was started here
 	TimerMoves        bool                   `protobuf:"varint,14,opt,name=timer_moves,json=timerMoves,proto3" json:"timer_moves,omitempty"`                                                   // with GONE: the timer goes on elsewhere, so its run under way ends here
 	Lingers           bool                   `protobuf:"varint,15,opt,name=lingers,proto3" json:"lingers,omitempty"`                                                                           // the unit has moved, and goes on here until its new copy serves; only the engine acts on this
+	ForIngress        bool                   `protobuf:"varint,20,opt,name=for_ingress,json=forIngress,proto3" json:"for_ingress,omitempty"`                                                   // of an overlay network: the machine has no member, and is on it for its proxy
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2002,6 +2003,13 @@ func (x *Assignment) GetTimerMoves() bool {
 func (x *Assignment) GetLingers() bool {
 	if x != nil {
 		return x.Lingers
+	}
+	return false
+}
+
+func (x *Assignment) GetForIngress() bool {
+	if x != nil {
+		return x.ForIngress
 	}
 	return false
 }
@@ -3620,7 +3628,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aRemoved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
-	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xe8\x05\n" +
+	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\x89\x06\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -3642,7 +3650,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05timer\x18\r \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x12\x1f\n" +
 	"\vtimer_moves\x18\x0e \x01(\bR\n" +
 	"timerMoves\x12\x18\n" +
-	"\alingers\x18\x0f \x01(\bR\alingers\x1a9\n" +
+	"\alingers\x18\x0f \x01(\bR\alingers\x12\x1f\n" +
+	"\vfor_ingress\x18\x14 \x01(\bR\n" +
+	"forIngress\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

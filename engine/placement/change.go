@@ -36,6 +36,7 @@ const (
 	UpgradeSystemd  // of Machine, to Amount
 	UpgradeClusterd // of Machine
 	ConnectMachine  // Machine, to the network Value
+	LeaveIngress    // Machine
 	changeKinds
 	// FitLimit is about the limit of the unit's set, by doing Value. It is tried before all others.
 	FitLimit
@@ -93,6 +94,8 @@ func (ch Change) String() string {
 		return "upgrade clusterd on " + ch.Hostname
 	case ConnectMachine:
 		return "give " + ch.Hostname + " an address of its own in " + ch.Value
+	case LeaveIngress:
+		return "leave " + ch.Hostname + " out of the ingress, with clusterctl ingress enable --machines"
 	}
 	return "no change"
 }
@@ -113,7 +116,7 @@ type changeable interface {
 // applyTo makes the change, and returns a function that undoes it.
 func (ch Change) applyTo(c changeable) (undo func()) {
 	switch ch.Kind {
-	case Uncordon, EndDrain, SetMetadata, RemoveMetadata, BringBack, UpgradeSystemd, UpgradeClusterd, ConnectMachine:
+	case Uncordon, EndDrain, SetMetadata, RemoveMetadata, BringBack, UpgradeSystemd, UpgradeClusterd, ConnectMachine, LeaveIngress:
 		was, _ := c.Machine(ch.Machine)
 		c.SetMachine(ch.machine(was))
 		return func() { c.SetMachine(was) }
@@ -161,6 +164,8 @@ func (ch Change) machine(m Machine) Machine {
 	case ConnectMachine:
 		network, _ := netip.ParsePrefix(ch.Value) // it was written from one
 		m.Addresses = append(slices.Clone(m.Addresses), network)
+	case LeaveIngress:
+		m.Ingress = false
 	case SetMetadata, RemoveMetadata:
 		metadata := map[string]string{}
 		maps.Copy(metadata, m.Metadata)

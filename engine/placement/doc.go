@@ -20,6 +20,8 @@
 // An overlay network ties nothing together. Its members go to machines that can have it: the
 // instances of a template apart, other units together. See overlays.go.
 //
+// Ingress machines reserve ports 80 and 443; see ingress.go.
+//
 // Resources are what units' own limits, or their Requests=, add up to, with
 // those that are leaving, against what the machine has. A share refers to each
 // machine's own total; infinity, and no limit, count for nothing, as does what

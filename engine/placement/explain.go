@@ -276,6 +276,8 @@ func (r *remedies) ofMachine(m *machine, problems []Problem) {
 	case RuleAddress:
 		r.network(m, on)
 		return
+	case RuleIngress:
+		on.Kind = LeaveIngress
 	case RuleMetadata:
 		r.metadata(m, on)
 		return

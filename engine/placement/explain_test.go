@@ -274,6 +274,7 @@ func (p *pair) allChanges(name unit.Name) []Change {
 			}
 		}
 		add(Change{Kind: UpgradeClusterd, Machine: m.ID})
+		add(Change{Kind: LeaveIngress, Machine: m.ID})
 		if u.Systemd > m.systemd {
 			add(Change{Kind: UpgradeSystemd, Machine: m.ID, Amount: uint64(u.Systemd)})
 		}

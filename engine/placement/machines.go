@@ -35,6 +35,7 @@ type Machine struct {
 	Floats   bool         // its clusterd has floating addresses
 	// Addresses are its own, each with the prefix length of its network.
 	Addresses []netip.Prefix
+	Ingress   bool // it is an ingress machine
 	// HidesVolumes says that its clusterd is too old to report volumes: it may have any.
 	HidesVolumes bool
 	Cordoned     bool   // takes no new units
@@ -75,6 +76,7 @@ type table struct {
 	open       set            // those ready that are neither
 	passing    set            // those that will soon be drained
 	overlaying set            // those that can have overlay networks
+	ingress    set            // the ingress machines
 	unready    map[string]set // those registered and not ready, by Why
 	metadata   map[string]*attribute
 	versions   map[string]*set // by version of systemd
@@ -128,6 +130,12 @@ func (c *Cluster) SetMachine(to Machine) {
 	c.note(m, true)
 }
 
+// Registered is the number of machines.
+func (c *Cluster) Registered() int {
+	c.settle()
+	return c.registered.n
+}
+
 // DropMachine takes a machine's registration back. Places on it stay until
 // they are taken away.
 func (c *Cluster) DropMachine(id registry.MachineID) {
@@ -176,6 +184,7 @@ func (t *table) note(m *machine, in bool) {
 	t.open.set(m.slot, in && m.State == Ready && !m.Cordoned && !m.Drained)
 	t.passing.set(m.slot, in && m.Passing)
 	t.overlaying.set(m.slot, in && m.Overlays)
+	t.ingress.set(m.slot, in && m.Ingress)
 	if m.State != Ready {
 		s := t.unready[m.Why]
 		s.set(m.slot, in)
@@ -299,7 +308,7 @@ func (c *Cluster) makeRoom(joining []*machine) {
 }
 
 func (t *table) move(to []int32) {
-	for _, s := range []*set{&t.registered, &t.ready, &t.cordoned, &t.drained, &t.open, &t.passing, &t.overlaying} {
+	for _, s := range []*set{&t.registered, &t.ready, &t.cordoned, &t.drained, &t.open, &t.passing, &t.ingress, &t.overlaying} {
 		s.move(to)
 	}
 	for why, s := range t.unready {

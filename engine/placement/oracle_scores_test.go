@@ -72,7 +72,13 @@ func (c *oracle) ports(k *checks, u *omember, m *omachine) bool {
 			return false
 		}
 	}
-	return true
+	leaving, there := m.units[u.Name]
+	return there && !leaving && !u.Changed || c.reserved(k, u, m)
+}
+
+func (c *oracle) reserved(k *checks, u *omember, m *omachine) bool {
+	p, needs := ingressPort(u.Ports)
+	return !m.Ingress || !needs || k.add(RuleIngress, reservation(p))
 }
 
 func (c *oracle) portsYield(k *checks, u *omember, m *omachine) bool {
@@ -86,7 +92,7 @@ func (c *oracle) portsYield(k *checks, u *omember, m *omachine) bool {
 			return false
 		}
 	}
-	return true
+	return !u.Changed || c.reserved(k, u, m)
 }
 
 func oReplaces(a, b *omember) bool {

@@ -33,6 +33,7 @@ type overlay struct {
 	name    unit.Network
 	members tally             // those that are not leaving
 	touched map[*machine]bool // machines that got their first member or lost their last; see StaleOverlays
+	guests  map[*machine]bool // those that had no member, and got it for the ingress
 }
 
 // SetNetwork says what limits a network. It keeps the maps.
@@ -127,7 +128,7 @@ func (c *Cluster) countMember(u *member, m *machine, by int) {
 func (c *Cluster) StaleOverlays() (names []unit.Name) {
 	for n := range c.stale {
 		for m := range n.touched {
-			if s := n.unit.on(m); (s != nil && !s.leaving) != (c.machines[m.ID] == m && n.members.has(m.slot)) {
+			if s := n.unit.on(m); (s != nil && !s.leaving && !n.guests[m]) != (c.machines[m.ID] == m && n.members.has(m.slot)) {
 				names = append(names, n.unit.name)
 				break
 			}
@@ -139,13 +140,19 @@ func (c *Cluster) StaleOverlays() (names []unit.Name) {
 }
 
 // Follow decides about the unit of an overlay network, and takes it as placed: it is on the machines
-// of its members. On other machines it stays for as long as it is needed there.
-func (c *Cluster) Follow(name unit.Name, needed func(registry.MachineID) bool) Decision {
+// of its members, and on some ingress machines. On other machines it stays for as long as it is needed there.
+func (c *Cluster) Follow(name unit.Name, needed func(registry.MachineID) bool, ingress ...registry.MachineID) Decision {
 	c.settle()
 	n, on := c.overlays[name], map[*machine]bool{}
 	for slot := range n.members.all() {
 		if m := c.bySlot[slot]; m.registered {
 			on[m] = true
+		}
+	}
+	n.guests = map[*machine]bool{}
+	for _, id := range ingress {
+		if m := c.machines[id]; m != nil && m.registered && !on[m] {
+			on[m], n.guests[m] = true, true
 		}
 	}
 	var v verdict
@@ -159,7 +166,11 @@ func (c *Cluster) Follow(name unit.Name, needed func(registry.MachineID) bool) D
 	v.on = slices.SortedFunc(maps.Keys(on), byID)
 	c.applyVerdict(n.unit, v)
 	var p planning
-	return Decision{Unit: name, On: p.list(v.on), Off: p.list(v.off), Reason: "an overlay network is on the machines of its members"}
+	reason := "an overlay network is on the machines of its members"
+	if len(ingress) > 0 {
+		reason += ", and of the ingress"
+	}
+	return Decision{Unit: name, On: p.list(v.on), Off: p.list(v.off), Reason: reason}
 }
 
 // against says what keeps members of a network off a machine; nothing if the rule is empty.

@@ -142,6 +142,7 @@ func (p *pair) randomMachine(id registry.MachineID) Machine {
 		m.Memory, m.CPU, m.Tasks = []uint64{4, 8}[p.r.IntN(2)]<<30, 2000, uint64(p.r.IntN(2))*1000
 	}
 	m.Overlays = len(p.networks) > 0 && p.r.IntN(6) > 0
+	m.Ingress = m.Overlays && m.ID[len(m.ID)-1]%3 > 0
 	switch p.r.IntN(12) {
 	case 0:
 		m.State, m.Why = Held, p.pick("is silent", "is away")

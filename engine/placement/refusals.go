@@ -59,6 +59,7 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	r.peers()
 	r.rivals()
 	r.neighbours()
+	r.ingressPorts()
 	for _, line := range c.shortageOf(u).lines {
 		r.add(RuleResources, line.detail, &line.set)
 	}

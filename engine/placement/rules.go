@@ -308,7 +308,7 @@ func (c *Cluster) portsFree(k *checks, u *member, m *machine) bool {
 			return false
 		}
 	}
-	return true
+	return c.sparesIngress(k, u, m)
 }
 
 // portsYield says that u has to go because another has its port, and is there
@@ -322,7 +322,7 @@ func (c *Cluster) portsYield(k *checks, u *member, m *machine) bool {
 			return false
 		}
 	}
-	return true
+	return c.yieldsToIngress(k, u, m)
 }
 
 // suffices looks at what is left of m's memory, CPUs and tasks.

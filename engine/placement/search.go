@@ -116,6 +116,9 @@ func (s *search) withoutRivals() {
 	if k.needy && k.shortage.version == c.room {
 		s.without(&k.shortage.all)
 	}
+	if _, reserved := ingressPort(k.ports); reserved {
+		s.without(&c.ingress)
+	}
 	for _, p := range k.ports {
 		if d, ok := simplePort(p); ok && c.ports[d] != nil {
 			s.without(&c.ports[d].set)

@@ -33,6 +33,8 @@ type Demand struct {
 	Overlay  *unit.Overlay // nil: its unit is gone, or is no overlay network
 	Machines map[registry.MachineID]Machine
 	Names    map[string]bool
+	// Registered is how many machines the cluster has. Only guests depend on it.
+	Registered int
 	// Taken are the service addresses of names that are left out, both here and in the network
 	// that is planned. The plan is valid only if it keeps the pools.
 	Taken map[netip.Addr]bool
@@ -41,6 +43,7 @@ type Demand struct {
 // Machine is a machine's part in a network. The zero value has none, and loses its slice.
 type Machine struct {
 	Wants   bool  // it is to get a slice
+	Guest   bool  // it is to get a slice if one is spare; see giveSpare
 	Keeps   bool  // if it has a slice, it may be using it
 	Late    bool  // a restore has waited for it, so it gets the slice that it holds
 	Refuses bool  // it says that it can't use the blocks
@@ -79,6 +82,7 @@ func (c Cluster) Plan(has Network, want Demand) Network {
 	}
 	c.giveSlices(d, want)
 	unserved := c.giveAddresses(d, want)
+	c.giveSpare(d, want)
 	if c.Awaited != "" {
 		d.Full = c.Awaited
 	} else if freed == 0 { // otherwise the next plan has room
@@ -93,7 +97,7 @@ func (c Cluster) Plan(has Network, want Demand) Network {
 func (d *draft) free(want Demand) int {
 	before := len(d.Slices) + len(d.Addresses)
 	maps.DeleteFunc(d.Slices, func(id registry.MachineID, _ netip.Prefix) bool {
-		return !want.Machines[id].Wants && !want.Machines[id].Keeps
+		return !want.Machines[id].Wants && !want.Machines[id].Keeps && !want.Machines[id].Guest
 	})
 	if want.Overlay != nil {
 		maps.DeleteFunc(d.Addresses, func(name string, _ netip.Addr) bool { return !want.Names[name] })
@@ -224,10 +228,10 @@ func (c Cluster) giveSlices(d *draft, want Demand) {
 	for _, id := range ids {
 		m := want.Machines[id]
 		_, has := d.Slices[id]
-		if (m.Wants || m.Late) && !has {
+		if (m.Wants || m.Guest || m.Late) && !has {
 			c.adoptBlock(d, want.Name, m.Holds)
 		}
-		if (m.Wants || m.Late || has) && d.takePiece(m.Holds.Slice) {
+		if (m.Wants || m.Guest || m.Late || has) && d.takePiece(m.Holds.Slice) {
 			d.Slices[id] = m.Holds.Slice
 		}
 	}
@@ -266,9 +270,9 @@ func (c Cluster) full(d *draft, name unit.Network, unserved []string) string {
 	if len(d.pieces) < d.pieceCount() || c.nextBlock(d, name).IsValid() {
 		return ""
 	}
-	lacks := "no slice for another machine"
+	lacks := lacksSlice
 	if len(unserved) > 0 {
-		lacks += ", and no service address for " + unserved[0]
+		lacks += lacksAddress + unserved[0]
 	}
 	if d.Range.IsValid() {
 		return fmt.Sprintf("the range %s has %s; %s, or run its members on fewer machines", d.Range, lacks, widenRange)

@@ -73,6 +73,7 @@ type UnitState struct {
 	Assigned   string             `json:"assigned,omitempty"`   // loaded, launched, gone; empty: unclaimed
 	Generation uint64             `json:"generation,omitempty"` // of the assignment
 	Follows    bool               `json:"follows,omitempty"`    // it is here for other units of this machine, such as their OnFailure=, and leaves with them
+	ForIngress bool               `json:"forIngress,omitempty"` // it is an overlay network that this machine has only for the ingress
 	Reported   bool               `json:"reported"`             // the machine has reported it; the rest is then set
 	Load       string             `json:"load,omitempty"`
 	Active     string             `json:"active,omitempty"` // as systemd says, or Unknown

@@ -42,6 +42,7 @@ func readAssignment(s *api.UnitState, rec registry.Record) bool {
 		return true
 	}
 	s.Assigned, s.Generation, s.Follows = TargetWords[a.GetTarget()], a.GetGeneration(), a.GetGlobal()
+	s.ForIngress = a.GetForIngress()
 	return true
 }
 

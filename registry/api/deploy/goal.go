@@ -77,6 +77,9 @@ func (g Goal) Evaluate(u api.Unit) Outcome {
 	case u.Generation > g.Generation && g.superseded(u):
 		return g.failed(api.ExitFailed, "%s made it %s meanwhile", cmp.Or(u.Who, "someone"), u.Target)
 	}
+	if u.Overlay { // nobody waits for a machine that has it only for the ingress
+		u.States = slices.DeleteFunc(slices.Clone(u.States), func(s api.UnitState) bool { return s.ForIngress })
+	}
 	switch g.Verb {
 	case VerbUnload:
 		return g.judgeUnload(u)
