@@ -34,6 +34,7 @@ type Named struct {
 	Created  time.Time
 	Blocks   []Prefix // of an overlay network: its addresses on all machines, of which Subnet is a slice
 	Pending  bool     // of an overlay network: it is to get its rules, and has no routes yet
+	Ingress  bool     // of an overlay network: this machine's proxy calls members
 }
 
 // ErrNoNetwork says that there is no network of that name.
@@ -176,6 +177,7 @@ func (n *Named) fields(c *kvfile.Codec) {
 	kvfile.Text(c, "gatewaysix", &n.Gateway6)
 	kvfile.Flag(c, "internal", &n.Internal)
 	kvfile.Flag(c, "pending", &n.Pending)
+	kvfile.Flag(c, "ingress", &n.Ingress)
 	kvfile.Int(c, "mtu", &n.MTU)
 	kvfile.List(c, "labels", &n.Labels)
 	kvfile.List(c, "options", &n.Options)

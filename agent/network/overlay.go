@@ -39,7 +39,7 @@ func (n Named) IsOverlay() bool { return len(n.Blocks) > 0 }
 
 // SameOverlay says whether two definitions give a slice the same bridge and rules.
 func (n Named) SameOverlay(other Named) bool {
-	return n.ID == other.ID && n.Internal == other.Internal && n.MTU == other.MTU && slices.Equal(n.Blocks, other.Blocks)
+	return n.ID == other.ID && n.Internal == other.Internal && n.Ingress == other.Ingress && n.MTU == other.MTU && slices.Equal(n.Blocks, other.Blocks)
 }
 
 // HasOverlays says whether an overlay network has its bridge and rules.

@@ -15,7 +15,12 @@ const (
 	Untracked   Match = "ct state untracked"
 	IsICMP      Match = "meta l4proto icmp"
 	ToOpenPort  Match = "ip daddr . meta l4proto . th dport @open"
+	OfProxy     Match = "meta mark 0x57000000"
 )
+
+// ProxyMark is the firewall mark of a packet from the ingress's proxy to a routed port. The
+// balancer's table, which knows the user and the ports, sets it at [ProxyPriority].
+const ProxyMark = 0x57000000
 
 // OverlayInput is a chain that the table has only with overlay networks.
 const OverlayInput = "overlay-input"
@@ -23,6 +28,9 @@ const OverlayInput = "overlay-input"
 // GuardPriority is that of the output chain in which clusterd-overlay.service drops the machine's
 // own packets for members, unless they have a mark. It comes after other firewalls' chains.
 const GuardPriority = 10001
+
+// ProxyPriority comes just before that of the chain that judges the machine's own packets.
+const ProxyPriority = GuardPriority - 2
 
 // OpenPort is a port of a container on an overlay network, to which a published port leads.
 type OpenPort struct {
@@ -129,6 +137,9 @@ func (r Ruleset) tunnelChains() []Chain {
 		out = append(out, rule(Accept, toGateway), rule(Accept, To(n.Link), Untracked))
 		for _, block := range n.Blocks {
 			to := receiver(block)
+			if n.Ingress {
+				out = append(out, rule(Accept, to, OfProxy))
+			}
 			out = append(out,
 				rule(Accept, to, Established), // and errors, such as the refusals of service addresses
 				rule(Accept, to, ToOpenPort),  // not translated if the proxy for IPv6 callers connects
@@ -142,10 +153,14 @@ func (r Ruleset) tunnelChains() []Chain {
 	if in == nil {
 		return nil
 	}
+	unmarking := []Rule{rule(ClearMark, Marked)}
+	if slices.ContainsFunc(r.Nets, func(n Named) bool { return n.Ingress }) {
+		unmarking = append(unmarking, rule(ClearMark, OfProxy))
+	}
 	return []Chain{
 		{OverlayInput, "filter", "input", 0, append(in, rule(Drop, From(Tunnel)))},
 		{"overlay-output", "filter", "output", GuardPriority - 1, append(out, rule(Drop, To(Tunnel)))},
-		{"overlay-unmarking", "filter", "output", GuardPriority + 1, []Rule{rule(ClearMark, Marked)}},
+		{"overlay-unmarking", "filter", "output", GuardPriority + 1, unmarking},
 		{"overlay-leaving", "filter", "postrouting", 0, last},
 	}
 }
@@ -153,10 +168,16 @@ func (r Ruleset) tunnelChains() []Chain {
 // tunnelPolicies close the blocks and the tunnel while the table is missing. The machine's own
 // packets have no mark, so it gets routes to other machines' slices for probes and ICMP only. For
 // a packet from the tunnel to the machine, the reverse path filter then finds no route either.
+//
+// An ingress machine gets routes for TCP, too, and relies on the guard. A policy for the proxy's
+// user alone would drop the segments that the kernel sends for a closed socket, which have no user.
 func (r Ruleset) tunnelPolicies() (all []Policy) {
 	for _, n := range r.Overlays() {
 		for _, block := range n.Blocks {
 			to := block.String()
+			if n.Ingress {
+				all = append(all, Policy{Priority: policyMachine, To: to, Link: "lo", Protocol: protocolTCP})
+			}
 			all = append(all,
 				Policy{Priority: policyMachine, To: to, Link: "lo", Protocol: protocolICMP},
 				Policy{Priority: policyMachine, To: to, Link: "lo", Protocol: protocolUDP, ToPort: ProbePort},
@@ -178,5 +199,6 @@ func (r Ruleset) tunnelPolicies() (all []Policy) {
 // Numbers of IP protocols.
 const (
 	protocolICMP = 1
+	protocolTCP  = 6
 	protocolUDP  = 17
 )

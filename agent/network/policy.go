@@ -6,6 +6,9 @@ package network
 // their rules. In return the policy can't hold back a packet that somebody else has marked.
 const Mark = 0x56000000
 
+// UnmarkingPriority is that of the input and forward chains that clear [Mark].
+const UnmarkingPriority = -500
+
 // Policy is a rule of the kernel's routing policy (ip-rule(8)). Flushing nftables leaves
 // these, and they drop what the table has not marked: without the table, the bridges are closed.
 type Policy struct {
@@ -87,7 +90,7 @@ func (r Ruleset) marking() []Chain {
 func markForwarded(rules []Rule) []Chain {
 	return []Chain{
 		{"marking", "filter", "prerouting", 10000, rules},
-		{"unmarking", "filter", "forward", -500, []Rule{rule(ClearMark, Marked)}},
-		{"unmarking-input", "filter", "input", -500, []Rule{rule(ClearMark, Marked)}},
+		{"unmarking", "filter", "forward", UnmarkingPriority, []Rule{rule(ClearMark, Marked)}},
+		{"unmarking-input", "filter", "input", UnmarkingPriority, []Rule{rule(ClearMark, Marked)}},
 	}
 }

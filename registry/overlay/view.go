@@ -30,6 +30,8 @@ type View struct {
 	Running []netip.Addr `json:"running"`
 	// Unclaimed are those of Running that would get calls if they were assigned; see [View.After].
 	Unclaimed []netip.Addr `json:"unclaimed,omitempty"`
+	// Routed are the ports of those of Running that have Route=. Only the ingress's proxies use them.
+	Routed []netip.AddrPort `json:"routed,omitempty"`
 	// RangeShared says that a machine of the cluster has its own address in Range.
 	RangeShared bool `json:"rangeShared,omitempty"`
 }
@@ -42,6 +44,8 @@ type Peer struct {
 	Key      string             `json:"key,omitempty"`     // public, in base64; empty: it has reported none
 	Endpoint netip.AddrPort     `json:"endpoint,omitzero"` // zero without a Key
 	Lost     bool               `json:"lost,omitempty"`    // it is dead, so nobody waits for it
+	Ingress  bool               `json:"ingress,omitempty"` // its proxy may connect to View.Routed
+	Guest    bool               `json:"guest,omitempty"`   // it has no member and is there for the ingress, so it reaches nothing else
 }
 
 // Gateway is the machine's own address in its slice.

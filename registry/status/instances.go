@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"maps"
+	"math"
 	"net/netip"
 	"slices"
 
@@ -20,6 +21,7 @@ func MayNameNetwork(data []byte) bool { return bytes.Contains(data, []byte(".net
 type Instance struct {
 	Address netip.Addr         // where it may answer on a connection; zero: nowhere
 	Names   []unit.ServiceName // in the version of its file that it runs
+	Routed  uint16             // the port at Address that the ingress calls; zero: none
 	Rank    Rank
 	Why     string // it isn't Preferred
 	// Unclaimed says that it would be ready if it were assigned.
@@ -29,7 +31,14 @@ type Instance struct {
 // Instance describes a unit's copy on a machine that has this slice of a network; false: there
 // is none. It is ranked by the same rule as the places of a name.
 func (p *Snapshot) Instance(network unit.Network, slice netip.Prefix, name unit.Name, m registry.MachineID) (Instance, bool) {
-	in, file, ok := p.instance(name, m, func(o *registry.Observed) (netip.Addr, string) { return addressIn(slice, network, o) })
+	var backend *registry.Backend
+	in, file, ok := p.instance(name, m, func(o *registry.Observed) (netip.Addr, string) {
+		backend = o.GetBackend()
+		return addressIn(slice, network, o)
+	})
+	if in.Address.IsValid() && backend.GetNetwork() == string(network) && backend.GetPort() <= math.MaxUint16 {
+		in.Routed = uint16(backend.GetPort())
+	}
 	if file != "" {
 		in.Names = p.Files.About(p.View, file, name).Networks[network]
 	}

@@ -70,6 +70,7 @@ func without(v views.View, block netip.Prefix) views.View {
 	v.Blocks, v.Pools = slices.DeleteFunc(slices.Clone(v.Blocks), block.Overlaps), slices.DeleteFunc(slices.Clone(v.Pools), block.Overlaps)
 	v.Peers = slices.DeleteFunc(slices.Clone(v.Peers), func(p views.Peer) bool { return block.Overlaps(p.Slice) })
 	v.Running, v.Services = slices.DeleteFunc(slices.Clone(v.Running), block.Contains), slices.Clone(v.Services)
+	v.Routed = slices.DeleteFunc(slices.Clone(v.Routed), func(a netip.AddrPort) bool { return block.Contains(a.Addr()) })
 	for i, service := range v.Services {
 		v.Services[i].Ready = slices.DeleteFunc(slices.Clone(service.Ready), block.Contains)
 		if block.Contains(service.Address) {

@@ -149,6 +149,7 @@ func TestManyNetworks(t *testing.T) {
 		block := network.Prefix{Base: 10<<24 | 48<<16 + i<<11, Bits: 21}
 		r.Nets = append(r.Nets, network.Overlay(block.String(), network.Prefix{Base: block.Base, Bits: 24}, []network.Prefix{block}, false, 1420))
 	}
+	r.Nets[0].Ingress = true
 	must(t, apply(r, 0, false))
 	if last := r.Nets[len(r.Nets)-1].Link; !strings.Contains(nft(t, "", "list", "chain", "ip", network.Table, "passing"), last) {
 		t.Errorf("there is no rule for %s", last)

@@ -269,6 +269,8 @@ func match(m network.Match, o objects) []expr.Any {
 		return hasMark(0)
 	case network.Marked:
 		return hasMark(network.Mark)
+	case network.OfProxy:
+		return hasMark(network.ProxyMark)
 	case network.IsICMP:
 		return isProtocol(unix.IPPROTO_ICMP)
 	case network.ToProbePort:

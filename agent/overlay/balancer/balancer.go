@@ -59,6 +59,7 @@ func (b *Balancer) Apply(states []overlay.State) error {
 	if b.known == nil {
 		b.known = readKnown()
 	}
+	wanted.ingress.user = b.wanted.ingress.user
 	b.wanted = wanted
 	wasIntact := b.intact
 	err := b.reconcile()
@@ -69,6 +70,19 @@ func (b *Balancer) Apply(states []overlay.State) error {
 		b.damaged.raise()
 	}
 	return err
+}
+
+// SetProxy says which user may connect to the routed ports, if this is an ingress machine; 0: none.
+// Run retries after an error.
+func (b *Balancer) SetProxy(user uint32) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.wanted.ingress.user == user {
+		return
+	}
+	if b.wanted.ingress.user = user; b.known != nil && b.reconcile() != nil {
+		b.damaged.raise()
+	}
 }
 
 // InService says whether the kernel's rules send new calls to an instance.
@@ -124,7 +138,7 @@ func (b *Balancer) reconcile() error {
 		return b.remove()
 	}
 	old := b.applied
-	fresh := !b.intact || len(old.bridges) == 0
+	fresh := !b.intact || len(old.bridges) == 0 || old.ingress.used != b.wanted.ingress.used
 	if fresh {
 		old = description{}
 	}
@@ -138,6 +152,7 @@ func (b *Balancer) reconcile() error {
 			k.replaceTable()
 		}
 		k.change(c, b.wanted, fresh)
+		k.changeIngress(old, b.wanted, c.bridges)
 		k.elements(k.conn.SetAddElements, knownSet, keys(unknown))
 	})
 	if b.intact = err == nil; err != nil {

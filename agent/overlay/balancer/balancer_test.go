@@ -301,11 +301,16 @@ func TestChangesEndAtTheSameTableAsALoad(t *testing.T) {
 				for name := range byte(random.IntN(5)) {
 					s.Services = append(s.Services, views.Service{Address: netip.AddrFrom4([4]byte{10, n, 7, name}), Ready: everybody[random.IntN(5):]})
 				}
+				s.Peers[1].Guest = random.IntN(2) == 0
+				for _, a := range everybody[random.IntN(5):] {
+					s.Routed = append(s.Routed, netip.AddrPortFrom(a, 80))
+				}
 				if random.IntN(4) > 0 {
 					states = append(states, s)
 				}
 			}
 			b.wanted, b.known = describe(states), addresses{}
+			b.wanted.ingress.user = random.Uint32N(3)
 			must(t, b.reconcile()) // Apply would hide an error by loading the table
 		}
 		changed := ruleset(t)

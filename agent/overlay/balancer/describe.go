@@ -16,6 +16,7 @@ type description struct {
 	names   []name // those with ready instances
 	running []netip.Addr
 	alive   []netip.Prefix // the slices of the machines that aren't lost
+	ingress ingress
 }
 
 type name struct {
@@ -76,6 +77,7 @@ func describe(states []overlay.State) description {
 				d.names = append(d.names, name{service{s.Own.Slice, n.Address}, ready})
 			}
 		}
+		d.ingress.add(s)
 		d.running = append(d.running, onlyIPv4(s.Running, itself)...)
 		for _, p := range s.Peers {
 			if !p.Lost || p.Slice == s.Own.Slice {

@@ -7,6 +7,8 @@
 // again when somebody else has changed it, and compares the kernel's tracked flows with the
 // networks whenever an instance has left.
 //
+// The table also has the ports that the ingress may call, since they change with the instances.
+//
 // Isolation, and masquerade for calls that return to the caller's bridge, are in nsrun's table;
 // routes and the tunnel are package keeper's job.
 //

@@ -129,6 +129,7 @@ func newMachine(t *testing.T) *machine {
 func nsrunRules() network.Ruleset {
 	const base = 10<<24 | 48<<16
 	shop := network.Overlay("shop.network", network.Prefix{Base: base, Bits: 24}, []network.Prefix{{Base: base, Bits: 21}}, false, 1420)
+	shop.Ingress = os.Getenv(ingressVariable) != ""
 	return network.Ruleset{Subnet: network.Subnets()[0], Nets: []network.Named{shop}}
 }
 

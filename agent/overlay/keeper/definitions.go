@@ -37,7 +37,9 @@ func define(states []overlay.State) (all []network.Named) {
 		for _, b := range s.Blocks {
 			blocks = append(blocks, prefix(b))
 		}
-		all = append(all, network.Overlay(string(s.Name), prefix(s.Own.Slice), blocks, s.Internal, 0))
+		n := network.Overlay(string(s.Name), prefix(s.Own.Slice), blocks, s.Internal, 0)
+		n.Ingress = s.Own.Ingress
+		all = append(all, n)
 	}
 	return all
 }

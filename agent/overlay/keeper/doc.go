@@ -13,6 +13,7 @@
 // and its containers start after that. A slice that goes loses its rules last.
 //
 // The process also holds a small table that no firewall reload can remove; see holdGuard.
+// On an ingress machine, it tells the balancer which user the proxy has; see proxyUser.
 //
 // Each stage compares what is wanted with what is there, and retries after an error. So the
 // service can stop at any moment: traffic goes on, and the next process continues. When the last

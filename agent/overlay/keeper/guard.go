@@ -33,6 +33,11 @@ func holdGuard() (*nftables.Conn, error) {
 	for _, rule := range guardRules() {
 		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule})
 	}
+	input := c.AddChain(&nftables.Chain{
+		Name: "input", Table: table, Type: nftables.ChainTypeFilter,
+		Hooknum: nftables.ChainHookInput, Priority: nftables.ChainPriorityRef(network.UnmarkingPriority - 1),
+	})
+	c.AddRule(&nftables.Rule{Table: table, Chain: input, Exprs: inputRule()})
 	if err := c.Flush(); err != nil {
 		_ = c.CloseLasting()
 		return nil, fmt.Errorf("add rules to nftables table %s: %w", guardTable, err)
@@ -40,11 +45,21 @@ func holdGuard() (*nftables.Conn, error) {
 	return c, nil
 }
 
+func meta(key expr.MetaKey) expr.Any { return &expr.Meta{Key: key, Register: 1} }
+
+func is(data ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data} }
+
+// inputRule drops unmarked TCP from the tunnel. The routing policy of an ingress machine lets it in.
+func inputRule() []expr.Any {
+	return []expr.Any{
+		meta(expr.MetaKeyIIFNAME), is([]byte(network.Tunnel + "\x00")...), meta(expr.MetaKeyL4PROTO), is(unix.IPPROTO_TCP),
+		meta(expr.MetaKeyMARK), is(0, 0, 0, 0), &expr.Verdict{Kind: expr.VerdictDrop},
+	}
+}
+
 // guardRules drop unmarked packets for the bridges and the tunnel, except answers and probes.
 func guardRules() [][]expr.Any {
 	const reply = 1 // IP_CT_DIR_REPLY, which ICMP errors about a member's call have, too
-	meta := func(key expr.MetaKey) expr.Any { return &expr.Meta{Key: key, Register: 1} }
-	is := func(data ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data} }
 	accept, drop := &expr.Verdict{Kind: expr.VerdictAccept}, &expr.Verdict{Kind: expr.VerdictDrop}
 	link, mark := meta(expr.MetaKeyOIFNAME), meta(expr.MetaKeyMARK)
 	tunnel, anyBridge := is([]byte(network.Tunnel+"\x00")...), is([]byte(network.OverlayLinkPrefix)...)

@@ -25,6 +25,7 @@ type keeper struct {
 	problems problems
 
 	balancer *balancer.Balancer
+	proxy    proxyUser
 	balanced atomic.Bool // the balancer knows what the kernel has
 
 	plans     stage[tunnel.Plan]
@@ -99,6 +100,7 @@ func (k *keeper) keep(ctx context.Context, files *files) error {
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer k.responder.Close()
+	defer k.proxy.close()
 	defer k.paths.running.Wait()
 	defer running.Wait()
 	defer stop()
@@ -140,6 +142,8 @@ func (k *keeper) follow(files *files) error {
 		}
 		states = slices.DeleteFunc(states, func(s overlay.State) bool { return !plan.Carries(s.Name) })
 		var retry time.Time
+		proxied := slices.ContainsFunc(states, func(s overlay.State) bool { return s.Own.Ingress })
+		k.problems.note("ingress", k.proxy.follow(proxied, k.balancer.SetProxy))
 		if k.problems.note("balancer", k.balancer.Apply(states)) {
 			k.balanced.Store(true)
 			pause = 0

@@ -184,7 +184,7 @@ func pair(t *testing.T) (m1, m2, wire *machine) {
 	for _, m := range []*machine{m1, m2} {
 		m.plug(wire)
 		m.newKey()
-		m.sh(`nft 'table ip marks { chain out { type filter hook output priority 0; oifname "clusterd-wg" meta mark set 1; }; }'`) // for the guard, as nsrun does
+		m.sh(`nft 'table ip marks { chain out { type filter hook output priority 0; oifname "clusterd-wg" meta mark set 1; }; chain in { type filter hook prerouting priority 0; iifname "clusterd-wg" meta mark set 1; }; }'`) // for the guard, as nsrun does
 	}
 	return m1, m2, wire
 }

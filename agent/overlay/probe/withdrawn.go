@@ -14,11 +14,11 @@ import (
 
 // AwaitWithdrawn returns when no machine of the network, this one included, sends new calls to
 // an instance's address, or when ctx ends. It returns the hostnames of the machines that have
-// not confirmed that. It doesn't wait for machines that are lost or have no tunnel.
+// not confirmed that. It doesn't wait for machines that are lost, have no tunnel or are guests.
 func AwaitWithdrawn(ctx context.Context, s overlay.State, address netip.Addr) (late []string) {
 	waiting := map[netip.Addr]string{s.Own.Gateway(): s.Own.Hostname}
 	for _, p := range s.Peers {
-		if !p.Lost && p.Key != "" {
+		if !p.Lost && p.Key != "" && !p.Guest {
 			waiting[p.Gateway()] = p.Hostname
 		}
 	}

@@ -97,6 +97,9 @@ func (d *Directory) note(e registry.Event) {
 		for _, n := range d.addresses.networks[unitCopy{machine, name}] {
 			d.siteChanged(site{n, machine})
 		}
+		if n, ok := name.Network(); ok { // it says whether the machine is a guest
+			d.siteChanged(site{n, machine})
+		}
 	case registry.UnitsPrefix:
 		if d.members.update(unit.Name(rest), e, d.view) && len(d.followed) > 0 {
 			d.loop.Work()
@@ -114,6 +117,10 @@ func (d *Directory) note(e registry.Event) {
 	case registry.ClusterPrefix:
 		if e.Key == registry.ClusterKey {
 			d.markAllStale()
+		} else if e.Key == registry.IngressKey {
+			for m := range d.slices {
+				d.machineChanged(m)
+			}
 		}
 	}
 }

@@ -30,6 +30,7 @@ func peerOf(p *status.Snapshot, s site, owner registry.MachineID) (peer overlay.
 	}
 	info := p.Machine(s.machine)
 	peer = overlay.Peer{Machine: s.machine, Hostname: info.Record.GetHostname(), Slice: slice, Lost: info.State == api.StateDead}
+	peer.Ingress, peer.Guest = ingressRole(p, s)
 	tunnel := registry.Lookup[registry.Tunnel](p.View, registry.TunnelKey(s.machine))
 	address, _ := netip.ParseAddr(info.Record.GetAddress())
 	switch {
@@ -144,6 +145,7 @@ func viewOf(name unit.Network, r *registry.Network, parts map[registry.MachineID
 			v.Unclaimed = append(v.Unclaimed, in.Address)
 		}
 	}
+	v.Routed = routedPorts(v.Peers, instances)
 	slices.SortFunc(v.Unclaimed, netip.Addr.Compare)
 	v.Running, v.Services = sortedSet(v.Running), servicesOf(declared, instances)
 	return v
