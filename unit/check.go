@@ -277,6 +277,11 @@ func (c *checker) cluster() {
 	for _, w := range o.warnings {
 		c.problems = append(c.problems, Problem{SyntaxError: w, Warning: true})
 	}
+	if !c.file.isQuadlet() { // its ports and networks become known when it is rendered
+		for _, e := range c.file.CheckRouting(c.name, &o, BackendFacts{}) {
+			c.problems = append(c.problems, Problem{SyntaxError: e})
+		}
+	}
 }
 
 // syntaxErrors takes a joined error apart.

@@ -118,7 +118,8 @@ func OptionValue[T any](o *Options, key option.Key[T]) (T, bool) {
 type optionKey struct {
 	option.Spec
 	parse lineParser
-	reset func(*optionReader) // carries out an empty assignment
+	reset func(*optionReader)    // carries out an empty assignment
+	valid func(word string) bool // of a feature's key; nil for others
 }
 
 // lineParser reads the expanded words of one assignment. It must not keep the slice.
@@ -135,7 +136,7 @@ func each(parse func(r *optionReader, word string, a assignment)) lineParser {
 
 // field is the row of a key that has a field in Options.
 func field(name string, syntax option.Syntax, restart option.Restart, example, help string, parse lineParser, reset func(*optionReader)) optionKey {
-	return optionKey{option.Spec{Name: name, Syntax: syntax, Restart: restart, Example: example, Help: help}, parse, reset}
+	return optionKey{option.Spec{Name: name, Syntax: syntax, Restart: restart, Example: example, Help: help}, parse, reset, nil}
 }
 
 // feature is the row of a key that another package declares.
@@ -153,7 +154,12 @@ func feature[T any](key option.Key[T]) optionKey {
 		}
 		r.features[spec.Name] = value
 	}
-	return optionKey{spec, each(parse), func(r *optionReader) { delete(r.features, spec.Name) }}
+	valid := func(word string) bool {
+		var zero T
+		_, err := key.Parse(zero, option.Word{Text: word})
+		return err == nil
+	}
+	return optionKey{spec, each(parse), func(r *optionReader) { delete(r.features, spec.Name) }, valid}
 }
 
 type optionTable []optionKey

@@ -225,7 +225,7 @@ func (r *optionReader) assignWords(key *optionKey, a assignment) {
 	texts := r.textsRoom[:0]
 	for _, w := range words {
 		if key.Syntax&option.Literal == 0 {
-			if w.text, err = r.unit.Expand(w.text); err != nil {
+			if w.text, err = r.expand(key, w.text); err != nil {
 				r.fail(a.Line, fmt.Sprintf("%s=: %v", a.key, err), specifierFix)
 				continue
 			}
@@ -233,6 +233,18 @@ func (r *optionReader) assignWords(key *optionKey, a assignment) {
 		texts = append(texts, w.text)
 	}
 	key.parse(r, texts, a)
+}
+
+// expand replaces the specifiers of a word. A template's word is wrong only if no instance could have it.
+func (r *optionReader) expand(key *optionKey, word string) (string, error) {
+	if key.valid != nil && r.unit.IsTemplate() && variesByInstance(word) {
+		for _, instance := range []string{"1", "a.example", "192.0.2.1", "192.0.2.1-24"} {
+			if text, err := r.unit.InstanceOf(instance).Expand(word); err == nil && key.valid(text) {
+				return text, nil
+			}
+		}
+	}
+	return r.unit.Expand(word)
 }
 
 func (r *optionReader) machineMetadata(words []string, a assignment) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/unit/floating"
 	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/updateorder"
 )
 
 // Routing is what a unit asks of the ingress.
@@ -30,6 +31,12 @@ func (o *Options) Addresses() (all []netip.Prefix) {
 		all, _ = OptionValue(o, floating.Key())
 	}
 	return all
+}
+
+// NeedsIngress says whether the unit has a key that only a clusterd with the ingress acts on.
+func (o *Options) NeedsIngress() bool {
+	_, ordered := OptionValue(o, updateorder.Key())
+	return ordered || len(o.Routing().Routes) > 0 || len(o.Addresses()) > 0
 }
 
 // optionValues are the assignments in force of a key of [X-Cluster] or [X-Fleet].

@@ -29,6 +29,9 @@ func (f *File) StartsFirst(n Name, o *Options, alone bool) bool {
 	if order, set := OptionValue(o, updateorder.Key()); set {
 		return order == updateorder.StartFirst
 	}
-	return alone && len(o.Routing().Routes) > 0 && !o.Global && o.Fencing == FencingNone && len(o.Addresses()) == 0 &&
-		len(f.Volumes(n)) == 0 && len(f.Directories(n)) == 0 && len(f.Ports(n)) == 0 && len(f.Memberships(n)) > 0
+	if !alone || len(o.Routing().Routes) == 0 {
+		return false
+	}
+	why, _ := f.whyNotTwice(n, o)
+	return why == "" && len(f.Volumes(n)) == 0 && len(f.Directories(n)) == 0 && len(f.Memberships(n)) > 0
 }

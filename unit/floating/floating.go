@@ -16,6 +16,11 @@ func Parse(text string) (netip.Prefix, error) {
 		return p, errors.New("it is not an IP address with the prefix length of its network")
 	case !p.Addr().IsGlobalUnicast() || p.Addr().Is4In6():
 		return p, errors.New("a loopback, link-local, multicast, mapped or unspecified address can't move between machines")
+	case p.Addr().BitLen()-p.Bits() < 2: // all addresses of such a network are hosts: see RFC 3021
+	case p == p.Masked():
+		return p, errors.New("it is the address of the network itself")
+	case p.Addr().Is4() && !p.Contains(p.Addr().Next()):
+		return p, errors.New("it is the network's broadcast address")
 	}
 	return p, nil
 }

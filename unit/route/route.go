@@ -41,6 +41,12 @@ func (h Host) Wildcard() Host {
 	return ""
 }
 
+// Includes says whether other is h, or lies at any depth below the wildcard h. That is what a
+// grant means; in a route, a wildcard stands for one label.
+func (h Host) Includes(other Host) bool {
+	return h == other || h.IsWildcard() && strings.HasSuffix(string(other), string(h[1:]))
+}
+
 // ParseHost reads a host name or a wildcard.
 func ParseHost(text string) (Host, error) {
 	host := Host(strings.ToLower(strings.TrimSuffix(text, ".")))

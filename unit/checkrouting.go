@@ -1,0 +1,163 @@
+package unit
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/clusterd/clusterd/unit/updateorder"
+)
+
+// CheckRouting returns what keeps Route=, Address= and UpdateOrder= from working with the rest of
+// the file. f is the file as systemd gets it, and o are its options. [File.Check] includes this,
+// without facts.
+func (f *File) CheckRouting(n Name, o *Options, facts BackendFacts) []SyntaxError {
+	if len(o.features) == 0 {
+		return nil
+	}
+	c := routingChecker{file: f, name: n, options: o}
+	c.routes(facts)
+	c.addresses()
+	if order, _ := OptionValue(o, updateorder.Key()); order == updateorder.StartFirst {
+		if why, fix := f.whyNotTwice(n, o); why != "" {
+			c.fail("UpdateOrder", "UpdateOrder=start-first runs two copies at once, but "+why, fix+"take UpdateOrder= out")
+		}
+	}
+	return c.errs
+}
+
+type routingChecker struct {
+	file    *File
+	name    Name
+	options *Options
+	errs    []SyntaxError
+}
+
+func (c *routingChecker) fail(key, what, fix string) { c.failAt(c.file.optionLine(key), what, fix) }
+
+func (c *routingChecker) failAt(line int, what, fix string) {
+	c.errs = append(c.errs, SyntaxError{c.file.name, line, what, fix})
+}
+
+// mayUse refuses a key in a unit that has no program which keeps running.
+func (c *routingChecker) mayUse(key string) bool {
+	switch kind := c.file.kindWithoutProgram(c.name); {
+	case kind != "":
+		c.fail(key, key+"= is for services, containers and pods, and this is "+kind, "move it to the service")
+	case c.file.IsJob():
+		c.fail(key, key+"= is for a unit that keeps running, and Type=oneshot makes this one a job", "take it out, or add RemainAfterExit=yes")
+	default:
+		return true
+	}
+	return false
+}
+
+// kindWithoutProgram names the kind of a unit that is not a service, a container or a pod.
+func (f *File) kindWithoutProgram(n Name) string {
+	if n.Type() != "service" {
+		return "a ." + n.Type() + " unit"
+	}
+	for _, q := range Quadlets {
+		if q.Section != "Container" && q.Section != "Pod" && slices.Contains(f.Sections(), "X-"+q.Section) {
+			return "a " + q.Suffix() + " file"
+		}
+	}
+	return ""
+}
+
+func (c *routingChecker) routes(facts BackendFacts) {
+	if len(c.options.Routing().Routes) == 0 {
+		for _, key := range []string{"RoutePort", "RouteCertificate"} {
+			if c.file.optionLine(key) != 0 {
+				c.fail(key, key+"= has no effect without Route=", "add a host name, as in Route=shop.example.org, or take it out")
+			}
+		}
+		return
+	}
+	if !c.mayUse("Route") {
+		return
+	}
+	c.certificate()
+	byInstance := func(v Value) bool { return c.name.IsTemplate() && variesByInstance(v.Text) }
+	if slices.ContainsFunc(c.file.optionValues("RoutePort"), byInstance) {
+		return // each instance is checked
+	}
+	var refusal *SyntaxError
+	if _, err := c.file.Backend(c.name, c.options, facts); errors.As(err, &refusal) {
+		c.errs = append(c.errs, *refusal)
+	}
+}
+
+func (c *routingChecker) certificate() {
+	front := c.file.Frontend(c.name)
+	if secret := front.Certificate; secret.Line != 0 && !IsSecretName(secret.Value) {
+		c.failAt(secret.Line, "RouteCertificate="+excerpt(secret.Value)+" is not the name of a secret",
+			"store the chain and the key with clusterctl secret set NAME, and write RouteCertificate=NAME")
+	}
+	if c.file.optionLine("RouteCertificate") != 0 {
+		return
+	}
+	for _, r := range c.options.Routing().Routes {
+		if r.Host.IsWildcard() {
+			line := c.file.optionLine("Route")
+			for _, h := range front.Hosts {
+				if h.Value == r.Host {
+					line = h.Line
+				}
+			}
+			c.failAt(line, fmt.Sprintf("Route=%s is a wildcard, for which the ingress can't get a certificate", r.Host),
+				"store one with clusterctl secret set NAME, and add RouteCertificate=NAME")
+			return
+		}
+	}
+}
+
+func (c *routingChecker) addresses() {
+	if len(c.options.Addresses()) == 0 || !c.mayUse("Address") {
+		return
+	}
+	if c.options.Global {
+		c.fail("Address", fmt.Sprintf("Address= is on one machine at a time, but Global= in line %d runs the unit on all", c.file.optionLine("Global")),
+			"take one of them out, or give the address to a unit of its own")
+		return
+	}
+	fixed := c.file.Frontend(c.name).Addresses
+	for i, a := range fixed {
+		other := slices.IndexFunc(fixed[:i], func(b AtLine[netip.Prefix]) bool { return b.Value.Addr() == a.Value.Addr() && b.Value != a.Value })
+		switch {
+		case c.name.IsTemplate():
+			c.failAt(a.Line, fmt.Sprintf("Address=%s would be the same for all instances of the template", a.Value),
+				"put the instance into it, as in Address=192.0.2.%i/24, or give the address to a unit that is not a template")
+		case other >= 0:
+			c.failAt(a.Line, fmt.Sprintf("Address=%s contradicts Address=%s in line %d", a.Value, fixed[other].Value, fixed[other].Line), "keep one of them")
+		}
+	}
+}
+
+// whyNotTwice says why two copies of a unit can't run on one machine; empty if they can. The fix is
+// empty, or a remedy that ends in "or ".
+func (f *File) whyNotTwice(n Name, o *Options) (why, fix string) {
+	if kind := f.kindWithoutProgram(n); kind != "" {
+		return "this is " + kind, ""
+	}
+	switch l, ports := f.listener(n, o), f.Ports(n); {
+	case f.IsJob():
+		return "a job must run only once", ""
+	case o.Global:
+		return "a global unit has one copy on each machine", ""
+	case o.Fencing != FencingNone:
+		return "Fencing=" + o.Fencing.String() + " forbids that", ""
+	case len(o.Addresses()) > 0:
+		return "only one can have its Address=", "give the address to a unit of its own, or "
+	case l.infra || l.pod != "":
+		return "the containers of a pod share one network", "use an overlay network instead of the pod, or "
+	case len(ports) > 0:
+		return "only one can have the machine's port " + ports[0].String(), "use an overlay network instead of the published port, or "
+	case l.onMachine && len(o.Routing().Routes) > 0:
+		return "only one can listen on its port on the machine's network", "put it on an overlay network with Network=NAME.network, or "
+	case len(n.StandIn()) > NameMax:
+		return "its name is too long for that of the second copy", fmt.Sprintf("shorten it by %d bytes, or ", len(n.StandIn())-NameMax)
+	}
+	return "", ""
+}

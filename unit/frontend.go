@@ -1,0 +1,68 @@
+package unit
+
+import (
+	"bytes"
+	"net/netip"
+
+	"github.com/clusterd/clusterd/unit/floating"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+// Frontend is what callers from outside know a unit by. Its parts are unique in the cluster, so
+// each has the line that a refusal names.
+type Frontend struct {
+	Hosts       []AtLine[route.Host]
+	Addresses   []AtLine[netip.Prefix]
+	Certificate AtLine[string] // the name of a secret
+}
+
+// AtLine is a value with its line in the file.
+type AtLine[T any] struct {
+	Value T
+	Line  int
+}
+
+// MayHaveFrontend rules out most texts without parsing them.
+func MayHaveFrontend(text []byte) bool {
+	return (bytes.Contains(text, []byte("Route")) || bytes.Contains(text, []byte("Address"))) && bytes.Contains(text, []byte("[X-"))
+}
+
+// Frontend reads Route=, Address= and RouteCertificate=. It leaves out the values that
+// [File.Options] refuses, and those of a template that depend on the instance.
+func (f *File) Frontend(n Name) (front Frontend) {
+	for _, w := range f.optionWords(n, "Route") {
+		if r, err := route.Parse(w.Text); err == nil {
+			front.Hosts = append(front.Hosts, AtLine[route.Host]{r.Host, w.Line})
+		}
+	}
+	for _, w := range f.optionWords(n, "Address") {
+		if p, err := floating.Parse(w.Text); err == nil {
+			front.Addresses = append(front.Addresses, AtLine[netip.Prefix]{p, w.Line})
+		}
+	}
+	if all := f.optionValues("RouteCertificate"); len(all) > 0 {
+		for _, w := range expandedWords(n, all[len(all)-1]) {
+			front.Certificate = AtLine[string]{w.Text, w.Line}
+		}
+	}
+	return front
+}
+
+// optionWords are the expandedWords of a key of [X-Cluster].
+func (f *File) optionWords(n Name, key string) (all []Value) {
+	for _, v := range f.optionValues(key) {
+		all = append(all, expandedWords(n, v)...)
+	}
+	return all
+}
+
+// expandedWords are the words of a value, without those of a template that depend on the instance.
+func expandedWords(n Name, v Value) (all []Value) {
+	words, _ := splitWords(v.Text, false) // Options reports what is wrong
+	for _, w := range words {
+		if text, err := n.Expand(w.text); err == nil && !(n.IsTemplate() && variesByInstance(w.text)) {
+			all = append(all, Value{Text: text, Line: v.Line})
+		}
+	}
+	return all
+}
