@@ -100,6 +100,10 @@ func (r *renamer) clusterSetting() string {
 			}
 			return name
 		})
+	case "RouteCertificate":
+		return eachField(r.Value, r.secretName)
+	case "Route", "Address": // the world knows the unit by them, so they stay
+		return r.fixed(r.Value)
 	case scope.KeyName:
 		r.fail("the unit is already renamed", "apply the original files, which don't have this line")
 	}
