@@ -1,6 +1,11 @@
 package registry
 
-import "github.com/clusterd/clusterd/unit"
+import (
+	"slices"
+
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/route"
+)
 
 // Covers reports whether every number of a port, or of a range of ports, is granted. The port's
 // address doesn't matter. A nil Grant covers nothing.
@@ -17,6 +22,11 @@ func (g *Grant) Covers(p unit.Port) bool {
 		}
 	}
 	return true
+}
+
+// CoversHost reports whether a host or a wildcard is granted, or lies below a granted wildcard.
+func (g *Grant) CoversHost(host route.Host) bool {
+	return slices.ContainsFunc(g.GetHosts(), func(granted string) bool { return route.Host(granted).Includes(host) })
 }
 
 // PortOwnerKey holds an Owner: the set that was last granted a port. Every such grant writes it,

@@ -54,6 +54,7 @@ var limitSources = map[string][]string{
 	"units in one `look` request":                      {"registry/api.OrderUnitsMax"},
 	"unit files on standard input":                     {"cmd/clusterctl/unitfile.streamBytesMax"},
 	"units on standard input":                          {"cmd/clusterctl/unitfile.streamUnitsMax"},
+	"hosts and addresses in one `grant`":               {"registry/grant.NamesMax"},
 	"volumes and secrets in one `grant`":               {"registry/grant.NamesMax"},
 	"the name after `--as`":                            {"unit/scope.NameMax"},
 	"a set's name":                                     {"registry/api.SetNameMax"},

@@ -2,6 +2,7 @@ package grant
 
 import (
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
@@ -10,15 +11,15 @@ import (
 // The calls about grants.
 var (
 	ListCall = api.Call[api.None, List]{Method: "GET", Path: "/grants", Allow: api.ForViewers | api.ForDeployers,
-		Summary: "The ports, volumes, secrets and limits of sets"}
+		Summary: "The ports, volumes, secrets, hosts, addresses and limits of sets"}
 	AddCall = api.Call[Grant, Result]{Method: "POST", Path: "/grants", Allow: api.ForAdmins,
-		Audit: "grant added", Summary: "Give ports, volumes and secrets to a set, and set its limits"}
+		Audit: "grant added", Summary: "Give ports, volumes, secrets, hosts and addresses to a set, and set its limits"}
 	RemoveCall = api.Call[Removal, Result]{Method: "POST", Path: "/grants/remove", Allow: api.ForAdmins,
-		Audit: "grant removed", Summary: "Take ports, volumes and secrets from a set, and remove its limits"}
+		Audit: "grant removed", Summary: "Take ports, volumes, secrets, hosts and addresses from a set, and remove its limits"}
 )
 
-// NamesMax is how many volumes and secrets one call may name together. They change in one
-// transaction.
+// NamesMax is how many volumes and secrets one call may name together, and likewise how many
+// hosts and addresses. They change in one transaction.
 const NamesMax = 100
 
 // Items are what one set at most can have.
@@ -26,6 +27,9 @@ type Items struct {
 	Ports   []string `json:"ports"` // such as 8080/tcp or 9000-9010/udp; without a protocol, tcp
 	Volumes []string `json:"volumes"`
 	Secrets []string `json:"secrets"`
+	// Hosts are host names for Route=. A wildcard such as *.example.org covers all names below it.
+	Hosts     []string `json:"hosts,omitempty"`
+	Addresses []string `json:"addresses,omitempty"` // floating, without a prefix length
 }
 
 // Grant is what a set has. In a request it is what the set gets in addition, and a limit of 0
@@ -63,3 +67,11 @@ type List struct {
 
 // CPUsText writes thousandths of a CPU as a number of CPUs.
 func CPUsText(millis uint64) string { return strconv.FormatFloat(float64(millis)/1000, 'f', -1, 64) }
+
+// Quoted writes a host name or an address for a shell's command line.
+func Quoted(text string) string {
+	if strings.Contains(text, "*") {
+		return "'" + text + "'"
+	}
+	return text
+}

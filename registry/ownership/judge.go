@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/grant"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
+	"github.com/clusterd/clusterd/unit/route"
 )
 
 // Judge returns each line of a unit that a deployer of its set may not use. content is as for
@@ -74,6 +76,13 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 			return "", ""
 		}
 		return fmt.Sprintf("the port %s is not granted to the set %s", need.Name, m.Set), fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --port %s", m.Set, need.Name)
+	case confine.Host, confine.Address:
+		if g := registry.Lookup[registry.Grant](l.view, registry.GrantKey(m.Set)); need.Kind == confine.Host && g.CoversHost(route.Host(need.Name)) ||
+			need.Kind == confine.Address && slices.Contains(g.GetAddresses(), need.Name) {
+			return "", ""
+		}
+		return fmt.Sprintf("the %s %s is not granted to the set %s", need.Kind, need.Name, m.Set),
+			fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --%s %s", m.Set, need.Kind, grant.Quoted(need.Name))
 	}
 	return fmt.Sprintf("a deployer may not use the %s %s", need.Kind, need.Name), "leave it out"
 }

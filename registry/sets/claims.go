@@ -14,8 +14,8 @@ import (
 // claims are the things that two running units can't both have.
 type claims struct {
 	ports map[unit.Port]bool // without their lines
-	// names are those of volumes, of directories, which begin with a slash, and of containers and
-	// services, each after a word for its kind.
+	// names are those of volumes, of directories, which begin with a slash, and of containers,
+	// services and floating addresses, each after a word for its kind.
 	names map[string]bool
 	// called is the service's own name. Its instances share it, so it competes only with a Name=.
 	called string
@@ -51,6 +51,9 @@ func (t texts) claims(name unit.Name, state *registry.UnitState) claims {
 		}
 	}
 	options, _ := runs.Options(name)
+	for _, address := range options.Addresses() {
+		c.names["address "+address.Addr().String()] = true
+	}
 	if c.called, _ = name.Called(); options.Name != "" {
 		c.names["service "+options.Name] = true
 	}

@@ -69,6 +69,8 @@ func (c *cluster) read(units string) (all []Wanted) {
 				order += "After=" + value + ".service\n"
 			case "name":
 				options = "[X-Cluster]\nName=" + value + "\n"
+			case "address":
+				options = "[X-Cluster]\nAddress=" + value + "\n"
 			case "done":
 				w.State.Finished = true
 			case "failed":
@@ -187,6 +189,7 @@ func TestSteps(t *testing.T) {
 
 		{"a port is given up first", "a 1 -p:80:80", "b 1 -p:80:81", "a 1> stops; b >1 after a"},
 		{"also one on a single address", "a 1 -p:10.0.0.1:80:80", "b 1 -p:80:80", "a 1> stops; b >1 after a"},
+		{"and a floating address", "a 1 address:192.0.2.5/24", "b 1 address:192.0.2.5/24", "a 1> stops; b >1 after a"},
 		{"another port is not", "a 1 -p:80:80", "b 1 -p:81:80", "b >1; a 1>"},
 		{"a volume", "a 1 -v:data:/d", "b 1 -v:data:/e", "a 1> stops; b >1 after a"},
 		{"a directory below", "a 1 -v:/srv/x/y:/d", "b 1 -v:/srv/x:/d", "a 1> stops; b >1 after a"},

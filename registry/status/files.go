@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
@@ -44,6 +45,14 @@ type About struct {
 
 // Ports are the ports that the unit needs on its machine.
 func (a About) Ports() []unit.Port { return a.ports }
+
+// AllSecrets are Secrets, and that of RouteCertificate=, which the unit's machine doesn't get.
+func (a About) AllSecrets() []string {
+	if a.Routing.Certificate == "" {
+		return a.Secrets
+	}
+	return append(slices.Clip(a.Secrets), a.Routing.Certificate)
+}
 
 // NamesVolume reports whether the unit mounts or makes a named volume.
 func (a About) NamesVolume(name string) bool { return a.data[name] != datacheck.Former }
@@ -101,7 +110,9 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		}
 		o, err := f.Options(name)
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
-		about.Routing = o.Routing()
+		if about.Routing = o.Routing(); about.Routing.Certificate != "" && name.IsTemplate() {
+			about.Routing.Certificate = f.Frontend(name).Certificate.Value // none, if it depends on the instance
+		}
 		about.fenced = o.Fencing >= unit.FencingLease
 		if about.Global = o.Global && !about.Overlay; err != nil {
 			about.broken = err.Error()

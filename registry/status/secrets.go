@@ -74,12 +74,15 @@ func (p *Snapshot) MayNewlyUse(user unit.Name, set, secret string) bool {
 func (p *Snapshot) SecretUsers() map[string][]unit.Name {
 	users := map[string][]unit.Name{}
 	for name, u := range p.StoredUnits() {
-		named := p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets
+		named := p.Files.About(p.View, unit.Hash(u.GetFile()), name).AllSecrets()
 		for _, secret := range named {
 			users[secret] = append(users[secret], name)
 		}
 		if !registry.UnderWay(u) {
 			continue
+		}
+		if secret := p.Files.About(p.View, unit.Hash(u.Rollout.Before.GetFile()), name).Routing.Certificate; secret != "" {
+			users[secret] = append(users[secret], name)
 		}
 		for secret := range u.Rollout.Before.GetSecrets() {
 			if !slices.Contains(named, secret) {
@@ -88,7 +91,7 @@ func (p *Snapshot) SecretUsers() map[string][]unit.Name {
 		}
 	}
 	for r := range UnderRelease(p.View) {
-		for _, secret := range p.Files.About(p.View, r.File, r.Name).Secrets {
+		for _, secret := range p.Files.About(p.View, r.File, r.Name).AllSecrets() {
 			users[secret] = append(users[secret], r.Name)
 		}
 	}

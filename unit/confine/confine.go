@@ -186,6 +186,7 @@ func (c *checker) checkOptions() {
 	for _, v := range c.source.Values("X-Cluster", scope.KeyName) {
 		c.need(Prefix, v.Text, v.Line)
 	}
+	c.checkFrontend()
 	for _, list := range []struct {
 		key      string
 		patterns []string
@@ -193,6 +194,19 @@ func (c *checker) checkOptions() {
 		for _, pattern := range list.patterns {
 			c.checkPattern(list.key, pattern)
 		}
+	}
+}
+
+func (c *checker) checkFrontend() {
+	front := c.source.Frontend(c.name)
+	for _, host := range front.Hosts {
+		c.need(Host, string(host.Value), host.Line)
+	}
+	for _, address := range front.Addresses {
+		c.need(Address, address.Value.Addr().String(), address.Line)
+	}
+	if secret := front.Certificate; secret.Line != 0 {
+		c.need(Secret, secret.Value, secret.Line)
 	}
 }
 

@@ -97,8 +97,8 @@ func clusterRules() keyRules {
 	k := keyRules{}
 	k.allow("Global MachineID MachineMetadata Fencing Spread Prefer Requests MinAvailable UpdateSettle Start Instances Data")
 	k.allow("MachineOf After Conflicts Replaces Name AppliedAs") // see checkOptions
-	k.allow("UpdateOrder")
-	k.refuse("Route RoutePort RouteCertificate Address", "it needs a grant", leaveOut)
+	k.allow("Route RouteCertificate Address")                    // likewise
+	k.allow("RoutePort UpdateOrder")
 	k.refuse("Network", "it is for services without a container", "write Network= in [Container]")
 	k.refuse("Priority", "it would rank the unit against those of other sets", leaveOut)
 	return k

@@ -22,6 +22,10 @@ const (
 	Unit   Kind = "unit"
 	Secret Kind = "secret"
 	Port   Kind = "port"
+	// Host is a host name or a wildcard of Route=.
+	Host Kind = "host"
+	// Address is a floating address, without its prefix length.
+	Address Kind = "address"
 	// Prefix is the name of a set that was applied with --as. Its units look up names with it first.
 	Prefix Kind = "prefix"
 	// VolumeFile is the unit of a .volume file, whose volume a container mounts.

@@ -1,3 +1,3 @@
-// Package grantcmd has the command grant, which gives ports, volumes and secrets to a set of
+// Package grantcmd has the command grant, which gives ports, volumes, secrets and hosts to a set of
 // units, and limits its memory and CPU.
 package grantcmd

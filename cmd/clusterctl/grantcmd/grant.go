@@ -20,14 +20,16 @@ func NewGrant(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "grant --set SET",
 		Aliases: []string{"grants"},
-		Short:   "Give ports, volumes and secrets to a set, and limit its memory and CPU",
-		Long: `Give ports, volumes and secrets to a set, so that its deployers may use them. Each belongs to one
-set at most. The set keeps what it has already. Only admins may change grants.
+		Short:   "Give ports, volumes, secrets and hosts to a set, and limit its memory and CPU",
+		Long: `Give ports, volumes, secrets, host names and floating addresses to a set, so that its deployers may
+use them. Each belongs to one set at most. The set keeps what it has already. Only admins may change
+grants.
 
 --memory and --cpus limit the sum of MemoryMax= and of CPUQuota= over the set's placed units,
 whoever applies them. A unit beyond the limit waits. Lowering a limit stops nothing.`,
 		Example: `  clusterctl grant --set shop --port 8080 --port 9000-9010/udp
   clusterctl grant --set shop --volume pgdata --secret db-password
+  clusterctl grant --set shop --host shop.example.org --address 192.0.2.53
   clusterctl grant --set shop --memory 4G --cpus 2`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -56,6 +58,9 @@ whoever applies them. A unit beyond the limit waits. Lowering a limit stops noth
 		if err != nil {
 			return fmt.Errorf("grant: %w", err)
 		}
+		if len(asked.Hosts)+len(asked.Addresses) > 0 && len(done.Grant.Hosts)+len(done.Grant.Addresses) == 0 {
+			return api.OlderClusterd.Errorf("grant: the control machine has an older clusterd, which has ignored --host and --address; upgrade the control machines")
+		}
 		printResult(p, done)
 		return nil
 	})
@@ -69,11 +74,13 @@ func addItemFlags(cmd *cobra.Command, set *string, items *grant.Items) {
 	flags.StringSliceVar(&items.Ports, "port", nil, "port or range of ports of the machines, such as 8080 or 9000-9010/udp; may be repeated")
 	flags.StringSliceVar(&items.Volumes, "volume", nil, "named volume; may be repeated")
 	flags.StringSliceVar(&items.Secrets, "secret", nil, "secret; may be repeated")
+	flags.StringSliceVar(&items.Hosts, "host", nil, "host name for Route=, or *.example.org for all names below that; may be repeated")
+	flags.StringSliceVar(&items.Addresses, "address", nil, "floating address for Address=, such as 192.0.2.53; may be repeated")
 }
 
 func checkFlags(cmd *cobra.Command) error {
 	flags := cmd.Flags()
-	for _, name := range []string{"port", "volume", "secret"} {
+	for _, name := range []string{"port", "volume", "secret", "host", "address"} {
 		if values, _ := flags.GetStringSlice(name); flags.Changed(name) && len(values) == 0 {
 			return cli.UsageError("%s--%s is empty; give a value, or leave the flag out", cli.ErrorPrefix(cmd), name)
 		}
@@ -81,8 +88,8 @@ func checkFlags(cmd *cobra.Command) error {
 	switch {
 	case !flags.Changed("set"):
 		return cli.UsageError("%sno set given; name one with --set, or see all grants: clusterctl grant list", cli.ErrorPrefix(cmd))
-	case !slices.ContainsFunc([]string{"port", "volume", "secret", "memory", "cpus"}, flags.Changed):
-		return cli.UsageError("%snothing to change; give --port, --volume, --secret, --memory or --cpus", cli.ErrorPrefix(cmd))
+	case !slices.ContainsFunc([]string{"port", "volume", "secret", "host", "address", "memory", "cpus"}, flags.Changed):
+		return cli.UsageError("%snothing to change; give --port, --volume, --secret, --host, --address, --memory or --cpus", cli.ErrorPrefix(cmd))
 	}
 	return nil
 }
@@ -91,9 +98,9 @@ func newRemove(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "remove --set SET",
 		Aliases: []string{"rm", "revoke"},
-		Short:   "Take ports, volumes and secrets from a set, and remove its limits",
-		Long: `Take ports, volumes and secrets from a set, and remove its limits. No unit is stopped, and no volume
-or secret is deleted. The units that still use them are named.`,
+		Short:   "Take ports, volumes, secrets and hosts from a set, and remove its limits",
+		Long: `Take ports, volumes, secrets, host names and floating addresses from a set, and remove its limits.
+No unit is stopped, and no volume or secret is deleted. The units that still use them are named.`,
 		Example: "  clusterctl grant remove --set shop --port 8080\n  clusterctl grant remove --set shop --memory --cpus",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -145,6 +152,8 @@ func columns(bool) []output.Column[grant.Grant] {
 		{Name: "secrets", Cell: func(g grant.Grant) string { return strings.Join(g.Secrets, ",") }},
 		{Name: "memory", Cell: func(g grant.Grant) string { return limit(g.MemoryBytes, output.Size) }},
 		{Name: "cpus", Cell: func(g grant.Grant) string { return limit(g.CPUMillis, grant.CPUsText) }},
+		{Name: "hosts", Cell: func(g grant.Grant) string { return strings.Join(g.Hosts, ",") }},
+		{Name: "addresses", Cell: func(g grant.Grant) string { return strings.Join(g.Addresses, ",") }},
 	}
 }
 
@@ -152,12 +161,12 @@ func newList(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the ports, volumes, secrets and limits of sets",
-		Long:    "List the ports, volumes, secrets and limits of sets. A deployer sees those of its own sets.",
+		Short:   "List the grants and limits of sets",
+		Long:    "List the grants and limits of sets. A deployer sees those of its own sets.",
 		Example: "  clusterctl grant list\n  clusterctl grant list --set shop --output json",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
-	flags := output.AddTableFlags(cmd, columns, "set", "ports", "volumes", "secrets", "memory", "cpus")
+	flags := output.AddTableFlags(cmd, columns, "set", "ports", "volumes", "secrets", "memory", "cpus", "hosts", "addresses")
 	set := cmd.Flags().String("set", "", "list only this set")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		list, err := grant.ListCall.Do(cmd.Context(), client, api.None{})

@@ -215,6 +215,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 	}
 	if err == nil {
 		want.noteDependents(p, steps, caller)
+		want.noteIngress(p.View, steps)
 	}
 	return steps, err
 }
@@ -231,6 +232,9 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller route.Call
 		return nil, err
 	}
 	if err := rest.confine(p.View, steps, caller); err != nil {
+		return nil, err
+	}
+	if err := rest.checkFrontends(p, steps, caller); err != nil {
 		return nil, err
 	}
 	removed := map[unit.Name]bool{}

@@ -81,6 +81,9 @@ func (c *changeSet) checkChange(change api.Change) error {
 	if change.Name.IsTemplate() && (target == registry.Target_LOADED || target == registry.Target_LAUNCHED || change.Restart) {
 		return api.BadRequest("%s: a template can't run; use an instance of it, such as %s", change.Name, change.Name.InstanceOf("1"))
 	}
+	if of, reserved := change.Name.StandsInFor(); reserved && target != registry.Target_GONE {
+		return api.BadRequest("%s: that name is reserved for the second copy of %s during its updates; name that unit, or rename the file", change.Name, of)
+	}
 	src, ok := c.Files[change.File]
 	if change.File == "" || !ok {
 		return nil

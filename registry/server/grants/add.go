@@ -32,6 +32,9 @@ func planAddition(p *status.Snapshot, asked grant.Grant) (*plan, error) {
 			return nil, err
 		}
 	}
+	if err := pl.addFrontends(); err != nil {
+		return nil, err
+	}
 	pl.setLimits(asked)
 	return pl.finish(), nil
 }
@@ -136,7 +139,7 @@ func (pl *plan) addSecret(name string) error {
 }
 
 func ownedError(kind, name, owner string) error {
-	return api.Refused("%s %s belongs to set %s; take it back first: clusterctl grant remove --set %[3]s --%[1]s %[2]s", kind, name, owner)
+	return api.Refused("%s %s belongs to set %s; take it back first: clusterctl grant remove --set %[3]s --%[1]s %[4]s", kind, name, owner, grant.Quoted(name))
 }
 
 // checkUsers refuses what units of another set use. Units without a set are an operator's own,

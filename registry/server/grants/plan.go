@@ -19,11 +19,12 @@ import (
 // plan is one change of a set's grants, which is written in one transaction.
 type plan struct {
 	*status.Snapshot
-	set     string
-	ports   grant.Ports // that the request names, as are the next two
-	volumes []string
-	secrets []string
-	users   users
+	set              string
+	ports            grant.Ports // that the request names, as are the next two
+	volumes          []string
+	secrets          []string
+	users            users
+	hosts, addresses []string // likewise, in their standard form
 
 	record   *registry.Grant // as it will be
 	has      grant.Grant     // likewise
@@ -64,6 +65,9 @@ func newPlan(p *status.Snapshot, set string, items grant.Items) (*plan, error) {
 			return nil, api.BadRequest("%q is not the name of a secret; see clusterctl secret list", name)
 		}
 	}
+	if err := pl.parseFrontends(items); err != nil {
+		return nil, err
+	}
 	all, err := readGrants(p.View, func(other string) bool { return other == set })
 	if err != nil {
 		return nil, err
@@ -98,9 +102,10 @@ func (pl *plan) warn(format string, args ...any) {
 	pl.warnings = append(pl.warnings, fmt.Sprintf(format, args...))
 }
 
-// finish writes the set's own record. A set without ports and limits has none.
+// finish writes the set's own record. A set with only volumes and secrets has none.
 func (pl *plan) finish() *plan {
 	pl.has.Ports, pl.has.MemoryBytes, pl.has.CPUMillis = grant.PortsOf(pl.record).Texts(), pl.record.MemoryBytes, pl.record.CpuMillis
+	pl.has.Hosts, pl.has.Addresses = pl.record.Hosts, pl.record.Addresses
 	slices.Sort(pl.has.Volumes)
 	slices.Sort(pl.has.Secrets)
 	key := registry.GrantKey(pl.set)

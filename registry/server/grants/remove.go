@@ -33,6 +33,9 @@ func planRemoval(p *status.Snapshot, asked grant.Removal) (*plan, error) {
 			return nil, err
 		}
 	}
+	if err := pl.removeFrontends(); err != nil {
+		return nil, err
+	}
 	if err := pl.removeLimit(asked.MemoryLimit, &pl.record.MemoryBytes, "memory"); err != nil {
 		return nil, err
 	}

@@ -87,6 +87,7 @@ func readGrants(view registry.View, wanted func(set string) bool) (map[string]*g
 		}
 		g := of(set)
 		g.Ports, g.MemoryBytes, g.CPUMillis = grant.PortsOf(record).Texts(), record.MemoryBytes, record.CpuMillis
+		g.Hosts, g.Addresses = record.Hosts, record.Addresses
 	}
 	for name, rec := range registry.Under[string](view, registry.VolumeOwnersPrefix) {
 		if owner, _ := registry.Decode[registry.Owner](rec); owner.GetSet() != "" && wanted(owner.Set) {

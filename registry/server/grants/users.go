@@ -53,7 +53,7 @@ func (pl *plan) findUsers() users {
 				found.volumes[volume] = append(found.volumes[volume], user{name: v.Name, set: v.Set})
 			}
 		}
-		for _, secret := range about.Secrets {
+		for _, secret := range about.AllSecrets() {
 			if slices.Contains(pl.secrets, secret) {
 				found.secrets[secret] = append(found.secrets[secret], user{name: v.Name, set: v.Set})
 			}
