@@ -67,7 +67,9 @@ bin/fleetctl: functional/testdata/fleetctl/go.mod
 # Tools are built once. Remove one from bin/ to get another version.
 TOOL_gotestsum := gotest.tools/gotestsum@v1.13.0
 TOOL_nfpm := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
-bin/gotestsum bin/nfpm:
+TOOL_pebble := github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3
+TOOL_pebble-challtestsrv := github.com/letsencrypt/pebble/v2/cmd/pebble-challtestsrv@v2.10.3
+bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv:
 	@GOARCH= GOBIN='$(CURDIR)/bin' $(GO) install -ldflags '-s -w' $(TOOL_$(@F))
 
 # Into the system itself, or below DESTDIR for a package. What stands in for docker
@@ -156,7 +158,7 @@ lint: format ## formatting, vet, staticcheck
 lint-arches: ## vet nsrun for other processors; that compiles the standard library twice more
 	for arch in arm64 386; do GOARCH=$$arch $(GO) vet ./agent/runtime/... ./cmd/nsrun || exit 1; done
 
-test-unit: bin/gotestsum ## unit tests, most of them with the race detector (root)
+test-unit: bin/gotestsum bin/pebble bin/pebble-challtestsrv ## unit tests, most of them with the race detector (root)
 	@functional/tests.sh unit
 
 # All tests of these packages run, because a message that no test asks for is dropped.
@@ -183,7 +185,7 @@ test-functional: PACKAGES += chromium-headless-shell libnss3-tools
 test-functional: deps lab-programs ## tests on lab machines (root)
 	@functional/tests.sh lab
 
-lab-programs: build bin/gotestsum bin/nfpm bin/prometheus bin/fleetctl
+lab-programs: build bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/fleetctl
 	@$(MAKE) -s --keep-going released || true # the tests that need a release fail without it
 
 test-images: PACKAGES += debootstrap
