@@ -137,7 +137,7 @@ func (r Range) Contains(key string) bool {
 // part has to hold all kinds.
 func (r Range) Cut() []Range {
 	kinds := []string{
-		AlivePrefix, AssignmentsPrefix, ClusterPrefix, FilesPrefix, LossesPrefix, MachinesPrefix, NetworksPrefix, ObservedPrefix,
+		AlivePrefix, AssignmentsPrefix, CertificatesPrefix, ClusterPrefix, FilesPrefix, LossesPrefix, MachinesPrefix, NetworksPrefix, ObservedPrefix,
 		PendingPrefix, SecretsPrefix, SettingsPrefix, TokensPrefix, TunnelsPrefix, UnitsPrefix, VolumesPrefix,
 	}
 	return r.cutAt(slices.Values(kinds))

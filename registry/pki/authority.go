@@ -172,6 +172,24 @@ func (a *Authority) newCertificate(s subject, now, end time.Time) (certPEM, keyP
 	return EncodeCertificate(cert), keyPEM, err
 }
 
+// NewSiteCertificate makes a key and a certificate for a web server. It carries no identity, so no
+// part of the cluster accepts it.
+func (a *Authority) NewSiteCertificate(host string, now, end time.Time) (certPEM, keyPEM []byte, err error) {
+	key, err := NewKey()
+	if err != nil {
+		return nil, nil, err
+	}
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
+		SerialNumber: newSerial(), DNSNames: []string{host}, NotBefore: now.Add(-backdate), NotAfter: end,
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
+	}, a.Certificate, key.Public(), a.key)
+	if err != nil {
+		return nil, nil, fmt.Errorf("issue certificate for %s: %w", host, err)
+	}
+	keyPEM, err = EncodeKey(key)
+	return EncodeCertificate(&x509.Certificate{Raw: der}), keyPEM, err
+}
+
 // IssuedAt is when a certificate was made, to the second.
 func IssuedAt(cert *x509.Certificate) time.Time { return cert.NotBefore.Add(backdate) }
 

@@ -1,0 +1,12 @@
+// Package certs gives a proxy the certificates of its table's hosts.
+//
+// A [Manager] mirrors what the control machines say of each host: the certificate, the challenge of
+// an order under way, and the next step. Handshakes and challenges are answered from that mirror,
+// so no visitor causes a call to the registry. Certificates are also kept in a directory, and are
+// served from there after a restart.
+//
+// When an order is due, the machine that gets the host's lock has certmagic carry it out. certmagic
+// gets one attempt at one host each time. Its own cache, timers and retries are not used, because
+// they take a store that does not answer for an empty one, and each machine would back off alone.
+// When a step is due is decided by package registry/server/certificates.
+package certs

@@ -1,0 +1,122 @@
+package certs
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/caddyserver/certmagic"
+	"github.com/mholt/acmez/v3/acme"
+	"go.uber.org/zap"
+
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+// issuer is certmagic, set up for one ACME server. This file is the only one that configures it.
+// certmagic fills every empty setting with a default, and these name public authorities.
+type issuer struct {
+	settings ingress.ACME
+	acme     *certmagic.ACMEIssuer
+}
+
+// newIssuer returns nil if the settings name no server.
+func newIssuer(m *Manager, settings ingress.ACME) *issuer {
+	if settings.Directory == "" {
+		return nil
+	}
+	template := certmagic.ACMEIssuer{
+		CA: settings.Directory, Agreed: true, Logger: zap.NewNop(),
+		// certmagic asks on the terminal if the address is empty, but trims it afterwards.
+		Email: cmp.Or(settings.Email, " "),
+		// certmagic tries to listen for challenges, and leaves them to us when it finds the ports served.
+		ListenHost:  "127.0.0.1",
+		AltHTTPPort: cmp.Or(m.config.httpPort, ingress.HTTPPort), AltTLSALPNPort: cmp.Or(m.config.httpsPort, ingress.HTTPSPort),
+	}
+	if settings.Roots != "" {
+		template.TrustedRoots = x509.NewCertPool()
+		template.TrustedRoots.AppendCertsFromPEM([]byte(settings.Roots))
+	}
+	i := &issuer{settings, certmagic.NewACMEIssuer(&certmagic.Config{Storage: &sharedStorage{m: m}, Logger: zap.NewNop()}, template)}
+	i.acme.TestCA = ""
+	return i
+}
+
+// obtain makes one attempt to get a certificate. replaces may be nil.
+func (i *issuer) obtain(ctx context.Context, name route.Host, replaces *x509.Certificate) ingress.Outcome {
+	files := map[string][]byte{}
+	var config *certmagic.Config
+	cache := certmagic.NewCache(certmagic.CacheOptions{Logger: zap.NewNop(), // it stays empty
+		GetConfigForCert: func(certmagic.Certificate) (*certmagic.Config, error) { return config, nil }})
+	defer cache.Stop()
+	config = certmagic.New(cache, certmagic.Config{Issuers: []certmagic.Issuer{i.acme}, Storage: orderStorage{files: files}, Logger: zap.NewNop(),
+		DisableStorageCheck: true, OCSP: certmagic.OCSPConfig{DisableStapling: true}})
+	keys, server, host := certmagic.StorageKeys, i.acme.IssuerKey(), string(name)
+	var err error
+	if replaces == nil {
+		err = config.ObtainCertSync(ctx, host)
+	} else { // the order names the old certificate, which exempts it from rate limits
+		files[keys.SiteCert(server, host)] = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: replaces.Raw})
+		files[keys.SitePrivateKey(server, host)] = nil
+		issued, _ := json.Marshal(acme.Certificate{CA: i.settings.Directory})
+		files[keys.SiteMeta(server, host)], _ = json.Marshal(certmagic.CertificateResource{IssuerData: issued})
+		err = config.RenewCertSync(ctx, host, true)
+	}
+	if err != nil {
+		return failureOf(err, i.settings.Directory, time.Now())
+	}
+	return ingress.Outcome{Directory: i.settings.Directory, PEM: fmt.Sprintf("%s\n%s", files[keys.SiteCert(server, host)], files[keys.SitePrivateKey(server, host)])}
+}
+
+// failureOf words an order's error for an operator.
+func failureOf(err error, directory string, now time.Time) ingress.Outcome {
+	o := ingress.Outcome{Directory: directory}
+	problem, answered := errors.AsType[acme.Problem](err)
+	if !answered {
+		cause := err
+		for inner := err; inner != nil; inner = errors.Unwrap(inner) {
+			if _, isNetwork := inner.(interface{ Timeout() bool }); isNetwork {
+				cause = inner
+				break
+			}
+		}
+		o.Problem = "the order did not finish: " + cause.Error()
+		if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+			o.Problem += "; name the ACME server's root with clusterctl ingress enable --acme-root"
+		}
+		return o
+	}
+	o.Problem = "the ACME server refused: " + cmp.Or(problem.Detail, problem.Type)
+	o.Refused = problem.Type != acme.ProblemTypeServerInternal && problem.Type != acme.ProblemTypeBadNonce
+	switch problem.Type {
+	case acme.ProblemTypeRateLimited:
+		// certmagic drops the header Retry-After. Let's Encrypt also has the time in its text.
+		const layout = "2006-01-02 15:04:05 MST"
+		_, rest, _ := strings.Cut(problem.Detail, "retry after ")
+		if o.NotBefore, err = time.Parse(layout, rest[:min(len(rest), len(layout))]); err != nil {
+			o.NotBefore = now.Add(time.Hour)
+		}
+	case acme.ProblemTypeConnection, acme.ProblemTypeDNS, acme.ProblemTypeUnauthorized, acme.ProblemTypeTLS, acme.ProblemTypeIncorrectResponse:
+		o.Problem += "; all addresses of the name must lead to port 80 or 443 of an ingress machine"
+	}
+	return o
+}
+
+// window asks when to renew a certificate, and returns how soon to ask again.
+func (i *issuer) window(ctx context.Context, leaf *x509.Certificate) (ingress.Window, time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, callWait)
+	defer cancel()
+	info, err := i.acme.GetRenewalInfo(ctx, certmagic.Certificate{Certificate: tls.Certificate{Leaf: leaf}})
+	again := windowTime
+	if info.RetryAfter != nil {
+		again = min(max(time.Until(*info.RetryAfter), windowTimeMin), windowTimeMax)
+	}
+	return ingress.Window{Expires: leaf.NotAfter, Start: info.SuggestedWindow.Start, End: info.SuggestedWindow.End}, again, err
+}

@@ -1,0 +1,158 @@
+package certs
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+const (
+	// callWait bounds a call on the relay.
+	callWait = 20 * time.Second
+	// spreadMax is over how long the machines spread a step that all of them see coming.
+	spreadMax = time.Minute
+)
+
+// call makes a call on the relay.
+func call[In, Out any](ctx context.Context, m *Manager, c api.Call[In, Out], in In) (Out, error) {
+	ctx, cancel := context.WithTimeout(ctx, callWait)
+	defer cancel()
+	return c.Do(ctx, m.config.Client, in)
+}
+
+// followChanges marks the hosts whose states change, and all of them at each new connection.
+func (m *Manager) followChanges(ctx context.Context) {
+	var backoff registry.Backoff
+	for ; ctx.Err() == nil; backoff.Wait(ctx) {
+		for news, err := range ingress.ChangesCall.Lines(ctx, m.config.Client, api.None{}, "follow certificates") {
+			if err != nil {
+				m.config.Log.Debug("certificates not followed", "error", err)
+				break
+			}
+			if backoff.Reset(); len(news.Hosts) > 0 {
+				m.markStale(news.Hosts...)
+				continue
+			}
+			m.mu.Lock()
+			for _, h := range m.hosts {
+				h.stale = m.tabled
+			}
+			m.announce()
+			m.mu.Unlock()
+		}
+	}
+}
+
+func (m *Manager) markStale(names ...route.Host) {
+	for _, name := range names {
+		m.edit(name, func(h *host) { h.stale = m.tabled })
+	}
+}
+
+// fetch brings some stale states up to date. A failure changes no state.
+func (m *Manager) fetch(ctx context.Context) (time.Duration, error) {
+	names, wait := m.due(ingress.BatchMax, func(h *host) (time.Time, bool) {
+		if h.stale {
+			return time.Time{}, true
+		}
+		return h.stepAt, h.state.Next == ingress.StepFetch
+	})
+	if len(names) == 0 {
+		return wait, nil
+	}
+	for _, name := range names { // before the call, so that a change during it marks them again
+		m.edit(name, func(h *host) { h.stale, h.fetching = false, true })
+	}
+	defer func(all []route.Host) {
+		for _, name := range all {
+			m.edit(name, func(h *host) { h.fetching = false })
+		}
+	}(slices.Clone(names))
+	answer, err := call(ctx, m, ingress.FetchCall, ingress.HostNames{Hosts: names})
+	if err != nil {
+		m.markStale(names...)
+		return 0, err
+	}
+	for _, state := range answer.States {
+		if m.accept(state) {
+			names = slices.DeleteFunc(names, func(name route.Host) bool { return name == state.Host })
+		}
+	}
+	for _, name := range names { // our table and the control machine's differ just now
+		m.edit(name, func(h *host) {
+			h.state.Next, h.stepAt = ingress.StepFetch, time.Now().Add(time.Second)
+		})
+	}
+	return 0, nil
+}
+
+// accept takes a state over, if it is for the source that our table names.
+func (m *Manager) accept(state ingress.HostState) (ok bool) {
+	m.serve(state.Host, []byte(state.PEM))
+	state.PEM = ""
+	m.edit(state.Host, func(h *host) {
+		if ok = h.source == state.Source; !ok {
+			return
+		}
+		if state.Problem != h.state.Problem && state.Problem != "" && !state.Pending {
+			m.config.Log.Warn("certificate needs attention", "host", state.Host, "reason", state.Problem)
+		}
+		h.state, h.stepAt = state, time.Now().Add(state.In+registry.Jitter(min(state.In/20, spreadMax)))
+	})
+	return ok
+}
+
+// serve puts a certificate into service. It never replaces one by none, or by an expired one, which
+// a registry may have after a restore.
+func (m *Manager) serve(name route.Host, text []byte) {
+	sum := sha256.Sum256(text)
+	m.mu.RLock()
+	h := m.hosts[name]
+	same := h == nil || h.sum == sum
+	m.mu.RUnlock()
+	if same || len(text) == 0 {
+		return
+	}
+	certificate, expires, err := parse(text)
+	if err != nil {
+		m.config.Log.Warn("certificate not readable", "host", name, "error", err)
+		return
+	}
+	m.edit(name, func(h *host) {
+		if time.Now().Before(expires) || expires.After(h.expires) {
+			h.certificate, h.expires, h.sum, h.windowAt, m.unsaved[name] = certificate, expires, sum, time.Time{}, text
+			m.config.Log.Info("certificate in service", "host", name, "expires", expires)
+		}
+	})
+}
+
+// parse drops the parsed leaf, which is larger than the rest and which a server does not need.
+func parse(text []byte) (*tls.Certificate, time.Time, error) {
+	certificate, err := tls.X509KeyPair(text, text)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	expires := certificate.Leaf.NotAfter
+	certificate.Leaf = nil
+	return &certificate, expires, nil
+}
+
+// sign has the cluster's own authority issue some of the certificates that are due.
+func (m *Manager) sign(ctx context.Context) (time.Duration, error) {
+	names, wait := m.dueFor(ingress.BatchMax, ingress.StepSign)
+	if len(names) == 0 {
+		return wait, nil
+	}
+	_, err := call(ctx, m, ingress.SignCall, ingress.HostNames{Hosts: names})
+	if err == nil {
+		m.markStale(names...)
+	}
+	return 0, err
+}

@@ -1,0 +1,166 @@
+package ingress
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+const (
+	// BatchMax is how many hosts one call about certificates may name.
+	BatchMax = 50
+	// LockTime is how long a lock outlives its last renewal.
+	LockTime = 10 * time.Second
+	// OrdersMax is about how many ACME orders the cluster has under way at once.
+	OrdersMax = 8
+	// CertificateSizeMax is how many bytes a chain and its key may have in PEM.
+	CertificateSizeMax = 64 << 10
+	// AccountLock is the lock for registering the ACME account. Other locks are named after hosts.
+	AccountLock = "_account"
+)
+
+// Certificate describes the certificate of a host.
+type Certificate struct {
+	Issuer  string    `json:"issuer,omitempty"`
+	Expires time.Time `json:"expires,omitzero"` // zero: there is no certificate
+	// Problem says why there is no certificate, or why it is not renewed or replaced.
+	Problem string `json:"problem,omitempty"`
+	// Pending says that Problem needs no attention: a certificate is on its way, and no attempt has failed.
+	Pending bool `json:"pending,omitempty"`
+}
+
+// Authority is the answer of [AuthorityCall].
+type Authority struct {
+	PEM string `json:"pem"`
+}
+
+// HostNames are the hosts that a call is about.
+type HostNames struct {
+	Hosts []route.Host `json:"hosts"`
+}
+
+// Source is where a host's certificate is to come from. Zero is the cluster's own authority.
+type Source struct {
+	Directory string `json:"directory,omitempty"`
+	Secret    Secret `json:"secret,omitzero"`
+}
+
+// SourceOf returns the source for one of the table's hosts.
+func (t *Table) SourceOf(h Host) Source {
+	if h.Certificate.Name != "" {
+		return Source{Secret: h.Certificate}
+	}
+	return Source{Directory: t.ACME.Directory}
+}
+
+// Step is what a proxy does for a host.
+type Step string
+
+// The steps.
+const (
+	StepSign  Step = "sign"  // make [SignCall]
+	StepOrder Step = "order" // order a certificate by ACME, under the host's lock
+	StepFetch Step = "fetch" // ask again
+)
+
+// HostState is all that a proxy needs to know of a host's certificate.
+type HostState struct {
+	Certificate
+	Host   route.Host `json:"host"`
+	Source Source     `json:"source,omitzero"`
+	// PEM is the chain and the key to serve; empty: there is none.
+	PEM string `json:"pem,omitempty"`
+	// Current says that PEM is from Source, and no stopgap from an earlier one.
+	Current  bool `json:"current,omitempty"`
+	Failures int  `json:"failures,omitempty"` // attempts that have failed in a row
+	// Next is due after In, which does not depend on the proxy's clock. Empty: nothing is to do.
+	Next      Step          `json:"next,omitempty"`
+	In        time.Duration `json:"in,omitempty"`
+	Locked    bool          `json:"locked,omitempty"` // a machine is ordering
+	Challenge Challenge     `json:"challenge,omitzero"`
+}
+
+// Challenge is what an ACME server asks of a host.
+type Challenge struct {
+	Type             string `json:"type"`
+	Token            string `json:"token"`
+	KeyAuthorization string `json:"keyAuthorization"`
+}
+
+// HostStates is the answer of [FetchCall]. It lacks the hosts that have no route.
+type HostStates struct {
+	States []HostState `json:"states"`
+	// AsksWindows says that the caller is the one machine that asks the ACME server when to renew.
+	AsksWindows bool `json:"asksWindows,omitempty"`
+}
+
+// Lock is a machine's hold on a lock.
+type Lock struct {
+	ID int64 `json:"id,string"` // zero: the lock is taken, or too many are
+}
+
+// Outcome is how an order has ended: with PEM, or with Problem.
+type Outcome struct {
+	Directory string `json:"directory"`
+	PEM       string `json:"pem,omitempty"`
+	Problem   string `json:"problem,omitempty"`
+	// Refused says that the authority has counted the attempt against its limits.
+	Refused bool `json:"refused,omitempty"`
+	// NotBefore is the earliest time for the next attempt, if a rate limit was reached.
+	NotBefore time.Time `json:"notBefore,omitzero"`
+}
+
+// Window is when an ACME server wants a certificate renewed (RFC 9773).
+type Window struct {
+	Expires time.Time `json:"expires"` // of the certificate that is meant
+	Start   time.Time `json:"start"`
+	End     time.Time `json:"end"`
+}
+
+// AccountFile is a part of the ACME account, under the key that certmagic gives it.
+type AccountFile struct {
+	Key   string `json:"key"`
+	Value []byte `json:"value,omitempty"` // empty: there is none
+}
+
+// The calls for people.
+var (
+	// AuthorityCall makes the authority if the cluster has none yet.
+	AuthorityCall = api.Call[api.None, Authority]{Method: "GET", Path: "/ingress/authority", Allow: api.ForViewers,
+		Summary: "The root of the cluster's own authority for HTTPS certificates"}
+	// RetryCall is for all hosts if none is named. It returns those whose last order had failed.
+	RetryCall = api.Call[HostNames, HostNames]{Method: "POST", Path: "/ingress/retry", Allow: api.ForOperators, Audit: "certificate orders retried",
+		Summary: "Repeat failed certificate orders now"}
+)
+
+// The calls for proxies.
+var (
+	// ChangesCall first sends an empty list. It then names each host whose stored state changes.
+	ChangesCall = api.Call[api.None, HostNames]{Method: "GET", Path: ProxyPrefix + "certificates/changes", Allow: api.ForMachines, Media: api.MediaLines, Scope: api.ControlOnly,
+		Summary: "The hosts whose certificates or orders change; for ingress machines"}
+	FetchCall = api.Call[HostNames, HostStates]{Method: "POST", Path: ProxyPrefix + "certificates/fetch", Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "The certificates and keys of routed hosts; for ingress machines"}
+	// SignCall skips the hosts for which [StepSign] is not due.
+	SignCall = api.Call[HostNames, api.None]{Method: "POST", Path: ProxyPrefix + "certificates/sign", Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Have the cluster's own authority issue certificates; for ingress machines"}
+	// LockCall takes a lock if it is given a zero Lock, and renews it otherwise. It does not wait.
+	// A host's lock is given only while its order is due.
+	LockCall = api.Call[Lock, Lock]{Method: "PUT", Path: ProxyPrefix + "certificates/locks/{name}", Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Take or renew the lock of an order; for ingress machines"}
+	UnlockCall = api.Call[Lock, api.None]{Method: "POST", Path: ProxyPrefix + "certificates/locks/{name}/release", Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Release the lock of an order; for ingress machines"}
+	// ChallengeCall is for the holder of the host's lock. The challenge ends with the lock.
+	ChallengeCall = api.Call[Challenge, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/challenge", Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Have all proxies answer an ACME challenge; for ingress machines"}
+	// OutcomeCall takes a certificate also from a machine that has lost the lock.
+	OutcomeCall = api.Call[Outcome, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/outcome", Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Store a certificate, or why its order failed; for ingress machines"}
+	WindowCall = api.Call[Window, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/window", Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Store when the ACME server wants a certificate renewed; for ingress machines"}
+	LoadAccountCall = api.Call[api.None, AccountFile]{Method: "GET", Path: ProxyPrefix + "certificates/account", Query: "key", Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Read a part of the ACME account; for ingress machines"}
+	// StoreAccountCall deletes a file that has no value.
+	StoreAccountCall = api.Call[AccountFile, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/account", Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Write or delete a part of the ACME account; for ingress machines"}
+)
