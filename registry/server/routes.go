@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/openapi"
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/apply"
+	"github.com/clusterd/clusterd/registry/server/certificates"
 	"github.com/clusterd/clusterd/registry/server/drains"
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/fleet"
@@ -41,11 +42,14 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 	applier := apply.Applier{Env: e, Writer: w, Remote: remote, Names: c.directory}
 	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
+	certs := certificates.Handlers{Env: e, Writer: w, Watcher: c.Store, Authority: c.Authority, Table: c.ingress.Table}
 	return slices.Concat(
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
 		applier.Routes(),
 		drains.Routes(e, remote, s.Ingress.Proxy),
+		certs.Routes(),
+		routes.OnlyIngress(e, certs.ProxyRoutes()...),
 		exec.Routes(seen, remote, s.Executor),
 		fleet.Routes(seen, w, applier.Apply),
 		grants.Routes(e, w),

@@ -25,7 +25,7 @@ func NewIngress(p *cli.Program) *cobra.Command {
 It serves the units that have Route= in [X-Cluster], and clusterctl routes lists them.`,
 		Example: "  clusterctl ingress show",
 	})
-	cmd.AddCommand(cli.With(cli.TakesReason, newEnable(p)), cli.With(cli.TakesReason, newDisable(p)), newShow(p))
+	cmd.AddCommand(cli.With(cli.TakesReason, newEnable(p)), cli.With(cli.TakesReason, newDisable(p)), newShow(p), newCA(p), cli.With(cli.TakesReason, newRetry(p)))
 	return cmd
 }
 
