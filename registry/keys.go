@@ -49,6 +49,7 @@ const (
 	LastClaimKey       = "owners/last"
 	IngressKey         = "cluster/ingress"
 	CertificatesPrefix = "certificates/"
+	OrderLocksPrefix   = "certificates/locks/"
 )
 
 func MemberKey(m MachineID) string   { return MembersPrefix + string(m) }

@@ -16,7 +16,7 @@ const (
 	authorityKey  = registry.CertificatesPrefix + "authority"
 	accountPrefix = registry.CertificatesPrefix + "account/"
 	hostsPrefix   = registry.CertificatesPrefix + "hosts/"
-	locksPrefix   = registry.CertificatesPrefix + "locks/"
+	locksPrefix   = registry.OrderLocksPrefix
 )
 
 func recordsOf(host route.Host) string { return hostsPrefix + string(host) + "/" }
