@@ -100,6 +100,11 @@ var limitSources = map[string][]string{
 
 	"machines that `network check` asks": {"registry/overlay.AskedMax"},
 
+	"a certificate's chain and key in PEM": {"registry/ingress.CertificateSizeMax"},
+	"certificates in a chain":              {"registry/server/certificates.chainMax"},
+	"ACME orders under way in the cluster": {"registry/ingress.OrdersMax"},
+	"certificates kept that no route uses": {"registry/server/certificates.UnusedMax"},
+
 	"own addresses that a machine reports": {"agent/machine.AddressesMax"},
 
 	"DNS queries of one container in a second":                 {"agent/names.questionsMax"},
