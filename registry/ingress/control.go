@@ -16,6 +16,9 @@ type Local struct {
 // DrainMax is how long a stop waits for the requests that an instance has under way.
 const DrainMax = 90 * time.Second
 
+// SilenceMax is how long a proxy may hear nothing from the control machines before that is a problem.
+const SilenceMax = 5 * api.WatchBeat
+
 // Status is the answer of [StatusCall].
 type Status struct {
 	Revision int64                 `json:"revision"`           // of its table

@@ -52,7 +52,7 @@ func (s *Server) serveMetrics(r *route.Request) error {
 	if err := expiry.Register(expiryMetrics{s, r.Caller.Cert}); err != nil {
 		return err
 	}
-	all := prometheus.Gatherers{s.Metrics, expiry}
+	all := prometheus.Gatherers{s.Metrics, expiry, proxyMetrics(r.Context(), s.Ingress.Proxy)}
 	if s.Gather != nil {
 		all = append(all, s.Gather)
 	}

@@ -21,8 +21,6 @@ const (
 	// askWait is how long all machines have for their answers, and proxyWait how long one proxy has.
 	askWait   = 5 * time.Second
 	proxyWait = 2 * time.Second
-	// silenceMax is how long a proxy may hear nothing from the control machines before that is a problem.
-	silenceMax = 5 * api.WatchBeat
 )
 
 // describe lists the machines that a record selects, by host name.
@@ -82,7 +80,7 @@ func (a answer) problem(host string) string {
 		return fmt.Sprintf("another program listens on port %d; stop it: ss -ltnp names it", a.Taken[0])
 	case a.Status == nil:
 		return "its proxy does not answer; see clusterctl shell " + host + " journalctl -u 'clusterd-ingress*'"
-	case a.Status.Silent > silenceMax:
+	case a.Status.Silent > ingress.SilenceMax:
 		return "its proxy hears no control machine, and serves the routes that it last knew; see clusterctl doctor"
 	}
 	return ""

@@ -1,0 +1,45 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	local "github.com/clusterd/clusterd/agent/ingress"
+	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+)
+
+// proxyAnswerMax is how long the proxy may take to say how it is.
+const proxyAnswerMax = 3 * time.Second
+
+// proxy checks the ingress, on a machine where clusterd has installed it.
+func proxy(ctx context.Context) []Finding {
+	if !exists(filepath.Join(service.UnitDir, service.Ingress().ServiceName())) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, proxyAnswerMax)
+	defer cancel()
+	here := local.Local()
+	defer here.Proxy.Close()
+	s, err := ingress.StatusCall.Do(ctx, here.Proxy, api.None{})
+	f := Finding{About: "ingress", Grade: Bad}
+	switch {
+	case err == nil && s.Silent > ingress.SilenceMax:
+		f.Grade, f.Is, f.Fix = Doubt, "the proxy hears no control machine, and serves the routes that it last knew", "see systemctl status clusterd"
+	case err == nil:
+		f.Grade, f.Is = Good, "the proxy serves the present routes"
+	case api.ExitCode(err) == api.ExitRefused:
+		return nil // only root may ask
+	default:
+		f.Is, f.Fix = "the proxy does not answer", "see journalctl -u 'clusterd-ingress*'"
+		for _, port := range []uint16{ingress.HTTPSPort, ingress.HTTPPort} {
+			if !exists(local.ControlSocket) && here.Listening(port) { // otherwise systemd holds it for the proxy
+				f.Is, f.Fix = fmt.Sprintf("another program listens on port %d", port), "stop it: ss -ltnp names it"
+			}
+		}
+	}
+	return []Finding{f}
+}
