@@ -101,6 +101,9 @@ type UnitState struct {
 	OutOfMemory bool   `json:"outOfMemory,omitempty"`
 	// Withdrawn says that it is about to be stopped, and gets no new calls.
 	Withdrawn bool `json:"withdrawn,omitempty"`
+	// Ingress says of a running unit with Route= that it doesn't listen yet, why the ingress can't
+	// call it, or that it finishes its requests; empty: it serves.
+	Ingress string `json:"ingress,omitempty"`
 }
 
 // Unknown is the state of a unit on a machine that is not heard from: the unit may or may

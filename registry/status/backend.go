@@ -33,11 +33,14 @@ func (p *Snapshot) Backend(name unit.Name, m registry.MachineID) (Backend, bool)
 	})
 	b := Backend{Address: at, Rank: in.Rank, Why: in.Why, Wanted: a.GetTarget() == registry.Target_LAUNCHED}
 	// A copy that still runs an earlier version has no port, and will get one by itself.
-	b.Unusable = problem != "" && problem == in.Why && problem != noPortYet
+	b.Unusable = problem != "" && problem == in.Why && problem != noPortYet && problem != noListenerYet
 	return b, ok
 }
 
-const noPortYet = "it has reported no port; it gets one when it starts with Route="
+const (
+	noPortYet     = "it has reported no port; it gets one when it starts with Route="
+	noListenerYet = "it is " + notListening
+)
 
 // backendAddress takes only the port from a report on trust. The address is the machine's own, or
 // one of its slice.
@@ -48,6 +51,8 @@ func (p *Snapshot) backendAddress(m registry.MachineID, o *registry.Observed) (a
 		return at, "its machine has an older clusterd, which doesn't have the ingress; upgrade it"
 	case b.GetProblem() != "":
 		return at, b.GetProblem()
+	case b != nil && b.Port == 0:
+		return at, noListenerYet
 	case b.GetPort() == 0 || b.GetPort() > math.MaxUint16:
 		return at, noPortYet
 	}

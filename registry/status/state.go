@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -70,13 +71,27 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	}
 	s.Reported, s.Withdrawn = true, o.GetWithdrawn()
 	s.Load, s.Active, s.Sub = o.GetLoad(), o.GetActive(), o.GetSub()
-	s.Hash = unit.Hash(o.GetFile())
+	s.Hash, s.Ingress = unit.Hash(o.GetFile()), describeBackend(o)
 	s.MainPID = o.GetMainPid()
 	s.Result, s.ExitStatus, s.Reason = o.GetResult(), o.GetExitStatus(), o.GetReason()
 	s.Done, s.Health, s.HealthReason = o.GetGeneration(), o.GetHealth(), o.GetHealthReason()
 	s.Restarts, s.OOMKills, s.OutOfMemory = o.GetRestarts(), o.GetOomKills(), o.GetOutOfMemory()
 	s.Since, s.LastTrigger, s.NextTrigger = fromMicros(o.GetSinceUnixUs()), fromMicros(o.GetLastTriggerUnixUs()), fromMicros(o.GetNextTriggerUnixUs())
 	return o
+}
+
+// notListening describes a backend that has neither a port nor a problem.
+const notListening = "not listening yet"
+
+// describeBackend is [api.UnitState.Ingress].
+func describeBackend(o *registry.Observed) string {
+	switch b := o.GetBackend(); {
+	case b.GetDraining() && o.GetWithdrawn():
+		return "finishing its requests"
+	case b != nil && b.Port == 0 && o.Active == "active":
+		return cmp.Or(b.Problem, notListening)
+	}
+	return ""
 }
 
 func fromMicros(us int64) time.Time {

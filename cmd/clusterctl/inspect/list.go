@@ -98,7 +98,7 @@ func (r unitRow) sub() string {
 	if len(r.Unit.OldSecrets) > 0 && s.Assigned != "gone" {
 		notes = append(notes, "old secret")
 	}
-	notes = append(notes, s.Reason)
+	notes = append(notes, s.Reason, s.Ingress)
 	if p := r.Unit.Pending; p != nil && p.Text != "" && (s.Assigned == "loaded" || s.Assigned == "launched") {
 		notes = append(notes, "pending: "+p.Text)
 	}

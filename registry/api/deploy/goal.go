@@ -321,6 +321,9 @@ func describeAt(place string, s *api.UnitState) string {
 	if activity(s) != "" && s.Reason != "" {
 		text += ", " + s.Reason
 	}
+	if s.Ingress != "" {
+		text += ", " + s.Ingress
+	}
 	if s.MachineIs != "" && s.MachineIs != "alive" {
 		text += ", the machine is " + s.MachineIs
 	}
