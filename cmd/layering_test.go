@@ -61,6 +61,8 @@ func bans() []ban {
 		{of: "agent/service", banned: []string{"registry/...", "agent/runtime/...", "agent/network/...", "net"}, reason: "nsrun, doctor and the lab read declarations without the services' code"},
 		{of: "agent/...", banned: []string{"agent/service/catalog"}, reason: "only clusterd links the code of all services"},
 		{of: "cmd/clusterctl/...", banned: []string{"agent/service/catalog"}, reason: "only clusterd links the code of all services"},
+		{of: "cmd/clusterd-ingress", banned: slices.Concat(etcd, dbus, []string{"agent", "agent/runtime/...", "engine/...", "registry/server/...", "google.golang.org/grpc/..."}), reason: "the proxy faces the internet, and sees the cluster only through the relay"},
+		{of: "cmd/clusterd", banned: []string{"agent/ingress/proxy/..."}, reason: "the proxy is a program of its own, without root"},
 		{of: "cmd/clusterd-tunnel", banned: []string{"agent/...", "registry/...", "unit/...", "net/http/..."}, reason: "the tunnel stays small, and outlives upgrades of all other programs"},
 		{of: "cmd/nsrun", banned: slices.Concat(etcd, dbus, []string{"google.golang.org/grpc/...", "net/http/..."}), reason: "nsrun must start in about a millisecond"},
 		{of: "cmd/clusterctl/...", banned: slices.Concat(etcd, []string{"google.golang.org/grpc/..."}), reason: "clusterctl sees the cluster through the API"},

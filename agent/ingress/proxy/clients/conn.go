@@ -1,0 +1,154 @@
+package clients
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Conn is a client's connection.
+type Conn struct {
+	*net.TCPConn
+	Peer   netip.Addr
+	local  netip.Addr
+	set    *Set
+	ending atomic.Bool
+	once   sync.Once
+	closed chan struct{}
+
+	mu                sync.Mutex
+	requests, streams int
+	quietAt           time.Time // when it may be closed, if it is unused until then
+	goAway            func()    // nil unless it has HTTP/2
+}
+
+func newConn(conn *net.TCPConn, set *Set) *Conn {
+	address := func(a net.Addr) netip.Addr {
+		tcp, _ := a.(*net.TCPAddr)
+		return tcp.AddrPort().Addr().Unmap().WithZone("")
+	}
+	return &Conn{
+		TCPConn: conn, Peer: address(conn.RemoteAddr()), local: address(conn.LocalAddr()), set: set, closed: make(chan struct{}),
+		quietAt: time.Now().Add(2 * quietTime), // it has a handshake to make, and clients don't retry on a new connection
+	}
+}
+
+type connKey struct{}
+
+// Context is the ConnContext of a server whose listener comes from [Set.Listen].
+func Context(ctx context.Context, conn net.Conn) context.Context {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	return context.WithValue(ctx, connKey{}, conn)
+}
+
+// Of returns the connection of a request's context.
+func Of(ctx context.Context) *Conn { return ctx.Value(connKey{}).(*Conn) }
+
+// Close closes the connection, and takes it out of its set.
+func (c *Conn) Close() error {
+	err := c.TCPConn.Close()
+	c.once.Do(func() {
+		c.set.remove(c)
+		close(c.closed)
+	})
+	return err
+}
+
+// IsEnding says whether an answer should ask the client to close the connection.
+func (c *Conn) IsEnding() bool { return c.ending.Load() }
+
+// Begin counts a request, until End.
+func (c *Conn) Begin() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.requests++
+}
+
+// BecomeStream says that a request has become a WebSocket or an event stream.
+func (c *Conn) BecomeStream() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.requests--
+	c.streams++
+}
+
+// End says that a request or a stream is over.
+func (c *Conn) End(stream bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.quietAt = time.Now().Add(quietTime); stream {
+		c.streams--
+	} else {
+		c.requests--
+	}
+}
+
+func (c *Conn) onlyStreams() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.requests == 0 && c.streams > 0
+}
+
+func (c *Conn) beginEnding() {
+	c.ending.Store(true)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.goAway != nil {
+		c.goAway()
+		c.quietAt = time.Now().Add(quietTime)
+	}
+}
+
+// closeIfQuiet reports whether the connection is closed now.
+func (c *Conn) closeIfQuiet() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.requests+c.streams == 0 && time.Now().After(c.quietAt) {
+		c.Close()
+	}
+	select {
+	case <-c.closed:
+		return true
+	default:
+		return false
+	}
+}
+
+// ServeHTTP2 serves a connection that has negotiated HTTP/2, until it is closed. It needs a server
+// of its own, because only a server's shutdown makes net/http send GOAWAY on an idle connection.
+func ServeHTTP2(server *http.Server, conn *tls.Conn) {
+	c := conn.NetConn().(*Conn)
+	server.Serve(&single{conn: conn})
+	c.mu.Lock()
+	c.goAway = func() {
+		over, cancel := context.WithCancel(context.Background())
+		cancel()
+		server.Shutdown(over)
+	}
+	c.mu.Unlock()
+	<-c.closed
+}
+
+// single is a listener with one connection.
+type single struct {
+	conn     net.Conn
+	accepted bool
+}
+
+func (s *single) Accept() (net.Conn, error) {
+	if s.accepted {
+		return nil, net.ErrClosed
+	}
+	s.accepted = true
+	return s.conn, nil
+}
+
+func (s *single) Close() error   { return nil }
+func (s *single) Addr() net.Addr { return s.conn.LocalAddr() }

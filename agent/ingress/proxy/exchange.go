@@ -1,0 +1,123 @@
+package proxy
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+// bufferedBytes is how much of an answer net/http takes without waiting for the client.
+const bufferedBytes = 2048
+
+// exchange is a request with its answer. It is the [http.ResponseWriter] and the
+// [http.RoundTripper] of the request's ReverseProxy.
+type exchange struct {
+	http.ResponseWriter
+	client http.ResponseController
+	p      *Proxy
+	in     *http.Request
+	conn   *clients.Conn
+	begun  time.Time
+	host   route.Host
+	caller caller
+	grpc   bool
+	body   *body // nil: it has none
+
+	target *target
+	flight *flight   // the attempt under way
+	last   *instance // that was tried
+
+	status   int
+	length   int64 // of the instance's answer; not positive if unknown
+	sent     atomic.Int64
+	stream   bool
+	complete bool
+	problem  error
+}
+
+func (x *exchange) WriteHeader(status int) {
+	if status >= http.StatusOK {
+		x.status = status
+		h := x.Header()
+		if _, has := h["Content-Type"]; !has {
+			h["Content-Type"] = nil // or net/http guesses one
+		}
+		// The rest of a body would be read as the next request.
+		if x.conn.IsEnding() || x.in.ProtoMajor == 1 && !x.body.isRead() {
+			h.Set("Connection", "close")
+		}
+	} else {
+		defer x.limitWrite()()
+	}
+	x.ResponseWriter.WriteHeader(status)
+}
+
+// limitWrite bounds a write until its result is called. HTTP/2 would also enforce the deadline
+// between writes.
+func (x *exchange) limitWrite() (done func()) {
+	x.client.SetWriteDeadline(time.Now().Add(x.p.limits.stall))
+	return func() { x.client.SetWriteDeadline(time.Time{}) }
+}
+
+func (x *exchange) Write(p []byte) (int, error) {
+	if x.status == 0 {
+		x.WriteHeader(http.StatusOK)
+	}
+	sent := x.sent.Add(int64(len(p)))
+	if sent > bufferedBytes || sent < x.length {
+		defer x.limitWrite()()
+	}
+	n, err := x.ResponseWriter.Write(p)
+	if err == nil && sent < x.length { // ReverseProxy flushes only answers without a length
+		err = x.client.Flush()
+	}
+	return n, err
+}
+
+// FlushError is for [http.ResponseController].
+func (x *exchange) FlushError() error {
+	defer x.limitWrite()()
+	return x.client.Flush()
+}
+
+// Hijack is for [http.ResponseController].
+func (x *exchange) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buffered, err := x.client.Hijack()
+	if err != nil {
+		return nil, nil, err
+	}
+	x.status = http.StatusSwitchingProtocols
+	return &upgraded{Conn: conn, from: buffered, x: x, cancel: x.flight.cancel}, buffered, nil
+}
+
+// upgraded is a client's connection after a change of protocol. It has no CloseWrite, so
+// ReverseProxy closes it when the instance has closed.
+type upgraded struct {
+	net.Conn
+	from   io.Reader
+	x      *exchange
+	cancel context.CancelCauseFunc
+}
+
+// Read gives the instance a short time to close after the client has. ReverseProxy would wait for
+// ever (https://go.dev/issue/75807).
+func (u *upgraded) Read(p []byte) (int, error) {
+	n, err := u.from.Read(p)
+	if err == io.EOF {
+		time.AfterFunc(u.x.p.limits.grace, func() { u.cancel(clientGone) })
+	}
+	return n, err
+}
+
+func (u *upgraded) Write(p []byte) (int, error) {
+	u.SetWriteDeadline(time.Now().Add(u.x.p.limits.stall))
+	u.x.sent.Add(int64(len(p)))
+	return u.Conn.Write(p)
+}

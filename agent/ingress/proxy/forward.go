@@ -1,0 +1,210 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptrace"
+	"net/http/httputil"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+// unlogged takes ReverseProxy's messages, which the access log has, too.
+var unlogged = log.New(io.Discard, "", 0)
+
+func (x *exchange) forward() {
+	proxy := httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: x.fail, BufferPool: &x.p.buffers, ErrorLog: unlogged}
+	proxy.ServeHTTP(x, x.in)
+}
+
+func (x *exchange) rewrite(r *httputil.ProxyRequest) {
+	u := r.Out.URL
+	u.Scheme, u.User, u.RawQuery = "http", nil, x.in.URL.RawQuery // ReverseProxy drops what it can't parse
+	if u.RawPath != "" && !strings.HasPrefix(u.RawPath, "//") && !strings.Contains(u.RawPath, " ") {
+		u.Opaque = u.RawPath // or it may be encoded anew
+	}
+	// After such a change of protocol, requests would pass without routes and forwarding headers.
+	if httpguts.HeaderValuesContainsToken(r.Out.Header["Upgrade"], "h2c") {
+		r.Out.Header.Del("Upgrade")
+		r.Out.Header.Del("Connection")
+	}
+	x.caller.setHeaders(r.Out.Header, x.in)
+}
+
+func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
+	refused, ok := errors.AsType[*refusal](err)
+	switch bodyErr := x.body.err(); {
+	case errors.Is(bodyErr, os.ErrDeadlineExceeded):
+		refused = slowBody
+	case x.in.Context().Err() != nil:
+		refused = clientGone
+	case bodyErr != nil && bodyErr != io.EOF:
+		refused = badBody
+	case !ok:
+		refused, x.problem = noAnswer, err
+	}
+	x.refuse(refused)
+}
+
+// RoundTrip tries instances until one answers, or until the request must not be sent again.
+func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
+	repeats := 0
+	for attempts := 1; ; attempts++ {
+		ctx, cancel := context.WithCancelCause(out.Context())
+		if refused := x.begin(ctx, cancel); refused != nil {
+			cancel(nil)
+			return nil, refused
+		}
+		res, unreached, err := x.attempt(ctx, out)
+		if err == nil {
+			x.problem = nil
+			x.accept(ctx, res)
+			return res, nil
+		}
+		x.flight.end()
+		x.flight, x.problem = nil, err
+		if !unreached {
+			repeats++
+		}
+		switch bodyErr := x.body.err(); {
+		case out.Context().Err() != nil, bodyErr != nil && bodyErr != io.EOF, !x.body.canReplay():
+			return nil, err
+		case !unreached && (!isIdempotent(out.Method) || repeats > repeatsMax):
+			return nil, err
+		case unreached && time.Since(x.begun) > x.p.limits.wait:
+			return nil, noInstance
+		case attempts > 1: // an instance may accept connections, and close them at once
+			pause(out.Context(), min(time.Duration(attempts)*10*time.Millisecond, 250*time.Millisecond))
+		}
+	}
+}
+
+// isIdempotent follows RFC 9110, section 9.2.2.
+func isIdempotent(method string) bool {
+	switch method {
+	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, http.MethodPut, http.MethodDelete:
+		return true
+	}
+	return false
+}
+
+// begin starts a flight to an instance. It waits for one if it must.
+func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) *refusal {
+	p := x.p
+	var deadline <-chan time.Time
+	for {
+		changed := *p.changed.Load() // before the routing, so that no change is missed
+		t, refused := match(p.routing.Load().routesOf(x.host), x.in.URL)
+		if refused != nil {
+			return refused
+		}
+		x.target = t
+		if i := t.leastBusy(x.last); i != nil {
+			if x.flight = i.begin(x.grpc, cancel); x.flight != nil {
+				x.last = i
+				if t.starvedAt.Load() != nil {
+					t.starvedAt.Store(nil)
+				}
+				return nil
+			}
+		} else if t.stopped {
+			return routeStopped
+		}
+		if deadline == nil {
+			deadline = time.After(p.limits.wait - time.Since(x.begun))
+		}
+		if refused := p.await(ctx, t, changed, deadline); refused != nil {
+			return refused
+		}
+	}
+}
+
+func (p *Proxy) await(ctx context.Context, t *target, changed <-chan struct{}, deadline <-chan time.Time) *refusal {
+	ofRoute, ofAll := t.waiting.Add(1), p.waiting.Add(1)
+	defer t.waiting.Add(-1)
+	defer p.waiting.Add(-1)
+	if ofRoute > p.limits.routeWaiting || ofAll > p.limits.waiting {
+		return tooManyWait
+	}
+	t.starvedAt.CompareAndSwap(nil, new(time.Now()))
+	select {
+	case <-changed:
+		return nil
+	case <-deadline:
+		return noInstance
+	case <-ctx.Done():
+		return clientGone
+	}
+}
+
+// attempt sends the request once. With an error, it reports whether the instance has certainly not
+// seen the request.
+func (x *exchange) attempt(ctx context.Context, template *http.Request) (res *http.Response, unreached bool, err error) {
+	var used *link
+	var offset uint64
+	if !x.grpc && !isIdempotent(template.Method) { // tracing is slow, and only these requests need it
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
+			used = got.Conn.(*link)
+			offset = used.written.Load()
+		}})
+	}
+	out := template.WithContext(ctx)
+	out.URL = new(*template.URL)
+	out.URL.Host = x.flight.to.hostPort
+	switch {
+	case x.body == nil:
+	case x.grpc: // the transport itself repeats calls that the instance has refused
+		out.Body = x.body.piped(&x.p.buffers)
+		out.GetBody = func() (io.ReadCloser, error) { return x.body.piped(&x.p.buffers), nil }
+	default:
+		out.Body = x.body.reader()
+	}
+	if res, err = x.flight.transport.RoundTrip(out); err == nil {
+		return res, false, nil
+	}
+	traced := !x.grpc && !isIdempotent(template.Method)
+	return nil, errors.Is(err, errDial) || traced && (used == nil || used.abandon(offset)), err
+}
+
+// accept notes what kind of answer the instance gives. ctx is the flight's.
+func (x *exchange) accept(ctx context.Context, res *http.Response) {
+	x.length = res.ContentLength
+	media, _, _ := strings.Cut(res.Header.Get("Content-Type"), ";")
+	switch body := res.Body; {
+	case res.StatusCode == http.StatusSwitchingProtocols: // the transport no longer watches ctx
+		context.AfterFunc(ctx, func() {
+			body.Close()
+			if context.Cause(ctx) != context.Canceled { // ReverseProxy may be stuck in a write
+				x.conn.Close()
+			}
+		})
+	case strings.EqualFold(strings.TrimSpace(media), "text/event-stream") && x.in.Method == http.MethodGet:
+		res.Body = eventStream{body, func() bool { return context.Cause(ctx) == errStreamEnded }}
+	default:
+		return
+	}
+	x.stream = true
+	x.flight.becomeStream()
+	x.conn.BecomeStream()
+}
+
+// eventStream ends in the regular way when the proxy ends it. Clients then reconnect, which they
+// can't do for the answer to a POST.
+type eventStream struct {
+	io.ReadCloser
+	isEnded func() bool
+}
+
+func (s eventStream) Read(p []byte) (int, error) {
+	n, err := s.ReadCloser.Read(p)
+	if err != nil && s.isEnded() {
+		err = io.EOF
+	}
+	return n, err
+}

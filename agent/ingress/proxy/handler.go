@@ -1,0 +1,123 @@
+package proxy
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/ingress/proxy/accesslog"
+	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
+)
+
+// refusal is an answer of the proxy's own. Strangers read its text, so that names no unit or address.
+type refusal struct {
+	status int
+	text   string
+}
+
+func (r *refusal) Error() string { return r.text }
+
+var (
+	notAPath      = &refusal{http.StatusBadRequest, "the request has no path"}
+	ambiguousPath = &refusal{http.StatusBadRequest, "the path is ambiguous; write it without dot segments, and without encoded or repeated slashes"}
+	badBody       = &refusal{http.StatusBadRequest, "the request's body is incomplete or malformed"}
+	unknownRoute  = &refusal{http.StatusNotFound, "no such route"}
+	slowBody      = &refusal{http.StatusRequestTimeout, "the request's body did not arrive in time"}
+	clientGone    = &refusal{499, "the client closed the connection"} // nginx's code, for the log
+	noAnswer      = &refusal{http.StatusBadGateway, "the service gave no valid answer"}
+	noTable       = &refusal{http.StatusServiceUnavailable, "this machine has no routes yet"}
+	routeStopped  = &refusal{http.StatusServiceUnavailable, "the service is stopped"}
+	noInstance    = &refusal{http.StatusServiceUnavailable, "the service has no ready instance"}
+	tooManyWait   = &refusal{http.StatusServiceUnavailable, "too many requests are waiting for the service"}
+)
+
+// ServeHTTP answers a request on port 80 or 443, from a server of [Proxy.Serve].
+func (p *Proxy) ServeHTTP(w http.ResponseWriter, in *http.Request) {
+	r, conn := p.routing.Load(), clients.Of(in.Context())
+	x := &exchange{ResponseWriter: w, p: p, in: in, conn: conn, begun: time.Now(), host: hostOf(in.Host), caller: r.callerOf(in, conn.Peer)}
+	x.client = *http.NewResponseController(w)
+	x.grpc = in.ProtoMajor == 2 && isGRPC(in.Header.Get("Content-Type"))
+	if in.ContentLength != 0 {
+		x.body = &body{from: in.Body, client: &x.client}
+		if !x.grpc { // a stream may be silent
+			x.body.stall = p.limits.stall
+		}
+		x.client.EnableFullDuplex()
+	}
+	conn.Begin()
+	defer x.finish() // ReverseProxy panics to abort an answer
+	if refused := x.dispatch(r); refused != nil {
+		x.refuse(refused)
+	}
+	x.complete = true
+}
+
+func isGRPC(contentType string) bool {
+	rest, ok := strings.CutPrefix(contentType, "application/grpc")
+	return ok && (rest == "" || rest[0] == '+' || rest[0] == ';')
+}
+
+func (x *exchange) dispatch(r *routing) (refused *refusal) {
+	in := x.in
+	if in.URL.Path == "" && in.URL.Scheme != "" && in.URL.Opaque == "" {
+		in.URL.Path = "/"
+	}
+	targets := r.routesOf(x.host)
+	switch {
+	case !strings.HasPrefix(in.URL.Path, "/"), in.Method == http.MethodConnect:
+		return notAPath
+	case in.TLS == nil && x.p.Certificates.HandleChallenge(x, in):
+	case r.table == nil:
+		return noTable
+	case x.host == "": // a balancer's check
+		x.Header().Set("Content-Type", "text/plain")
+		io.WriteString(x, "ok\n")
+	case targets == nil:
+		return unknownRoute
+	case in.TLS == nil && !x.caller.https:
+		x.Header().Set("Location", "https://"+string(x.host)+in.URL.RequestURI())
+		x.WriteHeader(http.StatusPermanentRedirect)
+	default:
+		if x.target, refused = match(targets, in.URL); refused == nil {
+			x.forward()
+		}
+	}
+	return refused
+}
+
+func (x *exchange) refuse(r *refusal) {
+	if x.problem == nil {
+		x.problem = r
+	}
+	if x.status == 0 { // else the connection has changed its protocol
+		http.Error(x, r.text, r.status)
+	}
+}
+
+func (x *exchange) finish() {
+	if x.flight != nil {
+		x.flight.end()
+	}
+	if x.status != http.StatusSwitchingProtocols {
+		x.body.finish()
+		x.client.SetWriteDeadline(time.Now().Add(x.p.limits.stall)) // for what the server has buffered
+	}
+	x.conn.End(x.stream)
+	took := time.Since(x.begun)
+	if x.target != nil {
+		x.target.count(x.status, took, x.stream)
+	} else {
+		x.p.unrouted.Add(1)
+	}
+	entry := accesslog.Entry{Client: x.caller.client, Request: x.in, Status: x.status, Bytes: x.sent.Load(), Took: took}
+	if x.last != nil {
+		entry.Unit, entry.Instance = string(x.last.Unit), x.last.hostPort
+	}
+	if x.problem != nil {
+		entry.Problem = x.problem.Error()
+	} else if !x.complete {
+		entry.Problem = "the answer was cut off"
+	}
+	x.p.Access.Add(entry)
+}

@@ -1,0 +1,181 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/ingress"
+)
+
+var (
+	errInstanceLeft = errors.New("the instance has stopped, or its machine is dead")
+	errStreamEnded  = errors.New("the instance is stopping")
+	errDial         = errors.New("not reached")
+)
+
+type instanceKey struct {
+	ingress.Copy
+	address netip.AddrPort
+}
+
+// instance has the connections to an instance, and the requests that it has under way.
+type instance struct {
+	instanceKey
+	p        *Proxy
+	hostPort string
+	busy     atomic.Int64 // flights that are not streams
+	avoided  atomic.Bool  // since a dial failed, until one succeeds
+
+	mu         sync.Mutex
+	ready      bool
+	flights    map[*flight]struct{}
+	http1, h2c *http.Transport // made at their first use
+}
+
+// flight is one attempt to pass a request to an instance.
+type flight struct {
+	to        *instance
+	transport *http.Transport
+	cancel    context.CancelCauseFunc
+	stream    bool // a WebSocket or an event stream; guarded by to.mu
+}
+
+func (p *Proxy) newInstance(key instanceKey) *instance {
+	return &instance{instanceKey: key, p: p, hostPort: key.address.String()}
+}
+
+// begin returns nil if the instance has been withdrawn.
+func (i *instance) begin(grpc bool, cancel context.CancelCauseFunc) *flight {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if !i.ready {
+		return nil
+	}
+	if i.flights == nil {
+		i.flights, i.http1, i.h2c = map[*flight]struct{}{}, i.newTransport(), i.newTransport()
+		i.h2c.Protocols = new(http.Protocols)
+		i.h2c.Protocols.SetUnencryptedHTTP2(true)
+	}
+	f := &flight{to: i, transport: i.http1, cancel: cancel}
+	if grpc {
+		f.transport = i.h2c
+	}
+	i.flights[f] = struct{}{}
+	i.busy.Add(1)
+	return f
+}
+
+func (f *flight) becomeStream() {
+	f.to.mu.Lock()
+	defer f.to.mu.Unlock()
+	f.stream = true
+	f.to.busy.Add(-1)
+}
+
+func (f *flight) end() {
+	f.cancel(nil)
+	i := f.to
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	delete(i.flights, f)
+	if !f.stream {
+		i.busy.Add(-1)
+	}
+	if !i.ready {
+		f.transport.CloseIdleConnections()
+	}
+}
+
+func (i *instance) setReady(ready bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.ready && !ready && i.flights != nil {
+		i.http1.CloseIdleConnections()
+		i.h2c.CloseIdleConnections()
+	}
+	i.ready = ready
+}
+
+func (i *instance) isReady() bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.ready
+}
+
+// cancel cancels the flights that match, and returns how many flights there are in all.
+func (i *instance) cancel(cause error, match func(*flight) bool) int {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for f := range i.flights {
+		if match(f) {
+			f.cancel(cause)
+		}
+	}
+	return len(i.flights)
+}
+
+func (i *instance) newTransport() *http.Transport {
+	return &http.Transport{
+		DialContext:            i.dial,
+		DisableCompression:     true,
+		MaxIdleConnsPerHost:    1024,
+		IdleConnTimeout:        i.p.limits.instanceIdle,
+		ExpectContinueTimeout:  time.Second,
+		MaxResponseHeaderBytes: 4 * headerBytesMax,
+	}
+}
+
+func (i *instance) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: i.p.limits.dial}
+	conn, err := dialer.DialTCP(ctx, "tcp", netip.AddrPort{}, i.address)
+	if err == nil {
+		return newLink(conn), nil
+	}
+	if ctx.Err() == nil && i.avoided.CompareAndSwap(false, true) {
+		go i.probe()
+	}
+	return nil, fmt.Errorf("%w: %w", errDial, err)
+}
+
+// probe dials until the instance answers or is withdrawn, so that no request has to find that out.
+func (i *instance) probe() {
+	defer i.p.wake()
+	defer i.avoided.Store(false)
+	for delay := 10 * time.Millisecond; i.isReady(); delay = min(2*delay, 500*time.Millisecond) {
+		time.Sleep(delay)
+		if conn, err := i.dial(context.Background(), "", ""); err == nil {
+			conn.Close()
+			return
+		}
+	}
+}
+
+// leastBusy returns the ready instance with the fewest requests under way; equal ones take turns.
+// It returns last only if there is no other.
+func (t *target) leastBusy(last *instance) (best *instance) {
+	start, least := t.turn.Add(1), int64(0)
+	for n := range uint64(len(t.ready)) {
+		i := t.ready[(start+n)%uint64(len(t.ready))]
+		if i.avoided.Load() {
+			continue
+		}
+		busy := i.busy.Load()
+		if i == last {
+			busy = 1 << 62
+		}
+		if best == nil || busy < least {
+			best, least = i, busy
+		}
+		if least == 0 {
+			break
+		}
+	}
+	return best
+}

@@ -1,0 +1,48 @@
+package proxy
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry/ingress"
+)
+
+const (
+	headerBytesMax  = 64 << 10
+	streamsMax      = 250 // of one HTTP/2 connection
+	routeWaitingMax = 8000
+	waitingMax      = 16000
+	// replayBytesMax is how much of a body is kept, so that the request can be sent again.
+	replayBytesMax = 64 << 10
+	// repeatsMax bounds the harm of a request that crashes each instance that it reaches.
+	repeatsMax = 2
+
+	headerTimeMax = 10 * time.Second
+	idleTimeMax   = 3 * time.Minute
+	stallTimeMax  = time.Minute
+	waitTimeMax   = 30 * time.Second
+	dialTimeMax   = 2 * time.Second
+	streamGrace   = 3 * time.Second
+	// instanceIdleMax is below the keep-alive time of common servers, of which gunicorn has the
+	// shortest with 2 s. So it is the proxy that closes an idle connection, which loses no request.
+	instanceIdleMax = time.Second
+)
+
+// limits has the limits that tests lower.
+type limits struct {
+	header, idle, stall, wait, dial time.Duration
+	instanceIdle                    time.Duration
+	grace                           time.Duration // for streams to a withdrawn instance
+	starved                         time.Duration // how long a drain may keep new requests waiting
+	drain, shed                     time.Duration
+	refollow                        time.Duration // the pause before the table is asked for again
+	routeWaiting, waiting           int64
+}
+
+func defaultLimits() limits {
+	return limits{
+		header: headerTimeMax, idle: idleTimeMax, stall: stallTimeMax, wait: waitTimeMax, dial: dialTimeMax,
+		instanceIdle: instanceIdleMax, grace: streamGrace, starved: 10 * time.Second,
+		drain: ingress.DrainMax, shed: 2 * time.Second, refollow: 250 * time.Millisecond,
+		routeWaiting: routeWaitingMax, waiting: waitingMax,
+	}
+}

@@ -1,0 +1,101 @@
+package proxy
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// durationBounds are the upper bounds of the histogram's buckets. They are few, because each is a
+// series for each route on each machine.
+var durationBounds = [...]time.Duration{
+	5 * time.Millisecond, 25 * time.Millisecond, 100 * time.Millisecond, 250 * time.Millisecond,
+	time.Second, 2500 * time.Millisecond, 10 * time.Second, 30 * time.Second,
+}
+
+// counters are the part of a route that lasts from table to table.
+type counters struct {
+	name      string
+	turn      atomic.Uint64
+	waiting   atomic.Int64
+	starvedAt atomic.Pointer[time.Time] // of the first wait since a request last found an instance
+
+	requests  [5]atomic.Uint64 // 1xx to 5xx
+	durations [len(durationBounds) + 1]atomic.Uint64
+	totalTime atomic.Int64 // in microseconds
+}
+
+func (c *counters) count(status int, took time.Duration, stream bool) {
+	c.requests[min(max(status/100, 1), 5)-1].Add(1)
+	if !stream {
+		bucket, _ := slices.BinarySearch(durationBounds[:], took)
+		c.durations[bucket].Add(1)
+		c.totalTime.Add(took.Microseconds())
+	}
+}
+
+// writeMetrics writes Prometheus's text format. Its client library would hold every series of a
+// scrape in memory, which is more than the routes themselves take.
+func (p *Proxy) writeMetrics(to io.Writer) {
+	w := bufio.NewWriter(to)
+	defer w.Flush()
+	family := func(name, kind, help string) string {
+		name = "clusterd_ingress_" + name
+		fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", name, help, kind)
+		return name
+	}
+	targets := slices.SortedFunc(p.routing.Load().targets, func(a, b *target) int { return strings.Compare(a.name, b.name) })
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+	label := func(t *target) string { return `route="` + escape.Replace(t.name) + `"` }
+
+	name := family("requests_total", "counter", "Requests that have ended, by route and class of status code.")
+	for _, t := range targets {
+		for class := range t.requests {
+			fmt.Fprintf(w, "%s{code=\"%dxx\",%s} %d\n", name, class+1, label(t), t.requests[class].Load())
+		}
+	}
+	name = family("request_duration_seconds", "histogram", "Time from a request's header to the end of its answer, without streams.")
+	for _, t := range targets {
+		t.writeDurations(w, name, label(t))
+	}
+	name = family("ready_instances", "gauge", "Instances that get a route's new requests.")
+	for _, t := range targets {
+		fmt.Fprintf(w, "%s{%s} %d\n", name, label(t), len(t.ready))
+	}
+	name = family("waiting_requests", "gauge", "Requests that wait for an instance.")
+	for _, t := range targets {
+		fmt.Fprintf(w, "%s{%s} %d\n", name, label(t), t.waiting.Load())
+	}
+	fmt.Fprintln(w, family("unrouted_requests_total", "counter", "Redirects, checks, challenges and requests without a route."), p.unrouted.Load())
+	fmt.Fprintln(w, family("connections", "gauge", "Open connections of clients."), p.clients.Len())
+	fmt.Fprintln(w, family("refused_connections_total", "counter", "Connections that were closed because of a limit."), p.clients.Refused())
+	fmt.Fprintln(w, family("dropped_log_lines_total", "counter", "Requests that are missing in the access log."), p.Access.Dropped())
+
+	expiries, problems := p.Certificates.Expiries(), p.Certificates.Problems()
+	name = family("certificate_expiry_timestamp_seconds", "gauge", "When the certificate of a host expires.")
+	for _, host := range slices.Sorted(maps.Keys(expiries)) {
+		fmt.Fprintf(w, "%s{host=%q} %d\n", name, host, expiries[host].Unix())
+	}
+	name = family("certificate_failing", "gauge", "1 if the certificate of a host is missing or not renewed.")
+	for _, host := range slices.Sorted(maps.Keys(p.routing.Load().hosts)) {
+		fmt.Fprintf(w, "%s{host=%q} %d\n", name, host, min(len(problems[host]), 1))
+	}
+}
+
+func (c *counters) writeDurations(w io.Writer, name, label string) {
+	var sum uint64
+	for bucket := range c.durations {
+		bound := "+Inf"
+		if bucket < len(durationBounds) {
+			bound = fmt.Sprint(durationBounds[bucket].Seconds())
+		}
+		sum += c.durations[bucket].Load()
+		fmt.Fprintf(w, "%s_bucket{%s,le=%q} %d\n", name, label, bound, sum)
+	}
+	fmt.Fprintf(w, "%s_sum{%s} %g\n%[1]s_count{%[2]s} %[4]d\n", name, label, float64(c.totalTime.Load())/1e6, sum)
+}

@@ -1,0 +1,134 @@
+package proxy
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/ingress/proxy/accesslog"
+	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+// Config is what a [Proxy] needs. All fields are required.
+type Config struct {
+	StateDir     string      // keeps the last table
+	Relay        *api.Client // for the table
+	Certificates Certificates
+	Access       *accesslog.Log
+	Log          *slog.Logger
+}
+
+// Certificates is what the proxy needs of package certs, apart from handshakes.
+type Certificates interface {
+	Update(*ingress.Table)
+	HandleChallenge(http.ResponseWriter, *http.Request) bool
+	Problems() map[route.Host]string
+	Expiries() map[route.Host]time.Time
+}
+
+// Proxy serves the routes of the last table.
+type Proxy struct {
+	Config
+	limits  limits
+	clients *clients.Set
+	buffers bufferPool
+
+	routing  atomic.Pointer[routing]
+	changed  atomic.Pointer[chan struct{}] // closed when a waiting request should look again
+	waiting  atomic.Int64
+	unrouted atomic.Uint64 // requests
+
+	lostAt    atomic.Pointer[time.Time] // nil while tables arrive
+	asked     chan struct{}             // closed when the first call for a table has a result
+	unsaved   chan struct{}
+	isRetired atomic.Bool
+}
+
+// New returns a proxy without routes.
+func New(c Config) *Proxy {
+	p := &Proxy{Config: c, limits: defaultLimits(), asked: make(chan struct{}), unsaved: make(chan struct{}, 1)}
+	p.routing.Store(&routing{})
+	p.changed.Store(new(make(chan struct{})))
+	p.lostAt.Store(new(time.Now()))
+	p.clients = clients.NewSet(p.trusts)
+	return p
+}
+
+// Requests counts the requests that have ended, except those of routes that are gone.
+func (p *Proxy) Requests() uint64 {
+	sum := p.unrouted.Load()
+	for t := range p.routing.Load().targets {
+		for class := range t.requests {
+			sum += t.requests[class].Load()
+		}
+	}
+	return sum
+}
+
+func (p *Proxy) wake() { close(*p.changed.Swap(new(make(chan struct{})))) }
+
+// update serves a table from now on, and reports whether it differs from the last one in more
+// than its revision. Calls must not overlap.
+func (p *Proxy) update(table *ingress.Table) bool {
+	old := p.routing.Load()
+	if old.table != nil {
+		same := *old.table
+		if same.Revision = table.Revision; reflect.DeepEqual(&same, table) {
+			p.routing.Store(&routing{table: &same, hosts: old.hosts, instances: old.instances})
+			return false
+		}
+	}
+	next := newRouting(table, old, p.newInstance)
+	ready := map[*instance]bool{}
+	for t := range next.targets {
+		for _, i := range t.ready {
+			ready[i] = true
+		}
+	}
+	// Before the swap: whoever sees an instance withdrawn in the routing may rely on it.
+	for _, i := range next.instances {
+		i.setReady(ready[i])
+	}
+	for key, i := range old.instances {
+		if next.instances[key] == nil {
+			i.setReady(false)
+			i.cancel(errInstanceLeft, func(*flight) bool { return true })
+		}
+	}
+	p.Certificates.Update(table)
+	p.routing.Store(next)
+	p.wake()
+	return true
+}
+
+// pause waits for d, and reports whether ctx is still alive.
+func pause(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-timer.C:
+		return true
+	}
+}
+
+const bufferBytes = 32 << 10
+
+type bufferPool struct{ pool sync.Pool }
+
+func (b *bufferPool) Get() []byte {
+	if buffer, ok := b.pool.Get().(*[bufferBytes]byte); ok {
+		return buffer[:]
+	}
+	return make([]byte, bufferBytes)
+}
+
+func (b *bufferPool) Put(buffer []byte) { b.pool.Put((*[bufferBytes]byte)(buffer)) }

@@ -1,0 +1,8 @@
+// Command clusterd-ingress is the proxy of an ingress machine. It runs as clusterd-ingress.service,
+// without root and without credentials, on sockets that systemd holds.
+//
+// At a stop it gives its requests a few seconds, while new connections queue for the next process.
+// At a reload it starts the installed program with the same sockets, makes that the service's main
+// process, and then finishes its own requests and streams. Meanwhile it answers the control calls
+// on a socket in the runtime directory, where its successors ask it.
+package main
