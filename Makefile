@@ -60,6 +60,15 @@ bin/prometheus:
 	dpkg-deb -x prometheus_*.deb .; \
 	mv usr/bin ../prometheus
 
+# The same for the proxies that the ingress is measured against, with the libraries that they need.
+bin/rivals:
+	@mkdir -p bin; new=$$(mktemp -d "$$PWD/bin/new.XXXXXX"); trap 'rm -rf $$new' EXIT; set -e; cd $$new; \
+	apt-cache show caddy >/dev/null 2>&1 || apt-get update -qq; \
+	apt-get download -qq -o APT::Sandbox::User=root caddy haproxy $$(apt-get install -s --no-install-recommends haproxy | awk '$$1 == "Inst" && $$2 ~ /^lib/ {print $$2}'); \
+	for deb in *.deb; do dpkg-deb -x $$deb rivals; done; \
+	mkdir -p rivals/usr/lib/$$(gcc -dumpmachine); ln -s usr/lib/$$(gcc -dumpmachine) rivals/libraries; \
+	mv rivals ..
+
 # fleet's own client, which goes on working.
 bin/fleetctl: functional/testdata/fleetctl/go.mod
 	@cd $(<D) && $(GO) build -ldflags '-s -w' -o ../../../$@ github.com/coreos/fleet/fleetctl
@@ -225,10 +234,11 @@ MACHINES ?= 3
 faults: deps build ## random faults on lab machines, ROUNDS= of them; SEED= says which (root)
 	$(GO) test -count=1 -v -run '^TestOneCopyAfterRandomFaults$$' -timeout 0 ./functional/ -args -seed $(SEED) -rounds $(ROUNDS) -machines $(MACHINES)
 
-bench: PACKAGES += dnsmasq-base wireguard-tools
-bench: deps build ## measure clusters of lab machines, a quarter of an hour (root)
+bench: PACKAGES += dnsmasq-base wireguard-tools wrk
+bench: deps build bin/rivals ## measure clusters of lab machines, a quarter of an hour (root)
 	$(GO) test -run '^$$' -bench Answer ./agent/names/
 	$(GO) test -run '^$$' -bench Change -benchtime 200x ./registry/server/networks/
+	$(GO) test -run '^$$' -bench Proxy -benchtime 1x ./cmd/clusterd-ingress/
 	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 25m ./functional/
 
 bench-runtime: PACKAGES += runc podman bubblewrap

@@ -23,6 +23,7 @@ var notTyped = map[string]string{
 	"figures":      "its commands are benchmarks; TestPagesNameWhatExists in cmd/manual looks for them",
 	"code":         "its commands are make targets; TestPagesNameWhatExists in cmd/manual looks for them",
 	"environments": "TestEnvironments types it, and goes on with its sets",
+	"proxy":        "its commands need an ingress machine; TestIngressProxyLifeCycle runs them",
 	"floating":     "its addresses must be on the reader's network; TestFloatingAddress runs such units",
 	"upgrade":      "it needs packages of two releases; TestPackages types it",
 }

@@ -169,6 +169,9 @@ func TestPrometheusWatchesAsAViewer(t *testing.T) {
 	}
 	for _, e := range expressions {
 		for _, s := range series.FindAllString(e, -1) {
+			if strings.HasPrefix(s, "clusterd_ingress_") {
+				continue // this cluster has no ingress; the proxy's tests check its names
+			}
 			c.eventually(s+" exists", soon, func() (string, bool) {
 				var found struct{ Result []any }
 				err := p.ask("query", url.Values{"query": {s}}, &found)

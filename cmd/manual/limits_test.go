@@ -107,6 +107,16 @@ var limitSources = map[string][]string{
 
 	"own addresses that a machine reports": {"agent/machine.AddressesMax"},
 
+	"a request's header":                        {"agent/ingress/proxy.headerBytesMax"},
+	"streams of one HTTP/2 connection":          {"agent/ingress/proxy.streamsMax"},
+	"connections to the proxy":                  {"agent/ingress/proxy/clients.connectionsMax"},
+	"connections from one address or IPv6 /64":  {"agent/ingress/proxy/clients.clientMax"},
+	"waiting requests of a route":               {"agent/ingress/proxy.routeWaitingMax"},
+	"waiting requests of all routes":            {"agent/ingress/proxy.waitingMax"},
+	"the part of a body that can be sent again": {"agent/ingress/proxy.replayBytesMax"},
+	"lines of the access log in a second":       {"agent/ingress/proxy/accesslog.linesPerSecondMax"},
+	"a value in the access log":                 {"agent/ingress/proxy/accesslog.valueBytesMax"},
+
 	"DNS queries of one container in a second":                 {"agent/names.questionsMax"},
 	"DNS queries of one container that wait for other servers": {"agent/names.passedMax"},
 	"DNS connections of one container":                         {"agent/names.connectionsMax"},

@@ -66,3 +66,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, operator: ada}
             exp_annotations: {summary: The certificate of operator ada expires in 10 days, next: clusterctl operator list}
+
+  - name: a renewal that keeps failing is named once, and a short failure is not
+    interval: 1m
+    input_series:
+      - {series: 'clusterd_ingress_certificate_failing{host="shop.example.org",instance="m1"}', values: 1x40}
+      - {series: 'clusterd_ingress_certificate_failing{host="shop.example.org",instance="m2"}', values: 1x40}
+      - {series: 'clusterd_ingress_certificate_failing{host="blog.example.org",instance="m1"}', values: 0x25 1x15}
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: IngressCertificateFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, host: shop.example.org}
+            exp_annotations: {summary: "The certificate of shop.example.org is missing, or cannot be renewed", next: clusterctl routes}

@@ -115,3 +115,11 @@ groups:
         annotations:
           summary: The certificate of operator {{ $labels.operator }} expires in {{ $value | printf "%.0f" }} days
           next: clusterctl operator list
+
+      - alert: IngressCertificateFailing
+        expr: max by (host) (clusterd_ingress_certificate_failing) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of {{ $labels.host }} is missing, or cannot be renewed
+          next: clusterctl routes
