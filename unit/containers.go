@@ -260,13 +260,17 @@ func (c *checker) containerOfUser(v Value, network string) bool {
 
 // ContainerNames are the names that the service's commands give to containers, with their
 // specifiers.
-func (f *File) ContainerNames() (names []string) {
+func (f *File) ContainerNames() []string { return f.RunFlags("name") }
+
+// RunFlags are the values of one flag in the service's commands that run containers, with their
+// specifiers.
+func (f *File) RunFlags(flag string) (values []string) {
 	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
 		for _, v := range f.Values("Service", key) {
-			names = append(names, flagValues(v.Text, "name")...)
+			values = append(values, flagValues(v.Text, flag)...)
 		}
 	}
-	return names
+	return values
 }
 
 // Networks are the networks that the service's commands create, or put containers on, with

@@ -46,7 +46,12 @@ func (f *File) NetworkNames(n Name) map[string][]string {
 				return
 			}
 			switch text = strings.ToLower(text); {
-			case flag.Name == "name", flag.Name == "network-alias", flag.Name == "hostname" && IsLabel(text):
+			case flag.Name == "name":
+				if _, standsIn := n.StandsInFor(); standsIn { // it has the name of its unit's container
+					text = strings.TrimPrefix(text, standInPrefix)
+				}
+				everywhere = append(everywhere, text)
+			case flag.Name == "network-alias", flag.Name == "hostname" && IsLabel(text):
 				everywhere = append(everywhere, text)
 			case flag.Name == "network" && text != "none" && !sharesNetwork(text):
 				networks = append(networks, text)

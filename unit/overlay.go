@@ -153,8 +153,9 @@ func (r *optionReader) mayJoin() {
 	}
 }
 
-// ownNames are the names that a unit has in the whole cluster.
+// ownNames are the names that a unit has in the whole cluster. A stand-in has those of its unit.
 func (f *File) ownNames(n Name) (names []ServiceName) {
+	n, _ = n.StandsInFor()
 	var all []string
 	if called, ok := n.Called(); ok {
 		all = append(all, called)

@@ -92,3 +92,14 @@ func (n Name) secretName(text string) string {
 	}
 	return text
 }
+
+// ReloadsSecrets says whether a reload can give the service new values of its secrets: it has
+// commands for one, and reads files, not variables.
+func (f *File) ReloadsSecrets(n Name) bool {
+	if len(f.Values("Service", "ExecReload")) == 0 {
+		return false
+	}
+	fixed := func(s Secret) bool { return s.Variable != "" || strings.ContainsAny(s.File, " \t\"'\\%$;") }
+	secrets := f.Secrets(n)
+	return len(secrets) > 0 && !slices.ContainsFunc(secrets, fixed)
+}

@@ -40,6 +40,19 @@ func (n Name) Expand(text string) (string, error) {
 	return b.String(), nil
 }
 
+// FixPrefix replaces the specifiers that a prefix before the name would change by what they mean now.
+func (n Name) FixPrefix(text string) string {
+	if !strings.Contains(text, "%") {
+		return text
+	}
+	stem := n.Prefix()
+	if strings.Contains(string(n), "@") {
+		stem += "@%i"
+	}
+	unescaped, _ := n.Expand("%P") // a name without this form has no use for the specifier
+	return strings.NewReplacer("%%", "%%", "%n", stem+"."+n.Type(), "%N", stem, "%p", n.Prefix(), "%P", unescaped).Replace(text)
+}
+
 func (n Name) specifier(c byte) (string, error) {
 	switch c {
 	case '%':

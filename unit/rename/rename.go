@@ -170,17 +170,7 @@ func eachField(value string, change func(string) string) string {
 }
 
 // fixed replaces the specifiers that the prefix would change by what they meant before.
-func (r *renamer) fixed(text string) string {
-	if !strings.Contains(text, "%") {
-		return text
-	}
-	stem := r.name.Prefix()
-	if strings.Contains(string(r.name), "@") {
-		stem += "@%i"
-	}
-	unescaped, _ := r.name.Expand("%P") // a name without this form has no use for the specifier
-	return strings.NewReplacer("%%", "%%", "%n", stem+"."+r.name.Type(), "%N", stem, "%p", r.name.Prefix(), "%P", unescaped).Replace(text)
-}
+func (r *renamer) fixed(text string) string { return r.name.FixPrefix(text) }
 
 // beside keeps the meaning of a path that is relative to the unit file, such as ./%N.env.
 func (r *renamer) beside(path string) string {

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
@@ -115,15 +114,9 @@ func (h *Hook) credentials(u hook.Unit, reloads bool) (lines []byte) {
 	return lines
 }
 
-// reloads says whether new values of a unit's secrets can be given to it by a reload: it
-// has commands for one, and reads files, not variables.
+// reloads says whether new values of a unit's secrets can be given to it by a reload.
 func (h *Hook) reloads(u hook.Unit) bool {
-	if h.nsrun == "" || len(u.File.Values("Service", "ExecReload")) == 0 {
-		return false
-	}
-	fixed := func(s unit.Secret) bool { return s.Variable != "" || strings.ContainsAny(s.File, " \t\"'\\%$;") }
-	secrets := u.File.Secrets(u.Name)
-	return len(secrets) > 0 && h.env.IsNsrun(h.nsrun) && !slices.ContainsFunc(secrets, fixed)
+	return h.nsrun != "" && u.File.ReloadsSecrets(u.Name) && h.env.IsNsrun(h.nsrun)
 }
 
 // credentialStores are where systemd looks for what LoadCredential= names without a path,
