@@ -121,6 +121,9 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 	if has.Assignment != nil && proto.Equal(has.Assignment, want) {
 		return
 	}
+	if x.standIns.restarts(u.name, has.Assignment, want) && (x.standIns.current(u, id) != nil || x.startsFirst(u)) && x.standIns.holdBack(u, id, want, c) {
+		return
+	}
 	switch {
 	case has.modified == 0:
 		c.note = notePlaced
@@ -203,6 +206,9 @@ func (x *index) cleanUp(u *unitEntry, id registry.MachineID, d placement.Decisio
 	c := change{machine: id}
 	if slices.Contains(d.On, id) || slices.Contains(d.Off, id) {
 		return c
+	}
+	if end := x.standIns.end(u, id); len(end.ops) > 0 {
+		return end
 	}
 	switch {
 	case assigned && !m.registered():

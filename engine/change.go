@@ -95,6 +95,7 @@ const (
 	notePending      = "unit pending"
 	noteUndecidable  = "unit can't be decided"
 	noteUpdated      = "assignment updated"
+	noteStandIn      = "stand-in assigned"
 	noteSettled      = "new version settled"
 	noteTakenBack    = "new version taken back"
 	noteSecretBack   = "secret taken back"
@@ -110,5 +111,5 @@ var eventOf = map[string]string{
 	noteTakenOff: registry.EventTakenOff, noteUnclaimedOff: registry.EventTakenOff,
 	notePending: registry.EventPending, noteUndecidable: registry.EventPending,
 	noteUpdated: registry.EventUpdated, noteSettled: registry.EventSettled, noteTakenBack: registry.EventTakenBack,
-	noteInterrupted: registry.EventInterrupted, noteDestroyed: registry.EventDestroyed,
+	noteStandIn: registry.EventUpdated, noteInterrupted: registry.EventInterrupted, noteDestroyed: registry.EventDestroyed,
 }

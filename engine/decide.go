@@ -38,6 +38,7 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 			return
 		}
 		x.judgeMachines(now)
+		x.standIns.wake(now)
 		todo := x.syncDirty()
 		turns, versions := x.rollouts.decide(now)
 		versions = append(versions, x.secrets.decide(now, versions)...)
@@ -65,7 +66,9 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 		written := map[unit.Name]bool{}
 		for _, c := range versions {
 			for _, name := range c.units() {
-				written[name] = true
+				if written[name] = true; x.standIns.of[name] {
+					written[name.StandIn()] = true
+				}
 			}
 		}
 		if len(versions) > 0 && !yield(versions) {
@@ -193,6 +196,7 @@ func (x *index) deadline(now time.Time) time.Time {
 		return now
 	}
 	next := earlier(earlier(x.machines.nextJudgement(now), x.rollouts.deadline()), x.reboots.due)
+	next = earlier(next, x.standIns.deadline())
 	if x.late {
 		next = earlier(next, now.Add(time.Second/time.Duration(x.timing.EvictionsPerSecond)*10))
 	}

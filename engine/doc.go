@@ -13,7 +13,7 @@
 //
 // The index coordinates types that each own one concern and hold only the parts they need:
 // records, machines, files and the queue of dirty units; on top of them refusals, handlers,
-// overlays, networks, jobs, restore, rollouts, releases and reboots. None of them refers to the index.
+// overlays, networks, jobs, restore, stand-ins, rollouts, releases and reboots. None of them refers to the index.
 // A new concern is such a type: newIndex makes it, syncUnit or apply informs it, and decide asks it
 // for changes.
 //

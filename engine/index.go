@@ -36,6 +36,7 @@ type index struct {
 	ingress  *ingress
 	limits   *setLimits
 	networks *networks
+	standIns *standIns
 
 	overlayLimits *overlayLimits
 	addresses     *addresses
@@ -71,9 +72,10 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 	}
 	x.addresses = newAddresses(cluster, records, queue, machines, files)
 	x.secrets = newSecrets(records)
-	x.rollouts.secrets = x.secrets
 	x.ingress = newIngress(x.overlays)
 	x.networks = newNetworks(records, machines, files, x.restore, x.ingress)
+	x.standIns = newStandIns(cluster, records, queue, machines, files)
+	x.rollouts.secrets, x.rollouts.standIns = x.secrets, x.standIns
 	x.limits = &setLimits{cluster: cluster, records: records, queue: queue, files: files, handlers: x.handlers}
 	x.overlayLimits = newOverlayLimits(cluster, records, queue)
 	x.reboots = newReboots(log, timing, cluster, records, machines, x.departureOf)

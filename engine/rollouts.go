@@ -23,6 +23,7 @@ type rollouts struct {
 	machines *machines
 	files    *files
 	secrets  *secrets
+	standIns *standIns
 
 	byFamily map[unit.Name]*familyState // by template, or unit
 }
@@ -137,7 +138,7 @@ func (ro *rollouts) decide(now time.Time) (may []unit.Name, changes []change) {
 		for _, g := range ro.groupsOf(r, now) {
 			g.Others.Well -= taken
 			next := rollout.Next(g.Group, now)
-			next.Done = next.Done && !g.obstructed
+			next.Done = next.Done && !g.obstructed && len(g.begun) == 0
 			if g.verdict != nil {
 				next = *g.verdict
 			} else if g.unplaceable != nil {
@@ -154,7 +155,7 @@ func (ro *rollouts) decide(now time.Time) (may []unit.Name, changes []change) {
 					delete(r.units, u.name)
 				}
 			}
-			for _, i := range next.Take {
+			for _, i := range append(next.Take, g.begun...) {
 				r.may[g.copies[i]] = true
 				may = append(may, g.copies[i].unit)
 				if g.Copies[i].State == rollout.Well {
@@ -174,6 +175,7 @@ type group struct {
 	rollout.Group
 	copies []unitCopy // as Copies
 	units  []*unitEntry
+	begun  []int // the copies that keep their turn, since their stand-ins have the new version
 	// verdict is what was found already, when not all records could be written at once.
 	verdict *rollout.Step
 	// unplaceable says which unit finds no machine with the new version, and why.
@@ -208,6 +210,9 @@ func (ro *rollouts) groupsOf(r *familyState, now time.Time) []*group {
 			}
 			at := unitCopy{name, id}
 			c := ro.stateOf(u, id, a, g)
+			if s := ro.standIns.current(u, id); s != nil && !c.New && c.State > rollout.Unplaced {
+				c, g.begun = ro.standIns.asCopy(c, u, s, id), append(g.begun, len(g.Copies))
+			}
 			was := r.seen[at]
 			if c.Since = was.since; was.state != c.State || was.generation != a.Generation {
 				c.Since = now
@@ -331,6 +336,9 @@ func (ro *rollouts) concluded(u *unitEntry, verdict rollout.Step, now time.Time)
 	}
 	before := u.rec.Rollout.Before
 	next := rollout.TakeBack(u.rec, verdict, ro.files.alike(before.File, u.rec.File), now)
+	if ro.standIns.spared(u) {
+		next.RestartGeneration = 0
+	}
 	if ro.files.isJob(u) && !ro.runsEarlierVersion(u, before) { // whatever has run isn't run again
 		next.Finished, next.Failure = next.Generation, ""
 		if !u.rec.Rollout.SucceededBefore {

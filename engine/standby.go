@@ -56,6 +56,7 @@ func (x *index) resume() {
 	}
 	x.queue.sweep, x.queue.sweeping = registry.UnitsPrefix, false
 	x.rollouts.resume()
+	x.standIns.resume()
 	x.releases.resume()
 	x.networks.resume()
 }
@@ -67,5 +68,6 @@ func (x *index) pause() {
 	x.reboots.pause()
 	x.files.pause()
 	x.rollouts.pause()
+	x.standIns.pause()
 	x.releases.pause()
 }

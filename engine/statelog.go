@@ -113,6 +113,9 @@ func (s *stateLog) logFailures(now time.Time) (next time.Time) {
 // logEvent logs an event of a unit on a machine, by the rest of their keys.
 func (s *stateLog) logEvent(place, event, reason string) {
 	m, name, _ := registry.CutMachineUnit(place)
+	if of, standsIn := name.StandsInFor(); standsIn {
+		name, reason = of, strings.TrimSuffix("its stand-in: "+reason, ": ")
+	}
 	attrs := []any{"unit", name, "machine", m}
 	if reason != "" {
 		attrs = append(attrs, "reason", reason)

@@ -61,6 +61,7 @@ func (x *index) syncUnit(u *unitEntry) {
 		x.overlays.readHandler(u, &after)
 	}
 	x.limits.complete(u, &after)
+	x.standIns.note(u, &after)
 	if u.modified == 0 && len(u.assigned) == 0 {
 		after.Source = ""
 		x.cluster.DropUnit(name)

@@ -289,6 +289,12 @@ func (w *world) unit(name, to string, words []string) {
 
 // fileOf is the hash that a unit's record names.
 func (w *world) fileOf(name unit.Name) string {
+	if _, standsIn := name.StandsInFor(); standsIn {
+		for _, rec := range w.records(registry.Single(registry.AssignmentKey("m1", name))) {
+			a, _ := registry.Decode[registry.Assignment](rec)
+			return a.GetFile()
+		}
+	}
 	for _, rec := range w.records(registry.Single(registry.UnitKey(name))) {
 		if u, err := registry.Decode[registry.Unit](rec); err == nil {
 			return u.File
@@ -426,6 +432,8 @@ func (w *world) tell(c change) string {
 				text += fmt.Sprintf(" elapsed at %d", a.LastTriggerUnixUs)
 			}
 			parts = append(parts, text)
+		case "files":
+			parts = append(parts, "put a file")
 		case "pending":
 			p, err := registry.Decode[registry.Pending](rec)
 			must(w.t, err)

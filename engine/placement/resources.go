@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -24,11 +25,14 @@ const amountMax = 1 << 50
 // need is what a unit needs of a machine. A share refers to what that machine
 // has; what is not limited, or limited to infinity, needs nothing.
 func (k *class) need(m *machine) amounts {
-	var a amounts
 	if !k.needy {
-		return a
+		return amounts{}
 	}
-	for i, r := range [resources]unit.Resource{k.needs.Memory, k.needs.CPU, k.needs.Tasks} {
+	return amountsOn(m, k.needs)
+}
+
+func amountsOn(m *machine, needs unit.Resources) (a amounts) {
+	for i, r := range [resources]unit.Resource{needs.Memory, needs.CPU, needs.Tasks} {
 		a[i] = min(r.Of(m.whole[i]), amountMax)
 	}
 	return a
@@ -111,6 +115,25 @@ func (c *Cluster) lacks(u *member, m *machine, gone amounts) []lack {
 		}
 	}
 	return found
+}
+
+// Shortage says what a machine lacks for something that has needs, once others have their share
+// too; empty: nothing.
+func (c *Cluster) Shortage(id registry.MachineID, needs unit.Resources, others []unit.Resources) string {
+	m := c.machines[id]
+	if m == nil {
+		return ""
+	}
+	used := m.used
+	for _, other := range others {
+		used.add(amountsOn(m, other))
+	}
+	for i, need := range amountsOn(m, needs) {
+		if whole := m.whole[i]; whole > 0 && need > 0 && used[i]+need > whole {
+			return lack{i, whole - min(used[i], whole), need}.String()
+		}
+	}
+	return ""
 }
 
 func (l lack) String() string { return "has " + l.amounts() }

@@ -21,6 +21,7 @@ var kinds = map[string]string{
 	strictKind:   floatingText + "Fencing=lease\n",
 	dataKind:     dataText,
 	instanceKind: instanceText,
+	firstKind:    firstText,
 	networkKind:  "[Network]\nDriver=overlay\n",
 	"me3":        memberText("3"),
 	"me2":        memberText("2"),

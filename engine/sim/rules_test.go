@@ -208,7 +208,7 @@ func (w *world) placesOf(records map[string]registry.Record, u unit.Name) []*mac
 	var on []*machine
 	for _, m := range w.machines {
 		rec, there := records[registry.AssignmentKey(m.id, u)]
-		if a, err := registry.Decode[registry.Assignment](rec); there && err == nil && a.Target != registry.Target_GONE {
+		if a, err := registry.Decode[registry.Assignment](rec); there && err == nil && a.Target != registry.Target_GONE && !a.Lingers {
 			on = append(on, m)
 		}
 	}

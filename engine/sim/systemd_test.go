@@ -138,7 +138,10 @@ func (s *systemd) Watch(ctx context.Context, changed func(unit.Name, agent.Statu
 
 // becomes changes how a run is.
 func (s *systemd) becomes(u unit.Name, r *running, active string) {
-	r.active, r.since = active, time.Now()
+	was := r.active
+	if r.active, r.since = active, time.Now(); was == "active" {
+		s.keepsServing(u)
+	}
 	if active != "activating" {
 		shut(r.started)
 	}

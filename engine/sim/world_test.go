@@ -45,7 +45,8 @@ type world struct {
 	book     book
 	years    *years                  // nil: machines don't change
 	hasData  bool                    // machines have volumes
-	floats   bool                    // machines can have floating addresses
+	floats   bool                    // machines can have floating addresses and stand-ins
+	gapless  bool                    // no unit may be without an active copy
 	healthy  map[unit.Name]time.Time // when instances last were; nil: there are none
 	shop     *shop                   // nil: there are no releases
 	lans     *lans                   // nil: there are no overlay networks

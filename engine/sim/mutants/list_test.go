@@ -344,4 +344,18 @@ var mutants = []mutant{
 		new:  "[]*Space{c.Held, c.Machines, &own}",
 		seed: 6, tale: networks,
 	},
+	{
+		what: "a unit restarts before its stand-in serves",
+		file: "engine/rollout/handover.go",
+		old:  "return h.StandIn != Proven && (h.StandIn != Broken || h.Watched)",
+		new:  "return false",
+		seed: 1, tale: handovers,
+	},
+	{
+		what: "a stand-in that serves is never stopped",
+		file: "engine/rollout/handover.go",
+		old:  "(h.StandIn < Serving || h.Unit == Proven)",
+		new:  "h.StandIn < Serving",
+		seed: 1, tale: handovers,
+	},
 }

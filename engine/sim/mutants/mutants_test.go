@@ -33,11 +33,12 @@ type mutant struct {
 type tale struct{ test, count string }
 
 var (
-	changes  = tale{"^TestMachinesChange$", "-changes"}
-	data     = tale{"^TestUnitsKeepTheirData$", "-data"}
-	updates  = tale{"^TestUpdatesKeepInstances$", "-updates"}
-	releases = tale{"^TestReleasesEndWhole$", "-releases"}
-	networks = tale{"^TestAddressesAreGivenOnce$", "-networks"}
+	changes   = tale{"^TestMachinesChange$", "-changes"}
+	data      = tale{"^TestUnitsKeepTheirData$", "-data"}
+	updates   = tale{"^TestUpdatesKeepInstances$", "-updates"}
+	releases  = tale{"^TestReleasesEndWhole$", "-releases"}
+	handovers = tale{"^TestOneCopyAlwaysServes$", "-handovers"}
+	networks  = tale{"^TestAddressesAreGivenOnce$", "-networks"}
 )
 
 // TestMutantsApply checks that the list matches the source. It builds nothing.
