@@ -104,6 +104,8 @@ type UnitState struct {
 	// Ingress says of a running unit with Route= that it doesn't listen yet, why the ingress can't
 	// call it, or that it finishes its requests; empty: it serves.
 	Ingress string `json:"ingress,omitempty"`
+	// StandIn is nil unless a second copy runs beside it for a restart.
+	StandIn *StandIn `json:"standIn,omitempty"`
 }
 
 // Unknown is the state of a unit on a machine that is not heard from: the unit may or may

@@ -49,6 +49,12 @@ func (s *Scope) View() registry.View { return s.whole.Filtered(s.show) }
 // Owns reports whether a unit belongs to one of the sets.
 func (s *Scope) Owns(name unit.Name) bool { return s.standing(name) == own }
 
+// ownsCopy is Owns, also for the stand-in of a unit.
+func (s *Scope) ownsCopy(name unit.Name) bool {
+	of, standsIn := name.StandsInFor()
+	return s.Owns(name) || standsIn && s.standing(name) == absent && s.Owns(of)
+}
+
 // Hides reports whether a unit exists outside the sets, or is part of a release under way there.
 func (s *Scope) Hides(name unit.Name) bool {
 	is := s.standing(name)
@@ -161,13 +167,13 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 	case registry.FilesPrefix:
 		return rec, s.HasFile(unit.Hash(rest))
 	case registry.AssignmentsPrefix:
-		return rec, s.Owns(unit.Name(last))
+		return rec, s.ownsCopy(unit.Name(last))
 	case registry.UnitsPrefix:
 		return edited[registry.Unit](s, rec, s.Owns(unit.Name(rest)), nil)
 	case registry.PendingPrefix:
 		return edited[registry.Pending](s, rec, s.Owns(unit.Name(rest)), nil)
 	case registry.ObservedPrefix:
-		return edited[registry.Observed](s, rec, s.Owns(unit.Name(last)), nil)
+		return edited[registry.Observed](s, rec, s.ownsCopy(unit.Name(last)), nil)
 	case registry.VolumesPrefix:
 		return edited(s, rec, s.ownsVolume(last), func(v *registry.Volume) { v.Units = s.ownOf(v.Units) })
 	case registry.LossesPrefix:

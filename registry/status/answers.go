@@ -110,7 +110,7 @@ func (p *Snapshot) unitsOn(m registry.MachineID) []api.Unit {
 	}
 	units := []api.Unit{}
 	for _, u := range p.UnitsNamed(names) {
-		if u.On(m) != nil {
+		if u.On(m) != nil && !p.isStandIn(u.Name) {
 			units = append(units, u)
 		}
 	}

@@ -31,6 +31,7 @@ type About struct {
 	description string
 	Global      bool
 	Overlay     bool                      // it is an overlay network
+	StartsFirst bool                      // if it is the only instance of its template
 	fresh       bool                      // Data=fresh
 	data        map[string]datacheck.Need // its volumes and directories
 	fenced      bool                      // it must never run twice
@@ -113,6 +114,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		if about.Routing = o.Routing(); about.Routing.Certificate != "" && name.IsTemplate() {
 			about.Routing.Certificate = f.Frontend(name).Certificate.Value // none, if it depends on the instance
 		}
+		about.StartsFirst = runs.StartsFirst(name, &o, true)
 		about.fenced = o.Fencing >= unit.FencingLease
 		if about.Global = o.Global && !about.Overlay; err != nil {
 			about.broken = err.Error()

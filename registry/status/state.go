@@ -124,7 +124,7 @@ func (p *Snapshot) statesByUnit(names filter) map[unit.Name][]api.UnitState {
 func (p *Snapshot) walk(begin string, names filter, yield func(unit.Name, api.UnitState)) {
 	add := func(at string, assigned, observed registry.Record) {
 		m, name, ok := registry.CutMachineUnit(at)
-		if !ok || !names.matches(name) {
+		if !ok || !names.matches(name) || p.isStandIn(name) {
 			return
 		}
 		if s, ok := p.unitState(m, assigned, observed); ok {

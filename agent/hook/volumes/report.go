@@ -55,6 +55,7 @@ func withUser(v *registry.Volume, u unit.Name, used time.Time) *registry.Volume 
 	if v == nil {
 		v = &registry.Volume{}
 	}
+	u, _ = u.StandsInFor() // the data is its unit's
 	at := int64(0)
 	if !used.IsZero() {
 		at = used.UnixMilli()

@@ -47,7 +47,7 @@ func New(c Config) *Runner {
 // Journal writes what journalctl(1) shows of a unit to w, until its end or,
 // when following, until ctx ends, which is not an error.
 func (t *Runner) Journal(ctx context.Context, u unit.Name, o api.JournalOptions, w io.Writer) error {
-	args := []string{"--no-pager", "--quiet", "--unit=" + string(u), "--lines=" + lines(o.Lines)}
+	args := append([]string{"--no-pager", "--quiet", "--lines=" + lines(o.Lines)}, unitMatches(string(u))...)
 	if o.Follow {
 		args = append(args, "--follow")
 	}
@@ -62,6 +62,15 @@ func (t *Runner) Journal(ctx context.Context, u unit.Name, o api.JournalOptions,
 		return fmt.Errorf("read journal of %s: %w", u, err)
 	}
 	return nil
+}
+
+// unitMatches are journalctl's flags for the entries of a unit, and of its stand-in.
+func unitMatches(name string) []string {
+	flags := []string{"--unit=" + name}
+	if standIn := unit.Name(name).StandIn(); standIn.Type() == "service" && len(standIn) <= unit.NameMax {
+		flags = append(flags, "--unit="+string(standIn))
+	}
+	return flags
 }
 
 // Status writes what systemctl(1) says of a unit to w, and returns systemctl's
@@ -168,7 +177,7 @@ func journalArgs(r api.JournalRequest) []string {
 		}
 	}
 	for _, u := range r.Units {
-		flag("unit", u)
+		args = append(args, unitMatches(u)...)
 	}
 	if len(r.Show) > 0 {
 		flag("output-fields", strings.Join(r.Show, ","))

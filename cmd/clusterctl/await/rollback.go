@@ -46,6 +46,9 @@ func (w *waiter) noteTried(u api.Unit) {
 	}
 	w.tried[u.Name] = nil
 	for _, s := range u.States {
+		if s.AwaitsStandIn() && r.Failed == "" && !s.StandIn.Loaded && s.StandIn.Reason != "" {
+			w.tried[u.Name] = append(w.tried[u.Name], attempt{s, s.StandIn.Reason})
+		}
 		if s.Assigned != "launched" || s.Generation < r.Generation && r.Failed == "" {
 			continue
 		}
@@ -139,7 +142,7 @@ func runAt(journal string, at time.Time) string {
 		ID      string          `json:"MESSAGE_ID"`
 	}
 	var entries []entry
-	last, run, failed := "", "", ""
+	last, run, failed, begun := "", "", "", map[string]bool{}
 	for line := range strings.Lines(journal) {
 		var e entry
 		if json.Unmarshal([]byte(line), &e) != nil {
@@ -151,9 +154,10 @@ func runAt(journal string, at time.Time) string {
 		entries = append(entries, e)
 		us, _ := strconv.ParseInt(e.Time, 10, 64)
 		after := time.UnixMicro(us).Sub(at)
-		if e.Run != "" && (run == "" || after <= slack) {
+		if e.Run != "" && !begun[e.Run] && (run == "" || after <= slack) { // a stand-in's run overlaps with the one before
 			run = e.Run
 		}
+		begun[e.Run] = true
 		if e.ID == unitFailed && after <= slack && after > -recent {
 			failed = e.Run
 		}

@@ -90,6 +90,8 @@ func (r unitRow) sub() string {
 		notes = append(notes, "unclaimed")
 	case s.Assigned == "gone":
 		notes = append(notes, "leaving")
+	case s.StandIn != nil:
+		notes = append(notes, "stand-in "+s.StandIn.State)
 	case r.Unit.Behind:
 		notes = append(notes, "behind")
 	case r.Unit.Rollout != nil && r.Unit.Rollout.Failed == "" && s.Generation < r.Unit.Rollout.Generation:

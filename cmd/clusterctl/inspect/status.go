@@ -278,6 +278,9 @@ func ofCluster(u api.Unit, s api.UnitState) string {
 		}
 		line("Version", "%s", text)
 	}
+	if s.StandIn != nil {
+		line("Stand-in", "%s", standInText(&s))
+	}
 	if s.Restarts > 0 {
 		line("Restarts", "%d, automatic", s.Restarts)
 	}
@@ -445,4 +448,16 @@ func renderedText(name unit.Name, src []byte) ([]byte, error) {
 		return nil, cli.Failure(api.ExitFailed, "%v", err)
 	}
 	return l.Text, nil
+}
+
+// standInText says how a unit's stand-in is, and what is waited for.
+func standInText(s *api.UnitState) string {
+	text := output.WithNotes(s.StandIn.State, s.StandIn.Reason)
+	switch {
+	case s.AwaitsStandIn():
+		return text + "; the unit restarts once this second copy has settled"
+	case s.StandIn.State == api.StandInServing:
+		return text + "; this second copy stops once the unit has settled"
+	}
+	return text
 }

@@ -125,7 +125,12 @@ func machineColumns() []output.Column[overlay.Machine] {
 
 func memberColumns() []output.Column[overlay.Member] {
 	return []output.Column[overlay.Member]{
-		{Name: "unit", Cell: func(m overlay.Member) string { return string(m.Unit) }},
+		{Name: "unit", Cell: func(m overlay.Member) string {
+			if name, standsIn := m.Unit.StandsInFor(); standsIn {
+				return string(name) + " (stand-in)"
+			}
+			return string(m.Unit)
+		}},
 		{Name: "machine", Cell: func(m overlay.Member) string { return output.HostOf(m.On) }},
 		{Name: "address", Cell: func(m overlay.Member) string { return ifValid(m.Address) }},
 		{Name: "serving", Cell: func(m overlay.Member) string { return yesOrNo(m.InService) }},

@@ -42,6 +42,8 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 	for i := range u.States {
 		switch s := &u.States[i]; {
 		case s.Assigned != "launched":
+		case s.AwaitsStandIn():
+			return Outcome{Waiting: g.place(s) + ": stand-in " + s.StandIn.State + ", watched until it has settled"}
 		case s.Generation < r.Generation:
 			turn = append(turn, g.place(s))
 		default:

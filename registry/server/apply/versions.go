@@ -145,7 +145,8 @@ func (c *changeSet) rollout(p *status.Snapshot, change api.Change, old, next *re
 		return nil
 	}
 	r := registry.NewRollout(old, next, func() bool {
-		return !alike || !registry.SameExtras(old, next) || c.mayMove(p.View, change.Name, old, next) || change.Restart && c.restartsSeveral(p.View, change.Name, next)
+		return !alike || !registry.SameExtras(old, next) || c.mayMove(p.View, change.Name, old, next) ||
+			change.Restart && (c.restartsSeveral(p.View, change.Name, next) || p.Files.About(p.View, unit.Hash(next.File), change.Name).StartsFirst)
 	})
 	if r != nil {
 		r.OnTrial = c.onTrial(p, change, old, next, r.Before)

@@ -112,7 +112,8 @@ func (f fields) text(key string) string {
 
 func (f fields) units() (names []string) {
 	for _, key := range unitFields() {
-		names = append(names, f.text(key))
+		name, _ := unit.Name(f.text(key)).StandsInFor()
+		names = append(names, string(name))
 	}
 	return names
 }

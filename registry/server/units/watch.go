@@ -115,9 +115,10 @@ func (m mark) text(s string) mark {
 }
 
 func markUnit(p *status.Snapshot, m mark, machines []registry.MachineID, name unit.Name) mark {
-	add := func(key string) {
-		rec, _ := p.View.Get(key)
+	add := func(key string) bool {
+		rec, there := p.View.Get(key)
 		m = m.add(uint64(rec.Modified))
+		return there
 	}
 	add(registry.UnitKey(name))
 	add(registry.PendingKey(name))
@@ -125,8 +126,11 @@ func markUnit(p *status.Snapshot, m mark, machines []registry.MachineID, name un
 		add(registry.UnitKey(template))
 	}
 	for _, machine := range machines {
-		add(registry.AssignmentKey(machine, name))
 		add(registry.ObservedKey(machine, name))
+		if add(registry.AssignmentKey(machine, name)) {
+			add(registry.AssignmentKey(machine, name.StandIn()))
+			add(registry.ObservedKey(machine, name.StandIn()))
+		}
 	}
 	return m
 }

@@ -1,0 +1,22 @@
+package api
+
+// StandIn is the temporary copy that serves while a unit which starts first is restarted.
+type StandIn struct {
+	State      string `json:"state"`                // starting, serving, failed or stopping
+	Generation uint64 `json:"generation,omitempty"` // of its unit, that it runs
+	Loaded     bool   `json:"loaded,omitempty"`     // its machine has its file
+	Reason     string `json:"reason,omitempty"`     // why it fails
+}
+
+// The states of a [StandIn].
+const (
+	StandInStarting = "starting"
+	StandInServing  = "serving"
+	StandInFailed   = "failed"
+	StandInStopping = "stopping"
+)
+
+// AwaitsStandIn says that a unit keeps running as it is until its stand-in has settled.
+func (s *UnitState) AwaitsStandIn() bool {
+	return s.StandIn != nil && s.StandIn.Generation > s.Generation && s.StandIn.State != StandInStopping
+}

@@ -1,0 +1,34 @@
+package status
+
+import (
+	"cmp"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// isStandIn says whether a name is that of a stand-in. Lists show one with its unit, not by itself.
+func (p *Snapshot) isStandIn(name unit.Name) bool {
+	_, is := name.StandsInFor()
+	return is && p.record(registry.UnitKey(name)).Key == ""
+}
+
+// standIn describes a unit's stand-in on a machine; nil if it has none.
+func (p *Snapshot) standIn(name unit.Name, m registry.MachineID) *api.StandIn {
+	name = name.StandIn()
+	s, ok := p.unitState(m, p.record(registry.AssignmentKey(m, name)), p.record(registry.ObservedKey(m, name)))
+	if !ok || !p.isStandIn(name) {
+		return nil
+	}
+	in := &api.StandIn{State: api.StandInStarting, Generation: s.Generation, Loaded: s.Hash != "", Reason: cmp.Or(s.Reason, s.HealthReason)}
+	switch {
+	case s.Assigned != api.TargetLaunched:
+		in.State = api.StandInStopping
+	case s.Reason != "" || s.Active == "failed" || s.Health == "unhealthy":
+		in.State = api.StandInFailed
+	case p.notReady(s) == "":
+		in.State = api.StandInServing
+	}
+	return in
+}
