@@ -77,6 +77,7 @@ func TestScripts(t *testing.T) {
 			"notice":   notice,
 			"damage":   damage,
 			"systemd":  systemd,
+			"upgrade":  upgrade,
 			"ail":      ail,
 			"changing": changing,
 			"settle":   settle,
