@@ -95,6 +95,7 @@ func commands() []command {
 		{"secret", "cluster", secretcmd.NewSecret, 0},
 		{"volume", "cluster", volumecmd.NewVolume, 0},
 		{"network", "cluster", networkcmd.NewNetwork, 0},
+		{"routes", "cluster", ingresscmd.NewRoutes, 0},
 		{"ingress", "cluster", ingresscmd.NewIngress, 0},
 		{"snapshot", "cluster", backupcmd.NewSnapshot, cli.PrintsData | cli.CleansUp},
 		{"backup", "cluster", backupcmd.NewBackup, cli.PrintsData | cli.CleansUp},

@@ -30,6 +30,10 @@ func overlayRecord(ts *testscript.TestScript, _ bool, args []string) {
 		put(registry.ServiceAddressKey(unit.Network(args[1]), args[2]), &registry.ServiceAddress{})
 	case "tunnel":
 		put(registry.TunnelKey(machines[args[1]]), &registry.Tunnel{})
+	case "ingress":
+		put(registry.IngressKey, &registry.Ingress{})
+	case "machine":
+		put(registry.MachineKey(machines[args[1]]), &registry.Machine{})
 	case "member":
 		m, name := machines[args[2]], unit.Name(args[1])
 		c.put(registry.AssignmentKey(m, name), registry.Encode(&registry.Assignment{Target: registry.Target_LAUNCHED}))

@@ -27,7 +27,8 @@ type RouteState struct {
 	Instances []InstanceState `json:"instances"`
 	Problem   string          `json:"problem,omitempty"` // why none is ready; a fix follows a semicolon
 	// Unserved says that Problem is the route's own, and not a state of its units.
-	Unserved bool `json:"unserved,omitempty"`
+	Unserved    bool        `json:"unserved,omitempty"`
+	Certificate Certificate `json:"certificate,omitzero"` // of its host; zero if it is Unserved
 }
 
 // InstanceState is a copy of a routed unit, or a stand-in.
@@ -41,7 +42,24 @@ type InstanceState struct {
 	Unusable bool `json:"unusable,omitempty"`
 }
 
-// ListCall lists the routes that units name. With problems=yes it lists only those that need
-// attention, and none while the ingress is disabled.
-var ListCall = api.Call[api.None, List]{Method: "GET", Path: "/routes", Query: "problems", Allow: api.ForViewers | api.ForDeployers,
-	Summary: "The routes of the ingress, with their instances and certificates"}
+// Problem is something about a route, a routed unit or a certificate that needs attention.
+type Problem struct {
+	About    string `json:"about"`
+	Text     string `json:"text"`
+	Fix      string `json:"fix,omitempty"`
+	Unusable bool   `json:"unusable,omitempty"` // visitors are not served
+}
+
+// Problems is the answer of [ProblemsCall].
+type Problems struct {
+	Problems []Problem `json:"problems"`
+}
+
+// The calls that describe routes.
+var (
+	ListCall = api.Call[api.None, List]{Method: "GET", Path: "/routes", Allow: api.ForViewers | api.ForDeployers,
+		Summary: "The routes of the ingress, with their instances and certificates"}
+	// ProblemsCall leaves out the problems that units have anyway, and has none while the ingress is disabled.
+	ProblemsCall = api.Call[api.None, Problems]{Method: "GET", Path: "/routes/problems", Allow: api.ForViewers | api.ForDeployers,
+		Summary: "What needs attention about routes and their certificates"}
+)

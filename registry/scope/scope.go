@@ -55,8 +55,9 @@ func (s *Scope) ownsCopy(name unit.Name) bool {
 	return s.Owns(name) || standsIn && s.standing(name) == absent && s.Owns(of)
 }
 
-// Hides reports whether a unit exists outside the sets, or is part of a release under way there.
+// Hides reports whether a unit, or the one that it stands in for, exists outside the sets, or is part of a release under way there.
 func (s *Scope) Hides(name unit.Name) bool {
+	name, _ = name.StandsInFor()
 	is := s.standing(name)
 	return is == foreign || is == absent && s.coming()[name]
 }
@@ -163,7 +164,9 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 	case registry.LeaderKey + "/", registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
 		return rec, true // the states of units depend on those of their machines
 	case registry.ClusterPrefix:
-		return rec, rec.Key == registry.ClusterKey
+		return rec, rec.Key == registry.ClusterKey // the settings of the ingress are for operators
+	case registry.CertificatesPrefix:
+		return rec, false // the list of routes describes those of the own hosts
 	case registry.FilesPrefix:
 		return rec, s.HasFile(unit.Hash(rest))
 	case registry.AssignmentsPrefix:

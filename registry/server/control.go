@@ -10,7 +10,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/certificates"
 	"github.com/clusterd/clusterd/registry/server/names"
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/route"
@@ -267,4 +269,9 @@ func (c *Control) Cached() *status.Snapshot { return c.snapshotOf(c.Copy.View())
 func (c *Control) snapshotOf(view registry.View) *status.Snapshot {
 	now := c.now()
 	return status.New(view, c.files, c.health(now), now)
+}
+
+// certificatesOf implements routes.Certificates.
+func (c *Control) certificatesOf(p *status.Snapshot, table *ingress.Table) func(ingress.Host) ingress.Certificate {
+	return certificates.NewReader(p.View, c.Authority, table, p.Now).Describe
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/route"
@@ -110,6 +111,9 @@ func twoSets(t *testing.T) *rig {
 		r.put(registry.ServiceAddressKey(n, "zebra-db"), &registry.ServiceAddress{Address: "10.48.0.2"})
 	}
 	r.put(registry.TunnelKey(machineA), &registry.Tunnel{Networks: []*registry.HeldNetwork{{Name: "zebra.network", Refusal: "zebra's route"}}})
+	r.put(registry.IngressKey, &registry.Ingress{AcmeEmail: "zebra@example.test"})
+	r.routed("zebra-web.service", "zebra", "zebra.test shop.test/zebra", &registry.Backend{Problem: "zebra's port"})
+	r.routed("shop-api.service", "shop", "shop.test api.test", &registry.Backend{Problem: namesOther})
 	r.put(registry.SecretKey("zebra-password"), &registry.Secret{Revision: 1, Kept: []uint64{1}, Set: "zebra"})
 	r.put(registry.SecretKey("zebra-token"), &registry.Secret{Revision: 1, Kept: []uint64{1}})
 	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Releases: true})
@@ -274,7 +278,7 @@ func TestViewerSeesWhatDeployerDoesNot(t *testing.T) {
 	for _, call := range []api.Spec{api.Spec(api.UnitsCall), api.Spec(api.UnitCall), api.Spec(api.FileCall), api.Spec(api.WatchCall),
 		api.Spec(api.StatusCall), api.Spec(api.JournalCall), api.Spec(api.ReadJournalCall), api.Spec(api.ExplainCall), api.Spec(api.SimulateCall),
 		api.Spec(api.UsageCall), api.Spec(api.VolumesCall), api.Spec(api.DataProblemsCall), api.Spec(api.DryRunApplyCall),
-		api.Spec(overlay.ListCall), api.Spec(overlay.ProblemsCall)} {
+		api.Spec(overlay.ListCall), api.Spec(overlay.ProblemsCall), api.Spec(ingress.ListCall), api.Spec(ingress.ProblemsCall)} {
 		shown := false
 		i := slices.IndexFunc(r.server.table, func(r route.Route) bool { return r.Spec == call })
 		r.answersOf(t, viewer, r.server.table[i], func(request string, _ int, answer string) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -20,6 +21,7 @@ func Answers() map[string]func(p *Snapshot, r *http.Request) (any, error) {
 		api.MachinesCall.Path:     untyped(AnswerMachines),
 		api.MachineUnitsCall.Path: untyped(AnswerMachineUnits),
 		overlay.ProblemsCall.Path: untyped(answerNetworkProblems),
+		ingress.ProblemsCall.Path: untyped(answerRouteProblems),
 		api.OperatorsCall.Path:    untyped(AnswerOperators),
 		api.SecretsCall.Path:      untyped(AnswerSecrets),
 		api.UnitsCall.Path:        untyped(AnswerUnits),
@@ -160,4 +162,9 @@ func operatorsOf(name string, record *registry.Operator, now time.Time) []api.Op
 		all = append(all, o)
 	}
 	return all
+}
+
+// answerRouteProblems has none for a saved cluster, which lacks the certificates.
+func answerRouteProblems(*Snapshot, *http.Request) (*ingress.Problems, error) {
+	return &ingress.Problems{Problems: []ingress.Problem{}}, nil
 }

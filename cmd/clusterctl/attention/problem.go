@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -212,6 +213,18 @@ func OfNetworks(ctx context.Context, client *api.Client) (all []Problem) {
 	for _, p := range list.Problems {
 		next := cmp.Or(strings.Map(output.Printable, p.Fix), "clusterctl network list "+shellWord(string(p.Network)))
 		all = append(all, Problem{About: string(p.Network), What: p.Text, Next: next, Bad: p.Unusable})
+	}
+	return all
+}
+
+// OfRoutes asks the cluster for the problems of its routes and their certificates.
+func OfRoutes(ctx context.Context, client *api.Client) (all []Problem) {
+	list, err := ingress.ProblemsCall.Do(ctx, client, api.None{})
+	if err != nil && api.IDOf(err) != api.OlderClusterd { // which has none
+		return []Problem{{About: "routes", What: "their problems are not known: " + err.Error(), Next: "clusterctl routes"}}
+	}
+	for _, p := range list.Problems {
+		all = append(all, Problem{About: p.About, What: p.Text, Next: cmp.Or(strings.Map(output.Printable, p.Fix), "clusterctl routes"), Bad: p.Unusable})
 	}
 	return all
 }

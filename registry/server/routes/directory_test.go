@@ -121,9 +121,7 @@ func TestRoutes(t *testing.T) {
 		u.Rollout = &registry.Rollout{Generation: 1, Before: &registry.UnitVersion{File: web2.file()}}
 	}
 	other := web2.with("Route=new.test")
-	destroyed := other.submitted(func(u *registry.Unit) {
-		u.Target, u.File, u.History = registry.Target_GONE, "", []*registry.UnitVersion{{File: other.file()}}
-	})
+	destroyed := other.submitted(func(u *registry.Unit) { u.Target = registry.Target_GONE })
 	own := web2.with("Route=shop.test\nRouteCertificate=tls").submitted()
 	checkChanges(t, []change{
 		{name: "paths and hosts are sorted", write: web2.with("Route=shop.test/api *.a.test").submitted(), want: "*.a/ web@2=.2:80; " + onlyOne + "; shop/api web@2=.2:80"},

@@ -118,11 +118,7 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) unit.Routin
 	if _, standIn := name.StandsInFor(); u == nil || standIn || name.IsTemplate() {
 		return unit.Routing{}
 	}
-	file := u.GetFile()
-	if file == "" && len(u.GetHistory()) > 0 {
-		file = u.GetHistory()[0].GetFile()
-	}
-	all := routingIn(p, name, file)
+	all := routingIn(p, name, u.GetFile())
 	if registry.UnderWay(u) {
 		before := routingIn(p, name, u.GetRollout().GetBefore().GetFile())
 		if len(all.Routes) == 0 {

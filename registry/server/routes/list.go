@@ -12,27 +12,35 @@ import (
 	"github.com/clusterd/clusterd/unit/route"
 )
 
+// Certificates returns a function that describes the certificates of a table's hosts.
+type Certificates func(*status.Snapshot, *ingress.Table) func(ingress.Host) ingress.Certificate
+
 func (h handlers) list(r *serverroute.Request, _ api.None) (*ingress.List, error) {
+	return h.describe(r, true)
+}
+
+// describe lists the routes that the caller sees. While the ingress is disabled, that means reading
+// all units, which it does only with evenDisabled.
+func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.List, error) {
 	known, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	list := &ingress.List{Routes: []ingress.RouteState{}, Stale: known.Stale}
-	onlyProblems := r.URL.Query().Get("problems") == "yes"
+	var table *ingress.Table
 	err = h.directory.read(r.Context(), known, func(p *status.Snapshot) error {
 		if x := h.directory.index; x != nil {
-			list.Enabled, list.Routes = true, x.describe(p, r.Caller.Sees)
+			list.Enabled, list.Routes, table, known = true, x.describe(p, r.Caller.Sees), &h.directory.edition.table, p
 		}
 		return nil
 	})
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if !list.Enabled && !onlyProblems {
+	case list.Enabled:
+		addCertificates(list.Routes, table, h.certificates(known, table))
+	case evenDisabled:
 		list.Routes = describeDisabled(known, r.Caller.Sees)
-	}
-	if onlyProblems {
-		list.Routes = slices.DeleteFunc(list.Routes, func(r ingress.RouteState) bool { return !needsAttention(r) })
 	}
 	if scope := h.seen.Scope(); scope != nil {
 		for i := range list.Routes {
@@ -42,13 +50,27 @@ func (h handlers) list(r *serverroute.Request, _ api.None) (*ingress.List, error
 	return list, nil
 }
 
-// needsAttention leaves out what is wrong with a route's units, which have problems of their own.
-func needsAttention(r ingress.RouteState) bool {
-	return r.Unserved || slices.ContainsFunc(r.Instances, func(in ingress.InstanceState) bool { return in.Unusable })
+// addCertificates asks once for each host that has a served route.
+func addCertificates(routes []ingress.RouteState, table *ingress.Table, describe func(ingress.Host) ingress.Certificate) {
+	served := map[route.Host][]*ingress.RouteState{}
+	for i, r := range routes {
+		if !r.Unserved {
+			served[r.Host] = append(served[r.Host], &routes[i])
+		}
+	}
+	for _, h := range table.Hosts {
+		if len(served[h.Name]) == 0 {
+			continue
+		}
+		certificate := describe(h)
+		for _, r := range served[h.Name] {
+			r.Certificate = certificate
+		}
+	}
 }
 
 func mask(r *ingress.RouteState, mask func(string) string) {
-	r.Problem = mask(r.Problem)
+	r.Problem, r.Certificate.Problem = mask(r.Problem), mask(r.Certificate.Problem)
 	for i := range r.Instances {
 		r.Instances[i].Why = mask(r.Instances[i].Why)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -15,7 +16,7 @@ func all(string) bool { return true }
 
 // listed marks a route that needs attention with "!".
 func listed(r ingress.RouteState) string {
-	mark := map[bool]string{true: "!"}[needsAttention(r)]
+	mark := map[bool]string{true: "!"}[len(problemsOf([]ingress.RouteState{r}, time.Time{})) > 0]
 	return strings.TrimSpace(fmt.Sprintf("%s %s %d/%d%s %s", r.Name, r.Set, r.Ready, r.Total, mark, r.Problem))
 }
 

@@ -10,17 +10,19 @@ import (
 
 type handlers struct {
 	*route.Env
-	seen      *route.Env
-	directory *Directory
+	seen         *route.Env
+	directory    *Directory
+	certificates Certificates
 }
 
 // Routes are the calls that read the directory. e is the whole cluster, and seen is what the caller
 // sees of it.
-func Routes(e, seen *route.Env, d *Directory) []route.Route {
-	h := handlers{e, seen, d}
+func Routes(e, seen *route.Env, d *Directory, certificates Certificates) []route.Route {
+	h := handlers{e, seen, d, certificates}
 	return []route.Route{
 		route.Stream(ingress.FollowCall, h.follow), // the directory checks the caller, also later on
 		route.JSON(ingress.ListCall, h.list),
+		route.JSON(ingress.ProblemsCall, h.problems),
 	}
 }
 
