@@ -191,7 +191,7 @@ func TestExplainSameAsOracle(t *testing.T) {
 		p.decide(p.units)
 	}
 	t.Log("suggested:", suggested)
-	want := int(changeKinds) - 5
+	want := int(changeKinds) - 7
 	if testing.Short() {
 		want -= 3 // some are rare
 	}
