@@ -34,6 +34,11 @@ func TestOneMachineAtATimeHasAnAddress(t *testing.T) {
 				want: "put pending/a.service [address m2; no-addresses m1] no machine fits: is on no network that has 192.0.2.53 (m2); " +
 					"can't have a floating address, as Address= requires: its clusterd is too old (m1)"},
 			{given: "machine m2 ingress at:192.0.2.2/32", want: "put assignments/m2/a.service launched g1 + delete pending/a.service"}},
+		"with Fencing=manual a new name waits for a machine that is down": {
+			{given: machines + "unit a.service launched Fencing=manual" + address + running},
+			{given: "shutdown m1\nunit a.service gone g2 Fencing=manual" + address + "\nunit b.service launched" + address, want: "put assignments/m1/a.service gone g2\n" +
+				"put pending/b.service m1 is shut down, and a.service may still have the address 192.0.2.53 there; once that machine is off, confirm it: clusterctl machine confirm-dead m1"},
+			{given: "confirmed m1", want: "put assignments/m2/b.service launched g1 + delete pending/b.service"}},
 		"it leaves a machine that has lost its network": {{given: begin},
 			{given: "machine m1 ingress at:198.51.100.1/24", want: "put assignments/m1/a.service gone g1"}},
 	} {

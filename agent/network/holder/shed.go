@@ -32,7 +32,7 @@ func (s Shed) Await(ip netip.Addr) error {
 	ctx, cancel := context.WithTimeout(context.Background(), ShedMax)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", s.Socket)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
+	if s.Socket == "" || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
 		return nil
 	} else if err != nil {
 		return err
