@@ -52,7 +52,11 @@ type Snapshot struct {
 	secrets map[string]*registry.Secret
 }
 
+// New returns a snapshot of view. Without files, it parses each unit file that it is asked about anew.
 func New(view registry.View, files *Files, h Health, now time.Time) *Snapshot {
+	if files == nil {
+		files = NewFiles()
+	}
 	if h.Seen == nil {
 		h.Timeouts = Timeouts{Grace: DeadAfter, Settle: Settle, AwayLimit: AwayLimit}
 		h.Seen = func(_ registry.MachineID, living bool, _ registry.Revision) Presence {
