@@ -1,0 +1,137 @@
+package functional
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// routedNetworks is a cluster of two ingress machines. All units run on m2, so m1 is a guest.
+type routedNetworks struct{ overlay }
+
+func TestIngressOnNetworks(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "guests", Machines: 2})
+	c.installCaller()
+	c.ctl("ingress", "enable")
+	c.everywhere("sh", "-c", "[ -e /run/clusterd-ingress ] || install -d -o 61999 /run/clusterd-ingress") // TEMP
+	route := func(host string) string { return pinned("m2") + "Route=" + host + ".example.org\nRoutePort=7000\n" }
+	dir := c.dir(map[string]string{
+		"shop.network":     overlayNetwork + "Internal=yes\n",
+		"front.container":  member("shop.network", "/caller serve %N", route("shop")),
+		"db.container":     member("shop.network", "/caller serve %N", pinned("m2")),
+		"blog.network":     overlayNetwork,
+		"public.container": member("blog.network", "/caller serve %N", "PublishPort=7000:7000\n"+route("blog")),
+	})
+	c.ctl("apply", "--yes", "--set", "routed", dir)
+	for _, step := range []struct {
+		name string
+		do   func(routedNetworks)
+	}{
+		{"only the proxy reaches only routed ports", routedNetworks.onlyProxyReaches},
+		{"a guest is limited by the receiver", routedNetworks.receiverLimitsGuest},
+		{"published ports", routedNetworks.proxyReachesPublishedPort},
+		{"a firewall reload", routedNetworks.outlivesReload},
+		{"the guest leaves", routedNetworks.guestLeaves},
+	} {
+		if !t.Run(step.name, func(t *testing.T) { step.do(routedNetworks{overlay{newCluster(t, c.lab), dir}}) }) {
+			return
+		}
+	}
+}
+
+// asProxy is the command that runs testdata/caller as the proxy's user.
+func asProxy(args ...string) []string {
+	const script = `exec setpriv --reuid "$(stat -Lc %u /run/clusterd-ingress)" /var/lib/caller "$@"`
+	return append([]string{"sh", "-c", script, "sh"}, args...)
+}
+
+// proxyReaches returns the address at which a unit sees the proxy of a machine.
+func (r routedNetworks) proxyReaches(machine, address, unit string) (seenAs string) {
+	r.Helper()
+	r.eventually(fmt.Sprintf("the proxy's user on %s reaches %s at %s", machine, unit, address), 2*soon, func() (string, bool) {
+		out, _ := r.on(machine, asProxy("brief", "tcp", address)...)
+		var ok bool
+		seenAs, ok = strings.CutPrefix(out, unit+" ")
+		return out, ok
+	})
+	return seenAs
+}
+
+func (r routedNetworks) fails(machine string, argv ...string) {
+	r.Helper()
+	if out, _ := r.on(machine, argv...); !strings.HasPrefix(out, "failed:") {
+		r.Errorf("on %s, %s: %s", machine, argv, out)
+	}
+}
+
+func (r routedNetworks) onlyProxyReaches() {
+	front, db := r.addressOf("front"), r.addressOf("db")
+	for _, m := range r.running() {
+		if seenAs := r.proxyReaches(m, front, "front"); !strings.HasSuffix(seenAs, ".1") {
+			r.Errorf("the member sees the proxy of %s as %s, want its gateway", m, seenAs)
+		}
+		r.fails(m, asProxy("brief", "tcp", db)...)
+		r.fails(m, asProxy("brief", "udp", front)...)
+		r.fails(m, "/var/lib/caller", "brief", "tcp", front)
+	}
+	r.eventually("the member's closed connections have ended", soon, func() (string, bool) {
+		states := r.must("m2", inContainer("front", "netstat", "-tn")...)
+		return states, !strings.Contains(states, "LAST_ACK")
+	})
+}
+
+// receiverLimitsGuest gives the guest a container that the cluster has not placed.
+func (r routedNetworks) receiverLimitsGuest() {
+	const script = "/caller brief tcp $0; /caller brief tcp $1"
+	out, _ := r.on("m1", "nsrun", "run", "--rm", "--network=shop.network", "-v", "/var/lib/caller:/caller:ro", "busybox", "sh", "-c", script, r.addressOf("front"), r.addressOf("db"))
+	if routed, other, _ := strings.Cut(out, "\n"); !strings.HasPrefix(routed, "front ") || !strings.HasPrefix(other, "failed:") {
+		r.Errorf("want an answer from the routed member only:\n%s", out)
+	}
+}
+
+func (r routedNetworks) proxyReachesPublishedPort() {
+	r.must("m1", "ip", "address", "add", "fd00:38::1/64", "dev", "eth0", "nodad")
+	r.must("m2", "ip", "address", "add", "fd00:38::2/64", "dev", "eth0", "nodad")
+	for _, m := range r.running() {
+		r.proxyReaches(m, r.machineCalled("m2").Address, "public")
+		r.proxyReaches(m, "fd00:38::2", "public")
+	}
+}
+
+// outlivesReload reloads under a connection that is in use.
+func (r routedNetworks) outlivesReload() {
+	front := r.addressOf("front")
+	const script = `exec 3<>/dev/tcp/$0/7000; for i in {1..300}; do echo $i >&3; read -r answer <&3 || exit 1; echo "$answer"; [ ! -e /run/enough ] || { echo kept; exit; }; sleep 0.1; done`
+	user := r.must("m1", "stat", "-Lc", "%u", "/run/clusterd-ingress")
+	r.must("m1", "sh", "-c", `echo "$0" >/run/talk`, strings.Replace(script, "$0", front, 1))
+	r.must("m1", "systemd-run", "--unit=talk", "setpriv", "--reuid", user, "bash", "/run/talk")
+	r.says("m1", "talk", "front ")
+	r.everywhere("nft", "flush", "ruleset")
+	for _, m := range r.running() {
+		r.proxyReaches(m, front, "front")
+	}
+	r.must("m1", "touch", "/run/enough")
+	r.says("m1", "talk", "kept")
+
+	signal := func(name string) { r.must("m1", "systemctl", "kill", "-s", name, "nsrun-firewall.service") }
+	defer signal("CONT")
+	signal("STOP")
+	r.must("m1", "nft", "flush", "ruleset")
+	// The call would also fail for want of a route for the answer, so count what leaves.
+	r.must("m1", "nft", `table ip spy { chain out { type filter hook postrouting priority 500; oifname "clusterd-wg" tcp flags syn counter; }; }`)
+	r.fails("m1", "/var/lib/caller", "brief", "tcp", front)
+	if counted := r.must("m1", "nft", "list table ip spy; delete table ip spy"); !strings.Contains(counted, "packets 0 ") {
+		r.Errorf("root's packets have entered the tunnel:\n%s", counted)
+	}
+}
+
+func (r routedNetworks) guestLeaves() {
+	r.ctl("destroy", "front", "public")
+	r.eventually("m1 has nothing of an overlay network", soon, func() (string, bool) {
+		seen := r.must("m1", "sh", "-c", traces)
+		return seen, seen == ""
+	})
+}
