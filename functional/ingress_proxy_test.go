@@ -1,12 +1,9 @@
 package functional
 
 import (
-	"crypto/tls"
 	"fmt"
 	"strings"
 	"testing"
-
-	"golang.org/x/net/websocket"
 
 	"github.com/clusterd/clusterd/functional/lab"
 )
@@ -21,8 +18,7 @@ func TestIngressProxyLifeCycle(t *testing.T) {
 	c.ctl("ingress", "enable")
 	c.ctl("apply", "--yes", "--set", "wiki", c.dir(map[string]string{"wiki.service": "[Service]\nExecStart=/var/lib/site wiki\n" + routed("wiki.example.org")}))
 	const url, program = "https://wiki.example.org/", "/usr/bin/clusterd-ingress"
-	address := c.must("m1", "sh", "-c", `ip -o -4 address show scope global | awk -F'[ /]+' '{print $4; exit}'`)
-	one, two := c.visit(address, false), c.visit(address, true)
+	one, two := c.visit("10.77.0.11", false), c.visit("10.77.0.11", true)
 	one.gets(url, "wiki")
 	mainPID := func() string { return c.must("m1", "systemctl", "show", "-P", "MainPID", "clusterd-ingress") }
 	losesNoRequest := func(script string) {
@@ -40,11 +36,12 @@ func TestIngressProxyLifeCycle(t *testing.T) {
 		t.Errorf("the proxy and its directory belong to %v, want one user other than root", users)
 	}
 
-	old, echo := mainPID(), openWebSocket(one)
+	old, echo := mainPID(), one.webSocket("wiki.example.org")
 	losesNoRequest(fmt.Sprintf("cp %s %[1]s.new; mv %[1]s.new %[1]s; systemctl reload clusterd-ingress", program))
-	if exe := c.must("m1", "readlink", "/proc/"+mainPID()+"/exe"); mainPID() == old || exe != program || !echo() {
-		t.Errorf("after an upgrade the main process is %s (%s), and was %s; the WebSocket answers: %v", mainPID(), exe, old, echo())
+	if exe := c.must("m1", "readlink", "/proc/"+mainPID()+"/exe"); mainPID() == old || exe != program {
+		t.Errorf("after an upgrade the main process is %s (%s), and was %s", mainPID(), exe, old)
 	}
+	echo("after an upgrade")
 	losesNoRequest(fmt.Sprintf("mv %s %[1]s.good; cp /bin/false %[1]s; systemctl reload clusterd-ingress && exit 1; mv %[1]s.good %[1]s", program))
 
 	crashed := mainPID()
@@ -57,7 +54,7 @@ func TestIngressProxyLifeCycle(t *testing.T) {
 	two.gets(url, "wiki")
 
 	c.must("m1", "systemctl", "stop", "clusterd")
-	openWebSocket(one)
+	one.webSocket("wiki.example.org")
 	losesNoRequest("systemctl restart clusterd-ingress")
 	if log := c.must("m1", "journalctl", "-u", "clusterd-ingress", "-o", "cat"); !strings.Contains(log, `host="wiki.example.org" path="/ws"`) || strings.Contains(log, "timed out") {
 		t.Errorf("want the WebSocket in the log, and no timeout:\n%s", log[max(0, len(log)-4000):])
@@ -68,23 +65,4 @@ func TestIngressProxyLifeCycle(t *testing.T) {
 		seen := c.must("m1", "sh", "-c", "ss -Hltn '( sport = :80 or sport = :443 )'; systemctl list-units --no-legend 'clusterd-ingress*'")
 		return seen, seen == ""
 	})
-}
-
-// openWebSocket returns a function that says whether the WebSocket still answers.
-func openWebSocket(v visitor) (echo func() bool) {
-	v.Helper()
-	conn, err := v.dial(v.Context(), "tcp", ":443")
-	if err != nil {
-		v.Fatal(err)
-	}
-	v.Cleanup(func() { conn.Close() })
-	config, _ := websocket.NewConfig("wss://wiki.example.org/ws", "https://wiki.example.org")
-	ws, err := websocket.NewClient(config, tls.Client(conn, &tls.Config{RootCAs: v.roots, ServerName: "wiki.example.org"}))
-	if err != nil {
-		v.Fatal(err)
-	}
-	return func() bool {
-		text := ""
-		return websocket.Message.Send(ws, "hello") == nil && websocket.Message.Receive(ws, &text) == nil && text == "hello"
-	}
 }

@@ -76,7 +76,7 @@ func (c Config) find(f *file, ports []uint16) found {
 	if f.contained {
 		var runs bool
 		if in, runs = c.Container(f.name); !runs {
-			return problem(ListenMax, "its container doesn't run; see clusterctl journal %s", f.name)
+			return problem(ListenMax, "its container doesn't run")
 		}
 	}
 	b, err := f.text.Backend(f.name, f.options, unit.BackendFacts{

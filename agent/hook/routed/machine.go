@@ -1,6 +1,7 @@
 package routed
 
 import (
+	"cmp"
 	"net/netip"
 	"sync"
 
@@ -82,7 +83,8 @@ func (cs *containers) read(u unit.Name, networks *network.Dir) (Container, bool)
 			c.Published = append(c.Published, Published{p.Inside, netip.AddrPortFrom(address, p.Port)})
 		}
 	}
-	return c, r.Unit == string(u) && !r.Pending
+	// The record names a unit only on named networks.
+	return c, cmp.Or(r.Unit, stored.Unit) == string(u) && !r.Pending
 }
 
 // outside is where a port is published in the family of the machine's address.
