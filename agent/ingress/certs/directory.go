@@ -2,7 +2,6 @@ package certs
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"io/fs"
 	"os"
@@ -20,9 +19,9 @@ func (m *Manager) load() {
 	for _, file := range files {
 		name := route.Host(file.Name())
 		text, err := os.ReadFile(filepath.Join(m.config.Dir, file.Name()))
-		h := &host{sum: sha256.Sum256(text)}
+		h := &host{}
 		if err == nil {
-			h.certificate, h.expires, err = parse(text)
+			h.served, err = parse(text)
 		}
 		if err != nil {
 			m.config.Log.Warn("certificate not readable", "host", name, "error", err)

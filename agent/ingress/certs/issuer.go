@@ -68,11 +68,23 @@ func (i *issuer) obtain(ctx context.Context, name route.Host, replaces *x509.Cer
 		issued, _ := json.Marshal(acme.Certificate{CA: i.settings.Directory})
 		files[keys.SiteMeta(server, host)], _ = json.Marshal(certmagic.CertificateResource{IssuerData: issued})
 		err = config.RenewCertSync(ctx, host, true)
+		if mayBeAboutReplacing(err) {
+			return i.obtain(ctx, name, nil)
+		}
 	}
 	if err != nil {
 		return failureOf(err, i.settings.Directory, time.Now())
 	}
 	return ingress.Outcome{Directory: i.settings.Directory, PEM: fmt.Sprintf("%s\n%s", files[keys.SiteCert(server, host)], files[keys.SitePrivateKey(server, host)])}
+}
+
+// mayBeAboutReplacing reports whether a server may have refused an order only because it names
+// the old certificate. Servers differ in how they say so: the certificate is another account's,
+// is unknown after a reset, is replaced already, or the server does not know the field.
+func mayBeAboutReplacing(err error) bool {
+	problem, answered := errors.AsType[acme.Problem](err)
+	_, challenged := problem.Resource.(acme.Authorization)
+	return answered && !challenged && problem.Type != acme.ProblemTypeRateLimited
 }
 
 // failureOf words an order's error for an operator.

@@ -23,6 +23,7 @@ type Config struct {
 
 	// The ports on which this process answers challenges; zero: those of the ingress.
 	httpPort, httpsPort int
+	recheck             time.Duration // zero: recheckTime
 }
 
 // Manager has the certificates of a proxy. It is safe for concurrent use.
@@ -40,22 +41,34 @@ type Manager struct {
 // host is what is known of one host.
 type host struct {
 	source ingress.Source
-	// The certificate in service; nil: there is none.
-	certificate *tls.Certificate
-	expires     time.Time
-	sum         [sha256.Size]byte // of its PEM
+	served
 
 	state    ingress.HostState // without PEM; zero until it was fetched for source
 	stale    bool              // state is to be fetched
 	fetching bool              // state is being fetched
+	fetchAt  time.Time         // when state becomes stale by itself
 	stepAt   time.Time         // when state.Next is due
+	signedAt time.Time         // when this process last asked for a signature
 	ordering bool              // this process holds the lock
 	windowAt time.Time         // when to ask the ACME server about renewal
+}
+
+// served is a certificate in service.
+type served struct {
+	certificate     *tls.Certificate // nil: there is none
+	begins, expires time.Time
+	sum             [sha256.Size]byte // of its PEM
+}
+
+// overdue is later than any renewal or warning that a control machine schedules.
+func (s served) overdue() time.Time {
+	return s.expires.Add(-min(s.expires.Sub(s.begins)/12, 7*24*time.Hour))
 }
 
 // New returns a Manager that serves the certificates in the directory. It calls nobody before Run.
 func New(config Config) *Manager {
 	config.Log = cmp.Or(config.Log, slog.Default())
+	config.recheck = cmp.Or(config.recheck, recheckTime)
 	m := &Manager{config: config, hosts: map[route.Host]*host{}, unsaved: map[route.Host][]byte{}, changed: make(chan struct{})}
 	m.load()
 	return m
@@ -113,8 +126,11 @@ func (m *Manager) Problems() map[route.Host]string {
 		switch {
 		case h.state.Problem != "" && !h.state.Pending:
 			problems[name] = h.state.Problem
-		case h.certificate != nil && time.Now().After(h.expires):
+		case h.certificate == nil:
+		case time.Now().After(h.expires):
 			problems[name] = "its certificate has expired; see clusterctl routes"
+		case time.Now().After(h.overdue()):
+			problems[name] = "its certificate expires soon, and this machine has got no new one; see clusterctl routes"
 		}
 	}
 	return problems
@@ -151,8 +167,7 @@ type errLater struct{}
 
 func (errLater) Error() string { return "not yet" }
 
-// idle is what a pass returns if only a change can give it work. It is not infinite, because
-// timers stand still while a machine sleeps.
+// idle is what a pass returns if only a change can give it work.
 const idle = time.Hour
 
 // repeat runs a pass after each change, and after the time that it returns. It backs off while the pass fails.

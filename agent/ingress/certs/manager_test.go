@@ -173,12 +173,7 @@ func TestRenewalNamesTheOldCertificate(t *testing.T) {
 		}
 		return false
 	})
-	resume := server.Pause()
-	r.ahead.Store(int64(month * 3 / 4))
-	p.markStale(shop)
-	r.eventually("the order has begun", func() bool { _, ok := r.copy.Get(registry.CertificatesPrefix + "locks/" + string(shop)); return ok })
-	r.ahead.Store(0)
-	resume()
+	r.renew(p, server)
 	r.eventually("it is renewed", func() bool { return !old.Equal(p.leaf(shop)) })
 	if server.Orders() != 2 || server.Replacements() != 1 {
 		t.Errorf("%d orders with %d replacements, want 2 with 1", server.Orders(), server.Replacements())

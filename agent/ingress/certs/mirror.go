@@ -18,6 +18,14 @@ const (
 	callWait = 20 * time.Second
 	// spreadMax is over how long the machines spread a step that all of them see coming.
 	spreadMax = time.Minute
+	// recheckTime is how old a state may get. No record changes when a clock is corrected, or when
+	// a machine wakes up, whose timers have stood still.
+	recheckTime = time.Hour
+	// signPause is the least time between two renewals by the cluster's own authority. Control
+	// machines whose clocks are months apart each find the other's certificate due.
+	signPause = time.Minute
+	// skewMax is how far this machine's clock may be behind that of an authority.
+	skewMax = time.Hour
 )
 
 // call makes a call on the relay.
@@ -62,7 +70,7 @@ func (m *Manager) fetch(ctx context.Context) (time.Duration, error) {
 		if h.stale {
 			return time.Time{}, true
 		}
-		return h.stepAt, h.state.Next == ingress.StepFetch
+		return h.fetchAt, m.tabled
 	})
 	if len(names) == 0 {
 		return wait, nil
@@ -86,9 +94,7 @@ func (m *Manager) fetch(ctx context.Context) (time.Duration, error) {
 		}
 	}
 	for _, name := range names { // our table and the control machine's differ just now
-		m.edit(name, func(h *host) {
-			h.state.Next, h.stepAt = ingress.StepFetch, time.Now().Add(time.Second)
-		})
+		m.edit(name, func(h *host) { h.state.Next, h.fetchAt = ingress.StepFetch, time.Now().Add(time.Second) })
 	}
 	return 0, nil
 }
@@ -104,13 +110,20 @@ func (m *Manager) accept(state ingress.HostState) (ok bool) {
 		if state.Problem != h.state.Problem && state.Problem != "" && !state.Pending {
 			m.config.Log.Warn("certificate needs attention", "host", state.Host, "reason", state.Problem)
 		}
-		h.state, h.stepAt = state, time.Now().Add(state.In+registry.Jitter(min(state.In/20, spreadMax)))
+		now := time.Now()
+		if state.Next == ingress.StepSign && state.Current {
+			state.In = max(state.In, h.signedAt.Add(signPause).Sub(now))
+		}
+		h.state, h.stepAt, h.fetchAt = state, now.Add(state.In+registry.Jitter(min(state.In/20, spreadMax))), now.Add(m.config.recheck)
+		if state.Next == ingress.StepFetch && h.stepAt.Before(h.fetchAt) {
+			h.fetchAt = h.stepAt
+		}
 	})
 	return ok
 }
 
-// serve puts a certificate into service. It never replaces one by none, or by an expired one, which
-// a registry may have after a restore.
+// serve puts a certificate into service. It never replaces one by none, by an expired one, which
+// a registry may have after a restore, or by one of the future, which a wrong clock has made.
 func (m *Manager) serve(name route.Host, text []byte) {
 	sum := sha256.Sum256(text)
 	m.mu.RLock()
@@ -120,28 +133,31 @@ func (m *Manager) serve(name route.Host, text []byte) {
 	if same || len(text) == 0 {
 		return
 	}
-	certificate, expires, err := parse(text)
+	next, err := parse(text)
 	if err != nil {
 		m.config.Log.Warn("certificate not readable", "host", name, "error", err)
 		return
 	}
 	m.edit(name, func(h *host) {
-		if time.Now().Before(expires) || expires.After(h.expires) {
-			h.certificate, h.expires, h.sum, h.windowAt, m.unsaved[name] = certificate, expires, sum, time.Time{}, text
-			m.config.Log.Info("certificate in service", "host", name, "expires", expires)
+		now := time.Now()
+		expired := now.After(next.expires) && !next.expires.After(h.expires)
+		early := now.Add(skewMax).Before(next.begins) && now.After(h.begins) && now.Before(h.expires)
+		if !expired && !early {
+			h.served, h.windowAt, m.unsaved[name] = next, time.Time{}, text
+			m.config.Log.Info("certificate in service", "host", name, "expires", next.expires)
 		}
 	})
 }
 
 // parse drops the parsed leaf, which is larger than the rest and which a server does not need.
-func parse(text []byte) (*tls.Certificate, time.Time, error) {
+func parse(text []byte) (served, error) {
 	certificate, err := tls.X509KeyPair(text, text)
 	if err != nil {
-		return nil, time.Time{}, err
+		return served{}, err
 	}
-	expires := certificate.Leaf.NotAfter
+	leaf := certificate.Leaf
 	certificate.Leaf = nil
-	return &certificate, expires, nil
+	return served{&certificate, leaf.NotBefore, leaf.NotAfter, sha256.Sum256(text)}, nil
 }
 
 // sign has the cluster's own authority issue some of the certificates that are due.
@@ -151,8 +167,11 @@ func (m *Manager) sign(ctx context.Context) (time.Duration, error) {
 		return wait, nil
 	}
 	_, err := call(ctx, m, ingress.SignCall, ingress.HostNames{Hosts: names})
-	if err == nil {
-		m.markStale(names...)
+	if err != nil {
+		return 0, err
 	}
-	return 0, err
+	for _, name := range names {
+		m.edit(name, func(h *host) { h.stale, h.signedAt = true, time.Now() })
+	}
+	return 0, nil
 }

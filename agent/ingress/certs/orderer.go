@@ -65,7 +65,7 @@ func (o *orderer) startOrder(ctx context.Context) (time.Duration, error) {
 	}
 	var replaces *x509.Certificate
 	o.edit(name, func(h *host) {
-		// The server may refuse to replace a certificate, such as one of another account.
+		// A failed order may count as the replacement, so the next one does not name the certificate.
 		if h.ordering = true; h.state.Current && h.state.Failures%2 == 0 && time.Now().Before(h.expires) {
 			replaces = h.leaf()
 		}

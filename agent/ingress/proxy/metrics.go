@@ -83,7 +83,11 @@ func (p *Proxy) writeMetrics(to io.Writer) {
 	}
 	name = family("certificate_failing", "gauge", "1 if the certificate of a host is missing or not renewed.")
 	for _, host := range slices.Sorted(maps.Keys(p.routing.Load().hosts)) {
-		fmt.Fprintf(w, "%s{host=%q} %d\n", name, host, min(len(problems[host]), 1))
+		failing := 0
+		if problems[host] != "" || expiries[host].IsZero() {
+			failing = 1
+		}
+		fmt.Fprintf(w, "%s{host=%q} %d\n", name, host, failing)
 	}
 }
 

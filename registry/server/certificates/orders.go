@@ -3,6 +3,7 @@ package certificates
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -47,7 +48,7 @@ func (h Handlers) outcome(r *route.Request, o ingress.Outcome) error {
 			err = b.checkHost(host)
 		}
 		if err == nil && reader.now.After(b.leaf.NotAfter) { // one that begins in a moment is good
-			err = b.checkTime(reader.now)
+			err = fmt.Errorf("%w; check the clocks of the control machines", b.checkTime(reader.now))
 		}
 		if err != nil { // as a failure, so that the next order waits
 			due := reader.due(host, ingress.StepOrder)

@@ -96,10 +96,8 @@ func (r *Reader) fromAuthority(s *ingress.HostState) {
 	if s.Source.Directory == "" {
 		s.Next = ingress.StepSign
 	}
-	due := c.RetryUnixMs
-	if s.Current = r.serve(s, key, c); s.Current {
-		due = max(due, c.RenewUnixMs)
-	}
+	s.Current = r.serve(s, key, c)
+	due := dueUnixMs(c, s.Current, s.Next, r.now)
 	s.In = max(0, time.UnixMilli(due).Sub(r.now))
 	switch {
 	case c.Problem != "" && s.In > 0:
@@ -155,8 +153,8 @@ func (r *Reader) fromSecret(s *ingress.HostState) {
 		}
 		if p.err == nil {
 			s.PEM, s.Issuer, s.Expires, s.Current = string(p.pem), p.issuer(), p.leaf.NotAfter, revision == want.Revision
-			if left := p.leaf.NotAfter.Sub(r.now); s.Current && left < min(p.leaf.NotAfter.Sub(p.leaf.NotBefore)/6, 14*24*time.Hour) {
-				s.Problem = fmt.Sprintf("secret %s: its certificate expires soon; set a new one: clusterctl secret set %[1]s", want.Name)
+			if s.Current {
+				r.warnOfExpiry(s, p.bundle)
 			}
 			return
 		}
@@ -164,6 +162,15 @@ func (r *Reader) fromSecret(s *ingress.HostState) {
 			s.Problem = fmt.Sprintf("secret %s: %v; set the chain and the key: clusterctl secret set %[1]s", want.Name, p.err)
 			s.Next, s.In = ingress.StepFetch, recheckTime
 		}
+	}
+}
+
+// warnOfExpiry has proxies ask again when the warning begins, since no record changes then.
+func (r *Reader) warnOfExpiry(s *ingress.HostState, b bundle) {
+	warning := b.leaf.NotAfter.Add(-min(b.leaf.NotAfter.Sub(b.leaf.NotBefore)/6, 14*24*time.Hour))
+	if s.Next, s.In = ingress.StepFetch, warning.Sub(r.now); s.In <= 0 {
+		s.Problem = fmt.Sprintf("secret %s: its certificate expires soon; set a new one: clusterctl secret set %[1]s", s.Source.Secret.Name)
+		s.In = recheckTime
 	}
 }
 

@@ -95,6 +95,9 @@ func TestSecretIsCheckedAndTheLastGoodValueStays(t *testing.T) {
 		if leaf.IsCA || leaf.NotAfter.Format(time.DateOnly) != c.expires || !leaf.NotAfter.Equal(s.Expires) || !strings.Contains(s.Problem, c.reason) || c.reason == "" && s.Problem != "" {
 			t.Errorf("%s: %+v", c.name, s.Certificate)
 		}
+		if s.Next != ingress.StepFetch || s.In <= 0 || c.reason == "" && s.In != 75*day {
+			t.Errorf("%s: a proxy would %q after %v, and so miss the warning", c.name, s.Next, s.In)
+		}
 		if shown := fmt.Sprint(s); strings.Contains(shown, "a note") || strings.Contains(shown, "hunter2") {
 			t.Errorf("%s: other parts of the secret are handed out", c.name)
 		}
@@ -110,6 +113,18 @@ func TestPausesGrowAndRespectARateLimit(t *testing.T) {
 	}
 	if want := "[2m0s 15m0s 30m0s 1h0m0s 2h0m0s 4h0m0s 4h0m0s 15m0s 48h0m0s 168h0m0s]"; fmt.Sprint(got) != want {
 		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+func TestCorrectedClockDelaysNoOrder(t *testing.T) {
+	for ahead, want := range map[time.Duration]bool{0: false, 400 * day: true} {
+		c := &registry.HostCertificate{}
+		noteFailure(c, ingress.Outcome{Problem: "no", NotBefore: epoch().Add(99 * day)}, epoch().Add(ahead))
+		table := &ingress.Table{ACME: ingress.ACME{Directory: "https://acme.test/"}, Hosts: []ingress.Host{{Name: "a.example.org"}}}
+		view := viewOf(t, []registry.Op{{Key: hostKey("a.example.org", table.ACME.Directory), Value: registry.Encode(c)}})
+		if got := NewReader(view, newAuthority(t), table, epoch()).due("a.example.org", ingress.StepOrder); got != want {
+			t.Errorf("after a failure with the clock %v ahead: due is %t", ahead, got)
+		}
 	}
 }
 

@@ -15,8 +15,23 @@ const (
 	RetryMax = 4 * time.Hour
 	// rateLimitMax bounds the pause that a rate limit may ask for.
 	rateLimitMax = 7 * 24 * time.Hour
-	problemMax   = 600
+	// skewMax is how far the clocks of control machines may differ.
+	skewMax    = time.Hour
+	problemMax = 600
 )
+
+// dueUnixMs returns when a record's next step is due. It disregards times that only a clock can
+// have written that was ahead, and was corrected since.
+func dueUnixMs(c *registry.HostCertificate, issued bool, step ingress.Step, now time.Time) (due int64) {
+	if c.RetryUnixMs <= now.Add(rateLimitMax+skewMax).UnixMilli() {
+		due = c.RetryUnixMs
+	}
+	// An ACME server dates its certificates itself.
+	if issued && (step != ingress.StepSign || c.IssuedUnixMs <= now.Add(skewMax).UnixMilli()) {
+		due = max(due, c.RenewUnixMs)
+	}
+	return due
+}
 
 // noteIssued makes a record describe a new certificate. It is renewed when a third of its lifetime is left.
 func noteIssued(c *registry.HostCertificate, b bundle, sealed []byte, now time.Time) {

@@ -1,0 +1,92 @@
+package certs
+
+import (
+	"crypto/tls"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/pebble"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit/route"
+)
+
+const day = 24 * time.Hour
+
+// renew sets the control machine's clock ahead until the shop's next order has begun.
+func (r *rig) renew(p *proxy, server *pebble.Server) {
+	locked := func() bool { _, ok := r.copy.Get(registry.OrderLocksPrefix + string(shop)); return ok }
+	r.eventually("the last order has ended", func() bool { return !locked() })
+	resume := server.Pause()
+	r.ahead.Store(int64(month * 3 / 4))
+	p.markStale(shop)
+	r.eventually("the order has begun", locked)
+	r.ahead.Store(0)
+	resume()
+}
+
+// A new contact address is a new account, which may not replace the certificates of the old one.
+func TestRenewalGoesOnIfTheServerRefusesToReplace(t *testing.T) {
+	r := newRig(t)
+	server, settings := r.pebble(month)
+	p := r.proxy(t.TempDir())
+	r.http01.Store(p)
+	r.alpn01.Store(p)
+	r.route(settings, shop)
+	old := r.agreed(shop, "Pebble", p)
+	settings.Email = "ops@example.org"
+	r.route(settings, shop)
+	r.renew(p, server)
+	r.eventually("it is renewed", func() bool { return !old.Equal(p.leaf(shop)) })
+}
+
+func TestClockThatWasAheadLeavesNoCertificateOfTheFuture(t *testing.T) {
+	r := newRig(t)
+	r.route(ingress.ACME{}, shop)
+	first := r.proxy(t.TempDir())
+	good := r.agreed(shop, own, first)
+	first.stop()
+	r.ahead.Store(int64(400 * day))
+	r.must(ingress.SignCall.Send(t.Context(), r.operator, ingress.HostNames{Hosts: []route.Host{shop}}))
+	answer, err := ingress.FetchCall.Do(t.Context(), r.operator, ingress.HostNames{Hosts: []route.Host{shop}})
+	r.must(err)
+	if first.accept(answer.States[0]); !answer.States[0].Expires.After(good.NotAfter) || !good.Equal(first.leaf(shop)) {
+		t.Errorf("a certificate that lasts until %v has replaced the valid one", answer.States[0].Expires)
+	}
+	r.ahead.Store(0)
+	second := r.proxy(t.TempDir())
+	r.eventually("a new proxy has a valid one", func() bool { leaf := second.leaf(shop); return leaf != nil && pki.ValidAt(leaf, time.Now()) })
+}
+
+func TestStateIsFetchedAgainWithoutNews(t *testing.T) {
+	r := newRig(t)
+	r.route(ingress.ACME{}, shop)
+	p := r.proxy(t.TempDir(), func(p *proxy) { p.config.recheck = 50 * time.Millisecond })
+	before := p.calls.Load()
+	r.agreed(shop, own, p)
+	r.eventually("it asks again and again", func() bool { return p.calls.Load() > before+20 })
+}
+
+func TestProxyNoticesAnExpiryByItself(t *testing.T) {
+	now := time.Now()
+	a, err := pki.NewAuthority("c1", "test", now.Add(-100*day))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for left, want := range map[time.Duration]string{20 * day: "", 5 * day: "expires soon", -day: "has expired"} {
+		cert, key, err := a.NewSiteCertificate(string(shop), now.Add(left-90*day), now.Add(left))
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := New(Config{Dir: t.TempDir()})
+		m.Update(&ingress.Table{Hosts: []ingress.Host{{Name: shop}}})
+		m.serve(shop, slices.Concat(cert, key))
+		_, err = m.GetCertificate(&tls.ClientHelloInfo{ServerName: string(shop)})
+		if got := m.Problems()[shop]; err != nil || !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("with %v left: %q, %v", left, got, err)
+		}
+	}
+}
