@@ -14,10 +14,14 @@ const (
 	RuleNoAddresses = "no-addresses"
 )
 
-// againstAddresses says why a machine can't have floating addresses; its rule is empty if it can.
-func (m *machine) againstAddresses(all []netip.Prefix) problem {
+// againstIngress says why a machine can't have a unit that needs the ingress's software, and these
+// floating addresses; its rule is empty if it can.
+func (m *machine) againstIngress(needs bool, all []netip.Prefix) problem {
 	if len(all) > 0 && !m.Floats {
 		return problem{RuleNoAddresses, "can't have a floating address, as Address= requires: its clusterd is too old"}
+	}
+	if needs && !m.Floats {
+		return problem{RuleNoRoutes, "doesn't know Route= and UpdateOrder=: its clusterd is too old"}
 	}
 	if address, lacks := m.lacksNetwork(all); lacks {
 		return problem{RuleAddress, "is on no network that has " + address.Addr().String()}
@@ -43,15 +47,15 @@ func appendAddresses(to []byte, all []netip.Prefix) []byte {
 	return to
 }
 
-// addresses names the machines that can't have the unit's floating addresses.
+// addresses names the machines that can't have the unit's floating addresses, routes or order of updates.
 func (r *refusals) addresses() {
-	all := r.u.class.options.Addresses()
-	if len(all) == 0 {
+	if !r.u.class.options.NeedsIngress() {
 		return
 	}
+	all := r.u.class.options.Addresses()
 	for slot := range r.ready.all() {
-		if m := r.c.bySlot[slot]; m.againstAddresses(all).rule != "" {
-			p := m.againstAddresses(all)
+		m := r.c.bySlot[slot]
+		if p := m.againstIngress(true, all); p.rule != "" {
 			r.one(p.rule, p.detail, m)
 		}
 	}

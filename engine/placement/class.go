@@ -55,7 +55,7 @@ func (u Unit) wants() wants {
 // key identifies a class. Line numbers and warnings are not part of it.
 func (w wants) key(to []byte) []byte {
 	o := &w.options
-	to = append(appendText(to, w.source), flag(o.Global), flag(o.Fresh), flag(isRenamed(o)))
+	to = append(appendText(to, w.source), flag(o.Global), flag(o.Fresh), flag(isRenamed(o)), flag(o.NeedsIngress()))
 	to = appendText(append(to, byte(o.Fencing), flag(w.unbounded.Memory), flag(w.unbounded.CPU)), w.set)
 	to = appendInt(appendInt(to, w.systemd), o.Priority)
 	to = appendText(to, o.MachineID)
@@ -176,6 +176,7 @@ type mask struct {
 	systemd int
 	fenced  bool // it needs a machine that ends units by itself
 	renamed bool // it needs one that knows renamed sets
+	ingress bool // it needs one whose clusterd has the ingress
 	needs   []unit.Requirement
 	floats  []netip.Prefix // it needs one that can have these addresses
 	epoch   int            // of the table
@@ -185,15 +186,15 @@ type mask struct {
 func (c *Cluster) maskOf(k *class) *mask {
 	o := &k.options
 	fenced := o.Fencing == unit.FencingLease
-	floats := o.Addresses()
-	if len(floats) == 0 && o.MachineID == "" && k.systemd == 0 && len(o.Requirements) == 0 && !fenced && !k.renamed {
+	ingress, floats := o.NeedsIngress(), o.Addresses()
+	if !ingress && o.MachineID == "" && k.systemd == 0 && len(o.Requirements) == 0 && !fenced && !k.renamed {
 		return nil
 	}
-	key := appendRequirements(appendText(append(appendInt(nil, k.systemd), flag(fenced), flag(k.renamed)), o.MachineID), o.Requirements)
+	key := appendRequirements(appendText(append(appendInt(nil, k.systemd), flag(fenced), flag(k.renamed), flag(ingress)), o.MachineID), o.Requirements)
 	key = appendAddresses(key, floats)
 	m := c.masks[string(key)]
 	if m == nil {
-		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, renamed: k.renamed, needs: o.Requirements, floats: floats}
+		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, renamed: k.renamed, ingress: ingress, needs: o.Requirements, floats: floats}
 		c.masks[m.key] = m
 	}
 	m.refs++
@@ -219,7 +220,7 @@ func (t *table) fit(m *mask) *set {
 
 // takes says whether a machine has what m asks of metadata and systemd.
 func (m *mask) takes(on *machine) bool {
-	if m.systemd > on.systemd && on.systemd > 0 || m.fenced && !on.Fences || m.renamed && !on.SetNames || on.againstAddresses(m.floats).rule != "" {
+	if m.systemd > on.systemd && on.systemd > 0 || m.fenced && !on.Fences || m.renamed && !on.SetNames || on.againstIngress(m.ingress, m.floats).rule != "" {
 		return false
 	}
 	for _, r := range m.needs {

@@ -32,7 +32,7 @@ type Machine struct {
 	SetNames bool         // it resolves the names of sets that were applied with --as
 	Fences   bool         // it ends units with Fencing=lease by itself
 	Overlays bool         // its clusterd has overlay networks
-	Floats   bool         // its clusterd has floating addresses
+	Floats   bool         // its clusterd has floating addresses, routes and stand-ins
 	// Addresses are its own, each with the prefix length of its network.
 	Addresses []netip.Prefix
 	Ingress   bool // it is an ingress machine
