@@ -26,8 +26,16 @@ func (x *index) startsFirst(u *unitEntry) bool {
 		return false
 	}
 	options, err := p.file.Options(u.name)
-	launched, _ := x.cluster.Instances(u.name)
-	return err == nil && p.runs.StartsFirst(u.name, &options, launched <= 1)
+	return err == nil && p.runs.StartsFirst(u.name, &options, x.isAlone(u.name))
+}
+
+// isAlone says that no other instance of a unit's template is launched, or that it has no template.
+func (x *index) isAlone(name unit.Name) bool {
+	if _, instance := name.Template(); !instance {
+		return true
+	}
+	launched, _ := x.cluster.Instances(name)
+	return launched <= 1
 }
 
 // servesOn says whether a unit gets calls on a machine. A routed one must also have its port.

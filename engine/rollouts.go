@@ -211,7 +211,7 @@ func (ro *rollouts) groupsOf(r *familyState, now time.Time) []*group {
 			at := unitCopy{name, id}
 			c := ro.stateOf(u, id, a, g)
 			if s := ro.standIns.current(u, id); s != nil && !c.New && c.State > rollout.Unplaced {
-				c, g.begun = ro.standIns.asCopy(c, u, s, id), append(g.begun, len(g.Copies))
+				c, g.begun = ro.standIns.asCopy(c, s, id), append(g.begun, len(g.Copies))
 			}
 			was := r.seen[at]
 			if c.Since = was.since; was.state != c.State || was.generation != a.Generation {

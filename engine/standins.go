@@ -128,32 +128,22 @@ func (ss *standIns) spared(u *unitEntry) bool {
 	return len(u.assigned) > 0
 }
 
-// judge returns the state of a stand-in, and why it is Failing or Failed. It needs a port for its
-// routes if the unit has one.
-func (ss *standIns) judge(u, s *unitEntry, id registry.MachineID) (rollout.State, string) {
+// judge returns the state of a stand-in, and why it is Failing or Failed.
+func (ss *standIns) judge(s *unitEntry, id registry.MachineID) (rollout.State, string) {
 	a, o := s.assigned.at(id), s.observed.at(id)
 	if !ss.machines.isCurrent(id, o) {
 		return rollout.Changing, ""
 	}
-	state, why := rollout.Judge(a.Assignment, o.Observed, true, false)
-	if state == rollout.Well && lacksPort(o, u.observed.at(id)) {
-		state, why = rollout.Failing, o.Backend.Problem
-	}
-	return state, why
+	return rollout.Judge(a.Assignment, o.Observed, true, false)
 }
 
 // asCopy returns what a rollout sees of a copy whose stand-in is trying the new version.
-func (ss *standIns) asCopy(c rollout.Copy, u, s *unitEntry, id registry.MachineID) rollout.Copy {
+func (ss *standIns) asCopy(c rollout.Copy, s *unitEntry, id registry.MachineID) rollout.Copy {
 	c.New, c.Unconfirmed = true, false
-	if c.State, c.Why = ss.judge(u, s, id); c.State == rollout.Well {
+	if c.State, c.Why = ss.judge(s, id); c.State == rollout.Well {
 		c.State = rollout.Changing // the unit itself is still to restart
 	}
 	return c
-}
-
-// lacksPort says that the ingress can't reach a copy, but can reach the other.
-func lacksPort(o, other observation) bool {
-	return o.Backend != nil && o.Backend.Port == 0 && other.GetBackend().GetPort() != 0
 }
 
 // handover returns how far a unit and its stand-in are on a machine.
@@ -165,12 +155,12 @@ func (ss *standIns) handover(u *unitEntry, id registry.MachineID) rollout.Handov
 		settle = min(settle, backSettleMax)
 	}
 	if u.rec.GetTarget() == registry.Target_LAUNCHED && u.assigned.at(id).GetTarget() == registry.Target_LAUNCHED {
-		h.Unit = ss.standing(u, s, id, settle)
+		h.Unit = ss.standing(u, id, settle)
 	}
 	switch a := s.assigned.at(id); {
 	case a.live():
-		h.StandIn = ss.standing(s, u, id, settle)
-		if state, _ := ss.judge(u, s, id); state >= rollout.Failing && (h.Current || h.StandIn < rollout.Serving) {
+		h.StandIn = ss.standing(s, id, settle)
+		if state, _ := ss.judge(s, id); state >= rollout.Failing && (h.Current || h.StandIn < rollout.Serving) {
 			h.StandIn = rollout.Broken
 		}
 	case a.modified != 0 || s.observed.at(id).modified != 0:
@@ -180,10 +170,10 @@ func (ss *standIns) handover(u *unitEntry, id registry.MachineID) rollout.Handov
 }
 
 // standing says whether a copy serves, and remembers since when.
-func (ss *standIns) standing(u, other *unitEntry, id registry.MachineID, settle time.Duration) rollout.Standing {
+func (ss *standIns) standing(u *unitEntry, id registry.MachineID, settle time.Duration) rollout.Standing {
 	at, o := unitCopy{u.name, id}, u.observed.at(id)
 	serves := func(_ *registry.Assignment, o *registry.Observed) bool { return o.Serves() && !o.Withdrawn }
-	if !ss.machines.holdsOn(u, id, serves) || lacksPort(o, other.observed.at(id)) {
+	if !ss.machines.holdsOn(u, id, serves) {
 		delete(ss.serving, at)
 		return rollout.Starting
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // In these stories, STANDIN is the stand-in of web.service, and FIRST makes a unit start first.
@@ -49,6 +50,16 @@ func TestStandIn(t *testing.T) {
 		"one that fails takes the version back, and the unit is never given it": {begun, []step{
 			{after: 5 * s, given: `observed m1 STANDIN active g2 restarts=1`, want: `put units/web.service g3 taken back: web.service: it exited unexpectedly`},
 			{after: 5 * s, given: `observed m1 STANDIN failed g2`, want: standInOff + "\nput assignments/m1/web.service launched g3"},
+		}},
+		"so does one that never listens": {begun[:2], []step{
+			{after: s, given: `observed m1 STANDIN active g2 deaf=`},
+			{after: 91 * s, given: `observed m1 STANDIN active g2 deaf=no-port`},
+			{after: 94 * s, want: `put units/web.service g3 taken back: web.service: no-port`},
+		}},
+		"and a unit that never listens": {handedOver, []step{
+			{after: 12 * s, given: `observed m1 web.service active g2 deaf=`},
+			{after: 102 * s, given: `observed m1 web.service active g2 deaf=no-port`},
+			{after: 105 * s, want: `put units/web.service g3 taken back: web.service: no-port`},
 		}},
 		"it stays until the rollback serves": {handedOver, []step{
 			{after: 12 * s, given: `observed m1 web.service failed g2 reason=exit-code`, want: `put units/web.service g3 taken back: web.service: exit-code`},
@@ -113,13 +124,53 @@ func (w *world) decideAt(x *index, after time.Duration, given string) []change {
 func TestUnitSaysWhyItStopsFirst(t *testing.T) {
 	for given, want := range map[string]string{
 		webChanged + " MemoryMax=3G": "it stops first: for a second copy, m1 has 1 GiB of memory free, and the unit needs 3 GiB",
-		"machine m1\n" + webChanged:  "it stops first: m1 has an older clusterd",
-		webChanged + " Type=oneshot": "it stops first: it is not a service that keeps running",
+		webChanged + " Type=oneshot": "it stops first: a job must run only once",
 	} {
 		w, x := webWorld(t)
 		if got := w.decideAt(x, 0, given); len(got) != 1 || got[0].note != noteUpdated || got[0].reason != want {
 			t.Errorf("%s: got %+v, want an update with the reason %q", given, got, want)
 		}
+	}
+}
+
+func TestWhichRoutedUnitsStartFirst(t *testing.T) {
+	const image, routed = "[Container]\nImage=web\n", "[X-Cluster]\nRoute=a.example\nRoutePort=80\n"
+	for _, c := range []struct {
+		what, name, text, others string
+		first                    bool
+	}{
+		{"a port that nsrun chooses", "web", image + "PublishPort=80\n", "", true},
+		{"beside other services", "web", image + "PublishPort=80\n", "db mail", true},
+		{"the only instance", "web@1", image + "PublishPort=80\n", "db db@1", true},
+		{"one of two instances", "web@1", image + "PublishPort=80\n", "web@2", false},
+		{"a fixed port", "web", image + "PublishPort=8080:80\n", "", false},
+		{"a port in a variable", "web", image + "PublishPort=${PORT}:80\n", "", false},
+		{"a writable path", "web", image + "PublishPort=80\nVolume=/srv/web:/data\n", "", false},
+		{"a plain service on the machine's network", "web", "[Service]\nExecStart=/bin/serve\n", "", false},
+	} {
+		t.Run(c.what, func(t *testing.T) {
+			w := newWorld(t, "machine m1 ingress")
+			for name := range strings.FieldsSeq(c.name + " " + c.others) {
+				w.say(strings.ReplaceAll("unit U launched\nassigned m1 U launched\nobserved m1 U active", "U", name+".service"))
+			}
+			x := w.index(nil)
+			w.decideAt(x, 0, "")
+			file := unit.HashOf([]byte(c.text + routed))
+			w.commit(registry.Op{Key: registry.FileKey(file), Value: []byte(c.text + routed)})
+			got := w.decideAt(x, 0, "unit "+c.name+".service launched g2 file="+string(file))
+			if len(got) != 1 || got[0].note != map[bool]string{true: noteStandIn, false: noteUpdated}[c.first] {
+				t.Errorf("got %v, want a stand-in: %t", got, c.first)
+			}
+		})
+	}
+}
+
+func TestOldMachinesGetNoRoutedUnits(t *testing.T) {
+	for _, options := range []string{"Route=a.example RoutePort=80", "UpdateOrder=start-first"} {
+		story(t, nil,
+			step{given: "machine m1\nunit web.service launched " + options,
+				want: "put pending/web.service [no-routes m1] no machine fits: doesn't know Route= and UpdateOrder=: its clusterd is too old (m1)"},
+			step{given: "machine m2 ingress", want: "put assignments/m2/web.service launched g1 + delete pending/web.service"})
 	}
 }
 

@@ -326,6 +326,8 @@ func (w *world) observed(m registry.MachineID, name unit.Name, active string, wo
 			o.File = "0123"
 		case word == "past":
 			o.Incarnation = "boot0"
+		case strings.HasPrefix(word, "deaf="): // it doesn't listen on the port of its routes
+			o.Backend = &registry.Backend{Problem: strings.TrimPrefix(word, "deaf=")}
 		case strings.HasPrefix(word, "elapsed="):
 			o.LastTriggerUnixUs, _ = strconv.ParseInt(strings.TrimPrefix(word, "elapsed="), 10, 64)
 		case strings.HasPrefix(word, "result="):

@@ -65,7 +65,7 @@ func (l lone) hasNoStandIn() {
 func (l lone) updates() {
 	l.write(loneWeb("/caller serve %N", "2"))
 	l.ctl("apply", "--yes", "--set", "shop", l.dir)
-	if got := l.must("m1", "nsrun", "exec", "front", "printenv", "VERSION"); got != "2" {
+	if got := l.must("m1", "nsrun", "exec", "front", "sh", "-c", "echo $VERSION"); got != "2" {
 		l.Errorf("web runs version %q", got)
 	}
 	if events := l.ctl("events", "web"); !strings.Contains(events, "as a stand-in") {

@@ -99,6 +99,7 @@ type listener struct {
 
 	published     []publish.Port
 	publishesMore bool // by --publish-all, or with a value that only the machine or an instance knows
+	variablePort  bool // such a value may name a port of the machine
 	exposed       []publish.Port
 }
 
@@ -111,7 +112,10 @@ func (f *File) listener(n Name, o *Options) listener {
 					l.addFlag(n, flag.Name, g.Value)
 				}
 			})
-			l.publishesMore = l.publishesMore || len(rest) > 0 && strings.HasPrefix(rest[0], "$") // a variable may hold further flags
+			if len(rest) > 0 && strings.HasPrefix(rest[0], "$") { // a variable may hold further flags
+				l.publishesMore = true
+				l.variablePort = l.variablePort || len(l.networks)+len(l.published) == 0
+			}
 			return l
 		}
 	}
@@ -132,7 +136,7 @@ func (l *listener) addFlag(n Name, flag, written string) {
 		l.publishesMore = l.publishesMore || on
 	case "publish":
 		if p, err := publish.Parse(value); err != nil || open {
-			l.publishesMore = true
+			l.publishesMore, l.variablePort = true, true
 		} else if p.Protocol == "tcp" {
 			l.published = append(l.published, p)
 		}

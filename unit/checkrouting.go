@@ -20,7 +20,7 @@ func (f *File) CheckRouting(n Name, o *Options, facts BackendFacts) []SyntaxErro
 	c.routes(facts)
 	c.addresses()
 	if order, _ := OptionValue(o, updateorder.Key()); order == updateorder.StartFirst {
-		if why, fix := f.whyNotTwice(n, o); why != "" {
+		if why, fix := f.WhyNotTwice(n, o); why != "" {
 			c.fail("UpdateOrder", "UpdateOrder=start-first runs two copies at once, but "+why, fix+"take UpdateOrder= out")
 		}
 	}
@@ -133,31 +133,4 @@ func (c *routingChecker) addresses() {
 			c.failAt(a.Line, fmt.Sprintf("Address=%s contradicts Address=%s in line %d", a.Value, fixed[other].Value, fixed[other].Line), "keep one of them")
 		}
 	}
-}
-
-// whyNotTwice says why two copies of a unit can't run on one machine; empty if they can. The fix is
-// empty, or a remedy that ends in "or ".
-func (f *File) whyNotTwice(n Name, o *Options) (why, fix string) {
-	if kind := f.kindWithoutProgram(n); kind != "" {
-		return "this is " + kind, ""
-	}
-	switch l, ports := f.listener(n, o), f.Ports(n); {
-	case f.IsJob():
-		return "a job must run only once", ""
-	case o.Global:
-		return "a global unit has one copy on each machine", ""
-	case o.Fencing != FencingNone:
-		return "Fencing=" + o.Fencing.String() + " forbids that", ""
-	case len(o.Addresses()) > 0:
-		return "only one can have its Address=", "give the address to a unit of its own, or "
-	case l.infra || l.pod != "":
-		return "the containers of a pod share one network", "use an overlay network instead of the pod, or "
-	case len(ports) > 0:
-		return "only one can have the machine's port " + ports[0].String(), "use an overlay network instead of the published port, or "
-	case l.onMachine && len(o.Routing().Routes) > 0:
-		return "only one can listen on its port on the machine's network", "put it on an overlay network with Network=NAME.network, or "
-	case len(n.StandIn()) > NameMax:
-		return "its name is too long for that of the second copy", fmt.Sprintf("shorten it by %d bytes, or ", len(n.StandIn())-NameMax)
-	}
-	return "", ""
 }

@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit/updateorder"
@@ -8,6 +9,9 @@ import (
 
 // standInPrefix begins the name of a stand-in.
 const standInPrefix = "cluster-standin-"
+
+// StartsFirstNameMax is the length of the longest name that can have a stand-in.
+const StartsFirstNameMax = NameMax - len(standInPrefix)
 
 // StandIn is the name of the temporary copy that serves while a unit that starts first is
 // restarted on its machine. A stand-in has an assignment and reports, but no record of its own.
@@ -32,6 +36,35 @@ func (f *File) StartsFirst(n Name, o *Options, alone bool) bool {
 	if !alone || len(o.Routing().Routes) == 0 {
 		return false
 	}
-	why, _ := f.whyNotTwice(n, o)
-	return why == "" && len(f.Volumes(n)) == 0 && len(f.Directories(n)) == 0 && len(f.Memberships(n)) > 0
+	why, _ := f.WhyNotTwice(n, o)
+	return why == "" && len(f.Volumes(n)) == 0 && len(f.Directories(n)) == 0
+}
+
+// WhyNotTwice says why two copies of a unit can't run on one machine; empty if they can. The fix is
+// empty, or a remedy that ends in "or ".
+func (f *File) WhyNotTwice(n Name, o *Options) (why, fix string) {
+	if kind := f.kindWithoutProgram(n); kind != "" {
+		return "this is " + kind, ""
+	}
+	switch l, ports := f.listener(n, o), f.Ports(n); {
+	case f.IsJob():
+		return "a job must run only once", ""
+	case o.Global:
+		return "a global unit has one copy on each machine", ""
+	case o.Fencing != FencingNone:
+		return "Fencing=" + o.Fencing.String() + " forbids that", ""
+	case len(o.Addresses()) > 0:
+		return "only one can have its Address=", "give the address to a unit of its own, or "
+	case l.infra || l.pod != "":
+		return "the containers of a pod share one network", "use an overlay network instead of the pod, or "
+	case len(ports) > 0:
+		return "only one can have the machine's port " + ports[0].String(), "use an overlay network instead, or leave the machine's port out, as in PublishPort=8080, or "
+	case l.variablePort:
+		return "only one can have a published port that a variable names", "leave the machine's port out of it, as in PublishPort=8080, or "
+	case l.onMachine && len(o.Routing().Routes) > 0:
+		return "only one can listen on its port on the machine's network", "put it on an overlay network with Network=NAME.network, or "
+	case len(n) > StartsFirstNameMax:
+		return "its name is too long for that of the second copy", fmt.Sprintf("shorten it by %d bytes, or ", len(n)-StartsFirstNameMax)
+	}
+	return "", ""
 }

@@ -24,6 +24,8 @@ var limitSources = map[string][]string{
 	"versions kept of a unit":        {"registry.VersionsMax"},
 	"errors reported for one file":   {"unit.errorsMax"},
 
+	"the name of a unit that [starts first](updates.md#starting-first)": {"unit.StartsFirstNameMax"},
+
 	"one bundled file":                        {"unit/bundle.SizeMax"},
 	"all bundled files of a unit":             {"unit/bundle.TotalMax"},
 	"bundled files and directories of a unit": {"unit/bundle.CountMax"},

@@ -35,7 +35,7 @@ func (c *Cluster) instanceCountOf(u *member) *instanceCount {
 }
 
 // Instances says how many instances of a unit's template are to run, and how many
-// do, the unit included.
+// do, the unit included. The unit must be an instance.
 func (c *Cluster) Instances(name unit.Name) (launched, active int) {
 	u := c.units.get(name)
 	if u == nil {

@@ -69,6 +69,7 @@ func TestCheckRouting(t *testing.T) {
 		{"web@1.service", routedPlain + "[X-Cluster]\nAddress=192.0.2.5/24\n", ""},
 		{"web.service", routedPlain + "[X-Fleet]\nRoute=shop.example\nRoutePort=80\n", ""},
 		{"web.service", routedPlain + first, ""},
+		{"web.container", routedImage + "PublishPort=80\n" + routeLine + "UpdateOrder=start-first\n", ""},
 
 		{"web.timer", "[Timer]\nOnCalendar=daily\n" + routeLine, "4: Route= is for services, containers and pods, and this is a .timer unit"},
 		{"web.volume", "[Volume]\n" + routeLine, "3: Route= is for services, containers and pods, and this is a .volume file"},

@@ -14,7 +14,7 @@ import (
 )
 
 // Derive returns the file of name.StandIn(), given the unit's file as the registry has it. The
-// error says why two copies can't run on one machine, in a clause such as "it has Fencing=".
+// error says why two copies can't run on one machine, in a clause such as "a job must run only once".
 func Derive(name unit.Name, src []byte) ([]byte, error) {
 	loaded, err := container.Load(name, src)
 	if err != nil {
@@ -36,24 +36,15 @@ func Derive(name unit.Name, src []byte) ([]byte, error) {
 	return text, d.check(text)
 }
 
-// exclusive names something of a unit that only one copy on a machine can have.
+// exclusive names something that only one copy on a machine can have. It adds to
+// [unit.File.WhyNotTwice] what doesn't keep a unit from starting first in a move.
 func exclusive(name unit.Name, f *unit.File) error {
 	o, err := f.Options(name)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case len(name.StandIn()) > unit.NameMax:
-		return fmt.Errorf("its name has more than %d bytes", unit.NameMax-len(unit.Name("").StandIn()))
-	case name.Type() != "service" || f.IsJob():
-		return errors.New("it is not a service that keeps running")
-	case o.Fencing != unit.FencingNone:
-		return errors.New("it has Fencing=")
-	case len(o.Addresses()) > 0:
-		return errors.New("it has Address=")
-	case len(f.Ports(name)) > 0:
-		return errors.New("it has a port of its machine")
-	case len(o.Routing().Routes) > 0 && len(f.Memberships(name)) == 0:
-		return errors.New("it serves on a port of its machine")
+	}
+	if why, _ := f.WhyNotTwice(name, &o); why != "" {
+		return errors.New(why)
 	}
 	for _, key := range []string{"RuntimeDirectory", "PIDFile", "BusName", "Sockets"} {
 		if _, has := f.Last("Service", key); has {

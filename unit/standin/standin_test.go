@@ -66,14 +66,15 @@ func TestDerive(t *testing.T) {
 
 func TestDeriveRefuses(t *testing.T) {
 	for text, want := range map[string]string{
-		member + "PublishPort=80:80\n":                                    "port of its machine",
+		member + "PublishPort=80:80\n":                                    "the machine's port 80/tcp",
+		member + "PublishPort=${PORT}:80\n":                               "a variable names",
 		member + "IP=10.0.0.9\n":                                          "--ip",
 		member + "ContainerName=${NAME}\n":                                "only its machine knows",
 		member + "[Service]\nRuntimeDirectory=web\n":                      "RuntimeDirectory=",
 		member + "[X-Cluster]\nFencing=lease\n":                           "Fencing=",
 		member + "[X-Cluster]\nAddress=192.0.2.1/24\n":                    "Address=",
 		"[Container]\nImage=web\nNetwork=host\n":                          "address",
-		"[Service]\nExecStart=/bin/serve\n[X-Cluster]\nRoute=a.example\n": "port of its machine",
+		"[Service]\nExecStart=/bin/serve\n[X-Cluster]\nRoute=a.example\n": "on the machine's network",
 		"[Service]\nExecStart=sh -c 'docker rm -f a; docker run web'\n":   "through another program",
 	} {
 		if _, err := standin.Derive("web.service", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
@@ -81,7 +82,7 @@ func TestDeriveRefuses(t *testing.T) {
 		}
 	}
 	long := unit.Name(strings.Repeat("a", unit.NameMax-10) + ".service")
-	if _, err := standin.Derive(long, []byte(member)); err == nil || !strings.Contains(err.Error(), "its name has more than 224 bytes") {
+	if _, err := standin.Derive(long, []byte(member)); err == nil || !strings.Contains(err.Error(), "its name is too long") {
 		t.Errorf("a long name: %v", err)
 	}
 }
