@@ -247,6 +247,14 @@ func TestOlderClaimKeepsTheHost(t *testing.T) {
 	})
 }
 
+func TestScaledInstanceIsInItsTemplatesSet(t *testing.T) {
+	inShop(t, func(c *cluster, f *follower) {
+		c.write(app{"web@3.service", "c", web1.keys, ""}.running()...)
+		c.write(app{"web@.service", "", web1.keys, "shop"}.submitted()...)
+		c.expect(f, both+" web@3=.3:80")
+	})
+}
+
 func TestRestoreHoldsTheFirstTableBack(t *testing.T) {
 	pending := put(registry.PendingKey(web2.name), &registry.Pending{})
 	for name, tt := range map[string]change{

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/route"
@@ -61,6 +62,7 @@ func (x *index) note(p *status.Snapshot, key string) registry.MachineID {
 	switch kind + "/" {
 	case registry.UnitsPrefix:
 		x.readUnit(p, unit.Name(rest), registry.Lookup[registry.Unit](p.View, key))
+		x.readInstances(p, unit.Name(rest))
 	case registry.AssignmentsPrefix, registry.ObservedPrefix:
 		x.markCopy(name, m)
 	case registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
@@ -146,7 +148,7 @@ func (x *index) readUnit(p *status.Snapshot, name unit.Name, record *registry.Un
 		u = &routed{name: name, copies: map[ingress.Copy]status.Backend{}}
 		x.units[name], x.newUnits[name] = u, true
 	}
-	u.set, u.target, u.Routing = record.GetSet(), record.GetTarget(), routing
+	u.set, u.target, u.Routing = ownership.SetOf(p.View, name, record.GetSet()), record.GetTarget(), routing
 	x.markHosts(u)
 	for _, r := range u.Routes {
 		if x.hosts[r.Host] == nil {
@@ -159,6 +161,18 @@ func (x *index) readUnit(p *status.Snapshot, name unit.Name, record *registry.Un
 			x.dropCopy(u, c)
 		}
 		delete(x.units, name)
+	}
+}
+
+// readInstances reads a template's instances again: those that scale has added are in its set.
+func (x *index) readInstances(p *status.Snapshot, template unit.Name) {
+	if !template.IsTemplate() {
+		return
+	}
+	for name := range x.units {
+		if of, _ := name.Template(); of == template {
+			x.readUnit(p, name, registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)))
+		}
 	}
 }
 
