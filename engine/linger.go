@@ -29,13 +29,13 @@ func (x *index) startsFirst(u *unitEntry) bool {
 	return err == nil && p.runs.StartsFirst(u.name, &options, x.isAlone(u.name))
 }
 
-// isAlone says that no other instance of a unit's template is launched, or that it has no template.
+// isAlone says that no other instance of a unit's template serves, or that it has no template.
 func (x *index) isAlone(name unit.Name) bool {
 	if _, instance := name.Template(); !instance {
 		return true
 	}
-	launched, _ := x.cluster.Instances(name)
-	return launched <= 1
+	_, active := x.cluster.Instances(name)
+	return active == 0 || active == 1 && x.cluster.Unit(name).Active
 }
 
 // servesOn says whether a unit gets calls on a machine. A routed one must also have its port.

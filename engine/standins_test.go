@@ -143,6 +143,7 @@ func TestWhichRoutedUnitsStartFirst(t *testing.T) {
 		{"beside other services", "web", image + "PublishPort=80\n", "db mail", true},
 		{"the only instance", "web@1", image + "PublishPort=80\n", "db db@1", true},
 		{"one of two instances", "web@1", image + "PublishPort=80\n", "web@2", false},
+		{"beside an instance that doesn't serve", "web@1", image + "PublishPort=80\n", "web@down", true},
 		{"a fixed port", "web", image + "PublishPort=8080:80\n", "", false},
 		{"a port in a variable", "web", image + "PublishPort=${PORT}:80\n", "", false},
 		{"a writable path", "web", image + "PublishPort=80\nVolume=/srv/web:/data\n", "", false},
@@ -152,6 +153,9 @@ func TestWhichRoutedUnitsStartFirst(t *testing.T) {
 			w := newWorld(t, "machine m1 ingress")
 			for name := range strings.FieldsSeq(c.name + " " + c.others) {
 				w.say(strings.ReplaceAll("unit U launched\nassigned m1 U launched\nobserved m1 U active", "U", name+".service"))
+			}
+			if c.others == "web@down" {
+				w.say("observed m1 web@down.service activating")
 			}
 			x := w.index(nil)
 			w.decideAt(x, 0, "")

@@ -25,7 +25,7 @@ func (n Name) StandsInFor() (Name, bool) {
 
 // StartsFirst says whether a unit's new copy is to be healthy before its old one stops. f is the
 // file as systemd gets it, and o are its options. alone says that no other instance of the
-// unit's template is launched.
+// unit's template serves.
 func (f *File) StartsFirst(n Name, o *Options, alone bool) bool {
 	if len(o.features) == 0 {
 		return false
