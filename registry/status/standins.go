@@ -21,13 +21,13 @@ func (p *Snapshot) standIn(name unit.Name, m registry.MachineID) *api.StandIn {
 	if !ok || !p.isStandIn(name) {
 		return nil
 	}
-	in := &api.StandIn{State: api.StandInStarting, Generation: s.Generation, Loaded: s.Hash != "", Reason: cmp.Or(s.Reason, s.HealthReason)}
+	in := &api.StandIn{State: api.StandInStarting, Generation: s.Generation, Loaded: s.Hash != "", Reason: cmp.Or(s.Reason, s.HealthReason, s.Ingress)}
 	switch {
 	case s.Assigned != api.TargetLaunched:
 		in.State = api.StandInStopping
 	case s.Reason != "" || s.Active == "failed" || s.Health == "unhealthy":
 		in.State = api.StandInFailed
-	case p.notReady(s) == "":
+	case p.notReady(s) == "" && s.Ingress == "":
 		in.State = api.StandInServing
 	}
 	return in

@@ -1,0 +1,30 @@
+package status
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func TestStandInServesOnlyWhenItListens(t *testing.T) {
+	const web = unit.Name("web.service")
+	put := func(key string, m registry.Message) registry.Op {
+		return registry.Op{Key: key, Value: registry.Encode(m)}
+	}
+	for want, backend := range map[string]*registry.Backend{
+		"serving: ":                   {Port: 80},
+		"starting: not listening yet": {},
+		"starting: nothing listens":   {Problem: "nothing listens"},
+	} {
+		p := snapshotOf(t,
+			put(registry.MachineKey("m1"), &registry.Machine{}),
+			put(registry.AliveKey("m1"), &registry.Alive{Incarnation: "boot"}),
+			put(registry.AssignmentKey("m1", web.StandIn()), &registry.Assignment{Target: registry.Target_LAUNCHED}),
+			put(registry.ObservedKey("m1", web.StandIn()), &registry.Observed{Active: "active", Incarnation: "boot", Backend: backend}))
+		if in := p.standIn(web, "m1"); fmt.Sprint(in.State, ": ", in.Reason) != want {
+			t.Errorf("got %+v, want %s", in, want)
+		}
+	}
+}
