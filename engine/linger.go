@@ -56,9 +56,10 @@ func (x *index) lingers(u *unitEntry, id registry.MachineID) bool {
 		!slices.ContainsFunc(group, func(name unit.Name) bool { return !x.mayRunTwice(name) })
 }
 
-// awaitsSuccessor says that a unit which starts first serves on a machine, and not yet on its next.
+// awaitsSuccessor says that a unit which starts first serves on a machine, itself or by its
+// stand-in, and not yet on its next.
 func (x *index) awaitsSuccessor(u *unitEntry, id registry.MachineID) bool {
-	if !x.machines.servesOn(u, id) {
+	if !x.machines.servesOn(u, id) && !(x.standIns.of[u.name] && x.machines.servesOn(x.records.unit(u.name.StandIn()), id)) {
 		return false
 	}
 	for next, place := range x.cluster.Where(u.name) {
