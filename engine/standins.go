@@ -139,7 +139,7 @@ func (ss *standIns) judge(s *unitEntry, id registry.MachineID) (rollout.State, s
 
 // asCopy returns what a rollout sees of a copy whose stand-in is trying the new version.
 func (ss *standIns) asCopy(c rollout.Copy, s *unitEntry, id registry.MachineID) rollout.Copy {
-	c.New, c.Unconfirmed = true, false
+	c.New, c.StandIn, c.Unconfirmed = true, true, false
 	if c.State, c.Why = ss.judge(s, id); c.State == rollout.Well {
 		c.State = rollout.Changing // the unit itself is still to restart
 	}

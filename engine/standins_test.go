@@ -74,6 +74,13 @@ func TestStandIn(t *testing.T) {
 			{after: 12 * s, given: `observed m1 STANDIN inactive g2 gone`, want: standInGone},
 			{after: 12 * s, want: `put a file + put assignments/m1/STANDIN launched g3`},
 		}},
+		"it serves until its unit, drained while it restarts, serves elsewhere": {handedOver, []step{
+			{after: 12 * s, given: "observed m1 web.service activating g1\nmachine m2 ingress\ndrain m1",
+				want: `put assignments/m2/web.service launched g2 + put assignments/m1/web.service launched g2 lingers`},
+			{after: 13 * s, given: `observed m2 web.service activating g2`},
+			{after: 14 * s, given: `observed m2 web.service active g2`, want: `put assignments/m1/web.service gone g2`},
+			{after: 14 * s, want: standInOff},
+		}},
 		"it stops with its unit": {begun, []step{
 			{after: 2 * s, given: `unit web.service loaded g3 Nice=2 FIRST`, want: standInOff + "\nput assignments/m1/web.service loaded g3"},
 		}},
@@ -175,6 +182,16 @@ func TestOldMachinesGetNoRoutedUnits(t *testing.T) {
 			step{given: "machine m1\nunit web.service launched " + options,
 				want: "put pending/web.service [no-routes m1] no machine fits: doesn't know Route= and UpdateOrder=: its clusterd is too old (m1)"},
 			step{given: "machine m2 ingress", want: "put assignments/m2/web.service launched g1 + delete pending/web.service"})
+	}
+}
+
+// The journal of the copy that has failed is shown, and that is the stand-in's.
+func TestFailureNamesTheStandIn(t *testing.T) {
+	w, x := webWorld(t)
+	w.decideAt(x, 0, webChanged)
+	w.decideAt(x, 0, `observed m1 STANDIN failed g2 reason=exit-code`)
+	if f := w.lookUp("web.service").Rollout.GetFailure(); !f.GetStandIn() {
+		t.Errorf("got %v, want a failure of the stand-in", f)
 	}
 }
 

@@ -922,7 +922,8 @@ type RolloutFailure struct {
 	Unit          string                 `protobuf:"bytes,1,opt,name=unit,proto3" json:"unit,omitempty"`         // that failed; others of its template go back with it
 	Hostname      string                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"` // where, if it is a global unit
 	Cause         string                 `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
-	Unplaceable   bool                   `protobuf:"varint,4,opt,name=unplaceable,proto3" json:"unplaceable,omitempty"` // it never ran: no machine took it
+	Unplaceable   bool                   `protobuf:"varint,4,opt,name=unplaceable,proto3" json:"unplaceable,omitempty"`        // it never ran: no machine took it
+	StandIn       bool                   `protobuf:"varint,5,opt,name=stand_in,json=standIn,proto3" json:"stand_in,omitempty"` // its stand-in failed, while the previous version ran on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -981,6 +982,13 @@ func (x *RolloutFailure) GetCause() string {
 func (x *RolloutFailure) GetUnplaceable() bool {
 	if x != nil {
 		return x.Unplaceable
+	}
+	return false
+}
+
+func (x *RolloutFailure) GetStandIn() bool {
+	if x != nil {
+		return x.StandIn
 	}
 	return false
 }
@@ -3517,12 +3525,13 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bon_trial\x18\b \x03(\v2'.clusterd.registry.Rollout.OnTrialEntryR\aonTrial\x1a:\n" +
 	"\fOnTrialEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"x\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x93\x01\n" +
 	"\x0eRolloutFailure\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\tR\x04unit\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x14\n" +
 	"\x05cause\x18\x03 \x01(\tR\x05cause\x12 \n" +
-	"\vunplaceable\x18\x04 \x01(\bR\vunplaceable\"N\n" +
+	"\vunplaceable\x18\x04 \x01(\bR\vunplaceable\x12\x19\n" +
+	"\bstand_in\x18\x05 \x01(\bR\astandIn\"N\n" +
 	"\x04Wish\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12\x1a\n" +

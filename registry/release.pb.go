@@ -342,6 +342,7 @@ type ReleaseFailure struct {
 	UnixMs      int64                  `protobuf:"varint,7,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
 	// loaded_since_unix_ms is since when entries of this name in the machine's journal are the set's; 0: none are.
 	LoadedSinceUnixMs int64 `protobuf:"varint,8,opt,name=loaded_since_unix_ms,json=loadedSinceUnixMs,proto3" json:"loaded_since_unix_ms,omitempty"`
+	StandIn           bool  `protobuf:"varint,9,opt,name=stand_in,json=standIn,proto3" json:"stand_in,omitempty"` // as in RolloutFailure
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -430,6 +431,13 @@ func (x *ReleaseFailure) GetLoadedSinceUnixMs() int64 {
 		return x.LoadedSinceUnixMs
 	}
 	return 0
+}
+
+func (x *ReleaseFailure) GetStandIn() bool {
+	if x != nil {
+		return x.StandIn
+	}
+	return false
 }
 
 // ReleaseContent is all that a set has with a release, and all that it had before.
@@ -755,7 +763,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\rdead_machines\x18\x13 \x03(\tR\fdeadMachines\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf6\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x02\n" +
 	"\x0eReleaseFailure\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\tR\x04unit\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x1a\n" +
@@ -764,7 +772,8 @@ const file_registry_release_proto_rawDesc = "" +
 	"\vunplaceable\x18\x05 \x01(\bR\vunplaceable\x12\x18\n" +
 	"\arollout\x18\x06 \x01(\bR\arollout\x12\x17\n" +
 	"\aunix_ms\x18\a \x01(\x03R\x06unixMs\x12/\n" +
-	"\x14loaded_since_unix_ms\x18\b \x01(\x03R\x11loadedSinceUnixMs\"`\n" +
+	"\x14loaded_since_unix_ms\x18\b \x01(\x03R\x11loadedSinceUnixMs\x12\x19\n" +
+	"\bstand_in\x18\t \x01(\bR\astandIn\"`\n" +
 	"\x0eReleaseContent\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x124\n" +
 	"\x05steps\x18\x02 \x03(\v2\x1e.clusterd.registry.ReleaseStepR\x05steps\"\x9c\x01\n" +

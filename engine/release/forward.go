@@ -197,7 +197,7 @@ func (p *pass) failRollout(m *Member) progress {
 	r := m.Record.Rollout
 	p.note(&registry.ReleaseFailure{
 		Unit: cmp.Or(r.Failure.GetUnit(), string(m.Name)), Hostname: r.Failure.GetHostname(), Cause: cmp.Or(r.Failure.GetCause(), r.Failed),
-		Unplaceable: r.Failure.GetUnplaceable(), Rollout: true, UnixMs: m.Record.ChangedUnixMs,
+		Unplaceable: r.Failure.GetUnplaceable(), StandIn: r.Failure.GetStandIn(), Rollout: true, UnixMs: m.Record.ChangedUnixMs,
 	}, !p.First)
 	return passed
 }

@@ -167,7 +167,7 @@ func (c change) undone() *registry.Unit {
 	if versions := registry.Versions(next); rollout.PhaseOf(next) == rollout.Forward && len(versions) > 1 {
 		f := c.Failure
 		next.Rollout = &registry.Rollout{Generation: next.Generation - 1, Failed: c.failure(), Number: versions[1].Number,
-			Failure: &registry.RolloutFailure{Unit: f.GetUnit(), Hostname: f.GetHostname(), Cause: f.GetCause(), Unplaceable: f.GetUnplaceable()}}
+			Failure: &registry.RolloutFailure{Unit: f.GetUnit(), Hostname: f.GetHostname(), Cause: f.GetCause(), Unplaceable: f.GetUnplaceable(), StandIn: f.GetStandIn()}}
 	}
 	return next
 }

@@ -33,6 +33,7 @@ type Copy struct {
 	Name     string // of the unit
 	Hostname string // of its machine, if the unit is global
 	New      bool   // it was told to take the new version
+	StandIn  bool   // State is that of its stand-in
 	// Untouched says that the new version changes nothing for it: it has not moved, and was not
 	// restarted. It isn't watched, and its State is judged as for the old version.
 	Untouched bool
@@ -96,7 +97,7 @@ func Next(g Group, now time.Time) Step {
 		}
 		over := !now.Before(until)
 		if c.New && !g.Back && (c.State == Failed || c.State == Failing && over) {
-			return Fail(&registry.RolloutFailure{Unit: c.Name, Hostname: c.Hostname, Cause: c.Why})
+			return Fail(&registry.RolloutFailure{Unit: c.Name, Hostname: c.Hostname, Cause: c.Why, StandIn: c.StandIn})
 		}
 		if c.New && !c.Untouched && !over && (c.State == Well || c.State == Failing && !g.Back) && (s.At.IsZero() || until.Before(s.At)) {
 			s.At = until

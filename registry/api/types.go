@@ -62,6 +62,7 @@ type RolloutFailure struct {
 	Hostname    string    `json:"hostname,omitempty"` // where, if it is a global unit
 	Cause       string    `json:"cause"`
 	Unplaceable bool      `json:"unplaceable,omitempty"` // it never ran: no machine took it
+	StandIn     bool      `json:"standIn,omitempty"`     // its stand-in failed, while the previous version ran on
 }
 
 // UnitState is a unit on one machine: what it is to be there, and what is seen.

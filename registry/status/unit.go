@@ -136,7 +136,7 @@ func RolloutOf(u *registry.Unit, states []api.UnitState) *api.Rollout {
 	if !under { // otherwise the rollback has not begun yet
 		out.Failed, out.Number = r.Failed, r.Number
 		if f := r.Failure; f != nil {
-			out.Failure = api.RolloutFailure{Unit: unit.Name(f.Unit), Hostname: f.Hostname, Cause: f.Cause, Unplaceable: f.Unplaceable}
+			out.Failure = api.RolloutFailure{Unit: unit.Name(f.Unit), Hostname: f.Hostname, Cause: f.Cause, Unplaceable: f.Unplaceable, StandIn: f.StandIn}
 		}
 	}
 	for _, s := range states {

@@ -98,7 +98,7 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		}
 		var lines []string
 		if ran { // otherwise the journal only has entries of other versions
-			lines = journalOf(ctx, client, unit.Name(failed), machine, until)
+			lines = journalOf(ctx, client, unit.Name(failed), machine, until, f.StandIn)
 		}
 		if len(lines) > 0 {
 			text += "\n  | " + strings.Join(lines, "\n  | ")
@@ -115,13 +115,16 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 }
 
 // journalOf returns the last lines of the unit's run that was current at a given
-// time; none if there is no answer.
-func journalOf(ctx context.Context, client *api.Client, name unit.Name, machine registry.MachineID, at time.Time) []string {
+// time, or of its stand-in's; none if there is no answer.
+func journalOf(ctx context.Context, client *api.Client, name unit.Name, machine registry.MachineID, at time.Time, standIn bool) []string {
 	var text strings.Builder
 	if client.Journal(ctx, name, machine, api.JournalOptions{Lines: journalOfRun, Output: "json"}, &text) != nil {
 		return nil
 	}
-	return lastLines(runAt(text.String(), at))
+	entries := slices.DeleteFunc(slices.Collect(strings.Lines(text.String())), func(entry string) bool {
+		return standIn && !strings.Contains(entry, strconv.Quote(string(name.StandIn())))
+	})
+	return lastLines(runAt(strings.Join(entries, ""), at))
 }
 
 // unitFailed is systemd's id of the message with which a run of a unit ends as failed.

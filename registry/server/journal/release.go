@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // failureLines is how many entries are read to find the run that failed among later ones.
@@ -31,8 +32,12 @@ func (h handlers) failureJournal(r *route.Request, _ api.None) error {
 	}
 	f := releases[i].Failure
 	m, since, until := registry.MachineID(f.Machine), time.UnixMilli(f.LoadedSinceUnixMs), time.UnixMilli(releases[i].EndedUnixMs)
+	name := unit.Name(f.Unit)
+	if f.StandIn { // the old copy's entries would crowd its own out
+		name = name.StandIn()
+	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		err := copyEntries(ctx, h.wholeJournalOf(p, m), api.JournalRequest{Units: []string{f.Unit}, Lines: failureLines}, func(e api.JournalEntry) {
+		err := copyEntries(ctx, h.wholeJournalOf(p, m), api.JournalRequest{Units: []string{string(name)}, Lines: failureLines}, func(e api.JournalEntry) {
 			own := slices.Contains(fieldsOf(e).units(), f.Unit) && !e.Time.Before(since) && !e.Time.After(until)
 			if e.Time.UnixMilli() >= releases[i].SubmittedUnixMs && (own || !r.Caller.IsDeployer()) {
 				fmt.Fprintf(out, "%s\n", e.JSON)
