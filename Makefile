@@ -235,11 +235,11 @@ faults: deps build ## random faults on lab machines, ROUNDS= of them; SEED= says
 	$(GO) test -count=1 -v -run '^TestOneCopyAfterRandomFaults$$' -timeout 0 ./functional/ -args -seed $(SEED) -rounds $(ROUNDS) -machines $(MACHINES)
 
 bench: PACKAGES += dnsmasq-base wireguard-tools wrk
-bench: deps build bin/rivals ## measure clusters of lab machines, a quarter of an hour (root)
+bench: deps build bin/rivals ## measure clusters of lab machines, 20 minutes (root)
 	$(GO) test -run '^$$' -bench Answer ./agent/names/
 	$(GO) test -run '^$$' -bench Change -benchtime 200x ./registry/server/networks/
 	$(GO) test -run '^$$' -bench Proxy -benchtime 1x ./cmd/clusterd-ingress/
-	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 25m ./functional/
+	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 35m ./functional/
 
 bench-runtime: PACKAGES += runc podman bubblewrap
 bench-runtime: deps build ## measure nsrun beside crun, runc, podman and bwrap (root)
