@@ -2,6 +2,9 @@ package certs
 
 import (
 	"crypto/tls"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +44,47 @@ func TestRenewalGoesOnIfTheServerRefusesToReplace(t *testing.T) {
 	r.route(settings, shop)
 	r.renew(p, server)
 	r.eventually("it is renewed", func() bool { return !old.Equal(p.leaf(shop)) })
+}
+
+// The server has a directory, and gives one answer to all else.
+func TestFailingServerIsNotAskedAgainAtOnce(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		status       int
+		answer, says string
+		least, most  time.Duration
+	}{
+		{"a rate limit", 429, `{"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many accounts"}`, "refused: too many accounts", 50 * time.Minute, time.Hour},
+		{"overload", 503, `{"type": "urn:ietf:params:acme:error:rateLimited", "detail": "busy"}`, "has a fault: busy", 0, 15 * time.Minute},
+		{"a bad address", 400, `{"type": "urn:ietf:params:acme:error:invalidContact", "detail": "no such domain"}`, "refused: no such domain", 0, 2 * time.Minute},
+		{"a web page", 403, "<html>\n<b>\x1b[31mblocked", "did not finish", 0, 15 * time.Minute},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newRig(t)
+			server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+				w.Header().Set("Replay-Nonce", "n")
+				if req.Method != http.MethodPost {
+					w.Header().Set("Content-Type", "application/json")
+					fmt.Fprintf(w, `{"newNonce": "https://%s/n", "newAccount": "https://%[1]s/a", "newOrder": "https://%[1]s/o"}`, req.Host)
+					return
+				}
+				if c.answer[0] == '{' {
+					w.Header().Set("Content-Type", "application/problem+json")
+				}
+				w.WriteHeader(c.status)
+				fmt.Fprint(w, c.answer)
+			}))
+			t.Cleanup(server.Close)
+			r.route(ingress.ACME{Directory: server.URL + "/dir", Roots: string(pki.EncodeCertificate(server.Certificate()))}, shop)
+			p := r.proxy(t.TempDir())
+			r.eventually("the order has failed", func() bool { return p.Problems()[shop] != "" })
+			answer, err := ingress.FetchCall.Do(t.Context(), r.operator, ingress.HostNames{Hosts: []route.Host{shop}})
+			r.must(err)
+			if s := answer.States[0]; !strings.Contains(s.Problem, c.says) || strings.ContainsAny(s.Problem, "\n\x1b") || s.In < c.least || s.In > c.most {
+				t.Errorf("the next attempt is in %v: %q", s.In, s.Problem)
+			}
+		})
+	}
 }
 
 func TestClockThatWasAheadLeavesNoCertificateOfTheFuture(t *testing.T) {
@@ -87,6 +131,19 @@ func TestProxyNoticesAnExpiryByItself(t *testing.T) {
 		_, err = m.GetCertificate(&tls.ClientHelloInfo{ServerName: string(shop)})
 		if got := m.Problems()[shop]; err != nil || !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("with %v left: %q, %v", left, got, err)
+		}
+	}
+}
+
+// Two control machines whose clocks are months apart each find the other's certificate due.
+func TestRenewalsByTheOwnAuthorityArePaced(t *testing.T) {
+	m := New(Config{Dir: t.TempDir()})
+	m.Update(&ingress.Table{Hosts: []ingress.Host{{Name: shop}}})
+	for ago, want := range map[time.Duration]int{0: 0, 2 * signPause: 1} {
+		m.edit(shop, func(h *host) { h.stale, h.signedAt = false, time.Now().Add(-ago) })
+		m.accept(ingress.HostState{Host: shop, Current: true, Next: ingress.StepSign})
+		if names, _ := m.dueFor(1, ingress.StepSign); len(names) != want {
+			t.Errorf("%v after a renewal, these are due: %v", ago, names)
 		}
 	}
 }

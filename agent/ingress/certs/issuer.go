@@ -9,6 +9,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -106,7 +107,12 @@ func failureOf(err error, directory string, now time.Time) ingress.Outcome {
 		return o
 	}
 	o.Problem = "the ACME server refused: " + cmp.Or(problem.Detail, problem.Type)
-	o.Refused = problem.Type != acme.ProblemTypeServerInternal && problem.Type != acme.ProblemTypeBadNonce
+	// An overloaded server may call that a rate limit, with status 503.
+	o.Refused = problem.Status < http.StatusInternalServerError && problem.Type != acme.ProblemTypeServerInternal && problem.Type != acme.ProblemTypeBadNonce
+	if !o.Refused {
+		o.Problem = "the order did not finish: the ACME server has a fault: " + cmp.Or(problem.Detail, problem.Type)
+		return o
+	}
 	switch problem.Type {
 	case acme.ProblemTypeRateLimited:
 		// certmagic drops the header Retry-After. Let's Encrypt also has the time in its text.

@@ -32,6 +32,8 @@ func parseBundle(text []byte) (bundle, error) {
 	if len(text) > ingress.CertificateSizeMax {
 		return bundle{}, fmt.Errorf("it has %d bytes, and may have %d", len(text), ingress.CertificateSizeMax)
 	}
+	// A file may begin with a byte order mark, or be appended to one that lacks its last newline.
+	text = bytes.ReplaceAll(text, []byte("-----BEGIN "), []byte("\n-----BEGIN "))
 	var certs []*x509.Certificate
 	var keys [][]byte
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -47,6 +49,9 @@ func parseBundle(text []byte) (bundle, error) {
 		case strings.HasSuffix(block.Type, "PRIVATE KEY"):
 			keys = append(keys, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes}))
 		}
+	}
+	if bytes.Count(text, []byte("-----BEGIN CERTIFICATE-----")) > len(certs) { // pem skips it, which would leave a gap in the chain
+		return bundle{}, errors.New("one of its certificates is cut short, or is not valid PEM")
 	}
 	if len(certs) == 0 || len(certs) > chainMax || len(keys) != 1 {
 		return bundle{}, fmt.Errorf("it has %d certificates and %d private keys in PEM, and needs 1 to %d certificates and one key", len(certs), len(keys), chainMax)
@@ -78,6 +83,9 @@ func (b bundle) checkHost(host route.Host) error {
 		return strings.EqualFold(name, string(host)) || strings.EqualFold(name, string(host.Wildcard()))
 	}) {
 		return nil
+	}
+	if len(b.leaf.DNSNames) == 0 {
+		return fmt.Errorf("its certificate lacks the subjectAltName %s, and clients ignore the common name", host)
 	}
 	return fmt.Errorf("its certificate is for %q, and not for %s", b.leaf.DNSNames[:min(len(b.leaf.DNSNames), 3)], host)
 }

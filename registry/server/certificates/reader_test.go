@@ -68,6 +68,8 @@ func TestSecretIsCheckedAndTheLastGoodValueStays(t *testing.T) {
 	}
 	cert, key := site(t, a, host, -1)
 	_, otherKey := site(t, a, host, 0)
+	authorityKey, err := a.KeyPEM()
+	must(t, err)
 	const old, new = "2030-03-22", "2030-03-31"
 	for _, c := range []struct {
 		name            string
@@ -75,6 +77,10 @@ func TestSecretIsCheckedAndTheLastGoodValueStays(t *testing.T) {
 		expires, reason string
 	}{
 		{"any order, with other text", slices.Concat(key, []byte("a note\n"), a.CertificatePEM(), cert), new, ""},
+		{"files without a last newline", slices.Concat(bytes.TrimSpace(cert), key), new, ""},
+		{"files from Windows", slices.Concat([]byte("\ufeff"), bytes.ReplaceAll(slices.Concat(cert, key), []byte("\n"), []byte("\r\n"))), new, ""},
+		{"an intermediate that is cut short", slices.Concat(cert, key, a.CertificatePEM()[:200]), old, "cut short"},
+		{"only a common name", slices.Concat(a.CertificatePEM(), authorityKey), old, "lacks the subjectAltName"},
 		{"a wildcard", whole("*.example.org", -1), new, ""},
 		{"about to expire", whole(host, -85), "2030-01-06", "expires soon"},
 		{"no key", cert, old, "1 certificates and 0 private keys"},
