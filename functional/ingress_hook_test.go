@@ -69,7 +69,7 @@ func (e edge) serves() {
 	if got := e.metrics(); !strings.Contains(got, `clusterd_ingress_ready_instances{route="wiki.example.org`) {
 		e.Errorf("the metrics of m2 lack the proxy's:\n%s", got)
 	}
-	if said, _ := e.on("m2", "clusterctl", "doctor"); !strings.Contains(said, "the proxy serves") {
+	if said, _ := e.on("m2", "clusterctl", "doctor", "--here", "--all"); !strings.Contains(said, "the proxy serves") {
 		e.Errorf("doctor on the ingress machine:\n%s", said)
 	}
 	e.hasNoProxy("m1")

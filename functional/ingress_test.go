@@ -107,7 +107,7 @@ func (s storefront) servesEachKind() {
 	}
 	s.says("m1", "clusterd-ingress", "/api/orders")
 	s.refused(6, []string{"ingress"}, "start", s.file("caddy.container", site("caddy", "PublishPort=80:8080\n")))
-	s.destroyed("caddy")
+	s.ctl("destroy", "caddy")
 }
 
 // servesBrowser runs Chromium in the lab's network, with only the cluster's authority added.
@@ -163,7 +163,7 @@ func (s storefront) changesOtherRoutes() {
 		v.losesNoRequest(shopURL+"api", func() { s.ctl("apply", "--yes", s.dir) })
 		v.gets(shopURL, "shop2")
 		v.gets("https://api.example.org/", "api2")
-		s.destroyed("api")
+		s.ctl("destroy", "api")
 		v.gets(shopURL+"api", "shop2")
 	})
 	echo("after the changes")
@@ -198,21 +198,30 @@ func (v visitor) webSocket(host string) (echo func(string)) {
 }
 
 func (s storefront) losesNoRequestInMaintenance() {
-	s.visit("10.77.0.11", false).losesNoRequest(shopURL, func() {
-		s.ctl("machine", "cordon", "m1")
-		s.ctl("machine", "drain", "m3")
-		s.ctl("machine", "uncordon", "m3")
-		if on := s.machineOf("shop"); on["shop.service"] != "m2" {
-			s.Fatalf("after the drain: %v", on)
-		}
-		s.ctl("machine", "reboot", "--yes", "m2")
-		s.ctl("machine", "uncordon", "m1")
+	s.ctl("machine", "cordon", "m1")
+	s.moveAddressTo("m3")
+	s.visit(ingressAddress, false).losesNoRequest(shopURL+"slow?20ms", func() {
+		s.visit(ingressAddress, true).losesNoRequest(shopURL+"slow?20ms", func() {
+			s.ctl("machine", "drain", "m3")
+			s.ctl("machine", "restore", "m3")
+			if on := s.machineOf("shop", "ingress-address"); on["shop.service"] != "m2" || on["ingress-address.service"] != "m2" {
+				s.Fatalf("after the drain: %v", on)
+			}
+			s.ctl("machine", "reboot", "--yes", "m2")
+		})
 	})
+	s.ctl("machine", "uncordon", "m1")
 	s.visit("10.77.0.12", true).gets(shopURL, "shop2")
 }
 
+func (s storefront) moveAddressTo(machine string) {
+	s.Helper()
+	if s.machineOf("ingress-address")["ingress-address.service"] != machine {
+		s.ctl("move", "ingress-address", machine)
+	}
+}
+
 func (s storefront) outlivesPowerCut() {
-	s.ctl("move", "ingress-address", "m3")
 	if on := s.machineOf("shop", "ingress-address"); on["shop.service"] != "m3" || on["ingress-address.service"] != "m3" {
 		s.Fatalf("the site and the address are not on m3: %v", on)
 	}
