@@ -38,8 +38,8 @@ func floatingAddress(verb string, args []string, stderr io.Writer) error {
 	return holder.Hold(ctx, holder.Config{
 		Address: address, Log: stderr,
 		Ready: func() { _, _ = daemon.SdNotify(false, daemon.SdNotifyReady) }, // without it, systemd ends the start
-		Leaving: func() {
-			if err := shed.Await(address.Addr()); err != nil {
+		Leaving: func(ctx context.Context) {
+			if err := shed.Await(ctx, address.Addr()); err != nil {
 				fmt.Fprintf(stderr, "<4>the ingress's connections to %s are cut: %v\n", address.Addr(), err)
 			}
 		},

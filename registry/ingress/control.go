@@ -16,6 +16,9 @@ type Local struct {
 // DrainMax is how long a stop waits for the requests that an instance has under way.
 const DrainMax = 90 * time.Second
 
+// ShedMax is the same for a floating address that leaves its machine.
+const ShedMax = 30 * time.Second
+
 // SilenceMax is how long a proxy may hear nothing from the control machines before that is a problem.
 const SilenceMax = 5 * api.WatchBeat
 
@@ -33,7 +36,7 @@ var (
 	// DrainedCall returns when the copy also has no requests under way that are worth waiting for.
 	DrainedCall = api.Call[Copy, api.None]{Method: "POST", Path: "/drained"}
 	// ShedCall ends the connections that came to a floating address, each after its requests under
-	// way. It returns when they are gone, or after two seconds.
+	// way. It returns when they are gone, or after [ShedMax].
 	ShedCall   = api.Call[api.None, api.None]{Method: "POST", Path: "/shed/{address}"}
 	StatusCall = api.Call[api.None, Status]{Method: "GET", Path: "/status"}
 	// MetricsCall answers in Prometheus's text format.

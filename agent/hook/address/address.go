@@ -45,7 +45,7 @@ Slice=system.slice
 ExecStart=%[1]s hold --shed=%[2]s --shed-path=%[3]s --fenced=%[4]s %%I
 ExecStopPost=%[1]s release %%I
 Restart=always
-TimeoutStopSec=5
+TimeoutStopSec=40
 OOMScoreAdjust=-900
 Environment=GOMAXPROCS=1
 CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW
@@ -158,7 +158,7 @@ func (h *Hook) givenUp(name unit.Name, next []netip.Prefix) []netip.Prefix {
 }
 
 // removalMax is longer than systemd gives a holder to stop.
-const removalMax = 10 * time.Second
+const removalMax = 45 * time.Second
 
 func (h *Hook) awaitRemoval(ctx context.Context, name unit.Name, next []netip.Prefix) error {
 	began := time.Now()

@@ -42,7 +42,7 @@ func defaultLimits() limits {
 	return limits{
 		header: headerTimeMax, idle: idleTimeMax, stall: stallTimeMax, wait: waitTimeMax, dial: dialTimeMax,
 		instanceIdle: instanceIdleMax, grace: streamGrace, starved: 10 * time.Second,
-		drain: ingress.DrainMax, shed: 2 * time.Second, refollow: 250 * time.Millisecond,
+		drain: ingress.DrainMax, shed: ingress.ShedMax, refollow: 250 * time.Millisecond,
 		routeWaiting: routeWaitingMax, waiting: waitingMax,
 	}
 }

@@ -4,5 +4,5 @@
 // lost, and announces it: several times at first, then every few seconds, and again after another
 // host has claimed it. So when a partition heals, the holder that stays has the last word.
 //
-// A holder never gives way to another. The engine decides which machine has an address.
+// A holder gives way to another only once it is told to stop. The engine decides which machine has an address.
 package holder

@@ -32,7 +32,9 @@ const (
 type Config struct {
 	Address netip.Prefix
 	Ready   func() // called once the address is there and announced
-	Leaving func() // called when the context has ended, just before the address is removed
+	// Leaving is called when the holder is to stop. The address stays until it returns. Its context
+	// ends if another host claims the address, which gets the clients' packets from then on.
+	Leaving func(context.Context)
 	Log     io.Writer
 }
 
@@ -57,15 +59,23 @@ func Hold(ctx context.Context, c Config) (err error) {
 	h.announce()
 	c.Ready()
 	changed, claims := make(chan struct{}, 1), make(chan claim, 1)
-	all, watching := errgroup.WithContext(ctx)
+	held, end := context.WithCancel(context.Background())
+	all, watching := errgroup.WithContext(held)
 	all.Go(func() error { return own.Watch(watching, changed) })
 	all.Go(func() error { return h.wire.listen(watching, claims) })
-	h.keep(watching, changed, claims)
-	c.Leaving()
+	unclaimed, giveWay := context.WithCancelCause(watching)
+	context.AfterFunc(ctx, func() { c.Leaving(unclaimed); end() })
+	h.keep(watching, changed, claims, func() {
+		if ctx.Err() != nil {
+			giveWay(errClaimed)
+		}
+	})
 	return errors.Join(Release(c.Address.Addr()), all.Wait())
 }
 
-func (h *holder) keep(ctx context.Context, changed <-chan struct{}, claims <-chan claim) {
+var errClaimed = errors.New("another host has the address")
+
+func (h *holder) keep(ctx context.Context, changed <-chan struct{}, claims <-chan claim, claimed func()) {
 	pause := announceFirst
 	next := time.NewTimer(pause)
 	defer next.Stop()
@@ -91,6 +101,7 @@ func (h *holder) keep(ctx context.Context, changed <-chan struct{}, claims <-cha
 			if c.link != h.link.Attrs().Index || slices.Equal(c.from, h.link.Attrs().HardwareAddr) {
 				continue
 			}
+			claimed()
 			h.warn(fmt.Sprintf("the host %s claims %s, too; unless a partition has just healed, choose a free address", c.from, h.Address.Addr()))
 			if pause > answerAfter {
 				pause = answerAfter
@@ -116,7 +127,7 @@ func (h *holder) ensure() (anew bool, err error) {
 		return false, err
 	}
 	if !slices.ContainsFunc(floats, func(a own.Address) bool { return a.Prefix.Addr() == ip && a.Link.Attrs().Index == link.Attrs().Index }) {
-		if err := errors.Join(Release(ip), own.AddFloating(link, ip)); err != nil {
+		if err := errors.Join(remove(ip), own.AddFloating(link, ip)); err != nil {
 			return false, err
 		}
 		fmt.Fprintf(h.Log, "%s is on %s\n", ip, link.Attrs().Name)
@@ -141,8 +152,11 @@ func (h *holder) warn(text string) {
 	h.logged = text
 }
 
-// Release removes a floating address, if it is there. It never removes one of the machine's own.
-func Release(ip netip.Addr) error {
+// Release removes a floating address, if it is there, and what [Shed] has left. It never removes
+// one of the machine's own addresses.
+func Release(ip netip.Addr) error { return errors.Join(remove(ip), openGate(ip)) }
+
+func remove(ip netip.Addr) error {
 	_, floats, err := own.List()
 	for _, a := range floats {
 		if a.Prefix.Addr() != ip {

@@ -13,7 +13,7 @@ import (
 func TestShedWaitsForTheProxyButNotInAFence(t *testing.T) {
 	dir := t.TempDir()
 	s := Shed{Socket: filepath.Join(dir, "s"), Path: "/shed/", Fenced: filepath.Join(dir, "ended")}
-	if err := s.Await(netip.MustParseAddr("192.0.2.1")); err != nil {
+	if err := s.Await(t.Context(), netip.MustParseAddr("192.0.2.1")); err != nil {
 		t.Errorf("without a proxy: %v", err)
 	}
 	listener, err := net.Listen("unix", s.Socket)
@@ -26,10 +26,10 @@ func TestShedWaitsForTheProxyButNotInAFence(t *testing.T) {
 	server := &http.Server{Handler: calls}
 	go server.Serve(listener)
 	defer server.Close()
-	if err := s.Await(netip.MustParseAddr("2001:db8::53")); err != nil || !answered.Load() {
+	if err := s.ask(t.Context(), netip.MustParseAddr("2001:db8::53")); err != nil || !answered.Load() {
 		t.Errorf("it returned before the proxy's answer, with %v", err)
 	}
-	if err := s.Await(netip.MustParseAddr("192.0.2.1")); err == nil {
+	if err := s.Await(t.Context(), netip.MustParseAddr("192.0.2.1")); err == nil {
 		t.Error("it took a refusal for success")
 	}
 
@@ -37,7 +37,7 @@ func TestShedWaitsForTheProxyButNotInAFence(t *testing.T) {
 		t.Fatal(err)
 	}
 	calls.HandleFunc("POST /shed/192.0.2.53", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	if why := s.Await(netip.MustParseAddr("192.0.2.53")); why != errFenced {
+	if why := s.Await(t.Context(), netip.MustParseAddr("192.0.2.53")); why != errFenced {
 		t.Errorf("in a fence it returned with %v", why)
 	}
 }
