@@ -170,7 +170,7 @@ func (r *Reader) warnOfExpiry(s *ingress.HostState, b bundle) {
 	warning := b.leaf.NotAfter.Add(-min(b.leaf.NotAfter.Sub(b.leaf.NotBefore)/6, 14*24*time.Hour))
 	if s.Next, s.In = ingress.StepFetch, warning.Sub(r.now); s.In <= 0 {
 		s.Problem = fmt.Sprintf("secret %s: its certificate expires soon; set a new one: clusterctl secret set %[1]s", s.Source.Secret.Name)
-		s.In = recheckTime
+		s.In = min(recheckTime, b.leaf.NotAfter.Sub(r.now)+time.Second)
 	}
 }
 
