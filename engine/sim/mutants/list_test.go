@@ -349,7 +349,7 @@ var mutants = []mutant{
 		file: "engine/rollout/handover.go",
 		old:  "return h.StandIn != Proven && (h.StandIn != Broken || h.Watched)",
 		new:  "return false",
-		seed: 1, tale: handovers,
+		seed: 2, tale: handovers,
 	},
 	{
 		what: "a stand-in that serves is never stopped",
