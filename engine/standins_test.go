@@ -98,6 +98,11 @@ func TestStandIn(t *testing.T) {
 			{after: 12 * s, want: "put units/web.service"},
 			{after: 12 * s, want: standInOff},
 		}},
+		"its unit's Conflicts= doesn't match it": {begun[:1], []step{
+			{given: webChanged + " Conflicts=*web* Conflicts=*web.service", want: standInAssigned},
+			{after: s, given: `observed m1 STANDIN active g2`},
+			{after: 11 * s, want: `put assignments/m1/web.service launched g2`},
+		}},
 		"its memory counts": {begun[:1], []step{
 			{given: webChanged + " MemoryMax=2G", want: standInAssigned},
 			{given: `unit db.service launched MemoryMax=1G`, want: `put pending/db.service [resources m1] no machine fits: has no memory free, and the unit needs 1 GiB (m1)`},

@@ -185,7 +185,7 @@ func without(list []*pattern, p *pattern) []*pattern {
 // stands for anything.
 func (p *pattern) matches(name unit.Name) bool {
 	if p.simple {
-		return len(name) >= len(p.prefix)+len(p.suffix) &&
+		return !isStandIn(name) && len(name) >= len(p.prefix)+len(p.suffix) &&
 			strings.HasPrefix(string(name), p.prefix) && strings.HasSuffix(string(name), p.suffix)
 	}
 	return matches(p.text, name)
@@ -240,7 +240,13 @@ func matches(pattern string, name unit.Name) bool {
 		return pattern == string(name)
 	}
 	ok, err := path.Match(pattern, string(name))
-	return ok && err == nil
+	return ok && err == nil && !isStandIn(name)
+}
+
+// isStandIn names the copies that no glob matches: their units are on the same machines, and count.
+func isStandIn(name unit.Name) bool {
+	_, is := name.StandsInFor()
+	return is
 }
 
 // compile finds the units that fresh patterns match. Those of one template are
