@@ -43,17 +43,25 @@ type exchange struct {
 }
 
 func (x *exchange) WriteHeader(status int) {
-	if status >= http.StatusOK {
+	switch {
+	case status >= http.StatusOK:
 		x.status = status
 		h := x.Header()
 		if _, has := h["Content-Type"]; !has {
 			h["Content-Type"] = nil // or net/http guesses one
 		}
+		if status == http.StatusNoContent || status == http.StatusNotModified {
+			h.Del("Content-Length") // or an HTTP/2 client misses a body
+		}
 		// The rest of a body would be read as the next request.
 		if x.conn.IsEnding() || x.in.ProtoMajor == 1 && !x.body.isRead() {
 			h.Set("Connection", "close")
 		}
-	} else {
+	case !x.in.ProtoAtLeast(1, 1): // it would take this answer for the last one
+		return
+	case status == http.StatusContinue, x.in.Header["Expect"] != nil:
+		return // the server writes its own 100 when the body is read, from another goroutine
+	default:
 		defer x.limitWrite()()
 	}
 	x.ResponseWriter.WriteHeader(status)
@@ -94,7 +102,9 @@ func (x *exchange) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		return nil, nil, err
 	}
 	x.status = http.StatusSwitchingProtocols
-	return &upgraded{Conn: conn, from: buffered, x: x, cancel: x.flight.cancel}, buffered, nil
+	// At an EOF, buffered would cancel the request, although the client may still be reading.
+	from := io.MultiReader(io.LimitReader(buffered, int64(buffered.Reader.Buffered())), conn)
+	return &upgraded{Conn: conn, from: from, x: x, cancel: x.flight.cancel}, buffered, nil
 }
 
 // upgraded is a client's connection after a change of protocol. It has no CloseWrite, so
@@ -104,19 +114,23 @@ type upgraded struct {
 	from   io.Reader
 	x      *exchange
 	cancel context.CancelCauseFunc
+	silent atomic.Pointer[time.Timer] // runs after the client's EOF
 }
 
-// Read gives the instance a short time to close after the client has. ReverseProxy would wait for
-// ever (https://go.dev/issue/75807).
+// Read gives the instance a short time to write or close after the client has closed. ReverseProxy
+// would wait for ever (https://go.dev/issue/75807).
 func (u *upgraded) Read(p []byte) (int, error) {
 	n, err := u.from.Read(p)
 	if err == io.EOF {
-		time.AfterFunc(u.x.p.limits.grace, func() { u.cancel(clientGone) })
+		u.silent.Store(time.AfterFunc(u.x.p.limits.grace, func() { u.cancel(clientGone) }))
 	}
 	return n, err
 }
 
 func (u *upgraded) Write(p []byte) (int, error) {
+	if timer := u.silent.Load(); timer != nil && timer.Stop() {
+		defer timer.Reset(u.x.p.limits.grace)
+	}
 	u.SetWriteDeadline(time.Now().Add(u.x.p.limits.stall))
 	u.x.sent.Add(int64(len(p)))
 	return u.Conn.Write(p)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/http/httputil"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -26,8 +27,10 @@ func (x *exchange) forward() {
 func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	u := r.Out.URL
 	u.Scheme, u.User, u.RawQuery = "http", nil, x.in.URL.RawQuery // ReverseProxy drops what it can't parse
-	if u.RawPath != "" && !strings.HasPrefix(u.RawPath, "//") && !strings.Contains(u.RawPath, " ") {
-		u.Opaque = u.RawPath // or it may be encoded anew
+	keepPath(u)
+	// The transport drops it for other methods, but a signature may cover it.
+	if m := x.in.Method; x.body == nil && x.in.Header["Content-Length"] != nil && !x.grpc && m != "POST" && m != "PUT" && m != "PATCH" {
+		r.Out.Header["content-length"] = []string{"0"}
 	}
 	// After such a change of protocol, requests would pass without routes and forwarding headers.
 	if httpguts.HeaderValuesContainsToken(r.Out.Header["Upgrade"], "h2c") {
@@ -35,6 +38,29 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 		r.Out.Header.Del("Connection")
 	}
 	x.caller.setHeaders(r.Out.Header, x.in)
+	if r.Out.Header["Upgrade"] != nil {
+		moveWebSocketHeaders(r.Out.Header, r.Out.Header)
+	}
+}
+
+// keepPath prevents net/url from decoding a path and encoding it anew, which it does if the path
+// has a character that should have been encoded.
+func keepPath(u *url.URL) {
+	if strings.HasPrefix(u.RawPath, "//") || strings.Contains(u.RawPath, " ") { // can't be opaque; encode only such characters
+		u.RawPath = strings.ReplaceAll((&url.URL{Path: u.RawPath}).EscapedPath(), "%25", "%")
+	} else {
+		u.Opaque = u.RawPath
+	}
+}
+
+// moveWebSocketHeaders restores the spelling of RFC 6455, on which some programs and devices insist.
+func moveWebSocketHeaders(to, from http.Header) {
+	for name, values := range from {
+		if rest, ok := strings.CutPrefix(name, "Sec-Websocket-"); ok {
+			delete(from, name)
+			to["Sec-WebSocket-"+rest] = values
+		}
+	}
 }
 
 func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
@@ -178,6 +204,7 @@ func (x *exchange) accept(ctx context.Context, res *http.Response) {
 	media, _, _ := strings.Cut(res.Header.Get("Content-Type"), ";")
 	switch body := res.Body; {
 	case res.StatusCode == http.StatusSwitchingProtocols: // the transport no longer watches ctx
+		moveWebSocketHeaders(x.Header(), res.Header)
 		context.AfterFunc(ctx, func() {
 			body.Close()
 			if context.Cause(ctx) != context.Canceled { // ReverseProxy may be stuck in a write
@@ -186,12 +213,32 @@ func (x *exchange) accept(ctx context.Context, res *http.Response) {
 		})
 	case strings.EqualFold(strings.TrimSpace(media), "text/event-stream") && x.in.Method == http.MethodGet:
 		res.Body = eventStream{body, func() bool { return context.Cause(ctx) == errStreamEnded }}
+	case x.grpc && isGRPC(media):
+		res.Body = grpcAnswer{body, res, x}
+		return
 	default:
 		return
 	}
 	x.stream = true
 	x.flight.becomeStream()
 	x.conn.BecomeStream()
+}
+
+// grpcAnswer ends with the status UNAVAILABLE if it breaks off, as it does without a proxy. A reset
+// stream would mean INTERNAL, at which clients don't call again.
+type grpcAnswer struct {
+	io.ReadCloser
+	res *http.Response
+	x   *exchange
+}
+
+func (a grpcAnswer) Read(p []byte) (int, error) {
+	n, err := a.ReadCloser.Read(p)
+	if err != nil && err != io.EOF && a.x.in.Context().Err() == nil {
+		a.res.Trailer = http.Header{"Grpc-Status": {"14"}, "Grpc-Message": {"the service's answer was cut off"}}
+		a.x.problem, err = err, io.EOF
+	}
+	return n, err
 }
 
 // eventStream ends in the regular way when the proxy ends it. Clients then reconnect, which they

@@ -101,6 +101,9 @@ func (x *exchange) finish() {
 	}
 	if x.status != http.StatusSwitchingProtocols {
 		x.body.finish()
+		if x.in.ProtoMajor == 1 && !x.body.isRead() {
+			x.conn.Linger()
+		}
 		x.client.SetWriteDeadline(time.Now().Add(x.p.limits.stall)) // for what the server has buffered
 	}
 	x.conn.End(x.stream)

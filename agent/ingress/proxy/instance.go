@@ -60,6 +60,8 @@ func (i *instance) begin(grpc bool, cancel context.CancelCauseFunc) *flight {
 	}
 	if i.flights == nil {
 		i.flights, i.http1, i.h2c = map[*flight]struct{}{}, i.newTransport(), i.newTransport()
+		i.http1.DialContext = i.dialHTTP1
+		i.h2c.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: grpcWindow}
 		i.h2c.Protocols = new(http.Protocols)
 		i.h2c.Protocols.SetUnencryptedHTTP2(true)
 	}
@@ -142,6 +144,14 @@ func (i *instance) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		go i.probe()
 	}
 	return nil, fmt.Errorf("%w: %w", errDial, err)
+}
+
+func (i *instance) dialHTTP1(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := i.dial(ctx, network, address)
+	if err == nil {
+		conn.(*link).readsFirst = true
+	}
+	return conn, err
 }
 
 // probe dials until the instance answers or is withdrawn, so that no request has to find that out.

@@ -13,6 +13,12 @@ const (
 	waitingMax      = 16000
 	// replayBytesMax is how much of a body is kept, so that the request can be sent again.
 	replayBytesMax = 64 << 10
+	// An HTTP/2 upload that nobody reads holds its window. The connection's is larger, so that other
+	// uploads go on (https://go.dev/issue/54330).
+	uploadWindow     = 1 << 20
+	connectionWindow = 4*uploadWindow - 1 // the most that net/http accepts
+	// grpcWindow is how much of a gRPC answer is held for a slow client.
+	grpcWindow = 256 << 10
 	// repeatsMax bounds the harm of a request that crashes each instance that it reaches.
 	repeatsMax = 2
 

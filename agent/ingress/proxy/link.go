@@ -23,10 +23,17 @@ type link struct {
 	written   atomic.Uint64
 	finAt     atomic.Pointer[uint64] // the acknowledged bytes when the instance had closed
 	wasReset  atomic.Bool
+
+	// readsFirst holds a write's error back until the link is closed, which a transport does when it
+	// has read all. An instance may answer an upload early and close, and the error would hide the
+	// answer. It is not for HTTP/2, whose reader waits for the writer.
+	readsFirst bool
+	closed     chan struct{}
+	closing    sync.Once
 }
 
 func newLink(conn *net.TCPConn) *link {
-	l := &link{Conn: conn, tcp: conn}
+	l := &link{Conn: conn, tcp: conn, closed: make(chan struct{})}
 	l.handshake, _ = l.acknowledged()
 	return l
 }
@@ -45,8 +52,16 @@ func (l *link) Write(p []byte) (int, error) {
 	l.written.Add(uint64(len(p))) // first: the answer may free the link for the next request
 	n, err := l.tcp.Write(p)
 	l.written.Add(-uint64(len(p) - n))
-	l.note(err)
+	if l.note(err); err != nil && l.readsFirst {
+		<-l.closed
+	}
 	return n, err
+}
+
+func (l *link) Close() error {
+	err := l.tcp.Close()
+	l.closing.Do(func() { close(l.closed) })
+	return err
 }
 
 // CloseWrite passes on a half-close after a change of protocol.

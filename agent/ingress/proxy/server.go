@@ -20,7 +20,10 @@ func (p *Proxy) Serve(listener net.Listener, config *tls.Config) error {
 		return &http.Server{
 			Handler: p, ConnContext: clients.Context, ErrorLog: errorLog,
 			MaxHeaderBytes: headerBytesMax, ReadHeaderTimeout: p.limits.header, IdleTimeout: p.limits.idle,
-			HTTP2: &http.HTTP2Config{MaxConcurrentStreams: streamsMax, WriteByteTimeout: p.limits.stall},
+			HTTP2: &http.HTTP2Config{
+				MaxConcurrentStreams: streamsMax, WriteByteTimeout: p.limits.stall,
+				MaxReceiveBufferPerStream: uploadWindow, MaxReceiveBufferPerConnection: connectionWindow,
+			},
 		}
 	}
 	server := newServer()

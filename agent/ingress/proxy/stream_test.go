@@ -166,7 +166,10 @@ func TestGRPC(t *testing.T) {
 	r.check(err)
 	r.want(say(stream, "one"), "one")
 	server.Stop()
-	if _, err := stream.Recv(); err == nil || err == io.EOF || ctx.Err() != nil {
-		t.Errorf("a silent client whose instance has died gets %v", err)
-	}
+	_, err = stream.Recv()
+	r.want(status.Code(err).String(), "Unavailable") // the code at which clients call again
+
+	r.route(routes{"shop.test": nil})
+	_, err = client.EmptyCall(ctx, &testpb.Empty{})
+	r.want(status.Code(err).String(), "Unavailable")
 }

@@ -18,6 +18,7 @@ type Conn struct {
 	local  netip.Addr
 	set    *Set
 	ending atomic.Bool
+	linger atomic.Bool
 	once   sync.Once
 	closed chan struct{}
 
@@ -53,6 +54,10 @@ func Of(ctx context.Context) *Conn { return ctx.Value(connKey{}).(*Conn) }
 
 // Close closes the connection, and takes it out of its set.
 func (c *Conn) Close() error {
+	if c.linger.Swap(false) {
+		go c.discardAndClose()
+		return nil
+	}
 	err := c.TCPConn.Close()
 	c.once.Do(func() {
 		c.set.remove(c)
@@ -60,6 +65,20 @@ func (c *Conn) Close() error {
 	})
 	return err
 }
+
+func (c *Conn) discardAndClose() {
+	defer c.Close()
+	err := c.CloseWrite()
+	buffer := make([]byte, 16<<10)
+	for end := time.Now().Add(lingerTime); err == nil && time.Now().Before(end); {
+		c.SetReadDeadline(time.Now().Add(lingerSilence))
+		_, err = c.Read(buffer)
+	}
+}
+
+// Linger makes the next Close discard what the client still sends, for a while. Many clients read
+// an answer only after their whole upload, and a reset would hide it.
+func (c *Conn) Linger() { c.linger.Store(true) }
 
 // IsEnding says whether an answer should ask the client to close the connection.
 func (c *Conn) IsEnding() bool { return c.ending.Load() }

@@ -18,6 +18,8 @@ const (
 	// quietTime is how long a connection must be unused before it is closed. A client that comes
 	// back sooner is told to close, with its answer.
 	quietTime = time.Second
+	// The rest of an upload is discarded for lingerTime, unless it pauses for lingerSilence.
+	lingerTime, lingerSilence = 30 * time.Second, 3 * time.Second
 )
 
 // Set has the open connections.
