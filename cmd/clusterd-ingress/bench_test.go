@@ -30,7 +30,7 @@ import (
 
 const (
 	bin    = "../../bin/"
-	rounds = 5
+	rounds = 11
 
 	haproxyDefaults = "global\n maxconn 400\ndefaults\n mode http\n timeout connect 5s\n timeout client 1m\n timeout server 1m\n"
 	caddyfile       = `{
@@ -68,23 +68,36 @@ func BenchmarkProxy(tb *testing.B) {
 	b.start(exec.Command(bin+"rivals/usr/bin/caddy", "run", "--adapter", "caddyfile", "--config", b.write(fmt.Sprintf(caddyfile, caddy.Port(), certificate, instance))))
 	b.haproxy("listen proxy\n bind %s ssl crt %s\n option forwardfor\n server site %s\n", haproxy, certificate, instance)
 	var rates, tails [3][]float64
-	for range rounds {
-		for i, address := range []netip.AddrPort{ours, caddy, haproxy} {
-			rate, tail := b.wrk(address)
+	proxies := []netip.AddrPort{ours, caddy, haproxy}
+	for round := range rounds {
+		for turn := range proxies {
+			i := (round + turn) % len(proxies)
+			rate, tail := b.wrk(proxies[i])
 			rates[i], tails[i] = append(rates[i], rate), append(tails[i], tail)
 		}
 	}
 	const row = "%-32s %10.1f %10.1f %10.1f %10.2f %10.2f   better than Caddy\n"
 	fmt.Printf("\n%-32s %10s %10s %10s %10s %10s   goal\n", "", "clusterd", "Caddy", "HAProxy", "÷ Caddy", "÷ HAProxy")
 	for i, values := range [][3][]float64{rates, tails} {
-		median := func(of int) float64 { return slices.Sorted(slices.Values(values[of]))[rounds/2] }
-		fmt.Printf(row, []string{"requests a second over TLS", "99th percentile, ms"}[i], median(0), median(1), median(2), median(0)/median(1), median(0)/median(2))
+		fmt.Printf(row, []string{"requests a second over TLS", "99th percentile, ms"}[i], median(values[0]), median(values[1]), median(values[2]),
+			medianRatio(values[0], values[1]), medianRatio(values[0], values[2]))
 	}
 	const memoryRow = "%-32s %10.1f %46s%s\n"
 	fmt.Printf(memoryRow, "memory at rest, MiB", resting, "", "≤ 20")
 	fmt.Printf(memoryRow, "the same, after the load", b.restingMiB(ours, pid), "", "")
 	fmt.Printf(memoryRow, "the same, with 1,000 routes", b.restingMiB(b.ingress(instance, 1000)), "", "≤ 60")
 	b.ReportMetric(0, "ns/op")
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
+// medianRatio compares round by round, so that a change of the host's load affects both sides.
+func medianRatio(ours, theirs []float64) float64 {
+	ratios := make([]float64, len(ours))
+	for i := range ours {
+		ratios[i] = ours[i] / theirs[i]
+	}
+	return median(ratios)
 }
 
 func (b bench) check(err error) {
@@ -210,8 +223,9 @@ func (b bench) restingMiB(address netip.AddrPort, pid int) float64 {
 	return kib / 1024
 }
 
+// wrk has few connections, because their handshakes are part of each round, and cost it 10 ms each.
 func (b bench) wrk(address netip.AddrPort) (perSecond, tailMs float64) {
-	out, err := exec.Command("wrk", "--threads=1", "--connections=64", "--duration=4s", "--timeout=4s", "--latency", b.await(address)).CombinedOutput()
+	out, err := exec.Command("wrk", "--threads=1", "--connections=32", "--duration=4s", "--timeout=4s", "--latency", b.await(address)).CombinedOutput()
 	if err != nil || regexp.MustCompile(`Non-2xx|Socket errors|\s0 requests`).Match(out) {
 		b.Fatalf("wrk: %v\n%s", err, out)
 	}
