@@ -41,13 +41,15 @@ func TestDeployerIsListedExpiresAndIsRevoked(t *testing.T) {
 	}
 }
 
+const routedAPI = "shop-api.service launched [alpha alive: assigned launched /active/]\n"
+
 func TestDeployerSeesItsOwnSet(t *testing.T) {
 	r := twoSets(t)
 	r.applyTo("shop", ownUnit, ownText+"Environment=A=b\n")
 	ci := r.deployer("shop", "shop-staging")
 	list, err := ci.Units(r.ctx)
 	must(t, err)
-	if got := show(list.Units...); got != "shop-network.service loaded\nshop-web.service launched pending(runs the conflicting another unit) [alpha alive: assigned launched loaded/active/running]\n" {
+	if got := show(list.Units...); got != routedAPI+"shop-network.service loaded\nshop-web.service launched pending(runs the conflicting another unit) [alpha alive: assigned launched loaded/active/running]\n" {
 		t.Errorf("units: %s", got)
 	}
 	if text, err := ci.File(r.ctx, unit.HashOf([]byte(ownText))); string(text) != ownText {
@@ -121,7 +123,7 @@ func TestDeployersCertificateOnAnOrdinaryMachine(t *testing.T) {
 	_, socket, _ := serve(t, ctx, &running, Config{Cluster: testCluster, Machine: machineB, Credentials: r.credentials(pki.Machine, string(machineB)),
 		Forward: Forward{Endpoints: func() []string { return []string{r.tcp} }, CA: dir.File("ca.crt"), Certificate: dir.File("operator.crt"), Key: dir.File("operator.key")}})
 	root := r.dial(socket, nil)
-	if list, err := root.Units(r.ctx); err != nil || len(list.Units) != 2 || list.Units[0].Name != "shop-network.service" || list.Units[1].Name != ownUnit {
+	if list, err := root.Units(r.ctx); err != nil || len(list.Units) != 3 || list.Units[1].Name != "shop-network.service" || list.Units[2].Name != ownUnit {
 		t.Errorf("units: %v, %v", show(list.Units...), err)
 	}
 	if _, err := root.ExecOn(r.ctx, machineA, api.Exec{Argv: []string{"id"}}); api.ExitCode(err) != api.ExitRefused {

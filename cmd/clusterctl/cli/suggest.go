@@ -40,7 +40,7 @@ var foreignCommands = map[string]string{
 	"unset-environment": "variables are in the unit's file, in Environment=: clusterctl edit UNIT",
 	// kubectl
 	"create":        "a unit is a file: clusterctl start FILE, or clusterctl run IMAGE",
-	"expose":        "ports are in the unit's file, in PublishPort=; to see its addresses: clusterctl names",
+	"expose":        "ports are in the unit's file, in PublishPort=, and so are public names, in Route=; see clusterctl names and clusterctl routes",
 	"label":         "see clusterctl machine set --help",
 	"annotate":      "see clusterctl machine set --help",
 	"taint":         "see clusterctl machine cordon --help",
@@ -102,7 +102,8 @@ func UnknownCommand(cmd *cobra.Command, words []string) error {
 	name := words[0]
 	fix := "see " + cmd.CommandPath() + " --help"
 	meant := equivalentCommands(cmd, name)
-	if advice := adviceFor(words); len(meant) == 0 && advice != "" && !cmd.HasParent() {
+	aboutUnits := name == "enable" || name == "disable" // not the ingress's
+	if advice := adviceFor(words); (len(meant) == 0 || aboutUnits) && advice != "" && !cmd.HasParent() {
 		return UsageError("no command %q; %s", name, advice)
 	}
 	if len(meant) == 0 && name != "" { // an empty name is a prefix of every command

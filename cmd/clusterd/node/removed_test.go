@@ -74,6 +74,7 @@ func newMachine(t *testing.T, dataDir string, id *identity.Identity, log *slog.L
 	must(t, err)
 	d := &daemon{Config: config.Defaults(), id: self, log: log}
 	d.DataDir, d.RunDir, d.PeerPort, d.GatePort = dataDir, t.TempDir(), storetest.FreePort(), storetest.FreePort()
+	d.proxy = d.newInstaller()
 	d.connectMember()
 	return d
 }
