@@ -226,12 +226,15 @@ func (c *checker) checkCreate(kind Kind, cmd command) subject {
 // beginning of an ID and by the name of a file, so a name must look like neither.
 func (c *checker) needName(kind Kind, w word) {
 	const idPrefixMin = 4
+	standIns := string(unit.Name("").StandIn())
 	switch {
 	case byInstance(c.name, w.written):
 	case !run.IsName(w.text) || container.IsQuadlet(w.text):
 		c.refuse(w.line, clip(w.text)+" can't be a deployer's "+string(kind), "use letters, digits and _.- only, and no suffix of a unit file")
 	case kind == Container && strings.HasPrefix(w.text, unit.HolderPrefix):
 		c.refuse(w.line, "container names that begin with "+unit.HolderPrefix+" are reserved for the machine", "choose another name")
+	case kind == Container && strings.HasPrefix(w.text, standIns):
+		c.refuse(w.line, "container names that begin with "+standIns+" are reserved for stand-ins", "choose another name")
 	case len(w.text) >= idPrefixMin && strings.Trim(w.text, "0123456789abcdef") == "":
 		c.refuse(w.line, "the "+string(kind)+" "+clip(w.text)+" could be the ID of another one", "choose a name that is not a hexadecimal number")
 	default:

@@ -119,7 +119,7 @@ var plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]*(@[A-Za-z0-9_.-]*
 
 // systemName matches the services of systemd and clusterd that control a machine. A key that
 // names a unit means the machine's own, if there is one.
-var systemName = regexp.MustCompile(`^((systemd|cluster|nsrun|initrd|dbus)-|(clusterd|nsrun|systemd|dbus|sshd?|rescue|emergency|debug-shell|halt|poweroff|reboot|kexec)(\.service$|\.timer$|@)|([a-z]+-)?getty[.@]|(user|user-runtime-dir|modprobe)@)`)
+var systemName = regexp.MustCompile(`^((systemd|cluster|nsrun|initrd|dbus)-|(clusterd|ingress-address|nsrun|systemd|dbus|sshd?|rescue|emergency|debug-shell|halt|poweroff|reboot|kexec)(\.service$|\.timer$|@)|([a-z]+-)?getty[.@]|(user|user-runtime-dir|modprobe)@)`)
 
 func (c *checker) checkName() {
 	switch {

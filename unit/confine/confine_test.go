@@ -162,7 +162,7 @@ func TestRefusedValues(t *testing.T) {
 			"Network=shop.network:mac=02:00:00:00:00:01", "Network=other,%p.network",
 			"PublishPort=80", "PublishPort=192.0.2.1:443:443", "PublishPort=${PORT}:80",
 			"AddCapability=SYS_ADMIN", "AddCapability=CHOWN,NET_ADMIN", "AddCapability=all", "Sysctl=net.ipv4.ip_forward=1", "Ulimit=rtprio=9",
-			"Timezone=../../../etc/%p", "ContainerName=db.container", "ContainerName=3fa9", "ContainerName=%H",
+			"Timezone=../../../etc/%p", "ContainerName=db.container", "ContainerName=3fa9", "ContainerName=%H", "ContainerName=cluster-standin-systemd-db",
 			"Secret=${NAME}", "Secret=key,mode=%i", "ReloadCmd=--env-file=/etc/app.env true", "LogOpt=tag=clusterd",
 			`PodmanArgs=--log-opt "tag=a\nExecStartPre=/bin/true"`,
 		},
@@ -287,6 +287,16 @@ func TestOverlayNetworks(t *testing.T) {
 	r := check("web.service", base+"Network=shop.network\n")
 	if !slices.Contains(r.Needs, Need{Claim: Claim{NetworkFile, "shop-network.service"}, Line: 4}) {
 		t.Errorf("a member needs %v", r.Needs)
+	}
+}
+
+func TestAPortMayBeOnTheUnitsOwnAddress(t *testing.T) {
+	const address = "[X-Cluster]\nAddress=192.0.2.25/24\n"
+	if r := check("web.service", base+"PublishPort=192.0.2.25:25:25\nPublishPort=192.0.2.26:26:26\n"+address); !slices.Equal(r.lines(), []int{5}) {
+		t.Errorf("got %v", r.Refused)
+	}
+	if r := check(unit.IngressAddress, base); len(r.Refused) != 1 {
+		t.Errorf("under the name of the ingress's own unit: got %v", r.Refused)
 	}
 }
 

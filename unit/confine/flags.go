@@ -1,6 +1,7 @@
 package confine
 
 import (
+	"net/netip"
 	"path"
 	"regexp"
 	"slices"
@@ -149,12 +150,18 @@ func (c *checker) checkPort(w word) {
 		c.refuse(w.line, "PublishPort="+clip(w.text)+": "+err.Error(), "")
 	case p.First == 0:
 		c.refuse(w.line, "PublishPort="+clip(w.text)+" takes any free port of the machine", "name a port that is granted to the set, as in 8080:80")
-	case !slices.Contains([]string{"", "0.0.0.0", "::", "127.0.0.1", "::1"}, p.Address):
-		c.refuse(w.line, "a deployer may not publish a port at the address "+p.Address, "leave the address out, or write 127.0.0.1")
+	case !slices.Contains([]string{"", "0.0.0.0", "::", "127.0.0.1", "::1"}, p.Address) && !c.floats(p.Address):
+		c.refuse(w.line, "a deployer may not publish a port at the address "+p.Address, "leave the address out, or write 127.0.0.1 or the unit's Address=")
 	default:
 		ports := unit.Port{Protocol: p.Protocol, Number: p.First, Last: p.Last}
 		c.Needs = append(c.Needs, Need{Claim: Claim{Port, ports.String()}, Line: w.line, Ports: ports})
 	}
+}
+
+// floats says whether an address is one of the unit's Address=, which need a grant.
+func (c *checker) floats(address string) bool {
+	ip, _ := netip.ParseAddr(address)
+	return slices.ContainsFunc(c.source.Frontend(c.name).Addresses, func(a unit.AtLine[netip.Prefix]) bool { return a.Value.Addr() == ip })
 }
 
 // checkSecret also requires that the cluster sees the secret in the file. It delivers only those,
