@@ -73,7 +73,8 @@ func (x *index) awaitsSuccessor(u *unitEntry, id registry.MachineID) bool {
 // mayRunTwice says that a unit's next machine doesn't wait for it to stop.
 func (x *index) mayRunTwice(name unit.Name) bool {
 	options := x.cluster.Unit(name).Options
-	return options.Fencing == unit.FencingNone && len(options.Addresses()) == 0 && !x.files.isJob(x.records.unit(name))
+	order, _ := unit.OptionValue(&options, updateorder.Key())
+	return order != updateorder.StopFirst && options.Fencing == unit.FencingNone && len(options.Addresses()) == 0 && !x.files.isJob(x.records.unit(name))
 }
 
 // departing is the assignment of a unit that leaves a live machine.

@@ -28,6 +28,12 @@ func TestAUnitThatStartsFirstLingers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { story(t, nil, append([]step{{given: begin}}, steps...)...) })
 	}
+	t.Run("but not with a required unit that stops first", func(t *testing.T) {
+		story(t, nil,
+			step{given: machines + "unit b.service launched UpdateOrder=stop-first\nassigned m1 b.service launched\nobserved m1 b.service active\n" +
+				"unit a.service launched UpdateOrder=start-first Requires=b.service" + running},
+			step{given: drain.given, want: "put assignments/m2/a.service launched g1 + " + stops + "\nput assignments/m2/b.service launched g1 + put assignments/m1/b.service gone g1"})
+	})
 	t.Run("with a unit that it requires", func(t *testing.T) {
 		story(t, nil,
 			step{given: machines + "unit b.service launched\nassigned m1 b.service launched\nobserved m1 b.service active\n" +
