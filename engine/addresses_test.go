@@ -39,6 +39,10 @@ func TestOneMachineAtATimeHasAnAddress(t *testing.T) {
 			{given: "shutdown m1\nunit a.service gone g2 Fencing=manual" + address + "\nunit b.service launched" + address, want: "put assignments/m1/a.service gone g2\n" +
 				"put pending/b.service m1 is shut down, and a.service may still have the address 192.0.2.53 there; once that machine is off, confirm it: clusterctl machine confirm-dead m1"},
 			{given: "confirmed m1", want: "put assignments/m2/b.service launched g1 + delete pending/b.service"}},
+		"the ingress's own stays on ingress machines": {
+			{given: "machine m1 ingress edge=1 at:192.0.2.1/24\nmachine m2 ingress edge=2 at:192.0.2.2/24\nenabled edge=1\nunit ingress-address.service launched" + address,
+				want: "put assignments/m1/ingress-address.service launched g1"},
+			{given: "observed m1 ingress-address.service active\nenabled edge=2", want: "put assignments/m1/ingress-address.service gone g1"}},
 		"it leaves a machine that has lost its network": {{given: begin},
 			{given: "machine m1 ingress at:198.51.100.1/24", want: "put assignments/m1/a.service gone g1"}},
 	} {

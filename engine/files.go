@@ -144,7 +144,7 @@ func (fs *files) apply(h unit.Hash, e registry.Event) {
 	f.modified, f.same, f.ends = modified(e), nil, unasked
 	f.noHandlers = !e.Deleted && !bytes.Contains(e.Value, []byte("OnFailure")) && !bytes.Contains(e.Value, []byte("OnSuccess"))
 	f.networks = !e.Deleted && bytes.Contains(e.Value, []byte(networkSuffix))
-	f.floats = !e.Deleted && bytes.Contains(e.Value, []byte("Address"))
+	f.floats = !e.Deleted && unit.MayHaveAddress(e.Value)
 	fs.anyFloats = fs.anyFloats || f.floats
 	fs.anyNetworks = fs.anyNetworks || f.networks
 	before := f.bundled // they are kept for as long as the text is

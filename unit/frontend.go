@@ -3,10 +3,15 @@ package unit
 import (
 	"bytes"
 	"net/netip"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/clusterd/clusterd/unit/floating"
 	"github.com/clusterd/clusterd/unit/route"
 )
+
+// IngressAddress is the unit that has the floating addresses of the ingress.
+const IngressAddress Name = "ingress-address.service"
 
 // Frontend is what callers from outside know a unit by. Its parts are unique in the cluster, so
 // each has the line that a refusal names.
@@ -23,8 +28,20 @@ type AtLine[T any] struct {
 }
 
 // MayHaveFrontend rules out most texts without parsing them.
-func MayHaveFrontend(text []byte) bool {
-	return (bytes.Contains(text, []byte("Route")) || bytes.Contains(text, []byte("Address"))) && bytes.Contains(text, []byte("[X-"))
+func MayHaveFrontend(text []byte) bool { return MayHaveAddress(text) || beginsAWord(text, "Route") }
+
+// MayHaveAddress is the same for Address= alone. Many hardened units have RestrictAddressFamilies=.
+func MayHaveAddress(text []byte) bool { return beginsAWord(text, "Address") }
+
+// beginsAWord says whether a word occurs other than in the middle or at the end of a longer one.
+func beginsAWord(text []byte, word string) bool {
+	for {
+		before, after, found := bytes.Cut(text, []byte(word))
+		if last, _ := utf8.DecodeLastRune(before); !found || !unicode.IsLetter(last) {
+			return found
+		}
+		text = after
+	}
 }
 
 // Frontend reads Route=, Address= and RouteCertificate=. It leaves out the values that

@@ -12,16 +12,20 @@ import (
 const (
 	RuleAddress     = "address"
 	RuleNoAddresses = "no-addresses"
+	RuleNoProxy     = "no-proxy"
 )
 
 // againstIngress says why a machine can't have a unit that needs the ingress's software, and these
-// floating addresses; its rule is empty if it can.
-func (m *machine) againstIngress(needs bool, all []netip.Prefix) problem {
+// floating addresses; its rule is empty if it can. fronts says that they lead to the proxy.
+func (m *machine) againstIngress(needs, fronts bool, all []netip.Prefix) problem {
 	if len(all) > 0 && !m.Floats {
 		return problem{RuleNoAddresses, "can't have a floating address, as Address= requires: its clusterd is too old"}
 	}
 	if needs && !m.Floats {
 		return problem{RuleNoRoutes, "doesn't know Route= and UpdateOrder=: its clusterd is too old"}
+	}
+	if fronts && !m.Ingress {
+		return problem{RuleNoProxy, "is not an ingress machine; see clusterctl ingress show"}
 	}
 	if address, lacks := m.lacksNetwork(all); lacks {
 		return problem{RuleAddress, "is on no network that has " + address.Addr().String()}
@@ -55,7 +59,7 @@ func (r *refusals) addresses() {
 	all := r.u.class.options.Addresses()
 	for slot := range r.ready.all() {
 		m := r.c.bySlot[slot]
-		if p := m.againstIngress(true, all); p.rule != "" {
+		if p := m.againstIngress(true, r.u.class.fronts, all); p.rule != "" {
 			r.one(p.rule, p.detail, m)
 		}
 	}

@@ -15,6 +15,7 @@ type class struct {
 	refs    int
 	options unit.Options
 	renamed bool // it was applied with --as
+	fronts  bool // it has the addresses of the ingress
 	systemd int
 	source  string
 	mask    *mask // nil: any machine will do
@@ -46,16 +47,18 @@ type wants struct {
 	volumes   []string
 	set       string
 	unbounded unit.Unbounded
+	fronts    bool
 }
 
 func (u Unit) wants() wants {
-	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Set, u.Unbounded}
+	fronts := u.Name == unit.IngressAddress && len(u.Options.Addresses()) > 0
+	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Set, u.Unbounded, fronts}
 }
 
 // key identifies a class. Line numbers and warnings are not part of it.
 func (w wants) key(to []byte) []byte {
 	o := &w.options
-	to = append(appendText(to, w.source), flag(o.Global), flag(o.Fresh), flag(isRenamed(o)), flag(o.NeedsIngress()))
+	to = append(appendText(to, w.source), flag(o.Global), flag(o.Fresh), flag(isRenamed(o)), flag(o.NeedsIngress()), flag(w.fronts))
 	to = appendText(append(to, byte(o.Fencing), flag(w.unbounded.Memory), flag(w.unbounded.CPU)), w.set)
 	to = appendInt(appendInt(to, w.systemd), o.Priority)
 	to = appendText(to, o.MachineID)
@@ -113,7 +116,7 @@ func (c *Cluster) classOf(w wants) *class {
 	if k == nil {
 		k = &class{key: string(c.buffer), options: w.options, systemd: w.systemd, source: w.source, needs: w.needs, ports: w.ports, volumes: w.volumes}
 		k.needy, k.renamed = needy(w.needs), isRenamed(&k.options)
-		k.set, k.unbounded = w.set, w.unbounded
+		k.set, k.unbounded, k.fronts = w.set, w.unbounded, w.fronts
 		k.mask = c.maskOf(k)
 		for _, text := range w.options.Conflicts {
 			k.conflicts = append(k.conflicts, c.conflicts.acquire(text))
@@ -177,6 +180,7 @@ type mask struct {
 	fenced  bool // it needs a machine that ends units by itself
 	renamed bool // it needs one that knows renamed sets
 	ingress bool // it needs one whose clusterd has the ingress
+	fronts  bool // it needs an ingress machine
 	needs   []unit.Requirement
 	floats  []netip.Prefix // it needs one that can have these addresses
 	epoch   int            // of the table
@@ -190,11 +194,11 @@ func (c *Cluster) maskOf(k *class) *mask {
 	if !ingress && o.MachineID == "" && k.systemd == 0 && len(o.Requirements) == 0 && !fenced && !k.renamed {
 		return nil
 	}
-	key := appendRequirements(appendText(append(appendInt(nil, k.systemd), flag(fenced), flag(k.renamed), flag(ingress)), o.MachineID), o.Requirements)
+	key := appendRequirements(appendText(append(appendInt(nil, k.systemd), flag(fenced), flag(k.renamed), flag(ingress), flag(k.fronts)), o.MachineID), o.Requirements)
 	key = appendAddresses(key, floats)
 	m := c.masks[string(key)]
 	if m == nil {
-		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, renamed: k.renamed, ingress: ingress, needs: o.Requirements, floats: floats}
+		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, renamed: k.renamed, ingress: ingress, fronts: k.fronts, needs: o.Requirements, floats: floats}
 		c.masks[m.key] = m
 	}
 	m.refs++
@@ -220,7 +224,7 @@ func (t *table) fit(m *mask) *set {
 
 // takes says whether a machine has what m asks of metadata and systemd.
 func (m *mask) takes(on *machine) bool {
-	if m.systemd > on.systemd && on.systemd > 0 || m.fenced && !on.Fences || m.renamed && !on.SetNames || on.againstIngress(m.ingress, m.floats).rule != "" {
+	if m.systemd > on.systemd && on.systemd > 0 || m.fenced && !on.Fences || m.renamed && !on.SetNames || on.againstIngress(m.ingress, m.fronts, m.floats).rule != "" {
 		return false
 	}
 	for _, r := range m.needs {

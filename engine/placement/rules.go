@@ -380,7 +380,7 @@ func (c *Cluster) suits(k *checks, u *member, m *machine) bool {
 	if u.class.renamed && !m.SetNames && !k.add(RuleAppliedAs, lacksSetNames) {
 		return false
 	}
-	if p := m.againstIngress(u.class.options.NeedsIngress(), u.class.options.Addresses()); p.rule != "" && !k.add(p.rule, p.detail) {
+	if p := m.againstIngress(u.class.options.NeedsIngress(), u.class.fronts, u.class.options.Addresses()); p.rule != "" && !k.add(p.rule, p.detail) {
 		return false
 	}
 	if need := u.class.systemd; need > m.systemd && m.systemd > 0 &&

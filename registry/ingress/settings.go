@@ -5,11 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/unit"
 )
-
-// AddressUnit is the unit that has the floating addresses of the ingress.
-const AddressUnit unit.Name = "ingress-address.service"
 
 // AskedMax is how many ingress machines [ShowCall] asks for the state of their proxies.
 const AskedMax = 64

@@ -141,7 +141,7 @@ func TestFrontends_CertificateAndWarning(t *testing.T) {
 	r := newFrontendRig(t)
 	r.setCertificate("", "tls")
 	applied, err := r.client.Apply(r.ctx, intoSet("shop", "web.service", fronted("shop", "Route=shop.example\nRouteCertificate=tls")))
-	if must(t, err); !strings.Contains(fmt.Sprint(applied.Notes), "web.service:6: Route= has no effect while the ingress is not enabled") {
+	if must(t, err); !strings.Contains(fmt.Sprint(applied.Notes), "web.service:6: nothing serves Route= while the ingress is not enabled") {
 		t.Errorf("the notes are %q", applied.Notes)
 	}
 	before := r.unit("web.service")

@@ -75,7 +75,7 @@ func New(unitDir, nsrun, fenced string) *Hook {
 }
 
 func addressesOf(u hook.Unit) []netip.Prefix {
-	if u.File == nil || u.Name.Type() != "service" || !bytes.Contains(u.Source, []byte("Address")) {
+	if u.File == nil || u.Name.Type() != "service" || !unit.MayHaveAddress(u.Source) {
 		return nil
 	}
 	options, _ := u.File.Options(u.Name) // the engine places no unit whose options are wrong

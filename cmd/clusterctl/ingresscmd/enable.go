@@ -60,7 +60,7 @@ one, such as --address=, clears it.`,
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		state, err := ingress.ShowCall.Do(cmd.Context(), client, api.None{})
 		if err == nil {
-			err = typed.applyTo(&state, flags)
+			err = typed.applyTo(&state.Settings, flags)
 		}
 		if err == nil {
 			state, err = ingress.EnableCall.Do(cmd.Context(), client, state.Settings)
@@ -79,13 +79,9 @@ one, such as --address=, clears it.`,
 }
 
 // applyTo changes the settings whose flags were given.
-func (f enableFlags) applyTo(state *ingress.State, given *pflag.FlagSet) (err error) {
-	s := &state.Settings
+func (f enableFlags) applyTo(s *ingress.Settings, given *pflag.FlagSet) (err error) {
 	switch {
 	case !given.Changed("machines"):
-		if len(s.Machines) > 0 && len(state.Machines) > 0 { // without those that were removed since
-			s.Machines = output.Map(state.Machines, func(m ingress.Machine) string { return string(m.Machine) })
-		}
 	case strings.ContainsAny(f.machines, "=<>!("):
 		s.Machines, s.Metadata = nil, f.machines
 	default:

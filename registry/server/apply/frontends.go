@@ -282,7 +282,7 @@ func (c *changeSet) noteIngress(view registry.View, steps []step) {
 	reader := ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(view, h) })
 	for _, s := range steps {
 		if front, _ := reader.Of(s.name, s.file); len(front.Hosts) > 0 && s.bringsNew(view) {
-			c.notes = append(c.notes, fmt.Sprintf("%s:%d: Route= has no effect while the ingress is not enabled; an admin enables it with: clusterctl ingress enable", s.name, front.Hosts[0].Line))
+			c.notes = append(c.notes, fmt.Sprintf("%s:%d: nothing serves Route= while the ingress is not enabled; an admin enables it with: clusterctl ingress enable", s.name, front.Hosts[0].Line))
 			return
 		}
 	}

@@ -84,20 +84,20 @@ func (h handlers) disable(r *route.Request, _ api.None) error {
 
 // setAddressUnit starts, changes or destroys the unit that has the floating addresses.
 func (h handlers) setAddressUnit(r *route.Request, p *status.Snapshot, next *registry.Ingress) error {
-	has := registry.Lookup[registry.Unit](p.View, registry.UnitKey(ingress.AddressUnit))
+	has := registry.Lookup[registry.Unit](p.View, registry.UnitKey(unit.IngressAddress))
 	text, _ := p.View.Get(registry.FileKey(unit.Hash(has.GetFile())))
-	ours := bytes.HasPrefix(text.Value, []byte(addressHeader))
-	a := api.Apply{Changes: []api.Change{{Name: ingress.AddressUnit, Target: api.TargetGone}}, Why: api.ReasonOf(r.Header)}
+	ours := has.GetSet() == "" && bytes.HasPrefix(text.Value, []byte(addressHeader))
+	a := api.Apply{Changes: []api.Change{{Name: unit.IngressAddress, Target: api.TargetGone}}, Why: api.ReasonOf(r.Header)}
 	switch {
 	case len(next.GetAddresses()) == 0 && !ours:
 		return nil
 	case has != nil && !ours:
-		return api.Conflict("the unit %s is not the ingress's own, which needs that name; destroy it, or give it another name", ingress.AddressUnit)
+		return api.Conflict("the unit %s is not the ingress's own, which needs that name; destroy it, or give it another name", unit.IngressAddress)
 	case len(next.GetAddresses()) > 0:
-		file := addressFile(next, p)
+		file := addressFile(next)
 		hash := unit.HashOf(file)
 		a.Files = map[unit.Hash][]byte{hash: file}
-		a.Changes[0] = api.Change{Name: ingress.AddressUnit, File: hash, Replace: true, Target: api.TargetLaunched}
+		a.Changes[0] = api.Change{Name: unit.IngressAddress, File: hash, Replace: true, Target: api.TargetLaunched}
 	}
 	_, err := h.apply(r, a)
 	return err

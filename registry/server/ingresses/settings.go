@@ -31,10 +31,13 @@ func setRecord(r *registry.Ingress, p *status.Snapshot, s ingress.Settings) erro
 	}
 	r.Version, r.Metadata = registry.RecordVersion, s.Metadata
 	r.AcmeDirectory, r.AcmeEmail, r.AcmeRoots = s.ACME.Directory, s.ACME.Email, s.ACME.Roots
+	before := r.MachineIds
 	r.MachineIds, r.TrustedProxies, r.Addresses = nil, nil, nil
 	for _, name := range s.Machines {
 		id, err := p.Find(name)
-		if err != nil {
+		if slices.Contains(before, name) { // it may have been removed since
+			id = registry.MachineID(name)
+		} else if err != nil {
 			return err
 		}
 		r.MachineIds = appendNew(r.MachineIds, string(id))
@@ -71,7 +74,7 @@ func checkSelection(s ingress.Settings) error {
 	if len(s.Machines) > 0 {
 		return api.BadRequest("machines are both named and selected by metadata; do one of the two")
 	}
-	if strings.ContainsFunc(s.Metadata, func(c rune) bool { return unicode.IsControl(c) || c == '\\' }) { // it becomes a line of a unit
+	if strings.ContainsFunc(s.Metadata, func(c rune) bool { return unicode.IsControl(c) || c == '\\' }) {
 		return api.BadRequest("machines %q: metadata has no control character and no backslash", s.Metadata)
 	}
 	if _, err := unit.ParseRequirements(s.Metadata); err != nil {
@@ -117,15 +120,12 @@ func prefixes(texts []string) (all []netip.Prefix) {
 	return all
 }
 
-// addressHeader begins the file of [ingress.AddressUnit], and tells it from an operator's own unit.
+// addressHeader begins the file of [unit.IngressAddress], and tells it from an operator's own unit.
 const addressHeader = "# Written by clusterctl ingress enable.\n"
 
-// addressFile is the file of [ingress.AddressUnit]. It has no process.
-func addressFile(r *registry.Ingress, p *status.Snapshot) []byte {
-	where := r.Metadata
-	for _, id := range r.MachineIds {
-		where = strings.TrimSpace(where + " hostname=" + p.Called(registry.MachineID(id)))
-	}
+// addressFile is the file of [unit.IngressAddress]. It has no process. Placement keeps it on
+// ingress machines.
+func addressFile(r *registry.Ingress) []byte {
 	return fmt.Appendf(nil, `%s[Unit]
 Description=Floating address of the ingress
 
@@ -136,8 +136,7 @@ ExecStart=/bin/true
 
 [X-Cluster]
 Address=%s
-MachineMetadata=%s
 Priority=1000
 UpdateSettle=1s
-`, addressHeader, strings.Join(r.Addresses, " "), strings.ReplaceAll(where, "%", "%%"))
+`, addressHeader, strings.Join(r.Addresses, " "))
 }
