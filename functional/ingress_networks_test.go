@@ -16,7 +16,6 @@ func TestIngressOnNetworks(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "guests", Machines: 2})
 	c.installCaller()
 	c.ctl("ingress", "enable")
-	c.everywhere("sh", "-c", "[ -e /run/clusterd-ingress ] || install -d -o 61999 /run/clusterd-ingress") // TEMP
 	route := func(host string) string { return pinned("m2") + "Route=" + host + ".example.org\nRoutePort=7000\n" }
 	dir := c.dir(map[string]string{
 		"shop.network":     overlayNetwork + "Internal=yes\n",
@@ -86,7 +85,7 @@ func (r routedNetworks) onlyProxyReaches() {
 // receiverLimitsGuest gives the guest a container that the cluster has not placed.
 func (r routedNetworks) receiverLimitsGuest() {
 	const script = "/caller brief tcp $0; /caller brief tcp $1"
-	out, _ := r.on("m1", "nsrun", "run", "--rm", "--network=shop.network", "-v", "/var/lib/caller:/caller:ro", "busybox", "sh", "-c", script, r.addressOf("front"), r.addressOf("db"))
+	out, _ := r.on("m1", "nsrun", "run", "--quiet", "--rm", "--network=shop.network", "-v", "/var/lib/caller:/caller:ro", "busybox", "sh", "-c", script, r.addressOf("front"), r.addressOf("db"))
 	if routed, other, _ := strings.Cut(out, "\n"); !strings.HasPrefix(routed, "front ") || !strings.HasPrefix(other, "failed:") {
 		r.Errorf("want an answer from the routed member only:\n%s", out)
 	}
@@ -109,7 +108,7 @@ func (r routedNetworks) outlivesReload() {
 	r.must("m1", "sh", "-c", `echo "$0" >/run/talk`, strings.Replace(script, "$0", front, 1))
 	r.must("m1", "systemd-run", "--unit=talk", "setpriv", "--reuid", user, "bash", "/run/talk")
 	r.says("m1", "talk", "front ")
-	r.everywhere("nft", "flush", "ruleset")
+	r.everywhere("sh", "-c", "nft list ruleset >/dev/null && nft flush ruleset")
 	for _, m := range r.running() {
 		r.proxyReaches(m, front, "front")
 	}
@@ -123,7 +122,7 @@ func (r routedNetworks) outlivesReload() {
 	// The call would also fail for want of a route for the answer, so count what leaves.
 	r.must("m1", "nft", `table ip spy { chain out { type filter hook postrouting priority 500; oifname "clusterd-wg" tcp flags syn counter; }; }`)
 	r.fails("m1", "/var/lib/caller", "brief", "tcp", front)
-	if counted := r.must("m1", "nft", "list table ip spy; delete table ip spy"); !strings.Contains(counted, "packets 0 ") {
+	if counted := r.must("m1", "sh", "-c", "nft list table ip spy && nft delete table ip spy"); !strings.Contains(counted, "packets 0 ") {
 		r.Errorf("root's packets have entered the tunnel:\n%s", counted)
 	}
 }

@@ -51,7 +51,7 @@ func TestJournalArgs(t *testing.T) {
 		want string
 	}{
 		{api.JournalRequest{Units: []string{"a.service", "b.service"}, Lines: 5, Reverse: true, Since: "@1", Grep: "x y"},
-			"--lines=5|--unit=a.service|--unit=b.service|--since=@1|--grep=x y|--reverse|--"},
+			"--lines=5|--unit=a.service|--unit=cluster-standin-a.service|--unit=b.service|--unit=cluster-standin-b.service|--since=@1|--grep=x y|--reverse|--"},
 		{api.JournalRequest{Lines: -1, Follow: true, Since: "@1", After: map[registry.MachineID]string{"m": "cursor"}, Show: []string{"A", "B"}},
 			"--lines=all|--output-fields=A,B|--after-cursor=cursor|--follow|--"},
 		{api.JournalRequest{Fields: [][]string{{"A=1", "B=2"}, {"A=3"}}}, "--lines=0|--|A=1|B=2|+|A=3"},
