@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -19,6 +20,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -33,7 +35,20 @@ const (
 	rounds = 11
 
 	haproxyDefaults = "global\n maxconn 400\ndefaults\n mode http\n timeout connect 5s\n timeout client 1m\n timeout server 1m\n"
-	caddyfile       = `{
+	// wrkScript holds the requests back until the handshakes are over, and counts from there. A
+	// handshake costs wrk 10 ms, during which it reads no answer: that would be the 99th percentile.
+	wrkScript = `local ffi = require("ffi")
+ffi.cdef("int clock_gettime(int, long *);")
+local time, monotonic = ffi.new("long[2]"), 1
+local function now()
+	ffi.C.clock_gettime(monotonic, time)
+	return tonumber(time[0]) * 1000 + tonumber(time[1]) / 1e6
+end
+local begin = now() + 1500
+function delay() return math.max(0, begin - now()) end
+function done(summary) print("Rate: " .. summary.requests / (summary.duration / 1e6 - 1.5)) end
+`
+	caddyfile = `{
 	admin off
 	auto_https off
 	ocsp_stapling off
@@ -85,7 +100,9 @@ func BenchmarkProxy(tb *testing.B) {
 	const memoryRow = "%-32s %10.1f %46s%s\n"
 	fmt.Printf(memoryRow, "memory at rest, MiB", resting, "", "≤ 20")
 	fmt.Printf(memoryRow, "the same, after the load", b.restingMiB(ours, pid), "", "")
-	fmt.Printf(memoryRow, "the same, with 1,000 routes", b.restingMiB(b.ingress(instance, 1000)), "", "≤ 60")
+	ours, pid = b.ingress(instance, 1000)
+	b.visit(ours, 1000)
+	fmt.Printf(memoryRow, "the same, with 1,000 routes", b.restingMiB(ours, pid), "", "≤ 60")
 	b.ReportMetric(0, "ns/op")
 }
 
@@ -126,11 +143,16 @@ func (b bench) freeAddress() netip.AddrPort {
 	return l.Addr().(*net.TCPAddr).AddrPort()
 }
 
+// ownSession gives a program its own share of the processors, as a service has.
+func ownSession() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+}
+
 func (b bench) start(cmd *exec.Cmd) {
 	log, err := os.Create(filepath.Join(b.TempDir(), "log"))
 	b.check(err)
 	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, ownSession()
 	cmd.Env = append(cmd.Env, "HOME="+b.TempDir(), "LD_LIBRARY_PATH="+bin+"rivals/libraries")
 	if err := cmd.Start(); err != nil {
 		b.Fatalf("%v; make bench builds and fetches the programs", err)
@@ -160,16 +182,35 @@ func (b bench) certificate(host route.Host) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})) + string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
 }
 
+func hostOf(i int) route.Host {
+	if i == 0 {
+		return "localhost"
+	}
+	return route.Host(fmt.Sprintf("site%04d.test", i))
+}
+
+// visit calls each route once, so that its certificate and its instance are in use.
+func (b bench) visit(address netip.AddrPort, routes int) {
+	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{
+		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", address.String()) },
+	}}
+	for i := range routes {
+		res, err := client.Get("https://" + string(hostOf(i)))
+		b.check(err)
+		if res.Body.Close(); res.StatusCode != http.StatusOK {
+			b.Fatalf("%s: %s", hostOf(i), res.Status)
+		}
+	}
+}
+
 // ingress starts the program as systemd does. Each route has a host, a certificate and a unit of its own.
 func (b bench) ingress(instance netip.AddrPort, routes int) (https netip.AddrPort, pid int) {
 	dir := b.TempDir()
 	b.check(os.Mkdir(dir+"/certificates", 0o700))
 	table := ingress.Table{Revision: 1}
 	for i := range routes {
-		host := route.Host("localhost")
-		if i > 0 {
-			host = route.Host(fmt.Sprintf("site%04d.test", i))
-		}
+		host := hostOf(i)
 		serving := ingress.Instance{Copy: ingress.Copy{Unit: unit.Name(host + ".service"), Machine: "m1"}, Address: instance, Ready: true}
 		table.Hosts = append(table.Hosts, ingress.Host{Name: host, Routes: []ingress.Route{{Path: "/", Instances: []ingress.Instance{serving}}}})
 		b.check(os.WriteFile(dir+"/certificates/"+string(host), []byte(b.certificate(host)), 0o600))
@@ -223,13 +264,14 @@ func (b bench) restingMiB(address netip.AddrPort, pid int) float64 {
 	return kib / 1024
 }
 
-// wrk has few connections, because their handshakes are part of each round, and cost it 10 ms each.
 func (b bench) wrk(address netip.AddrPort) (perSecond, tailMs float64) {
-	out, err := exec.Command("wrk", "--threads=1", "--connections=32", "--duration=4s", "--timeout=4s", "--latency", b.await(address)).CombinedOutput()
+	cmd := exec.Command("wrk", "--threads=1", "--connections=32", "--duration=4s", "--timeout=4s", "--latency", "--script", b.write(wrkScript), b.await(address))
+	cmd.SysProcAttr = ownSession()
+	out, err := cmd.CombinedOutput()
 	if err != nil || regexp.MustCompile(`Non-2xx|Socket errors|\s0 requests`).Match(out) {
 		b.Fatalf("wrk: %v\n%s", err, out)
 	}
-	perSecond, err = strconv.ParseFloat(b.find(`Requests/sec:\s*(\S+)`, out), 64)
+	perSecond, err = strconv.ParseFloat(b.find(`Rate:\s*(\S+)`, out), 64)
 	b.check(err)
 	tail, err := time.ParseDuration(b.find(`\n\s*99%\s*(\S+)`, out))
 	b.check(err)
