@@ -110,13 +110,17 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 		if released == firstRelease {
 			c.newThings(leader, plain[0])
 			c.overlayAvoidsOldMachine(leader, plain[0])
+			c.with("", leader).ingressAvoidsOldMachine(plain[0])
 		}
 		if released == secondRelease { // with or without a release, as the leader can
 			c.with("", control[0]).ctl(c.setOfOne("2")...)
+			c.with("", control[0]).refused(1, []string{"older clusterd", "upgrade"}, "ingress", "enable")
 		}
 	}
 	if released == firstRelease { // what the last machine was too old for
 		c.ctl("start", "d14-new@"+plain[0])
+		c.visit(c.machineCalled(plain[0]).Address, true).gets("https://d14.example.org/", "site")
+		c.ctl("ingress", "disable")
 	}
 	c.steadily("all is as it was", 5*time.Second, c.placesAUnit, func() (string, bool) {
 		now := c.runs(names)
@@ -224,6 +228,20 @@ func (c *cluster) overlayAvoidsOldMachine(upgraded, old string) {
 	}
 	c.refused(6, []string{"too old", "upgrade"}, "start", c.file("d14-outsider.container", text+pinned(old)))
 	c.ctl("destroy", "d14-member", "d14-outsider", "d14.network")
+}
+
+// ingressAvoidsOldMachine leaves a site running, which the old machine is to serve once it is upgraded.
+func (c *cluster) ingressAvoidsOldMachine(old string) {
+	c.Helper()
+	c.install("site")
+	if r := c.try("ingress", "enable", "--address", ingressAddress+"/24"); r.code != 0 || !strings.Contains(r.stderr, "when you upgrade them: "+old) {
+		c.Fatalf("enable doesn't name the old machine: %v", r)
+	}
+	text := "[Service]\nExecStart=/var/lib/site site 8114\n[X-Cluster]\nRoute=d14.example.org\nRoutePort=8114\n"
+	c.refused(6, []string{"too old"}, "start", c.file("d14-stranger.service", text+"MachineID="+old+"\n"))
+	c.ctl("destroy", "d14-stranger")
+	c.ctl("start", c.file("d14-site.service", text))
+	c.visit(ingressAddress, true).gets("https://d14.example.org/", "site")
 }
 
 // upgrade does on a machine what the manual says: make install, which ends with the
