@@ -10,8 +10,9 @@ import (
 // standInPrefix begins the name of a stand-in.
 const standInPrefix = "cluster-standin-"
 
-// StartsFirstNameMax is the length of the longest name that can have a stand-in.
-const StartsFirstNameMax = NameMax - len(standInPrefix)
+// StartsFirstNameMax is the length of the longest name that can have a stand-in: [NameMax]
+// without the prefix.
+const StartsFirstNameMax = 224
 
 // StandIn is the name of the temporary copy that serves while a unit that starts first is
 // restarted on its machine. A stand-in has an assignment and reports, but no record of its own.

@@ -81,7 +81,11 @@ func TestDeriveRefuses(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
 	}
-	long := unit.Name(strings.Repeat("a", unit.NameMax-10) + ".service")
+	longest := unit.Name(strings.Repeat("a", unit.NameMax-len(unit.Name(".service").StandIn())) + ".service")
+	if _, err := standin.Derive(longest, []byte(member+"ContainerName=web\n")); err != nil {
+		t.Errorf("the longest name: %v", err)
+	}
+	long := "a" + longest
 	if _, err := standin.Derive(long, []byte(member)); err == nil || !strings.Contains(err.Error(), "its name is too long") {
 		t.Errorf("a long name: %v", err)
 	}
