@@ -131,7 +131,7 @@ func transition(was, now *registry.Observed) (event, reason string) {
 	}
 	_, refused, isRefusal := registry.CutRefusal(now.Reason)
 	switch {
-	case now.Gone:
+	case now.Gone, strings.HasPrefix(now.Reason, registry.Pulling):
 	case now.Reason != was.Reason && now.Reason != "":
 		if isRefusal {
 			return registry.EventFailed, refused

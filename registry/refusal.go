@@ -25,6 +25,9 @@ const (
 // RefusalReason is the Reason of an Observed by which a machine refuses a unit.
 func RefusalReason(rule, detail string) string { return rule + "(" + detail + ")" }
 
+// Pulling begins the reason of a unit whose image is being pulled. That is no failure.
+const Pulling = "pulling "
+
 // CutRefusal takes a RefusalReason apart; false for any other reason.
 func CutRefusal(reason string) (rule, detail string, ok bool) {
 	for _, rule := range []string{RuleNameTaken, RuleUnfit, RuleMissing, RuleNoPath} {

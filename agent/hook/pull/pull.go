@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/envfile"
 )
@@ -41,7 +42,7 @@ func (h *Hook) Needs(u hook.Unit) (n hook.Needs) {
 func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 	env, found := environment(u.Name, u.File), map[string]string{}
 	for _, image := range u.Images {
-		progress := func(line string) { h.agent.ShowProgress(ctx, u.Name, "pulling "+image+": "+line) }
+		progress := func(line string) { h.agent.ShowProgress(ctx, u.Name, registry.Pulling+image+": "+line) }
 		digest, err := h.pull(ctx, image, u.Refresh, env, progress)
 		if err != nil {
 			return err
