@@ -207,6 +207,7 @@ func elsewhere(name string) string {
 		"capadd": "AddCapability=?", "capdrop": "DropCapability=?", "rm": "leaving it out? A container is always removed when it ends", "execstart": "Exec=?",
 		"memorymax": "MemoryMax= in [Service]?", "description": "Description= in [Unit]?", "after": "After= in [Unit]?", "requires": "Requires= in [Unit]?",
 		"privileged": "AddCapability=, Volume= or UserNS=host? There is no privileged container", "restartpolicy": "Restart= in [Service]?", "devices": "AddDevice=?",
+		"route": "Route= in [X-Cluster]?", "routeport": "RoutePort= in [X-Cluster]?", "address": "Address= in [X-Cluster]?",
 	}
 	word := words[strings.ToLower(strings.ReplaceAll(name, "-", ""))]
 	f := run.Find(strings.ToLower(name))

@@ -30,7 +30,7 @@ func chooseSet(cmd *cobra.Command, env *unitfile.Environment, given string, args
 	return deploy.Set{Name: name, Named: given != ""}, err
 }
 
-// locate makes an error about a renamed unit name the user's file.
+// locate makes an error about a unit name the user's file.
 func (a *application) locate(err error) error {
 	if err == nil {
 		return nil

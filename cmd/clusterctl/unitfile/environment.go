@@ -145,16 +145,29 @@ func (e *Environment) Change(verb string, sources []Source) ([]Source, error) {
 // Locate names the user's files in an error of the cluster that begins with a unit and a line.
 func (e *Environment) Locate(err error, sources map[unit.Name]Source) error {
 	problem, ok := errors.AsType[*api.Problem](err)
-	if e.As == "" || !ok || problem.Exit != api.ExitUsage {
+	if !ok || problem.Exit != api.ExitUsage && problem.Exit != api.ExitRefused {
 		return err
 	}
-	name, rest, _ := strings.Cut(problem.Message, ":")
+	lines := strings.Split(problem.Message, "\n")
+	for i, line := range lines {
+		lines[i] = e.locateLine(line, sources)
+	}
+	located := *problem
+	if located.Message = strings.Join(lines, "\n"); located.Message == problem.Message {
+		return err
+	}
+	return &located
+}
+
+func (e *Environment) locateLine(line string, sources map[unit.Name]Source) string {
+	name, rest, _ := strings.Cut(line, ":")
 	d, known := sources[unit.Name(name)]
 	if template, isInstance := unit.Name(name).Template(); !known && isInstance {
 		d, known = sources[template]
 	}
-	if !known {
-		return err
+	// Without a line, only a renamed unit needs its file's name.
+	if !known || e.As == "" && strings.IndexAny(rest, "0123456789") != 0 {
+		return line
 	}
-	return cli.Failure(api.ExitUsage, "%s", d.LocateMessage(rest))
+	return d.LocateMessage(rest)
 }

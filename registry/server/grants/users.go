@@ -73,6 +73,7 @@ func ofSet(all []user, set string) (names []unit.Name) {
 			names = append(names, u.name)
 		}
 	}
+	slices.Sort(names)
 	return slices.Compact(names)
 }
 
