@@ -85,7 +85,7 @@ func (s storefront) refusesTakenPort() {
 	})
 	s.refused(1, []string{"port 443 of m2", "--machines"}, "ingress", "enable")
 	s.must("m2", "systemctl", "stop", "squatter")
-	s.refused(2, []string{"10.77.0.12"}, "ingress", "enable", "--address", "10.77.0.12/24")
+	s.refused(2, []string{"--address: 10.77.0.12"}, "ingress", "enable", "--address", "10.77.0.12/24")
 	s.hasNoProxy("m1")
 }
 
@@ -93,7 +93,11 @@ func (s storefront) servesEachKind() {
 	if said := s.ctl("ingress", "enable", "--address", ingressAddress+"/24"); !strings.Contains(said, "hold all certificates") {
 		s.Errorf("enable doesn't say what the machines get:\n%s", said)
 	}
+	if shown := s.ctl("ingress", "show"); strings.Count(shown, "serving") != 3 || !strings.Contains(shown, "Held by: m") {
+		s.Errorf("enable has not waited for the proxies and the address:\n%s", shown)
+	}
 	s.ctl("apply", "--yes", s.dir)
+	s.refused(5, []string{"/thief.container:10: the host shop.example.org"}, "apply", "--yes", "--set", "other", s.file("thief.container", site("thief", "PublishPort=8080\n[X-Cluster]\nRoute=shop.example.org\n")))
 	for _, address := range []string{ingressAddress, "10.77.0.11", "10.77.0.12", "10.77.0.13"} {
 		v := s.visit(address, true)
 		v.gets(shopURL+"apiary", "shop")
@@ -200,6 +204,13 @@ func (v visitor) webSocket(host string) (echo func(string)) {
 func (s storefront) losesNoRequestInMaintenance() {
 	s.ctl("machine", "cordon", "m1")
 	s.moveAddressTo("m3")
+	s.refused(1, []string{"m3 has the address", "clusterctl move ingress-address m1"}, "ingress", "enable", "--machines", "m1,m2")
+	s.must("m3", "systemctl", "stop", "clusterd-ingress.socket", "clusterd-ingress.service")
+	if status := s.try("status").stdout; !strings.Contains(status, "m3 has its address, but its proxy does not answer") {
+		s.Errorf("status doesn't name the stopped proxy:\n%s", status)
+	}
+	s.must("m3", "systemctl", "start", "clusterd-ingress.socket")
+	s.visit(ingressAddress, false).gets(shopURL, "shop2")
 	s.visit(ingressAddress, false).losesNoRequest(shopURL+"slow?20ms", func() {
 		s.visit(ingressAddress, true).losesNoRequest(shopURL+"slow?20ms", func() {
 			s.ctl("machine", "drain", "m3")

@@ -23,19 +23,22 @@ type Settings struct {
 
 // State is the answer of [ShowCall] and [EnableCall].
 type State struct {
-	Enabled  bool          `json:"enabled"`
-	Settings Settings      `json:"settings"` // its machines by their IDs
-	Machines []Machine     `json:"machines"` // the ingress machines
-	Warnings []string      `json:"warnings,omitempty"`
-	Stale    time.Duration `json:"stale,omitempty"` // how old it is, if the registry doesn't answer
+	Enabled  bool      `json:"enabled"`
+	Settings Settings  `json:"settings"` // its machines by their IDs
+	Machines []Machine `json:"machines"` // the ingress machines
+	// Holder is the machine that has the floating addresses; zero: none.
+	Holder   api.MachineName `json:"holder,omitzero"`
+	Warnings []string        `json:"warnings,omitempty"`
+	Stale    time.Duration   `json:"stale,omitempty"` // how old it is, if the registry doesn't answer
 }
 
 // Machine is an ingress machine.
 type Machine struct {
 	api.MachineName
-	State   string `json:"state"`             // as [api.Machine.State]
-	Serving bool   `json:"serving"`           // its proxy was asked, and has no problem
-	Problem string `json:"problem,omitempty"` // why its proxy doesn't serve the present routes, with the fix
+	State    string `json:"state"`              // as [api.Machine.State]
+	Serving  bool   `json:"serving"`            // its proxy was asked, and has no problem
+	Starting bool   `json:"starting,omitempty"` // its proxy was asked, and has a problem that a new one has, too
+	Problem  string `json:"problem,omitempty"`  // why its proxy doesn't serve the present routes, with the fix
 }
 
 // Proxy is the answer of [LocalProxyCall].

@@ -60,7 +60,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		networks.Routes(seen, remote, c.networks, s.Probe),
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
 		releases.Routes(applier),
-		routes.Routes(e, seen, c.ingress, c.certificatesOf),
+		routes.Routes(e, seen, c.ingress, c.certificatesOf, ingresses.AddressProblems(e, remote, s.Ingress)),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		snapshots.Handlers{Env: seen, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),

@@ -2,17 +2,20 @@ package ingresscmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/floating"
@@ -68,14 +71,37 @@ one, such as --address=, clears it.`,
 		if err != nil {
 			return fmt.Errorf("ingress enable: %w", err)
 		}
-		hosts := output.Map(state.Machines, func(m ingress.Machine) string { return output.HostOf(m.MachineName) })
-		fmt.Fprintf(p.Stdout, "Ingress enabled on %s\n", output.SomeOf(hosts))
+		fmt.Fprintln(p.Stdout, "Ingress enabled on", hostsOf(state))
 		fmt.Fprintln(p.Stdout, "These machines will hold all certificates, and join all networks that have routes.")
 		printSettings(p.Stdout, state.Settings)
 		p.WarnEach(state.Warnings)
+		if !awaitStart(cmd.Context(), client) {
+			p.WarnEach([]string{"the ingress does not serve everywhere yet; see clusterctl ingress show"})
+		}
 		return nil
 	})
 	return cmd
+}
+
+// startWait is how long enable waits for the proxies and the address.
+const startWait = 15 * time.Second
+
+// awaitStart doesn't wait for machines that give no answer.
+func awaitStart(ctx context.Context, client *api.Client) (started bool) {
+	ctx, cancel := context.WithTimeout(ctx, startWait)
+	defer cancel()
+	for {
+		state, err := ingress.ShowCall.With("probe", "yes").Do(ctx, client, api.None{})
+		starting := slices.ContainsFunc(state.Machines, func(m ingress.Machine) bool {
+			return m.Starting || m.Serving && len(state.Settings.Addresses) > 0 && state.Holder.Machine == ""
+		})
+		if err == nil && !starting {
+			return true
+		}
+		if !registry.Sleep(ctx, 100*time.Millisecond) {
+			return false
+		}
+	}
 }
 
 // applyTo changes the settings whose flags were given.

@@ -38,10 +38,19 @@ Units keep running. The registry keeps the certificates for the next enable. Onl
 		Example: "  clusterctl ingress disable",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-			if err := ingress.DisableCall.Send(cmd.Context(), client, api.None{}); err != nil {
+			was, err := ingress.ShowCall.Do(cmd.Context(), client, api.None{})
+			if err == nil {
+				err = ingress.DisableCall.Send(cmd.Context(), client, api.None{})
+			}
+			if err != nil {
 				return fmt.Errorf("ingress disable: %w", err)
 			}
 			fmt.Fprintln(p.Stdout, "Ingress disabled")
+			if was.Enabled {
+				p.Note("clusterctl: note: the next enable does not have these settings, unless you give them again:")
+				fmt.Fprintln(p.Stderr, "Machines:", hostsOf(was))
+				printSettings(p.Stderr, was.Settings)
+			}
 			return nil
 		}),
 	}
@@ -70,11 +79,25 @@ func newShow(p *cli.Program) *cobra.Command {
 		} else if (flags.Output == "table" || flags.Output == "wide") && !cmd.Flags().Changed("fields") {
 			fmt.Fprintln(p.Stdout)
 			printSettings(p.Stdout, state.Settings)
+			if len(state.Settings.Addresses) > 0 {
+				fmt.Fprintln(p.Stdout, "Held by:", holderOf(state))
+			}
 		}
 		p.WarnEach(state.Warnings)
 		return p.NoteStale(state.Stale)
 	})
 	return cmd
+}
+
+func hostsOf(state ingress.State) string {
+	return output.SomeOf(output.Map(state.Machines, func(m ingress.Machine) string { return output.HostOf(m.MachineName) }))
+}
+
+func holderOf(state ingress.State) string {
+	if state.Holder.Machine == "" {
+		return "no machine; see clusterctl status"
+	}
+	return output.HostOf(state.Holder)
 }
 
 func machineColumns(bool) []output.Column[ingress.Machine] {

@@ -1,7 +1,6 @@
 package ingresses
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -50,13 +49,16 @@ func (h handlers) enable(r *route.Request, s ingress.Settings) (*ingress.State, 
 	if err != nil {
 		return nil, err
 	}
-	next := cmp.Or(recordOf(p), &registry.Ingress{})
+	before, next := describe(p, recordOf(p)), cmp.Or(recordOf(p), &registry.Ingress{})
 	if err := cmp.Or(p.ControlHasIngress(), setRecord(next, p, s)); err != nil {
 		return nil, err
 	}
 	state := describe(p, next)
 	if len(state.Machines) == 0 {
 		return nil, api.BadRequest("no machine is selected that has a clusterd with the ingress; see clusterctl list-machines")
+	}
+	if err := checkHolder(before, state); err != nil {
+		return nil, err
 	}
 	unasked, err := h.checkPorts(r.Context(), p, state.Machines)
 	if err != nil {
@@ -79,27 +81,6 @@ func (h handlers) disable(r *route.Request, _ api.None) error {
 	if err == nil {
 		_, err = h.writer.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.IngressKey)}})
 	}
-	return err
-}
-
-// setAddressUnit starts, changes or destroys the unit that has the floating addresses.
-func (h handlers) setAddressUnit(r *route.Request, p *status.Snapshot, next *registry.Ingress) error {
-	has := registry.Lookup[registry.Unit](p.View, registry.UnitKey(unit.IngressAddress))
-	text, _ := p.View.Get(registry.FileKey(unit.Hash(has.GetFile())))
-	ours := has.GetSet() == "" && bytes.HasPrefix(text.Value, []byte(addressHeader))
-	a := api.Apply{Changes: []api.Change{{Name: unit.IngressAddress, Target: api.TargetGone}}, Why: api.ReasonOf(r.Header)}
-	switch {
-	case len(next.GetAddresses()) == 0 && !ours:
-		return nil
-	case has != nil && !ours:
-		return api.Conflict("the unit %s is not the ingress's own, which needs that name; destroy it, or give it another name", unit.IngressAddress)
-	case len(next.GetAddresses()) > 0:
-		file := addressFile(next)
-		hash := unit.HashOf(file)
-		a.Files = map[unit.Hash][]byte{hash: file}
-		a.Changes[0] = api.Change{Name: unit.IngressAddress, File: hash, Replace: true, Target: api.TargetLaunched}
-	}
-	_, err := h.apply(r, a)
 	return err
 }
 

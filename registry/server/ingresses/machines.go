@@ -25,7 +25,7 @@ const (
 
 // describe lists the machines that a record selects, by host name.
 func describe(p *status.Snapshot, r *registry.Ingress) *ingress.State {
-	state := &ingress.State{Enabled: r != nil, Settings: settingsOf(r), Machines: []ingress.Machine{}, Stale: p.Stale}
+	state := &ingress.State{Enabled: r != nil, Settings: settingsOf(r), Machines: []ingress.Machine{}, Holder: holderOf(p, r), Stale: p.Stale}
 	if r == nil {
 		return state
 	}
@@ -58,6 +58,7 @@ func (h handlers) show(r *route.Request, _ api.None) (*ingress.State, error) {
 		if p.Machine(asked[i].Machine).Reachable() { // otherwise its state says all
 			asked[i].Problem = answer.problem(asked[i].Hostname)
 			asked[i].Serving = asked[i].Problem == ""
+			asked[i].Starting = answer.err == nil && len(answer.Taken) == 0 && (answer.Status == nil || answer.Status.Revision == 0)
 		}
 	}
 	if len(asked) < len(state.Machines) {
@@ -80,6 +81,8 @@ func (a answer) problem(host string) string {
 		return fmt.Sprintf("another program listens on port %d; stop it: ss -ltnp names it", a.Taken[0])
 	case a.Status == nil:
 		return "its proxy does not answer; see clusterctl shell " + host + " journalctl -u 'clusterd-ingress*'"
+	case a.Status.Revision == 0:
+		return "its proxy has no routes yet; if that lasts, see clusterctl doctor"
 	case a.Status.Silent > ingress.SilenceMax:
 		return "its proxy hears no control machine, and serves the routes that it last knew; see clusterctl doctor"
 	}

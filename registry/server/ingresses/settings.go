@@ -2,7 +2,6 @@ package ingresses
 
 import (
 	"crypto/x509"
-	"fmt"
 	"net/mail"
 	"net/netip"
 	"net/url"
@@ -118,25 +117,4 @@ func prefixes(texts []string) (all []netip.Prefix) {
 		}
 	}
 	return all
-}
-
-// addressHeader begins the file of [unit.IngressAddress], and tells it from an operator's own unit.
-const addressHeader = "# Written by clusterctl ingress enable.\n"
-
-// addressFile is the file of [unit.IngressAddress]. It has no process. Placement keeps it on
-// ingress machines.
-func addressFile(r *registry.Ingress) []byte {
-	return fmt.Appendf(nil, `%s[Unit]
-Description=Floating address of the ingress
-
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStart=/bin/true
-
-[X-Cluster]
-Address=%s
-Priority=1000
-UpdateSettle=1s
-`, addressHeader, strings.Join(r.Addresses, " "))
 }

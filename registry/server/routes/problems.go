@@ -14,7 +14,11 @@ func (h handlers) problems(r *route.Request, _ api.None) (*ingress.Problems, err
 	if err != nil {
 		return nil, err
 	}
-	return &ingress.Problems{Problems: problemsOf(list.Routes, h.Now())}, nil
+	all := problemsOf(list.Routes, h.Now())
+	if list.Enabled && !r.Caller.IsDeployer() {
+		all = append(all, h.addresses(r.Context(), h.Cached())...)
+	}
+	return &ingress.Problems{Problems: all}, nil
 }
 
 // problemsOf names each problem once, though routes share hosts and instances.

@@ -1,11 +1,14 @@
 package routes
 
 import (
+	"context"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
 )
 
 type handlers struct {
@@ -13,12 +16,16 @@ type handlers struct {
 	seen         *route.Env
 	directory    *Directory
 	certificates Certificates
+	addresses    AddressProblems
 }
+
+// AddressProblems says why nothing answers at the addresses of the ingress.
+type AddressProblems func(context.Context, *status.Snapshot) []ingress.Problem
 
 // Routes are the calls that read the directory. e is the whole cluster, and seen is what the caller
 // sees of it.
-func Routes(e, seen *route.Env, d *Directory, certificates Certificates) []route.Route {
-	h := handlers{e, seen, d, certificates}
+func Routes(e, seen *route.Env, d *Directory, certificates Certificates, addresses AddressProblems) []route.Route {
+	h := handlers{e, seen, d, certificates, addresses}
 	return []route.Route{
 		route.Stream(ingress.FollowCall, h.follow), // the directory checks the caller, also later on
 		route.JSON(ingress.ListCall, h.list),
