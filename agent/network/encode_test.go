@@ -21,7 +21,7 @@ func TestRecordsComeBack(t *testing.T) {
 	}
 	named := Named{
 		ID: "def", Name: "shop", Aliases: []string{"shop.network"}, Link: "nsrdef", Subnet: subnet, Gateway: subnet.Gateway(), Range: "10.86.1.0/24",
-		Subnet6: "fd00::/64", Gateway6: "fd00::1", Internal: true, Pending: true, MTU: 1400, Labels: []string{"a=b"}, Options: []string{"mtu=1400"}, Created: time.Unix(1e9, 7).UTC(),
+		Subnet6: "fd00::/64", Gateway6: "fd00::1", Internal: true, Ingress: true, Pending: true, MTU: 1400, Labels: []string{"a=b"}, Options: []string{"mtu=1400"}, Created: time.Unix(1e9, 7).UTC(),
 		Blocks: []Prefix{subnet, {10 << 24, 21}},
 	}
 	state := State{Subnet: subnet, MTU: 1500, Opened: true, Marked: true, Routers: []string{"eth0", "eth1"}, Forward: true, Six: true}
