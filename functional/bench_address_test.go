@@ -19,15 +19,19 @@ func BenchmarkFloatingAddress(b *testing.B) {
 		var shown []string
 		for range rounds {
 			from := c.becomeActive("float.service")["float.service"].Hostname
+			note := ""
+			if c.etcdLeader("m1", "m2", "m3") == from {
+				note = " (etcd's leader)"
+			}
 			gap := c.silence(from, func() { leave(from) })
-			gaps, shown = append(gaps, gap), append(shown, gap.Round(time.Millisecond).String())
+			gaps, shown = append(gaps, gap), append(shown, gap.Round(time.Millisecond).String()+note)
 			back(from)
 		}
 		t.row("%s\t%.2f s\t%s", name, middle(gaps).Seconds(), strings.Join(shown, ", "))
 		return middle(gaps)
 	}
 	report(b, measure("drain", 9, func(m string) { c.ctl("machine", "drain", m) }, func(m string) { c.ctl("machine", "restore", m) }), "ms/drain")
-	report(b, measure("power cut", 3, func(m string) {
+	report(b, measure("power cut", 6, func(m string) {
 		if err := c.lab.Kill(m); err != nil {
 			b.Fatal(err)
 		}
