@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -79,13 +80,14 @@ func (v visitor) gets(url, name string) {
 // loadCallers is how many requests of a load are under way at most.
 const loadCallers = 16
 
-// load sends up to perSecond requests a second, with keep-alive, until stop is called. They are
-// POSTs, which Go's client doesn't repeat.
+// load sends perSecond requests a second, with keep-alive, until stop is called. Callers that fall
+// behind catch up. The requests are POSTs, which Go's client doesn't repeat.
 func (v visitor) load(url string, perSecond int) (stop func() (requests int, failures []string)) {
 	ctx, cancel := context.WithCancel(v.Context())
-	ticks := time.NewTicker(time.Second / time.Duration(perSecond))
+	begun, pause := time.Now(), time.Second/time.Duration(perSecond)
 	var (
 		callers  sync.WaitGroup
+		turns    atomic.Int64
 		mu       sync.Mutex
 		requests int
 		failures []string
@@ -95,7 +97,7 @@ func (v visitor) load(url string, perSecond int) (stop func() (requests int, fai
 			for ctx.Err() == nil {
 				select {
 				case <-ctx.Done():
-				case <-ticks.C:
+				case <-time.After(time.Until(begun.Add(time.Duration(turns.Add(1)) * pause))):
 					_, err := v.request("POST", url)
 					mu.Lock()
 					if requests++; err != nil {
@@ -109,7 +111,6 @@ func (v visitor) load(url string, perSecond int) (stop func() (requests int, fai
 	return func() (int, []string) {
 		cancel()
 		callers.Wait()
-		ticks.Stop()
 		return requests, failures
 	}
 }
