@@ -249,8 +249,15 @@ func (b *builder) open(what, file string, flags uint64, strict bool) *int32 {
 		what += ": no symbolic link may be there"
 	}
 	b.CallInto(c, what, unix.SYS_OPENAT2, b.Cell("/"), strings.TrimPrefix(file, "/"), pin(b, how), unix.SizeofOpenHow)
+	if !strict {
+		b.Again(openAttempts)
+	}
 	return c
 }
+
+// openAttempts is how often a path is tried again. The kernel says EAGAIN where a link leads up and
+// something was renamed or mounted meanwhile; see store.OpenIn.
+const openAttempts = 15
 
 // directory makes sure that dir and its parents exist; it returns dir's cell.
 func (b *builder) directory(what, dir string, strict bool) *int32 {

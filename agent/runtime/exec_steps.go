@@ -116,10 +116,6 @@ func (s keepGate) compile(b *builder, in *inputs) {
 	b.Call(s.String(), unix.SYS_CLOSE_RANGE, in.gate+1, uint64(^uint32(0)), 0)
 }
 
-// enterAttempts is how often a directory is tried again. The kernel says EAGAIN where a
-// link leads up and something was renamed meanwhile.
-const enterAttempts = 15
-
 // No directory's descriptor is left by now for a link in /proc to lead to, but
 // standard input may be one.
 func (s enterDir) compile(b *builder, in *inputs) {
@@ -127,7 +123,6 @@ func (s enterDir) compile(b *builder, in *inputs) {
 	at := b.open(s.String(), path.Join("/", s.Path)+"/.", unix.O_DIRECTORY, false)
 	last := b.Last()
 	last.Exit, last.Missing = ExitNotExecutable, ExitNotFound
-	b.Again(enterAttempts) // see store.OpenIn
 	b.Call(s.String(), unix.SYS_FCHDIR, at)
 	b.Call(s.String(), unix.SYS_CLOSE, at)
 	b.Call(s.String(), unix.SYS_CLOSE, b.Cell("/"))

@@ -223,8 +223,8 @@ func cloneArgs(flags uint64) [2]uint64 {
 	return [2]uint64{flags, 0}
 }
 
-// Again repeats the last call up to that many times while it fails. Its Op can't be
-// changed after this.
+// Again repeats the last call up to that many times while it fails. After this, [Builder.Last]
+// is the last attempt, whose failure counts.
 func (b *Builder) Again(times int) {
 	o, text := *b.Last(), ""
 	if b.carrier == nil {
