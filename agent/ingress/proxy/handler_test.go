@@ -125,7 +125,7 @@ func TestForwardingHeadersCountOnlyFromTrustedProxies(t *testing.T) {
 
 func TestSlowAndLargeRequestsAreEnded(t *testing.T) {
 	r := newRig(t, func(p *Proxy) {
-		p.limits.header, p.limits.idle, p.limits.stall = 2*time.Second, time.Second, time.Second
+		p.limits.header, p.limits.idle, p.limits.stall = 8*time.Second, time.Second, time.Second // the first also bounds each handshake
 	})
 	r.route(routes{"shop.test": {r.named("shop")}, "endless.test": {r.instance("endless", func(w http.ResponseWriter, _ *http.Request) {
 		for err := error(nil); err == nil; {
