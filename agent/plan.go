@@ -329,11 +329,11 @@ func (p *planner) onlySecrets() bool {
 // again starts a unit that was stopped because of another one.
 func (p *planner) again() {
 	stopped := !p.has.running() || p.has.Active == "deactivating"
-	itsFile := p.has.File == p.want.File || len(p.steps) > 0 // it is to be written
-	// Since a restore of the registry, the file may be a newer one than is wanted. The unit
-	// goes on as it was.
+	// Since a restore of the registry, the file may be a newer one than is wanted, and stays so until
+	// the unit's next change. The unit goes on as it was.
+	hasFile := p.has.File != "" || len(p.steps) > 0 // it is to be written
 	switch {
-	case p.want.Target != registry.Target_LAUNCHED || !itsFile && !p.has.Outlived:
+	case p.want.Target != registry.Target_LAUNCHED || !hasFile && !p.has.Outlived:
 	case stopped:
 		p.add(Start, p.has.Again)
 	case p.has.Restart:

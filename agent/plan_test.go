@@ -123,6 +123,8 @@ func TestPlan(t *testing.T) {
 		{"failed job is not run again", launched("v1", 1), failed, ""},
 		{"started again after another one's stop", launched("v1", 1), with(unloaded, func(o *Observed) { o.Again = "why" }),
 			"start web.service; done web.service generation 1"},
+		{"started again with the file that a restore has left", launched("v0", 1), with(unloaded, func(o *Observed) { o.Again = "why" }),
+			"start web.service; done web.service generation 1"},
 		{"started again, still stopping", launched("v1", 1), with(running, func(o *Observed) { o.Active, o.Again = "deactivating", "why" }),
 			"start web.service; done web.service generation 1"},
 		{"started again by somebody else", launched("v1", 1), with(running, func(o *Observed) { o.Again = "why" }),
@@ -274,7 +276,7 @@ func model(t *testing.T, has map[unit.Name]Observed, steps []Action) {
 		case Check:
 			o.Loaded, o.Active = true, "inactive"
 		case Start, Restart:
-			if o.File != s.Desired.File {
+			if revived := o.Again != "" && !Fresh(s.Desired, o) && o.File != ""; o.File != s.Desired.File && !revived {
 				t.Fatalf("%s is started with file %q, want %q", s.Unit, o.File, s.Desired.File)
 			}
 			o.Loaded, o.Active = true, "active"
@@ -377,7 +379,7 @@ func atGoal(want Desired, wanted bool, before, after Observed, name unit.Name) e
 		if before != after {
 			return fmt.Errorf("the machine's own unit was touched")
 		}
-	case !Fresh(want, before) && before.Again != "" && want.Target == registry.Target_LAUNCHED && before.File == want.File:
+	case !Fresh(want, before) && before.Again != "" && want.Target == registry.Target_LAUNCHED && before.File != "":
 		if !after.running() {
 			return fmt.Errorf("it was not started again: %q", after.Active)
 		}
