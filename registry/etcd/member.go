@@ -46,7 +46,7 @@ type MemberConfig struct {
 	// member that joins; empty for the first member of a new cluster. It
 	// doesn't matter once Dir holds data.
 	InitialCluster string
-	Token          string // tells clusters apart: the cluster's id
+	Token          string // tells etcd clusters apart; only a first member's counts
 	QuotaBytes     int64  // how large its data may get before it takes no writes; 0: DefaultQuotaBytes
 	// Election is how long members wait for a silent leader; 0: DefaultElection. Where
 	// they are far apart it has to be ten round trips at least.

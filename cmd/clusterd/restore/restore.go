@@ -68,8 +68,12 @@ func restore(ctx context.Context, dataDir string, etcdConfig etcd.MemberConfig, 
 	if err := os.RemoveAll(etcdConfig.Dir); err != nil { // of a restore that was cut off
 		return err
 	}
+	// etcd derives its IDs from the token and the address. With the cluster's first token, the
+	// machine that founded the cluster would get its old IDs again. A surviving member would then
+	// take it for its lost peer, win its vote, and replace the restored records with its own.
+	etcdConfig.Token = fmt.Sprintf("%s-%d", id.Cluster, id.Epoch)
 	// The lost cluster may have had a larger quota than this machine is set up for.
-	etcdConfig.Token, etcdConfig.QuotaBytes = id.Cluster, etcdConfig.QuotaBytes+2*int64(roomMiB(saved))<<20
+	etcdConfig.QuotaBytes += 2 * int64(roomMiB(saved)) << 20
 	err = withMember(ctx, etcdConfig, id.KeyPrefix, func(store *etcd.Store) error { return commitAll(ctx, store, ops) })
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -145,5 +146,28 @@ func TestBackupOfAReleaseRestoresWhole(t *testing.T) {
 	const want = `notes: version 3 of ["secret password changed" "second version" "first version"], password second, volume of [notes.service]; timer: LAUNCHED; ada: viewer; bob revoked: true; machine: map[rack:7]`
 	if is != want {
 		t.Errorf("got  %s\nwant %s", is, want)
+	}
+}
+
+// A surviving control machine knows its lost peers by their etcd IDs. It must not take the
+// restored member for one of them, even on the same machine at the same address.
+func TestRestoredMemberIsNotTheFounder(t *testing.T) {
+	c := config.Defaults()
+	c.DataDir, c.PeerPort = t.TempDir(), storetest.FreePort()
+	id := &identity.Identity{Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}
+	memberID := func() uint64 {
+		config := member.EtcdConfig(c, id)
+		config.Log = slog.New(slog.DiscardHandler)
+		m, err := etcd.StartMember(t.Context(), config)
+		must(t, err)
+		<-m.Ready()
+		defer func() { must(t, m.Stop(t.Context())) }()
+		return m.ID()
+	}
+	must(t, Restore(t.Context(), c, id, backupOf(t)))
+	restored := memberID()
+	must(t, os.RemoveAll(c.EtcdDir()))
+	if founder := memberID(); founder == restored {
+		t.Errorf("the founder and the restored member both have the ID %x", founder)
 	}
 }
