@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
 	"regexp"
 	"strconv"
 	"strings"
@@ -133,7 +132,7 @@ func (h handlers) execAt(r *route.Request, m registry.MachineID, name unit.Name,
 		return fmt.Errorf("machine %s: %w", m.Short(), err)
 	}
 	defer there.Close()
-	here, err := openSession(r.Writer)
+	here, err := r.OpenSession()
 	if err != nil {
 		return err
 	}
@@ -168,7 +167,7 @@ func (h handlers) runHere(r *route.Request, name unit.Name, e api.Exec) error {
 	}
 	ctx, cancel := r.StreamContext()
 	defer cancel()
-	session, err := openSession(r.Writer)
+	session, err := r.OpenSession()
 	if err != nil {
 		return err
 	}
@@ -180,20 +179,6 @@ func (h handlers) runHere(r *route.Request, name unit.Name, e api.Exec) error {
 	}
 	_ = session.SendJSON(api.FrameEnd, end) // a client that is gone needs no last frame
 	return nil
-}
-
-// openSession changes a call's connection to a session. After that the call can't fail any more.
-func openSession(w http.ResponseWriter) (*api.Session, error) {
-	conn, buffered, err := http.NewResponseController(w).Hijack()
-	if err != nil {
-		return nil, fmt.Errorf("take the connection over: %w", err)
-	}
-	_, err = fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", api.ExecProtocol)
-	if err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return api.NewSession(conn, buffered.Reader), nil
 }
 
 // checkOrder refuses a bad order, and one that changes something where only reading is allowed.

@@ -192,6 +192,20 @@ func (r *Request) Stream(send func(ctx context.Context, out io.Writer) (exit int
 	return nil
 }
 
+// OpenSession changes a call's connection to a session. After that the call can't fail any more.
+func (r *Request) OpenSession() (*api.Session, error) {
+	conn, buffered, err := http.NewResponseController(r.Writer).Hijack()
+	if err != nil {
+		return nil, fmt.Errorf("take the connection over: %w", err)
+	}
+	_, err = fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", api.ExecProtocol)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return api.NewSession(conn, buffered.Reader), nil
+}
+
 type stopKey struct{}
 
 // BaseContext is the context for the calls of a server whose streams end when stop does.
