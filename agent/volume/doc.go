@@ -7,5 +7,7 @@
 // becomes the volume once its checksums match. An interrupted partial copy is listed like a
 // volume, and the next attempt continues it.
 //
+// [Store.Export] and [Store.Import] do the same with ordinary tar archives, for users.
+//
 // Package store decides where volumes are, and makes them.
 package volume

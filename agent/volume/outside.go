@@ -46,6 +46,8 @@ type request struct {
 	Read       api.VolumeRead `json:"read,omitzero"` // for take, only the format
 	Take       api.VolumeTake `json:"take,omitzero"`
 	Attributes []string       `json:"attributes,omitempty"`
+
+	Import api.VolumeImport `json:"import,omitzero"`
 }
 
 // run runs the program to its end.
@@ -167,6 +169,12 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 		return s.Send(ctx, name, r.Read, out)
 	case "take":
 		return s.serveTake(ctx, name, r, io.MultiReader(input.Buffered(), in), json.NewEncoder(out))
+	case "export":
+		return s.Export(ctx, name, out)
+	case "check-import":
+		return s.CheckImport(ctx, name, r.Import)
+	case "import":
+		return s.Import(ctx, name, r.Import, io.MultiReader(input.Buffered(), in))
 	case "rm":
 		return s.Remove(name)
 	}

@@ -127,6 +127,8 @@ type packer struct {
 	have  map[string]api.VolumeFile // by keyOf
 	sums  map[string][]byte         // by keyOf
 	links hardLinks
+
+	ordinary bool // for any tar: files are written whole, without checksums
 }
 
 func (p *packer) add(ctx context.Context, e entry) error {
@@ -163,7 +165,9 @@ func (p *packer) add(ctx context.Context, e entry) error {
 	}
 	switch e.kind() {
 	case unix.S_IFREG:
-		h.Typeflag = tar.TypeReg
+		if h.Typeflag = tar.TypeReg; p.ordinary {
+			return p.wholeFile(ctx, e, h)
+		}
 		return p.file(ctx, e, h)
 	case unix.S_IFDIR:
 		h.Typeflag, h.Name = tar.TypeDir, h.Name+"/"

@@ -288,6 +288,11 @@ func (u *unpacker) finish(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
+	return u.finishDirs(dir)
+}
+
+// finishDirs is finish without the removal.
+func (u *unpacker) finishDirs(dir string) error {
 	for _, h := range slices.Backward(u.dirs) {
 		if err := u.setMetadata(h); err != nil {
 			return withFileName(h.Name, err)

@@ -43,7 +43,7 @@ type VolumeMove struct {
 }
 
 // DropAttributesAdvice ends the error of a move that would lose extended attributes.
-const DropAttributesAdvice = "to move the volume without such attributes, add --drop-attributes"
+const DropAttributesAdvice = "to copy the volume without such attributes, add --drop-attributes"
 
 // VolumePlanRequest asks whether a move can succeed, and what it takes.
 type VolumePlanRequest struct {

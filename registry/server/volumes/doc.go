@@ -1,4 +1,4 @@
-// Package volumes lists, removes and moves named volumes, and the problems with units' data.
+// Package volumes lists, removes, moves, exports and imports named volumes, and the problems with units' data.
 //
 // A control machine directs a move, and the target fetches the data from the machine that has
 // offered it. What a move needs is decided by package volumemove. Reading and writing the files

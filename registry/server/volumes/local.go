@@ -25,6 +25,7 @@ type Store interface {
 	// Take makes a volume of what fetch gets from another machine's Send.
 	Take(ctx context.Context, name string, take api.VolumeTake, format api.VolumeFormat, fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
 	Remove(name string) error
+	Archiver
 }
 
 // offers are the volumes that other machines may read, and until when they may begin.

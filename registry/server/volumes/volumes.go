@@ -48,6 +48,12 @@ func Routes(e *route.Env, w *route.Writer, remote *route.Remote, store Store, en
 		route.Action(api.LocalHaveVolumeCall, h.haveVolume),
 		route.Stream(api.LocalReadVolumeCall, h.readVolume),
 		route.Stream(api.LocalTakeVolumeCall, h.receiveVolume),
+		route.Stream(api.ExportVolumeCall, h.exportVolume),
+		route.JSON(api.PlanVolumeImportCall, h.planImport),
+		route.Stream(api.ImportVolumeCall, h.importVolume),
+		route.Stream(api.LocalExportVolumeCall, h.exportLocalVolume),
+		route.Action(api.LocalCheckVolumeImportCall, h.checkLocalImport),
+		route.Stream(api.LocalImportVolumeCall, h.importLocalVolume),
 	}
 }
 

@@ -1,0 +1,71 @@
+package volumes
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// Archiver turns this machine's volumes into tar archives, and back.
+type Archiver interface {
+	Export(ctx context.Context, name string, w io.Writer) error
+	// CheckImport is nil if Import can begin once the volume's units have stopped.
+	CheckImport(ctx context.Context, name string, in api.VolumeImport) error
+	// Import changes the volume only if the whole archive could be unpacked.
+	Import(ctx context.Context, name string, in api.VolumeImport, archive io.Reader) error
+}
+
+func (h handlers) exportVolume(r *route.Request, _ api.None) error {
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return err
+	}
+	v, err := p.FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
+	if err != nil {
+		return err
+	}
+	client, err := h.holderOf(p, v)
+	if err != nil {
+		return err
+	}
+	r.Audit.AddNow("volume", v.Name, "machine", v.Machine)
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		_, err := api.LocalExportVolumeCall.At(v.Name).Copy(ctx, client, api.None{}, out)
+		return 0, holderError(v, err)
+	})
+}
+
+func (h handlers) exportLocalVolume(r *route.Request, _ api.None) error {
+	name, err := h.localVolume(r)
+	if err != nil {
+		return err
+	}
+	r.Audit.AddNow("volume", name)
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return 0, h.store.Export(ctx, name, out) })
+}
+
+// holderOf returns the clusterd of a volume's machine.
+func (h handlers) holderOf(p *status.Snapshot, v api.Volume) (*api.Client, error) {
+	if _, partial := v.PartialOf(); partial {
+		return nil, api.BadRequest("it is only the partial copy of an interrupted move; see clusterctl volume list")
+	}
+	if info := p.Machine(v.Machine); !info.Reachable() {
+		return nil, api.Conflict("machine %s is %s; try again once it is back", v.Called(), info.State)
+	}
+	return h.Peer(p, v.Machine)
+}
+
+// holderError adds a volume's machine to its error. Nil stays nil.
+func holderError(v api.Volume, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case isOlder(err):
+		return api.OlderClusterd.Errorf("machine %s has an older clusterd, which can't export or import volumes; upgrade that machine", v.Called())
+	}
+	return fmt.Errorf("machine %s: %w", v.Called(), err)
+}

@@ -1,0 +1,158 @@
+package volumes
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volumemove"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// importTarget returns the volume that an import fills, which may not exist yet. A name that
+// another machine has is not created again: units would not know which copy is meant.
+func importTarget(p *status.Snapshot, name, machine string) (api.Volume, error) {
+	switch copies := p.Volumes(name); {
+	case !run.IsName(name):
+		return api.Volume{}, api.BadRequest("that is not the name of a volume")
+	case len(copies) > 0:
+		v, err := p.FindVolume(name, machine, "")
+		if api.IDOf(err) == "not-found" {
+			err = api.Conflict("the volume is on %s, and an import makes no second copy; import it there, or choose another name", copies[0].Called())
+		}
+		return v, err
+	case machine == "":
+		return api.Volume{}, api.NotFound("no machine has such a volume; to create it, add --machine MACHINE")
+	}
+	m, err := p.Find(machine)
+	return api.Volume{Name: name, Machine: m, Hostname: p.Machine(m).Record.GetHostname(), MachineIs: p.Machine(m).State}, err
+}
+
+// checkedImport makes all checks of an import. The client is that of the volume's machine.
+func (h handlers) checkedImport(r *route.Request, in api.VolumeImport) (plan api.VolumePlan, client *api.Client, err error) {
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return plan, nil, err
+	}
+	v, err := importTarget(p, r.PathValue("volume"), in.Machine)
+	if err == nil {
+		client, err = h.holderOf(p, v)
+	}
+	if err == nil {
+		err = holderError(v, api.LocalCheckVolumeImportCall.At(v.Name).Send(r.Context(), client, in))
+	}
+	if err != nil {
+		return plan, nil, err
+	}
+	units, err := volumemove.PlanUnits(p, []api.Volume{v}, v.Machine, in.Stop) // as for a move to where it is
+	if err != nil {
+		return plan, nil, err
+	}
+	return api.VolumePlan{Volumes: units.Plan.Volumes, Stop: units.Plan.Stop}, client, nil
+}
+
+func (h handlers) planImport(r *route.Request, in api.VolumeImport) (*api.VolumePlan, error) {
+	plan, _, err := h.checkedImport(r, in)
+	return &plan, err
+}
+
+func (h handlers) importVolume(r *route.Request, in api.VolumeImport) error {
+	in.Stop = false // by now the units must have stopped
+	plan, client, err := h.checkedImport(r, in)
+	if err != nil {
+		return err
+	}
+	v := plan.Volumes[0]
+	return receiveArchive(r, func(ctx context.Context, archive io.Reader) error {
+		r.Audit.AddNow("volume", v.Name, "machine", v.Machine, "replace", in.Replace)
+		if err := api.SendArchive(ctx, client, api.LocalImportVolumeCall.At(v.Name), in, archive); err != nil {
+			return holderError(v, err)
+		}
+		// A unit that is started next would otherwise be placed without regard to a new volume.
+		if !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, route.WriteWait) {
+			return api.NoAnswer("the data is on %s, but that machine has not reported the volume yet; before you start a unit with it, see clusterctl volume list", v.Called())
+		}
+		return nil
+	})
+}
+
+func (h handlers) checkLocalImport(r *route.Request, in api.VolumeImport) error {
+	name, err := h.localVolume(r)
+	if err != nil {
+		return err
+	}
+	if err := h.store.CheckImport(r.Context(), name, in); err != nil {
+		return api.Conflict("%v", err)
+	}
+	return nil
+}
+
+func (h handlers) importLocalVolume(r *route.Request, in api.VolumeImport) error {
+	name, err := h.localVolume(r)
+	if err != nil {
+		return err
+	}
+	return receiveArchive(r, func(ctx context.Context, archive io.Reader) error {
+		r.Audit.AddNow("volume", name, "replace", in.Replace)
+		return h.store.Import(ctx, name, in, archive)
+	})
+}
+
+// hangUpWait is how long a client has to read the result. Closing the connection while its input
+// still arrives would reset it, and could lose the result.
+const hangUpWait = 5 * time.Second
+
+// receiveArchive is the server's side of [api.SendArchive].
+func receiveArchive(r *route.Request, use func(context.Context, io.Reader) error) error {
+	if r.Header.Get("Upgrade") != api.ExecProtocol {
+		return api.BadRequest("%s: the connection must be upgraded to %s", r.URL.Path, api.ExecProtocol)
+	}
+	ctx, cancel := r.StreamContext()
+	defer cancel()
+	session, err := r.OpenSession()
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	archive, to := io.Pipe()
+	// The connection is read even while the disk stalls: a sender gives up on a full TCP window.
+	frames := make(chan []byte, api.InputAhead/512)
+	var passing sync.WaitGroup
+	passing.Go(func() {
+		defer close(frames)
+		for kind, data, err := session.Receive(); err == nil; kind, data, err = session.Receive() {
+			if kind == api.FrameInput {
+				frames <- data
+			}
+		}
+	})
+	passing.Go(func() {
+		for data := range frames {
+			if len(data) == 0 {
+				to.Close()
+			} else if _, err := to.Write(data); err == nil {
+				_ = session.Send(api.FrameTaken, binary.BigEndian.AppendUint32(nil, uint32(len(data)))) // Receive fails too
+			}
+		}
+		to.CloseWithError(io.ErrUnexpectedEOF)
+	})
+	defer context.AfterFunc(ctx, func() { to.CloseWithError(ctx.Err()) })()
+	var end api.ExecEnd
+	if err = use(ctx, archive); err != nil {
+		if ctx.Err() != nil {
+			err = route.CutShort(ctx)
+		}
+		end.Error = new(api.ProblemOf(err).Body())
+	}
+	archive.Close()
+	defer time.AfterFunc(hangUpWait, func() { session.Close() }).Stop()
+	_ = session.SendJSON(api.FrameEnd, end) // a client that is gone needs no result
+	passing.Wait()
+	return nil
+}
