@@ -1,6 +1,7 @@
 package functional
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -131,6 +132,29 @@ func TestVolumeMoveChecksFirst(t *testing.T) {
 	}
 	if list := c.ctl("volume", "list"); strings.Contains(list, ".coming.mv-") {
 		t.Errorf("a partial copy is left:\n%s", list)
+	}
+
+	// An archive of the running unit's volume, larger than a request may be, makes a new volume
+	// that a unit finds. A cut one changes nothing.
+	archive := filepath.Join(t.TempDir(), "b.tar")
+	c.ctl("exec", db, "sh", "-c", "echo old >/b/note; chown 70:71 /b/note; truncate -s 70M /b/disk")
+	if r := c.try("volume", "export", "mv-b", archive); r.code != 0 || !strings.Contains(r.stderr, "in use by "+db) {
+		t.Fatalf("the export: %v", r)
+	}
+	c.ctl("volume", "import", "mv-new", archive, "--machine", "m3")
+	c.ctl("start", c.file("mv-new.container", "[Container]\nImage=busybox\nVolume=mv-new:/b\nExec=sleep infinity\n[X-Cluster]\nPrefer=hostname=m1\n"))
+	if got := c.ctl("exec", "mv-new", "sh", "-c", "cat /b/note; stat -c %u:%g /b/note"); got != "old\n70:71\n" {
+		t.Errorf("the new volume has %q", got)
+	}
+	c.ctl("destroy", "mv-new")
+	c.ctl("volume", "rm", "--yes", "mv-new")
+	c.ctl("exec", db, "sh", "-c", "echo new >/b/note")
+	c.refused(1, []string{db, "--stop"}, "volume", "import", "mv-b", archive, "--replace")
+	c.refused(1, []string{"incomplete"}, "volume", "import", "mv-b", c.file("cut.tar", "cut"), "--replace", "--stop")
+	kept := c.ctl("exec", db, "cat", "/b/note")
+	c.ctl("volume", "import", "mv-b", archive, "--replace", "--stop")
+	if got := c.ctl("exec", db, "cat", "/b/note"); kept != "new\n" || got != "old\n" {
+		t.Errorf("the volume has %q after the failed import, and %q after the good one", kept, got)
 	}
 
 	// What an interrupted move back would leave: after one of the volumes, and after both.

@@ -34,6 +34,7 @@ func NewVolume(p *cli.Program) *cobra.Command {
 	})
 	cmd.AddCommand(newVolumeList(p), cli.With(cli.TakesReason|cli.CleansUp, newVolumeMove(p)), cli.With(cli.TakesReason, newVolumeRemove(p)),
 		newVolumeProblems(p), newVolumeAcknowledge(p))
+	cmd.AddCommand(cli.With(cli.TakesReason|cli.PrintsData|cli.CleansUp, newVolumeExport(p)), cli.With(cli.TakesReason|cli.CleansUp, newVolumeImport(p)))
 	return cmd
 }
 
