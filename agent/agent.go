@@ -170,7 +170,7 @@ func New(c Config) (*Agent, error) {
 	if c.Hooks != nil {
 		a.hooks = c.Hooks(hook.Env{
 			Agent: hookAgent{a}, Units: hookAgent{a}, Epoch: a.epoch.Load,
-			Store: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log,
+			Store: c.Store, Reader: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log,
 		})
 	}
 	a.presence = &presence{Config: &a.Config, epoch: a.epoch.Load, again: make(chan struct{}, 1), leaseWatch: leaseWatch{ttl: c.LeaseTTL}, fence: a.newFencing()}

@@ -102,6 +102,7 @@ const (
 	noteSecretDone   = "secret taken back from all units"
 	noteDestroyed    = "unit destroyed"
 	noteInterrupted  = "timer's run interrupted"
+	noteDatasetMoved = "replicated volume changed its holder"
 	noteRelease      = "release advanced"
 )
 
@@ -112,4 +113,5 @@ var eventOf = map[string]string{
 	notePending: registry.EventPending, noteUndecidable: registry.EventPending,
 	noteUpdated: registry.EventUpdated, noteSettled: registry.EventSettled, noteTakenBack: registry.EventTakenBack,
 	noteStandIn: registry.EventUpdated, noteInterrupted: registry.EventInterrupted, noteDestroyed: registry.EventDestroyed,
+	noteDatasetMoved: registry.EventVolume,
 }

@@ -89,6 +89,9 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 				}
 			}
 		}
+		if changes := x.datasets.decide(x.identity.Epoch, now); len(changes) > 0 && !yield(changes) {
+			return
+		}
 		if changes := x.releases.decide(x.identity, x.restore.revision, now); len(changes) > 0 && !yield(changes) {
 			return
 		}
@@ -196,7 +199,7 @@ func (x *index) deadline(now time.Time) time.Time {
 		return now
 	}
 	next := earlier(earlier(x.machines.nextJudgement(now), x.rollouts.deadline()), x.reboots.due)
-	next = earlier(next, x.standIns.deadline())
+	next = earlier(earlier(next, x.standIns.deadline()), x.datasets.deadline())
 	if x.late {
 		next = earlier(next, now.Add(time.Second/time.Duration(x.timing.EvictionsPerSecond)*10))
 	}
@@ -219,7 +222,7 @@ func (x *index) departureOf(id registry.MachineID, name unit.Name) departure {
 		return unconcerned
 	case x.globals[name], x.records.trouble[name] != "":
 		return staysPut
-	case x.queue.dirty[name] || !x.unplaced[name] || x.cluster.Places(name)[id].Leaving:
+	case x.queue.dirty[name] || !x.unplaced[name] || x.cluster.Places(name)[id].Leaving || x.datasets.moving(name):
 		return leavesSoon
 	case x.kept.siblings(name)[name]:
 		return keptAvailable

@@ -37,6 +37,7 @@ type index struct {
 	limits   *setLimits
 	networks *networks
 	standIns *standIns
+	datasets *datasets
 
 	overlayLimits *overlayLimits
 	addresses     *addresses
@@ -71,6 +72,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 		limit: limiter{perSecond: timing.EvictionsPerSecond},
 	}
 	x.addresses = newAddresses(cluster, records, queue, machines, files)
+	x.datasets = newDatasets(cluster, records, queue, machines, timing.Retry)
 	x.secrets = newSecrets(records)
 	x.ingress = newIngress(x.overlays)
 	x.networks = newNetworks(records, machines, files, x.restore, x.ingress)
@@ -113,6 +115,10 @@ func (x *index) apply(e registry.Event, now time.Time) {
 		x.limits.apply(rest, e, !x.listed)
 	case registry.VolumesPrefix:
 		x.applyVolume(rest, e)
+	case registry.DatasetsPrefix:
+		x.datasets.apply(rest, e)
+	case registry.CopiesPrefix:
+		x.datasets.applyReport(rest, e)
 	case registry.NetworksPrefix:
 		x.networks.apply(rest, e)
 		x.overlayLimits.applyNetwork(rest, e)

@@ -143,6 +143,7 @@ func (x *index) markMachine(m *machineEntry) {
 	maps.Copy(x.queue.dirty, x.globals)
 	x.queue.mark(x.cluster.Wakes(m.id)...)
 	x.ingress.wake()
+	x.datasets.wake()
 	if len(x.unplaced) <= refreshMax {
 		maps.Copy(x.queue.dirty, x.unplaced)
 	}

@@ -43,7 +43,7 @@ func (x *index) loadUnit(name unit.Name, rec registry.Record) {
 		return
 	}
 	is := x.toPlacement(u, placement.Unit{Name: name})
-	if x.records.trouble[name] != "" || is.OnSeveral() || is.MoveTo != "" || len(is.Options.Addresses()) > 0 || is.Options.MinAvailable.IsSet() || u.rec.GetRollout() != nil || x.limits.setOf(u) != "" {
+	if x.records.trouble[name] != "" || is.OnSeveral() || is.MoveTo != "" || len(is.Options.Addresses()) > 0 || is.Options.Replication().Copies > 0 || is.Options.MinAvailable.IsSet() || u.rec.GetRollout() != nil || x.limits.setOf(u) != "" {
 		x.queue.dirty[name] = true
 		return
 	}

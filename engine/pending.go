@@ -39,6 +39,11 @@ func (x *index) pendingOf(u *unitEntry, d placement.Decision) *registry.Pending 
 	case len(d.On) == 1 && x.machines.heldText(u) != "":
 		p.Text = x.machines.heldText(u)
 		return p
+	case len(d.On) == 0 && x.datasets.waits(u.name) != "":
+		p.Text = x.datasets.waits(u.name)
+		return p
+	case len(d.On) == 1 && x.datasets.moving(u.name):
+		return nil // it leaves once a standby has caught up
 	case x.addresses.takenText(u, d) != "":
 		p.Text = x.addresses.takenText(u, d)
 		return p

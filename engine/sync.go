@@ -94,6 +94,7 @@ func (x *index) syncUnit(u *unitEntry) {
 		maps.Copy(x.queue.dirty, x.kept.siblings(name)) // MinAvailable= may keep them for its sake
 	}
 	x.addresses.note(u, &after)
+	x.datasets.note(u, &after)
 	x.rollouts.note(u)
 	x.releases.note(name)
 	x.networks.members.note(u)

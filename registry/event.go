@@ -22,6 +22,7 @@ const (
 	EventHealth      = "health"
 	EventOOM         = "out-of-memory" // the kernel killed one of its processes
 	EventInterrupted = "interrupted"   // a timer left its machine during a run, which is repeated
+	EventVolume      = "volume"        // its replicated volumes have another holder; reason says what was lost
 	EventMachine     = "machine"       // state says how it is from then on
 	EventRelease     = "release"       // of a set; reason says how far it is
 	EventLeader      = "leader"        // a machine's engine leads

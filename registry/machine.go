@@ -55,11 +55,12 @@ func (o *Observed) Serves() bool {
 // The keys of a machine's facts. Units may ask for them in MachineMetadata=, as
 // for metadata.
 const (
-	FactArch    = "arch"    // the processors, in Go's words: amd64, arm64
-	FactKernel  = "kernel"  // its release, such as 6.1.0-18-amd64
-	FactSystemd = "systemd" // the version of systemd, as it reports it
-	FactOS      = "os"      // the distribution and its version, such as debian-12
-	FactFencing = "fencing" // what it promises of units with Fencing=lease: see Fencing; units can't ask for it
+	FactArch    = "arch"        // the processors, in Go's words: amd64, arm64
+	FactKernel  = "kernel"      // its release, such as 6.1.0-18-amd64
+	FactSystemd = "systemd"     // the version of systemd, as it reports it
+	FactOS      = "os"          // the distribution and its version, such as debian-12
+	FactFencing = "fencing"     // what it promises of units with Fencing=lease: see Fencing; units can't ask for it
+	FactPool    = "volume-pool" // the file system that it has for replicated volumes
 	// FactSetNames says that it resolves the names of sets that were applied with --as; units can't ask for it.
 	FactSetNames = "set-names"
 )
@@ -67,7 +68,7 @@ const (
 // IsFact says whether a key names a fact, which operators can't change.
 func IsFact(key string) bool {
 	switch key {
-	case FactArch, FactKernel, FactSystemd, FactOS:
+	case FactArch, FactKernel, FactSystemd, FactOS, FactPool:
 		return true
 	}
 	return false
@@ -79,7 +80,7 @@ func IsFact(key string) bool {
 // the result is the caller's.
 func Selectable(m *Machine, s *Settings) map[string]string {
 	all := EffectiveMetadata(m, s)
-	for _, key := range [...]string{FactArch, FactKernel, FactSystemd, FactOS} {
+	for _, key := range [...]string{FactArch, FactKernel, FactSystemd, FactOS, FactPool} {
 		fact := m.GetFacts()[key]
 		if n := SystemdNumber(fact); key == FactSystemd && n > 0 {
 			fact = strconv.Itoa(n)

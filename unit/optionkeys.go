@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/unit/appliedas"
+	"github.com/clusterd/clusterd/unit/copies"
 	"github.com/clusterd/clusterd/unit/floating"
 	"github.com/clusterd/clusterd/unit/option"
 	"github.com/clusterd/clusterd/unit/route"
@@ -81,6 +82,10 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		feature(route.CertificateKey()),
 		feature(floating.Key()),
 		feature(updateorder.Key()),
+		feature(copies.Key()),
+		field("MaxLoss", option.WholeValue, option.NoRestart, "30s",
+			"With `Copies=`: a standby copy that may be further behind than this is not used without an operator. The default is 1 min.",
+			each((*optionReader).readMaxLoss), func(r *optionReader) { r.maxLoss = 0 }),
 	}
 })
 

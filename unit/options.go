@@ -71,6 +71,7 @@ type Options struct {
 	Warnings []string
 
 	warnings []SyntaxError  // the same, for Check
+	maxLoss  time.Duration  // see Replication
 	features map[string]any // by key; OptionValue restores the type
 }
 
@@ -114,6 +115,7 @@ func (f *File) options(n Name, keys optionTable) (Options, error) {
 			r.assign(a)
 		}
 	}
+	r.replicate()
 	r.Requirements, r.Prefer = r.required.sorted(), r.preferred.sorted()
 	r.combinations()
 	if r.Global {
@@ -411,6 +413,7 @@ var exclusiveKeys = [][2]string{
 	{"MachineID", "MachineOf"}, {"MachineID", "Conflicts"}, {"MachineID", "Global"}, {"MachineID", "Replaces"}, {"MachineID", "Spread"}, {"MachineID", "Prefer"},
 	{"Global", "MachineOf"}, {"Global", "Replaces"}, {"Global", "Spread"}, {"Global", "Prefer"},
 	{"MachineOf", "Spread"}, {"Conflicts", "Replaces"}, {"Global", "MinAvailable"}, {"Global", "Fencing"},
+	{"Global", "Copies"}, {"MachineID", "Copies"}, {"MachineOf", "Copies"},
 }
 
 // combinations refuses settings that contradict each other.

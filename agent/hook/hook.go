@@ -153,6 +153,7 @@ type Env struct {
 	// [Reporter.ReportAgain] follows when there is a new one.
 	Epoch   func() uint64
 	Store   registry.Records
+	Reader  registry.Reader // to follow records
 	Machine registry.MachineID
 	RunDir  string                    // lasts until the machine is rebooted
 	IsNsrun func(program string) bool // whether a program, as a unit names it, is nsrun here

@@ -33,6 +33,9 @@ func New(dir *store.Dir) *Store {
 // Changed receives a value whenever this package has added or removed a volume.
 func (s *Store) Changed() <-chan struct{} { return s.changed }
 
+// NoteChange says that something else has added or removed a volume.
+func (s *Store) NoteChange() { s.tell() }
+
 func (s *Store) tell() {
 	select {
 	case s.changed <- struct{}{}:

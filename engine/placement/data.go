@@ -27,7 +27,7 @@ type dataSite struct {
 // site finds a unit's named volumes.
 func (c *Cluster) site(u *member) dataSite {
 	var site dataSite
-	if len(u.class.volumes) == 0 || len(c.volumes.on) == 0 {
+	if len(u.class.volumes) == 0 || len(c.volumes.on)+len(c.volumes.held) == 0 {
 		return site
 	}
 	for name, shared := range u.volumes() {
@@ -151,6 +151,9 @@ func (c *Cluster) keepsData(k *checks, u *member, m *machine) bool {
 	site, bound := c.bound(u)
 	if !bound || m.HidesVolumes {
 		return true
+	}
+	if c.heldElsewhere(site, m) {
+		return c.hasData(k, u, m)
 	}
 	complete := !slices.ContainsFunc(site.copies, func(copies []*volume) bool { return c.volumes.on[copies[0].Name][m.ID] == nil })
 	runs := func(u *member) bool {

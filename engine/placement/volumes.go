@@ -34,12 +34,13 @@ type volumes struct {
 	// sharers are by name; see unit.Options.SharesVolume. They are true if their previous file
 	// is known not to have named the volume.
 	sharers map[string]map[*member]bool
+	held    map[string]*volume // by name, those that are replicated; see HoldVolume
 }
 
 func newVolumes() volumes {
 	return volumes{
 		on: map[string]map[registry.MachineID]*volume{}, users: map[unit.Name]map[*volume]bool{},
-		abandoned: map[string]map[*volume]bool{}, sharers: map[string]map[*member]bool{},
+		abandoned: map[string]map[*volume]bool{}, sharers: map[string]map[*member]bool{}, held: map[string]*volume{},
 	}
 }
 
@@ -171,11 +172,15 @@ func (c *Cluster) VolumeUsers(name string) []unit.Name {
 
 // copies returns the volumes of a name that hold a unit's data, the best first. Usually
 // there is one at most:
-//   - the one that the unit used last, if it has used any;
+//   - the holder's, if the volume is replicated;
+//   - else the one that the unit used last, if it has used any;
 //   - else, if it shares the name, the one that others use. There are several if those keep one on
 //     each machine, or if there are duplicates;
 //   - else one that a destroyed unit left.
 func (c *Cluster) copies(u *member, name string, shared bool) []*volume {
+	if v := c.volumes.held[name]; v != nil && c.exists(v) {
+		return []*volume{v}
+	}
 	if own := c.latest(name, maps.Keys(c.volumes.users[u.name])); own != nil {
 		return []*volume{own}
 	}

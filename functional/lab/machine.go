@@ -230,7 +230,7 @@ func (s spec) makeDevices() error {
 	if err := os.Mkdir(s.in("dev/net"), 0o755); err != nil {
 		return err
 	}
-	for name, number := range map[string][2]uint32{"null": {1, 3}, "zero": {1, 5}, "full": {1, 7}, "random": {1, 8}, "urandom": {1, 9}, "tty": {5, 0}, "net/tun": {10, 200}} {
+	for name, number := range map[string][2]uint32{"null": {1, 3}, "zero": {1, 5}, "full": {1, 7}, "random": {1, 8}, "urandom": {1, 9}, "tty": {5, 0}, "net/tun": {10, 200}, "loop-control": {10, 237}} {
 		if err := unix.Mknod(s.in("dev/"+name), unix.S_IFCHR|0o666, int(unix.Mkdev(number[0], number[1]))); err != nil {
 			return fmt.Errorf("make /dev/%s: %w", name, err)
 		}

@@ -37,7 +37,7 @@ func (c Cluster) Restored(now time.Time) (ops []registry.Op, cluster *registry.C
 func ofAMoment(key string) bool {
 	for _, prefix := range []string{
 		registry.AlivePrefix, registry.TokensPrefix, registry.MembersPrefix,
-		registry.AssignmentsPrefix, registry.ObservedPrefix, registry.PendingPrefix, registry.TunnelsPrefix,
+		registry.AssignmentsPrefix, registry.ObservedPrefix, registry.PendingPrefix, registry.TunnelsPrefix, registry.CopiesPrefix,
 		registry.OrderLocksPrefix, // without its lease a lock would never end
 	} {
 		if strings.HasPrefix(key, prefix) {

@@ -22,6 +22,7 @@ func MachineRights(m registry.MachineID) Rights {
 			registry.Prefix(registry.AssignmentsOf(m)),
 			registry.Prefix(registry.ObservedOf(m)),
 			registry.Prefix(registry.VolumesOf(m)),
+			registry.Prefix(registry.CopiesOf(m)),
 			registry.Prefix(registry.FilesPrefix),
 			registry.Prefix(registry.NetworksPrefix), // to see that a network which it has refused has other blocks
 			registry.Prefix(registry.SettingsPrefix + string(m) + "/"),
@@ -33,6 +34,7 @@ func MachineRights(m registry.MachineID) Rights {
 		Write: []registry.Range{
 			registry.Prefix(registry.ObservedOf(m)),
 			registry.Prefix(registry.VolumesOf(m)),
+			registry.Prefix(registry.CopyReportsOf(m)),
 			registry.Single(registry.MachineKey(m)),
 			registry.Single(registry.AwayKey(m)),
 			registry.Single(registry.TunnelKey(m)),

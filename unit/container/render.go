@@ -260,6 +260,8 @@ func (r *renderer) keys() {
 func (r *renderer) fenceToken() {
 	if v, ok := r.f.Last("X-Cluster", "Fencing"); ok && r.Section == Section && v.Text != "none" {
 		r.flag(v.Line, "env", unit.FenceToken)
+	} else if v, ok := r.f.Last("X-Cluster", "Copies"); ok && r.Section == Section && v.Text != "" {
+		r.flag(v.Line, "env", unit.FenceToken)
 	}
 }
 

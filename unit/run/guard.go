@@ -33,6 +33,11 @@ func CheckSource(source string) error {
 	if rest, ok := strings.CutPrefix(clean, "/var/lib/nsrun/volumes/"); ok && rest != "" {
 		return nil // a named volume
 	}
+	if rest, ok := strings.CutPrefix(clean, "/var/lib/nsrun/pool/"); ok {
+		if part := strings.Split(rest, "/"); len(part) > 2 && part[1] == "live" {
+			return nil // a replicated one
+		}
+	}
 	for _, c := range controlPaths {
 		if clean == c || strings.HasPrefix(clean, c+"/") || clean == "/" || strings.HasPrefix(c, clean+"/") {
 			return suggest.Fix(fmt.Sprintf("%s: would give the container %s, which gives root access to this machine", source, c), "bind only the directory that it needs")

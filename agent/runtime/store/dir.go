@@ -47,6 +47,9 @@ func New(data, run string) *Dir { return &Dir{data: data, run: run} }
 func (d *Dir) Volume(name string) (string, error) {
 	dir := d.volume(name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
+		if why := d.standsBy(name); why != nil {
+			return "", why
+		}
 		return "", fmt.Errorf("make volume %s: %w", name, err)
 	}
 	return dir, d.mountVolume(name)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -45,7 +46,11 @@ func (d *Dir) Fill(volume string, c Content) error {
 	if c.IDs != 0 {
 		f.base, f.count = c.IDs, IDsPerContainer
 	}
-	return f.fillVolume(c.Root, c.Path, volume, d.Container(c.Name)+"/"+fillName)
+	scratch := d.Container(c.Name) + "/" + fillName
+	if strings.HasPrefix(volume, d.PoolDir()+"/") { // that is another file system
+		scratch = filepath.Join(filepath.Dir(volume), ".fill."+c.Name)
+	}
+	return f.fillVolume(c.Root, c.Path, volume, scratch)
 }
 
 // fillVolume is Fill. scratch is where the content is put together, on the same file

@@ -21,8 +21,13 @@ type NamedVolume struct {
 	VolumeInfo
 }
 
-// VolumeDir is where a named volume is, or would be.
-func (d *Dir) VolumeDir(name string) string { return d.volume(name) }
+// VolumeDir is where the files of a named volume are, or would be.
+func (d *Dir) VolumeDir(name string) string {
+	if dir, pooled := d.Pooled(name); pooled {
+		return dir
+	}
+	return d.volume(name)
+}
 
 func (d *Dir) volume(name string) string { return filepath.Join(d.data, "volumes", name) }
 
@@ -42,8 +47,8 @@ func (d *Dir) Volumes() ([]NamedVolume, error) {
 	}
 	var list []NamedVolume
 	for _, e := range entries {
-		if ValidName(e.Name()) {
-			v := NamedVolume{Name: e.Name(), Dir: d.volume(e.Name())}
+		if ValidName(e.Name()) && (e.Type() != fs.ModeSymlink || d.standsBy(e.Name()) == nil) {
+			v := NamedVolume{Name: e.Name(), Dir: d.VolumeDir(e.Name())}
 			if v.VolumeInfo, err = d.VolumeInfo(v.Name); err != nil {
 				return nil, err
 			}
@@ -66,6 +71,9 @@ var ErrNoVolume = errors.New("no such volume")
 func (d *Dir) RemoveVolume(name string) error {
 	if !ValidName(name) {
 		return fmt.Errorf("%s: %w", name, ErrNoVolume)
+	}
+	if _, pooled := d.Pooled(name); pooled {
+		return fmt.Errorf("%s: it is replicated; to remove all its copies: clusterctl volume rm %[1]s", name)
 	}
 	unlock, err := d.Lock()
 	if err != nil {

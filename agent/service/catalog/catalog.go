@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	copies "github.com/clusterd/clusterd/agent/copies/keeper"
 	"github.com/clusterd/clusterd/agent/overlay/keeper"
 	"github.com/clusterd/clusterd/agent/service"
 )
@@ -10,6 +11,7 @@ func All() []service.Service {
 	hosted := []service.Service{
 		// One line for each service with Run.
 		keeper.Service(),
+		copies.Service(),
 	}
 	return append(hosted, service.Builtin()...)
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/installer"
 	"github.com/clusterd/clusterd/agent/machine"
+	"github.com/clusterd/clusterd/agent/pool"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/systemd"
@@ -311,6 +312,9 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 		return nil, err
 	}
 	record.OverlaySoftware, record.IngressSoftware = record.Software, record.Software
+	if pool.Available() {
+		record.Facts[registry.FactPool] = registry.PoolBtrfs
+	}
 	if record.Addresses, err = machine.Addresses(); err != nil {
 		d.log.Warn("addresses of this machine are reported later", "error", err)
 	}

@@ -1,0 +1,103 @@
+package keeper
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/pool"
+	"github.com/clusterd/clusterd/agent/runtime/store"
+)
+
+// linked says whether a volume's name leads into this dataset.
+func (d *dataset) linked(volume string) bool {
+	target, _ := d.keeper.store.Pooled(volume)
+	return target == filepath.Join(d.live(), volume)
+}
+
+// link makes a volume's name lead into the dataset. It replaces an empty directory, and nothing else.
+func (d *dataset) link(volume string) error {
+	if d.linked(volume) {
+		return nil
+	}
+	entry := d.keeper.store.VolumeEntry(volume)
+	if err := os.MkdirAll(filepath.Dir(entry), 0o700); err != nil {
+		return err
+	}
+	if err := unix.Rmdir(entry); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("this machine has another volume of that name; export it if you need it, and remove it there: nsrun volume rm %s", volume)
+	}
+	return os.Symlink(filepath.Join(d.live(), volume), entry)
+}
+
+func (d *dataset) unlink(volume string) error {
+	if !d.linked(volume) {
+		return nil
+	}
+	return os.Remove(d.keeper.store.VolumeEntry(volume))
+}
+
+// adopt gives a volume its directory in the writable copy, with the data that it has had outside
+// the pool. The exchange of the plain directory for the link is the step that counts: before it
+// the copy is begun again, and after it the copy is whole.
+func (d *dataset) adopt(volume string, p *pool.Pool) error {
+	entry, dir := d.keeper.store.VolumeEntry(volume), filepath.Join(d.live(), volume)
+	coming, former := filepath.Join(d.live(), ".adopting."+volume), d.keeper.store.VolumeEntry(".adopted."+volume)
+	if !d.linked(volume) && !exists(dir) && exists(entry) {
+		if err := errors.Join(os.RemoveAll(coming), os.RemoveAll(former), d.keeper.checkNoContainer(volume)); err != nil {
+			return err
+		}
+		if err := copyIn(p, entry, coming); err != nil {
+			return errors.Join(err, os.RemoveAll(coming))
+		}
+		if err := os.Symlink(dir, former); err != nil {
+			return err
+		}
+		if err := unix.Renameat2(unix.AT_FDCWD, former, unix.AT_FDCWD, entry, unix.RENAME_EXCHANGE); err != nil {
+			return errors.Join(fmt.Errorf("replace %s with a link into the pool: %w", entry, err), os.RemoveAll(coming))
+		}
+		if err := pool.Sync(filepath.Dir(entry)); err != nil {
+			return err
+		}
+	}
+	if err := d.link(volume); err != nil {
+		return err
+	}
+	if exists(coming) {
+		if err := errors.Join(os.Rename(coming, dir), pool.Sync(d.dir)); err != nil {
+			return err
+		}
+	}
+	return errors.Join(os.MkdirAll(dir, 0o755), os.RemoveAll(former))
+}
+
+func copyIn(p *pool.Pool, from, to string) error {
+	from, err := filepath.EvalSymlinks(from)
+	if err == nil {
+		err = p.Reserve(store.DiskBytes(from))
+	}
+	if err == nil {
+		err = pool.CopyTree(from, to)
+	}
+	if err != nil {
+		return err
+	}
+	return pool.Sync(to)
+}
+
+// checkNoContainer returns an error if a running container has one of the volumes, also one that
+// the cluster doesn't know.
+func (k *keeper) checkNoContainer(volumes ...string) error {
+	all, err := k.store.List()
+	for _, c := range all {
+		if c.Live != nil && slices.ContainsFunc(c.Volumes, func(v store.Volume) bool { return slices.Contains(volumes, v.Name) }) {
+			return fmt.Errorf("container %s uses it; stop that for a moment", c.Name)
+		}
+	}
+	return err
+}

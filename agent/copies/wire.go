@@ -1,0 +1,29 @@
+package copies
+
+// Socket is where the service listens. The first connection starts it.
+const Socket = "/run/clusterd-copies.sock"
+
+// Unit is the service's name in systemd.
+const Unit = "clusterd-copies.service"
+
+// Orders is what the service is to do.
+type Orders struct {
+	Machine  string           `json:"machine"`
+	PKI      string           `json:"pki"` // the directory of the machine's certificate
+	Datasets map[string]Order `json:"datasets"`
+}
+
+// Order is what the service is to do with one dataset.
+type Order struct {
+	Record []byte `json:"record"` // a registry.Dataset
+	InUse  bool   `json:"inUse"`  // a unit here may write to it, or start at any time
+}
+
+// Reports are those of all datasets that the machine has, or has orders for, by name.
+type Reports map[string]Report
+
+// Report is the state of one dataset.
+type Report struct {
+	Record []byte `json:"record"` // a registry.DatasetCopy
+	Serves bool   `json:"serves"` // the record's volumes are writable here, in the record's term
+}

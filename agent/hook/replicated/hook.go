@@ -1,0 +1,203 @@
+package replicated
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/copies"
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// showAfter is how long a unit waits for its volumes before its status says why.
+const showAfter = 2 * time.Second
+
+// Hook is made by New.
+type Hook struct {
+	hook.Nop
+	env            hook.Env
+	pki            string
+	store          *store.Dir
+	volumesChanged func()
+	toService      chan struct{}
+	toRegistry     chan struct{}
+	forgotten      atomic.Bool // the registry may have lost the reports
+
+	mu      sync.Mutex
+	orders  map[string]*registry.Dataset
+	listed  bool                 // the orders were read
+	users   map[unit.Name]demand // the units whose files are here
+	reports copies.Reports       // nil: the service has not answered
+	adopted bool                 // the users were read
+	changed chan struct{}        // closed when orders or reports change
+}
+
+var _ hook.Reporter = (*Hook)(nil)
+
+// New returns the hook. pki is the directory of the machine's certificate. volumesChanged is called
+// when volumes may have come or gone.
+func New(env hook.Env, pki string, dir *store.Dir, volumesChanged func()) *Hook {
+	return &Hook{
+		env: env, pki: pki, store: dir, volumesChanged: volumesChanged,
+		toService: make(chan struct{}, 1), toRegistry: make(chan struct{}, 1),
+		orders: map[string]*registry.Dataset{}, users: map[unit.Name]demand{}, changed: make(chan struct{}),
+	}
+}
+
+// demand is what a unit's file says of volumes.
+type demand struct {
+	unit    unit.Name
+	volumes []string
+	copies  bool
+}
+
+func demandOf(u hook.Unit) demand {
+	d := demand{unit: u.Name}
+	if u.File == nil {
+		return d
+	}
+	for _, written := range u.File.Volumes(u.Name) {
+		name, _ := u.Name.Expand(written) // it was tried before
+		d.volumes = append(d.volumes, name)
+	}
+	if _, has := u.File.Last("X-Cluster", "Copies"); has {
+		o, _ := u.File.Options(u.Name) // the engine has read them
+		d.copies = o.Replication().Copies > 0
+	}
+	return d
+}
+
+func (d demand) uses(o *registry.Dataset) bool {
+	return d.copies && slices.Contains(o.Units, string(d.unit)) ||
+		slices.ContainsFunc(d.volumes, func(name string) bool { return slices.Contains(o.Volumes, name) })
+}
+
+// Needs orders the unit after the service, so that a shutdown replicates its last writes.
+func (h *Hook) Needs(u hook.Unit) hook.Needs {
+	if u.File != nil {
+		if v, has := u.File.Last("X-Cluster", "Copies"); has && v.Text != "" {
+			return hook.Needs{DropIn: []byte("[Unit]\nAfter=" + copies.Unit + "\n[Service]\n")}
+		}
+	}
+	return hook.Needs{}
+}
+
+// Notify holds a unit back until this machine holds its volumes. That begins with its file, which
+// a timer could start.
+func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
+	switch e {
+	case hook.Writing, hook.Starting:
+		if d := demandOf(u); d.copies || len(d.volumes) > 0 {
+			return h.await(ctx, d)
+		}
+		fallthrough
+	case hook.Gone:
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if _, was := h.users[u.Name]; was {
+			delete(h.users, u.Name)
+			hook.Signal(h.toService)
+		}
+	}
+	return nil
+}
+
+// Adopt notes the units that are here already.
+func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for u := range units {
+		if d := demandOf(u); d.copies || len(d.volumes) > 0 {
+			h.users[u.Name] = d
+		}
+	}
+	h.adopted = true
+	hook.Signal(h.toService)
+}
+
+// await returns once a unit counts as a user of its volumes.
+func (h *Hook) await(ctx context.Context, d demand) error {
+	show, shown := time.NewTimer(showAfter), false
+	defer show.Stop()
+	for {
+		changed, why := h.admit(d)
+		if why == nil {
+			if shown {
+				h.env.Agent.ShowProgress(ctx, d.unit, "")
+			}
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", why, ctx.Err())
+		case <-changed:
+		case <-show.C:
+			h.env.Agent.ShowProgress(ctx, d.unit, why.Error())
+			show.Reset(showAfter)
+			shown = true
+		}
+	}
+}
+
+// admit checks a unit's volumes and notes their use under one lock. So the order to hand over
+// reaches the service either with this use, or after it has kept the unit from starting.
+func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var ordered []string
+	for name, o := range h.orders {
+		if !d.uses(o) {
+			continue
+		}
+		if why := h.checkServes(name, o); why != "" {
+			return h.changed, fmt.Errorf("waits for volume %s: %s", o.Volumes[0], why)
+		}
+		ordered = append(ordered, o.Volumes...)
+	}
+	if d.copies && len(ordered) == 0 {
+		return h.changed, errors.New("waits for the leader to replicate its volumes")
+	}
+	for _, name := range d.volumes {
+		if _, pooled := h.store.Pooled(name); (pooled || d.copies) && !slices.Contains(ordered, name) {
+			return h.changed, fmt.Errorf("waits for the leader to say which machine holds volume %s", name)
+		}
+	}
+	h.users[d.unit] = d
+	hook.Signal(h.toService)
+	return nil, nil
+}
+
+// checkServes says why units can't use a dataset here; empty: they can.
+func (h *Hook) checkServes(name string, o *registry.Dataset) string {
+	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: h.reports[name].Record})
+	switch {
+	case o.Removed:
+		return "it is being removed"
+	case o.InElection():
+		return cmp.Or(o.Waits, "its copies are being compared")
+	case o.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
+		return "its last writes are on their way"
+	case o.Holder != string(h.env.Machine):
+		return "another machine holds it"
+	case h.reports == nil:
+		return copies.Unit + " does not answer"
+	case !h.reports[name].Serves || r.GetTerm().Compare(o.Term) != 0 || !slices.Equal(r.GetVolumes(), o.Volumes):
+		return cmp.Or(r.GetProblem(), "it is being put into the pool")
+	}
+	return ""
+}
+
+// noteChange wakes the units that wait. The lock is held.
+func (h *Hook) noteChange() {
+	close(h.changed)
+	h.changed = make(chan struct{})
+}

@@ -1,0 +1,106 @@
+package pool
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Create makes an empty subvolume.
+func Create(path string) error { return run("btrfs", "subvolume", "create", path) }
+
+// Snapshot makes a read-only copy of a subvolume, as it is at one instant.
+func Snapshot(from, to string) error { return run("btrfs", "subvolume", "snapshot", "-r", from, to) }
+
+// Clone makes a writable copy of a subvolume.
+func Clone(from, to string) error { return run("btrfs", "subvolume", "snapshot", from, to) }
+
+// Delete removes subvolumes.
+func Delete(paths ...string) error {
+	if len(paths) == 0 {
+		return nil
+	}
+	return run("btrfs", append([]string{"subvolume", "delete"}, paths...)...)
+}
+
+// Send writes a snapshot as a stream. With a parent, it has only the difference to that.
+func Send(ctx context.Context, snapshot, parent string, w io.Writer) error {
+	args := []string{"send", "--quiet"}
+	if parent != "" {
+		args = append(args, "-p", parent)
+	}
+	cmd := exec.CommandContext(ctx, "btrfs", append(args, snapshot)...)
+	cmd.Stdout = w
+	return finish(cmd)
+}
+
+// Receive makes a snapshot in dir from a stream, which can reach nothing outside dir. The parent
+// must be there, too. After an error, a part of the snapshot may be left.
+func Receive(ctx context.Context, dir string, r io.Reader) error {
+	cmd := exec.CommandContext(ctx, "btrfs", "--quiet", "receive", "--chroot", "-e", dir)
+	cmd.Stdin = r
+	if err := finish(cmd); err != nil {
+		return err
+	}
+	return Sync(dir)
+}
+
+// Info is the state of a subvolume.
+type Info struct {
+	Changed  uint64 // the transaction that changed it last; a snapshot inherits it
+	ReadOnly bool
+}
+
+// subvolumeInfo is struct btrfs_ioctl_get_subvol_info_args.
+type subvolumeInfo struct {
+	_        [8 + 256 + 3*8]byte
+	flags    uint64
+	_        [3 * 16]byte
+	ctransid uint64
+	_        [3*8 + 4*16 + 8*8]byte
+}
+
+// Stat starts no process: it is called for every idle volume in every round.
+func Stat(path string) (Info, error) {
+	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return Info{}, &os.PathError{Op: "open", Path: path, Err: err}
+	}
+	defer unix.Close(fd)
+	var info subvolumeInfo
+	const reads = unix.FS_IOC_GETFLAGS & 0xe0000000 // the bits differ between processors
+	const getSubvolumeInfo, readOnly = reads | unsafe.Sizeof(info)<<16 | 0x94<<8 | 60, 1
+	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), getSubvolumeInfo, uintptr(unsafe.Pointer(&info))); errno != 0 {
+		return Info{}, &os.PathError{Op: "read the state of subvolume", Path: path, Err: errno}
+	}
+	return Info{Changed: info.ctransid, ReadOnly: info.flags&readOnly != 0}, nil
+}
+
+// CopyTree copies a directory with all attributes, into a pool.
+func CopyTree(from, to string) error {
+	return run("cp", "--archive", "--reflink=auto", "--no-target-directory", from, to)
+}
+
+func run(program string, args ...string) error { return finish(exec.Command(program, args...)) }
+
+// finish runs a command. Its error is the last line of its messages.
+func finish(cmd *exec.Cmd) error {
+	var said bytes.Buffer
+	cmd.Stderr, cmd.WaitDelay = &said, 5*time.Second
+	err := cmd.Run()
+	if err == nil {
+		return nil
+	}
+	text := strings.TrimSpace(said.String())
+	last := strings.TrimPrefix(text[strings.LastIndex(text, "\n")+1:], "ERROR: ")
+	return fmt.Errorf("%s: %s", cmd.Args[0], cmp.Or(last, err.Error()))
+}

@@ -1,0 +1,31 @@
+package store
+
+import (
+	"fmt"
+	"os"
+	"strings"
+)
+
+// PoolDir is where the machine's pool is mounted. A replicated volume is a symbolic link to a
+// directory in it. On a standby, or before the pool is mounted, the link leads nowhere, so that no
+// container starts with an empty volume instead.
+func (d *Dir) PoolDir() string { return d.Path("pool") }
+
+// VolumeEntry is a volume's own name in the file system: its directory, or its link into the pool.
+func (d *Dir) VolumeEntry(name string) string { return d.volume(name) }
+
+// Pooled returns where the link of a replicated volume leads; false for other volumes.
+func (d *Dir) Pooled(name string) (string, bool) {
+	target, err := os.Readlink(d.volume(name))
+	return target, err == nil && strings.HasPrefix(target, d.PoolDir()+"/")
+}
+
+// standsBy returns an error if a volume is replicated, and this machine has no writable copy.
+func (d *Dir) standsBy(name string) error {
+	if dir, pooled := d.Pooled(name); pooled {
+		if _, err := os.Stat(dir); err != nil {
+			return fmt.Errorf("use volume %s: it is replicated, and this machine does not hold it; see clusterctl volume list", name)
+		}
+	}
+	return nil
+}

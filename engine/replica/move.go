@@ -1,0 +1,67 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// move chooses a successor if an operator or a drain asks for one. The units run on until that
+// has caught up.
+func (k *decider) move() {
+	if k.d.MoveTo == k.d.Holder {
+		k.d.MoveTo = ""
+	}
+	if k.d.MoveTo != "" {
+		if why := k.Cluster.Refuses(k.d.MoveTo); why != "" {
+			k.decline(k.machine(k.d.MoveTo).Name + " " + why)
+		}
+	}
+	k.d.Successor = k.d.MoveTo
+	if holder := k.machine(k.d.Holder); k.d.Successor == "" && k.Wanted && holder.Ready && holder.Leaving {
+		k.d.Successor = k.heir()
+	}
+	switch to := k.d.Successor; {
+	case to == "" || !k.d.Started:
+	case !slices.Contains(k.d.Standbys, to):
+		k.d.Standbys, k.d.Dropped = append(k.d.Standbys, to), without(k.d.Dropped, to)
+	case k.machine(k.d.Holder).Ready && k.current(k.d.Holder).GetCaughtUp() == to:
+		k.d.Phase = registry.DatasetPhase_DATASET_HANDING_OVER
+	}
+}
+
+func (k *decider) decline(why string) {
+	if k.d.MoveTo != "" {
+		k.d.MoveTo, k.d.Declined = "", why
+	}
+}
+
+// heir is the standby that takes over from a holder that its units are to leave; empty: none can.
+func (k *decider) heir() (best string) {
+	for _, id := range k.d.Standbys {
+		if k.Cluster.Refuses(id) == "" && (best == "" || k.inSync(id) && !k.inSync(best)) {
+			best = id
+		}
+	}
+	return best
+}
+
+// handOver ends a move: the successor has the holder's last snapshot, or can't get it.
+func (k *decider) handOver() {
+	from, to := k.machine(k.d.Holder), k.machine(k.d.Successor)
+	report := k.current(k.d.Holder)
+	switch problem := report.GetStandbyProblems()[k.d.Successor]; {
+	case to.Ready && report.GetHandedOver() != "":
+		k.Event = fmt.Sprintf("moved from %s to %s; no write was lost", from.Name, to.Name)
+		k.d.MoveTo = ""
+		k.promote(k.d.Successor, report.HandedOver)
+	case !to.Ready || problem != "":
+		if problem == "" {
+			problem = "it does not answer"
+		}
+		k.Event = fmt.Sprintf("stays on %s: the move to %s failed: %s", from.Name, to.Name, problem)
+		k.decline(to.Name + ": " + problem)
+		k.begin(registry.DatasetPhase_DATASET_SERVING)
+	}
+}

@@ -1,0 +1,181 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// ReplaceAfter is how long a standby may be lost before another machine gets a copy. A machine
+// that only reboots catches up by increments.
+const ReplaceAfter = 5 * time.Minute
+
+// Machine is what a decision needs to know of a machine.
+type Machine struct {
+	Name    string
+	Ready   bool
+	Leaving bool // its units are to leave, for a drain or a reboot
+	Drained bool // its copies are to leave, too
+	Removed bool
+	// Fenced says that it is lost, and that the dataset's units have surely ended there.
+	Fenced bool
+	// Silent is for how long it has had no lease.
+	Silent time.Duration
+	// Unattended says that its clusterd was stopped while its units ran on: its report is old.
+	Unattended bool
+}
+
+// Cluster answers what a decision asks about machines.
+type Cluster interface {
+	Machine(id string) Machine
+	// Refuses says why the dataset's units can't go to a machine; empty: they can.
+	Refuses(id string) string
+	// Standby returns the best machine for one more copy; empty: none fits.
+	Standby(members []string) string
+}
+
+// State is all that is known of a dataset.
+type State struct {
+	Dataset *registry.Dataset
+	Reports map[string]*registry.DatasetCopy // by machine
+	Epoch   uint64                           // the cluster's
+	Wanted  bool                             // a unit that asks for copies is to run
+	Cluster Cluster
+}
+
+// Decision is the next step.
+type Decision struct {
+	Dataset *registry.Dataset // nil: the record is to be deleted
+	Event   string            // what an operator should hear of; empty: nothing
+	Again   time.Duration     // when time alone changes the answer; 0: never
+}
+
+type decider struct {
+	State
+	Decision
+	d *registry.Dataset // the next record
+}
+
+// Decide does no I/O, reads no clock, and changes nothing of s.
+func Decide(s State) Decision {
+	k := decider{State: s, d: proto.CloneOf(s.Dataset)}
+	k.Decision.Dataset, k.d.Waits = k.d, ""
+	k.forgetRemoved()
+	k.d.Started = k.d.Started || k.Reports[k.d.Holder].HasData()
+	switch holder := k.machine(k.d.Holder); {
+	case k.d.Removed:
+		k.remove()
+	case k.d.Term.GetEpoch() < s.Epoch:
+		k.begin(registry.DatasetPhase_DATASET_RECOVERING)
+	case k.d.InElection():
+		k.elect()
+	case holder.Removed, holder.Fenced && s.Wanted && len(k.d.Standbys) > 0, holder.Ready && k.holderLostItsData():
+		k.begin(registry.DatasetPhase_DATASET_ELECTING)
+		if !holder.Unattended {
+			k.d.SilentMs = holder.Silent.Milliseconds()
+		}
+	case k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
+		k.handOver()
+	default:
+		k.move()
+		k.keepCopies()
+	}
+	return k.Decision
+}
+
+func (k *decider) machine(id string) Machine { return k.Cluster.Machine(id) }
+
+// current is a machine's report, if it knows of the present term.
+func (k *decider) current(id string) *registry.DatasetCopy {
+	if r := k.Reports[id]; r != nil && r.Term.Compare(k.d.Term) == 0 {
+		return r
+	}
+	return nil
+}
+
+// holderLostItsData says that the holder has a new or empty pool.
+func (k *decider) holderLostItsData() bool {
+	r := k.current(k.d.Holder)
+	return k.d.Started && r != nil && !r.HasData()
+}
+
+// begin begins the next term.
+func (k *decider) begin(phase registry.DatasetPhase) {
+	k.d.Term = &registry.Term{Epoch: max(k.Epoch, k.d.Term.GetEpoch()), Count: k.d.Term.GetCount() + 1}
+	k.d.Phase, k.d.Successor, k.d.AcceptLoss, k.d.SilentMs = phase, "", false, 0
+}
+
+// promote makes a member the holder, and the former holder a standby.
+func (k *decider) promote(id, origin string) {
+	k.d.Standbys = without(k.d.Members(), id)
+	k.d.Holder, k.d.Origin, k.d.Started = id, origin, true
+	k.begin(registry.DatasetPhase_DATASET_SERVING)
+	k.forgetRemoved()
+}
+
+func without(ids []string, id string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(other string) bool { return other == id })
+}
+
+// forgetRemoved forgets machines that have left the cluster, or have deleted their copies.
+func (k *decider) forgetRemoved() {
+	removed := func(id string) bool { return k.machine(id).Removed }
+	k.d.Standbys = slices.DeleteFunc(k.d.Standbys, removed)
+	k.d.Dropped = slices.DeleteFunc(k.d.Dropped, func(id string) bool { return removed(id) || k.emptied(id) })
+}
+
+func (k *decider) emptied(id string) bool {
+	r := k.current(id)
+	return r != nil && !r.HasData() && len(r.Kept) == 0
+}
+
+// remove deletes the record once no machine has a copy: one that returned would bring it back.
+func (k *decider) remove() {
+	for _, id := range k.d.Machines() {
+		if m := k.machine(id); !m.Removed && !k.emptied(id) {
+			k.d.Waits = "it is being removed, and " + m.Name + " still has a copy"
+			return
+		}
+	}
+	k.Decision.Dataset = nil
+}
+
+func (k *decider) inSync(id string) bool {
+	return k.machine(id).Ready && slices.Contains(k.current(k.d.Holder).GetInSync(), id)
+}
+
+// keepCopies adds and drops standbys.
+func (k *decider) keepCopies() {
+	wanted, counted, good := int(k.d.Copies)-1, 0, []string(nil)
+	for _, id := range k.d.Standbys {
+		m := k.machine(id)
+		if !m.Ready && m.Silent < ReplaceAfter && (k.Again == 0 || ReplaceAfter-m.Silent < k.Again) {
+			k.Again = ReplaceAfter - m.Silent
+		}
+		if m.Ready && !m.Drained || !m.Ready && m.Silent < ReplaceAfter {
+			counted++
+		}
+		if k.inSync(id) && !m.Drained {
+			good = append(good, id)
+		}
+	}
+	for ; counted < wanted && k.d.Started; counted++ { // so no standby has data that the record denies
+		id := k.Cluster.Standby(k.d.Machines())
+		if id == "" {
+			k.d.Waits = fmt.Sprintf("it has %d of %d copies: no other machine can run its units", counted+1, k.d.Copies)
+			break
+		}
+		k.d.Standbys = append(k.d.Standbys, id)
+	}
+	if len(good) >= wanted && k.d.Successor == "" && k.machine(k.d.Holder).Ready && k.current(k.d.Holder).GetLive() != nil {
+		for _, id := range slices.Clone(k.d.Standbys) {
+			if !slices.Contains(good[:wanted], id) {
+				k.d.Standbys, k.d.Dropped = without(k.d.Standbys, id), append(k.d.Dropped, id)
+			}
+		}
+	}
+}

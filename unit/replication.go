@@ -1,0 +1,94 @@
+package unit
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/unit/copies"
+)
+
+// The bounds of MaxLoss=. A machine that is cut off writes on until it fences itself, so a smaller
+// limit could not be kept.
+const (
+	MaxLossDefault = time.Minute
+	MaxLossMin     = 20 * time.Second
+)
+
+// PoolRequirement is what a unit with Copies= asks of its machine, as in MachineMetadata=.
+const PoolRequirement = "volume-pool=btrfs"
+
+// Replication is what a unit asks for its named volumes.
+type Replication struct {
+	Copies  int // with the one that the unit uses; 0: they are not replicated
+	MaxLoss time.Duration
+}
+
+// Replication returns what Copies= and MaxLoss= say.
+func (o *Options) Replication() Replication {
+	if len(o.features) == 0 {
+		return Replication{}
+	}
+	n, set := OptionValue(o, copies.Key())
+	if !set {
+		return Replication{}
+	}
+	return Replication{n, cmp.Or(o.maxLoss, MaxLossDefault)}
+}
+
+func (r *optionReader) readMaxLoss(text string, a assignment) {
+	r.use("MaxLoss").line = a.Line
+	limit, ok := ParseSpan(text, time.Second)
+	if !ok || limit < MaxLossMin || limit > 365*24*time.Hour {
+		r.fail(a.Line, fmt.Sprintf("%s=%s is not a time between %v and a year", a.key, excerpt(text), MaxLossMin), "write one such as 30s or 5min")
+		return
+	}
+	r.maxLoss = limit
+}
+
+// replicate adds what Copies= implies, and refuses what it can't work with.
+func (r *optionReader) replicate() {
+	line := r.line("Copies")
+	if line == 0 {
+		if at := r.line("MaxLoss"); at != 0 {
+			r.fail(at, "MaxLoss= has no effect without Copies=", "add Copies=2, or take it out")
+		}
+		return
+	}
+	_ = r.required.read([]string{PoolRequirement}, line) // it is well formed
+	if r.Fencing == FencingNone {
+		if v, said := r.file.Last(clusterSection, "Fencing"); said && v.Text == FencingNone.String() {
+			r.fail(v.Line, "Fencing=none would let two machines write to the volumes that Copies= replicates", "take it out, or write Fencing=manual")
+		}
+		r.Fencing = FencingLease
+	}
+	if r.Fresh {
+		r.fail(line, "Copies= and Data=fresh contradict each other", "take one of them out")
+		return
+	}
+	if r.file.isQuadlet() { // its volumes become known when it is rendered
+		return
+	}
+	volumes := r.file.Volumes(r.unit)
+	for _, name := range volumes {
+		if !r.Global && !r.SharesVolume(r.unit, name) {
+			r.fail(line, "Copies= needs a volume for each instance, but all instances name "+name, "write it as "+name+"-%i")
+		}
+	}
+	if len(volumes) == 0 && !r.requiresVolume() {
+		r.fail(line, "Copies= replicates named volumes, and this unit has none", "keep its data in one, as in Volume=data:/var/lib/data; a directory of the machine is not replicated")
+	}
+}
+
+// requiresVolume says whether the unit uses the volume of a .volume file.
+func (r *optionReader) requiresVolume() bool {
+	for _, v := range r.file.Values("Unit", "Requires") {
+		for name := range strings.FieldsSeq(v.Text) {
+			if MakesVolume(Name(name)) {
+				return true
+			}
+		}
+	}
+	return false
+}
