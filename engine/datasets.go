@@ -67,22 +67,35 @@ func (ds *datasets) apply(name string, e registry.Event) {
 	ds.index(d, -1)
 	d.rec, d.modified = rec, modified(e)
 	ds.index(d, 1)
+	ds.hold(d)
+}
+
+// hold tells placement where a dataset's units must be, and where they would go from there. After
+// a restore that is not known, and they stay where they run.
+func (ds *datasets) hold(d *datasetEntry) {
+	var on []registry.MachineID
+	switch d.rec.GetPhase() {
+	case registry.DatasetPhase_DATASET_RECOVERING:
+	case registry.DatasetPhase_DATASET_HANDING_OVER:
+		on = append(on, registry.MachineID(d.rec.Successor))
+	default:
+		on = append(on, registry.MachineID(d.rec.GetHolder()))
+		for _, id := range d.reports[d.rec.GetHolder()].GetInSync() {
+			on = append(on, registry.MachineID(id))
+		}
+	}
+	for _, volume := range d.rec.GetVolumes() {
+		ds.cluster.HoldVolume(volume, on)
+	}
 }
 
 // index adds a dataset's record to the indexes, or takes it out, and marks its units.
 func (ds *datasets) index(d *datasetEntry, by int) {
-	holder := d.rec.GetHolder()
-	switch phase := d.rec.GetPhase(); {
-	case by < 0, phase == registry.DatasetPhase_DATASET_RECOVERING: // its units stay where they run
-		holder = ""
-	case phase == registry.DatasetPhase_DATASET_HANDING_OVER:
-		holder = d.rec.Successor
-	}
 	for _, volume := range d.rec.GetVolumes() {
 		if ds.byVolume[volume] = d; by < 0 {
 			delete(ds.byVolume, volume)
+			ds.cluster.HoldVolume(volume, nil)
 		}
-		ds.cluster.HoldVolume(volume, registry.MachineID(holder))
 		for _, name := range ds.cluster.VolumeUsers(volume) {
 			if _, known := ds.cluster.Standing(name); known {
 				ds.queue.mark(append(ds.cluster.Group(name), name)...)
@@ -107,6 +120,7 @@ func (ds *datasets) applyReport(rest string, e registry.Event) {
 	} else {
 		delete(d.reports, string(id))
 	}
+	ds.hold(d)
 }
 
 // note follows the units that ask for copies.
@@ -166,8 +180,11 @@ func (ds *datasets) moving(name unit.Name) bool {
 // waits says why a unit's data has no holder; empty if it has one.
 func (ds *datasets) waits(name unit.Name) string {
 	for _, d := range ds.of(name) {
+		holder := ds.machines.byID[registry.MachineID(d.rec.Holder)]
 		if d.rec.InElection() {
 			return "volume " + d.rec.Volumes[0] + " has no holder: " + cmp.Or(d.rec.Waits, "its copies are being compared")
+		} else if holder != nil && holder.known.State == placement.Lost && d.rec.Copies > 1 && len(d.rec.Standbys) > 0 {
+			return "volume " + d.rec.Volumes[0] + " has no holder: its copies are being compared"
 		}
 	}
 	return ""
@@ -301,7 +318,7 @@ func (ds *datasets) decideOne(d *datasetEntry, rec *registry.Dataset, epoch uint
 }
 
 // readDemands puts the strictest demands of a dataset's units into its record, and says whether
-// any of them is to run. Without such units the copies stay, unless Copies= was taken out.
+// one that is fenced is to run. Without such units the copies stay, unless Copies= was taken out.
 func (ds *datasets) readDemands(rec *registry.Dataset, view *datasetView) (wanted bool) {
 	var asking []string
 	var most unit.Replication
@@ -321,7 +338,7 @@ func (ds *datasets) readDemands(rec *registry.Dataset, view *datasetView) (wante
 	if len(asking) > 0 {
 		rec.Units, rec.Copies, rec.MaxLossMs = asking, uint32(most.Copies), most.MaxLoss.Milliseconds()
 	}
-	return len(asking) > 0
+	return most.Copies > 1
 }
 
 // write adds to a change what turns a dataset's record and orders into next.
@@ -340,14 +357,12 @@ func (ds *datasets) write(d *datasetEntry, next *registry.Dataset, c *change) {
 	case next == nil:
 		c.delete(registry.DatasetKey(d.name), d.modified)
 	default:
-		c.put(registry.DatasetKey(d.name), next, d.modified)
+		c.guard(registry.DatasetKey(d.name), d.modified)
+		c.ops = append(c.ops, next.Puts(d.name)...)
 	}
-	for _, id := range sortedSet(slices.Concat(next.Machines(), d.rec.Machines())) {
-		key := registry.CopyOrdersOf(registry.MachineID(id)) + d.name
-		if slices.Contains(next.Machines(), id) {
-			c.ops = append(c.ops, registry.Op{Key: key, Value: registry.Encode(next)})
-		} else {
-			c.ops = append(c.ops, registry.Op{Delete: registry.Single(key)})
+	for _, id := range d.rec.Machines() {
+		if !slices.Contains(next.Machines(), id) {
+			c.ops = append(c.ops, registry.Op{Delete: registry.Single(registry.CopyOrdersOf(registry.MachineID(id)) + d.name)})
 		}
 	}
 	// A holder that has just returned may be writing again.

@@ -82,3 +82,13 @@ func (s SnapshotID) Term() *Term { return &Term{Epoch: s.Epoch, Count: s.Count} 
 func (s SnapshotID) Compare(other SnapshotID) int {
 	return cmp.Or(s.Term().Compare(other.Term()), cmp.Compare(s.Sequence, other.Sequence))
 }
+
+// Puts are the writes of a dataset's record, and of its machines' orders.
+func (d *Dataset) Puts(name string) []Op {
+	value := Encode(d)
+	ops := []Op{{Key: DatasetKey(name), Value: value}}
+	for _, id := range d.Machines() {
+		ops = append(ops, Op{Key: CopyOrdersOf(MachineID(id)) + name, Value: value})
+	}
+	return ops
+}

@@ -40,5 +40,5 @@ const (
 // Events are all kinds of events.
 func Events() []string {
 	return []string{EventChange, EventPlaced, EventMoved, EventTakenOff, EventPending, EventUpdated, EventSettled, EventTakenBack,
-		EventDestroyed, EventStarted, EventStopped, EventFailed, EventRestarted, EventHealth, EventOOM, EventInterrupted, EventMachine, EventLeader, EventRelease}
+		EventDestroyed, EventStarted, EventStopped, EventFailed, EventRestarted, EventHealth, EventOOM, EventInterrupted, EventMachine, EventLeader, EventRelease, EventVolume}
 }

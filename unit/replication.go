@@ -21,7 +21,7 @@ const PoolRequirement = "volume-pool=btrfs"
 
 // Replication is what a unit asks for its named volumes.
 type Replication struct {
-	Copies  int // with the one that the unit uses; 0: they are not replicated
+	Copies  int // with the one that the unit uses; 0: they are plain directories, and not in a pool
 	MaxLoss time.Duration
 }
 
@@ -57,11 +57,8 @@ func (r *optionReader) replicate() {
 		return
 	}
 	_ = r.required.read([]string{PoolRequirement}, line) // it is well formed
-	if r.Fencing == FencingNone {
-		if v, said := r.file.Last(clusterSection, "Fencing"); said && v.Text == FencingNone.String() {
-			r.fail(v.Line, "Fencing=none would let two machines write to the volumes that Copies= replicates", "take it out, or write Fencing=manual")
-		}
-		r.Fencing = FencingLease
+	if r.Replication().Copies > 1 {
+		r.failOver(line)
 	}
 	if r.Fresh {
 		r.fail(line, "Copies= and Data=fresh contradict each other", "take one of them out")
@@ -79,6 +76,19 @@ func (r *optionReader) replicate() {
 	if len(volumes) == 0 && !r.requiresVolume() {
 		r.fail(line, "Copies= replicates named volumes, and this unit has none", "keep its data in one, as in Volume=data:/var/lib/data; a directory of the machine is not replicated")
 	}
+}
+
+// failOver makes sure that the unit may start on a standby, and only there.
+func (r *optionReader) failOver(line int) {
+	for _, key := range []string{"MachineID", "MachineOf"} {
+		if at := r.line(key); at != 0 {
+			r.fail(line, fmt.Sprintf("Copies= lets the unit follow its data to a standby, and %s= in line %d forbids that", key, at), "take one of them out; Prefer=hostname=NAME chooses the first machine")
+		}
+	}
+	if v, said := r.file.Last(clusterSection, "Fencing"); said && v.Text == FencingNone.String() {
+		r.fail(v.Line, "Fencing=none would let two machines write to the volumes that Copies= replicates", "take it out, or write Fencing=manual")
+	}
+	r.Fencing = max(r.Fencing, FencingLease)
 }
 
 // requiresVolume says whether the unit uses the volume of a .volume file.

@@ -1,7 +1,10 @@
 package copies
 
-// Socket is where the service listens. The first connection starts it.
-const Socket = "/run/clusterd-copies.sock"
+// The service takes orders at Socket, and calls of the API at CallSocket. The first connection starts it.
+const (
+	Socket     = "/run/clusterd/copies.sock"
+	CallSocket = "/run/clusterd/copies-calls.sock"
+)
 
 // Unit is the service's name in systemd.
 const Unit = "clusterd-copies.service"

@@ -5,23 +5,52 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
 
-// HoldVolume says that a volume is replicated, and that units may use it only on its holder,
-// whatever machines report. An empty holder ends that.
-func (c *Cluster) HoldVolume(name string, holder registry.MachineID) {
-	if holder == "" {
-		delete(c.volumes.held, name)
-		return
+// HoldVolume says that a volume is replicated, and that units may use it only on the first of these
+// machines, whatever machines report. The others have standby copies that are in sync. No machines
+// end that.
+func (c *Cluster) HoldVolume(name string, on []registry.MachineID) {
+	delete(c.volumes.held, name)
+	for _, id := range on {
+		c.volumes.held[name] = append(c.volumes.held[name], &volume{Volume: Volume{Name: name}, on: id})
 	}
-	c.volumes.held[name] = &volume{Volume: Volume{Name: name}, on: holder}
+}
+
+// heldCopy returns the copy of a replicated volume that units use; nil for other volumes. Only a
+// simulation takes for granted that a standby replaces a holder which is lost or drained.
+func (c *Cluster) heldCopy(name string) *volume {
+	copies := c.volumes.held[name]
+	usable := func(v *volume) bool {
+		return c.exists(v) && c.machines[v.on].State != Lost && !c.machines[v.on].Drained
+	}
+	if i := slices.IndexFunc(copies, usable); i >= 0 && c.trial != nil {
+		return copies[i]
+	}
+	if len(copies) == 0 || !c.exists(copies[0]) {
+		return nil
+	}
+	return copies[0]
 }
 
 // heldElsewhere says that another machine than m holds one of a unit's replicated volumes.
 func (c *Cluster) heldElsewhere(site dataSite, m *machine) bool {
-	return slices.ContainsFunc(site.copies, func(copies []*volume) bool {
-		return c.volumes.held[copies[0].Name] == copies[0] && copies[0].on != m.ID
-	})
+	return slices.ContainsFunc(site.copies, func(copies []*volume) bool { return c.volumes.held[copies[0].Name] != nil && copies[0].on != m.ID })
+}
+
+// describeTakeOver adds to the reason for a simulated move what a standby would lack.
+func (c *Cluster) describeTakeOver(name unit.Name) string {
+	if u := c.units.get(name); u != nil && len(c.volumes.held) > 0 {
+		for volume := range u.volumes() {
+			if v := c.heldCopy(volume); v != nil && v != c.volumes.held[volume][0] {
+				if m := c.machines[c.volumes.held[volume][0].on]; m == nil || m.State == Lost {
+					return "; volume " + volume + " loses the writes that its standby lacks, usually the last seconds"
+				}
+			}
+		}
+	}
+	return ""
 }
 
 // usersOf returns the wanted units that would have to follow some volumes, by name.

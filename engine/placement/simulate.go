@@ -104,7 +104,7 @@ func (t *trial) run(s Scenario) (o Outcome, done bool) {
 				delete(refused, d.Unit)
 			}
 			if d.Reason != "" {
-				reasons[d.Unit], moved = d.Reason, true
+				reasons[d.Unit], moved = d.Reason+c.describeTakeOver(d.Unit), true
 			}
 			moved = moved || len(d.Off) > 0
 		}

@@ -34,13 +34,13 @@ type volumes struct {
 	// sharers are by name; see unit.Options.SharesVolume. They are true if their previous file
 	// is known not to have named the volume.
 	sharers map[string]map[*member]bool
-	held    map[string]*volume // by name, those that are replicated; see HoldVolume
+	held    map[string][]*volume // by name, those that are replicated; see HoldVolume
 }
 
 func newVolumes() volumes {
 	return volumes{
 		on: map[string]map[registry.MachineID]*volume{}, users: map[unit.Name]map[*volume]bool{},
-		abandoned: map[string]map[*volume]bool{}, sharers: map[string]map[*member]bool{}, held: map[string]*volume{},
+		abandoned: map[string]map[*volume]bool{}, sharers: map[string]map[*member]bool{}, held: map[string][]*volume{},
 	}
 }
 
@@ -178,7 +178,7 @@ func (c *Cluster) VolumeUsers(name string) []unit.Name {
 //     each machine, or if there are duplicates;
 //   - else one that a destroyed unit left.
 func (c *Cluster) copies(u *member, name string, shared bool) []*volume {
-	if v := c.volumes.held[name]; v != nil && c.exists(v) {
+	if v := c.heldCopy(name); v != nil {
 		return []*volume{v}
 	}
 	if own := c.latest(name, maps.Keys(c.volumes.users[u.name])); own != nil {

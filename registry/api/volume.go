@@ -22,6 +22,8 @@ type Volume struct {
 	Bytes     uint64             `json:"bytes"` // at the last measurement; 0: not measured yet
 	Units     []unit.Name        `json:"units"` // that had it, the latest first
 	Used      time.Time          `json:"used,omitzero"`
+	// Replication is nil for a plain directory.
+	Replication *Replication `json:"replication,omitempty"`
 }
 
 // Volumes is a list, as Units is.
@@ -154,6 +156,11 @@ func (c *Client) RemoveVolume(ctx context.Context, name string, m registry.Machi
 	return RemoveVolumeCall.At(name).With("machine", string(m)).Send(ctx, c, None{})
 }
 
+// RemoveVolumes is RemoveVolume for all volumes that are replicated together.
+func (c *Client) RemoveVolumes(ctx context.Context, names []string, m registry.MachineID) error {
+	return RemoveVolumeCall.At(names[0]).With("machine", string(m)).With("with", names[1:]...).Send(ctx, c, None{})
+}
+
 // PlanVolumeMove checks a move, and returns what it takes. It changes nothing.
 func (c *Client) PlanVolumeMove(ctx context.Context, name string, r VolumePlanRequest) (VolumePlan, error) {
 	return doSlowly(ctx, c, PlanVolumeMoveCall.At(name), r)
@@ -260,6 +267,7 @@ type DataProblem struct {
 // DataProblems is a list, sorted by volume.
 type DataProblems struct {
 	Problems []DataProblem `json:"problems"`
+	Copies   []CopyProblem `json:"copies,omitempty"` // which can't be acknowledged
 }
 
 // DataAcknowledgement names the volumes and directories whose problems need no more attention.

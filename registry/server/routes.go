@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/certificates"
+	"github.com/clusterd/clusterd/registry/server/datasets"
 	"github.com/clusterd/clusterd/registry/server/drains"
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/fleet"
@@ -47,6 +48,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
 		applier.Routes(),
+		datasets.Routes(e, w, remote, s.Keeper),
 		drains.Routes(e, remote, s.Ingress.Proxy),
 		certs.Routes(),
 		routes.OnlyIngress(e, certs.ProxyRoutes()...),

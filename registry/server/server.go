@@ -47,6 +47,8 @@ type Config struct {
 	Volumes volumes.Store
 	// Newest looks up new images for this machine's units; nil: it has none.
 	Newest api.ImageAsker
+	// Keeper is the service that keeps this machine's copies of volumes; nil: it has none.
+	Keeper *api.Client
 	// Probe checks the tunnels of this machine's overlay networks; nil: it has none.
 	Probe networks.Prober
 	// Ingress reaches this machine's proxy.

@@ -21,6 +21,7 @@ const LossesMax = 1000
 func AnswerDataProblems(p *Snapshot, r *http.Request) (*api.DataProblems, error) {
 	list := api.DataProblems{Problems: []api.DataProblem{}}
 	of := unit.Name(r.URL.Query().Get("unit"))
+	list.Copies = slices.DeleteFunc(p.CopyProblems(), func(c api.CopyProblem) bool { return of != "" && !slices.Contains(c.Units, of) })
 	if of == "" {
 		list.Problems = append(list.Problems, p.DataProblems()...)
 		return &list, nil
@@ -68,9 +69,10 @@ func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
 	var on registry.MachineID
 	var named map[string][]unit.Name
 	var acknowledged map[string]int64
+	datasets := p.Datasets()
 	for rec := range p.View.Range(registry.Prefix(registry.VolumesPrefix)) {
 		id, name, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.VolumesPrefix), "/")
-		if !wanted(name) {
+		if d, replicated := datasets[name]; !wanted(name) || replicated && d.Holder != id {
 			continue
 		}
 		v, err := registry.Decode[registry.Volume](rec)

@@ -40,6 +40,7 @@ func (p *Snapshot) Volumes(name string) []api.Volume {
 		}
 		list = append(list, one)
 	}
+	list = p.withDatasets(list, name)
 	slices.SortFunc(list, func(a, b api.Volume) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(a.Machine, b.Machine))
 	})

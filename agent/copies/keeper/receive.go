@@ -42,9 +42,7 @@ func (k *keeper) serve(ctx context.Context, l net.Listener) {
 // called with the dataset's lock.
 func (k *keeper) fromHolder(handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		k.mu.Lock()
-		d := k.datasets[r.PathValue("name")]
-		k.mu.Unlock()
+		d := k.find(r.PathValue("name"))
 		if d == nil {
 			http.Error(w, errOtherOrder.Error(), http.StatusForbidden)
 			return

@@ -34,6 +34,7 @@ func Service() service.Service {
 	return service.Service{Name: "clusterd-copies", Run: Run, Trigger: service.Socket, TriggerUnit: head + `
 [Socket]
 ListenStream=` + copies.Socket + `
+ListenStream=` + copies.CallSocket + `
 SocketMode=0600
 RemoveOnStop=yes
 `, Unit: head + `After=network.target network-online.target
@@ -58,7 +59,7 @@ SystemCallArchitectures=native
 // Run is the service's process.
 func Run(ctx context.Context, log io.Writer) error {
 	sockets, err := activation.Listeners()
-	if err != nil || len(sockets) != 1 {
+	if err != nil || len(sockets) != 2 {
 		return errors.Join(errors.New("run clusterd-copies: systemd passed no socket; start clusterd-copies.socket instead"), err)
 	}
 	dir, err := runtime.SystemDir()
@@ -68,6 +69,7 @@ func Run(ctx context.Context, log io.Writer) error {
 	k := newKeeper(dir.Dir, registry.CopiesPort, slog.New(slog.NewTextHandler(log, nil)))
 	defer context.AfterFunc(ctx, func() { sockets[0].Close() })()
 	defer k.workers.Wait()
+	k.workers.Go(func() { k.serveCalls(ctx, sockets[1]) })
 	for {
 		conn, err := sockets[0].Accept()
 		if ctx.Err() != nil {

@@ -69,11 +69,16 @@ func demandOf(u hook.Unit) demand {
 		name, _ := u.Name.Expand(written) // it was tried before
 		d.volumes = append(d.volumes, name)
 	}
-	if _, has := u.File.Last("X-Cluster", "Copies"); has {
-		o, _ := u.File.Options(u.Name) // the engine has read them
-		d.copies = o.Replication().Copies > 0
-	}
+	d.copies = copiesOf(u) > 0
 	return d
+}
+
+func copiesOf(u hook.Unit) int {
+	if u.File == nil {
+		return 0
+	}
+	o, _ := u.File.Options(u.Name) // the engine has read them
+	return o.Replication().Copies
 }
 
 func (d demand) uses(o *registry.Dataset) bool {
@@ -83,10 +88,8 @@ func (d demand) uses(o *registry.Dataset) bool {
 
 // Needs orders the unit after the service, so that a shutdown replicates its last writes.
 func (h *Hook) Needs(u hook.Unit) hook.Needs {
-	if u.File != nil {
-		if v, has := u.File.Last("X-Cluster", "Copies"); has && v.Text != "" {
-			return hook.Needs{DropIn: []byte("[Unit]\nAfter=" + copies.Unit + "\n[Service]\n")}
-		}
+	if copiesOf(u) > 1 {
+		return hook.Needs{DropIn: []byte("[Unit]\nAfter=" + copies.Unit + "\n[Service]\n")}
 	}
 	return hook.Needs{}
 }

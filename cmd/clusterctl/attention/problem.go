@@ -201,7 +201,17 @@ func (d *DataLookup) List(ctx context.Context, client *api.Client, of unit.Name)
 			all = append(all, OfData(problem))
 		}
 	}
+	for _, problem := range d.list.Copies {
+		if of == "" || slices.Contains(problem.Units, of) {
+			all = append(all, OfCopies(problem))
+		}
+	}
 	return all
+}
+
+// OfCopies puts a problem with a replicated volume in words.
+func OfCopies(p api.CopyProblem) Problem {
+	return Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad}
 }
 
 // OfNetworks asks the cluster for the problems of its overlay networks.

@@ -323,7 +323,7 @@ func (a *eventQuery) sentence(e event) (subject, text string) {
 			text += ": " + e.Why
 		}
 		return subject, text
-	case registry.EventMachine, registry.EventRelease:
+	case registry.EventMachine, registry.EventRelease, registry.EventVolume:
 		return subject, e.Reason
 	case registry.EventMoved:
 		text = fmt.Sprintf("moved from %s to %s", a.host(e.From), e.Hostname)

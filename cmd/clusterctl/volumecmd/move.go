@@ -32,7 +32,10 @@ there, and that none of them has further volumes that would stay behind.
 
 The data goes from machine to machine. The old copy is removed once the new one was compared
 with it. If the command is interrupted, type it again: it continues where it was, and with
---stop it starts the units that it had stopped.` + volumeLong,
+--stop it starts the units that it had stopped.
+
+A replicated volume needs no --stop: its units run on until the machine has caught up, and stop
+only for the last increment. That move goes on if the command is interrupted.` + volumeLong,
 		Example: "  clusterctl volume move pgdata m2 --stop\n  clusterctl volume move pgdata wal m2 --stop --dry-run",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(2)),
 	}
@@ -75,6 +78,9 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 	}
 	if m.to, err = cli.FindMachine(ctx, m.client, "volume move", machine); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(all, func(v api.Volume) bool { return isReplicated(v) && slices.Contains(names, v.Name) }) {
+		return m.handOver(ctx, all)
 	}
 	var plan api.VolumePlan
 	resumes := m.request.Stop && len(stopped) > 0

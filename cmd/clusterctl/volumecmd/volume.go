@@ -33,7 +33,7 @@ func NewVolume(p *cli.Program) *cobra.Command {
 		Example: "  clusterctl volume move pgdata m2 --stop",
 	})
 	cmd.AddCommand(newVolumeList(p), cli.With(cli.TakesReason|cli.CleansUp, newVolumeMove(p)), cli.With(cli.TakesReason, newVolumeRemove(p)),
-		newVolumeProblems(p), newVolumeAcknowledge(p))
+		cli.With(cli.TakesReason, newVolumePromote(p)), newVolumeProblems(p), newVolumeAcknowledge(p))
 	cmd.AddCommand(cli.With(cli.TakesReason|cli.PrintsData|cli.CleansUp, newVolumeExport(p)), cli.With(cli.TakesReason|cli.CleansUp, newVolumeImport(p)))
 	return cmd
 }
@@ -57,6 +57,7 @@ func volumeColumns(bool) []output.Column[api.Volume] {
 		}},
 		{Name: "units", Cell: func(v api.Volume) string { return output.Join(v.Units, ",") }},
 		{Name: "used", Cell: func(v api.Volume) string { return output.LocalTime(v.Used, time.DateTime) }},
+		{Name: "standbys", Cell: describeStandbys},
 	}
 }
 
@@ -74,6 +75,9 @@ func newVolumeList(p *cli.Program) *cobra.Command {
 		list, err := client.Volumes(cmd.Context())
 		if err != nil {
 			return fmt.Errorf("volume list: %w", err)
+		}
+		if addLags(cmd.Context(), client, list.Volumes); slices.ContainsFunc(list.Volumes, isReplicated) && !cmd.Flags().Changed("fields") {
+			_ = cmd.Flags().Set("fields", "name,machine,size,units,used,standbys") // they exist
 		}
 		if err := output.PrintList(p.Stdout, flags, volumeColumns, list.Volumes, list.Volumes); err != nil {
 			return err
@@ -156,12 +160,12 @@ func findVolume(all []api.Volume, verb, name, machine, but string) (api.Volume, 
 
 func newVolumeRemove(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "rm NAME",
+		Use:     "rm NAME...",
 		Aliases: []string{"remove"},
 		Short:   "Remove a volume and its data",
-		Long:    "Remove a volume and its data. A volume that a running unit uses is not removed.\n\nThe partial copy that an interrupted move has left is called .coming.NAME.",
+		Long:    "Remove a volume and its data. A volume that a running unit uses is not removed.\n\nA replicated volume is removed with all its copies and snapshots. Name all volumes that are replicated together.\n\nThe partial copy that an interrupted move has left is called .coming.NAME.",
 		Example: "  clusterctl volume rm pgdata --yes",
-		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
+		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 	}
 	machine := cmd.Flags().String("machine", "", "the machine to remove it from, if several have it")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
@@ -183,11 +187,20 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 			return err
 		}
 		on := v.Called()
+		if r := v.Replication; r != nil { // all copies go, with the volumes that are replicated together
+			on = strings.Join(append([]string{on}, output.Map(r.Standbys, func(s api.Standby) string { return output.HostOf(s.MachineName) })...), ", ")
+			if !slices.Equal(slices.Sorted(slices.Values(args)), r.Volumes) {
+				return cli.UsageError("volume rm: these volumes are replicated together; name exactly them: clusterctl volume rm %s", strings.Join(r.Volumes, " "))
+			}
+		} else if len(args) > 1 {
+			return cli.UsageError("volume rm: remove one volume at a time; only volumes that are replicated together are removed together")
+		}
+		names := strings.Join(args, ", ")
 		if older, ok := olderCopy(all, v); ok {
 			fmt.Fprintf(p.Stderr, "clusterctl: warning: %s has the newest copy of %s; without it, units that follow this volume would start on the older copy on %s\n", on, v.Name, older.Called())
 		}
 		if !*yes {
-			what := v.Name + " on " + on
+			what := names + " on " + on
 			if v.Bytes > 0 {
 				what += ", " + output.Size(v.Bytes)
 			}
@@ -198,10 +211,10 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 				return err
 			}
 		}
-		if err := client.RemoveVolume(ctx, v.Name, v.Machine); err != nil {
+		if err := client.RemoveVolumes(ctx, args, v.Machine); err != nil {
 			return fmt.Errorf("volume rm: %w", err)
 		}
-		fmt.Fprintf(p.Stdout, "Volume %s removed from %s\n", v.Name, on)
+		fmt.Fprintf(p.Stdout, "Volume %s removed from %s\n", names, on)
 		return nil
 	})
 	return cmd
@@ -216,6 +229,7 @@ func newVolumeProblems(p *cli.Program) *cobra.Command {
   - a volume or directory was lost when its machine was removed
   - a unit moved, and found an empty directory in place of the one that it had written to
   - several machines have a volume whose name should mean one volume
+  - a replicated volume lacks a holder or a current standby, or has writes that were set aside
 
 A problem stays until it is solved or acknowledged.`,
 		Example: "  clusterctl volume problems",
@@ -225,11 +239,14 @@ A problem stays until it is solved or acknowledged.`,
 			if err != nil {
 				return fmt.Errorf("volume problems: %w", err)
 			}
-			if len(list.Problems) == 0 {
+			if len(list.Problems)+len(list.Copies) == 0 {
 				p.Note("No problems with volumes or directories")
 			}
 			for _, problem := range list.Problems {
 				attention.PrintNext(p, attention.OfData(problem))
+			}
+			for _, problem := range list.Copies {
+				attention.PrintNext(p, attention.OfCopies(problem))
 			}
 			return nil
 		}),

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/copies"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
@@ -36,6 +37,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
@@ -188,6 +190,10 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		return nil, err
 	}
 	d.containers = containers.Dir
+	keeper, err := api.Dial("unix://"+copies.CallSocket, nil)
+	if err != nil {
+		return nil, err
+	}
 	d.metrics = engine.NewMetrics()
 	own := prometheus.NewRegistry()
 	own.MustRegister(d.metrics)
@@ -203,7 +209,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		Keep:    d.id.PKI,
 		Log:     log,
 
-		Probe: probeNetwork, Ingress: ingress.Local(), MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
+		Keeper: keeper, Probe: probeNetwork, Ingress: ingress.Local(), MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
 	})
 	return d, err
 }

@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ownership"
+	"github.com/clusterd/clusterd/registry/server/datasets"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volumemove"
@@ -102,6 +104,9 @@ func (h handlers) removeVolume(r *route.Request, _ api.None) error {
 		return err
 	}
 	v, err := p.FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
+	if err == nil && v.Replication != nil {
+		return h.removeDataset(r, v)
+	}
 	if err == nil {
 		err = p.Reachable(v)
 	}
@@ -116,6 +121,34 @@ func (h handlers) removeVolume(r *route.Request, _ api.None) error {
 	}
 	r.Audit.Add("volume", v.Name, "machine", v.Machine)
 	return h.releaseOwner(r.Context(), v.Name)
+}
+
+// removeDataset has all copies of a replicated volume deleted. Those on absent machines go when
+// these return.
+func (h handlers) removeDataset(r *route.Request, v api.Volume) error {
+	named := slices.Sorted(slices.Values(append(r.URL.Query()["with"], v.Name)))
+	err := datasets.Change(r.Context(), h.Writer, v.Name, func(p *status.Snapshot, d status.Dataset) error {
+		if !slices.Equal(named, d.Volumes) {
+			return api.BadRequest("volumes %s are replicated together, and can only be removed together", strings.Join(d.Volumes, ", "))
+		}
+		for _, name := range slices.Concat(v.Units, d.UnitNames()) { // even a stopped one could be started by a timer
+			if u, known := p.Unit(name); known && (len(u.States) > 0 || u.Target == api.TargetLaunched || u.Target == api.TargetLoaded) {
+				return api.Conflict("volume %s: %s still has it; unload or destroy that unit first: clusterctl unload %[2]s", v.Name, name)
+			}
+		}
+		d.Removed = true
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	h.Await(r.Context(), registry.DatasetKey(v.Replication.Dataset), false, route.WriteWait)
+	for _, name := range named {
+		r.Audit.Add("volume", name, "machine", v.Machine)
+		h.Await(r.Context(), registry.VolumeKey(v.Machine, name), false, time.Second)
+		err = errors.Join(err, h.releaseOwner(r.Context(), name))
+	}
+	return err
 }
 
 // releaseOwner takes a volume from its set once the last copy is gone.
@@ -177,6 +210,8 @@ func (h handlers) newTransfer(ctx context.Context, names []string, request api.V
 		switch whole, partial := v.PartialOf(); {
 		case err != nil:
 			return nil, err
+		case v.Replication != nil:
+			return nil, api.BadRequest("volume %s is replicated, and is moved by a hand-over; use a newer clusterctl", name)
 		case partial:
 			return nil, api.BadRequest("%s is only a partial copy; to finish its move: clusterctl volume move %s %s", name, whole, v.Called())
 		case v.Machine == t.to:

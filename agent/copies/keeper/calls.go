@@ -1,0 +1,68 @@
+package keeper
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// serveCalls answers the calls that clusterd passes on, until ctx ends. clusterd has checked the
+// caller's role.
+func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
+	routes := http.NewServeMux()
+	handle(k, routes, api.LocalVolumeLagCall, (*dataset).lag)
+	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax}
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	_ = server.Serve(l) // it ends with ctx
+}
+
+// handle binds a call about a {dataset} to its handler, which is called without the dataset's lock.
+func handle[In, Out any](k *keeper, routes *http.ServeMux, call api.Call[In, Out], answer func(*dataset, context.Context, In) (Out, error)) {
+	routes.HandleFunc(call.Method+" "+api.PathPrefix+call.Path, func(w http.ResponseWriter, r *http.Request) {
+		var in In
+		var out Out
+		err := json.NewDecoder(r.Body).Decode(&in)
+		if d := k.find(r.PathValue("dataset")); d == nil {
+			err = api.NotFound("this machine has no copy of %s", r.PathValue("dataset"))
+		} else if err == nil || errors.Is(err, io.EOF) {
+			out, err = answer(d, r.Context(), in)
+		}
+		w.Header().Set("Content-Type", api.MediaJSON)
+		if err != nil {
+			body := api.ProblemOf(err).Body()
+			w.WriteHeader(body.Status)
+			_ = json.NewEncoder(w).Encode(api.Error{Error: body}) // an error means that the caller is gone
+			return
+		}
+		_ = json.NewEncoder(w).Encode(out)
+	})
+}
+
+// find returns nil for a dataset that the machine knows nothing of.
+func (k *keeper) find(name string) *dataset {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.datasets[name]
+}
+
+func (d *dataset) lag(context.Context, api.None) (api.VolumeLag, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	lag := api.VolumeLag{Standbys: map[registry.MachineID]time.Duration{}}
+	if d.serves {
+		d.needsSnapshot() // an idle dataset has no lag
+	}
+	for id, s := range d.standbys {
+		if !s.currentAt.IsZero() {
+			lag.Standbys[registry.MachineID(id)] = time.Since(s.currentAt)
+		}
+	}
+	return lag, nil
+}

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// The calls about replicated volumes. A change concerns all volumes that are replicated together.
+var (
+	PromoteVolumeCall = Call[None, None]{Method: "POST", Path: "/volumes/{volume}/promote", Allow: ForOperators,
+		Summary: "Promote the newest reachable copy of a volume that waits, whatever it lacks", Audit: "loss of a volume's writes accepted"}
+	HandOverVolumeCall = Call[VolumeHandOver, None]{Method: "POST", Path: "/volumes/{volume}/hand-over", Allow: ForOperators,
+		Summary: "Ask that another machine hold a replicated volume", Audit: "volume asked to move"}
+	VolumeLagCall = Call[None, VolumeLag]{Method: "GET", Path: "/volumes/{volume}/lag", Allow: ForViewers,
+		Summary: "How far the standby copies of a volume are behind"}
+	LocalVolumeLagCall = Call[None, VolumeLag]{Method: "GET", Path: "/local/datasets/{dataset}/lag", Allow: ForViewers | ForControl, Scope: EachMachine,
+		Summary: "How far the standby copies of a dataset that this machine holds are behind"}
+)
+
+// Replication is the state of a volume in a pool. The volume's own machine is the holder.
+type Replication struct {
+	Dataset  string    `json:"dataset"`
+	Volumes  []string  `json:"volumes"` // that are replicated together
+	Wanted   int       `json:"wanted"`  // copies, with the holder's
+	Standbys []Standby `json:"standbys"`
+	// Waits says why no machine may write to the volume; empty: the holder may.
+	Waits    string             `json:"waits,omitempty"`
+	MovingTo registry.MachineID `json:"movingTo,omitempty"`
+	Declined string             `json:"declined,omitempty"` // why the last move was not made
+}
+
+// Standby is a standby copy of a volume.
+type Standby struct {
+	MachineName
+	InSync  bool   `json:"inSync"` // it would take over without an operator
+	Problem string `json:"problem,omitempty"`
+	// Lag is nil in a list of volumes; clusterctl fills it in from VolumeLagCall.
+	Lag *time.Duration `json:"lagNanoseconds,omitempty"`
+}
+
+// VolumeHandOver names the next holder.
+type VolumeHandOver struct {
+	Machine string `json:"machine"`
+}
+
+// VolumeLag has the standbys that have a complete copy.
+type VolumeLag struct {
+	Standbys map[registry.MachineID]time.Duration `json:"standbyNanoseconds"`
+}
+
+// CopyProblem is a replicated volume that needs attention. It ends with its cause.
+type CopyProblem struct {
+	Volume string      `json:"volume"`
+	Units  []unit.Name `json:"units"`
+	What   string      `json:"what"`
+	Next   string      `json:"next"`
+	Bad    bool        `json:"bad,omitempty"` // its units can't run
+}

@@ -1,0 +1,129 @@
+package datasets
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+type handlers struct {
+	*route.Env
+	*route.Writer
+	*route.Remote
+}
+
+// Routes are the calls about replicated volumes. keeper is this machine's service; nil: it has none.
+func Routes(e *route.Env, w *route.Writer, remote *route.Remote, keeper *api.Client) []route.Route {
+	h := handlers{e, w, remote}
+	return []route.Route{
+		route.Action(api.PromoteVolumeCall, h.promote),
+		route.Action(api.HandOverVolumeCall, h.handOver),
+		route.JSON(api.VolumeLagCall, h.lag),
+		Relay(keeper, api.LocalVolumeLagCall),
+	}
+}
+
+// Relay passes a call about a {dataset} to this machine's service.
+func Relay[In, Out any](keeper *api.Client, call api.Call[In, Out]) route.Route {
+	return route.JSON(call, func(r *route.Request, in In) (*Out, error) {
+		if keeper == nil {
+			return nil, route.RunsNothing()
+		}
+		out, err := call.At(r.PathValue("dataset")).Do(r.Context(), keeper, in)
+		return &out, err
+	})
+}
+
+// Find returns the dataset of a volume.
+func Find(p *status.Snapshot, volume string) (status.Dataset, error) {
+	d, pooled := p.Datasets()[volume]
+	switch {
+	case pooled:
+		return d, nil
+	case len(p.Volumes(volume)) == 0:
+		return d, api.NotFound("no machine has a volume %s; see clusterctl volume list", volume)
+	}
+	return d, api.Conflict("volume %s is a plain directory; give its unit Copies= in [X-Cluster]", volume)
+}
+
+// AskHolder makes a call about a {dataset} on the machine that holds it.
+func AskHolder[In, Out any](ctx context.Context, remote *route.Remote, p *status.Snapshot, d status.Dataset, call api.Call[In, Out], in In) (*Out, error) {
+	holder := registry.MachineID(d.Holder)
+	if m := p.Machine(holder); !m.Reachable() {
+		return nil, api.Conflict("volume %s: it is on %s, which is %s; try again once it has a holder", d.Volumes[0], p.Called(holder), m.State)
+	}
+	client, err := remote.Peer(p, holder)
+	if err != nil {
+		return nil, err
+	}
+	out, err := call.At(d.Name).Do(ctx, client, in)
+	if err != nil {
+		return nil, fmt.Errorf("machine %s: %w", p.Called(holder), err)
+	}
+	return &out, nil
+}
+
+// Change writes a wish into the record of a volume's dataset, and into its machines' orders.
+func Change(ctx context.Context, w *route.Writer, volume string, change func(*status.Snapshot, status.Dataset) error) error {
+	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		d, err := Find(p, volume)
+		if err == nil && d.Removed {
+			err = api.Conflict("volume %s is being removed", volume)
+		}
+		if err == nil {
+			err = change(p, d)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		return []registry.Guard{{Key: registry.DatasetKey(d.Name), Modified: d.Modified}}, d.Puts(d.Name), nil
+	})
+	return err
+}
+
+func (h handlers) promote(r *route.Request, _ api.None) error {
+	r.Audit.Add("volume", r.PathValue("volume"))
+	return Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
+		holder := p.Called(registry.MachineID(d.Holder))
+		switch {
+		case d.InElection():
+			d.AcceptLoss = true
+			return nil
+		case p.Machine(registry.MachineID(d.Holder)).Reachable():
+			return api.Conflict("%s holds volume %s, and is alive; to choose another holder: clusterctl volume move %[2]s MACHINE", holder, r.PathValue("volume"))
+		case len(d.Standbys) == 0:
+			return api.Conflict("volume %s has no standby copy; %s must return", r.PathValue("volume"), holder)
+		}
+		return api.Conflict("%s may still write to volume %s, or no unit is to run with it; once that machine is off, confirm it: clusterctl machine confirm-dead %[1]s", holder, r.PathValue("volume"))
+	})
+}
+
+func (h handlers) handOver(r *route.Request, in api.VolumeHandOver) error {
+	r.Audit.Add("volume", r.PathValue("volume"), "to", in.Machine)
+	return Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
+		to, err := p.Find(in.Machine)
+		switch holder := registry.MachineID(d.Holder); {
+		case err != nil:
+			return err
+		case d.InElection() || !p.Machine(holder).Reachable():
+			return api.Conflict("volume %s has no holder that could hand it over; see clusterctl volume problems", r.PathValue("volume"))
+		case d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != string(to):
+			return api.Conflict("volume %s is just moving to %s; try again afterwards", r.PathValue("volume"), p.Called(registry.MachineID(d.Successor)))
+		}
+		d.MoveTo, d.Declined = string(to), ""
+		return nil
+	})
+}
+
+func (h handlers) lag(r *route.Request, _ api.None) (*api.VolumeLag, error) {
+	p := h.Cached()
+	d, err := Find(p, r.PathValue("volume"))
+	if err != nil {
+		return nil, err
+	}
+	return AskHolder(r.Context(), h.Remote, p, d, api.LocalVolumeLagCall, api.None{})
+}

@@ -1,0 +1,133 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Dataset is the record of volumes that are replicated together.
+type Dataset struct {
+	*registry.Dataset
+	Name     string
+	Modified registry.Revision
+}
+
+// Datasets returns the datasets by the names of their volumes.
+func (p *Snapshot) Datasets() map[string]Dataset {
+	all := map[string]Dataset{}
+	for name, rec := range registry.Under[string](p.View, registry.DatasetsPrefix) {
+		if d, err := registry.Decode[registry.Dataset](rec); err == nil {
+			for _, volume := range d.Volumes {
+				all[volume] = Dataset{d, name, rec.Modified}
+			}
+		}
+	}
+	return all
+}
+
+// CopyReport is what a machine has said of its copy; nil: nothing.
+func (p *Snapshot) CopyReport(d Dataset, machine string) *registry.DatasetCopy {
+	return registry.Lookup[registry.DatasetCopy](p.View, registry.CopyReportsOf(registry.MachineID(machine))+d.Name)
+}
+
+// withDatasets gives each replicated volume one entry, on its holder. Other machines' records of
+// it are from before they stopped being that.
+func (p *Snapshot) withDatasets(list []api.Volume, name string) []api.Volume {
+	for volume, d := range p.Datasets() {
+		if name != "" && volume != name {
+			continue
+		}
+		holder := registry.MachineID(d.Holder)
+		v := api.Volume{Name: volume, Machine: holder, Hostname: p.Machine(holder).Record.GetHostname(), MachineIs: p.Machine(holder).State, Units: d.UnitNames()}
+		if i := slices.IndexFunc(list, func(had api.Volume) bool { return had.Name == volume && had.Machine == holder }); i >= 0 {
+			v = list[i]
+		}
+		v.Replication = p.replication(d)
+		list = append(slices.DeleteFunc(list, func(had api.Volume) bool { return had.Name == volume }), v)
+	}
+	return list
+}
+
+// UnitNames are the units that ask for copies, or did so last.
+func (d Dataset) UnitNames() []unit.Name {
+	names := []unit.Name{}
+	for _, name := range d.Units {
+		names = append(names, unit.Name(name))
+	}
+	return names
+}
+
+func (p *Snapshot) replication(d Dataset) *api.Replication {
+	r := &api.Replication{Dataset: d.Name, Volumes: d.Volumes, Wanted: int(d.Copies), Standbys: []api.Standby{},
+		MovingTo: registry.MachineID(cmp.Or(d.MoveTo, d.Successor)), Declined: d.Declined}
+	if d.InElection() || d.Removed {
+		r.Waits = cmp.Or(d.Waits, "its copies are being compared")
+	}
+	holder := p.CopyReport(d, d.Holder)
+	for _, id := range d.Standbys {
+		m := p.Machine(registry.MachineID(id))
+		s := api.Standby{
+			MachineName: api.MachineName{Machine: registry.MachineID(id), Hostname: m.Record.GetHostname()},
+			InSync:      m.Reachable() && slices.Contains(holder.GetInSync(), id),
+			Problem:     cmp.Or(p.CopyReport(d, id).GetProblem(), holder.GetStandbyProblems()[id]),
+		}
+		if !m.Reachable() {
+			s.Problem = "the machine is " + m.State
+		}
+		r.Standbys = append(r.Standbys, s)
+	}
+	return r
+}
+
+// CopyProblems are the replicated volumes that need attention.
+func (p *Snapshot) CopyProblems() (found []api.CopyProblem) {
+	all := p.Datasets()
+	for _, volume := range slices.Sorted(maps.Keys(all)) {
+		if d := all[volume]; volume == d.Volumes[0] {
+			found = append(found, p.problemsOf(d)...)
+		}
+	}
+	return found
+}
+
+func (p *Snapshot) problemsOf(d Dataset) (found []api.CopyProblem) {
+	add := func(bad bool, what, next string) {
+		found = append(found, api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), What: what, Next: next, Bad: bad})
+	}
+	const list = "clusterctl volume list"
+	r, holder := p.replication(d), p.Called(registry.MachineID(d.Holder))
+	switch {
+	case d.InElection():
+		add(true, "has no holder: "+r.Waits, list)
+	case d.Waits != "" && d.Removed:
+		add(false, "is not gone yet: "+d.Waits, "bring that machine back, or remove it: clusterctl machine remove")
+	case d.Waits != "":
+		add(false, "lacks a standby: "+d.Waits, "add a machine that has btrfs-progs and fits its units, or lower Copies=")
+	}
+	if problem := p.CopyReport(d, d.Holder).GetProblem(); problem != "" {
+		add(false, "on "+holder+": "+problem, "journalctl -u clusterd-copies on "+holder)
+	}
+	for _, s := range r.Standbys {
+		switch on := p.Called(s.Machine); {
+		case d.InElection() || d.Removed:
+		case s.Problem != "":
+			add(false, fmt.Sprintf("is not replicated to %s: %s", on, s.Problem), list)
+		case !s.InSync:
+			add(false, "has no current copy on "+on+": it is catching up, or can't keep up with the writes", list)
+		}
+	}
+	for _, id := range d.Machines() {
+		for _, path := range p.CopyReport(d, id).GetKept() {
+			on := p.Called(registry.MachineID(id))
+			add(false, "has writes on "+on+" that its present holder never got, in "+path, "take what you need, and then on "+on+": btrfs subvolume delete "+path)
+		}
+	}
+	return found
+}
