@@ -172,9 +172,31 @@ func (ds *datasets) of(name unit.Name) (found []*datasetEntry) {
 	return found
 }
 
-// moving says that a unit's data is on its way to another machine.
+// moving says that the data of a unit, or of its group, is on its way to another machine, or is
+// about to be.
 func (ds *datasets) moving(name unit.Name) bool {
-	return slices.ContainsFunc(ds.of(name), func(d *datasetEntry) bool { return d.rec.Successor != "" })
+	if len(ds.byVolume) == 0 {
+		return false
+	}
+	for _, member := range append(ds.cluster.Group(name), name) {
+		for _, d := range ds.of(member) {
+			view := &datasetView{datasets: ds, volumes: d.rec.Volumes}
+			if d.rec.Successor != "" || d.rec.Copies > 1 && replica.Heir(d.rec, d.reports, view) != "" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// handingOver names the volumes whose last writes are still on a machine that their units have left.
+func (ds *datasets) handingOver(id registry.MachineID) (volumes []string) {
+	for _, d := range ds.byName {
+		if d.rec.GetHolder() == string(id) && d.rec.Phase == registry.DatasetPhase_DATASET_HANDING_OVER {
+			volumes = append(volumes, "volume "+d.rec.Volumes[0])
+		}
+	}
+	return volumes
 }
 
 // waits says why a unit's data has no holder; empty if it has one.

@@ -81,6 +81,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 	x.limits = &setLimits{cluster: cluster, records: records, queue: queue, files: files, handlers: x.handlers}
 	x.overlayLimits = newOverlayLimits(cluster, records, queue)
 	x.reboots = newReboots(log, timing, cluster, records, machines, x.departureOf)
+	x.reboots.datasets = x.datasets
 	return x
 }
 

@@ -24,6 +24,7 @@ type reboots struct {
 	machines *machines
 	// departure says what becomes of a unit on a machine that units are to leave.
 	departure func(registry.MachineID, unit.Name) departure
+	datasets  *datasets
 
 	ordered map[registry.MachineID]bool // machines that are to be rebooted
 	wanted  map[registry.MachineID]bool // machines that may be rebooted by themselves now
@@ -233,6 +234,7 @@ func (rb *reboots) findLeaving(m *machineEntry, r *reboot.Machine) {
 			r.Needed, r.Final = rb.heldBy(name)
 		}
 	}
+	r.Leaving = append(r.Leaving, rb.datasets.handingOver(m.id)...)
 	slices.Sort(r.Leaving)
 	slices.Sort(stay)
 	if r.Needed == "" {

@@ -121,7 +121,7 @@ func scenario(c *placement.Cluster, f api.Foreseen) placement.Scenario {
 func prospect(o placement.Outcome) api.Prospect {
 	var p api.Prospect
 	for _, m := range o.Moves {
-		move := api.Move{Unit: m.Unit, From: m.From, To: m.To, Reason: m.Reason}
+		move := api.Move{Unit: m.Unit, From: m.From, To: m.To, Reason: m.Reason, Standby: m.Standby}
 		for _, d := range m.DataLeft {
 			move.DataLeft = append(move.DataLeft, api.Directory(d))
 		}

@@ -39,18 +39,20 @@ func (c *Cluster) heldElsewhere(site dataSite, m *machine) bool {
 	return slices.ContainsFunc(site.copies, func(copies []*volume) bool { return c.volumes.held[copies[0].Name] != nil && copies[0].on != m.ID })
 }
 
-// describeTakeOver adds to the reason for a simulated move what a standby would lack.
-func (c *Cluster) describeTakeOver(name unit.Name) string {
-	if u := c.units.get(name); u != nil && len(c.volumes.held) > 0 {
-		for volume := range u.volumes() {
-			if v := c.heldCopy(volume); v != nil && v != c.volumes.held[volume][0] {
-				if m := c.machines[c.volumes.held[volume][0].on]; m == nil || m.State == Lost {
-					return "; volume " + volume + " loses the writes that its standby lacks, usually the last seconds"
-				}
+// takenOver returns the volumes of a unit whose holder a simulation has lost, and replaced.
+func (c *Cluster) takenOver(name unit.Name) (volumes []string) {
+	u := c.units.get(name)
+	if u == nil || len(c.volumes.held) == 0 {
+		return nil
+	}
+	for volume := range u.volumes() {
+		if v := c.heldCopy(volume); v != nil {
+			if holder := c.machines[c.volumes.held[volume][0].on]; holder == nil || holder.ID != v.on && holder.State == Lost {
+				volumes = append(volumes, volume)
 			}
 		}
 	}
-	return ""
+	return volumes
 }
 
 // usersOf returns the wanted units that would have to follow some volumes, by name.

@@ -33,6 +33,7 @@ type Move struct {
 	From, To []registry.MachineID
 	Reason   string
 	DataLeft []Directory // that stay behind
+	Standby  []string    // its volumes whose standby copies take over from a lost machine
 }
 
 // Pending is a unit that would not be where it should be.
@@ -104,7 +105,7 @@ func (t *trial) run(s Scenario) (o Outcome, done bool) {
 				delete(refused, d.Unit)
 			}
 			if d.Reason != "" {
-				reasons[d.Unit], moved = d.Reason+c.describeTakeOver(d.Unit), true
+				reasons[d.Unit], moved = d.Reason, true
 			}
 			moved = moved || len(d.Off) > 0
 		}
@@ -301,7 +302,7 @@ func (t *trial) compare(reasons map[unit.Name]string, refused map[unit.Name][]Re
 	for name, was := range t.units {
 		to := t.c.PlacedOn(name)
 		if from := was.placed(); !slices.Equal(from, to) {
-			o.Moves = append(o.Moves, Move{Unit: name, From: from, To: to, Reason: reasons[name], DataLeft: t.left[name]})
+			o.Moves = append(o.Moves, Move{Unit: name, From: from, To: to, Reason: reasons[name], DataLeft: t.left[name], Standby: t.c.takenOver(name)})
 		}
 		if said := refused[name]; len(said) > 0 || t.c.Unit(name).Wanted && len(to) == 0 {
 			o.Pending = append(o.Pending, Pending{Unit: name, On: to, Refusals: said, Text: t.c.Explain(said)})

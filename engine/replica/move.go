@@ -19,8 +19,8 @@ func (k *decider) move() {
 		}
 	}
 	k.d.Successor = k.d.MoveTo
-	if holder := k.machine(k.d.Holder); k.d.Successor == "" && k.Wanted && holder.Ready && holder.Leaving {
-		k.d.Successor = k.heir()
+	if k.d.Successor == "" && k.Wanted {
+		k.d.Successor = Heir(k.d, k.Reports, k.Cluster)
 	}
 	switch to := k.d.Successor; {
 	case to == "" || !k.d.Started:
@@ -37,10 +37,16 @@ func (k *decider) decline(why string) {
 	}
 }
 
-// heir is the standby that takes over from a holder that its units are to leave; empty: none can.
-func (k *decider) heir() (best string) {
-	for _, id := range k.d.Standbys {
-		if k.Cluster.Refuses(id) == "" && (best == "" || k.inSync(id) && !k.inSync(best)) {
+// Heir is the standby that takes over because units are to leave the holder; empty if they are
+// not, or if none can. A standby that fails to take snapshots would hold up a drain for ever.
+func Heir(d *registry.Dataset, reports map[string]*registry.DatasetCopy, c Cluster) (best string) {
+	if holder := c.Machine(d.Holder); !holder.Ready || !holder.Leaving {
+		return ""
+	}
+	report := reports[d.Holder]
+	for _, id := range d.Standbys {
+		better := best == "" || slices.Contains(report.GetInSync(), id) && !slices.Contains(report.GetInSync(), best)
+		if better && report.GetStandbyProblems()[id] == "" && c.Refuses(id) == "" {
 			best = id
 		}
 	}
@@ -56,6 +62,8 @@ func (k *decider) handOver() {
 		k.Event = fmt.Sprintf("moved from %s to %s; no write was lost", from.Name, to.Name)
 		k.d.MoveTo = ""
 		k.promote(k.d.Successor, report.HandedOver)
+	case k.d.MoveTo == k.d.Holder:
+		k.begin(registry.DatasetPhase_DATASET_SERVING)
 	case !to.Ready || problem != "":
 		if problem == "" {
 			problem = "it does not answer"

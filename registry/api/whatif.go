@@ -56,6 +56,8 @@ type Move struct {
 	Reason string               `json:"reason,omitempty"`
 	// DataLeft are the unit's directories that stay behind.
 	DataLeft []Directory `json:"dataLeft,omitempty"`
+	// Standby are its volumes whose standby copies take over, without the writes that they lack.
+	Standby []string `json:"standby,omitempty"`
 }
 
 // Directory is a directory of a machine that a unit writes to.

@@ -71,10 +71,8 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 		}
 		pause := roundEvery - time.Since(began)
 		d.mu.Lock()
-		if errors.Is(err, errOtherOrder) { // its order is on its way, or ours
-			if pause = roundEvery / 10; s.problem == nil && time.Since(s.peer.made) < roundEvery {
-				err = nil
-			}
+		if err != nil && s.heardAt.IsZero() && time.Since(s.peer.made) < answerMax { // its order is on its way
+			pause, err = 0, nil
 		}
 		news := (err == nil) != (s.problem == nil) || d.order.Successor == s.peer.machine
 		if err != nil && s.problem == nil {

@@ -111,7 +111,7 @@ func (h handlers) handOver(r *route.Request, in api.VolumeHandOver) error {
 			return err
 		case d.InElection() || !p.Machine(holder).Reachable():
 			return api.Conflict("volume %s has no holder that could hand it over; see clusterctl volume problems", r.PathValue("volume"))
-		case d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != string(to):
+		case d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != string(to) && to != holder:
 			return api.Conflict("volume %s is just moving to %s; try again afterwards", r.PathValue("volume"), p.Called(registry.MachineID(d.Successor)))
 		}
 		d.MoveTo, d.Declined = string(to), ""
