@@ -110,6 +110,7 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 		if released == firstRelease {
 			c.newThings(leader, plain[0])
 			c.overlayAvoidsOldMachine(leader, plain[0])
+			c.with("", leader).copiesAvoidOldMachine(plain[0])
 			c.with("", leader).ingressAvoidsOldMachine(plain[0])
 		}
 		if released == secondRelease { // with or without a release, as the leader can
@@ -228,6 +229,14 @@ func (c *cluster) overlayAvoidsOldMachine(upgraded, old string) {
 	}
 	c.refused(6, []string{"too old", "upgrade"}, "start", c.file("d14-outsider.container", text+pinned(old)))
 	c.ctl("destroy", "d14-member", "d14-outsider", "d14.network")
+}
+
+// copiesAvoidOldMachine: a machine of an earlier release has no pool, whatever programs it has.
+func (c *cluster) copiesAvoidOldMachine(old string) {
+	c.Helper()
+	const text = "[Container]\nImage=busybox\nVolume=d14-pooled:/data\nExec=true\n[X-Cluster]\nCopies=1\n"
+	c.refused(6, []string{"volume-pool"}, "start", c.file("d14-pooled.container", text+"MachineID="+old+"\n"))
+	c.ctl("destroy", "d14-pooled")
 }
 
 // ingressAvoidsOldMachine leaves a site running, which the old machine is to serve once it is upgraded.

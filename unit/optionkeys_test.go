@@ -22,11 +22,13 @@ func parseSection(t *testing.T, head, lines string) *File {
 // Each key is described, accepts its example, is undone by an empty assignment, and restarts a
 // unit as its row says.
 func TestEveryOptionKeyDoesWhatItsRowSays(t *testing.T) {
+	needed := "" // by the key that is tried
 	show := func(lines string) string {
-		o, err := parseSection(t, "", lines).Options("web@1.service")
+		o, err := parseSection(t, "[Unit]\nRequires=data-volume.service\n", needed+lines).Options("web@1.service")
 		return fmt.Sprintf("%+v, %v", o, err)
 	}
 	for i, k := range optionKeys() {
+		needed = map[string]string{"MaxLoss": "Copies=2\n"}[k.Name]
 		if optionKeys().find(k.Name) != &optionKeys()[i] {
 			t.Errorf("%s= is in the table twice", k.Name)
 		}

@@ -34,6 +34,7 @@ var limitSources = map[string][]string{
 	"secrets in one `secret set`":    {"registry/api.SecretValuesMax"},
 	"all values in one `secret set`": {"registry/api.SecretValuesSizeMax"},
 
+	"`Copies=`":                                    {"unit/copies.Max"},
 	"units remembered for one volume":              {"registry.VolumeUsersMax"},
 	"lost volumes remembered of a removed machine": {"registry/status.LossesMax"},
 	"cached searches for units that are down":      {"agent/names.searchesMax"},

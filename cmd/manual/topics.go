@@ -20,7 +20,7 @@ var pages embed.FS
 var topics = []string{
 	"first-cluster", "concepts", "moving", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "mounts", "bridges", "health", "isolation",
-	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "timers", "fencing",
+	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
 	"command-line", "access", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
@@ -61,6 +61,8 @@ func TopicFor(word string) string {
 		return "naming"
 	case "volume", "volumes", "backup", "recovery":
 		return "data"
+	case "replication", "standby":
+		return "copies"
 	case "timer", "cron":
 		return "timers"
 	case "machine":

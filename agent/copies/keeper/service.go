@@ -4,12 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"maps"
 	"net"
 	"os"
+	"strconv"
 	"sync"
 	"time"
 
@@ -84,6 +84,7 @@ func Run(ctx context.Context, log io.Writer) error {
 // keeper is the datasets of one machine.
 type keeper struct {
 	store   *store.Dir
+	host    string // at which it listens; empty: all addresses
 	port    int
 	log     *slog.Logger
 	workers sync.WaitGroup
@@ -219,7 +220,7 @@ func (k *keeper) maintain(ctx context.Context) {
 			err = p.Reserve(0)
 		}
 		if !listening {
-			if l, failed := net.Listen("tcp", fmt.Sprint(":", k.port)); failed != nil {
+			if l, failed := net.Listen("tcp", net.JoinHostPort(k.host, strconv.Itoa(k.port))); failed != nil {
 				err = errors.Join(err, failed)
 			} else {
 				listening = true

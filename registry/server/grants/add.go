@@ -73,7 +73,7 @@ func (pl *plan) addPorts() error {
 // ownPorts are the ports of clusterd: that of its name server, its default ones, which the next
 // machine may have, and those that machines have instead.
 func ownPorts(view registry.View) grant.Ports {
-	numbers := map[uint16]bool{53: true, 7421: true, 7422: true, 7423: true, 7424: true, 7425: true}
+	numbers := map[uint16]bool{53: true, 7421: true, 7422: true, 7423: true, 7424: true, 7425: true, registry.CopiesPort: true}
 	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
 		m, _ := registry.Decode[registry.Machine](rec)
 		for _, address := range []string{m.GetApi(), m.GetGate(), m.GetEtcdPeer(), m.GetGossip()} {

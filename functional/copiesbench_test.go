@@ -1,0 +1,177 @@
+package functional
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/images"
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+var dataRounds = flag.Int("data-rounds", 4, "how many faults BenchmarkReplicatedFaults makes")
+
+// databasesImage is pgshop's with pgbench, amcheck and SQLite.
+var databasesImage = images.Recipe{Name: "databases", Only: "/only", Steps: strings.NewReplacer(
+	"packages php-cli", "packages sqlite3 php-cli",
+	"psql pg_isready;", "psql pg_isready pgbench;",
+	`programs="/bin/sh `, `programs="/bin/sh /usr/bin/sqlite3 $pg/lib/amcheck.so `,
+).Replace(pgshopSteps)}
+
+// databasesScript runs PostgreSQL. With an argument, two clients also add numbered rows to it and
+// to SQLite, and log each acknowledged one, with the time, in a directory of the machine.
+const databasesScript = `export PGDATA=/pg/data PGHOST=/tmp PGUSER=postgres
+as="setpriv --reuid postgres --regid postgres --clear-groups"
+busybox chown postgres: /pg
+[ -s $PGDATA/PG_VERSION ] || $as initdb --auth=trust
+lite() { sqlite3 -cmd '.timeout 9000' /lite/db "$1"; }
+write() {
+	until pg_isready -q; do busybox sleep 0.1; done
+	$2 'CREATE TABLE IF NOT EXISTS numbers (n int PRIMARY KEY)'
+	while n=$($2 'INSERT INTO numbers SELECT coalesce(max(n), 0) + 1 FROM numbers RETURNING n'); do
+		echo $n $(busybox cut -d' ' -f1 /proc/uptime) >>/acks/$1
+		busybox sleep 0.05
+	done
+}
+if [ -n "$1" ]; then
+	busybox rm -f /acks/*
+	write postgres 'psql -qAtc' &
+	write sqlite lite &
+fi
+exec $as postgres -h '' -k /tmp -c jit=off
+`
+
+// startDatabases starts a unit with that script, and waits until PostgreSQL answers.
+func (c *cluster) startDatabases(name, argument, keys string) {
+	c.Helper()
+	dir := c.dir(map[string]string{
+		"run.sh": databasesScript,
+		name + ".container": fmt.Sprintf(`[Container]
+Image=databases
+Volume=%[1]s-pg:/pg
+Volume=%[1]s-lite:/lite
+Volume=/var/lib/acks:/acks
+Volume=./run.sh:/run.sh:ro
+Environment=PGHOST=/tmp PGUSER=postgres
+Exec=sh -e /run.sh %[2]s
+StopSignal=SIGINT
+[X-Cluster]
+%[3]s
+`, name, argument, keys)})
+	c.everywhere("mkdir", "-p", "/var/lib/acks")
+	c.in(dir, "start", name+".container")
+	c.answers(name, "")
+}
+
+// answers waits until PostgreSQL answers on another machine than but, and returns that machine.
+func (c *cluster) answers(name, but string) (machine string) {
+	c.Helper()
+	c.eventually(name+" answers", copyFailover, func() (string, bool) {
+		seen := c.try("list-units", "--no-legend", "--fields", "hostname,active", name).stdout
+		machine, _, _ = strings.Cut(strings.Join(strings.Fields(seen), " "), " active")
+		return seen, machine != but && strings.Contains(seen, "active") && c.try("exec", "--machine", machine, name, "pg_isready").code == 0
+	})
+	return machine
+}
+
+// BenchmarkReplicatedSpeed compares pgbench in a plain directory, in the pool, and with a standby.
+func BenchmarkReplicatedSpeed(b *testing.B) {
+	c := ownCluster(b, lab.Options{Name: "pgbench"})
+	c.push(databasesImage)
+	kinds := map[string]string{"plain": "", "pooled": "Copies=1", "replicated": "Copies=2"}
+	rates := map[string][]float64{}
+	for name, keys := range kinds {
+		c.startDatabases(name, "", keys)
+		c.ctl("exec", name, "pgbench", "-iq", "-s", "10")
+	}
+	c.inSync("replicated-pg")
+	for range 3 {
+		for name := range kinds {
+			said := c.ctl("exec", name, "pgbench", "-c", "4", "-T", "8")
+			rate, _ := strconv.ParseFloat(regexp.MustCompile(`tps = ([0-9.]+)`).FindStringSubmatch(said)[1], 64)
+			rates[name] = append(rates[name], rate)
+		}
+	}
+	b.Logf("transactions a second: %.0f", rates)
+	b.ReportMetric(middle(rates["replicated"])/middle(rates["pooled"]), "standby/pool")
+	b.ReportMetric(middle(rates["pooled"])/middle(rates["plain"]), "pool/plain")
+}
+
+// BenchmarkReplicatedFaults cuts the holder's power or its network at random moments. After each
+// fault both databases must pass their own checks, and lack only their last rows.
+func BenchmarkReplicatedFaults(b *testing.B) {
+	c := ownCluster(b, lab.Options{Name: "datafaults"})
+	c.push(databasesImage)
+	c.startDatabases("db", "write", "Copies=2")
+	random := rand.New(rand.NewPCG(*seed, 0))
+	figures := map[string][]float64{}
+	for round := range *dataRounds {
+		holder, _ := c.inSync("db-pg")
+		time.Sleep(2*time.Second + time.Duration(random.Int64N(int64(2*time.Second)))) // anywhere in a round of replication
+		fault, undo, kind := c.lab.Kill, func(m string) error { return c.lab.Start(b.Context(), m) }, "power-cut"
+		if random.IntN(2) == 0 {
+			fault, undo, kind = func(m string) error { return c.lab.Partition(m) }, func(m string) error { return c.lab.Heal(m) }, "partition"
+		}
+		c.at = map[bool]string{true: "m2", false: "m1"}[holder == "m1"]
+		began := time.Now()
+		if err := fault(holder); err != nil {
+			b.Fatal(err)
+		}
+		heir := c.answers("db", holder)
+		away := time.Since(began).Seconds()
+		if err := undo(holder); err != nil {
+			b.Fatal(err)
+		}
+		c.awaitAlive()
+		lost := max(c.lostSeconds("postgres", holder, heir), c.lostSeconds("sqlite", holder, heir))
+		c.checkDatabases(heir)
+		fmt.Printf("round %d: %s of %s: away for %.1f s, %.1f s of writes lost\n", round+1, kind, holder, away, lost)
+		figures[kind+"-away-s"], figures[kind+"-lost-s"] = append(figures[kind+"-away-s"], away), append(figures[kind+"-lost-s"], lost)
+		c.on(holder, "sh", "-c", "btrfs subvolume delete /var/lib/nsrun/pool/*/kept/*")
+	}
+	for name, values := range figures {
+		b.ReportMetric(middle(values), name)
+		b.ReportMetric(slices.Max(values), name+"-max")
+	}
+}
+
+// lostSeconds is for how long the former holder acknowledged rows that its heir did not have.
+func (c *cluster) lostSeconds(database, former, heir string) float64 {
+	c.Helper()
+	var resumed int
+	c.eventually(database+" is written again", soon, func() (string, bool) {
+		first, _ := c.on(heir, "head", "-n1", "/var/lib/acks/"+database)
+		_, err := fmt.Sscan(first, &resumed)
+		return first, err == nil
+	})
+	var kept, last float64
+	for line := range strings.Lines(c.must(former, "cat", "/var/lib/acks/"+database)) {
+		var n int
+		if _, err := fmt.Sscan(line, &n, &last); err == nil && (n < resumed || kept == 0) {
+			kept = last
+		}
+	}
+	if lost := last - kept; lost < 20 {
+		return lost
+	}
+	c.Fatalf("%s went on with row %d, and has lost %.0f s", database, resumed, last-kept)
+	return 0
+}
+
+func (c *cluster) checkDatabases(machine string) {
+	c.Helper()
+	const gapless = "SELECT count(*) - max(n) FROM numbers"
+	if said := c.ctl("exec", "--machine", machine, "db", "psql", "-qAt", "-c", "SET client_min_messages=error; CREATE EXTENSION IF NOT EXISTS amcheck", "-c", "SELECT count(*) FROM verify_heapam('numbers')",
+		"-c", "SELECT bt_index_check('numbers_pkey', true)", "-c", gapless); said != "0\n\n0\n" {
+		c.Fatalf("PostgreSQL's checks say %q", said)
+	}
+	if said := c.ctl("exec", "--machine", machine, "db", "sqlite3", "-cmd", ".timeout 9000", "/lite/db", "PRAGMA integrity_check; "+gapless); said != "ok\n0\n" {
+		c.Fatalf("SQLite's checks say %q", said)
+	}
+}
