@@ -39,7 +39,7 @@ func (x *index) pendingOf(u *unitEntry, d placement.Decision) *registry.Pending 
 	case len(d.On) == 1 && x.machines.heldText(u) != "":
 		p.Text = x.machines.heldText(u)
 		return p
-	case len(d.On) == 0 && x.datasets.waits(u.name) != "":
+	case len(d.Refusals) > 0 && x.datasets.waits(u.name) != "":
 		p.Text = x.datasets.waits(u.name)
 		return p
 	case len(d.On) == 1 && x.datasets.moving(u.name):

@@ -124,5 +124,9 @@ func (k *decider) describeLoss(best string) string {
 	if behind == 0 {
 		return "the writes since its last snapshot are lost"
 	}
-	return fmt.Sprintf("up to %d s of writes are lost", max(behind-k.d.SilentMs, 0)/1000+1)
+	text := fmt.Sprintf("up to %d s of writes are lost", max(behind-k.d.SilentMs, 0)/1000+1)
+	if k.d.SilentMs > 0 {
+		text += ", and any made after the lease expired"
+	}
+	return text
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -104,12 +105,7 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 		}
 		fallthrough
 	case hook.Gone:
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if _, was := h.users[u.Name]; was {
-			delete(h.users, u.Name)
-			hook.Signal(h.toService)
-		}
+		h.leave(u.Name)
 	}
 	return nil
 }
@@ -133,6 +129,9 @@ func (h *Hook) await(ctx context.Context, d demand) error {
 	defer show.Stop()
 	for {
 		changed, why := h.admit(d)
+		if why == nil {
+			why = h.confirm(ctx, d)
+		}
 		if why == nil {
 			if shown {
 				h.env.Agent.ShowProgress(ctx, d.unit, "")
@@ -176,7 +175,42 @@ func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
 	}
 	h.users[d.unit] = d
 	hook.Signal(h.toService)
-	return nil, nil
+	return h.changed, nil
+}
+
+// confirm reads the orders again under which a unit was admitted. A machine that returns from a
+// partition may have its lease back before its watch tells it that it is no longer the holder.
+func (h *Hook) confirm(ctx context.Context, d demand) error {
+	h.mu.Lock()
+	orders := maps.Clone(h.orders)
+	h.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+	defer cancel()
+	for name, o := range orders {
+		if !d.uses(o) || o.Copies < 2 {
+			continue
+		}
+		found, err := h.env.Store.Range(ctx, registry.Single(registry.CopyOrdersOf(h.env.Machine)+name))
+		var now *registry.Dataset
+		if err == nil && len(found.Records) > 0 {
+			now, err = registry.Decode[registry.Dataset](found.Records[0])
+		}
+		if err == nil && now.GetTerm().Compare(o.Term) == 0 {
+			continue
+		}
+		return fmt.Errorf("waits for the registry to confirm that this machine holds volume %s", o.Volumes[0])
+	}
+	return nil
+}
+
+// leave notes that a unit no longer uses its volumes.
+func (h *Hook) leave(u unit.Name) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if _, was := h.users[u]; was {
+		delete(h.users, u)
+		hook.Signal(h.toService)
+	}
 }
 
 // checkServes says why units can't use a dataset here; empty: they can.
