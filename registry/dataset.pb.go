@@ -331,16 +331,17 @@ func (x *Term) GetCount() uint64 {
 // DatasetCopy is kept under copies/<machine>/reports/<name>, written by the machine. It does not
 // change with each snapshot.
 type DatasetCopy struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	Version    uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Volumes    []string               `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
-	Term       *Term                  `protobuf:"bytes,3,opt,name=term,proto3" json:"term,omitempty"`                               // the latest that the machine was told of; it takes no stream of an earlier one
-	HolderTerm *Term                  `protobuf:"bytes,4,opt,name=holder_term,json=holderTerm,proto3" json:"holder_term,omitempty"` // the latest in which it knew the holder
-	Holder     string                 `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`                           // of that term
-	Live       *Term                  `protobuf:"bytes,6,opt,name=live,proto3" json:"live,omitempty"`                               // in which it made its copy writable; absent: it has no such copy
-	Complete   bool                   `protobuf:"varint,7,opt,name=complete,proto3" json:"complete,omitempty"`                      // it has a whole snapshot
-	Problem    string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`
-	Kept       []string               `protobuf:"bytes,9,rep,name=kept,proto3" json:"kept,omitempty"` // the paths of snapshots with writes that the holder doesn't have
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Version     uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Volumes     []string               `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Term        *Term                  `protobuf:"bytes,3,opt,name=term,proto3" json:"term,omitempty"`                               // the latest that the machine was told of; it takes no stream of an earlier one
+	HolderTerm  *Term                  `protobuf:"bytes,4,opt,name=holder_term,json=holderTerm,proto3" json:"holder_term,omitempty"` // the latest in which it knew the holder
+	Holder      string                 `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`                           // of that term
+	Live        *Term                  `protobuf:"bytes,6,opt,name=live,proto3" json:"live,omitempty"`                               // in which it made its copy writable; absent: it has no such copy
+	Complete    bool                   `protobuf:"varint,7,opt,name=complete,proto3" json:"complete,omitempty"`                      // it has a whole snapshot
+	Problem     string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`
+	Kept        []string               `protobuf:"bytes,9,rep,name=kept,proto3" json:"kept,omitempty"`                                    // the paths of snapshots with writes that the holder doesn't have
+	OnlyHistory bool                   `protobuf:"varint,30,opt,name=only_history,json=onlyHistory,proto3" json:"only_history,omitempty"` // it has no copy, but still snapshots to restore from
 	// Only during an election.
 	Newest   string `protobuf:"bytes,10,opt,name=newest,proto3" json:"newest,omitempty"`
 	BehindMs int64  `protobuf:"varint,11,opt,name=behind_ms,json=behindMs,proto3" json:"behind_ms,omitempty"` // how long before the election that snapshot was last known to be current; 0: not known
@@ -446,6 +447,13 @@ func (x *DatasetCopy) GetKept() []string {
 	return nil
 }
 
+func (x *DatasetCopy) GetOnlyHistory() bool {
+	if x != nil {
+		return x.OnlyHistory
+	}
+	return false
+}
+
 func (x *DatasetCopy) GetNewest() string {
 	if x != nil {
 		return x.Newest
@@ -521,7 +529,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xe7\x04\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\x8a\x05\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -532,7 +540,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x04live\x18\x06 \x01(\v2\x17.clusterd.registry.TermR\x04live\x12\x1a\n" +
 	"\bcomplete\x18\a \x01(\bR\bcomplete\x12\x18\n" +
 	"\aproblem\x18\b \x01(\tR\aproblem\x12\x12\n" +
-	"\x04kept\x18\t \x03(\tR\x04kept\x12\x16\n" +
+	"\x04kept\x18\t \x03(\tR\x04kept\x12!\n" +
+	"\fonly_history\x18\x1e \x01(\bR\vonlyHistory\x12\x16\n" +
 	"\x06newest\x18\n" +
 	" \x01(\tR\x06newest\x12\x1b\n" +
 	"\tbehind_ms\x18\v \x01(\x03R\bbehindMs\x12\x17\n" +

@@ -130,7 +130,14 @@ func (k *decider) forgetRemoved() {
 
 func (k *decider) emptied(id string) bool {
 	r := k.current(id)
-	return r != nil && !r.HasData() && len(r.Kept) == 0
+	return r != nil && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
+}
+
+// keepsOnlyHistory says that a machine stays among the dropped ones only for its snapshots, which
+// must be listed and removed with the volume. It can be a standby again.
+func (k *decider) keepsOnlyHistory(id string) bool {
+	r := k.current(id)
+	return slices.Contains(k.d.Dropped, id) && r.GetOnlyHistory() && len(r.Kept) == 0
 }
 
 // remove deletes the record once no machine has a copy: one that returned would bring it back.
@@ -164,12 +171,12 @@ func (k *decider) keepCopies() {
 		}
 	}
 	for ; counted < wanted && k.d.Started; counted++ { // so no standby has data that the record denies
-		id := k.Cluster.Standby(k.d.Machines())
+		id := k.Cluster.Standby(slices.DeleteFunc(k.d.Machines(), k.keepsOnlyHistory))
 		if id == "" {
 			k.d.Waits = fmt.Sprintf("it has %d of %d copies: no other machine can run its units", counted+1, k.d.Copies)
 			break
 		}
-		k.d.Standbys = append(k.d.Standbys, id)
+		k.d.Standbys, k.d.Dropped = append(k.d.Standbys, id), without(k.d.Dropped, id)
 	}
 	if len(good) >= wanted && k.d.Successor == "" && k.machine(k.d.Holder).Ready && k.current(k.d.Holder).GetLive() != nil {
 		for _, id := range slices.Clone(k.d.Standbys) {

@@ -49,6 +49,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		admission.Routes(remover, keys),
 		applier.Routes(),
 		datasets.Routes(e, w, remote, s.Keeper),
+		datasets.HistoryRoutes(e, remote, s.Keeper),
 		drains.Routes(e, remote, s.Ingress.Proxy),
 		certs.Routes(),
 		routes.OnlyIngress(e, certs.ProxyRoutes()...),

@@ -18,6 +18,10 @@ import (
 func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
 	routes := http.NewServeMux()
 	handle(k, routes, api.LocalVolumeLagCall, (*dataset).lag)
+	handle(k, routes, api.LocalSnapshotsCall, (*dataset).listHistory)
+	handle(k, routes, api.LocalTakeSnapshotCall, (*dataset).takeForCaller)
+	handle(k, routes, api.LocalDeleteSnapshotCall, (*dataset).deleteForCaller)
+	handle(k, routes, api.LocalRestoreCall, (*dataset).restoreForCaller)
 	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	_ = server.Serve(l) // it ends with ctx

@@ -30,6 +30,8 @@ type dataset struct {
 	next   atomic.Pointer[order]
 	wake   chan struct{}
 
+	history historyState
+
 	mu sync.Mutex
 	disk
 	order   order // that was carried out last
@@ -73,6 +75,7 @@ func (d *dataset) run(ctx context.Context) {
 		case <-tick.C:
 		}
 		d.follow(ctx, *d.next.Load())
+		d.tendHistory(time.Now())
 		if report, empty := d.report(); !d.keeper.publish(d, report, empty) {
 			return
 		}
@@ -268,6 +271,7 @@ func (d *dataset) report() (_ copies.Report, empty bool) {
 	if !d.hasLive {
 		r.Live = nil
 	}
+	r.OnlyHistory = !r.HasData() && d.hasHistory()
 	if err := cmp.Or(d.failed, d.keeper.problem()); err != nil {
 		r.Problem = err.Error()
 	}
@@ -277,5 +281,5 @@ func (d *dataset) report() (_ copies.Report, empty bool) {
 	if d.serves {
 		d.reportStandbys(r)
 	}
-	return copies.Report{Record: registry.Encode(r), Serves: d.serves}, d.loaded && !r.HasData() && len(r.Kept) == 0
+	return copies.Report{Record: registry.Encode(r), Serves: d.serves}, d.loaded && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
 }

@@ -172,16 +172,17 @@ func (k *disk) keptNow() []string {
 	return slices.Clone(k.kept)
 }
 
-// erase deletes all snapshots, and with keptToo the kept ones. Afterwards the state is rest.
+// erase deletes all snapshots, and with keptToo the kept ones and the history. Afterwards the state is rest.
 func (k *disk) erase(keptToo bool, rest *registry.DatasetCopy) error {
 	paths, err := filepath.Glob(filepath.Join(k.snapshotDir(), "*"))
 	if keptToo {
 		paths = append(paths, k.keptNow()...)
+		err = errors.Join(err, k.eraseHistory())
 	}
 	if err = errors.Join(err, pool.Delete(paths...)); err != nil {
 		return errors.Join(err, k.scan())
 	}
-	if k.snapshots = nil; len(k.keptNow()) > 0 {
+	if k.snapshots = nil; len(k.keptNow()) > 0 || k.hasHistory() {
 		return k.save(rest)
 	}
 	k.state = rest

@@ -244,6 +244,9 @@ var layouts = []struct {
 	{"15:04:05", true, true}, {"15:04", true, true},
 }
 
+// Moment reads a time as --since does.
+func Moment(text string, now time.Time) (time.Time, bool) { return momentOf(text, now) }
+
 // momentOf reads a moment in the forms of systemd.time(7). A time span alone means that
 // long ago.
 func momentOf(text string, now time.Time) (time.Time, bool) {

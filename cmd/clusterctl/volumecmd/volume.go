@@ -35,6 +35,7 @@ func NewVolume(p *cli.Program) *cobra.Command {
 	cmd.AddCommand(newVolumeList(p), cli.With(cli.TakesReason|cli.CleansUp, newVolumeMove(p)), cli.With(cli.TakesReason, newVolumeRemove(p)),
 		cli.With(cli.TakesReason, newVolumePromote(p)), newVolumeProblems(p), newVolumeAcknowledge(p))
 	cmd.AddCommand(cli.With(cli.TakesReason|cli.PrintsData|cli.CleansUp, newVolumeExport(p)), cli.With(cli.TakesReason|cli.CleansUp, newVolumeImport(p)))
+	cmd.AddCommand(cli.With(cli.TakesReason, newVolumeSnapshot(p)), newVolumeSnapshots(p), cli.With(cli.TakesReason|cli.CleansUp, newVolumeRestore(p)))
 	return cmd
 }
 

@@ -1,0 +1,185 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/pool"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/history"
+)
+
+// restoreAnswerMax is well below the time for which clients wait for an answer. A volume with many
+// files takes longer to copy.
+const restoreAnswerMax = 20 * time.Second
+
+// restore is a restore from a snapshot. Its result is set once done is closed.
+type restore struct {
+	id   string
+	done chan struct{}
+	kept history.Snapshot
+	err  error
+}
+
+func (k *disk) stagingDir() string { return filepath.Join(k.dir, "staging") }
+
+// replacementDir has the volumes' new directories before an exchange, and the former ones after
+// it. No volume has such a name.
+func (k *disk) replacementDir() string { return filepath.Join(k.live(), ".replacement") }
+
+// restoreForCaller begins a restore unless it has begun, and waits a while for its end.
+func (d *dataset) restoreForCaller(ctx context.Context, in api.VolumeRestore) (api.VolumeRestored, error) {
+	from, ok := history.Parse(in.Snapshot)
+	if !ok || in.ID == "" || len(in.Volumes) == 0 {
+		return api.VolumeRestored{}, api.BadRequest("a restore needs an ID, volumes, and the name of a snapshot")
+	}
+	r, err := d.beginRestore(in.ID, in.Volumes, from)
+	if err != nil {
+		return api.VolumeRestored{}, err
+	}
+	select {
+	case <-r.done:
+		return api.VolumeRestored{Done: true, Kept: r.kept.String()}, r.err
+	case <-time.After(restoreAnswerMax):
+	case <-ctx.Done():
+	}
+	return api.VolumeRestored{}, nil
+}
+
+func (d *dataset) beginRestore(id string, volumes []string, from history.Snapshot) (*restore, error) {
+	h := &d.history
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if last := h.restore; last != nil {
+		if last.id == id {
+			return last, nil
+		}
+		select {
+		case <-last.done:
+		default:
+			return nil, api.Conflict("another restore is under way; try again afterwards")
+		}
+	}
+	r := &restore{id: id, done: make(chan struct{})}
+	h.restore = r
+	d.keeper.workers.Go(func() {
+		defer close(r.done)
+		r.kept, r.err = d.replaceFrom(d.historyPath(from), volumes)
+	})
+	return r, nil
+}
+
+// replaceVolume gives a volume the content that fill writes into an empty directory in the pool,
+// and that directory's owner and mode. The present state is kept as a snapshot. The caller does not
+// hold the dataset's lock, and neither does fill: it may take long.
+//
+//lint:ignore U1000 it is for restores from other sources than a snapshot
+func (d *dataset) replaceVolume(volume string, fill func(dir string) error) (err error) {
+	if !d.history.staging.TryLock() {
+		return api.Conflict("another restore is under way; try again afterwards")
+	}
+	defer d.history.staging.Unlock()
+	d.mu.Lock()
+	err = d.checkReplaceable([]string{volume})
+	d.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	dir := filepath.Join(d.stagingDir(), volume)
+	defer os.RemoveAll(d.stagingDir()) // removeUnfinished reports what stays
+	if err := errors.Join(os.RemoveAll(d.stagingDir()), os.MkdirAll(dir, 0o755)); err != nil {
+		return err
+	}
+	if err := fill(dir); err != nil {
+		return err
+	}
+	_, err = d.replaceFrom(d.stagingDir(), []string{volume})
+	return err
+}
+
+// checkReplaceable needs the lock.
+func (d *dataset) checkReplaceable(volumes []string) error {
+	if err := d.checkHolds(); err != nil {
+		return err
+	}
+	if d.order.Successor != "" {
+		return api.Conflict("the volume is moving to another machine; try again afterwards")
+	}
+	for _, volume := range volumes {
+		if !slices.Contains(d.order.Volumes, volume) {
+			return api.NotFound("dataset %s has no volume %s", d.name, volume)
+		}
+	}
+	return d.keeper.checkNoContainer(volumes...)
+}
+
+// replaceFrom replaces volumes with copies of the directories of their names in source, and returns
+// the snapshot of the state before. It holds the lock, so no standby gets a part of the change.
+// After a crash, each volume has either its former or its new content.
+func (d *dataset) replaceFrom(source string, volumes []string) (kept history.Snapshot, err error) {
+	volumes = slices.Compact(slices.Sorted(slices.Values(volumes))) // a second exchange would undo the first
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.checkReplaceable(volumes); err != nil {
+		return kept, err
+	}
+	defer os.RemoveAll(d.replacementDir()) // removeUnfinished reports what stays
+	if err := errors.Join(os.RemoveAll(d.replacementDir()), os.Mkdir(d.replacementDir(), 0o700)); err != nil {
+		return kept, err
+	}
+	for _, volume := range volumes {
+		if err := pool.CopyTree(filepath.Join(source, volume), filepath.Join(d.replacementDir(), volume)); err != nil {
+			return kept, fmt.Errorf("copy volume %s: %w", volume, err)
+		}
+	}
+	if err := pool.Sync(d.dir); err != nil {
+		return kept, err
+	}
+	if kept, err = d.exchange(volumes); err != nil {
+		return kept, err
+	}
+	d.keeper.log.Info("volumes restored", "dataset", d.name, "volumes", volumes, "from", source, "kept", kept.String())
+	d.expireAfterCall() // not earlier: the source may be the oldest of its kind
+	return kept, pool.Sync(d.dir)
+}
+
+// exchange puts the replacements in place. The store's lock keeps containers from starting between
+// the check and the exchange, so the snapshot has every write to the former directories.
+func (d *dataset) exchange(volumes []string) (kept history.Snapshot, err error) {
+	unlock, err := d.keeper.store.Lock()
+	if err != nil {
+		return kept, err
+	}
+	defer unlock()
+	if err := d.keeper.checkNoContainer(volumes...); err != nil {
+		return kept, err
+	}
+	if kept, err = d.addToHistory(history.BeforeRestore, ""); err != nil {
+		return kept, fmt.Errorf("keep the present state: %w", err)
+	}
+	for _, volume := range volumes {
+		if err := unix.Renameat2(unix.AT_FDCWD, filepath.Join(d.replacementDir(), volume), unix.AT_FDCWD, filepath.Join(d.live(), volume), unix.RENAME_EXCHANGE); err != nil {
+			return kept, fmt.Errorf("replace volume %s: %w; the state before the restore is snapshot %s", volume, err, kept)
+		}
+	}
+	return kept, nil
+}
+
+// removeUnfinished deletes what a crash during a restore has left. The lock is held.
+func (d *dataset) removeUnfinished() (err error) {
+	if d.history.staging.TryLock() {
+		err = os.RemoveAll(d.stagingDir())
+		d.history.staging.Unlock()
+	}
+	if d.serves {
+		err = errors.Join(err, os.RemoveAll(d.replacementDir()))
+	}
+	return err
+}

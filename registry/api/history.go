@@ -1,0 +1,66 @@
+package api
+
+import "github.com/clusterd/clusterd/registry/history"
+
+// The calls about snapshots of volumes in a pool. A snapshot has all volumes of a dataset.
+var (
+	VolumeSnapshotsCall = Call[None, VolumeSnapshots]{Method: "GET", Path: "/volumes/{volume}/snapshots", Allow: ForViewers,
+		Summary: "The snapshots of a volume, on all its machines"}
+	SnapshotVolumeCall = Call[None, VolumeSnapshot]{Method: "POST", Path: "/volumes/{volume}/snapshots", Allow: ForOperators,
+		Summary: "Take a snapshot of a volume", Audit: "snapshot of a volume taken"}
+	DeleteVolumeSnapshotCall = Call[None, VolumeSnapshot]{Method: "DELETE", Path: "/volumes/{volume}/snapshots/{snapshot}", Allow: ForOperators,
+		Summary: "Delete a snapshot of a volume", Audit: "snapshot of a volume deleted"}
+	PlanVolumeRestoreCall = Call[VolumeRestore, VolumePlan]{Method: "POST", Path: "/volumes/{volume}/restore/plan", Allow: ForOperators,
+		Summary: "Check a restore, and list which units must stop"}
+	RestoreVolumeCall = Call[VolumeRestore, VolumeRestored]{Method: "POST", Path: "/volumes/{volume}/restore", Allow: ForOperators,
+		Summary: "Restore volumes from a snapshot; repeat the call until it answers that it is done", Audit: "volume restored"}
+
+	LocalSnapshotsCall = Call[None, DatasetSnapshots]{Method: "GET", Path: "/local/datasets/{dataset}/snapshots", Allow: ForViewers | ForControl, Scope: EachMachine,
+		Summary: "This machine's snapshots of a dataset"}
+	LocalTakeSnapshotCall = Call[SnapshotRequest, history.Snapshot]{Method: "POST", Path: "/local/datasets/{dataset}/snapshots", Allow: ForControl, Scope: EachMachine,
+		Summary: "Take a snapshot of a dataset that this machine holds"}
+	LocalDeleteSnapshotCall = Call[history.Snapshot, history.Snapshot]{Method: "POST", Path: "/local/datasets/{dataset}/snapshots/delete", Allow: ForControl, Scope: EachMachine,
+		Summary: "Delete one of this machine's snapshots of a dataset"}
+	LocalRestoreCall = Call[VolumeRestore, VolumeRestored]{Method: "POST", Path: "/local/datasets/{dataset}/restore", Allow: ForControl, Scope: EachMachine,
+		Summary: "Restore volumes of a dataset that this machine holds"}
+)
+
+// VolumeSnapshot is a snapshot on a machine.
+type VolumeSnapshot struct {
+	Name string `json:"name"`
+	history.Snapshot
+	MachineName
+}
+
+// VolumeSnapshots are the snapshots that have a volume, the oldest first.
+type VolumeSnapshots struct {
+	Snapshots []VolumeSnapshot `json:"snapshots"`
+	Missing   []string         `json:"missing,omitempty"`  // why some machines' snapshots are not listed
+	Problems  []string         `json:"problems,omitempty"` // why snapshots are not taken, or don't expire
+}
+
+// DatasetSnapshots are the snapshots of one machine.
+type DatasetSnapshots struct {
+	ByVolume map[string][]history.Snapshot `json:"byVolume"`
+	Problem  string                        `json:"problem,omitempty"`
+}
+
+// SnapshotRequest asks for a snapshot.
+type SnapshotRequest struct {
+	Release string `json:"release,omitempty"` // the ID of the release that it precedes; empty: it is manual
+}
+
+// VolumeRestore asks that volumes of one dataset get the content of a snapshot.
+type VolumeRestore struct {
+	// ID is the caller's choice. A call with the ID of the last restore only waits for that.
+	ID       string   `json:"id,omitempty"`
+	Volumes  []string `json:"volumes"` // with the one in the path
+	Snapshot string   `json:"snapshot"`
+	Stop     bool     `json:"stop,omitempty"` // in a plan: the caller will stop the units
+}
+
+// VolumeRestored is the state of a restore.
+type VolumeRestored struct {
+	Done bool   `json:"done"`
+	Kept string `json:"kept,omitempty"` // the snapshot of the state before
+}
