@@ -59,7 +59,7 @@ func commands() []command {
 		{"edit", "units", unitcmd.NewEdit, cli.CleansUp},
 		{"adopt", "units", unitcmd.NewAdopt, 0},
 		{"import", "units", unitcmd.NewImport, cli.PrintsData},
-		{"rollback", "units", unitcmd.NewRollback, cli.TakesRevision},
+		{"rollback", "units", volumecmd.NewRollback, cli.TakesRevision},
 		{"auto-update", "units", unitcmd.NewAutoUpdate, 0},
 
 		{"list-units", "look", inspect.NewListUnits, 0},

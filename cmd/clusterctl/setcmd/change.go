@@ -23,6 +23,9 @@ type Change struct {
 	Why    string
 	DryRun bool
 	Wait   *await.Flags
+	// Data carries out a rollback that includes the volumes; nil: they stay as they are.
+	Data func(context.Context, DataRollback) error
+	Yes  bool // Data asks no question
 }
 
 // Rollback makes a new release with the content of an earlier one.
@@ -50,6 +53,9 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
+	if c.Data != nil {
+		return c.rollBackWithData(ctx, set, present, to, text)
+	}
 	if text == "" && !set.Latest().UnderWay() {
 		fmt.Fprintf(c.Stdout, "Set %s is as in release %d already\n", c.Set, to.Number)
 		return nil
@@ -58,6 +64,11 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if c.DryRun {
 		return cli.ExitStatus(api.ExitChanges)
 	}
+	return c.release(ctx, request)
+}
+
+// release begins the release of a rollback, and waits for it.
+func (c Change) release(ctx context.Context, request api.ReleaseRequest) error {
 	released, err := Begin(ctx, c.Client, c.Set, request)
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)

@@ -21,8 +21,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// NewRollback builds the command rollback.
-func NewRollback(p *cli.Program) *cobra.Command {
+// NewRollback builds the command rollback. withData carries out --data.
+func NewRollback(p *cli.Program, withData func(context.Context, setcmd.DataRollback) error) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "rollback UNIT... [VERSION]",
 		SuggestFor: []string{"undo", "revert"},
@@ -35,7 +35,8 @@ The command shows the differences, and stores the result as a new version. A uni
 runs is changed as with start --replace.
 
 With --set, the whole set goes back to a release that proved good: the one whose number
-you give, or the previous one. Jobs are neither run nor undone.
+you give, or the previous one. Jobs are neither run nor undone. With --data, volumes that have
+Copies= go back, too, to their snapshots from the end of that release.
 
 ` + versionNames,
 		Example: `  clusterctl rollback web
@@ -47,9 +48,13 @@ you give, or the previous one. Jobs are neither run nor undone.
 	}
 	wait := await.AddFlags(cmd)
 	why := cli.AddMessageFlag(cmd)
-	cli.AcceptIgnoredFlag(cmd, "yes", "y") // it never asks, but scripts give it as to apply
+	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask before --data restores volumes")
+	data := cmd.Flags().Bool("data", false, "with --set, also restore the set's volumes, after a question")
 	dry := cmd.Flags().Bool("dry-run", false, "show the differences, and change nothing; exit 8 if there are any")
 	cmd.RunE = wait.Checked(cmd.Name(), p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		if *data {
+			return cli.UsageError("rollback: --data needs --set; for single volumes, use clusterctl volume restore")
+		}
 		asked, err := toRollBack(cmd.Context(), client, args)
 		if err != nil {
 			return err
@@ -65,7 +70,14 @@ you give, or the previous one. Jobs are neither run nor undone.
 		return rollBack(cmd.Context(), p, client, request, texts, wait)
 	}))
 	setcmd.AddFlag(p, cmd, "roll all units of this set back to an earlier release", 1, func(client *api.Client, set string, numbers []uint64) error {
-		return setcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait}.Rollback(cmd.Context(), numbers)
+		change := setcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait, Yes: *yes}
+		if *data {
+			if cmd.Flags().Changed("no-block") {
+				return cli.UsageError("rollback: --data must wait for the units to stop; leave --no-block out")
+			}
+			change.Data = withData
+		}
+		return change.Rollback(cmd.Context(), numbers)
 	})
 	return cmd
 }

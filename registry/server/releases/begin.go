@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/apply"
+	"github.com/clusterd/clusterd/registry/server/datasets"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
@@ -40,6 +41,9 @@ func (h handlers) release(r *route.Request, set string, in api.ReleaseRequest) (
 		p, err := h.plan(r, set, in, false)
 		if err != nil {
 			return nil, err
+		}
+		if len(p.Set) > 0 { // otherwise it joins a release under way
+			p.Notes = append(p.Notes, datasets.SnapshotSet(r.Context(), h.Remote, h.Cached(), set, p.Release.Id)...)
 		}
 		if err = h.commit(r.Context(), p); err == nil {
 			h.awaitNewUnits(r.Context(), p)
