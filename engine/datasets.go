@@ -327,6 +327,7 @@ func (ds *datasets) decideOne(d *datasetEntry, rec *registry.Dataset, epoch uint
 	rec = proto.CloneOf(rec)
 	view := &datasetView{datasets: ds, volumes: rec.Volumes, now: now}
 	wanted := ds.readDemands(rec, view)
+	rec.Backup = ds.backupOrder(rec)
 	next := replica.Decide(replica.State{Dataset: rec, Reports: d.reports, Epoch: epoch, Wanted: wanted, Cluster: view})
 	if delete(ds.due, d.name); next.Again > 0 {
 		ds.due[d.name] = now.Add(next.Again)

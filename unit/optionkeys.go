@@ -86,6 +86,8 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		field("MaxLoss", option.WholeValue, option.NoRestart, "30s",
 			"With `Copies=`: a standby copy that may be further behind than this is not used without an operator. The default is 1 min.",
 			each((*optionReader).readMaxLoss), func(r *optionReader) { r.maxLoss = 0 }),
+		feature(backupKey()),
+		feature(backupSecretKey()),
 	}
 })
 

@@ -25,16 +25,16 @@ type Replication struct {
 	MaxLoss time.Duration
 }
 
-// Replication returns what Copies= and MaxLoss= say.
+// Replication returns what Copies= and MaxLoss= say. Backup= implies Copies=1.
 func (o *Options) Replication() Replication {
 	if len(o.features) == 0 {
 		return Replication{}
 	}
 	n, set := OptionValue(o, copies.Key())
-	if !set {
+	if !set && o.Backup().Calendar == "" {
 		return Replication{}
 	}
-	return Replication{n, cmp.Or(o.maxLoss, MaxLossDefault)}
+	return Replication{max(n, 1), cmp.Or(o.maxLoss, MaxLossDefault)}
 }
 
 func (r *optionReader) readMaxLoss(text string, a assignment) {
@@ -49,11 +49,15 @@ func (r *optionReader) readMaxLoss(text string, a assignment) {
 
 // replicate adds what Copies= implies, and refuses what it can't work with.
 func (r *optionReader) replicate() {
-	line := r.line("Copies")
+	r.checkBackup()
+	key, line := "Copies=", r.line("Copies")
 	if line == 0 {
 		if at := r.line("MaxLoss"); at != 0 {
 			r.fail(at, "MaxLoss= has no effect without Copies=", "add Copies=2, or take it out")
 		}
+		key, line = "Backup=", r.backupLine()
+	}
+	if line == 0 {
 		return
 	}
 	_ = r.required.read([]string{PoolRequirement}, line) // it is well formed
@@ -61,7 +65,7 @@ func (r *optionReader) replicate() {
 		r.failOver(line)
 	}
 	if r.Fresh {
-		r.fail(line, "Copies= and Data=fresh contradict each other", "take one of them out")
+		r.fail(line, key+" and Data=fresh contradict each other", "take one of them out")
 		return
 	}
 	if r.file.isQuadlet() { // its volumes become known when it is rendered
@@ -70,11 +74,11 @@ func (r *optionReader) replicate() {
 	volumes := r.file.Volumes(r.unit)
 	for _, name := range volumes {
 		if !r.Global && !r.SharesVolume(r.unit, name) {
-			r.fail(line, "Copies= needs a volume for each instance, but all instances name "+name, "write it as "+name+"-%i")
+			r.fail(line, key+" needs a volume for each instance, but all instances name "+name, "write it as "+name+"-%i")
 		}
 	}
 	if len(volumes) == 0 && !r.requiresVolume() {
-		r.fail(line, "Copies= replicates named volumes, and this unit has none", "keep its data in one, as in Volume=data:/var/lib/data; a directory of the machine is not replicated")
+		r.fail(line, key+" is for named volumes, and this unit has none", "keep its data in one, as in Volume=data:/var/lib/data; a directory of the machine is not copied")
 	}
 }
 

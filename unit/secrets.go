@@ -28,6 +28,8 @@ type Secret struct {
 	File     string
 	Variable string
 	Line     int
+	// ForBackup says that only the machine reads it, for Backup=. It has no Credential.
+	ForBackup bool
 }
 
 // Secrets are what a service names by LoadCredential= without a path, and by --secret in
@@ -80,6 +82,7 @@ func (f *File) Secrets(n Name) []Secret {
 			}
 		}
 	}
+	found = append(found, f.backupSecrets(n)...)
 	slices.SortStableFunc(found, func(a, b Secret) int { return strings.Compare(a.Name, b.Name) })
 	return found
 }

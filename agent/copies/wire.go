@@ -12,7 +12,8 @@ const Unit = "clusterd-copies.service"
 // Orders is what the service is to do.
 type Orders struct {
 	Machine  string           `json:"machine"`
-	PKI      string           `json:"pki"` // the directory of the machine's certificate
+	PKI      string           `json:"pki"`     // the directory of the machine's certificate
+	Secrets  string           `json:"secrets"` // the directory with a directory of secrets for each unit
 	Datasets map[string]Order `json:"datasets"`
 }
 

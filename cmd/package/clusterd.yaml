@@ -12,7 +12,7 @@ description: |
   own systemd, with files, secrets and data, and again elsewhere if the machine
   dies. Units may run containers, without a daemon: nsrun starts them.
 depends: [systemd]
-recommends: [ca-certificates]
+recommends: [ca-certificates, btrfs-progs, restic]
 suggests: [bash-completion]
 contents:
   - src: ${STAGE}

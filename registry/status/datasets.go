@@ -92,6 +92,7 @@ func (p *Snapshot) CopyProblems() (found []api.CopyProblem) {
 	for _, volume := range slices.Sorted(maps.Keys(all)) {
 		if d := all[volume]; volume == d.Volumes[0] {
 			found = append(found, p.problemsOf(d)...)
+			found = append(found, p.backupProblems(d)...)
 		}
 	}
 	return found

@@ -18,7 +18,7 @@ import (
 // SecretsIn are the names of the secrets that a unit's text names, sorted. Most texts
 // name none, and aren't parsed for it.
 func SecretsIn(name unit.Name, text []byte) (names []string) {
-	if !bytes.Contains(text, []byte("ecret")) && !bytes.Contains(text, []byte("LoadCredential")) {
+	if !bytes.Contains(text, []byte("ecret")) && !bytes.Contains(text, []byte("LoadCredential")) && !bytes.Contains(text, []byte("Backup")) {
 		return nil
 	}
 	loaded, err := container.Load(name, text)

@@ -38,6 +38,7 @@ type dataset struct {
 	failed  error // why that is not complete
 	serves  bool  // it is the holder, and all volumes are in place
 	streams *streams
+	backups backups
 
 	abortReceiving func() // on a standby, while a stream arrives
 
@@ -64,6 +65,7 @@ func newDataset(k *keeper, name string) *dataset {
 // run carries out orders, and reports, until ctx ends or nothing is left of the dataset.
 func (d *dataset) run(ctx context.Context) {
 	defer d.endStreams()
+	defer d.endBackupJob()
 	tick := time.NewTicker(roundEvery)
 	defer tick.Stop()
 	for {
@@ -76,6 +78,7 @@ func (d *dataset) run(ctx context.Context) {
 		}
 		d.follow(ctx, *d.next.Load())
 		d.tendHistory(time.Now())
+		d.tendBackups(ctx)
 		if report, empty := d.report(); !d.keeper.publish(d, report, empty) {
 			return
 		}
@@ -92,6 +95,9 @@ func sameStreams(a, b *registry.Dataset) bool {
 func (d *dataset) follow(ctx context.Context, o order) {
 	if d.loaded && d.failed == nil && o.inUse == d.order.inUse && proto.Equal(o.Dataset, d.order.Dataset) {
 		return
+	}
+	if !d.isHolder(o) {
+		d.endBackupJob()
 	}
 	if !sameStreams(o.Dataset, d.order.Dataset) {
 		d.endStreams()
@@ -250,6 +256,9 @@ func (d *dataset) drop(o order) error {
 			return err
 		}
 	}
+	if err := d.eraseBackupDir(); err != nil {
+		return err
+	}
 	return d.erase(o.Removed, &registry.DatasetCopy{Term: o.Term, Volumes: o.Volumes})
 }
 
@@ -278,6 +287,7 @@ func (d *dataset) report() (_ copies.Report, empty bool) {
 	if d.order.InElection() {
 		r.Newest, r.BehindMs = d.newest().String(), d.behind.Milliseconds()
 	}
+	r.Backup = d.backups.report(d.order)
 	if d.serves {
 		d.reportStandbys(r)
 	}

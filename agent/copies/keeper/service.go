@@ -48,6 +48,7 @@ RestartSec=1
 KillMode=mixed
 TimeoutStopSec=20
 OOMScoreAdjust=-900
+OOMPolicy=continue
 NoNewPrivileges=yes
 RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
 RestrictRealtime=yes
@@ -93,6 +94,9 @@ type keeper struct {
 	// The first orders set these.
 	machine string
 	pki     pki.Dir
+	secrets string
+
+	initializing chan struct{} // full while a backup repository is created
 
 	opening sync.Mutex
 	pool    *pool.Pool // nil until it is open
@@ -104,7 +108,8 @@ type keeper struct {
 }
 
 func newKeeper(dir *store.Dir, port int, log *slog.Logger) *keeper {
-	return &keeper{store: dir, port: port, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: copies.Reports{}}
+	return &keeper{store: dir, port: port, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: copies.Reports{},
+		initializing: make(chan struct{}, 1)}
 }
 
 // talk serves one connection of clusterd.
@@ -147,6 +152,7 @@ func (k *keeper) take(ctx context.Context, orders copies.Orders) {
 	if k.machine == "" {
 		_, err := k.openPool()
 		k.mu.Lock()
+		k.secrets = orders.Secrets
 		k.machine, k.pki, k.trouble = orders.Machine, pki.Dir{Path: orders.PKI}, err
 		k.mu.Unlock()
 		k.workers.Go(func() { k.maintain(ctx) })

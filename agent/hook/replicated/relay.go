@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/copies"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -79,6 +80,7 @@ func (h *Hook) currentOrders() (orders copies.Orders, needed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	orders = copies.Orders{Machine: string(h.env.Machine), PKI: h.pki, Datasets: map[string]copies.Order{}}
+	orders.Secrets = secrets.Dir(h.env.RunDir)
 	for name, o := range h.orders {
 		inUse := false
 		for _, d := range h.users {

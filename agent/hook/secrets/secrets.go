@@ -40,7 +40,10 @@ func New(env hook.Env, source Source, nsrun string) *Hook {
 	return &Hook{env: env, source: source, nsrun: nsrun}
 }
 
-func (h *Hook) dir(u unit.Name) string { return filepath.Join(h.env.RunDir, "secrets", string(u)) }
+// Dir has a directory for each unit, with a file for each of its secrets.
+func Dir(runDir string) string { return filepath.Join(runDir, "secrets") }
+
+func (h *Hook) dir(u unit.Name) string { return filepath.Join(Dir(h.env.RunDir), string(u)) }
 
 // revisionsFile says which revisions are there; no secret has such a name.
 const revisionsFile = ".revisions"
@@ -89,7 +92,7 @@ func (h *Hook) credentials(u hook.Unit, reloads bool) (lines []byte) {
 		return nil
 	}
 	names := u.Secrets.ByName()
-	secrets := slices.DeleteFunc(u.File.Secrets(u.Name), func(s unit.Secret) bool { _, ok := names[s.Name]; return !ok })
+	secrets := slices.DeleteFunc(u.File.Secrets(u.Name), func(s unit.Secret) bool { _, ok := names[s.Name]; return !ok || s.ForBackup })
 	for _, s := range secrets {
 		lines = fmt.Appendf(lines, "LoadCredential=%s:%s\n", s.Credential, filepath.Join(h.dir(u.Name), s.Name))
 	}

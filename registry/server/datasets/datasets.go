@@ -24,6 +24,10 @@ func Routes(e *route.Env, w *route.Writer, remote *route.Remote, keeper *api.Cli
 		route.Action(api.HandOverVolumeCall, h.handOver),
 		route.JSON(api.VolumeLagCall, h.lag),
 		Relay(keeper, api.LocalVolumeLagCall),
+		route.JSON(api.BackUpVolumeCall, h.backUp),
+		route.JSON(api.RestoreBackupCall, h.restoreBackup),
+		Relay(keeper, api.LocalBackUpCall),
+		Relay(keeper, api.LocalRestoreBackupCall),
 	}
 }
 

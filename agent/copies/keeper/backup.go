@@ -1,0 +1,229 @@
+package keeper
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/pool"
+	"github.com/clusterd/clusterd/agent/restic"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// historyFile has a random name that all backups of a volume carry. It is replicated with the
+// data. A new volume with an old name lacks it, and so can't hide the old one's backups.
+func (k *disk) historyFile(volume string) string {
+	return filepath.Join(k.live(), ".backup-history."+volume)
+}
+
+func (k *disk) restoreDir() string { return filepath.Join(k.live(), ".restoring-backup") }
+
+func (k *disk) isEmpty(volume string) bool {
+	dir, err := os.Open(filepath.Join(k.live(), volume))
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	_, err = dir.Readdirnames(1)
+	return errors.Is(err, io.EOF)
+}
+
+// hasHadData is false for a new volume, which may be waiting for its restore.
+func (k *disk) hasHadData(volume string) bool {
+	return exists(k.historyFile(volume)) || !k.isEmpty(volume)
+}
+
+func (d *dataset) setHistory(volume, history string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.checkWritable(); err != nil {
+		return err
+	}
+	return atomicfile.WriteSync(d.live(), d.historyFile(volume), []byte(history))
+}
+
+func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
+
+func (d *dataset) backUpNow(ctx context.Context, in api.BackupRequest) (api.VolumeBackups, error) {
+	ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
+	if err != nil {
+		return api.VolumeBackups{}, err
+	}
+	defer d.finishBackupJob(job)
+	made, err := d.backUp(ctx, job.order, in)
+	if err != nil {
+		err = api.Conflict("%s", oneLine(err))
+	}
+	return api.VolumeBackups{Backups: made}, err
+}
+
+// backUp makes a backup, and records the result. One that was interrupted stays due.
+func (d *dataset) backUp(ctx context.Context, o order, in api.BackupRequest) ([]api.VolumeBackup, error) {
+	began := time.Now()
+	volumes := slices.DeleteFunc(slices.Clone(o.Volumes), func(v string) bool { return v != in.Volume && !d.hasHadData(v) })
+	made, err := d.sendBackups(ctx, o, volumes, in)
+	if err == nil && len(made) == 0 {
+		err = errors.New("the volume is empty")
+	}
+	if ctx.Err() == nil || errors.Is(context.Cause(ctx), errBackupTooLong) {
+		d.noteBackup(began, err)
+	}
+	return made, err
+}
+
+// sendBackups sends volumes from one snapshot. One that fails doesn't hold up the others.
+func (d *dataset) sendBackups(ctx context.Context, o order, volumes []string, in api.BackupRequest) (made []api.VolumeBackup, err error) {
+	repo, err := d.repository(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.keeper.prepareRepository(ctx, repo); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(d.removeBackupLeftovers(), os.MkdirAll(d.backupPath(""), 0o700)); err != nil {
+		return nil, err
+	}
+	if err := pool.Snapshot(d.live(), d.backupPath("snapshot")); err != nil {
+		return nil, err
+	}
+	at := time.Now()
+	for _, volume := range volumes {
+		id, failed := d.sendBackup(ctx, repo, volume, in.Supersede && volume == in.Volume)
+		if err = errors.Join(err, failed); failed == nil {
+			made = append(made, api.VolumeBackup{Volume: volume, ID: id, Time: at})
+		}
+	}
+	return made, err
+}
+
+// prepareRepository removes stale locks, or creates the repository.
+func (k *keeper) prepareRepository(ctx context.Context, repo *restic.Repository) error {
+	if err := repo.Unlock(ctx); !errors.Is(err, restic.ErrNoRepository) {
+		return err
+	}
+	// Two at once would leave two keys, of which only one fits.
+	select {
+	case k.initializing <- struct{}{}:
+		defer func() { <-k.initializing }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	err := repo.Init(ctx)
+	if err != nil && repo.Unlock(ctx) == nil {
+		return nil // another one was first
+	}
+	return err
+}
+
+func (d *dataset) sendBackup(ctx context.Context, repo *restic.Repository, volume string, supersede bool) (id string, err error) {
+	all, err := repo.Snapshots(ctx, volume)
+	if err != nil {
+		return "", err
+	}
+	text, err := os.ReadFile(d.historyFile(volume))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return "", err
+	}
+	history, parent := string(text), ""
+	if len(all) > 0 {
+		latest := all[len(all)-1]
+		if parent = latest.ID; !supersede && (history == "" || history != latest.History()) {
+			return "", fmt.Errorf("the repository has backups of another volume named %s, which this one would hide; "+
+				"restore them: clusterctl volume restore %[1]s --from-backup; or keep the present data: clusterctl volume backup %[1]s --supersede", volume)
+		}
+	}
+	if history == "" {
+		history = rand.Text()[:12]
+		if err := d.setHistory(volume, history); err != nil {
+			return "", err
+		}
+	}
+	return repo.Backup(ctx, d.backupPath("snapshot"), volume, history, parent)
+}
+
+func (d *dataset) restoreBackup(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
+	ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
+	if err != nil {
+		return api.VolumeBackup{}, err
+	}
+	defer d.finishBackupJob(job)
+	from, err := d.fetchBackup(ctx, job.order, in)
+	if err != nil {
+		return api.VolumeBackup{}, api.Conflict("%s", oneLine(err))
+	}
+	d.keeper.log.Info("volume restored from a backup", "volume", in.Volume, "backup", from.ID)
+	return api.VolumeBackup{Volume: in.Volume, ID: from.ID, Time: from.Time}, nil
+}
+
+func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore) (from restic.Snapshot, err error) {
+	if err := d.checkReplaceable(in); err != nil {
+		return from, err
+	}
+	repo, err := d.repository(o)
+	if err != nil {
+		return from, err
+	}
+	all, err := repo.Snapshots(ctx, in.Volume)
+	if err != nil {
+		return from, err
+	}
+	matches := slices.DeleteFunc(slices.Clone(all), func(s restic.Snapshot) bool { return !strings.HasPrefix(s.ID, in.ID) })
+	switch {
+	case len(all) == 0:
+		return from, fmt.Errorf("the repository has no backup of volume %s; check the secret %s", in.Volume, o.Backup.Secret)
+	case in.ID != "" && len(matches) != 1:
+		return from, fmt.Errorf("%d backups of volume %s have the ID %s; see restic snapshots --tag %[2]s", len(matches), in.Volume, in.ID)
+	}
+	from = matches[len(matches)-1]
+	if err := errors.Join(d.removeBackupLeftovers(), os.Mkdir(d.restoreDir(), 0o700)); err != nil {
+		return from, err
+	}
+	if err := repo.Restore(ctx, from.ID, d.restoreDir()); err != nil {
+		return from, err
+	}
+	if err := pool.Sync(d.dir); err != nil {
+		return from, err
+	}
+	if err := d.swapInBackup(in, filepath.Join(d.restoreDir(), in.Volume)); err != nil {
+		return from, err
+	}
+	// Later backups follow the latest, also if an older one was restored.
+	return from, d.setHistory(in.Volume, all[len(all)-1].History())
+}
+
+func (d *dataset) checkReplaceable(in api.BackupRestore) error {
+	if err := d.keeper.checkNoContainer(in.Volume); err != nil {
+		return err
+	}
+	if !in.Replace && !d.isEmpty(in.Volume) {
+		return errors.New("the volume is not empty; --replace discards its content")
+	}
+	return nil
+}
+
+// swapInBackup exchanges a volume's directory for a staged one, in one step.
+func (d *dataset) swapInBackup(in api.BackupRestore, staged string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if info, err := os.Lstat(staged); err != nil || !info.IsDir() {
+		return fmt.Errorf("the backup has no directory %s", in.Volume)
+	}
+	if err := errors.Join(d.checkWritable(), d.checkReplaceable(in)); err != nil {
+		return err
+	}
+	if err := unix.Renameat2(unix.AT_FDCWD, staged, unix.AT_FDCWD, filepath.Join(d.live(), in.Volume), unix.RENAME_EXCHANGE); err != nil {
+		return fmt.Errorf("exchange the volume's directory: %w", err)
+	}
+	d.backups.retryAt = time.Time{} // the restore may be what a refused backup asked for
+	return pool.Sync(d.dir)
+}

@@ -1,0 +1,8 @@
+// Package restic runs restic(1) for backups of volumes.
+//
+// [Parse] reads a repository from a secret, and refuses whatever could make restic run a command.
+// Each backup is one restic snapshot of one volume, with the host "clusterd" and the volume's name
+// as a tag and as its top directory. [Next] asks systemd for the time of the next one.
+//
+// What is backed up, and when, is left to package keeper.
+package restic

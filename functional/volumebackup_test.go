@@ -1,0 +1,68 @@
+package functional
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// TestVolumeComesBackFromItsBackup: a wrong password is reported and blocks nothing, plain restic
+// reads the backup, and a new volume with the same name can't hide it, and is filled from it.
+func TestVolumeComesBackFromItsBackup(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "volumebackup", Machines: 1})
+	const restic, data = "RESTIC_PASSWORD=right-horse restic --no-cache -r /var/backups/repo ", "/var/lib/nsrun/volumes/ledger/"
+	setPassword := func(password string) {
+		c.ctl("secret", "set", "backup", c.file("backup.env", "RESTIC_REPOSITORY=/var/backups/repo\nRESTIC_PASSWORD="+password+"\n"))
+	}
+	problem := func(words string) {
+		t.Helper()
+		c.eventually("status says: "+words, 2*time.Minute, func() (string, bool) {
+			text := c.try("status").String()
+			return text, strings.Contains(text, words)
+		})
+	}
+	file := c.file("ledger.container", "[Container]\nImage=busybox\nExec=sleep infinity\nStopSignal=KILL\nVolume=ledger:/data\n[X-Cluster]\nBackup=yearly\n")
+	setPassword("right-horse")
+	c.ctl("start", file)
+	c.must("m1", "sh", "-c", "echo 42 >"+data+"sum; chown 70:70 "+data+"; chmod 750 "+data)
+	c.ctl("volume", "backup", "ledger")
+	if got := c.must("m1", "sh", "-c", restic+"dump --tag ledger latest /ledger/sum"); strings.TrimSpace(got) != "42" {
+		t.Errorf("plain restic reads %q", got)
+	}
+	if out, code := c.on("m1", "sh", "-c", "systemctl cat ledger.service | grep LoadCredential"); code == 0 {
+		t.Errorf("the unit gets the repository's password: %s", out)
+	}
+	c.refused(1, []string{"uses it"}, "volume", "restore", "ledger", "--from-backup", "--replace")
+
+	// What a crash during a backup leaves must not keep the volume from being removed.
+	c.must("m1", "btrfs", "subvolume", "snapshot", "-r", "/var/lib/nsrun/pool/ledger/live", "/var/lib/nsrun/pool/ledger/backup/snapshot")
+	c.ctl("destroy", "ledger")
+	c.ctl("volume", "rm", "ledger", "--yes")
+	c.eventually("the volume is gone", time.Minute, func() (string, bool) {
+		text := c.must("m1", "ls", "/var/lib/nsrun/pool") + c.ctl("volume", "list")
+		return text, !strings.Contains(text, "ledger")
+	})
+
+	// As on a new cluster, but the unit is started too early, and with a wrong password.
+	setPassword("wrong-horse")
+	c.ctl("start", file)
+	c.must("m1", "sh", "-c", "echo 0 >"+data+"sum")
+	problem("wrong password")
+	c.active("ledger.service")
+	setPassword("right-horse")
+	problem("backups of another volume")
+	c.ctl("stop", "ledger")
+	c.refused(1, []string{"--replace"}, "volume", "restore", "ledger", "--from-backup")
+	c.ctl("volume", "restore", "ledger", "--from-backup", "--replace")
+	c.ctl("start", "ledger")
+	if got := c.ctl("exec", "ledger", "sh", "-c", "echo $(cat /data/sum; stat -c '%u %a' /data)"); strings.TrimSpace(got) != "42 70 750" {
+		t.Errorf("content, owner and mode are %q", got)
+	}
+	c.eventually("backups go on", 2*time.Minute, func() (string, bool) {
+		text := c.try("volume", "problems").String()
+		return text, !strings.Contains(text, "backup")
+	})
+}

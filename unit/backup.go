@@ -1,0 +1,87 @@
+package unit
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/clusterd/clusterd/unit/option"
+)
+
+const backupSecretDefault = "backup"
+
+// Backup is what a unit asks with Backup= and BackupSecret=. The zero value asks nothing.
+type Backup struct {
+	Calendar string // as in OnCalendar=
+	Secret   string // the name of the secret that describes the repository
+}
+
+// backupKey is declared here, and not in a package of its own, because it needs parseCalendar.
+func backupKey() option.Key[string] {
+	return option.New("Backup", option.WholeValue, option.RestartsAtFirst, "daily",
+		"Sends the unit's named volumes to a restic repository at these times, written as in `OnCalendar=`: see [backups](backups.md).",
+		func(_ string, w option.Word) (string, error) {
+			if !parseCalendar(w.Text) {
+				return "", errors.New("it is not a calendar event of systemd.time(7)")
+			}
+			return w.Text, nil
+		})
+}
+
+func backupSecretKey() option.Key[string] {
+	return option.New("BackupSecret", option.OneWord|option.Literal, option.Restarts, "offsite",
+		"With `Backup=`: the secret that has the repository and its password. The default is `backup`.",
+		func(_ string, w option.Word) (string, error) {
+			if !IsSecretName(w.Text) {
+				return "", errors.New("it is not the name of a secret")
+			}
+			return w.Text, nil
+		})
+}
+
+// Backup returns what Backup= and BackupSecret= say.
+func (o *Options) Backup() Backup {
+	calendar, set := OptionValue(o, backupKey())
+	if !set {
+		return Backup{}
+	}
+	secret, _ := OptionValue(o, backupSecretKey())
+	return Backup{calendar, cmp.Or(secret, backupSecretDefault)}
+}
+
+// backupLine is 0 if the unit asks for no backups.
+func (r *optionReader) backupLine() int {
+	if _, set := r.features["Backup"]; !set {
+		return 0
+	}
+	v, _ := r.file.Last(clusterSection, "Backup")
+	return max(v.Line, 1)
+}
+
+// checkBackup refuses what Backup= can't work with, beyond what replicate refuses.
+func (r *optionReader) checkBackup() {
+	_, asked := r.features["Backup"]
+	if at := r.line("BackupSecret"); at != 0 && !r.file.mentionsBackup() {
+		r.fail(at, "BackupSecret= has no effect without Backup=", "add Backup=daily, or take it out")
+	}
+	if asked && r.Global {
+		r.fail(r.backupLine(), "Backup= needs one holder for each volume, and a unit with Global= runs on every machine", "take one of them out")
+	}
+}
+
+func (f *File) mentionsBackup() bool {
+	v, said := f.Last(clusterSection, "Backup")
+	return said && v.Text != ""
+}
+
+// backupSecrets is the secret for Backup=, if any. It is optional: the unit runs without backups.
+func (f *File) backupSecrets(n Name) []Secret {
+	if !f.mentionsBackup() {
+		return nil
+	}
+	o, _ := f.Options(n) // a unit with wrong options doesn't run
+	if o.Backup().Secret == "" {
+		return nil
+	}
+	v, _ := f.Last(clusterSection, "Backup")
+	return []Secret{{Name: o.Backup().Secret, Optional: true, ForBackup: true, Line: v.Line}}
+}
