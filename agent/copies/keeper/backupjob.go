@@ -146,7 +146,7 @@ func (d *dataset) planBackup(ctx context.Context) {
 			d.saveBackupState()
 		}
 	case !slices.Equal(b.planned, calendars):
-		ctx, cancel := context.WithTimeout(ctx, answerMax)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerMax)
 		defer cancel()
 		last := min(b.state.LastUnixMs, time.Now().UnixMilli()) // the clock may have been set back
 		next, err := restic.Next(ctx, calendars, time.UnixMilli(last))

@@ -79,3 +79,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, host: shop.example.org}
             exp_annotations: {summary: "The certificate of shop.example.org is missing, or cannot be renewed", next: clusterctl routes}
+
+  - name: a backup that keeps failing is named once, and one that a retry may mend is not
+    interval: 1m
+    input_series:
+      - {series: 'clusterd_volume_backup_failing{volume="pgdata",instance="m1"}', values: 1x25}
+      - {series: 'clusterd_volume_backup_failing{volume="pgdata",instance="m2"}', values: 1x25}
+      - {series: 'clusterd_volume_backup_failing{volume="pages",instance="m1"}', values: 0x15 1x10}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: VolumeBackupFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, volume: pgdata}
+            exp_annotations: {summary: "The backup of volume pgdata has failed, or is overdue", next: clusterctl volume problems}

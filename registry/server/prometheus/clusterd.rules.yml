@@ -123,3 +123,11 @@ groups:
         annotations:
           summary: The certificate of {{ $labels.host }} is missing, or cannot be renewed
           next: clusterctl routes
+
+      - alert: VolumeBackupFailing
+        expr: max by (volume) (clusterd_volume_backup_failing) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The backup of volume {{ $labels.volume }} has failed, or is overdue
+          next: clusterctl volume problems

@@ -1,0 +1,62 @@
+package restic
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestParse(t *testing.T) {
+	const password = "\nRESTIC_PASSWORD=hunter2\n"
+	for _, row := range []struct{ name, text, want string }{
+		{"a directory, as a shell would read it", "# ours\r\nexport RESTIC_REPOSITORY='/mnt/a b'\r" + password, "RESTIC_REPOSITORY:/mnt/a b]"},
+		{"SFTP", "RESTIC_REPOSITORY=sftp:ada@host:/srv" + password, "sftp:ada@host:/srv]"},
+		{"SFTP with a port", "RESTIC_REPOSITORY=sftp://ada@[::1]:2222//srv" + password, "2222//srv]"},
+		{"S3 needs keys", "RESTIC_REPOSITORY=s3:host/bucket" + password, "it lacks AWS_ACCESS_KEY_ID="},
+		{"no password", "RESTIC_REPOSITORY=/mnt", "it lacks RESTIC_PASSWORD="},
+		{"a relative directory", "RESTIC_REPOSITORY=mnt" + password, "is none of"},
+		{"a kind that runs a program", "RESTIC_REPOSITORY=rclone:a:b" + password, "is none of"},
+		{"a host that ssh would read as an option", "RESTIC_REPOSITORY=sftp:-v:/srv" + password, "is none of"},
+		{"a variable that names a command", "RESTIC_PASSWORD_COMMAND=true", "line 1 sets none of"},
+		{"a bare password is not repeated", "\nhunter2", "line 2 sets none of"},
+	} {
+		repo, err := Parse([]byte(row.text))
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(repo.values)
+		}
+		if !strings.Contains(got, row.want) || err != nil && strings.Contains(got, "hunter2") {
+			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add("RESTIC_REPOSITORY=/mnt\nRESTIC_PASSWORD='a'")
+	f.Fuzz(func(t *testing.T, text string) {
+		if repo, err := Parse([]byte(text)); err == nil && repo.values[passwordVariable] == "" {
+			t.Fatal("accepted without a password")
+		}
+	})
+}
+
+func TestCauseHasNoKeys(t *testing.T) {
+	repo := Repository{values: map[string]string{"AWS_ACCESS_KEY_ID": "AKIA1"}}
+	if got := repo.cause("retrying\nFatal: no key AKIA1\nmore\n"); got != "no key $AWS_ACCESS_KEY_ID" {
+		t.Error(got)
+	}
+}
+
+func TestEarliest(t *testing.T) {
+	got := earliest(`    Next elapse: Tue 2026-05-05 00:00:00 CEST
+       (in UTC): Mon 2026-05-04 22:00:00 UTC
+
+    Next elapse: never
+
+    Next elapse: Wed 2026-05-06 00:00:00 UTC
+`)
+	if !got.Equal(time.Date(2026, 5, 4, 22, 0, 0, 0, time.UTC)) {
+		t.Error(got)
+	}
+}
