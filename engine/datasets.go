@@ -64,6 +64,11 @@ func (ds *datasets) apply(name string, e registry.Event) {
 	if !e.Deleted && len(rec.GetVolumes()) == 0 {
 		return // what can't be read leaves things as they were, and the guard prevents a write
 	}
+	for _, name := range d.rec.GetUnits() {
+		if _, asks := ds.asking[unit.Name(name)]; asks && e.Deleted {
+			ds.asking[unit.Name(name)] = true
+		}
+	}
 	ds.index(d, -1)
 	d.rec, d.modified = rec, modified(e)
 	ds.index(d, 1)
@@ -264,10 +269,9 @@ func (ds *datasets) enrol(epoch uint64) map[string]*registry.Dataset {
 		}
 		if d == nil {
 			// Revisions outgrow the terms of a dataset that had this name before.
-			d = ds.entry(fresh[0])
-			if drafts[d.name] = d.reported(); drafts[d.name] == nil {
-				drafts[d.name] = &registry.Dataset{Version: registry.RecordVersion, Holder: holder, Term: &registry.Term{Epoch: epoch, Count: uint64(u.modified)}}
-			}
+			rec := &registry.Dataset{Version: registry.RecordVersion, Holder: holder, Term: &registry.Term{Epoch: epoch, Count: uint64(u.modified)}}
+			d = ds.entry(ds.nameFor(fresh, rec))
+			drafts[d.name] = rec
 		}
 		next := cmp.Or(drafts[d.name], proto.CloneOf(d.rec))
 		if holder == next.Holder { // a volume's data is on the unit's machine
@@ -296,19 +300,18 @@ func (ds *datasets) assignedTo(u *unitEntry) string {
 	return ""
 }
 
-// reported makes a record for data that machines have and the registry doesn't know, as after a
-// restore; nil if there is none. Its term is of no epoch, so an election follows.
-func (d *datasetEntry) reported() *registry.Dataset {
-	var rec *registry.Dataset
-	for _, id := range slices.Sorted(maps.Keys(d.reports)) {
-		if r := d.reports[id]; r.HasData() && len(r.Volumes) > 0 && (rec == nil || r.Term.GetCount() > rec.Term.Count) {
-			rec = &registry.Dataset{
-				Version: registry.RecordVersion, Volumes: slices.Clone(r.Volumes), Holder: id, Term: &registry.Term{Count: r.Term.GetCount()},
-				Copies: 2, MaxLossMs: unit.MaxLossDefault.Milliseconds(),
+// nameFor returns the name for a new record of some volumes. If machines report copies of them, as
+// after a restore, it takes their name, and gives the record a term of no epoch: an election follows.
+func (ds *datasets) nameFor(volumes []string, rec *registry.Dataset) (name string) {
+	for _, known := range slices.Sorted(maps.Keys(ds.byName)) {
+		d := ds.byName[known]
+		for _, r := range d.reports {
+			if d.rec == nil && r.HasData() && slices.ContainsFunc(r.Volumes, func(v string) bool { return slices.Contains(volumes, v) }) {
+				name, rec.Started, rec.Term = known, true, &registry.Term{Count: max(rec.Term.Count, r.Term.GetCount())}
 			}
 		}
 	}
-	return rec
+	return cmp.Or(name, volumes[0])
 }
 
 func (ds *datasets) decideOne(d *datasetEntry, rec *registry.Dataset, epoch uint64, now time.Time) (c change) {
@@ -317,9 +320,6 @@ func (ds *datasets) decideOne(d *datasetEntry, rec *registry.Dataset, epoch uint
 			c.guard(registry.MachineKey(registry.MachineID(id)), 0)
 			c.ops = append(c.ops, registry.Op{Delete: registry.Single(registry.CopyReportsOf(registry.MachineID(id)) + d.name)})
 		}
-	}
-	if rec == nil && len(c.ops) == 0 {
-		rec = d.reported()
 	}
 	if rec == nil {
 		return c
@@ -352,14 +352,14 @@ func (ds *datasets) readDemands(rec *registry.Dataset, view *datasetView) (wante
 		switch asks := is.Options.Replication(); {
 		case !is.Wanted || !uses:
 		case asks.Copies == 0:
-			rec.Copies = 1
+			rec.Copies, rec.Unwanted = 1, true
 		default:
 			asking, view.fencing = append(asking, name), max(view.fencing, is.Options.Fencing)
 			most = unit.Replication{Copies: max(most.Copies, asks.Copies), MaxLoss: min(cmp.Or(most.MaxLoss, asks.MaxLoss), asks.MaxLoss)}
 		}
 	}
 	if len(asking) > 0 {
-		rec.Units, rec.Copies, rec.MaxLossMs = asking, uint32(most.Copies), most.MaxLoss.Milliseconds()
+		rec.Units, rec.Copies, rec.MaxLossMs, rec.Unwanted = asking, uint32(most.Copies), most.MaxLoss.Milliseconds(), false
 	}
 	return most.Copies > 1
 }

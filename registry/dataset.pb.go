@@ -95,12 +95,14 @@ type Dataset struct {
 	Addresses map[string]string      `protobuf:"bytes,13,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the standbys
 	Waits     string                 `protobuf:"bytes,14,opt,name=waits,proto3" json:"waits,omitempty"`                                                                                   // why it has no holder, or too few copies
 	Started   bool                   `protobuf:"varint,19,opt,name=started,proto3" json:"started,omitempty"`                                                                              // a holder has had data, so no later one may begin empty
+	Unwanted  bool                   `protobuf:"varint,21,opt,name=unwanted,proto3" json:"unwanted,omitempty"`                                                                            // its units no longer ask for it, so volumes outside the pool stay there
 	SilentMs  int64                  `protobuf:"varint,20,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`                                                            // for how long the holder had had no lease when the election began
 	// The API sets these for operators, and the leader clears the first two.
-	MoveTo        string `protobuf:"bytes,15,opt,name=move_to,json=moveTo,proto3" json:"move_to,omitempty"`
-	AcceptLoss    bool   `protobuf:"varint,16,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
-	Removed       bool   `protobuf:"varint,17,opt,name=removed,proto3" json:"removed,omitempty"`
-	Declined      string `protobuf:"bytes,18,opt,name=declined,proto3" json:"declined,omitempty"` // why the last move_to was cleared without a move
+	MoveTo        string       `protobuf:"bytes,15,opt,name=move_to,json=moveTo,proto3" json:"move_to,omitempty"`
+	AcceptLoss    bool         `protobuf:"varint,16,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
+	Removed       bool         `protobuf:"varint,17,opt,name=removed,proto3" json:"removed,omitempty"`
+	Declined      string       `protobuf:"bytes,18,opt,name=declined,proto3" json:"declined,omitempty"` // why the last move_to was cleared without a move
+	Backup        *BackupOrder `protobuf:"bytes,30,opt,name=backup,proto3" json:"backup,omitempty"`     // absent: no unit asks for backups
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -240,6 +242,13 @@ func (x *Dataset) GetStarted() bool {
 	return false
 }
 
+func (x *Dataset) GetUnwanted() bool {
+	if x != nil {
+		return x.Unwanted
+	}
+	return false
+}
+
 func (x *Dataset) GetSilentMs() int64 {
 	if x != nil {
 		return x.SilentMs
@@ -275,6 +284,143 @@ func (x *Dataset) GetDeclined() string {
 	return ""
 }
 
+func (x *Dataset) GetBackup() *BackupOrder {
+	if x != nil {
+		return x.Backup
+	}
+	return nil
+}
+
+// BackupOrder is what Backup= and BackupSecret= ask.
+type BackupOrder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Calendars     []string               `protobuf:"bytes,1,rep,name=calendars,proto3" json:"calendars,omitempty"`
+	Unit          string                 `protobuf:"bytes,2,opt,name=unit,proto3" json:"unit,omitempty"`     // with which the holder gets the secret
+	Secret        string                 `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"` // its name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupOrder) Reset() {
+	*x = BackupOrder{}
+	mi := &file_registry_dataset_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupOrder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupOrder) ProtoMessage() {}
+
+func (x *BackupOrder) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_dataset_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupOrder.ProtoReflect.Descriptor instead.
+func (*BackupOrder) Descriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *BackupOrder) GetCalendars() []string {
+	if x != nil {
+		return x.Calendars
+	}
+	return nil
+}
+
+func (x *BackupOrder) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *BackupOrder) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+// BackupState is what one machine knows of a dataset's backups.
+type BackupState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	LastUnixMs    int64                  `protobuf:"varint,1,opt,name=last_unix_ms,json=lastUnixMs,proto3" json:"last_unix_ms,omitempty"` // when the last complete one began; 0: there was none
+	DueUnixMs     int64                  `protobuf:"varint,2,opt,name=due_unix_ms,json=dueUnixMs,proto3" json:"due_unix_ms,omitempty"`    // 0: the volumes have had no data yet
+	Failure       string                 `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`                            // of the last attempt; empty: it succeeded
+	FailedUnixMs  int64                  `protobuf:"varint,4,opt,name=failed_unix_ms,json=failedUnixMs,proto3" json:"failed_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupState) Reset() {
+	*x = BackupState{}
+	mi := &file_registry_dataset_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupState) ProtoMessage() {}
+
+func (x *BackupState) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_dataset_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupState.ProtoReflect.Descriptor instead.
+func (*BackupState) Descriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BackupState) GetLastUnixMs() int64 {
+	if x != nil {
+		return x.LastUnixMs
+	}
+	return 0
+}
+
+func (x *BackupState) GetDueUnixMs() int64 {
+	if x != nil {
+		return x.DueUnixMs
+	}
+	return 0
+}
+
+func (x *BackupState) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *BackupState) GetFailedUnixMs() int64 {
+	if x != nil {
+		return x.FailedUnixMs
+	}
+	return 0
+}
+
 // Term is a period with at most one holder. Terms are ordered by epoch, then by count.
 type Term struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -286,7 +432,7 @@ type Term struct {
 
 func (x *Term) Reset() {
 	*x = Term{}
-	mi := &file_registry_dataset_proto_msgTypes[1]
+	mi := &file_registry_dataset_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -298,7 +444,7 @@ func (x *Term) String() string {
 func (*Term) ProtoMessage() {}
 
 func (x *Term) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[1]
+	mi := &file_registry_dataset_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -311,7 +457,7 @@ func (x *Term) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Term.ProtoReflect.Descriptor instead.
 func (*Term) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{1}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Term) GetEpoch() uint64 {
@@ -344,19 +490,21 @@ type DatasetCopy struct {
 	OnlyHistory bool                   `protobuf:"varint,30,opt,name=only_history,json=onlyHistory,proto3" json:"only_history,omitempty"` // it has no copy, but still snapshots to restore from
 	// Only during an election.
 	Newest   string `protobuf:"bytes,10,opt,name=newest,proto3" json:"newest,omitempty"`
+	Partial  bool   `protobuf:"varint,16,opt,name=partial,proto3" json:"partial,omitempty"`                   // that snapshot is from before one of the volumes was added
 	BehindMs int64  `protobuf:"varint,11,opt,name=behind_ms,json=behindMs,proto3" json:"behind_ms,omitempty"` // how long before the election that snapshot was last known to be current; 0: not known
 	// Only of the holder.
 	InSync          []string          `protobuf:"bytes,12,rep,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`                                                                                                      // standbys whose lag is safely below the limit
 	StandbyProblems map[string]string `protobuf:"bytes,13,rep,name=standby_problems,json=standbyProblems,proto3" json:"standby_problems,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // why rounds fail
 	CaughtUp        string            `protobuf:"bytes,14,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`                                                                                                // the successor, once its increments are small
 	HandedOver      string            `protobuf:"bytes,15,opt,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`                                                                                          // the last snapshot, once the successor has it
+	Backup          *BackupState      `protobuf:"bytes,31,opt,name=backup,proto3" json:"backup,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DatasetCopy) Reset() {
 	*x = DatasetCopy{}
-	mi := &file_registry_dataset_proto_msgTypes[2]
+	mi := &file_registry_dataset_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +516,7 @@ func (x *DatasetCopy) String() string {
 func (*DatasetCopy) ProtoMessage() {}
 
 func (x *DatasetCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[2]
+	mi := &file_registry_dataset_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +529,7 @@ func (x *DatasetCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatasetCopy.ProtoReflect.Descriptor instead.
 func (*DatasetCopy) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{2}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DatasetCopy) GetVersion() uint32 {
@@ -461,6 +609,13 @@ func (x *DatasetCopy) GetNewest() string {
 	return ""
 }
 
+func (x *DatasetCopy) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 func (x *DatasetCopy) GetBehindMs() int64 {
 	if x != nil {
 		return x.BehindMs
@@ -496,11 +651,18 @@ func (x *DatasetCopy) GetHandedOver() string {
 	return ""
 }
 
+func (x *DatasetCopy) GetBackup() *BackupState {
+	if x != nil {
+		return x.Backup
+	}
+	return nil
+}
+
 var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xb7\x05\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\x8b\x06\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -517,19 +679,31 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\tsuccessor\x18\f \x01(\tR\tsuccessor\x12G\n" +
 	"\taddresses\x18\r \x03(\v2).clusterd.registry.Dataset.AddressesEntryR\taddresses\x12\x14\n" +
 	"\x05waits\x18\x0e \x01(\tR\x05waits\x12\x18\n" +
-	"\astarted\x18\x13 \x01(\bR\astarted\x12\x1b\n" +
+	"\astarted\x18\x13 \x01(\bR\astarted\x12\x1a\n" +
+	"\bunwanted\x18\x15 \x01(\bR\bunwanted\x12\x1b\n" +
 	"\tsilent_ms\x18\x14 \x01(\x03R\bsilentMs\x12\x17\n" +
 	"\amove_to\x18\x0f \x01(\tR\x06moveTo\x12\x1f\n" +
 	"\vaccept_loss\x18\x10 \x01(\bR\n" +
 	"acceptLoss\x12\x18\n" +
 	"\aremoved\x18\x11 \x01(\bR\aremoved\x12\x1a\n" +
-	"\bdeclined\x18\x12 \x01(\tR\bdeclined\x1a<\n" +
+	"\bdeclined\x18\x12 \x01(\tR\bdeclined\x126\n" +
+	"\x06backup\x18\x1e \x01(\v2\x1e.clusterd.registry.BackupOrderR\x06backup\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"2\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
+	"\vBackupOrder\x12\x1c\n" +
+	"\tcalendars\x18\x01 \x03(\tR\tcalendars\x12\x12\n" +
+	"\x04unit\x18\x02 \x01(\tR\x04unit\x12\x16\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\"\x8f\x01\n" +
+	"\vBackupState\x12 \n" +
+	"\flast_unix_ms\x18\x01 \x01(\x03R\n" +
+	"lastUnixMs\x12\x1e\n" +
+	"\vdue_unix_ms\x18\x02 \x01(\x03R\tdueUnixMs\x12\x18\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\x12$\n" +
+	"\x0efailed_unix_ms\x18\x04 \x01(\x03R\ffailedUnixMs\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\x8a\x05\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xdc\x05\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -543,13 +717,15 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x04kept\x18\t \x03(\tR\x04kept\x12!\n" +
 	"\fonly_history\x18\x1e \x01(\bR\vonlyHistory\x12\x16\n" +
 	"\x06newest\x18\n" +
-	" \x01(\tR\x06newest\x12\x1b\n" +
+	" \x01(\tR\x06newest\x12\x18\n" +
+	"\apartial\x18\x10 \x01(\bR\apartial\x12\x1b\n" +
 	"\tbehind_ms\x18\v \x01(\x03R\bbehindMs\x12\x17\n" +
 	"\ain_sync\x18\f \x03(\tR\x06inSync\x12^\n" +
 	"\x10standby_problems\x18\r \x03(\v23.clusterd.registry.DatasetCopy.StandbyProblemsEntryR\x0fstandbyProblems\x12\x1b\n" +
 	"\tcaught_up\x18\x0e \x01(\tR\bcaughtUp\x12\x1f\n" +
 	"\vhanded_over\x18\x0f \x01(\tR\n" +
-	"handedOver\x1aB\n" +
+	"handedOver\x126\n" +
+	"\x06backup\x18\x1f \x01(\v2\x1e.clusterd.registry.BackupStateR\x06backup\x1aB\n" +
 	"\x14StandbyProblemsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*k\n" +
@@ -572,28 +748,32 @@ func file_registry_dataset_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_dataset_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_registry_dataset_proto_goTypes = []any{
 	(DatasetPhase)(0),   // 0: clusterd.registry.DatasetPhase
 	(*Dataset)(nil),     // 1: clusterd.registry.Dataset
-	(*Term)(nil),        // 2: clusterd.registry.Term
-	(*DatasetCopy)(nil), // 3: clusterd.registry.DatasetCopy
-	nil,                 // 4: clusterd.registry.Dataset.AddressesEntry
-	nil,                 // 5: clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	(*BackupOrder)(nil), // 2: clusterd.registry.BackupOrder
+	(*BackupState)(nil), // 3: clusterd.registry.BackupState
+	(*Term)(nil),        // 4: clusterd.registry.Term
+	(*DatasetCopy)(nil), // 5: clusterd.registry.DatasetCopy
+	nil,                 // 6: clusterd.registry.Dataset.AddressesEntry
+	nil,                 // 7: clusterd.registry.DatasetCopy.StandbyProblemsEntry
 }
 var file_registry_dataset_proto_depIdxs = []int32{
-	2, // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
+	4, // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
 	0, // 1: clusterd.registry.Dataset.phase:type_name -> clusterd.registry.DatasetPhase
-	4, // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
-	2, // 3: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
-	2, // 4: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
-	2, // 5: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
-	5, // 6: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	6, // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
+	2, // 3: clusterd.registry.Dataset.backup:type_name -> clusterd.registry.BackupOrder
+	4, // 4: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
+	4, // 5: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
+	4, // 6: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
+	7, // 7: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	3, // 8: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_registry_dataset_proto_init() }
@@ -607,7 +787,7 @@ func file_registry_dataset_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_dataset_proto_rawDesc), len(file_registry_dataset_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -103,7 +103,7 @@ func extend(f *os.File, sizeBytes, moreBytes int64) error {
 		return err
 	}
 	if moreBytes = min(moreBytes, spare-diskReserveBytes) &^ (1<<20 - 1); moreBytes < minBytes {
-		return fmt.Errorf("the disk of %s has only %d MiB free; make room there", filepath.Dir(f.Name()), spare>>20)
+		return fmt.Errorf("the disk of %s has less than %d MiB free; make room there", filepath.Dir(f.Name()), (diskReserveBytes+minBytes)>>20)
 	}
 	return os.NewSyscallError("fallocate", unix.Fallocate(int(f.Fd()), 0, sizeBytes, moreBytes))
 }

@@ -20,7 +20,7 @@ var pages embed.FS
 var topics = []string{
 	"first-cluster", "concepts", "moving", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "mounts", "bridges", "health", "isolation",
-	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "timers", "fencing",
+	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
 	"command-line", "access", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",

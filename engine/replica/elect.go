@@ -44,7 +44,7 @@ func (k *decider) elect() {
 	if k.d.Waits = k.obstacle(best, absent); k.d.Waits != "" {
 		return
 	}
-	if best == "" { // every machine has answered, and there never was data, or it was given up
+	if best == "" { // there never was data, or an operator has given it up
 		k.Decision.Dataset = nil
 		return
 	}
@@ -54,27 +54,53 @@ func (k *decider) elect() {
 	} else if best == k.d.Holder {
 		origin = k.d.Origin
 	}
+	if k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING { // standbys that the record doesn't know
+		k.d.Dropped = append(k.d.Dropped, slices.DeleteFunc(k.strangers(), func(id string) bool { return slices.Contains(k.d.Dropped, id) })...)
+	}
 	k.promote(best, origin)
 }
 
-// addReported adds the machines that a restored record may not know: those with data, and those
-// that others know as holders.
+// strangers are the machines that report data, and are not members.
+func (k *decider) strangers() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(k.Reports)), func(id string) bool {
+		return !k.Reports[id].HasData() || k.machine(id).Removed || slices.Contains(k.d.Members(), id)
+	})
+}
+
+// addReported adds the holders that members know, and a restored record doesn't. Any machine can
+// claim to have a copy, so the others count only once an operator has agreed.
 func (k *decider) addReported() {
 	if k.d.Phase != registry.DatasetPhase_DATASET_RECOVERING {
 		return
 	}
-	for _, reporter := range slices.Sorted(maps.Keys(k.Reports)) {
-		r := k.Reports[reporter]
-		if !r.HasData() {
-			continue
+	add := func(id string) {
+		if id != "" && !k.machine(id).Removed && !slices.Contains(k.d.Members(), id) {
+			k.d.Standbys, k.d.Dropped = append(k.d.Standbys, id), without(k.d.Dropped, id)
 		}
-		for _, id := range []string{reporter, r.Holder} {
-			if id != "" && !k.machine(id).Removed && !slices.Contains(k.d.Members(), id) {
-				k.d.Standbys, k.d.Dropped = append(k.d.Standbys, id), without(k.d.Dropped, id)
-			}
-		}
-		k.d.Volumes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(k.d.Volumes, r.Volumes))))
 	}
+	if k.d.AcceptLoss {
+		for _, id := range k.strangers() {
+			add(id)
+		}
+	}
+	for i := 0; i < len(k.d.Members()); i++ {
+		if r := k.Reports[k.d.Members()[i]]; r.HasData() {
+			add(r.Holder)
+		}
+	}
+}
+
+// doubt says why a restored record's members may lack the newest copy; empty: nothing suggests that.
+func (k *decider) doubt(best string) string {
+	for _, id := range k.strangers() {
+		if best == "" || k.Reports[id].HolderTerm.Compare(k.Reports[best].HolderTerm) > 0 {
+			return k.machine(id).Name + " reports a newer copy that the restored registry doesn't know; to use the newest copy"
+		}
+	}
+	if last := k.Reports[best].GetHolder(); last != "" && k.machine(last).Removed {
+		return "its last holder, " + k.machine(last).Name + ", is not in the restored registry; bring it back, or go on without it"
+	}
+	return ""
 }
 
 // obstacle says why the best copy can't be promoted; empty: it can. absent is a member that does
@@ -86,6 +112,10 @@ func (k *decider) obstacle(best, absent string) string {
 	switch {
 	case best == "" && absent != "":
 		return "no reachable machine has a complete copy; " + gone.Name + " must return"
+	case recovering && !k.d.AcceptLoss && k.doubt(best) != "":
+		return k.doubt(best) + ": " + promote
+	case best == "" && k.d.Started && !k.d.AcceptLoss:
+		return "no machine has a copy; if the pool of " + holder.Name + " can't be brought back, begin with empty volumes: " + promote
 	case best == "":
 		return ""
 	case recovering && absent != "" && !gone.Fenced:
@@ -108,19 +138,25 @@ func (k *decider) maxLoss() time.Duration { return time.Duration(k.d.MaxLossMs) 
 // withinLimit says whether a copy lacks less than MaxLoss=. It is the newest of those that have
 // answered, so any of them can vouch for it.
 func (k *decider) withinLimit(best string) bool {
+	behind := k.Reports[best].BehindMs
+	if k.Reports[best].Partial || behind-k.d.SilentMs > k.d.MaxLossMs { // the holder's service may have hung
+		return false
+	}
 	last := k.Reports[k.d.Holder]
 	trusted := !k.machine(k.d.Holder).Unattended && last.GetLive() != nil && last.Term.Compare(k.d.Term) < 0
 	vouches := func(id string) bool { return k.machine(id).Ready && k.current(id).GetComplete() }
 	if trusted && slices.ContainsFunc(last.InSync, vouches) {
 		return true
 	}
-	behind := k.Reports[best].BehindMs
 	return behind > 0 && behind <= k.d.MaxLossMs
 }
 
 // describeLoss counts until the holder's lease expired: nobody knows when it wrote last.
 func (k *decider) describeLoss(best string) string {
 	behind := k.Reports[best].BehindMs
+	if k.Reports[best].Partial {
+		return "a volume that was added lately is lost"
+	}
 	if behind == 0 {
 		return "the writes since its last snapshot are lost"
 	}

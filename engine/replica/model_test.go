@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -276,7 +277,9 @@ func play(seed uint64, decide func(State) Decision) *world {
 		return w.nodes[d.Holder].running && len(d.Members()) == int(d.Copies) && len(w.reports[d.Holder].GetInSync()) >= len(d.Standbys) && d.Successor == ""
 	}
 	for i := 0; i < 20_000 && !settled(); i++ {
-		w.step(false)
+		if w.step(false); i%1000 == 999 && strings.Contains(w.dataset.Waits, "volume promote") {
+			w.dataset.AcceptLoss = true
+		}
 	}
 	if !settled() {
 		w.breaks("it does not come to rest: %v", w.dataset)

@@ -44,6 +44,9 @@ func Heir(d *registry.Dataset, reports map[string]*registry.DatasetCopy, c Clust
 		return ""
 	}
 	report := reports[d.Holder]
+	if report.GetProblem() != "" && len(report.GetInSync()) == 0 {
+		return ""
+	}
 	for _, id := range d.Standbys {
 		better := best == "" || slices.Contains(report.GetInSync(), id) && !slices.Contains(report.GetInSync(), best)
 		if better && report.GetStandbyProblems()[id] == "" && c.Refuses(id) == "" {

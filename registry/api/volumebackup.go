@@ -16,13 +16,17 @@ var (
 
 // BackupRequest asks for a backup.
 type BackupRequest struct {
-	Volume string `json:"volume,omitempty"` // the control machine fills it in
+	// Attempt is any new text. The request is repeated with it while the answer is UnderWay.
+	Attempt string `json:"attempt"`
+	Volume  string `json:"volume,omitempty"` // the control machine fills it in
 	// Supersede lets the volume follow the backups of another volume with its name.
 	Supersede bool `json:"supersede,omitempty"`
 }
 
 // BackupRestore asks that a volume be filled from a backup.
 type BackupRestore struct {
+	// Attempt is any new text. The request is repeated with it while the answer is UnderWay.
+	Attempt string `json:"attempt"`
 	Volume  string `json:"volume,omitempty"`  // the control machine fills it in
 	ID      string `json:"id,omitempty"`      // restic's, or its beginning; empty: the latest
 	Replace bool   `json:"replace,omitempty"` // the volume need not be empty
@@ -30,12 +34,14 @@ type BackupRestore struct {
 
 // VolumeBackup is a snapshot in a restic repository.
 type VolumeBackup struct {
-	Volume string    `json:"volume"`
-	ID     string    `json:"id"`
-	Time   time.Time `json:"time"`
+	UnderWay bool      `json:"underWay,omitempty"` // the rest is not known yet
+	Volume   string    `json:"volume"`
+	ID       string    `json:"id"`
+	Time     time.Time `json:"time"`
 }
 
 // VolumeBackups are of one instant.
 type VolumeBackups struct {
-	Backups []VolumeBackup `json:"backups"`
+	UnderWay bool           `json:"underWay,omitempty"` // the rest is not known yet
+	Backups  []VolumeBackup `json:"backups"`
 }

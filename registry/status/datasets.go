@@ -95,6 +95,23 @@ func (p *Snapshot) CopyProblems() (found []api.CopyProblem) {
 			found = append(found, p.backupProblems(d)...)
 		}
 	}
+	return append(found, p.unknownCopies()...)
+}
+
+// unknownCopies are copies on machines that their dataset's record doesn't name, or without a record.
+func (p *Snapshot) unknownCopies() (found []api.CopyProblem) {
+	for rest, rec := range registry.Under[string](p.View, registry.CopiesPrefix) {
+		m, name, isReport := registry.CutCopyReport(rest)
+		r, _ := registry.Decode[registry.DatasetCopy](rec)
+		if !isReport || !r.HasData() {
+			continue
+		}
+		if d := registry.Lookup[registry.Dataset](p.View, registry.DatasetKey(name)); !d.InElection() && !slices.Contains(d.Machines(), string(m)) {
+			found = append(found, api.CopyProblem{Volume: name, Units: []unit.Name{},
+				What: "has a copy on " + p.Called(m) + " that the registry doesn't know, as after a restore",
+				Next: "start or adopt its unit with Copies=; if that runs with other data, this copy is in /var/lib/nsrun/pool/" + name + " there"})
+		}
+	}
 	return found
 }
 

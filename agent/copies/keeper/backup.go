@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/pool"
 	"github.com/clusterd/clusterd/agent/restic"
@@ -166,7 +164,7 @@ func (d *dataset) restoreBackup(ctx context.Context, in api.BackupRestore) (api.
 }
 
 func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore) (from restic.Snapshot, err error) {
-	if err := d.checkReplaceable(in); err != nil {
+	if err := d.checkRestorable(in); err != nil {
 		return from, err
 	}
 	repo, err := d.repository(o)
@@ -201,29 +199,38 @@ func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore
 	return from, d.setHistory(in.Volume, all[len(all)-1].History())
 }
 
-func (d *dataset) checkReplaceable(in api.BackupRestore) error {
+func (d *dataset) checkRestorable(in api.BackupRestore) error {
 	if err := d.keeper.checkNoContainer(in.Volume); err != nil {
 		return err
 	}
 	if !in.Replace && !d.isEmpty(in.Volume) {
-		return errors.New("the volume is not empty; --replace discards its content")
+		return errors.New("the volume is not empty; --replace keeps its content only as a snapshot")
 	}
 	return nil
 }
 
-// swapInBackup exchanges a volume's directory for a staged one, in one step.
+// swapInBackup replaces a volume with the staged one. Its present state is kept as a snapshot.
 func (d *dataset) swapInBackup(in api.BackupRestore, staged string) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	if info, err := os.Lstat(staged); err != nil || !info.IsDir() {
 		return fmt.Errorf("the backup has no directory %s", in.Volume)
 	}
-	if err := errors.Join(d.checkWritable(), d.checkReplaceable(in)); err != nil {
+	if _, err := d.replaceFrom(filepath.Dir(staged), []string{in.Volume}); err != nil {
 		return err
 	}
-	if err := unix.Renameat2(unix.AT_FDCWD, staged, unix.AT_FDCWD, filepath.Join(d.live(), in.Volume), unix.RENAME_EXCHANGE); err != nil {
-		return fmt.Errorf("exchange the volume's directory: %w", err)
-	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.backups.retryAt = time.Time{} // the restore may be what a refused backup asked for
-	return pool.Sync(d.dir)
+	return nil
+}
+
+func (d *dataset) backUpForCaller(ctx context.Context, in api.BackupRequest) (api.VolumeBackups, error) {
+	out, done, err := d.backingUp.await(ctx, &d.keeper.workers, in.Attempt, func(ctx context.Context) (api.VolumeBackups, error) { return d.backUpNow(ctx, in) })
+	out.UnderWay = !done
+	return out, err
+}
+
+func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
+	out, done, err := d.restoring.await(ctx, &d.keeper.workers, in.Attempt, func(ctx context.Context) (api.VolumeBackup, error) { return d.restoreBackup(ctx, in) })
+	out.UnderWay = !done
+	return out, err
 }

@@ -22,8 +22,8 @@ func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
 	handle(k, routes, api.LocalTakeSnapshotCall, (*dataset).takeForCaller)
 	handle(k, routes, api.LocalDeleteSnapshotCall, (*dataset).deleteForCaller)
 	handle(k, routes, api.LocalRestoreCall, (*dataset).restoreForCaller)
-	handle(k, routes, api.LocalBackUpCall, (*dataset).backUpNow)
-	handle(k, routes, api.LocalRestoreBackupCall, (*dataset).restoreBackup)
+	handle(k, routes, api.LocalBackUpCall, (*dataset).backUpForCaller)
+	handle(k, routes, api.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
 	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	_ = server.Serve(l) // it ends with ctx

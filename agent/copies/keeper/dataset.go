@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/copies"
 	"github.com/clusterd/clusterd/agent/pool"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 )
 
 // order is what the cluster wants of a dataset here. Its Dataset is nil if it has said nothing.
@@ -34,11 +36,13 @@ type dataset struct {
 
 	mu sync.Mutex
 	disk
-	order   order // that was carried out last
-	failed  error // why that is not complete
-	serves  bool  // it is the holder, and all volumes are in place
-	streams *streams
-	backups backups
+	order     order // that was carried out last
+	failed    error // why that is not complete
+	serves    bool  // it is the holder, and all volumes are in place
+	streams   *streams
+	backups   backups
+	backingUp slowCall[api.VolumeBackups]
+	restoring slowCall[api.VolumeBackup]
 
 	abortReceiving func() // on a standby, while a stream arrives
 
@@ -138,7 +142,7 @@ func (d *dataset) carryOut(o order) error {
 	switch {
 	case err != nil || o.Dataset == nil:
 		return err
-	case o.Term.Compare(d.state.Term) < 0:
+	case o.Term.Compare(d.state.Term) < 0 && (d.hasLive || len(d.snapshots) > 0):
 		return fmt.Errorf("its copy is of term %d, which is later than the registry's %d", d.state.Term.Count, o.Term.GetCount())
 	}
 	if o.Term.Compare(d.state.Term) > 0 {
@@ -180,8 +184,8 @@ func (d *dataset) hold(o order, p *pool.Pool) error {
 	var err error
 	switch origin := registry.ParseSnapshotID(o.Origin); {
 	case d.hasLive:
-	case o.Origin != "" && origin == d.newest():
-		err = pool.Clone(d.path(origin), d.live())
+	case o.Origin != "" && precedes(origin, d.newest().String()): // a later one may have come with the hand-over
+		err = pool.Clone(d.path(d.newest()), d.live())
 	case !o.Started && len(d.snapshots) == 0:
 		err = pool.Create(d.live())
 	default:
@@ -246,7 +250,9 @@ func (d *dataset) drop(o order) error {
 	if err := d.demote(o); err != nil {
 		return err
 	}
-	if newest := d.newest(); newest.Term().Compare(d.state.Live) == 0 && !precedes(newest, o.Origin) && !o.Removed {
+	newest := d.newest()
+	ofOrigin := newest.Term().Compare(registry.ParseSnapshotID(o.Origin).Term()) == 0
+	if (ofOrigin || newest.Term().Compare(d.state.Live) == 0) && !precedes(newest, o.Origin) && !o.Removed {
 		if err := d.keep(newest); err != nil {
 			return err
 		}
@@ -286,6 +292,7 @@ func (d *dataset) report() (_ copies.Report, empty bool) {
 	}
 	if d.order.InElection() {
 		r.Newest, r.BehindMs = d.newest().String(), d.behind.Milliseconds()
+		r.Partial = r.Complete && !d.hasLive && slices.ContainsFunc(d.order.Volumes, func(v string) bool { return !exists(filepath.Join(d.path(d.newest()), v)) })
 	}
 	r.Backup = d.backups.report(d.order)
 	if d.serves {

@@ -127,7 +127,8 @@ func (k *disk) changed() bool {
 
 // snapshot takes the next snapshot of the writable copy.
 func (k *disk) snapshot() (registry.SnapshotID, error) {
-	id := registry.SnapshotID{Epoch: k.state.Live.GetEpoch(), Count: k.state.Live.GetCount(), Sequence: k.newest().Sequence + 1, Nonce: rand.Uint32()}
+	live, _ := pool.Stat(k.live()) // its transaction keeps the sequence rising after deleteSnapshots
+	id := registry.SnapshotID{Epoch: k.state.Live.GetEpoch(), Count: k.state.Live.GetCount(), Sequence: max(k.newest().Sequence+1, live.Changed), Nonce: rand.Uint32()}
 	if err := pool.Snapshot(k.live(), k.path(id)); err != nil {
 		return registry.SnapshotID{}, err
 	}
@@ -147,6 +148,16 @@ func (k *disk) prune(needed []registry.SnapshotID) error {
 		}
 	}
 	k.snapshots = rest // those that remain after an error are found again at the next start
+	return pool.Delete(paths...)
+}
+
+// deleteSnapshots is for a holder without standbys, where they would only hold on to old data.
+func (k *disk) deleteSnapshots() error {
+	var paths []string
+	for _, id := range k.snapshots {
+		paths = append(paths, k.path(id))
+	}
+	k.snapshots = nil
 	return pool.Delete(paths...)
 }
 

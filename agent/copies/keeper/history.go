@@ -25,9 +25,8 @@ type historyState struct {
 	// mu is separate from the dataset's lock, so that calls are answered during a restore.
 	mu      sync.Mutex
 	failed  error
-	restore *restore // the last one
+	restore slowCall[history.Snapshot] // the last one
 
-	staging sync.Mutex // held while the staging directory is in use
 }
 
 func (k *disk) historyDir() string { return filepath.Join(k.dir, "history") }

@@ -54,7 +54,7 @@ func newSite(t *testing.T) (s *site, holder, standby *machine) {
 	must(t, err)
 	s = &site{T: t, ctx: t.Context(), authority: authority, port: storetest.FreePort()}
 	holder, standby = s.add("a", "127.0.0.2"), s.add("b", "127.0.0.3")
-	s.order = &registry.Dataset{Volumes: []string{"data"}, MaxLossMs: 60_000, Term: &registry.Term{Epoch: 1, Count: 1},
+	s.order = &registry.Dataset{Volumes: []string{"data"}, Copies: 2, MaxLossMs: 60_000, Term: &registry.Term{Epoch: 1, Count: 1},
 		Holder: holder.id, Standbys: []string{standby.id}, Addresses: map[string]string{holder.id: holder.host, standby.id: standby.host}}
 	return s, holder, standby
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -16,20 +15,6 @@ import (
 	"github.com/clusterd/clusterd/registry/history"
 )
 
-// restoreAnswerMax is well below the time for which clients wait for an answer. A volume with many
-// files takes longer to copy.
-const restoreAnswerMax = 20 * time.Second
-
-// restore is a restore from a snapshot. Its result is set once done is closed.
-type restore struct {
-	id   string
-	done chan struct{}
-	kept history.Snapshot
-	err  error
-}
-
-func (k *disk) stagingDir() string { return filepath.Join(k.dir, "staging") }
-
 // replacementDir has the volumes' new directories before an exchange, and the former ones after
 // it. No volume has such a name.
 func (k *disk) replacementDir() string { return filepath.Join(k.live(), ".replacement") }
@@ -37,71 +22,16 @@ func (k *disk) replacementDir() string { return filepath.Join(k.live(), ".replac
 // restoreForCaller begins a restore unless it has begun, and waits a while for its end.
 func (d *dataset) restoreForCaller(ctx context.Context, in api.VolumeRestore) (api.VolumeRestored, error) {
 	from, ok := history.Parse(in.Snapshot)
-	if !ok || in.ID == "" || len(in.Volumes) == 0 {
-		return api.VolumeRestored{}, api.BadRequest("a restore needs an ID, volumes, and the name of a snapshot")
+	if !ok || len(in.Volumes) == 0 {
+		return api.VolumeRestored{}, api.BadRequest("a restore needs volumes, and the name of a snapshot")
 	}
-	r, err := d.beginRestore(in.ID, in.Volumes, from)
-	if err != nil {
+	kept, done, err := d.history.restore.await(ctx, &d.keeper.workers, in.ID, func(context.Context) (history.Snapshot, error) {
+		return d.replaceFrom(d.historyPath(from), in.Volumes)
+	})
+	if !done || err != nil {
 		return api.VolumeRestored{}, err
 	}
-	select {
-	case <-r.done:
-		return api.VolumeRestored{Done: true, Kept: r.kept.String()}, r.err
-	case <-time.After(restoreAnswerMax):
-	case <-ctx.Done():
-	}
-	return api.VolumeRestored{}, nil
-}
-
-func (d *dataset) beginRestore(id string, volumes []string, from history.Snapshot) (*restore, error) {
-	h := &d.history
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if last := h.restore; last != nil {
-		if last.id == id {
-			return last, nil
-		}
-		select {
-		case <-last.done:
-		default:
-			return nil, api.Conflict("another restore is under way; try again afterwards")
-		}
-	}
-	r := &restore{id: id, done: make(chan struct{})}
-	h.restore = r
-	d.keeper.workers.Go(func() {
-		defer close(r.done)
-		r.kept, r.err = d.replaceFrom(d.historyPath(from), volumes)
-	})
-	return r, nil
-}
-
-// replaceVolume gives a volume the content that fill writes into an empty directory in the pool,
-// and that directory's owner and mode. The present state is kept as a snapshot. The caller does not
-// hold the dataset's lock, and neither does fill: it may take long.
-//
-//lint:ignore U1000 it is for restores from other sources than a snapshot
-func (d *dataset) replaceVolume(volume string, fill func(dir string) error) (err error) {
-	if !d.history.staging.TryLock() {
-		return api.Conflict("another restore is under way; try again afterwards")
-	}
-	defer d.history.staging.Unlock()
-	d.mu.Lock()
-	err = d.checkReplaceable([]string{volume})
-	d.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	dir := filepath.Join(d.stagingDir(), volume)
-	defer os.RemoveAll(d.stagingDir()) // removeUnfinished reports what stays
-	if err := errors.Join(os.RemoveAll(d.stagingDir()), os.MkdirAll(dir, 0o755)); err != nil {
-		return err
-	}
-	if err := fill(dir); err != nil {
-		return err
-	}
-	_, err = d.replaceFrom(d.stagingDir(), []string{volume})
-	return err
+	return api.VolumeRestored{Done: true, Kept: kept.String()}, nil
 }
 
 // checkReplaceable needs the lock.
@@ -173,13 +103,9 @@ func (d *dataset) exchange(volumes []string) (kept history.Snapshot, err error) 
 }
 
 // removeUnfinished deletes what a crash during a restore has left. The lock is held.
-func (d *dataset) removeUnfinished() (err error) {
-	if d.history.staging.TryLock() {
-		err = os.RemoveAll(d.stagingDir())
-		d.history.staging.Unlock()
+func (d *dataset) removeUnfinished() error {
+	if !d.serves {
+		return nil
 	}
-	if d.serves {
-		err = errors.Join(err, os.RemoveAll(d.replacementDir()))
-	}
-	return err
+	return os.RemoveAll(d.replacementDir())
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/pool"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -19,6 +20,8 @@ const (
 	idleEvery = 10 * time.Second
 	// caughtUp is the lag below which the units of a moving dataset are stopped.
 	caughtUp = 5 * time.Second
+	// caughtUpRounds is after how many rounds they are stopped anyway: the increments stay large.
+	caughtUpRounds = 5
 	// fenceMargin is how long units may write on after their machine's last report.
 	fenceMargin = 15 * time.Second
 	// lastRoundMax is how long the service's stop waits for standbys.
@@ -35,6 +38,8 @@ type standby struct {
 	currentAt    time.Time // when has was last known to be current
 	heardAt      time.Time // zero: it has not answered under this order
 	problem      error
+	problemAt    time.Time
+	rounds       int // good ones in a row, as the successor
 	failures     int // of increments in a row that it could not apply
 }
 
@@ -43,6 +48,11 @@ func (d *dataset) startSenders() {
 	had, streams := d.standbys, d.streams
 	if d.standbys = map[string]*standby{}; !d.serves {
 		return
+	}
+	if len(d.order.Standbys) == 0 && d.order.Copies < 2 {
+		if err := d.deleteSnapshots(); err != nil {
+			d.keeper.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
+		}
 	}
 	d.inherited = slices.Clone(d.snapshots)
 	for _, id := range d.order.Standbys {
@@ -78,7 +88,12 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 		if err != nil && s.problem == nil {
 			d.keeper.log.Warn("snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
 		}
-		s.problem = err
+		if err == nil || s.problem == nil || time.Since(s.problemAt) > time.Minute { // each new text is a write to the registry
+			s.problem, s.problemAt = err, time.Now()
+		}
+		if s.rounds++; err != nil || d.order.Successor != s.peer.machine {
+			s.rounds = 0
+		}
 		d.mu.Unlock()
 		if news {
 			hook.Signal(d.wake)
@@ -238,7 +253,10 @@ func (d *dataset) reportStandbys(r *registry.DatasetCopy) {
 		if id != d.order.Successor {
 			continue
 		}
-		if lag < caughtUp && s.problem == nil {
+		// A container that is no unit's would not leave with the units.
+		if err := d.keeper.checkContainers(d.order.Volumes, func(c *store.Container) bool { return c.Unit == "" }); err != nil {
+			r.Problem = "it can't move: " + err.Error()
+		} else if (lag < caughtUp || s.rounds >= caughtUpRounds && !s.currentAt.IsZero()) && s.problem == nil {
 			r.CaughtUp = id
 		}
 		if d.final != (registry.SnapshotID{}) && s.has == d.newest() {

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -49,17 +50,14 @@ func (d *dataset) adopt(volume string, p *pool.Pool) error {
 	entry, dir := d.keeper.store.VolumeEntry(volume), filepath.Join(d.live(), volume)
 	coming, former := filepath.Join(d.live(), ".adopting."+volume), d.keeper.store.VolumeEntry(".adopted."+volume)
 	if !d.linked(volume) && !exists(dir) && exists(entry) {
-		if err := errors.Join(os.RemoveAll(coming), os.RemoveAll(former), d.keeper.checkNoContainer(volume)); err != nil {
+		if err := errors.Join(os.RemoveAll(coming), os.RemoveAll(former), d.checkAdoptable(volume)); err != nil {
 			return err
 		}
 		if err := copyIn(p, entry, coming); err != nil {
 			return errors.Join(err, os.RemoveAll(coming))
 		}
-		if err := os.Symlink(dir, former); err != nil {
-			return err
-		}
-		if err := unix.Renameat2(unix.AT_FDCWD, former, unix.AT_FDCWD, entry, unix.RENAME_EXCHANGE); err != nil {
-			return errors.Join(fmt.Errorf("replace %s with a link into the pool: %w", entry, err), os.RemoveAll(coming))
+		if err := d.exchangeForLink(volume, former); err != nil {
+			return errors.Join(err, os.RemoveAll(coming))
 		}
 		if err := pool.Sync(filepath.Dir(entry)); err != nil {
 			return err
@@ -73,7 +71,38 @@ func (d *dataset) adopt(volume string, p *pool.Pool) error {
 			return err
 		}
 	}
+	if info, err := os.Lstat(dir); err == nil && !info.IsDir() { // a link from another machine could lead anywhere
+		return fmt.Errorf("%s is not a directory", dir)
+	}
 	return errors.Join(os.MkdirAll(dir, 0o755), os.RemoveAll(former))
+}
+
+// checkAdoptable says why a plain directory must stay one for now.
+func (d *dataset) checkAdoptable(volume string) error {
+	if d.next.Load().GetUnwanted() {
+		return errors.New("it could not be put into the pool, and stays a plain directory")
+	}
+	if info, err := d.keeper.store.VolumeInfo(volume); err != nil || len(info.Options) > 0 {
+		return cmp.Or(err, errors.New("it mounts another file system, which can't be put into the pool; take Copies= and Backup= out"))
+	}
+	return d.keeper.checkNoContainer(volume)
+}
+
+// exchangeForLink leaves the plain directory at former. The store's lock keeps containers from
+// starting meanwhile.
+func (d *dataset) exchangeForLink(volume, former string) error {
+	unlock, err := d.keeper.store.Lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := d.checkAdoptable(volume); err != nil {
+		return err
+	}
+	if err := os.Symlink(filepath.Join(d.live(), volume), former); err != nil {
+		return err
+	}
+	return os.NewSyscallError("replace it with a link", unix.Renameat2(unix.AT_FDCWD, former, unix.AT_FDCWD, d.keeper.store.VolumeEntry(volume), unix.RENAME_EXCHANGE))
 }
 
 func copyIn(p *pool.Pool, from, to string) error {
@@ -93,9 +122,13 @@ func copyIn(p *pool.Pool, from, to string) error {
 // checkNoContainer returns an error if a running container has one of the volumes, also one that
 // the cluster doesn't know.
 func (k *keeper) checkNoContainer(volumes ...string) error {
+	return k.checkContainers(volumes, func(*store.Container) bool { return true })
+}
+
+func (k *keeper) checkContainers(volumes []string, counts func(*store.Container) bool) error {
 	all, err := k.store.List()
 	for _, c := range all {
-		if c.Live != nil && slices.ContainsFunc(c.Volumes, func(v store.Volume) bool { return slices.Contains(volumes, v.Name) }) {
+		if c.Live != nil && counts(c) && slices.ContainsFunc(c.Volumes, func(v store.Volume) bool { return slices.Contains(volumes, v.Name) }) {
 			return fmt.Errorf("container %s uses it; stop that for a moment", c.Name)
 		}
 	}

@@ -157,7 +157,7 @@ func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
 	defer h.mu.Unlock()
 	var ordered []string
 	for name, o := range h.orders {
-		if !d.uses(o) {
+		if !d.uses(o) || o.Unwanted && !d.copies && !slices.ContainsFunc(d.volumes, h.isPooled) {
 			continue
 		}
 		if why := h.checkServes(name, o); why != "" {
@@ -169,13 +169,18 @@ func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
 		return h.changed, errors.New("waits for the leader to replicate its volumes")
 	}
 	for _, name := range d.volumes {
-		if _, pooled := h.store.Pooled(name); (pooled || d.copies) && !slices.Contains(ordered, name) {
+		if (h.isPooled(name) || d.copies) && !slices.Contains(ordered, name) {
 			return h.changed, fmt.Errorf("waits for the leader to say which machine holds volume %s", name)
 		}
 	}
 	h.users[d.unit] = d
 	hook.Signal(h.toService)
 	return h.changed, nil
+}
+
+func (h *Hook) isPooled(volume string) bool {
+	_, pooled := h.store.Pooled(volume)
+	return pooled
 }
 
 // confirm reads the orders again under which a unit was admitted. A machine that returns from a

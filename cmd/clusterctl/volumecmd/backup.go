@@ -2,6 +2,7 @@ package volumecmd
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"time"
 
@@ -24,9 +25,13 @@ unit must have Backup= in [X-Cluster], and keeps running.`,
 	var request api.BackupRequest
 	cmd.Flags().BoolVar(&request.Supersede, "supersede", false, "go on although the repository's latest backup is of another volume with this name")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
-		made, err := api.BackUpVolumeCall.At(args[0]).Do(cmd.Context(), client, request)
-		if err != nil {
-			return fmt.Errorf("volume backup %s: %w", args[0], err)
+		request.Attempt = rand.Text()
+		made := api.VolumeBackups{UnderWay: true}
+		for made.UnderWay {
+			var err error
+			if made, err = api.BackUpVolumeCall.At(args[0]).Do(cmd.Context(), client, request); err != nil {
+				return fmt.Errorf("volume backup %s: %w", args[0], err)
+			}
 		}
 		for _, b := range made.Backups {
 			fmt.Fprintf(p.Stdout, "Volume %s backed up as %.8s\n", b.Volume, b.ID)
@@ -36,32 +41,17 @@ unit must have Backup= in [X-Cluster], and keeps running.`,
 	return cmd
 }
 
-func newVolumeRestoreBackup(p *cli.Program) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "restore NAME --from-backup",
-		Short: "Fill a volume from a backup",
-		Long: `Fill a volume from its latest backup. Its unit must have Backup= in [X-Cluster], and be loaded
-but not running. If the restore fails, the volume stays as it was.`,
-		Example: "  clusterctl volume restore ledger --from-backup --replace",
-		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
-	}
-	var request api.BackupRestore
-	fromBackup := cmd.Flags().Bool("from-backup", false, "take the data from the volume's restic repository")
-	cmd.Flags().StringVar(&request.ID, "backup-id", "", "with --from-backup: restic's ID of the backup (default: the latest)")
-	cmd.Flags().BoolVar(&request.Replace, "replace", false, "with --from-backup: discard the content of a volume that is not empty")
-	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
-		if !*fromBackup {
-			return cli.UsageError("volume restore %s: no source is given; add --from-backup", args[0])
-		}
-		return restoreFromBackup(cmd.Context(), p, client, args[0], request)
-	})
-	return cmd
-}
-
 func restoreFromBackup(ctx context.Context, p *cli.Program, client *api.Client, name string, request api.BackupRestore) error {
-	from, err := api.RestoreBackupCall.At(name).Do(ctx, client, request)
-	if err != nil {
-		return fmt.Errorf("volume restore %s: %w", name, err)
+	request.Attempt = rand.Text()
+	from := api.VolumeBackup{UnderWay: true}
+	for from.UnderWay {
+		var err error
+		switch from, err = api.RestoreBackupCall.At(name).Do(ctx, client, request); {
+		case err != nil && ctx.Err() != nil:
+			return cli.Failure(api.ExitCanceled, "volume restore %s: interrupted, but the restore goes on; clusterctl volume snapshots lists a new snapshot when it has ended", name)
+		case err != nil:
+			return fmt.Errorf("volume restore %s: %w", name, err)
+		}
 	}
 	fmt.Fprintf(p.Stdout, "Volume %s restored from backup %.8s of %s\n", name, from.ID, output.LocalTime(from.Time, time.DateTime))
 	return nil

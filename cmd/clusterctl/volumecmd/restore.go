@@ -22,14 +22,17 @@ import (
 
 func newVolumeRestore(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "restore NAME... --at TIME|SNAPSHOT",
-		Short: "Restore volumes from a snapshot",
+		Use:   "restore NAME... {--at TIME|SNAPSHOT | --from-backup}",
+		Short: "Restore volumes from a snapshot or a backup",
 		Long: `Give volumes the content of a snapshot. Their present state is kept as another snapshot.
 Several volumes must be ones that are replicated together.
 
 No unit may use the volumes meanwhile; --stop stops the units, and starts them again even if
-the restore fails.`,
-		Example: "  clusterctl volume restore ledger --at now --stop\n  clusterctl volume restore pgdata wal --at '2026-12-24 03:00' --stop",
+the restore fails.
+
+With --from-backup, one volume is filled from its latest backup. Its unit must have Backup= in
+[X-Cluster], and be loaded but not running.`,
+		Example: "  clusterctl volume restore ledger --at now --stop\n  clusterctl volume restore pgdata wal --at '2026-12-24 03:00' --stop\n  clusterctl volume restore ledger --from-backup --replace",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 	}
 	m := volumeRestore{p: p, wait: &await.Flags{}}
@@ -37,7 +40,19 @@ the restore fails.`,
 	at := flags.String("at", "", "a snapshot's name, or a time such as 03:00 or -1h for the newest snapshot until then")
 	flags.BoolVar(&m.request.Stop, "stop", false, "stop the units that use the volumes, and start them again afterwards")
 	flags.DurationVar(&m.wait.Timeout, "timeout", 5*time.Minute, "how long units may take to stop, and to start again")
+	var backup api.BackupRestore
+	fromBackup := flags.Bool("from-backup", false, "take the data from the volume's restic repository")
+	flags.StringVar(&backup.ID, "backup-id", "", "with --from-backup: restic's ID of the backup (default: the latest)")
+	flags.BoolVar(&backup.Replace, "replace", false, "with --from-backup: replace the content of a volume that is not empty")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) (err error) {
+		switch {
+		case *fromBackup && (*at != "" || m.request.Stop || len(args) > 1):
+			return cli.UsageError("volume restore: --from-backup takes one volume, and neither --at nor --stop; stop the unit first, and choose a backup with --backup-id")
+		case *fromBackup:
+			return restoreFromBackup(cmd.Context(), p, client, args[0], backup)
+		case backup.ID != "" || backup.Replace:
+			return cli.UsageError("volume restore: --backup-id and --replace are for backups; add --from-backup")
+		}
 		m.client, m.request.Volumes = client, cli.Unique(args, func(name string) string { return name })
 		if m.request.Snapshot, err = m.snapshotAt(cmd.Context(), *at); err != nil {
 			return err

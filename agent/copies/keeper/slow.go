@@ -1,0 +1,69 @@
+package keeper
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// slowAnswerMax is well below the time for which clients wait for an answer.
+const slowAnswerMax = 20 * time.Second
+
+// slowCall runs one call at a time that may take longer than a client waits. The client repeats
+// the call with the same ID until it has ended.
+type slowCall[Out any] struct {
+	mu   sync.Mutex
+	last *attempt[Out]
+}
+
+// attempt has its result once done is closed.
+type attempt[Out any] struct {
+	id   string
+	done chan struct{}
+	out  Out
+	err  error
+}
+
+// await begins the work unless it has begun, and waits a while for its end. The work goes on when
+// the caller leaves.
+func (s *slowCall[Out]) await(ctx context.Context, workers *sync.WaitGroup, id string, work func(context.Context) (Out, error)) (out Out, ended bool, err error) {
+	a, err := s.begin(id, func(a *attempt[Out]) {
+		workers.Go(func() {
+			defer close(a.done)
+			a.out, a.err = work(context.WithoutCancel(ctx))
+		})
+	})
+	if err != nil {
+		return out, true, err
+	}
+	select {
+	case <-a.done:
+		return a.out, true, a.err
+	case <-time.After(slowAnswerMax):
+	case <-ctx.Done():
+	}
+	return out, false, nil
+}
+
+func (s *slowCall[Out]) begin(id string, start func(*attempt[Out])) (*attempt[Out], error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if id == "" {
+		return nil, api.BadRequest("the request has no ID; make one up, and repeat the request with it until the answer says that it is done")
+	}
+	if s.last != nil {
+		if s.last.id == id {
+			return s.last, nil
+		}
+		select {
+		case <-s.last.done:
+		default:
+			return nil, api.Conflict("an earlier request of this kind is still under way; try again afterwards")
+		}
+	}
+	s.last = &attempt[Out]{id: id, done: make(chan struct{})}
+	start(s.last)
+	return s.last, nil
+}

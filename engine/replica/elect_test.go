@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// fixed is a cluster in which a is dead and fenced, and z is not registered.
+type fixed struct{ Cluster }
+
+func (fixed) Machine(id string) Machine {
+	return Machine{Name: id, Ready: id != "a" && id != "z", Fenced: id == "a", Removed: id == "z"}
+}
+
+func TestElection(t *testing.T) {
+	type reports = map[string]*registry.DatasetCopy
+	before, now := &registry.Term{Epoch: 1, Count: 1}, &registry.Term{Epoch: 1, Count: 2}
+	holder := func(inSync ...string) *registry.DatasetCopy {
+		return &registry.DatasetCopy{Term: before, Live: before, InSync: inSync}
+	}
+	standby := func(sequence string, behindMs int64) *registry.DatasetCopy {
+		return &registry.DatasetCopy{Term: now, Holder: "a", HolderTerm: before, Complete: true, Newest: "1.1." + sequence + ".00000000", BehindMs: behindMs}
+	}
+	partial := standby("5", 16_000)
+	partial.Partial = true
+	for _, tt := range []struct {
+		name    string
+		reports reports
+		accept  bool
+		want    string
+	}{
+		{"the newest copy wins", reports{"a": holder("b"), "b": standby("9", 19_000), "c": standby("10", 17_500)}, false, "the copy on c takes over from a; up to 3 s"},
+		{"all that answer are awaited", reports{"a": holder("b"), "b": standby("9", 19_000)}, false, "c has not reported"},
+		{"a rebooted standby that was in sync", reports{"a": holder("b"), "b": standby("9", 0), "c": {Term: now}}, false, "the copy on b takes over"},
+		{"a rebooted standby that was not", reports{"a": holder(), "b": standby("9", 0), "c": {Term: now}}, false, "the copy on b may be further behind"},
+		{"the holder's list is hours old", reports{"a": holder("b"), "b": standby("9", 7_200_000), "c": {Term: now}}, false, "the copy on b may be further behind"},
+		{"an operator accepts that", reports{"a": holder("b"), "b": standby("9", 7_200_000), "c": {Term: now}}, true, "the copy on b takes over from a; up to 7186 s"},
+		{"a volume is missing", reports{"a": holder("b"), "b": partial, "c": {Term: now}}, false, "the copy on b may be further behind"},
+		{"no first copy", reports{"a": holder(), "b": {Term: now}, "c": {Term: now}}, true, "no reachable machine has a complete copy"},
+		{"a stranger's claim", reports{"a": holder("b"), "b": standby("9", 17_000), "c": {Term: now}, "d": {Term: now, Live: now}}, false, "the copy on b takes over"},
+	} {
+		d := &registry.Dataset{Volumes: []string{"data"}, Copies: 3, MaxLossMs: 60_000, SilentMs: 15_000, Term: now, Started: true,
+			Phase: registry.DatasetPhase_DATASET_ELECTING, Holder: "a", Standbys: []string{"b", "c"}, AcceptLoss: tt.accept}
+		next := Decide(State{Dataset: d, Reports: tt.reports, Epoch: 1, Wanted: true, Cluster: fixed{}})
+		if got := next.Event + next.Dataset.GetWaits(); !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestDataIsGivenUpOnlyByAnOperator(t *testing.T) {
+	d := &registry.Dataset{Volumes: []string{"data"}, Term: &registry.Term{Epoch: 1, Count: 2}, Started: true, Phase: registry.DatasetPhase_DATASET_ELECTING, Holder: "z"}
+	if next := Decide(State{Dataset: d, Epoch: 1, Cluster: fixed{}}).Dataset; !strings.Contains(next.GetWaits(), "volume promote data") {
+		t.Errorf("without an operator: %v", next)
+	}
+	d.AcceptLoss = true
+	if next := Decide(State{Dataset: d, Epoch: 1, Cluster: fixed{}}).Dataset; next != nil {
+		t.Errorf("with one: %v", next)
+	}
+}
