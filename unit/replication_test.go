@@ -20,7 +20,7 @@ func TestReplication(t *testing.T) {
 		{"a limit without copies", "db.service", data + "MaxLoss=30s", "db.service:4: MaxLoss= has no effect"},
 		{"fresh data", "db.service", data + "Copies=2\nData=fresh", "db.service:4: Copies= and Data=fresh contradict"},
 		{"one volume for all instances", "db@1.service", data + "Copies=2", "db@1.service:4: Copies= needs a volume for each instance"},
-		{"only a directory", "db.service", strings.Replace(data, "data:", "/srv:", 1) + "Copies=2", "db.service:4: Copies= replicates named volumes, and this unit has none"},
+		{"only a directory", "db.service", strings.Replace(data, "data:", "/srv:", 1) + "Copies=2", "db.service:4: Copies= is for named volumes"},
 	} {
 		f, err := Parse(tt.unit, []byte(tt.text+"\n"))
 		if err != nil {
