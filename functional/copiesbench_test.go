@@ -98,7 +98,7 @@ func BenchmarkReplicatedSpeed(b *testing.B) {
 			rates[name] = append(rates[name], rate)
 		}
 	}
-	b.Logf("transactions a second: %.0f", rates)
+	b.Logf("transactions a second: %v", rates)
 	b.ReportMetric(middle(rates["replicated"])/middle(rates["pooled"]), "standby/pool")
 	b.ReportMetric(middle(rates["pooled"])/middle(rates["plain"]), "pool/plain")
 }
