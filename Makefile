@@ -205,7 +205,7 @@ test-images: deps build ## make and run stand-ins for the images that people use
 SYSTEMS := stable unstable
 bin/systems/%:
 	@echo "making the system $*; see $@.log"; mkdir -p $(@D); rm -rf --one-file-system $@.new
-	@debootstrap --variant=minbase --include=systemd-sysv,dbus,libpam-systemd,iproute2,nftables,procps,ca-certificates,busybox-static,curl,wget $* $@.new $(MIRROR) >$@.log 2>&1 || { \
+	@debootstrap --variant=minbase --include=systemd-sysv,dbus,libpam-systemd,iproute2,nftables,btrfs-progs,restic,procps,ca-certificates,busybox-static,curl,wget $* $@.new $(MIRROR) >$@.log 2>&1 || { \
 	  tail -n 5 $@.log >&2; rm -rf --one-file-system $@.new; \
 	  echo "make: debootstrap did not make $*; if the mirror can't be reached, try again later, or name another: MIRROR=URL" >&2; exit 1; }
 	@mv $@.new $@

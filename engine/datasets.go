@@ -270,8 +270,9 @@ func (ds *datasets) enrol(epoch uint64) map[string]*registry.Dataset {
 		if d == nil {
 			// Revisions outgrow the terms of a dataset that had this name before.
 			rec := &registry.Dataset{Version: registry.RecordVersion, Holder: holder, Term: &registry.Term{Epoch: epoch, Count: uint64(u.modified)}}
-			d = ds.entry(ds.nameFor(fresh, rec))
-			drafts[d.name] = rec
+			if d = ds.entry(ds.nameFor(fresh, rec)); d.rec == nil && drafts[d.name] == nil { // else the volumes rejoin it
+				drafts[d.name] = rec
+			}
 		}
 		next := cmp.Or(drafts[d.name], proto.CloneOf(d.rec))
 		if holder == next.Holder { // a volume's data is on the unit's machine
@@ -308,10 +309,19 @@ func (ds *datasets) nameFor(volumes []string, rec *registry.Dataset) (name strin
 		for _, r := range d.reports {
 			if d.rec == nil && r.HasData() && slices.ContainsFunc(r.Volumes, func(v string) bool { return slices.Contains(volumes, v) }) {
 				name, rec.Started, rec.Term = known, true, &registry.Term{Count: max(rec.Term.Count, r.Term.GetCount())}
+				rec.Volumes = sortedSet(append(rec.Volumes, ds.unclaimed(r.Volumes, volumes)...))
 			}
 		}
 	}
 	return cmp.Or(name, volumes[0])
+}
+
+// unclaimed returns those of a report's volumes that come along with the asked ones. A volume that
+// the cluster knows in another place is not a machine's to claim.
+func (ds *datasets) unclaimed(reported, asked []string) []string {
+	return slices.DeleteFunc(slices.Clone(reported), func(volume string) bool {
+		return !slices.Contains(asked, volume) && (ds.byVolume[volume] != nil || len(ds.cluster.VolumeUsers(volume)) > 0)
+	})
 }
 
 func (ds *datasets) decideOne(d *datasetEntry, rec *registry.Dataset, epoch uint64, now time.Time) (c change) {

@@ -11,10 +11,11 @@ const Unit = "clusterd-copies.service"
 
 // Orders is what the service is to do.
 type Orders struct {
-	Machine  string           `json:"machine"`
-	PKI      string           `json:"pki"`     // the directory of the machine's certificate
-	Secrets  string           `json:"secrets"` // the directory with a directory of secrets for each unit
-	Datasets map[string]Order `json:"datasets"`
+	Machine    string           `json:"machine"`
+	PKI        string           `json:"pki"`        // the directory of the machine's certificate
+	Secrets    string           `json:"secrets"`    // the directory with a directory of secrets for each unit
+	FenceEnded string           `json:"fenceEnded"` // a file that exists while the machine has fenced its units
+	Datasets   map[string]Order `json:"datasets"`
 }
 
 // Order is what the service is to do with one dataset.

@@ -40,7 +40,9 @@ func (s *Store) CheckImport(_ context.Context, name string, in api.VolumeImport)
 		return fmt.Errorf("%q can't be the name of a volume", name)
 	}
 	dir, err := os.Open(s.dir.VolumeDir(name))
-	if err != nil {
+	if _, pooled := s.dir.Pooled(name); pooled && err != nil {
+		return errors.New("it is replicated, and this machine has no writable copy; see clusterctl volume problems")
+	} else if err != nil {
 		return ignore(err, fs.ErrNotExist)
 	}
 	defer dir.Close()

@@ -2,7 +2,7 @@ package api
 
 import "time"
 
-// The calls about backups of volumes. They answer when the work is done, and end it if the caller leaves.
+// The calls about backups of volumes. They answer within 20 s, and the work goes on if the caller leaves.
 var (
 	BackUpVolumeCall = Call[BackupRequest, VolumeBackups]{Method: "POST", Path: "/volumes/{volume}/backup", Allow: ForOperators,
 		Summary: "Back up a volume now, with those that share its snapshots", Audit: "volume backed up"}

@@ -214,6 +214,9 @@ func (d *dataset) swapInBackup(in api.BackupRestore, staged string) error {
 	if info, err := os.Lstat(staged); err != nil || !info.IsDir() {
 		return fmt.Errorf("the backup has no directory %s", in.Volume)
 	}
+	if err := d.checkRestorable(in); err != nil { // a unit may have written to it meanwhile
+		return err
+	}
 	if _, err := d.replaceFrom(filepath.Dir(staged), []string{in.Volume}); err != nil {
 		return err
 	}
@@ -224,13 +227,13 @@ func (d *dataset) swapInBackup(in api.BackupRestore, staged string) error {
 }
 
 func (d *dataset) backUpForCaller(ctx context.Context, in api.BackupRequest) (api.VolumeBackups, error) {
-	out, done, err := d.backingUp.await(ctx, &d.keeper.workers, in.Attempt, func(ctx context.Context) (api.VolumeBackups, error) { return d.backUpNow(ctx, in) })
+	out, done, err := d.backingUp.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (api.VolumeBackups, error) { return d.backUpNow(ctx, in) })
 	out.UnderWay = !done
 	return out, err
 }
 
 func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
-	out, done, err := d.restoring.await(ctx, &d.keeper.workers, in.Attempt, func(ctx context.Context) (api.VolumeBackup, error) { return d.restoreBackup(ctx, in) })
+	out, done, err := d.restoring.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (api.VolumeBackup, error) { return d.restoreBackup(ctx, in) })
 	out.UnderWay = !done
 	return out, err
 }

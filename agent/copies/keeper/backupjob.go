@@ -119,7 +119,7 @@ func (d *dataset) tendBackups(ctx context.Context) {
 	now := time.Now()
 	due := b.state.DueUnixMs != 0 && now.UnixMilli() >= b.state.DueUnixMs || b.state.Failure != ""
 	// The secret arrives with the unit, and a new one may be the remedy.
-	if !due || !d.order.inUse || now.Before(b.retryAt) && d.secretTime(d.order).Equal(b.triedWith) {
+	if !due || !d.order.inUse || d.mayBeDeposed() || now.Before(b.retryAt) && d.secretTime(d.order).Equal(b.triedWith) {
 		return
 	}
 	ctx, job := d.beginBackupJob(ctx)
@@ -127,6 +127,17 @@ func (d *dataset) tendBackups(ctx context.Context) {
 		defer d.finishBackupJob(job)
 		_, _ = d.backUp(ctx, job.order, api.BackupRequest{}) // the result is in the report
 	})
+}
+
+// mayBeDeposed says that the machine has fenced itself, and that no standby still takes it for the
+// holder. Its old data must not become the latest backup. The lock is held.
+func (d *dataset) mayBeDeposed() bool {
+	for _, s := range d.standbys {
+		if s.problem == nil {
+			return false
+		}
+	}
+	return len(d.standbys) > 0 && exists(d.keeper.fenceEnded)
 }
 
 // planBackup keeps the due time current. A machine that has made no backup makes one at once,

@@ -25,6 +25,7 @@ func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
 	handle(k, routes, api.LocalBackUpCall, (*dataset).backUpForCaller)
 	handle(k, routes, api.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
 	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax}
+	k.stopping = ctx.Done()
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	_ = server.Serve(l) // it ends with ctx
 }

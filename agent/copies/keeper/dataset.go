@@ -157,7 +157,7 @@ func (d *dataset) carryOut(o order) error {
 		return d.remember(o)
 	case o.Holder == self:
 		err = d.hold(o, p)
-		d.serves = err == nil
+		d.serves = err == nil || errors.Is(err, errStaysPlain) // but it is neither replicated nor moved
 		return err
 	}
 	return d.standBy(o)
@@ -195,12 +195,15 @@ func (d *dataset) hold(o order, p *pool.Pool) error {
 		return err
 	}
 	d.hasLive = true
+	var plain error
 	for _, volume := range o.Volumes {
-		if err := d.adopt(volume, p); err != nil {
+		if err := d.adopt(volume, p); errors.Is(err, errStaysPlain) {
+			plain = fmt.Errorf("volume %s: %w", volume, err)
+		} else if err != nil {
 			return fmt.Errorf("volume %s: %w", volume, err)
 		}
 	}
-	return nil
+	return plain
 }
 
 // standBy makes the dataset ready for the holder's streams.

@@ -175,10 +175,11 @@ func (d *dataset) checkHolds() error {
 	return nil
 }
 
-func (d *dataset) takeForCaller(_ context.Context, in api.SnapshotRequest) (s history.Snapshot, err error) {
+func (d *dataset) takeForCaller(ctx context.Context, in api.SnapshotRequest) (s history.Snapshot, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.checkHolds(); err != nil {
+	// A release that has stopped waiting may have changed the data by now.
+	if err := errors.Join(ctx.Err(), d.checkHolds()); err != nil {
 		return s, err
 	}
 	all, err := d.readHistory()

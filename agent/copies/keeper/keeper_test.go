@@ -204,3 +204,15 @@ func TestHolderWithoutDataDoesNotBeginEmpty(t *testing.T) {
 		t.Error("units may start on it")
 	}
 }
+
+// Taking Copies= out again must let a unit start whose volume can't be put into the pool.
+func TestUnwantedVolumeStaysPlain(t *testing.T) {
+	s, holder, _ := newSite(t)
+	s.write(holder, "plain")
+	s.tell(func(o *registry.Dataset) { o.Unwanted = true })
+	r := s.await(holder, "it says so", func(r *registry.DatasetCopy) bool { return strings.Contains(r.Problem, "stays a plain directory") })
+	reports, _ := holder.allReports()
+	if _, pooled := holder.store.Pooled("data"); pooled || !reports["data"].Serves || len(r.InSync) > 0 {
+		t.Errorf("in the pool: %v; units may start: %v; in sync: %v", pooled, reports["data"].Serves, r.InSync)
+	}
+}

@@ -25,7 +25,7 @@ func (d *dataset) restoreForCaller(ctx context.Context, in api.VolumeRestore) (a
 	if !ok || len(in.Volumes) == 0 {
 		return api.VolumeRestored{}, api.BadRequest("a restore needs volumes, and the name of a snapshot")
 	}
-	kept, done, err := d.history.restore.await(ctx, &d.keeper.workers, in.ID, func(context.Context) (history.Snapshot, error) {
+	kept, done, err := d.history.restore.await(ctx, d.keeper, in.ID, func(context.Context) (history.Snapshot, error) {
 		return d.replaceFrom(d.historyPath(from), in.Volumes)
 	})
 	if !done || err != nil {

@@ -84,17 +84,19 @@ func Run(ctx context.Context, log io.Writer) error {
 
 // keeper is the datasets of one machine.
 type keeper struct {
-	store   *store.Dir
-	host    string // at which it listens; empty: all addresses
-	port    int
-	log     *slog.Logger
-	workers sync.WaitGroup
-	changed chan struct{} // a report has
+	store    *store.Dir
+	host     string // at which it listens; empty: all addresses
+	port     int
+	log      *slog.Logger
+	workers  sync.WaitGroup
+	changed  chan struct{}   // a report has
+	stopping <-chan struct{} // closed at the service's stop; only for calls
 
 	// The first orders set these.
-	machine string
-	pki     pki.Dir
-	secrets string
+	machine    string
+	pki        pki.Dir
+	fenceEnded string
+	secrets    string
 
 	initializing chan struct{} // full while a backup repository is created
 
@@ -154,6 +156,7 @@ func (k *keeper) take(ctx context.Context, orders copies.Orders) {
 		k.mu.Lock()
 		k.secrets = orders.Secrets
 		k.machine, k.pki, k.trouble = orders.Machine, pki.Dir{Path: orders.PKI}, err
+		k.fenceEnded = orders.FenceEnded
 		k.mu.Unlock()
 		k.workers.Go(func() { k.maintain(ctx) })
 	}

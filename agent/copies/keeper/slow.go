@@ -27,12 +27,20 @@ type attempt[Out any] struct {
 }
 
 // await begins the work unless it has begun, and waits a while for its end. The work goes on when
-// the caller leaves.
-func (s *slowCall[Out]) await(ctx context.Context, workers *sync.WaitGroup, id string, work func(context.Context) (Out, error)) (out Out, ended bool, err error) {
+// the caller leaves, until the service stops.
+func (s *slowCall[Out]) await(ctx context.Context, k *keeper, id string, work func(context.Context) (Out, error)) (out Out, ended bool, err error) {
 	a, err := s.begin(id, func(a *attempt[Out]) {
-		workers.Go(func() {
+		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		k.workers.Go(func() {
 			defer close(a.done)
-			a.out, a.err = work(context.WithoutCancel(ctx))
+			a.out, a.err = work(ctx)
+		})
+		k.workers.Go(func() {
+			defer cancel()
+			select {
+			case <-a.done:
+			case <-k.stopping:
+			}
 		})
 	})
 	if err != nil {

@@ -77,10 +77,12 @@ func (d *dataset) adopt(volume string, p *pool.Pool) error {
 	return errors.Join(os.MkdirAll(dir, 0o755), os.RemoveAll(former))
 }
 
+var errStaysPlain = errors.New("it could not be put into the pool, and stays a plain directory")
+
 // checkAdoptable says why a plain directory must stay one for now.
 func (d *dataset) checkAdoptable(volume string) error {
 	if d.next.Load().GetUnwanted() {
-		return errors.New("it could not be put into the pool, and stays a plain directory")
+		return errStaysPlain
 	}
 	if info, err := d.keeper.store.VolumeInfo(volume); err != nil || len(info.Options) > 0 {
 		return cmp.Or(err, errors.New("it mounts another file system, which can't be put into the pool; take Copies= and Backup= out"))

@@ -27,6 +27,7 @@ type Hook struct {
 	hook.Nop
 	env            hook.Env
 	pki            string
+	fenceEnded     string
 	store          *store.Dir
 	volumesChanged func()
 	toService      chan struct{}
@@ -44,11 +45,11 @@ type Hook struct {
 
 var _ hook.Reporter = (*Hook)(nil)
 
-// New returns the hook. pki is the directory of the machine's certificate. volumesChanged is called
+// New returns the hook. pki and fenceEnded are as in [copies.Orders]. volumesChanged is called
 // when volumes may have come or gone.
-func New(env hook.Env, pki string, dir *store.Dir, volumesChanged func()) *Hook {
+func New(env hook.Env, pki, fenceEnded string, dir *store.Dir, volumesChanged func()) *Hook {
 	return &Hook{
-		env: env, pki: pki, store: dir, volumesChanged: volumesChanged,
+		env: env, pki: pki, fenceEnded: fenceEnded, store: dir, volumesChanged: volumesChanged,
 		toService: make(chan struct{}, 1), toRegistry: make(chan struct{}, 1),
 		orders: map[string]*registry.Dataset{}, users: map[unit.Name]demand{}, changed: make(chan struct{}),
 	}

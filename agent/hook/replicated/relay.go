@@ -79,7 +79,7 @@ func (h *Hook) followOrders(ctx context.Context) {
 func (h *Hook) currentOrders() (orders copies.Orders, needed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	orders = copies.Orders{Machine: string(h.env.Machine), PKI: h.pki, Datasets: map[string]copies.Order{}}
+	orders = copies.Orders{Machine: string(h.env.Machine), PKI: h.pki, FenceEnded: h.fenceEnded, Datasets: map[string]copies.Order{}}
 	orders.Secrets = secrets.Dir(h.env.RunDir)
 	for name, o := range h.orders {
 		inUse := false

@@ -27,7 +27,9 @@ func (h handlers) backUp(r *route.Request, in api.BackupRequest) (*api.VolumeBac
 	if err != nil {
 		return nil, err
 	}
-	return AskHolder(r.Context(), h.Remote, p, d, api.LocalBackUpCall, in)
+	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalBackUpCall, in)
+	r.Audit.Skip = err == nil && out.UnderWay
+	return out, err
 }
 
 func (h handlers) restoreBackup(r *route.Request, in api.BackupRestore) (*api.VolumeBackup, error) {
@@ -38,5 +40,7 @@ func (h handlers) restoreBackup(r *route.Request, in api.BackupRestore) (*api.Vo
 	if err != nil {
 		return nil, err
 	}
-	return AskHolder(r.Context(), h.Remote, p, d, api.LocalRestoreBackupCall, in)
+	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalRestoreBackupCall, in)
+	r.Audit.Skip = err == nil && out.UnderWay
+	return out, err
 }

@@ -174,5 +174,7 @@ func (h handlers) restore(r *route.Request, p *status.Snapshot, d status.Dataset
 	if _, err := volumesToRestore(r, p, d, in); err != nil {
 		return nil, err
 	}
-	return AskHolder(r.Context(), h.Remote, p, d, api.LocalRestoreCall, in)
+	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalRestoreCall, in)
+	r.Audit.Skip = err == nil && !out.Done
+	return out, err
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -30,20 +31,22 @@ type plan struct {
 }
 
 func (h handlers) dryRun(r *route.Request, set string, in api.ReleaseRequest) (*api.DryRun, error) {
-	p, err := h.plan(r, set, in, true)
+	p, err := h.plan(r, set, rand.Text(), in, true)
 	return &api.DryRun{Notes: p.Notes, Joins: len(p.Set) == 0}, err
 }
 
 // release stores the files, and then begins the release with one write.
 func (h handlers) release(r *route.Request, set string, in api.ReleaseRequest) (*api.Released, error) {
 	r.Audit.Because(in.Why)
+	id := rand.Text()
+	snapshot := sync.OnceValue(func() []string { return datasets.SnapshotSet(r.Context(), h.Remote, h.Cached(), set, id) })
 	for try := 1; ; try++ {
-		p, err := h.plan(r, set, in, false)
+		p, err := h.plan(r, set, id, in, false)
 		if err != nil {
 			return nil, err
 		}
 		if len(p.Set) > 0 { // otherwise it joins a release under way
-			p.Notes = append(p.Notes, datasets.SnapshotSet(r.Context(), h.Remote, h.Cached(), set, p.Release.Id)...)
+			p.Notes = append(p.Notes, snapshot()...)
 		}
 		if err = h.commit(r.Context(), p); err == nil {
 			h.awaitNewUnits(r.Context(), p)
@@ -133,7 +136,7 @@ func checkRequest(set string, in api.ReleaseRequest) error {
 }
 
 // plan makes every check of a release, and works out its records.
-func (h handlers) plan(r *route.Request, set string, in api.ReleaseRequest, dry bool) (p plan, err error) {
+func (h handlers) plan(r *route.Request, set, id string, in api.ReleaseRequest, dry bool) (p plan, err error) {
 	if err := checkRequest(set, in); err != nil {
 		return p, err
 	}
@@ -144,7 +147,7 @@ func (h handlers) plan(r *route.Request, set string, in api.ReleaseRequest, dry 
 	if !snapshot.Releases {
 		return p, api.OlderClusterd.Errorf("set %s: the leading control machine has an older clusterd, which doesn't carry out releases; upgrade the control machines", set)
 	}
-	release := &registry.Release{Id: rand.Text(), Who: r.Caller.ID.Name, Why: api.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
+	release := &registry.Release{Id: id, Who: r.Caller.ID.Name, Why: api.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
 		Images: in.Images, BackTo: in.BackTo, JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds()}
 	var earlier map[unit.Name]*registry.UnitState
 	if in.BackTo != 0 {

@@ -41,6 +41,9 @@ func (h handlers) checkedImport(r *route.Request, in api.VolumeImport) (plan api
 		return plan, nil, err
 	}
 	v, err := importTarget(p, r.PathValue("volume"), in.Machine)
+	if pooled := v.Replication; err == nil && pooled != nil && (pooled.MovingTo != "" || pooled.Waits != "") {
+		err = api.Conflict("volume %s is moving, or has no holder; try again afterwards", v.Name)
+	}
 	if err == nil {
 		client, err = h.holderOf(p, v)
 	}
