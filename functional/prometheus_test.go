@@ -172,6 +172,9 @@ func TestPrometheusWatchesAsAViewer(t *testing.T) {
 			if strings.HasPrefix(s, "clusterd_ingress_") {
 				continue // this cluster has no ingress; the proxy's tests check its names
 			}
+			if strings.HasPrefix(s, "clusterd_volume_backup_") {
+				continue // nor backups; TestVolumeComesBackFromItsBackup checks the name
+			}
 			c.eventually(s+" exists", soon, func() (string, bool) {
 				var found struct{ Result []any }
 				err := p.ask("query", url.Values{"query": {s}}, &found)

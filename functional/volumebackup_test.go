@@ -51,6 +51,9 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 	c.ctl("start", file)
 	c.must("m1", "sh", "-c", "echo 0 >"+data+"sum")
 	problem("wrong password")
+	c.eventually("the alert's metric says so, too", soon, func() (string, bool) {
+		return "", c.metrics("m1")[`clusterd_volume_backup_failing{volume="ledger"}`] == 1
+	})
 	c.active("ledger.service")
 	setPassword("right-horse")
 	problem("backups of another volume")
