@@ -74,6 +74,9 @@ func (c *cluster) answers(name, but string) (machine string) {
 	c.Helper()
 	c.eventually(name+" answers", copyFailover, func() (string, bool) {
 		seen := c.try("list-units", "--no-legend", "--fields", "hostname,active", name).stdout
+		if strings.Contains(seen, "failed") && (but == "" || !strings.Contains(seen, but)) {
+			c.Fatalf("%s has failed: %s\n%s", name, c.try("journal", name), c.try("events"))
+		}
 		machine, _, _ = strings.Cut(strings.Join(strings.Fields(seen), " "), " active")
 		return seen, machine != but && strings.Contains(seen, "active") && c.try("exec", "--machine", machine, name, "pg_isready").code == 0
 	})

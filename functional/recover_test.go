@@ -61,6 +61,10 @@ func TestOneControlMachineGoesOnAlone(t *testing.T) {
 			r := c.try("submit", c.file("since@.service", "[Service]\nExecStart=/bin/sleep 1000\n"))
 			return r.String(), r.code == 0
 		})
+		c.eventually("a machine has registered again", time.Minute, func() (string, bool) {
+			seen := c.try("list-machines", "--no-legend", "--fields", "state").stdout
+			return seen, strings.Contains(seen, "alive")
+		})
 		c.ctl("start", "since@1", "since@2", "since@3", "since@4") // none goes to a lost machine
 		for _, m := range lost {
 			if err := c.lab.Start(t.Context(), m); err != nil {
