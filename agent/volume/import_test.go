@@ -83,7 +83,7 @@ func TestImportOfAnExportIsEqual(t *testing.T) {
 
 func TestGNUTarReadsAndWritesArchives(t *testing.T) {
 	if version, _ := exec.Command("tar", "--version").Output(); !bytes.Contains(version, []byte("GNU")) {
-		t.Skip("needs GNU tar")
+		t.Fatal("needs GNU tar; install the package tar")
 	}
 	from, to, fromDir, toDir := smallVolume(t)
 	gnu := func(in []byte, args ...string) []byte {
