@@ -21,7 +21,8 @@ import (
 const volumeLong = `
 
 A unit stays with its named volumes. While their machine is away the unit waits, and a drain
-leaves it there. With Data=fresh in [X-Cluster] it may start elsewhere, with empty volumes.`
+leaves it there. With Data=fresh in [X-Cluster] it may start elsewhere, with empty volumes.
+With Copies=2 it starts on a standby copy of them, and a drain moves both.`
 
 // NewVolume builds the command volume.
 func NewVolume(p *cli.Program) *cobra.Command {
