@@ -130,7 +130,7 @@ func TestDataSurvivesItsMachine(t *testing.T) {
 	holder, standby := l.inSync("rows")
 	l.write("sent")
 	l.arrives(standby, "sent")
-	if said := l.ctl("simulate", "--lose", holder); !strings.Contains(said, "without the last writes to") {
+	if said := l.ctl("simulate", "--lose", holder); !strings.Contains(said, "; volume wal would lose") {
 		t.Errorf("simulate --lose: %s", said)
 	}
 	l.cutPower(holder)

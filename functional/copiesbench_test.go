@@ -178,3 +178,62 @@ func (c *cluster) checkDatabases(machine string) {
 		c.Fatalf("SQLite's checks say %q", said)
 	}
 }
+
+// BenchmarkReplicatedIdle measures what 100 volumes cost that nobody writes to.
+func BenchmarkReplicatedIdle(b *testing.B) {
+	const volumes, during = 100, 30 * time.Second
+	c := ownCluster(b, lab.Options{Name: "idlevolumes", Machines: 2})
+	c.ctl("submit", c.file("idle@.container", "[Container]\nImage=busybox\nNetwork=none\nVolume=idle-%i:/data\nExec=sleep infinity\n[X-Cluster]\nCopies=2\nPrefer=hostname=m1\n"))
+	c.ctl("scale", "idle@", strconv.Itoa(volumes), "--timeout", "5m")
+	c.eventually("all standbys are in sync", 5*time.Minute, func() (string, bool) {
+		said := c.ctl("volume", "list", "-o", "json")
+		return c.try("volume", "problems").stdout, strings.Count(said, `"inSync": true`) == volumes
+	})
+	pause(c, during) // the first hourly snapshots, and the sizes
+	ticks := func(machine string) float64 { // with those of the service's children
+		n, _ := strconv.ParseFloat(strings.TrimSpace(c.must(machine, "sh", "-c",
+			`set -- $(cat /proc/$(systemctl show --value -p MainPID clusterd-copies)/stat); echo $((${14} + ${15} + ${16} + ${17}))`)), 64)
+		return n
+	}
+	holder, standby := ticks("m1"), ticks("m2")
+	writes := most(c.idle([]string{"m1"}, during)).writes
+	b.ReportMetric((ticks("m1")-holder)/during.Seconds(), "holder-cpu-%")
+	b.ReportMetric((ticks("m2")-standby)/during.Seconds(), "standby-cpu-%")
+	b.ReportMetric(float64(writes), "etcd-writes")
+}
+
+// BenchmarkReplicatedMove measures the pause of a unit whose 1 GiB moves while it writes. The floor
+// is a restart on the same machine.
+func BenchmarkReplicatedMove(b *testing.B) {
+	c := ownCluster(b, lab.Options{Name: "movevolume", Machines: 2})
+	c.ctl("start", c.file("big.container", `[Container]
+Image=busybox
+Volume=big:/data
+WorkingDir=/data
+Exec=sh -c 'touch started; trap "touch stopped; exit" TERM; while :; do head -c 100000 /dev/urandom >>log; sleep 0.1 & wait; done'
+[X-Cluster]
+Copies=2
+`))
+	c.ctl("exec", "big", "dd", "if=/dev/urandom", "of=/data/big", "bs=1M", "count=1024", "conv=fsync")
+	paused := func(machine string) (seconds float64) {
+		c.eventually("it has started again", soon, func() (string, bool) {
+			var stopped, started float64
+			said, _ := c.on(machine, "sh", "-c", "cd /var/lib/nsrun/volumes/big; stat -c %.3Y stopped started")
+			_, err := fmt.Sscan(said, &stopped, &started)
+			seconds = started - stopped
+			return said, err == nil && seconds > 0
+		})
+		return seconds
+	}
+	var moves, restarts []float64
+	for range 5 {
+		_, standby := c.inSync("big")
+		c.ctl("volume", "move", "big", standby)
+		moves = append(moves, paused(standby))
+		c.ctl("restart", "big")
+		restarts = append(restarts, paused(standby))
+	}
+	b.Logf("moves: %.2f; restarts: %.2f", moves, restarts)
+	b.ReportMetric(middle(moves), "move-s")
+	b.ReportMetric(middle(restarts), "restart-s")
+}

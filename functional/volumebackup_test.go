@@ -8,8 +8,8 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestVolumeComesBackFromItsBackup: a wrong password is reported and blocks nothing, plain restic
-// reads the backup, and a new volume with the same name can't hide it, and is filled from it.
+// TestVolumeComesBackFromItsBackup: a wrong password is reported and blocks nothing, a check
+// judges the backup, plain restic reads it, and a new volume with the same name can't hide it, and is filled from it.
 func TestVolumeComesBackFromItsBackup(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "volumebackup", Machines: 1})
@@ -24,11 +24,15 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 			return text, strings.Contains(text, words)
 		})
 	}
-	file := c.file("ledger.container", "[Container]\nImage=busybox\nExec=sleep infinity\nStopSignal=KILL\nVolume=ledger:/data\n[X-Cluster]\nBackup=yearly\n")
+	file := c.file("ledger.container", "[Container]\nImage=busybox\nExec=sleep infinity\nStopSignal=KILL\nVolume=ledger:/data\nHealthCmd=test \"$$(cat /data/sum)\" != 41\n[X-Cluster]\nBackup=yearly\n")
 	setPassword("right-horse")
 	c.ctl("start", file)
-	c.must("m1", "sh", "-c", "echo 42 >"+data+"sum; chown 70:70 "+data+"; chmod 750 "+data)
+	c.must("m1", "sh", "-c", "echo 41 >"+data+"sum")
 	c.ctl("volume", "backup", "ledger")
+	c.must("m1", "sh", "-c", "echo 42 >"+data+"sum; chown 70:70 "+data+"; chmod 750 "+data)
+	c.refused(1, []string{"on the backup", "not healthy in 3s"}, "volume", "check", "ledger", "--timeout", "3s")
+	c.ctl("volume", "backup", "ledger")
+	c.ctl("volume", "check", "ledger")
 	if got := c.must("m1", "sh", "-c", restic+"dump --tag ledger latest /ledger/sum"); strings.TrimSpace(got) != "42" {
 		t.Errorf("plain restic reads %q", got)
 	}

@@ -15,6 +15,7 @@ type Orders struct {
 	PKI        string           `json:"pki"`        // the directory of the machine's certificate
 	Secrets    string           `json:"secrets"`    // the directory with a directory of secrets for each unit
 	FenceEnded string           `json:"fenceEnded"` // a file that exists while the machine has fenced its units
+	Pool       string           `json:"pool"`       // the value of Pool=
 	Datasets   map[string]Order `json:"datasets"`
 }
 

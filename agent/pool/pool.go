@@ -36,15 +36,17 @@ func Available() bool {
 
 // Pool is a mounted pool.
 type Pool struct {
-	Dir string
-	mu  sync.Mutex // held while it grows
+	Dir  string
+	disk string     // Pool= when it was opened
+	mu   sync.Mutex // held while it grows
 }
 
 func (p *Pool) image() string { return p.Dir + ".img" }
 
-// Open mounts the pool at dir, and makes it if there is none.
-func Open(dir string) (*Pool, error) {
-	p := &Pool{Dir: dir}
+// Open mounts the pool at dir, and makes it if there is none. disk is a block device or a directory
+// on btrfs; empty: the pool is in dir itself, or in a file beside it.
+func Open(dir, disk string) (*Pool, error) {
+	p := &Pool{Dir: dir, disk: disk}
 	if err := p.open(); err != nil {
 		return nil, fmt.Errorf("open the pool %s: %w", dir, err)
 	}
@@ -55,9 +57,14 @@ func (p *Pool) open() error {
 	if err := os.MkdirAll(p.Dir, 0o700); err != nil {
 		return err
 	}
-	var st unix.Statfs_t
-	if err := unix.Statfs(p.Dir, &st); err != nil || uint32(st.Type) == unix.BTRFS_SUPER_MAGIC {
+	if err := p.CheckOn(p.disk); err != nil {
 		return err
+	}
+	if p.disk != "" {
+		return p.mountDisk()
+	}
+	if isBtrfs(p.Dir) {
+		return nil
 	}
 	if _, err := os.Stat(p.image()); errors.Is(err, fs.ErrNotExist) {
 		if err := p.format(); err != nil {

@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/unit"
+)
 
 // The calls about backups of volumes. They answer within 20 s, and the work goes on if the caller leaves.
 var (
@@ -8,6 +12,10 @@ var (
 		Summary: "Back up a volume now, with those that share its snapshots", Audit: "volume backed up"}
 	RestoreBackupCall = Call[BackupRestore, VolumeBackup]{Method: "POST", Path: "/volumes/{volume}/restore-backup", Allow: ForOperators,
 		Summary: "Fill a volume from a backup", Audit: "volume restored from a backup"}
+	CheckBackupCall = Call[BackupCheck, BackupChecked]{Method: "POST", Path: "/volumes/{volume}/check-backup", Allow: ForOperators,
+		Summary: "Run a unit's health check on the latest backup of its volumes", Audit: "backup of a volume checked"}
+	LocalCheckBackupCall = Call[BackupCheck, BackupChecked]{Method: "POST", Path: "/local/datasets/{dataset}/check-backup", Allow: ForControl, Scope: EachMachine,
+		Summary: "Check the latest backup of a volume that this machine holds"}
 	LocalBackUpCall = Call[BackupRequest, VolumeBackups]{Method: "POST", Path: "/local/datasets/{dataset}/backup", Allow: ForControl, Scope: EachMachine,
 		Summary: "Back up a dataset that this machine holds"}
 	LocalRestoreBackupCall = Call[BackupRestore, VolumeBackup]{Method: "POST", Path: "/local/datasets/{dataset}/restore-backup", Allow: ForControl, Scope: EachMachine,
@@ -30,6 +38,24 @@ type BackupRestore struct {
 	Volume  string `json:"volume,omitempty"`  // the control machine fills it in
 	ID      string `json:"id,omitempty"`      // restic's, or its beginning; empty: the latest
 	Replace bool   `json:"replace,omitempty"` // the volume need not be empty
+}
+
+// BackupCheck asks that a unit's container be started on the latest backup of a volume.
+type BackupCheck struct {
+	// Attempt is any new text. The request is repeated with it while the answer is UnderWay.
+	Attempt string        `json:"attempt"`
+	Timeout time.Duration `json:"timeoutNanoseconds"` // for the container to become healthy
+	Volume  string        `json:"volume,omitempty"`   // the control machine fills it in
+	Units   []unit.Name   `json:"units,omitempty"`    // likewise: those that may use it
+}
+
+// BackupChecked is the result of a check that could be made.
+type BackupChecked struct {
+	UnderWay bool           `json:"underWay,omitempty"` // the rest is not known yet
+	Unit     unit.Name      `json:"unit"`
+	Backups  []VolumeBackup `json:"backups"`           // of all the unit's volumes
+	Failure  string         `json:"failure,omitempty"` // empty: the container became healthy
+	Output   string         `json:"output,omitempty"`  // its last lines, after a failure
 }
 
 // VolumeBackup is a snapshot in a restic repository.

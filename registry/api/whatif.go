@@ -1,6 +1,8 @@
 package api
 
 import (
+	"time"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -42,6 +44,8 @@ type Prospect struct {
 	Removed []registry.MachineID `json:"removed,omitempty"`
 	// Lost is the data that units would miss without these machines.
 	Lost []DataProblem `json:"lost,omitempty"`
+	// Lags are what the standby copies of Moves would lack. clusterctl fills them in from VolumeLagCall.
+	Lags map[string]time.Duration `json:"lagNanoseconds,omitempty"`
 	// Rebalanced says that Moves answer Scenario.Rebalance, in the order to make them. An older
 	// clusterd ignores that question, and leaves this false.
 	Rebalanced bool `json:"rebalanced,omitempty"`

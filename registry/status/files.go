@@ -26,19 +26,20 @@ type fileOf struct {
 }
 
 type About struct {
-	activates   unit.Name   // what a timer, socket or path starts
-	makers      []unit.Name // the units of the .volume files whose volumes it uses
-	description string
-	Global      bool
-	Overlay     bool                      // it is an overlay network
-	StartsFirst bool                      // if it is the only instance of its template
-	fresh       bool                      // Data=fresh
-	data        map[string]datacheck.Need // its volumes and directories
-	fenced      bool                      // it must never run twice
-	broken      string
-	ports       []unit.Port
-	Secrets     []string    // the secrets that it names
-	StopsWith   []unit.Name // see unit.File.StopsWith
+	activates    unit.Name   // what a timer, socket or path starts
+	makers       []unit.Name // the units of the .volume files whose volumes it uses
+	description  string
+	Global       bool
+	Overlay      bool                      // it is an overlay network
+	StartsFirst  bool                      // if it is the only instance of its template
+	fresh        bool                      // Data=fresh
+	data         map[string]datacheck.Need // its volumes and directories
+	fenced       bool                      // it must never run twice
+	broken       string
+	ports        []unit.Port
+	Secrets      []string    // the secrets that it names
+	BackupSecret string      // the one of them that only Backup= uses
+	StopsWith    []unit.Name // see unit.File.StopsWith
 	// Networks are its [unit.File.Memberships].
 	Networks map[unit.Network][]unit.ServiceName
 	Routing  unit.Routing
@@ -98,6 +99,9 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			}
 		}
 		about.StopsWith = runs.StopsWith(name)
+		if all := runs.Secrets(name); len(all) > 0 && all[len(all)-1].ForBackup {
+			about.BackupSecret = all[len(all)-1].Name
+		}
 		about.activates, _ = f.Activated(name)
 		for _, required := range runs.Required(name) {
 			if u := name.Companion(required); unit.MakesVolume(u) {

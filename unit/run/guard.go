@@ -34,8 +34,8 @@ func CheckSource(source string) error {
 		return nil // a named volume
 	}
 	if rest, ok := strings.CutPrefix(clean, "/var/lib/nsrun/pool/"); ok {
-		if part := strings.Split(rest, "/"); len(part) > 2 && part[1] == "live" {
-			return nil // a replicated one
+		if part := strings.Split(rest, "/"); len(part) > 2 && part[1] == "live" || len(part) > 3 && part[1] == "backup" && part[2] == "restored" {
+			return nil // a replicated one, or its backup during a check
 		}
 	}
 	for _, c := range controlPaths {

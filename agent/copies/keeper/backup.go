@@ -24,7 +24,8 @@ func (k *disk) historyFile(volume string) string {
 	return filepath.Join(k.live(), ".backup-history."+volume)
 }
 
-func (k *disk) restoreDir() string { return filepath.Join(k.live(), ".restoring-backup") }
+// restoreDir has unpacked backups. It is outside the writable copy, and so is not replicated.
+func (k *disk) restoreDir() string { return k.backupPath("restored") }
 
 func (k *disk) isEmpty(volume string) bool {
 	dir, err := os.Open(filepath.Join(k.live(), volume))
@@ -88,7 +89,7 @@ func (d *dataset) sendBackups(ctx context.Context, o order, volumes []string, in
 	if err := d.keeper.prepareRepository(ctx, repo); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(d.removeBackupLeftovers(), os.MkdirAll(d.backupPath(""), 0o700)); err != nil {
+	if err := os.MkdirAll(d.backupPath(""), 0o700); err != nil {
 		return nil, err
 	}
 	if err := pool.Snapshot(d.live(), d.backupPath("snapshot")); err != nil {
@@ -163,40 +164,64 @@ func (d *dataset) restoreBackup(ctx context.Context, in api.BackupRestore) (api.
 	return api.VolumeBackup{Volume: in.Volume, ID: from.ID, Time: from.Time}, nil
 }
 
-func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore) (from restic.Snapshot, err error) {
+func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore) (restic.Snapshot, error) {
 	if err := d.checkRestorable(in); err != nil {
-		return from, err
+		return restic.Snapshot{}, err
 	}
-	repo, err := d.repository(o)
+	from, latest, err := d.unpackBackup(ctx, o, in.Volume, in.ID)
+	if err == nil {
+		err = d.swapInBackup(in)
+	}
 	if err != nil {
-		return from, err
-	}
-	all, err := repo.Snapshots(ctx, in.Volume)
-	if err != nil {
-		return from, err
-	}
-	matches := slices.DeleteFunc(slices.Clone(all), func(s restic.Snapshot) bool { return !strings.HasPrefix(s.ID, in.ID) })
-	switch {
-	case len(all) == 0:
-		return from, fmt.Errorf("the repository has no backup of volume %s; check the secret %s", in.Volume, o.Backup.Secret)
-	case in.ID != "" && len(matches) != 1:
-		return from, fmt.Errorf("%d backups of volume %s have the ID %s; see restic snapshots --tag %[2]s", len(matches), in.Volume, in.ID)
-	}
-	from = matches[len(matches)-1]
-	if err := errors.Join(d.removeBackupLeftovers(), os.Mkdir(d.restoreDir(), 0o700)); err != nil {
-		return from, err
-	}
-	if err := repo.Restore(ctx, from.ID, d.restoreDir()); err != nil {
-		return from, err
-	}
-	if err := pool.Sync(d.dir); err != nil {
-		return from, err
-	}
-	if err := d.swapInBackup(in, filepath.Join(d.restoreDir(), in.Volume)); err != nil {
 		return from, err
 	}
 	// Later backups follow the latest, also if an older one was restored.
-	return from, d.setHistory(in.Volume, all[len(all)-1].History())
+	return from, d.setHistory(in.Volume, latest.History())
+}
+
+// unpackBackup writes a volume's backup into restoreDir: the one whose ID begins with id, or the latest.
+func (d *dataset) unpackBackup(ctx context.Context, o order, volume, id string) (from, latest restic.Snapshot, err error) {
+	repo, err := d.repository(o)
+	if err != nil {
+		return from, latest, err
+	}
+	all, err := repo.Snapshots(ctx, volume)
+	matches := slices.DeleteFunc(slices.Clone(all), func(s restic.Snapshot) bool { return !strings.HasPrefix(s.ID, id) })
+	switch {
+	case err != nil:
+		return from, latest, err
+	case len(all) == 0:
+		return from, latest, fmt.Errorf("the repository has no backup of volume %s; check the secret %s", volume, o.Backup.Secret)
+	case id != "" && len(matches) != 1:
+		return from, latest, fmt.Errorf("%d backups of volume %s have the ID %s; see restic snapshots --tag %[2]s", len(matches), volume, id)
+	}
+	from, latest = matches[len(matches)-1], all[len(all)-1]
+	if err := d.makeRoom(ctx, repo, from.ID); err != nil {
+		return from, latest, err
+	}
+	if err := repo.Restore(ctx, from.ID, d.restoreDir()); err != nil {
+		return from, latest, err
+	}
+	if info, err := os.Lstat(filepath.Join(d.restoreDir(), volume)); err != nil || !info.IsDir() {
+		return from, latest, fmt.Errorf("the backup has no directory %s", volume)
+	}
+	return from, latest, nil
+}
+
+// makeRoom refuses a backup that would fill the pool, to which units are writing.
+func (d *dataset) makeRoom(ctx context.Context, repo *restic.Repository, id string) error {
+	size, err := repo.Size(ctx, id)
+	if err != nil {
+		return err
+	}
+	p, err := d.keeper.openPool()
+	if err == nil {
+		err = p.Reserve(size)
+	}
+	if err != nil {
+		return fmt.Errorf("the backup needs %d MiB: %w", size>>20, err)
+	}
+	return os.MkdirAll(d.restoreDir(), 0o700)
 }
 
 func (d *dataset) checkRestorable(in api.BackupRestore) error {
@@ -210,14 +235,11 @@ func (d *dataset) checkRestorable(in api.BackupRestore) error {
 }
 
 // swapInBackup replaces a volume with the staged one. Its present state is kept as a snapshot.
-func (d *dataset) swapInBackup(in api.BackupRestore, staged string) error {
-	if info, err := os.Lstat(staged); err != nil || !info.IsDir() {
-		return fmt.Errorf("the backup has no directory %s", in.Volume)
-	}
+func (d *dataset) swapInBackup(in api.BackupRestore) error {
 	if err := d.checkRestorable(in); err != nil { // a unit may have written to it meanwhile
 		return err
 	}
-	if _, err := d.replaceFrom(filepath.Dir(staged), []string{in.Volume}); err != nil {
+	if _, err := d.replaceFrom(d.restoreDir(), []string{in.Volume}); err != nil {
 		return err
 	}
 	d.mu.Lock()

@@ -42,7 +42,7 @@ type backups struct {
 	triedWith  time.Time // when the secret of the last attempt was written
 }
 
-// backupJob is a backup or a restore. A dataset has one at a time.
+// backupJob is a backup, a restore or a check. A dataset has one at a time.
 type backupJob struct {
 	order
 	cancel context.CancelCauseFunc
@@ -111,8 +111,7 @@ func (d *dataset) tendBackups(ctx context.Context) {
 			d.keeper.log.Warn("rest of an interrupted backup or restore not removed", "dataset", d.name, "error", err)
 		}
 	}
-	// A standby that takes over may find the rest of a restore in its copy.
-	if b.tidy = d.serves; d.order.GetBackup() == nil || d.checkWritable() != nil {
+	if b.tidy = true; d.order.GetBackup() == nil || d.checkWritable() != nil {
 		return
 	}
 	d.planBackup(ctx)
@@ -221,7 +220,7 @@ func (d *dataset) awaitBackupJob(ctx context.Context, volume string) (context.Co
 		if err == nil && (d.order.Backup == nil || !slices.Contains(d.order.Volumes, volume)) {
 			err = api.Conflict("this machine has no order to back up volume %s; try again", volume)
 		}
-		if err == nil && d.backups.job == nil && (d.order.inUse || time.Now().After(end)) {
+		if err == nil && d.backups.job == nil && d.backups.tidy && (d.order.inUse || time.Now().After(end)) {
 			defer d.mu.Unlock()
 			d.planBackup(ctx)
 			ctx, job := d.beginBackupJob(ctx)
@@ -251,7 +250,6 @@ func (d *dataset) finishBackupJob(job *backupJob) {
 func (d *dataset) endBackupJob() {
 	d.mu.Lock()
 	job := d.backups.job
-	d.backups.tidy = false
 	d.mu.Unlock()
 	if job != nil {
 		job.cancel(errors.New("the machine stops, or no longer holds the volume"))

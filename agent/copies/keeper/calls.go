@@ -24,6 +24,7 @@ func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
 	handle(k, routes, api.LocalRestoreCall, (*dataset).restoreForCaller)
 	handle(k, routes, api.LocalBackUpCall, (*dataset).backUpForCaller)
 	handle(k, routes, api.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
+	handle(k, routes, api.LocalCheckBackupCall, (*dataset).checkForCaller)
 	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax}
 	k.stopping = ctx.Done()
 	defer context.AfterFunc(ctx, func() { server.Close() })()

@@ -43,6 +43,7 @@ type dataset struct {
 	backups   backups
 	backingUp slowCall[api.VolumeBackups]
 	restoring slowCall[api.VolumeBackup]
+	checking  slowCall[api.BackupChecked]
 
 	abortReceiving func() // on a standby, while a stream arrives
 
@@ -290,7 +291,7 @@ func (d *dataset) report() (_ copies.Report, empty bool) {
 		r.Live = nil
 	}
 	r.OnlyHistory = !r.HasData() && d.hasHistory()
-	if err := cmp.Or(d.failed, d.keeper.problem()); err != nil {
+	if err := cmp.Or(d.failed, d.keeper.problem(), d.history.problem()); err != nil {
 		r.Problem = err.Error()
 	}
 	if d.order.InElection() {

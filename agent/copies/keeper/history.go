@@ -3,6 +3,7 @@ package keeper
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -117,7 +118,9 @@ func (d *dataset) noteHistory(err error) {
 	if err != nil && d.history.failed == nil {
 		d.keeper.log.Warn("snapshots not taken or not deleted", "dataset", d.name, "error", err)
 	}
-	d.history.failed = err
+	if d.history.failed = err; err != nil {
+		d.history.failed = fmt.Errorf("hourly snapshots fail: %w", err)
+	}
 }
 
 func (d *dataset) takePeriodic(now time.Time) error {
@@ -167,19 +170,11 @@ func (d *dataset) listHistory(context.Context, api.None) (api.DatasetSnapshots, 
 	return list, err
 }
 
-// checkHolds returns an error unless the volumes are writable here. The lock is held.
-func (d *dataset) checkHolds() error {
-	if !d.serves {
-		return api.Conflict("it does not hold the volume at present; see clusterctl volume problems")
-	}
-	return nil
-}
-
 func (d *dataset) takeForCaller(ctx context.Context, in api.SnapshotRequest) (s history.Snapshot, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	// A release that has stopped waiting may have changed the data by now.
-	if err := errors.Join(ctx.Err(), d.checkHolds()); err != nil {
+	if err := errors.Join(ctx.Err(), d.checkWritable()); err != nil {
 		return s, err
 	}
 	all, err := d.readHistory()

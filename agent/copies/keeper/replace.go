@@ -36,7 +36,7 @@ func (d *dataset) restoreForCaller(ctx context.Context, in api.VolumeRestore) (a
 
 // checkReplaceable needs the lock.
 func (d *dataset) checkReplaceable(volumes []string) error {
-	if err := d.checkHolds(); err != nil {
+	if err := d.checkWritable(); err != nil {
 		return err
 	}
 	if d.order.Successor != "" {

@@ -101,6 +101,7 @@ type keeper struct {
 	initializing chan struct{} // full while a backup repository is created
 
 	opening sync.Mutex
+	disk    string     // that the pool is to be on
 	pool    *pool.Pool // nil until it is open
 
 	mu       sync.Mutex
@@ -151,6 +152,9 @@ func (k *keeper) allReports() (copies.Reports, bool) {
 
 // take hands each dataset its order. Those in the pool that have none are only reported.
 func (k *keeper) take(ctx context.Context, orders copies.Orders) {
+	k.opening.Lock()
+	k.disk = orders.Pool
+	k.opening.Unlock()
 	if k.machine == "" {
 		_, err := k.openPool()
 		k.mu.Lock()
@@ -215,7 +219,7 @@ func (k *keeper) openPool() (*pool.Pool, error) {
 	defer k.opening.Unlock()
 	var err error
 	if k.pool == nil {
-		k.pool, err = pool.Open(k.store.PoolDir())
+		k.pool, err = pool.Open(k.store.PoolDir(), k.disk)
 	}
 	return k.pool, err
 }
@@ -226,7 +230,10 @@ func (k *keeper) maintain(ctx context.Context) {
 	for more := true; more; more = registry.Sleep(ctx, time.Second) {
 		p, err := k.openPool()
 		if err == nil {
-			err = p.Reserve(0)
+			k.opening.Lock()
+			disk := k.disk
+			k.opening.Unlock()
+			err = errors.Join(p.Reserve(0), p.CheckOn(disk))
 		}
 		if !listening {
 			if l, failed := net.Listen("tcp", net.JoinHostPort(k.host, strconv.Itoa(k.port))); failed != nil {

@@ -34,6 +34,9 @@ type Hook struct {
 	toRegistry     chan struct{}
 	forgotten      atomic.Bool // the registry may have lost the reports
 
+	// Pool is as in [copies.Orders]. It is set before Run.
+	Pool string
+
 	mu      sync.Mutex
 	orders  map[string]*registry.Dataset
 	listed  bool                 // the orders were read

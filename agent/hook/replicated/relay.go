@@ -80,7 +80,7 @@ func (h *Hook) currentOrders() (orders copies.Orders, needed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	orders = copies.Orders{Machine: string(h.env.Machine), PKI: h.pki, FenceEnded: h.fenceEnded, Datasets: map[string]copies.Order{}}
-	orders.Secrets = secrets.Dir(h.env.RunDir)
+	orders.Secrets, orders.Pool = secrets.Dir(h.env.RunDir), h.Pool
 	for name, o := range h.orders {
 		inUse := false
 		for _, d := range h.users {

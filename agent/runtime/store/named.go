@@ -78,7 +78,11 @@ func (d *Dir) noteVolume(name string, a VolumeInfo, uid, gid int) error {
 				had.Aliases = append(had.Aliases, alias)
 			}
 		}
-		a = had
+		if a = had; d.isNewInPool(name) {
+			if err := os.Chown(d.VolumeDir(name), uid, gid); err != nil {
+				return fmt.Errorf("make volume %s: %w", name, err)
+			}
+		}
 	} else if err := os.MkdirAll(d.volume(name), 0o755); err != nil {
 		return fmt.Errorf("make volume %s: %w", name, err)
 	} else if err := os.Chown(d.volume(name), uid, gid); err != nil {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // PoolDir is where the machine's pool is mounted. A replicated volume is a symbolic link to a
@@ -28,4 +30,15 @@ func (d *Dir) standsBy(name string) error {
 		}
 	}
 	return nil
+}
+
+// isNewInPool says that a replicated volume is as the pool has made it: empty, and root's.
+func (d *Dir) isNewInPool(name string) bool {
+	dir, pooled := d.Pooled(name)
+	var st unix.Stat_t
+	if !pooled || unix.Stat(dir, &st) != nil || st.Uid != 0 || st.Gid != 0 {
+		return false
+	}
+	entries, err := os.ReadDir(dir)
+	return err == nil && len(entries) == 0
 }

@@ -183,6 +183,7 @@ func simulate(ctx context.Context, p *cli.Program, w whatIf) error {
 	if err != nil {
 		return fmt.Errorf("simulate: %w", err)
 	}
+	whatif.AddLags(ctx, client, &prospect)
 	if w.output == "json" {
 		if err := output.PrintJSON(p.Stdout, prospect); err != nil {
 			return fmt.Errorf("simulate: %w", err)

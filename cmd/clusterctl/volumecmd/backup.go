@@ -41,6 +41,40 @@ unit must have Backup= in [X-Cluster], and keeps running.`,
 	return cmd
 }
 
+func newVolumeCheck(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "check NAME",
+		Short: "Test a volume's latest backup with its unit's health check",
+		Long: `Restore the latest backup beside the volume, start a second container of its unit on it, and wait
+until that is healthy. The container has no network, and the unit keeps running.
+
+It exits with 1 if the container ends, or is not healthy in time.`,
+		Example: "  clusterctl volume check ledger",
+		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
+	}
+	var request api.BackupCheck
+	cmd.Flags().DurationVar(&request.Timeout, "timeout", 2*time.Minute, "how long the container may take to become healthy, after the restore")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) (err error) {
+		request.Attempt = rand.Text()
+		result := api.BackupChecked{UnderWay: true}
+		for result.UnderWay {
+			if result, err = api.CheckBackupCall.At(args[0]).Do(cmd.Context(), client, request); err != nil {
+				return fmt.Errorf("volume check %s: %w", args[0], err)
+			}
+		}
+		for _, b := range result.Backups {
+			fmt.Fprintf(p.Stdout, "Volume %s: backup %.8s of %s\n", b.Volume, b.ID, output.LocalTime(b.Time, time.DateTime))
+		}
+		if result.Failure != "" {
+			fmt.Fprint(p.Stderr, output.PrintableLines(result.Output))
+			return cli.Failure(api.ExitFailed, "volume check %s: %s on the backup: %s", args[0], result.Unit, result.Failure)
+		}
+		fmt.Fprintf(p.Stdout, "Unit %s is healthy on the backup\n", result.Unit)
+		return nil
+	})
+	return cmd
+}
+
 func restoreFromBackup(ctx context.Context, p *cli.Program, client *api.Client, name string, request api.BackupRestore) error {
 	request.Attempt = rand.Text()
 	from := api.VolumeBackup{UnderWay: true}

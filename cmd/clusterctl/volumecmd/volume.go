@@ -37,7 +37,7 @@ func NewVolume(p *cli.Program) *cobra.Command {
 		cli.With(cli.TakesReason, newVolumePromote(p)), newVolumeProblems(p), newVolumeAcknowledge(p))
 	cmd.AddCommand(cli.With(cli.TakesReason|cli.PrintsData|cli.CleansUp, newVolumeExport(p)), cli.With(cli.TakesReason|cli.CleansUp, newVolumeImport(p)))
 	cmd.AddCommand(cli.With(cli.TakesReason, newVolumeSnapshot(p)), newVolumeSnapshots(p), cli.With(cli.TakesReason|cli.CleansUp, newVolumeRestore(p)))
-	cmd.AddCommand(cli.With(cli.TakesReason, newVolumeBackup(p)))
+	cmd.AddCommand(cli.With(cli.TakesReason, newVolumeBackup(p)), cli.With(cli.TakesReason, newVolumeCheck(p)))
 	return cmd
 }
 

@@ -59,7 +59,7 @@ func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
 				lines = append(lines, fmt.Sprintf("Unit %s would come to %s", m.Unit, words(on)))
 			}
 		default:
-			lines = append(lines, fmt.Sprintf("Unit %s would move from %s to %s%s", m.Unit, words(m.From), words(m.To), DataLeft(m)+standby(m)))
+			lines = append(lines, fmt.Sprintf("Unit %s would move from %s to %s%s", m.Unit, words(m.From), words(m.To), DataLeft(m)+standby(m, prospect.Lags)))
 		}
 	}
 	for _, u := range prospect.Pending {
@@ -86,14 +86,6 @@ func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
 
 func without(all, some []registry.MachineID) []registry.MachineID {
 	return slices.DeleteFunc(slices.Clone(all), func(m registry.MachineID) bool { return slices.Contains(some, m) })
-}
-
-// standby continues a sentence about a move with what its replicated volumes would lose.
-func standby(m api.Move) string {
-	if len(m.Standby) == 0 {
-		return ""
-	}
-	return ", without the last writes to " + strings.Join(m.Standby, ", ") + "; clusterctl volume list shows the lag"
 }
 
 // DataLeft continues a sentence about a move with the directories that stay behind; empty if none does.

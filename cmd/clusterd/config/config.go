@@ -61,6 +61,7 @@ type Config struct {
 	NeverControl  bool              // Control=no was said, so the cluster doesn't choose this machine
 	Domain        string            // below which units are found by name
 	OverlayRange  netip.Prefix      // where overlay networks get their addresses from; zero: the default
+	Pool          string            // a disk, or a directory on btrfs, for replicated volumes; empty: the default
 	KeyPrefix     string            // the prefix of the cluster's records in etcd
 }
 

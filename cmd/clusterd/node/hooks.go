@@ -25,7 +25,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		bundle.New(env, unitbundle.Dir),
 		paths.New(env),
 		pull.New(env, pull.NewPuller(d.NsrunPath)),
-		replicated.New(env, d.id.PKI.Path, fence.EndedFile(agent.FenceDir(d.RunDir)), d.containers, d.volumes.NoteChange), // before volumes reports them
+		d.replicatedHook(env), // before volumes reports them
 		volumes.New(env, d.volumes),
 		scoped.New(env, network.NamesFile, "/etc/resolv.conf"),
 		overlays.New(env, overlays.OnThisMachine(network.Definitions(d.containers.Path("networks")), d.newViews().follow, d.log)),
@@ -33,4 +33,10 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		address.New(d.driver.UnitDir(), d.NsrunPath, fence.EndedFile(agent.FenceDir(d.RunDir))),
 		d.routedHook(env),
 	}
+}
+
+func (d *daemon) replicatedHook(env hook.Env) *replicated.Hook {
+	h := replicated.New(env, d.id.PKI.Path, fence.EndedFile(agent.FenceDir(d.RunDir)), d.containers, d.volumes.NoteChange)
+	h.Pool = d.Pool
+	return h
 }

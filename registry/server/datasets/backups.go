@@ -44,3 +44,23 @@ func (h handlers) restoreBackup(r *route.Request, in api.BackupRestore) (*api.Vo
 	r.Audit.Skip = err == nil && out.UnderWay
 	return out, err
 }
+
+func (h handlers) checkBackup(r *route.Request, in api.BackupCheck) (*api.BackupChecked, error) {
+	in.Volume = r.PathValue("volume")
+	r.Audit.Add("volume", in.Volume)
+	if in.Timeout <= 0 {
+		return nil, api.BadRequest("a check needs a timeout above 0")
+	}
+	p := h.Cached()
+	d, err := findBackedUp(p, in.Volume)
+	if err != nil {
+		return nil, err
+	}
+	in.Units = d.UnitNames()
+	for _, v := range p.Volumes(in.Volume) { // with Backup= in a .volume file, the container is another unit
+		in.Units = append(in.Units, v.Units...)
+	}
+	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalCheckBackupCall, in)
+	r.Audit.Skip = err == nil && out.UnderWay
+	return out, err
+}

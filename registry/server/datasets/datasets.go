@@ -26,6 +26,8 @@ func Routes(e *route.Env, w *route.Writer, remote *route.Remote, keeper *api.Cli
 		Relay(keeper, api.LocalVolumeLagCall),
 		route.JSON(api.BackUpVolumeCall, h.backUp),
 		route.JSON(api.RestoreBackupCall, h.restoreBackup),
+		route.JSON(api.CheckBackupCall, h.checkBackup),
+		Relay(keeper, api.LocalCheckBackupCall),
 		Relay(keeper, api.LocalBackUpCall),
 		Relay(keeper, api.LocalRestoreBackupCall),
 	}

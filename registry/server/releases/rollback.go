@@ -84,8 +84,12 @@ func isJob(p *status.Snapshot, state *registry.UnitState) bool {
 // revision, the state keeps the current one, and a note says so.
 func restore(p *status.Snapshot, name unit.Name, state, earlier *registry.UnitState) (notes []string) {
 	secrets := maps.Clone(state.Version.Secrets)
+	forBackup := p.Files.About(p.View, unit.Hash(earlier.Version.File), name).BackupSecret // an old password would stop the backups
 	for _, secret := range slices.Sorted(maps.Keys(secrets)) {
 		revision := earlier.Version.Secrets[secret]
+		if secret == forBackup {
+			continue
+		}
 		if _, kept := p.View.Get(registry.SealedKey(secret, revision)); kept {
 			secrets[secret] = revision
 		} else if revision != 0 {

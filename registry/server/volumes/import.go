@@ -77,12 +77,28 @@ func (h handlers) importVolume(r *route.Request, in api.VolumeImport) error {
 		if err := api.SendArchive(ctx, client, api.LocalImportVolumeCall.At(v.Name), in, archive); err != nil {
 			return holderError(v, err)
 		}
+		if v.Replication != nil {
+			return h.checkStillHeld(ctx, v)
+		}
 		// A unit that is started next would otherwise be placed without regard to a new volume.
 		if !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, route.WriteWait) {
 			return api.NoAnswer("the data is on %s, but that machine has not reported the volume yet; before you start a unit with it, see clusterctl volume list", v.Called())
 		}
 		return nil
 	})
+}
+
+// checkStillHeld returns an error if a hand-over has begun during an import: its last snapshot may
+// be from before the import's end.
+func (h handlers) checkStillHeld(ctx context.Context, v api.Volume) error {
+	p, err := h.Fresh(ctx)
+	if err != nil {
+		return err
+	}
+	if d := p.Datasets()[v.Name]; d.GetHolder() != string(v.Machine) || d.Phase != registry.DatasetPhase_DATASET_SERVING {
+		return api.Conflict("the volume has left %s during the import, and may have its former content; import it again", v.Called())
+	}
+	return nil
 }
 
 func (h handlers) checkLocalImport(r *route.Request, in api.VolumeImport) error {

@@ -1,0 +1,44 @@
+package whatif
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// lagWait is for all holders together; the answer is of use without their figures.
+const lagWait = 2 * time.Second
+
+// AddLags asks the holders of replicated volumes how much the copies that would take over lack.
+func AddLags(ctx context.Context, client *api.Client, prospect *api.Prospect) {
+	ctx, cancel := context.WithTimeout(ctx, lagWait)
+	defer cancel()
+	prospect.Lags = map[string]time.Duration{}
+	for _, m := range prospect.Moves {
+		for _, volume := range m.Standby {
+			lag, _ := api.VolumeLagCall.At(volume).Do(ctx, client, api.None{}) // the text then says that it is not known
+			for _, to := range m.To {
+				if behind, known := lag.Standbys[to]; known {
+					prospect.Lags[volume] = behind
+				}
+			}
+		}
+	}
+}
+
+// standby continues a sentence about a move with what its replicated volumes would lose.
+func standby(m api.Move, lags map[string]time.Duration) (text string) {
+	for _, volume := range m.Standby {
+		switch lag, known := lags[volume]; {
+		case !known:
+			text += fmt.Sprintf("; volume %s would lose its last writes, and its lag is not known", volume)
+		case lag < 50*time.Millisecond: // the holder has just found it unchanged
+			text += fmt.Sprintf("; volume %s would lose nothing at present", volume)
+		default:
+			text += fmt.Sprintf("; volume %s would lose the writes of the last %.1f s", volume, lag.Seconds())
+		}
+	}
+	return text
+}

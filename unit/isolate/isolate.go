@@ -1,0 +1,94 @@
+package isolate
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// kept are the flags that only describe the inside of a container. All others are left out.
+var kept = strings.Fields(`env env-file entrypoint workdir user group-add hostname tz init stop-signal tmpfs read-only
+	read-only-tmpfs shm-size cap-add cap-drop security-opt userns sysctl systemd secret add-host no-healthcheck
+	health-cmd health-timeout health-start-period health-start-interval`)
+
+// Container is a command that runs a container.
+type Container struct {
+	program string
+	flags   []string
+	volumes []run.Volume
+	rest    []string // the image and its command
+}
+
+// Read takes a command as systemd has it: with its specifiers replaced, but not its variables.
+func Read(argv []string) (*Container, error) {
+	verb := slices.Index(argv, "run")
+	if verb < 1 || !slices.Contains([]string{"nsrun", "docker", "podman"}, path.Base(argv[0])) {
+		return nil, errors.New("its ExecStart= does not run a container itself")
+	}
+	c := &Container{program: argv[0]}
+	var err error
+	if c.rest, err = run.Parse(argv[verb+1:], false, run.Value, c.add); err != nil {
+		return nil, err
+	}
+	// $WORDS may stand for flags, and so for the live volume.
+	if len(c.rest) == 0 || strings.HasPrefix(c.rest[0], "$") && !strings.HasPrefix(c.rest[0], "${") {
+		return nil, errors.New("a variable in its ExecStart= may hide flags; write ${IMAGE} for an image")
+	}
+	return c, nil
+}
+
+func (c *Container) add(g run.Given) (err error) {
+	f, v, tmpfs := run.Find(g.Name), run.Volume{}, run.Tmpfs{}
+	switch {
+	case f == nil || f.Name == "rootfs" || f.Name == "volumes-from":
+		return fmt.Errorf("its container has %s, which a check can't repeat", g.As)
+	case (f.Name == "volume" || f.Name == "mount") && strings.Contains(g.Value, "$"):
+		return fmt.Errorf("a variable hides what %s=%s mounts", g.As, g.Value)
+	case f.Name == "volume":
+		v, err = run.Reader{}.Volume(g.Value)
+	case f.Name == "mount":
+		v, tmpfs, err = run.Reader{}.Mount(g.Value)
+	case !slices.Contains(kept, f.Name):
+		return nil
+	}
+	switch {
+	case v.Target != "" && v.Image == "" && !v.There && tmpfs.Target == "":
+		c.volumes = append(c.volumes, v)
+	case g.Has:
+		c.flags = append(c.flags, "--"+f.Name+"="+g.Value)
+	default:
+		c.flags = append(c.flags, "--"+f.Name)
+	}
+	return err
+}
+
+// Volumes returns the named volumes, as they are written.
+func (c *Container) Volumes() (names []string) {
+	for _, v := range c.volumes {
+		if v.Name != "" {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+// Commands returns the command that starts the second container, and is ready once that is healthy,
+// and the command that removes it. Named volumes are replaced by dirs; those without one are empty.
+func (c *Container) Commands(name string, dirs map[string]string) (start, remove []string) {
+	start = append([]string{c.program, "run", "--name=" + name, "--replace", "--network=none", "--pull=never", "--sdnotify=healthy", "--health-interval=2s"}, c.flags...)
+	for _, v := range c.volumes {
+		mount := v.Target
+		if source := dirs[v.Name] + v.Source; source != "" {
+			mount = source + ":" + v.Target
+		}
+		if v.Source != "" || v.ReadOnly && mount != v.Target {
+			mount += ":ro"
+		}
+		start = append(start, "--volume="+mount)
+	}
+	return append(start, c.rest...), []string{c.program, "rm", "--force", "--volumes", name}
+}

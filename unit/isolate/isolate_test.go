@@ -1,0 +1,32 @@
+package isolate
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestCommands(t *testing.T) {
+	for _, row := range []struct{ name, command, want string }{
+		{"the volume is the restored one", "nsrun run --name=db -v pg:/data -e A=${B} db serve -v x", "--env=A=${B} --volume=/restored/pg:/data db serve -v x"},
+		{"nothing leads outside", "docker run -d -p 80:80 --network shop --ip 10.0.0.1 --device /dev/sda --ipc host --pod p --health-on-failure kill db", "2s db"},
+		{"the machine's directories are read-only", "nsrun run -v /etc/db:/etc/db --mount type=bind,source=/log,target=/log db", "--volume=/etc/db:/etc/db:ro --volume=/log:/log:ro db"},
+		{"other volumes are new", "nsrun run -v cache:/cache:ro --mount source=pg,target=/data,readonly db", "--volume=/cache --volume=/restored/pg:/data:ro db"},
+		{"memory and secrets stay", "nsrun run --mount type=tmpfs,target=/t --read-only --secret pw ${IMAGE}", "--mount=type=tmpfs,target=/t --read-only --secret=pw ${IMAGE}"},
+		{"a variable may name the live volume", "nsrun run -v ${DATA}:/data db", "a variable hides what -v=${DATA}:/data mounts"},
+		{"a variable may stand for flags", "nsrun run $FLAGS db", "write ${IMAGE} for an image"},
+		{"another container's volumes are live", "nsrun run --volumes-from db db", "a check can't repeat"},
+		{"a script", "/bin/sh -c run", "does not run a container itself"},
+	} {
+		c, err := Read(strings.Fields(row.command))
+		var got string
+		if err != nil {
+			got = err.Error()
+		} else {
+			start, _ := c.Commands("check", map[string]string{"pg": "/restored/pg"})
+			got = strings.Join(start, " ")
+		}
+		if !strings.HasSuffix(got, row.want) || err == nil && !strings.Contains(got, "--network=none") {
+			t.Errorf("%s: got %s, want it to end in %s", row.name, got, row.want)
+		}
+	}
+}
