@@ -71,15 +71,13 @@ func newDataset(k *keeper, name string) *dataset {
 func (d *dataset) run(ctx context.Context) {
 	defer d.endStreams()
 	defer d.endBackupJob()
-	tick := time.NewTicker(roundEvery)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			d.sendLast(ctx)
 			return
 		case <-d.wake:
-		case <-tick.C:
+		case <-time.After(untilRound()):
 		}
 		d.follow(ctx, *d.next.Load())
 		d.tendHistory(time.Now())
@@ -88,6 +86,13 @@ func (d *dataset) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// untilRound makes all datasets wake at the same moments. Waking the process costs more than
+// looking at an idle dataset.
+func untilRound() time.Duration {
+	now := time.Now()
+	return now.Truncate(roundEvery).Add(roundEvery).Sub(now)
 }
 
 // sameStreams says whether two orders allow the same transfers.

@@ -81,6 +81,9 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 		}
 		pause := roundEvery - time.Since(began)
 		d.mu.Lock()
+		if err == nil && pause > roundEvery*9/10 { // there was little or nothing to send
+			pause = untilRound()
+		}
 		if err != nil && s.heardAt.IsZero() && time.Since(s.peer.made) < answerMax { // its order is on its way
 			pause, err = 0, nil
 		}
