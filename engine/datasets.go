@@ -406,6 +406,12 @@ func (ds *datasets) write(d *datasetEntry, next *registry.Dataset, c *change) {
 	}
 }
 
+// pause drops the deadlines, which only a leader can meet. The next term decides all datasets again.
+func (ds *datasets) pause() {
+	clear(ds.due)
+	ds.wake()
+}
+
 func (ds *datasets) deadline() (next time.Time) {
 	for _, at := range ds.due {
 		next = earlier(next, at)

@@ -70,4 +70,5 @@ func (x *index) pause() {
 	x.rollouts.pause()
 	x.standIns.pause()
 	x.releases.pause()
+	x.datasets.pause()
 }
