@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -58,5 +59,24 @@ func TestDataIsGivenUpOnlyByAnOperator(t *testing.T) {
 	d.AcceptLoss = true
 	if next := Decide(State{Dataset: d, Epoch: 1, Cluster: fixed{}}).Dataset; next != nil {
 		t.Errorf("with one: %v", next)
+	}
+}
+
+// spare is a cluster in which b is the best machine for another copy.
+type spare struct{ fixed }
+
+func (spare) Standby(members []string) string {
+	if slices.Contains(members, "b") {
+		return ""
+	}
+	return "b"
+}
+
+func TestMachineWithKeptSnapshotIsStandbyAgain(t *testing.T) {
+	now := &registry.Term{Epoch: 1, Count: 2}
+	d := &registry.Dataset{Volumes: []string{"data"}, Copies: 2, Term: now, Started: true, Holder: "c", Dropped: []string{"b"}}
+	reports := map[string]*registry.DatasetCopy{"c": {Term: now, Live: now}, "b": {Term: now, Kept: []string{"kept/1"}}}
+	if next := Decide(State{Dataset: d, Reports: reports, Epoch: 1, Cluster: spare{}}).Dataset; !slices.Equal(next.Standbys, []string{"b"}) {
+		t.Errorf("b is no standby: %v", next)
 	}
 }

@@ -133,11 +133,11 @@ func (k *decider) emptied(id string) bool {
 	return r != nil && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
 }
 
-// keepsOnlyHistory says that a machine stays among the dropped ones only for its snapshots, which
-// must be listed and removed with the volume. It can be a standby again.
-func (k *decider) keepsOnlyHistory(id string) bool {
+// keepsOnlySnapshots says that a machine stays among the dropped ones only for its history or its
+// kept snapshots, which must be listed and removed with the volume. It can be a standby again.
+func (k *decider) keepsOnlySnapshots(id string) bool {
 	r := k.current(id)
-	return slices.Contains(k.d.Dropped, id) && r.GetOnlyHistory() && len(r.Kept) == 0
+	return slices.Contains(k.d.Dropped, id) && r != nil && !r.HasData()
 }
 
 // remove deletes the record once no machine has a copy: one that returned would bring it back.
@@ -171,7 +171,7 @@ func (k *decider) keepCopies() {
 		}
 	}
 	for ; counted < wanted && k.d.Started; counted++ { // so no standby has data that the record denies
-		id := k.Cluster.Standby(slices.DeleteFunc(k.d.Machines(), k.keepsOnlyHistory))
+		id := k.Cluster.Standby(slices.DeleteFunc(k.d.Machines(), k.keepsOnlySnapshots))
 		if id == "" {
 			k.d.Waits = fmt.Sprintf("it has %d of %d copies: no other machine can run its units", counted+1, k.d.Copies)
 			break
