@@ -54,10 +54,11 @@ func (k *decider) elect() {
 	} else if best == k.d.Holder {
 		origin = k.d.Origin
 	}
-	if k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING { // standbys that the record doesn't know
+	recovering := k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING
+	if k.promote(best, origin); recovering { // standbys that the record doesn't know go, unless they are chosen again
+		k.keepCopies()
 		k.d.Dropped = append(k.d.Dropped, slices.DeleteFunc(k.strangers(), func(id string) bool { return slices.Contains(k.d.Dropped, id) })...)
 	}
-	k.promote(best, origin)
 }
 
 // strangers are the machines that report data, and are not members.

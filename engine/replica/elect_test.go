@@ -80,3 +80,14 @@ func TestMachineWithKeptSnapshotIsStandbyAgain(t *testing.T) {
 		t.Errorf("b is no standby: %v", next)
 	}
 }
+
+func TestRestoreKeepsStandbyThatIsChosenAgain(t *testing.T) {
+	before, now := &registry.Term{Epoch: 1, Count: 1}, &registry.Term{Epoch: 2, Count: 2}
+	d := &registry.Dataset{Volumes: []string{"data"}, Copies: 2, Term: now, Started: true, Holder: "c", Phase: registry.DatasetPhase_DATASET_RECOVERING}
+	standby := &registry.DatasetCopy{Term: before, Holder: "c", HolderTerm: before, Complete: true}
+	reports := map[string]*registry.DatasetCopy{"c": {Term: now, Holder: "c", HolderTerm: before, Live: before}, "b": standby, "d": standby}
+	next := Decide(State{Dataset: d, Reports: reports, Epoch: 2, Cluster: spare{}}).Dataset
+	if !slices.Equal(next.Standbys, []string{"b"}) || !slices.Equal(next.Dropped, []string{"d"}) {
+		t.Errorf("want the standby b, and d dropped: %v", next)
+	}
+}
