@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,9 @@ const showAfter = 2 * time.Second
 // Hook is made by New.
 type Hook struct {
 	hook.Nop
+	// Dial connects to the service. A simulation replaces it before Run.
+	Dial func(context.Context) (net.Conn, error)
+
 	env            hook.Env
 	pki            string
 	fenceEnded     string
@@ -52,7 +56,7 @@ var _ hook.Reporter = (*Hook)(nil)
 // when volumes may have come or gone.
 func New(env hook.Env, pki, fenceEnded string, dir *store.Dir, volumesChanged func()) *Hook {
 	return &Hook{
-		env: env, pki: pki, fenceEnded: fenceEnded, store: dir, volumesChanged: volumesChanged,
+		Dial: dial, env: env, pki: pki, fenceEnded: fenceEnded, store: dir, volumesChanged: volumesChanged,
 		toService: make(chan struct{}, 1), toRegistry: make(chan struct{}, 1),
 		orders: map[string]*registry.Dataset{}, users: map[unit.Name]demand{}, changed: make(chan struct{}),
 	}

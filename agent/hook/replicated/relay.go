@@ -92,9 +92,13 @@ func (h *Hook) currentOrders() (orders copies.Orders, needed bool) {
 	return orders, h.listed && h.adopted && h.env.Epoch() != 0 && (len(h.orders) > 0 || err == nil)
 }
 
+func dial(ctx context.Context) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "unix", copies.Socket)
+}
+
 // talk serves one connection to the service.
 func (h *Hook) talk(ctx context.Context) error {
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", copies.Socket)
+	conn, err := h.Dial(ctx)
 	if err != nil {
 		return err
 	}
