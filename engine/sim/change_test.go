@@ -38,6 +38,13 @@ type years struct {
 	clones  []*machine
 }
 
+func newYears(quiet bool) *years {
+	return &years{
+		quiet: quiet, reboots: map[registry.MachineID]*registry.Reboot{}, told: map[string]time.Time{},
+		givenUp: map[int64]bool{}, removed: map[registry.MachineID]bool{},
+	}
+}
+
 var changes = []mishap{
 	{"address", func(_ *world, m *machine) { m.readdress() }},
 	{"reboots", func(w *world, _ *machine) { w.orderReboots() }},
@@ -48,10 +55,7 @@ var changes = []mishap{
 
 func (w *world) liveAndChange() {
 	r := w.dice("changes")
-	w.years = &years{
-		quiet: r.sometimes(2), reboots: map[registry.MachineID]*registry.Reboot{}, told: map[string]time.Time{},
-		givenUp: map[int64]bool{}, removed: map[registry.MachineID]bool{},
-	}
+	w.years = newYears(r.sometimes(2))
 	defer func() {
 		for _, c := range w.years.clones {
 			c.crash()

@@ -38,6 +38,7 @@ type machine struct {
 	dir     string    // its /run
 	disk    *disk     // what else is there
 	volumes volumes
+	pool    *pool     // nil: no volume is replicated
 	lost    time.Time // when it last ended, or the registry thought so
 
 	// The rest is for TestMachinesChange.
@@ -80,6 +81,9 @@ func (m *machine) boot() {
 	m.systemd = m.newSystemd(m)
 	m.dir, m.disk = m.newDir(), &disk{files: map[string]string{}}
 	m.say("%s boots", m.name)
+	if m.ledgers != nil {
+		m.mountPool()
+	}
 	m.start()
 	m.spread()
 }
@@ -111,6 +115,10 @@ func (m *machine) start() {
 	if m.hasData {
 		config.Hooks = func(env hook.Env) hook.List { return hook.List{volumehook.New(env, &m.volumes)} }
 		config.IsNsrun = func(string) bool { return true }
+	}
+	if m.ledgers != nil {
+		config.Hooks, config.IsNsrun = l.replicationHooks, func(string) bool { return true }
+		config.Machine.Facts = map[string]string{registry.FactPool: registry.PoolBtrfs}
 	}
 	if m.lans != nil {
 		config.Hooks, config.Machine.Software, config.Machine.OverlaySoftware = l.overlayHook, "2", "2"

@@ -23,6 +23,8 @@ var kinds = map[string]string{
 	instanceKind: instanceText,
 	firstKind:    firstText,
 	networkKind:  "[Network]\nDriver=overlay\n",
+	"cp2":        copiesText("cp2"),
+	"cp3":        copiesText("cp3"),
 	"me3":        memberText("3"),
 	"me2":        memberText("2"),
 }

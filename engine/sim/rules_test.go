@@ -68,6 +68,8 @@ func (w *world) check(c registry.Changes) {
 			}
 		case registry.FilesPrefix:
 			w.checkFile(rest, e)
+		case registry.DatasetsPrefix:
+			w.checkDataset(rest, before[e.Key], e)
 		case registry.SettingsPrefix:
 			w.noteSettings(e)
 		case registry.AssignmentsPrefix:
@@ -255,7 +257,7 @@ func (w *world) staysOn(u unit.Name, m *machine) string {
 	switch asked := max(time.Since(w.book.drained[m.id]), 0); {
 	case !w.book.drained[m.id].IsZero() && asked < slack, time.Since(w.book.wished[u]) < time.Minute:
 		return ""
-	case w.wasRemoved(m.id), m.leavesToReboot(), w.followsVolume(u, m), w.losesNothing(u, m), w.cannotJoin(u, m):
+	case w.wasRemoved(m.id), m.leavesToReboot(), w.followsVolume(u, m), w.followsHolder(u, m), w.losesNothing(u, m), w.cannotJoin(u, m):
 		return ""
 	case !silent:
 		return "which is well"

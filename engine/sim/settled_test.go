@@ -33,7 +33,7 @@ func (w *world) settled(since time.Time) {
 }
 
 func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
-	if w.awaitsReturn(u, order) || w.awaitsVolume(u) {
+	if w.awaitsReturn(u, order) || w.awaitsVolume(u) || w.awaitsCopy(u) {
 		return
 	}
 	runs := 0

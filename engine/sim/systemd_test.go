@@ -139,6 +139,7 @@ func (s *systemd) Watch(ctx context.Context, changed func(unit.Name, agent.Statu
 // becomes changes how a run is.
 func (s *systemd) becomes(u unit.Name, r *running, active string) {
 	was := r.active
+	s.writes(u, r)
 	if r.active, r.since = active, time.Now(); was == "active" {
 		s.keepsServing(u)
 	}

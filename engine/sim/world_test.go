@@ -50,6 +50,7 @@ type world struct {
 	healthy  map[unit.Name]time.Time // when instances last were; nil: there are none
 	shop     *shop                   // nil: there are no releases
 	lans     *lans                   // nil: there are no overlay networks
+	ledgers  map[string]*ledger      // by volume; nil: none is replicated
 	machines []*machine
 	dead     *machine                   // it doesn't come back; nil: all do
 	told     int                        // how much of past the rules have seen
@@ -232,16 +233,21 @@ type question struct {
 // ask asks the simulation to do something, and waits until it says that it is done.
 func (w *world) ask(ctx context.Context, q *question) error {
 	q.answered = make(chan error, 1)
-	w.mu.Lock()
-	w.asked = append(w.asked, q)
-	w.mu.Unlock()
-	w.wake()
+	w.post(q)
 	select {
 	case err := <-q.answered:
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// post is ask without the wait.
+func (w *world) post(q *question) {
+	w.mu.Lock()
+	w.asked = append(w.asked, q)
+	w.mu.Unlock()
+	w.wake()
 }
 
 // begin makes this store the registry from now on, and notes all changes in it.

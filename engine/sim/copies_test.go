@@ -1,0 +1,178 @@
+package sim
+
+import (
+	"flag"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/engine/replica"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+var copiesSeeds = flag.Uint64("copies", 150, "how many seeds TestOneWriterAndTheNewestCopy runs")
+
+// TestOneWriterAndTheNewestCopy has units write to replicated volumes, while operators move and
+// promote those, and everything goes wrong. The rules are in copies_rules_test.go.
+//
+//test:norace it simulates many clusters
+//test:slow it simulates many clusters
+func TestOneWriterAndTheNewestCopy(t *testing.T) {
+	tale{"TestOneWriterAndTheNewestCopy", (*world).liveWithCopies}.try(t, *copiesSeeds)
+}
+
+// copiesText is a unit whose volume has the name of its kind, which ends with the number of copies.
+func copiesText(kind string) string {
+	return "[Service]\nExecStart=/usr/bin/nsrun run -v " + kind + ":/data db\n[X-Cluster]\nMaxLoss=30s\nCopies=" + kind[2:] + "\n"
+}
+
+var copyMishaps = []mishap{
+	{"volume move", func(w *world, m *machine) { w.moveVolume(w.someVolume(), m) }},
+	{"volume promote", func(w *world, _ *machine) { w.promote(w.someVolume()) }},
+	{"holder's power cut", func(w *world, _ *machine) { w.strikeHolder(mishaps[0]) }},
+	{"holder's partition", func(w *world, _ *machine) { w.strikeHolder(mishaps[1]) }},
+	{"blocked streams", func(w *world, m *machine) {
+		m.pool.blocked = time.Now().Add(w.dice("blocked").upTo(2 * time.Minute))
+		w.say("%s: streams are blocked for %v", m.name, time.Until(m.pool.blocked).Round(time.Second))
+	}},
+	{"busy keeper", func(w *world, m *machine) {
+		m.pool.keeper.busy = time.Now().Add(w.dice("busy").upTo(20 * time.Second))
+		w.say("%s: the keeper is busy for %v", m.name, time.Until(m.pool.keeper.busy).Round(time.Second))
+	}},
+	{"keeper's crash", func(w *world, m *machine) {
+		w.say("%s: the keeper crashes", m.name)
+		m.startKeeper()
+	}},
+	{"reboots", func(w *world, _ *machine) {
+		if w.years != nil {
+			w.orderReboots()
+		}
+	}},
+}
+
+func (w *world) liveWithCopies() {
+	const troubled = 3 * time.Minute
+	r := w.dice("copies")
+	w.ledgers = map[string]*ledger{}
+	restores := r.sometimes(2)
+	if !restores {
+		w.years = newYears(false)
+	}
+	w.found()
+	for _, m := range w.machines {
+		m.enlist()
+	}
+	for _, kind := range pick(r, []string{"cp2"}, []string{"cp2"}, []string{"cp3"}, []string{"cp2", "cp3"}) {
+		u := unit.Name(kind + ".service")
+		w.ledgers[kind], w.names = &ledger{}, append(w.names, u)
+		w.after(r.upTo(10*time.Second), func() { w.submit(u) })
+	}
+	w.keepWriting()
+	for range r.IntN(4) {
+		c, u := commands[pick(r, 0, 1, 1, 2, 4)], pick(r, w.names...) // none destroys or breaks it
+		w.after(r.upTo(troubled), func() { w.order(c.text, u, c.do) })
+	}
+	for range 2 + r.IntN(12) {
+		what, m := pick(r, copyMishaps[r.IntN(len(copyMishaps))], copyMishaps[0]), pick(r, w.machines...)
+		w.after(r.upTo(troubled-10*time.Second), func() { what.do(w, m) })
+	}
+	if restores {
+		w.after(r.upTo(time.Minute), func() { w.backUp(r.upTo(troubled - time.Minute)) })
+	}
+	w.suffer(troubled)
+	for _, m := range w.machines {
+		m.pool.blocked, m.pool.keeper.busy = time.Time{}, time.Time{}
+	}
+	w.run(time.Minute)
+	for end := time.Now().Add(10 * rebootLimit); !restores && w.changing() && time.Now().Before(end) && !w.endless; {
+		w.run(time.Second)
+	}
+	w.adopt()
+	w.run(time.Second)
+	for _, u := range w.names {
+		if w.unitNow(u).Target != registry.Target_LAUNCHED { // it was stopped, or the backup lacks it
+			w.submit(u)
+		}
+	}
+	for range 3 {
+		w.run(20 * time.Second)
+		w.followAdvice()
+	}
+	if w.dead != nil {
+		w.run(replica.ReplaceAfter)
+	}
+	since := time.Now()
+	if w.run(100 * time.Second); !w.endless {
+		w.settled(since)
+		w.copiesSettled()
+	}
+}
+
+func (w *world) volumeNames() []string { return slices.Sorted(maps.Keys(w.ledgers)) }
+func (w *world) someVolume() string    { return pick(w.dice("volume"), w.volumeNames()...) }
+
+func (w *world) strikeHolder(with mishap) {
+	if d := w.datasetNow(w.someVolume()); d != nil {
+		with.do(w, w.machineOf(registry.MachineID(d.Holder)))
+	}
+}
+
+// datasetNow is a volume's record; nil if there is none.
+func (w *world) datasetNow(volume string) *registry.Dataset {
+	return datasetIn(w.latest[registry.DatasetKey(volume)])
+}
+
+func datasetIn(rec registry.Record) *registry.Dataset {
+	if rec.Key == "" {
+		return nil
+	}
+	d, err := registry.Decode[registry.Dataset](rec)
+	if err != nil {
+		panic(err)
+	}
+	return d
+}
+
+// wish changes a volume's record as the API does, if that agrees.
+func (w *world) wish(text, volume string, agrees func(*registry.Dataset) bool) {
+	key := registry.DatasetKey(volume)
+	if d := w.datasetNow(volume); d != nil && agrees(d) {
+		if _, err := w.commit([]registry.Guard{{Key: key, Modified: w.latest[key].Modified}}, d.Puts(volume)); err == nil {
+			w.say("operator: %s", text)
+		}
+	}
+}
+
+func (w *world) moveVolume(volume string, to *machine) {
+	w.wish("volume move "+volume+" "+to.name, volume, func(d *registry.Dataset) bool {
+		d.MoveTo, d.Declined = string(to.id), ""
+		elsewhere := d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != d.MoveTo && d.Holder != d.MoveTo
+		return !d.InElection() && !elsewhere && w.machineOf(registry.MachineID(d.Holder)).there()
+	})
+}
+
+func (w *world) promote(volume string) {
+	w.wish("volume promote "+volume, volume, func(d *registry.Dataset) bool {
+		d.AcceptLoss = true
+		return d.InElection()
+	})
+}
+
+// followAdvice gives the commands that the records of waiting volumes name. A machine whose
+// clusterd was stopped before it died needs a confirmation, too.
+func (w *world) followAdvice() {
+	for _, volume := range w.volumeNames() {
+		switch waits := w.datasetNow(volume).GetWaits(); {
+		case strings.Contains(waits, "clusterctl volume promote"):
+			w.promote(volume)
+		case w.dead != nil && (strings.HasSuffix(waits, "confirm-dead "+w.dead.name) || w.latest[registry.AwayKey(w.dead.id)].Key != ""):
+			w.write(func() { w.say("operator: confirm-dead %s", w.dead.name) }, func() []registry.Op {
+				mark := &registry.Away{SinceUnixMs: time.Now().UnixMilli(), Shutdown: true, ConfirmedBy: "operator"}
+				return []registry.Op{{Key: registry.AwayKey(w.dead.id), Value: registry.Encode(mark)}}
+			})
+		}
+	}
+}
