@@ -112,6 +112,11 @@ func BenchmarkReplicatedFaults(b *testing.B) {
 	c := ownCluster(b, lab.Options{Name: "datafaults"})
 	c.push(databasesImage)
 	c.startDatabases("db", "write", "Copies=2")
+	_, standby := c.inSync("db-pg")
+	c.eventually("the copy is from after initdb, which survives no power cut", copyFailover, func() (string, bool) {
+		found, _ := c.on(standby, "sh", "-c", "ls /var/lib/nsrun/pool/*/snapshots/*/db-lite/db")
+		return found, strings.Count(found, "/db-lite/db\n") > 1 // the newest may be incomplete
+	})
 	random := rand.New(rand.NewPCG(*seed, 0))
 	figures := map[string][]float64{}
 	for round := range *dataRounds {

@@ -3,6 +3,7 @@ package unit
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/clusterd/clusterd/unit/option"
 )
@@ -84,4 +85,14 @@ func (f *File) backupSecrets(n Name) []Secret {
 	}
 	v, _ := f.Last(clusterSection, "Backup")
 	return []Secret{{Name: o.Backup().Secret, Optional: true, ForBackup: true, Line: v.Line}}
+}
+
+// OnlyForBackup returns the secret that Backup= uses and the unit itself does not; empty: there is none.
+func (f *File) OnlyForBackup(n Name) string {
+	for _, s := range f.backupSecrets(n) {
+		if !slices.ContainsFunc(f.Secrets(n), func(own Secret) bool { return own.Name == s.Name && !own.ForBackup }) {
+			return s.Name
+		}
+	}
+	return ""
 }

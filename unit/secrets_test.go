@@ -57,3 +57,15 @@ func TestNamesOfSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyForBackup(t *testing.T) {
+	for credential, want := range map[string]string{"db-password": "backup", "backup": ""} {
+		f, err := Parse("db.service", []byte("[Service]\nExecStart=nsrun run -v data:/data db\nLoadCredential="+credential+"\n[X-Cluster]\nBackup=daily\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := f.OnlyForBackup("db.service"); got != want {
+			t.Errorf("with the credential %s: got %q, want %q", credential, got, want)
+		}
+	}
+}

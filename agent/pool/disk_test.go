@@ -58,12 +58,21 @@ func TestAPoolStaysOnItsDisk(t *testing.T) {
 		must(t, err)
 	}
 
+	must(t, os.MkdirAll(dir+"/srv/www", 0o755))
+	refused(t, newDir(t), dir+"/srv", "has other files")
+
 	inside := newDir(t)
 	_, err = Open(inside, dir+"/data")
 	must(t, err)
 	must(t, Create(inside+"/nested"))
 	_, err = Stat(dir + "/data/nested")
 	must(t, err)
+
+	// As if the directory's own disk were not mounted.
+	must(t, unix.Unmount(inside, 0))
+	must(t, os.Rename(dir+"/data", dir+"/away"))
+	must(t, os.Mkdir(dir+"/data", 0o755))
+	refused(t, inside, dir+"/data", "is not the pool that this machine had")
 }
 
 func TestPoolTakesNoDiskThatIsInUse(t *testing.T) {

@@ -31,8 +31,8 @@ type command struct {
 	IgnoreFailure bool
 }
 
-// ErrNotReady says that a twin ended before it was ready.
-var ErrNotReady = errors.New("it ended before it was ready")
+// ErrJobFailed says of a start that the twin ended before it was ready.
+var ErrJobFailed = errors.New("systemd's job failed")
 
 // NewTwin reads a service's settings. Close must follow.
 func NewTwin(ctx context.Context, of unit.Name) (_ *Twin, err error) {
@@ -63,7 +63,7 @@ func NewTwin(ctx context.Context, of unit.Name) (_ *Twin, err error) {
 		err = errors.Join(t.bus.property(ctx, path, serviceIface, "ExecStart", &starts),
 			inherit[[]string](ctx, t, path, "Environment"), inherit[[]file](ctx, t, path, "EnvironmentFiles"),
 			inherit[[]loaded](ctx, t, path, "LoadCredential"), inherit[[]literal](ctx, t, path, "SetCredential"),
-			inherit[uint64](ctx, t, path, "MemoryMax"), inherit[uint64](ctx, t, path, "LimitNOFILE"), inherit[uint64](ctx, t, path, "LimitNOFILESoft"))
+			inherit[string](ctx, t, path, "WorkingDirectory"), inherit[uint64](ctx, t, path, "MemoryMax"), inherit[uint64](ctx, t, path, "LimitNOFILE"), inherit[uint64](ctx, t, path, "LimitNOFILESoft"))
 	}
 	if err != nil {
 		t.Close()
@@ -78,7 +78,9 @@ func NewTwin(ctx context.Context, of unit.Name) (_ *Twin, err error) {
 func inherit[T any](ctx context.Context, t *Twin, path dbus.ObjectPath, name string) error {
 	var value T
 	err := t.bus.property(ctx, path, serviceIface, name, &value)
-	t.properties = append(t.properties, property{name, dbus.MakeVariant(value)})
+	if v := dbus.MakeVariant(value); v.Value() != "" { // systemd refuses the empty directory that it reports
+		t.properties = append(t.properties, property{name, v})
+	}
 	return err
 }
 
@@ -107,10 +109,10 @@ func (t *Twin) Start(ctx context.Context, name, owner string, start, cleanUp []s
 // Stop returns once the twin has ended.
 func (t *Twin) Stop(ctx context.Context, name string) error {
 	err := t.await(ctx, "StopUnit", name, "replace")
-	if gone := (dbus.Error{}); errors.As(err, &gone) && gone.Name == "org.freedesktop.systemd1.NoSuchUnit" {
+	if gone := (dbus.Error{}); errors.As(err, &gone) && gone.Name == "org.freedesktop.systemd1.NoSuchUnit" || err == nil {
 		return nil
 	}
-	return err
+	return fmt.Errorf("stop %s: %w", name, err)
 }
 
 // await makes a job, and waits for its result.
@@ -131,7 +133,7 @@ func (t *Twin) await(ctx context.Context, method string, args ...any) error {
 			case s.Body[3] == "done":
 				return nil
 			default:
-				return ErrNotReady
+				return ErrJobFailed
 			}
 		}
 	}

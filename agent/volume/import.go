@@ -120,17 +120,10 @@ func explainImport(err error) error {
 	return fmt.Errorf("%w; nothing was changed", err)
 }
 
-// newStaging makes a staging directory in parent, which is locked until the file is closed. It also
-// removes those that killed imports have left.
+// newStaging makes a staging directory in parent, which is locked until the file is closed.
 func (s *Store) newStaging(parent string) (*os.File, error) {
-	var abandoned []*os.File
-	defer func() { // without the store's lock: it may take long
-		for _, f := range abandoned {
-			_ = store.RemoveTree(f.Name()) // the next import tries again
-			f.Close()
-		}
-	}()
-	unlock, err := s.dir.Lock() // so that no other import sees the new directory before it is locked
+	_ = RemoveAbandoned(s.dir, parent) // the next import tries again
+	unlock, err := s.dir.Lock()        // so that nobody sees the new directory before it is locked
 	if err != nil {
 		return nil, err
 	}
@@ -138,23 +131,27 @@ func (s *Store) newStaging(parent string) (*os.File, error) {
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return nil, err
 	}
-	entries, err := os.ReadDir(parent)
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), stagingPrefix) {
-			continue
-		}
-		if f, err := lockDir(filepath.Join(parent, e.Name())); err == nil {
-			abandoned = append(abandoned, f)
-		}
-	}
 	dir, err := os.MkdirTemp(parent, stagingPrefix)
 	if err != nil {
 		return nil, err
 	}
 	return lockDir(dir)
+}
+
+// RemoveAbandoned removes the staging directories in parent that no import is using.
+func RemoveAbandoned(dir *store.Dir, parent string) error {
+	found, err := filepath.Glob(filepath.Join(parent, stagingPrefix+"*"))
+	for _, staging := range found {
+		unlock, failed := dir.Lock()
+		if failed != nil {
+			return failed
+		}
+		f, inUse := lockDir(staging)
+		if unlock(); inUse == nil { // without the store's lock: it may take long
+			err = errors.Join(err, store.RemoveTree(staging), f.Close())
+		}
+	}
+	return err
 }
 
 func lockDir(dir string) (*os.File, error) {

@@ -54,6 +54,7 @@ type BackupChecked struct {
 	UnderWay bool           `json:"underWay,omitempty"` // the rest is not known yet
 	Unit     unit.Name      `json:"unit"`
 	Backups  []VolumeBackup `json:"backups"`           // of all the unit's volumes
+	Empty    []string       `json:"empty,omitempty"`   // its volumes that have no backup, and were empty in the check
 	Failure  string         `json:"failure,omitempty"` // empty: the container became healthy
 	Output   string         `json:"output,omitempty"`  // its last lines, after a failure
 }

@@ -99,9 +99,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			}
 		}
 		about.StopsWith = runs.StopsWith(name)
-		if all := runs.Secrets(name); len(all) > 0 && all[len(all)-1].ForBackup {
-			about.BackupSecret = all[len(all)-1].Name
-		}
+		about.BackupSecret = runs.OnlyForBackup(name)
 		about.activates, _ = f.Activated(name)
 		for _, required := range runs.Required(name) {
 			if u := name.Companion(required); unit.MakesVolume(u) {

@@ -11,7 +11,7 @@ import (
 )
 
 // kept are the flags that only describe the inside of a container. All others are left out.
-var kept = strings.Fields(`env env-file entrypoint workdir user group-add hostname tz init stop-signal tmpfs read-only
+var kept = strings.Fields(`env env-file env-host entrypoint workdir user group-add hostname tz init stop-signal tmpfs read-only
 	read-only-tmpfs shm-size cap-add cap-drop security-opt userns sysctl systemd secret add-host no-healthcheck
 	health-cmd health-timeout health-start-period health-start-interval`)
 
@@ -66,6 +66,14 @@ func (c *Container) add(g run.Given) (err error) {
 	return err
 }
 
+// Image is as it is written.
+func (c *Container) Image() string { return c.rest[0] }
+
+// HasHealthCommand says that the unit has a health check of its own.
+func (c *Container) HasHealthCommand() bool {
+	return slices.ContainsFunc(c.flags, func(flag string) bool { return strings.HasPrefix(flag, "--health-cmd=") })
+}
+
 // Volumes returns the named volumes, as they are written.
 func (c *Container) Volumes() (names []string) {
 	for _, v := range c.volumes {
@@ -79,8 +87,11 @@ func (c *Container) Volumes() (names []string) {
 // Commands returns the command that starts the second container, and is ready once that is healthy,
 // and the command that removes it. Named volumes are replaced by dirs; those without one are empty.
 func (c *Container) Commands(name string, dirs map[string]string) (start, remove []string) {
-	start = append([]string{c.program, "run", "--name=" + name, "--replace", "--network=none", "--pull=never", "--sdnotify=healthy", "--health-interval=2s"}, c.flags...)
+	start = append([]string{c.program, "run", "--name=" + name, "--rm", "--replace", "--network=none", "--pull=never", "--sdnotify=healthy", "--health-interval=2s"}, c.flags...)
 	for _, v := range c.volumes {
+		if source := path.Clean(v.Source) + "/"; strings.HasPrefix(source, "/run/") || strings.HasPrefix(source, "/var/run/") {
+			v.Source = "" // the sockets of other services work in a read-only mount, too
+		}
 		mount := v.Target
 		if source := dirs[v.Name] + v.Source; source != "" {
 			mount = source + ":" + v.Target

@@ -10,6 +10,7 @@ func TestCommands(t *testing.T) {
 		{"the volume is the restored one", "nsrun run --name=db -v pg:/data -e A=${B} db serve -v x", "--env=A=${B} --volume=/restored/pg:/data db serve -v x"},
 		{"nothing leads outside", "docker run -d -p 80:80 --network shop --ip 10.0.0.1 --device /dev/sda --ipc host --pod p --health-on-failure kill db", "2s db"},
 		{"the machine's directories are read-only", "nsrun run -v /etc/db:/etc/db --mount type=bind,source=/log,target=/log db", "--volume=/etc/db:/etc/db:ro --volume=/log:/log:ro db"},
+		{"it gets no socket of a service", "nsrun run -v /run/mysqld:/run/mysqld:ro db", "2s --volume=/run/mysqld db"},
 		{"other volumes are new", "nsrun run -v cache:/cache:ro --mount source=pg,target=/data,readonly db", "--volume=/cache --volume=/restored/pg:/data:ro db"},
 		{"memory and secrets stay", "nsrun run --mount type=tmpfs,target=/t --read-only --secret pw ${IMAGE}", "--mount=type=tmpfs,target=/t --read-only --secret=pw ${IMAGE}"},
 		{"a variable may name the live volume", "nsrun run -v ${DATA}:/data db", "a variable hides what -v=${DATA}:/data mounts"},
@@ -29,4 +30,18 @@ func TestCommands(t *testing.T) {
 			t.Errorf("%s: got %s, want it to end in %s", row.name, got, row.want)
 		}
 	}
+}
+
+func FuzzRead(f *testing.F) {
+	f.Add("-v pg:/data --mount source=pg,target=/d -p80:80 --network host db")
+	f.Fuzz(func(t *testing.T, args string) {
+		c, err := Read(strings.Fields("nsrun run " + args))
+		if err != nil {
+			return
+		}
+		start, _ := c.Commands("check", nil)
+		if again, err := Read(start); err == nil && len(again.Volumes()) > 0 {
+			t.Fatalf("%q still mounts %q", start, again.Volumes())
+		}
+	})
 }

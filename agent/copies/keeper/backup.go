@@ -89,7 +89,7 @@ func (d *dataset) sendBackups(ctx context.Context, o order, volumes []string, in
 	if err := d.keeper.prepareRepository(ctx, repo); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(d.backupPath(""), 0o700); err != nil {
+	if err := errors.Join(d.removeBackupLeftovers(), os.MkdirAll(d.backupPath(""), 0o700)); err != nil {
 		return nil, err
 	}
 	if err := pool.Snapshot(d.live(), d.backupPath("snapshot")); err != nil {
@@ -165,10 +165,10 @@ func (d *dataset) restoreBackup(ctx context.Context, in api.BackupRestore) (api.
 }
 
 func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore) (restic.Snapshot, error) {
-	if err := d.checkRestorable(in); err != nil {
+	if err := errors.Join(d.checkRestorable(in), d.removeBackupLeftovers()); err != nil {
 		return restic.Snapshot{}, err
 	}
-	from, latest, err := d.unpackBackup(ctx, o, in.Volume, in.ID)
+	from, latest, err := d.unpackBackup(ctx, o, in.Volume, in.ID, 0)
 	if err == nil {
 		err = d.swapInBackup(in)
 	}
@@ -180,7 +180,7 @@ func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore
 }
 
 // unpackBackup writes a volume's backup into restoreDir: the one whose ID begins with id, or the latest.
-func (d *dataset) unpackBackup(ctx context.Context, o order, volume, id string) (from, latest restic.Snapshot, err error) {
+func (d *dataset) unpackBackup(ctx context.Context, o order, volume, id string, spareBytes int64) (from, latest restic.Snapshot, err error) {
 	repo, err := d.repository(o)
 	if err != nil {
 		return from, latest, err
@@ -196,7 +196,7 @@ func (d *dataset) unpackBackup(ctx context.Context, o order, volume, id string) 
 		return from, latest, fmt.Errorf("%d backups of volume %s have the ID %s; see restic snapshots --tag %[2]s", len(matches), volume, id)
 	}
 	from, latest = matches[len(matches)-1], all[len(all)-1]
-	if err := d.makeRoom(ctx, repo, from.ID); err != nil {
+	if err := d.makeRoom(ctx, repo, from.ID, spareBytes); err != nil {
 		return from, latest, err
 	}
 	if err := repo.Restore(ctx, from.ID, d.restoreDir()); err != nil {
@@ -209,17 +209,17 @@ func (d *dataset) unpackBackup(ctx context.Context, o order, volume, id string) 
 }
 
 // makeRoom refuses a backup that would fill the pool, to which units are writing.
-func (d *dataset) makeRoom(ctx context.Context, repo *restic.Repository, id string) error {
+func (d *dataset) makeRoom(ctx context.Context, repo *restic.Repository, id string, spareBytes int64) error {
 	size, err := repo.Size(ctx, id)
 	if err != nil {
 		return err
 	}
 	p, err := d.keeper.openPool()
 	if err == nil {
-		err = p.Reserve(size)
+		err = p.Reserve(size + spareBytes)
 	}
 	if err != nil {
-		return fmt.Errorf("the backup needs %d MiB: %w", size>>20, err)
+		return fmt.Errorf("it needs %d MiB: %w", (size+spareBytes)>>20, err)
 	}
 	return os.MkdirAll(d.restoreDir(), 0o700)
 }

@@ -220,7 +220,7 @@ func (d *dataset) awaitBackupJob(ctx context.Context, volume string) (context.Co
 		if err == nil && (d.order.Backup == nil || !slices.Contains(d.order.Volumes, volume)) {
 			err = api.Conflict("this machine has no order to back up volume %s; try again", volume)
 		}
-		if err == nil && d.backups.job == nil && d.backups.tidy && (d.order.inUse || time.Now().After(end)) {
+		if err == nil && d.backups.job == nil && (d.order.inUse || time.Now().After(end)) {
 			defer d.mu.Unlock()
 			d.planBackup(ctx)
 			ctx, job := d.beginBackupJob(ctx)

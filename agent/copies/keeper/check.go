@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -12,11 +13,18 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/copies"
+	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/systemd"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/isolate"
+)
+
+const (
+	// checkRoomBytes must be free in the pool besides a backup, for what both containers write.
+	checkRoomBytes = 768 << 20
+	checkStopMax   = 2 * time.Minute
 )
 
 // check is a unit's container, to be started a second time on restored backups.
@@ -52,19 +60,27 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 	}
 	defer c.twin.Close()
 	out.Unit = c.unit
+	select { // two checks would count the same free space
+	case d.keeper.checking <- struct{}{}:
+		defer func() { <-d.keeper.checking }()
+	case <-ctx.Done():
+		return out, context.Cause(ctx)
+	}
+	if err := d.removeBackupLeftovers(); err != nil {
+		return out, err
+	}
 	dirs := map[string]string{}
-	for _, written := range c.container.Volumes() {
+	for _, written := range slices.Sorted(maps.Keys(c.volumes)) {
 		volume := c.volumes[written]
 		if !slices.Contains(o.Volumes, volume) || volume != in.Volume && !d.hasHadData(volume) {
+			out.Empty = append(out.Empty, written)
 			continue
 		}
-		if dirs[written] = filepath.Join(d.restoreDir(), volume); exists(dirs[written]) { // it is mounted twice
-			continue
-		}
-		from, _, err := d.unpackBackup(ctx, o, volume, "")
+		from, _, err := d.unpackBackup(ctx, o, volume, "", checkRoomBytes)
 		if err != nil {
 			return out, err
 		}
+		dirs[written] = filepath.Join(d.restoreDir(), volume)
 		out.Backups = append(out.Backups, api.VolumeBackup{Volume: volume, ID: from.ID, Time: from.Time})
 	}
 	name, began := "cluster-check-"+d.name, time.Now()
@@ -72,12 +88,12 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 	limited, cancel := context.WithTimeout(ctx, in.Timeout)
 	defer cancel()
 	switch err = c.twin.Start(limited, name+".service", copies.Unit, start, remove); {
-	case errors.Is(err, systemd.ErrNotReady):
+	case errors.Is(err, systemd.ErrJobFailed):
 		out.Failure, err = "the container ended before it was healthy", nil
 	case errors.Is(err, context.DeadlineExceeded):
 		out.Failure, err = fmt.Sprintf("the container was not healthy in %v: %s", in.Timeout, d.keeper.lastHealth(name)), nil
 	}
-	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), answerMax)
+	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), checkStopMax)
 	defer cancel()
 	err = errors.Join(err, c.twin.Stop(ctx, name+".service"))
 	if out.Failure != "" {
@@ -86,30 +102,54 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 	return out, err
 }
 
-// findCheck takes the first of the units whose container mounts the volume.
+// findCheck takes the first of the units whose container mounts the volume, and can be checked.
 func (k *keeper) findCheck(ctx context.Context, in api.BackupCheck) (*check, error) {
 	var refused error
-	for _, name := range in.Units {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(in.Units))) {
 		twin, err := systemd.NewTwin(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		c := &check{unit: name, twin: twin, volumes: map[string]string{}}
-		if c.container, err = isolate.Read(twin.Command); err == nil {
-			mounts := false
-			for _, written := range c.container.Volumes() {
-				c.volumes[written], _ = k.store.FindVolume(written) // one that is missing has no backup
-				mounts = mounts || c.volumes[written] == in.Volume
-			}
-			if mounts {
-				return c, nil
-			}
-		} else if len(twin.Command) > 0 && !unit.MakesVolume(name) {
+		mounts, err := k.readCheck(c, in.Volume)
+		if mounts && err == nil {
+			return c, nil
+		}
+		if twin.Close(); err != nil {
 			refused = errors.Join(refused, fmt.Errorf("%s: %w", name, err))
 		}
-		twin.Close()
 	}
 	return nil, cmp.Or(refused, errors.New("no unit that is loaded here runs a container with the volume; load or start its unit"))
+}
+
+// readCheck completes a check, and says whether its container mounts a volume.
+func (k *keeper) readCheck(c *check, volume string) (mounts bool, err error) {
+	if len(c.twin.Command) == 0 || unit.MakesVolume(c.unit) {
+		return false, nil
+	}
+	if c.container, err = isolate.Read(c.twin.Command); err != nil {
+		return false, err
+	}
+	for _, written := range c.container.Volumes() {
+		c.volumes[written], _ = k.store.FindVolume(written) // one that is missing has no backup
+		mounts = mounts || c.volumes[written] == volume
+	}
+	if !mounts || strings.Contains(c.container.Image(), "$") {
+		return mounts, nil
+	}
+	images, err := image.Open(k.store.Images())
+	if err != nil {
+		return true, err
+	}
+	ref, err := images.Aliased(c.container.Image())
+	if err != nil {
+		return true, err
+	}
+	img, err := images.Find(ref)
+	if err == nil && !c.container.HasHealthCommand() && !img.Config.Healthcheck.Exists() {
+		err = errors.New("it has no health check; give it HealthCmd=")
+	}
+	return true, err
 }
 
 func (k *keeper) lastHealth(container string) string {

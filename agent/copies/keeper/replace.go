@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/pool"
+	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/history"
 )
@@ -102,10 +103,11 @@ func (d *dataset) exchange(volumes []string) (kept history.Snapshot, err error) 
 	return kept, nil
 }
 
-// removeUnfinished deletes what a crash during a restore has left. The lock is held.
+// removeUnfinished deletes what an interrupted restore or import has left, also on a former holder.
+// The lock is held.
 func (d *dataset) removeUnfinished() error {
 	if !d.serves {
 		return nil
 	}
-	return os.RemoveAll(d.replacementDir())
+	return errors.Join(os.RemoveAll(d.replacementDir()), volume.RemoveAbandoned(d.keeper.store, d.live()))
 }

@@ -99,6 +99,7 @@ type keeper struct {
 	secrets    string
 
 	initializing chan struct{} // full while a backup repository is created
+	checking     chan struct{} // full while a backup is checked
 
 	opening sync.Mutex
 	disk    string     // that the pool is to be on
@@ -112,7 +113,7 @@ type keeper struct {
 
 func newKeeper(dir *store.Dir, port int, log *slog.Logger) *keeper {
 	return &keeper{store: dir, port: port, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: copies.Reports{},
-		initializing: make(chan struct{}, 1)}
+		initializing: make(chan struct{}, 1), checking: make(chan struct{}, 1)}
 }
 
 // talk serves one connection of clusterd.

@@ -65,6 +65,9 @@ It exits with 1 if the container ends, or is not healthy in time.`,
 		for _, b := range result.Backups {
 			fmt.Fprintf(p.Stdout, "Volume %s: backup %.8s of %s\n", b.Volume, b.ID, output.LocalTime(b.Time, time.DateTime))
 		}
+		for _, volume := range result.Empty {
+			fmt.Fprintf(p.Stdout, "Volume %s: no backup; empty in the check\n", volume)
+		}
 		if result.Failure != "" {
 			fmt.Fprint(p.Stderr, output.PrintableLines(result.Output))
 			return cli.Failure(api.ExitFailed, "volume check %s: %s on the backup: %s", args[0], result.Unit, result.Failure)

@@ -3,6 +3,7 @@ package volumes
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"sync"
 	"time"
@@ -93,10 +94,10 @@ func (h handlers) importVolume(r *route.Request, in api.VolumeImport) error {
 func (h handlers) checkStillHeld(ctx context.Context, v api.Volume) error {
 	p, err := h.Fresh(ctx)
 	if err != nil {
-		return err
+		return fmt.Errorf("the data is on %s, but may miss a move that has begun meanwhile: %w", v.Called(), err)
 	}
 	if d := p.Datasets()[v.Name]; d.GetHolder() != string(v.Machine) || d.Phase != registry.DatasetPhase_DATASET_SERVING {
-		return api.Conflict("the volume has left %s during the import, and may have its former content; import it again", v.Called())
+		return api.Conflict("the volume began to leave %s during the import, and may have its former content; import it again", v.Called())
 	}
 	return nil
 }
