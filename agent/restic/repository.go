@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -97,9 +98,17 @@ func (r *Repository) Backup(ctx context.Context, dir, volume, history, parent st
 	return summary.ID, err
 }
 
-// Restore writes a snapshot to dir/VOLUME.
+// Restore writes a snapshot to dir/VOLUME. Sparse files stay sparse with restic 0.15 or later.
 func (r *Repository) Restore(ctx context.Context, id, dir string) error {
-	_, err := r.run(ctx, "/", "restore", "--quiet", "--no-lock", "--target="+dir, id)
+	help, err := r.run(ctx, "/", "restore", "--help")
+	if err != nil {
+		return err
+	}
+	args := []string{"restore", "--quiet", "--no-lock", "--target=" + dir, id}
+	if bytes.Contains(help, []byte("--sparse")) {
+		args = append(args, "--sparse")
+	}
+	_, err = r.run(ctx, "/", args...)
 	return err
 }
 
@@ -141,13 +150,43 @@ func (r *Repository) cause(said string) string {
 			said = strings.ReplaceAll(said, strings.TrimPrefix(value, "s3:"), "$"+name)
 		}
 	}
-	var asJSON struct{ Message string } // newer versions follow --json for errors, too
 	lines := strings.Split(strings.TrimSpace(said), "\n")
 	line := lines[max(0, slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "Fatal: ") }))]
-	if json.Unmarshal([]byte(line), &asJSON) == nil && asJSON.Message != "" {
-		line, _, _ = strings.Cut(asJSON.Message, "\n")
+	line = fromJSON(line)
+	if where, _, is := strings.Cut(line, "unable to start the sftp session"); is {
+		why := "ssh has ended" // restic sometimes exits before it has passed ssh's message on
+		for _, l := range lines {
+			if text, is := strings.CutPrefix(l, "subprocess ssh: "); is {
+				why = strings.TrimRight(text, ".\r")
+			}
+		}
+		line = where + why + "; check that root on this machine can log in there with sftp, without a prompt"
 	}
 	return strings.ToValidUTF8(fmt.Sprintf("%.300s", strings.ReplaceAll(line, "Fatal: ", "")), "?")
+}
+
+// fromJSON makes text of a message that restic has written for --json. Others stay as they are.
+func fromJSON(line string) string {
+	var m struct {
+		Message, Item string
+		Error         struct {
+			Message string
+			Err     syscall.Errno // older versions have only this
+		}
+	}
+	_ = json.Unmarshal([]byte(line), &m) // a field of another type stays empty
+	switch {
+	case m.Message != "":
+		line, _, _ = strings.Cut(m.Message, "\n")
+	case m.Item != "":
+		line = fmt.Sprintf("read %.150s", m.Item)
+		if m.Error.Err != 0 {
+			line += ": " + m.Error.Err.Error()
+		} else if i := strings.LastIndex(m.Error.Message, ": "); i >= 0 { // before it, the path is repeated
+			line += m.Error.Message[i:]
+		}
+	}
+	return line
 }
 
 // failure is an exit of restic with an error.

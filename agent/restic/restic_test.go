@@ -1,7 +1,9 @@
 package restic
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -45,6 +47,35 @@ func TestCauseHasNoKeys(t *testing.T) {
 	repo := Repository{values: map[string]string{"AWS_ACCESS_KEY_ID": "AKIA1"}}
 	if got := repo.cause("retrying\nFatal: no key AKIA1\nmore\n"); got != "no key $AWS_ACCESS_KEY_ID" {
 		t.Error(got)
+	}
+}
+
+func TestCause(t *testing.T) {
+	const sftp = "Fatal: unable to open repository at sftp:h:/r: unable to start the sftp session, error: EOF\n"
+	for _, row := range []struct{ name, said, want string }{
+		{"ssh says why", "subprocess ssh: Host key verification failed.\r\n" + sftp, "unable to open repository at sftp:h:/r: Host key verification failed; check that root"},
+		{"ssh's message is lost", sftp, "unable to open repository at sftp:h:/r: ssh has ended; check that root"},
+		{"restic 0.14 can't read a file", `{"message_type":"error","error":{"Op":"lstat","Path":"/v/f","Err":5},"item":"/v/f"}`, "read /v/f: input/output error"},
+		{"restic 0.18 can't read a file", `{"message_type":"error","error":{"message":"lstat /v/f: input/output error"},"item":"/v/f"}`, "read /v/f: input/output error"},
+		{"a fatal error as JSON", `{"message_type":"exit_error","message":"Fatal: wrong password\nmore"}`, "wrong password"},
+	} {
+		if got := new(Repository).cause(row.said); !strings.HasPrefix(got, row.want) {
+			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
+		}
+	}
+}
+
+func TestRestoreIsSparseWhereResticCan(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	for help, want := range map[string]bool{"--target": false, "--sparse": true} {
+		script := fmt.Sprintf("#!/bin/sh\necho %s\necho \"$@\" >%s/args\n", help, dir)
+		if err := errors.Join(os.WriteFile(dir+"/restic", []byte(script), 0o755), new(Repository).Restore(t.Context(), "id", dir)); err != nil {
+			t.Fatal(err)
+		}
+		if args, _ := os.ReadFile(dir + "/args"); strings.Contains(string(args), "--sparse") != want {
+			t.Errorf("with %s in its help, restic got %s", help, args)
+		}
 	}
 }
 
