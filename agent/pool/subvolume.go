@@ -101,6 +101,9 @@ func finish(cmd *exec.Cmd) error {
 		return nil
 	}
 	text := strings.TrimSpace(said.String())
+	if cmd.ProcessState != nil && !cmd.ProcessState.Exited() {
+		text = "" // it was killed, so its last message is not the cause
+	}
 	last := strings.TrimPrefix(text[strings.LastIndex(text, "\n")+1:], "ERROR: ")
 	return fmt.Errorf("%s: %s", cmd.Args[0], cmp.Or(last, err.Error()))
 }
