@@ -64,6 +64,7 @@ func (k *keeper) fromHolder(handle func(*dataset, http.ResponseWriter, *http.Req
 
 // answer lists the snapshots.
 func (d *dataset) answer(w http.ResponseWriter, r *http.Request) {
+	d.pruneIfFull()
 	if current := r.URL.Query().Get("current"); current != "" && current == d.newest().String() {
 		d.takenAt = time.Now()
 	} else if err := d.keeper.problem(); err != nil {
@@ -72,6 +73,17 @@ func (d *dataset) answer(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, id := range d.snapshots[max(len(d.snapshots)-10*standbyKeeps, 0):] {
 		fmt.Fprintln(w, id)
+	}
+}
+
+// pruneIfFull deletes the older snapshots, which may hold on to deleted data. Otherwise only a later
+// stream would, and a full pool takes none. After a change of holder, they may be needed as parents.
+func (d *dataset) pruneIfFull() {
+	if d.keeper.problem() == nil || d.abortReceiving != nil || d.newest().Term().Compare(d.order.Term) != 0 {
+		return
+	}
+	if err := d.prune(nil); err != nil {
+		d.keeper.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
 	}
 }
 

@@ -112,6 +112,9 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 
 // round brings a standby up to date.
 func (d *dataset) round(ctx context.Context, s *standby) error {
+	if err := d.flushIfUnchanged(); err != nil {
+		return err
+	}
 	due, idleAt := d.isDue(s)
 	if !due {
 		return nil
@@ -141,6 +144,31 @@ func (d *dataset) round(ctx context.Context, s *standby) error {
 		s.has, s.currentAt, s.failures = t.id, t.at, 0
 	}
 	return errors.Join(err, d.pruneSent())
+}
+
+// flushIfUnchanged writes the pool's page cache out, because btrfs counts a buffered write as a
+// change only then. One flush in a round serves all datasets.
+func (d *dataset) flushIfUnchanged() error {
+	d.mu.Lock()
+	changed := d.changed()
+	d.mu.Unlock()
+	if changed || !d.keeper.claimFlush(d) {
+		return nil
+	}
+	return pool.Sync(d.dir)
+}
+
+// claimFlush returns false if a dataset has flushed the pool in this round.
+func (k *keeper) claimFlush(d *dataset) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, other := range k.datasets {
+		if time.Since(other.flushedAt) < roundEvery*9/10 { // rounds are not exactly on time
+			return false
+		}
+	}
+	d.flushedAt = time.Now()
+	return true
 }
 
 // isDue says whether a standby needs a round. If the dataset is idle, it also returns the snapshot
