@@ -34,9 +34,10 @@ type Repository struct {
 
 // Snapshot is one backup of one volume.
 type Snapshot struct {
-	ID   string    `json:"id"`
-	Time time.Time `json:"time"`
-	Tags []string  `json:"tags"`
+	ID     string    `json:"id"`
+	Time   time.Time `json:"time"`
+	Tags   []string  `json:"tags"`
+	Parent string    `json:"parent"`
 }
 
 // History tells apart volumes that have had the same name; empty: the snapshot doesn't say.
@@ -70,8 +71,28 @@ func (r *Repository) Snapshots(ctx context.Context, volume string) (all []Snapsh
 	if err := json.Unmarshal(out, &all); err != nil {
 		return nil, fmt.Errorf("read restic's list of snapshots: %w", err)
 	}
-	slices.SortStableFunc(all, func(a, b Snapshot) int { return a.Time.Compare(b.Time) })
+	sortSnapshots(all)
 	return all, nil
+}
+
+// sortSnapshots sorts by time, but puts each snapshot after its parent. Otherwise one that was made
+// while the clock was ahead would stay the latest.
+func sortSnapshots(all []Snapshot) {
+	byID, times := map[string]Snapshot{}, map[string]time.Time{}
+	for _, s := range all {
+		byID[s.ID] = s
+	}
+	var timeOf func(Snapshot) time.Time
+	timeOf = func(s Snapshot) time.Time {
+		if _, known := times[s.ID]; !known {
+			times[s.ID] = s.Time
+			if parent, has := byID[s.Parent]; has && !timeOf(parent).Before(s.Time) {
+				times[s.ID] = timeOf(parent).Add(time.Nanosecond)
+			}
+		}
+		return times[s.ID]
+	}
+	slices.SortStableFunc(all, func(a, b Snapshot) int { return timeOf(a).Compare(timeOf(b)) })
 }
 
 // Backup sends dir/volume, and returns the new snapshot's ID. Files that are as in the snapshot

@@ -79,6 +79,15 @@ func TestRestoreIsSparseWhereResticCan(t *testing.T) {
 	}
 }
 
+func TestSnapshotOfAWrongClockIsNotTheLatest(t *testing.T) {
+	at := func(day int) time.Time { return time.Date(2026, 5, day, 0, 0, 0, 0, time.UTC) }
+	all := []Snapshot{{ID: "d", Parent: "c", Time: at(4)}, {ID: "c", Parent: "b", Time: at(3)}, {ID: "b", Parent: "a", Time: at(30)}, {ID: "a", Parent: "forgotten", Time: at(1)}}
+	sortSnapshots(all)
+	if got := all[0].ID + all[1].ID + all[2].ID + all[3].ID; got != "abcd" {
+		t.Error(got)
+	}
+}
+
 func TestEarliest(t *testing.T) {
 	got := earliest(`    Next elapse: Tue 2026-05-05 00:00:00 CEST
        (in UTC): Mon 2026-05-04 22:00:00 UTC
