@@ -158,6 +158,9 @@ func (a *Agent) handleAssignment(e registry.Event) {
 		if m.gone {
 			a.timers.schedules.Forget(u)
 		}
+		if m.working && m.planned.Target != registry.Target_GONE {
+			m.cancel() // a hook may be waiting for what has gone elsewhere with the unit
+		}
 		m.want, m.gone = nil, false
 		delete(a.finishedBeforeBoot, u) // a new unit of that name counts from 1 again
 		return
