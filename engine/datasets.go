@@ -244,6 +244,15 @@ func (ds *datasets) decide(epoch uint64, now time.Time) (changes []change) {
 // enrol returns the records that need more volumes or units, or don't exist yet. A new dataset
 // begins on the machine that was given the unit.
 func (ds *datasets) enrol(epoch uint64) map[string]*registry.Dataset {
+	for name := range ds.dirty {
+		if d := ds.byName[name]; d != nil && d.rec == nil { // see lostHolder
+			for _, user := range ds.cluster.VolumeUsers(name) {
+				if _, asks := ds.asking[user]; asks {
+					ds.asking[user] = true
+				}
+			}
+		}
+	}
 	var marked []unit.Name
 	for name, is := range ds.asking {
 		if is {
@@ -264,6 +273,9 @@ func (ds *datasets) enrol(epoch uint64) map[string]*registry.Dataset {
 			}
 		}
 		holder := ds.assignedTo(u)
+		if d == nil && holder == "" {
+			holder = ds.lostHolder(fresh)
+		}
 		if d == nil && (len(fresh) == 0 || holder == "") {
 			continue
 		}
@@ -296,6 +308,24 @@ func (ds *datasets) assignedTo(u *unitEntry) string {
 	for id, a := range u.assigned.all() {
 		if a.live() && (a.File == u.rec.GetFile() || a.Generation >= u.rec.GetGeneration()) {
 			return string(id)
+		}
+	}
+	return ""
+}
+
+// lostHolder is a lost machine that standbys name as the holder of volumes without a record, as
+// after a restore; empty: none. Their unit waits for that machine, and so would their record.
+func (ds *datasets) lostHolder(volumes []string) string {
+	for _, volume := range volumes {
+		d := ds.byName[volume] // a dataset has the name of one of its volumes
+		if d == nil || d.rec != nil {
+			continue
+		}
+		for _, id := range slices.Sorted(maps.Keys(d.reports)) {
+			r := d.reports[id]
+			if m := ds.machines.byID[registry.MachineID(r.Holder)]; r.HasData() && m != nil && m.known.State == placement.Lost {
+				return r.Holder
+			}
 		}
 	}
 	return ""

@@ -111,10 +111,10 @@ func (k *decider) obstacle(best, absent string) string {
 	recovering := k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING
 	promote := "clusterctl volume promote " + k.d.Volumes[0]
 	switch {
-	case best == "" && absent != "":
-		return "no reachable machine has a complete copy; " + gone.Name + " must return"
 	case recovering && !k.d.AcceptLoss && k.doubt(best) != "":
 		return k.doubt(best) + ": " + promote
+	case best == "" && absent != "":
+		return "no reachable machine has a complete copy; " + gone.Name + " must return"
 	case best == "" && k.d.Started && !k.d.AcceptLoss:
 		return "no machine has a copy; if the pool of " + holder.Name + " can't be brought back, begin with empty volumes: " + promote
 	case best == "":
