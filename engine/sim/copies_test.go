@@ -29,11 +29,29 @@ func copiesText(kind string) string {
 	return "[Service]\nExecStart=/usr/bin/nsrun run -v " + kind + ":/data db\n[X-Cluster]\nMaxLoss=30s\nCopies=" + kind[2:] + "\n"
 }
 
-var copyMishaps = []mishap{
+// copiesTroubled is for how long things go wrong.
+const copiesTroubled = 3 * time.Minute
+
+// plannedMoves lose no write.
+var plannedMoves = []mishap{
 	{"volume move", func(w *world, m *machine) { w.moveVolume(w.someVolume(), m) }},
+	mishapCalled("drain"),
+	{"reboots", func(w *world, _ *machine) {
+		if w.years != nil {
+			w.orderReboots()
+		}
+	}},
+	{"command", func(w *world, _ *machine) {
+		r := w.dice("command")
+		c := commands[pick(r, 0, 1, 1, 2, 4)] // none destroys or breaks it
+		w.order(c.text, pick(r, w.names...), c.do)
+	}},
+}
+
+var copyMishaps = []mishap{
 	{"volume promote", func(w *world, _ *machine) { w.promote(w.someVolume()) }},
-	{"holder's power cut", func(w *world, _ *machine) { w.strikeHolder(mishaps[0]) }},
-	{"holder's partition", func(w *world, _ *machine) { w.strikeHolder(mishaps[1]) }},
+	{"holder's power cut", func(w *world, _ *machine) { w.strikeHolder(mishapCalled("power cut")) }},
+	{"holder's partition", func(w *world, _ *machine) { w.strikeHolder(mishapCalled("partition")) }},
 	{"blocked streams", func(w *world, m *machine) {
 		m.pool.blocked = time.Now().Add(w.dice("blocked").upTo(2 * time.Minute))
 		w.say("%s: streams are blocked for %v", m.name, time.Until(m.pool.blocked).Round(time.Second))
@@ -46,18 +64,35 @@ var copyMishaps = []mishap{
 		w.say("%s: the keeper crashes", m.name)
 		m.startKeeper()
 	}},
-	{"reboots", func(w *world, _ *machine) {
-		if w.years != nil {
-			w.orderReboots()
+}
+
+func mishapCalled(text string) mishap {
+	return mishaps[slices.IndexFunc(mishaps, func(m mishap) bool { return m.text == text })]
+}
+
+// disturbTerm is told of each new term. Random faults would seldom meet an election or a hand-over,
+// which take a moment.
+func (w *world) disturbTerm(volume string) {
+	r := w.dice("term of " + volume)
+	if w.ledgers[volume].faultless || time.Since(w.began) > copiesTroubled-10*time.Second || r.sometimes(2) {
+		return
+	}
+	returns := []mishap{{"all return", func(w *world, _ *machine) {
+		for _, m := range w.machines {
+			m.heal()
+			m.flow()
+			m.boot()
 		}
-	}},
+	}}}
+	what, m := pick(r, pick(r, returns, plannedMoves, copyMishaps, mishaps)...), pick(r, w.machines...)
+	w.after(r.upTo(pick(r, 20*time.Millisecond, 2*time.Second)), func() { what.do(w, m) })
 }
 
 func (w *world) liveWithCopies() {
-	const troubled = 3 * time.Minute
 	r := w.dice("copies")
 	w.ledgers = map[string]*ledger{}
-	restores := r.sometimes(2)
+	faultless := r.sometimes(6)
+	restores := !faultless && r.sometimes(2)
 	if !restores {
 		w.years = newYears(false)
 	}
@@ -67,27 +102,40 @@ func (w *world) liveWithCopies() {
 	}
 	for _, kind := range pick(r, []string{"cp2"}, []string{"cp2"}, []string{"cp3"}, []string{"cp2", "cp3"}) {
 		u := unit.Name(kind + ".service")
-		w.ledgers[kind], w.names = &ledger{}, append(w.names, u)
+		w.ledgers[kind], w.names = &ledger{faultless: faultless}, append(w.names, u)
 		w.after(r.upTo(10*time.Second), func() { w.submit(u) })
 	}
 	w.keepWriting()
-	for range r.IntN(4) {
-		c, u := commands[pick(r, 0, 1, 1, 2, 4)], pick(r, w.names...) // none destroys or breaks it
-		w.after(r.upTo(troubled), func() { w.order(c.text, u, c.do) })
-	}
-	for range 2 + r.IntN(12) {
-		what, m := pick(r, copyMishaps[r.IntN(len(copyMishaps))], copyMishaps[0]), pick(r, w.machines...)
-		w.after(r.upTo(troubled-10*time.Second), func() { what.do(w, m) })
+	for range 4 + r.IntN(12) {
+		what, m := pick(r, plannedMoves...), pick(r, w.machines...)
+		if !faultless && r.sometimes(2) {
+			what = pick(r, copyMishaps...)
+		}
+		w.after(r.upTo(copiesTroubled-10*time.Second), func() { what.do(w, m) })
 	}
 	if restores {
-		w.after(r.upTo(time.Minute), func() { w.backUp(r.upTo(troubled - time.Minute)) })
+		w.after(r.upTo(time.Minute), func() { w.backUp(r.upTo(copiesTroubled - time.Minute)) })
 	}
-	w.suffer(troubled)
+	if faultless {
+		w.run(copiesTroubled)
+	} else {
+		w.suffer(copiesTroubled)
+	}
+	w.recoverCopies()
+	since := time.Now()
+	if w.run(100 * time.Second); !w.endless {
+		w.settled(since)
+		w.copiesSettled()
+	}
+}
+
+// recoverCopies ends the faults of keepers, and lets an operator start all units as the manual says.
+func (w *world) recoverCopies() {
 	for _, m := range w.machines {
 		m.pool.blocked, m.pool.keeper.busy = time.Time{}, time.Time{}
 	}
 	w.run(time.Minute)
-	for end := time.Now().Add(10 * rebootLimit); !restores && w.changing() && time.Now().Before(end) && !w.endless; {
+	for end := time.Now().Add(10 * rebootLimit); w.years != nil && w.changing() && time.Now().Before(end) && !w.endless; {
 		w.run(time.Second)
 	}
 	w.adopt()
@@ -103,11 +151,6 @@ func (w *world) liveWithCopies() {
 	}
 	if w.dead != nil {
 		w.run(replica.ReplaceAfter)
-	}
-	since := time.Now()
-	if w.run(100 * time.Second); !w.endless {
-		w.settled(since)
-		w.copiesSettled()
 	}
 }
 

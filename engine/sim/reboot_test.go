@@ -100,6 +100,7 @@ func (l *link) reboot(ctx context.Context) error {
 func (m *machine) shutDown() {
 	m.say("%s shuts down", m.name)
 	m.stopping = true
+	m.interruptsCopies()
 	r, boot := m.dice("shutdown"), m.boots
 	same := func() bool { return m.on && m.boots == boot }
 	m.meanwhile(r.upTo(time.Second), func() {

@@ -141,7 +141,7 @@ func (w *world) checkOrder(u unit.Name, e registry.Event) {
 		w.book.wished[u] = time.Now()
 	}
 	switch back := now.Rollout.GetFailed() != "" && now.Generation == order.Generation+1; {
-	case back && w.isBroken(order):
+	case back && (w.isBroken(order) || w.ledgers != nil && strings.Contains(now.Rollout.Failed, "can't be placed")):
 		w.say("registry: the new version of %s is taken back: %s", u, now.Rollout.Failed)
 		w.book.orders[u] = now
 	case back:
