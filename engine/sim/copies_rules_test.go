@@ -145,7 +145,7 @@ func (m *machine) interruptsCopies() {
 // followsHolder says that a unit may leave a machine, because its volume is elsewhere or on its way.
 func (w *world) followsHolder(u unit.Name, from *machine) bool {
 	d := w.datasetNow(kindOf(u))
-	return d != nil && (d.Holder != string(from.id) || d.InElection())
+	return d != nil && (d.Holder != string(from.id) || d.Phase != registry.DatasetPhase_DATASET_SERVING)
 }
 
 // awaitsCopy says that a unit waits for a dead machine, because no other one has a copy.

@@ -35,6 +35,7 @@ type tale struct{ test, count string }
 var (
 	changes   = tale{"^TestMachinesChange$", "-changes"}
 	data      = tale{"^TestUnitsKeepTheirData$", "-data"}
+	copies    = tale{"^TestOneWriterAndTheNewestCopy$", "-copies"}
 	updates   = tale{"^TestUpdatesKeepInstances$", "-updates"}
 	releases  = tale{"^TestReleasesEndWhole$", "-releases"}
 	handovers = tale{"^TestOneCopyAlwaysServes$", "-handovers"}
