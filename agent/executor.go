@@ -97,6 +97,11 @@ func (x *executor) do(ctx context.Context, t *task, s Action) error {
 		if err := x.hooks.Notify(ctx, hook.Writing, t.unit); err != nil {
 			return err
 		}
+		if s.Fenced { // once its file is there, systemd may start it for another unit
+			if err := x.fencing.allow(ctx, u, false); err != nil {
+				return err
+			}
+		}
 	case RunHook:
 		return x.hooks.Do(ctx, s.Hook, t.unit)
 	case Done:
@@ -120,7 +125,7 @@ func (x *executor) send(ctx context.Context, u unit.Name, r Request) error {
 // start starts or restarts a unit whose entry is e.
 func (x *executor) start(ctx context.Context, t *task, s Action, e entry) error {
 	if s.Fenced {
-		if err := x.fencing.allow(ctx, s.Unit); err != nil {
+		if err := x.fencing.allow(ctx, s.Unit, true); err != nil {
 			return err
 		}
 	}

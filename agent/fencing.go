@@ -212,8 +212,8 @@ func (f *fencing) gone(ctx context.Context, units []unit.Name) ([]unit.Name, err
 }
 
 // allow lets a unit start here if the registry says that it still belongs here.
-func (f *fencing) allow(ctx context.Context, u unit.Name) error {
-	return f.Allow(u, func() error {
+func (f *fencing) allow(ctx context.Context, u unit.Name, starts bool) error {
+	return f.Allow(u, starts, func() error {
 		a, _, err := readRecord[registry.Assignment](ctx, f.store, registry.AssignmentKey(f.id, u))
 		switch {
 		case err != nil: // it is not the unit's fault that the registry doesn't answer

@@ -68,7 +68,7 @@ func TestUnitComesBackFromElsewhere(t *testing.T) {
 		w.start()
 		_ = w.stop()
 		a := w.agent()
-		err := errors.Join(a.ledger.put(entry{Unit: web, Begun: 1, Done: 1}), w.fence.Feed(7, 1), w.fence.Allow(web, func() error { return nil }))
+		err := errors.Join(a.ledger.put(entry{Unit: web, Begun: 1, Done: 1}), w.fence.Feed(7, 1), w.fence.Allow(web, true, func() error { return nil }))
 		if err = errors.Join(err, a.presence.fence.begin(t.Context(), 8, 1)); err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func TestUnitsToReviveAreStarting(t *testing.T) {
 		w.start()
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
-		err := errors.Join(w.fence.Allow(web, func() error { return nil }), os.WriteFile(filepath.Join(FenceDir(w.dir), "ended"), nil, 0o644))
+		err := errors.Join(w.fence.Allow(web, true, func() error { return nil }), os.WriteFile(filepath.Join(FenceDir(w.dir), "ended"), nil, 0o644))
 		must(t, err)
 		w.manager.refuse("start " + string(web))
 		w.manager.mu.Lock()

@@ -142,7 +142,7 @@ type Action struct {
 	// own. Verify looks at File, as it was submitted.
 	File, DropIn         []byte
 	WantedBy, RequiredBy []unit.Name
-	// Fenced and Schedule are those of the unit's Needs, for a Start or Restart.
+	// Fenced and Schedule are those of the unit's Needs, for a Start or Restart. A Write has Fenced, too.
 	Fenced   bool
 	Schedule *schedule.Start
 	// Cuts says, for a Stop, that the unit ran when it was planned.
@@ -248,6 +248,7 @@ func (p *planner) insert(at int, v Verb, reason string) *Action {
 		s.File = n.Source
 	case Write:
 		s.File, s.DropIn, s.WantedBy, s.RequiredBy = n.File, n.DropIn, n.WantedBy, n.RequiredBy
+		s.Fenced = n.Fenced
 	case Start, Restart:
 		s.Fenced, s.Schedule = n.Fenced, n.Schedule
 	}

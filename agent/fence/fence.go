@@ -183,8 +183,9 @@ func (s *Switch) Lost() {
 var ErrNoLease = errors.New("this machine has no lease from the cluster at the moment")
 
 // Allow lets a unit start here if the function sure, which asks the registry, finds that
-// this is its place, and the machine has counted as alive the whole time.
-func (s *Switch) Allow(u unit.Name, sure func() error) error {
+// this is its place, and the machine has counted as alive the whole time. starts says that the agent
+// is about to start it; otherwise a timer may, or a unit that requires it.
+func (s *Switch) Allow(u unit.Name, starts bool, sure func() error) error {
 	s.mu.Lock()
 	term := s.term
 	s.mu.Unlock()
@@ -199,7 +200,7 @@ func (s *Switch) Allow(u unit.Name, sure func() error) error {
 	if s.term != term || s.ending {
 		return ErrNoLease
 	}
-	return s.note(u, true)
+	return s.note(u, starts || s.runs[u])
 }
 
 // atRest is the content of the permission of a unit that has ended, failed or was stopped by hand.

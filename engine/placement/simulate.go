@@ -246,7 +246,7 @@ func (t *trial) happen(s Scenario, todo map[unit.Name]bool) {
 			}
 		}
 	}
-	change(s.Lose, func(m *Machine) { m.State, m.Why, m.Sure = Lost, "is lost", unit.FencingLease })
+	change(s.Lose, func(m *Machine) { m.State, m.Why, m.Sure = Lost, "is lost", unit.FencingManual }) // as once an operator has confirmed it
 	change(s.Cordon, func(m *Machine) { m.Cordoned = true })
 	change(s.Drain, func(m *Machine) { m.Drained = true })
 	for _, ch := range s.Change {

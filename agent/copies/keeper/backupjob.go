@@ -149,6 +149,9 @@ func (d *dataset) planBackup(ctx context.Context) {
 			b.state.Reset() // a backup is then due
 		}
 	}
+	if now := time.Now().UnixMilli(); b.state.LastUnixMs > now { // the clock was set back
+		b.state.LastUnixMs, b.planned = now, nil
+	}
 	switch calendars := d.order.Backup.Calendars; {
 	case b.state.LastUnixMs == 0:
 		if b.state.DueUnixMs == 0 && slices.ContainsFunc(d.order.Volumes, d.hasHadData) {
@@ -158,8 +161,7 @@ func (d *dataset) planBackup(ctx context.Context) {
 	case !slices.Equal(b.planned, calendars):
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerMax)
 		defer cancel()
-		last := min(b.state.LastUnixMs, time.Now().UnixMilli()) // the clock may have been set back
-		next, err := restic.Next(ctx, calendars, time.UnixMilli(last))
+		next, err := restic.Next(ctx, calendars, time.UnixMilli(b.state.LastUnixMs))
 		if b.planned = calendars; err != nil {
 			b.state.Failure, b.state.FailedUnixMs, b.retryAt = err.Error(), time.Now().UnixMilli(), time.Now().Add(backupRetryMax)
 		} else {

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -28,7 +27,6 @@ type disk struct {
 	hasLive   bool
 	snapshots []registry.SnapshotID // complete ones, the oldest first
 	kept      []string              // their paths
-	flushedAt time.Time             // when it last flushed the pool; the keeper's lock guards it
 }
 
 func (k *disk) live() string        { return filepath.Join(k.dir, "live") }

@@ -1,10 +1,12 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -133,18 +135,41 @@ func (d *dataset) readStream(id registry.SnapshotID, w http.ResponseWriter, r *h
 	streams := d.streams
 	streams.ended.Add(1)
 	defer streams.ended.Done()
-	ctx, cancel := context.WithCancel(streams.ctx)
+	ctx, stop := context.WithCancelCause(streams.ctx)
+	cancel := func() { stop(nil) }
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })()
 	d.abortReceiving = cancel
 	d.mu.Unlock()
-	err := pool.Receive(ctx, d.snapshotDir(), r.Body)
+	err := pool.Receive(ctx, d.snapshotDir(), &roomReader{from: r.Body, pool: d.keeper.pool, full: stop})
 	d.mu.Lock()
 	if d.abortReceiving = nil; err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	if info, err := pool.Stat(d.path(id)); err != nil || !info.ReadOnly {
 		return errors.New("the stream did not contain the whole snapshot")
 	}
 	return nil
+}
+
+// roomReader ends a stream before it fills the pool, in which units may have their volumes.
+type roomReader struct {
+	from      io.Reader
+	pool      *pool.Pool
+	full      func(error)
+	unchecked int
+}
+
+func (r *roomReader) Read(p []byte) (int, error) {
+	const checkEveryBytes = 32 << 20
+	if r.unchecked >= checkEveryBytes {
+		r.unchecked = 0
+		if err := r.pool.Reserve(0); err != nil {
+			r.full(err)
+			return 0, err
+		}
+	}
+	n, err := r.from.Read(p)
+	r.unchecked += n
+	return n, err
 }

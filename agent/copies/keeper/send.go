@@ -152,22 +152,20 @@ func (d *dataset) flushIfUnchanged() error {
 	d.mu.Lock()
 	changed := d.changed()
 	d.mu.Unlock()
-	if changed || !d.keeper.claimFlush(d) {
+	if changed || !d.keeper.claimFlush() {
 		return nil
 	}
 	return pool.Sync(d.dir)
 }
 
 // claimFlush returns false if a dataset has flushed the pool in this round.
-func (k *keeper) claimFlush(d *dataset) bool {
+func (k *keeper) claimFlush() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, other := range k.datasets {
-		if time.Since(other.flushedAt) < roundEvery*9/10 { // rounds are not exactly on time
-			return false
-		}
+	if time.Since(k.flushedAt) < roundEvery*9/10 { // rounds are not exactly on time
+		return false
 	}
-	d.flushedAt = time.Now()
+	k.flushedAt = time.Now()
 	return true
 }
 

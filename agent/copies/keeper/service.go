@@ -105,10 +105,11 @@ type keeper struct {
 	disk    string     // that the pool is to be on
 	pool    *pool.Pool // nil until it is open
 
-	mu       sync.Mutex
-	datasets map[string]*dataset
-	reports  copies.Reports
-	trouble  error // of the pool or the port; it concerns all datasets
+	mu        sync.Mutex
+	datasets  map[string]*dataset
+	reports   copies.Reports
+	flushedAt time.Time
+	trouble   error // of the pool or the port; it concerns all datasets
 }
 
 func newKeeper(dir *store.Dir, port int, log *slog.Logger) *keeper {

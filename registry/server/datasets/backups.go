@@ -12,16 +12,14 @@ func findBackedUp(p *status.Snapshot, volume string) (status.Dataset, error) {
 	if d.GetBackup() != nil {
 		return d, nil
 	}
-	problem := api.Conflict
 	if len(p.Volumes(volume)) == 0 {
-		problem = api.NotFound
+		return d, api.NotFound("no machine has a volume %s; see clusterctl volume list, or load a unit that has it and Backup=", volume)
 	}
-	return d, problem("no unit on a machine asks for backups of volume %s; give its unit Backup= in [X-Cluster], and load or start it", volume)
+	return d, api.Conflict("no unit on a machine asks for backups of volume %s; give its unit Backup= in [X-Cluster], and load or start it", volume)
 }
 
 func (h handlers) backUp(r *route.Request, in api.BackupRequest) (*api.VolumeBackups, error) {
 	in.Volume = r.PathValue("volume")
-	r.Audit.Add("volume", in.Volume, "supersede", in.Supersede)
 	p := h.Cached()
 	d, err := findBackedUp(p, in.Volume)
 	if err != nil {
@@ -29,12 +27,11 @@ func (h handlers) backUp(r *route.Request, in api.BackupRequest) (*api.VolumeBac
 	}
 	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalBackUpCall, in)
 	r.Audit.Skip = err == nil && out.UnderWay
-	return out, err
+	return out, audited(r, err, "supersede", in.Supersede)
 }
 
 func (h handlers) restoreBackup(r *route.Request, in api.BackupRestore) (*api.VolumeBackup, error) {
 	in.Volume = r.PathValue("volume")
-	r.Audit.Add("volume", in.Volume, "backup", in.ID, "replace", in.Replace)
 	p := h.Cached()
 	d, err := findBackedUp(p, in.Volume)
 	if err != nil {
@@ -42,12 +39,11 @@ func (h handlers) restoreBackup(r *route.Request, in api.BackupRestore) (*api.Vo
 	}
 	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalRestoreBackupCall, in)
 	r.Audit.Skip = err == nil && out.UnderWay
-	return out, err
+	return out, audited(r, err, "backup", in.ID, "replace", in.Replace)
 }
 
 func (h handlers) checkBackup(r *route.Request, in api.BackupCheck) (*api.BackupChecked, error) {
 	in.Volume = r.PathValue("volume")
-	r.Audit.Add("volume", in.Volume)
 	if in.Timeout <= 0 {
 		return nil, api.BadRequest("a check needs a timeout above 0")
 	}
@@ -62,5 +58,5 @@ func (h handlers) checkBackup(r *route.Request, in api.BackupCheck) (*api.Backup
 	}
 	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalCheckBackupCall, in)
 	r.Audit.Skip = err == nil && out.UnderWay
-	return out, err
+	return out, audited(r, err)
 }

@@ -92,8 +92,7 @@ func Change(ctx context.Context, w *route.Writer, volume string, change func(*st
 }
 
 func (h handlers) promote(r *route.Request, _ api.None) error {
-	r.Audit.Add("volume", r.PathValue("volume"))
-	return Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
+	return audited(r, Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
 		holder := p.Called(registry.MachineID(d.Holder))
 		switch {
 		case d.InElection():
@@ -105,12 +104,19 @@ func (h handlers) promote(r *route.Request, _ api.None) error {
 			return api.Conflict("volume %s has no standby copy; %s must return", r.PathValue("volume"), holder)
 		}
 		return api.Conflict("%s may still write to volume %s, or no unit is to run with it; once that machine is off, confirm it: clusterctl machine confirm-dead %[1]s", holder, r.PathValue("volume"))
-	})
+	}))
+}
+
+// audited notes a call's volume for the audit log, unless the call has failed.
+func audited(r *route.Request, err error, more ...any) error {
+	if err == nil {
+		r.Audit.Add(append([]any{"volume", r.PathValue("volume")}, more...)...)
+	}
+	return err
 }
 
 func (h handlers) handOver(r *route.Request, in api.VolumeHandOver) error {
-	r.Audit.Add("volume", r.PathValue("volume"), "to", in.Machine)
-	return Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
+	return audited(r, Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
 		to, err := p.Find(in.Machine)
 		switch holder := registry.MachineID(d.Holder); {
 		case err != nil:
@@ -122,7 +128,7 @@ func (h handlers) handOver(r *route.Request, in api.VolumeHandOver) error {
 		}
 		d.MoveTo, d.Declined = string(to), ""
 		return nil
-	})
+	}), "to", in.Machine)
 }
 
 func (h handlers) lag(r *route.Request, _ api.None) (*api.VolumeLag, error) {
