@@ -449,4 +449,18 @@ var mutants = []mutant{
 		new:  "",
 		seed: 1, tale: copies,
 	},
+	{
+		what: "a unit that has gone elsewhere goes on waiting for its volume",
+		file: "agent/follow.go",
+		old:  "if m.working && m.planned.Target != registry.Target_GONE {",
+		new:  "if false {",
+		seed: 309, tale: copies,
+	},
+	{
+		what: "a dead holder's volume that the backup lacks gets no record",
+		file: "engine/datasets.go",
+		old:  "holder = ds.lostHolder(fresh)",
+		new:  "",
+		seed: 190, tale: copies,
+	},
 }
