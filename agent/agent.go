@@ -156,7 +156,7 @@ func New(c Config) (*Agent, error) {
 	a := &Agent{
 		Config:         c,
 		ledger:         l,
-		reporter:       newReporter(c.Store, c.ID, c.Log),
+		reporter:       newReporter(c.Store, c.ID, c.Incarnation, c.Log),
 		cluster:        openClusterCheck(filepath.Join(c.RunDir, "cluster"), c.ClusterID),
 		inbox:          make(chan func()),
 		dirty:          map[unit.Name]bool{},
@@ -230,7 +230,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			stop(err)
 			return
 		}
-		past := a.reporter.readPreviousBoot(ctx, a.Incarnation)
+		past := a.reporter.readPreviousBoot(ctx)
 		a.post(ctx, func() {
 			a.restorePreviousBoot(past)
 			a.verified = true

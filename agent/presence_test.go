@@ -161,7 +161,7 @@ func (s *answersLate) Commit(ctx context.Context, guards []registry.Guard, ops [
 // machine hears that it was written. The next unit of that name must be reported anyway.
 func TestGoneIsToldOfEachTime(t *testing.T) {
 	store := &answersLate{Store: mem.New(mem.Options{})}
-	r := newReporter(store, me, slog.New(slog.DiscardHandler))
+	r := newReporter(store, me, "", slog.New(slog.DiscardHandler))
 	gone := &registry.Observed{Gone: true, Generation: 2}
 	key := registry.Single(registry.ObservedKey(me, web))
 	store.meanwhile = func() {

@@ -15,7 +15,7 @@ type unitRun struct {
 
 // readPreviousBoot reads what this machine told the cluster of its units before it was rebooted:
 // its ledger knows nothing of that. The engine may not have seen it yet.
-func (r *reporter) readPreviousBoot(ctx context.Context, incarnation string) map[unit.Name]*registry.Observed {
+func (r *reporter) readPreviousBoot(ctx context.Context) map[unit.Name]*registry.Observed {
 	if !retry(ctx, func() bool { return r.read(ctx) == nil }) {
 		return nil
 	}
@@ -24,7 +24,7 @@ func (r *reporter) readPreviousBoot(ctx context.Context, incarnation string) map
 	past := map[unit.Name]*registry.Observed{}
 	for u, value := range r.written {
 		o, err := registry.Decode[registry.Observed](registry.Record{Key: registry.ObservedKey(r.machine, u), Value: value})
-		if err == nil && o.Incarnation != incarnation {
+		if err == nil && o.Incarnation != r.incarnation {
 			past[u] = o
 		}
 	}

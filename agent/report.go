@@ -98,12 +98,13 @@ func micros(t time.Time) int64 {
 // once, the rest together with what follows soon. What can't be written now is
 // kept, only the latest of each unit, and written when the registry answers again.
 type reporter struct {
-	store   registry.Records
-	machine registry.MachineID
-	log     *slog.Logger
-	wake    chan struct{}
-	urgent  chan struct{}
-	ended   chan struct{} // ends the pause between writes: callers wait for a report, or a job has ended and must not run again
+	store       registry.Records
+	machine     registry.MachineID
+	incarnation string
+	log         *slog.Logger
+	wake        chan struct{}
+	urgent      chan struct{}
+	ended       chan struct{} // ends the pause between writes: callers wait for a report, or a job has ended and must not run again
 
 	mu          sync.Mutex
 	waiting     map[unit.Name][]byte
@@ -117,9 +118,9 @@ type reporter struct {
 	listed      func([]unit.Name)         // called with all that the registry has, when that was looked at
 }
 
-func newReporter(store registry.Records, machine registry.MachineID, log *slog.Logger) *reporter {
+func newReporter(store registry.Records, machine registry.MachineID, incarnation string, log *slog.Logger) *reporter {
 	return &reporter{
-		store: store, machine: machine, log: log, waiting: map[unit.Name][]byte{}, throttled: map[unit.Name]tokenBucket{},
+		store: store, machine: machine, incarnation: incarnation, log: log, waiting: map[unit.Name][]byte{}, throttled: map[unit.Name]tokenBucket{},
 		wake: make(chan struct{}, 1), urgent: make(chan struct{}, 1), ended: make(chan struct{}, 1),
 		repairTimer: time.NewTimer(lateMax), listed: func([]unit.Name) {},
 	}
@@ -289,7 +290,7 @@ func (r *reporter) repairLateWrites(ctx context.Context) error {
 	defer r.mu.Unlock()
 	for u, reported := range r.written {
 		value, there := has[u]
-		if bytes.Equal(value, reported) || !there && !saysRunning(reported) {
+		if bytes.Equal(value, reported) || !there && !r.saysRunning(reported) {
 			continue // the leader deletes what it no longer needs
 		}
 		if r.written[u] = value; !there {
@@ -303,9 +304,10 @@ func (r *reporter) repairLateWrites(ctx context.Context) error {
 	return nil
 }
 
-func saysRunning(report []byte) bool {
+// saysRunning is false for a report from before this boot.
+func (r *reporter) saysRunning(report []byte) bool {
 	o, _ := registry.Decode[registry.Observed](registry.Record{Value: report})
-	return running(o.GetActive())
+	return running(o.GetActive()) && o.Incarnation == r.incarnation
 }
 
 // batch takes what one transaction may write, and drops what needs no writing.

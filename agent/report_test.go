@@ -101,7 +101,7 @@ func TestListFromBeforeForgetIsNotBelieved(t *testing.T) {
 		o := &registry.Observed{Load: "loaded", Active: "active", Sub: "running", Generation: 1}
 		w.put(registry.ObservedKey(me, web), o)
 		store := &overtakenStore{Records: w.store}
-		r := newReporter(store, me, slog.New(slog.DiscardHandler))
+		r := newReporter(store, me, "", slog.New(slog.DiscardHandler))
 		store.meanwhile = func() {
 			w.commit(registry.Op{Delete: registry.Single(registry.ObservedKey(me, web))})
 			r.forget()

@@ -483,6 +483,7 @@ type DatasetCopy struct {
 	Term        *Term                  `protobuf:"bytes,3,opt,name=term,proto3" json:"term,omitempty"`                               // the latest that the machine was told of; it takes no stream of an earlier one
 	HolderTerm  *Term                  `protobuf:"bytes,4,opt,name=holder_term,json=holderTerm,proto3" json:"holder_term,omitempty"` // the latest in which it knew the holder
 	Holder      string                 `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`                           // of that term
+	Standbys    []string               `protobuf:"bytes,17,rep,name=standbys,proto3" json:"standbys,omitempty"`                      // of that term, as far as the machine knew them
 	Live        *Term                  `protobuf:"bytes,6,opt,name=live,proto3" json:"live,omitempty"`                               // in which it made its copy writable; absent: it has no such copy
 	Complete    bool                   `protobuf:"varint,7,opt,name=complete,proto3" json:"complete,omitempty"`                      // it has a whole snapshot
 	Problem     string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`
@@ -565,6 +566,13 @@ func (x *DatasetCopy) GetHolder() string {
 		return x.Holder
 	}
 	return ""
+}
+
+func (x *DatasetCopy) GetStandbys() []string {
+	if x != nil {
+		return x.Standbys
+	}
+	return nil
 }
 
 func (x *DatasetCopy) GetLive() *Term {
@@ -703,14 +711,15 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x0efailed_unix_ms\x18\x04 \x01(\x03R\ffailedUnixMs\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xdc\x05\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xf8\x05\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
 	"\x04term\x18\x03 \x01(\v2\x17.clusterd.registry.TermR\x04term\x128\n" +
 	"\vholder_term\x18\x04 \x01(\v2\x17.clusterd.registry.TermR\n" +
 	"holderTerm\x12\x16\n" +
-	"\x06holder\x18\x05 \x01(\tR\x06holder\x12+\n" +
+	"\x06holder\x18\x05 \x01(\tR\x06holder\x12\x1a\n" +
+	"\bstandbys\x18\x11 \x03(\tR\bstandbys\x12+\n" +
 	"\x04live\x18\x06 \x01(\v2\x17.clusterd.registry.TermR\x04live\x12\x1a\n" +
 	"\bcomplete\x18\a \x01(\bR\bcomplete\x12\x18\n" +
 	"\aproblem\x18\b \x01(\tR\aproblem\x12\x12\n" +

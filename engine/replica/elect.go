@@ -68,7 +68,7 @@ func (k *decider) strangers() []string {
 	})
 }
 
-// addReported adds the holders that members know, and a restored record doesn't. Any machine can
+// addReported adds the machines that members know, and a restored record doesn't. Any machine can
 // claim to have a copy, so the others count only once an operator has agreed.
 func (k *decider) addReported() {
 	if k.d.Phase != registry.DatasetPhase_DATASET_RECOVERING {
@@ -87,6 +87,9 @@ func (k *decider) addReported() {
 	for i := 0; i < len(k.d.Members()); i++ {
 		if r := k.Reports[k.d.Members()[i]]; r.HasData() {
 			add(r.Holder)
+			for _, id := range r.Standbys {
+				add(id)
+			}
 		}
 	}
 }
@@ -98,8 +101,16 @@ func (k *decider) doubt(best string) string {
 			return k.machine(id).Name + " reports a newer copy that the restored registry doesn't know; to use the newest copy"
 		}
 	}
-	if last := k.Reports[best].GetHolder(); last != "" && k.machine(last).Removed {
-		return "its last holder, " + k.machine(last).Name + ", is not in the restored registry; bring it back, or go on without it"
+	// A later holder has its data from the last known one, or from a standby that this had noted.
+	last := k.Reports[best].GetHolder()
+	for _, id := range append([]string{last}, k.Reports[last].GetStandbys()...) {
+		switch m, r := k.machine(id), k.current(id); {
+		case id == "":
+		case m.Removed:
+			return m.Name + " had a copy, and is not in the restored registry; bring it back, or go on without it"
+		case r != nil && r.HolderTerm == nil:
+			return m.Name + " no longer has its copy, so a machine that the restored registry doesn't know may have a newer one; wait until all are back, or go on"
+		}
 	}
 	return ""
 }

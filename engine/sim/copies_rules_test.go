@@ -13,11 +13,9 @@ import (
 type ledger struct {
 	written []time.Time // when each write was made, by its number
 	current content     // what the next write must follow: all writes but those that promotions gave up
-	writer  *machine    // of the last write
 
-	faultless   bool     // nothing goes wrong, so no write may be given up
-	interrupted bool     // except that a holder was shut down
-	overlooked  *running // the run on a holder that an election could not know of; it may write until it ends
+	faultless   bool // nothing goes wrong, so no write may be given up
+	interrupted bool // except that a holder was shut down
 }
 
 // usersOf are the units that run on the machine with a volume.
@@ -62,13 +60,11 @@ func (s *systemd) writes(u unit.Name, r *running) {
 	switch {
 	case disk == nil || !disk.hasLive:
 		s.broken("%s runs %s without a writable copy", m.name, u)
-	case r == l.overlooked:
-		disk.live, l.written = append(slices.Clip(disk.live), len(l.written)), append(l.written, time.Now())
 	case !slices.Equal(disk.live, l.current):
 		s.broken("%s runs %s on a copy that lacks the writes %v, and has %v, which were given up", m.name, u, l.current.without(disk.live), disk.live.without(l.current))
 	default:
 		disk.live = append(slices.Clip(disk.live), len(l.written))
-		l.current, l.written, l.writer = disk.live, append(l.written, time.Now()), m
+		l.current, l.written = disk.live, append(l.written, time.Now())
 	}
 }
 
@@ -105,10 +101,6 @@ func (w *world) checkDataset(volume string, before registry.Record, e registry.E
 	case len(lost) == 0:
 	case !was.InElection(), l.faultless && !l.interrupted:
 		w.broken("%s moves to %s without the writes %v", volume, heir.name, lost)
-	case w.isUnknownHolder(l.writer, volume, was):
-		if l.writer.on {
-			l.overlooked = l.writer.systemd.runs[unit.Name(volume+".service")]
-		}
 	case was.AcceptLoss:
 	case l.written[lost[len(lost)-1]].Sub(l.written[lost[0]]) > time.Duration(is.MaxLossMs)*time.Millisecond+2*machineLease: // until it is fenced
 		w.broken("the copy of %s on %s is promoted without the writes %v, which is more than MaxLoss=", volume, heir.name, lost)
@@ -119,17 +111,6 @@ func (w *world) checkDataset(volume string, before registry.Record, e registry.E
 			}
 		}
 	}
-}
-
-// isUnknownHolder says that neither a restored record nor its members know that a machine became the
-// holder, and that the machine has not reported its copy. Then an older copy is promoted.
-func (w *world) isUnknownHolder(m *machine, volume string, d *registry.Dataset) bool {
-	knows := func(id string) bool {
-		disk := w.machineOf(registry.MachineID(id)).pool.disks[volume]
-		return id == string(m.id) || disk.hasData() && disk.state.Holder == string(m.id)
-	}
-	report := w.latest[registry.CopyReportsOf(m.id)+volume]
-	return d.Phase == registry.DatasetPhase_DATASET_RECOVERING && report.Key == "" && !slices.ContainsFunc(d.Members(), knows)
 }
 
 // interruptsCopies is told of each shutdown. A volume that had no machine to move to loses its

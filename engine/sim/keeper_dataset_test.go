@@ -127,7 +127,7 @@ func (d *dataset) carryOut(o *registry.Dataset) (failed string) {
 	if d.state.Term, d.state.Volumes = o.Term, o.Volumes; o.InElection() {
 		return ""
 	}
-	d.state.HolderTerm, d.state.Holder = o.Term, o.Holder
+	d.state.HolderTerm, d.state.Holder, d.state.Standbys = o.Term, o.Holder, o.Standbys
 	if o.Holder == string(d.id) {
 		failed = d.hold(o)
 		d.serves = failed == ""

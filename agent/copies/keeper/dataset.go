@@ -174,7 +174,7 @@ func (d *dataset) remember(o order) error {
 	next := proto.CloneOf(d.state)
 	next.Term, next.Volumes = o.Term, o.Volumes
 	if !o.InElection() {
-		next.HolderTerm, next.Holder = o.Term, o.Holder
+		next.HolderTerm, next.Holder, next.Standbys = o.Term, o.Holder, o.Standbys
 	}
 	if !o.InElection() && o.Holder == d.keeper.machine {
 		next.Live = o.Term
