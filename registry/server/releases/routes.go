@@ -141,7 +141,11 @@ func (h handlers) releaseUnits(r *route.Request, set string, _ api.None) (*api.R
 	list := &api.ReleaseUnits{Units: []api.ReleaseUnit{}}
 	add := func(name unit.Name, s *registry.UnitState) {
 		if s != nil && r.Caller.Sees(s.Set) {
-			list.Units = append(list.Units, api.ReleaseUnit{Name: name, File: unit.Hash(s.Version.File), Secrets: s.Version.Secrets, Images: s.Version.Images,
+			secrets := maps.Clone(s.Version.Secrets)
+			if len(secrets) > 0 { // a release doesn't bring that of Backup= back
+				delete(secrets, p.Files.About(p.View, unit.Hash(s.Version.File), name).BackupSecret)
+			}
+			list.Units = append(list.Units, api.ReleaseUnit{Name: name, File: unit.Hash(s.Version.File), Secrets: secrets, Images: s.Version.Images,
 				Start: s.Target == registry.Target_LAUNCHED, Follows: s.Set != set})
 		}
 	}
