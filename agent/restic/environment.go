@@ -38,6 +38,8 @@ func Parse(text []byte) (*Repository, error) {
 		}
 		if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
 			value = value[1 : n-1]
+		} else if strings.Contains(value, " #") || strings.Contains(value, "\t#") {
+			return nil, fmt.Errorf("line %d may end in a comment; put the comment on its own line, or the value in quotes", i+1)
 		}
 		values[name] = value
 	}

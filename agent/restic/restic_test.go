@@ -16,6 +16,7 @@ func TestParse(t *testing.T) {
 		{"SFTP", "RESTIC_REPOSITORY=sftp:ada@host:/srv" + password, "sftp:ada@host:/srv]"},
 		{"SFTP with a port", "RESTIC_REPOSITORY=sftp://ada@[::1]:2222//srv" + password, "2222//srv]"},
 		{"S3 needs keys", "RESTIC_REPOSITORY=s3:host/bucket" + password, "it lacks AWS_ACCESS_KEY_ID="},
+		{"a comment is not taken for a part of the value", "RESTIC_REPOSITORY=/mnt # ours" + password, "line 1 may end in a comment"},
 		{"no password", "RESTIC_REPOSITORY=/mnt", "it lacks RESTIC_PASSWORD="},
 		{"a relative directory", "RESTIC_REPOSITORY=mnt" + password, "is none of"},
 		{"a kind that runs a program", "RESTIC_REPOSITORY=rclone:a:b" + password, "is none of"},
