@@ -273,6 +273,29 @@ func (f *File) RunFlags(flag string) (values []string) {
 	return values
 }
 
+// Images are those that the service's commands run or pull, as far as they are known without a machine.
+func (f *File) Images(n Name) (images []string) {
+	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
+		for _, v := range f.Values("Service", key) {
+			var rest []string
+			if _, args := containerVerb(v.Text); len(args) > 1 && args[0] == "pull" {
+				rest = args[len(args)-1:]
+			} else if _, args := startsContainer(v.Text); len(args) > 0 {
+				rest = flagsOf(args, func(*docker.Flag, docker.Given) {})
+			}
+			if len(rest) == 0 {
+				continue
+			}
+			if image, err := n.Expand(rest[0]); err == nil && !strings.HasSuffix(image, ".image") {
+				if _, err := docker.ParseImage(image); err == nil {
+					images = append(images, image)
+				}
+			}
+		}
+	}
+	return images
+}
+
 // Networks are the networks that the service's commands create, or put containers on, with
 // their specifiers. Words such as host and bridge are among them.
 func (f *File) Networks() (names []string) {

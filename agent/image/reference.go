@@ -2,7 +2,6 @@ package image
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -44,31 +43,19 @@ func ParseHost(s string) (string, error) {
 	return s, nil
 }
 
-// String returns the normal form: docker.io/library/busybox:latest.
-func (r Reference) String() string {
-	return r.Registry + "/" + r.Repository + r.suffix()
+func (r Reference) image() run.Image {
+	return run.Image{Registry: r.Registry, Repository: r.Repository, Tag: r.Tag, Digest: string(r.Digest)}
 }
 
+// String returns the normal form: docker.io/library/busybox:latest.
+func (r Reference) String() string { return r.image().String() }
+
 // Familiar returns the form people type: busybox:latest.
-func (r Reference) Familiar() string { return r.FamiliarName() + r.suffix() }
+func (r Reference) Familiar() string { return r.image().Familiar() }
 
 // FamiliarName is Familiar without tag and digest: busybox.
 func (r Reference) FamiliarName() string {
-	if r.Registry != defaultRegistry {
-		return r.Registry + "/" + r.Repository
-	}
-	return strings.TrimPrefix(r.Repository, officialPrefix)
-}
-
-func (r Reference) suffix() string {
-	s := ""
-	if r.Tag != "" {
-		s = ":" + r.Tag
-	}
-	if r.Digest != "" {
-		s += "@" + string(r.Digest)
-	}
-	return s
+	return run.Image{Registry: r.Registry, Repository: r.Repository}.Familiar()
 }
 
 // dir and leaf are where the store keeps the reference's record. A leaf begins with

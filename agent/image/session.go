@@ -87,7 +87,7 @@ func (f Fresh) Frame() string { return filepath.Join(f.dir, "frame") }
 // same layer wait for each other. After an error nothing is left of it.
 func (x *Session) Layer(ctx context.Context, diffID Digest, fill func(Fresh) error) (made bool, err error) {
 	s := x.store
-	if x.HasLayer(diffID) {
+	if s.HasLayer(diffID) {
 		return false, nil
 	}
 	lock, err := waitLock(ctx, filepath.Join(s.dir, "locks", diffID.Hex()), unix.LOCK_EX)
@@ -95,7 +95,7 @@ func (x *Session) Layer(ctx context.Context, diffID Digest, fill func(Fresh) err
 		return false, err
 	}
 	defer lock.release()
-	if x.HasLayer(diffID) { // somebody else was quicker
+	if s.HasLayer(diffID) { // somebody else was quicker
 		return false, nil
 	}
 	tmp, err := os.MkdirTemp(filepath.Join(s.dir, "tmp"), "layer-")
@@ -136,9 +136,9 @@ func (s *Store) commitLayer(fresh Fresh, diffID Digest) error {
 }
 
 // HasLayer says whether the layer with this diffID is here and not marked as damaged.
-func (x *Session) HasLayer(diffID Digest) bool {
-	info, err := os.Lstat(x.store.LayerDir(diffID))
-	return err == nil && info.IsDir() && !x.store.isMarked(diffID)
+func (s *Store) HasLayer(diffID Digest) bool {
+	info, err := os.Lstat(s.LayerDir(diffID))
+	return err == nil && info.IsDir() && !s.isMarked(diffID)
 }
 
 // SumsPath returns where the list of a layer's content is.

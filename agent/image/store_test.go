@@ -186,7 +186,7 @@ func TestNothingIsRemovedDuringAPullOrFromADamagedStore(t *testing.T) {
 	x, err := store.Begin(t.Context())
 	must(t, err)
 	removed, err := store.Remove(t.Context(), "a", false)
-	if err != nil || !removed.Later || !x.HasLayer(img.DiffIDs[0]) {
+	if err != nil || !removed.Later || !x.store.HasLayer(img.DiffIDs[0]) {
 		t.Errorf("removed %+v, %v", removed, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -214,7 +214,7 @@ func TestFailedLayerLeavesNothing(t *testing.T) {
 	made, err := x.Layer(t.Context(), DigestOf(nil), func(f Fresh) error {
 		return errors.Join(os.WriteFile(filepath.Join(f.Root(), "half"), nil, 0o600), boom)
 	})
-	if made || !errors.Is(err, boom) || x.HasLayer(DigestOf(nil)) {
+	if made || !errors.Is(err, boom) || x.store.HasLayer(DigestOf(nil)) {
 		t.Errorf("made %v, %v", made, err)
 	}
 	if left, err := os.ReadDir(filepath.Join(store.Dir(), "tmp")); err != nil || len(left) != 0 {
@@ -235,14 +235,14 @@ func TestDamagedLayerIsMadeAgain(t *testing.T) {
 	must(t, err)
 	defer inUse.Close()
 	must(t, x.MarkDamaged(img.DiffIDs[0]))
-	if x.HasLayer(img.DiffIDs[0]) {
+	if x.store.HasLayer(img.DiffIDs[0]) {
 		t.Error("a damaged layer counts as here")
 	}
 	again := put("one", "x")
 	if data, err := os.ReadFile(filepath.Join(again.Layers[0], "x")); err != nil || len(data) != 0 {
 		t.Errorf("after the repair: %q, %v", data, err)
 	}
-	if !x.HasLayer(img.DiffIDs[0]) {
+	if !x.store.HasLayer(img.DiffIDs[0]) {
 		t.Error("the mark outlives the repair")
 	}
 	x.Close()

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/backupcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/grantcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/imagecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/ingresscmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/inspect"
 	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
@@ -94,6 +95,7 @@ func commands() []command {
 		{"doctor", "cluster", machinecmd.NewDoctor, 0},
 		{"secret", "cluster", secretcmd.NewSecret, 0},
 		{"volume", "cluster", volumecmd.NewVolume, 0},
+		{"image", "cluster", imagecmd.NewImage, 0},
 		{"network", "cluster", networkcmd.NewNetwork, 0},
 		{"routes", "cluster", ingresscmd.NewRoutes, 0},
 		{"ingress", "cluster", ingresscmd.NewIngress, 0},

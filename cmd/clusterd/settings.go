@@ -57,6 +57,7 @@ func settings() []setting {
 		text("DataDir", "directory for persistent state", func(c *config.Config) *string { return &c.DataDir }, absolute),
 		text("RunDir", "directory for the socket and for state that lasts until the next boot", func(c *config.Config) *string { return &c.RunDir }, absolute),
 		text("SocketGroup", "group whose members may use clusterctl on this machine, and so have root access to all machines (default: root's)", func(c *config.Config) *string { return &c.SocketGroup }, group),
+		yesNo("Peers", "whether this machine takes images of image registries from other machines, and gives them to others", func(c *config.Config) *bool { return &c.SharesImages }),
 		yesNo("MachinesRead", "on control machines: whether root on every machine has read-only access with clusterctl", func(c *config.Config) *bool { return &c.MachinesRead }),
 		yesNo("SocketPublic", "whether all users of this machine have read-only access with clusterctl", func(c *config.Config) *bool { return &c.SocketPublic }),
 		{

@@ -74,6 +74,8 @@ func (t *tool) newest(ctx context.Context, names []string, o pullOptions) error 
 		if err != nil {
 			return err
 		}
+		help, _ := t.beginPull(ctx, &cfg, name) // for the login
+		help.Close()
 		puller := pull.New(cfg)
 		asking, cancel := context.WithTimeoutCause(ctx, askMax, fmt.Errorf("no answer in %v; check that the image registry can be reached from here", askMax))
 		digest, err := puller.Newest(asking, name)
@@ -114,18 +116,16 @@ func (t *tool) pullOne(ctx context.Context, name string, o pullOptions) (*image.
 	}
 	shown := progress.New(t.stderr, o.quiet)
 	cfg.Progress, cfg.Watch = shown, shown.Update
+	help, ref := t.beginPull(ctx, &cfg, name)
+	defer help.Close()
 	puller := pull.New(cfg)
 	defer puller.Close()
-	img, fresh, err := puller.Pull(ctx, name)
+	img, fresh, err := t.pullInCluster(ctx, cfg, puller, help, name, ref)
 	shown.Close()
 	if err != nil {
 		return nil, err
 	}
 	if !o.quiet {
-		ref, err := image.ParseReference(name)
-		if err != nil { // it was pulled by this name
-			panic(fmt.Sprintf("image %q pulled, but %v", name, err))
-		}
 		fmt.Fprintf(t.stdout, "Digest: %s\nStatus: %s\n", img.Digest, status(fresh, ref.Familiar()))
 	}
 	fmt.Fprintln(t.stdout, img.Ref)

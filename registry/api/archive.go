@@ -34,9 +34,9 @@ var (
 		Audit: "volume import started", Summary: "Fill a volume of this machine from a tar archive, which is sent as the session's input"}
 )
 
-// SendArchive makes an import call, and returns once the volume has the archive's content. If the
-// import fails early, a read of archive may still be in progress.
-func SendArchive(ctx context.Context, c *Client, call Call[VolumeImport, None], in VolumeImport, archive io.Reader) error {
+// SendArchive makes a call that takes an archive, and returns once the server has stored all of it.
+// If the call fails early, a read of archive may still be in progress.
+func SendArchive[In any](ctx context.Context, c *Client, call Call[In, None], in In, archive io.Reader) error {
 	res, err := call.Open(ctx, c, in)
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func SendArchive(ctx context.Context, c *Client, call Call[VolumeImport, None], 
 	case unread != nil && *unread != io.EOF: // the server only knows that the archive ended early
 		return fmt.Errorf("read the archive: %w", *unread)
 	case answers.failure.Load() != nil && ExitCode(err) == ExitNoAnswer:
-		return NoAnswer("the connection was lost; the volume has either its old content or the whole archive; try again")
+		return NoAnswer("the connection was lost; either nothing or the whole archive was stored; try again")
 	}
 	return err
 }

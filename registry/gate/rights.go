@@ -23,6 +23,7 @@ func MachineRights(m registry.MachineID) Rights {
 			registry.Prefix(registry.ObservedOf(m)),
 			registry.Prefix(registry.VolumesOf(m)),
 			registry.Prefix(registry.CopiesOf(m)),
+			registry.Prefix(registry.ImagesOf(m)),
 			registry.Prefix(registry.FilesPrefix),
 			registry.Prefix(registry.NetworksPrefix), // to see that a network which it has refused has other blocks
 			registry.Prefix(registry.SettingsPrefix + string(m) + "/"),
@@ -35,6 +36,7 @@ func MachineRights(m registry.MachineID) Rights {
 			registry.Prefix(registry.ObservedOf(m)),
 			registry.Prefix(registry.VolumesOf(m)),
 			registry.Prefix(registry.CopyReportsOf(m)),
+			registry.Prefix(registry.ImageReportsOf(m)),
 			registry.Single(registry.MachineKey(m)),
 			registry.Single(registry.AwayKey(m)),
 			registry.Single(registry.TunnelKey(m)),

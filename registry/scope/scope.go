@@ -195,6 +195,9 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 		return edited(s, rec, true, s.keepOwnNetworks)
 	case "owners/":
 		return rec, rec.Key == registry.VolumeOwnerKey(last) && s.ownsVolume(last)
+	case registry.ImagesPrefix:
+		image := registry.Lookup[registry.Image](s.whole, registry.ImageKey(rec.Key[strings.LastIndexByte(rec.Key, '/')+1:]))
+		return rec, image.IsPushed() && (image.Set == "" || s.hasSet(image.Set))
 	case registry.GrantsPrefix:
 		return rec, s.hasSet(rest)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/fleet"
 	"github.com/clusterd/clusterd/registry/server/grants"
+	"github.com/clusterd/clusterd/registry/server/images"
 	"github.com/clusterd/clusterd/registry/server/ingresses"
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/machines"
@@ -56,6 +57,8 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		exec.Routes(seen, remote, s.Executor),
 		fleet.Routes(seen, w, applier.Apply),
 		grants.Routes(e, w),
+		images.Routes(e, seen, w, remote, c.Authority),
+		images.LocalRoutes(s.Images),
 		ingresses.Routes(e, w, remote, applier.Apply, s.Ingress),
 		journal.Routes(seen, remote, s.Journal, c.journalBytes),
 		machines.Routes(remover, remote, s.Executor),

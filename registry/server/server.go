@@ -23,6 +23,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/exec"
+	"github.com/clusterd/clusterd/registry/server/images"
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/networks"
@@ -45,6 +46,8 @@ type Config struct {
 	Executor Executor
 	// Volumes are this machine's; nil: it has none.
 	Volumes volumes.Store
+	// Images are this machine's; nil: it has none.
+	Images images.Store
 	// Newest looks up new images for this machine's units; nil: it has none.
 	Newest api.ImageAsker
 	// Keeper is the service that keeps this machine's copies of volumes; nil: it has none.

@@ -39,6 +39,7 @@ type About struct {
 	ports        []unit.Port
 	Secrets      []string    // the secrets that it names
 	BackupSecret string      // the one of them that only Backup= uses
+	Images       []string    // of its containers, as they are written
 	StopsWith    []unit.Name // see unit.File.StopsWith
 	// Networks are its [unit.File.Memberships].
 	Networks map[unit.Network][]unit.ServiceName
@@ -95,9 +96,10 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		runs := f
 		if container.Has(f) {
 			if loaded, err := container.Load(name, rec.Value); err == nil {
-				runs = loaded.File
+				runs, about.Images = loaded.File, loaded.Images
 			}
 		}
+		about.Images = slices.Compact(slices.Sorted(slices.Values(slices.Concat(about.Images, runs.Images(name)))))
 		about.StopsWith = runs.StopsWith(name)
 		about.BackupSecret = runs.OnlyForBackup(name)
 		about.activates, _ = f.Activated(name)

@@ -16,6 +16,27 @@ type Image struct {
 	Digest     string // decides, where there is one
 }
 
+// String returns the normal form: docker.io/library/busybox:latest.
+func (i Image) String() string { return i.Registry + "/" + i.Repository + i.suffix() }
+
+// Familiar returns the form that people type: busybox:latest.
+func (i Image) Familiar() string {
+	if i.Registry != DefaultRegistry {
+		return i.String()
+	}
+	return strings.TrimPrefix(i.Repository, OfficialPrefix) + i.suffix()
+}
+
+func (i Image) suffix() (s string) {
+	if i.Tag != "" {
+		s = ":" + i.Tag
+	}
+	if i.Digest != "" {
+		s += "@" + i.Digest
+	}
+	return s
+}
+
 // What docker puts in where a name says nothing.
 const (
 	DefaultRegistry = "docker.io"

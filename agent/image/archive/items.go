@@ -66,7 +66,7 @@ func (it *item) isCalled(ref string) bool {
 
 // list returns the images that from has. A file of docker's newer versions is both: then the
 // layout is read, which has more digests, unless docker's form was asked for.
-func (l *Loader) list(from files, as image.Transport, repository string) ([]*item, error) {
+func list(from files, as image.Transport, repository string) ([]*item, error) {
 	has := func(name string) bool {
 		f, _, err := from.open(name)
 		if err == nil {

@@ -73,12 +73,12 @@ func (l *Loader) LoadFile(ctx context.Context, in *os.File) (loaded []Loaded, er
 		return nil, err
 	}
 	defer func() { end(ctx, session, err) }()
-	from, err := l.openArchive(ctx, in)
+	from, err := l.open(ctx, in)
 	if err != nil {
 		return nil, err
 	}
 	defer from.close()
-	items, err := l.list(from, "", Untagged)
+	items, err := list(from, "", Untagged)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (l *Loader) loadPlace(ctx context.Context, session *image.Session, place im
 		return nil, err
 	}
 	defer from.close()
-	items, err := l.list(from, place.Transport, fallback(place.Path))
+	items, err := list(from, place.Transport, fallback(place.Path))
 	if err != nil {
 		return nil, err
 	}
@@ -140,11 +140,16 @@ func (l *Loader) openPlace(ctx context.Context, place image.Place) (files, error
 	if err != nil {
 		return nil, err
 	}
-	return l.openArchive(ctx, in)
+	return l.open(ctx, in)
 }
 
-func (l *Loader) openArchive(ctx context.Context, in *os.File) (files, error) {
-	plain, err := seekable(ctx, in, filepath.Join(l.cfg.Store.Dir(), "tmp"), l.cfg.Limits)
+func (l *Loader) open(ctx context.Context, in *os.File) (files, error) {
+	return openArchive(ctx, in, filepath.Join(l.cfg.Store.Dir(), "tmp"), l.cfg.Limits)
+}
+
+// openArchive copies a pipe or a compressed file to a file in tmp.
+func openArchive(ctx context.Context, in *os.File, tmp string, limits unpack.Limits) (files, error) {
+	plain, err := seekable(ctx, in, tmp, limits)
 	if err != nil {
 		in.Close()
 		return nil, err

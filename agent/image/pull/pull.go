@@ -22,7 +22,8 @@ type Config struct {
 	Store        *image.Store
 	Registries   *image.Registries // nil: every registry itself, securely
 	Keychain     authn.Keychain    // nil: docker's and podman's files of logins
-	Platform     image.Platform    // zero: this machine's
+	Login        Login
+	Platform     image.Platform // zero: this machine's
 	Limits       unpack.Limits
 	LayersAtOnce int // 0: 4
 	// Stall ends a transfer that brings less than 4 KiB in that time; it is begun
@@ -52,6 +53,7 @@ func New(cfg Config) *Puller {
 	if cfg.Keychain == nil {
 		cfg.Keychain = logins{}
 	}
+	cfg.Keychain = authn.NewMultiKeychain(cfg.Keychain, cfg.Login)
 	chosen := cfg.Platform != (image.Platform{})
 	if !chosen {
 		cfg.Platform = image.Here()

@@ -33,6 +33,7 @@ type Config struct {
 	RunDir        string            // socket, lease, what was carried out
 	SocketGroup   string            // its members may do anything through the local socket; empty: root's group
 	SocketPublic  bool              // everybody else on this machine may look
+	SharesImages  bool              // Peers=: images of registries are exchanged with other machines
 	MachinesRead  bool              // root of other machines may look, too
 	Metadata      map[string]string // this machine's own metadata
 	Members       int               // how many etcd members init asks for: 1, 3 or 5
@@ -69,7 +70,7 @@ func Defaults() Config {
 	return Config{
 		APIPort: 7421, GatePort: 7422, PeerPort: 7423, GossipPort: 7424,
 		DataDir: "/var/lib/clusterd", RunDir: "/run/clusterd",
-		Metadata: map[string]string{}, Members: 3, MachinesRead: true,
+		Metadata: map[string]string{}, Members: 3, MachinesRead: true, SharesImages: true,
 		MachineLease: 5 * time.Second, EngineLease: 5 * time.Second,
 		Grace: 30 * time.Second, AwayLimit: 15 * time.Minute, RebootLimit: 15 * time.Minute,
 		OperatorCert: "/etc/clusterd/operator.crt", OperatorKey: "/etc/clusterd/operator.key",

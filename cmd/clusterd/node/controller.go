@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/member"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/advice"
+	"github.com/clusterd/clusterd/engine/keepers"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/etcd"
@@ -81,6 +83,7 @@ func (c *controller) run(ctx context.Context) error {
 	waitServing := start(serving, c.stop, []task{
 		{"copy of the registry", copied.Run},
 		{"ingress", loop(c.proxy.Follow(copied, c.store))},
+		{"kept images", loop(c.images.Follow(copied, c.store))},
 		{"upkeep of etcd", loop(c.keeper.Run)},
 		{"gate", func(ctx context.Context) error {
 			defer context.AfterFunc(ctx, g.Stop)()
@@ -242,7 +245,9 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 		},
 		Metrics: c.metrics, OverlayRange: c.OverlayRange,
 		WhileLeading: func(ctx context.Context, guard registry.Guard) {
-			if c.member == nil {
+			var images sync.WaitGroup
+			defer images.Wait()
+			if images.Go(func() { keepers.Run(ctx, copied, c.store, guard, c.log) }); c.member == nil {
 				return
 			}
 			m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log}

@@ -18,11 +18,13 @@ import (
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/copies"
+	"github.com/clusterd/clusterd/agent/exchange"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/pull"
+	"github.com/clusterd/clusterd/agent/image/neighbour"
 	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/installer"
 	"github.com/clusterd/clusterd/agent/machine"
@@ -56,6 +58,7 @@ type daemon struct {
 	justBooted   bool // this is the first clusterd of this boot, and has not read the registry yet
 	driver       *systemd.Driver
 	volumes      volume.Outside
+	images       *exchange.Exchange
 	containers   *store.Dir
 	gossip       *gossip.Gossip
 	server       *server.Server
@@ -89,6 +92,10 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 	if err != nil {
 		return err
 	}
+	forPulls, err := listenUnix(filepath.Join(c.RunDir, neighbour.SocketName), 0, 0o600)
+	if err != nil {
+		return err
+	}
 	remote, err := listen("the API", "APIPort", id.Address, c.APIPort)
 	if err != nil {
 		return err
@@ -100,6 +107,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 	waitLocal := start(rest, stop, []task{
 		{"local API", func(ctx context.Context) error { return d.server.ServeUnix(ctx, local) }},
 		{"local API for names", func(ctx context.Context) error { return d.server.ServeNames(ctx, forNames) }},
+		{"help for pulls", func(ctx context.Context) error { return d.images.Serve(ctx, forPulls) }},
 		{"API", func(ctx context.Context) error { return d.server.ServeTLS(ctx, remote) }},
 		{"upkeep of the API", loop(d.server.Run)},
 		{"reload", loop(func(ctx context.Context) { d.reloadOnHangup(ctx, reload, level) })},
@@ -194,12 +202,16 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	if err != nil {
 		return nil, err
 	}
+	peers := server.NewPeers(d.id.Credentials)
+	if d.images, err = d.newExchange(peers); err != nil {
+		return nil, err
+	}
 	d.metrics = engine.NewMetrics()
 	own := prometheus.NewRegistry()
 	own.MustRegister(d.metrics)
 	d.server, err = server.New(server.Config{
 		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine,
-		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: server.NewPeers(d.id.Credentials),
+		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
 		Forward: server.Forward{
 			Endpoints: d.peers.APIs,
 			CA:        d.id.PKI.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,
@@ -209,7 +221,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		Keep:    d.id.PKI,
 		Log:     log,
 
-		Keeper: keeper, Probe: probeNetwork, Ingress: ingress.Local(), MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
+		Keeper: keeper, Images: d.images, Probe: probeNetwork, Ingress: ingress.Local(), MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
 	})
 	return d, err
 }
@@ -318,6 +330,9 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 		return nil, err
 	}
 	record.OverlaySoftware, record.IngressSoftware = record.Software, record.Software
+	if record.Facts[registry.FactImages] = registry.ImagesAll; !d.SharesImages {
+		record.Facts[registry.FactImages] = registry.ImagesPushed
+	}
 	if pool.Available() {
 		record.Facts[registry.FactPool] = registry.PoolBtrfs
 	}

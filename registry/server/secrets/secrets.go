@@ -52,7 +52,10 @@ func (h handlers) box() (*secret.Box, error) {
 	return secret.NewBox(key)
 }
 
-func checkSecretName(name string) error {
+func checkSecretName(caller route.Caller, name string) error {
+	if strings.HasPrefix(name, registry.LoginSecretPrefix) && caller.ID.Role != pki.Admin {
+		return api.Refused("secret %s: refused to %s; the cluster's logins require role admin", name, caller)
+	}
 	if !unit.IsSecretName(name) {
 		return api.BadRequest("secret %q: a name has up to 200 letters, digits, dots, dashes and underscores, and begins with neither dot nor dash", name)
 	}
@@ -98,7 +101,7 @@ func openSecret(view registry.View, box *secret.Box, name string, revision uint6
 
 func (h handlers) removeSecret(r *route.Request, _ api.None) error {
 	name := r.PathValue("secret")
-	if err := checkSecretName(name); err != nil {
+	if err := checkSecretName(r.Caller, name); err != nil {
 		return err
 	}
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {

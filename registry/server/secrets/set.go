@@ -25,7 +25,7 @@ func (h handlers) setSecret(r *route.Request, given api.SecretText) (*api.Secret
 }
 
 func (h handlers) setSecrets(r *route.Request, given api.SecretValues) (*api.SecretsSet, error) {
-	if err := checkValues(given); err != nil {
+	if err := checkValues(r.Caller, given); err != nil {
 		return nil, err
 	}
 	r.Audit.Because(given.Why)
@@ -60,7 +60,7 @@ func (h handlers) setSecrets(r *route.Request, given api.SecretValues) (*api.Sec
 }
 
 // checkValues refuses what is wrong regardless of what the registry holds.
-func checkValues(given api.SecretValues) error {
+func checkValues(caller route.Caller, given api.SecretValues) error {
 	if n := len(given.Secrets); n == 0 || n > api.SecretValuesMax {
 		return api.BadRequest("%d secrets are given; give 1 to %d at once", n, api.SecretValuesMax)
 	}
@@ -71,7 +71,7 @@ func checkValues(given api.SecretValues) error {
 	}
 	total := 0
 	for i, v := range given.Secrets {
-		if err := checkSecretName(v.Name); err != nil {
+		if err := checkSecretName(caller, v.Name); err != nil {
 			return err
 		}
 		if len(v.Text) == 0 || len(v.Text) > secret.SizeMax {

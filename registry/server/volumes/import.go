@@ -2,11 +2,8 @@ package volumes
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
-	"sync"
-	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -73,7 +70,7 @@ func (h handlers) importVolume(r *route.Request, in api.VolumeImport) error {
 		return err
 	}
 	v := plan.Volumes[0]
-	return receiveArchive(r, func(ctx context.Context, archive io.Reader) error {
+	return r.ReceiveArchive(func(ctx context.Context, archive io.Reader) error {
 		r.Audit.AddNow("volume", v.Name, "machine", v.Machine, "replace", in.Replace)
 		if err := api.SendArchive(ctx, client, api.LocalImportVolumeCall.At(v.Name), in, archive); err != nil {
 			return holderError(v, err)
@@ -118,61 +115,8 @@ func (h handlers) importLocalVolume(r *route.Request, in api.VolumeImport) error
 	if err != nil {
 		return err
 	}
-	return receiveArchive(r, func(ctx context.Context, archive io.Reader) error {
+	return r.ReceiveArchive(func(ctx context.Context, archive io.Reader) error {
 		r.Audit.AddNow("volume", name, "replace", in.Replace)
 		return h.store.Import(ctx, name, in, archive)
 	})
-}
-
-// hangUpWait is how long a client has to read the result. Closing the connection while its input
-// still arrives would reset it, and could lose the result.
-const hangUpWait = 5 * time.Second
-
-// receiveArchive is the server's side of [api.SendArchive].
-func receiveArchive(r *route.Request, use func(context.Context, io.Reader) error) error {
-	if r.Header.Get("Upgrade") != api.ExecProtocol {
-		return api.BadRequest("%s: the connection must be upgraded to %s", r.URL.Path, api.ExecProtocol)
-	}
-	ctx, cancel := r.StreamContext()
-	defer cancel()
-	session, err := r.OpenSession()
-	if err != nil {
-		return err
-	}
-	defer session.Close()
-	archive, to := io.Pipe()
-	// The connection is read even while the disk stalls: a sender gives up on a full TCP window.
-	frames := make(chan []byte, api.InputAhead/512)
-	var passing sync.WaitGroup
-	passing.Go(func() {
-		defer close(frames)
-		for kind, data, err := session.Receive(); err == nil; kind, data, err = session.Receive() {
-			if kind == api.FrameInput {
-				frames <- data
-			}
-		}
-	})
-	passing.Go(func() {
-		for data := range frames {
-			if len(data) == 0 {
-				to.Close()
-			} else if _, err := to.Write(data); err == nil {
-				_ = session.Send(api.FrameTaken, binary.BigEndian.AppendUint32(nil, uint32(len(data)))) // Receive fails too
-			}
-		}
-		to.CloseWithError(io.ErrUnexpectedEOF)
-	})
-	defer context.AfterFunc(ctx, func() { to.CloseWithError(ctx.Err()) })()
-	var end api.ExecEnd
-	if err = use(ctx, archive); err != nil {
-		if ctx.Err() != nil {
-			err = route.CutShort(ctx)
-		}
-		end.Error = new(api.ProblemOf(err).Body())
-	}
-	archive.Close()
-	defer time.AfterFunc(hangUpWait, func() { session.Close() }).Stop()
-	_ = session.SendJSON(api.FrameEnd, end) // a client that is gone needs no result
-	passing.Wait()
-	return nil
 }

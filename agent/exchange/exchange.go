@@ -1,0 +1,41 @@
+package exchange
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"sync"
+
+	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// Config is what an Exchange works with. All fields are required.
+type Config struct {
+	Machine registry.MachineID
+	Store   *image.Store
+	Log     *slog.Logger
+	// Sources and CheckNeed ask a control machine.
+	Sources   func(context.Context, api.ImageName) (api.ImageSources, error)
+	CheckNeed func(context.Context, api.ImageNeed) error
+	// Peer returns a client for another machine, which the caller does not close.
+	Peer func(m registry.MachineID, hostPort string) (*api.Client, error)
+	// Tool runs nsrun-image with the right to write the store, and returns its output. stdin may be nil.
+	Tool func(ctx context.Context, stdin io.Reader, args ...string) (string, error)
+}
+
+// Exchange is made by New.
+type Exchange struct {
+	Config
+	slots chan struct{} // one for each parcel that is being given
+
+	mu    sync.Mutex
+	pulls map[string]*pull // those under way here, by ID
+	ended chan struct{}    // closed when one of them ends
+}
+
+// New starts nothing.
+func New(c Config) *Exchange {
+	return &Exchange{Config: c, slots: make(chan struct{}, api.ImageTakersMax), pulls: map[string]*pull{}, ended: make(chan struct{})}
+}

@@ -1,0 +1,255 @@
+package exchange
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/room"
+	"github.com/clusterd/clusterd/registry"
+)
+
+const (
+	// checkEvery is how often kept images are looked for, and the disk is looked at.
+	checkEvery = time.Minute
+	// A failed pull is tried again after retryMin, and then at doubling intervals up to checkEvery.
+	retryMin = 2 * time.Second
+	pullsMax = 2
+)
+
+// keeper carries out this machine's orders. Only run uses its fields.
+type keeper struct {
+	*Exchange
+	store  registry.Store
+	own    *registry.Copy // the orders and reports
+	jobs   map[string]*job
+	held   map[string]string // what the tool was told last; nil: nothing yet
+	remove []string          // images whose orders were withdrawn
+	done   chan result
+}
+
+// job is the state of one order.
+type job struct {
+	order   *registry.ImageOrder
+	pulling context.CancelFunc // nil: no pull is under way
+	pulled  bool               // its tag was looked up for this order
+	problem string
+	retryAt time.Time
+	pause   time.Duration
+}
+
+type result struct {
+	job *job
+	err error
+}
+
+// Follow returns the loop that keeps images. It must be called before cluster runs, which has the
+// records below registry.ClusterPrefix. The machine's orders are watched only once the cluster has had an image.
+func (x *Exchange) Follow(cluster *registry.Copy, store registry.Store) func(context.Context) {
+	used := make(chan struct{}, 1)
+	cluster.Subscribe(func(news registry.Changes) {
+		if slices.ContainsFunc(news.Events, func(e registry.Event) bool { return e.Key == registry.ImagesInUseKey }) {
+			hook.Signal(used)
+		}
+	})
+	return func(ctx context.Context) {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(checkEvery):
+				x.makeRoom(ctx)
+			case <-used:
+				k := &keeper{Exchange: x, store: store, jobs: map[string]*job{}, done: make(chan result)}
+				k.own = registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ImagesOf(x.Machine))}, x.Log)
+				k.run(ctx)
+			}
+		}
+	}
+}
+
+// run returns when ctx ends, or the registry was restored.
+func (k *keeper) run(ctx context.Context) {
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	workers.Go(func() {
+		defer cancel()
+		_ = k.own.Run(ctx) // after a restore, the cluster's records are read again, and so are these
+	})
+	check := time.NewTicker(checkEvery)
+	defer check.Stop()
+	for {
+		changed := k.own.Changed()
+		var again <-chan time.Time
+		if view := k.own.View(); view.Revision() > 0 && !k.pass(ctx, view, &workers) {
+			again = time.After(retryMin / 2)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case r := <-k.done:
+			r.job.finish(r.err)
+		case <-check.C:
+			k.makeRoom(ctx)
+		case <-changed:
+		case <-again:
+		}
+	}
+}
+
+func (j *job) finish(err error) {
+	j.pulling()
+	if j.pulling, j.pulled, j.problem = nil, err == nil, ""; err != nil {
+		j.problem = err.Error()
+	}
+	j.pause = min(max(2*j.pause, retryMin), checkEvery)
+	j.retryAt = time.Now().Add(j.pause)
+}
+
+// pass pulls what is missing, holds what is here, and reports that. It returns whether all is done.
+func (k *keeper) pass(ctx context.Context, view registry.View, workers *sync.WaitGroup) (settled bool) {
+	k.readOrders(view)
+	held, reports, pulls := map[string]string{}, map[string][]byte{}, 0
+	var missing []*job
+	for _, id := range slices.Sorted(maps.Keys(k.jobs)) {
+		j := k.jobs[id]
+		report := &registry.ImageReport{Version: registry.RecordVersion, AddedUnixMs: j.order.AddedUnixMs, Problem: j.problem}
+		if img := k.find(j); img != nil {
+			report.Digest, report.Bytes, report.Problem = string(k.Store.Pulled(j.order.Image)), uint64(k.Store.Bytes(img)), ""
+			held[room.HolderPrefix+id] = img.Ref
+		} else if j.pulling != nil {
+			pulls++
+		} else {
+			missing = append(missing, j)
+		}
+		reports[registry.ImageReportsOf(k.Machine)+id] = registry.Encode(report)
+	}
+	for _, j := range missing {
+		if pulls < pullsMax && time.Now().After(j.retryAt) {
+			pulls++
+			k.beginPull(ctx, j, workers)
+		}
+	}
+	err := k.hold(ctx, held)
+	if err == nil { // a report promises that the image stays
+		err = k.report(ctx, view, reports)
+	}
+	if err != nil && ctx.Err() == nil {
+		k.Log.Debug("images not kept or not reported", "error", err)
+	}
+	return err == nil && len(missing) == 0
+}
+
+func (k *keeper) readOrders(view registry.View) {
+	had := k.jobs
+	k.jobs = map[string]*job{}
+	for id, rec := range registry.Under[string](view, registry.ImageOrdersOf(k.Machine)) {
+		order, err := registry.Decode[registry.ImageOrder](rec)
+		j := had[id]
+		if err == nil && (j == nil || j.order.AddedUnixMs != order.AddedUnixMs) {
+			report := registry.Lookup[registry.ImageReport](view, registry.ImageReportsOf(k.Machine)+id)
+			j = &job{order: order, pulled: report.GetDigest() != "" && report.AddedUnixMs == order.AddedUnixMs}
+		}
+		if j != nil {
+			k.jobs[id] = j
+		}
+	}
+	for id, j := range had {
+		if k.jobs[id] != j && j.pulling != nil {
+			j.pulling()
+		}
+		if ref, err := image.ParseReference(j.order.Image); k.jobs[id] == nil && err == nil && ref.Digest != "" {
+			ref.Tag = ""
+			k.remove = append(k.remove, ref.String())
+		}
+	}
+}
+
+// find returns nil while an order's image is not here, or its tag was not looked up.
+func (k *keeper) find(j *job) *image.Image {
+	img, err := k.Store.Resolve(j.order.Image)
+	if err != nil || !k.Store.Intact(img) || !j.pulled && !strings.Contains(j.order.Image, "@") {
+		return nil
+	}
+	return img
+}
+
+func (k *keeper) beginPull(ctx context.Context, j *job, workers *sync.WaitGroup) {
+	pulling, cancel := context.WithCancel(ctx)
+	j.pulling = cancel
+	workers.Go(func() {
+		_, err := k.Tool(pulling, nil, "pull", "--quiet", "--", j.order.Image)
+		select {
+		case k.done <- result{j, err}:
+		case <-ctx.Done():
+		}
+	})
+}
+
+func (k *keeper) hold(ctx context.Context, held map[string]string) error {
+	if k.held == nil && len(held) == 0 {
+		holders, _ := k.Store.Holders() // without a store there are none
+		if !slices.ContainsFunc(holders, func(holder string) bool { return strings.HasPrefix(holder, room.HolderPrefix) }) {
+			k.held = held
+		}
+	}
+	if k.held != nil && maps.Equal(held, k.held) && len(k.remove) == 0 {
+		return nil
+	}
+	args := []string{"keep"}
+	for _, ref := range k.remove {
+		args = append(args, "--remove="+ref)
+	}
+	for holder, ref := range held {
+		args = append(args, holder+"="+ref)
+	}
+	_, err := k.Tool(ctx, nil, args...)
+	if err == nil {
+		k.held, k.remove = held, nil
+	}
+	return err
+}
+
+func (k *keeper) report(ctx context.Context, view registry.View, reports map[string][]byte) error {
+	var ops []registry.Op
+	for key, value := range reports {
+		if rec, _ := view.Get(key); !bytes.Equal(rec.Value, value) {
+			ops = append(ops, registry.Op{Key: key, Value: value})
+		}
+	}
+	for rec := range view.Range(registry.Prefix(registry.ImageReportsOf(k.Machine))) {
+		if reports[rec.Key] == nil {
+			ops = append(ops, registry.Op{Delete: registry.Single(rec.Key)})
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+	defer cancel()
+	for batch := range slices.Chunk(ops, registry.OpsMin) {
+		if _, err := k.store.Commit(ctx, nil, batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// makeRoom starts no process while the disk has room.
+func (x *Exchange) makeRoom(ctx context.Context) {
+	if room.Excess(x.Store.Dir()) == 0 {
+		return
+	}
+	removed, err := x.Tool(ctx, nil, "make-room")
+	for ref := range strings.FieldsSeq(removed) {
+		x.Log.Info("unused image removed from a filling disk", "image", ref)
+	}
+	if err != nil && ctx.Err() == nil {
+		x.Log.Warn("unused images not removed", "error", err)
+	}
+}

@@ -1,0 +1,136 @@
+package parcel
+
+import (
+	"archive/tar"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/klauspost/compress/zstd"
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/unpack"
+)
+
+const (
+	windowBytes = 1 << 20
+	// DescriptionBytesMax has room for three documents and their signatures.
+	DescriptionBytesMax = 6 * image.DocumentBytesMax
+	// spareBytes stay free on the disk, for the units that are running.
+	spareBytes = 256 << 20
+)
+
+// Receiver stores parcels.
+type Receiver struct {
+	Store *image.Store
+	// Pushed says that this machine must be able to pass the image on.
+	Pushed bool
+	Watch  func(image.Status) // nil: nobody
+}
+
+// Receive stores the image with ref's digest, under ref's tag if it has one. Its name appears last,
+// so after an error there is no half of an image. Complete layers stay for the next attempt.
+func (r Receiver) Receive(ctx context.Context, ref image.Reference, from io.Reader) error {
+	plain, err := zstd.NewReader(from, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytes))
+	if err != nil {
+		return err
+	}
+	defer plain.Close()
+	in := tar.NewReader(plain)
+	d := Description{}
+	if _, err = in.Next(); err == nil {
+		err = json.NewDecoder(io.LimitReader(in, DescriptionBytesMax)).Decode(&d)
+	}
+	if err != nil {
+		return fmt.Errorf("read its description: %w", err)
+	}
+	d.Digest = ref.Digest
+	c, err := d.Read(image.Here())
+	if err != nil {
+		return err
+	}
+	session, err := r.Store.Begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	if err := r.layers(ctx, session, in, c.DiffIDs); err != nil {
+		if errors.Is(err, unix.ENOSPC) {
+			session.Undo()
+		}
+		return err
+	}
+	for _, document := range []image.Digest{d.Digest, c.Manifest, c.Config} {
+		if _, err := session.PutBlob(d.find(document)); err != nil {
+			return err
+		}
+	}
+	if ref.Tag != "" {
+		ref.Digest = ""
+	}
+	return session.TagPulled(ref, d.Digest, c.Manifest, c.Config)
+}
+
+func (r Receiver) layers(ctx context.Context, session *image.Session, in *tar.Reader, diffIDs []image.Digest) error {
+	for {
+		h, err := in.Next()
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			return err
+		}
+		id := image.Digest(h.Name)
+		if !slices.Contains(diffIDs, id) {
+			return fmt.Errorf("%w: it has no layer %.80q", image.ErrMismatch, h.Name)
+		}
+		if _, err := session.Layer(ctx, id, func(fresh image.Fresh) error { return r.layer(ctx, fresh, in, id, h.Size) }); err != nil {
+			return fmt.Errorf("layer %s: %w", id.Short(), err)
+		}
+		r.tell(image.Status{Layer: id, Phase: image.Complete, Done: h.Size, Total: h.Size})
+	}
+	if lacks := Lacking(r.Store, diffIDs); len(lacks) > 0 {
+		return fmt.Errorf("layer %s was not sent, and is not here; try again", lacks[0].Short())
+	}
+	return nil
+}
+
+func (r Receiver) layer(ctx context.Context, fresh image.Fresh, in io.Reader, id image.Digest, size int64) error {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(fresh.Root(), &disk); err == nil && int64(disk.Bavail)*int64(disk.Bsize)-spareBytes < size {
+		return fmt.Errorf("%w: it needs %s, and %s must stay free", unix.ENOSPC, image.FormatSize(size), image.FormatSize(spareBytes))
+	}
+	in = &watched{in, r, image.Status{Layer: id, Phase: image.Downloading, Total: size}}
+	if _, err := unpack.Into(ctx, fresh, in, unpack.Want{BlobBytes: size, DiffID: id}, unpack.Limits{}); err != nil || !r.Pushed {
+		return err
+	}
+	sum := sha256.New()
+	if err := unpack.Join(ctx, fresh.Frame(), fresh.Root(), sum); err != nil || image.DigestFrom(sum.Sum(nil)) != id {
+		return errors.Join(errors.New("it could not be passed on to other machines, as when it has a file twice; build it again, or use an image registry"), err)
+	}
+	return nil
+}
+
+func (r Receiver) tell(s image.Status) {
+	if r.Watch != nil {
+		r.Watch(s)
+	}
+}
+
+// watched reports the progress of reading.
+type watched struct {
+	from   io.Reader
+	to     Receiver
+	status image.Status
+}
+
+func (w *watched) Read(p []byte) (int, error) {
+	n, err := w.from.Read(p)
+	w.status.Done += int64(n)
+	w.to.tell(w.status)
+	return n, err
+}

@@ -1,0 +1,2 @@
+// Package imagecmd has the commands about the cluster's container images.
+package imagecmd

@@ -1,0 +1,6 @@
+// Package images answers what the registry knows of the cluster's images: what a pushed name stands
+// for, which units have an image, and from which machines another one gets it.
+//
+// It has no index: who has an image follows from the assignments and the keepers' reports. Package
+// engine/keepers chooses the keepers, and package agent/exchange moves the bytes.
+package images

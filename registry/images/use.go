@@ -1,0 +1,148 @@
+package images
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// version is a unit's record, one of its versions, or an assignment.
+type version interface {
+	GetFile() string
+	GetImages() map[string]string
+}
+
+// Of yields the images of a unit's version, as its file names them and with their digests as far as
+// those are known.
+func Of(p *status.Snapshot, name unit.Name, v version) iter.Seq2[string, run.Image] {
+	return func(yield func(string, run.Image) bool) {
+		if v.GetFile() == "" {
+			return
+		}
+		for _, written := range p.Files.About(p.View, unit.Hash(v.GetFile()), name).Images {
+			ref, err := run.ParseImage(written)
+			if ref.Digest == "" {
+				ref.Digest = v.GetImages()[written]
+			}
+			if err == nil && !yield(written, ref) {
+				return
+			}
+		}
+	}
+}
+
+// Users returns for the ID of each pushed image that must stay the units whose kept versions have
+// it. The list is empty if only a kept release has it.
+func Users(p *status.Snapshot, all []*Record) map[string][]unit.Name {
+	users, byDigest := map[string][]unit.Name{}, map[string][]*Record{}
+	for _, r := range all {
+		if r.IsPushed() {
+			byDigest[r.Digest] = append(byDigest[r.Digest], r)
+		}
+	}
+	if len(byDigest) == 0 {
+		return users
+	}
+	note := func(name unit.Name, set string, v version, use func(*Record)) {
+		for written, ref := range Of(p, name, v) {
+			if r := Resolve(all, set, written); r != nil && ref.Digest == "" { // it gets it at its next start
+				use(r)
+			}
+			for _, r := range byDigest[ref.Digest] {
+				if SameRepository(r.Ref, ref) {
+					use(r)
+				}
+			}
+		}
+	}
+	for name, u := range p.StoredUnits() {
+		use := func(r *Record) { users[r.ID] = slices.Compact(append(users[r.ID], name)) }
+		for _, v := range registry.Versions(u) {
+			note(name, u.Set, v, use)
+		}
+	}
+	for set := range registry.Under[string](p.View, registry.SetsPrefix) {
+		record, _, _ := sets.Read(p.View, set) // one that can't be read has no releases to go back to
+		for _, release := range record.GetReleases() {
+			content, _ := sets.Content(p.View, release)
+			for name, units := range sets.Units(content) {
+				for _, state := range []*registry.UnitState{units.Want, units.Before} {
+					note(name, set, state.GetVersion(), func(r *Record) { users[r.ID] = append(users[r.ID], nil...) })
+				}
+			}
+		}
+	}
+	return users
+}
+
+// assignments yields the units that a machine is to have.
+func assignments(p *status.Snapshot, m registry.MachineID) iter.Seq2[unit.Name, *registry.Assignment] {
+	return func(yield func(unit.Name, *registry.Assignment) bool) {
+		for name, rec := range registry.Under[unit.Name](p.View, registry.AssignmentsOf(m)) {
+			if a, err := registry.Decode[registry.Assignment](rec); err == nil && a.Target != registry.Target_GONE && !yield(name, a) {
+				return
+			}
+		}
+	}
+}
+
+// Need is why a machine may have an image.
+type Need int
+
+// The needs. Those for a pushed image are higher.
+const (
+	NoNeed Need = iota
+	NeedsPulled
+	NeedsPushed
+)
+
+// NeedOf says whether a machine has a unit with an image, or an order for it.
+func NeedOf(p *status.Snapshot, m registry.MachineID, ref run.Image) Need {
+	all := Records(p.View)
+	byDigest := NeedsPulled
+	if slices.ContainsFunc(all, func(r *Record) bool { return r.IsPushed() && ref.Digest != "" && IsSame(r.Ref, ref) }) {
+		byDigest = NeedsPushed
+	}
+	for _, r := range all {
+		if _, ordered := p.View.Get(registry.ImageOrdersOf(m) + r.ID); ordered && IsSame(r.Ref, ref) && (ref.Digest != "" || r.Digest == "") {
+			return byDigest
+		}
+	}
+	need := NoNeed
+	for name, a := range assignments(p, m) {
+		for written, own := range Of(p, name, a) {
+			owner, _ := name.StandsInFor()
+			switch set := registry.Lookup[registry.Unit](p.View, registry.UnitKey(owner)).GetSet(); {
+			case !IsSame(own, ref):
+			case own.Digest != "" && ref.Digest != "", Resolve(all, set, written) == nil:
+				return byDigest
+			case ref.Digest == "": // it must not get an image of that name from an image registry
+				need = NeedsPushed
+			}
+		}
+	}
+	return need
+}
+
+// MachinesWith returns the machines whose units have an image of ref's repository.
+func MachinesWith(p *status.Snapshot, ref run.Image) (machines []registry.MachineID) {
+	mentions := mentions(p.View, ref)
+	for _, m := range p.MachinesWithUnits() {
+		for name, a := range assignments(p, m) {
+			if !mentions(a.File) {
+				continue
+			}
+			for _, own := range Of(p, name, a) {
+				if SameRepository(own, ref) {
+					machines = append(machines, m)
+				}
+			}
+		}
+	}
+	return slices.Compact(machines)
+}

@@ -1,0 +1,62 @@
+package images
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+)
+
+// takerStallMax ends a transfer to a machine that doesn't read, and would keep others waiting.
+const takerStallMax = time.Minute
+
+// LocalRoutes are the calls that each machine answers. store is nil if it runs no units.
+func LocalRoutes(store Store) []route.Route {
+	routes := []route.Route{
+		route.JSON(api.LocalImageOfferCall, func(r *route.Request, in api.ImageName) (*api.ImageOffer, error) {
+			offer, err := store.Offer(r.Context(), callerOf(r), in.Image)
+			return &offer, err
+		}),
+		route.Stream(api.LocalImageParcelCall, func(r *route.Request, in api.ImageLayers) error {
+			ctx, cancel := r.StreamContext()
+			defer cancel()
+			var out *route.Output
+			err := store.Give(ctx, callerOf(r), in, func() io.Writer {
+				out = r.Open()
+				return stallWriter{out, http.NewResponseController(r.Writer)}
+			})
+			if out == nil {
+				return err
+			}
+			out.End(0, err)
+			return nil
+		}),
+		route.JSON(api.LocalLackingLayersCall, func(_ *route.Request, in api.ImageLayers) (*api.ImageLayers, error) {
+			lacks, err := store.Lacking(in.Layers)
+			return &api.ImageLayers{Layers: lacks}, err
+		}),
+		route.Stream(api.LocalReceiveImageCall, func(r *route.Request, in api.ImageName) error {
+			return r.ReceiveArchive(func(ctx context.Context, parcel io.Reader) error { return store.Receive(ctx, in.Image, parcel) })
+		}),
+	}
+	for i := range routes {
+		if store == nil {
+			routes[i].Handle = func(*route.Request) error { return route.RunsNothing() }
+		}
+	}
+	return routes
+}
+
+type stallWriter struct {
+	to   io.Writer
+	conn *http.ResponseController
+}
+
+func (w stallWriter) Write(p []byte) (int, error) {
+	_ = w.conn.SetWriteDeadline(time.Now().Add(takerStallMax)) // all our connections have deadlines
+	defer w.conn.SetWriteDeadline(time.Time{})
+	return w.to.Write(p)
+}

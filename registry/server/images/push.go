@@ -1,0 +1,176 @@
+package images
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/images"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+const (
+	// receiversAsked is how many machines are asked which layers they lack.
+	receiversAsked = 16
+	lackingWait    = 3 * time.Second
+)
+
+// setOf returns the set in whose name a caller acts.
+func setOf(caller route.Caller, asked string) (string, error) {
+	switch {
+	case asked == "" && caller.IsDeployer() && len(caller.Sets) == 1:
+		return caller.Sets[0], nil
+	case asked == "" && caller.IsDeployer():
+		return "", api.BadRequest("a deployer's image belongs to one of its sets; add --set")
+	case !caller.Sees(asked):
+		return "", api.Refused("set %s: refused to %s, which may change only its own sets", asked, caller)
+	case asked == "":
+		return "", nil
+	}
+	if err := pki.CheckSets([]string{asked}); err != nil {
+		return "", api.BadRequest("%v", err)
+	}
+	return asked, nil
+}
+
+// readPush returns the record that a push asks for, and the image's name with its digest.
+func readPush(caller route.Caller, in api.ImagePush) (*registry.Image, run.Image, error) {
+	ref, err := parse(in.Name)
+	switch {
+	case err != nil:
+		return nil, ref, err
+	case ref.Digest != "":
+		return nil, ref, api.BadRequest("image %s: a pushed image's name has no digest; write NAME:TAG", in.Name)
+	case run.CheckDigest(in.Digest) != nil:
+		return nil, ref, api.BadRequest("image %s: %v", in.Name, run.CheckDigest(in.Digest))
+	case in.Copies < 1 || in.Copies > api.ImageCopiesMax:
+		return nil, ref, api.BadRequest("%d copies; give 1 to %d", in.Copies, api.ImageCopiesMax)
+	case in.Keep < 0:
+		return nil, ref, api.BadRequest("the time to keep it, %v, is negative", in.Keep)
+	}
+	set, err := setOf(caller, in.Set)
+	record := &registry.Image{Version: registry.RecordVersion, Name: ref.String(), Digest: in.Digest, Set: set, Copies: uint32(in.Copies),
+		Architecture: in.Architecture, Who: caller.ID.Name, KeepMs: in.Keep.Milliseconds()}
+	ref.Digest = in.Digest
+	return record, ref, err
+}
+
+// planPush chooses, of the best keepers, the one that lacks the fewest layers.
+func (h handlers) planPush(r *route.Request, in api.ImagePush) (*api.ImagePushPlan, error) {
+	record, ref, err := readPush(r.Caller, in)
+	if err != nil {
+		return nil, err
+	}
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	if err := checkControl(p); err != nil {
+		return nil, err
+	}
+	all, _ := images.WithMachines(p.View)
+	fit := images.Keepers(p, all, ref, in.Architecture)
+	if len(fit) == 0 {
+		return nil, api.Conflict("it is made for %s, and no machine with such processors is alive, undrained and has a clusterd that keeps images; build it for the machines' architecture, or see clusterctl list-machines", in.Architecture)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), lackingWait)
+	defer cancel()
+	asked := fit[:min(len(fit), receiversAsked)]
+	if roomy := slices.DeleteFunc(slices.Clone(asked), func(m registry.MachineID) bool { return p.Machine(m).Record.DiskPercent > 0 }); len(roomy) > 0 {
+		asked = roomy
+	}
+	answers, failures := make([]api.ImageLayers, len(asked)), make([]error, len(asked))
+	var asking sync.WaitGroup
+	for i, m := range asked {
+		var client *api.Client
+		if client, failures[i] = h.Peer(p, m); failures[i] == nil {
+			asking.Go(func() {
+				answers[i], failures[i] = api.LocalLackingLayersCall.Do(ctx, client, api.ImageLayers{Layers: in.Layers})
+			})
+		}
+	}
+	asking.Wait()
+	var plan *api.ImagePushPlan
+	for i, m := range asked {
+		if failures[i] == nil && (plan == nil || len(answers[i].Layers) < len(plan.Lacks)) {
+			plan = &api.ImagePushPlan{Machine: m, Set: record.Set, Lacks: answers[i].Layers, Copies: min(in.Copies, len(fit))}
+		}
+	}
+	if plan == nil {
+		return nil, route.MachineError(p, asked[0], failures[0])
+	}
+	return plan, nil
+}
+
+// checkControl refuses while a control machine has an older clusterd. That one would neither choose
+// keepers nor name sources, and would let units take the name from an image registry.
+func checkControl(p *status.Snapshot) error {
+	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
+		if r := p.Machine(m).Record; r.GetGate() != "" && r.Facts[registry.FactImages] == "" {
+			return api.OlderClusterd.Errorf("the control machine %s has an older clusterd, which doesn't keep images; upgrade it, or remove it if it is permanently gone", p.Called(m))
+		}
+	}
+	return nil
+}
+
+// push writes the record only once a machine has the whole image.
+func (h handlers) push(r *route.Request, in api.ImagePush) error {
+	record, ref, err := readPush(r.Caller, in)
+	if err != nil {
+		return err
+	}
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return err
+	}
+	if !images.CanKeep(p, in.Machine, in.Architecture) {
+		return api.Conflict("machine %s can't keep the image any more; try again", in.Machine.Short())
+	}
+	client, err := h.Peer(p, in.Machine)
+	if err = cmp.Or(checkControl(p), err); err != nil {
+		return err
+	}
+	return r.ReceiveArchive(func(ctx context.Context, parcel io.Reader) error {
+		if err := api.SendArchive(ctx, client, api.LocalReceiveImageCall, api.ImageName{Image: ref.String()}, parcel); err != nil {
+			return fmt.Errorf("machine %s: %w", p.Called(in.Machine), err)
+		}
+		err := h.add(ctx, record, in.Machine)
+		if err == nil {
+			r.Audit.Add("image", ref.Familiar(), "set", record.Set)
+		}
+		return err
+	})
+}
+
+// add writes a record, and the orders of the machines that already have the image.
+func (h handlers) add(ctx context.Context, record *registry.Image, has ...registry.MachineID) error {
+	id := images.ID(record)
+	_, err := h.Update(ctx, func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, _ error) {
+		record.AddedUnixMs, record.UnusedUnixMs, record.Number = h.Now().UnixMilli(), h.Now().UnixMilli(), 1
+		for _, other := range images.Records(p.View) {
+			if other.Name == record.Name && other.Set == record.Set {
+				record.Number = max(record.Number, other.Number+1)
+			}
+		}
+		// Every record is written with this key, so that two pushes can't get one number.
+		guards = append(guards, p.View.Unchanged(registry.LastImageKey))
+		ops = append(ops, registry.Op{Key: registry.ImageKey(id), Value: registry.Encode(record)}, registry.Op{Key: registry.LastImageKey, Value: []byte(id)})
+		if _, inUse := p.View.Get(registry.ImagesInUseKey); !inUse {
+			ops = append(ops, registry.Op{Key: registry.ImagesInUseKey, Value: []byte("yes")})
+		}
+		for _, m := range has {
+			ops = append(ops, registry.Op{Key: registry.ImageOrdersOf(m) + id, Value: registry.Encode(record.Order())})
+		}
+		return guards, ops, nil
+	})
+	return err
+}

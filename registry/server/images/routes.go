@@ -1,0 +1,59 @@
+package images
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/images"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// Store is this machine's images.
+type Store interface {
+	// Offer answers another machine, if that needs the image.
+	Offer(ctx context.Context, to registry.MachineID, image string) (api.ImageOffer, error)
+	// Give calls begin, and writes a parcel to its result, unless it refuses.
+	Give(ctx context.Context, to registry.MachineID, in api.ImageLayers, begin func() io.Writer) error
+	Lacking(layers []string) ([]string, error)
+	Receive(ctx context.Context, image string, parcel io.Reader) error
+}
+
+type handlers struct {
+	*route.Env
+	*route.Writer
+	*route.Remote
+	authority *pki.Authority
+	spreads   *spreads
+}
+
+// Routes are the calls of control machines. seen is what the caller sees of the cluster e.
+func Routes(e, seen *route.Env, w *route.Writer, remote *route.Remote, authority *pki.Authority) []route.Route {
+	h := handlers{e, w, remote, authority, &spreads{}}
+	return []route.Route{
+		route.Status(seen, api.ImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
+			return &api.Images{Images: images.List(p), Stale: p.Stale}, nil
+		}),
+		route.JSON(api.PlanImagePushCall, h.planPush),
+		route.Stream(api.PushImageCall, h.push),
+		route.JSON(api.PullImageCall, h.pullAhead),
+		route.JSON(api.RemoveImageCall, h.remove),
+		route.JSON(api.ImageSourcesCall, h.sources),
+		route.Action(api.ImageNeedCall, h.checkNeed),
+	}
+}
+
+func parse(name string) (run.Image, error) {
+	ref, err := run.ParseImage(name)
+	if err != nil {
+		return ref, api.BadRequest("image %q: %v", name, err)
+	}
+	return ref, nil
+}
+
+func callerOf(r *route.Request) registry.MachineID { return registry.MachineID(r.Caller.ID.Name) }
