@@ -36,7 +36,7 @@ func bans() []ban {
 	etcd := []string{"go.etcd.io/etcd/..."}
 	dbus := []string{"github.com/godbus/dbus/...", "github.com/coreos/go-systemd/v22/dbus/..."}
 	var commands []string
-	for _, name := range strings.Fields("accesscmd backupcmd grantcmd inspect journalcmd labcmd machinecmd remote secretcmd unitcmd volumecmd") {
+	for _, name := range strings.Fields("accesscmd backupcmd grantcmd imagecmd inspect journalcmd labcmd machinecmd remote secretcmd unitcmd volumecmd") {
 		commands = append(commands, "cmd/clusterctl/"+name)
 	}
 	return []ban{
@@ -65,6 +65,7 @@ func bans() []ban {
 		{of: "cmd/clusterd", banned: []string{"agent/ingress/proxy/..."}, reason: "the proxy is a program of its own, without root"},
 		{of: "cmd/clusterd-tunnel", banned: []string{"agent/...", "registry/...", "unit/...", "net/http/..."}, reason: "the tunnel stays small, and outlives upgrades of all other programs"},
 		{of: "cmd/nsrun", banned: slices.Concat(etcd, dbus, []string{"google.golang.org/grpc/...", "net/http/..."}), reason: "nsrun must start in about a millisecond"},
+		{of: "cmd/...", except: []string{"cmd/nsrun-image"}, banned: []string{"github.com/sigstore/..."}, reason: "only nsrun-image verifies signatures; the library is large and slows a program's start"},
 		{of: "cmd/clusterctl/...", banned: slices.Concat(etcd, []string{"google.golang.org/grpc/..."}), reason: "clusterctl sees the cluster through the API"},
 		{of: "cmd/clusterctl/...", banned: []string{"engine", "engine/placement/...", "engine/sim/..."}, direct: true, reason: "clusterctl sees the cluster through the API; of a saved one engine/advice answers"},
 		{of: "cmd/clusterctl/...", banned: []string{"registry/server/..."}, reason: "what a list says comes from registry/status, also of a saved cluster"},

@@ -10,6 +10,8 @@
 //	layers/<hex>.frame              the rest of its archive, for those that save it
 //	layers/<hex>.implied            directories that its archive left out, if any
 //	layers/<configuration>.top      directories that an image's layers hide with such ones, if any
+//	signatures/<hex>                the signatures that came with an image, verified or not
+//	signatures/<hex>.<signer>       a verdict: one of them is that signer's valid signature of this digest
 //	refs/<registry>/<repository>/:<tag>  or  @sha256:<hex>    which manifest a reference stands for
 //	leases/<holder>                 names the image a container uses, which is kept while that is there: a hard link to a file in refs/, or a symbolic one that says the same
 //	partial/<hex>                   partial blobs, from pulls that were cut off
@@ -71,6 +73,17 @@
 // is here already. A tag is checked for both its names, so that a forbidden image can't
 // be renamed to an allowed one. RequireDigest= doesn't keep archives out, but to run
 // from them the digest has to be named.
+//
+// A section "[Trust PATTERN]" requires a signature of the images that match:
+//
+//	PublicKey=PATH      a key in PEM; may appear several times
+//	Identity=NAME       or a keyless signature with this certificate identity,
+//	Issuer=URL          this OIDC issuer,
+//	TrustedRoot=PATH    and this Sigstore trusted root
+//
+// The cluster's rules of the same kind are in [ClusterTrustFile]. Every matching pattern of each
+// of the two must be met, by one of its signers. This package only looks for verdicts, see
+// [Policy.Unmet]; package verifier makes them.
 //
 // The limits in [Store] are enforced after each pull and load. What a container holds, what was
 // pulled or used within ten minutes and what was just pulled stays whatever they say:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/unit/run"
 )
 
 // PolicyFile is where this machine's rules for images are.
@@ -30,17 +31,29 @@ type Policy struct {
 	block       []rule
 	archives    string // "", yes or no
 	archiveLine int
+	trust       []trustSection // of policy.conf
+	cluster     []run.TrustRule
 }
 
 // rule is one Allow= or Block=.
 type rule struct {
 	text    string // as it is written
-	pattern pattern
+	pattern run.ImagePattern
 	line    int
 }
 
-// LoadPolicy reads the file at path. One that isn't there allows everything.
+// LoadPolicy reads the file at path, and the cluster's rules for signatures. What isn't there
+// allows everything.
 func LoadPolicy(path string) (*Policy, error) {
+	p, err := loadOwnPolicy(path)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := loadClusterTrust()
+	return p.WithClusterRules(cluster.Rules), err
+}
+
+func loadOwnPolicy(path string) (*Policy, error) {
 	data, err := kvfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &Policy{file: path}, nil
@@ -59,8 +72,12 @@ func ParsePolicy(file string, data []byte) (*Policy, error) {
 	err := eachLine(file, data, func(number int, line string) error {
 		if line[0] == '[' {
 			section = line
+			if pattern, ok := strings.CutPrefix(line, "[Trust"); ok && strings.HasSuffix(pattern, "]") {
+				section = "[Trust]"
+				return p.beginTrust(strings.TrimSpace(strings.TrimSuffix(pattern, "]")), number)
+			}
 			if section != "[Policy]" && section != "[Store]" {
-				return fmt.Errorf("unknown section %s; the sections are [Policy] and [Store]", line)
+				return fmt.Errorf("unknown section %s; the sections are [Policy], [Store] and [Trust PATTERN]", line)
 			}
 			return nil
 		}
@@ -70,11 +87,18 @@ func ParsePolicy(file string, data []byte) (*Policy, error) {
 			return err
 		case section == "[Policy]":
 			return p.set(key, value, number)
+		case section == "[Trust]":
+			return p.trust[len(p.trust)-1].set(key, value)
 		}
 		return p.setStore(key, value)
 	})
 	if err != nil {
 		return nil, err
+	}
+	for _, t := range p.trust {
+		if err := t.check(); err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", file, t.line, err)
+		}
 	}
 	return p, nil
 }
@@ -82,7 +106,7 @@ func ParsePolicy(file string, data []byte) (*Policy, error) {
 func (p *Policy) set(key, value string, line int) (err error) {
 	switch key {
 	case "Allow", "Block":
-		matching, err := parsePattern(value)
+		matching, err := run.ParseImagePattern(value)
 		if err != nil {
 			return fmt.Errorf("%s=%s: %w", key, value, err)
 		}
@@ -161,12 +185,12 @@ func ParseAge(s string) (time.Duration, error) {
 func (p *Policy) Check(ref Reference) error {
 	name := ref.Registry + "/" + ref.Repository
 	for _, r := range p.block {
-		if r.pattern.matches(ref) {
+		if r.pattern.Matches(ref.name()) {
 			return fmt.Errorf("%w: %s:%d: Block=%s", ErrRefused, p.file, r.line, r.text)
 		}
 	}
 	for _, r := range p.allow {
-		if r.pattern.matches(ref) {
+		if r.pattern.Matches(ref.name()) {
 			return nil
 		}
 	}

@@ -58,6 +58,8 @@ func (r Reference) FamiliarName() string {
 	return run.Image{Registry: r.Registry, Repository: r.Repository}.Familiar()
 }
 
+func (r Reference) name() run.Image { return run.Image{Registry: r.Registry, Repository: r.Repository} }
+
 // dir and leaf are where the store keeps the reference's record. A leaf begins with
 // a character that no part of a name begins with, so the two can't clash.
 func (r Reference) dir() string { return r.Registry + "/" + r.Repository }

@@ -44,7 +44,10 @@ func (s *Store) sweepLocked() (removed Removed, gone string, err error) {
 	if removed.Blobs, err = s.drop("blobs/sha256", gone, live, &removed.Bytes); err != nil {
 		return removed, gone, err
 	}
-	_, err = s.drop("blueprints", gone, live, &removed.Bytes)
+	if _, err = s.drop("blueprints", gone, live, &removed.Bytes); err != nil {
+		return removed, gone, err
+	}
+	_, err = s.drop("signatures", gone, live, &removed.Bytes)
 	return removed, gone, err
 }
 

@@ -183,6 +183,9 @@ func (t *tool) tag(ctx context.Context, args []string) error {
 	if err := policy.Check(src); err != nil {
 		return fmt.Errorf("tag %s: %w", names[0], err)
 	}
+	if err := t.requireSignatures(ctx, names[0], img); err != nil {
+		return fmt.Errorf("tag %s: %w", names[0], err)
+	}
 	return session.Retag(img, dst)
 }
 

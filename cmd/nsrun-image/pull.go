@@ -104,6 +104,9 @@ func (t *tool) pullOne(ctx context.Context, name string, o pullOptions) (*image.
 		if err != nil {
 			return nil, err
 		}
+		if err := t.requireSignatures(ctx, loaded.Ref, loaded.Image); err != nil {
+			return nil, fmt.Errorf("pull %s: %w", name, err)
+		}
 		if !o.quiet {
 			fmt.Fprintf(t.stdout, "Status: %s\n", status(loaded.Fresh, name))
 		}
@@ -114,6 +117,7 @@ func (t *tool) pullOne(ctx context.Context, name string, o pullOptions) (*image.
 	if err != nil {
 		return nil, err
 	}
+	cfg.Admit = func(ctx context.Context, img *image.Image) error { return t.requireSignatures(ctx, name, img) }
 	shown := progress.New(t.stderr, o.quiet)
 	cfg.Progress, cfg.Watch = shown, shown.Update
 	help, ref := t.beginPull(ctx, &cfg, name)
@@ -124,6 +128,9 @@ func (t *tool) pullOne(ctx context.Context, name string, o pullOptions) (*image.
 	shown.Close()
 	if err != nil {
 		return nil, err
+	}
+	if err := cfg.Admit(ctx, img); err != nil { // it may have been here already
+		return nil, fmt.Errorf("pull %s: %w", name, err)
 	}
 	if !o.quiet {
 		fmt.Fprintf(t.stdout, "Digest: %s\nStatus: %s\n", img.Digest, status(fresh, ref.Familiar()))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
+	"github.com/clusterd/clusterd/agent/image/verifier"
 )
 
 const differencesMax = 20
@@ -15,7 +16,11 @@ const differencesMax = 20
 // verify compares layers with the lists written when they were unpacked. Those
 // that differ are marked, so that the next pull makes them again.
 func (t *tool) verify(ctx context.Context, args []string) error {
-	refs, err := t.parseNames(t.flags("verify"), args, 0, 0)
+	flags := t.flags("verify")
+	signatures := flags.Bool("signatures", false, "check the signatures that rules require, not the layers")
+	offline := flags.Bool("offline", false, "with --signatures: ask no image registry")
+	try := flags.Bool("try-rules", false, "") // for clusterd
+	refs, err := t.parseNames(flags, args, 0, 0)
 	if err != nil {
 		return err
 	}
@@ -28,6 +33,10 @@ func (t *tool) verify(ctx context.Context, args []string) error {
 		return err
 	}
 	defer session.Close()
+	check := verifier.Verifier{Store: store, PolicyFile: t.policyFile, RegistriesFile: t.registries, Offline: *offline}
+	if *try {
+		return check.Try(ctx, t.stdin, t.stdout)
+	}
 	var images []*image.Image
 	var failed []error
 	if len(refs) == 0 {
@@ -45,13 +54,28 @@ func (t *tool) verify(ctx context.Context, args []string) error {
 		images = append(images, img)
 	}
 	for _, img := range images {
-		if err := t.verifyOne(ctx, store, session, img); err != nil {
+		result := "as it was pulled"
+		if *signatures {
+			result, err = check.Describe(ctx, img)
+		} else {
+			err = t.verifyOne(ctx, store, session, img)
+		}
+		if err != nil {
 			failed = append(failed, fmt.Errorf("image %s: %w", img.Ref, err))
 			continue
 		}
-		fmt.Fprintf(t.stdout, "%s %s: as it was pulled\n", img.Ref, img.Digest)
+		fmt.Fprintf(t.stdout, "%s %s: %s\n", img.Ref, img.Digest, result)
 	}
 	return errors.Join(failed...)
+}
+
+// requireSignatures refuses img, which was found by name, unless it has the signatures that rules require.
+func (t *tool) requireSignatures(ctx context.Context, name string, img *image.Image) error {
+	store, err := t.store()
+	if err != nil {
+		return err
+	}
+	return verifier.Verifier{Store: store, PolicyFile: t.policyFile, RegistriesFile: t.registries}.Require(ctx, name, img)
 }
 
 func (t *tool) verifyOne(ctx context.Context, store *image.Store, session *image.Session, img *image.Image) error {

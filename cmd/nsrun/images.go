@@ -19,8 +19,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/escape"
 )
 
-// image finds the image to run; one that isn't here is pulled, as docker does. What
-// the machine's policy refuses is not even looked for.
+// image returns the image to run, with the signatures that the machine's policy requires.
 func (a *app) image(o *runOptions) (*image.Image, error) {
 	if err := o.checkPull(); err != nil {
 		return nil, err
@@ -29,6 +28,50 @@ func (a *app) image(o *runOptions) (*image.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+	img, err := a.findImage(o, policy)
+	if err != nil || o.explain {
+		return img, err
+	}
+	names, err := policy.Unverified(a.store, o.spec.Image, img)
+	if err == nil && len(names) > 0 {
+		if err := a.verifySignatures(names); err != nil {
+			return nil, err
+		}
+		// Only a verdict counts: the name may have moved to another image meanwhile.
+		if names, err = policy.Unverified(a.store, o.spec.Image, img); len(names) > 0 {
+			err = errors.New("it or its rules changed while its signature was verified; try again")
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("image %s: %w", o.spec.Image, err)
+	}
+	return img, nil
+}
+
+// verifySignatures makes nsrun-image verify the signatures of images.
+func (a *app) verifySignatures(images []*image.Image) error {
+	program, err := imageProgram()
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command(program, "--root", a.store.Dir(), "verify", "--signatures")
+	cmd.Args[0], cmd.Stderr = a.name, escape.Bypass(a.stderr)
+	for _, img := range images {
+		cmd.Args = append(cmd.Args, img.Ref)
+	}
+	err = starttimeout.Run(cmd)
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok && failed.Exited() {
+		return exitError(runtime.ExitFailed) // it has said why
+	}
+	if err != nil {
+		return fmt.Errorf("verify the signature of %s: %w", images[0].Ref, err)
+	}
+	return nil
+}
+
+// findImage finds the image to run; one that isn't here is pulled, as docker does. What
+// the machine's policy refuses is not even looked for.
+func (a *app) findImage(o *runOptions, policy *image.Policy) (_ *image.Image, err error) {
 	if image.IsPlace(o.spec.Image) {
 		return a.imageOfPlace(o, policy)
 	}

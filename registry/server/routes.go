@@ -29,6 +29,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/routes"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
+	"github.com/clusterd/clusterd/registry/server/trust"
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 )
@@ -69,6 +70,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		routes.Routes(e, seen, c.ingress, c.certificatesOf, ingresses.AddressProblems(e, remote, s.Ingress)),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		snapshots.Handlers{Env: seen, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
+		trust.Routes(e, w, remote, s.TryTrust),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
 		volumes.Routes(seen, w, remote, s.Volumes, c.ForeseeMove),
 	)

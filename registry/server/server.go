@@ -50,6 +50,8 @@ type Config struct {
 	Images images.Store
 	// Newest looks up new images for this machine's units; nil: it has none.
 	Newest api.ImageAsker
+	// TryTrust checks this machine's units against rules for signatures; nil: it has no units.
+	TryTrust api.TrustTrier
 	// Keeper is the service that keeps this machine's copies of volumes; nil: it has none.
 	Keeper *api.Client
 	// Probe checks the tunnels of this machine's overlay networks; nil: it has none.

@@ -242,7 +242,7 @@ func have(ref string) bool {
 		return false
 	}
 	_, err = store.Resolve(ref)
-	return err == nil
+	return err == nil && !store.NeedsVerdict(ref)
 }
 
 // digest is what its registry calls an image that is here; see image.Store.Pulled.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/processor"
+	"github.com/clusterd/clusterd/agent/image/signature"
 	"github.com/clusterd/clusterd/agent/image/unpack"
 )
 
@@ -129,7 +130,7 @@ func listLayout(from files, repository string) ([]*item, error) {
 	var items []*item
 	byDigest := map[image.Digest]*item{}
 	for _, desc := range index.Manifests {
-		if desc.IsAttestation() {
+		if desc.IsAttestation() || signature.IsEntry(desc) {
 			continue
 		}
 		it := byDigest[desc.Digest]

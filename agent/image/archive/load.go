@@ -266,6 +266,13 @@ func (l *Loader) put(ctx context.Context, session *image.Session, from files, it
 			return done, err
 		}
 	}
+	signatures, err := signaturesOf(from, it.top)
+	if err == nil {
+		err = session.PutSignatures(it.top, signatures)
+	}
+	if err != nil { // the image is of use without them, unless a rule refuses it
+		fmt.Fprintf(l.cfg.Progress, "%s: warning: %s\n", strings.Join(it.names(), ", "), image.Printable(err.Error()))
+	}
 	done.Named, done.Refs = len(it.refs) > 0, it.refs
 	if !done.Named {
 		ref, err := image.ParseReference(Untagged + "@" + it.top.String())

@@ -31,6 +31,9 @@ type Config struct {
 	Stall    time.Duration
 	Progress io.Writer          // gets a line for each step; nil: silence
 	Watch    func(image.Status) // told how far each layer is, from several goroutines at once; nil: nobody
+	// Admit may refuse an image before its layers are fetched and its name is moved to it. Only
+	// Ref, Digest and Manifest are set. Nil: all are admitted.
+	Admit func(context.Context, *image.Image) error
 }
 
 // Puller fetches images. It may be used by several goroutines at once.
@@ -101,6 +104,10 @@ func (p *Puller) Pull(ctx context.Context, ref string) (img *image.Image, fresh 
 		if ctx.Err() != nil {
 			return nil, false, fmt.Errorf("pull %s: %w", ref, context.Cause(ctx))
 		}
+		if errors.Is(err, image.ErrRefused) {
+			failed = []error{err}
+			break
+		}
 		failed = append(failed, explain(err, r, src, p.cfg.Registries))
 	}
 	err = errors.Join(failed...)
@@ -143,6 +150,11 @@ func (p *Puller) pullFrom(ctx context.Context, session *image.Session, ref image
 	chosen, err := p.find(ctx, session, from, want)
 	if err != nil {
 		return false, err
+	}
+	if p.cfg.Admit != nil {
+		if err := p.cfg.Admit(ctx, &image.Image{Ref: ref.String(), Digest: chosen.top, Manifest: chosen.digest}); err != nil {
+			return false, err
+		}
 	}
 	config, err := from.smallBlob(ctx, chosen.doc.Config)
 	if err != nil {

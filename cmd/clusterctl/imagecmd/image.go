@@ -16,5 +16,6 @@ func NewImage(p *cli.Program) *cobra.Command {
 	})
 	cmd.AddCommand(cli.With(cli.TakesReason, newPush(p)), newList(p), cli.With(cli.TakesReason, newPull(p)), cli.With(cli.TakesReason, newRemove(p)))
 	cmd.AddCommand(cli.With(cli.TakesReason, newLogin(p)), cli.With(cli.TakesReason, newLogout(p)))
+	cmd.AddCommand(cli.With(cli.TakesReason, newTrust(p)), cli.With(cli.TakesReason, newUntrust(p)))
 	return cmd
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/pull"
+	"github.com/clusterd/clusterd/agent/hook/trust"
 	"github.com/clusterd/clusterd/agent/image/neighbour"
 	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/installer"
@@ -63,6 +64,7 @@ type daemon struct {
 	gossip       *gossip.Gossip
 	server       *server.Server
 	proxy        *installer.Installer
+	trust        *trust.Hook
 	log          *slog.Logger
 	engine       atomic.Pointer[engine.Engine] // while this is a control machine
 	metrics      *engine.Metrics               // of all engines that ran here
@@ -190,6 +192,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	}
 	d.connectMember()
 	d.proxy = d.newInstaller()
+	d.trust = trust.New(id.Cluster, d.NsrunPath, log)
 	if d.volumes, err = Volumes(); err != nil {
 		return nil, err
 	}
@@ -216,10 +219,11 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 			Endpoints: d.peers.APIs,
 			CA:        d.id.PKI.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,
 		},
-		Metrics: own,
-		Gather:  prometheus.DefaultGatherer, // etcd's metrics, Go's and this process's
-		Keep:    d.id.PKI,
-		Log:     log,
+		TryTrust: trust.NewTrier(d.NsrunPath, d.containers),
+		Metrics:  own,
+		Gather:   prometheus.DefaultGatherer, // etcd's metrics, Go's and this process's
+		Keep:     d.id.PKI,
+		Log:      log,
 
 		Keeper: keeper, Images: d.images, Probe: probeNetwork, Ingress: ingress.Local(), MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
 	})

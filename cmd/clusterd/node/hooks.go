@@ -32,6 +32,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		&joined.Hook{UnitDir: d.driver.UnitDir(), Nsrun: d.NsrunPath, RunDir: network.RunDir, HostsFile: d.containers.HostsFile},
 		address.New(d.driver.UnitDir(), d.NsrunPath, fence.EndedFile(agent.FenceDir(d.RunDir))),
 		d.routedHook(env),
+		d.trust,
 	}
 }
 

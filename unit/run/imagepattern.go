@@ -1,27 +1,25 @@
-package image
+package run
 
 import (
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/clusterd/clusterd/unit/run"
 )
 
-// pattern matches names of images: HOST/NAME in lower case, where * stands for any
+// ImagePattern matches names of images: HOST/NAME in lower case, where * stands for any
 // characters of a part and ** for any at all.
-type pattern string
+type ImagePattern string
 
-// parsePattern reads HOST or HOST/NAME, and refuses a pattern that no image's name can match.
-func parsePattern(text string) (pattern, error) {
+// ParseImagePattern reads HOST or HOST/NAME, and refuses a pattern that no image's name can match.
+func ParseImagePattern(text string) (ImagePattern, error) {
 	text = strings.ToLower(strings.TrimPrefix(text, "docker://"))
 	if scheme, rest, ok := strings.Cut(text, "://"); ok {
 		return "", fmt.Errorf("it is written without %s://; try %s", scheme, rest)
 	}
 	text, _, pinned := strings.Cut(text, "@")
 	for _, c := range text {
-		if !run.IsTag("x"+string(c)) && !strings.ContainsRune("*/:[]", c) {
+		if !IsTag("x"+string(c)) && !strings.ContainsRune("*/:[]", c) {
 			return "", fmt.Errorf("%q can't be part of an image's name; write HOST or HOST/NAME, with * or **", c)
 		}
 	}
@@ -35,11 +33,11 @@ func parsePattern(text string) (pattern, error) {
 	case pinned || tagged:
 		return "", fmt.Errorf("a pattern applies to all tags and digests of a name; write %s", strings.TrimSuffix(host+"/"+untagged, "/"))
 	case !hasName:
-		return pattern(host + "/**"), nil
-	case name == "" || strings.HasSuffix(name, "/") || host == defaultRegistry && name+"/" == officialPrefix:
+		return ImagePattern(host + "/**"), nil
+	case name == "" || strings.HasSuffix(name, "/") || host == DefaultRegistry && name+"/" == OfficialPrefix:
 		return "", fmt.Errorf("write HOST or HOST/NAME; for all images below it, %s/**", strings.TrimRight(text, "/"))
 	}
-	return pattern(host + "/" + name), run.CheckRepository(strings.ReplaceAll(name, "*", "0"))
+	return ImagePattern(host + "/" + name), CheckRepository(strings.ReplaceAll(name, "*", "0"))
 }
 
 // checkHostPattern refuses what is no registry. With no /NAME after it, HOST:PORT may be an
@@ -53,7 +51,7 @@ func checkHostPattern(host string, hasName bool) error {
 		return errors.New("write HOST or HOST/NAME, with * or **")
 	case strings.Contains(host, "**"): // it may reach into the name
 		return nil
-	case dotless && (!hasPort || likeTag), !run.IsHost(strings.ReplaceAll(host, "*", "0")):
+	case dotless && (!hasPort || likeTag), !IsHost(strings.ReplaceAll(host, "*", "0")):
 		return fmt.Errorf("%s is not a registry; docker's is docker.io, and busybox docker.io/library/busybox", host)
 	}
 	return nil
@@ -62,18 +60,18 @@ func checkHostPattern(host string, hasName bool) error {
 // canonicalHost is the one spelling of all names that lead to the same registry.
 func canonicalHost(host string) string {
 	host = strings.TrimSuffix(strings.ToLower(host), ":443")
-	if host == "index."+defaultRegistry || host == "registry-1."+defaultRegistry {
-		return defaultRegistry
+	if host == "index."+DefaultRegistry || host == "registry-1."+DefaultRegistry {
+		return DefaultRegistry
 	}
 	return host
 }
 
-// matches says whether p fits one of the ways to write ref's name.
-func (p pattern) matches(ref Reference) bool {
+// Matches says whether p fits one of the ways to write an image's name.
+func (p ImagePattern) Matches(ref Image) bool {
 	host := canonicalHost(ref.Registry)
 	names := []string{strings.ToLower(ref.Registry) + "/" + ref.Repository, host + "/" + ref.Repository}
-	if short := strings.TrimPrefix(ref.Repository, officialPrefix); host == defaultRegistry && !strings.Contains(short, "/") {
-		names = append(names, host+"/"+short, host+"/"+officialPrefix+short)
+	if short := strings.TrimPrefix(ref.Repository, OfficialPrefix); host == DefaultRegistry && !strings.Contains(short, "/") {
+		names = append(names, host+"/"+short, host+"/"+OfficialPrefix+short)
 	}
 	return slices.ContainsFunc(names, func(name string) bool { return glob(string(p), name) })
 }
