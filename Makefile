@@ -78,7 +78,8 @@ TOOL_gotestsum := gotest.tools/gotestsum@v1.13.0
 TOOL_nfpm := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
 TOOL_pebble := github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3
 TOOL_pebble-challtestsrv := github.com/letsencrypt/pebble/v2/cmd/pebble-challtestsrv@v2.10.3
-bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv:
+TOOL_cosign := github.com/sigstore/cosign/v3/cmd/cosign@v3.1.1
+bin/cosign bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv:
 	@GOARCH= GOBIN='$(CURDIR)/bin' $(GO) install -ldflags '-s -w' $(TOOL_$(@F))
 
 # Into the system itself, or below DESTDIR for a package. What stands in for docker
@@ -194,7 +195,7 @@ test-functional: PACKAGES += chromium-headless-shell libnss3-tools
 test-functional: deps lab-programs ## tests on lab machines (root)
 	@functional/tests.sh lab
 
-lab-programs: build bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/fleetctl
+lab-programs: build bin/cosign bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/fleetctl
 	@$(MAKE) -s --keep-going released || true # the tests that need a release fail without it
 
 test-images: PACKAGES += debootstrap

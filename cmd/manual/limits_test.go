@@ -101,6 +101,13 @@ var limitSources = map[string][]string{
 	"entries of an image archive":          {"agent/image/archive.entriesMax"},
 	"images pulled at once on a machine":   {"agent/hook/pull.pullsMax"},
 
+	"signatures of an image":     {"agent/image.SignaturesMax"},
+	"all signatures of an image": {"agent/image.SignaturesBytesMax"},
+	"one signature":              {"agent/image/signature.BytesMax"},
+	"signers in the cluster's [rules for signatures](signatures.md)": {"registry/api.TrustRulesMax"},
+	"a key or a trusted root in such a rule":                         {"registry/api.TrustFileBytesMax"},
+	"all such rules":                                                 {"registry/api.TrustBytesMax"},
+
 	"machines that `network check` asks": {"registry/overlay.AskedMax"},
 
 	"a certificate's chain and key in PEM": {"registry/ingress.CertificateSizeMax"},

@@ -54,6 +54,7 @@ func (h *Hook) Follow(cluster *registry.Copy) func(context.Context) {
 		}
 	})
 	return func(ctx context.Context) {
+		h.publish()
 		var retry <-chan time.Time
 		for {
 			select {
@@ -70,6 +71,19 @@ func (h *Hook) Follow(cluster *registry.Copy) func(context.Context) {
 				retry = time.After(retryEach)
 			}
 		}
+	}
+}
+
+// publish makes the public copy again after a reboot, without waiting for the registry.
+func (h *Hook) publish() {
+	h.writing.Lock()
+	defer h.writing.Unlock()
+	t, err := image.ReadClusterTrust(h.file)
+	if err == nil {
+		err = h.write(t)
+	}
+	if err != nil {
+		h.log.Warn("rules for signatures don't apply to users other than root yet", "error", err)
 	}
 }
 
@@ -147,7 +161,7 @@ func (h *Hook) decide(old image.ClusterTrust, view registry.View) (next image.Cl
 	id, found := view.Get(registry.ClusterKey)
 	now, err := known.Check(registry.Event{Record: id, Deleted: !found})
 	if err != nil {
-		return old, fmt.Errorf("%v", err) // the agent starts nothing then
+		return old, err
 	}
 	next = image.ClusterTrust{Cluster: now.ID, Epoch: now.Epoch}
 	rec, found := view.Get(registry.ImageTrustKey)

@@ -1,0 +1,100 @@
+package functional
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// TestSignedImages signs images with cosign, in both of its forms, and requires the signatures.
+func TestSignedImages(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "signed", Machines: 2})
+	dir := t.TempDir()
+	ca := c.file("ca.crt", c.must("m1", "cat", "/etc/nsrun/registry-ca.crt"))
+	program, err := filepath.Abs(filepath.Join(bin, "cosign"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cosign := func(args ...string) {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), "nsenter", append([]string{"--net=" + c.lab.Netns(), program}, args...)...)
+		cmd.Dir, cmd.Env = dir, []string{"COSIGN_PASSWORD=", "HOME=" + dir, "PATH=" + os.Getenv("PATH")}
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("cosign %v: %v; make bin/cosign builds it\n%s", args, err, out)
+		}
+	}
+	sign := func(key, image string, flags ...string) {
+		t.Helper()
+		// With these flags cosign asks nobody but the lab's registry.
+		cosign(append([]string{"sign", "--key", key + ".key", "--use-signing-config=false", "--tlog-upload=false", "--registry-cacert", ca, "10.77.0.1:5000/" + image}, flags...)...)
+	}
+	refuses := func(machine, why string, argv ...string) {
+		t.Helper()
+		if out, code := c.on(machine, argv...); code == 0 || !strings.Contains(out, "refused: the cluster's rule for docker.io/shop/*") || !strings.Contains(out, why) {
+			t.Errorf("%v on %s exited with %d, want a refusal with %q:\n%s", argv, machine, code, why, out)
+		}
+	}
+	text := func(image, machine string) string {
+		return "[Container]\nImage=" + image + "\nExec=sleep infinity\nStopSignal=KILL\n[X-Cluster]\nMachineID=" + strings.TrimSpace(c.must(machine, "cat", "/etc/machine-id")) + "\n"
+	}
+	cosign("generate-key-pair", "--output-key-prefix", "ours")
+	cosign("generate-key-pair", "--output-key-prefix", "theirs")
+	for _, which := range []string{"bundle", "tag", "unsigned", "theirs"} {
+		c.pushWhich("shop/app:"+which, which)
+	}
+	sign("ours", "shop/app:bundle")
+	sign("ours", "shop/app:tag", "--new-bundle-format=false")
+	sign("theirs", "shop/app:theirs")
+	c.ctl("start", c.file("web.container", text("shop/app:bundle", "m1")), c.file("old.container", text("shop/app:unsigned", "m2")))
+	c.must("m2", "sh", "-c", "nsrun save -o /var/tmp/unsigned.tar shop/app:unsigned && nsrun pull --alias=app.image shop/app:unsigned")
+	web, old := c.identity("m1", "web.service"), c.identity("m2", "old.service")
+
+	trust := []string{"image", "trust", "docker.io/shop/*", "--public-key", filepath.Join(dir, "ours.pub")}
+	if r := c.try(trust...); r.code != 2 || !strings.HasPrefix(r.stdout, "old.service on m2 would fail its next start") || strings.Count(r.stdout, "\n") != 1 {
+		t.Fatalf("want old.service alone to be named, and a question:\n%s", r)
+	}
+	c.ctl(append(trust, "--yes")...)
+	c.eventually("m2 has the rule", soon, func() (string, bool) {
+		out, code := c.on("m2", "nsrun", "verify", "--signatures", "shop/app:unsigned")
+		return out, code != 0
+	})
+
+	c.must("m2", "nsrun", "run", "--rm", "shop/app:tag", "true")
+	refuses("m2", "by another key", "nsrun", "pull", "shop/app:theirs")
+	id := strings.TrimSpace(c.must("m2", "nsrun", "images", "-q", "shop/app:unsigned"))
+	for _, image := range []string{"shop/app:unsigned", id, "app.image", "docker-archive:/var/tmp/unsigned.tar"} {
+		refuses("m2", "no signature", "nsrun", "run", "--rm", image, "true")
+	}
+	refuses("m2", "no signature", "nsrun", "run", "--rm", "--mount=type=image,source=shop/app:unsigned,target=/mnt", "shop/app:tag", "true")
+	refuses("m2", "no signature", "nsrun", "tag", id, "mine")
+	refuses("m2", "no signature", "nsrun", "pull", "shop/app:unsigned")
+	refuses("m2", "no signature", "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "env", "HOME=/var/tmp/nobody", "nsrun", "pull", "shop/app:unsigned")
+
+	// An unsigned new version is a bad one, also when its image is on the machine already.
+	c.must("m1", "sh", "-c", "mkdir /run/norules && cp /etc/nsrun/registries.conf /run/norules && NSRUN_CONF=/run/norules nsrun pull shop/app:unsigned")
+	if r := c.try("start", "--replace", c.file("web.container", text("shop/app:unsigned", "m1"))); r.code == 0 || !strings.Contains(r.stderr, "it has no signature") {
+		t.Errorf("want the unsigned version to fail:\n%s", r)
+	}
+	c.active("web.service")
+	if web != c.identity("m1", "web.service") || old != c.identity("m2", "old.service") {
+		t.Error("a running unit was restarted")
+	}
+
+	// The rule needs no clusterd, and a machine that is silent is named.
+	c.must("m2", "sh", "-c", "systemctl stop clusterd && rm /run/clusterd/image-trust.json")
+	refuses("m2", "no signature", "nsrun", "run", "--rm", "shop/app:unsigned", "true")
+	if out := c.ctl(append(trust, "--dry-run")...); !strings.Contains(out, "machine m2 was not checked") {
+		t.Errorf("m2 is not named:\n%s", out)
+	}
+	c.ctl("image", "untrust", "docker.io/shop/*")
+	c.must("m2", "systemctl", "start", "clusterd")
+	c.eventually("m2 runs unsigned images again", soon, func() (string, bool) {
+		out, code := c.on("m2", "nsrun", "run", "--rm", "shop/app:unsigned", "true")
+		return out, code == 0
+	})
+}
