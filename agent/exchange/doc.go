@@ -4,5 +4,5 @@
 // on to the pull (taker.go). It gives images to machines that need them (giver.go). It carries out
 // the orders to keep images, and makes room on the disk (keeper.go).
 //
-// clusterd can read the image store, but not write it. All writing is done by nsrun-image.
+// In its sandbox, clusterd reads only the documents of the image store. The rest is done by nsrun-image.
 package exchange

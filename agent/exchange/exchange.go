@@ -21,9 +21,12 @@ type Config struct {
 	CheckNeed func(context.Context, api.ImageNeed) error
 	// Peer returns a client for another machine, which the caller does not close.
 	Peer func(m registry.MachineID, hostPort string) (*api.Client, error)
-	// Tool runs nsrun-image with the right to write the store, and returns its output. stdin may be nil.
-	Tool func(ctx context.Context, stdin io.Reader, args ...string) (string, error)
+	// Tool runs nsrun-image outside clusterd's sandbox. stdin and stdout may be nil.
+	Tool func(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) error
 }
+
+// forDaemon is the verb of nsrun-image below which those for clusterd are.
+const forDaemon = "for-clusterd"
 
 // Exchange is made by New.
 type Exchange struct {

@@ -77,24 +77,15 @@ func (x *Exchange) Give(ctx context.Context, to registry.MachineID, in api.Image
 	case <-time.After(holdMax):
 		return errBusy()
 	}
-	img, d, err := x.describe(ctx, to, ref)
+	img, _, err := x.describe(ctx, to, ref)
 	if err != nil {
 		return err
 	} else if img == nil {
 		return api.NotFound("it no longer has the image")
 	}
-	var layers []parcel.Layer
-	for i, id := range img.DiffIDs {
-		if !slices.Contains(in.Layers, id.String()) || slices.Contains(img.DiffIDs[:i], id) {
-			continue
-		}
-		layer, err := parcel.Stored(ctx, x.Store, id)
-		if err != nil {
-			return api.NotFound("its layer %s can't be passed on: %v", id.Short(), err)
-		}
-		layers = append(layers, layer)
-	}
-	if err := parcel.Write(begin(), d, layers); err != nil {
+	layers := slices.DeleteFunc(in.Layers, func(id string) bool { return !slices.Contains(img.DiffIDs, image.Digest(id)) })
+	if err := x.Tool(ctx, nil, begin(), append([]string{forDaemon, "send", ref.String()}, layers...)...); err != nil {
+		x.Log.Warn("image not given", "image", ref.Familiar(), "machine", to, "error", err)
 		return err
 	}
 	x.Log.Info("image given", "image", ref.Familiar(), "machine", to, "layers", len(layers))
@@ -129,7 +120,7 @@ func (x *Exchange) Receive(ctx context.Context, name string, from io.Reader) err
 		return err
 	}
 	x.makeRoom(ctx)
-	if _, err := x.Tool(ctx, from, "receive", ref.String()); err != nil {
+	if err := x.Tool(ctx, from, nil, forDaemon, "receive", ref.String()); err != nil {
 		return api.Conflict("%v", err)
 	}
 	return nil

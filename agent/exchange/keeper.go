@@ -186,7 +186,7 @@ func (k *keeper) beginPull(ctx context.Context, j *job, workers *sync.WaitGroup)
 	pulling, cancel := context.WithCancel(ctx)
 	j.pulling = cancel
 	workers.Go(func() {
-		_, err := k.Tool(pulling, nil, "pull", "--quiet", "--", j.order.Image)
+		err := k.Tool(pulling, nil, nil, "pull", "--quiet", "--", j.order.Image)
 		select {
 		case k.done <- result{j, err}:
 		case <-ctx.Done():
@@ -204,14 +204,11 @@ func (k *keeper) hold(ctx context.Context, held map[string]string) error {
 	if k.held != nil && maps.Equal(held, k.held) && len(k.remove) == 0 {
 		return nil
 	}
-	args := []string{"keep"}
-	for _, ref := range k.remove {
-		args = append(args, "--remove="+ref)
-	}
+	args := append([]string{forDaemon, "keep"}, k.remove...)
 	for holder, ref := range held {
 		args = append(args, holder+"="+ref)
 	}
-	_, err := k.Tool(ctx, nil, args...)
+	err := k.Tool(ctx, nil, nil, args...)
 	if err == nil {
 		k.held, k.remove = held, nil
 	}
@@ -245,8 +242,9 @@ func (x *Exchange) makeRoom(ctx context.Context) {
 	if room.Excess(x.Store.Dir()) == 0 {
 		return
 	}
-	removed, err := x.Tool(ctx, nil, "make-room")
-	for ref := range strings.FieldsSeq(removed) {
+	var removed strings.Builder
+	err := x.Tool(ctx, nil, &removed, forDaemon, "make-room")
+	for ref := range strings.FieldsSeq(removed.String()) {
 		x.Log.Info("unused image removed from a filling disk", "image", ref)
 	}
 	if err != nil && ctx.Err() == nil {

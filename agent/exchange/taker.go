@@ -127,13 +127,14 @@ func (x *Exchange) passParcel(ctx context.Context, w http.ResponseWriter, in nei
 	if in.Others {
 		p.sources.Machines, p.sources.Others = append(p.sources.Machines, p.sources.Others...), nil
 	}
-	if p.distance.Store(1); len(p.sources.Machines) == 0 {
+	if len(p.sources.Machines) == 0 {
 		http.Error(w, cmp.Or(strings.Join(p.failures, "; "), "no other machine has it"), http.StatusNotFound)
 		return
 	}
 	source := p.sources.Machines[0]
 	name := cmp.Or(source.Hostname, source.Machine.Short())
 	err := x.takeFrom(ctx, p, source, ref, func() io.Writer {
+		p.distance.Store(1)
 		w.Header().Set(neighbour.FromHeader, name)
 		return w
 	})
@@ -145,6 +146,7 @@ func (x *Exchange) passParcel(ctx context.Context, w http.ResponseWriter, in nei
 	case err != nil && len(p.failures) < 3 && !errors.Is(err, errLacks):
 		p.failures = append(p.failures, fmt.Sprintf("machine %s: %v", name, err))
 	}
+	p.distance.Store(1)
 	if p.sources.Machines = slices.Delete(p.sources.Machines, 0, 1); w.Header().Get(neighbour.FromHeader) == "" {
 		http.Error(w, "asking other machines", http.StatusAccepted)
 	}
@@ -166,7 +168,7 @@ func (x *Exchange) takeFrom(ctx context.Context, p *pull, source api.ImageSource
 	switch {
 	case err != nil:
 		return cmp.Or(context.Cause(ctx), err)
-	case offer.Distance > 0 && offer.Distance < distanceMax:
+	case source.Coming && offer.Distance > 0 && offer.Distance < distanceMax:
 		return waiting{"it is getting the image", offer.Distance}
 	case offer.Description == nil && offer.Distance == 0 && source.Coming && time.Since(p.began) < comingWait:
 		registry.Sleep(ctx, comingWait/30)

@@ -10,20 +10,19 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 )
 
 // NewTool returns a Config.Tool that runs the nsrun-image beside nsrun, in a service of its own.
-func NewTool(nsrun string) func(context.Context, io.Reader, ...string) (string, error) {
-	return func(ctx context.Context, stdin io.Reader, args ...string) (string, error) {
+func NewTool(nsrun string) func(context.Context, io.Reader, io.Writer, ...string) error {
+	return func(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) error {
 		program, _ := filepath.EvalSymlinks(nsrun) // if it is missing, systemd says so
 		service := "clusterd-image-" + strings.ToLower(rand.Text()[:12]) + ".service"
 		cmd := exec.CommandContext(ctx, "systemd-run", append([]string{"--quiet", "--collect", "--pipe", "--wait", "--service-type=exec", "--uid=0",
-			"--unit=" + service, "--description=nsrun-image " + args[0], "--", filepath.Join(filepath.Dir(cmp.Or(program, nsrun)), "nsrun-image")}, args...)...)
-		var out, said bytes.Buffer
-		cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = tools.Env(), &out, &said, time.Second
+			"--unit=" + service, "--description=Images of the cluster", "--property=CPUWeight=50", "--", filepath.Join(filepath.Dir(cmp.Or(program, nsrun)), "nsrun-image")}, args...)...)
+		var said bytes.Buffer
+		cmd.Env, cmd.Stdout, cmd.Stderr = tools.Env(), stdout, &said
 		cmd.Cancel = func() error { // the service outlives systemd-run
 			_ = exec.Command("systemctl", "stop", "--no-block", "--", service).Run() // it may have ended
 			return cmd.Process.Kill()
@@ -31,7 +30,7 @@ func NewTool(nsrun string) func(context.Context, io.Reader, ...string) (string, 
 		if stdin != nil {
 			to, err := cmd.StdinPipe() // with cmd.Stdin, Run would wait for the next byte
 			if err != nil {
-				return "", err
+				return err
 			}
 			go func() {
 				_, _ = io.Copy(to, stdin) // the program refuses what is incomplete
@@ -43,6 +42,6 @@ func NewTool(nsrun string) func(context.Context, io.Reader, ...string) (string, 
 			_, last, _ := strings.Cut(text[max(strings.LastIndex(text, "nsrun-image: "), 0):], ": ")
 			err = errors.New(strings.ToValidUTF8(strings.ReplaceAll(cmp.Or(last, text), "\n", "; "), "?"))
 		}
-		return out.String(), err
+		return err
 	}
 }

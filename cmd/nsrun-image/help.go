@@ -52,9 +52,7 @@ func verbs() []verb {
 		{"logout", "[HOST]", "remove an image registry's password", "Without HOST it is docker.io.\nExample: logout registry.example:5000\n", (*tool).logout},
 		{"verify", "[REF…]", "check images, or all of them, against what was pulled", aboutID + "Example: verify busybox\n", (*tool).verify},
 		{"format", "TEMPLATE", "", "", (*tool).format},
-		{"receive", "REF", "", "", (*tool).receive},
-		{"keep", "[HOLDER=REF…]", "", "", (*tool).keep},
-		{"make-room", "", "", "", (*tool).makeRoom},
+		{"for-clusterd", "VERB", "", "", (*tool).forDaemon},
 		{"version", "", "print name and version", "", (*tool).version},
 		{"help", "[VERB]", "print this, or what VERB does", "", (*tool).help},
 	}

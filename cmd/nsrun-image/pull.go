@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
+	"github.com/clusterd/clusterd/agent/image/neighbour"
 	"github.com/clusterd/clusterd/agent/image/progress"
 	"github.com/clusterd/clusterd/agent/image/pull"
 )
@@ -74,8 +75,6 @@ func (t *tool) newest(ctx context.Context, names []string, o pullOptions) error 
 		if err != nil {
 			return err
 		}
-		help, _ := t.beginPull(ctx, &cfg, name) // for the login
-		help.Close()
 		puller := pull.New(cfg)
 		asking, cancel := context.WithTimeoutCause(ctx, askMax, fmt.Errorf("no answer in %v; check that the image registry can be reached from here", askMax))
 		digest, err := puller.Newest(asking, name)
@@ -120,11 +119,9 @@ func (t *tool) pullOne(ctx context.Context, name string, o pullOptions) (*image.
 	cfg.Admit = func(ctx context.Context, img *image.Image) error { return t.requireSignatures(ctx, name, img) }
 	shown := progress.New(t.stderr, o.quiet)
 	cfg.Progress, cfg.Watch = shown, shown.Update
-	help, ref := t.beginPull(ctx, &cfg, name)
-	defer help.Close()
 	puller := pull.New(cfg)
 	defer puller.Close()
-	img, fresh, err := t.pullInCluster(ctx, cfg, puller, help, name, ref)
+	img, fresh, err := puller.Pull(ctx, name)
 	shown.Close()
 	if err != nil {
 		return nil, err
@@ -133,6 +130,7 @@ func (t *tool) pullOne(ctx context.Context, name string, o pullOptions) (*image.
 		return nil, fmt.Errorf("pull %s: %w", name, err)
 	}
 	if !o.quiet {
+		ref, _ := image.ParseReference(name) // it was pulled by this name
 		fmt.Fprintf(t.stdout, "Digest: %s\nStatus: %s\n", img.Digest, status(fresh, ref.Familiar()))
 	}
 	fmt.Fprintln(t.stdout, img.Ref)
@@ -166,6 +164,9 @@ func (t *tool) pullConfig(name string, o pullOptions) (cfg pull.Config, err erro
 	}
 	if cfg.Registries, err = image.LoadRegistries(t.registries); err != nil {
 		return cfg, err
+	}
+	if cfg.Policy = policy; t.root == image.Dir {
+		cfg.Socket = neighbour.Socket
 	}
 	cfg.Store, err = t.store()
 	return cfg, err

@@ -60,6 +60,9 @@ func (a *Archive) Export(platform image.Platform) (all []Exported, err error) {
 			return nil, fmt.Errorf("image %s: %w", it.names()[0], err)
 		}
 		e := Exported{Names: it.refs, Platform: it.platform, Description: parcel.Description{Digest: it.top, Documents: it.documents}}
+		if e.Description.Signatures, err = signaturesOf(a.from, it.top); err != nil {
+			return nil, fmt.Errorf("image %s: %w", it.names()[0], err)
+		}
 		for _, layer := range it.layers {
 			f, size, err := a.from.open(layer.file)
 			if err != nil {

@@ -1,7 +1,10 @@
 package neighbour
 
-// SocketName is in clusterd's run directory. Only root can use it.
-const SocketName = "images.sock"
+// SocketName is in clusterd's run directory, and Socket is its usual path. Only root can use it.
+const (
+	SocketName = "images.sock"
+	Socket     = "/run/clusterd/" + SocketName
+)
 
 // The paths at the socket. Both take a Request.
 const (

@@ -26,7 +26,7 @@ type Contents struct {
 
 // Describe returns the description of an image of the store, as the image with this digest.
 func Describe(store *image.Store, img *image.Image, digest image.Digest) (Description, error) {
-	d := Description{Digest: digest}
+	d := Description{Digest: digest, Signatures: store.Signatures(img.Digest)}
 	for _, document := range slices.Compact([]image.Digest{digest, img.Manifest, img.ConfigID}) {
 		data, err := store.Blob(document)
 		if err != nil {

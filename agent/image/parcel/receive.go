@@ -31,6 +31,8 @@ type Receiver struct {
 	// Pushed says that this machine must be able to pass the image on.
 	Pushed bool
 	Watch  func(image.Status) // nil: nobody
+	// Admit may refuse the image once its signatures are stored. Only Ref, Digest and Manifest are set. Nil: all are admitted.
+	Admit func(context.Context, *image.Image) error
 }
 
 // Receive stores the image with ref's digest, under ref's tag if it has one. Its name appears last,
@@ -59,6 +61,15 @@ func (r Receiver) Receive(ctx context.Context, ref image.Reference, from io.Read
 		return err
 	}
 	defer session.Close()
+	if ref.Tag != "" {
+		ref.Digest = ""
+	}
+	_ = session.PutSignatures(d.Digest, d.Signatures) // the image is of use without them, unless a rule refuses it
+	if r.Admit != nil {
+		if err := r.Admit(ctx, &image.Image{Ref: ref.String(), Digest: d.Digest, Manifest: c.Manifest}); err != nil {
+			return err
+		}
+	}
 	if err := r.layers(ctx, session, in, c.DiffIDs); err != nil {
 		if errors.Is(err, unix.ENOSPC) {
 			session.Undo()
@@ -69,9 +80,6 @@ func (r Receiver) Receive(ctx context.Context, ref image.Reference, from io.Read
 		if _, err := session.PutBlob(d.find(document)); err != nil {
 			return err
 		}
-	}
-	if ref.Tag != "" {
-		ref.Digest = ""
 	}
 	return session.TagPulled(ref, d.Digest, c.Manifest, c.Config)
 }

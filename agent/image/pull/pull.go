@@ -22,8 +22,9 @@ type Config struct {
 	Store        *image.Store
 	Registries   *image.Registries // nil: every registry itself, securely
 	Keychain     authn.Keychain    // nil: docker's and podman's files of logins
-	Login        Login
-	Platform     image.Platform // zero: this machine's
+	Policy       *image.Policy     // nil: everything is allowed
+	Socket       string            // at which clusterd helps; empty: there is none
+	Platform     image.Platform    // zero: this machine's
 	Limits       unpack.Limits
 	LayersAtOnce int // 0: 4
 	// Stall ends a transfer that brings less than 4 KiB in that time; it is begun
@@ -44,6 +45,7 @@ type Puller struct {
 	quick  time.Duration // a blob that arrives within this time is not kept for resuming
 
 	unpacking atomic.Int32 // layers
+	logins    sync.Map     // the cluster's, by registry
 
 	mu sync.Mutex // guards Progress
 }
@@ -56,7 +58,9 @@ func New(cfg Config) *Puller {
 	if cfg.Keychain == nil {
 		cfg.Keychain = logins{}
 	}
-	cfg.Keychain = authn.NewMultiKeychain(cfg.Keychain, cfg.Login)
+	if cfg.Policy == nil {
+		cfg.Policy = &image.Policy{}
+	}
 	chosen := cfg.Platform != (image.Platform{})
 	if !chosen {
 		cfg.Platform = image.Here()
@@ -69,7 +73,9 @@ func New(cfg Config) *Puller {
 	if cfg.Watch == nil {
 		cfg.Watch = func(image.Status) {}
 	}
-	return &Puller{cfg: cfg, chosen: chosen, hosts: newHosts(cfg.Registries, cfg.Stall), quick: quickBlob}
+	p := &Puller{cfg: cfg, chosen: chosen, hosts: newHosts(cfg.Registries, cfg.Stall), quick: quickBlob}
+	p.cfg.Keychain = authn.NewMultiKeychain(cfg.Keychain, clusterLogins{p})
+	return p
 }
 
 // Close lets go of idle connections.
@@ -89,6 +95,11 @@ func (p *Puller) Pull(ctx context.Context, ref string) (img *image.Image, fresh 
 			return img, false, nil
 		}
 	}
+	return p.pullWithHelp(ctx, ref, r)
+}
+
+// pullFromRegistries asks the mirrors and the registry of r, which the user wrote as ref.
+func (p *Puller) pullFromRegistries(ctx context.Context, ref string, r image.Reference) (img *image.Image, fresh bool, err error) {
 	session, err := p.cfg.Store.Begin(ctx)
 	if err != nil {
 		return nil, false, fmt.Errorf("pull %s: %w", ref, err)
@@ -230,6 +241,11 @@ func (p *Puller) Newest(ctx context.Context, ref string) (image.Digest, error) {
 	if err != nil || r.Digest != "" {
 		return r.Digest, err
 	}
+	p.askCluster(ctx, r).Close() // for its login
+	return p.newest(ctx, ref, r)
+}
+
+func (p *Puller) newest(ctx context.Context, ref string, r image.Reference) (image.Digest, error) {
 	var failed []error
 	for _, src := range p.cfg.Registries.Sources(r) {
 		from, err := connect(ctx, src, p.hosts, p.cfg.Keychain)

@@ -16,6 +16,7 @@ import (
 // Signatures asks ref's mirrors and registry in turn for signatures of digests. For each source
 // it yields what it got, unverified, and what went wrong.
 func (p *Puller) Signatures(ctx context.Context, ref image.Reference, digests []image.Digest) iter.Seq2[[]image.Signature, error] {
+	p.askCluster(ctx, ref).Close() // for its login
 	return func(yield func([]image.Signature, error) bool) {
 		for _, src := range p.cfg.Registries.Sources(ref) {
 			from, err := connect(ctx, src, p.hosts, p.cfg.Keychain)

@@ -1,0 +1,73 @@
+package pull
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+
+	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/neighbour"
+	"github.com/clusterd/clusterd/agent/image/parcel"
+)
+
+// askCluster announces a pull to clusterd. The caller closes the result.
+func (p *Puller) askCluster(ctx context.Context, ref image.Reference) *neighbour.Pull {
+	if p.cfg.Socket == "" || p.chosen {
+		return &neighbour.Pull{}
+	}
+	help := neighbour.Begin(ctx, p.cfg.Socket, ref.String())
+	p.logins.Store(ref.Registry, help.Login)
+	return help
+}
+
+// clusterLogins are the cluster's logins, by registry. No other host gets one, such as a mirror.
+type clusterLogins struct{ of *Puller }
+
+func (l clusterLogins) Resolve(target authn.Resource) (authn.Authenticator, error) {
+	login, _ := l.of.logins.Load(loginScope(target.RegistryStr()))
+	if user, password, has := strings.Cut(fmt.Sprint(login), ":"); has {
+		return &authn.Basic{Username: user, Password: password}, nil
+	}
+	return authn.Anonymous, nil
+}
+
+// pullWithHelp takes an image from neighbours, then from its mirrors and registry, and last from
+// machines that may have it from earlier.
+func (p *Puller) pullWithHelp(ctx context.Context, name string, ref image.Reference) (*image.Image, bool, error) {
+	help, exact := p.askCluster(ctx, ref), ref
+	defer help.Close()
+	fetch := func(others bool) error {
+		return help.Fetch(ctx, parcel.Receiver{Store: p.cfg.Store, Watch: p.cfg.Watch, Admit: p.cfg.Admit}, exact, others, p.cfg.Progress)
+	}
+	fetched := func() (*image.Image, bool, error) {
+		img, err := p.cfg.Store.Get(ref)
+		return img, true, err
+	}
+	switch {
+	case help.Pushed && ref.Digest == "":
+		return nil, false, fmt.Errorf("pull %s: that name is a pushed image, which a unit gets by its digest; use a [Container] section, or restart the unit if it has one", name)
+	case help.Pushed:
+		if err := p.cfg.Policy.CheckArchive(); err != nil { // nothing shows that it is from the registry in its name
+			return nil, false, fmt.Errorf("pull %s: %w", name, err)
+		}
+		if err := fetch(true); err != nil {
+			return nil, false, fmt.Errorf("pull %s: this pushed image could not be fetched: %w; see clusterctl image list, or push it again", name, err)
+		}
+		return fetched()
+	case help.Neighbours && ref.Digest == "":
+		exact.Digest, _ = p.newest(ctx, name, ref) // the pull from its registry reports the error
+		if here, err := p.cfg.Store.Get(ref); err == nil && here.Digest == exact.Digest && p.fits(here) {
+			exact.Digest = ""
+		}
+	}
+	if help.Neighbours && exact.Digest != "" && fetch(false) == nil {
+		return fetched()
+	}
+	img, fresh, err := p.pullFromRegistries(ctx, name, ref)
+	if err != nil && exact.Digest != "" && fetch(true) == nil {
+		return fetched()
+	}
+	return img, fresh, err
+}

@@ -1,0 +1,92 @@
+package daemonverbs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/parcel"
+	"github.com/clusterd/clusterd/agent/image/room"
+)
+
+// Verbs is what the verbs work with.
+type Verbs struct {
+	Store  *image.Store
+	Policy *image.Policy
+	Admit  func(context.Context, *image.Image) error
+	Stdin  io.Reader
+	Stdout io.Writer
+}
+
+// Run carries out one of these:
+//
+//	receive REF              store the pushed image of the parcel on standard input
+//	send REF [DIFFID…]       write a parcel with these layers
+//	keep [HOLDER=REF | REF]… hold the former and no others; remove the latter unless they are in use
+//	make-room                remove unused images from a filling disk, and print their names
+func (v Verbs) Run(ctx context.Context, args []string) error {
+	switch verb := strings.Join(args[:min(len(args), 1)], ""); {
+	case verb == "keep":
+		return v.keep(ctx, args[1:])
+	case verb == "make-room":
+		removed, err := room.Make(ctx, v.Store)
+		fmt.Fprintln(v.Stdout, strings.Join(removed.Untagged, "\n"))
+		return err
+	case len(args) < 2 || verb != "receive" && verb != "send":
+		return fmt.Errorf("%q is not understood; is nsrun-image as new as clusterd?", args)
+	}
+	ref, err := image.ParseReference(args[1])
+	if ref.Tag = ""; err != nil {
+		return err
+	}
+	if args[0] == "send" {
+		return v.send(ctx, ref, args[2:])
+	}
+	if err := errors.Join(v.Policy.Check(ref), v.Policy.CheckArchive()); err != nil {
+		return err
+	}
+	return parcel.Receiver{Store: v.Store, Pushed: true, Admit: v.Admit}.Receive(ctx, ref, v.Stdin)
+}
+
+func (v Verbs) send(ctx context.Context, ref image.Reference, wanted []string) error {
+	session, err := v.Store.Begin(ctx) // nothing is removed meanwhile
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	img, err := v.Store.Get(ref)
+	if err != nil {
+		return err
+	}
+	d, err := parcel.Describe(v.Store, img, ref.Digest)
+	if err != nil {
+		return err
+	}
+	var layers []parcel.Layer
+	for i, id := range img.DiffIDs {
+		if slices.Contains(wanted, id.String()) && !slices.Contains(img.DiffIDs[:i], id) {
+			layer, err := parcel.Stored(ctx, v.Store, id)
+			if layers = append(layers, layer); err != nil {
+				return fmt.Errorf("layer %s: %w", id.Short(), err)
+			}
+		}
+	}
+	return parcel.Write(v.Stdout, d, layers)
+}
+
+func (v Verbs) keep(ctx context.Context, args []string) error {
+	held := map[string]string{}
+	var remove []string
+	for _, arg := range args {
+		if holder, ref, holds := strings.Cut(arg, "="); holds {
+			held[holder] = ref
+		} else {
+			remove = append(remove, arg)
+		}
+	}
+	return errors.Join(room.Hold(ctx, v.Store, held), room.Remove(ctx, v.Store, remove))
+}
