@@ -19,7 +19,7 @@ var pages embed.FS
 // topics are the pages, in the order in which somebody new needs them.
 var topics = []string{
 	"first-cluster", "concepts", "moving", "units", "quadlet", "keys",
-	"containers", "flags", "container-units", "images", "signatures", "mounts", "bridges", "health", "isolation",
+	"containers", "flags", "container-units", "images", "own-images", "signatures", "mounts", "bridges", "health", "isolation",
 	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
 	"command-line", "access", "deployers", "confinement", "grants", "certificates", "security", "registry",

@@ -12,6 +12,8 @@ import (
 var (
 	ImagesCall = Call[None, Images]{Method: "GET", Path: "/images", Allow: ForViewers | ForDeployers,
 		Summary: "The pushed images, and those of units"}
+	ScarceImagesCall = Call[None, Images]{Method: "GET", Path: "/images/scarce", Allow: ForViewers | ForDeployers,
+		Summary: "The pushed images that have no copy within reach, or too few because keepers fail"}
 	PlanImagePushCall = Call[ImagePush, ImagePushPlan]{Method: "POST", Path: "/images/push/plan", Allow: ForOperators | ForDeployers,
 		Summary: "Choose the machine that receives an image, and list the layers that it lacks"}
 	PushImageCall = Call[ImagePush, None]{Method: "POST", Path: "/images/push", Allow: ForOperators | ForDeployers, Upgrade: ExecProtocol,
@@ -64,6 +66,16 @@ type Image struct {
 	Machines []ImagePlace `json:"machines"`
 	Units    []unit.Name  `json:"units"`            // whose present or earlier versions have it
 	Expires  time.Time    `json:"expires,omitzero"` // when it is removed, unless a unit names it
+}
+
+// Reachable is how many machines within reach have the image.
+func (i Image) Reachable() (n int) {
+	for _, m := range i.Machines {
+		if m.Has && m.Problem == "" {
+			n++
+		}
+	}
+	return n
 }
 
 // ImagePlace is a machine that has an image, or is to keep it.

@@ -67,6 +67,23 @@ func placeOf(p *status.Snapshot, m registry.MachineID) api.ImagePlace {
 	return place
 }
 
+// Scarce returns the pushed images that need attention. One with fewer copies than it should have
+// counts only if a keeper fails: a small cluster may have no other machine.
+func Scarce(p *status.Snapshot) []api.Image {
+	scarce := []api.Image{}
+	all, _ := WithMachines(p.View)
+	for _, r := range all {
+		image, failing := r.Describe(p), false
+		for _, m := range image.Machines {
+			failing = failing || m.Problem != ""
+		}
+		if copies := image.Reachable(); r.IsPushed() && copies < image.Copies && (failing || len(image.Machines) == 0) {
+			scarce = append(scarce, image)
+		}
+	}
+	return scarce
+}
+
 // List returns the images that have records, and those of units on machines, sorted by name.
 func List(p *status.Snapshot) []api.Image {
 	all, _ := WithMachines(p.View)

@@ -227,6 +227,22 @@ func OfNetworks(ctx context.Context, client *api.Client) (all []Problem) {
 	return all
 }
 
+// OfImages asks the cluster for the pushed images that lack copies.
+func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
+	list, err := api.ScarceImagesCall.Do(ctx, client, api.None{})
+	if err != nil && api.IDOf(err) != api.OlderClusterd { // which has none
+		return []Problem{{About: "images", What: "their problems are not known: " + err.Error(), Next: "clusterctl image list"}}
+	}
+	for _, i := range list.Images {
+		t := Problem{About: "image " + i.Name, What: fmt.Sprintf("%d of its %d keepers have it", i.Reachable(), i.Copies), Next: "clusterctl image list"}
+		if t.Bad = i.Reachable() == 0; t.Bad {
+			t.Next = "bring a keeper back, or push the image again"
+		}
+		all = append(all, t)
+	}
+	return all
+}
+
 // OfRoutes asks the cluster for the problems of its routes and their certificates.
 func OfRoutes(ctx context.Context, client *api.Client) (all []Problem) {
 	list, err := ingress.ProblemsCall.Do(ctx, client, api.None{})

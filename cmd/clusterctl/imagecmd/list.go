@@ -99,7 +99,7 @@ func newRemove(p *cli.Program) *cobra.Command {
 		Aliases: []string{"remove"},
 		Short:   "Remove pushed images that no unit and no kept release names",
 		Long:    "Remove pushed images that no unit and no kept release names, or end the keeping of an image\nthat was pulled ahead. NAME:TAG means all its digests, and NAME@DIGEST one.",
-		Example: "  clusterctl image rm myapp:2",
+		Example: "  clusterctl image rm myapp:2\n  clusterctl image rm busybox",
 		Args:    cli.ArgsAtLeast(1, "an image"),
 	}
 	set := cmd.Flags().String("set", "", "the set that the image belongs to")

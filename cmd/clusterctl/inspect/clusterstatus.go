@@ -33,7 +33,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) erro
 	}
 	p.Warn(cmp.Or(list.Notice, units.Notice))
 	all := attention.List(list.Machines, units.Units, time.Now())
-	for _, t := range slices.Concat(attention.OfRoutes(ctx, client), attention.OfNetworks(ctx, client), new(attention.DataLookup).List(ctx, client, "")) {
+	for _, t := range slices.Concat(attention.OfRoutes(ctx, client), attention.OfNetworks(ctx, client), attention.OfImages(ctx, client), new(attention.DataLookup).List(ctx, client, "")) {
 		if t.Bad { // lost data comes first
 			all = slices.Insert(all, 0, t)
 		} else {

@@ -39,6 +39,9 @@ func Routes(e, seen *route.Env, w *route.Writer, remote *route.Remote, authority
 		route.Status(seen, api.ImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
 			return &api.Images{Images: images.List(p), Stale: p.Stale}, nil
 		}),
+		route.Status(seen, api.ScarceImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
+			return &api.Images{Images: images.Scarce(p), Stale: p.Stale}, nil
+		}),
 		route.JSON(api.PlanImagePushCall, h.planPush),
 		route.Stream(api.PushImageCall, h.push),
 		route.JSON(api.PullImageCall, h.pullAhead),
