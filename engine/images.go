@@ -29,10 +29,14 @@ func (x *index) noteImages(u *unitEntry) change {
 	if maps.Equal(known, found) {
 		return c
 	}
-	loaded, err := container.Load(u.name, x.records.text(unit.Hash(u.rec.File)))
+	pinned := registry.Pinned(u.rec) // a pushed image is pinned before the others are found
+	loaded, err := container.LoadPinned(u.name, x.records.text(unit.Hash(u.rec.File)), pinned)
 	newest := err == nil && loaded.Refresh // it asks for its registry's newest image at each start
-	if len(known) > 0 && !newest {
-		return c // it was found when the version first ran
+	if found = maps.Clone(found); !newest {
+		maps.Copy(found, known) // they were found when the version first ran
+	}
+	if maps.Copy(found, pinned); maps.Equal(known, found) {
+		return c
 	}
 	next := proto.CloneOf(u.rec)
 	registry.NoteImages(next, found, newest)

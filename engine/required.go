@@ -100,7 +100,7 @@ func submitInstance(rd *records, name, user unit.Name, handler bool, made map[un
 // copyTemplate gives an instance its template's text as a new version.
 func copyTemplate(instance, template *registry.Unit, handler bool) {
 	registry.AddVersion(instance, &registry.UnitVersion{
-		File: template.File, Secrets: template.Secrets, AllowUnknown: template.AllowUnknown, VerifiedBy: template.VerifiedBy,
+		File: template.File, Secrets: template.Secrets, Images: registry.Pinned(template), AllowUnknown: template.AllowUnknown, VerifiedBy: template.VerifiedBy,
 		NeedsSystemd: template.NeedsSystemd, SubmittedUnixMs: instance.ChangedUnixMs, Who: instance.Who, Why: instance.Why, Handler: handler,
 	})
 }

@@ -116,10 +116,10 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 	if alike && !maps.Equal(registry.Pinned(old), registry.Pinned(next)) && next.Target == registry.Target_LAUNCHED {
 		next.RestartGeneration = next.Generation // machines only notice a change of the text
 	}
-	// A job runs again for a new text, or when it is asked to, but not for new secrets.
+	// A job runs again for a new text or image, or when it is asked to, but not for new secrets.
 	if state.Finished {
 		next.Finished, next.Failure = next.Generation, state.Failure
-	} else if registry.IsFinished(old) && alike && !again {
+	} else if registry.IsFinished(old) && alike && !again && maps.Equal(registry.Pinned(old), registry.Pinned(next)) {
 		next.Finished = next.Generation
 	}
 	next.Rollout = registry.NewRollout(old, next, func() bool {

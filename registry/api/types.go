@@ -36,6 +36,8 @@ type Unit struct {
 	Release     *UnitRelease `json:"release,omitempty"`   // nil: no release has changed it, or its turn is still to come
 	// OldSecrets are the secrets of which it has another revision than the current one.
 	OldSecrets []string `json:"oldSecrets,omitempty"`
+	// OldImages are its images whose latest push it doesn't have.
+	OldImages []string `json:"oldImages,omitempty"`
 	// VolumeMove is that of the Apply that made its last change; see StoppedForVolumes.
 	VolumeMove []string `json:"volumeMove,omitempty"`
 	// Revision is that of the unit's record in the registry; 0: there is none.
@@ -228,6 +230,7 @@ type Change struct {
 	Images map[string]string `json:"images,omitempty"`
 
 	NewSecrets bool `json:"newSecrets,omitempty"` // the unit takes the current values of its secrets
+	NewImages  bool `json:"newImages,omitempty"`  // the unit takes the latest push of each of its images
 }
 
 // Applied is the units after the changes, in the changes' order, each with

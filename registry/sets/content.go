@@ -118,11 +118,11 @@ func StateOf(u *registry.Unit) *registry.UnitState {
 	return state
 }
 
-// Has reports whether a unit with one version has what a release wants. Digests count only
-// where both are known, since they are found when a version first runs.
+// Has reports whether a unit with one version has what a release wants. It may have further
+// digests, since those of an image registry are found when a version first runs.
 func Has(has, want *registry.UnitVersion) bool {
 	for name, digest := range want.GetImages() {
-		if known := has.GetImages()[name]; known != "" && known != digest {
+		if has.GetImages()[name] != digest {
 			return false
 		}
 	}

@@ -21,8 +21,9 @@ const ReleasesMax = 10
 type Wanted struct {
 	Name unit.Name
 	// State is what the unit is to have. Without a target it keeps its own, or is only submitted.
-	State *registry.UnitState
-	Again bool // it is started though it is launched already: it has failed, or was stopped
+	State  *registry.UnitState
+	Again  bool     // it is started though it is launched already: it has failed, or was stopped
+	Pushed []string // its images that are pushed ones
 }
 
 // Request is a new release, before it is compared with the registry.
@@ -195,11 +196,14 @@ func count(r *registry.Release, members []member) {
 	}
 }
 
-// digest identifies the units of a release by their texts and secrets.
+// digest identifies the units of a release by their texts, secrets and pushed images.
 func digest(units []Wanted) string {
 	lines := make([]string, len(units))
 	for i, w := range units {
 		lines[i] = fmt.Sprintln(w.Name, w.State.Version.File, w.State.Version.Secrets) // maps are printed in order
+		for _, image := range w.Pushed {
+			lines[i] += w.State.Version.Images[image]
+		}
 	}
 	slices.Sort(lines)
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(lines, ""))))

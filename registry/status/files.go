@@ -40,6 +40,7 @@ type About struct {
 	Secrets      []string    // the secrets that it names
 	BackupSecret string      // the one of them that only Backup= uses
 	Images       []string    // of its containers, as they are written
+	pinnable     []string    // those of them whose digests a version can pin
 	StopsWith    []unit.Name // see unit.File.StopsWith
 	// Networks are its [unit.File.Memberships].
 	Networks map[unit.Network][]unit.ServiceName
@@ -96,10 +97,10 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		runs := f
 		if container.Has(f) {
 			if loaded, err := container.Load(name, rec.Value); err == nil {
-				runs, about.Images = loaded.File, loaded.Images
+				runs, about.pinnable = loaded.File, loaded.Images
 			}
 		}
-		about.Images = slices.Compact(slices.Sorted(slices.Values(slices.Concat(about.Images, runs.Images(name)))))
+		about.Images = slices.Compact(slices.Sorted(slices.Values(slices.Concat(about.pinnable, runs.Images(name)))))
 		about.StopsWith = runs.StopsWith(name)
 		about.BackupSecret = runs.OnlyForBackup(name)
 		about.activates, _ = f.Activated(name)

@@ -50,6 +50,8 @@ type Snapshot struct {
 	templates map[unit.Name]*registry.Unit
 	// secrets caches the records of the secrets that were asked for.
 	secrets map[string]*registry.Secret
+	// pushed caches the latest push of each name; see HasPushed.
+	pushed map[pushedName]*registry.Image
 }
 
 // New returns a snapshot of view. Without files, it parses each unit file that it is asked about anew.

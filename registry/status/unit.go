@@ -64,6 +64,7 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	}
 	u.Activates = about.activates
 	u.OldSecrets = p.OldSecrets(name, r, about.Secrets)
+	u.OldImages = p.oldImages(name, r, about.pinnable)
 	markFinished(&u, r)
 	if u.Target == api.TargetGone && len(states) == 0 {
 		// Its record is only a note for machines that may still come back with the unit.

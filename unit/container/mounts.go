@@ -160,7 +160,7 @@ func (r *renderer) mountedImage(v unit.Value, key, word string) string {
 		if name != "source" && name != "src" {
 			continue
 		}
-		ref, known := expand(image, r.unit)
+		ref, known := r.expandImage(image)
 		switch {
 		case strings.HasSuffix(image, ".build"):
 			k, _ := kindOfName(image)

@@ -102,7 +102,7 @@ func (r *renderer) image(key string, v unit.Value) {
 			r.refuse(v, key, err)
 		}
 	}
-	ref, known := expand(image, r.unit)
+	ref, known := r.expandImage(image)
 	if digest := r.digests[ref]; known && digest != "" {
 		image, ref = ref+"@"+digest, ref+"@"+digest
 		r.pinned = true
@@ -111,6 +111,12 @@ func (r *renderer) image(key string, v unit.Value) {
 	if known {
 		r.images = []string{ref}
 	}
+}
+
+// expandImage is expand for an image's name. A template knows one without specifiers.
+func (r *renderer) expandImage(image string) (string, bool) {
+	ref, known := expand(image, r.unit)
+	return ref, known || !variable(image)
 }
 
 // exec is what the program in the container is told.

@@ -369,6 +369,9 @@ func (a *application) print() {
 		for _, name := range s.Secrets {
 			fmt.Fprintln(out, output.Indented("gets the current revision of the secret "+name))
 		}
+		for _, image := range s.Images {
+			fmt.Fprintln(out, output.Indented("gets the latest push of the image "+image))
+		}
 	}
 	for _, action := range []deploy.Action{deploy.Create, deploy.Replace, deploy.Start, deploy.Adopt, deploy.Remove} {
 		if n := counts[action]; n > 0 {

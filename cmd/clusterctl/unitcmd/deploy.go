@@ -219,6 +219,7 @@ func change(ctx context.Context, p *cli.Program, client *api.Client, verb string
 	change := api.Change{Name: d.Name}
 	current, inRegistry := found[d.Name]
 	inRegistry = inRegistry && current.Known && current.Target != "gone"
+	change.NewImages = flags.replace && len(current.OldImages) > 0
 	source := current
 	takes := !inRegistry || current.Behind && !flags.replace && !deploy.Runs(current) // it takes its template's newest text
 	if template, ok := d.Name.Template(); ok && takes && !unitfile.IsFileOf(d.File, d.Name) && !d.Origin.Differs {

@@ -135,6 +135,8 @@ func planned(u api.Unit, c api.Change, differs string, restarts bool) string {
 		line = "would have another text, and stay " + to
 	case changed:
 		line = fmt.Sprintf("would have another text, and be %s; it is %s", to, is)
+	case c.NewImages:
+		line = fmt.Sprintf("would get the latest push of %s, and be %s", strings.Join(u.OldImages, " and "), to)
 	case is == to:
 		line = "is " + to + " already"
 	default:

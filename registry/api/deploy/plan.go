@@ -70,6 +70,7 @@ type Step struct {
 	Reason string     // of Unplaceable: why no machine fits
 
 	Secrets []string // of which it gets the current revisions
+	Images  []string // of which it gets the latest push
 
 	generation uint64            // of the unit now; 0: there is none
 	revision   registry.Revision // of its record
@@ -160,7 +161,8 @@ func followers(set Set, given map[unit.Name]bool, c Cluster) (all []File) {
 // planUnit says what happens to one unit. u is the unit as it is now, or zero if there is
 // none. alike says that its text and the file's mean the same to machines.
 func planUnit(set string, f File, u api.Unit, alike, starts bool) Step {
-	s := Step{File: f, Before: u.Hash, generation: u.Generation, revision: u.Revision, starts: starts, alike: alike && len(u.OldSecrets) == 0, Secrets: u.OldSecrets, Change: api.Change{Name: f.Name, Set: set}}
+	alike = alike && len(u.OldImages) == 0
+	s := Step{File: f, Images: u.OldImages, Before: u.Hash, generation: u.Generation, revision: u.Revision, starts: starts, alike: alike && len(u.OldSecrets) == 0, Secrets: u.OldSecrets, Change: api.Change{Name: f.Name, Set: set}}
 	started := u.Target == api.TargetLaunched
 	if starts && started {
 		now := Goal{Verb: VerbStart, Name: u.Name, Generation: u.Generation}.Concluded(u)
@@ -181,8 +183,11 @@ func planUnit(set string, f File, u api.Unit, alike, starts bool) Step {
 		if starts && u.Finished && !alike { // a job's new text is a new run
 			s.Change.Target = api.TargetLaunched
 		}
-	case len(u.OldSecrets) > 0:
-		s.Action, s.Change.NewSecrets = Replace, true
+	case len(u.OldSecrets)+len(u.OldImages) > 0:
+		s.Action, s.Change.NewSecrets, s.Change.NewImages = Replace, len(u.OldSecrets) > 0, len(u.OldImages) > 0
+		if starts && u.Finished && !alike { // and so is its new image
+			s.Change.Target = api.TargetLaunched
+		}
 	case s.Action == Keep && set != "" && u.Set != set:
 		s.Action = Adopt
 	case s.Action == Keep:

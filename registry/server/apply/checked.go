@@ -15,10 +15,11 @@ import (
 // Checked are changes that have passed all checks, for a caller that writes the units' records
 // in its own way.
 type Checked struct {
-	Units map[unit.Name]*registry.Unit // as they would be after the changes
-	Notes []string
-	Text  func(unit.Hash) []byte // a file that was sent, or that the registry has
-	Texts []registry.Op          // store the files that were sent
+	Units  map[unit.Name]*registry.Unit // as they would be after the changes
+	Pushed map[unit.Name][]string       // the images of each that are pushed ones
+	Notes  []string
+	Text   func(unit.Hash) []byte // a file that was sent, or that the registry has
+	Texts  []registry.Op          // store the files that were sent
 	// Claims make sure of the units' secrets and volumes. Each has the guard of its own key.
 	Claims []Claim
 
@@ -46,13 +47,15 @@ func (h Applier) Check(r *route.Request, p *status.Snapshot, a api.Apply, dry bo
 	if err != nil {
 		return Checked{}, err
 	}
-	c := Checked{Units: make(map[unit.Name]*registry.Unit, len(steps)), Notes: want.notes, want: want, Text: func(h unit.Hash) []byte { return want.text(p.View, h) }}
+	c := Checked{Units: make(map[unit.Name]*registry.Unit, len(steps)), Pushed: map[unit.Name][]string{}, Notes: want.notes, want: want, Text: func(h unit.Hash) []byte { return want.text(p.View, h) }}
 	texts, claims := map[string][]byte{}, map[string][]byte{}
 	for _, op := range slices.Concat(want.contents(p.View, registry.OpsMin)...) {
 		texts[op.Key] = op.Value
 	}
 	for _, s := range steps {
-		c.Units[s.name] = s.result
+		if c.Units[s.name] = s.result; s.pushed != nil {
+			c.Pushed[s.name] = s.pushed
+		}
 		if text, sent := want.Files[s.file]; sent { // also if it is stored: the engine may be about to delete it
 			texts[registry.FileKey(s.file)] = text
 		}

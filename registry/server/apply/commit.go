@@ -228,7 +228,7 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller route.Call
 		return nil, err
 	}
 	steps, err := rest.plan(p.View, caller.ID.Name, h.Now())
-	if err != nil {
+	if want.notes = rest.notes; err != nil {
 		return nil, err
 	}
 	if err := rest.confine(p.View, steps, caller); err != nil {

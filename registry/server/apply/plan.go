@@ -30,6 +30,9 @@ type changeSet struct {
 
 	groups       map[checkGroup]*unit.File // parsed once for each group
 	perInstance  map[unit.Hash]bool        // see groupOf
+	images       map[unit.Hash]namedImages // see imagesIn
+	renewed      map[unit.Name]bool        // the templates that take the latest pushes
+	unpinnable   map[string]bool           // see noteUnpinnable
 	secretSizes  secrets.Sizes
 	hidesSecrets bool // the caller may learn nothing about secrets, so their sizes are not checked
 }
@@ -49,7 +52,8 @@ func checkApply(a api.Apply, changesMax int) (*changeSet, error) {
 	}
 	a.Why = api.ClipReason(a.Why)
 	c := &changeSet{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{},
-		groups: map[checkGroup]*unit.File{}, perInstance: map[unit.Hash]bool{}, secretSizes: secrets.Sizes{}}
+		groups: map[checkGroup]*unit.File{}, perInstance: map[unit.Hash]bool{}, secretSizes: secrets.Sizes{},
+		images: map[unit.Hash]namedImages{}, renewed: map[unit.Name]bool{}, unpinnable: map[string]bool{}}
 	seen := map[unit.Name]bool{}
 	for _, change := range a.Changes {
 		if err := c.checkChange(change); err != nil {
@@ -58,7 +62,9 @@ func checkApply(a api.Apply, changesMax int) (*changeSet, error) {
 		if seen[change.Name] {
 			return nil, api.BadRequest("apply: %s is named twice", change.Name)
 		}
-		seen[change.Name] = true
+		if seen[change.Name] = true; change.NewImages && change.Name.IsTemplate() {
+			c.renewed[change.Name] = true
+		}
 	}
 	return c, nil
 }
@@ -108,6 +114,7 @@ type step struct {
 	guards []registry.Guard
 	file   unit.Hash         // that the record refers to
 	touch  []registry.Record // written again unchanged, so that a concurrent removal of them notices
+	pushed []string          // its images that are pushed ones
 
 	confinedTo string // the set as whose unit it is judged, although the caller is an operator; see markConfined
 }
@@ -169,6 +176,7 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	if err := c.resolveSecrets(p, change, old, next, &s); err != nil {
 		return s, err
 	}
+	images = c.pinPushed(p, change, old, next, images, &s)
 	// Asking for a state once more counts: a unit that ended is started again.
 	asked := change.Target == api.TargetLoaded || change.Target == api.TargetLaunched || change.Restart
 	if present && !asked && back == nil && images == nil && next.File == old.GetFile() && next.Target == old.GetTarget() && next.AllowUnknown == old.GetAllowUnknown() &&
@@ -189,7 +197,7 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	}
 	alike := c.sameOnMachine(view, old.GetFile(), next.File)
 	// A job that has done its work isn't run again for new secrets either.
-	if staysFinished(old, change, alike && next.File != old.GetFile()) || change.NewSecrets && registry.IsFinished(old) {
+	if staysFinished(old, change, alike && next.File != old.GetFile()) || change.NewSecrets && images == nil && registry.IsFinished(old) {
 		next.Finished = next.Generation
 	}
 	next.Who, next.Why, next.ChangedUnixMs = who, c.Why, now.UnixMilli()

@@ -61,7 +61,7 @@ func losesSecret(old, next *registry.Unit) bool {
 // before to next. They are blamed only if the unit ran until they were set, and has had no other
 // new version since.
 func (c *changeSet) onTrial(p *status.Snapshot, change api.Change, old, next *registry.Unit, before *registry.UnitVersion) map[string]uint64 {
-	if before.GetFile() != next.File || change.Version != 0 || len(change.Images) > 0 {
+	if before.GetFile() != next.File || change.Version != 0 || len(change.Images) > 0 || change.NewImages {
 		return nil
 	}
 	trial := map[string]uint64{}

@@ -176,7 +176,7 @@ func (h handlers) plan(r *route.Request, set, id string, in api.ReleaseRequest, 
 			p.Notes = append(p.Notes, restore(snapshot, u.Name, state, was)...)
 			versions[u.Name] = state.Version
 		}
-		wanted[i] = sets.Wanted{Name: u.Name, State: state, Again: u.Start && u.Again}
+		wanted[i] = sets.Wanted{Name: u.Name, State: state, Again: u.Start && u.Again, Pushed: p.Pushed[u.Name]}
 	}
 	if err := p.CheckRestored(snapshot.View, r.Caller, versions); err != nil {
 		return p, err
@@ -198,7 +198,7 @@ func applyOf(p *status.Snapshot, set string, in api.ReleaseRequest) api.Apply {
 	named := make(map[unit.Name]bool, len(in.Units))
 	for _, u := range in.Units {
 		has := registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name))
-		change := api.Change{Name: u.Name, File: u.File, Replace: true, NewSecrets: true}
+		change := api.Change{Name: u.Name, File: u.File, Replace: true, NewSecrets: true, NewImages: in.BackTo == 0}
 		if !u.Follows || sets.StateOf(has) == nil {
 			change.Set = set
 		}

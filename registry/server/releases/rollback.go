@@ -96,8 +96,12 @@ func restore(p *status.Snapshot, name unit.Name, state, earlier *registry.UnitSt
 			notes = append(notes, fmt.Sprintf("%s: revision %d of the secret %s is no longer kept; it gets the current one", name, revision, secret))
 		}
 	}
-	v := earlier.Version
-	state.Version = &registry.UnitVersion{File: v.File, Secrets: secrets, Images: v.Images, AllowUnknown: v.AllowUnknown, VerifiedBy: v.VerifiedBy, NeedsSystemd: v.NeedsSystemd}
+	v, images := earlier.Version, maps.Clone(earlier.Version.Images)
+	if u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)); u.GetFile() == v.File && u.GetTarget() != registry.Target_GONE {
+		// It isn't restarted for a digest that it has yet to find, or that Pull=always leaves open.
+		maps.DeleteFunc(images, func(image, _ string) bool { return registry.Pinned(u)[image] == "" })
+	}
+	state.Version = &registry.UnitVersion{File: v.File, Secrets: secrets, Images: images, AllowUnknown: v.AllowUnknown, VerifiedBy: v.VerifiedBy, NeedsSystemd: v.NeedsSystemd}
 	state.Target, state.Finished = earlier.Target, earlier.Finished
 	return notes
 }

@@ -98,8 +98,11 @@ func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update
 		on := slices.IndexFunc(u.States, func(s api.UnitState) bool {
 			return s.Assigned == api.TargetLaunched && p.Machine(s.Machine).Reachable()
 		})
-		switch {
+		record := registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name))
+		switch pushed := p.PushedDigest(p.ImageSet(u.Name, u.Set, string(u.Hash)), up.Image); {
 		case strings.Contains(up.Image, "@"): // it never changes
+		case pushed != "" && (registry.Pinned(record)[up.Image] == pushed || slices.Contains(u.OldImages, up.Image)): // otherwise it has Pull=never
+			up.Present, up.Newest = registry.Present(record).GetImages()[up.Image], pushed
 		case on < 0:
 			up.Error = "no machine can be asked: " + route.WhereIs(u)
 		default:

@@ -1,0 +1,63 @@
+package status
+
+import (
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// pushedName is an image's name in normal form, in a set or in none.
+type pushedName struct{ set, name string }
+
+// HasPushed reports whether the cluster has any pushed image.
+func (p *Snapshot) HasPushed() bool {
+	if p.pushed == nil {
+		p.pushed = map[pushedName]*registry.Image{}
+		for rec := range p.View.Range(registry.Prefix(registry.ImageRecordsPrefix)) {
+			i, err := registry.Decode[registry.Image](rec)
+			if key := (pushedName{i.GetSet(), i.GetName()}); err == nil && i.IsPushed() && i.Number >= p.pushed[key].GetNumber() {
+				p.pushed[key] = i
+			}
+		}
+	}
+	return len(p.pushed) > 0
+}
+
+// PushedDigest returns the digest of the pushed image that a name stands for in the units of a set:
+// the set's own, or else one without a set. It is empty if there is none.
+func (p *Snapshot) PushedDigest(set, image string) string {
+	if !p.HasPushed() {
+		return ""
+	}
+	ref, err := run.ParseImage(image)
+	if err != nil {
+		return ""
+	}
+	if own := p.pushed[pushedName{set, ref.String()}]; own != nil {
+		return own.Digest
+	}
+	return p.pushed[pushedName{"", ref.String()}].GetDigest()
+}
+
+// ImageSet returns the set whose pushed images a unit with this set and text gets. An instance
+// without a set that has its text from its template gets the template's.
+func (p *Snapshot) ImageSet(name unit.Name, set, file string) string {
+	if template := p.Template(name); set == "" && (template.GetFile() == file || Behind(template, file)) {
+		return template.GetSet()
+	}
+	return set
+}
+
+// oldImages returns those of a unit's images that were pushed with another digest than the unit has.
+func (p *Snapshot) oldImages(name unit.Name, u *registry.Unit, named []string) (old []string) {
+	if len(named) == 0 || u.GetTarget() == registry.Target_GONE || !p.HasPushed() {
+		return nil
+	}
+	set := p.ImageSet(name, u.GetSet(), u.GetFile())
+	return slices.DeleteFunc(slices.Clone(named), func(image string) bool {
+		digest := p.PushedDigest(set, image)
+		return digest == "" || digest == registry.Pinned(u)[image]
+	})
+}
