@@ -38,6 +38,7 @@ type Image struct {
 	Who           string                 `protobuf:"bytes,10,opt,name=who,proto3" json:"who,omitempty"`
 	KeepMs        int64                  `protobuf:"varint,11,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"`                     // how long it stays while it is unused
 	UnusedUnixMs  int64                  `protobuf:"varint,12,opt,name=unused_unix_ms,json=unusedUnixMs,proto3" json:"unused_unix_ms,omitempty"` // since when; 0: a unit or a release names it
+	Build         string                 `protobuf:"bytes,13,opt,name=build,proto3" json:"build,omitempty"`                                      // the hash of what apply built it from; empty: it was pushed by hand
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -154,6 +155,13 @@ func (x *Image) GetUnusedUnixMs() int64 {
 		return x.UnusedUnixMs
 	}
 	return 0
+}
+
+func (x *Image) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
 }
 
 // ImageOrder is kept under images/machines/<machine>/orders/<id>. It tells the machine to get an image, and to keep it.
@@ -298,7 +306,7 @@ var File_registry_image_proto protoreflect.FileDescriptor
 
 const file_registry_image_proto_rawDesc = "" +
 	"\n" +
-	"\x14registry/image.proto\x12\x11clusterd.registry\"\xc3\x02\n" +
+	"\x14registry/image.proto\x12\x11clusterd.registry\"\xd9\x02\n" +
 	"\x05Image\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -312,7 +320,8 @@ const file_registry_image_proto_rawDesc = "" +
 	"\x03who\x18\n" +
 	" \x01(\tR\x03who\x12\x17\n" +
 	"\akeep_ms\x18\v \x01(\x03R\x06keepMs\x12$\n" +
-	"\x0eunused_unix_ms\x18\f \x01(\x03R\funusedUnixMs\"`\n" +
+	"\x0eunused_unix_ms\x18\f \x01(\x03R\funusedUnixMs\x12\x14\n" +
+	"\x05build\x18\r \x01(\tR\x05build\"`\n" +
 	"\n" +
 	"ImageOrder\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +

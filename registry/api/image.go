@@ -61,6 +61,7 @@ type Image struct {
 	Digest   string       `json:"digest,omitempty"`
 	Origin   string       `json:"origin"`
 	Set      string       `json:"set,omitempty"`
+	Build    string       `json:"build,omitempty"`  // as in ImagePush
 	Bytes    uint64       `json:"bytes,omitempty"`  // unpacked; 0: not known
 	Copies   int          `json:"copies,omitempty"` // how many keepers it is to have
 	Machines []ImagePlace `json:"machines"`
@@ -100,6 +101,7 @@ type ImagePush struct {
 	Architecture string        `json:"architecture"`
 	Copies       int           `json:"copies"`
 	Keep         time.Duration `json:"keepNanoseconds"`
+	Build        string        `json:"build,omitempty"` // the hash of the context, Containerfile and arguments of a .build file
 	// Layers are its diffIDs, for a plan. Machine is the plan's, for the push.
 	Layers  []string           `json:"layers,omitempty"`
 	Machine registry.MachineID `json:"machine,omitempty"`

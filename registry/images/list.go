@@ -33,7 +33,7 @@ func (r *Record) Describe(p *status.Snapshot) api.Image {
 	if name.Tag != "" {
 		name.Digest = ""
 	}
-	image := api.Image{Name: name.Familiar(), Digest: r.Digest, Origin: api.ImageAhead, Set: r.Set, Copies: int(r.Copies),
+	image := api.Image{Name: name.Familiar(), Digest: r.Digest, Origin: api.ImageAhead, Set: r.Set, Build: r.Build, Copies: int(r.Copies),
 		Expires: r.Expires(), Machines: []api.ImagePlace{}, Units: []unit.Name{}}
 	if r.Current {
 		image.Origin = api.ImagePushed

@@ -168,7 +168,7 @@ func Keys() []Key {
 	var all []Key
 	for _, kind := range kinds() {
 		if kind.keys == nil {
-			all = append(all, Key{Section: kind.Section, Here: "not supported: " + kind.why})
+			all = append(all, Key{Section: kind.Section, Here: "not supported as a unit: " + kind.why})
 			continue
 		}
 		known := kind.keys()

@@ -23,7 +23,7 @@ func kinds() []kind {
 		{keys: networkKeys, render: (*renderer).networkUnit},
 		{keys: podKeys, render: (*renderer).podUnit},
 		{keys: imageKeys, render: (*renderer).imageUnit},
-		{why: "build it where its files are, and push it to an image registry that the machines reach: podman build -t REGISTRY/NAME . && podman push REGISTRY/NAME; then write Image=REGISTRY/NAME in [Container]"},
+		{why: "use clusterctl apply with the directory that has the .build file: it builds the image on your computer, and pushes it"},
 		{why: "write a .container file for each container of the YAML file, and a .pod file for those that share a network"},
 	}
 	for i, q := range unit.Quadlets {

@@ -181,6 +181,8 @@ func (r *renderer) check() {
 	switch {
 	case r.header == 0:
 		r.fail(0, "it has no ["+r.Section+"] section", r.missing(sections))
+	case r.Section == "Build":
+		r.fail(r.header, "[Build] makes no unit", r.why)
 	case r.why != "":
 		r.fail(r.header, "["+r.Section+"] is not supported", r.why)
 	case has(hidden + r.Section):

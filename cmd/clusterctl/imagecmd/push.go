@@ -3,8 +3,10 @@ package imagecmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"time"
@@ -14,11 +16,15 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
 	"github.com/clusterd/clusterd/agent/image/parcel"
+	"github.com/clusterd/clusterd/cmd/clusterctl/builder"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
+
+// CopiesTimeout is the default of Push.Timeout.
+const CopiesTimeout = 10 * time.Minute
 
 // Push is how images are pushed.
 type Push struct {
@@ -26,6 +32,7 @@ type Push struct {
 	Client  *api.Client
 	Name    string // empty: each name that the archive has
 	Set     string
+	Build   string // see api.ImagePush
 	Copies  int
 	Keep    time.Duration
 	Timeout time.Duration // for the further copies
@@ -39,7 +46,7 @@ func newPush(p *cli.Program) *cobra.Command {
 of an OCI layout, or of standard input. Only the layers that the cluster lacks are sent.
 
 Units name the image as it is named here, and get the new one at their next apply.`,
-		Example: "  clusterctl image push myapp.tar\n  clusterctl image push myapp.tar --name myapp:2 --copies 3",
+		Example: "  clusterctl image push myapp:1\n  clusterctl image push myapp.tar --name myapp:2 --copies 3",
 		Args:    cli.ArgsAtLeast(1, "an image, or an archive"),
 	}
 	push, flags := Push{Program: p}, cmd.Flags()
@@ -47,7 +54,7 @@ Units name the image as it is named here, and get the new one at their next appl
 	flags.StringVar(&push.Set, "set", "", "let only the units of this set get it by its name (default: all units, or a deployer's set)")
 	flags.IntVar(&push.Copies, "copies", api.ImageCopiesDefault, "how many machines keep it")
 	flags.DurationVar(&push.Keep, "keep", api.ImageKeepDefault, "how long it stays while no unit and no kept release names it")
-	flags.DurationVar(&push.Timeout, "timeout", 10*time.Minute, "how long to wait for the further copies")
+	flags.DurationVar(&push.Timeout, "timeout", CopiesTimeout, "how long to wait for the further copies")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		if push.Client = client; push.Name != "" && len(args) > 1 {
 			return cli.UsageError("image push: --name is for one image; push the others separately")
@@ -62,12 +69,23 @@ Units name the image as it is named here, and get the new one at their next appl
 	return cmd
 }
 
-func (p Push) from(ctx context.Context, arg string) (err error) {
-	in := os.Stdin
-	if arg != "-" {
-		if in, err = os.Open(arg); err != nil {
-			return cli.FileError(err)
+// from pushes a file, or else the local image of that name.
+func (p Push) from(ctx context.Context, arg string) error {
+	if arg == "-" {
+		return p.File(ctx, os.Stdin)
+	}
+	_, notName := image.ParseReference(arg)
+	in, err := os.Open(arg)
+	if err != nil && (notName != nil || !errors.Is(err, fs.ErrNotExist)) {
+		return cli.FileError(err)
+	}
+	if err != nil {
+		var tool string
+		if in, tool, err = builder.Save(ctx, arg); err != nil {
+			return err
 		}
+		p.Note("clusterctl: note: taking %s from %s", arg, tool)
+		p.Name = cmp.Or(p.Name, arg) // podman calls it localhost/NAME
 	}
 	return p.File(ctx, in)
 }
@@ -121,7 +139,7 @@ func Architecture(ctx context.Context, client *api.Client) (most string, _ error
 }
 
 func (p Push) send(ctx context.Context, e archive.Exported, name image.Reference, architecture string) error {
-	request := api.ImagePush{Name: name.Familiar(), Set: p.Set, Digest: e.Description.Digest.String(), Architecture: architecture, Copies: p.Copies, Keep: p.Keep,
+	request := api.ImagePush{Name: name.Familiar(), Set: p.Set, Digest: e.Description.Digest.String(), Architecture: architecture, Copies: p.Copies, Keep: p.Keep, Build: p.Build,
 		Layers: output.Map(e.Layers, func(l parcel.Layer) string { return l.DiffID.String() })}
 	plan, err := api.PlanImagePushCall.Do(ctx, p.Client, request)
 	if err != nil {

@@ -48,6 +48,10 @@ A unit that a timer, socket or path among the files starts is not started direct
 neither is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. Templates
 are only submitted.
 
+The image of a .build file is built here, with docker, podman or buildah, and pushed into
+the set, unless the cluster has it from the same files. Units get the latest push of
+their images.
+
 With -, files come from standard input, each after a line such as "# web.service", as
 systemctl cat writes them.`,
 		Example: `  clusterctl apply ./shop
@@ -60,6 +64,7 @@ systemctl cat writes them.`,
 	env := unitfile.AddEnvironment(cmd)
 	yes := flags.BoolP("yes", "y", false, "don't ask")
 	dry := flags.Bool("dry-run", false, "show what would be done, and change nothing")
+	rebuild := flags.Bool("rebuild", false, "build the images of .build files, even if their files are unchanged")
 	jobTimeout := flags.Duration("job-timeout", api.JobTimeout, "how long a job that other units come after may run")
 	allow := unitfile.AddAllowUnknown(cmd)
 	why := cli.AddMessageFlag(cmd)
@@ -79,7 +84,7 @@ systemctl cat writes them.`,
 			return err
 		}
 		a := &application{p: p, client: client, env: env, images: env.Images, request: api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: *allow, Why: *why}}
-		a.jobTimeout = *jobTimeout
+		a.jobTimeout, a.rebuild = *jobTimeout, *rebuild
 		if err := a.readSet(cmd.Context(), target.Name); err != nil {
 			return err
 		}
@@ -88,6 +93,9 @@ systemctl cat writes them.`,
 		}
 		if done, err := a.confirm(cmd.Context(), *yes, *dry); done || err != nil {
 			return a.locate(err)
+		}
+		if err := a.build(cmd.Context()); err != nil {
+			return err
 		}
 		return a.locate(a.send(cmd.Context(), wait))
 	})
@@ -156,6 +164,7 @@ type application struct {
 	diffs   map[unit.Name]string // how a changed unit's text differs
 	request api.Apply
 	releaser
+	building
 }
 
 // prepare reads the files and the cluster, and makes the plan and its request.
@@ -174,6 +183,10 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 		return err
 	}
 	sources, err := filesToApply(paths, stdin)
+	if err != nil {
+		return err
+	}
+	sources, builds, err := unitfile.TakeBuilds(sources)
 	if err != nil {
 		return err
 	}
@@ -196,6 +209,9 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
+	if err := a.planBuilds(ctx, builds, set, cluster); err != nil {
+		return err
+	}
 	if a.plan, err = deploy.NewPlan(set, cluster); err != nil {
 		return err
 	}
@@ -210,6 +226,12 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := a.fillRequest(ctx, cluster); err != nil {
 		return err
 	}
+	a.foresee(ctx)
+	return nil
+}
+
+// foresee adds to the plan which units would move, or find no machine.
+func (a *application) foresee(ctx context.Context) {
 	if scenario := a.plan.Scenario(); len(scenario.Add) > 0 {
 		if prospect, err := a.client.Simulate(ctx, scenario); err == nil {
 			a.plan.Foresee(&prospect)
@@ -217,7 +239,6 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 			a.plan.Foresee(nil)
 		}
 	}
-	return nil
 }
 
 // planFile returns a local file as package deploy takes it.
@@ -329,7 +350,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 		return dry, nil // the result of an earlier start may still be to come
 	case yes && !dry:
 		return false, nil
-	case a.joins(ctx) && (!dry || len(a.request.Changes) == 0):
+	case len(a.due) == 0 && a.joins(ctx) && (!dry || len(a.request.Changes) == 0):
 		return dry, nil
 	case !dry && !output.IsTerminal(os.Stdin):
 		return false, cli.UsageError("apply: there is no terminal to ask for confirmation; check the plan with --dry-run, then add --yes")
@@ -349,6 +370,9 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 // print prints the steps that do something, and the totals.
 func (a *application) print() {
 	out := bufio.NewWriter(a.p.Stdout)
+	for _, b := range a.due {
+		fmt.Fprintf(out, "%-9s %s (%s, for %s, with %s)\n", "build", b.Path, b.Tag, a.architecture, b.Builder)
+	}
 	counts := map[deploy.Action]int{}
 	for _, s := range a.plan {
 		counts[s.Action]++

@@ -46,6 +46,28 @@ func (c Cluster) Replaced(files []File) []unit.Hash {
 	return slices.Sorted(maps.Keys(hashes))
 }
 
+// Outdate notes that an image is about to be pushed, so that a plan changes the units that use it,
+// and the instances of those that are templates.
+func (c Cluster) Outdate(image string, users map[unit.Name]bool) {
+	outdated := func(u api.Unit) api.Unit {
+		if !slices.Contains(u.OldImages, image) {
+			u.OldImages = append(slices.Clip(u.OldImages), image)
+		}
+		return u
+	}
+	for name := range users {
+		if u, known := c.Units[name]; known {
+			c.Units[name] = outdated(u)
+		}
+	}
+	for i, u := range c.Instances {
+		_, hasFile := c.Units[u.Name]
+		if of, _ := u.Name.Template(); users[u.Name] || users[of] && !hasFile {
+			c.Instances[i] = outdated(u)
+		}
+	}
+}
+
 // Action is what a step does to its unit.
 type Action string
 

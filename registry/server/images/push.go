@@ -54,12 +54,14 @@ func readPush(caller route.Caller, in api.ImagePush) (*registry.Image, run.Image
 		return nil, ref, api.BadRequest("image %s: %v", in.Name, run.CheckDigest(in.Digest))
 	case in.Copies < 1 || in.Copies > api.ImageCopiesMax:
 		return nil, ref, api.BadRequest("%d copies; give 1 to %d", in.Copies, api.ImageCopiesMax)
+	case in.Build != "" && run.CheckDigest("sha256:"+in.Build) != nil:
+		return nil, ref, api.BadRequest("image %s: its build is not a SHA-256 hash; give 64 hexadecimal digits", in.Name)
 	case in.Keep < 0:
 		return nil, ref, api.BadRequest("the time to keep it, %v, is negative", in.Keep)
 	}
 	set, err := setOf(caller, in.Set)
 	record := &registry.Image{Version: registry.RecordVersion, Name: ref.String(), Digest: in.Digest, Set: set, Copies: uint32(in.Copies),
-		Architecture: in.Architecture, Who: caller.ID.Name, KeepMs: in.Keep.Milliseconds()}
+		Architecture: in.Architecture, Build: in.Build, Who: caller.ID.Name, KeepMs: in.Keep.Milliseconds()}
 	ref.Digest = in.Digest
 	return record, ref, err
 }

@@ -1,0 +1,96 @@
+package functional
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// TestBuild takes images from a .build file and from buildah to running units, and back.
+func TestBuild(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "build", Machines: 2})
+	top := t.TempDir()
+	write := func(path, text string) {
+		t.Helper()
+		path = filepath.Join(top, path)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	buildah, err := exec.LookPath("buildah")
+	if err != nil {
+		t.Fatal(err)
+	}
+	busybox, err := os.ReadFile("/bin/busybox")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// clusterctl finds no other tool, and this one has a store of its own.
+	write("bin/buildah", fmt.Sprintf("#!/bin/sh\nPATH='%s' BUILDAH_ISOLATION=chroot exec %s --root %s/store --runroot %[3]s/run --storage-driver vfs \"$@\"\n", os.Getenv("PATH"), buildah, top))
+	for _, checkout := range []string{"shop/", "other/shop/"} {
+		write(checkout+"app/busybox", string(busybox))
+		write(checkout+"app/which", "one")
+		write(checkout+"app/Containerfile", "FROM scratch\nCOPY busybox /bin/\nCOPY which /\n")
+		write(checkout+"app.build", "[Build]\nImageTag=app:1\nSetWorkingDirectory=app\n")
+		write(checkout+"web@.container", "[Container]\nImage=app.build\nExec=/bin/busybox sleep infinity\nStopSignal=KILL\n[X-Cluster]\nInstances=2\nUpdateSettle=1\n")
+		write(checkout+"migrate.container", "[Container]\nImage=app.build\nExec=/bin/busybox sh -c 'echo migrated-$$(/bin/busybox cat /which)'\n[Service]\nType=oneshot\n")
+	}
+	shop := filepath.Join(top, "shop")
+	runs := func(when, want string, units ...string) {
+		t.Helper()
+		for _, name := range units {
+			if got := c.ctl("exec", name, "--", "/bin/busybox", "cat", "/which"); got != want {
+				t.Fatalf("%s, %s has the image %s, want %s", when, name, got, want)
+			}
+		}
+	}
+
+	c.env = []string{"PATH=" + filepath.Join(top, "none")}
+	c.refused(1, []string{"app.build", "install podman"}, "apply", "--yes", shop)
+	c.refused(2, []string{"use clusterctl apply"}, "start", shop)
+	c.env = []string{"PATH=" + filepath.Join(top, "bin")}
+	if r := c.try("apply", "--dry-run", shop); r.code != 8 || !strings.Contains(r.stdout, "with buildah") || strings.Contains(c.ctl("image", "list"), "app") {
+		t.Fatalf("a dry run must name the build, and push nothing: %v", r)
+	}
+	c.ctl("apply", "--yes", shop)
+	runs("after the first apply", "one", "web@1", "web@2")
+
+	c.env = []string{"PATH=" + filepath.Join(top, "none")}
+	if said := c.ctl("apply", "--yes", filepath.Join(top, "other/shop")); said != "4 as before\n" {
+		t.Fatalf("another checkout, without a builder: %s", said)
+	}
+	c.env = []string{"PATH=" + filepath.Join(top, "bin")}
+
+	write("shop/app/which", "two")
+	if said := c.ctl("apply", "--yes", shop); !strings.Contains(said, "1 of 2 layers sent") {
+		t.Errorf("only the changed layer must be sent: %s", said)
+	}
+	runs("after a change", "two", "web@1", "web@2")
+	c.eventually("the job runs with the new image", soon, func() (string, bool) {
+		said := c.journal("m1", "migrate.service") + c.journal("m2", "migrate.service")
+		return said, strings.Contains(said, "migrated-two")
+	})
+	c.ctl("rollback", "--set", "shop")
+	runs("after the rollback", "one", "web@1", "web@2")
+
+	single := c.file("single.container", "[Container]\nImage=mine:1\nExec=/bin/busybox sleep infinity\nStopSignal=KILL\n[X-Cluster]\nUpdateSettle=1\n")
+	for _, which := range []string{"three", "four"} {
+		write("shop/app/which", which)
+		if said, err := exec.CommandContext(t.Context(), filepath.Join(top, "bin/buildah"), "build", "-t", "mine:1", filepath.Join(shop, "app")).CombinedOutput(); err != nil {
+			t.Fatalf("buildah: %v\n%s", err, said)
+		}
+		c.ctl("image", "push", "mine:1")
+		c.ctl("start", "--replace", single)
+		runs("after a push", which, "single")
+	}
+	c.refused(1, []string{"no such local image"}, "image", "push", "missing:1")
+}
