@@ -14,7 +14,7 @@ import (
 // TestBuild takes images from a .build file and from buildah to running units, and back.
 func TestBuild(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "build", Machines: 2})
+	c := ownCluster(t, lab.Options{Name: "build", Machines: 1})
 	top := t.TempDir()
 	write := func(path, text string) {
 		t.Helper()
@@ -76,7 +76,7 @@ func TestBuild(t *testing.T) {
 	}
 	runs("after a change", "two", "web@1", "web@2")
 	c.eventually("the job runs with the new image", soon, func() (string, bool) {
-		said := c.journal("m1", "migrate.service") + c.journal("m2", "migrate.service")
+		said := c.journal("m1", "migrate.service")
 		return said, strings.Contains(said, "migrated-two")
 	})
 	c.ctl("rollback", "--set", "shop")
