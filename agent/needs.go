@@ -145,6 +145,10 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 		}
 	}
 	o.Reloads, o.StaleDropIn = hooks.Reloads, !bytes.Equal(dropIn, m.state.DropIn) || !bytes.Equal(l.Text, m.state.File)
+	if m.want.Target == registry.Target_LOADED && m.want.Images != "" && !bytes.Equal(l.Text, m.state.File) {
+		unpinned, err := load(u, Desired{}, m.source) // a unit that has found these digests itself stays as it is
+		o.OtherImages = err != nil || !bytes.Equal(unpinned.Text, m.state.File) || !maps.Equal(e.Images, l.Digests)
+	}
 	return o
 }
 

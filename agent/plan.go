@@ -79,6 +79,8 @@ type Observed struct {
 	// StaleDropIn says that another drop-in would be written today, or the file
 	// rendered to another text.
 	StaleDropIn bool
+	// OtherImages says that its file doesn't have the digests that its images are to have.
+	OtherImages bool
 	// Done and Restarted are the last generations that were carried out, Begun
 	// the last one whose start or restart the service manager has accepted.
 	Done, Restarted, Begun uint64
@@ -371,6 +373,8 @@ func (p *planner) loaded() {
 		p.rewrite("it is new here")
 	case p.has.File != p.want.File:
 		p.rewrite("its file changed")
+	case p.has.OtherImages && !p.onlySecrets(): // a timer starts it as it is written
+		p.rewrite("its image changed")
 	case p.has.toStop() && !p.onlySecrets(): // its timer may have started it
 		p.add(Stop, reason)
 	}

@@ -43,6 +43,8 @@ func TestBuild(t *testing.T) {
 		write(checkout+"app.build", "[Build]\nImageTag=app:1\nSetWorkingDirectory=app\n")
 		write(checkout+"web@.container", "[Container]\nImage=app.build\nExec=/bin/busybox sleep infinity\nStopSignal=KILL\n[X-Cluster]\nInstances=2\nUpdateSettle=1\n")
 		write(checkout+"migrate.container", "[Container]\nImage=app.build\nExec=/bin/busybox sh -c 'echo migrated-$$(/bin/busybox cat /which)'\n[Service]\nType=oneshot\n")
+		write(checkout+"tick.container", "[Container]\nImage=app.build\nExec=/bin/busybox sh -c 'echo ticked-$$(/bin/busybox cat /which)'\n[Service]\nType=oneshot\n")
+		write(checkout+"tick.timer", "[Timer]\nOnCalendar=*:*:0/2\nAccuracySec=100ms\n")
 	}
 	shop := filepath.Join(top, "shop")
 	runs := func(when, want string, units ...string) {
@@ -65,7 +67,7 @@ func TestBuild(t *testing.T) {
 	runs("after the first apply", "one", "web@1", "web@2")
 
 	c.env = []string{"PATH=" + filepath.Join(top, "none")}
-	if said := c.ctl("apply", "--yes", filepath.Join(top, "other/shop")); said != "4 as before\n" {
+	if said := c.ctl("apply", "--yes", filepath.Join(top, "other/shop")); said != "6 as before\n" {
 		t.Fatalf("another checkout, without a builder: %s", said)
 	}
 	c.env = []string{"PATH=" + filepath.Join(top, "bin")}
@@ -75,9 +77,9 @@ func TestBuild(t *testing.T) {
 		t.Errorf("only the changed layer must be sent: %s", said)
 	}
 	runs("after a change", "two", "web@1", "web@2")
-	c.eventually("the job runs with the new image", soon, func() (string, bool) {
-		said := c.journal("m1", "migrate.service")
-		return said, strings.Contains(said, "migrated-two")
+	c.eventually("the jobs run with the new image", soon, func() (string, bool) {
+		said := c.journal("m1", "migrate.service", "tick.service")
+		return said, strings.Contains(said, "migrated-two") && strings.Contains(said, "ticked-two")
 	})
 	c.ctl("rollback", "--set", "shop")
 	runs("after the rollback", "one", "web@1", "web@2")
