@@ -91,6 +91,8 @@ type ImagePlace struct {
 type Images struct {
 	Images []Image       `json:"images"`
 	Stale  time.Duration `json:"staleNanoseconds,omitempty"`
+	// Architecture is that of most machines. A deployer can't list them.
+	Architecture string `json:"architecture,omitempty"`
 }
 
 // ImagePush describes an image that is being pushed.

@@ -19,7 +19,6 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/builder"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -126,16 +125,9 @@ func (p Push) File(ctx context.Context, in *os.File) error {
 }
 
 // Architecture returns the processors that most machines have.
-func Architecture(ctx context.Context, client *api.Client) (most string, _ error) {
-	list, err := client.Machines(ctx)
-	counts := map[string]int{}
-	for _, m := range list.Machines {
-		architecture := m.Facts[registry.FactArch]
-		if counts[architecture]++; architecture != "" && (most == "" || counts[architecture] > counts[most]) {
-			most = architecture
-		}
-	}
-	return cmp.Or(most, image.Here().Architecture), err
+func Architecture(ctx context.Context, client *api.Client) (string, error) {
+	list, err := api.ImagesCall.Do(ctx, client, api.None{})
+	return cmp.Or(list.Architecture, image.Here().Architecture), err
 }
 
 func (p Push) send(ctx context.Context, e archive.Exported, name image.Reference, architecture string) error {

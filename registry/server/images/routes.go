@@ -37,7 +37,7 @@ func Routes(e, seen *route.Env, w *route.Writer, remote *route.Remote, authority
 	h := handlers{e, w, remote, authority, &spreads{}}
 	return []route.Route{
 		route.Status(seen, api.ImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
-			return &api.Images{Images: images.List(p), Stale: p.Stale}, nil
+			return &api.Images{Images: images.List(p), Stale: p.Stale, Architecture: images.Architecture(e.Cached().View)}, nil
 		}),
 		route.Status(seen, api.ScarceImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
 			return &api.Images{Images: images.Scarce(p), Stale: p.Stale}, nil
