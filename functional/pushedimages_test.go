@@ -79,7 +79,7 @@ func TestImagesWithoutARegistry(t *testing.T) {
 			return r.String() + c.try("status").stdout, r.stdout == which
 		})
 	}
-	c.ctl("start", c.file("pulled@.container", unit("busybox", "m2")), "pulled@1")
+	c.ctl("start", c.file("pulled.container", unit("busybox", "m2")))
 	c.ctl("image", "pull", "busybox", "--machine", "m1")
 	c.everywhere("nft", "add table inet test; add chain inet test out { type filter hook output priority 0; }; add rule inet test out tcp dport 5000 reject with tcp reset")
 
@@ -115,7 +115,7 @@ func TestImagesWithoutARegistry(t *testing.T) {
 	}
 	runs("web", "two")
 	runs("blog", "theirs")
-	c.becomeActive("pulled@1.service")
+	c.becomeActive("pulled.service")
 	c.eventually("the dead keeper is replaced", 2*time.Minute, func() (string, bool) {
 		keepers = c.keepersOf("myapp:1")
 		return fmt.Sprint(keepers), len(keepers) == 2

@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/registry"
@@ -14,6 +15,7 @@ import (
 // Config is what an Exchange works with. All fields are required.
 type Config struct {
 	Machine registry.MachineID
+	Cluster string // its ID
 	Store   *image.Store
 	Log     *slog.Logger
 	// Sources and CheckNeed ask a control machine.
@@ -33,9 +35,10 @@ type Exchange struct {
 	Config
 	slots chan struct{} // one for each parcel that is being given
 
-	mu    sync.Mutex
-	pulls map[string]*pull // those under way here, by ID
-	ended chan struct{}    // closed when one of them ends
+	mu     sync.Mutex
+	pulls  map[string]*pull // those under way here, by ID
+	roomAt time.Time        // when room was last made
+	ended  chan struct{}    // closed when one of them ends
 }
 
 // New starts nothing.

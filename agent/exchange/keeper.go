@@ -3,6 +3,7 @@ package exchange
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -90,7 +91,7 @@ func (k *keeper) run(ctx context.Context) {
 		changed := k.own.Changed()
 		var again <-chan time.Time
 		if view := k.own.View(); view.Revision() > 0 && !k.pass(ctx, view, &workers) {
-			again = time.After(retryMin / 2)
+			again = time.After(retryMin)
 		}
 		select {
 		case <-ctx.Done():
@@ -117,7 +118,7 @@ func (j *job) finish(err error) {
 // pass pulls what is missing, holds what is here, and reports that. It returns whether all is done.
 func (k *keeper) pass(ctx context.Context, view registry.View, workers *sync.WaitGroup) (settled bool) {
 	k.readOrders(view)
-	held, reports, pulls := map[string]string{}, map[string][]byte{}, 0
+	held, reports, pulls := map[string]string{}, map[string]*registry.ImageReport{}, 0
 	var missing []*job
 	for _, id := range slices.Sorted(maps.Keys(k.jobs)) {
 		j := k.jobs[id]
@@ -130,7 +131,7 @@ func (k *keeper) pass(ctx context.Context, view registry.View, workers *sync.Wai
 		} else {
 			missing = append(missing, j)
 		}
-		reports[registry.ImageReportsOf(k.Machine)+id] = registry.Encode(report)
+		reports[id] = report
 	}
 	for _, j := range missing {
 		if pulls < pullsMax && time.Now().After(j.retryAt) {
@@ -138,14 +139,18 @@ func (k *keeper) pass(ctx context.Context, view registry.View, workers *sync.Wai
 			k.beginPull(ctx, j, workers)
 		}
 	}
-	err := k.hold(ctx, held)
-	if err == nil { // a report promises that the image stays
-		err = k.report(ctx, view, reports)
+	failed := k.hold(ctx, held)
+	encoded := map[string][]byte{}
+	for id, report := range reports {
+		if holder := room.HolderPrefix + id; failed != nil && held[holder] != k.held[holder] { // a digest promises that the image stays
+			report.Digest, report.Problem = "", failed.Error()
+		}
+		encoded[registry.ImageReportsOf(k.Machine)+id] = registry.Encode(report)
 	}
-	if err != nil && ctx.Err() == nil {
-		k.Log.Debug("images not kept or not reported", "error", err)
+	if failed = errors.Join(failed, k.report(ctx, view, encoded)); failed != nil && ctx.Err() == nil {
+		k.Log.Debug("images not kept or not reported", "error", failed)
 	}
-	return err == nil && len(missing) == 0
+	return failed == nil && len(missing) == 0
 }
 
 func (k *keeper) readOrders(view registry.View) {
@@ -194,6 +199,7 @@ func (k *keeper) beginPull(ctx context.Context, j *job, workers *sync.WaitGroup)
 	})
 }
 
+// hold lets nothing go for a registry that was emptied, or is another cluster's.
 func (k *keeper) hold(ctx context.Context, held map[string]string) error {
 	if k.held == nil && len(held) == 0 {
 		holders, _ := k.Store.Holders() // without a store there are none
@@ -204,14 +210,38 @@ func (k *keeper) hold(ctx context.Context, held map[string]string) error {
 	if k.held != nil && maps.Equal(held, k.held) && len(k.remove) == 0 {
 		return nil
 	}
-	args := append([]string{forDaemon, "keep"}, k.remove...)
+	if err := k.checkCluster(ctx); err != nil {
+		k.remove = nil
+		return err
+	}
+	args := []string{forDaemon, "keep"}
 	for holder, ref := range held {
 		args = append(args, holder+"="+ref)
 	}
-	err := k.Tool(ctx, nil, nil, args...)
-	if err == nil {
-		k.held, k.remove = held, nil
+	if err := k.Tool(ctx, nil, nil, args...); err != nil {
+		return err
 	}
+	if k.held = held; len(k.remove) > 0 {
+		if err := k.Tool(ctx, nil, nil, append([]string{forDaemon, "remove"}, k.remove...)...); err != nil {
+			k.Log.Warn("unused images stay until the disk fills", "error", err)
+		}
+	}
+	k.remove = nil
+	return nil
+}
+
+func (k *keeper) checkCluster(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+	defer cancel()
+	found, err := k.store.Range(ctx, registry.Single(registry.ClusterKey))
+	if err != nil {
+		return err
+	}
+	event := registry.Event{Deleted: true}
+	if len(found.Records) > 0 {
+		event = registry.Event{Record: found.Records[0]}
+	}
+	_, err = registry.Identity{ID: k.Cluster}.Check(event)
 	return err
 }
 
@@ -237,9 +267,14 @@ func (k *keeper) report(ctx context.Context, view registry.View, reports map[str
 	return nil
 }
 
-// makeRoom starts no process while the disk has room.
+// makeRoom starts no process while the disk has room, and few on a disk that stays full.
 func (x *Exchange) makeRoom(ctx context.Context) {
-	if room.Excess(x.Store.Dir()) == 0 {
+	x.mu.Lock()
+	due := time.Since(x.roomAt) > checkEvery/2 && room.Excess(x.Store.Dir()) > 0
+	if due {
+		x.roomAt = time.Now()
+	}
+	if x.mu.Unlock(); !due {
 		return
 	}
 	var removed strings.Builder

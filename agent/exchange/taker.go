@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,8 +34,9 @@ const (
 	distanceMax = 12
 )
 
-// pull is one that is under way here. Its requests come one after the other.
+// pull is one that is under way here.
 type pull struct {
+	asking   sync.Mutex // held for a request: the next one may come before a refused parcel has ended
 	ref      image.Reference
 	began    time.Time
 	sources  api.ImageSources // those that were not tried yet
@@ -88,7 +90,7 @@ func (x *Exchange) followPull(ctx context.Context, w http.ResponseWriter, _ neig
 	if p.sources = sources; err != nil {
 		p.failures = []string{"no control machine names sources: " + err.Error()}
 	}
-	x.makeRoom(ctx)
+	x.makeRoom(asking)
 	_ = json.NewEncoder(w).Encode(neighbour.Help{Pull: id, Pushed: sources.Pushed, Neighbours: len(sources.Machines) > 0, Login: sources.Login})
 	_ = http.NewResponseController(w).Flush() // if the pull is gone, ctx ends
 	<-ctx.Done()
@@ -124,6 +126,8 @@ func (x *Exchange) passParcel(ctx context.Context, w http.ResponseWriter, in nei
 		http.Error(w, "clusterd was restarted", http.StatusNotFound)
 		return
 	}
+	p.asking.Lock()
+	defer p.asking.Unlock()
 	if in.Others {
 		p.sources.Machines, p.sources.Others = append(p.sources.Machines, p.sources.Others...), nil
 	}

@@ -57,10 +57,11 @@ func SpreadOf(p *status.Snapshot, ref run.Image, counts func(registry.MachineID)
 		o := registry.Lookup[registry.Observed](p.View, registry.ObservedKey(m, name))
 		for written, own := range Of(p, name, a) {
 			runs := o.GetFile() == a.File && o.Active == "active" && o.Generation >= a.Generation
+			ended := o.GetFile() == a.File && o.Generation >= a.Generation && o.Active != "activating" && !strings.HasPrefix(o.Reason, registry.Pulling)
 			had := own
 			if had.Digest = o.GetImages()[written]; had.Digest != "" && IsSame(had, ref) || runs && had.Digest == "" && IsSame(own, ref) {
 				note(m, true, 0)
-			} else if !runs && a.Target == registry.Target_LAUNCHED && IsSame(own, ref) {
+			} else if !ended && a.Target == registry.Target_LAUNCHED && IsSame(own, ref) {
 				note(m, false, rec.Modified)
 			}
 		}

@@ -104,27 +104,35 @@ const (
 // NeedOf says whether a machine has a unit with an image, or an order for it.
 func NeedOf(p *status.Snapshot, m registry.MachineID, ref run.Image) Need {
 	all := Records(p.View)
-	byDigest := NeedsPulled
-	if slices.ContainsFunc(all, func(r *Record) bool { return r.IsPushed() && ref.Digest != "" && IsSame(r.Ref, ref) }) {
-		byDigest = NeedsPushed
+	// What one set pushes must not change how the others get an image that has the same digest.
+	needOf := func(set string) Need {
+		if slices.ContainsFunc(all, func(r *Record) bool {
+			return r.IsPushed() && ref.Digest != "" && IsSame(r.Ref, ref) && (r.Set == "" || r.Set == set)
+		}) {
+			return NeedsPushed
+		}
+		return NeedsPulled
 	}
+	need, unpinned := NoNeed, false
 	for _, r := range all {
 		if _, ordered := p.View.Get(registry.ImageOrdersOf(m) + r.ID); ordered && IsSame(r.Ref, ref) && (ref.Digest != "" || r.Digest == "") {
-			return byDigest
+			need = max(need, needOf(r.Set))
 		}
 	}
-	need := NoNeed
 	for name, a := range assignments(p, m) {
 		for written, own := range Of(p, name, a) {
 			owner, _ := name.StandsInFor()
 			switch set := registry.Lookup[registry.Unit](p.View, registry.UnitKey(owner)).GetSet(); {
 			case !IsSame(own, ref):
 			case own.Digest != "" && ref.Digest != "", Resolve(all, set, written) == nil:
-				return byDigest
-			case ref.Digest == "": // it must not get an image of that name from an image registry
-				need = NeedsPushed
+				need = max(need, needOf(set))
+			case ref.Digest == "":
+				unpinned = true
 			}
 		}
+	}
+	if need == NoNeed && unpinned { // it must not get an image of that name from an image registry
+		return NeedsPushed
 	}
 	return need
 }

@@ -63,6 +63,9 @@ func (p *Snapshot) OldSecrets(user unit.Name, u *registry.Unit, named []string) 
 // MayNewlyUse reports whether a unit of a set may begin to use a secret, which may belong to another.
 // Otherwise a deployer could create secrets under the names that other units are likely to use.
 func (p *Snapshot) MayNewlyUse(user unit.Name, set, secret string) bool {
+	if strings.HasPrefix(secret, registry.LoginSecretPrefix) { // it is for pulls, and only admins may know it
+		return false
+	}
 	owner, template := p.Secret(secret).GetSet(), p.Template(user)
 	return owner == "" || owner == cmp.Or(set, template.GetSet()) ||
 		template.GetTarget() != registry.Target_GONE && template.GetSecrets()[secret] != 0 // its template had the secret before the set did

@@ -22,7 +22,8 @@ const (
 	// DescriptionBytesMax has room for three documents and their signatures.
 	DescriptionBytesMax = 6 * image.DocumentBytesMax
 	// spareBytes stay free on the disk, for the units that are running.
-	spareBytes = 256 << 20
+	spareBytes    = 256 << 20
+	layerBytesMax = 1 << 40
 )
 
 // Receiver stores parcels.
@@ -109,11 +110,15 @@ func (r Receiver) layers(ctx context.Context, session *image.Session, in *tar.Re
 
 func (r Receiver) layer(ctx context.Context, fresh image.Fresh, in io.Reader, id image.Digest, size int64) error {
 	var disk unix.Statfs_t
-	if err := unix.Statfs(fresh.Root(), &disk); err == nil && int64(disk.Bavail)*int64(disk.Bsize)-spareBytes < size {
+	if err := unix.Statfs(fresh.Root(), &disk); err != nil {
+		return err
+	}
+	room := int64(disk.Bavail)*int64(disk.Bsize) - spareBytes
+	if room <= size {
 		return fmt.Errorf("%w: it needs %s, and %s must stay free", unix.ENOSPC, image.FormatSize(size), image.FormatSize(spareBytes))
 	}
 	in = &watched{in, r, image.Status{Layer: id, Phase: image.Downloading, Total: size}}
-	if _, err := unpack.Into(ctx, fresh, in, unpack.Want{BlobBytes: size, DiffID: id}, unpack.Limits{}); err != nil || !r.Pushed {
+	if _, err := unpack.Into(ctx, fresh, in, unpack.Want{BlobBytes: size, DiffID: id}, unpack.Limits{BytesMax: min(room, layerBytesMax)}); err != nil || !r.Pushed {
 		return err
 	}
 	sum := sha256.New()

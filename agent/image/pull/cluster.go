@@ -57,9 +57,12 @@ func (p *Puller) pullWithHelp(ctx context.Context, name string, ref image.Refere
 		}
 		return fetched()
 	case help.Neighbours && ref.Digest == "":
-		exact.Digest, _ = p.newest(ctx, name, ref) // the pull from its registry reports the error
-		if here, err := p.cfg.Store.Get(ref); err == nil && here.Digest == exact.Digest && p.fits(here) {
-			exact.Digest = ""
+		var err error
+		if exact.Digest, err = p.newest(ctx, "pull", name, ref); err != nil {
+			return nil, false, err
+		}
+		if here, err := p.cfg.Store.Get(ref); err == nil && p.cfg.Store.Pulled(ref.String()) == exact.Digest && p.fits(here) {
+			return here, false, nil
 		}
 	}
 	if help.Neighbours && exact.Digest != "" && fetch(false) == nil {

@@ -242,10 +242,10 @@ func (p *Puller) Newest(ctx context.Context, ref string) (image.Digest, error) {
 		return r.Digest, err
 	}
 	p.askCluster(ctx, r).Close() // for its login
-	return p.newest(ctx, ref, r)
+	return p.newest(ctx, "ask for", ref, r)
 }
 
-func (p *Puller) newest(ctx context.Context, ref string, r image.Reference) (image.Digest, error) {
+func (p *Puller) newest(ctx context.Context, verb, ref string, r image.Reference) (image.Digest, error) {
 	var failed []error
 	for _, src := range p.cfg.Registries.Sources(r) {
 		from, err := connect(ctx, src, p.hosts, p.cfg.Keychain)
@@ -256,9 +256,9 @@ func (p *Puller) newest(ctx context.Context, ref string, r image.Reference) (ima
 			}
 		}
 		if ctx.Err() != nil {
-			return "", fmt.Errorf("ask for %s: %w", ref, context.Cause(ctx))
+			return "", fmt.Errorf("%s %s: %w", verb, ref, context.Cause(ctx))
 		}
 		failed = append(failed, explain(err, r, src, p.cfg.Registries))
 	}
-	return "", fmt.Errorf("ask for %s: %w", ref, errors.Join(failed...))
+	return "", fmt.Errorf("%s %s: %w", verb, ref, errors.Join(failed...))
 }

@@ -22,6 +22,8 @@ const (
 	fullPercent, roomyPercent = 78, 72
 	// justUsed is how long an image is safe after its pull: its unit may be about to start.
 	justUsed = 10 * time.Minute
+	// removeWait is how long a removal waits for pulls to end.
+	removeWait = 10 * time.Second
 	// HolderPrefix begins the names under which the cluster holds images.
 	HolderPrefix = "cluster-"
 )
@@ -114,11 +116,10 @@ func Hold(ctx context.Context, store *image.Store, held map[string]string) error
 
 // Remove removes those of some images that nothing needs. They are named with their digests.
 func Remove(ctx context.Context, store *image.Store, refs []string) error {
-	if len(refs) == 0 {
-		return nil
-	}
+	ctx, cancel := context.WithTimeout(ctx, removeWait)
+	defer cancel()
 	units := unitFiles()
-	_, err := store.Collect(ctx, image.Collection{All: true, NoWait: true, Accept: func(img *image.Image, _ time.Time) bool {
+	_, err := store.Collect(ctx, image.Collection{All: true, Accept: func(img *image.Image, _ time.Time) bool {
 		return slices.Contains(refs, img.Ref) && !isNamed(img, units)
 	}})
 	return err

@@ -144,9 +144,10 @@ func runDrain(ctx context.Context, p *cli.Program, client *api.Client, machines 
 	for {
 		names, err := d.left(limited, client)
 		if err == nil && len(names) == 0 {
-			return d.done(machines)
-		}
-		if err == nil {
+			if err = d.awaitImages(limited, client); err == nil {
+				return d.done(machines)
+			}
+		} else if err == nil {
 			err = d.follow(limited, client, names, deadline > 0)
 		}
 		d.live.Clear()

@@ -152,7 +152,7 @@ func (r *removal) preview(cmd *cobra.Command, client *api.Client, _ []string, ma
 		r.Note("clusterctl: warning: the control machine is too old to simulate a removal; this is what would happen if the machines were only lost, and their volumes kept")
 	}
 	for _, m := range machines {
-		if lost := lostData(ctx, client, prospect, m); lost != "" {
+		if lost := lostDataAndImages(ctx, client, prospect, m); lost != "" {
 			fmt.Fprintf(r.Stdout, "The data on %s would be lost, and its units would start elsewhere without it: %s\n", output.MachineName(m), lost)
 		}
 	}
@@ -172,7 +172,7 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 			return err
 		}
 	}
-	if err := r.agreeToLose(ctx, m, lostData(ctx, client, prospect, m)); err != nil {
+	if err := r.agreeToLose(ctx, m, lostDataAndImages(ctx, client, prospect, m)); err != nil {
 		return err
 	}
 	gone, err := client.RemoveMachine(ctx, m.ID, r.force)

@@ -13,7 +13,7 @@ import (
 func (d *daemon) newExchange(peers route.Peers) (*exchange.Exchange, error) {
 	store, err := image.Open(image.Dir)
 	return exchange.New(exchange.Config{
-		Machine: d.id.Machine, Store: store, Log: d.log, Peer: peers.Client, Tool: exchange.NewTool(d.NsrunPath),
+		Machine: d.id.Machine, Cluster: d.id.Cluster, Store: store, Log: d.log, Peer: peers.Client, Tool: exchange.NewTool(d.NsrunPath),
 		Sources: func(ctx context.Context, in api.ImageName) (api.ImageSources, error) {
 			return identity.CallControl(ctx, d.certificates, callOf(api.ImageSourcesCall), in)
 		},

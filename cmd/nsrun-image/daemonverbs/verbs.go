@@ -26,12 +26,15 @@ type Verbs struct {
 //
 //	receive REF              store the pushed image of the parcel on standard input
 //	send REF [DIFFID…]       write a parcel with these layers
-//	keep [HOLDER=REF | REF]… hold the former and no others; remove the latter unless they are in use
+//	keep [HOLDER=REF…]       hold these images for the cluster, and no others
+//	remove REF…              remove those of these images that nothing needs
 //	make-room                remove unused images from a filling disk, and print their names
 func (v Verbs) Run(ctx context.Context, args []string) error {
 	switch verb := strings.Join(args[:min(len(args), 1)], ""); {
 	case verb == "keep":
 		return v.keep(ctx, args[1:])
+	case verb == "remove":
+		return room.Remove(ctx, v.Store, args[1:])
 	case verb == "make-room":
 		removed, err := room.Make(ctx, v.Store)
 		fmt.Fprintln(v.Stdout, strings.Join(removed.Untagged, "\n"))
@@ -80,13 +83,9 @@ func (v Verbs) send(ctx context.Context, ref image.Reference, wanted []string) e
 
 func (v Verbs) keep(ctx context.Context, args []string) error {
 	held := map[string]string{}
-	var remove []string
 	for _, arg := range args {
-		if holder, ref, holds := strings.Cut(arg, "="); holds {
-			held[holder] = ref
-		} else {
-			remove = append(remove, arg)
-		}
+		holder, ref, _ := strings.Cut(arg, "=")
+		held[holder] = ref
 	}
-	return errors.Join(room.Hold(ctx, v.Store, held), room.Remove(ctx, v.Store, remove))
+	return room.Hold(ctx, v.Store, held)
 }

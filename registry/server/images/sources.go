@@ -2,6 +2,7 @@ package images
 
 import (
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -99,6 +100,7 @@ func others(p *status.Snapshot, spread images.Spread) []registry.MachineID {
 			rest = append(rest, m)
 		}
 	}
+	rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] }) // each attempt asks others
 	return slices.Concat(spread.Have, drained, rest)
 }
 
