@@ -194,7 +194,7 @@ func BenchmarkReplicatedIdle(b *testing.B) {
 		said := c.ctl("volume", "list", "-o", "json")
 		return c.try("volume", "problems").stdout, strings.Count(said, `"inSync": true`) == volumes
 	})
-	pause(c, 70*time.Second) // a volume's size is reported a minute after its unit's start
+	pause(c, 70*time.Second)                // a volume's size is reported a minute after its unit's start
 	ticks := func(machine string) float64 { // with those of the service's children
 		n, _ := strconv.ParseFloat(strings.TrimSpace(c.must(machine, "sh", "-c",
 			`set -- $(cat /proc/$(systemctl show --value -p MainPID clusterd-copies)/stat); echo $((${14} + ${15} + ${16} + ${17}))`)), 64)
