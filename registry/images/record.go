@@ -86,18 +86,6 @@ func (r *Record) Has(m registry.MachineID) bool {
 	return report.GetDigest() != "" && (report.Digest == r.Digest || report.AddedUnixMs == r.AddedUnixMs)
 }
 
-// Resolve returns the pushed image that a name stands for in the units of a set: the set's own, or
-// else one without a set. It is nil if there is none, or if the name has a digest.
-func Resolve(all []*Record, set, name string) (found *Record) {
-	ref, err := run.ParseImage(name)
-	for _, r := range all {
-		if err == nil && r.Current && r.Name == ref.String() && (r.Set == set || r.Set == "" && found == nil) {
-			found = r
-		}
-	}
-	return found
-}
-
 // SameRepository compares two names without their tags and digests.
 func SameRepository(a, b run.Image) bool {
 	return a.Registry == b.Registry && a.Repository == b.Repository

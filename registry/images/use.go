@@ -50,8 +50,8 @@ func Users(p *status.Snapshot, all []*Record) map[string][]unit.Name {
 	}
 	note := func(name unit.Name, set string, v version, use func(*Record)) {
 		for written, ref := range Of(p, name, v) {
-			if r := Resolve(all, set, written); r != nil && ref.Digest == "" { // it gets it at its next start
-				use(r)
+			if ref.Digest == "" { // it gets the pushed one at its next start
+				ref.Digest = p.Pushed(p.ImageSet(name, set, v.GetFile()), written).GetDigest()
 			}
 			for _, r := range byDigest[ref.Digest] {
 				if SameRepository(r.Ref, ref) {
@@ -122,9 +122,9 @@ func NeedOf(p *status.Snapshot, m registry.MachineID, ref run.Image) Need {
 	for name, a := range assignments(p, m) {
 		for written, own := range Of(p, name, a) {
 			owner, _ := name.StandsInFor()
-			switch set := registry.Lookup[registry.Unit](p.View, registry.UnitKey(owner)).GetSet(); {
+			switch set := p.ImageSet(owner, registry.Lookup[registry.Unit](p.View, registry.UnitKey(owner)).GetSet(), a.File); {
 			case !IsSame(own, ref):
-			case own.Digest != "" && ref.Digest != "", Resolve(all, set, written) == nil:
+			case own.Digest != "" && ref.Digest != "", p.Pushed(set, written) == nil:
 				need = max(need, needOf(set))
 			case ref.Digest == "":
 				unpinned = true

@@ -120,6 +120,7 @@ func twoSets(t *testing.T) *rig {
 	r.put(registry.SetKey("zebra"), &registry.Set{Releases: []*registry.Release{{Number: 1, Why: "zebra's reason"}}})
 	r.put(registry.GrantKey("zebra"), &registry.Grant{MemoryBytes: 1 << 30})
 	r.put(registry.OperatorKey("zebra-keeper"), &registry.Operator{RevokedUnixMs: 1})
+	r.put(registry.ImageKey("zebra-image"), &registry.Image{Name: "example.test/built:1", Digest: pushedDigest("1"), Set: "zebra", Copies: 1, Number: 1})
 	return r
 }
 
@@ -143,6 +144,8 @@ func (about target) bodies() []any {
 	name, hash, text := unit.Name(about["unit"]), unit.Hash(about["hash"]), []byte(about["text"])
 	files := map[unit.Hash][]byte{hash: text}
 	return []any{
+		api.ImagePush{Name: "example.test/built:1", Set: about["set"], Digest: pushedDigest("1"), Architecture: "amd64", Copies: 1},
+		api.ImageRemoval{Name: "example.test/built:1", Set: about["set"]},
 		api.WatchRequest{Names: []unit.Name{name}},
 		api.ExplainRequest{Unit: name},
 		api.ExplainRequest{Unit: name, File: []byte(ownText)},
@@ -277,7 +280,7 @@ func TestViewerSeesWhatDeployerDoesNot(t *testing.T) {
 	viewer := httpClient(t, r.credentials(pki.Viewer, "vera").ClientTLS())
 	for _, call := range []api.Spec{api.Spec(api.UnitsCall), api.Spec(api.UnitCall), api.Spec(api.FileCall), api.Spec(api.WatchCall),
 		api.Spec(api.StatusCall), api.Spec(api.JournalCall), api.Spec(api.ReadJournalCall), api.Spec(api.ExplainCall), api.Spec(api.SimulateCall),
-		api.Spec(api.UsageCall), api.Spec(api.VolumesCall), api.Spec(api.DataProblemsCall), api.Spec(api.DryRunApplyCall),
+		api.Spec(api.ImagesCall), api.Spec(api.UsageCall), api.Spec(api.VolumesCall), api.Spec(api.DataProblemsCall), api.Spec(api.DryRunApplyCall),
 		api.Spec(overlay.ListCall), api.Spec(overlay.ProblemsCall), api.Spec(ingress.ListCall), api.Spec(ingress.ProblemsCall)} {
 		shown := false
 		i := slices.IndexFunc(r.server.table, func(r route.Route) bool { return r.Spec == call })

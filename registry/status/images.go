@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -25,20 +26,17 @@ func (p *Snapshot) HasPushed() bool {
 	return len(p.pushed) > 0
 }
 
-// PushedDigest returns the digest of the pushed image that a name stands for in the units of a set:
-// the set's own, or else one without a set. It is empty if there is none.
-func (p *Snapshot) PushedDigest(set, image string) string {
+// Pushed returns the pushed image that a name stands for in the units of a set: the set's own, or
+// else one without a set. It is nil if there is none, or if the name has a digest.
+func (p *Snapshot) Pushed(set, image string) *registry.Image {
 	if !p.HasPushed() {
-		return ""
+		return nil
 	}
 	ref, err := run.ParseImage(image)
 	if err != nil {
-		return ""
+		return nil
 	}
-	if own := p.pushed[pushedName{set, ref.String()}]; own != nil {
-		return own.Digest
-	}
-	return p.pushed[pushedName{"", ref.String()}].GetDigest()
+	return cmp.Or(p.pushed[pushedName{set, ref.String()}], p.pushed[pushedName{"", ref.String()}])
 }
 
 // ImageSet returns the set whose pushed images a unit with this set and text gets. An instance
@@ -57,7 +55,7 @@ func (p *Snapshot) oldImages(name unit.Name, u *registry.Unit, named []string) (
 	}
 	set := p.ImageSet(name, u.GetSet(), u.GetFile())
 	return slices.DeleteFunc(slices.Clone(named), func(image string) bool {
-		digest := p.PushedDigest(set, image)
+		digest := p.Pushed(set, image).GetDigest()
 		return digest == "" || digest == registry.Pinned(u)[image]
 	})
 }

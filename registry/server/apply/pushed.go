@@ -61,7 +61,7 @@ func (c *changeSet) pinPushed(p *status.Snapshot, change api.Change, old, next *
 	pins := map[string]string{}
 	maps.Copy(pins, has)
 	for _, image := range named.pinnable {
-		latest := p.PushedDigest(set, image)
+		latest := p.Pushed(set, image).GetDigest()
 		if latest == "" {
 			continue
 		}
@@ -92,7 +92,7 @@ func (c *changeSet) templatesPins(p *status.Snapshot, name unit.Name, file strin
 // noteUnpinnable warns of the names of pushed images that a unit uses in vain, once for each text.
 func (c *changeSet) noteUnpinnable(p *status.Snapshot, name unit.Name, file, set string, images []string) {
 	for _, image := range images {
-		if digest := p.PushedDigest(set, image); digest != "" && !c.unpinnable[file+image] {
+		if digest := p.Pushed(set, image).GetDigest(); digest != "" && !c.unpinnable[file+image] {
 			c.unpinnable[file+image] = true
 			c.notes = append(c.notes, fmt.Sprintf("%s: it doesn't get the pushed image %s by that name; use Image= in [Container] without Pull=never, or write %[2]s@%s", name, image, digest))
 		}

@@ -28,7 +28,7 @@ func (h handlers) pullAhead(r *route.Request, in api.ImagePull) (*api.Image, err
 		return nil, err
 	}
 	record := &registry.Image{Version: registry.RecordVersion, Name: ref.String(), Digest: ref.Digest, Set: in.Set, Who: r.Caller.ID.Name, KeepMs: in.Keep.Milliseconds()}
-	if pushed := images.Resolve(images.Records(p.View), in.Set, in.Name); pushed != nil {
+	if pushed := p.Pushed(in.Set, in.Name); pushed != nil {
 		record.Digest, record.Architecture = pushed.Digest, pushed.Architecture
 	}
 	machines, err := chooseMachines(p, ref, record.Architecture, in.Machines)

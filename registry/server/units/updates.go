@@ -99,7 +99,7 @@ func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update
 			return s.Assigned == api.TargetLaunched && p.Machine(s.Machine).Reachable()
 		})
 		record := registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name))
-		switch pushed := p.PushedDigest(p.ImageSet(u.Name, u.Set, string(u.Hash)), up.Image); {
+		switch pushed := p.Pushed(p.ImageSet(u.Name, u.Set, string(u.Hash)), up.Image).GetDigest(); {
 		case strings.Contains(up.Image, "@"): // it never changes
 		case pushed != "" && (registry.Pinned(record)[up.Image] == pushed || slices.Contains(u.OldImages, up.Image)): // otherwise it has Pull=never
 			up.Present, up.Newest = registry.Present(record).GetImages()[up.Image], pushed
