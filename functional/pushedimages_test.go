@@ -99,13 +99,15 @@ func TestImagesWithoutARegistry(t *testing.T) {
 	c.must(other, "systemctl", "start", "job.service")
 	c.must(keepers[0], "sh", "-c", "for f in /var/lib/nsrun/images/layers/*/which; do [ $(cat $f) != two ] || printf one >$f; done")
 
-	ours, theirs := c.dir(map[string]string{"web.container": unit("myapp:1", "m2")}), c.dir(map[string]string{"blog.container": unit("myapp:1", "m2")})
+	ours := c.dir(map[string]string{"web.container": unit("myapp:1", "m2"), "worker@.container": unit("myapp:1", "m1") + "Instances=1\n"})
+	theirs := c.dir(map[string]string{"blog.container": unit("myapp:1", "m2")})
 	c.ctl("apply", "--yes", "--set", "ours", ours)
 	c.ctl("apply", "--yes", "--set", "theirs", theirs)
 	runs("web", "one")
 	runs("blog", "theirs")
 	c.refused(1, []string{"destroy that unit first"}, "image", "rm", "myapp:1")
 
+	c.ctl("scale", "worker@", "2")
 	c.ctl("image", "push", c.archiveWith("myapp:1", "two"))
 	c.ctl("apply", "--yes", "--set", "ours", ours)
 	runs("web", "two")
@@ -122,6 +124,7 @@ func TestImagesWithoutARegistry(t *testing.T) {
 	})
 	c.ctl("rollback", "--set", "ours", "--yes")
 	runs("web", "one")
+	runs("worker@2", "one") // which the earlier release didn't have
 
 	c.ctl("image", "push", c.archiveWith("unused:1", "unused"), "--keep", "3s")
 	c.eventually("an image that nothing names is removed", soon, func() (string, bool) {

@@ -21,7 +21,9 @@ var digest = "sha256:" + strings.Repeat("1", 64)
 // name and, after colons, what holds for it.
 func cluster(t *testing.T, image *registry.Image, machines string, more ...registry.Op) *status.Snapshot {
 	id, ops := images.ID(image), more
-	put := func(key string, m registry.Message) { ops = append(ops, registry.Op{Key: key, Value: registry.Encode(m)}) }
+	put := func(key string, m registry.Message) {
+		ops = append(ops, registry.Op{Key: key, Value: registry.Encode(m)})
+	}
 	put(registry.ImageKey(id), image)
 	for word := range strings.FieldsSeq(machines) {
 		is := strings.Split(word, ":")

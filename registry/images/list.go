@@ -115,7 +115,8 @@ func List(p *status.Snapshot) []api.Image {
 					image := &api.Image{Name: written, Digest: ref.Digest, Origin: api.ImagePulled, Machines: []api.ImagePlace{}}
 					list, byDigest[key] = append(list, image), []*api.Image{image}
 				}
-				for _, image := range byDigest[key] {
+				set := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetSet()
+				for _, image := range preferOwn(byDigest[key], set, func(i *api.Image) string { return i.Set }) {
 					if image.Units = append(image.Units, name); has {
 						image.Machines = append(image.Machines, placeOf(p, m))
 					}

@@ -53,10 +53,9 @@ func Users(p *status.Snapshot, all []*Record) map[string][]unit.Name {
 			if ref.Digest == "" { // it gets the pushed one at its next start
 				ref.Digest = p.Pushed(p.ImageSet(name, set, v.GetFile()), written).GetDigest()
 			}
-			for _, r := range byDigest[ref.Digest] {
-				if SameRepository(r.Ref, ref) {
-					use(r)
-				}
+			same := slices.DeleteFunc(slices.Clone(byDigest[ref.Digest]), func(r *Record) bool { return !SameRepository(r.Ref, ref) })
+			for _, r := range preferOwn(same, set, func(r *Record) string { return r.Set }) {
+				use(r)
 			}
 		}
 	}
@@ -78,6 +77,14 @@ func Users(p *status.Snapshot, all []*Record) map[string][]unit.Name {
 		}
 	}
 	return users
+}
+
+// preferOwn returns those of some equal images that the units of a set can name, or else all.
+func preferOwn[T any](all []T, set string, setOf func(T) string) []T {
+	if own := slices.DeleteFunc(slices.Clone(all), func(i T) bool { return setOf(i) != "" && setOf(i) != set }); len(own) > 0 {
+		return own
+	}
+	return all
 }
 
 // assignments yields the units that a machine is to have.

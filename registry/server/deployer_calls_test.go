@@ -120,7 +120,7 @@ func twoSets(t *testing.T) *rig {
 	r.put(registry.SetKey("zebra"), &registry.Set{Releases: []*registry.Release{{Number: 1, Why: "zebra's reason"}}})
 	r.put(registry.GrantKey("zebra"), &registry.Grant{MemoryBytes: 1 << 30})
 	r.put(registry.OperatorKey("zebra-keeper"), &registry.Operator{RevokedUnixMs: 1})
-	r.put(registry.ImageKey("zebra-image"), &registry.Image{Name: "example.test/built:1", Digest: pushedDigest("1"), Set: "zebra", Copies: 1, Number: 1})
+	r.put(registry.ImageKey("zebra-image"), &registry.Image{Name: "example.test/built:1", Digest: pushedDigest(1), Set: "zebra", Copies: 1, Number: 1})
 	return r
 }
 
@@ -144,7 +144,7 @@ func (about target) bodies() []any {
 	name, hash, text := unit.Name(about["unit"]), unit.Hash(about["hash"]), []byte(about["text"])
 	files := map[unit.Hash][]byte{hash: text}
 	return []any{
-		api.ImagePush{Name: "example.test/built:1", Set: about["set"], Digest: pushedDigest("1"), Architecture: "amd64", Copies: 1},
+		api.ImagePush{Name: "example.test/built:1", Set: about["set"], Digest: pushedDigest(1), Architecture: "amd64", Copies: 1},
 		api.ImageRemoval{Name: "example.test/built:1", Set: about["set"]},
 		api.WatchRequest{Names: []unit.Name{name}},
 		api.ExplainRequest{Unit: name},

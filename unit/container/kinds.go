@@ -23,7 +23,7 @@ func kinds() []kind {
 		{keys: networkKeys, render: (*renderer).networkUnit},
 		{keys: podKeys, render: (*renderer).podUnit},
 		{keys: imageKeys, render: (*renderer).imageUnit},
-		{why: "use clusterctl apply with the directory that has the .build file: it builds the image on your computer, and pushes it"},
+		{why: "use clusterctl apply with a directory that has a .build file of that name: it builds the image on your computer, and pushes it"},
 		{why: "write a .container file for each container of the YAML file, and a .pod file for those that share a network"},
 	}
 	for i, q := range unit.Quadlets {

@@ -234,7 +234,7 @@ func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
 		return []Problem{{About: "images", What: "their problems are not known: " + err.Error(), Next: "clusterctl image list"}}
 	}
 	for _, i := range list.Images {
-		t := Problem{About: "image " + i.Name, What: fmt.Sprintf("%d of its %d keepers have it", i.Reachable(), i.Copies), Next: "clusterctl image list"}
+		t := Problem{About: "image " + i.Name, What: fmt.Sprintf("has %d of %d copies within reach", i.Reachable(), i.Copies), Next: "clusterctl image list"}
 		if t.Bad = i.Reachable() == 0; t.Bad {
 			t.Next = "bring a keeper back, or push the image again"
 		}

@@ -98,7 +98,7 @@ func newRemove(p *cli.Program) *cobra.Command {
 		Use:     "rm IMAGE...",
 		Aliases: []string{"remove"},
 		Short:   "Remove pushed images that no unit and no kept release names",
-		Long:    "Remove pushed images that no unit and no kept release names, or end the keeping of an image\nthat was pulled ahead. NAME:TAG means all its digests, and NAME@DIGEST one.",
+		Long:    "Remove pushed images that no unit and no kept release names, or end the keeping of an image\nthat was pulled ahead. NAME:TAG means all its digests, and NAME@DIGEST one; list --full shows whole digests.",
 		Example: "  clusterctl image rm myapp:2\n  clusterctl image rm busybox",
 		Args:    cli.ArgsAtLeast(1, "an image"),
 	}

@@ -41,7 +41,7 @@ from standard input. It is not tried here; clusterctl image pull does that.`,
 			return err
 		}
 		if *user == "" || strings.Contains(*user, ":") {
-			return cli.UsageError("image login: --username needs a name without a colon")
+			return cli.UsageError("image login: give --username a name, without a colon")
 		}
 		var text []byte
 		if *fromStdin {

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,7 +76,7 @@ func (p Push) from(ctx context.Context, arg string) error {
 	}
 	_, notName := image.ParseReference(arg)
 	in, err := os.Open(arg)
-	if err != nil && (notName != nil || !errors.Is(err, fs.ErrNotExist)) {
+	if err != nil && (notName != nil || strings.Contains(arg, ".tar") || !errors.Is(err, fs.ErrNotExist)) {
 		return cli.FileError(err)
 	}
 	if err != nil {
@@ -112,6 +113,8 @@ func (p Push) File(ctx context.Context, in *os.File) error {
 			}
 		} else if len(e.Names) == 0 {
 			return cli.UsageError("its image %s has no name; add --name NAME:TAG", e.Description.Digest.Short())
+		} else {
+			all[i].Names = withShortNames(e.Names)
 		}
 	}
 	for _, e := range all {
@@ -171,4 +174,16 @@ func (c *counter) Write(p []byte) (int, error) {
 	n, err := c.Writer.Write(p)
 	c.bytes += uint64(n)
 	return n, err
+}
+
+// withShortNames adds myapp:1 to localhost/myapp:1. podman and buildah know an image by both, and
+// write only the latter into an archive.
+func withShortNames(names []image.Reference) []image.Reference {
+	for _, name := range names {
+		text, local := strings.CutPrefix(name.String(), "localhost/")
+		if short, err := image.ParseReference(text); local && err == nil && !slices.Contains(names, short) {
+			names = append(names, short)
+		}
+	}
+	return names
 }

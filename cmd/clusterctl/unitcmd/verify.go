@@ -164,6 +164,9 @@ func filesToVerify(p *cli.Program, cmd *cobra.Command, env *unitfile.Environment
 		}
 		files = append(files, found...)
 	}
+	if files, _, err = unitfile.TakeBuilds(files); err != nil {
+		return nil, err
+	}
 	return env.Change("verify", files)
 }
 

@@ -31,7 +31,7 @@ func TakeBuilds(sources []Source) (units []Source, builds []*builder.Build, _ er
 		}
 		ref, _ := run.ParseImage(b.Tag) // Read has checked it
 		if other, twice := madeBy[ref]; twice {
-			errs = append(errs, cli.UsageError("apply: %s and %s both make the image %s; change one ImageTag=", other, d.File, b.Tag))
+			errs = append(errs, cli.UsageError("%s and %s both make the image %s; change one ImageTag=", other, d.File, b.Tag))
 		}
 		builds, tags[filepath.Base(d.File)], madeBy[ref] = append(builds, b), b.Tag, d.File
 	}

@@ -111,10 +111,10 @@ func (h handlers) remove(r *route.Request, in api.ImageRemoval) (*api.Images, er
 		case otherSet != "":
 			return nil, nil, api.NotFound("it belongs to the set %s; add --set %[1]s", otherSet)
 		}
-		return nil, nil, api.NotFound("it was neither pushed nor pulled ahead; see clusterctl image list")
+		return nil, nil, api.NotFound("no image %s was pushed or pulled ahead%s; see clusterctl image list", ref.Familiar(), map[bool]string{true: " in the set " + set}[set != ""])
 	})
 	if err == nil {
-		r.Audit.Add("image", ref.Familiar(), "set", set)
+		r.Audit.Add("image", ref.Familiar(), "set", cmp.Or(set, "none"))
 	}
 	return removed, err
 }

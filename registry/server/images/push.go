@@ -147,7 +147,7 @@ func (h handlers) push(r *route.Request, in api.ImagePush) error {
 		}
 		err := h.add(ctx, record, in.Machine)
 		if err == nil {
-			r.Audit.Add("image", ref.Familiar(), "set", record.Set)
+			r.Audit.Add("image", ref.Familiar(), "set", cmp.Or(record.Set, "none"))
 		}
 		return err
 	})

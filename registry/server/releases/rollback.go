@@ -38,12 +38,35 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 		states[name] = u.Want
 		units = append(units, api.ReleaseUnit{Name: name, File: unit.Hash(u.Want.Version.File), Start: u.Want.Target == registry.Target_LAUNCHED, Follows: follows})
 	}
+	units = append(units, laterInstances(p, states)...)
 	for _, state := range states {
 		if !state.Finished { // instances share their state
 			state.Finished = state.Target == registry.Target_LAUNCHED && isJob(p, state)
 		}
 	}
 	return units, states, nil
+}
+
+// laterInstances adds to the states of a release the instances that scale has made since. They go
+// back with their template.
+func laterInstances(p *status.Snapshot, states map[unit.Name]*registry.UnitState) (units []api.ReleaseUnit) {
+	for _, template := range slices.Sorted(maps.Keys(states)) {
+		if !template.IsTemplate() {
+			continue
+		}
+		present := registry.Lookup[registry.Unit](p.View, registry.UnitKey(template))
+		for _, rec := range registry.Under[string](p.View, registry.UnitKey(unit.Name(template.Prefix()+"@"))) {
+			name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix))
+			u, _ := registry.Decode[registry.Unit](rec) // one that can't be read has no state
+			state := sets.StateOf(u)
+			if of, _ := name.Template(); of != template || states[name] != nil || state == nil || state.Set != "" || u.File != present.GetFile() {
+				continue
+			}
+			state.Version, states[name] = states[template].Version, state
+			units = append(units, api.ReleaseUnit{Name: name, File: unit.Hash(state.Version.File), Start: state.Target == registry.Target_LAUNCHED, Follows: true})
+		}
+	}
+	return units
 }
 
 // addDigests completes the content of the last of some releases. The digests of its images were found
