@@ -240,6 +240,7 @@ bench: deps build bin/rivals ## measure clusters of lab machines, 20 minutes (ro
 	$(GO) test -run '^$$' -bench Answer ./agent/names/
 	$(GO) test -run '^$$' -bench Change -benchtime 200x ./registry/server/networks/
 	$(GO) test -run '^$$' -bench Proxy -benchtime 1x ./cmd/clusterd-ingress/
+	$(GO) test -run '^$$' -bench Spread -benchtime 1x ./registry/images/
 	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 35m ./functional/
 
 bench-runtime: PACKAGES += runc podman bubblewrap

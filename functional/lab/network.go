@@ -188,6 +188,15 @@ func (l *Lab) Dial(ctx context.Context, address string) (conn net.Conn, err erro
 	return conn, err
 }
 
+// Listen opens a free port beside the lab's registry, for a server in the caller's process.
+func (l *Lab) Listen() (listener net.Listener, err error) {
+	err = inNetns(l.netnsPath(), func() error {
+		listener, err = net.Listen("tcp", gateway+":0")
+		return err
+	})
+	return listener, err
+}
+
 // SetAddress gives a machine another address of the lab's network, at once if it runs.
 func (l *Lab) SetAddress(machine, address string) error {
 	return l.withMachine(machine, func(r record) error {

@@ -1,0 +1,214 @@
+package functional
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// BenchmarkImagePush counts what clusterctl sends for an image whose last layer has changed.
+func BenchmarkImagePush(b *testing.B) {
+	const layerBytes, extraBytesMax = 8 << 20, 100_000
+	c := benchCluster(b)
+	socket := filepath.Join(b.TempDir(), "api")
+	listener, err := net.Listen("unix", socket)
+	c.check(err)
+	r := c.relay(listener, 0, func() (net.Conn, error) { return net.Dial("unix", c.lab.Socket("m1")) })
+	c.env = []string{"CLUSTERCTL_ENDPOINT=unix://" + socket}
+	base, archive := c.randomImage(nil, 3, layerBytes), filepath.Join(b.TempDir(), "app.tar")
+	push := func() int64 {
+		c.check(tarball.WriteToFile(archive, name.MustParseReference("app:1"), c.randomImage(base, 1, layerBytes)))
+		c.ctl("image", "push", archive)
+		return r.fromClients.Swap(0)
+	}
+	first, extra := push(), push()-layerBytes
+	t := newTable("A push\tSent\tGoal")
+	t.row("the first, with four layers of %d MiB\t%.1f MiB", layerBytes>>20, float64(first)/(1<<20))
+	t.row("after a change in the last layer\tthat layer and %.1f kB\tunder %d kB more", float64(extra)/1000, extraBytesMax/1000)
+	t.print(b)
+	b.ReportMetric(float64(extra), "extra-bytes")
+	b.ReportMetric(0, "ns/op")
+	if extra < 0 || extra >= extraBytesMax {
+		b.Errorf("%d bytes were sent besides the changed layer; want 0 to %d", extra, extraBytesMax)
+	}
+}
+
+// BenchmarkImageSpread starts a new image on one machine, and another of the same size on five.
+func BenchmarkImageSpread(b *testing.B) {
+	const machines, layers, layerBytes = 5, 4, 125 << 20
+	c := ownCluster(b, lab.Options{Name: benchName(), Machines: machines})
+	host, r := c.slowRegistry(machines)
+	t := newTable("A new image of 500 MiB\tUntil it runs\tSent by the registry\tHost load")
+	start := func(unit, placement string, count int) (took time.Duration, sent float64) {
+		c.check(c.lab.Push(c.Context(), map[string]v1.Image{unit + ":1": c.randomImage(nil, layers, layerBytes)}))
+		file := c.file(unit+".container", "[Container]\nImage="+host+"/"+unit+":1\nExec=sleep infinity\nNetwork=none\n[X-Cluster]\n"+placement)
+		c.must("m1", "sync") // or the first pull would wait for the registry's writes
+		took = c.timed("start", "--timeout=5m", file)
+		sent = float64(r.toClients.Swap(0)) / (layers * layerBytes)
+		if seen := summary(c.units(unit + ".service")); strings.Count(seen, "active/running") != count {
+			b.Fatalf("want it running on %d machines; seen:\n%s", count, seen)
+		}
+		t.row("on %d of %d machines\t%.1f s\t%.2f times\t%s", count, machines, took.Seconds(), sent, c.hostLoad())
+		return took, sent
+	}
+	one, _ := start("one", "", 1)
+	all, sent := start("all", "Global=yes\n", machines)
+	t.row("ratio, and goals\t%.2f (≤ 1.5)\t(≤ 2)", float64(all)/float64(one))
+	t.print(b)
+	report(b, all, "s")
+	b.ReportMetric(float64(all)/float64(one), "x-one-machine")
+	if sent > 2 {
+		b.Errorf("the registry sent the image %.2f times; want at most 2", sent)
+	}
+}
+
+// BenchmarkImageAlone pulls a unit's image that no other machine has. A pull into another store
+// doesn't ask clusterd, and is the floor.
+func BenchmarkImageAlone(b *testing.B) {
+	const rounds, layers, layerBytes = 7, 2, 10 << 20
+	c := benchCluster(b)
+	host, _ := c.slowRegistry(3)
+	c.check(c.lab.Push(c.Context(), map[string]v1.Image{"alone:1": c.randomImage(nil, layers, layerBytes)}))
+	image := host + "/alone:1"
+	// The control machine looks for sources only if a unit needs the image.
+	c.ctl("load", c.file("alone.container", "[Container]\nImage="+image+"\nPull=never\n[X-Cluster]\nGlobal=yes\n"))
+	var asking, floor []time.Duration
+	for range rounds {
+		for store, times := range map[string]*[]time.Duration{"": &asking, "--root /var/lib/other": &floor} { // in random order
+			*times = append(*times, c.microseconds(c.script("m2", stopwatch+fmt.Sprintf(
+				"sync; timed nsrun-image %[1]s pull --quiet %[2]s; nsrun-image %[1]s rmi %[2]s >/dev/null", store, image)))...)
+		}
+	}
+	ratio := middle(ratios(asking, floor))
+	t := newTable("A pull of 20 MiB\tWith clusterd\tWithout\tRatio\tGoal\tHost load")
+	t.row("no neighbour has it\t%s\t%s\t%.3f\t≤ 1.02\t%s", ms(middle(asking)), ms(middle(floor)), ratio, c.hostLoad())
+	t.print(b)
+	report(b, middle(asking), "ms")
+	b.ReportMetric(ratio, "x-without")
+}
+
+func (c *cluster) check(err error) {
+	c.Helper()
+	if err != nil {
+		c.Fatal(err)
+	}
+}
+
+// hostLoad is the average of the last minute.
+func (c *cluster) hostLoad() string {
+	text, err := os.ReadFile("/proc/loadavg")
+	c.check(err)
+	return strings.Fields(string(text))[0]
+}
+
+// randomImage adds layers, each with one file of random bytes, to an image; nil is busybox.
+func (c *cluster) randomImage(img v1.Image, layers int, fileBytes int64) v1.Image {
+	c.Helper()
+	var err error
+	if img == nil {
+		img, err = lab.Busybox(c.Context())
+		c.check(err)
+	}
+	for range layers {
+		var packed bytes.Buffer
+		zip, _ := gzip.NewWriterLevel(&packed, gzip.NoCompression) // all levels store random bytes as they are
+		archive := tar.NewWriter(zip)
+		c.check(archive.WriteHeader(&tar.Header{Name: rand.Text(), Mode: 0o644, Size: fileBytes}))
+		_, err = io.CopyN(archive, rand.Reader, fileBytes)
+		c.check(errors.Join(err, archive.Close(), zip.Close()))
+		layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
+			return io.NopCloser(bytes.NewReader(packed.Bytes())), nil
+		}, tarball.WithMediaType(types.OCILayer))
+		c.check(err)
+		img, err = mutate.AppendLayers(img, layer)
+		c.check(err)
+	}
+	return img
+}
+
+// slowRegistry returns another address of the lab's registry, at which it sends 20 MB/s in all.
+func (c *cluster) slowRegistry(machines int) (host string, _ *relay) {
+	c.Helper()
+	listener, err := c.lab.Listen()
+	c.check(err)
+	host = listener.Addr().String()
+	for i := range machines {
+		c.script(fmt.Sprint("m", i+1), `printf '[Registry %s]\nCAFile=/etc/nsrun/registry-ca.crt\n' `+host+` >>/etc/nsrun/registries.conf`)
+	}
+	_, port, _ := net.SplitHostPort(lab.RegistryAddress)
+	address, _, _ := net.SplitHostPort(host)
+	return host, c.relay(listener, time.Second/20e6, func() (net.Conn, error) { return c.lab.Dial(c.Context(), net.JoinHostPort(address, port)) })
+}
+
+// relay passes connections on to a server, and counts their bytes.
+type relay struct {
+	fromClients, toClients atomic.Int64
+
+	mu     sync.Mutex
+	freeAt time.Time // when the server's link has sent all that is queued
+}
+
+// relay serves until the benchmark ends. The server's answers share a link that takes perByte.
+func (c *cluster) relay(listener net.Listener, perByte time.Duration, dial func() (net.Conn, error)) *relay {
+	r, workers := &relay{}, &sync.WaitGroup{}
+	c.Cleanup(func() { listener.Close(); workers.Wait() })
+	pass := func(to, from net.Conn, count *atomic.Int64, perByte time.Duration) {
+		defer to.Close()
+		defer context.AfterFunc(c.Context(), func() { from.Close() })()
+		for piece := make([]byte, 64<<10); ; {
+			n, err := from.Read(piece)
+			if count.Add(int64(n)); perByte > 0 {
+				time.Sleep(r.queue(time.Duration(n) * perByte))
+			}
+			if _, failed := to.Write(piece[:n]); failed != nil || err != nil {
+				return
+			}
+		}
+	}
+	workers.Go(func() {
+		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
+			server, err := dial()
+			if err != nil {
+				c.Errorf("relay: %v", err)
+				client.Close()
+				continue
+			}
+			workers.Go(func() { pass(server, client, &r.fromClients, 0) })
+			workers.Go(func() { pass(client, server, &r.toClients, perByte) })
+		}
+	})
+	return r
+}
+
+// queue books time on the link, and returns how long it is until that is over.
+func (r *relay) queue(d time.Duration) time.Duration {
+	const catchUpMax = 20 * time.Millisecond // sleeps end late, which must not slow the link
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if earliest := time.Now().Add(-catchUpMax); r.freeAt.Before(earliest) {
+		r.freeAt = earliest
+	}
+	r.freeAt = r.freeAt.Add(d)
+	return time.Until(r.freeAt)
+}
