@@ -104,7 +104,10 @@ func Layer(ctx context.Context, dir string, blob io.Reader, want Want, limits Li
 	if want.BlobBytes > limits.BytesMax { // its sender might never stop
 		return nil, fmt.Errorf("%w: a blob of %d bytes", ErrBomb, want.BlobBytes)
 	}
-	in := &source{ctx: ctx, r: io.LimitReader(blob, want.BlobBytes+1), sum: sha256.New(), promised: want.BlobBytes}
+	in := &source{ctx: ctx, r: io.LimitReader(blob, want.BlobBytes+1), promised: want.BlobBytes}
+	if want.Blob != "" {
+		in.sum = sha256.New()
+	}
 	report, diffID, err := layer(in, dir, limits, want)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -112,15 +115,15 @@ func Layer(ctx context.Context, dir string, blob io.Reader, want Want, limits Li
 	if in.err == nil { // read what is left, for the digest's sake
 		_, _ = io.Copy(io.Discard, in)
 	}
-	switch got := image.DigestFrom(in.sum.Sum(nil)); {
+	switch {
 	case in.err != io.EOF:
 		return nil, in.err
 	case in.read < want.BlobBytes:
 		return nil, fmt.Errorf("%w: after %d of %d bytes", ErrShort, in.read, want.BlobBytes)
 	case in.read > want.BlobBytes:
 		return nil, fmt.Errorf("%w: %s has more than the %d bytes it should have", image.ErrMismatch, want.Blob, want.BlobBytes)
-	case want.Blob != "" && got != want.Blob:
-		return nil, fmt.Errorf("%w: %s has the content of %s", image.ErrMismatch, want.Blob, got)
+	case want.Blob != "" && in.digest() != want.Blob:
+		return nil, fmt.Errorf("%w: %s has the content of %s", image.ErrMismatch, want.Blob, in.digest())
 	case err != nil:
 		return nil, err
 	case diffID != want.DiffID:
@@ -243,7 +246,7 @@ func isZstd(magic []byte) bool {
 // Plain decompresses in, whatever it is compressed with, within limits. size is how
 // many bytes in has; 0: unknown.
 func Plain(ctx context.Context, in io.Reader, size int64, limits Limits) (io.ReadCloser, error) {
-	from := &source{ctx: ctx, r: in, sum: sha256.New(), promised: size}
+	from := &source{ctx: ctx, r: in, promised: size}
 	plain, err := readAhead(from, nil)
 	if err != nil {
 		return nil, err
@@ -258,11 +261,13 @@ func Plain(ctx context.Context, in io.Reader, size int64, limits Limits) (io.Rea
 type source struct {
 	ctx      context.Context
 	r        io.Reader
-	sum      hash.Hash
-	promised int64 // bytes; 0: unknown
+	sum      hash.Hash // nil: nobody asks for its digest
+	promised int64     // bytes; 0: unknown
 	read     int64
 	err      error
 }
+
+func (s *source) digest() image.Digest { return image.DigestFrom(s.sum.Sum(nil)) }
 
 // size is what was promised until the blob ends: then it is what came.
 func (s *source) size() int64 {
@@ -280,7 +285,9 @@ func (s *source) Read(p []byte) (int, error) {
 		return 0, s.err
 	}
 	n, err := s.r.Read(p)
-	s.sum.Write(p[:n])
+	if s.sum != nil {
+		s.sum.Write(p[:n])
+	}
 	s.read += int64(n)
 	s.err = err
 	return n, err
