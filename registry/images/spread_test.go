@@ -14,8 +14,9 @@ const (
 	imageBytes = 500 << 20
 	// In bytes a second. The image registry's rate is shared by all machines.
 	registryRate, linkRate = 20e6, 1e9 / 8
-	// hopOverhead is what a transfer takes besides its bytes; see the manual's figures.
-	hopOverhead = 500 * time.Millisecond
+	// hopOverhead is what a pull from a neighbour takes besides its bytes: the slowest of nine
+	// pulls of a 1 kB image between lab machines, rounded up.
+	hopOverhead = 350 * time.Millisecond
 	tick        = 10 * time.Millisecond
 	slowdownMax = 5
 )
@@ -39,12 +40,12 @@ func simulate(t testing.TB, count int, sources func(Spread, registry.MachineID) 
 	origin, byID, all := &peer{rate: registryRate, has: true}, map[registry.MachineID]*peer{}, []*peer{}
 	for i := range count {
 		id := registry.MachineID(fmt.Sprint("m", i))
-		byID[id] = &peer{rate: linkRate, source: origin, setup: hopOverhead}
+		byID[id] = &peer{rate: linkRate, source: origin}
 		spread.Coming, all = append(spread.Coming, id), append(all, byID[id])
 	}
 	for id, m := range byID {
 		if first := sources(spread, id); len(first) > 0 {
-			m.source = byID[first[0]]
+			m.source, m.setup = byID[first[0]], hopOverhead
 		} else {
 			sent++
 		}
