@@ -22,6 +22,8 @@ const (
 	// receiversAsked is how many machines are asked which layers they lack.
 	receiversAsked = 16
 	lackingWait    = 3 * time.Second
+	// A push ends when its receiver is out of reach at lostChecks checks in a row, checkEvery apart.
+	lostChecks, checkEvery = 15, time.Second
 )
 
 // setOf returns the set in whose name a caller acts.
@@ -141,16 +143,39 @@ func (h handlers) push(r *route.Request, in api.ImagePush) error {
 	if err = cmp.Or(checkControl(p), err); err != nil {
 		return err
 	}
+	r.Audit.Skip = true // ReceiveArchive reports a failure to the client, and returns nil
 	return r.ReceiveArchive(func(ctx context.Context, parcel io.Reader) error {
-		if err := api.SendArchive(ctx, client, api.LocalReceiveImageCall, api.ImageName{Image: ref.String()}, parcel); err != nil {
-			return fmt.Errorf("machine %s: %w", p.Called(in.Machine), err)
+		sending, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		go func() {
+			if awaitLoss(sending, checkEvery, func() bool { return h.Cached().Machine(in.Machine).Reachable() }) {
+				cancel(api.NoAnswer("it has stopped answering; try again, and another machine is chosen"))
+			}
+		}()
+		if err := api.SendArchive(sending, client, api.LocalReceiveImageCall, api.ImageName{Image: ref.String()}, parcel); err != nil {
+			return fmt.Errorf("machine %s: %w", p.Called(in.Machine), cmp.Or(context.Cause(sending), err))
 		}
 		err := h.add(ctx, record, in.Machine)
 		if err == nil {
+			r.Audit.Skip = false
 			r.Audit.Add("image", ref.Familiar(), "set", cmp.Or(record.Set, "none"))
 		}
 		return err
 	})
+}
+
+// awaitLoss returns true when a machine stays out of reach, and false when ctx ends. The connection
+// does not show such a loss if the machine hangs while its kernel still answers.
+func awaitLoss(ctx context.Context, every time.Duration, reachable func() bool) bool {
+	for missed := 0; missed < lostChecks; {
+		if !registry.Sleep(ctx, every) {
+			return false
+		}
+		if missed++; reachable() {
+			missed = 0
+		}
+	}
+	return true
 }
 
 // add writes a record, and the orders of the machines that already have the image.
