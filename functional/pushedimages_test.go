@@ -81,6 +81,9 @@ func TestImagesWithoutARegistry(t *testing.T) {
 	}
 	c.ctl("start", c.file("pulled.container", unit("busybox", "m2")))
 	c.ctl("image", "pull", "busybox", "--machine", "m1")
+	if said := c.ctl("image", "pull", "busybox", "--machine", "m2"); !strings.Contains(said, "kept on m1,m2") {
+		t.Errorf("a pull to a second machine says: %s", said)
+	}
 	c.everywhere("nft", "add table inet test; add chain inet test out { type filter hook output priority 0; }; add rule inet test out tcp dport 5000 reject with tcp reset")
 
 	one := c.archiveWith("myapp:1", "one")

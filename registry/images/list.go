@@ -42,7 +42,8 @@ func (r *Record) Describe(p *status.Snapshot) api.Image {
 	}
 	machines := r.Machines()
 	for _, m := range r.AheadOn { // the leader may not have written their orders yet
-		if _, ordered := r.Orders[registry.MachineID(m)]; !ordered {
+		_, registered := p.View.Get(registry.MachineKey(registry.MachineID(m)))
+		if _, ordered := r.Orders[registry.MachineID(m)]; registered && !ordered {
 			machines = append(machines, registry.MachineID(m))
 		}
 	}

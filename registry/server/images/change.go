@@ -35,7 +35,7 @@ func (h handlers) pullAhead(r *route.Request, in api.ImagePull) (*api.Image, err
 	if err = cmp.Or(checkControl(p), err); err != nil {
 		return nil, err
 	}
-	for _, m := range machines {
+	for _, m := range withEarlier(p, record, machines) {
 		record.AheadOn = append(record.AheadOn, string(m))
 	}
 	if err := h.add(r.Context(), record); err != nil {
@@ -43,6 +43,20 @@ func (h handlers) pullAhead(r *route.Request, in api.ImagePull) (*api.Image, err
 	}
 	r.Audit.Add("image", ref.Familiar(), "machines", len(machines))
 	return new((&images.Record{Image: record, Ref: ref}).Describe(p)), nil
+}
+
+// withEarlier adds the machines of the record that this one replaces, so that they keep the image.
+// It leaves out those that fail, because the caller waits for all.
+func withEarlier(p *status.Snapshot, record *registry.Image, machines []registry.MachineID) []registry.MachineID {
+	all, _ := images.WithMachines(p.View)
+	if at := slices.IndexFunc(all, func(r *images.Record) bool { return r.ID == images.ID(record) }); at >= 0 {
+		for _, place := range all[at].Describe(p).Machines {
+			if place.Problem == "" {
+				machines = append(machines, place.Machine)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(machines)))
 }
 
 // chooseMachines returns the named machines, or those with units of the image's repository, or all.
