@@ -2,10 +2,12 @@ package pull
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/authn"
+	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/neighbour"
@@ -33,6 +35,14 @@ func (l clusterLogins) Resolve(target authn.Resource) (authn.Authenticator, erro
 	return authn.Anonymous, nil
 }
 
+// explainLogin adds to a refusal that the cluster has a login, which may be the wrong one.
+func explainLogin(err error, ref image.Reference, login string) error {
+	if login == "" || !errors.Is(err, ErrUnauthorized) {
+		return err
+	}
+	return fmt.Errorf("%w; or correct the cluster's login, which is used unless the machine has its own: clusterctl image login %s", err, ref.Registry)
+}
+
 // pullWithHelp takes an image from neighbours, then from its mirrors and registry, and last from
 // machines that may have it from earlier.
 func (p *Puller) pullWithHelp(ctx context.Context, name string, ref image.Reference) (*image.Image, bool, error) {
@@ -52,14 +62,16 @@ func (p *Puller) pullWithHelp(ctx context.Context, name string, ref image.Refere
 		if err := p.cfg.Policy.CheckArchive(); err != nil { // nothing shows that it is from the registry in its name
 			return nil, false, fmt.Errorf("pull %s: %w", name, err)
 		}
-		if err := fetch(true); err != nil {
+		if err := fetch(true); errors.Is(err, unix.ENOSPC) {
+			return nil, false, fmt.Errorf("pull %s: %w; free space on the disk of %s", name, err, p.cfg.Store.Dir())
+		} else if err != nil {
 			return nil, false, fmt.Errorf("pull %s: this pushed image could not be fetched: %w; see clusterctl image list, or push it again", name, err)
 		}
 		return fetched()
 	case help.Neighbours && ref.Digest == "":
 		var err error
 		if exact.Digest, err = p.newest(ctx, "pull", name, ref); err != nil {
-			return nil, false, err
+			return nil, false, explainLogin(err, ref, help.Login)
 		}
 		if here, err := p.cfg.Store.Get(ref); err == nil && p.cfg.Store.Pulled(ref.String()) == exact.Digest && p.fits(here) {
 			return here, false, nil
@@ -72,5 +84,5 @@ func (p *Puller) pullWithHelp(ctx context.Context, name string, ref image.Refere
 	if err != nil && exact.Digest != "" && fetch(true) == nil {
 		return fetched()
 	}
-	return img, fresh, err
+	return img, fresh, explainLogin(err, ref, help.Login)
 }

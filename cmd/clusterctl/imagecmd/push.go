@@ -102,7 +102,9 @@ func (p Push) File(ctx context.Context, in *os.File) error {
 		return err
 	}
 	all, err := a.Export(image.Platform{OS: "linux", Architecture: architecture})
-	if err != nil {
+	if errors.Is(err, image.ErrPlatform) { // its advice is for nsrun, which has that flag
+		return cli.UsageError("%s; build it for linux/%s, which most machines have", strings.TrimSuffix(err.Error(), ": choose with --platform"), architecture)
+	} else if err != nil {
 		return cli.UsageError("%v", err)
 	}
 	for i, e := range all {
