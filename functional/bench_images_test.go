@@ -59,17 +59,19 @@ func BenchmarkImageSpread(b *testing.B) {
 	const machines, layers, layerBytes = 5, 4, 125 << 20
 	c := ownCluster(b, lab.Options{Name: benchName(), Machines: machines})
 	host, r := c.slowRegistry(machines)
-	t := newTable("A new image of 500 MiB\tUntil it runs\tSent by the registry\tHost load")
+	t := newTable("A new image of 500 MiB\tUntil it runs\tSent by the registry\tCPU of the machines\tHost load")
 	start := func(unit, placement string, count int) (took time.Duration, sent float64) {
 		c.check(c.lab.Push(c.Context(), map[string]v1.Image{unit + ":1": c.randomImage(nil, layers, layerBytes)}))
 		file := c.file(unit+".container", "[Container]\nImage="+host+"/"+unit+":1\nExec=sleep infinity\nNetwork=none\n[X-Cluster]\n"+placement)
 		c.must("m1", "sync") // or the first pull would wait for the registry's writes
+		before := c.cpuOfMachines(machines)
 		took = c.timed("start", "--timeout=5m", file)
+		cpu := c.cpuOfMachines(machines) - before
 		sent = float64(r.toClients.Swap(0)) / (layers * layerBytes)
 		if seen := summary(c.units(unit + ".service")); strings.Count(seen, "active/running") != count {
 			b.Fatalf("want it running on %d machines; seen:\n%s", count, seen)
 		}
-		t.row("on %d of %d machines\t%.1f s\t%.2f times\t%s", count, machines, took.Seconds(), sent, c.hostLoad())
+		t.row("on %d of %d machines\t%.1f s\t%.2f times\t%.1f s\t%s", count, machines, took.Seconds(), sent, cpu.Seconds(), c.hostLoad())
 		return took, sent
 	}
 	one, _ := start("one", "", 1)
@@ -120,6 +122,14 @@ func (c *cluster) hostLoad() string {
 	text, err := os.ReadFile("/proc/loadavg")
 	c.check(err)
 	return strings.Fields(string(text))[0]
+}
+
+// cpuOfMachines is the time that all their processes have used.
+func (c *cluster) cpuOfMachines(machines int) (sum time.Duration) {
+	for i := range machines {
+		sum += c.microseconds(c.script(fmt.Sprint("m", i+1), `sed -n 's/^usage_usec //p' "$(findmnt -nfo TARGET -t cgroup2)/cpu.stat"`))[0]
+	}
+	return sum
 }
 
 // randomImage adds layers, each with one file of random bytes, to an image; nil is busybox.
