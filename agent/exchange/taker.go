@@ -132,7 +132,7 @@ func (x *Exchange) passParcel(ctx context.Context, w http.ResponseWriter, in nei
 		p.sources.Machines, p.sources.Others = append(p.sources.Machines, p.sources.Others...), nil
 	}
 	if len(p.sources.Machines) == 0 {
-		http.Error(w, cmp.Or(strings.Join(p.failures, "; "), "no other machine has it"), http.StatusNotFound)
+		http.Error(w, cmp.Or(strings.Join(p.failures, "; "), "no machine within reach has it"), http.StatusNotFound)
 		return
 	}
 	source := p.sources.Machines[0]

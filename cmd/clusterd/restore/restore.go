@@ -48,6 +48,9 @@ func Restore(ctx context.Context, c config.Config, id *identity.Identity, saved 
 // restore writes the identity last: until then this machine is in no cluster, and restore
 // can be begun again. etcdConfig is the etcd member of dataDir.
 func restore(ctx context.Context, dataDir string, etcdConfig etcd.MemberConfig, id *identity.Identity, saved backup.Cluster, now time.Time) error {
+	if slices.ContainsFunc(saved.Records, func(rec registry.Record) bool { return rec.Key == registry.RemovedKey(id.Machine) }) {
+		return fmt.Errorf("machine %s was removed from the cluster in this backup, and could not lead it; restore on another machine, or give this one a new /etc/machine-id", id.Machine.Short())
+	}
 	ca, err := pki.ParseAuthority(saved.Keys.CA, saved.Keys.CAKey)
 	if err != nil {
 		return err

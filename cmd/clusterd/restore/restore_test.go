@@ -171,3 +171,13 @@ func TestRestoredMemberIsNotTheFounder(t *testing.T) {
 		t.Errorf("the founder and the restored member both have the ID %x", founder)
 	}
 }
+
+func TestARemovedMachineCannotRestore(t *testing.T) {
+	c, saved := config.Defaults(), backupOf(t)
+	c.DataDir, c.PeerPort = t.TempDir(), storetest.FreePort()
+	id := &identity.Identity{Machine: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Address: "127.0.0.1"}
+	saved.Records = append(saved.Records, registry.Record{Key: registry.RemovedKey(id.Machine), Value: registry.Encode(&registry.Removed{})})
+	if err := Restore(t.Context(), c, id, saved); err == nil || !strings.Contains(err.Error(), "was removed") {
+		t.Errorf("got %v", err)
+	}
+}

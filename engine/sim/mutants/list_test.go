@@ -186,7 +186,7 @@ var mutants = []mutant{
 	{
 		what: "a late write of an earlier clusterd stays",
 		file: "agent/report.go",
-		old:  "		if bytes.Equal(value, reported) || !there && !saysRunning(reported) {",
+		old:  "		if bytes.Equal(value, reported) || !there && !r.saysRunning(reported) {",
 		new:  "		if true || there {",
 		seed: 479,
 	},
