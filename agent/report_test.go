@@ -15,9 +15,13 @@ import (
 func TestEndOfAStartIsToldAtOnce(t *testing.T) {
 	withAgent(t, func(t *testing.T, w *world) {
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
-		assigned := w.revision()
 		synctest.Wait() // no time passes
 		w.want("at once", w.observed(web), "loaded/active/running generation 1")
+		found, err := w.store.Range(t.Context(), registry.Single(registry.AssignmentKey(me, web)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		assigned := found.Records[0].Modified
 		if wrote := w.revision() - assigned; wrote != 1 {
 			t.Errorf("%d writes for a start, want 1", wrote)
 		}

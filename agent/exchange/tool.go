@@ -23,7 +23,7 @@ func NewTool(nsrun string) func(context.Context, io.Reader, io.Writer, ...string
 		program, _ := filepath.EvalSymlinks(nsrun) // if it is missing, systemd says so
 		service := "clusterd-image-" + strings.ToLower(rand.Text()[:12]) + ".service"
 		cmd := exec.CommandContext(ctx, "systemd-run", append([]string{"--quiet", "--collect", "--pipe", "--wait", "--service-type=exec", "--uid=0",
-			"--unit=" + service, "--description=Images of the cluster", "--property=CPUWeight=50", "--", filepath.Join(filepath.Dir(cmp.Or(program, nsrun)), "nsrun-image")}, args...)...)
+			"--unit=" + service, "--description=Images of the cluster", "--nice=5", "--", filepath.Join(filepath.Dir(cmp.Or(program, nsrun)), "nsrun-image")}, args...)...)
 		var said bytes.Buffer
 		cmd.Env, cmd.Stderr = tools.Env(), &said
 		cmd.Cancel = func() error { // the service outlives systemd-run

@@ -98,7 +98,7 @@ func (t *Twin) Start(ctx context.Context, name, owner string, start, cleanUp []s
 		property{"KillSignal", dbus.MakeVariant(int32(syscall.SIGKILL))},
 		property{"BindsTo", dbus.MakeVariant([]string{owner})},
 		property{"CollectMode", dbus.MakeVariant("inactive-or-failed")},
-		property{"CPUWeight", dbus.MakeVariant(uint64(10))},
+		property{"Nice", dbus.MakeVariant(int32(10))},
 		property{"OOMScoreAdjust", dbus.MakeVariant(int32(500))},
 	), []struct {
 		Name       string

@@ -237,8 +237,9 @@ func (c *controller) admit(ctx context.Context, copied *registry.Copy, m registr
 }
 
 func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
+	store := c.store
 	return engine.New(engine.Config{
-		Store: c.store, Copy: copied, Machine: c.id.Machine, Incarnation: c.bootID, Log: c.log,
+		Store: store, Copy: copied, Machine: c.id.Machine, Incarnation: c.bootID, Log: c.log,
 		Gossip: liveness{c.gossip},
 		Timing: engine.Timing{
 			Lease: c.EngineLease, KeepAlive: c.EngineLease * 3 / 10,
@@ -248,7 +249,7 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 		WhileLeading: func(ctx context.Context, guard registry.Guard) {
 			var images sync.WaitGroup
 			defer images.Wait()
-			if images.Go(func() { keepers.Run(ctx, copied, c.store, guard, c.log) }); c.member == nil {
+			if images.Go(func() { keepers.Run(ctx, copied, store, guard, c.log) }); c.member == nil {
 				return
 			}
 			m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log}

@@ -34,7 +34,7 @@ func setOf(caller route.Caller, asked string) (string, error) {
 	case asked == "" && caller.IsDeployer():
 		return "", api.BadRequest("a deployer's image belongs to one of its sets; add --set")
 	case !caller.Sees(asked):
-		return "", api.Refused("set %s: refused to %s, which may change only its own sets", asked, caller)
+		return "", api.Refused("refused to %s: that set is not one of its own", caller)
 	case asked == "":
 		return "", nil
 	}
