@@ -60,6 +60,22 @@ func TestTimersAreWatched(t *testing.T) {
 	}
 }
 
+// systemd starts such a unit for a timer, or for a unit that requires it.
+func TestAFencedUnitThatIsOnlyLoadedMayStart(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.fences()
+		w.start()
+		text := []byte("[Service]\nExecStart=/bin/true\n[X-Cluster]\nFencing=lease\n")
+		w.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
+		w.put(registry.AssignmentKey(me, web), &registry.Assignment{File: string(unit.HashOf(text)), Target: registry.Target_LOADED, Generation: 1})
+		w.settle()
+		if allowed, err := w.fence.Allowed(); !slices.Equal(allowed, []unit.Name{web}) || len(w.fence.ToRun()) > 0 {
+			t.Errorf("allowed: %v, %v; to run after a fence: %v", allowed, err, w.fence.ToRun())
+		}
+		_ = w.stop()
+	})
+}
+
 // What went elsewhere while the machine was away is started once it is placed here again,
 // though its generation is still the same.
 func TestUnitComesBackFromElsewhere(t *testing.T) {
