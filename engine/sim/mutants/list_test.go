@@ -377,7 +377,7 @@ var mutants = []mutant{
 		file: "engine/replica/elect.go",
 		old:  "Compare(position(k.Reports[best])) > 0",
 		new:  "Compare(position(k.Reports[best])) < 0",
-		seed: 10, tale: copies,
+		seed: 4, tale: copies,
 	},
 	{
 		what: "a writable copy counts as its last snapshot",
@@ -454,7 +454,7 @@ var mutants = []mutant{
 		file: "agent/follow.go",
 		old:  "if m.working && m.planned.Target != registry.Target_GONE {",
 		new:  "if false {",
-		seed: 309, tale: copies,
+		seed: 1297, tale: copies,
 	},
 	{
 		what: "a dead holder's volume that the backup lacks gets no record",
