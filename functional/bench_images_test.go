@@ -23,6 +23,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"golang.org/x/time/rate"
 
 	"github.com/clusterd/clusterd/functional/lab"
 )
@@ -34,7 +35,7 @@ func BenchmarkImagePush(b *testing.B) {
 	socket := filepath.Join(b.TempDir(), "api")
 	listener, err := net.Listen("unix", socket)
 	c.check(err)
-	r := c.relay(listener, 0, func() (net.Conn, error) { return net.Dial("unix", c.lab.Socket("m1")) })
+	r := c.relay(listener, rate.Inf, func() (net.Conn, error) { return net.Dial("unix", c.lab.Socket("m1")) })
 	c.env = []string{"CLUSTERCTL_ENDPOINT=unix://" + socket}
 	base, archive := c.randomImage(nil, 3, layerBytes), filepath.Join(b.TempDir(), "app.tar")
 	push := func() int64 {
@@ -168,28 +169,25 @@ func (c *cluster) slowRegistry(machines int) (host string, _ *relay) {
 	}
 	_, port, _ := net.SplitHostPort(lab.RegistryAddress)
 	address, _, _ := net.SplitHostPort(host)
-	return host, c.relay(listener, time.Second/20e6, func() (net.Conn, error) { return c.lab.Dial(c.Context(), net.JoinHostPort(address, port)) })
+	return host, c.relay(listener, 20e6, func() (net.Conn, error) { return c.lab.Dial(c.Context(), net.JoinHostPort(address, port)) })
 }
 
 // relay passes connections on to a server, and counts their bytes.
-type relay struct {
-	fromClients, toClients atomic.Int64
+type relay struct{ fromClients, toClients atomic.Int64 }
 
-	mu     sync.Mutex
-	freeAt time.Time // when the server's link has sent all that is queued
-}
-
-// relay serves until the benchmark ends. The server's answers share a link that takes perByte.
-func (c *cluster) relay(listener net.Listener, perByte time.Duration, dial func() (net.Conn, error)) *relay {
+// relay serves until the benchmark ends. The server's answers share a link of so many bytes a second.
+func (c *cluster) relay(listener net.Listener, bytesPerSecond rate.Limit, dial func() (net.Conn, error)) *relay {
+	const burstBytes = 400_000 // waits end late, which must not slow the link
+	link := rate.NewLimiter(bytesPerSecond, burstBytes)
 	r, workers := &relay{}, &sync.WaitGroup{}
 	c.Cleanup(func() { listener.Close(); workers.Wait() })
-	pass := func(to, from net.Conn, count *atomic.Int64, perByte time.Duration) {
+	pass := func(to, from net.Conn, count *atomic.Int64, link *rate.Limiter) {
 		defer to.Close()
 		defer context.AfterFunc(c.Context(), func() { from.Close() })()
 		for piece := make([]byte, 64<<10); ; {
 			n, err := from.Read(piece)
-			if count.Add(int64(n)); perByte > 0 {
-				time.Sleep(r.queue(time.Duration(n) * perByte))
+			if count.Add(int64(n)); link.WaitN(c.Context(), n) != nil {
+				return
 			}
 			if _, failed := to.Write(piece[:n]); failed != nil || err != nil {
 				return
@@ -204,21 +202,9 @@ func (c *cluster) relay(listener net.Listener, perByte time.Duration, dial func(
 				client.Close()
 				continue
 			}
-			workers.Go(func() { pass(server, client, &r.fromClients, 0) })
-			workers.Go(func() { pass(client, server, &r.toClients, perByte) })
+			workers.Go(func() { pass(server, client, &r.fromClients, rate.NewLimiter(rate.Inf, 0)) })
+			workers.Go(func() { pass(client, server, &r.toClients, link) })
 		}
 	})
 	return r
-}
-
-// queue books time on the link, and returns how long it is until that is over.
-func (r *relay) queue(d time.Duration) time.Duration {
-	const catchUpMax = 20 * time.Millisecond // sleeps end late, which must not slow the link
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if earliest := time.Now().Add(-catchUpMax); r.freeAt.Before(earliest) {
-		r.freeAt = earliest
-	}
-	r.freeAt = r.freeAt.Add(d)
-	return time.Until(r.freeAt)
 }
