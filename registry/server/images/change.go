@@ -124,8 +124,10 @@ func (h handlers) remove(r *route.Request, in api.ImageRemoval) (*api.Images, er
 			return guards, ops, nil
 		case otherSet != "":
 			return nil, nil, api.NotFound("it belongs to the set %s; add --set %[1]s", otherSet)
+		case set != "":
+			return nil, nil, api.NotFound("no image %s was pushed or pulled ahead in the set %s; see clusterctl image list", ref.Familiar(), set)
 		}
-		return nil, nil, api.NotFound("no image %s was pushed or pulled ahead%s; see clusterctl image list", ref.Familiar(), map[bool]string{true: " in the set " + set}[set != ""])
+		return nil, nil, api.NotFound("no image %s was pushed or pulled ahead; see clusterctl image list", ref.Familiar())
 	})
 	if err == nil {
 		r.Audit.Add("image", ref.Familiar(), "set", cmp.Or(set, "none"))
