@@ -254,6 +254,15 @@ func (p places) awaitSystemd(ctx context.Context, r record) error {
 // startPower starts the process that boots a machine and stays beside it, and returns the
 // machine's process 1.
 func (p places) startPower(machine string) (pid int, err error) {
+	hs, err := hierarchies()
+	if err != nil {
+		return 0, err
+	}
+	// In the lab's cgroup, Down ends it. Outside, it could outlive a killed Up, and boot afterwards.
+	group := p.cgroup + "/power"
+	if err := makeCgroup(hs, group); err != nil {
+		return 0, err
+	}
 	said, saying, err := os.Pipe()
 	if err != nil {
 		return 0, err
@@ -262,7 +271,7 @@ func (p places) startPower(machine string) (pid int, err error) {
 	cmd := exec.Command(p.program("clusterctl"), "lab", HelperCommand, "boot", p.name, machine)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", saying, saying
 	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true}
-	err = cmd.Start()
+	err = startIn(hs, group, cmd, func() error { return nil })
 	saying.Close()
 	if err != nil {
 		return 0, err
