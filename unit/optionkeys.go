@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/unit/appliedas"
 	"github.com/clusterd/clusterd/unit/copies"
 	"github.com/clusterd/clusterd/unit/floating"
+	"github.com/clusterd/clusterd/unit/hostpath"
 	"github.com/clusterd/clusterd/unit/option"
 	"github.com/clusterd/clusterd/unit/route"
 	"github.com/clusterd/clusterd/unit/suggest"
@@ -81,6 +82,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		feature(route.PortKey()),
 		feature(route.CertificateKey()),
 		feature(floating.Key()),
+		feature(hostpath.Key()),
 		feature(updateorder.Key()),
 		feature(copies.Key()),
 		field("MaxLoss", option.WholeValue, option.NoRestart, "30s",
