@@ -114,6 +114,9 @@ func (p parsed) demands(name unit.Name) (demands, error) {
 	if err != nil {
 		return demands{}, err
 	}
+	if p.runs.MountsSubPath() { // an older machine could not start it
+		options.Requirements = append(options.Requirements, unit.Requirement{Key: registry.FactSubPaths, Op: unit.In, Values: []string{"yes"}})
+	}
 	needs, err := p.runs.Resources(name)
 	if err != nil {
 		return demands{}, err

@@ -61,6 +61,8 @@ const (
 	FactOS      = "os"          // the distribution and its version, such as debian-12
 	FactFencing = "fencing"     // what it promises of units with Fencing=lease: see Fencing; units can't ask for it
 	FactPool    = "volume-pool" // the file system that it has for replicated volumes
+	// FactSubPaths is "yes" where containers can mount subpaths of volumes.
+	FactSubPaths = "volume-subpaths"
 	// FactSetNames says that it resolves the names of sets that were applied with --as; units can't ask for it.
 	FactSetNames = "set-names"
 )
@@ -68,7 +70,7 @@ const (
 // IsFact says whether a key names a fact, which operators can't change.
 func IsFact(key string) bool {
 	switch key {
-	case FactArch, FactKernel, FactSystemd, FactOS, FactPool:
+	case FactArch, FactKernel, FactSystemd, FactOS, FactPool, FactSubPaths:
 		return true
 	}
 	return false
@@ -80,7 +82,7 @@ func IsFact(key string) bool {
 // the result is the caller's.
 func Selectable(m *Machine, s *Settings) map[string]string {
 	all := EffectiveMetadata(m, s)
-	for _, key := range [...]string{FactArch, FactKernel, FactSystemd, FactOS, FactPool} {
+	for _, key := range [...]string{FactArch, FactKernel, FactSystemd, FactOS, FactPool, FactSubPaths} {
 		fact := m.GetFacts()[key]
 		if n := SystemdNumber(fact); key == FactSystemd && n > 0 {
 			fact = strconv.Itoa(n)

@@ -57,7 +57,7 @@ func check(s *Spec, host Host) error {
 	if err := errors.Join(checkShared(s, host), checkLimits(s), s.checkSecurity()); err != nil {
 		return err
 	}
-	if err := errors.Join(checkMounts(s), checkImageMounts(s, host)); err != nil {
+	if err := errors.Join(checkMounts(s, host), checkImageMounts(s, host)); err != nil {
 		return err
 	}
 	if err := s.checkLines(); err != nil {
@@ -101,8 +101,11 @@ func (s *Spec) checkLines() error {
 // one word: it has no white space, control character or comment in it.
 func OneWord(s string) bool { return run.OneWord(s) }
 
-func checkMounts(s *Spec) error {
+func checkMounts(s *Spec, host Host) error {
 	for _, v := range s.Volumes {
+		if v.SubPath != "" && !host.Root {
+			return fmt.Errorf("%s: a subpath needs root; mount the whole volume", v.Flag())
+		}
 		if err := run.CheckBound(v.Source, v.Target, v.ReadOnly); err != nil {
 			return fmt.Errorf("%s: %w", v.Flag(), err)
 		}

@@ -5,21 +5,39 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
+	"strconv"
 	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // chownTree makes a volume, and all in it, the property of the container's user:
 // podman's option U. Ids are the same on both sides of a volume, as it is mapped.
-type chownTree struct{ Source string }
+type chownTree struct{ Source, SubPath string }
 
 func (s chownTree) String() string {
-	return "give " + s.Source + ", and all in it, to the container's user"
+	return "give " + path.Join(s.Source, s.SubPath) + ", and all in it, to the container's user"
 }
 
 // do changes only what belongs to somebody else, so that a second start is quick.
 // It never leaves the directory, whatever links are in it.
 func (s chownTree) do(uid, gid int) error {
-	root, err := os.OpenRoot(s.Source)
+	dir := s.Source
+	if s.SubPath != "" {
+		fd, file, err := store.OpenSubPath(s.Source, s.SubPath)
+		if err != nil {
+			return err
+		}
+		defer unix.Close(fd)
+		if file {
+			return os.NewSyscallError("chown "+s.SubPath, unix.Fchownat(fd, "", uid, gid, unix.AT_EMPTY_PATH))
+		}
+		dir = "/proc/self/fd/" + strconv.Itoa(fd)
+	}
+	root, err := os.OpenRoot(dir)
 	if errors.Is(err, syscall.ENOTDIR) {
 		return os.Lchown(s.Source, uid, gid)
 	}

@@ -66,7 +66,7 @@ func readStored(r Record, file string) ([]byte, error) {
 	for _, v := range r.Volumes {
 		target := path.Clean(v.Target)
 		if below, ok := strings.CutPrefix(file+"/", target+"/"); ok && len(target) > covered {
-			source, rest, covered = v.Source, path.Join("/", below), len(target)
+			source, rest, covered = v.Source, path.Join("/", v.SubPath, below), len(target)
 		}
 	}
 	switch {

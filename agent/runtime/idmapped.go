@@ -234,6 +234,9 @@ func (l *launch) cloneMapped(take func(source string, userns int, attr uint64) (
 	}
 	set := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP, Userns_fd: uint64(l.userns)}
 	for i, m := range mountsAt(mounts, v.Source) {
+		if i > 0 && v.SubPath != "" {
+			break // their paths are relative to the whole volume
+		}
 		inside, _ := below(v.Source, m.point)
 		if unix.MountSetattr(fd, inside, unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW, &set) == nil {
 			continue

@@ -243,10 +243,8 @@ func (l *launch) do(step Step) error {
 		l.fds["root"], l.spent = fd, append(l.spent, spent...)
 		return err
 	case makeTree:
-		if step.Fill != "" {
-			if err := l.fill(step); err != nil {
-				return fmt.Errorf("fill %s from the image's %s: %w", step.Source, step.Fill, err)
-			}
+		if err := l.fill(step); err != nil {
+			return err
 		}
 		take, attr := tree, uint64(unix.MOUNT_ATTR_NODEV|unix.MOUNT_ATTR_NOSUID)
 		if step.Resolved {
@@ -254,6 +252,9 @@ func (l *launch) do(step Step) error {
 		}
 		if step.Slave {
 			take = slaveTree
+		}
+		if step.SubPath != "" {
+			take = step.subTree
 		}
 		if step.ReadOnly {
 			attr |= unix.MOUNT_ATTR_RDONLY
@@ -309,7 +310,15 @@ func (l *launch) fill(step makeTree) error {
 	if step.Mapped {
 		c.IDs = l.ids
 	}
-	return l.dir.Fill(step.Source, c)
+	switch {
+	case step.SubPath != "" && !step.Exists:
+		return l.dir.MakeSubPath(step.Source, step.SubPath, c)
+	case step.Fill != "":
+		if err := l.dir.Fill(step.Source, c); err != nil {
+			return fmt.Errorf("fill %s from the image's %s: %w", step.Source, step.Fill, err)
+		}
+	}
+	return nil
 }
 
 func (l *launch) mapFor(mapped bool) int {

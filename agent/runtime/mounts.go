@@ -49,6 +49,20 @@ func resolvedTreeAs(source string, userns int, attr, propagation uint64) (fd int
 	return treeAt(at, "", source, userns, attr, propagation)
 }
 
+// subTree is resolvedTree for a step with a SubPath.
+func (s makeTree) subTree(source string, userns int, attr uint64) (fd int, err error) {
+	at, _, err := store.OpenSubPath(source, s.SubPath)
+	if err != nil {
+		return -1, err
+	}
+	defer unix.Close(at)
+	propagation := uint64(unix.MS_PRIVATE)
+	if s.Slave {
+		propagation = unix.MS_SLAVE
+	}
+	return treeAt(at, "", source, userns, attr, propagation)
+}
+
 // treeAt makes a detached copy of the mounts at a path below a directory, or
 // with an empty path at the directory itself; source is what messages call it.
 func treeAt(at int, file, source string, userns int, attr, propagation uint64) (fd int, err error) {
@@ -176,6 +190,12 @@ func prepareVolumes(mounts []mountLine, volumes []Volume, make bool) error {
 			return fmt.Errorf("volume %s: %w", v.Source, err)
 		}
 		volumes[i].Source, volumes[i].File = real, err == nil && !info.IsDir()
+		if v.SubPath != "" { // the start opens it again, and reports what is wrong with it
+			if fd, file, err := store.OpenSubPath(real, v.SubPath); err == nil {
+				unix.Close(fd)
+				volumes[i].File = file
+			}
+		}
 		if err := checkVolume(mounts, volumes[i]); err != nil {
 			return fmt.Errorf("volume %w", err)
 		}

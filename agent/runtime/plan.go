@@ -136,8 +136,12 @@ func (p *Plan) parentSteps(host Host) {
 		default:
 			add(makeTree{Name: "root", Source: s.RootFS, Mapped: p.mapped(), Suid: s.NewPrivileges, Resolved: true})
 		}
-		for i, v := range s.Volumes {
-			add(volumeTree(i, v, p.mapped()))
+		for _, whole := range []bool{true, false} { // a volume with a new subpath in it would not be filled
+			for i, v := range s.Volumes {
+				if whole == (v.SubPath == "") {
+					add(volumeTree(i, v, p.mapped()))
+				}
+			}
 		}
 		if s.ownNodes() {
 			add(makeNodes{s.Devices, s.HostIDs})
@@ -151,7 +155,7 @@ func (p *Plan) parentSteps(host Host) {
 		add(lookUpUser{s.User, s.Groups})
 		for _, v := range s.Volumes {
 			if v.Own {
-				add(chownTree{v.Source})
+				add(chownTree{v.Source, v.SubPath})
 			}
 		}
 	}

@@ -81,6 +81,9 @@ func (p *Plan) makeCgroup(attr string, add func(...Step)) {
 // volumeTree is how a volume is made.
 func volumeTree(i int, v Volume, mapped bool) makeTree {
 	t := makeTree{Name: volumeName(i), Source: v.Source, Mapped: mapped, ReadOnly: v.ReadOnly, NoExec: v.NoExec, Slave: v.Slave, Resolved: true}
+	if v.SubPath != "" {
+		t.SubPath, t.Exists = v.SubPath, v.Exists
+	}
 	if v.Fill {
 		t.Fill = v.Target
 	}

@@ -35,6 +35,8 @@ type (
 	makeTree struct {
 		Name     string
 		Source   string
+		SubPath  string // the part of Source that is taken; empty: all
+		Exists   bool   // SubPath is not made
 		Mapped   bool
 		ReadOnly bool
 		NoExec   bool
@@ -117,8 +119,11 @@ func (s makeOverlay) String() string {
 
 func (s makeTree) String() string {
 	mode := ""
+	if s.SubPath != "" {
+		mode = ", only its " + s.SubPath
+	}
 	if s.ReadOnly {
-		mode = ", read-only"
+		mode += ", read-only"
 	}
 	if s.NoExec {
 		mode += ", noexec"

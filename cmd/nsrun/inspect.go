@@ -213,6 +213,9 @@ func mountsOf(c *runtime.Container) []object {
 		if v.Name != "" {
 			m = object{{"Type", "volume"}, {"Name", v.Name}, {"Driver", "local"}}
 		}
+		if v.SubPath != "" {
+			m = append(m, object{{"SubPath", v.SubPath}}...)
+		}
 		propagation := "rprivate"
 		if v.Slave {
 			propagation = "rslave"

@@ -134,7 +134,7 @@ func (o *runOptions) addVolume(v docker.Volume) error {
 		v.Source = abs
 	}
 	o.spec.Volumes = append(o.spec.Volumes, runtime.Volume{
-		Source: v.Source, Name: v.Name, Target: v.Target, ReadOnly: v.ReadOnly, NoExec: v.NoExec,
+		Source: v.Source, Name: v.Name, SubPath: v.SubPath, Target: v.Target, ReadOnly: v.ReadOnly, NoExec: v.NoExec,
 		Slave: v.Slave, Exists: v.Exists, Fill: v.Source == "" && !v.NoCopy, Own: v.Own,
 	})
 	return nil

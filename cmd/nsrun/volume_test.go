@@ -98,3 +98,44 @@ func TestOptionU(t *testing.T) {
 		t.Errorf("a file outside of the volume changed its owner: %v", err)
 	}
 }
+
+func TestSubPaths(t *testing.T) {
+	m := newManager(t)
+	outside := t.TempDir()
+	sh := func(script string, flags ...string) (string, int) {
+		return m.nsrun(m.run(append(flags, "sh", "-c", script)...)...)
+	}
+	part := func(options string) string { return "--mount=source=data,volume-subpath=" + options }
+	if out, code := sh("cd /v; mkdir d; echo text >d/file; ln -s d in; ln -s .. up; ln -s "+outside+" out; busybox mkfifo pipe", "--name=whole", "-v", "data:/v"); code != 0 {
+		t.Fatal(out)
+	}
+	for _, row := range []struct {
+		name, script string
+		flags        []string
+		want         string
+	}{
+		{"a directory", "ls /x", []string{"--name=first", part("d,target=/x")}, "file\n"},
+		{"another container inherits only the subpath", "ls /x", []string{"--volumes-from=first"}, "file\n"},
+		{"a file", "cat /f", []string{part("d/file,target=/f")}, "text\n"},
+		{"a link inside the volume", "ls /x", []string{part("in,target=/x")}, "file\n"},
+		{"read-only", "touch /x/new 2>&- || echo refused", []string{part("d,target=/x,ro")}, "refused\n"},
+		{"a missing one is made", "touch /x/new; ls /v/a/b", []string{part("a/b,target=/x"), "-v", "data:/v"}, "new\n"},
+		{"a new one is filled", "ls /v/filled/busybox", []string{part("filled,target=/bin"), "-v", "data:/v"}, "/v/filled/busybox\n"},
+		{"U changes only the subpath", "stat -c %u /v /v/a /v/a/b /x/new /v/d /f", []string{"-u", "7", part("a/b,target=/x,U"), part("d/file,target=/f,U"), "-v", "data:/v"}, "0\n0\n7\n7\n0\n7\n"},
+	} {
+		if out, code := sh(row.script, row.flags...); code != 0 || out != row.want {
+			t.Errorf("%s: exit %d: %q, want %q", row.name, code, out, row.want)
+		}
+	}
+	if out, code := sh("true", part("empty,target=/bin,volume-nocopy")); code != 127 {
+		t.Errorf("volume-nocopy hides /bin: exit %d, want 127: %s", code, out)
+	}
+	for _, sub := range []string{"out", "out/new", "up", "up/new", "pipe"} {
+		if out, code := sh("true", "-u", "7", part(sub+",target=/x,U")); code != 125 || !strings.Contains(out, "subpath "+sub) {
+			t.Errorf("subpath %s: exit %d, want 125: %s", sub, code, out)
+		}
+	}
+	if made, err := os.ReadDir(outside); err != nil || len(made) > 0 {
+		t.Errorf("made outside of the volume: %v, %v", made, err)
+	}
+}

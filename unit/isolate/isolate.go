@@ -92,8 +92,12 @@ func (c *Container) Commands(name string, dirs map[string]string) (start, remove
 		if source := path.Clean(v.Source) + "/"; strings.HasPrefix(source, "/run/") || strings.HasPrefix(source, "/var/run/") {
 			v.Source = "" // the sockets of other services work in a read-only mount, too
 		}
-		mount := v.Target
-		if source := dirs[v.Name] + v.Source; source != "" {
+		mount, source := v.Target, dirs[v.Name]+v.Source
+		if source != "" && v.SubPath != "" { // not as one path: a link in the volume could lead anywhere
+			start = append(start, fmt.Sprintf("--mount=type=bind,source=%s,subpath=%s,target=%s,readonly=%t", source, v.SubPath, v.Target, v.Source != "" || v.ReadOnly))
+			continue
+		}
+		if source != "" {
 			mount = source + ":" + v.Target
 		}
 		if v.Source != "" || v.ReadOnly && mount != v.Target {

@@ -12,6 +12,7 @@ func TestCommands(t *testing.T) {
 		{"the machine's directories are read-only", "nsrun run -v /etc/db:/etc/db --mount type=bind,source=/log,target=/log db", "--volume=/etc/db:/etc/db:ro --volume=/log:/log:ro db"},
 		{"it gets no socket of a service", "nsrun run -v /run/mysqld:/run/mysqld:ro db", "2s --volume=/run/mysqld db"},
 		{"other volumes are new", "nsrun run -v cache:/cache:ro --mount source=pg,target=/data,readonly db", "--volume=/cache --volume=/restored/pg:/data:ro db"},
+		{"a subpath stays inside the restored volume", "nsrun run --mount source=pg,target=/data,volume-subpath=a/b db", "--mount=type=bind,source=/restored/pg,subpath=a/b,target=/data,readonly=false db"},
 		{"memory and secrets stay", "nsrun run --mount type=tmpfs,target=/t --read-only --secret pw ${IMAGE}", "--mount=type=tmpfs,target=/t --read-only --secret=pw ${IMAGE}"},
 		{"a variable may name the live volume", "nsrun run -v ${DATA}:/data db", "a variable hides what -v=${DATA}:/data mounts"},
 		{"a variable may stand for flags", "nsrun run $FLAGS db", "write ${IMAGE} for an image"},

@@ -74,6 +74,7 @@ func TestSettings(t *testing.T) {
 			{"Volume=${V}:/d", "has a variable"},
 			{"Volume=other.volume:/d", "no file of this directory makes the volume"},
 			{"Mount=type=volume,src=v1,dst=/d type=image,source=app.image,dst=/i type=tmpfs,dst=/t", "type=volume,src=s-v1,dst=/d type=image,source=s-app.image,dst=/i type=tmpfs,dst=/t"},
+			{"Mount=src=v1,dst=/d,volume-subpath=v1", "src=s-v1,dst=/d,volume-subpath=v1"},
 			{"Network=net.network:alias=x", "s-net.network:alias=x"},
 			{"Network=back", "s-back"},
 			{"Network=host", "same"},

@@ -3,6 +3,7 @@ package run
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -50,7 +51,7 @@ func (m *mountParser) option(option string) error {
 		m.source = value
 	case "target", "destination", "dst":
 		m.Target = value
-	case "subpath", "image-subpath":
+	case "subpath", "image-subpath", "volume-subpath":
 		m.SubPath = value
 	case "tmpfs-size", "size":
 		return m.size(value)
@@ -115,7 +116,7 @@ func (m *mountParser) toggle(option, key string, on bool) error {
 		if m.open(option) {
 			return nil
 		}
-		return suggest.Fix(fmt.Sprintf("option %s is not supported", option), "the choices are type, source, target, readonly, noexec and, for a tmpfs, tmpfs-size and tmpfs-mode")
+		return suggest.Fix(fmt.Sprintf("option %s is not supported", option), "the choices are type, source, target, readonly, noexec, subpath and, for a tmpfs, tmpfs-size and tmpfs-mode")
 	}
 	return nil
 }
@@ -128,8 +129,10 @@ func (m *mountParser) finish() (Volume, Tmpfs, error) {
 	switch {
 	case m.Target == "":
 		return fail("it has no target path in the container", "write target=/DIR")
-	case m.SubPath != "" && m.kind != "image":
-		return fail("option subpath needs type=image", "mount the whole volume, or bind the directory by its path")
+	case m.SubPath != "" && m.kind != "image" && m.source == "":
+		return fail("option subpath needs a source", "write source=VOLUME, or take subpath out")
+	case m.kind != "image" && slices.Contains(strings.Split(m.SubPath, "/"), ".."):
+		return fail(fmt.Sprintf("subpath %s has .. in it", m.SubPath), "write a path inside the volume, such as a/b")
 	case m.kind == "tmpfs" && m.source != "":
 		return fail("a tmpfs has no source", "take source= out")
 	case m.kind == "tmpfs":
@@ -152,6 +155,7 @@ func (m *mountParser) finish() (Volume, Tmpfs, error) {
 	case m.kind == "volume" && m.source != "" && !IsName(m.source) && !m.open(m.source):
 		return fail(fmt.Sprintf("source=%s: it is not the name of a volume", m.source), "to bind a path write type=bind")
 	}
+	m.SubPath = path.Join("/", m.SubPath)[1:] // podman's begins with a slash
 	if m.kind == "bind" {
 		m.Source, m.Exists, m.NoCopy = m.source, true, true
 		if err := m.checkSource(m.source); err != nil {

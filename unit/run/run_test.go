@@ -26,6 +26,9 @@ func told(v Volume, t Tmpfs, err error) string {
 	case v.Name != "":
 		text = "volume " + v.Name
 	}
+	if v.SubPath != "" {
+		text += ", its " + v.SubPath
+	}
 	text += " at " + v.Target
 	for _, is := range []struct {
 		so   bool
@@ -106,11 +109,15 @@ func TestMount(t *testing.T) {
 		"type=glob,source=x,target=/data":                       "pin:type-glob-is-not-supported",
 		"type=image,target=/data":                               "pin:does-not-say-which-image source=IMAGE",
 		"type=image,source=x,target=/proc":                      "pin:container-own /proc",
-		"type=volume,source=xx,target=/data,subpath=a":          "pin:option-subpath-goes type=image",
+		"type=volume,source=xx,target=/data,subpath=a":          "volume xx, its a at /data",
+		"source=xx,target=/data,subpath=/a//b/":                 "volume xx, its a/b at /data",
+		"source=xx,target=/data,subpath=.":                      "volume xx at /data",
+		"source=xx,target=/data,subpath=a/../../b":              "pin:subpath-leads-up a/../../b",
+		"target=/data,subpath=a":                                "pin:subpath-needs-source source=VOLUME",
 		"type=bind,source=/srv":                                 "pin:does-not-say-where target=/DIR",
 		"type=bind,source=/srv,target=/data,size=1m":            "pin:goes-with size=1048576 type=tmpfs",
 		"type=bind,source=/srv,target=/data,frob":               "pin:option-is-not-supported frob",
-		"source=db,target=/data,volume-subpath=main":            "pin:option-is-not-supported-2 volume-subpath=main",
+		"source=db,target=/data,volume-subpath=main":            "volume db, its main at /data",
 		"type=bind,source=/srv,target=/data,ro=maybe":           "pin:neither-true-nor-false ro=maybe",
 		"type=bind,source=/srv,target=/data,nosuid=false":       "pin:always-so nosuid=false",
 		`type=bind,"source=/a,b",target=/data`:                  "pin:quotes-inside-are-not-read",

@@ -16,7 +16,7 @@ type Volume struct {
 	Target string // where it is in the container
 
 	Image   string // whose files the container sees; what it writes there is lost with the container
-	SubPath string // the directory of Image that it sees; empty: all of it
+	SubPath string // the part of the Source, volume or Image that it sees; empty: all of it
 
 	ReadOnly bool
 	NoExec   bool

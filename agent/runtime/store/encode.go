@@ -89,11 +89,15 @@ func encodeVolume(v Volume) []string {
 			words = append(words, word)
 		}
 	}
-	return []string{v.Source, v.Target, v.Name, strings.Join(words, " ")}
+	values := []string{v.Source, v.Target, v.Name, strings.Join(words, " ")}
+	if v.SubPath != "" {
+		values = append(values, v.SubPath)
+	}
+	return values
 }
 
 func decodeVolume(l kvfile.Line) (Volume, error) {
-	v, words := Volume{Source: l.Text(), Target: l.Value(1), Name: l.Value(2)}, strings.Fields(l.Value(3))
+	v, words := Volume{Source: l.Text(), Target: l.Value(1), Name: l.Value(2), SubPath: l.Value(4)}, strings.Fields(l.Value(3))
 	for i, word := range strings.Fields(volumeWords) {
 		*v.switches()[i] = slices.Contains(words, word)
 	}

@@ -42,15 +42,19 @@ type Content struct {
 // when it returns, whichever process copied it; see placer. When the root has nothing there,
 // or another start is faster, nothing happens.
 func (d *Dir) Fill(volume string, c Content) error {
-	f := filler{volumes: placer{d, c.ID}}
-	if c.IDs != 0 {
-		f.base, f.count = c.IDs, IDsPerContainer
-	}
 	scratch := d.Container(c.Name) + "/" + fillName
 	if strings.HasPrefix(volume, d.PoolDir()+"/") { // that is another file system
 		scratch = filepath.Join(filepath.Dir(volume), ".fill."+c.Name)
 	}
-	return f.fillVolume(c.Root, c.Path, volume, scratch)
+	return d.filler(c).fillVolume(c.Root, c.Path, volume, scratch)
+}
+
+func (d *Dir) filler(c Content) filler {
+	f := filler{volumes: placer{d, c.ID}}
+	if c.IDs != 0 {
+		f.base, f.count = c.IDs, IDsPerContainer
+	}
+	return f
 }
 
 // fillVolume is Fill. scratch is where the content is put together, on the same file

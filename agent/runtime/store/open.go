@@ -16,7 +16,11 @@ const openAttempts = 1000
 // EAGAIN when anything on the machine was renamed or mounted meanwhile, which is always
 // the case where many containers start.
 func OpenIn(root int, file string, flags uint64) (fd int, err error) {
-	how := &unix.OpenHow{Flags: flags | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS}
+	return openResolved(root, file, flags, unix.RESOLVE_IN_ROOT)
+}
+
+func openResolved(root int, file string, flags, resolve uint64) (fd int, err error) {
+	how := &unix.OpenHow{Flags: flags | unix.O_CLOEXEC, Resolve: resolve | unix.RESOLVE_NO_MAGICLINKS}
 	for range openAttempts {
 		fd, err = unix.Openat2(root, strings.TrimPrefix(file, "/"), how)
 		if err != unix.EAGAIN && err != unix.EINTR {

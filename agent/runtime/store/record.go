@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"time"
@@ -66,6 +67,7 @@ type Details struct {
 // Volume binds a directory or file of the machine into the container.
 type Volume struct {
 	Source   string // absolute
+	SubPath  string // the part of Source that is mounted, relative; only [OpenSubPath] may resolve it
 	Target   string // absolute
 	ReadOnly bool
 	NoExec   bool
@@ -86,6 +88,8 @@ func (v Volume) Flag() string {
 	switch {
 	case v.OfImage:
 		return "the image's volume " + v.Target
+	case v.SubPath != "":
+		return "--mount=source=" + cmp.Or(v.Name, v.Source) + ",subpath=" + v.SubPath + ",target=" + v.Target
 	case v.Made:
 		return "--volume=" + v.Target
 	case v.Name != "":
