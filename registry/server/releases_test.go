@@ -107,3 +107,29 @@ func TestRelease_Digests(t *testing.T) {
 		}
 	}
 }
+
+func TestRelease_KeepsANetworkThatOtherSetsUse(t *testing.T) {
+	r := newRig(t)
+	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Software: "2", OverlaySoftware: "2"})
+	r.mustSubmit("[Network]\nDriver=overlay\n", api.TargetLaunched, "proxy-network.service")
+	r.mustSubmit("[Container]\nImage=app\nNetwork=proxy.network\n", api.TargetLaunched, "blog.service", "shop.service")
+	for name, set := range map[unit.Name]string{"proxy-network.service": "blog", "blog.service": "blog", "shop.service": "shop"} {
+		r.change(api.Change{Name: name, Set: set})
+	}
+	try := func(c *api.Client) [2]error {
+		_, removed := api.DryRunReleaseCall.At("blog").Do(r.ctx, c, releaseOf("blog.service", "[Container]\nImage=app\nUserNS=auto\n"))
+		_, destroyed := api.DestroySetCall.At("blog").Do(r.ctx, c, api.None{})
+		return [2]error{removed, destroyed}
+	}
+	for c, named := range map[*api.Client]bool{r.client: true, r.deployer("blog"): false} {
+		for _, err := range try(c) {
+			if api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), "proxy.network") || strings.Contains(err.Error(), "shop") != named {
+				t.Errorf("got %v; want a refusal (naming the other set: %v)", err, named)
+			}
+		}
+	}
+	r.change(api.Change{Name: "shop.service", Target: api.TargetLoaded})
+	if errs := try(r.client); errs != [2]error{} {
+		t.Errorf("after the other set's unit has stopped: %v", errs)
+	}
+}

@@ -162,6 +162,9 @@ func (h handlers) plan(r *route.Request, set, id string, in api.ReleaseRequest, 
 	if p.Checked, err = h.Check(r, snapshot, request, dry); err != nil {
 		return p, err
 	}
+	if err := checkNetworks(snapshot, r.Caller, set, request.Changes); err != nil {
+		return p, err
+	}
 	p.led = snapshot.Leader != ""
 	wanted, versions := make([]sets.Wanted, len(in.Units)), map[unit.Name]*registry.UnitVersion{}
 	for i, u := range in.Units {

@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,7 +32,11 @@ func (h handlers) dryRunDestroy(r *route.Request, set string, _ api.None) (*api.
 	if _, released := p.View.Get(registry.SetKey(set)); !released && len(names) == 0 {
 		return nil, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
 	}
-	if err := h.checkDetached(r, set); err != nil {
+	whole, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(checkDetached(whole, r.Caller, set), checkNetworks(whole, r.Caller, set, destruction(names))); err != nil {
 		return nil, err
 	}
 	out := leftBehind(p, set, names)
@@ -40,13 +45,9 @@ func (h handlers) dryRunDestroy(r *route.Request, set string, _ api.None) (*api.
 }
 
 // checkDetached refuses a deployer's destruction of a set if it would leave instances running.
-func (h handlers) checkDetached(r *route.Request, set string) error {
-	if !r.Caller.IsDeployer() {
+func checkDetached(whole *status.Snapshot, caller route.Caller, set string) error {
+	if !caller.IsDeployer() {
 		return nil
-	}
-	whole, err := h.Recent(r.Context())
-	if err != nil {
-		return err
 	}
 	names := withInstances(whole, set)
 	if i := slices.IndexFunc(names, scope.New(whole.View, []string{set}).Detached); i >= 0 {
@@ -73,17 +74,20 @@ func (h handlers) destroy(r *route.Request, set string, _ api.None) (*api.Destro
 		r.Audit.Add("set", set)
 	}
 	for some := range slices.Chunk(names, api.ChangesMax) {
-		a := api.Apply{Why: api.ReasonOf(r.Header)}
-		for _, name := range some {
-			a.Changes = append(a.Changes, api.Change{Name: name, Target: api.TargetGone})
-		}
-		applied, err := h.Apply(r, a)
+		applied, err := h.Apply(r, api.Apply{Why: api.ReasonOf(r.Header), Changes: destruction(some)})
 		if err != nil {
 			return nil, err
 		}
 		out.Units = append(out.Units, applied.Units...)
 	}
 	return out, nil
+}
+
+func destruction(names []unit.Name) (changes []api.Change) {
+	for _, name := range names {
+		changes = append(changes, api.Change{Name: name, Target: api.TargetGone})
+	}
+	return changes
 }
 
 // withInstances returns a set's units, sorted, with the instances of its templates that scale or
