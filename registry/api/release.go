@@ -158,7 +158,8 @@ type ReleaseRequest struct {
 	JobTimeout time.Duration     `json:"jobTimeoutNanoseconds,omitempty"` // 0: the default
 	// Basis is the state from which the request was planned: see [Basis]. In any other state
 	// the request is refused. To only join a release under way, it is that release's ID. Empty: no condition.
-	Basis string `json:"basis,omitempty"`
+	Basis         string   `json:"basis,omitempty"`
+	AssumeSecrets []string `json:"assumeSecrets,omitempty"` // as in Apply
 }
 
 // ReleaseUnit is one unit of a release.

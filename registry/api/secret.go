@@ -91,6 +91,8 @@ type SecretResult struct {
 	Name     string `json:"name"`
 	Revision uint64 `json:"revision"`
 	Changed  bool   `json:"changed"` // false if it already had this value
+	// OldUnits name the secret and lack this revision. Only StoreSecretsCall and its dry run list them.
+	OldUnits []unit.Name `json:"oldUnits,omitempty"`
 }
 
 // UnitSecretsRequest is sent by a machine, for a unit that is assigned to it.

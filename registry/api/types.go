@@ -196,6 +196,8 @@ type Apply struct {
 	// AllowUnknown turns sections and keys that systemd would ignore into notes;
 	// otherwise they are refused.
 	AllowUnknown bool `json:"allowUnknown,omitempty"`
+	// AssumeSecrets are secrets that a dry run takes to be set in the units' set. Other calls ignore them.
+	AssumeSecrets []string `json:"assumeSecrets,omitempty"`
 
 	Since registry.Revision `json:"-"` // like WithSince, which takes precedence; 0: no condition
 	// OnTrial is set only by the server: the new revisions of secrets that are taken back if one of

@@ -67,7 +67,7 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 	case confine.Unit, confine.VolumeFile, confine.NetworkFile:
 		return l.judgeUnit(m, need)
 	case confine.Secret:
-		if registry.Lookup[registry.Secret](l.view, registry.SecretKey(need.Name)).GetSet() == m.Set {
+		if l.assumed[need.Name] || registry.Lookup[registry.Secret](l.view, registry.SecretKey(need.Name)).GetSet() == m.Set {
 			return "", ""
 		}
 		return fmt.Sprintf("the set %s has no secret %s", m.Set, need.Name), fmt.Sprintf("set it first: clusterctl secret set --set %s %s", m.Set, need.Name)

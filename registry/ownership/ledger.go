@@ -25,6 +25,7 @@ type Ledger struct {
 	view     registry.View
 	changed  map[unit.Name]Member
 	detached map[unit.Name]bool            // see Detach
+	assumed  map[string]bool               // see AssumeSecrets
 	holders  map[confine.Claim][]string    // the sets that use each; nil until it is needed
 	volumes  map[confine.Claim][]string    // the same for volumes alone, which is cheaper to find
 	copies   map[string]bool               // the volumes that machines have; nil until it is needed
@@ -43,6 +44,9 @@ func New(view registry.View, changed []Member) *Ledger {
 // Detach notes that a member is an operator's instance of a template of its set. It may name
 // other instances of the set's templates that have no set.
 func (l *Ledger) Detach(name unit.Name) { l.detached[name] = true }
+
+// AssumeSecrets makes these secrets count as those of any member's set. It is for dry runs only.
+func (l *Ledger) AssumeSecrets(names map[string]bool) { l.assumed = names }
 
 // member returns a unit as it will be; its Text is nil if there will be none.
 func (l *Ledger) member(name unit.Name) Member {

@@ -42,7 +42,9 @@ func (h Applier) Check(r *route.Request, p *status.Snapshot, a api.Apply, dry bo
 	if err != nil {
 		return Checked{}, err
 	}
-	want.hidesSecrets = dry && !r.Caller.Operates()
+	if dry {
+		want.markDry(r.Caller)
+	}
 	steps, err := h.prepare(r.Context(), want, p, r.Caller)
 	if err != nil {
 		return Checked{}, err

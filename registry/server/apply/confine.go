@@ -95,6 +95,7 @@ func (c *changeSet) confine(view registry.View, steps []step, caller route.Calle
 		}
 		if ledger == nil {
 			ledger = ownership.New(view, c.members(view, steps))
+			ledger.AssumeSecrets(c.assumed)
 		}
 		m := c.member(view, *s)
 		guards, ops := ledger.ClaimVolumes(m)
@@ -210,7 +211,7 @@ func (c *changeSet) judge(view registry.View, ledger *ownership.Ledger, m owners
 		return refused
 	}
 	for _, secret := range status.SecretsIn(m.Name, m.Text) {
-		if record.GetSecrets()[secret] == 0 {
+		if record.GetSecrets()[secret] == 0 && !c.assumed[secret] {
 			refused = append(refused, unit.SyntaxError{File: string(m.Name), What: "this version takes the secret " + secret + " from the machine", Fix: "apply a changed file"})
 		}
 	}

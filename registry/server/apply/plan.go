@@ -34,7 +34,8 @@ type changeSet struct {
 	renewed      map[unit.Name]bool        // the templates that take the latest pushes
 	unpinnable   map[string]bool           // see noteUnpinnable
 	secretSizes  secrets.Sizes
-	hidesSecrets bool // the caller may learn nothing about secrets, so their sizes are not checked
+	hidesSecrets bool            // the caller may learn nothing about secrets, so their sizes are not checked
+	assumed      map[string]bool // in a dry run, the secrets of AssumeSecrets
 }
 
 // checkApply refuses what is wrong regardless of what the registry holds.

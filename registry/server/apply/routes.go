@@ -70,7 +70,7 @@ func (h Applier) dryRun(r *route.Request, a api.Apply) (*api.DryRun, error) {
 	if err != nil {
 		return nil, err
 	}
-	want.hidesSecrets = !r.Caller.Operates()
+	want.markDry(r.Caller)
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, &commitError{0, len(a.Changes), err}

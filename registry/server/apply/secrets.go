@@ -7,17 +7,31 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
+// markDry prepares the checks of secrets for a dry run.
+func (c *changeSet) markDry(caller route.Caller) {
+	c.hidesSecrets, c.assumed = !caller.Operates(), map[string]bool{}
+	for _, name := range c.AssumeSecrets {
+		c.assumed[name] = true
+	}
+}
+
 // resolveSecrets says which revisions of its secrets the unit has after a change. They
 // stay with its version: a new text takes the current ones, and so does a change that asks
-// for them.
+// for them. An instance that takes its template's text takes its revisions, too: the current ones
+// may be those of a release that has failed, or has been rolled back.
 func (c *changeSet) resolveSecrets(p *status.Snapshot, change api.Change, old, next *registry.Unit, s *step) error {
 	newText := next.File != old.GetFile() || old.GetTarget() == registry.Target_GONE
 	if !newText && !change.NewSecrets {
 		return nil
+	}
+	var inherited map[string]uint64
+	if template := p.Template(change.Name); change.File == "" && !change.NewSecrets && template.GetFile() == next.File {
+		inherited = template.GetSecrets()
 	}
 	next.Secrets = nil
 	for _, name := range status.SecretsIn(change.Name, c.text(p.View, unit.Hash(next.File))) {
@@ -42,7 +56,7 @@ func (c *changeSet) resolveSecrets(p *status.Snapshot, change api.Change, old, n
 		if next.Secrets == nil {
 			next.Secrets = map[string]uint64{}
 		}
-		next.Secrets[name] = registry.CurrentRevision(r)
+		next.Secrets[name] = cmp.Or(inherited[name], registry.CurrentRevision(r))
 	}
 	return nil
 }

@@ -196,7 +196,7 @@ func (h handlers) plan(r *route.Request, set, id string, in api.ReleaseRequest, 
 
 // applyOf returns the changes that would have the release's result at once.
 func applyOf(p *status.Snapshot, set string, in api.ReleaseRequest) api.Apply {
-	a := api.Apply{Files: map[unit.Hash][]byte{}, Why: in.Why, AllowUnknown: in.AllowUnknown}
+	a := api.Apply{Files: map[unit.Hash][]byte{}, Why: in.Why, AllowUnknown: in.AllowUnknown, AssumeSecrets: in.AssumeSecrets}
 	maps.Copy(a.Files, in.Files)
 	named := make(map[unit.Name]bool, len(in.Units))
 	for _, u := range in.Units {

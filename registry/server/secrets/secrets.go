@@ -35,6 +35,8 @@ func Routes(e, seen *route.Env, w *route.Writer, authority *pki.Authority, write
 		route.Status(seen, api.SecretsCall, status.AnswerSecrets),
 		route.JSON(api.SetSecretCall, h.setSecret),
 		route.JSON(api.SetSecretsCall, h.setSecrets),
+		route.JSON(api.StoreSecretsCall, h.storeSecrets),
+		route.JSON(api.DryRunStoreSecretsCall, h.dryRunStoreSecrets),
 		route.Action(api.RemoveSecretCall, h.removeSecret),
 		route.JSON(api.UnitSecretsCall, h.unitSecrets),
 	}

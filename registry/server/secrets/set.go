@@ -40,7 +40,7 @@ func (h handlers) setSecrets(r *route.Request, given api.SecretValues) (*api.Sec
 	all := strings.Join(names, ", ")
 	var t transaction
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
-		t, err = planValues(p, box, r.Caller, given)
+		t, err = planValues(p, box, r.Caller, given, nil)
 		return t.guards, t.ops, err
 	}); err != nil {
 		return nil, fmt.Errorf("set secret %s: %w", all, err)
@@ -96,8 +96,8 @@ type transaction struct {
 }
 
 // planValues says what has to be written to give secrets these values; nothing for those that
-// already have them.
-func planValues(p *status.Snapshot, box *secret.Box, caller route.Caller, given api.SecretValues) (t transaction, err error) {
+// already have them. A secret in earlier goes back to that revision, which has the value.
+func planValues(p *status.Snapshot, box *secret.Box, caller route.Caller, given api.SecretValues, earlier map[string]uint64) (t transaction, err error) {
 	own := newOwnership(p, caller, given.Set)
 	for _, v := range given.Secrets {
 		key := registry.SecretKey(v.Name)
@@ -116,6 +116,11 @@ func planValues(p *status.Snapshot, box *secret.Box, caller route.Caller, given 
 		current := registry.CurrentRevision(old)
 		if present, err := openSecret(p.View, box, v.Name, current); err == nil && bytes.Equal(present, v.Text) {
 			t.answer.Secrets = append(t.answer.Secrets, api.SecretResult{Name: v.Name, Revision: current})
+			continue
+		}
+		if revision := earlier[v.Name]; revision != 0 {
+			t.ops = append(t.ops, registry.Op{Key: key, Value: registry.Encode(backTo(old, revision, caller))})
+			t.answer.Secrets = append(t.answer.Secrets, api.SecretResult{Name: v.Name, Revision: revision, Changed: true})
 			continue
 		}
 		next, unneeded := nextRecord(p, v.Name, old, registry.OpsMin/len(given.Secrets)-2)
