@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
@@ -97,6 +98,9 @@ systemctl cat writes them.`,
 		if err := a.build(cmd.Context()); err != nil {
 			return err
 		}
+		if err := a.provide(cmd.Context()); err != nil {
+			return err
+		}
 		return a.locate(a.send(cmd.Context(), wait))
 	})
 	return cmd
@@ -155,14 +159,15 @@ func filesToApply(paths []unitfile.Argument, stdin string) ([]unitfile.Source, e
 // application is one run of apply: it reads what package deploy needs for its plan, shows
 // the plan, and sends it.
 type application struct {
-	p       *cli.Program
-	client  *api.Client
-	env     *unitfile.Environment
-	images  map[string]string // of --image, by unit
-	sources map[*deploy.Text]unitfile.Source
-	plan    deploy.Plan
-	diffs   map[unit.Name]string // how a changed unit's text differs
-	request api.Apply
+	p         *cli.Program
+	client    *api.Client
+	env       *unitfile.Environment
+	images    map[string]string // of --image, by unit
+	sources   map[*deploy.Text]unitfile.Source
+	plan      deploy.Plan
+	diffs     map[unit.Name]string // how a changed unit's text differs
+	request   api.Apply
+	provision provision.Plan
 	releaser
 	building
 }
@@ -212,6 +217,9 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := a.planBuilds(ctx, builds, set, cluster); err != nil {
 		return err
 	}
+	if err := a.planProvision(ctx, set, cluster); err != nil {
+		return err
+	}
 	if a.plan, err = deploy.NewPlan(set, cluster); err != nil {
 		return err
 	}
@@ -227,12 +235,13 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 		return err
 	}
 	a.foresee(ctx)
-	return nil
+	return a.planSeeds(ctx, cluster)
 }
 
 // foresee adds to the plan which units would move, or find no machine.
 func (a *application) foresee(ctx context.Context) {
 	if scenario := a.plan.Scenario(); len(scenario.Add) > 0 {
+		a.provision.AddNetworks(&scenario)
 		if prospect, err := a.client.Simulate(ctx, scenario); err == nil {
 			a.plan.Foresee(&prospect)
 		} else {
@@ -345,12 +354,16 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	a.p.WarnEach(a.plan.RequiredOneshots())
 	a.noteRelease()
 	a.p.WarnEach(a.plan.LostOrderings())
+	a.p.NoteAll(a.provision.Notes)
 	switch {
-	case !a.hasWork():
+	case a.provision.HasWork() && yes && !dry: // what is provided would outlast a refusal
+		_, err := a.check(ctx)
+		return err != nil, err
+	case !a.hasWork() && !a.provision.HasWork():
 		return dry, nil // the result of an earlier start may still be to come
 	case yes && !dry:
 		return false, nil
-	case len(a.due) == 0 && a.joins(ctx) && (!dry || len(a.request.Changes) == 0):
+	case len(a.due) == 0 && !a.provision.HasWork() && a.joins(ctx) && (!dry || len(a.request.Changes) == 0):
 		return dry, nil
 	case !dry && !output.IsTerminal(os.Stdin):
 		return false, cli.UsageError("apply: there is no terminal to ask for confirmation; check the plan with --dry-run, then add --yes")
@@ -373,6 +386,7 @@ func (a *application) print() {
 	for _, b := range a.due {
 		fmt.Fprintf(out, "%-9s %s (%s, for %s, with %s)\n", "build", b.Path, b.Tag, a.architecture, b.Builder)
 	}
+	a.provision.Print(out)
 	counts := map[deploy.Action]int{}
 	for _, s := range a.plan {
 		counts[s.Action]++
@@ -409,7 +423,7 @@ func (a *application) print() {
 // warnOfUnsetSecrets names the secrets that affected units need and nobody has set, once for
 // all instances of a template. The cluster is asked only if the units name any.
 func (a *application) warnOfUnsetSecrets(ctx context.Context) {
-	has := sync.OnceValues(func() (needs, error) { return lookUpNeeds(ctx, a.client) })
+	has := sync.OnceValues(func() (needs, error) { return a.lookUpProvided(ctx) })
 	var warnings []string
 	for _, s := range a.plan {
 		if s.Text == nil || s.Action == deploy.Keep && s.Effect == deploy.NoEffect || len(a.source(s).Secrets()) == 0 {

@@ -68,7 +68,7 @@ func (a *application) pin() {
 
 func (a *application) releaseRequest() api.ReleaseRequest {
 	return api.ReleaseRequest{Units: a.plan.Units(), Files: a.request.Files, Why: a.request.Why, AllowUnknown: a.request.AllowUnknown,
-		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis}
+		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis, AssumeSecrets: a.request.AssumeSecrets}
 }
 
 // joins reports whether the release that is under way is the plan's own, so that there is nothing

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -22,6 +23,7 @@ import (
 type Environment struct {
 	As     string
 	Images map[string]string // by unit, as the user named it; set by Check
+	Needs  provision.Needs   // what the units need besides their files; set by List
 
 	images []string
 	layers unitdir.Layers
