@@ -2,12 +2,12 @@ package unitcmd
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -27,7 +27,7 @@ import (
 func NewApply(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply DIRECTORY|FILE|-...",
-		Short: "Make the cluster match a directory of unit files",
+		Short: "Make the cluster match a directory of unit files, or a compose file",
 		Long: `Make the cluster match a directory of unit files. New units are started, changed
 ones restarted, and those whose file is gone are destroyed. First the command shows
 what it would do, and asks.
@@ -49,6 +49,9 @@ A unit that a timer, socket or path among the files starts is not started direct
 neither is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. Templates
 are only submitted.
 
+A compose file, or a directory with a compose.yaml and no units, is a set that is named
+after its project. See clusterctl help compose.
+
 The image of a .build file is built here, with docker, podman or buildah, and pushed into
 the set, unless the cluster has it from the same files. Units get the latest push of
 their images.
@@ -56,6 +59,7 @@ their images.
 With -, files come from standard input, each after a line such as "# web.service", as
 systemctl cat writes them.`,
 		Example: `  clusterctl apply ./shop
+  clusterctl apply compose.yaml
   clusterctl apply --dry-run ./shop     exits 8 when there would be changes
   clusterctl apply --yes -m "release 7" ./shop
   clusterctl apply --as shop-staging --image web=registry.example/shop:1.4.2 ./shop ./staging`,
@@ -76,7 +80,7 @@ systemctl cat writes them.`,
 		if err := unitfile.CheckName("apply", *stdin, args); err != nil {
 			return err
 		}
-		target, err := chooseSet(cmd, env, *set, args)
+		target, err := chooseSet(p, cmd, env, *set, args)
 		if err != nil {
 			return err
 		}
@@ -86,6 +90,11 @@ systemctl cat writes them.`,
 		}
 		a := &application{p: p, client: client, env: env, images: env.Images, request: api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: *allow, Why: *why}}
 		a.jobTimeout, a.rebuild = *jobTimeout, *rebuild
+		if env.Compose.IsFound() {
+			if target, err = a.readProject(cmd.Context()); err != nil {
+				return err
+			}
+		}
 		if err := a.readSet(cmd.Context(), target.Name); err != nil {
 			return err
 		}
@@ -253,10 +262,7 @@ func (a *application) foresee(ctx context.Context) {
 // planFile returns a local file as package deploy takes it.
 func planFile(d unitfile.Source) deploy.File {
 	f := deploy.NewFile(d.Name, d.File, d.Text)
-	f.Locate = func(line int) string {
-		file, there := d.Origin.At(line)
-		return fmt.Sprintf("%s:%d", cmp.Or(file, d.File), there)
-	}
+	f.Locate = d.Position
 	return f
 }
 
@@ -383,6 +389,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 // print prints the steps that do something, and the totals.
 func (a *application) print() {
 	out := bufio.NewWriter(a.p.Stdout)
+	printDecisions(out, a.env.Compose.Project)
 	for _, b := range a.due {
 		fmt.Fprintf(out, "%-9s %s (%s, for %s, with %s)\n", "build", b.Path, b.Tag, a.architecture, b.Builder)
 	}
@@ -447,6 +454,10 @@ func (a *application) noteUnplanned(applied api.Applied) {
 		}
 	}
 	applied.Notes = slices.DeleteFunc(applied.Notes, func(note string) bool { return shown[note] })
+	if a.env.Compose.IsFound() {
+		sources := a.sourcesByName()
+		applied.Notes = cli.Unique(output.Map(applied.Notes, func(note string) string { return a.env.LocateLine(note, sources) }), strings.Clone)
+	}
 	noteApplied(a.p, applied, nil)
 }
 

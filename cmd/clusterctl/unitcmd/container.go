@@ -20,31 +20,6 @@ import (
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 
-// NewConvert builds the command convert.
-func NewConvert(p *cli.Program) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "convert -- docker run [FLAG...] IMAGE [COMMAND...]",
-		Short: "Turn a docker run or podman run command line into a unit",
-		Long: `Turn a docker run or podman run command line into a unit with a [Container] section, and
-print it. The command line may be given as words or as one argument in quotes. Notes on
-standard error say what was left out. Nothing is sent to the cluster.`,
-		Example: `  clusterctl convert -- docker run -d --name web --net host nginx > web.container
-  clusterctl convert 'docker run -d --restart always --name web --net host nginx'`,
-	}
-	cmd.Args = cli.ArgsAtLeast(1, "no command line given")
-	cmd.Flags().SetInterspersed(false)
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		text, notes, err := container.Convert(args)
-		fmt.Fprint(p.Stdout, text)
-		p.NoteAll(notes)
-		if err != nil {
-			return cli.Failure(api.ExitUsage, "%v", err)
-		}
-		return nil
-	}
-	return cmd
-}
-
 // addContainerFlags adds the flags of docker run and keeps what they say in given, in
 // docker's words. The help lists those that are useful in a unit; the others are left
 // out of the unit, or refused, with a short reason.

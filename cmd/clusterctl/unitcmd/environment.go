@@ -14,13 +14,15 @@ import (
 
 // chooseSet checks apply's flags for an environment, and returns the set without its files.
 // given is the value of --set.
-func chooseSet(cmd *cobra.Command, env *unitfile.Environment, given string, args []string) (deploy.Set, error) {
-	if err := env.Check(cmd, args); err != nil {
+func chooseSet(p *cli.Program, cmd *cobra.Command, env *unitfile.Environment, given string, args []string) (deploy.Set, error) {
+	if err := env.Check(p, cmd, given, args); err != nil {
 		return deploy.Set{}, err
 	}
 	switch {
 	case env.As != "" && given != "":
 		return deploy.Set{}, cli.UsageError("apply: --as names the set, too; take --set out")
+	case env.Compose.IsFound(): // the project says
+		return deploy.Set{}, nil
 	case env.As != "" && !slices.ContainsFunc(args, unitdir.IsDirectory):
 		return deploy.Set{}, cli.UsageError("apply: --as replaces a whole set, so single files would remove its other units; give the directory")
 	case env.As != "":
@@ -35,9 +37,13 @@ func (a *application) locate(err error) error {
 	if err == nil {
 		return nil
 	}
+	return a.env.Locate(err, a.sourcesByName())
+}
+
+func (a *application) sourcesByName() map[unit.Name]unitfile.Source {
 	byName := map[unit.Name]unitfile.Source{}
 	for _, d := range a.sources {
 		byName[d.Name] = d
 	}
-	return a.env.Locate(err, byName)
+	return byName
 }

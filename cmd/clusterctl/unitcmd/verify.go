@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -56,6 +57,8 @@ machine doesn't have is only a warning. The exit code is 2 if a file has an erro
 For a deployer, and with --set, each line that a deployer may not use is named, and the
 exit code is 5: see clusterctl help confinement.
 
+A compose file has one result, whose findings name its keys.
+
 With --as and --image, the files are checked as apply would send them.
 
 With -, files come from standard input, as with submit.`,
@@ -80,7 +83,15 @@ With -, files come from standard input, as with submit.`,
 		if err := unitfile.CheckName("verify", *stdin, args); err != nil {
 			return err
 		}
-		files, err := filesToVerify(p, cmd, env, args, *stdin)
+		if err := env.Check(p, cmd, *set, args); err != nil {
+			return err
+		}
+		if env.Compose.IsFound() {
+			if err := readToVerify(cmd.Context(), p, &env.Compose, *offline); err != nil {
+				return err
+			}
+		}
+		files, err := filesToVerify(p, env, args, *stdin)
 		if err != nil {
 			return err
 		}
@@ -101,10 +112,16 @@ With -, files come from standard input, as with submit.`,
 			verifyConfinedAlone(files, results)
 			p.Note("clusterctl: note: with --offline, it is not checked whether names, volumes, secrets and ports are those of the set")
 		}
-		if !*offline {
+		if !*offline && (!env.Compose.IsFound() || len(env.Compose.Project.Errors) == 0) {
 			request := api.VerifyRequest{Machine: registry.MachineID(*machine), AllowUnknown: *allow}
-			if err := verifyInCluster(cmd.Context(), p, request, *set, files, results); err != nil {
+			if err := verifyInCluster(cmd.Context(), p, request, *set, env.Needs, files, results); err != nil {
 				return err
+			}
+		}
+		if env.Compose.IsFound() {
+			results = asProject(&env.Compose, results)
+			if *format == "" && results[0].OK {
+				printDecisions(p.Stderr, env.Compose.Project)
 			}
 		}
 		return showVerified(p, results, *format == "json")
@@ -119,7 +136,7 @@ func verifyOrder(sources []unitfile.Source) error {
 }
 
 // verifyInCluster adds what only the cluster and its machines can find.
-func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequest, set string, files []unitfile.Source, results []*verified) error {
+func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequest, set string, provided provision.Needs, files []unitfile.Source, results []*verified) error {
 	client, err := p.Client()
 	if err != nil {
 		return err
@@ -136,6 +153,9 @@ func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequ
 		return err
 	}
 	if has, err := lookUpNeeds(ctx, client); err == nil { // an older cluster has neither
+		for _, s := range provided.Secrets {
+			has.secrets = append(has.secrets, api.Secret{Name: s.Name})
+		}
 		for i, d := range files {
 			if slices.ContainsFunc(results[i].Findings, func(f finding) bool { return f.Refused }) {
 				continue // the advice is for operators
@@ -148,10 +168,7 @@ func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequ
 	return nil
 }
 
-func filesToVerify(p *cli.Program, cmd *cobra.Command, env *unitfile.Environment, args []string, stdin string) ([]unitfile.Source, error) {
-	if err := env.Check(cmd, args); err != nil {
-		return nil, err
-	}
+func filesToVerify(p *cli.Program, env *unitfile.Environment, args []string, stdin string) ([]unitfile.Source, error) {
 	paths, _, err := env.List(p, "verify", args, nil)
 	if err != nil {
 		return nil, err

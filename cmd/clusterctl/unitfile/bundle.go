@@ -37,7 +37,7 @@ func (d *Source) withFiles() error {
 	if len(named) == 0 {
 		return nil
 	}
-	root, done, err := d.layers.Files(d.File)
+	root, done, err := d.files()
 	if err != nil {
 		return err
 	}
@@ -61,6 +61,14 @@ func (d *Source) withFiles() error {
 		return fmt.Errorf("with the names of its files it has %d bytes; a unit file has at most %d", len(d.Text), unit.FileMax)
 	}
 	return nil
+}
+
+// files opens the directory that the unit's paths begin in.
+func (d Source) files() (_ fs.FS, done func(), _ error) {
+	if d.made != nil {
+		return d.made.files, func() {}, nil
+	}
+	return d.layers.Files(d.File)
 }
 
 // collection is what comes with one unit.
@@ -190,6 +198,9 @@ func (d *Source) checkBundled(c *collection, n container.BundledFile) {
 
 // bundledPath is the path by which the user knows a file that travels with the unit.
 func (d Source) bundledPath(name string) string {
+	if d.made != nil {
+		return filepath.Join(filepath.Dir(d.made.composeFile), name)
+	}
 	for _, dir := range d.layers.Beside(d.File) {
 		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
 			return filepath.Join(dir, name)

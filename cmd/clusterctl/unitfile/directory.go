@@ -26,6 +26,7 @@ type Argument struct {
 	InDirectory bool
 
 	layers unitdir.Layers // that the file is in
+	source *Source        // of a compose file
 }
 
 // ListDirectories replaces each directory by its unit files, and names the files that it
@@ -56,7 +57,9 @@ func ListDirectories(p *cli.Program, verb string, args []string, member func(uni
 	}
 	listing, err = unitdir.List(paths, verb == "apply" || verb == "verify", member) // only these read Instances=
 	noteSkipped(p, listing, passed)
-	if err != nil {
+	if i := slices.IndexFunc(paths, IsCompose); err != nil && i >= 0 && verb != "apply" && verb != "verify" {
+		return nil, listing, refuseCompose(verb, paths[i])
+	} else if err != nil {
 		return nil, listing, cli.UsageError("%s %v", verb, err)
 	}
 	for _, arg := range given {
@@ -126,13 +129,31 @@ func (d *Source) warn(e unit.SyntaxError) {
 
 // at says which file a line of the unit's text comes from, and its line number there.
 func (d Source) at(line int) (file string, there int) {
+	if d.made != nil {
+		return d.made.At(line).String(), 0
+	}
 	file, there = d.Origin.At(line)
 	return cmp.Or(file, d.File), there
 }
 
+// Position names the origin of a line of the unit's text.
+func (d Source) Position(line int) string {
+	file, there := d.at(line)
+	if d.made != nil {
+		return file
+	}
+	return fmt.Sprintf("%s:%d", file, there)
+}
+
 // locate turns a problem in the unit's text into one in the file that the line comes from.
 func (d Source) locate(e unit.SyntaxError) unit.SyntaxError {
-	e.File, e.Line = d.at(e.Line)
+	if e.File, e.Line = d.at(e.Line); d.made != nil {
+		e.What = lineReference.ReplaceAllStringFunc(withoutKey(e.What), func(reference string) string {
+			n, _ := strconv.Atoi(strings.TrimPrefix(reference, "line "))
+			return d.made.At(n).Key
+		})
+		return e
+	}
 	e.What = lineReference.ReplaceAllStringFunc(e.What, func(reference string) string {
 		n, _ := strconv.Atoi(strings.TrimPrefix(reference, "line "))
 		file, there := d.at(n)
@@ -157,6 +178,9 @@ func (d Source) LocateMessage(message string) string {
 	line, err := strconv.Atoi(number)
 	if err != nil {
 		return d.File + ":" + message
+	}
+	if d.made != nil {
+		return new(d.locate(unit.SyntaxError{Line: line, What: strings.TrimSpace(rest)})).Error()
 	}
 	e := d.locate(unit.SyntaxError{Line: line, What: rest})
 	return fmt.Sprintf("%s:%d:%s", e.File, e.Line, e.What)

@@ -21,9 +21,10 @@ import (
 // Environment is how one copy of a directory differs from its files: --as with its overlay
 // directories, and --image. The zero Environment changes nothing.
 type Environment struct {
-	As     string
-	Images map[string]string // by unit, as the user named it; set by Check
-	Needs  provision.Needs   // what the units need besides their files; set by List
+	As      string
+	Images  map[string]string // by unit, as the user named it; set by Check
+	Needs   provision.Needs   // what the units need besides their files; set by List
+	Compose Compose
 
 	images []string
 	layers unitdir.Layers
@@ -34,11 +35,13 @@ func AddEnvironment(cmd *cobra.Command) *Environment {
 	e := &Environment{}
 	cmd.Flags().StringVar(&e.As, "as", "", "name of a separate copy, which prefixes its units, volumes, networks and secrets; further directories are overlays")
 	cmd.Flags().StringArrayVar(&e.images, "image", nil, "UNIT=IMAGE: replace that unit's image, in every unit that has the same one; can be repeated")
+	e.Compose.AddFlags(cmd)
 	return e
 }
 
-// Check reads the flags, and finds the overlays among the arguments.
-func (e *Environment) Check(cmd *cobra.Command, args []string) error {
+// Check reads the flags, and finds the compose files or the overlays among the arguments. set is
+// the value of --set.
+func (e *Environment) Check(p *cli.Program, cmd *cobra.Command, set string, args []string) error {
 	verb := cmd.Name()
 	for _, given := range e.images {
 		name, image, _ := strings.Cut(given, "=")
@@ -56,14 +59,11 @@ func (e *Environment) Check(cmd *cobra.Command, args []string) error {
 		}
 		e.Images[name] = image
 	}
-	if !cmd.Flags().Changed("as") { // an empty variable in a script must not deploy production
-		return nil
-	}
-	if err := scope.Check(e.As); err != nil {
+	if err := scope.Check(e.As); err != nil && cmd.Flags().Changed("as") { // an empty variable in a script must not deploy production
 		return cli.UsageError("%s: --as=%q can't be a name: %v; write one such as shop-staging", verb, e.As, err)
 	}
-	if !slices.ContainsFunc(args, unitdir.IsDirectory) {
-		return nil
+	if err := e.Compose.Find(p, verb, args, set, e.As); err != nil || e.Compose.IsFound() || e.As == "" || !slices.ContainsFunc(args, unitdir.IsDirectory) {
+		return err
 	}
 	for _, arg := range args {
 		if _, err := os.Stat(arg); err != nil && arg != "-" {
@@ -80,6 +80,14 @@ func (e *Environment) Check(cmd *cobra.Command, args []string) error {
 
 // List is [ListDirectories], with the overlays.
 func (e *Environment) List(p *cli.Program, verb string, args []string, member func(unit.Name) bool) (all []Argument, listing unitdir.Listing, err error) {
+	if e.Compose.IsFound() {
+		sources, err := e.Compose.Sources()
+		for i := range sources {
+			all = append(all, Argument{source: &sources[i]})
+		}
+		e.Needs = e.Compose.Project.Needs
+		return all, listing, err
+	}
 	if renamed := member; e.As != "" && member != nil {
 		member = func(name unit.Name) bool { return renamed(unit.Name(scope.Name(e.As, string(name)))) }
 	}
@@ -111,7 +119,11 @@ func (e *Environment) ShortName(name unit.Name) unit.Name {
 
 // Change returns the units with their new images and names.
 func (e *Environment) Change(verb string, sources []Source) ([]Source, error) {
-	if e.As == "" && len(e.Images) == 0 {
+	as, images := e.As, e.Images
+	if e.Compose.IsFound() { // its units have their names already
+		as, images = "", e.Compose.byUnit(e.Images)
+	}
+	if as == "" && len(images) == 0 {
 		return sources, nil
 	}
 	var errs []error
@@ -125,11 +137,11 @@ func (e *Environment) Change(verb string, sources []Source) ([]Source, error) {
 	if err := cli.JoinDistinct(errs); err != nil {
 		return nil, err
 	}
-	files, err := rename.Images(e.Images, files)
+	files, err := rename.Images(images, files)
 	if err != nil {
 		return nil, cli.UsageError("%s: %v", verb, err)
 	}
-	if e.As != "" {
+	if as != "" {
 		var problems []rename.Problem
 		files, problems = rename.As(e.As, files)
 		for _, problem := range problems {
@@ -139,7 +151,7 @@ func (e *Environment) Change(verb string, sources []Source) ([]Source, error) {
 	}
 	changed := slices.Clone(sources)
 	for i, f := range files {
-		changed[i].Name, changed[i].Text, changed[i].as = f.Name, f.Text, e.As
+		changed[i].Name, changed[i].Text, changed[i].as = f.Name, f.Text, as
 	}
 	return changed, cli.JoinDistinct(errs)
 }
@@ -152,7 +164,7 @@ func (e *Environment) Locate(err error, sources map[unit.Name]Source) error {
 	}
 	lines := strings.Split(problem.Message, "\n")
 	for i, line := range lines {
-		lines[i] = e.locateLine(line, sources)
+		lines[i] = e.LocateLine(line, sources)
 	}
 	located := *problem
 	if located.Message = strings.Join(lines, "\n"); located.Message == problem.Message {
@@ -161,14 +173,15 @@ func (e *Environment) Locate(err error, sources map[unit.Name]Source) error {
 	return &located
 }
 
-func (e *Environment) locateLine(line string, sources map[unit.Name]Source) string {
+// LocateLine is Locate for one line, such as a note.
+func (e *Environment) LocateLine(line string, sources map[unit.Name]Source) string {
 	name, rest, _ := strings.Cut(line, ":")
 	d, known := sources[unit.Name(name)]
 	if template, isInstance := unit.Name(name).Template(); !known && isInstance {
 		d, known = sources[template]
 	}
 	// Without a line, only a renamed unit needs its file's name.
-	if !known || e.As == "" && strings.IndexAny(rest, "0123456789") != 0 {
+	if !known || e.As == "" && d.made == nil && strings.IndexAny(rest, "0123456789") != 0 {
 		return line
 	}
 	return d.LocateMessage(rest)

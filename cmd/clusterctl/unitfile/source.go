@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -47,6 +48,7 @@ type Source struct {
 	InDirectory bool
 
 	layers unitdir.Layers // that its file is in
+	made   *made          // nil unless it comes from a compose file
 	as     string         // the set whose prefix Name and Text have got; empty: none
 }
 
@@ -57,6 +59,9 @@ func readIn(layers unitdir.Layers, verb, arg string) (Source, error) {
 	d := Source{layers: layers, Arg: arg, dir: filepath.Dir(arg), path: strings.Contains(arg, "/")}
 	if arg == "" {
 		return d, cli.UsageError("%s: the name of a unit is empty; give one, such as web.service", verb)
+	}
+	if compose.IsFile(arg) && exists(arg) {
+		return d, refuseCompose(verb, arg)
 	}
 	name, err := unitdir.UnitOf(filepath.Base(arg))
 	if err != nil {
@@ -93,6 +98,9 @@ func ReadFiles(verb, arg, stdin, wanted string) ([]Source, error) {
 // ReadFiles is the function [ReadFiles], with the overlays of the file's directory.
 func (a Argument) ReadFiles(verb, stdin, wanted string) ([]Source, error) {
 	arg := a.Arg
+	if a.source != nil {
+		return []Source{*a.source}, nil
+	}
 	if arg == "-" {
 		return ReadStream(verb, stdin, os.Stdin)
 	}

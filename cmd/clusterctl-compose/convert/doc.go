@@ -1,0 +1,9 @@
+// Package convert turns a compose project into Quadlet units.
+//
+// A service's keys become the flags that docker would get, and package container writes the lines
+// for those, so a flag means the same here as in clusterctl run. Each line remembers its key. A key
+// that nothing here takes is named in a warning, also one that a later compose-go adds.
+//
+// It leaves loading to package model, paths beside the file to package paths, proxies' labels to
+// package routes, and checking the units to clusterctl.
+package convert

@@ -1,0 +1,129 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/suggest"
+)
+
+const extension = "x-cluster"
+
+// pathKeys are the keys of x-cluster that [X-Cluster] does not have.
+var pathKeys = map[string]paths.Kind{"Volumes": paths.Volume, "Files": paths.Files}
+
+// extensionOf returns the lines of the x-cluster below a key, whose values are scalars or lists of them.
+func (p *project) extensionOf(extensions types.Extensions, key ...string) (lines []line) {
+	given, ok := extensions[extension].(map[string]any)
+	if key = append(key, extension); !ok && extensions[extension] != nil {
+		p.fail(p.At(key...), "it is not a mapping", "write for example {Copies: 2}")
+	}
+	names := slices.Collect(maps.Keys(pathKeys))
+	for _, spec := range unit.OptionKeys() {
+		names = append(names, spec.Name)
+	}
+	for _, written := range slices.Sorted(maps.Keys(given)) {
+		at := p.At(append(key, written)...)
+		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, strings.ReplaceAll(written, "_", "")) })
+		if i < 0 || names[i] == scope.KeyName {
+			fix := "see clusterctl help units"
+			if best := suggest.Word(written, slices.Values(names)); best != "" && i < 0 {
+				fix = "did you mean " + best + "?"
+			}
+			p.fail(at, "x-cluster has no such key", fix)
+			continue
+		}
+		values, isList := given[written].([]any)
+		if !isList {
+			values = []any{given[written]}
+		}
+		for _, value := range values {
+			text := ""
+			switch value.(type) {
+			case nil:
+			case map[string]any, []any:
+				text = "\n"
+			default:
+				text = strings.TrimSpace(fmt.Sprint(value))
+			}
+			if strings.ContainsAny(text, "\r\n\x00") || strings.HasSuffix(text, `\`) {
+				p.fail(at, "a value is not a text of one line", "write it as in [X-Cluster], or a list of such values")
+				continue
+			}
+			lines = append(lines, line{container.Assignment{Section: cluster, Key: names[i], Value: text}, at})
+		}
+	}
+	return lines
+}
+
+func (s *service) readExtension() { s.cluster = s.p.extensionOf(s.Extensions, "services", s.Name) }
+
+// extends says whether x-cluster has a key.
+func (s *service) extends(key string) bool {
+	return slices.ContainsFunc(s.cluster, func(l line) bool { return l.Key == key })
+}
+
+// inherit takes the keys of a volume's x-cluster that the service does not have.
+func (s *service) inherit(volume string) {
+	lines := s.p.extensionOf(s.p.Volumes[volume].Extensions, "volumes", volume)
+	for _, l := range lines {
+		if l.Key == "Instances" || l.Key == "Global" {
+			s.p.fail(l.place, "it is not for a volume", "write it in the service")
+		}
+	}
+	s.cluster = append(s.cluster, slices.DeleteFunc(lines, func(l line) bool { return s.extends(l.Key) })...)
+}
+
+// forcePaths notes what x-cluster says about paths beside the file.
+func (s *service) forcePaths(project paths.Project) {
+	for _, l := range s.cluster {
+		switch kind, name := pathKeys[l.Key], path.Clean(l.Value); {
+		case kind == "":
+		case project.Uses[name] == nil:
+			s.p.fail(l.place, "no service mounts "+l.Value+" from beside the compose file", "write the path as it stands in volumes, such as ./data")
+		case cmp.Or(project.Forced[name], kind) != kind:
+			s.p.fail(l.place, l.Value+" is in both Volumes and Files", "keep one of them")
+		default:
+			project.Forced[name] = kind
+		}
+	}
+}
+
+// applyExtension puts the keys of x-cluster in the place of those that the service has got otherwise.
+func (s *service) applyExtension() {
+	for _, l := range s.cluster {
+		if l.Key != "MachineMetadata" || l.Value == "" { // conditions add up
+			s.drop(cluster, l.Key)
+		}
+	}
+	for _, l := range s.cluster {
+		if slices.Contains([]string{"MachineOf", "After", "Conflicts", "Replaces"}, l.Key) {
+			l.Value = s.p.unitsOf(l.Value)
+		}
+		if pathKeys[l.Key] == "" && l.Value != "" {
+			s.lines = append(s.lines, l)
+		}
+	}
+}
+
+// unitsOf replaces the names of services in a list by those of their units.
+func (p *project) unitsOf(list string) string {
+	var units []string
+	for word := range strings.FieldsSeq(list) {
+		if s := p.service(strings.TrimSuffix(word, ".service")); s != nil {
+			word = strings.Join(s.names(), ".service ") + ".service"
+		}
+		units = append(units, word)
+	}
+	return strings.Join(units, " ")
+}

@@ -1,0 +1,208 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// allMounts returns the service's mounts with those of volumes_from. A volume that only binds a
+// path is that path, and an anonymous one gets a name, because compose keeps it over updates.
+func (s *service) allMounts(from []string) (all []types.ServiceVolumeConfig) {
+	for _, v := range s.Volumes {
+		v.Target = path.Clean(v.Target)
+		options := s.p.Volumes[v.Source].DriverOpts
+		switch bound := slices.ContainsFunc(strings.Split(options["o"], ","), func(o string) bool { return o == "bind" || o == "rbind" }); {
+		case v.Type != types.VolumeTypeVolume:
+		case bound && options["device"] != "":
+			s.inherit(v.Source)
+			v = types.ServiceVolumeConfig{Type: types.VolumeTypeBind, Source: options["device"], Target: v.Target, ReadOnly: v.ReadOnly}
+		case v.Source == "" && s.replicas <= 1:
+			v.Source = anonymous + s.Name + "." + paths.Slug(strings.TrimPrefix(v.Target, "/"))
+		}
+		all = append(all, v)
+	}
+	for _, source := range s.VolumesFrom {
+		name, mode, _ := strings.Cut(source, ":")
+		other := s.p.service(name)
+		if other == nil {
+			s.p.fail(s.item("volumes_from", source), source+" is not a service of this project", "mount its volumes by their names, with external: true")
+			continue
+		}
+		if slices.Contains(from, name) {
+			continue
+		}
+		for _, v := range other.allMounts(append(from, s.Name)) {
+			if v.ReadOnly = v.ReadOnly || mode == "ro"; v.Type != types.VolumeTypeTmpfs && !slices.ContainsFunc(all, func(own types.ServiceVolumeConfig) bool { return own.Target == v.Target }) {
+				all = append(all, v)
+			}
+		}
+	}
+	return all
+}
+
+// anonymous begins the key that an anonymous volume gets. No key of the file has a slash.
+const anonymous = "/"
+
+func (s *service) mounts() {
+	mounts := s.withInner(s.allMounts(nil))
+	s.mountPoints(mounts)
+	for _, v := range mounts {
+		at := s.item("volumes", v.Target)
+		s.mountOptions(at, v)
+		switch name, beside := besideFile(v); {
+		case beside:
+			s.mountBeside(at, name, v)
+		case v.Type == types.VolumeTypeBind:
+			s.hostPath(at, s.p.Abs(v.Source), v)
+		case v.Type == types.VolumeTypeVolume:
+			s.volume(at, s.namedVolume(v.Source), v)
+		case v.Type == types.VolumeTypeTmpfs && v.Tmpfs != nil:
+			s.mount(at, v, option("tmpfs-size", number(v.Tmpfs.Size)), option("tmpfs-mode", strings.TrimPrefix(fmt.Sprintf("%o", v.Tmpfs.Mode), "0")))
+		case v.Type == types.VolumeTypeImage && v.Image != nil:
+			s.mount(at, v, option("source", v.Source), option("subpath", v.Image.SubPath))
+		default:
+			s.mount(at, v, option("source", v.Source))
+		}
+	}
+	s.each("tmpfs", "tmpfs", s.Tmpfs...)
+	s.each("shm_size", "shm-size", number(s.ShmSize))
+	if s.ReadOnly {
+		s.flags(s.at("read_only"), "read-only", "read-only-tmpfs=false")
+	}
+}
+
+func (s *service) mountOptions(at compose.Place, v types.ServiceVolumeConfig) {
+	if v.Bind != nil && v.Bind.SELinux != "" {
+		s.p.warn(at, "the options z and Z have no effect", "SELinux labels are not used")
+	}
+	for _, key := range slices.Concat(otherKeys(v.Bind, "selinux propagation create_host_path"), otherKeys(v.Volume, "nocopy subpath"), otherKeys(v, "type source target read_only bind volume tmpfs image")) {
+		s.p.warn(at, "the option "+key+" has no effect", "remove it")
+	}
+}
+
+func option(name, value string) string {
+	if value == "" {
+		return ""
+	}
+	return name + "=" + value
+}
+
+// mount adds a mount in the long form. Empty options are left out.
+func (s *service) mount(at compose.Place, v types.ServiceVolumeConfig, options ...string) {
+	if options = slices.Concat([]string{"type=" + v.Type}, options, []string{"target=" + v.Target}); v.ReadOnly {
+		options = append(options, "readonly")
+	}
+	s.flags(at, "mount="+strings.Join(slices.DeleteFunc(options, func(o string) bool { return o == "" }), ","))
+}
+
+// bind adds a mount in the short form, if its paths allow that.
+func (s *service) bind(at compose.Place, source string, v types.ServiceVolumeConfig, options ...string) {
+	if v.Bind != nil && v.Bind.Propagation != "" {
+		options = append(options, v.Bind.Propagation)
+	}
+	if v.ReadOnly {
+		options = append(options, "ro")
+	}
+	if strings.Contains(source+v.Target, ":") {
+		s.p.fail(at, "a path with a colon can't be mounted", "rename it")
+	}
+	s.flags(at, "volume="+strings.TrimSuffix(source+":"+v.Target+":"+strings.Join(options, ","), ":"))
+}
+
+// volume mounts a named volume, or an anonymous one.
+func (s *service) volume(at compose.Place, name string, v types.ServiceVolumeConfig) {
+	if name != "" {
+		s.volumes = append(s.volumes, name)
+	}
+	v.Type, v.Bind, v.Volume = types.VolumeTypeVolume, nil, cmp.Or(v.Volume, &types.ServiceVolumeVolume{})
+	switch {
+	case name == "" || v.Volume.Subpath != "":
+		s.mount(at, v, option("source", name), option("volume-subpath", v.Volume.Subpath), map[bool]string{true: "volume-nocopy"}[v.Volume.NoCopy])
+	case v.Volume.NoCopy:
+		s.bind(at, name, v, "nocopy")
+	default:
+		s.bind(at, name, v)
+	}
+}
+
+// namedVolume returns what a unit calls the volume of a key.
+func (s *service) namedVolume(key string) string {
+	if short, ok := strings.CutPrefix(key, anonymous); ok {
+		return s.p.Name + "_service." + short
+	} else if key == "" {
+		return ""
+	}
+	c, at := s.p.Volumes[key], s.p.At("volumes", key)
+	s.inherit(key)
+	for _, other := range otherKeys(c, "name external driver driver_opts") {
+		s.p.noEffect(s.p.At("volumes", key, other), "")
+	}
+	if c.External {
+		s.p.external(at, c.Name)
+		return c.Name
+	}
+	if c.Driver != "" && c.Driver != "local" {
+		s.p.fail(s.p.At("volumes", key, "driver"), "there are no volume plugins", "remove it, and write x-cluster: {Copies: 2} for data that survives its machine, or mount the storage on the machines and bind its path")
+	}
+	name := s.p.own(c.Name)
+	if len(c.DriverOpts) == 0 {
+		return name
+	}
+	t := &text{place: at}
+	t.set(at, "Volume", "VolumeName", words(name))
+	for _, option := range slices.Sorted(maps.Keys(c.DriverOpts)) {
+		at := s.p.At("volumes", key, "driver_opts", option)
+		if setting, known := map[string]string{"type": "Type", "device": "Device", "o": "Options"}[option]; !known {
+			s.p.noEffect(at, "")
+		} else if value := c.DriverOpts[option]; strings.ContainsAny(value, "\r\n\\") {
+			s.p.fail(at, "it has a line break or a backslash", "write it on one line, with slashes")
+		} else {
+			t.set(at, "Volume", setting, container.Literal(value))
+			s.shownIn(key, "driver_opts", value)
+		}
+	}
+	file := s.p.Name + "_" + key + ".volume"
+	s.p.add(file, "", t)
+	return file
+}
+
+// external says what docker would refuse: a volume that should exist, and does not.
+func (p *project) external(at compose.Place, name string) {
+	if p.request.Volumes != nil && !slices.Contains(p.request.Volumes, name) {
+		p.warn(at, "the cluster has no volume "+name+", so it begins empty", "to bring its data, first run clusterctl volume import "+name+" --machine MACHINE")
+	}
+}
+
+// hostPath mounts a path of the machine.
+func (s *service) hostPath(at compose.Place, source string, v types.ServiceVolumeConfig) {
+	if err := run.CheckSource(source); err != nil {
+		s.refuseSource(at, source, err)
+		return
+	}
+	s.bind(at, source, v)
+	top, _, _ := strings.Cut(source[1:], "/")
+	if top == "proc" || top == "sys" {
+		return
+	}
+	// With this line nsrun creates a missing directory, as docker does; that is no help for the machine's own files.
+	if v.Bind != nil && bool(v.Bind.CreateHostPath) && top != "etc" && top != "dev" {
+		s.set(at, "Unit", "RequiresMountsFor", container.Quote(strings.ReplaceAll(source, "%", "%%")))
+	}
+	if !s.global {
+		s.set(at, cluster, "HostPath", container.Quote(strings.ReplaceAll(source, "%", "%%")))
+	}
+	if strings.HasPrefix(v.Source, "~") {
+		s.p.warn(at, v.Source+" is "+source+" on the machine, after your home directory here", "write the path itself")
+	}
+}

@@ -1,0 +1,228 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
+)
+
+// network is what has become of a network of the file.
+type network struct {
+	name    string // for Network=
+	overlay bool
+	bridge  bool // of one machine, since members have fixed addresses
+}
+
+// network converts a network at its first use.
+func (p *project) network(key string) network {
+	if n, known := p.networks[key]; known {
+		return n
+	}
+	c, at := p.Networks[key], p.At("networks", key)
+	if slices.Contains([]string{"host", "none", "bridge"}, c.Name) { // docker's own
+		return network{name: c.Name}
+	}
+	if !slices.Contains([]string{"", "bridge", "overlay"}, c.Driver) {
+		p.fail(p.At("networks", key, "driver"), "there are no "+c.Driver+" networks", "use network_mode: host, or ports with a floating address: x-cluster: {Address: 192.0.2.53/24}")
+	}
+	// Other projects name a network that has name: as external, so it must outlive this one.
+	shared := bool(c.External) || p.own(c.Name) != p.Name+"_"+key && !p.request.Separate
+	n, known := network{name: c.Name + ".network", bridge: !shared && p.hasFixedAddresses(key)}, "name external driver internal attachable"
+	if n.overlay = !n.bridge; !shared {
+		n.name = p.own(c.Name) + ".network"
+	}
+	t := &text{place: at}
+	if n.overlay {
+		t.set(at, "Network", "Driver", "overlay")
+	} else {
+		known += " ipam enable_ipv6"
+		p.bridge(t, key, c)
+	}
+	if c.Internal {
+		t.set(at, "Network", "Internal", "yes")
+	}
+	for _, other := range otherKeys(c, known) {
+		p.noEffect(p.At("networks", key, other), map[string]string{"ipam": "the cluster chooses the addresses", "enable_ipv6": "overlay networks have IPv4 only"}[other])
+	}
+	if name, ok := container.ServiceName(n.name); !ok || name.IsTemplate() || unit.Network(n.name).Service() != name {
+		p.fail(at, fmt.Sprintf("%q can't be the name of a network", c.Name), "use letters, digits, - and _")
+	} else if !shared {
+		p.add(n.name, "", t)
+	} else if !slices.ContainsFunc(p.out.Needs.Networks, func(other provision.Network) bool { return other.Unit == name }) {
+		p.out.Needs.Networks = append(p.out.Needs.Networks, provision.Network{Unit: name, Text: t.unit("", "").Text})
+	}
+	p.networks[key] = n
+	return n
+}
+
+func (p *project) hasFixedAddresses(key string) bool {
+	return slices.ContainsFunc(p.services, func(s *service) bool {
+		member := s.Networks[key]
+		return member != nil && member.Ipv4Address+member.Ipv6Address != ""
+	})
+}
+
+// bridge writes a network whose members have fixed addresses, which an overlay network can't give.
+func (p *project) bridge(t *text, key string, c types.NetworkConfig) {
+	p.decide("network", "%s is a bridge, since services have fixed addresses on it; they all run on one machine", key)
+	t.set(t.place, "Network", "Driver", "bridge")
+	for _, pool := range c.Ipam.Config {
+		for _, setting := range [][2]string{{"Subnet", pool.Subnet}, {"Gateway", pool.Gateway}, {"IPRange", pool.IPRange}} {
+			if setting[1] != "" {
+				t.set(p.At("networks", key, "ipam"), "Network", setting[0], words(setting[1]))
+			}
+		}
+	}
+	if c.EnableIPv6 != nil && *c.EnableIPv6 {
+		t.set(p.At("networks", key, "enable_ipv6"), "Network", "IPv6", "yes")
+	}
+}
+
+// isOnOverlay says whether the service has joined an overlay network.
+func (s *service) isOnOverlay() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(s.Networks)), func(key string) bool { return s.p.networks[key].overlay })
+}
+
+func (s *service) network() {
+	at, mode := s.at("network_mode"), s.NetworkMode
+	other, joins := strings.CutPrefix(mode, types.ServicePrefix)
+	if name, ok := strings.CutPrefix(mode, types.ContainerPrefix); ok {
+		if i := slices.IndexFunc(s.p.services, func(o *service) bool { return o.ContainerName == name }); i >= 0 {
+			other, joins = s.p.services[i].Name, true
+		} else {
+			s.p.fail(at, "no service of this project has the container_name "+name, "put both into one project, and write service:NAME")
+			return
+		}
+	}
+	if joins {
+		s.flags(at, "network="+s.host(at, other)+container.Suffix)
+	} else if mode != "" {
+		s.flags(at, "network="+mode)
+	}
+	named := s.join()
+	if s.ContainerName != "" && !named {
+		s.p.noEffect(s.at("container_name"), "it is a name on a network, and the service is on none")
+	}
+	s.each("hostname", "hostname", strings.Trim(s.Hostname+"."+s.DomainName, "."))
+	if s.Hostname == "" && s.DomainName != "" {
+		s.drop(container.Section, "HostName")
+		s.p.noEffect(s.at("domainname"), "it needs hostname")
+	}
+	if joins {
+		for _, key := range otherKeys(s.ServiceConfig, "") {
+			if slices.Contains(strings.Fields("ports expose extra_hosts dns dns_opt dns_search mac_address"), key) {
+				s.p.noEffect(s.at(key), "the network belongs to "+other+", so write it there")
+			}
+		}
+		return
+	}
+	s.each("mac_address", "mac-address", s.MacAddress)
+	s.each("extra_hosts", "add-host", slices.Sorted(slices.Values(s.ExtraHosts.AsList(":")))...)
+	if s.isOnOverlay() && len(s.DNS) > 0 {
+		s.p.noEffect(s.at("dns"), "on an overlay network, the cluster's name server asks those of the machine")
+	} else {
+		s.each("dns", "dns", s.DNS...)
+	}
+	s.each("dns_opt", "dns-option", s.DNSOpts...)
+	s.each("dns_search", "dns-search", s.DNSSearch...)
+	s.each("expose", "expose", s.Expose...)
+	s.ports()
+}
+
+// join adds the service's networks, and says whether it has a name on one.
+func (s *service) join() (named bool) {
+	members := map[string]types.ServiceNetworkConfig{}
+	for key, member := range s.Networks {
+		members[key] = *cmp.Or(member, &types.ServiceNetworkConfig{})
+	}
+	// The first network answers a name, and on a shared one other projects may have the same names.
+	shared := func(key string) int {
+		return map[bool]int{true: 1}[s.p.Networks[key].Name != s.p.Name+"_"+key]
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(members), func(a, b string) int {
+		return cmp.Or(members[b].GatewayPriority-members[a].GatewayPriority, members[b].Priority-members[a].Priority, shared(a)-shared(b), strings.Compare(a, b))
+	}) {
+		n, member, known := s.p.network(key), members[key], "aliases priority gw_priority use_service_name_alias"
+		var options []string
+		if n.overlay || n.bridge {
+			named = true
+			for _, alias := range s.aliases(member) {
+				options = append(options, "alias="+alias)
+			}
+		}
+		if n.bridge {
+			known += " ipv4_address ipv6_address mac_address"
+			options = slices.DeleteFunc(append(options, option("ip", member.Ipv4Address), option("ip6", member.Ipv6Address), option("mac", member.MacAddress)), func(o string) bool { return o == "" })
+		}
+		s.flags(s.at("networks", key), "network="+strings.TrimSuffix(n.name+":"+strings.Join(options, ","), ":"))
+		for _, other := range otherKeys(member, known) {
+			s.p.noEffect(s.at("networks", key, other), map[string]string{"ipv4_address": "on a shared network, use the service's name, whose address never changes"}[other])
+		}
+	}
+	return named
+}
+
+// aliases returns the names by which docker's other containers would find the service.
+func (s *service) aliases(member types.ServiceNetworkConfig) (names []string) {
+	all := slices.Concat([]string{s.Name, s.ContainerName}, member.Aliases)
+	if member.UseServiceNameAlias != nil && !*member.UseServiceNameAlias {
+		all = all[1:]
+	}
+	if s.ContainerName == "" && s.replicas == 1 {
+		all = append(all, s.p.Name+"-"+s.Name+"-1")
+	}
+	for _, other := range s.p.services {
+		for _, link := range other.Links {
+			if target, alias, _ := strings.Cut(link, ":"); target == s.Name {
+				all = append(all, alias)
+			}
+		}
+	}
+	for _, name := range all {
+		if name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (s *service) ports() {
+	if len(s.Ports) > 0 && (s.NetworkMode == "host" || s.NetworkMode == "none") {
+		s.p.noEffect(s.at("ports"), "network_mode is "+s.NetworkMode)
+		return
+	}
+	// compose-go has taken ranges apart, and a unit has no room for 10,000 lines.
+	for ports := s.Ports; len(ports) > 0; {
+		first, n := ports[0], 1
+		outside, err := strconv.Atoi(first.Published)
+		for ; err == nil && n < len(ports); n++ {
+			if next := ports[n]; next.HostIP != first.HostIP || next.Protocol != first.Protocol || next.Target != first.Target+uint32(n) || next.Published != strconv.Itoa(outside+n) {
+				break
+			}
+		}
+		from, to := strings.TrimPrefix(first.Published, "0"), strconv.Itoa(int(first.Target))
+		at := s.item("ports", to)
+		if n > 1 {
+			from, to = fmt.Sprintf("%d-%d", outside, outside+n-1), fmt.Sprintf("%d-%d", first.Target, ports[n-1].Target)
+		}
+		address := first.HostIP
+		if strings.Contains(address, ":") {
+			address = "[" + address + "]"
+		}
+		s.flags(at, "publish="+strings.TrimLeft(address+":"+from+":", ":")+strings.TrimSuffix(to+"/"+cmp.Or(first.Protocol, "tcp"), "/tcp"))
+		if ip, err := netip.ParseAddr(first.HostIP); err == nil && !ip.IsUnspecified() && !ip.IsLoopback() && !s.extends("MachineID") && !s.extends("Address") {
+			s.p.warn(at, "only the machine with the address "+first.HostIP+" can publish this port", "leave the address out, or add MachineID or Address to x-cluster")
+		}
+		ports = ports[n:]
+	}
+}

@@ -1,0 +1,121 @@
+package convert
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/model"
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/unit/scope"
+)
+
+// project is one conversion.
+type project struct {
+	*model.Model
+	report
+	request compose.Request
+	out     compose.Project
+
+	services []*service // by name
+	networks map[string]network
+	paths    map[string]*paths.Path
+	files    map[string]compose.File
+}
+
+// Project converts the files of a request.
+func Project(ctx context.Context, r compose.Request) *compose.Project {
+	m, err := model.Load(ctx, r)
+	p := &project{Model: m, request: r, networks: map[string]network{}, files: map[string]compose.File{}}
+	if m != nil {
+		p.out.Warnings = m.Warnings
+	}
+	if err != nil {
+		p.out.Errors = strings.Split(err.Error(), "\n")
+		return &p.out
+	}
+	p.out.Name = m.Name
+	p.topLevel()
+	for _, name := range m.ServiceNames() {
+		p.services = append(p.services, p.newService(m.Services[name]))
+	}
+	p.decidePaths()
+	for _, s := range p.services {
+		s.mounts()
+		s.shape()
+	}
+	for _, s := range p.services {
+		s.convert()
+	}
+	p.routes()
+	for _, s := range p.services {
+		s.finish()
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.files)) {
+		p.out.Files = append(p.out.Files, p.files[name])
+	}
+	p.out.Warnings, p.out.Errors = append(p.out.Warnings, p.warnings.lines()...), p.errors.lines()
+	return &p.out
+}
+
+func (p *project) topLevel() {
+	if len(p.Name) > scope.NameMax {
+		p.fail(p.At("name"), fmt.Sprintf("the project's name has %d bytes, and may have %d", len(p.Name), scope.NameMax), "write a shorter name:, or give --set NAME")
+	}
+	if len(p.Services) == 0 && len(p.DisabledServices) > 0 {
+		p.fail(p.At("services"), "every service belongs to a profile", "choose one with --profile NAME")
+	} else if len(p.Services) == 0 {
+		p.fail(p.At("services"), "there is no service", "write one; to remove a project, use clusterctl destroy --set")
+	}
+	if len(p.Jobs) > 0 {
+		p.fail(p.At("jobs"), "jobs are not supported", "write a service with deploy.mode: replicated-job, or a timer unit")
+	}
+	if _, given := p.Extensions[extension]; given {
+		p.noEffect(p.At(extension), "write it in a service or a volume")
+	}
+	for _, profile := range p.request.Profiles {
+		if all := p.AllServices(); profile != "*" && !slices.Contains(all.GetProfiles(), profile) {
+			p.fail(p.At("services"), "no service has the profile "+profile, "correct --profile")
+		}
+	}
+}
+
+func (p *project) service(name string) *service {
+	if i := slices.IndexFunc(p.services, func(s *service) bool { return s.Name == name }); i >= 0 {
+		return p.services[i]
+	}
+	return nil
+}
+
+// decide adds a line to the plan.
+func (p *project) decide(kind, format string, args ...any) {
+	if d := (compose.Decision{Kind: kind, Text: fmt.Sprintf(format, args...)}); !slices.Contains(p.out.Plan, d) {
+		p.out.Plan = append(p.out.Plan, d)
+	}
+}
+
+// own returns the name of a volume or network that the project creates. One with name: is the same
+// in every project, except in a separate copy.
+func (p *project) own(name string) string {
+	if p.request.Separate && !strings.HasPrefix(name, p.Name+"_") {
+		return p.Name + "_" + name
+	}
+	return name
+}
+
+// add adds a unit to the project.
+func (p *project) add(file, service string, t *text) {
+	if slices.ContainsFunc(p.out.Units, func(u compose.Unit) bool { return u.File == file }) {
+		if service != "" {
+			p.fail(t.place, "another service has a unit of the same name", "rename one of them")
+		}
+		return
+	}
+	if p.request.Separate && !strings.HasSuffix(file, ".build") {
+		t.set(t.place, cluster, scope.KeyName, p.Name)
+	}
+	p.out.Units = append(p.out.Units, t.unit(file, service))
+}

@@ -1,0 +1,101 @@
+package convert
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/routes"
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+)
+
+// routes gives the services the routes that their labels ask a proxy for.
+func (p *project) routes() {
+	var seen []routes.Service
+	for _, s := range p.services {
+		labels := maps.Collect(maps.All(s.Labels))
+		maps.Copy(labels, s.Deploy.Labels)
+		seen = append(seen, routes.Service{Name: s.Name, Labels: labels, Variables: s.Environment.ToMapping()})
+		if slices.ContainsFunc(slices.Collect(maps.Keys(s.Deploy.Labels)), func(key string) bool { return !strings.HasPrefix(key, "traefik.") && !strings.HasPrefix(key, "caddy") }) {
+			p.noEffect(s.at("deploy.labels"), "only those of Traefik and Caddy are read")
+		}
+	}
+	wishes := routes.Read(seen)
+	for i, w := range wishes {
+		s := p.service(w.Service)
+		wishes[i].Port, wishes[i].Obstacle = cmp.Or(w.Port, s.lowestPort()), cmp.Or(w.Obstacle, s.unroutable(w))
+	}
+	routes.Withhold(wishes)
+	for _, w := range wishes {
+		p.service(w.Service).route(w, wishes)
+	}
+}
+
+// unroutable says why the ingress can't serve a wish; empty if it can.
+func (s *service) unroutable(w routes.Wish) string {
+	switch {
+	case w.Route.Host.IsWildcard() && !s.extends("RouteCertificate"):
+		return "a wildcard needs RouteCertificate in x-cluster"
+	case s.job:
+		return "the service is a job"
+	case strings.Contains(s.NetworkMode, ":"):
+		return "the network belongs to another service, so the route must be that one's"
+	case !s.isOnOverlay() && s.NetworkMode != "host" && !slices.ContainsFunc(s.Ports, func(p types.ServicePortConfig) bool {
+		return p.Target == uint32(cmp.Or(w.Port, s.lowestPort())) && !strings.HasPrefix(p.HostIP, "127.")
+	}):
+		return "the service is on no overlay network, and does not publish the port"
+	}
+	return ""
+}
+
+// lowestPort is the one that Traefik would choose; 0 if only the image names ports.
+func (s *service) lowestPort() uint16 {
+	var ports []uint16
+	for _, p := range s.Ports {
+		if p.Protocol != "udp" {
+			ports = append(ports, uint16(p.Target))
+		}
+	}
+	for _, text := range s.Expose {
+		if n, err := strconv.ParseUint(strings.TrimSuffix(text, "/tcp"), 10, 16); err == nil {
+			ports = append(ports, uint16(n))
+		}
+	}
+	if len(ports) == 0 {
+		return 0
+	}
+	return slices.Min(ports)
+}
+
+func (s *service) route(w routes.Wish, all []routes.Wish) {
+	at := s.placeOfWish(w.Key)
+	switch {
+	case s.extends("Route"): // the user has decided
+	case w.Obstacle == "":
+		if !slices.ContainsFunc(s.lines, func(l line) bool { return l.Key == "Route" && l.Value == w.Route.String() }) {
+			s.set(at, cluster, "Route", w.Route.String())
+		}
+		if w.Port != 0 && !s.has(cluster, "RoutePort") {
+			s.set(at, cluster, "RoutePort", strconv.Itoa(int(w.Port)))
+		}
+		s.p.decide("route", "https://%s leads to %s", w.Route, s.Name)
+	case slices.ContainsFunc(all, func(other routes.Wish) bool { return other.Obstacle == "" && other.Route == w.Route }):
+		s.p.noEffect(at, "the ingress redirects plain HTTP to HTTPS")
+	default:
+		s.p.decide("no route", "%s of %s is not published", w.Name(), s.Name)
+		s.p.warn(at, w.Name()+" is not published: "+w.Obstacle, "to publish it as it is, write Route and RoutePort in x-cluster")
+	}
+}
+
+func (s *service) placeOfWish(key string) compose.Place {
+	if _, given := s.Deploy.Labels[key]; given {
+		return s.at("deploy.labels", key)
+	} else if _, given := s.Labels[key]; given {
+		return s.at("labels", key)
+	}
+	return s.at("environment", key)
+}

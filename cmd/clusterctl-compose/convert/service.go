@@ -1,0 +1,177 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/suggest"
+)
+
+// service is one service on its way to a unit.
+type service struct {
+	types.ServiceConfig
+	text
+	p *project
+
+	stem     string   // of its units' names
+	cluster  []line   // of x-cluster
+	volumes  []string // named ones that it mounts
+	replicas int
+	global   bool
+	job      bool
+	// numbered says that its replicas are separate units, because they share a volume. The instances
+	// of a template would have one on each machine.
+	numbered bool
+}
+
+func (p *project) newService(c types.ServiceConfig) *service {
+	s := &service{ServiceConfig: c, p: p, stem: p.Name + "-" + strings.ReplaceAll(c.Name, ".", "-")}
+	s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
+	s.place = s.at()
+	s.set(s.place, "Unit", "Description", c.Name+" of "+p.Name)
+	s.readExtension()
+	s.count()
+	return s
+}
+
+// at is the place of one of the service's keys, whose parts may be joined by dots.
+func (s *service) at(key ...string) compose.Place {
+	if len(key) > 0 {
+		key = slices.Concat(strings.Split(key[0], "."), key[1:])
+	}
+	return s.p.At(slices.Concat([]string{"services", s.Name}, key)...)
+}
+
+// item is the place of the item of a list that contains a text.
+func (s *service) item(key, text string) compose.Place {
+	return s.p.Item(text, slices.Concat([]string{"services", s.Name}, strings.Split(key, "."))...)
+}
+
+// flags adds the lines for flags of docker run, each written as name=value.
+func (s *service) flags(at compose.Place, flags ...string) {
+	for i := range flags {
+		flags[i] = "--" + flags[i]
+	}
+	assignments, notes, err := container.Assignments(flags...)
+	for _, a := range assignments {
+		s.lines = append(s.lines, line{a, at})
+	}
+	for _, note := range notes {
+		s.p.noEffect(at, note)
+	}
+	if err != nil {
+		what, fix := suggest.Split(err)
+		_, what, _ = strings.Cut(what, ": ") // the flag's name
+		s.p.fail(at, what, cmp.Or(fix, "remove it"))
+	}
+}
+
+// each adds a flag for each value of a key that is not empty.
+func (s *service) each(key, flag string, values ...string) {
+	for _, value := range values {
+		if value != "" {
+			s.flags(s.item(key, value), flag+"="+value)
+		}
+	}
+}
+
+// pairs adds a flag for each entry of a mapping.
+func (s *service) pairs(key, flag string, values map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		s.flags(s.at(key, name), flag+"="+name+"="+values[name])
+	}
+}
+
+// number is empty for 0, which compose-go does not tell from a missing key.
+func number[T ~int64 | ~uint16 | ~float32](n T) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprint(n)
+}
+
+// convertedKeys are the keys of a service that some part of this package takes care of.
+const convertedKeys = `name profiles extends deploy scale restart image build pull_policy platform command entrypoint working_dir user group_add
+	environment env_file labels label_file annotations hostname domainname container_name init stop_signal stop_grace_period healthcheck post_start pre_stop
+	depends_on links networks network_mode ports expose extra_hosts dns dns_opt dns_search mac_address sysctls volumes volumes_from tmpfs read_only shm_size
+	secrets configs devices gpus runtime cap_add cap_drop security_opt userns_mode ipc pid uts cgroup ulimits oom_score_adj logging
+	mem_limit mem_reservation memswap_limit cpus cpu_shares cpu_quota cpu_period cpuset pids_limit blkio_config
+	privileged use_api_socket provider models pre_start volume_driver`
+
+// advice is for keys without an effect whose loss may be felt.
+var advice = map[string]string{
+	"tty":                 "a unit has no terminal, so a shell as its command exits at once",
+	"stdin_open":          "a unit has no input, so a shell as its command exits at once",
+	"external_links":      "services on a shared network find each other by their names",
+	"device_cgroup_rules": "name each device in devices",
+}
+
+func (s *service) convert() {
+	s.refusals()
+	s.image()
+	s.process()
+	s.environment()
+	s.secretsAndConfigs()
+	s.network()
+	s.isolation()
+	s.resources()
+	s.health()
+	s.restart()
+	s.dependencies()
+	s.placement()
+	s.updates()
+	for _, key := range otherKeys(s.ServiceConfig, convertedKeys) {
+		s.p.noEffect(s.at(key), advice[key])
+	}
+}
+
+// unused names the keys below a key that have no effect.
+func (s *service) unused(key string, others []string) {
+	for _, other := range others {
+		s.p.noEffect(s.at(key, other), "")
+	}
+}
+
+// names returns the names of the service's units that run, without their suffix.
+func (s *service) names() (names []string) {
+	for i := 1; i <= s.replicas && s.replicas > 1; i++ {
+		if s.numbered {
+			names = append(names, fmt.Sprintf("%s-%d", s.stem, i))
+		} else {
+			names = append(names, fmt.Sprintf("%s@%d", s.stem, i))
+		}
+	}
+	if names == nil {
+		return []string{s.stem}
+	}
+	return names
+}
+
+// finish adds the service's units to the project.
+func (s *service) finish() {
+	s.applyExtension()
+	switch {
+	case s.numbered:
+		s.p.decide("replicas", "the %d replicas of %s share the volume %s, so they run on one machine", s.replicas, s.Name, s.volumes[0])
+		for i, name := range s.names() {
+			t := text{s.place, slices.Clone(s.lines)}
+			if i > 0 { // one at a time
+				t.set(s.at("deploy.replicas"), "Unit", "After", s.names()[i-1]+".service")
+			}
+			s.p.add(name+container.Suffix, s.Name, &t)
+		}
+	case s.replicas > 1:
+		s.set(s.at("deploy.replicas"), cluster, "Instances", strconv.Itoa(s.replicas))
+		s.p.add(s.stem+"@"+container.Suffix, s.Name, &s.text)
+	default:
+		s.p.add(s.stem+container.Suffix, s.Name, &s.text)
+	}
+}

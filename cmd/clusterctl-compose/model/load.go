@@ -1,0 +1,160 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/paths"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/sirupsen/logrus"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+)
+
+// Model is a loaded project.
+type Model struct {
+	*types.Project
+	Dir string // absolute
+	// EnvFiles are the absolute paths of all files that variables were read from.
+	EnvFiles []string
+	Warnings []string
+
+	files   []*file
+	origins *origins
+	private map[string]map[string]bool // by service and variable
+	configs map[string]bool            // those with a private value
+}
+
+// Load loads the files of a request. Each line of its error begins with a place. Only one Load
+// may run at a time, since compose-go reports warnings to a global logger.
+func Load(ctx context.Context, r compose.Request) (m *Model, err error) {
+	if len(r.Files) == 0 {
+		return nil, errors.New("no compose file is given")
+	}
+	m = &Model{}
+	if m.Dir, err = filepath.Abs(filepath.Dir(r.Files[0])); err != nil {
+		return nil, err
+	}
+	for _, name := range r.Files {
+		if err := m.index(name); err != nil {
+			return nil, err
+		}
+	}
+	m.origins = newOrigins(m.Dir)
+	logrus.SetOutput(io.Discard)
+	logrus.StandardLogger().ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warnings{m}}})
+	if err := m.load(ctx, r); err != nil {
+		return m, m.explain(err)
+	}
+	slices.Sort(m.Warnings)
+	m.Warnings = slices.Compact(m.Warnings)
+	return m, nil
+}
+
+func (m *Model) load(ctx context.Context, r compose.Request) (err error) {
+	defer func() { // compose-go asserts the types of some values that it has not validated
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("a value has the wrong type: %v", cause)
+		}
+	}()
+	options, err := cli.NewProjectOptions(r.Files, cli.WithName(r.Name), cli.WithOsEnv, cli.WithEnvFiles(r.EnvFiles...), cli.WithDotEnv,
+		cli.WithDefaultProfiles(r.Profiles...), cli.WithResolvedPaths(false), cli.WithoutEnvironmentResolution, cli.WithoutLabelsResolution,
+		cli.WithResourceLoader(remote{}), cli.WithLoadOptions(m.origins.watch))
+	if err != nil {
+		return err
+	}
+	if m.Project, err = options.LoadProject(ctx); err != nil {
+		return err
+	}
+	for _, name := range options.EnvFiles {
+		path, _ := filepath.Abs(name) // that has worked for Dir
+		m.EnvFiles = append(m.EnvFiles, path)
+	}
+	for _, f := range m.files {
+		m.EnvFiles = append(m.EnvFiles, f.envFiles...)
+	}
+	return m.resolve()
+}
+
+// resolve reads the services' env files and label files, and sorts out the private values.
+func (m *Model) resolve() (err error) {
+	m.private, m.configs = map[string]map[string]bool{}, map[string]bool{}
+	plain := map[[2]string]bool{}
+	for name, s := range m.Services {
+		for i := range s.EnvFiles {
+			s.EnvFiles[i].Path = m.Abs(s.EnvFiles[i].Path)
+			m.EnvFiles = append(m.EnvFiles, s.EnvFiles[i].Path)
+		}
+		for i := range s.LabelFiles {
+			s.LabelFiles[i] = m.Abs(s.LabelFiles[i])
+		}
+		for _, variable := range m.origins.unmark(s.Environment) {
+			plain[[2]string{name, variable}] = true
+		}
+	}
+	if m.Project, err = m.WithServicesEnvironmentResolved(true); err != nil {
+		return err
+	}
+	if m.Project, err = m.WithServicesLabelsResolved(true); err != nil {
+		return err
+	}
+	for name, s := range m.Services {
+		m.private[name] = map[string]bool{}
+		for variable, value := range s.Environment {
+			m.private[name][variable] = value != nil && *value != "" && !plain[[2]string{name, variable}]
+		}
+	}
+	for name, c := range m.Configs {
+		c.Content, m.configs[name] = strings.CutSuffix(c.Content, mark)
+		m.Configs[name] = c
+	}
+	return nil
+}
+
+// Abs returns where a path of the files is on this computer.
+func (m *Model) Abs(path string) string {
+	if path = paths.ExpandUser(path); filepath.IsAbs(path) {
+		return filepath.Clean(path)
+	}
+	return filepath.Join(m.Dir, path)
+}
+
+// IsPrivate says whether the value of a service's variable comes from an env file or from the
+// caller's environment, wholly or in part. An empty value is not private.
+func (m *Model) IsPrivate(service, variable string) bool { return m.private[service][variable] }
+
+// IsPrivateConfig is IsPrivate for the content of a config.
+func (m *Model) IsPrivateConfig(name string) bool {
+	return m.configs[name] || m.Configs[name].Environment != ""
+}
+
+// remote refuses files that are not on this computer: nobody has reviewed them with the project.
+type remote struct{}
+
+var _ loader.ResourceLoader = remote{}
+
+func (remote) Accept(path string) bool {
+	if _, err := os.Stat(path); err == nil {
+		return false
+	}
+	return IsRemote(path)
+}
+
+func (remote) Dir(path string) string { return path }
+
+func (remote) Load(_ context.Context, path string) (string, error) {
+	return "", fmt.Errorf("%s is remote, and is not fetched; put a copy beside the compose file, and name that", path)
+}
+
+// IsRemote says whether a path is the address of a repository or a server.
+func IsRemote(path string) bool {
+	return strings.Contains(path, "://") || strings.HasPrefix(path, "git@") || strings.HasPrefix(path, "github.com/")
+}

@@ -1,0 +1,120 @@
+package model
+
+import (
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/interpolation"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/tree"
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// mark ends a private value while compose-go merges the files. No variable can contain it.
+const mark = "\x00"
+
+// shownKeys are the keys of a service or a volume whose values viewers can read in its unit.
+var shownKeys = []string{"command", "entrypoint", "healthcheck.test", "labels", "annotations", "post_start", "pre_stop", "driver_opts"}
+
+// origins follows the values of variables through interpolation. compose-go substitutes each
+// string, and then calls the cast for its key, so a cast sees the variables that were just used.
+type origins struct {
+	dir    string
+	used   map[string]string            // by the last string
+	shown  map[string]map[string]string // variables and their values, by one of shownKeys
+	passed map[string]bool              // NAME=value, for a name that stands alone
+}
+
+func newOrigins(dir string) *origins {
+	return &origins{dir: dir, used: map[string]string{}, shown: map[string]map[string]string{}, passed: map[string]bool{}}
+}
+
+func (o *origins) watch(options *loader.Options) {
+	if options.Interpolate == nil {
+		return // the files are only being read
+	}
+	casts := maps.Clone(options.Interpolate.TypeCastMapping)
+	add := func(key string, change func(string) string) {
+		casts[tree.Path(key)] = func(value string) (any, error) { return change(value), nil }
+	}
+	add("services.*.environment.*", o.markPrivate)
+	add("configs.*.content", o.markPrivate)
+	add("services.*.volumes.*", o.besideFile)
+	add("services.*.volumes.*.source", o.besideFile)
+	for _, key := range shownKeys {
+		o.shown[key] = map[string]string{}
+		for _, below := range []string{"", ".*", ".*.command", ".*.command.*", ".*.environment.*"} {
+			add(map[bool]string{false: "services", true: "volumes"}[key == "driver_opts"]+".*."+key+below, func(value string) string {
+				maps.Copy(o.shown[key], o.used)
+				return value
+			})
+		}
+	}
+	options.Interpolate = &interpolation.Options{LookupValue: options.Interpolate.LookupValue, TypeCastMapping: casts, Substitute: o.substitute}
+}
+
+func (o *origins) substitute(text string, lookUp template.Mapping) (string, error) {
+	clear(o.used)
+	if value, ok := lookUp(text); ok {
+		o.passed[text+"="+value] = true
+	}
+	return template.Substitute(text, func(name string) (string, bool) {
+		value, ok := lookUp(name)
+		if value != "" && name != consts.ComposeProjectName {
+			o.used[name] = value
+		}
+		return value, ok
+	})
+}
+
+func (o *origins) markPrivate(value string) string {
+	if len(o.used) > 0 {
+		return value + mark
+	}
+	return value
+}
+
+// besideFile turns ${PWD}/data into ./data, which is what its author means.
+func (o *origins) besideFile(value string) string {
+	pwd := o.used["PWD"]
+	rest, ok := strings.CutPrefix(value, pwd)
+	if here, _ := os.Getwd(); pwd == "" || !ok || pwd != here || rest != "" && rest[0] != '/' && rest[0] != ':' {
+		return value
+	}
+	return "." + rest
+}
+
+// unmark takes the marks out of a service's environment, and returns the variables whose values
+// stand in the file.
+func (o *origins) unmark(environment types.MappingWithEquals) (plain []string) {
+	for _, name := range slices.Collect(maps.Keys(environment)) {
+		value := environment[name]
+		if short, marked := strings.CutSuffix(name, mark); marked { // the name is a variable's value
+			delete(environment, name)
+			environment[short] = value
+		} else if value != nil && strings.HasSuffix(*value, mark) {
+			environment[name] = new(strings.TrimSuffix(*value, mark))
+		} else if value != nil && !o.passed[name+"="+*value] {
+			plain = append(plain, name)
+		}
+	}
+	return plain
+}
+
+// Shown returns the variables whose values are in the texts of a service's key, such as command.
+func (m *Model) Shown(key string, texts ...string) (variables []string) {
+	all := strings.Join(texts, " ")
+	for name, value := range m.origins.shown[key] {
+		// A command has been split into words, which takes quotes and white space out of a value.
+		words := strings.FieldsFunc(value, func(c rune) bool { return strings.ContainsRune(" \t\n\"'\\", c) })
+		if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(all, word) }) {
+			variables = append(variables, name)
+		}
+	}
+	slices.Sort(variables)
+	return variables
+}

@@ -1,0 +1,56 @@
+package paths
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+)
+
+var (
+	plain = regexp.MustCompile(`^[\w-]+(?:/[\w-]+)*$`)
+	odd   = regexp.MustCompile(`[^\w-]+`)
+)
+
+// Slug turns a path into a part of a name. Two paths never get the same one. Volumes are named by
+// it, so a change would part them from their data.
+func Slug(name string) string {
+	const bytesMax = 80
+	if plain.MatchString(name) && len(name) <= bytesMax {
+		return strings.ReplaceAll(name, "/", ".")
+	}
+	words := strings.Trim(odd.ReplaceAllString(name, "."), ".")
+	sum := sha256.Sum256([]byte(name))
+	return fmt.Sprintf("%s..%x", words[max(0, len(words)-bytesMax):], sum[:4])
+}
+
+// isConfiguration guesses, by the names on both sides, that a directory is only read.
+func isConfiguration(name, target string) bool {
+	below := func(dirs string) bool {
+		return slices.ContainsFunc(strings.Fields(dirs), func(dir string) bool { return strings.HasPrefix(target+"/", dir) })
+	}
+	named := func(words string) bool {
+		return slices.ContainsFunc(strings.Fields(words), func(word string) bool { return word == path.Base(name) || word == path.Base(target) })
+	}
+	switch {
+	case below("/etc/letsencrypt/ /etc/pihole/ /etc/gitlab/ /etc/wireguard/ /etc/openvpn/ /var/lib/ /var/log/ /config/ /data/"),
+		named("data db database storage uploads logs log backup backups cache media state letsencrypt acme"):
+		return false
+	}
+	return name == "." || strings.HasSuffix(target, ".d") || below("/etc/ /usr/local/etc/ /usr/share/ /usr/src/ /docker-entrypoint") ||
+		named("src app code static public templates scripts init initdb migrations sql provisioning dashboards")
+}
+
+// isData says whether programs write files of this name.
+func isData(name string) bool {
+	return slices.Contains(strings.Fields(".db .sqlite .sqlite3 .log .rdb .aof .pid"), path.Ext(name)) || slices.Contains([]string{"acme.json", "PG_VERSION"}, path.Base(name))
+}
+
+// hasContent says that a file does more than keep its directory in git.
+func hasContent(f compose.File) bool {
+	return len(f.Content) > 0 && !slices.Contains([]string{".gitkeep", ".gitignore", ".keep"}, path.Base(f.Path))
+}

@@ -1,0 +1,19 @@
+package routes
+
+// nginxProxy reads the variables of nginx-proxy.
+func nginxProxy(variables map[string]string) []Wish {
+	if variables["VIRTUAL_HOST_MULTIPORTS"] != "" {
+		return []Wish{{Key: "VIRTUAL_HOST_MULTIPORTS", Obstacle: "only VIRTUAL_HOST is understood"}}
+	}
+	w := Wish{Key: "VIRTUAL_HOST"}
+	for _, key := range []string{"VIRTUAL_DEST", "HTTP_PORT", "HTTPS_PORT", "EXTERNAL_HTTP_PORT", "EXTERNAL_HTTPS_PORT"} {
+		if variables[key] != "" {
+			w = w.unknown(key, "this setting")
+		}
+	}
+	if variables["NETWORK_ACCESS"] == "internal" {
+		w = w.blocked("NETWORK_ACCESS", "the ingress can't restrict a site to private addresses")
+	}
+	w = w.at("VIRTUAL_PORT", variables["VIRTUAL_PORT"]).speaking("VIRTUAL_PROTO", variables["VIRTUAL_PROTO"])
+	return w.each(list(variables["VIRTUAL_HOST"]), list(variables["VIRTUAL_PATH"]))
+}

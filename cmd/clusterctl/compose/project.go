@@ -1,0 +1,78 @@
+package compose
+
+import (
+	"fmt"
+	"io/fs"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+)
+
+// Request is what clusterctl-compose reads from its standard input.
+type Request struct {
+	Files    []string // later ones override earlier ones; paths begin at the directory of the first
+	EnvFiles []string // empty: .env in that directory
+	Profiles []string
+	Name     string // empty: the one that the files or their directory give
+	// Separate asks for a copy that shares nothing with the original, as with --as.
+	Separate bool
+	// Volumes are those that the cluster has. A path that has its volume keeps it.
+	Volumes []string
+	// Home is the directory from which .build files name their contexts; empty: by absolute paths.
+	Home string
+}
+
+// Project is what clusterctl-compose writes to its standard output.
+type Project struct {
+	Name  string
+	Units []Unit
+	Files []File // that the units bundle
+	Needs provision.Needs
+	// Plan says what becomes of paths, labels and variables.
+	Plan []Decision
+	// Warnings and Errors begin with their place. With errors, the units must not be used.
+	Warnings, Errors []string
+}
+
+// Unit is a Quadlet file.
+type Unit struct {
+	File    string // its name
+	Service string // that it runs; empty: none
+	Text    []byte
+	Places  []Place // of each line of Text
+}
+
+// File is a file or a directory beside the units.
+type File struct {
+	Path    string
+	Mode    fs.FileMode
+	Content []byte
+}
+
+// Decision is a line of the plan.
+type Decision struct{ Kind, Text string }
+
+// Place is a key of a compose file.
+type Place struct {
+	File string
+	Line int    // 0: unknown
+	Key  string // such as services.web.ports
+}
+
+func (p Place) String() string {
+	text := p.File
+	if p.Line > 0 {
+		text = fmt.Sprintf("%s:%d", text, p.Line)
+	}
+	if p.Key != "" {
+		text += ": " + p.Key
+	}
+	return text
+}
+
+// At returns the place that a line of the text comes from; for 0, that of the whole unit.
+func (u *Unit) At(line int) Place {
+	if line < 1 || line > len(u.Places) {
+		line = 1
+	}
+	return u.Places[line-1]
+}

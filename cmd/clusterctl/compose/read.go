@@ -1,0 +1,49 @@
+package compose
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+const program = "clusterctl-compose"
+
+// Read converts compose files. What is wrong with them is in the project's Errors.
+func Read(ctx context.Context, r Request) (*Project, error) {
+	path, err := findProgram()
+	if err != nil {
+		return nil, fmt.Errorf("read %s: compose files need the program %s; install it beside clusterctl, from the same release", r.Files[0], program)
+	}
+	request, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	var said bytes.Buffer
+	cmd := exec.CommandContext(ctx, path)
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(request), &said
+	answer, err := cmd.Output()
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	} else if err != nil {
+		return nil, fmt.Errorf("read %s: %s: %w: %s", r.Files[0], path, err, bytes.TrimSpace(said.Bytes()))
+	}
+	project, decoder := &Project{}, json.NewDecoder(bytes.NewReader(answer))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(project); err != nil {
+		return nil, fmt.Errorf("read %s: the answer of %s: %w; install it from the same release as clusterctl", r.Files[0], path, err)
+	}
+	return project, nil
+}
+
+func findProgram() (string, error) {
+	if self, err := os.Executable(); err == nil {
+		if path, err := exec.LookPath(filepath.Join(filepath.Dir(self), program)); err == nil {
+			return path, nil
+		}
+	}
+	return exec.LookPath(program)
+}
