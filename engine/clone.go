@@ -97,7 +97,10 @@ func (x *index) fill(ctx context.Context, now time.Time) error {
 			runtime.Gosched() // the engine's own work comes first, also where there is one processor
 		}
 		switch kind, _, _ := strings.Cut(rec.Key, "/"); kind + "/" {
-		case registry.ClusterPrefix, registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix: // known
+		case registry.ClusterPrefix, registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix: // known, but not to extensions
+			for _, ext := range x.extensions {
+				ext.apply(registry.Event{Record: rec})
+			}
 		default:
 			x.load(rec, now)
 		}

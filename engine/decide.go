@@ -46,6 +46,13 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 			x.queue.mark(turns...)
 			todo = x.syncDirty()
 		}
+		marked := len(x.queue.dirty)
+		for _, ext := range x.extensions {
+			versions = append(versions, ext.prepare(now)...)
+		}
+		if len(x.queue.dirty) > marked {
+			todo = x.syncDirty()
+		}
 		versions = append(versions, x.networks.decide()...)
 		todo = x.queue.withDue(todo)
 		x.queue.dirty = emptied(x.queue.dirty)
@@ -54,6 +61,9 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 			x.limit.refill(now)
 		}
 		todo = slices.DeleteFunc(todo, func(name unit.Name) bool {
+			if slices.ContainsFunc(x.extensions, func(ext extension) bool { return ext.withholds(name) }) {
+				return true
+			}
 			later := x.postpone(name)
 			setMember(x.queue.dirty, name, later)
 			return later
@@ -200,6 +210,9 @@ func (x *index) deadline(now time.Time) time.Time {
 	}
 	next := earlier(earlier(x.machines.nextJudgement(now), x.rollouts.deadline()), x.reboots.due)
 	next = earlier(earlier(next, x.standIns.deadline()), x.datasets.deadline())
+	for _, ext := range x.extensions {
+		next = earlier(next, ext.deadline())
+	}
 	if x.late {
 		next = earlier(next, now.Add(time.Second/time.Duration(x.timing.EvictionsPerSecond)*10))
 	}

@@ -20,18 +20,19 @@ type demands struct {
 	// requires are the units that it requires on its machine.
 	requires  []unit.Name
 	volumes   []string // and directories, whose data it needs
+	devices   []string
 	unbounded unit.Unbounded
 }
 
 // applyTo adds to what placement knows of a unit what its file asks.
 func (a demands) applyTo(to *placement.Unit) {
 	to.Options, to.Needs, to.Ports, to.Requires, to.Volumes = a.options, a.needs, a.ports, a.requires, a.volumes
-	to.Unbounded = a.unbounded
+	to.Devices, to.Unbounded = a.devices, a.unbounded
 }
 
 // demandsIn is what placement has of a unit's file.
 func demandsIn(u placement.Unit) demands {
-	return demands{u.Options, u.Needs, u.Ports, u.Requires, u.Volumes, u.Unbounded}
+	return demands{u.Options, u.Needs, u.Ports, u.Requires, u.Volumes, u.Devices, u.Unbounded}
 }
 
 // demandsOf reads what a unit's file asks. If before, which placement already has,
@@ -122,7 +123,7 @@ func (p parsed) demands(name unit.Name) (demands, error) {
 		return demands{}, err
 	}
 	data := append(p.runs.Volumes(name), p.runs.Directories(name)...)
-	return demands{options, needs, p.runs.Ports(name), p.runs.Required(name), data, p.runs.Unbounded(name, needs)}, nil
+	return demands{options, needs, p.runs.Ports(name), p.runs.Required(name), data, p.runs.Devices(name), p.runs.Unbounded(name, needs)}, nil
 }
 
 // Prospective is a unit that isn't there, or isn't wanted, as placement would

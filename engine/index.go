@@ -41,6 +41,7 @@ type index struct {
 
 	overlayLimits *overlayLimits
 	addresses     *addresses
+	extensions    []extension
 
 	identity registry.Identity
 	frozen   string // why nothing may be decided; empty when all is well
@@ -82,6 +83,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 	x.overlayLimits = newOverlayLimits(cluster, records, queue)
 	x.reboots = newReboots(log, timing, cluster, records, machines, x.departureOf)
 	x.reboots.datasets = x.datasets
+	x.extensions = []extension{newProbes(cluster, records, queue, timing.Retry)}
 	return x
 }
 
@@ -90,6 +92,9 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 func (x *index) apply(e registry.Event, now time.Time) {
 	if e.Deleted {
 		delete(x.records.unreadable, e.Key)
+	}
+	for _, ext := range x.extensions {
+		ext.apply(e)
 	}
 	prefix, rest, _ := strings.Cut(e.Key, "/")
 	switch prefix + "/" {

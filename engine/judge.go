@@ -82,13 +82,13 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 	}
 	to.Sure, _ = fencedUpTo(m, now)
 	to.SetNames = m.rec.GetFacts()[registry.FactSetNames] != ""
-	to.Overlays = m.rec.HasOverlays()
+	to.Overlays, to.Probes = m.rec.HasOverlays(), m.rec.AnswersProbes()
 	to.Floats, to.Addresses = m.rec.HasIngress(), ownAddresses(m.rec)
 	to.Ingress = x.ingress.selects(m)
 	to.Fences = m.promise.Within > 0
 	to.HidesVolumes = !to.Fences // both came with the same release
 	if m.rec == nil || m.unreadable {
-		to.SetNames, to.Overlays = m.known.SetNames, m.known.Overlays
+		to.SetNames, to.Overlays, to.Probes = m.known.SetNames, m.known.Overlays, m.known.Probes
 		to.Floats, to.Addresses = m.known.Floats, m.known.Addresses
 		to.Ingress = m.known.Ingress && x.ingress.rec != nil
 		to.Metadata, to.Memory, to.CPU, to.Tasks = m.known.Metadata, m.known.Memory, m.known.CPU, m.known.Tasks
@@ -119,7 +119,7 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 
 func sameMachine(a, b placement.Machine) bool {
 	return a.Hostname == b.Hostname && a.State == b.State && a.Why == b.Why && a.Cordoned == b.Cordoned &&
-		a.Ingress == b.Ingress && a.Floats == b.Floats && slices.Equal(a.Addresses, b.Addresses) &&
+		a.Ingress == b.Ingress && a.Floats == b.Floats && a.Probes == b.Probes && slices.Equal(a.Addresses, b.Addresses) &&
 		a.Drained == b.Drained && a.Passing == b.Passing && a.Sure == b.Sure && a.Fences == b.Fences && a.SetNames == b.SetNames && a.Overlays == b.Overlays && a.Systemd == b.Systemd && a.Memory == b.Memory && a.CPU == b.CPU && a.Tasks == b.Tasks && maps.Equal(a.Metadata, b.Metadata)
 }
 

@@ -71,4 +71,7 @@ func (x *index) pause() {
 	x.standIns.pause()
 	x.releases.pause()
 	x.datasets.pause()
+	for _, ext := range x.extensions {
+		ext.pause()
+	}
 }

@@ -20,7 +20,7 @@ import (
 // world is a registry built from sentences, one a line:
 //
 //	restored
-//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64] [fences] [overlays] [proxy] [GiB:4] [tasks:100]
+//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64] [fences] [overlays] [proxy] [probes] [GiB:4] [tasks:100]
 //	drain m1 | restore m1
 //	reboot m1 waiting
 //	away m1 | shutdown m1 | confirmed m1
@@ -32,6 +32,7 @@ import (
 //	slice shop.network m1
 //	tunnel m1 [shop.network [REFUSAL]]
 //	volume m1 pgdata [db.service] ...
+//	has m1 [/srv/a] [/srv/b:empty] [/srv/c:unknown] ..., in answer to all probes so far
 //	assigned m1 web.service launched [g3] [old]
 //	observed m1 web.service active [g3] [unclaimed] [gone] [past] [old] [health=...] [reason=...] [restarts=1]
 type world struct {
@@ -116,6 +117,8 @@ func (w *world) say(text string) {
 			w.observed(registry.MachineID(words[1]), unit.Name(words[2]), words[3], words[4:])
 		case "volume":
 			w.put(registry.VolumeKey(registry.MachineID(words[1]), words[2]), &registry.Volume{Units: words[3:]})
+		case "has":
+			w.findings(registry.MachineID(words[1]), words[2:])
 		case "network":
 			n := &registry.Network{}
 			if text := strings.Join(words[3:], " "); words[2] == "full" {
@@ -177,6 +180,8 @@ func (w *world) machine(name string, words []string) {
 			rec.Facts = map[string]string{registry.FactFencing: registry.Fencing{Within: 15 * time.Second, Away: 15 * time.Minute}.String()}
 		case word == "overlays":
 			rec.Software, rec.OverlaySoftware = "2", "2"
+		case word == "probes":
+			rec.Software, rec.ProbeSoftware = "2", "2"
 		case word == "ingress":
 			rec.Software, rec.IngressSoftware = "2", "2"
 		case strings.HasPrefix(word, "at:"):
@@ -219,6 +224,8 @@ func (w *world) file(options []string) unit.Hash {
 			section = "[Network]\n"
 		case "Volume":
 			section, option = "[Service]\n", "ExecStartPre=nsrun volume create "+strings.TrimPrefix(option, "Volume=")
+		case "Device":
+			section, option = "[Service]\n", "ExecStartPre=nsrun run --device "+strings.TrimPrefix(option, "Device=")+" busybox"
 		case "Type", "RemainAfterExit", "Restart", "Nice", "MemoryMax":
 			section = "[Service]\n"
 		}

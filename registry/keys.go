@@ -140,7 +140,7 @@ func (r Range) Contains(key string) bool {
 // part has to hold all kinds.
 func (r Range) Cut() []Range {
 	kinds := []string{
-		AlivePrefix, AssignmentsPrefix, CertificatesPrefix, ClusterPrefix, CopiesPrefix, DatasetsPrefix, FilesPrefix, ImagesPrefix, LossesPrefix, MachinesPrefix, NetworksPrefix, ObservedPrefix,
+		AlivePrefix, AssignmentsPrefix, CertificatesPrefix, ClusterPrefix, CopiesPrefix, DatasetsPrefix, FilesPrefix, FindingsPrefix, ImagesPrefix, LossesPrefix, MachinesPrefix, NetworksPrefix, ObservedPrefix,
 		PendingPrefix, SecretsPrefix, SettingsPrefix, TokensPrefix, TunnelsPrefix, UnitsPrefix, VolumesPrefix,
 	}
 	return r.cutAt(slices.Values(kinds))

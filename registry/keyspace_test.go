@@ -24,8 +24,8 @@ func whole(t *testing.T, what string, r Range, parts []Range) {
 
 func TestRange_Cut(t *testing.T) {
 	whole(t, "everything", Everything(), Everything().Cut())
-	if parts := Everything().Cut(); len(parts) != 20 {
-		t.Errorf("everything is %d parts, want one before, and one for each of 19 kinds", len(parts))
+	if parts := Everything().Cut(); len(parts) != 21 {
+		t.Errorf("everything is %d parts, want one before, and one for each of 20 kinds", len(parts))
 	}
 	if parts := Prefix("units/web").Cut(); len(parts) != 1 || parts[0] != Prefix("units/web") {
 		t.Errorf("a part of one kind is cut into %q", parts)

@@ -1233,6 +1233,7 @@ type Machine struct {
 	OverlaySoftware   string                 `protobuf:"bytes,24,opt,name=overlay_software,json=overlaySoftware,proto3" json:"overlay_software,omitempty"` // equal to software if its clusterd has overlay networks; an older one keeps a stale value
 	IngressSoftware   string                 `protobuf:"bytes,25,opt,name=ingress_software,json=ingressSoftware,proto3" json:"ingress_software,omitempty"` // the same for the ingress, floating addresses and stand-ins
 	Addresses         []string               `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty"`                                    // its own, each with the prefix length of its network; without floating ones and those of containers
+	ProbeSoftware     string                 `protobuf:"bytes,27,opt,name=probe_software,json=probeSoftware,proto3" json:"probe_software,omitempty"`       // as overlay_software, for answers to probes
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1447,6 +1448,13 @@ func (x *Machine) GetAddresses() []string {
 		return x.Addresses
 	}
 	return nil
+}
+
+func (x *Machine) GetProbeSoftware() string {
+	if x != nil {
+		return x.ProbeSoftware
+	}
+	return ""
 }
 
 // Alive is kept under alive/<machine>, on the machine's lease.
@@ -3558,7 +3566,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf4\a\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x9b\b\n" +
 	"\aMachine\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
@@ -3591,7 +3599,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"key_sha256\x18\x17 \x01(\tR\tkeySha256\x12)\n" +
 	"\x10overlay_software\x18\x18 \x01(\tR\x0foverlaySoftware\x12)\n" +
 	"\x10ingress_software\x18\x19 \x01(\tR\x0fingressSoftware\x12\x1c\n" +
-	"\taddresses\x18\x1a \x03(\tR\taddresses\x1a;\n" +
+	"\taddresses\x18\x1a \x03(\tR\taddresses\x12%\n" +
+	"\x0eprobe_software\x18\x1b \x01(\tR\rprobeSoftware\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +

@@ -24,3 +24,20 @@ func TestHostPaths(t *testing.T) {
 		}
 	}
 }
+
+func TestDevices(t *testing.T) {
+	for command, want := range map[string]string{
+		"nsrun run --device /dev/b:/dev/c:r --device=/dev/a/ --device=-/dev/d img --device /dev/e": "/dev/a /dev/b",
+		"nsrun run --device /dev/video%i --device /dev/%H --device ${DEV} img":                     "/dev/video1",
+		"nsrun run --gpus all --device v.com/gpu=0:1 img":                                          "nvidia.com/gpu=all v.com/gpu=0:1",
+		"docker run --gpus all img": "",
+	} {
+		f, err := Parse("tv@.service", []byte("[Service]\nExecStart="+command+"\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(f.Devices("tv@1.service"), " "); got != want {
+			t.Errorf("%s: got %q, want %q", command, got, want)
+		}
+	}
+}

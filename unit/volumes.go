@@ -108,7 +108,7 @@ func (o *Options) SharesVolume(n Name, volume string) bool {
 }
 
 // transient are the trees of a machine that hold no data which a unit would miss on another.
-var transient = []string{"/dev", "/etc", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/cache", "/var/lock", "/var/log", "/var/run", "/var/tmp"}
+var transient = []string{"/dev", "/etc", "/lib/modules", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/cache", "/var/lock", "/var/log", "/var/run", "/var/tmp"}
 
 // Directories are the absolute paths of its machine in which a unit may keep data, as far as
 // its file says: writable bind mounts of its containers, StateDirectory=, ReadWritePaths=,
@@ -133,7 +133,7 @@ func (f *File) Directories(n Name) []string {
 			p = "/var/lib/" + below
 		}
 		p = path.Clean(p)
-		if full, err := n.Expand(p); err == nil && holdsData(full) {
+		if full, err := n.Expand(p); err == nil && !strings.Contains(full, "$") && HoldsData(full) {
 			kept = append(kept, p)
 		}
 	}
@@ -141,9 +141,10 @@ func (f *File) Directories(n Name) []string {
 	return slices.Compact(kept)
 }
 
-func holdsData(p string) bool {
+// HoldsData says whether a clean path may have data, and is not the machine's own state.
+func HoldsData(p string) bool {
 	within := func(tree string) bool { return strings.HasPrefix(p+"/", tree+"/") }
-	return IsDirectory(p) && p != "/" && !strings.Contains(p, "$") && !slices.ContainsFunc(transient, within)
+	return IsDirectory(p) && p != "/" && !slices.ContainsFunc(transient, within)
 }
 
 // IsDirectory says whether a place of a unit's data is a path of the machine, and not the name

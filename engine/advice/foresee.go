@@ -72,7 +72,7 @@ const (
 func unitAs(c *placement.Cluster, add api.ForeseenUnit, would placement.Unit) placement.Unit {
 	if is := c.Unit(add.Name); is.Wanted {
 		is.Options, is.Needs, is.Ports, is.Requires, is.Volumes = would.Options, would.Needs, would.Ports, would.Requires, would.Volumes
-		is.Unbounded, is.Systemd, is.Drawn, is.Launched = would.Unbounded, would.Systemd, false, true
+		is.Devices, is.Unbounded, is.Systemd, is.Drawn, is.Launched = would.Devices, would.Unbounded, would.Systemd, false, true
 		if add.Changed {
 			is.Changed, is.Updating, is.Unfit = true, is.Active, nil
 		}

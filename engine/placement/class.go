@@ -25,6 +25,8 @@ type class struct {
 	victims   []*pattern
 	requires  []*tie
 	volumes   []string // as in Unit
+	devices   []string // likewise
+	subjects  []string // of probes: its paths and devices
 
 	needs      unit.Resources
 	needy      bool // it needs some
@@ -45,6 +47,7 @@ type wants struct {
 	// requires are as in Unit.
 	requires  []unit.Name
 	volumes   []string
+	devices   []string
 	set       string
 	unbounded unit.Unbounded
 	fronts    bool
@@ -52,7 +55,7 @@ type wants struct {
 
 func (u Unit) wants() wants {
 	fronts := u.Name == unit.IngressAddress && len(u.Options.Addresses()) > 0
-	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Set, u.Unbounded, fronts}
+	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Devices, u.Set, u.Unbounded, fronts}
 }
 
 // key identifies a class. Line numbers and warnings are not part of it.
@@ -75,6 +78,7 @@ func (w wants) key(to []byte) []byte {
 		to = appendText(to, string(name))
 	}
 	to = appendAddresses(appendTexts(to, w.volumes), o.Addresses())
+	to = append(appendTexts(appendTexts(to, w.devices), o.HostPaths()), flag(len(o.HostPaths()) > 0 && o.Replication().Copies > 0))
 	for _, p := range w.ports {
 		to = appendText(appendText(to, p.Protocol), p.Address)
 		to = appendInt(appendInt(to, int(p.Number)), int(p.Last))
@@ -117,7 +121,8 @@ func (c *Cluster) classOf(w wants) *class {
 		k = &class{key: string(c.buffer), options: w.options, systemd: w.systemd, source: w.source, needs: w.needs, ports: w.ports, volumes: w.volumes}
 		k.needy, k.renamed = needy(w.needs), isRenamed(&k.options)
 		k.set, k.unbounded, k.fronts = w.set, w.unbounded, w.fronts
-		k.mask = c.maskOf(k)
+		k.devices = w.devices
+		k.mask, k.subjects = c.maskOf(k), subjectsOf(k)
 		for _, text := range w.options.Conflicts {
 			k.conflicts = append(k.conflicts, c.conflicts.acquire(text))
 		}

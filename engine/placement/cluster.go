@@ -43,6 +43,8 @@ type Unit struct {
 	// Volumes are the names of the volumes whose data it needs, as from unit.File.Volumes, and
 	// its directories, as from unit.File.Directories.
 	Volumes []string
+	// Devices are those that it needs, as from unit.File.Devices.
+	Devices []string
 	// Destroyed says that it is on its way out of the cluster: other units may inherit its data.
 	Destroyed bool
 	// Unfit is what systemds of these versions reject in it.
@@ -100,6 +102,7 @@ type Cluster struct {
 	absent                    map[unit.Name]map[*machine]bool // machines without a unit that others require
 	group                     []*member                       // those that are being decided together
 	volumes                   volumes
+	probes                    probes
 	ports                     map[portKey]*tally
 	parked                    map[*class]map[*member]bool // units that wait for something
 	limits                    map[string]*setLimit        // by set
@@ -192,6 +195,7 @@ func New() *Cluster {
 		awaited:   map[unit.Name]int{},
 		absent:    map[unit.Name]map[*machine]bool{},
 		volumes:   newVolumes(),
+		probes:    newProbes(),
 		ports:     map[portKey]*tally{},
 		parked:    map[*class]map[*member]bool{},
 		limits:    map[string]*setLimit{},
@@ -340,7 +344,9 @@ func (c *Cluster) reclass(u *member, k *class) {
 		c.carry(u, *s, -1)
 		c.occupy(u, s.m, -1)
 		c.use(u, s.m, -1)
+		c.useSubjects(u, s.m, -1)
 	}
+	c.needSubjects(u, false)
 	for _, p := range u.class.peers {
 		delete(p.followers, u)
 	}
@@ -352,6 +358,7 @@ func (c *Cluster) reclass(u *member, k *class) {
 	c.reshare(u, k)
 	c.release(u.class)
 	u.class = k
+	c.needSubjects(u, true)
 	c.park(u, waits)
 	for _, t := range k.requires {
 		c.bind(u, t, 1)
@@ -369,6 +376,7 @@ func (c *Cluster) reclass(u *member, k *class) {
 		c.carry(u, *s, 1)
 		c.occupy(u, s.m, 1)
 		c.use(u, s.m, 1)
+		c.useSubjects(u, s.m, 1)
 	}
 }
 
@@ -476,6 +484,7 @@ func (c *Cluster) count(u *member, s spot, by int) {
 		}
 	}
 	c.use(u, s.m, by)
+	c.useSubjects(u, s.m, by)
 	c.occupy(u, s.m, by)
 	c.tally(u, s, by)
 }

@@ -16,7 +16,8 @@ const RuleData = "data"
 const reasonData = "its data is there"
 
 // A unit stays with its named volumes, unless it has Data=fresh. It only prefers the machine that
-// has its directories: they may be on a shared file system, or be the same on all machines.
+// has its directories: they may be on a shared file system, or be the same on all machines. For
+// those of HostPath=, see hosts.go.
 
 // dataSite is where a unit's named volumes are.
 type dataSite struct {
@@ -189,13 +190,14 @@ func (r *refusals) data() {
 	if !bound {
 		return
 	}
-	others := r.ready.clone()
+	others, home := r.ready.clone(), registry.MachineID("")
 	for _, m := range site.machines {
 		others.remove(m.slot)
-		r.home = cmp.Or(r.home, m.ID)
+		home = cmp.Or(home, m.ID)
 	}
-	r.volume = site.copies[0][0].Name
-	r.add(RuleData, r.c.describeSite(site), &others)
+	detail := r.c.describeSite(site)
+	r.add(RuleData, detail, &others)
+	r.noteHome(problem{RuleData, detail}, home, site.copies[0][0].Name)
 }
 
 // explainData puts refusals in words when one of them is that the data is elsewhere.
@@ -209,7 +211,9 @@ func (c *Cluster) explainData(said []Refusal) (text string, ok bool) {
 	var why []string
 	drained := false
 	for _, r := range said {
-		if r.Rule != RuleData && slices.Contains(r.Machines, home) {
+		if r.Rule == RuleData && slices.Contains(r.Machines, home) {
+			why = append(why, "lacks other data: "+r.Detail)
+		} else if slices.Contains(r.Machines, home) {
 			why = append(why, r.Detail)
 			drained = drained || r.Rule == RuleDrain
 		}
@@ -222,6 +226,8 @@ func (c *Cluster) explainData(said []Refusal) (text string, ok bool) {
 		// Not Data=fresh: with it, the unit would start empty each time its machine is away.
 		name := c.name(c.machines[home])
 		text += "; if " + name + " is permanently lost, and this data with it: clusterctl machine remove " + name
+	case drained && unit.IsDirectory(said[i].Volume):
+		text += "; to move the unit: stop it, copy " + said[i].Volume + " to another machine, then clusterctl move UNIT MACHINE"
 	case drained:
 		text += "; to move the data: clusterctl volume move " + said[i].Volume + " MACHINE"
 	}

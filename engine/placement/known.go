@@ -80,7 +80,7 @@ func (c *Cluster) Unit(name unit.Name) Unit {
 	to := Unit{Name: name, Options: k.options, Needs: k.needs, Ports: k.ports, Systemd: k.systemd, Source: k.source, Requires: k.needed(), Volumes: k.volumes, Wanted: u.wanted, Drawn: u.drawn, Reached: u.reached, Changed: u.changed, Launched: u.launched, Active: u.active}
 	to.Updating, to.Stopped, to.Destroyed = u.updating, u.stopped, u.known && !u.owns
 	to.Set, to.Unbounded, to.Settling, to.Restored, to.Handler = k.set, k.unbounded, u.settling, u.restored, u.handler
-	to.Overlay = c.IsOverlay(name)
+	to.Overlay, to.Devices = c.IsOverlay(name), k.devices
 	if u.more != nil {
 		to.Unfit, to.Running, to.MoveTo = u.more.unfit, u.more.running, u.more.moveTo
 	}

@@ -33,6 +33,7 @@ type Machine struct {
 	Fences   bool         // it ends units with Fencing=lease by itself
 	Overlays bool         // its clusterd has overlay networks
 	Floats   bool         // its clusterd has floating addresses, routes and stand-ins
+	Probes   bool         // its clusterd reports paths and devices
 	// Addresses are its own, each with the prefix length of its network.
 	Addresses []netip.Prefix
 	Ingress   bool // it is an ingress machine

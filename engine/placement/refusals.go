@@ -19,7 +19,7 @@ type Refusal struct {
 	Machines []registry.MachineID // sorted
 	Missing  unit.Name            // of RuleMissing: the unit that they haven't got
 	Home     registry.MachineID   // of RuleData: the machine that has it; empty: several
-	Volume   string               // of RuleData: one that it has
+	Volume   string               // of RuleData: one that it has, or a path
 	passing  bool                 // of RuleSetLimit: an update that is under way will free some of the limit
 }
 
@@ -32,9 +32,15 @@ type refusals struct {
 	said  []problem
 	sets  []*set
 	ready *set
-	// home is the machine that has the unit's data, and volume what that is in.
-	home   registry.MachineID
-	volume string
+	homes map[problem]Refusal // Home and Volume for each problem of RuleData
+}
+
+// noteHome keeps the machine that has the data which a problem is about, and what that is in.
+func (r *refusals) noteHome(p problem, home registry.MachineID, volume string) {
+	if r.homes == nil {
+		r.homes = map[problem]Refusal{}
+	}
+	r.homes[p] = Refusal{Home: home, Volume: volume}
 }
 
 // refusals says for each registered machine what keeps u off it, as rules would.
@@ -71,6 +77,7 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	r.setNames()
 	r.addresses()
 	r.data()
+	r.subjects()
 	r.networks()
 	if why := c.awaits(u); why != "" && len(c.group) == 0 {
 		return []Refusal{c.later(why)}
@@ -274,7 +281,7 @@ func (r *refusals) list() []Refusal {
 		if r.sets[i].n > 0 {
 			said := Refusal{Rule: p.rule, Detail: p.detail, Machines: r.c.listOf(p, r.sets[i])}
 			if p.rule == RuleData {
-				said.Home, said.Volume = r.home, r.volume
+				said.Home, said.Volume = r.homes[p].Home, r.homes[p].Volume
 			}
 			all = append(all, said)
 		}

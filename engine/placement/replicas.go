@@ -93,7 +93,7 @@ func (c *Cluster) refusesUsers(users []*member, m *machine) string {
 	for _, u := range users {
 		k := &checks{first: true}
 		if c.machineID(k, u, m, false) && c.meets(k, u, m) && c.conflicting(k, u, m) && c.portsFree(k, u, m) &&
-			c.suffices(k, u, m) && c.nameTaken(k, u, m) && c.suits(k, u, m) {
+			c.suffices(k, u, m) && c.nameTaken(k, u, m) && c.suits(k, u, m) && c.hasSubjects(k, u, m) {
 			continue
 		}
 		return "can't run " + string(u.name) + ": " + k.found[0].about("it")

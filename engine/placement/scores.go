@@ -14,7 +14,7 @@ import (
 
 // ladders returns the ladders for a unit.
 func (c *Cluster) ladders(u *member) [][]*set {
-	var all [][]*set
+	all := c.deviceLadder(u)
 	if len(u.class.options.Prefer) > 0 {
 		all = append(all, c.preferred(u.class))
 	}

@@ -157,7 +157,7 @@ func (c *Cluster) Group(name unit.Name) []unit.Name {
 
 // groupOf returns the members of a unit's group, by name; nil when it is alone.
 func (c *Cluster) groupOf(u *member) []*member {
-	if len(c.ties) == 0 && len(u.class.volumes) == 0 {
+	if len(c.ties) == 0 && len(u.class.volumes)+len(u.class.subjects) == 0 {
 		return nil
 	}
 	return c.connected(u, true)
@@ -170,8 +170,8 @@ func (c *Cluster) connected(u *member, byVolume bool) []*member {
 		return nil
 	}
 	tied := func(u *member, to []*member) []*member {
-		if byVolume && len(u.class.volumes) > 0 {
-			to = c.coFounders(u, to)
+		if byVolume && len(u.class.volumes)+len(u.class.subjects) > 0 {
+			to = c.pathFounders(u, c.coFounders(u, to))
 		}
 		return c.companions(u, to)
 	}

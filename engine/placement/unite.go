@@ -409,7 +409,7 @@ func (c *Cluster) homeFor() *machine {
 		if k := u.class.mask; k != nil && u != lead {
 			s.within(c.fit(k))
 		}
-		if u != lead && !(s.toData(u) && s.toNetworks(u)) {
+		if u != lead && !(s.toData(u) && s.toNetworks(u) && s.toSubjects(u)) {
 			return nil
 		}
 	}

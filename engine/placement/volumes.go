@@ -144,10 +144,15 @@ func (u *member) volumes() iter.Seq2[string, bool] {
 // VolumeUsers returns the units that a change of volumes of that name concerns: those that
 // had one, those that share it, and those that wait and want one.
 func (c *Cluster) VolumeUsers(name string) []unit.Name {
-	if unit.IsDirectory(name) { // it keeps no unit off a machine
-		return nil
-	}
 	var found []unit.Name
+	if unit.IsDirectory(name) { // it keeps only units with HostPath= off a machine
+		if users := c.probes.needed[name]; users != nil {
+			for _, u := range slices.SortedFunc(maps.Keys(users.staying), byName) {
+				found = append(found, u.name)
+			}
+		}
+		return found
+	}
 	for _, v := range c.volumes.on[name] {
 		found = append(found, v.Users...)
 	}
@@ -318,6 +323,11 @@ func (c *Cluster) MissingVolume(name unit.Name) string {
 		for volume, shared := range needy.volumes() {
 			if !unit.IsDirectory(volume) && !c.startsEmpty(needy) && len(c.copies(needy, volume, shared)) == 0 {
 				return volume
+			}
+		}
+		for _, path := range needy.class.options.DataPaths(needy.name) {
+			if len(c.current(path)) == 0 {
+				return path
 			}
 		}
 	}

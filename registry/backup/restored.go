@@ -38,6 +38,7 @@ func ofAMoment(key string) bool {
 	for _, prefix := range []string{
 		registry.AlivePrefix, registry.TokensPrefix, registry.MembersPrefix,
 		registry.AssignmentsPrefix, registry.ObservedPrefix, registry.PendingPrefix, registry.TunnelsPrefix, registry.CopiesPrefix,
+		registry.ProbesPrefix, registry.FindingsPrefix, // findings refer to revisions
 		registry.OrderLocksPrefix, // without its lease a lock would never end
 	} {
 		if strings.HasPrefix(key, prefix) {

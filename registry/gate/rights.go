@@ -39,6 +39,7 @@ func MachineRights(m registry.MachineID) Rights {
 			registry.Prefix(registry.ImageReportsOf(m)),
 			registry.Single(registry.MachineKey(m)),
 			registry.Single(registry.AwayKey(m)),
+			registry.Single(registry.FindingsKey(m)),
 			registry.Single(registry.TunnelKey(m)),
 		},
 		Leased: []registry.Range{

@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
 // The engine and the machines answer with knowledge of all units, not from a view.
@@ -42,6 +43,22 @@ func (s *Scope) Usage(all api.Usage) api.Usage {
 		}
 	}
 	return own
+}
+
+// CheckNoProbes refuses a question about a file that names paths or devices of machines. The engine
+// would answer it with what machines have reported for other sets.
+func CheckNoProbes(verb string, name unit.Name, src []byte) error {
+	loaded, err := container.Load(name, src)
+	var f *unit.File
+	if err == nil {
+		f = loaded.File
+	} else if f, err = unit.Parse(string(name), src); err != nil {
+		return nil // the engine reports that
+	}
+	if o, _ := f.Options(name); len(o.HostPaths())+len(f.Devices(name)) > 0 {
+		return api.Refused("%s %s: a deployer may not use HostPath= or devices; take them out", verb, name)
+	}
+	return nil
 }
 
 // CheckFree refuses a question about a file for a name that a hidden unit has. The engine would

@@ -171,6 +171,12 @@ func dataIn(name unit.Name, f *unit.File, o *unit.Options) map[string]datacheck.
 		full, _ := name.Expand(written) // it was tried before
 		data[full] = need
 	}
+	for _, path := range o.DataPaths(name) {
+		if data == nil {
+			data = map[string]datacheck.Need{}
+		}
+		data[path] = datacheck.Own
+	}
 	return data
 }
 

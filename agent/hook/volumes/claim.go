@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"slices"
 	"time"
 
@@ -134,7 +131,7 @@ func (h *Hook) noteDirectories(u unit.Name, names []string) {
 		if !unit.IsDirectory(name) {
 			continue
 		}
-		empty, now := isEmpty(name), time.Now()
+		empty, now := h.finder.IsEmpty(name), time.Now()
 		h.note(u, []string{name}, now)
 		h.mu.Lock()
 		if v := h.known[name]; empty && v != nil {
@@ -153,20 +150,4 @@ func (h *Hook) left(u unit.Name) {
 		delete(h.named, u)
 		hook.Signal(h.wake)
 	}
-}
-
-// isEmpty says whether a path is missing, or an empty directory. A new file system, which has
-// only lost+found, counts as empty.
-func isEmpty(path string) bool {
-	info, err := os.Stat(path)
-	if err != nil || !info.IsDir() {
-		return errors.Is(err, fs.ErrNotExist)
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer dir.Close()
-	names, err := dir.Readdirnames(2)
-	return err == io.EOF || slices.Equal(names, []string{"lost+found"})
 }

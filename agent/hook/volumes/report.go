@@ -197,7 +197,7 @@ func (h *Hook) scan() {
 	}
 	for name := range h.known {
 		if unit.IsDirectory(name) && !here[name] {
-			here[name] = !isEmpty(name)
+			here[name] = !h.finder.IsEmpty(name)
 		} else if err != nil {
 			continue
 		}

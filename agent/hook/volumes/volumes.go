@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -44,10 +45,11 @@ const (
 // Hook keeps the registry's records of this machine's volumes. Make it with New.
 type Hook struct {
 	hook.Nop
-	env  hook.Env
-	here Store
-	wake chan struct{}
-	turn chan struct{} // full while a goroutine writes
+	env    hook.Env
+	here   Store
+	finder *probe.Finder
+	wake   chan struct{}
+	turn   chan struct{} // full while a goroutine writes
 
 	mu      sync.Mutex
 	known   map[string]*registry.Volume // what is to be reported; nil until the registry was read
@@ -63,7 +65,7 @@ var _ hook.Reporter = (*Hook)(nil)
 // New returns the hook.
 func New(env hook.Env, here Store) *Hook {
 	return &Hook{
-		env: env, here: here, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		env: env, here: here, finder: probe.NewFinder("", nil, env.Log), wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 		coming: map[string]time.Time{}, measure: map[string]time.Time{}, named: map[unit.Name][]string{},
 	}
 }
@@ -110,13 +112,17 @@ func (h *Hook) volumesOf(of hook.Unit) []string {
 	if len(names) > 0 && !runsNsrun(f, h.env.IsNsrun) {
 		names = nil
 	}
-	if directories := f.Directories(u); len(directories) > 0 {
-		if o, err := f.Options(u); err == nil && !o.Global && !o.Fresh {
-			names = append(names, directories...)
-		}
+	o, err := f.Options(u)
+	if err == nil && !o.Global && !o.Fresh {
+		names = append(names, f.Directories(u)...)
 	}
 	for i, name := range names {
 		names[i], _ = u.Expand(name) // it was tried before
+	}
+	for _, path := range o.DataPaths(u) {
+		if !slices.Contains(names, path) {
+			names = append(names, path)
+		}
 	}
 	return names
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/hook/paths"
+	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/agent/hook/pull"
 	"github.com/clusterd/clusterd/agent/hook/trust"
 	"github.com/clusterd/clusterd/agent/image/neighbour"
@@ -65,6 +66,7 @@ type daemon struct {
 	server       *server.Server
 	proxy        *installer.Installer
 	trust        *trust.Hook
+	probes       *probe.Source
 	log          *slog.Logger
 	engine       atomic.Pointer[engine.Engine] // while this is a control machine
 	metrics      *engine.Metrics               // of all engines that ran here
@@ -192,6 +194,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	}
 	d.connectMember()
 	d.proxy = d.newInstaller()
+	d.probes = probe.NewSource()
 	d.trust = trust.New(id.Cluster, d.NsrunPath, log)
 	if d.volumes, err = Volumes(); err != nil {
 		return nil, err
@@ -333,7 +336,7 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	record.OverlaySoftware, record.IngressSoftware = record.Software, record.Software
+	record.OverlaySoftware, record.IngressSoftware, record.ProbeSoftware = record.Software, record.Software, record.Software
 	if record.Facts[registry.FactImages] = registry.ImagesAll; !d.SharesImages {
 		record.Facts[registry.FactImages] = registry.ImagesPushed
 	}

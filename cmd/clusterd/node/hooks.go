@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/joined"
 	"github.com/clusterd/clusterd/agent/hook/overlays"
 	"github.com/clusterd/clusterd/agent/hook/paths"
+	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/agent/hook/pull"
 	"github.com/clusterd/clusterd/agent/hook/replicated"
 	"github.com/clusterd/clusterd/agent/hook/scoped"
@@ -33,6 +34,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		address.New(d.driver.UnitDir(), d.NsrunPath, fence.EndedFile(agent.FenceDir(d.RunDir))),
 		d.routedHook(env),
 		d.trust,
+		probe.New(env, d.probes, probe.NewFinder(probe.HostView, nil, d.log)),
 	}
 }
 

@@ -111,6 +111,7 @@ func PlanRemoval(p *status.Snapshot, text string, force bool, mark registry.Op, 
 			{Delete: registry.Single(registry.AwayKey(m))},
 			{Delete: registry.Single(registry.RebootKey(m))},
 			{Delete: registry.Single(registry.AliveKey(m))},
+			{Delete: registry.Single(registry.FindingsKey(m))},
 			{Delete: registry.Prefix(registry.VolumesOf(m))}, // what is in them is lost to the cluster
 		}}
 	guards, ops := p.PlanLoss(m)

@@ -20,6 +20,9 @@ func checkScenario(within *scope.Scope, s api.Scenario) error {
 		} else if err != nil {
 			return status.UnknownUnit(add.Unit)
 		}
+		if err := scope.CheckNoProbes("simulate", add.Unit, s.Files[add.File]); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/server/journal"
+	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -88,6 +89,9 @@ func (h handlers) explain(r *route.Request, in api.ExplainRequest) (*api.Explana
 	within := h.Scope()
 	if within != nil && len(in.File) > 0 {
 		if err := within.CheckFree("explain", in.Unit); err != nil {
+			return nil, err
+		}
+		if err := scope.CheckNoProbes("explain", in.Unit, in.File); err != nil {
 			return nil, err
 		}
 	}

@@ -1,0 +1,180 @@
+package probe
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"tags.cncf.io/container-device-interface/pkg/cdi"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// hangAfter is how long a file system may take to answer.
+const hangAfter = 2 * time.Second
+
+// HostView is where clusterd.service binds the trees that its sandbox replaces with private ones.
+const HostView = "/run/clusterd/host"
+
+var privateTrees = []string{"/dev", "/tmp", "/var/tmp"}
+
+// Finder looks for paths and devices on this machine. Make it with NewFinder.
+type Finder struct {
+	view     string // has privateTrees; empty: there is no sandbox
+	specDirs []string
+	log      *slog.Logger
+	atPath   func(path string, data bool) registry.Finding
+
+	mu       sync.Mutex
+	underWay map[string]*search
+	badSpecs string // as last logged
+}
+
+// search is a look for one subject.
+type search struct {
+	deadline time.Time
+	done     chan struct{}
+	finding  registry.Finding
+}
+
+// NewFinder returns a finder. view is [HostView] or empty, and specDirs have the CDI specs; nil: the usual ones.
+func NewFinder(view string, specDirs []string, log *slog.Logger) *Finder {
+	if _, err := os.Stat(filepath.Join(view, "dev/null")); err != nil {
+		view = ""
+	}
+	if specDirs == nil {
+		specDirs = cdi.DefaultSpecDirs
+	}
+	return &Finder{view: view, specDirs: specDirs, log: log, atPath: atPath, underWay: map[string]*search{}}
+}
+
+// Find returns what the machine has of some subjects, without those that are absent. It does not
+// wait for a file system that hangs.
+func (f *Finder) Find(subjects []string) map[string]registry.Finding {
+	devices := sync.OnceValue(f.cdiDevices)
+	searches := make([]*search, len(subjects))
+	for i, subject := range subjects {
+		searches[i] = f.begin(subject, func() registry.Finding {
+			if filepath.IsAbs(subject) {
+				return f.atPath(f.outside(subject), unit.HoldsData(subject))
+			} else if slices.Contains(devices(), subject) {
+				return registry.Finding_FINDING_PRESENT
+			}
+			return registry.Finding_FINDING_ABSENT
+		})
+	}
+	found := map[string]registry.Finding{}
+	for i, s := range searches {
+		if finding := s.await(); finding != registry.Finding_FINDING_ABSENT {
+			found[subjects[i]] = finding
+		}
+	}
+	return found
+}
+
+// IsEmpty says whether a path for data is known to be missing, or an empty directory.
+func (f *Finder) IsEmpty(path string) bool {
+	finding := f.begin(path, func() registry.Finding { return f.atPath(f.outside(path), true) }).await()
+	return finding == registry.Finding_FINDING_ABSENT || finding == registry.Finding_FINDING_EMPTY
+}
+
+func (s *search) await() registry.Finding {
+	select {
+	case <-s.done:
+	case <-time.After(time.Until(s.deadline)):
+	}
+	select {
+	case <-s.done: // also if the deadline has passed as well
+		return s.finding
+	default:
+		return registry.Finding_FINDING_UNKNOWN
+	}
+}
+
+// begin starts a search, unless the last one for the subject still hangs. Nothing can end its
+// goroutine but the kernel.
+func (f *Finder) begin(subject string, look func() registry.Finding) *search {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if s := f.underWay[subject]; s != nil {
+		return s
+	}
+	s := &search{deadline: time.Now().Add(hangAfter), done: make(chan struct{})}
+	f.underWay[subject] = s
+	go func() {
+		s.finding = look()
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		delete(f.underWay, subject)
+		close(s.done)
+	}()
+	return s
+}
+
+// outside is where clusterd sees a path of the machine.
+func (f *Finder) outside(path string) string {
+	if slices.ContainsFunc(privateTrees, func(tree string) bool { return strings.HasPrefix(path+"/", tree+"/") }) {
+		return f.view + path
+	}
+	return path
+}
+
+// atPath looks at a path, and into it if it is a directory for data. A new file system, which has
+// only lost+found, counts as empty.
+func atPath(path string, data bool) registry.Finding {
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+		return registry.Finding_FINDING_ABSENT
+	case err != nil:
+		return registry.Finding_FINDING_UNKNOWN
+	case !data || !info.IsDir():
+		return registry.Finding_FINDING_PRESENT
+	}
+	dir, err := os.Open(path)
+	if errors.Is(err, fs.ErrPermission) { // a file server that distrusts root; the unit's user may fare better
+		return registry.Finding_FINDING_PRESENT
+	} else if err != nil {
+		return registry.Finding_FINDING_UNKNOWN
+	}
+	defer dir.Close()
+	switch names, err := dir.Readdirnames(2); {
+	case err == io.EOF, err == nil && slices.Equal(names, []string{"lost+found"}):
+		return registry.Finding_FINDING_EMPTY
+	case err != nil:
+		return registry.Finding_FINDING_UNKNOWN
+	}
+	return registry.Finding_FINDING_PRESENT
+}
+
+// cdiDevices returns the names of the devices in the machine's valid specs.
+func (f *Finder) cdiDevices() []string {
+	cache, err := cdi.NewCache(cdi.WithSpecDirs(f.specDirs...), cdi.WithAutoRefresh(false))
+	var names, bad []string
+	if err != nil {
+		bad = append(bad, err.Error())
+	} else {
+		names = cache.ListDevices()
+		for _, errs := range cache.GetErrors() {
+			bad = append(bad, errors.Join(errs...).Error())
+		}
+	}
+	slices.Sort(bad)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if text := strings.Join(bad, "; "); text != f.badSpecs {
+		if f.badSpecs = text; text != "" {
+			f.log.Warn("CDI specs ignored", "error", text)
+		}
+	}
+	return names
+}

@@ -1,0 +1,303 @@
+package placement
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// The rules that keep a unit off machines without its paths and devices. A path with data that
+// one machine alone has is a matter of RuleData.
+const (
+	RuleHostPath = "host-path"
+	RuleDevice   = "device"
+)
+
+const lacksProbes = "can't report its paths and devices: its clusterd is too old"
+
+// hosts are the machines on which a unit finds one of its subjects, and what the others lack.
+type hosts struct {
+	subject string
+	on      *set // nil: any machine; it is not to be changed
+	lack    hostLack
+	known   *set     // the machines that the refusal names
+	home    *machine // of lacksData
+}
+
+// hostLack is why machines are refused.
+type hostLack int
+
+const (
+	lacksDevice  hostLack = iota
+	lacksPath             // or its content
+	lacksData             // one machine has it
+	lacksAnswers          // some machines may have it
+)
+
+func (h hosts) admit(m *machine) bool { return h.on == nil || h.on.has(m.slot) }
+
+// staysWith says whether a unit stays on the machine where it has used a path.
+func (u *member) staysWith(path string) bool { return u.class.options.StaysWith(u.name, path) }
+
+// hostsOf decides where a unit may go for the sake of one of its subjects.
+func (c *Cluster) hostsOf(u *member, subject string) hosts {
+	p := c.probed(subject)
+	able, _ := c.byProbing()
+	isDevice := slices.Contains(u.class.devices, subject)
+	switch {
+	case isDevice && p == nil:
+		return hosts{}
+	case isDevice && unit.IsDirectory(subject) && !slices.Contains(u.class.options.HostPaths(), subject):
+		return hosts{subject: subject, on: &p.presentOrOld, lack: lacksDevice, known: &p.present}
+	case isDevice:
+		return hosts{subject: subject, on: &p.present, lack: lacksDevice, known: &p.present}
+	case p == nil:
+		p = &probe{}
+	}
+	if !unit.HoldsData(subject) {
+		if p.present.n > 0 {
+			return hosts{subject: subject, on: &p.present, lack: lacksPath, known: &p.present}
+		}
+		return hosts{subject: subject, on: able}
+	}
+	h := c.dataHosts(u, subject, p)
+	if m := c.chosenFor(u); m != nil && m.Probes && !h.admit(m) && c.mayBeChosen(u, subject, p, m) {
+		on := h.on.clone()
+		on.add(m.slot)
+		h.on = &on
+	}
+	return h
+}
+
+// dataHosts is hostsOf for a path with data. The first of these that exists counts: the machine
+// where the path was used, those where it has content, those where other units are about to
+// fill it, those with an empty directory, any.
+func (c *Cluster) dataHosts(u *member, path string, p *probe) hosts {
+	able, old := c.byProbing()
+	among := func(on *set) hosts {
+		h := hosts{subject: path, on: on, lack: lacksPath, known: on}
+		if on.n == 1 {
+			h.lack, h.home = lacksData, c.bySlot[on.first()]
+		}
+		if old.n > 0 {
+			usable := on.clone()
+			usable.minus(old)
+			h.on = &usable
+		}
+		return h
+	}
+	if used := c.usedOn(u, path, p); used.n > 0 {
+		return among(used)
+	}
+	if p.present.n > 0 {
+		return among(&p.present)
+	}
+	others := c.othersOn(u, path)
+	switch {
+	case others.n > 0 && (u.staysWith(path) || p.empty.n == 0):
+		return among(others)
+	case p.unknown.n > 0 || old.n > 0 && p.created != 0:
+		unheard := p.unknown.clone()
+		unheard.union(old)
+		return hosts{subject: path, on: &set{}, lack: lacksAnswers, known: &unheard}
+	case p.empty.n > 0:
+		return hosts{subject: path, on: &p.empty, lack: lacksPath, known: &p.empty}
+	}
+	return hosts{subject: path, on: able}
+}
+
+// usedOn returns the machines that hold a unit because it, or another unit, has used a path there.
+func (c *Cluster) usedOn(u *member, path string, p *probe) *set {
+	var on set
+	if !u.staysWith(path) {
+		return &on
+	}
+	if on = c.ownUse(u, path, p); on.n > 0 {
+		return &on
+	}
+	for _, v := range c.current(path) {
+		if m := c.machines[v.on]; !p.movedFrom(m) {
+			on.add(m.slot)
+		}
+	}
+	return &on
+}
+
+// ownUse is usedOn without other units. A unit's place counts before its machine has reported
+// anything, unless the path is new to the unit.
+func (c *Cluster) ownUse(u *member, path string, p *probe) (on set) {
+	for _, m := range u.placed(nil) {
+		if m.registered && (!u.changed || c.volumes.users[u.name][c.volumes.on[path][m.ID]]) {
+			on.add(m.slot)
+		}
+	}
+	if v := c.latest(path, maps.Keys(c.volumes.users[u.name])); on.n == 0 && v != nil && !p.movedFrom(c.machines[v.on]) {
+		on.add(c.machines[v.on].slot)
+	}
+	return on
+}
+
+// movedFrom says that a machine reports no content in the path now, and another one does.
+func (p *probe) movedFrom(m *machine) bool {
+	return p.present.n > 0 && m.State == Ready && m.Probes && !p.present.has(m.slot) && !p.unknown.has(m.slot)
+}
+
+// othersOn returns the machines where other units with a path have a place.
+func (c *Cluster) othersOn(u *member, path string) *set {
+	var on set
+	for m, n := range c.probes.needed[path].on {
+		if m.registered && (n > 1 || u.on(m) == nil) {
+			on.add(m.slot)
+		}
+	}
+	return &on
+}
+
+// chosenFor returns the machine that an operator has chosen for a unit, with a move of it or its
+// group, or with MachineID=; nil if there is none.
+func (c *Cluster) chosenFor(u *member) *machine {
+	for _, other := range append([]*member{u}, c.group...) {
+		if other.more == nil {
+			continue
+		}
+		if m := c.machines[other.more.moveTo]; m != nil && m.registered {
+			return m
+		}
+	}
+	if u.class.options.MachineID != "" && c.fit(u.class.mask).n == 1 {
+		return c.bySlot[c.fit(u.class.mask).first()]
+	}
+	return nil
+}
+
+// mayBeChosen says whether an operator may send a unit to m. That must not take it from data
+// to an empty directory.
+func (c *Cluster) mayBeChosen(u *member, path string, p *probe, m *machine) bool {
+	switch {
+	case p.present.has(m.slot):
+		return true
+	case p.empty.has(m.slot) && u.staysWith(path):
+		own := c.ownUse(u, path, p)
+		return !slices.ContainsFunc(slices.Collect(own.all()), func(slot int32) bool { return p.present.has(slot) || p.unknown.has(slot) })
+	}
+	return p.empty.has(m.slot) || !p.unknown.has(m.slot) && p.present.n+c.usedOn(u, path, p).n+c.othersOn(u, path).n == 0
+}
+
+// pathFounders appends the units that are to be placed together with u, because they all begin to
+// use a path whose content no machine has.
+func (c *Cluster) pathFounders(u *member, to []*member) []*member {
+	for _, path := range u.class.subjects {
+		users := c.probes.needed[path]
+		if len(users.staying) < 2 || !users.staying[u] || len(users.on) > 0 || c.latest(path, maps.Values(c.volumes.on[path])) != nil {
+			continue
+		}
+		if p := c.probed(path); p == nil || p.present.n == 0 {
+			to = slices.AppendSeq(to, maps.Keys(users.staying))
+		}
+	}
+	return to
+}
+
+// hasSubjects says whether m has the paths and devices of u.
+func (c *Cluster) hasSubjects(k *checks, u *member, m *machine) bool {
+	for _, subject := range u.class.subjects {
+		if h := c.hostsOf(u, subject); !h.admit(m) {
+			if p := c.lackOn(h, m); !k.add(p.rule, p.detail) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// keepsSubjects is hasSubjects for a machine that u is on. It counts only before a start that the
+// engine orders: a device that flickers stops no unit.
+func (c *Cluster) keepsSubjects(k *checks, u *member, m *machine) bool {
+	return !(u.changed || u.stopped && u.launched && !u.reached) || c.hasSubjects(k, u, m)
+}
+
+// toSubjects limits the search to machines with the unit's paths and devices. It returns false if
+// there are none.
+func (s *search) toSubjects(u *member) bool {
+	for _, subject := range u.class.subjects {
+		if h := s.c.hostsOf(u, subject); h.on != nil {
+			if s.within(h.on); h.on.n == 0 {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// deviceLadder puts machines that have reported a unit's devices before those too old to report.
+func (c *Cluster) deviceLadder(u *member) [][]*set {
+	if len(u.class.devices) > 0 {
+		if able, old := c.byProbing(); old.n > 0 {
+			return [][]*set{{able, old}}
+		}
+	}
+	return nil
+}
+
+// lackOn says what a machine that h does not admit has against the unit.
+func (c *Cluster) lackOn(h hosts, m *machine) problem {
+	rule, p := RuleHostPath, c.probes.asked[h.subject]
+	if h.lack == lacksDevice {
+		rule = RuleDevice
+	}
+	switch {
+	case !m.Probes:
+		return problem{rule, lacksProbes}
+	case h.lack == lacksData:
+		return problem{RuleData, "its data (" + h.subject + ") is on " + c.name(h.home)}
+	case p != nil && p.created == ProbeOverLimit:
+		return problem{rule, fmt.Sprintf("is not asked for %s: units name more than %d paths and devices", h.subject, registry.ProbesMax)}
+	case p != nil && p.unknown.has(m.slot):
+		return problem{rule, "has not reported whether it has " + h.subject}
+	case h.lack == lacksAnswers:
+		return problem{rule, fmt.Sprintf("has no data in %s, and %s may have; to choose a machine anyway, set MachineID=", h.subject, c.namesOf(h.known))}
+	case h.known.n == 0:
+		return problem{rule, "has no " + h.subject}
+	case p != nil && (p.empty.has(m.slot) || p.present.has(m.slot)):
+		return problem{rule, "has not got the data in " + h.subject + ", which is on " + c.namesOf(h.known)}
+	}
+	return problem{rule, "has no " + h.subject + ", which is on " + c.namesOf(h.known)}
+}
+
+func (c *Cluster) namesOf(s *set) string {
+	if s.n > namesMax {
+		return fmt.Sprintf("%d machines", s.n)
+	}
+	return c.names(c.ids(s))
+}
+
+// subjects adds the refusals of machines without the unit's paths and devices.
+func (r *refusals) subjects() {
+	for _, subject := range r.u.class.subjects {
+		h := r.c.hostsOf(r.u, subject)
+		if h.on == nil {
+			continue
+		}
+		rest := r.ready.clone()
+		rest.minus(h.on)
+		_, old := r.c.byProbing()
+		alike := []*set{old} // machines with the same answer have the same problem
+		if p := r.c.probed(subject); p != nil {
+			alike = append(alike, &p.unknown, &p.empty, &p.present)
+		}
+		for _, kind := range append(alike, r.ready) {
+			some := rest.clone()
+			if some.within(kind); some.n == 0 {
+				continue
+			}
+			rest.minus(&some)
+			p := r.c.lackOn(h, r.c.bySlot[some.first()])
+			if r.add(p.rule, p.detail, &some); p.rule == RuleData {
+				r.noteHome(p, h.home.ID, subject)
+			}
+		}
+	}
+}

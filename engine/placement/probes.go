@@ -1,0 +1,192 @@
+package placement
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// probes is the index of the paths and devices that units need, and of what machines have
+// reported about them. A subject is an absolute path, or a CDI name. See hosts.go for the rules.
+type probes struct {
+	needed   map[string]*subjectUsers
+	asked    map[string]*probe
+	findings map[registry.MachineID]*registry.Findings
+	version  int // of findings
+
+	able, old set // the registered machines that answer probes, and the others
+	madeAt    tableStamp
+}
+
+func newProbes() probes {
+	return probes{needed: map[string]*subjectUsers{}, asked: map[string]*probe{}, findings: map[registry.MachineID]*registry.Findings{}}
+}
+
+// subjectUsers are the units that need a subject.
+type subjectUsers struct {
+	all     map[*member]bool
+	staying map[*member]bool // those that stay with it as their data
+	on      map[*machine]int // how many have a place there, leaving or not
+}
+
+// What [Cluster.SetProbe] takes in place of a revision. No machine has answered these.
+const (
+	ProbeUnwritten = newest     // its record is yet to be written
+	ProbeOverLimit = newest - 1 // there are too many probes
+)
+
+// probe is a subject that machines are asked for, with the registered machines by their answers.
+type probe struct {
+	created                 registry.Revision
+	present, empty, unknown set // unknown includes those that have not answered, but not old ones
+	presentOrOld            set
+	madeAt                  tableStamp
+}
+
+// tableStamp changes with machines and findings.
+type tableStamp struct{ epoch, seen, findings int }
+
+func (c *Cluster) stamp() tableStamp { return tableStamp{c.epoch, len(c.changed), c.probes.version} }
+
+// SetProbe says that machines are asked for a subject since a revision; 0: they are not. A subject
+// without a probe keeps no unit off a machine, so that a simulation needs to ask nobody.
+func (c *Cluster) SetProbe(subject string, created registry.Revision) {
+	if delete(c.probes.asked, subject); created != 0 {
+		c.probes.asked[subject] = &probe{created: created}
+	}
+}
+
+// SetFindings says what a machine has reported; nil: nothing.
+func (c *Cluster) SetFindings(id registry.MachineID, f *registry.Findings) {
+	c.probes.version++
+	if delete(c.probes.findings, id); f != nil {
+		c.probes.findings[id] = f
+	}
+}
+
+// Subjects yields the paths and devices that units need, in no order.
+func (c *Cluster) Subjects() iter.Seq[string] { return maps.Keys(c.probes.needed) }
+
+// NeedsSubject says whether some unit needs a path or device.
+func (c *Cluster) NeedsSubject(subject string) bool { return c.probes.needed[subject] != nil }
+
+// SubjectUsers returns the wanted units that need a path or device, in no order.
+func (c *Cluster) SubjectUsers(subject string) (names []unit.Name) {
+	if users := c.probes.needed[subject]; users != nil {
+		for u := range users.all {
+			if u.wanted {
+				names = append(names, u.name)
+			}
+		}
+	}
+	return names
+}
+
+// WaitingForSubjects returns the parked units that need some path or device, in no order.
+func (c *Cluster) WaitingForSubjects() (names []unit.Name) {
+	for k, waiting := range c.parked {
+		if len(k.subjects) > 0 {
+			for u := range waiting {
+				names = append(names, u.name)
+			}
+		}
+	}
+	return names
+}
+
+// Answered says whether each machine that is ready, and answers probes, has answered this one.
+func (c *Cluster) Answered(subject string) bool {
+	c.settle()
+	p := c.probed(subject)
+	if p == nil {
+		return true
+	}
+	for slot := range p.unknown.all() {
+		if c.ready.has(slot) && c.probes.findings[c.bySlot[slot].ID].GetAnswered() < int64(p.created) {
+			return false
+		}
+	}
+	return true
+}
+
+// probed returns a subject's probe with its sets as they are now; nil if there is none.
+func (c *Cluster) probed(subject string) *probe {
+	p := c.probes.asked[subject]
+	if p == nil || p.madeAt == c.stamp() {
+		return p
+	}
+	*p = probe{created: p.created, madeAt: c.stamp()}
+	able, old := c.byProbing()
+	for slot := range able.all() {
+		f := c.probes.findings[c.bySlot[slot].ID]
+		switch finding := f.GetSubjects()[subject]; {
+		case f.GetAnswered() < int64(p.created):
+			p.unknown.add(slot)
+		case finding == registry.Finding_FINDING_PRESENT:
+			p.present.add(slot)
+		case finding == registry.Finding_FINDING_EMPTY:
+			p.empty.add(slot)
+		case finding != registry.Finding_FINDING_ABSENT:
+			p.unknown.add(slot)
+		}
+	}
+	p.presentOrOld = p.present.clone()
+	p.presentOrOld.union(old)
+	return p
+}
+
+// byProbing returns the registered machines that answer probes, and those that are too old.
+func (c *Cluster) byProbing() (able, old *set) {
+	ps := &c.probes
+	if ps.madeAt != c.stamp() {
+		ps.able, ps.old, ps.madeAt = set{}, set{}, c.stamp()
+		for slot := range c.registered.all() {
+			if c.bySlot[slot].Probes {
+				ps.able.add(slot)
+			} else {
+				ps.old.add(slot)
+			}
+		}
+	}
+	return &ps.able, &ps.old
+}
+
+// subjectsOf returns a class's paths and then its devices, each once.
+func subjectsOf(k *class) []string {
+	subjects := slices.Clone(k.options.HostPaths())
+	for _, device := range k.devices {
+		if !slices.Contains(subjects, device) {
+			subjects = append(subjects, device)
+		}
+	}
+	return subjects
+}
+
+// needSubjects adds a unit to the users of its class's subjects, or takes it out.
+func (c *Cluster) needSubjects(u *member, in bool) {
+	for _, subject := range u.class.subjects {
+		users := c.probes.needed[subject]
+		if users == nil {
+			users = &subjectUsers{all: map[*member]bool{}, staying: map[*member]bool{}, on: map[*machine]int{}}
+			c.probes.needed[subject] = users
+		}
+		setMember(users.all, u, in)
+		setMember(users.staying, u, in && u.staysWith(subject))
+		if len(users.all) == 0 {
+			delete(c.probes.needed, subject)
+		}
+	}
+}
+
+// useSubjects counts a unit's place for its subjects, by 1 or -1.
+func (c *Cluster) useSubjects(u *member, m *machine, by int) {
+	for _, subject := range u.class.subjects {
+		on := c.probes.needed[subject].on
+		if on[m] += by; on[m] == 0 {
+			delete(on, m)
+		}
+	}
+}
