@@ -43,6 +43,12 @@ func TestUnitsFindPathsAndDevices(t *testing.T) {
 		t.Errorf("after its move and a rename, the unit sees %q", got)
 	}
 
+	const founder = container + "Volume=/srv/all new:/data\n[X-Cluster]\nHostPath=\"/srv/all new\"\n"
+	c.ctl("start", c.file("one.container", founder), c.file("two.container", founder))
+	c.ctl("exec", "one", "touch", "/data/shared")
+	c.ctl("exec", "two", "ls", "/data/shared")
+	c.ctl("destroy", "one", "two")
+
 	c.refused(6, []string{"has no /dev/stick"}, "start", c.file("hub.container", container+"AddDevice=/dev/stick\n"))
 	c.must("m2", "cp", "-a", "/dev/null", "/dev/stick")
 	c.becomeActive("hub.service")

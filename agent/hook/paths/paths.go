@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -52,15 +53,37 @@ func New(env hook.Env) *Hook {
 
 // Needs asks for a check before a container is started, or stopped in order to be started.
 func (h *Hook) Needs(u hook.Unit) (n hook.Needs) {
-	if len(u.Bound) > 0 {
+	required, made := bound(u)
+	for _, path := range made { // a bound path has neither $ nor %
+		n.DropIn = fmt.Appendf(n.DropIn, "ExecStartPre=+/bin/sh -c 'test -e \"$$0\" || mkdir -p \"$$0\"' %q\n", path)
+	}
+	if len(required) > 0 {
 		n.Steps = []hook.Step{{Name: "look " + string(u.Name), When: hook.Precondition, Reason: "its container binds them"}}
 	}
 	return n
 }
 
+// bound splits the paths that a container binds into those that the machine must have, and those of
+// HostPath=, which are made if they are missing: for these, the engine has asked all machines.
+func bound(u hook.Unit) (required, made []string) {
+	if len(u.Bound) == 0 || u.File == nil {
+		return u.Bound, nil
+	}
+	o, _ := u.File.Options(u.Name) // with an error, there are none
+	for _, path := range u.Bound {
+		if slices.Contains(o.HostPaths(), filepath.Clean(path)) {
+			made = append(made, path)
+		} else {
+			required = append(required, path)
+		}
+	}
+	return required, made
+}
+
 // Do refuses a unit that binds a missing path, and begins to wait for that path.
 func (h *Hook) Do(_ context.Context, _ hook.Step, u hook.Unit) error {
-	for _, path := range u.Bound {
+	required, _ := bound(u)
+	for _, path := range required {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			h.await(u.Name, path)
 			return &hook.Refusal{Reason: registry.RefusalReason(registry.RuleNoPath, path)}
