@@ -65,6 +65,7 @@ func bans() []ban {
 		{of: "cmd/clusterd", banned: []string{"agent/ingress/proxy/..."}, reason: "the proxy is a program of its own, without root"},
 		{of: "cmd/clusterd-tunnel", banned: []string{"agent/...", "registry/...", "unit/...", "net/http/..."}, reason: "the tunnel stays small, and outlives upgrades of all other programs"},
 		{of: "cmd/nsrun", banned: slices.Concat(etcd, dbus, []string{"google.golang.org/grpc/...", "net/http/..."}), reason: "nsrun must start in about a millisecond"},
+		{of: "cmd/nsrun", banned: []string{"tags.cncf.io/..."}, reason: "nsrun-device reads CDI files, so that other starts don't pay for the library"},
 		{of: "cmd/...", except: []string{"cmd/nsrun-image"}, banned: []string{"github.com/sigstore/..."}, reason: "only nsrun-image verifies signatures; the library is large and slows a program's start"},
 		{of: "cmd/clusterctl/...", banned: slices.Concat(etcd, []string{"google.golang.org/grpc/..."}), reason: "clusterctl sees the cluster through the API"},
 		{of: "cmd/clusterctl/...", banned: []string{"engine", "engine/placement/...", "engine/sim/..."}, direct: true, reason: "clusterctl sees the cluster through the API; of a saved one engine/advice answers"},

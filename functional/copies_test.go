@@ -179,3 +179,16 @@ func (l ledger) waitsForAnOperator() {
 		l.Errorf("the former holder serves its old data: exit code %d, %s", code, out)
 	}
 }
+
+func TestSubPathsOfAReplicatedVolume(t *testing.T) {
+	takeTurn(t)
+	l := ledger{ownCluster(t, lab.Options{Name: "subpaths"})}
+	parts := strings.NewReplacer(
+		"Volume=rows.volume:/rows", "Mount=type=volume,source=rows.volume,target=/rows,volume-subpath=a/rows",
+		"Volume=wal:/wal", "Mount=type=volume,source=rows.volume,target=/wal,subpath=wal,volume-nocopy")
+	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"), l.file("ledger.container", parts.Replace(ledgerUnit)+"Copies=2\n"))
+	l.write("first")
+	l.ctl("volume", "move", "rows", "m2")
+	l.runsWith("m2", "first")
+	l.must("m2", "grep", "first", "/var/lib/nsrun/volumes/rows/a/rows/log")
+}

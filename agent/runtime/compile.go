@@ -231,7 +231,12 @@ func (s pivot) compile(b *builder, in *inputs) {
 	root := b.Cell("root")
 	// On top of the machine's root: the one place that is always within reach.
 	b.Call("put the root in place", unix.SYS_MOVE_MOUNT, root, "", unix.AT_FDCWD, "/", unix.MOVE_MOUNT_F_EMPTY_PATH)
-	b.Call("enter the root", unix.SYS_FCHDIR, root)
+	b.pivotRoot()
+}
+
+// pivotRoot makes the root, which is mounted, the only one.
+func (b *builder) pivotRoot() {
+	b.Call("enter the root", unix.SYS_FCHDIR, b.Cell("root"))
 	b.Call("pivot_root", unix.SYS_PIVOT_ROOT, ".", ".")
 	b.Call("let go of the machine's mounts", unix.SYS_UMOUNT2, ".", unix.MNT_DETACH)
 	b.Call("enter the root", unix.SYS_CHDIR, "/")

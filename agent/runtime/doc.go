@@ -19,6 +19,8 @@
 // container, its first process, and the id ranges in use. Nothing runs in the background to
 // look after them; every command cleans up after the dead containers it finds.
 //
+// A container with OCI hooks, which CDI devices bring, pauses twice on its way: see hooksteps.go.
+//
 // # What keeps the program in
 //
 // Its namespaces, the user's first of all; eleven capabilities in the bounding

@@ -63,7 +63,7 @@ func (d *Dir) Run(p *Plan) (code int, err error) {
 	signals := -1
 	for _, step := range p.Parent {
 		err := error(nil)
-		if _, last := step.(openGate); last && !p.HandOver {
+		if p.releases(step) && !p.HandOver {
 			signals, err = catchSignals()
 		}
 		if err == nil {
@@ -97,6 +97,9 @@ func (d *Dir) Run(p *Plan) (code int, err error) {
 
 // ended says how the container of s ended.
 func (d *Dir) ended(s Spec, code int) error {
+	if len(s.Hooks) > 0 {
+		defer d.EndHooks()
+	}
 	return d.End(Record{Name: s.Name, ID: s.ID, Remove: s.Remove}, code)
 }
 
@@ -209,6 +212,9 @@ func (l *launch) undo() error {
 	if !l.taken {
 		return nil
 	}
+	if len(l.plan.Spec.Hooks) > 0 {
+		defer l.dir.EndHooks()
+	}
 	return l.dir.RemoveAll(l.plan.Spec.Name)
 }
 
@@ -300,6 +306,17 @@ func (l *launch) do(step Step) error {
 		return l.openGate()
 	case takeTerminal:
 		return l.acceptTerminal()
+	case makeBundle:
+		return l.makeBundle()
+	case awaitPause:
+		return l.awaitPause()
+	case runHook:
+		return l.runHook(*step.Hook)
+	case resume:
+		return os.NewSyscallError(step.String(), unix.Sendto(l.gate, []byte{0}, unix.MSG_NOSIGNAL, nil))
+	case awaitProgram: // execve closes the gate
+		_, err := l.receive()
+		return err
 	}
 	panic(fmt.Sprintf("unimplemented step: %T", step))
 }

@@ -231,12 +231,15 @@ func PrepareDevices(devices []Device, hostIDs bool) ([]Device, error) {
 			return nil, fmt.Errorf("device %s: gives access to all of the machine's memory or I/O ports; name only the device that the program needs", d.Source)
 		}
 		d.Source, d.dir = real, info.IsDir()
+		if err := d.checkOwnership(); err != nil {
+			return nil, err
+		}
 		switch {
 		case d.restricted() && !Root():
 			return nil, fmt.Errorf("device %s: only root can limit the access to it; start the container as root, or write rw", d.Source)
 		case d.NoRead && hostIDs:
 			return nil, fmt.Errorf("device %s: without a user namespace root reads every device it has; write rw, or leave out --network=host and --userns=host", d.Source)
-		case d.restricted():
+		case d.restricted(), d.Ownership != nil:
 			d.own = true
 		case !hostIDs && !usable(real, info):
 			d.own = Root()

@@ -76,7 +76,7 @@ func (s makeNodes) do(ids uint32) (fd int, err error) {
 			return -1, fmt.Errorf("device %s: make a node of the container's own: %w", d.Source, err)
 		}
 	}
-	if s.HostIDs {
+	if s.HostIDs && slices.ContainsFunc(s.Devices, Device.restricted) {
 		if err := unmapOwner(fd); err != nil {
 			unix.Close(fd)
 			return -1, fmt.Errorf("make a device read-only without a user namespace: %w; that needs Linux 6.3: leave out :r, or --network=host and --userns=host", err)
@@ -139,6 +139,9 @@ func (d Device) copyNodes(at int, name, source string, ids uint32) error {
 		}
 	}
 	uid, gid, mode := inRange(st.Uid, ids), inRange(st.Gid, ids), st.Mode&0o777
+	if o := d.Ownership; o != nil {
+		uid, gid, mode = inRange(o.UID, ids), inRange(o.GID, ids), o.Mode
+	}
 	if d.restricted() && !info.IsDir() {
 		uid, gid, mode = strangerID, strangerID, 0o666
 		if d.NoRead {

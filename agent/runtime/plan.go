@@ -72,6 +72,9 @@ func Make(spec Spec, host Host) (*Plan, error) {
 		}
 		caps &= host.Caps
 	}
+	if err := spec.checkHooks(host, caps); err != nil {
+		return nil, err
+	}
 	same, err := spec.machinesIDs(host, caps)
 	if err != nil {
 		return nil, err
@@ -168,14 +171,7 @@ func (p *Plan) parentSteps(host Host) {
 	if p.runsInit(host) {
 		add(delegate{})
 	}
-	add(writeState{})
-	if p.HandOver {
-		add(announce{})
-	}
-	add(openGate{})
-	if s.TTY {
-		add(takeTerminal{})
-	}
+	p.Parent = append(p.Parent, p.releaseSteps()...)
 	if p.HandOver {
 		p.After = append(p.After, leave{})
 		return
@@ -292,22 +288,13 @@ func (p *Plan) childSteps(host Host) {
 	if host.Root {
 		add(gate{Names: p.received(), Again: waits, Asked: p.stopSignals()})
 	}
-	add(pivot{}, p.makeEtc())
-	if len(s.Secrets) > 0 {
-		add(makeSecrets{s.Secrets})
-	}
-	if s.ownNodes() {
-		add(takeNodes{s.Devices})
-	}
-	add(s.subPathSteps()...)
-	// Mounts that the image's links may redirect go first, while there is nothing to
-	// redirect them to: a volume can't come to cover a part of /proc or /sys.
-	inDev := p.attachUser(host, add)
-	p.attachSystem(host, add)
-	add(inDev...)
+	p.mountAll(host, add)
 	add(workDir{s.place(s.WorkDir)})
 	if s.ReadOnly {
 		add(readOnlyRoot{})
+	}
+	if len(s.Hooks) > 0 {
+		add(hideMemory{}, pause{}) // a startContainer hook is the image's, and this memory is nsrun's
 	}
 	if !s.limits("nofile") {
 		add(restoreLimits{})
@@ -335,6 +322,32 @@ func (p *Plan) childSteps(host Host) {
 		add(dieWithParent{Again: true})
 	}
 	add(closeFiles{3 + s.ListenFDs, host.CloseOneByOne}, program{Argv: s.Argv, Path: env(s.Env, "PATH"), Ready: p.HandOver && s.Notify == "" && !s.Awaited, Init: p.initName(), Hold: s.Hold, Files: files, Asked: p.stopSignals()})
+}
+
+// mountAll makes the root the child's own, with everything mounted in it.
+func (p *Plan) mountAll(host Host, add func(...Step)) {
+	s := p.Spec
+	if len(s.Hooks) > 0 {
+		add(enterBundle{bundleRoot(s.ID)})
+	} else {
+		add(pivot{})
+	}
+	add(p.makeEtc())
+	if len(s.Secrets) > 0 {
+		add(makeSecrets{s.Secrets})
+	}
+	if s.ownNodes() {
+		add(takeNodes{s.Devices})
+	}
+	add(s.subPathSteps()...)
+	// Mounts that the image's links may redirect go first, while there is nothing to
+	// redirect them to: a volume can't come to cover a part of /proc or /sys.
+	inDev := p.attachUser(host, add)
+	p.attachSystem(host, add)
+	add(inDev...)
+	if len(s.Hooks) > 0 {
+		add(pause{}, leaveBundle{})
+	}
 }
 
 // ownTrees lets the child clone what the parent can't send: without root only

@@ -51,6 +51,7 @@ type Spec struct {
 	Images      []ImageMount
 	Tmpfs       []Tmpfs
 	Devices     []Device
+	Hooks       []Hook
 	Secrets     []Secret
 	SecretEnv   []string // like Env, but kept nowhere
 	SecretFiles []string // VARIABLE=FILE for each of SecretEnv, for the processes that join later
@@ -103,6 +104,7 @@ type Device struct {
 	Target          string // absolute
 	Optional        bool   // leave it out where the machine doesn't have it
 	NoRead, NoWrite bool
+	Ownership       *Ownership // nil: as on the machine
 
 	dir, own bool // PrepareDevices finds out: is a directory; needs nodes of the container's own
 }

@@ -26,6 +26,7 @@ func (a *app) cleanup(args []string) error {
 		return usageError{errors.New("which unit? write cleanup --unit UNIT")}
 	}
 	defer a.tidyNetwork()
+	defer a.dir.EndHooks()
 	code := exitOfUnit(os.Getenv("EXIT_CODE"), os.Getenv("EXIT_STATUS"))
 	if a.stoppedCleanly(unit, code) {
 		if err := exec.Command("systemctl", "reset-failed", "--", unit).Run(); err != nil {

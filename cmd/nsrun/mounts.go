@@ -24,6 +24,9 @@ func (o *runOptions) mounts(dir *runtime.Dir) error {
 	if err := o.shared(dir); err != nil {
 		return err
 	}
+	if err := o.addCDIDevices(); err != nil {
+		return err
+	}
 	o.imageVolumes()
 	for i, v := range s.Volumes {
 		if v.Source != "" {
@@ -107,6 +110,10 @@ func (o *runOptions) parseMounts() error {
 		d, err := read.Device(arg)
 		if err != nil {
 			return fmt.Errorf("--device=%s: %w", arg, err)
+		}
+		if docker.IsCDIName(d.Source) {
+			o.cdiNames = append(o.cdiNames, arg)
+			continue
 		}
 		s.Devices = append(s.Devices, runtime.Device{Source: d.Source, Target: d.Target, Optional: d.Optional, NoRead: d.NoRead, NoWrite: d.NoWrite})
 	}

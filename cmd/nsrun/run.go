@@ -168,17 +168,17 @@ func (o *runOptions) complete(dir *runtime.Dir, img *image.Image, command []stri
 	if err := o.healthCheck(config.Healthcheck); err != nil {
 		return err
 	}
-	if err := o.mounts(dir); err != nil {
+	var err error
+	if s.Env, err = o.environment(config.Env); err != nil {
+		return err
+	}
+	if err := o.mounts(dir); err != nil { // devices may add variables
 		return err
 	}
 	if err := errors.Join(o.parseHostFlags(), o.readSecrets()); err != nil {
 		return err
 	}
 	if err := o.ports(config); err != nil {
-		return err
-	}
-	var err error
-	if s.Env, err = o.environment(config.Env); err != nil {
 		return err
 	}
 	o.prepareInit()

@@ -27,6 +27,7 @@ type runOptions struct {
 	tmpfs      []string
 	mountings  []string
 	devices    []string
+	cdiNames   []string // - in front: optional
 	shmSize    string
 	sysctls    []string
 	secrets    []string
@@ -105,6 +106,7 @@ func runFlags(o *runOptions) []flag {
 		{long: "read-only-tmpfs", set: boolean(&o.readOnlyTmpfs)},
 		{long: "shm-size", text: text(&o.shmSize)},
 		{long: "device", text: list(&o.devices)},
+		{long: "gpus", text: o.gpus},
 		{long: "dns", text: list(&s.Names.Servers)},
 		{long: "dns-search", text: list(&s.Names.Search)},
 		{long: "dns-option", text: list(&s.Names.Options)},

@@ -164,6 +164,7 @@ func TestRefusedValues(t *testing.T) {
 			"AddCapability=SYS_ADMIN", "AddCapability=CHOWN,NET_ADMIN", "AddCapability=all", "Sysctl=net.ipv4.ip_forward=1", "Ulimit=rtprio=9",
 			"Timezone=../../../etc/%p", "ContainerName=db.container", "ContainerName=3fa9", "ContainerName=%H", "ContainerName=cluster-standin-systemd-db",
 			"Secret=${NAME}", "Secret=key,mode=%i", "ReloadCmd=--env-file=/etc/app.env true", "LogOpt=tag=clusterd",
+			"AddDevice=nvidia.com/gpu=all", "PodmanArgs=--gpus all", "PodmanArgs=--device nvidia.com/gpu=0", "Mount=type=bind,source=/srv,subpath=a,target=/x,ro",
 			`PodmanArgs=--log-opt "tag=a\nExecStartPre=/bin/true"`,
 		},
 		"Service":   {"StandardOutput=file:/etc/x", "StandardError=tty", "KillMode=none", "CPUWeight=101", "SyslogIdentifier=systemd", "ExecStartPre="},

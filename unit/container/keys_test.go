@@ -62,7 +62,8 @@ func TestServedKeys(t *testing.T) {
 		{keys: "ShmSize=0", err: "pin:not-size-2 ShmSize=0 0 64m"},
 		{keys: "AddDevice=/dev/net/tun -/dev/kvm:/dev/kvm:rw\nAddDevice=/dev/fuse:/dev/x", want: "--device=/dev/net/tun --device=-/dev/kvm:/dev/kvm:rw --device=/dev/fuse:/dev/x"},
 		{keys: "AddDevice=/dev/sda:r", want: "--device=/dev/sda:r"},
-		{keys: "AddDevice=vendor.com/class=all", err: "pin:name-of-container-device-interface AddDevice=vendor.com/class=all"},
+		{keys: "AddDevice=vendor.com/class=all", want: "--device=vendor.com/class=all"},
+		{keys: "PodmanArgs=--gpus device=0,1", want: "--gpus=device=0,1"},
 		{keys: "AddDevice=/dev/a:/dev/b:/dev/c:rw", err: "pin:not-device AddDevice=/dev/a:/dev/b:/dev/c:rw"},
 
 		// Network and names.

@@ -37,6 +37,14 @@ func checkMount(r Reader, v string) error  { _, _, err := r.Mount(v); return err
 func checkTmpfs(r Reader, v string) error  { _, err := r.Tmpfs(v); return err }
 func checkDevice(r Reader, v string) error { _, err := r.Device(v); return err }
 
+func checkGPUs(r Reader, v string) error {
+	if r.open(v) {
+		return nil
+	}
+	_, err := GPUDevices(v)
+	return err
+}
+
 func checkHost(r Reader, v string) error { _, err := r.Host(v); return err }
 
 func checkPort(r Reader, v string) error {
@@ -127,7 +135,7 @@ func checkRestart(r Reader, v string) error {
 
 func checkRuntime(_ Reader, v string) error {
 	if strings.Contains(v, "nvidia") {
-		return suggest.Fix(devices, devicesFix)
+		return suggest.Fix("there is one runtime, and it finds GPUs by their CDI files", "write --gpus=all instead")
 	}
 	return nil
 }

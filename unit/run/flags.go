@@ -38,8 +38,6 @@ const (
 	cpu        = set + "CPUQuota= or CPUWeight=" + inUnit
 	ownArch    = "the machine's own platform is used"
 	ownArchFix = "leave it out"
-	devices    = "no CDI file is read and no vendor's hook is run"
-	devicesFix = "name each device with --device or AddDevice= (/dev/dri, or /dev/nvidia0, /dev/nvidiactl and /dev/nvidia-uvm), and bind the driver's libraries with --volume or Volume="
 	ownIDs     = "each container has a range of ids of its own"
 	ownIDsFix  = "leave it out, or write --userns=host"
 	terminal   = "a unit has no terminal"
@@ -95,9 +93,9 @@ var Flags = [...]Flag{
 	{Name: "read-only", About: "make the root read-only", Key: "ReadOnly"},
 	{Name: "read-only-tmpfs", About: "with --read-only: have /run, /tmp and /var/tmp in memory", Key: "ReadOnlyTmpfs"},
 	{Name: "shm-size", Value: "SIZE", About: "size of /dev/shm (default 64m)", Check: checkSize, Key: "ShmSize"},
-	{Name: "device", Value: "FROM[:TO][:r]", About: "a device of the machine; r: read-only; -FROM: only if it exists", Check: checkDevice, Key: "AddDevice"},
+	{Name: "device", Value: "FROM[:TO][:r]", About: "a device of the machine, or a CDI name; r: read-only; -FROM: only if it exists", Check: checkDevice, Key: "AddDevice"},
 	{Name: "device-cgroup-rule", Value: "RULE", Why: "name the device: --device", Fix: "the unit's DeviceAllow= says what else it may use"},
-	{Name: "gpus", Value: "GPUS", Why: devices, Fix: devicesFix},
+	{Name: "gpus", Value: "GPUS", About: "GPUs by their CDI files: all, a count, or device=0,1 (not tested with a real GPU)", Check: checkGPUs},
 	{Name: "storage-opt", Value: "OPTION", Why: "all of a container is on one file system", Fix: "bind a bigger one with --volume"},
 	{Name: "image-volume", Value: "MODE", Why: "an image's volumes become anonymous volumes of the container, as in docker", Fix: "leave it out", Left: "an image's volumes are the container's own"},
 	{Name: "volume-driver", Value: "DRIVER", Why: "volumes are directories of this machine", Fix: "mount the driver's storage with a .mount unit, and bind that directory"},

@@ -129,6 +129,7 @@ func TestDevice(t *testing.T) {
 	reads(t, map[string]string{
 		"/dev/fuse":                 "{/dev/fuse /dev/fuse false false false}",
 		"-/dev/kvm:/dev/x:rwm":      "{/dev/kvm /dev/x true false false}",
+		"-a.com/gpu=0:1":            "{a.com/gpu=0:1  true false false}",
 		"/dev/sda:rw":               "{/dev/sda /dev/sda false false false}",
 		"/dev/sda:mr":               "{/dev/sda /dev/sda false false true}",
 		"/dev/sda:ro":               "pin:access-ro-is-not-known",

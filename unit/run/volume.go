@@ -180,16 +180,19 @@ func (r Reader) checkSource(source string) error {
 
 // Device is a device of the machine, or a directory of them.
 type Device struct {
-	Source          string
-	Target          string
-	Optional        bool // it is left out where the machine doesn't have it
+	Source          string // a path, or a CDI name: see [IsCDIName]
+	Target          string // empty for a CDI name
+	Optional        bool   // it is left out where the machine doesn't have it
 	NoRead, NoWrite bool
 }
 
-// Device reads a value of --device: FROM[:TO[:rwm]], with podman's - in front of a
+// Device reads a value of --device: FROM[:TO[:rwm]] or a CDI name, with podman's - in front of a
 // device that need not be there.
 func (r Reader) Device(s string) (Device, error) {
 	rest, optional := strings.CutPrefix(s, "-")
+	if IsCDIName(rest) {
+		return Device{Source: rest, Optional: optional}, nil
+	}
 	part := strings.Split(rest, ":")
 	d := Device{Source: part[0], Target: part[0], Optional: optional}
 	access := ""
@@ -205,7 +208,7 @@ func (r Reader) Device(s string) (Device, error) {
 	case r.open(s):
 		return d, nil
 	case !strings.HasPrefix(rest, "/") && strings.Contains(rest, "/") && strings.Contains(rest, "="): // vendor.com/class=name
-		return d, suggest.Fix("it is a name of the Container Device Interface, and "+devices, devicesFix)
+		return d, suggest.Fix("it is not a name of the Container Device Interface", "write VENDOR/CLASS=NAME, as in nvidia.com/gpu=all")
 	case len(part) > 3 || !strings.HasPrefix(d.Source, "/dev/") || d.Target == "":
 		return d, suggest.Fix("it is not a device", "write its path, as in /dev/net/tun, or /dev/A:/dev/B; put - in front if it is optional")
 	case access == "":

@@ -102,6 +102,9 @@ func (d *Dir) makeDirs() error {
 	return nil
 }
 
+// HooksDir has a file, named by its id, for each container whose poststop hooks have yet to run.
+func (d *Dir) HooksDir() string { return filepath.Join(d.run, "hooks") }
+
 // Base is the lowest layer of every overlay, with the mount points each
 // container needs: an image that has them has its own.
 func (d *Dir) Base() string { return filepath.Join(d.data, "base") }
