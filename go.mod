@@ -179,5 +179,4 @@ require (
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // indirect
 	k8s.io/klog/v2 v2.140.0 // indirect
 	k8s.io/utils v0.0.0-20260108192941-914a6e750570 // indirect
-	tags.cncf.io/container-device-interface/specs-go v1.1.1 // indirect
 )
