@@ -149,7 +149,7 @@ type ending uint8
 const (
 	unasked  ending = iota
 	never           // it is to go on until it is stopped
-	idle            // it may find that there is nothing to do, by a condition
+	idle            // it may find that there is nothing to do: by a condition, or with MayExit=
 	jobOnce         // it is a job
 	jobAgain        // a job whose file restarts it: a failure does not end it
 )
@@ -169,12 +169,12 @@ func (fs *files) endingOf(name unit.Name, file string) ending {
 		if !there { // it was just deleted, and that event has not arrived yet
 			return never
 		}
-		f.ends = endingIn(parse(name, src.Value).runs)
+		f.ends = endingIn(name, parse(name, src.Value).runs)
 	}
 	return f.ends
 }
 
-func endingIn(f *unit.File) ending {
+func endingIn(name unit.Name, f *unit.File) ending {
 	switch {
 	case f == nil: // it can't be read
 		return never
@@ -184,6 +184,9 @@ func endingIn(f *unit.File) ending {
 		}
 		return jobOnce
 	case slices.ContainsFunc(f.Keys("Unit"), func(key string) bool { return strings.HasPrefix(key, "Condition") }):
+		return idle
+	}
+	if o, err := f.Options(name); err == nil && o.MayExit {
 		return idle
 	}
 	return never

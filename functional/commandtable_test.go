@@ -30,9 +30,8 @@ type typed struct {
 // atOnce is for lines that are typed only once.
 const atOnce = 0
 
-// types goes through a table in a directory with the files of an archive. One that is called
-// functions is for the shell, which reads it first.
-func (c *cluster) types(files string, rows []typed) {
+// unpack writes the files of an archive into a new directory.
+func (c *cluster) unpack(files string) string {
 	c.Helper()
 	dir := c.TempDir()
 	for _, f := range txtar.Parse([]byte(files)).Files {
@@ -41,6 +40,14 @@ func (c *cluster) types(files string, rows []typed) {
 			c.Fatal(err)
 		}
 	}
+	return dir
+}
+
+// types goes through a table in a directory with the files of an archive. One that is called
+// functions is for the shell, which reads it first.
+func (c *cluster) types(files string, rows []typed) {
+	c.Helper()
+	dir := c.unpack(files)
 	about := ""
 	for _, row := range rows {
 		if row.about != "" {

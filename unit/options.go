@@ -58,6 +58,8 @@ type Options struct {
 	// UpdateSettle is how long a unit that runs and got another version has to stay active and
 	// healthy before the version counts as good; 10 s unless the file says otherwise.
 	UpdateSettle time.Duration
+	// MayExit says that a version has not failed if its program exits with code 0.
+	MayExit bool
 	// Submitted says that applying a directory only submits the unit, as Start=no asks.
 	Submitted bool
 	// Instances is how many instances of a template run when its directory is
@@ -291,13 +293,17 @@ func (r *optionReader) request(text string, a assignment) {
 	}
 }
 
-func (r *optionReader) start(text string, a assignment) {
+func (r *optionReader) yesOrNo(text string, a assignment) bool {
 	yes, ok := parseBool(text)
 	if !ok {
 		r.fail(a.Line, fmt.Sprintf("%s=%s is neither yes nor no", a.key, excerpt(text)), "write one of them")
 	}
-	r.Submitted = !yes
+	return yes
 }
+
+func (r *optionReader) start(text string, a assignment) { r.Submitted = !r.yesOrNo(text, a) }
+
+func (r *optionReader) mayExit(text string, a assignment) { r.MayExit = r.yesOrNo(text, a) }
 
 func (r *optionReader) data(text string, a assignment) {
 	if text != "fresh" && text != "kept" {

@@ -12,6 +12,8 @@ type ConfinedRequest struct {
 	// that they name or are in, or for its only set; those of other callers are not checked.
 	Set   string       `json:"set,omitempty"`
 	Files []VerifyFile `json:"files"`
+	// AssumeSecrets are secrets that are taken to be set in the files' set.
+	AssumeSecrets []string `json:"assumeSecrets,omitempty"`
 }
 
 // Confined is the answer to a ConfinedRequest.

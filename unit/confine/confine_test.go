@@ -49,7 +49,7 @@ var allowedLines = map[string]string{
 	"Timer": `OnActiveSec=1 OnBootSec=1 OnStartupSec=1 OnUnitActiveSec=1 OnUnitInactiveSec=1 OnCalendar=daily OnClockChange=yes OnTimezoneChange=yes AccuracySec=1
 		RandomizedDelaySec=1 RandomizedOffsetSec=1 FixedRandomDelay=yes DeferReactivation=yes Persistent=yes RemainAfterElapse=no Unit=db.service`,
 	"Install": `WantedBy=multi-user.target RequiredBy=db.service`,
-	"X-Cluster": `Global=yes MachineID=m1 MachineMetadata=a=b Fencing=lease Spread=rack Prefer=a=b Requests=cpu=1 MinAvailable=1 UpdateSettle=1s Start=no Instances=2
+	"X-Cluster": `Global=yes MachineID=m1 MachineMetadata=a=b Fencing=lease Spread=rack Prefer=a=b Requests=cpu=1 MinAvailable=1 UpdateSettle=1s MayExit=yes Start=no Instances=2
 		Data=fresh MachineOf=db.service After=db.service Conflicts=web@*.service Replaces=db.service Name=shop AppliedAs=shop UpdateOrder=stop-first
 		Route=shop.example RoutePort=80 RouteCertificate=tls Address=192.0.2.5/24`,
 	"Container": `Label=a=b ServiceName=x ContainerName=web HostName=web Image=r.example/a:1 Pull=always Retry=1 RetryDelay=1s AutoUpdate=registry Annotation=a=b Exec=true

@@ -95,7 +95,7 @@ func timerRules() keyRules {
 
 func clusterRules() keyRules {
 	k := keyRules{}
-	k.allow("Global MachineID MachineMetadata Fencing Spread Prefer Requests MinAvailable UpdateSettle Start Instances Data")
+	k.allow("Global MachineID MachineMetadata Fencing Spread Prefer Requests MinAvailable UpdateSettle MayExit Start Instances Data")
 	k.allow("MachineOf After Conflicts Replaces Name AppliedAs") // see checkOptions
 	k.allow("Route RouteCertificate Address")                    // likewise
 	k.allow("RoutePort UpdateOrder")

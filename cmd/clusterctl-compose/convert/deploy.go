@@ -79,6 +79,9 @@ func (s *service) restart() {
 			window = seconds(time.Duration(*r.Window))
 		}
 	}
+	if !s.job && !slices.Contains([]string{"always", "unless-stopped", "any"}, policy) { // nothing else marks a task that runs once
+		s.set(at, cluster, "MayExit", "yes")
+	}
 	switch policy {
 	case "", "no", "none", "false":
 		return
@@ -124,7 +127,7 @@ func (s *service) dependencies() {
 	}
 }
 
-var constraint = regexp.MustCompile(`^\s*([\w./-]+)\s*(==|!=)\s*(\S.*?)\s*$`)
+var constraint = regexp.MustCompile(`^\s*([\w./-]+)\s*(==|!=)\s*(.*?)\s*$`)
 
 func (s *service) placement() {
 	if parts := strings.Split(s.Platform, "/"); len(parts) > 1 && parts[0] == "linux" {
@@ -142,6 +145,8 @@ func (s *service) placement() {
 		switch key, value := metadataKey(found[1]), found[3]; {
 		case found[1] == "node.role":
 			s.p.warn(at, text+" has no effect", "all machines run units; to choose some, set metadata with clusterctl machine set, and write node.labels.KEY == VALUE")
+		case value == "":
+			s.p.warn(at, text+" has no value, so it has no effect", "set the variable that it uses")
 		case found[1] == "node.platform.os" && (found[2] == "==") == (value == "linux"):
 		case key == "":
 			s.p.fail(at, text+" can't be met", "use node.hostname, node.platform.arch or node.labels.KEY, which is the machine's metadata")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -31,8 +32,11 @@ func verifyConfinedAlone(files []unitfile.Source, results []*verified) {
 
 // verifyConfined asks the cluster which lines a deployer of a set may not use. Without a set, the
 // cluster checks only if the caller is a deployer.
-func verifyConfined(ctx context.Context, client *api.Client, set string, files []unitfile.Source, results []*verified) error {
+func verifyConfined(ctx context.Context, client *api.Client, set string, provided provision.Needs, files []unitfile.Source, results []*verified) error {
 	request := api.ConfinedRequest{Set: set}
+	for _, s := range provided.Secrets {
+		request.AssumeSecrets = append(request.AssumeSecrets, s.Name)
+	}
 	at := map[unit.Name]int{}
 	twice := ""
 	for i, d := range files {

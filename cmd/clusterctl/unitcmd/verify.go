@@ -146,8 +146,12 @@ func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequ
 			results[i] = &verified{File: d.File, Unit: d.Name, OK: true}
 		}
 	}
-	if err := verifyConfined(ctx, client, set, files, results); err != nil {
+	if err := verifyConfined(ctx, client, set, provided, files, results); err != nil {
 		return err
+	}
+	files, results = slices.Clip(files), slices.Clip(results)
+	for _, n := range provided.Networks { // apply creates them, so they are not missing
+		files, results = append(files, unitfile.Source{Name: n.Unit, Text: n.Text}), append(results, &verified{OK: true})
 	}
 	if err := verifyThere(ctx, client, request, files, results); err != nil {
 		return err

@@ -276,6 +276,7 @@ func (h Applier) verifyConfined(r *route.Request, in api.ConfinedRequest) (*api.
 		seen = scope.New(p.View, r.Caller.Sets).View()
 	}
 	out, ledger := &api.Confined{Set: set}, ownership.New(p.View, members)
+	ledger.AssumeSecrets(toSet(in.AssumeSecrets))
 	for _, m := range members {
 		old := registry.Lookup[registry.Unit](p.View, registry.UnitKey(m.Name))
 		mayMove := r.Caller.IsDeployer() && r.Caller.Sees(old.GetSet())

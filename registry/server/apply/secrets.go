@@ -14,10 +14,15 @@ import (
 
 // markDry prepares the checks of secrets for a dry run.
 func (c *changeSet) markDry(caller route.Caller) {
-	c.hidesSecrets, c.assumed = !caller.Operates(), map[string]bool{}
-	for _, name := range c.AssumeSecrets {
-		c.assumed[name] = true
+	c.hidesSecrets, c.assumed = !caller.Operates(), toSet(c.AssumeSecrets)
+}
+
+func toSet(names []string) map[string]bool {
+	set := map[string]bool{}
+	for _, name := range names {
+		set[name] = true
 	}
+	return set
 }
 
 // resolveSecrets says which revisions of its secrets the unit has after a change. They
