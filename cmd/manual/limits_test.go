@@ -34,6 +34,10 @@ var limitSources = map[string][]string{
 	"secrets in one `secret set`":    {"registry/api.SecretValuesMax"},
 	"all values in one `secret set`": {"registry/api.SecretValuesSizeMax"},
 
+	"a compose file":        {"cmd/clusterctl-compose/model.fileMax"},
+	"a project's name":      {"unit/scope.NameMax"},
+	"replicas of a service": {"cmd/clusterctl-compose/convert.replicasMax"},
+
 	"`Copies=`":                                    {"unit/copies.Max"},
 	"units remembered for one volume":              {"registry.VolumeUsersMax"},
 	"lost volumes remembered of a removed machine": {"registry/status.LossesMax"},

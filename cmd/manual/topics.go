@@ -18,7 +18,7 @@ var pages embed.FS
 
 // topics are the pages, in the order in which somebody new needs them.
 var topics = []string{
-	"first-cluster", "concepts", "moving", "units", "quadlet", "keys",
+	"first-cluster", "concepts", "moving", "compose", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "own-images", "signatures", "mounts", "bridges", "health", "isolation",
 	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
@@ -39,7 +39,7 @@ func TopicFor(word string) string {
 		return "concepts"
 	case "package", "deb", "rpm", "uninstall", "purge":
 		return "packages"
-	case "fleet", "docker", "compose", "nomad", "kubernetes":
+	case "fleet", "docker", "nomad", "kubernetes":
 		return "moving"
 	case "podman":
 		return "quadlet"
