@@ -11,6 +11,7 @@ func TestBound(t *testing.T) {
 	for text, want := range map[string]string{
 		"Volume=/etc/a:/a:ro\nVolume=data:/data\nVolume=/etc/a:/b": "[/etc/a]",
 		"Mount=type=bind,source=/srv/a,target=/a":                  "[/srv/a]",
+		"Volume=/a b:/a\n[Unit]\nRequiresMountsFor=\"/a b\"":       "[]",
 		"Volume=%t/a:/a": "[/run/a]",
 		"Volume=/srv/%i:/a\n[Service]\nRestart=always":            "[]",
 		"Volume=/srv/a:/a\n[Service]\nExecStartPre=mkdir /srv/a":  "[]",

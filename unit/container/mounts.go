@@ -74,7 +74,8 @@ func (r *renderer) mustExist(p string) bool {
 		}
 	}
 	for _, v := range r.f.Values("Unit", "RequiresMountsFor") {
-		below = append(below, strings.Fields(v.Text)...)
+		paths, _ := split(v.Text) // Check says what is wrong with them
+		below = append(below, paths...)
 	}
 	return !slices.ContainsFunc(below, func(dir string) bool {
 		return variable(dir) || p == dir || strings.HasPrefix(p, strings.TrimSuffix(dir, "/")+"/")

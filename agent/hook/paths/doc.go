@@ -2,5 +2,5 @@
 //
 // As with podman, a container doesn't start without them: an empty directory in their place
 // would look like lost data. The machine refuses the unit, which may find another one, and
-// withdraws the refusal when the path appears. Only a path in HostPath= is made if it is missing.
+// withdraws the refusal when the path appears.
 package paths

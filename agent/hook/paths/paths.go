@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -29,8 +29,9 @@ const checkEvery = 3 * time.Second
 // Hook checks paths, and waits for missing ones. Make it with New.
 type Hook struct {
 	hook.Nop
-	env   hook.Env
-	added chan struct{} // unwatched is not empty
+	env    hook.Env
+	finder *probe.Finder
+	added  chan struct{} // unwatched is not empty
 
 	mu        sync.Mutex
 	awaited   map[unit.Name]string
@@ -39,7 +40,7 @@ type Hook struct {
 
 // New returns the hook, which waits for the paths that an earlier clusterd waited for.
 func New(env hook.Env) *Hook {
-	h := &Hook{env: env, added: make(chan struct{}, 1), awaited: map[unit.Name]string{}}
+	h := &Hook{env: env, finder: probe.NewFinder(probe.HostView, nil, env.Log), added: make(chan struct{}, 1), awaited: map[unit.Name]string{}}
 	var paths map[unit.Name]string
 	if text, err := os.ReadFile(filepath.Join(env.RunDir, StateFile)); err == nil {
 		if err := json.Unmarshal(text, &paths); err != nil {
@@ -53,38 +54,16 @@ func New(env hook.Env) *Hook {
 
 // Needs asks for a check before a container is started, or stopped in order to be started.
 func (h *Hook) Needs(u hook.Unit) (n hook.Needs) {
-	required, made := bound(u)
-	for _, path := range made { // a bound path has neither $ nor %
-		n.DropIn = fmt.Appendf(n.DropIn, "ExecStartPre=+/bin/sh -c 'test -e \"$$0\" || mkdir -p \"$$0\"' %q\n", path)
-	}
-	if len(required) > 0 {
+	if len(u.Bound) > 0 {
 		n.Steps = []hook.Step{{Name: "look " + string(u.Name), When: hook.Precondition, Reason: "its container binds them"}}
 	}
 	return n
 }
 
-// bound splits the paths that a container binds into those that the machine must have, and those of
-// HostPath=, which are made if they are missing: for these, the engine has asked all machines.
-func bound(u hook.Unit) (required, made []string) {
-	if len(u.Bound) == 0 || u.File == nil {
-		return u.Bound, nil
-	}
-	o, _ := u.File.Options(u.Name) // with an error, there are none
-	for _, path := range u.Bound {
-		if slices.Contains(o.HostPaths(), filepath.Clean(path)) {
-			made = append(made, path)
-		} else {
-			required = append(required, path)
-		}
-	}
-	return required, made
-}
-
 // Do refuses a unit that binds a missing path, and begins to wait for that path.
 func (h *Hook) Do(_ context.Context, _ hook.Step, u hook.Unit) error {
-	required, _ := bound(u)
-	for _, path := range required {
-		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+	for _, path := range u.Bound {
+		if _, err := os.Stat(h.finder.Outside(path)); errors.Is(err, fs.ErrNotExist) {
 			h.await(u.Name, path)
 			return &hook.Refusal{Reason: registry.RefusalReason(registry.RuleNoPath, path)}
 		}
@@ -133,7 +112,7 @@ func (h *Hook) found(ctx context.Context, u unit.Name) bool {
 	h.mu.Lock()
 	path := h.awaited[u]
 	h.mu.Unlock()
-	if _, err := os.Stat(path); err != nil || !h.env.Agent.WithdrawRefusal(ctx, u) {
+	if _, err := os.Stat(h.finder.Outside(path)); err != nil || !h.env.Agent.WithdrawRefusal(ctx, u) {
 		return false
 	}
 	h.mu.Lock()

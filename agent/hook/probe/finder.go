@@ -27,6 +27,9 @@ const HostView = "/run/clusterd/host"
 
 var privateTrees = []string{"/dev", "/tmp", "/var/tmp"}
 
+// sharedTrees are mounts below /dev that the sandbox keeps, and that HostView lacks.
+var sharedTrees = []string{"/dev/hugepages", "/dev/mqueue", "/dev/pts", "/dev/shm"}
+
 // Finder looks for paths and devices on this machine. Make it with NewFinder.
 type Finder struct {
 	view     string // has privateTrees; empty: there is no sandbox
@@ -65,7 +68,7 @@ func (f *Finder) Find(subjects []string) map[string]registry.Finding {
 	for i, subject := range subjects {
 		searches[i] = f.begin(subject, func() registry.Finding {
 			if filepath.IsAbs(subject) {
-				return f.atPath(f.outside(subject), unit.HoldsData(subject))
+				return f.atPath(f.Outside(subject), unit.HoldsData(subject))
 			} else if slices.Contains(devices(), subject) {
 				return registry.Finding_FINDING_PRESENT
 			}
@@ -83,7 +86,7 @@ func (f *Finder) Find(subjects []string) map[string]registry.Finding {
 
 // IsEmpty says whether a path for data is known to be missing, or an empty directory.
 func (f *Finder) IsEmpty(path string) bool {
-	finding := f.begin(path, func() registry.Finding { return f.atPath(f.outside(path), true) }).await()
+	finding := f.begin(path, func() registry.Finding { return f.atPath(f.Outside(path), true) }).await()
 	return finding == registry.Finding_FINDING_ABSENT || finding == registry.Finding_FINDING_EMPTY
 }
 
@@ -120,9 +123,10 @@ func (f *Finder) begin(subject string, look func() registry.Finding) *search {
 	return s
 }
 
-// outside is where clusterd sees a path of the machine.
-func (f *Finder) outside(path string) string {
-	if slices.ContainsFunc(privateTrees, func(tree string) bool { return strings.HasPrefix(path+"/", tree+"/") }) {
+// Outside returns where clusterd, in its sandbox, sees a path of the machine.
+func (f *Finder) Outside(path string) string {
+	within := func(tree string) bool { return strings.HasPrefix(path+"/", tree+"/") }
+	if slices.ContainsFunc(privateTrees, within) && !slices.ContainsFunc(sharedTrees, within) {
 		return f.view + path
 	}
 	return path
