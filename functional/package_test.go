@@ -96,6 +96,8 @@ func TestPackages(t *testing.T) {
 	c.obeysPolicy("m3", filepath.Base(now))
 	c.ctl("machine", "uncordon", "m2")
 	c.classicUnit("hello-now")
+	c.must("m1", "nsrun-device", "version")
+	c.pipe("m1", []byte("services: {web: {image: busybox}}\n"), "mkdir /root/shop && cat >/root/shop/compose.yaml && clusterctl verify /root/shop")
 	c.removePackages(now, names, was)
 }
 
@@ -373,7 +375,7 @@ func (c *cluster) clean(machine string) {
 	if err != nil {
 		c.Fatal(err)
 	}
-	c.pipe(machine, known, `tar -x -C / && rm -f `+restartPolicy+` /usr/bin/clusterd /usr/bin/clusterctl /usr/bin/nsrun* /etc/systemd/system/clusterd* /run/systemd/system/clusterd* &&
+	c.pipe(machine, known, `tar -x -C / && rm -f `+restartPolicy+` /usr/bin/clusterd /usr/bin/clusterctl* /usr/bin/nsrun* /etc/systemd/system/clusterd* /run/systemd/system/clusterd* &&
 		sed -Ei '/^Package: (clusterd|nsrun-docker|podman)$/,/^$/d' /var/lib/dpkg/status && rm -f /var/lib/dpkg/info/podman.* /var/lib/dpkg/info/clusterd.* /var/lib/dpkg/info/nsrun-docker.* &&
 		systemctl daemon-reload && ! command -v clusterd`)
 }
