@@ -16,7 +16,7 @@ containerEdits:
   - {hookName: poststart, path: /bin/touch, args: [touch, /run/cdi/started]}
   - {hookName: poststop, path: /bin/touch, args: [touch, /run/cdi/stopped]}
 devices:
-- {name: all, containerEdits: {deviceNodes: [{path: /dev/nvidia0, hostPath: /dev/zero}]}}
+- {name: all, containerEdits: {deviceNodes: [{path: /dev/nvidia0, hostPath: /dev/zero}, {path: /dev/dri/card1}]}}
 - {name: "0", containerEdits: {hooks: [{hookName: createContainer, path: /bin/sh, args: [sh, -c, "echo no driver; exit 3"]}]}}
 `
 
@@ -33,14 +33,26 @@ AddDevice=nvidia.com/gpu=all
 Exec=sh -c 'echo has $$NVIDIA_VISIBLE_DEVICES /dev/nvidia* $$(cat /usr/lib/libcuda.so.1) $$(stat -c %%u /usr/lib/libcuda.so.1); exec sleep infinity'
 `
 
+// gpuProject names one of the GPU's nodes twice, as the files of media servers do.
+const gpuProject = `name: ai
+services:
+  model:
+    image: busybox
+    init: true
+    network_mode: none
+    devices: [/dev/dri]
+    command: sh -c 'echo has $$NVIDIA_VISIBLE_DEVICES /dev/nvidia* /dev/dri/* $$(cat /usr/lib/libcuda.so.1); exec sleep infinity'
+    deploy: {resources: {reservations: {devices: [{driver: nvidia, count: all, capabilities: [gpu]}]}}}
+`
+
 func TestCDIDevices(t *testing.T) {
 	c := clusterPool.cluster(t)
 	const name = "gpu.service"
-	defer c.must("m1", "rm", "-rf", "/run/cdi")
+	defer c.must("m1", "rm", "-rf", "/run/cdi", "/dev/dri")
 	c.destroyed(name, "gpu-broken.service")
-	c.must("m1", "sh", "-ec", `mkdir -p /run/cdi; cd /run/cdi; echo cuda >libcuda.so.575; printf %s "$1" >hook; printf %s "$2" >nvidia.yaml`, "sh", gpuHook, gpuFile)
-	const onM1 = "[X-Cluster]\nMachineMetadata=hostname=m1\n"
-	c.ctl("start", c.file("gpu.container", gpuUnit+onM1))
+	c.must("m1", "sh", "-ec", `mkdir -p /run/cdi /dev/dri; mknod -m 660 /dev/dri/card0 c 1 5; mknod -m 660 /dev/dri/card1 c 1 5
+		cd /run/cdi; echo cuda >libcuda.so.575; printf %s "$1" >hook; printf %s "$2" >nvidia.yaml`, "sh", gpuHook, gpuFile)
+	c.ctl("start", c.file("gpu.container", gpuUnit))
 	c.says("m1", name, "has void /dev/nvidia0 cuda 0")
 	c.must("m1", "nsrun", "exec", "systemd-gpu", "sh", "-c", "test -c /dev/nvidia0 && ! test -e /run/cdi")
 	c.ctl("stop", name)
@@ -49,7 +61,14 @@ func TestCDIDevices(t *testing.T) {
 		return seen, strings.Contains(seen, "started") && strings.Contains(seen, "stopped") && !strings.Contains(seen, "bundles")
 	})
 
-	broken := c.file("gpu-broken.container", strings.Replace(gpuUnit, "AddDevice=nvidia.com/gpu=all", "PodmanArgs=--gpus 1", 1)+onM1)
+	broken := c.file("gpu-broken.container", strings.Replace(gpuUnit, "AddDevice=nvidia.com/gpu=all", "PodmanArgs=--gpus 1", 1))
 	c.refused(1, []string{"gpu-broken.service"}, "start", broken)
 	c.says("m1", "gpu-broken.service", `createContainer hook /bin/sh: exit code 3; its output: "no driver"`)
+
+	defer c.try("destroy", "--set", "ai")
+	c.ctl("apply", "--yes", c.file("compose.yaml", gpuProject))
+	c.says("m1", "ai-model.service", "has void /dev/nvidia0 /dev/dri/card0 /dev/dri/card1 cuda")
+	if said := c.ctl("explain", "ai-model"); !strings.Contains(said, "has no nvidia.com/gpu=all, which is on m1") {
+		t.Errorf("explain does not say who has the GPU:\n%s", said)
+	}
 }

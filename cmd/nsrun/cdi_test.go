@@ -89,6 +89,7 @@ func TestCDIDevices(t *testing.T) {
 		{"a mount is read-only", "--gpus=1", "touch /usr/lib/libcuda.so.1 2>&- || echo refused", "refused\n"},
 		{"a group opens a node", "--gpus=2 -u 7:7", "id -G; stat -c %a:%g /dev/dri/card1; : </dev/dri/card1", "7 44\n660:44\n"},
 		{"the same without a user namespace", "--gpus=2 -u 7:7 --userns=host", "stat -c %a:%g /dev/dri/card1; : >/dev/dri/card1", "660:44\n"},
+		{"a node is also named by its path", "--gpus=1 --device=/dev/zero:/dev/nvidia0", driver, hasDriver},
 		{"with a terminal", "--gpus=1 --tty", "cat /ld.so.cache", "cuda\r\n"},
 		{"an optional device", "--device=-a.com/b=c", "echo runs", "runs\n"},
 		{"a startContainer hook is confined", "--gpus=device=stages -u 7", "cat /dev/shm/started", "7 set CapEff: 0000000000000000 Seccomp: 2\n"},
