@@ -111,6 +111,7 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 			c.newThings(leader, plain[0])
 			c.overlayAvoidsOldMachine(leader, plain[0])
 			c.with("", leader).copiesAvoidOldMachine(plain[0])
+			c.with("", leader).pathsWaitForOldMachine(plain[0])
 			c.with("", leader).ingressAvoidsOldMachine(plain[0])
 		}
 		if released == secondRelease { // with or without a release, as the leader can
@@ -237,6 +238,13 @@ func (c *cluster) copiesAvoidOldMachine(old string) {
 	const text = "[Container]\nImage=busybox\nVolume=d14-pooled:/data\nExec=true\n[X-Cluster]\nCopies=1\n"
 	c.refused(6, []string{"volume-pool"}, "start", c.file("d14-pooled.container", text+"MachineID="+old+"\n"))
 	c.ctl("destroy", "d14-pooled")
+}
+
+// pathsWaitForOldMachine: an old machine may have the data in a path, so no other one begins it.
+func (c *cluster) pathsWaitForOldMachine(old string) {
+	c.Helper()
+	c.refused(6, []string{old + " may have", "too old"}, "start", c.file("d14-films.service", sleeper("[X-Cluster]\nHostPath=/srv/films\n")))
+	c.ctl("destroy", "d14-films")
 }
 
 // ingressAvoidsOldMachine leaves a site running, which the old machine is to serve once it is upgraded.

@@ -61,7 +61,7 @@ func (c *Cluster) hostsOf(u *member, subject string) hosts {
 		if p.present.n > 0 {
 			return hosts{subject: subject, on: &p.present, lack: lacksPath, known: &p.present}
 		}
-		return hosts{subject: subject, on: able}
+		return hosts{subject: subject, on: able, lack: lacksPath}
 	}
 	h := c.dataHosts(u, subject, p)
 	if m := c.chosenFor(u); m != nil && m.Probes && !h.admit(m) && c.mayBeChosen(u, subject, p, m) {
@@ -106,7 +106,7 @@ func (c *Cluster) dataHosts(u *member, path string, p *probe) hosts {
 	case p.empty.n > 0:
 		return hosts{subject: path, on: &p.empty, lack: lacksPath, known: &p.empty}
 	}
-	return hosts{subject: path, on: able}
+	return hosts{subject: path, on: able, lack: lacksPath}
 }
 
 // usedOn returns the machines that hold a unit because it, or another unit, has used a path there.
