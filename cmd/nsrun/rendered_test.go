@@ -98,7 +98,7 @@ func TestUnitsTakeWhatRunTakes(t *testing.T) {
 	values := map[string]string{
 		"rootfs": "", "explain": "", "read-only-tmpfs": "", "ip6": "", // they need other flags, or no unit
 		"no-healthcheck": "", // HealthCmd=none
-		"pull":           "never", "platform": "linux", "annotation": "a=b", "env": "A=1", "env-file": "/etc/env", "stop-signal": "TERM", "stop-timeout": "7", "sdnotify": "container",
+		"pull":           "never", "gpus": "all", "platform": "linux", "annotation": "a=b", "env": "A=1", "env-file": "/etc/env", "stop-signal": "TERM", "stop-timeout": "7", "sdnotify": "container",
 		"workdir": "/srv", "tz": "local", "volume": "/data", "mount": "type=tmpfs,target=/a", "tmpfs": "/a", "shm-size": "1m", "device": "/dev/fuse", "label-file": "/etc/labels",
 		"network": "none", "publish": "80:80", "expose": "80", "ip": "10.86.0.9", "mac-address": "02:00:00:00:00:01", "link": "db:db", "add-host": "db=10.0.0.1", "dns": "9.9.9.9",
 		"cap-add": "NET_RAW", "cap-drop": "ALL", "security-opt": "no-new-privileges", "userns": "host", "sysctl": "net.core.somaxconn=9", "ipc": "host", "uts": "host", "cgroupns": "host", "pid": "private", "systemd": "always",
