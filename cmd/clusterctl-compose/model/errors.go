@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/sirupsen/logrus"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
@@ -16,18 +18,25 @@ import (
 
 // compose-go's errors are texts. These find the place in them.
 var (
-	lineIn    = regexp.MustCompile(`(?:line |\bL)(\d+)`)
-	keyIn     = regexp.MustCompile(`\b(?:services|volumes|networks|secrets|configs|include)(?:[.\[][\w.\[\]-]*[\w\]])`)
-	serviceIn = regexp.MustCompile(`service "([^"]+)"`)
-	unknownIn = regexp.MustCompile(`additional properties '([^']+)'`)
-	unsetIn   = regexp.MustCompile(`^The "(.*)" variable is not set`)
-	prefixes  = regexp.MustCompile(`^(?:validating \S+: |error while interpolating \S+: |decoding failed due to the following error\(s\):\s*)`)
+	lineIn     = regexp.MustCompile(`(?:line |\bL)(\d+)`)
+	keyIn      = regexp.MustCompile(`\b(?:services|volumes|networks|secrets|configs|include)(?:[.\[][\w.\[\]-]*[\w\]])`)
+	serviceIn  = regexp.MustCompile(`service "([^"]+)"`)
+	unknownIn  = regexp.MustCompile(`additional properties '([^']+)'`)
+	unsetIn    = regexp.MustCompile(`^The "(.*)" variable is not set`)
+	decoderIn  = regexp.MustCompile(`^'\w+\[[^']*' |strconv\.\w+: |failed to cast to expected type: `)
+	templateIn = regexp.MustCompile(`^invalid interpolation format for (\S+?)(?:\.\[\])?: (.*)`)
+	prefixes   = regexp.MustCompile(`^(?:validating \S+: |error while interpolating \S+: |decoding failed due to the following error\(s\):\s*)`)
 )
+
+var rewordings = strings.NewReplacer(" false schema", " is an unknown key")
 
 // fixes are those for the errors that contain a text.
 var fixes = [][2]string{
 	{"required variable", "set it in .env, in a file that --env-file names, or in the environment"},
-	{"invalid interpolation format", "write $$ for a dollar sign"},
+	{"begins no variable", "write ${NAME} or ${NAME:-default}, or $$ for a dollar sign"},
+	{"unknown key", "correct the key or its indentation; keys of your own begin with x-"},
+	{"invalid command line", "close its quotes, or write it as a list"},
+	{"include cycle", "remove one include"},
 	{"env file", "create it, or give it required: false"},
 	{"additional properties", "correct the key or its indentation; keys of your own begin with x-"},
 	{"dependency cycle", "remove one depends_on"},
@@ -47,11 +56,19 @@ func syntaxError(name string, err error) error {
 
 // explain gives each line of compose-go's error a place and a fix.
 func (m *Model) explain(err error) error {
+	if err := m.envFileError(err.Error()); err != nil {
+		return err
+	}
 	var errs []error
-	for line := range strings.Lines(err.Error()) {
+	for line := range strings.Lines(m.joinLines(err.Error())) {
 		place := m.placeIn(line)
-		what := prefixes.ReplaceAllString(strings.TrimSpace(line), "")
-		what = strings.ReplaceAll(what, m.Dir+"/", strings.TrimPrefix(filepath.Dir(m.files[0].name)+"/", "./"))
+		what := m.Hide(m.shortPaths(prefixes.ReplaceAllString(strings.TrimSpace(line), "")))
+		if what = rewordings.Replace(decoderIn.ReplaceAllString(what, "")); place.Line == 0 && strings.Contains(what, "${") {
+			place = m.placeIn(what)
+		}
+		if found := templateIn.FindStringSubmatch(what); found != nil {
+			place.Line, place.Key, what = cmp.Or(m.lineOf(place, found[2]), place.Line), found[1], found[2]+" has a ${ that begins no variable"
+		}
 		if what = strings.TrimSuffix(what, "."); what == "" {
 			continue
 		}
@@ -72,6 +89,42 @@ func (m *Model) explain(err error) error {
 	return errors.Join(errs...)
 }
 
+// joinLines makes one line of each error that compose-go spreads over several.
+func (m *Model) joinLines(message string) string {
+	message = strings.NewReplacer(".\nYou may need to escape any $ with another $.\n", ": ", "detected:\n", "detected: ", "\n include ", " includes ", "\n  extends ", " extends ").Replace(message)
+	for _, text := range m.origins.invalid { // of a block, the line with the fault
+		lines := strings.Split(text, "\n")
+		at := slices.IndexFunc(lines, func(line string) bool {
+			_, err := template.SubstituteWithOptions(line, func(string) (string, bool) { return "x", true }, template.WithoutLogging)
+			return err != nil
+		})
+		message = strings.ReplaceAll(message, ": "+text, ": "+strings.TrimSpace(lines[max(at, 0)]))
+	}
+	for name, value := range m.origins.all {
+		if strings.Contains(strings.TrimSpace(value), "\n") {
+			message = strings.ReplaceAll(message, value, "${"+name+"}")
+		}
+	}
+	return message
+}
+
+// shortPaths writes the paths below the project's directory as the user has named that.
+func (m *Model) shortPaths(text string) string {
+	return strings.ReplaceAll(text, m.Dir+"/", strings.TrimPrefix(filepath.Dir(m.files[0].name)+"/", "./"))
+}
+
+// lineOf returns the first line at or after a place that has a text; 0 if there is none.
+func (m *Model) lineOf(from compose.Place, text string) int {
+	for _, f := range m.files {
+		for i, line := range strings.Split(f.text, "\n") {
+			if f.name == from.File && i+1 >= from.Line && strings.Contains(line, text) {
+				return i + 1
+			}
+		}
+	}
+	return 0
+}
+
 func (m *Model) placeIn(message string) compose.Place {
 	key := strings.FieldsFunc(keyIn.FindString(prefixesOfFiles.ReplaceAllString(message, "")), func(c rune) bool { return strings.ContainsRune(".[]", c) })
 	if found := serviceIn.FindStringSubmatch(message); len(key) == 0 && found != nil {
@@ -85,7 +138,7 @@ func (m *Model) placeIn(message string) compose.Place {
 	}
 	// The message may quote a value, or name a file.
 	for _, word := range slices.Backward(strings.Fields(message)) {
-		if word = strings.Trim(word, `"':;,`); strings.ContainsAny(word, "./:") {
+		if word = strings.Trim(word, `"':;,`); strings.ContainsAny(word, "./:$") {
 			if place := m.find(regexp.QuoteMeta(strings.TrimPrefix(word, m.Dir+"/"))); place.Line > 0 {
 				return place
 			}

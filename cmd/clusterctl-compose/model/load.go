@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/paths"
 	"github.com/compose-spec/compose-go/v2/types"
@@ -23,7 +25,7 @@ import (
 type Model struct {
 	*types.Project
 	Dir string // absolute
-	// EnvFiles are the absolute paths of all files that variables were read from.
+	// EnvFiles are the absolute paths of all files with variables, also those of other profiles.
 	EnvFiles []string
 	Warnings []string
 
@@ -49,6 +51,7 @@ func Load(ctx context.Context, r compose.Request) (m *Model, err error) {
 		}
 	}
 	m.origins = newOrigins(m.Dir)
+	dotenv.RegisterFormat("raw", readRaw)
 	logrus.SetOutput(io.Discard)
 	logrus.StandardLogger().ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warnings{m}}})
 	if err := m.load(ctx, r); err != nil {
@@ -81,6 +84,14 @@ func (m *Model) load(ctx context.Context, r compose.Request) (err error) {
 	for _, f := range m.files {
 		m.EnvFiles = append(m.EnvFiles, f.envFiles...)
 	}
+	for _, s := range m.DisabledServices {
+		for _, file := range s.EnvFiles {
+			m.EnvFiles = append(m.EnvFiles, m.Abs(file.Path))
+		}
+	}
+	if m.Environment[consts.ComposeFilePath] != "" {
+		m.Warnings = append(m.Warnings, m.files[0].name+": the variable COMPOSE_FILE has no effect; name its files on the command line")
+	}
 	return m.resolve()
 }
 
@@ -96,7 +107,7 @@ func (m *Model) resolve() (err error) {
 		for i := range s.LabelFiles {
 			s.LabelFiles[i] = m.Abs(s.LabelFiles[i])
 		}
-		for _, variable := range m.origins.unmark(s.Environment) {
+		for _, variable := range m.origins.unmark(s.Environment, m.Environment) {
 			plain[[2]string{name, variable}] = true
 		}
 	}

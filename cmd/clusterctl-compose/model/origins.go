@@ -1,9 +1,12 @@
 package model
 
 import (
+	"cmp"
+	"errors"
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/consts"
@@ -18,19 +21,23 @@ import (
 const mark = "\x00"
 
 // shownKeys are the keys of a service or a volume whose values viewers can read in its unit.
-var shownKeys = []string{"command", "entrypoint", "healthcheck.test", "labels", "annotations", "post_start", "pre_stop", "driver_opts"}
+var shownKeys = []string{"command", "entrypoint", "healthcheck.test", "labels", "annotations", "post_start", "pre_stop", "driver_opts", "build.args", "build.labels"}
 
 // origins follows the values of variables through interpolation. compose-go substitutes each
 // string, and then calls the cast for its key, so a cast sees the variables that were just used.
 type origins struct {
-	dir    string
-	used   map[string]string            // by the last string
-	shown  map[string]map[string]string // variables and their values, by one of shownKeys
-	passed map[string]bool              // NAME=value, for a name that stands alone
+	dir     string
+	used    map[string]string            // by the last string
+	shown   map[string]map[string]string // variables and their values, by one of shownKeys
+	passed  map[string]bool              // NAME=value, for a name that stands alone in a list
+	invalid []string                     // the texts that can't be interpolated
+	all     map[string]string            // every variable that was used
+	plain   map[string]bool              // the texts in environment that have no variable's value
 }
 
 func newOrigins(dir string) *origins {
-	return &origins{dir: dir, used: map[string]string{}, shown: map[string]map[string]string{}, passed: map[string]bool{}}
+	return &origins{dir: dir, used: map[string]string{}, shown: map[string]map[string]string{}, passed: map[string]bool{},
+		all: map[string]string{}, plain: map[string]bool{}}
 }
 
 func (o *origins) watch(options *loader.Options) {
@@ -62,19 +69,24 @@ func (o *origins) substitute(text string, lookUp template.Mapping) (string, erro
 	if value, ok := lookUp(text); ok {
 		o.passed[text+"="+value] = true
 	}
-	return template.Substitute(text, func(name string) (string, bool) {
+	result, err := template.Substitute(text, func(name string) (string, bool) {
 		value, ok := lookUp(name)
 		if value != "" && name != consts.ComposeProjectName {
-			o.used[name] = value
+			o.used[name], o.all[name] = value, value
 		}
 		return value, ok
 	})
+	if cause, ok := errors.AsType[*template.InvalidTemplateError](err); ok {
+		o.invalid = append(o.invalid, cause.Template)
+	}
+	return result, err
 }
 
 func (o *origins) markPrivate(value string) string {
 	if len(o.used) > 0 {
 		return value + mark
 	}
+	o.plain[value] = true
 	return value
 }
 
@@ -89,8 +101,8 @@ func (o *origins) besideFile(value string) string {
 }
 
 // unmark takes the marks out of a service's environment, and returns the variables whose values
-// stand in the file.
-func (o *origins) unmark(environment types.MappingWithEquals) (plain []string) {
+// stand in the file. A name without a value has got that of the project's variable by now.
+func (o *origins) unmark(environment types.MappingWithEquals, project types.Mapping) (plain []string) {
 	for _, name := range slices.Collect(maps.Keys(environment)) {
 		value := environment[name]
 		if short, marked := strings.CutSuffix(name, mark); marked { // the name is a variable's value
@@ -98,7 +110,7 @@ func (o *origins) unmark(environment types.MappingWithEquals) (plain []string) {
 			environment[short] = value
 		} else if value != nil && strings.HasSuffix(*value, mark) {
 			environment[name] = new(strings.TrimSuffix(*value, mark))
-		} else if value != nil && !o.passed[name+"="+*value] {
+		} else if value != nil && !o.passed[name+"="+*value] && (project[name] != *value || o.plain[*value] || o.plain[name+"="+*value]) {
 			plain = append(plain, name)
 		}
 	}
@@ -115,6 +127,27 @@ func (m *Model) Shown(key string, texts ...string) (variables []string) {
 			variables = append(variables, name)
 		}
 	}
+	for _, text := range texts { // a hook's variable or a build argument without a value gets the project's
+		if name, value, _ := strings.Cut(strings.TrimPrefix(text, "--env="), "="); value != "" && m.Environment[name] == value {
+			variables = append(variables, name)
+		}
+	}
 	slices.Sort(variables)
-	return variables
+	return slices.Compact(variables)
+}
+
+// Hide puts ${NAME} in the place of each variable's value in a message. It leaves values that are
+// too short to be told from other words, and those that the files have anyway.
+func (m *Model) Hide(message string) string {
+	const bytesMin = 4
+	values := m.origins.all
+	var pairs []string
+	for _, name := range slices.SortedFunc(maps.Keys(values), func(a, b string) int { return cmp.Or(len(values[b])-len(values[a]), strings.Compare(a, b)) }) {
+		value := values[name]
+		if len(value) >= bytesMin && !slices.ContainsFunc(m.files, func(f *file) bool { return strings.Contains(f.text, value) || strings.Contains(f.name, value) }) {
+			quoted := strconv.Quote(value)
+			pairs = append(pairs, value, "${"+name+"}", quoted[1:len(quoted)-1], "${"+name+"}")
+		}
+	}
+	return strings.NewReplacer(pairs...).Replace(message)
 }
