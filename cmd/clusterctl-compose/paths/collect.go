@@ -24,19 +24,22 @@ func unreadable(err error) error {
 }
 
 // ReadFile reads a file that may travel with a unit, or be a secret.
-func ReadFile(file string) (compose.File, error) {
-	return readFile(os.DirFS(filepath.Dir(file)), filepath.Base(file))
+func ReadFile(file string) (compose.File, error) { return ReadAs(file, file) }
+
+// ReadAs is ReadFile, with errors that name the file as the user has written it.
+func ReadAs(file, written string) (compose.File, error) {
+	return readFile(os.DirFS(filepath.Dir(file)), filepath.Base(file), written)
 }
 
-func readFile(dir fs.FS, name string) (f compose.File, err error) {
+func readFile(dir fs.FS, name, shown string) (f compose.File, err error) {
 	info, err := fs.Stat(dir, name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return f, suggest.Fix(name+" does not exist", "create it")
+		return f, suggest.Fix(shown+" does not exist", "create it")
 	case err != nil:
 		return f, unreadable(err)
 	case !info.Mode().IsRegular():
-		return f, suggest.Fix(name+" is not a regular file", "only files and directories can travel")
+		return f, suggest.Fix(shown+" is not a regular file", "only files and directories can travel")
 	case info.Size() > bundle.SizeMax:
 		return f, errTooLarge
 	}
@@ -50,10 +53,16 @@ func readFile(dir fs.FS, name string) (f compose.File, err error) {
 // withholds says whether a file must not be among those that viewers can read, by any of its names.
 func withholds(file string, withheld []string) bool {
 	info, err := os.Stat(file)
-	return err == nil && !info.IsDir() && (filepath.Base(file) == ".env" || slices.ContainsFunc(withheld, func(other string) bool {
+	return err == nil && !info.IsDir() && (isEnvFile(file) || isAmong(file, withheld))
+}
+
+// isAmong says whether a file is one of others, by any of its names.
+func isAmong(file string, others []string) bool {
+	info, err := os.Stat(file)
+	return err == nil && slices.ContainsFunc(others, func(other string) bool {
 		same, err := os.Stat(other)
 		return err == nil && os.SameFile(info, same)
-	}))
+	})
 }
 
 func hasKey(f compose.File) bool { return bytes.Contains(f.Content, []byte("PRIVATE KEY-----")) }
@@ -100,7 +109,7 @@ func (p Project) collect(d *Path, name string, inner map[string]*Path) error {
 		case err != nil:
 			return unreadable(err)
 		case !info.IsDir():
-			f, err := readFile(root.FS(), at)
+			f, err := readFile(root.FS(), at, Shown(whole))
 			if err != nil {
 				return err
 			}

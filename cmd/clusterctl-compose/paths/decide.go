@@ -1,6 +1,7 @@
 package paths
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
@@ -74,13 +75,13 @@ func Decide(p Project) (decided map[string]*Path, seeds []provision.Seed) {
 		if d.Kind != Volume {
 			continue
 		}
-		d.Volume = p.volumeOf(d.root)
+		d.Volume = p.volumeOf(d.root, false)
 		if d.Sub, _ = Below(d.root, name); d.root == name && d.IsFile {
-			d.Sub = path.Base(name)
+			d.Volume, d.Sub = p.volumeOf(name, true), path.Base(name)
 		}
 	}
 	for _, name := range names {
-		if d := decided[name]; d.Kind == Volume && d.root == name && !d.Missing && d.Err == nil && !p.hasVolume(name) {
+		if d := decided[name]; d.Kind == Volume && d.root == name && !d.Missing && d.Err == nil && !p.hasVolume(name, d.IsFile) {
 			seeds = append(seeds, p.seed(name, decided))
 		}
 	}
@@ -89,28 +90,39 @@ func Decide(p Project) (decided map[string]*Path, seeds []provision.Seed) {
 
 func (p Project) abs(name string) string { return filepath.Join(p.Dir, name) }
 
-func (p Project) volumeOf(name string) string { return p.Name + "_path." + Slug(name) }
+// volumeOf names the volume of a path. The name tells a file from a directory, since the next
+// apply may come from a computer that has neither.
+func (p Project) volumeOf(name string, isFile bool) string {
+	if isFile {
+		return p.Name + "_file." + Slug(name)
+	}
+	return p.Name + "_path." + Slug(name)
+}
 
-func (p Project) hasVolume(name string) bool { return slices.Contains(p.Volumes, p.volumeOf(name)) }
+func (p Project) hasVolume(name string, isFile bool) bool {
+	return slices.Contains(p.Volumes, p.volumeOf(name, isFile))
+}
 
 func (p Project) kindOf(name string, inner map[string]*Path) *Path {
 	info, err := os.Stat(p.abs(name))
 	d := &Path{Kind: Volume, Missing: errors.Is(err, fs.ErrNotExist), IsFile: err == nil && !info.IsDir()}
 	written := slices.DeleteFunc(slices.Clone(p.Uses[name]), func(u Use) bool { return u.ReadOnly })
 	forced := p.Forced[name]
+	d.IsFile = d.IsFile || d.Missing && p.hasVolume(name, true)
+	kept := forced == "" && p.hasVolume(name, d.IsFile)
 	switch {
 	case d.Missing && forced == Files:
 		d.Err = suggest.Fix("it is in Files of x-cluster, but does not exist", "create it")
 	case err != nil && !d.Missing:
 		d.Err = unreadable(err)
-	case d.IsFile && !info.Mode().IsRegular():
+	case d.IsFile && !d.Missing && !info.Mode().IsRegular():
 		d.Err = suggest.Fix("it is neither a file nor a directory, so it can't travel", "write its absolute path on the machine")
-	case withholds(p.abs(name), p.Withheld) && (forced != Volume || slices.Contains(p.Withheld, p.abs(name))):
+	case withholds(p.abs(name), p.Withheld) && (forced != Volume || isAmong(p.abs(name), p.Withheld)):
 		d.Kind, d.Why = Secret, "it has variables or a secret"
 		d.Err = p.collect(d, name, inner)
 	case forced == Volume:
 		d.Why = "x-cluster says so"
-	case forced == "" && len(written) > 0 && p.hasVolume(name):
+	case kept && len(written) > 0:
 		d.Why = "the cluster has its volume"
 	case d.Missing && len(written) > 0:
 		d.Why = "it does not exist here, and is writable"
@@ -124,6 +136,11 @@ func (p Project) kindOf(name string, inner map[string]*Path) *Path {
 	}
 	if d.Kind == Secret && d.Err == nil && len(d.Files[0].Content) == 0 {
 		d.Kind, d.Why = Files, "it is empty"
+	}
+	if kept && d.blank { // its writer may be in another profile
+		d.Kind, d.Why, d.blank = Volume, "the cluster has its volume", false
+	} else if kept && d.Kind == Files {
+		d.Why += " (its volume " + p.volumeOf(name, d.IsFile) + " is kept, but not mounted)"
 	}
 	return d
 }
@@ -158,7 +175,7 @@ func (p Project) rootOf(name string, decided map[string]*Path) string {
 	root := name
 	for at := name; ; at = path.Dir(at) {
 		d := decided[at]
-		if p.hasVolume(at) && (d == nil || d.Kind == Volume) {
+		if at != name && p.hasVolume(at, false) || at == name && d.Kind == Volume && p.hasVolume(at, d.IsFile) {
 			return at
 		}
 		if d != nil && d.Kind == Volume {
@@ -171,14 +188,19 @@ func (p Project) rootOf(name string, decided map[string]*Path) string {
 }
 
 func (p Project) seed(name string, decided map[string]*Path) provision.Seed {
-	seed := provision.Seed{Volume: p.volumeOf(name), Dir: p.abs(name), Shown: Shown(name)}
+	seed := provision.Seed{Volume: decided[name].Volume, Dir: p.abs(name), Shown: Shown(name)}
 	if decided[name].IsFile {
 		seed.Dir, seed.Only = filepath.Dir(seed.Dir), path.Base(name)
 		return seed
 	}
 	for _, file := range p.Withheld {
-		if rest, ok := Below(seed.Dir, file); ok {
-			seed.Except = append(seed.Except, rest)
+		// Both the directory and the file may be links.
+		for _, file := range []string{filepath.Join(resolved(filepath.Dir(file)), filepath.Base(file)), resolved(file)} {
+			rest, inside := Below(resolved(seed.Dir), file)
+			if _, err := os.Lstat(file); inside && err == nil && !slices.Contains(seed.Except, rest) {
+				seed.Except = append(seed.Except, rest)
+				decided[name].LeftOut = append(decided[name].LeftOut, Shown(path.Join(name, rest)))
+			}
 		}
 	}
 	for _, inner := range Apart(name, decided) {
@@ -188,6 +210,12 @@ func (p Project) seed(name string, decided map[string]*Path) provision.Seed {
 	slices.Sort(seed.Except)
 	seed.Except = slices.Compact(seed.Except)
 	return seed
+}
+
+// resolved is a path without symbolic links, if it exists.
+func resolved(file string) string {
+	target, _ := filepath.EvalSymlinks(file)
+	return cmp.Or(target, file)
 }
 
 // Apart returns the paths inside a path that are in other volumes. A mount of it needs theirs, too.

@@ -50,6 +50,11 @@ func isData(name string) bool {
 	return slices.Contains(strings.Fields(".db .sqlite .sqlite3 .log .rdb .aof .pid"), path.Ext(name)) || slices.Contains([]string{"acme.json", "PG_VERSION"}, path.Base(name))
 }
 
+// isEnvFile says whether a file is named like one with variables, and is no example of one.
+func isEnvFile(name string) bool {
+	return strings.HasPrefix(path.Base(name)+".", ".env.") && !slices.Contains(strings.Fields(".example .sample .template .dist"), path.Ext(name))
+}
+
 // hasContent says that a file does more than keep its directory in git.
 func hasContent(f compose.File) bool {
 	return len(f.Content) > 0 && !slices.Contains([]string{".gitkeep", ".gitignore", ".keep"}, path.Base(f.Path))
