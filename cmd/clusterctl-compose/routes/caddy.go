@@ -11,6 +11,7 @@ import (
 var (
 	caddySite  = regexp.MustCompile(`^caddy(?:_\d+)?$`)
 	caddyOrder = regexp.MustCompile(`^\d+_|_\d+$`)
+	caddyPort  = regexp.MustCompile(`(.):(?:80|443)$`)
 	// upstreams is a reverse_proxy to the container itself, with a path, a protocol and a port.
 	upstreams = regexp.MustCompile(`^(?:(/[^\s*]*)\*\s+|\*\s+)?"?\{\{\s*upstreams(?:\s+([a-z]\w*))?(?:\s+(\d+))?\s*\}\}"?$`)
 )
@@ -35,7 +36,10 @@ func caddy(labels map[string]string) (wishes []Wish) {
 			}
 		}
 		for i, address := range addresses {
-			addresses[i] = strings.TrimPrefix(strings.TrimPrefix(address, "https://"), "http://")
+			address = strings.TrimPrefix(strings.TrimPrefix(address, "https://"), "http://")
+			if addresses[i] = caddyPort.ReplaceAllString(strings.TrimSuffix(address, "/"), "$1"); strings.Contains(addresses[i], "/") {
+				w = w.blocked(site, "a path in a site's address is not understood")
+			}
 		}
 		if len(proxies) == 0 {
 			wishes = append(wishes, w.blocked(site, "it has no reverse_proxy to {{upstreams}}").each(addresses, nil)...)

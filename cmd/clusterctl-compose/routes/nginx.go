@@ -1,7 +1,7 @@
 package routes
 
 // nginxProxy reads the variables of nginx-proxy.
-func nginxProxy(variables map[string]string) []Wish {
+func nginxProxy(variables, labels map[string]string) []Wish {
 	if variables["VIRTUAL_HOST_MULTIPORTS"] != "" {
 		return []Wish{{Key: "VIRTUAL_HOST_MULTIPORTS", Obstacle: "only VIRTUAL_HOST is understood"}}
 	}
@@ -13,6 +13,9 @@ func nginxProxy(variables map[string]string) []Wish {
 	}
 	if variables["NETWORK_ACCESS"] == "internal" {
 		w = w.blocked("NETWORK_ACCESS", "the ingress can't restrict a site to private addresses")
+	}
+	if key := "com.github.nginx-proxy.nginx-proxy.ssl_verify_client"; labels[key] != "" {
+		w = w.unknown(key, "this label")
 	}
 	w = w.at("VIRTUAL_PORT", variables["VIRTUAL_PORT"]).speaking("VIRTUAL_PROTO", variables["VIRTUAL_PROTO"])
 	return w.each(list(variables["VIRTUAL_HOST"]), list(variables["VIRTUAL_PATH"]))

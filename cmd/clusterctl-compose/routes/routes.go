@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -20,6 +21,8 @@ type Wish struct {
 	Obstacle string
 
 	plainOnly bool // the proxy has it only without TLS
+	secure    bool // the proxy is known to have it with TLS
+	foreign   bool // it leads to another service, which may be any
 }
 
 // Service is what the proxies see of a service.
@@ -32,7 +35,7 @@ type Service struct {
 func Read(services []Service) (wishes []Wish) {
 	harmless := redirects(services)
 	for _, s := range services {
-		for _, w := range slices.Concat(traefik(s.Labels, harmless), traefikV1(s.Labels), caddy(s.Labels), nginxProxy(s.Variables)) {
+		for _, w := range slices.Concat(traefik(s.Labels, harmless), traefikV1(s.Labels), caddy(s.Labels), nginxProxy(s.Variables, s.Labels)) {
 			w.Service = s.Name
 			wishes = append(wishes, w)
 		}
@@ -61,10 +64,10 @@ func Withhold(wishes []Wish) {
 
 func (w Wish) isGuardedBy(other Wish) bool {
 	switch {
-	case other.plainOnly && !w.plainOnly: // most often it only redirects
+	case other.plainOnly && w.secure: // most often it only redirects
 		return false
 	case other.Route.Host == "":
-		return other.Service == w.Service
+		return other.Service == w.Service || other.foreign
 	}
 	return w.Route.Host.Includes(other.Route.Host) || other.Route.Host.Includes(w.Route.Host)
 }
@@ -85,7 +88,20 @@ func (w Wish) unknown(key, what string) Wish {
 // to returns the wish for a host name with its path.
 func (w Wish) to(target string) Wish {
 	r, err := route.Parse(target)
-	if err != nil {
+	host, _, _ := strings.Cut(strings.Replace(target, ":", "/", 1), "/")
+	switch {
+	case target == "" || strings.HasSuffix(host, ".") || strings.HasPrefix(host, "."):
+		if strings.Count(host, ".") > 1 {
+			w.Route, _ = route.Parse(host) // it may be complete, and guards its host then
+		}
+		return w.blocked(w.Key, fmt.Sprintf("the host name %q is incomplete, as if a variable were not set", host))
+	case err == nil && strings.ContainsAny(target, "{}\"'`"):
+		err = errors.New("its path has a pattern or a quote")
+		fallthrough
+	case err != nil:
+		if w.Route.Host == "" {
+			w.Route, _ = route.Parse(host) // so that it guards its host
+		}
 		return w.blocked(w.Key, fmt.Sprintf("%q is not a route: %v", target, err))
 	}
 	w.Route = r

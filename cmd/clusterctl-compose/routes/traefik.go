@@ -16,7 +16,11 @@ func traefikOf(labels map[string]string) traefikLabels {
 	t := traefikLabels{map[string]string{}, map[string]string{}}
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		if short, ok := strings.CutPrefix(strings.ToLower(key), "traefik."); ok {
-			t.values[short], t.written[short] = strings.TrimSpace(labels[key]), key
+			value := strings.TrimSpace(labels[key])
+			if earlier, twice := t.values[short]; twice && earlier != value { // neither may hide the other
+				value = earlier + "," + value
+			}
+			t.values[short], t.written[short] = value, key
 		}
 	}
 	return t
@@ -96,8 +100,15 @@ func (t traefikLabels) router(prefix string, redirects map[string]bool) []Wish {
 		}
 	}
 	entries := list(t.values[prefix+"entrypoints"])
-	w.plainOnly = len(entries) > 0
+	w.secure = len(t.below(prefix+"tls")) > 0 && !strings.EqualFold(t.values[prefix+"tls"], "false")
+	w.plainOnly = len(entries) > 0 && !w.secure
+	for _, key := range []string{prefix + "entrypoints", prefix + "middlewares"} {
+		if value, given := t.values[key]; given && slices.ContainsFunc(strings.Split(value, ","), func(name string) bool { return strings.TrimSpace(name) == "" }) {
+			w = w.blocked(t.written[key], "a name is empty, as if a variable were not set, and may be its authentication")
+		}
+	}
 	for _, entry := range entries {
+		w.secure = w.secure || slices.Contains(secureEntries, entry)
 		if w.plainOnly = w.plainOnly && slices.Contains(plainEntries, entry); !slices.Contains(plainEntries, entry) && !slices.Contains(secureEntries, entry) {
 			w = w.unknown(t.written[prefix+"entrypoints"], "the entry point "+entry)
 		}
@@ -111,7 +122,10 @@ func (t traefikLabels) router(prefix string, redirects map[string]bool) []Wish {
 	if w.plainOnly && len(middlewares) > 0 && w.Obstacle == "" {
 		return nil // it only redirects
 	}
-	return matching(t.backend(t.common(w), prefix), t.values[prefix+"rule"])
+	if w = t.backend(t.common(w), prefix); t.values[prefix+"rule"] == "" {
+		return []Wish{w.blocked(w.Key, "its router has no rule with a host name")}
+	}
+	return matching(w, t.values[prefix+"rule"])
 }
 
 // ofLabels is the name by which labels define a middleware or a service.
@@ -123,7 +137,8 @@ func ofLabels(name string) string {
 // which Traefik serves the site, such as the one for the private network.
 func (t traefikLabels) common(w Wish) Wish {
 	for _, key := range t.below("") {
-		if top, _, _ := strings.Cut(key, "."); !slices.Contains(strings.Fields("enable http tcp udp docker swarm port backend frontend protocol"), top) {
+		known := strings.Fields("enable http.routers http.services http.middlewares tcp udp docker swarm port backend frontend protocol")
+		if !slices.ContainsFunc(known, func(top string) bool { return strings.HasPrefix(key+".", top+".") }) {
 			w = w.unknown(t.written[key], "this label")
 		}
 	}
@@ -135,6 +150,7 @@ func (t traefikLabels) backend(w Wish, router string) Wish {
 	services, name := t.names("http.services."), ofLabels(t.values[router+"service"])
 	switch {
 	case name != "" && !slices.Contains(services, name):
+		w.foreign = name != "api@internal"
 		return w.blocked(t.written[router+"service"], "its service "+name+" is not defined in these labels")
 	case name == "" && len(services) > 1:
 		return w.blocked(w.Key, "it does not say which of its services it leads to")
@@ -172,6 +188,9 @@ func matching(w Wish, rule string) (wishes []Wish) {
 		if values["P"] = nil; len(values["H"]) == 0 || strings.Contains(strings.ToLower(rule), "regexp") || strings.ContainsAny(shape, "|!") {
 			wishes = append(wishes, w) // it may match any host
 		}
+	}
+	if strings.Contains(shape, "P") && len(values["P"]) == 0 {
+		w = w.blocked(w.Key, "its path is empty")
 	}
 	return append(wishes, w.each(values["H"], values["P"])...)
 }
