@@ -32,7 +32,7 @@ type Found struct {
 // Find returns the compose files that the arguments stand for. A directory that has units stands
 // for those. Arguments in several directories are one project only with overlays.
 func Find(args []string, overlays bool) (found Found, err error) {
-	if slices.ContainsFunc(args, func(arg string) bool { return !IsFile(arg) && !unitdir.IsDirectory(arg) }) {
+	if len(args) == 0 || slices.ContainsFunc(args, func(arg string) bool { return !IsFile(arg) && !unitdir.IsDirectory(arg) }) {
 		return found, nil // as from a shell's *; the listing of the units names the files that it skips
 	}
 	for _, arg := range args {
