@@ -167,7 +167,7 @@ func (t traefikLabels) backend(w Wish, router string) Wish {
 }
 
 var (
-	matcher = regexp.MustCompile("(?i)(Host|PathPrefix)\\(([^()]*)\\)")
+	matcher = regexp.MustCompile(`(?i)(Host|PathPrefix)\(([^()]*)\)`)
 	// shapes of the rules that are understood, with H for Host(…) and P for PathPrefix(…): hosts,
 	// or one group of hosts with one group of paths.
 	shapes = regexp.MustCompile(`^(?:H(?:\|\|H)*|(?:H|\(H(?:\|\|H)*\))(?:&&(?:P|\(P(?:\|\|P)*\)))?|P&&H|\(H&&P\))$`)
