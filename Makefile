@@ -141,7 +141,8 @@ pack: bin/nfpm
 	@for format in $(FORMATS); do \
 	  said=$$(sed '$(if $(COMPRESSION),s/^deb:$$/&\n  compression: "$(COMPRESSION)"/)' cmd/package/$(PACKAGE).yaml | bin/nfpm package -f - -p $$format -t '$(TO)/' 2>&1) || { echo "$$said" >&2; exit 1; }; done
 
-demo: deps build ## boot three machines here, run a unit on them, cut the power of one (root)
+demo: PACKAGES += debootstrap
+demo: deps build ## boot three machines here, run a unit and a shop on them, release, cut the power (root)
 	@functional/demo.sh
 
 lab-down: ## take the machines of the demo down (root)
@@ -191,7 +192,7 @@ soak: ## simulate SEEDS= clusters in which everything goes wrong, a million by d
 mutants: ## break the product in many ways, and see that the simulation notices each
 	$(GO) test -count=1 -v -timeout 0 ./engine/sim/mutants/ -run-mutants
 
-test-functional: PACKAGES += chromium-headless-shell libnss3-tools
+test-functional: PACKAGES += debootstrap chromium-headless-shell libnss3-tools
 test-functional: deps lab-programs ## tests on lab machines (root)
 	@functional/tests.sh lab
 
@@ -235,13 +236,13 @@ MACHINES ?= 3
 faults: deps build ## random faults on lab machines, ROUNDS= of them; SEED= says which (root)
 	$(GO) test -count=1 -v -run '^TestOneCopyAfterRandomFaults$$' -timeout 0 ./functional/ -args -seed $(SEED) -rounds $(ROUNDS) -machines $(MACHINES)
 
-bench: PACKAGES += dnsmasq-base wireguard-tools wrk
+bench: PACKAGES += debootstrap dnsmasq-base wireguard-tools wrk
 bench: deps build bin/rivals ## measure clusters of lab machines, 20 minutes (root)
 	$(GO) test -run '^$$' -bench Answer ./agent/names/
 	$(GO) test -run '^$$' -bench Change -benchtime 200x ./registry/server/networks/
 	$(GO) test -run '^$$' -bench Proxy -benchtime 1x ./cmd/clusterd-ingress/
 	$(GO) test -run '^$$' -bench Spread -benchtime 1x ./registry/images/
-	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 35m ./functional/
+	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 40m ./functional/
 
 bench-runtime: PACKAGES += runc podman bubblewrap
 bench-runtime: deps build ## measure nsrun beside crun, runc, podman and bwrap (root)

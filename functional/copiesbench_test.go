@@ -22,7 +22,7 @@ var databasesImage = images.Recipe{Name: "databases", Only: "/only", Steps: stri
 	"packages php-cli", "packages sqlite3 php-cli",
 	"psql pg_isready;", "psql pg_isready pgbench;",
 	`programs="/bin/sh `, `programs="/bin/sh /usr/bin/sqlite3 $pg/lib/amcheck.so `,
-).Replace(pgshopSteps)}
+).Replace(images.PGShop().Steps)}
 
 // databasesScript runs PostgreSQL. With an argument, two clients also add numbered rows to it and
 // to SQLite, and log each acknowledged one, with the time, in a directory of the machine.

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Shows the cluster at work: three machines, one unit, one power cut. Run it by
-# `make demo`; it needs root and leaves the machines running.
+# Shows the cluster at work: three machines, a unit and a power cut; then a shop, a release and
+# another power cut. Run it by `make demo`; it needs root and leaves the machines running.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 ctl=bin/clusterctl
@@ -73,11 +73,30 @@ printf '\nAfter %d s it is active on %s:\n' "$((SECONDS - cut))" "$n"
 run "$ctl" list-units
 run "$ctl" list-machines --fields machine,hostname,ip,state,member
 
+say "Power for $m again."
+run "$ctl" lab start "$m"
+started=$SECONDS
+until [ "$("$ctl" list-machines --no-legend --fields state 2>/dev/null | grep -cx alive)" = 3 ]; do
+  if [ $((SECONDS - started)) -gt 90 ]; then
+    echo "$m is not back after 90 s:" >&2
+    "$ctl" list-machines >&2
+    exit 1
+  fi
+  sleep 1
+done
+
+say "Now a shop from one compose file: three web servers, a migration, and PostgreSQL with a standby copy."
+run cat "$units/demoshop/compose.yaml"
+"${GO:-go}" run ./functional/demoshop/show
+m=$("$ctl" list-machines --no-legend --fields hostname,state 2>/dev/null | awk '$2 != "alive" { print $1 }')
+n=$(where shop-db.service)
+
 say "That was all, in $((SECONDS - begun)) seconds. The machines go on; try:"
 cat <<END
   $ctl lab shell $n               a shell on a machine
   $ctl journal --follow busybox   what the unit prints
   $ctl lab start $m               power for $m again
+  $ctl volume list                the database's volume, and its standby
   $ctl help                       all commands
   $ctl lab down                   the end: nothing of it stays on this host
 END

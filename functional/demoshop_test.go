@@ -1,0 +1,89 @@
+package functional
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/demoshop"
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// TestDemoShop holds the demo's goals with the database on each machine. It gives an outage twice
+// the goal's 30 s, since a busy host stretches it; BenchmarkDemoShop holds the 30 s.
+//
+//test:retry no order may fail in a release, and the standby must stay within 5 s
+func TestDemoShop(t *testing.T) {
+	takeTurn(t)
+	ownCluster(t, lab.Options{Name: "demoshop"}).shopLosesEachMachine()
+}
+
+// BenchmarkDemoShop is TestDemoShop for an idle host: it also fails if an outage misses its goal.
+func BenchmarkDemoShop(b *testing.B) {
+	for machine, cut := range ownCluster(b, lab.Options{Name: "demoshop"}).shopLosesEachMachine() {
+		b.ReportMetric(cut.Outage.Seconds(), machine+"-away-s")
+		b.ReportMetric(cut.Loss.Seconds(), machine+"-lost-s")
+		if err := cut.CheckOutage(); err != nil {
+			b.Errorf("%s: %v", machine, err)
+		}
+	}
+}
+
+// shopLosesEachMachine puts the database on each machine in turn, releases a version, and cuts that
+// machine's power. The first of them leads the cluster, and the second has the floating address.
+func (c *cluster) shopLosesEachMachine() map[string]demoshop.PowerCut {
+	left := c.running()
+	shop, err := demoshop.Open(c.Context(), demoshop.Config{
+		Lab: c.lab, Clusterctl: filepath.Join(bin, "clusterctl"), File: "testdata/demoshop/compose.yaml", Versions: 1 + len(left), Terminal: c.Output(),
+	})
+	if err != nil {
+		c.Fatal(err)
+	}
+	cuts := map[string]demoshop.PowerCut{}
+	for round := 0; len(left) > 0; round++ {
+		// The machine that took the database over needs no move.
+		machine, _ := c.inSync(demoshop.Volume)
+		if round == 0 {
+			machine = c.engineLeader()
+		}
+		if !slices.Contains(left, machine) {
+			machine = left[0]
+		}
+		left = slices.DeleteFunc(left, func(m string) bool { return m == machine })
+		if round == 1 {
+			c.ctl("move", "ingress-address", machine)
+		}
+		cuts[machine] = c.shopLoses(shop, machine)
+		if len(left) > 0 {
+			ledger{c}.boot(machine)
+		}
+	}
+	return cuts
+}
+
+func (c *cluster) shopLoses(shop *demoshop.Shop, machine string) demoshop.PowerCut {
+	if holder, _ := c.inSync(demoshop.Volume); holder != machine {
+		c.ctl("volume", "move", demoshop.Volume, machine)
+	}
+	c.becomeActive("shop-db", "shop-web@*", "ingress-address")
+	release, err := shop.Release(c.Context())
+	if err != nil {
+		c.Fatal(err)
+	}
+	if holder, err := shop.Database(c.Context()); err != nil || holder != machine {
+		c.Fatalf("want the database on %s, got %q: %v", machine, holder, err)
+	}
+	before := fmt.Sprintf("%s leads\n%s", c.engineLeader(), summary(c.units()))
+	cut, err := shop.CutPower(c.Context(), machine)
+	if err != nil {
+		c.Fatalf("%v\nbefore it, %s\n%s", err, before, c.try("events"))
+	}
+	c.Logf("the database was on %s, and %s\n%v\n%v", machine, before, release, cut)
+	for _, err := range []error{release.Check(), cut.CheckLoss()} {
+		if err != nil {
+			c.Errorf("%s: %v", machine, err)
+		}
+	}
+	return cut
+}
