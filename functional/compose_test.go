@@ -32,6 +32,9 @@ networks:
 PASSWORD=one
 -- blog/data/posts --
 seeded
+-- other/blog/compose.yaml --
+services:
+  stranger: {image: busybox, volumes: ["./data:/data"]}
 -- till/compose.yaml --
 services:
   app: {image: busybox, command: httpd -f -p 8080, userns_mode: auto, environment: [KEY], volumes: ["./data:/data"]}
@@ -55,12 +58,13 @@ func TestComposeProject(t *testing.T) {
 		{"verify misses nothing that apply creates", "clusterctl verify blog 2>&1 | grep -c warning", atOnce, 1, "0"},
 		{"the first apply fills the volume", "clusterctl apply -y blog && sees blog-web@1", atOnce, 0, "one seeded\n$"},
 		{"", "clusterctl exec blog-db sh -c 'echo written >>/data/posts'", atOnce, 0, ""},
+		{"a project of the same name does not replace it", "clusterctl apply -y other/blog", atOnce, 5, "another directory"},
 
 		{"an update takes the new secret, and leaves the data", "echo local >blog/data/posts; echo PASSWORD=two >blog/.env; clusterctl apply -y blog && sees blog-web@2", atOnce, 0, "two seeded written\n$"},
 		{"a bad update takes its secret back", `echo PASSWORD=three >blog/.env; echo 'services: {web: {command: "false"}}' >blog/compose.override.yaml; clusterctl apply -y blog`, atOnce, 9, "restored"},
 		{"", "rm blog/compose.override.yaml; sees blog-db", soon, 0, "two seeded written\n$"},
 		{"so does a rollback", "clusterctl rollback --set blog 1 && sees blog-web@1", atOnce, 0, "one seeded written\n$"},
-		{"the data belongs to its path", "sed -i 's/ db:/ store:/; s/{db:/{store:/; s/replicas: 2/replicas: 1/' blog/compose.yaml; clusterctl apply -y blog && sees blog-web store", atOnce, 0, "three seeded written\n$"},
+		{"the data belongs to its path", "sed -i 's/ db:/ store:/; s/{db:/{store:/; s/replicas: 2/replicas: 1/' blog/compose.yaml; clusterctl apply -y --set blog blog && sees blog-web store", atOnce, 0, "three seeded written\n$"},
 		{"convert writes the same units", "clusterctl convert blog -o units && clusterctl apply --dry-run --set blog units", atOnce, 0, "3 as before"},
 		{"a copy has its own data", "clusterctl apply -y --as stage blog && sees stage-web store", atOnce, 0, "three local\n$"},
 		{"the shared network outlives a project", "clusterctl destroy -y --set stage && clusterctl is-active proxy-network", atOnce, 0, "active"},

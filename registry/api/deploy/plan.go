@@ -227,6 +227,8 @@ func isDown(u api.Unit) bool {
 // checkNamesake refuses a directory that would replace all of a set: most likely that
 // came from another directory of the same name, such as ./deploy of another project.
 func checkNamesake(set Set, given map[unit.Name]bool, members []api.Unit) error {
+	// Every compose project of that name has the same default network.
+	members = slices.DeleteFunc(slices.Clone(members), func(u api.Unit) bool { return u.Overlay && given[u.Name] })
 	if set.Named || len(members) == 0 || slices.ContainsFunc(members, func(u api.Unit) bool { return given[u.Name] }) {
 		return nil
 	}
