@@ -61,6 +61,8 @@ func (s *service) mounts() {
 		at := s.item("volumes", v.Target)
 		s.mountOptions(at, v)
 		switch name, beside := besideFile(v); {
+		case strings.Index(v.Target, ":/") == 1:
+			s.p.fail(at, "compose takes "+v.Target[:2]+" for a drive of Windows", "give the volume a name of two letters or more")
 		case beside:
 			s.mountBeside(at, name, v)
 		case v.Type == types.VolumeTypeBind:
@@ -181,6 +183,27 @@ func (s *service) namedVolume(key string) string {
 func (p *project) external(at compose.Place, name string) {
 	if p.request.Volumes != nil && !slices.Contains(p.request.Volumes, name) {
 		p.warn(at, "the cluster has no volume "+name+", so it begins empty", "to bring its data, first run clusterctl volume import "+name+" --machine MACHINE")
+	}
+}
+
+// leftBehind warns when a volume is new while one of the project is not mounted any more. That is
+// what a new name of a volume, a path or a service looks like.
+func (p *project) leftBehind() {
+	var mounted []string
+	for _, s := range p.services {
+		for _, name := range s.volumes {
+			mounted = append(mounted, strings.TrimSuffix(name, ".volume"))
+		}
+	}
+	left := slices.DeleteFunc(slices.Clone(p.request.Volumes), func(name string) bool {
+		return !strings.HasPrefix(name, p.Name+"_") || slices.Contains(mounted, name)
+	})
+	fresh := slices.DeleteFunc(mounted, func(name string) bool { return slices.Contains(p.request.Volumes, name) })
+	if len(left) > 0 && len(fresh) > 0 {
+		list := func(names []string) string {
+			return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", ")
+		}
+		p.warn(p.At("services"), "the data in "+list(left)+" is not mounted, and does not move to the new "+list(fresh), "after a rename, go back to the old name, or move it with clusterctl volume export and import")
 	}
 }
 

@@ -178,8 +178,8 @@ func (s *service) aliases(member types.ServiceNetworkConfig) (names []string) {
 	if member.UseServiceNameAlias != nil && !*member.UseServiceNameAlias {
 		all = all[1:]
 	}
-	if s.ContainerName == "" && s.replicas == 1 {
-		all = append(all, s.p.Name+"-"+s.Name+"-1")
+	if s.ContainerName == "" && s.replicas >= 1 {
+		all = append(all, s.replicaName("1"))
 	}
 	for _, other := range s.p.services {
 		for _, link := range other.Links {
@@ -194,6 +194,20 @@ func (s *service) aliases(member types.ServiceNetworkConfig) (names []string) {
 		}
 	}
 	return names
+}
+
+// replicaName is what docker calls a container of the service.
+func (s *service) replicaName(number string) string { return s.p.Name + "-" + s.Name + "-" + number }
+
+// replica returns the service's text with the name of another replica than the first.
+func (s *service) replica(number string) *text {
+	t := &text{s.place, slices.Clone(s.lines)}
+	for i, l := range t.lines {
+		if l.Key == "Network" {
+			t.lines[i].Value = strings.TrimSuffix(strings.Replace(l.Value+",", "="+s.replicaName("1")+",", "="+s.replicaName(number)+",", 1), ",")
+		}
+	}
+	return t
 }
 
 func (s *service) ports() {

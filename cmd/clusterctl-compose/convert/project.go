@@ -47,6 +47,7 @@ func Project(ctx context.Context, r compose.Request) *compose.Project {
 		s.mounts()
 		s.shape()
 	}
+	p.leftBehind()
 	for _, s := range p.services {
 		s.convert()
 	}

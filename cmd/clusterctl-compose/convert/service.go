@@ -162,15 +162,15 @@ func (s *service) finish() {
 	case s.numbered:
 		s.p.decide("replicas", "the %d replicas of %s share the volume %s, so they run on one machine", s.replicas, s.Name, s.volumes[0])
 		for i, name := range s.names() {
-			t := text{s.place, slices.Clone(s.lines)}
+			t := s.replica(strconv.Itoa(i + 1))
 			if i > 0 { // one at a time
 				t.set(s.at("deploy.replicas"), "Unit", "After", s.names()[i-1]+".service")
 			}
-			s.p.add(name+container.Suffix, s.Name, &t)
+			s.p.add(name+container.Suffix, s.Name, t)
 		}
 	case s.replicas > 1:
 		s.set(s.at("deploy.replicas"), cluster, "Instances", strconv.Itoa(s.replicas))
-		s.p.add(s.stem+"@"+container.Suffix, s.Name, &s.text)
+		s.p.add(s.stem+"@"+container.Suffix, s.Name, s.replica("%i"))
 	default:
 		s.p.add(s.stem+container.Suffix, s.Name, &s.text)
 	}
