@@ -35,6 +35,10 @@ seeded
 -- other/blog/compose.yaml --
 services:
   stranger: {image: busybox, volumes: ["./data:/data"]}
+-- sick/compose.yaml --
+services:
+  db: {image: busybox, command: "false", healthcheck: {test: "false", interval: 1s}}
+  app: {image: busybox, command: httpd -f, depends_on: {db: {condition: service_healthy}}}
 -- till/compose.yaml --
 services:
   app: {image: busybox, command: httpd -f -p 8080, userns_mode: auto, environment: [KEY], volumes: ["./data:/data"]}
@@ -69,6 +73,9 @@ func TestComposeProject(t *testing.T) {
 		{"a copy has its own data", "clusterctl apply -y --as stage blog && sees stage-web store", atOnce, 0, "three local\n$"},
 		{"the shared network outlives a project", "clusterctl destroy -y --set stage && clusterctl is-active proxy-network", atOnce, 0, "active"},
 		{"so does its data", "clusterctl destroy -y --set blog && clusterctl apply -y blog && sees blog-web store", atOnce, 0, "three seeded written\n$"},
+
+		{"a service does not start without the healthy one that it waits for", "clusterctl apply -y sick", atOnce, 1, "sick-db"},
+		{"", "clusterctl is-enabled sick-app", atOnce, 1, "disabled"},
 
 		{"a deployer's project has secrets and volumes", "tar -c till | clusterctl lab shell m1 -- sh -c 'cd /root && tar -x && clusterd operator ci --role deployer --set till'", atOnce, 0, ""},
 		{"", "deployer verify till && deployer apply -y till && deployer exec till-app env", atOnce, 0, "KEY=value"},

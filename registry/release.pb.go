@@ -498,8 +498,9 @@ type ReleaseStep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         []uint32               `protobuf:"varint,1,rep,packed,name=after,proto3" json:"after,omitempty"` // indexes of steps
 	Units         []*ReleaseUnits        `protobuf:"bytes,2,rep,name=units,proto3" json:"units,omitempty"`
-	AwaitedJob    bool                   `protobuf:"varint,3,opt,name=awaited_job,json=awaitedJob,proto3" json:"awaited_job,omitempty"` // its units are jobs that others wait for
-	StopsFirst    bool                   `protobuf:"varint,4,opt,name=stops_first,json=stopsFirst,proto3" json:"stops_first,omitempty"` // its units are removed, and a later step needs what they hold
+	AwaitedJob    bool                   `protobuf:"varint,3,opt,name=awaited_job,json=awaitedJob,proto3" json:"awaited_job,omitempty"`          // its units are jobs that others wait for
+	StopsFirst    bool                   `protobuf:"varint,4,opt,name=stops_first,json=stopsFirst,proto3" json:"stops_first,omitempty"`          // its units are removed, and a later step needs what they hold
+	AwaitedHealth bool                   `protobuf:"varint,5,opt,name=awaited_health,json=awaitedHealth,proto3" json:"awaited_health,omitempty"` // its units count as started once they are healthy, as with Notify=healthy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -558,6 +559,13 @@ func (x *ReleaseStep) GetAwaitedJob() bool {
 func (x *ReleaseStep) GetStopsFirst() bool {
 	if x != nil {
 		return x.StopsFirst
+	}
+	return false
+}
+
+func (x *ReleaseStep) GetAwaitedHealth() bool {
+	if x != nil {
+		return x.AwaitedHealth
 	}
 	return false
 }
@@ -776,14 +784,15 @@ const file_registry_release_proto_rawDesc = "" +
 	"\bstand_in\x18\t \x01(\bR\astandIn\"`\n" +
 	"\x0eReleaseContent\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x124\n" +
-	"\x05steps\x18\x02 \x03(\v2\x1e.clusterd.registry.ReleaseStepR\x05steps\"\x9c\x01\n" +
+	"\x05steps\x18\x02 \x03(\v2\x1e.clusterd.registry.ReleaseStepR\x05steps\"\xc3\x01\n" +
 	"\vReleaseStep\x12\x14\n" +
 	"\x05after\x18\x01 \x03(\rR\x05after\x125\n" +
 	"\x05units\x18\x02 \x03(\v2\x1f.clusterd.registry.ReleaseUnitsR\x05units\x12\x1f\n" +
 	"\vawaited_job\x18\x03 \x01(\bR\n" +
 	"awaitedJob\x12\x1f\n" +
 	"\vstops_first\x18\x04 \x01(\bR\n" +
-	"stopsFirst\"\xda\x01\n" +
+	"stopsFirst\x12%\n" +
+	"\x0eawaited_health\x18\x05 \x01(\bR\rawaitedHealth\"\xda\x01\n" +
 	"\fReleaseUnits\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x120\n" +
 	"\x04want\x18\x02 \x01(\v2\x1c.clusterd.registry.UnitStateR\x04want\x124\n" +

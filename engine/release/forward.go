@@ -180,7 +180,8 @@ func (p *pass) fail(s *Step, m *Member, cause string) progress {
 	wasUnplaced := m.State == Unplaced && m.Told && rollout.PhaseOf(m.Record) == rollout.Forward // or it would have kept its machine
 	p.note(&registry.ReleaseFailure{Unit: string(m.Name), Machine: string(m.Machine), Cause: cause, Unplaceable: m.State == Unplaced, UnixMs: p.now.UnixMilli()},
 		!p.First && (s.AwaitedJob || p.foreign(m) || !unchanged && !wasUnplaced))
-	if s.AwaitedJob || p.foreign(m) {
+	// Removals go ahead in a failed release, so the units that replace them must start.
+	if s.AwaitedJob || p.foreign(m) || s.AwaitedHealth && p.Removed == 0 {
 		return blocked
 	}
 	return passed

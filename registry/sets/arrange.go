@@ -12,12 +12,13 @@ import (
 
 // step is a ReleaseStep whose place in the order is not known yet.
 type step struct {
-	members    []member
-	after      []*step
-	requires   []*step
-	isJob      bool
-	awaitedJob bool
-	stopsFirst bool
+	members       []member
+	after         []*step
+	requires      []*step
+	isJob         bool
+	awaitedJob    bool
+	startsHealthy bool
+	stopsFirst    bool
 }
 
 // arrange puts the units of a release into steps, and orders the steps.
@@ -43,7 +44,7 @@ func arrange(members []member, text func(unit.Hash) []byte) (*registry.ReleaseCo
 	}
 	for i, g := range groups {
 		s := steps[i]
-		s.isJob = g.Example().Runs().IsJob()
+		s.isJob, s.startsHealthy = g.Example().Runs().IsJob(), g.Example().Runs().StartsHealthy()
 		for _, f := range g.Files {
 			s.members = append(s.members, byName[f.Name])
 		}
@@ -165,7 +166,7 @@ func contentOf(steps []*step) *registry.ReleaseContent {
 	content, index := &registry.ReleaseContent{}, map[*step]uint32{}
 	for i, s := range steps {
 		index[s] = uint32(i)
-		out := &registry.ReleaseStep{Units: merge(s.members), AwaitedJob: s.awaitedJob, StopsFirst: s.stopsFirst}
+		out := &registry.ReleaseStep{Units: merge(s.members), AwaitedJob: s.awaitedJob, AwaitedHealth: s.startsHealthy, StopsFirst: s.stopsFirst}
 		for _, other := range s.after {
 			out.After = append(out.After, index[other])
 		}

@@ -50,8 +50,11 @@ func (p *project) describe(at compose.Place, name string, d *paths.Path) {
 		p.fail(at, shown+": "+what, fix)
 		return
 	}
-	if d.Missing && (d.Kind == paths.Files || !strings.HasSuffix(name, ".d") && strings.Contains(path.Base(name)[1:], ".")) {
+	if d.Missing && !d.IsFile && (d.Kind == paths.Files || !strings.HasSuffix(name, ".d") && strings.Contains(path.Base(name)[1:], ".")) {
 		p.warn(at, shown+" does not exist, so the container gets a directory without its content", "create it, if it is a file or has configuration")
+	}
+	if len(d.LeftOut) > 0 {
+		p.warn(at, shown+" travels without "+strings.Join(d.LeftOut, ", "), "to give a service such a file as a secret, mount it by itself")
 	}
 	switch d.Kind {
 	case paths.Volume:
@@ -60,9 +63,6 @@ func (p *project) describe(at compose.Place, name string, d *paths.Path) {
 		p.decide("files", "%s travels as a secret, since %s", shown, d.Why)
 	case paths.Files:
 		p.decide("files", "%s travels with its units, since %s; they can't write to it", shown, d.Why)
-		if len(d.LeftOut) > 0 {
-			p.warn(at, shown+" travels without "+strings.Join(d.LeftOut, ", "), "to give a service such a file as a secret, mount it by itself")
-		}
 		if len(d.Keys) > 0 {
 			p.decide("visible", "viewers can read the private key in %s; mount it by itself, and it becomes a secret", strings.Join(d.Keys, ", "))
 		}

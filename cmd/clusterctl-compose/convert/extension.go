@@ -28,6 +28,11 @@ func (p *project) extensionOf(extensions types.Extensions, key ...string) (lines
 	if key = append(key, extension); !ok && extensions[extension] != nil {
 		p.fail(p.At(key...), "it is not a mapping", "write for example {Copies: 2}")
 	}
+	for _, other := range slices.Sorted(maps.Keys(extensions)) {
+		if other != extension && suggest.Word(other, slices.Values([]string{extension})) != "" {
+			p.noEffect(p.At(slices.Concat(key[:len(key)-1], []string{other})...), "did you mean "+extension+"?")
+		}
+	}
 	names := slices.Collect(maps.Keys(pathKeys))
 	for _, spec := range unit.OptionKeys() {
 		names = append(names, spec.Name)

@@ -89,6 +89,8 @@ func (s *service) buildFile(image, context, file string) {
 	for _, pair := range slices.Sorted(slices.Values(types.Mapping(b.Labels).Values())) {
 		set(s.at("build.labels"), "Label", pair)
 	}
+	s.shown("build.args", b.Args.ToMapping().Values()...)
+	s.shown("build.labels", types.Mapping(b.Labels).Values()...)
 	for _, key := range otherKeys(b, "context dockerfile target network pull args labels") {
 		if slices.Contains([]string{"secrets", "ssh", "additional_contexts", "privileged", "entitlements"}, key) {
 			s.p.fail(s.at("build", key), "it is not supported", "build the image yourself, send it with clusterctl image push, and write image instead of build")

@@ -54,7 +54,7 @@ func (s *service) withProfile(option string) string {
 	if !ok || file == "unconfined" {
 		return option
 	}
-	f, err := paths.ReadFile(s.p.Abs(file))
+	f, err := paths.ReadAs(s.p.Abs(file), file)
 	if err != nil {
 		what, fix := suggest.Split(err)
 		s.p.fail(s.item("security_opt", option), what, fix)
@@ -146,6 +146,8 @@ func (s *service) resources() {
 	}
 	if s.CPUQuota > 0 {
 		s.flags(s.at("cpu_quota"), "cpu-quota="+number(s.CPUQuota), "cpu-period="+cmp.Or(number(s.CPUPeriod), "0"))
+	} else if s.CPUPeriod != 0 {
+		s.p.noEffect(s.at("cpu_period"), "it needs cpu_quota")
 	}
 	s.each("cpu_shares", "cpu-shares", number(s.CPUShares))
 	s.each("cpuset", "cpuset-cpus", s.CPUSet)

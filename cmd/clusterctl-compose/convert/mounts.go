@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -26,9 +27,15 @@ func (s *service) allMounts(from []string) (all []types.ServiceVolumeConfig) {
 		case v.Type != types.VolumeTypeVolume:
 		case bound && options["device"] != "":
 			s.inherit(v.Source)
+			for _, other := range otherKeys(s.p.Volumes[v.Source], "name driver driver_opts") {
+				s.p.noEffect(s.p.At("volumes", v.Source, other), "")
+			}
 			v = types.ServiceVolumeConfig{Type: types.VolumeTypeBind, Source: options["device"], Target: v.Target, ReadOnly: v.ReadOnly}
 		case v.Source == "" && s.replicas <= 1:
 			v.Source = anonymous + s.Name + "." + paths.Slug(strings.TrimPrefix(v.Target, "/"))
+		}
+		if name, beside := besideFile(v); beside { // ../shop/data may be ./data
+			v.Source, _ = filepath.Rel(s.p.Dir, s.p.Abs(name)) // both are absolute
 		}
 		all = append(all, v)
 	}
@@ -104,6 +111,9 @@ func option(name, value string) string {
 func (s *service) mount(at compose.Place, v types.ServiceVolumeConfig, options ...string) {
 	if options = slices.Concat([]string{"type=" + v.Type}, options, []string{"target=" + v.Target}); v.ReadOnly {
 		options = append(options, "readonly")
+	}
+	if slices.ContainsFunc(options, func(o string) bool { return strings.Contains(o, ",") }) {
+		s.p.fail(at, "a path with a comma can't be mounted like this", "rename it")
 	}
 	s.flags(at, "mount="+strings.Join(slices.DeleteFunc(options, func(o string) bool { return o == "" }), ","))
 }

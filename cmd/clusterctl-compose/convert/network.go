@@ -76,7 +76,15 @@ func (p *project) hasFixedAddresses(key string) bool {
 func (p *project) bridge(t *text, key string, c types.NetworkConfig) {
 	p.decide("network", "%s is a bridge, since services have fixed addresses on it; they all run on one machine", key)
 	t.set(t.place, "Network", "Driver", "bridge")
+	for _, other := range otherKeys(c.Ipam, "config") {
+		if other != "driver" || c.Ipam.Driver != "default" {
+			p.noEffect(p.At("networks", key, "ipam", other), "")
+		}
+	}
 	for _, pool := range c.Ipam.Config {
+		if len(pool.AuxiliaryAddresses) > 0 {
+			p.noEffect(p.At("networks", key, "ipam", "aux_addresses"), "to keep addresses free, write ip_range")
+		}
 		for _, setting := range [][2]string{{"Subnet", pool.Subnet}, {"Gateway", pool.Gateway}, {"IPRange", pool.IPRange}} {
 			if setting[1] != "" {
 				t.set(p.At("networks", key, "ipam"), "Network", setting[0], words(setting[1]))
@@ -228,6 +236,9 @@ func (s *service) ports() {
 		at := s.item("ports", to)
 		if n > 1 {
 			from, to = fmt.Sprintf("%d-%d", outside, outside+n-1), fmt.Sprintf("%d-%d", first.Target, ports[n-1].Target)
+		}
+		for _, other := range otherKeys(first, "mode host_ip target published protocol") {
+			s.p.warn(at, "the option "+other+" has no effect", "remove it")
 		}
 		address := first.HostIP
 		if strings.Contains(address, ":") {

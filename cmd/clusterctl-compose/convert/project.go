@@ -58,7 +58,7 @@ func Project(ctx context.Context, r compose.Request) *compose.Project {
 	for _, name := range slices.Sorted(maps.Keys(p.files)) {
 		p.out.Files = append(p.out.Files, p.files[name])
 	}
-	p.out.Warnings, p.out.Errors = append(p.out.Warnings, p.warnings.lines()...), p.errors.lines()
+	p.out.Warnings, p.out.Errors = append(p.out.Warnings, p.warnings.lines(p.Hide)...), p.errors.lines(p.Hide)
 	return &p.out
 }
 

@@ -51,12 +51,12 @@ func cutService(key string) (service, rest string) {
 	return "", key
 }
 
-func (all findings) lines() (lines []string) {
+func (all findings) lines(hide func(string) string) (lines []string) {
 	for _, f := range all {
 		if len(f.also) > 0 {
 			f.place.Key += " (also in " + strings.Join(f.also, ", ") + ")"
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s", f.place, f.text))
+		lines = append(lines, fmt.Sprintf("%s: %s", f.place, hide(f.text)))
 	}
 	return lines
 }

@@ -18,7 +18,12 @@ func (p *project) routes() {
 	var seen []routes.Service
 	for _, s := range p.services {
 		labels := maps.Collect(maps.All(s.Labels))
-		maps.Copy(labels, s.Deploy.Labels)
+		for key, value := range s.Deploy.Labels { // the proxy may read either, so a guard in one of them counts
+			if other, twice := labels[key]; twice && other != value {
+				value += "," + other
+			}
+			labels[key] = value
+		}
 		seen = append(seen, routes.Service{Name: s.Name, Labels: labels, Variables: s.Environment.ToMapping()})
 		if slices.ContainsFunc(slices.Collect(maps.Keys(s.Deploy.Labels)), func(key string) bool { return !strings.HasPrefix(key, "traefik.") && !strings.HasPrefix(key, "caddy") }) {
 			p.noEffect(s.at("deploy.labels"), "only those of Traefik and Caddy are read")
@@ -74,7 +79,8 @@ func (s *service) lowestPort() uint16 {
 func (s *service) route(w routes.Wish, all []routes.Wish) {
 	at := s.placeOfWish(w.Key)
 	switch {
-	case s.extends("Route"): // the user has decided
+	case s.extends("Route"):
+		s.p.noEffect(at, "Route in x-cluster takes its place")
 	case w.Obstacle == "":
 		if !slices.ContainsFunc(s.lines, func(l line) bool { return l.Key == "Route" && l.Value == w.Route.String() }) {
 			s.set(at, cluster, "Route", w.Route.String())
@@ -87,7 +93,7 @@ func (s *service) route(w routes.Wish, all []routes.Wish) {
 		s.p.noEffect(at, "the ingress redirects plain HTTP to HTTPS")
 	default:
 		s.p.decide("no route", "%s of %s is not published", w.Name(), s.Name)
-		s.p.warn(at, w.Name()+" is not published: "+w.Obstacle, "to publish it as it is, write Route and RoutePort in x-cluster")
+		s.p.warn(at, w.Name()+" is not published: "+w.Obstacle, "to publish an HTTP site without that, write Route and RoutePort in x-cluster")
 	}
 }
 

@@ -23,7 +23,8 @@ func (s *service) environment() {
 	for _, name := range slices.Sorted(maps.Keys(s.Environment)) {
 		at, value := s.at("environment", name), s.Environment[name]
 		switch {
-		case value == nil: // it is passed on if the caller has it
+		case value == nil:
+			s.p.warn(at, "the variable is not set, so it is left out", "set it in .env, or give it a value")
 		case name == "" || strings.ContainsAny(name, " \t\r\n,="):
 			s.p.warn(at, fmt.Sprintf("%q is left out, since it is not the name of a variable", name), "write NAME=value, without a blank before the =")
 		case s.p.IsPrivate(s.Name, name):
@@ -96,7 +97,7 @@ func (s *service) object(kind string, use types.FileReferenceConfig, object type
 	}
 	if object.File != "" {
 		var err error
-		if f, err = paths.ReadFile(s.p.Abs(object.File)); err != nil {
+		if f, err = paths.ReadAs(s.p.Abs(object.File), object.File); err != nil {
 			what, fix := suggest.Split(err)
 			s.p.fail(defined, what, fix)
 		}

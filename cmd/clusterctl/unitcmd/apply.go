@@ -412,7 +412,9 @@ func (a *application) print() {
 			fmt.Fprintln(out, output.Indented(diff))
 		}
 		for _, name := range s.Secrets {
-			fmt.Fprintln(out, output.Indented("gets the current revision of the secret "+name))
+			if d, given := a.sources[s.Text]; !given || slices.Contains(d.Secrets(), name) { // its new text may not have it
+				fmt.Fprintln(out, output.Indented("gets the current revision of the secret "+name))
+			}
 		}
 		for _, image := range s.Images {
 			fmt.Fprintln(out, output.Indented("gets the latest push of the image "+image))
