@@ -12,8 +12,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
