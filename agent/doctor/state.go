@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // dataDir is where clusterd keeps what makes this machine a member.
@@ -36,13 +37,10 @@ func disks(context.Context) []Finding {
 	return append(found, partialCopies(store.New("/var/lib/nsrun", "/run/nsrun"))...)
 }
 
-// FreeImages is the advice for a full disk. Images of old releases have names, so it takes --all.
-const FreeImages = "nsrun prune --all removes the images that no container uses"
-
 func room(dir string, used float64) Finding {
 	f := Finding{About: "disk", Grade: Good, Is: fmt.Sprintf("%s: %.0f%% used", dir, used*100)}
 	if used >= 0.8 {
-		f.Grade, f.Fix = Doubt, "free disk space: "+FreeImages
+		f.Grade, f.Fix = Doubt, "free disk space: "+phrase.FreeImages
 	}
 	if used >= 0.95 {
 		f.Grade = Bad

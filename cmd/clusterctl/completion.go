@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // completeMax is the longest that a shell waits for names. If the cluster takes
@@ -131,6 +132,6 @@ func findVersions(ctx context.Context, client *api.Client, args []string, _ stri
 	}
 	history, err := client.History(ctx, name)
 	return output.Map(history.Versions, func(v api.UnitVersion) string {
-		return strconv.FormatUint(v.Number, 10) + "\t" + strings.Map(output.Printable, v.Why)
+		return strconv.FormatUint(v.Number, 10) + "\t" + strings.Map(phrase.Printable, v.Why)
 	}), err
 }

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -193,7 +193,7 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 		w.p.Note("clusterctl: note: release %d did not wait for %s: the copies there are updated when they return", r.Number, deadMachines(r.DeadMachines))
 	}
 	if len(unstarted) > 0 && r.Failure != nil {
-		w.p.Note("clusterctl: note: not started, because an earlier step failed: %s; correct that, and apply again", output.SomeOf(unstarted))
+		w.p.Note("clusterctl: note: not started, because an earlier step failed: %s; correct that, and apply again", phrase.SomeOf(unstarted))
 	}
 	if err := w.watch(ctx, client); err != nil {
 		return err
@@ -222,7 +222,7 @@ func (w *waiter) stillFailing(ctx context.Context, client *api.Client) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return fmt.Errorf("not running with the previous version either: %s; see clusterctl status %s", output.SomeOf(names), names[0])
+	return fmt.Errorf("not running with the previous version either: %s; see clusterctl status %s", phrase.SomeOf(names), names[0])
 }
 
 func waitsForDead(u api.Unit) bool { return slices.ContainsFunc(u.States, deploy.IsOnDead) }

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -91,7 +92,7 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		}
 		text := fmt.Sprintf("%s %s: version %d failed%s: %s; the previous version was restored", first.Command(), failed, first.Back.Number, where, cause)
 		if len(others) > 0 {
-			text += ", also of " + output.SomeOf(others)
+			text += ", also of " + phrase.SomeOf(others)
 		}
 		if !f.Unplaceable {
 			text += "; see clusterctl journal " + failed
@@ -187,5 +188,5 @@ func message(raw json.RawMessage) string {
 		_ = json.Unmarshal(raw, &data)
 		text = string(data)
 	}
-	return strings.Map(output.Printable, text)
+	return strings.Map(phrase.Printable, text)
 }

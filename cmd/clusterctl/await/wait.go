@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -367,7 +368,7 @@ func (w *waiter) finish(i int, o deploy.Outcome) {
 	}
 	w.errs[i] = o.Err
 	if refused := w.refused[g.Name]; o.Err == nil && len(refused) > 0 {
-		w.p.Note("clusterctl: note: %s is not where it was placed first: %s", g.Name, strings.Join(refused[:min(len(refused), output.NamesMax)], ", "))
+		w.p.Note("clusterctl: note: %s is not where it was placed first: %s", g.Name, strings.Join(refused[:min(len(refused), phrase.NamesMax)], ", "))
 	}
 	if o.Err == nil && o.Line != "" {
 		fmt.Fprintln(w.p.Stdout, o.Line)
@@ -393,7 +394,7 @@ func (w *waiter) waiting() string {
 			return fmt.Sprintf("release %d of %s (%s)", r.Number, w.release.Set, r.State)
 		}
 	}
-	return output.Described(names, output.NamesMax, func(name unit.Name) string {
+	return output.Described(names, phrase.NamesMax, func(name unit.Name) string {
 		return fmt.Sprintf("%s (%s)", name, cmp.Or(w.last[name].Waiting, "no answer yet"))
 	})
 }

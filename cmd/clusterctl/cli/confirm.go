@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // Confirm asks on the terminal, and is nil when the answer is yes. Scripts have to write
@@ -74,7 +75,7 @@ func (g Guard) Check(ctx context.Context, verb, what string, patterns bool, name
 	if !patterns || *g.Yes || !output.IsTerminal(os.Stdin) || len(names) == 0 {
 		return nil
 	}
-	return g.p.Confirm(ctx, verb, fmt.Sprintf("%s %s: %s?", verb, output.Plural(len(names), what, what+"s"), output.FirstOf(names, shown)))
+	return g.p.Confirm(ctx, verb, fmt.Sprintf("%s %s: %s?", verb, output.Plural(len(names), what, what+"s"), phrase.FirstOf(names, shown)))
 }
 
 // Units is [Guard.Check] for the units that args mean.

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/grant"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -150,7 +151,7 @@ func columns(bool) []output.Column[grant.Grant] {
 		{Name: "ports", Cell: func(g grant.Grant) string { return strings.Join(g.Ports, ",") }},
 		{Name: "volumes", Cell: func(g grant.Grant) string { return strings.Join(g.Volumes, ",") }},
 		{Name: "secrets", Cell: func(g grant.Grant) string { return strings.Join(g.Secrets, ",") }},
-		{Name: "memory", Cell: func(g grant.Grant) string { return limit(g.MemoryBytes, output.Size) }},
+		{Name: "memory", Cell: func(g grant.Grant) string { return limit(g.MemoryBytes, phrase.Size) }},
 		{Name: "cpus", Cell: func(g grant.Grant) string { return limit(g.CPUMillis, grant.CPUsText) }},
 		{Name: "hosts", Cell: func(g grant.Grant) string { return strings.Join(g.Hosts, ",") }},
 		{Name: "addresses", Cell: func(g grant.Grant) string { return strings.Join(g.Addresses, ",") }},

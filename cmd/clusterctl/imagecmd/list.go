@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -42,7 +43,7 @@ func columns(full bool) []output.Column[api.Image] {
 			if i.Bytes == 0 {
 				return "-"
 			}
-			return output.Size(i.Bytes)
+			return phrase.Size(i.Bytes)
 		}},
 		{Name: "machines", Cell: func(i api.Image) string { return join(output.Map(i.Machines, describePlace)) }},
 		{Name: "units", Cell: func(i api.Image) string {

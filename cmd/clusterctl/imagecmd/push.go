@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // CopiesTimeout is the default of Push.Timeout.
@@ -160,7 +161,7 @@ func (p Push) send(ctx context.Context, e archive.Exported, name image.Reference
 	if <-written; err != nil {
 		return err
 	}
-	fmt.Fprintf(p.Stdout, "Image %s pushed as %.19s: %d of %d layers sent, %s\n", request.Name, request.Digest, len(layers), len(e.Layers), output.Size(sent.bytes))
+	fmt.Fprintf(p.Stdout, "Image %s pushed as %.19s: %d of %d layers sent, %s\n", request.Name, request.Digest, len(layers), len(e.Layers), phrase.Size(sent.bytes))
 	if plan.Copies < p.Copies {
 		p.Note("clusterctl: note: only %d of %d copies can be kept, for lack of machines", plan.Copies, p.Copies)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // NewIngress builds the command ingress.
@@ -90,7 +91,7 @@ func newShow(p *cli.Program) *cobra.Command {
 }
 
 func hostsOf(state ingress.State) string {
-	return output.SomeOf(output.Map(state.Machines, func(m ingress.Machine) string { return output.HostOf(m.MachineName) }))
+	return phrase.SomeOf(output.Map(state.Machines, func(m ingress.Machine) string { return output.HostOf(m.MachineName) }))
 }
 
 func holderOf(state ingress.State) string {
@@ -123,7 +124,7 @@ func printSettings(w io.Writer, s ingress.Settings) {
 		{"Trusted proxies", list(s.TrustedProxies)},
 	} {
 		if line[1] != "" {
-			fmt.Fprintf(w, "%s: %s\n", line[0], strings.Map(output.Printable, line[1]))
+			fmt.Fprintf(w, "%s: %s\n", line[0], strings.Map(phrase.Printable, line[1]))
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // NewRoutes builds the command routes.
@@ -41,7 +42,7 @@ renewed. A deployer sees the routes of its own sets.`,
 			p.Note("clusterctl: note: the ingress is not enabled; see clusterctl ingress enable --help")
 		} else if flags.Output == "table" || flags.Output == "wide" {
 			for _, note := range routeNotes(list.Routes) {
-				p.Note("%s", strings.Map(output.Printable, note))
+				p.Note("%s", strings.Map(phrase.Printable, note))
 			}
 		}
 		return p.NoteStale(list.Stale)
@@ -54,7 +55,7 @@ func routeColumns(full bool) []output.Column[ingress.RouteState] {
 		{Name: "name", Cell: func(r ingress.RouteState) string { return r.Name }},
 		{Name: "unit", Cell: func(r ingress.RouteState) string {
 			if full {
-				return output.Join(r.Units, ",")
+				return phrase.Join(r.Units, ",")
 			}
 			return unitsOf(r)
 		}},
@@ -79,7 +80,7 @@ func unitsOf(r ingress.RouteState) string {
 			names[i] = template
 		}
 	}
-	return output.Join(slices.Compact(names), ",")
+	return phrase.Join(slices.Compact(names), ",")
 }
 
 // routeNotes gives each reason once, though routes share hosts and instances.

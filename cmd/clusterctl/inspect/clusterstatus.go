@@ -9,13 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/attention"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // problemsShown is how many fit on one screen with the rest.
@@ -32,29 +33,18 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) erro
 		return fmt.Errorf("status: %w", err)
 	}
 	p.Warn(cmp.Or(list.Notice, units.Notice))
-	all := attention.List(list.Machines, units.Units, time.Now())
-	for _, t := range slices.Concat(attention.OfRoutes(ctx, client), attention.OfNetworks(ctx, client), attention.OfImages(ctx, client), new(attention.DataLookup).List(ctx, client, "")) {
-		if t.Bad { // lost data comes first
-			all = slices.Insert(all, 0, t)
-		} else {
-			all = append(all, t)
-		}
-	}
-	if list.Stale > 0 {
-		all = slices.Insert(all, 0, attention.Problem{About: "the registry", What: "it doesn't answer, so this information may be out of date", Bad: true,
-			Next: "clusterctl doctor shows what is wrong with the control machines; if most are permanently lost: clusterd recover --help"})
-	}
+	all := attention.Complete(ctx, client, attention.List(list.Machines, units.Units, time.Now()), list.Stale)
 	colour := p.Colours()
 	dot, word := output.Green, "all is well"
 	if len(all) > 0 {
-		dot, word = all[0].Colour(), output.Plural(len(all), "problem needs", "problems need")+" attention"
+		dot, word = cli.ColourOf(all[0]), output.Plural(len(all), "problem needs", "problems need")+" attention"
 	}
 	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), word)
 	fmt.Fprintf(p.Stdout, "   Machines: %s\n", machineCounts(list.Machines))
 	fmt.Fprintf(p.Stdout, "    Control: %s\n", controlText(list.Machines))
 	fmt.Fprintf(p.Stdout, "      Units: %s\n", unitCounts(units.Units))
 	for _, t := range all[:min(len(all), problemsShown)] {
-		attention.PrintNext(p, t)
+		p.PrintProblem(t)
 	}
 	if more := len(all) - problemsShown; more > 0 {
 		fmt.Fprintf(p.Stdout, "\nand %d more: clusterctl list-units --state failed,pending,unhealthy,auto-restart; clusterctl list-machines; clusterctl volume problems\n", more)
@@ -157,17 +147,17 @@ func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
 	fmt.Fprintf(s.Stdout, "    Machine: %s\n    Address: %s\n       Role: %s\n   Software: clusterd %s, systemd %s\n",
 		m.ID, cmp.Or(m.Address, "not known"), role, cmp.Or(m.Software, "?"), cmp.Or(m.Facts["systemd"], "?"))
 	if m.Memory > 0 {
-		fmt.Fprintf(s.Stdout, "        Has: %s, %s of memory\n", output.Plural(int(m.CPUs), "CPU", "CPUs"), output.Size(m.Memory))
+		fmt.Fprintf(s.Stdout, "        Has: %s, %s of memory\n", output.Plural(int(m.CPUs), "CPU", "CPUs"), phrase.Size(m.Memory))
 	}
 	if text := machinecmd.MetadataText(m.Metadata); text != "" {
 		fmt.Fprintf(s.Stdout, "   Metadata: %s\n", text)
 	}
 	fmt.Fprintf(s.Stdout, "      Units: %s\n", unitCounts(units.Units))
 	if t, ok := attention.OfMachine(m); ok {
-		attention.PrintNext(s.Program, t)
+		s.PrintProblem(t)
 	}
 	for _, t := range attention.List(nil, units.Units, time.Now()) {
-		attention.PrintNext(s.Program, t)
+		s.PrintProblem(t)
 	}
 	journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(m.ID))
 	return nil

@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/attention"
 	"github.com/clusterd/clusterd/cmd/clusterctl/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -138,7 +138,7 @@ problems on standard error, and exit with 1.`,
 		if !*quiet {
 			fmt.Fprintln(p.Stdout, word)
 			for _, t := range all {
-				p.Note("%s %s", t.About, strings.Map(output.Printable, t.What))
+				p.Note("%s %s", t.About, strings.Map(phrase.Printable, t.What))
 			}
 		}
 		return cli.Exit(exit)

@@ -14,13 +14,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/attention"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
@@ -173,13 +174,13 @@ func (s *statusPrinter) showUnit(ctx context.Context, u api.Unit, brief bool) er
 		journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(u.Name))
 	}
 	if t, ok := attention.OfUnit(u, time.Now()); ok {
-		attention.PrintNext(s.Program, t)
+		s.PrintProblem(t)
 	}
 	if t, ok := attention.OfOldSecrets(u); ok {
-		attention.PrintNext(s.Program, t)
+		s.PrintProblem(t)
 	}
 	for _, t := range s.data.List(ctx, s.client, u.Name) {
-		attention.PrintNext(s.Program, t)
+		s.PrintProblem(t)
 	}
 	return nil
 }
@@ -264,7 +265,7 @@ func stateColour(s api.UnitState) string {
 func ofCluster(u api.Unit, s api.UnitState) string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
-		text := strings.Map(output.Printable, fmt.Sprintf(format, args...)) // people and health checks wrote some of it
+		text := strings.Map(phrase.Printable, fmt.Sprintf(format, args...)) // people and health checks wrote some of it
 		fmt.Fprintf(&b, "%11s: %s\n", name, text)
 	}
 	line("Machine", "%s (%s), %s", output.MachineOf(&s), cmp.Or(s.Address, "no address"), cmp.Or(s.MachineIs, "alive"))

@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 const (
@@ -44,7 +45,7 @@ func usedColumns(bool) []output.Column[used] {
 		{Name: "unit", Cell: func(u used) string { return u.Unit }},
 		{Name: "machine", Cell: func(u used) string { return u.Machine }},
 		{Name: "cpu", Cell: func(u used) string { return fmt.Sprintf("%.1f%%", u.CPU) }},
-		{Name: "memory", Cell: func(u used) string { return output.Size(u.Memory) }},
+		{Name: "memory", Cell: func(u used) string { return phrase.Size(u.Memory) }},
 		{Name: "tasks", Cell: func(u used) string { return strconv.Itoa(u.Tasks) }},
 		{Name: "restarts", Cell: func(u used) string { return strconv.FormatUint(uint64(u.Restarts), 10) }},
 	}
@@ -54,7 +55,7 @@ func machineUseColumns(bool) []output.Column[used] {
 	return []output.Column[used]{
 		{Name: "machine", Cell: func(u used) string { return u.Machine }},
 		{Name: "cpu", Cell: func(u used) string { return fmt.Sprintf("%.1f%% of %d", u.CPU, u.CPUs*100) }},
-		{Name: "memory", Cell: func(u used) string { return output.Size(u.Memory) + " of " + output.Size(u.Total) }},
+		{Name: "memory", Cell: func(u used) string { return phrase.Size(u.Memory) + " of " + phrase.Size(u.Total) }},
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // entryForm is how entries of journals are printed. Except for the colours and the names
@@ -166,7 +167,7 @@ func shortEntry(f *entryForm, e entryFields) string {
 // shown returns a line without control characters, if it goes to a terminal.
 func (f *entryForm) shown(line string) string {
 	if f.terminal {
-		return strings.Map(output.Printable, line)
+		return strings.Map(phrase.Printable, line)
 	}
 	return line
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 const eventsHelp = `Print what happened to units and machines, by whom and why: changes that people made,
@@ -262,7 +263,7 @@ func (a *eventQuery) line(e event) []byte {
 	if e.condition == registry.ConditionDead {
 		colour = output.Red
 	}
-	text = strings.Map(output.Printable, text)
+	text = strings.Map(phrase.Printable, text)
 	if room := a.width - len(time.Stamp) - len(subject) - 2; a.width > 0 && a.folds {
 		text = fold(text, room, a.width-eventIndent, eventIndent)
 	} else if a.width > 0 {

@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -327,7 +328,7 @@ func (d *drain) stuck() bool {
 
 // waiting says what is waited for, the units that can move first.
 func (d *drain) waiting() string {
-	return output.Described(d.ordered(), output.NamesMax, func(name unit.Name) string {
+	return output.Described(d.ordered(), phrase.NamesMax, func(name unit.Name) string {
 		return fmt.Sprintf("%s (%s)", name, cmp.Or(d.open[name].Blocked, d.open[name].Waiting))
 	})
 }
@@ -381,7 +382,7 @@ func (d *drain) done(machines []api.Machine) error {
 
 func (d *drain) noteStay() {
 	if len(d.stay) > 0 {
-		d.p.Note("clusterctl: note: global units, and units that the cluster doesn't manage, stay: %s", output.SomeOf(d.stay))
+		d.p.Note("clusterctl: note: global units, and units that the cluster doesn't manage, stay: %s", phrase.SomeOf(d.stay))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/attention"
 )
 
 // ListMachines asks for all machines, and how old the answer is.
@@ -59,17 +60,6 @@ func machineRole(m api.Machine) string {
 	return "-"
 }
 
-// FaultNote says what is wrong with a machine that runs; empty: nothing.
-func FaultNote(m api.Machine) string {
-	switch {
-	case m.MemberFault != "":
-		return "etcd: " + m.MemberFault
-	case m.DiskPercent != 0:
-		return fmt.Sprintf("disk %d%% full", m.DiskPercent)
-	}
-	return ""
-}
-
 // rebootNote says what is to be known of a machine's reboot; empty: nothing.
 func rebootNote(m api.Machine) string {
 	switch {
@@ -98,7 +88,7 @@ func MachineState(m api.Machine) string {
 	case m.Drain:
 		notes = append(notes, "drained")
 	}
-	return output.WithNotes(m.State, append(notes, m.Why, FaultNote(m), rebootNote(m))...)
+	return output.WithNotes(m.State, append(notes, m.Why, attention.FaultNote(m), rebootNote(m))...)
 }
 
 // MetadataText lists metadata as KEY=VALUE, sorted.

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 func newMachinePromote(p *cli.Program) *cobra.Command {
@@ -209,7 +210,7 @@ func lostData(ctx context.Context, client *api.Client, prospect api.Prospect, m 
 			text += " of " + string(l.Units[0])
 		}
 		if l.Bytes > 0 {
-			text += ", " + output.Size(l.Bytes)
+			text += ", " + phrase.Size(l.Bytes)
 		}
 		texts = append(texts, text)
 	}

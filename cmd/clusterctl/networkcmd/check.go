@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 func newCheck(p *cli.Program) *cobra.Command {
@@ -68,7 +69,7 @@ func reportProblems(p *cli.Program, check overlay.Check, show bool) error {
 		from[text] = append(from[text], output.HostOf(pair.From))
 	}
 	for _, text := range texts {
-		printProblem(p.Stdout, "from "+output.SomeOf(cli.Unique(from[text], func(host string) string { return host }))+": "+text.Problem, text.Fix)
+		printProblem(p.Stdout, "from "+phrase.SomeOf(cli.Unique(from[text], func(host string) string { return host }))+": "+text.Problem, text.Fix)
 	}
 	if failed > 0 {
 		return cli.Failure(api.ExitFailed, "network check: %s: %d of %d checks found a problem", check.Network, failed, len(check.Pairs))

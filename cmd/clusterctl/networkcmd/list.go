@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -142,7 +143,7 @@ func nameColumns() []output.Column[overlay.Service] {
 	return []output.Column[overlay.Service]{
 		{Name: "name", Cell: func(s overlay.Service) string { return s.Name }},
 		{Name: "address", Cell: func(s overlay.Service) string { return ifValid(s.Address) }},
-		{Name: "ready", Cell: func(s overlay.Service) string { return output.SomeOf(output.Map(s.Ready, netip.Addr.String)) }},
+		{Name: "ready", Cell: func(s overlay.Service) string { return phrase.SomeOf(output.Map(s.Ready, netip.Addr.String)) }},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -49,8 +50,8 @@ func isTable(flags *output.TableFlags) bool { return flags.Output == "table" || 
 
 // printProblem prints a problem below a table, where its sentences are not cut.
 func printProblem(w io.Writer, text, fix string) {
-	fmt.Fprintf(w, "\n%s\n", strings.Map(output.Printable, text))
+	fmt.Fprintf(w, "\n%s\n", strings.Map(phrase.Printable, text))
 	if fix != "" {
-		fmt.Fprintf(w, "  fix: %s\n", strings.Map(output.Printable, fix))
+		fmt.Fprintf(w, "  fix: %s\n", strings.Map(phrase.Printable, fix))
 	}
 }

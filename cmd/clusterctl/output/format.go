@@ -23,21 +23,6 @@ func Plural(n int, one, more string) string {
 // MachineName is what texts call a machine.
 func MachineName(m api.Machine) string { return cmp.Or(m.Hostname, m.ID.Short()) }
 
-// Size writes bytes for people.
-func Size(bytes uint64) string {
-	n, name := float64(bytes), "B"
-	for _, next := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if n < 1024 {
-			break
-		}
-		n, name = n/1024, next
-	}
-	if n < 10 && name != "B" {
-		return fmt.Sprintf("%.1f %s", n, name)
-	}
-	return fmt.Sprintf("%.0f %s", n, name)
-}
-
 // Map returns what f makes of each item; nil without items.
 func Map[T, U any](items []T, f func(T) U) []U {
 	all := slices.Grow([]U(nil), len(items))
@@ -46,22 +31,6 @@ func Map[T, U any](items []T, f func(T) U) []U {
 	}
 	return all
 }
-
-// Join is [strings.Join] for names of any type.
-func Join[T ~string](names []T, sep string) string {
-	return strings.Join(Map(names, func(name T) string { return string(name) }), sep)
-}
-
-// FirstOf lists at most limit names, and counts the others.
-func FirstOf[T ~string](names []T, limit int) string {
-	if len(names) <= limit {
-		return Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", Join(names[:limit], ", "), len(names)-limit)
-}
-
-// SomeOf lists at most [NamesMax] names, and counts the others.
-func SomeOf[T ~string](names []T) string { return FirstOf(names, NamesMax) }
 
 // Described describes at most limit items, and counts the others.
 func Described[T any](items []T, limit int, describe func(T) string) string {
@@ -97,9 +66,6 @@ func LocalTime(t time.Time, layout string) string {
 	}
 	return t.Local().Format(layout)
 }
-
-// NamesMax is how many units one message names.
-const NamesMax = 3
 
 // ShortHash shortens a hash, unless full is set.
 func ShortHash(h unit.Hash, full bool) string {

@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // TableFlags are those of every list.
@@ -149,7 +149,7 @@ func printTable[T any](w io.Writer, t *TableFlags, shown []Column[T], rows []T) 
 	}
 	legend := len(lines)
 	for _, row := range rows {
-		lines = append(lines, Map(shown, func(c Column[T]) string { return cmp.Or(strings.Map(Printable, c.Cell(row)), "-") }))
+		lines = append(lines, Map(shown, func(c Column[T]) string { return cmp.Or(strings.Map(phrase.Printable, c.Cell(row)), "-") }))
 	}
 	widths := make([]int, len(shown))
 	for _, line := range lines {
@@ -257,20 +257,12 @@ func CutTo(text string, width int) string {
 	return string([]rune(text)[:width-1]) + "…"
 }
 
-// Printable keeps control characters and tabs out of a table.
-func Printable(c rune) rune {
-	if unicode.IsControl(c) {
-		return ' '
-	}
-	return c
-}
-
 // PrintableLines does so with a text of several lines.
 func PrintableLines(text string) string {
 	return strings.Map(func(c rune) rune {
 		if c == '\n' {
 			return c
 		}
-		return Printable(c)
+		return phrase.Printable(c)
 	}, text)
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/clusterd/clusterd/cmd/escape"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // Colours says whether to print in colour, which only terminals get. See
@@ -86,7 +87,7 @@ func (l *Live) Show(lines ...string) {
 		if i > 0 {
 			fmt.Fprintln(l.out)
 		}
-		fmt.Fprint(l.out, strings.Map(Printable, CutTo(line, width-1)))
+		fmt.Fprint(l.out, strings.Map(phrase.Printable, CutTo(line, width-1)))
 	}
 	l.drawn = len(lines)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -98,7 +99,7 @@ func machineOf(users []unit.Name, prospect api.Prospect, cluster deploy.Cluster)
 		}
 	}
 	if slices.Sort(machines); len(slices.Compact(machines)) != 1 {
-		return "", cli.Failure(api.ExitUnplaced, "%s would not run on exactly one machine; keep the volume's units on one machine, or empty the directory", output.SomeOf(users))
+		return "", cli.Failure(api.ExitUnplaced, "%s would not run on exactly one machine; keep the volume's units on one machine, or empty the directory", phrase.SomeOf(users))
 	}
 	return machines[0], nil
 }

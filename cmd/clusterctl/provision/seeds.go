@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/grant"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // placedSeed is a seed whose volume the cluster lacks.
@@ -29,7 +30,7 @@ func (s placedSeed) origin() string {
 	if s.files == 0 {
 		return "empty, with the owner and mode of " + s.Shown
 	}
-	return fmt.Sprintf("filled once from %s: %s, %s", s.Shown, output.Plural(s.files, "file", "files"), output.Size(s.bytes))
+	return fmt.Sprintf("filled once from %s: %s, %s", s.Shown, output.Plural(s.files, "file", "files"), phrase.Size(s.bytes))
 }
 
 func (s Seed) failed(err error) error {
@@ -89,7 +90,7 @@ func (p *Plan) dueSeeds(ctx context.Context, seeds []Seed) (due []placedSeed, er
 			return nil, s.failed(err)
 		}
 		if len(c.sockets) > 0 {
-			p.Notes = append(p.Notes, fmt.Sprintf("the volume %s does not get the sockets in %s: %s", s.Volume, s.Shown, output.SomeOf(c.sockets)))
+			p.Notes = append(p.Notes, fmt.Sprintf("the volume %s does not get the sockets in %s: %s", s.Volume, s.Shown, phrase.SomeOf(c.sockets)))
 		}
 		due, known[s.Volume] = append(due, placedSeed{Seed: s, content: c}), true
 	}

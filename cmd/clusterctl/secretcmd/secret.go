@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -52,10 +53,10 @@ func secretColumns(bool) []output.Column[api.Secret] {
 		{Name: "revision", Cell: func(s api.Secret) string { return strconv.FormatUint(s.Revision, 10) }},
 		{Name: "changed", Cell: func(s api.Secret) string { return s.Changed.Local().Format(time.DateTime) }},
 		{Name: "who", Cell: func(s api.Secret) string { return s.Who }},
-		{Name: "units", Cell: func(s api.Secret) string { return output.Join(s.Units, ",") }},
+		{Name: "units", Cell: func(s api.Secret) string { return phrase.Join(s.Units, ",") }},
 		{Name: "set", Cell: func(s api.Secret) string { return s.Set }},
 		{Name: "taken-back", Cell: takenBackRevision},
-		{Name: "old", Cell: func(s api.Secret) string { return output.Join(s.OldUnits, ",") }},
+		{Name: "old", Cell: func(s api.Secret) string { return phrase.Join(s.OldUnits, ",") }},
 	}
 }
 
@@ -81,12 +82,12 @@ func withFilled(fields []string, secrets []api.Secret) []string {
 func noteStates(p *cli.Program, secrets []api.Secret) {
 	for _, s := range secrets {
 		if b := s.TakenBack; b != nil {
-			p.Note("clusterctl: note: revision %d of %s was taken back: %s", b.Revision, s.Name, strings.Map(output.Printable, b.Why))
+			p.Note("clusterctl: note: revision %d of %s was taken back: %s", b.Revision, s.Name, strings.Map(phrase.Printable, b.Why))
 		}
 		if len(s.OldUnits) > 0 {
 			p.Note("clusterctl: note: %s of %s: %s; to update: clusterctl apply DIRECTORY, or set the current value again",
 				output.Plural(len(s.OldUnits), "unit has an old revision", "units have an old revision"), s.Name,
-				output.SomeOf(output.Map(s.OldUnits, func(u unit.Name) string { return string(u) })))
+				phrase.SomeOf(output.Map(s.OldUnits, func(u unit.Name) string { return string(u) })))
 		}
 	}
 }

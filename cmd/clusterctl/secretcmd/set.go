@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -128,7 +129,7 @@ func secretSet(ctx context.Context, p *cli.Program, client *api.Client, set api.
 		}
 		return fmt.Sprintf("Secret %s says that already", s.Name)
 	}), "\n")
-	switch to := output.Join(output.Map(goals, func(g deploy.Goal) unit.Name { return g.Name }), ", "); {
+	switch to := phrase.Join(output.Map(goals, func(g deploy.Goal) unit.Name { return g.Name }), ", "); {
 	case len(goals) > 0 && len(set.Secrets) > 1:
 		said += "\nThey go to " + to
 	case len(goals) > 0:

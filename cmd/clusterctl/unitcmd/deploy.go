@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -292,7 +293,7 @@ func noteOutdated(p *cli.Program, units []api.Unit, all bool) {
 		return
 	}
 	p.Note("clusterctl: note: %d instances are behind: %s keep their old text; to restart them with the new one: clusterctl restart %s",
-		len(names), output.SomeOf(names), restart)
+		len(names), phrase.SomeOf(names), restart)
 }
 
 // noteInstances says which instances keep the text they have, though their template got
@@ -318,5 +319,5 @@ func noteInstances(ctx context.Context, p *cli.Program, client *api.Client, verb
 		instance, _ := unit.Name(own[0]).Instance()
 		first = strings.TrimSuffix(file, suffix) + instance + suffix
 	}
-	p.Note("clusterctl: note: %s keep their old text; to update them, too: clusterctl %s --replace %s", output.SomeOf(own), verb, first)
+	p.Note("clusterctl: note: %s keep their old text; to update them, too: clusterctl %s --replace %s", phrase.SomeOf(own), verb, first)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -150,7 +151,7 @@ func explained(e api.Explanation, each bool) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, verdict(e))
 	if len(e.With) > 0 {
-		fmt.Fprintf(&b, "It has to be on one machine with %s\n", output.FirstOf(e.With, namedMost))
+		fmt.Fprintf(&b, "It has to be on one machine with %s\n", phrase.FirstOf(e.With, namedMost))
 	}
 	if e.Waits != "" {
 		fmt.Fprintf(&b, "Not moved yet: %s\n", e.Waits)
@@ -249,4 +250,4 @@ func grouped(machines []api.MachineReasons) []reasonGroup {
 }
 
 // named lists machines, a few of them by name.
-func named(machines []string) string { return output.FirstOf(machines, namedMost) }
+func named(machines []string) string { return phrase.FirstOf(machines, namedMost) }

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/whatif"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -199,7 +200,7 @@ func planScale(ctx context.Context, p *cli.Program, client *api.Client, verb str
 // note says what scaling leaves as it is.
 func (s *scaling) note(p *cli.Program, to int) {
 	if len(s.others) > 0 {
-		p.Note("clusterctl: note: skipped, since their instance name is not a number: %s", output.SomeOf(s.others))
+		p.Note("clusterctl: note: skipped, since their instance name is not a number: %s", phrase.SomeOf(s.others))
 	}
 	old := 0
 	var stay []api.Unit

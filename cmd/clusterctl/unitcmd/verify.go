@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -330,7 +331,7 @@ func (n needs) of(d unitfile.Source) []string {
 	for _, name := range l.File.Volumes(d.Name) {
 		for _, v := range n.volumes {
 			if v.Name == name && slices.Contains(v.Units, d.Name) {
-				said = append(said, fmt.Sprintf("%s: its data (%s, %s) is on %s, and it stays there", d.File, name, output.Size(v.Bytes), v.Hostname))
+				said = append(said, fmt.Sprintf("%s: its data (%s, %s) is on %s, and it stays there", d.File, name, phrase.Size(v.Bytes), v.Hostname))
 			}
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
@@ -246,7 +246,7 @@ func (d *Source) checkMounted(c *collection, n container.BundledFile, onLine fun
 		}
 	}
 	if len(closed) > 0 {
-		d.warn(onLine(fmt.Sprintf("bundled files belong to root, so the container's user %s can't read or run %s", n.User, output.SomeOf(closed)),
+		d.warn(onLine(fmt.Sprintf("bundled files belong to root, so the container's user %s can't read or run %s", n.User, phrase.SomeOf(closed)),
 			"allow it with chmod o+rX, or use a secret for confidential data: Secret=NAME,target=/PATH"))
 	}
 }

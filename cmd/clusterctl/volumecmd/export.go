@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -52,7 +53,7 @@ the export may be inconsistent, so stop a database first. This needs the role ad
 			return fmt.Errorf("volume export %s: %w", v.Name, err)
 		}
 		if file != "-" {
-			p.Note("Volume %s on %s exported to %s, %s", v.Name, v.Called(), file, output.Size(to.bytes))
+			p.Note("Volume %s on %s exported to %s, %s", v.Name, v.Called(), file, phrase.Size(to.bytes))
 		}
 		return nil
 	})
@@ -86,7 +87,7 @@ func warnOfUsers(ctx context.Context, p *cli.Program, client *api.Client, v api.
 		}
 	}
 	if len(running) > 0 {
-		p.Warn(fmt.Sprintf("volume %s is in use by %s; files that change during the export may be inconsistent", v.Name, output.Join(running, ", ")))
+		p.Warn(fmt.Sprintf("volume %s is in use by %s; files that change during the export may be inconsistent", v.Name, phrase.Join(running, ", ")))
 	}
 }
 

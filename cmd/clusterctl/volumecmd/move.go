@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -219,7 +220,7 @@ func (m *volumeMove) print(plan api.VolumePlan) {
 		fmt.Fprintf(m.p.Stdout, "Would stop %s\n", name)
 	}
 	for _, v := range plan.Volumes {
-		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s, %s\n", v.Name, v.Called(), output.MachineName(m.to), output.Size(v.Bytes))
+		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s, %s\n", v.Name, v.Called(), output.MachineName(m.to), phrase.Size(v.Bytes))
 	}
 	for _, name := range plan.Stop {
 		fmt.Fprintf(m.p.Stdout, "Would start %s again\n", name)
@@ -245,7 +246,7 @@ func (m *volumeMove) toGoOn(left []api.Volume, stopped []unit.Name) string {
 	if len(stopped) == 0 {
 		return "; to continue: " + next
 	}
-	return fmt.Sprintf(", with %s stopped; to continue: %s --stop", output.Join(stopped, " "), next)
+	return fmt.Sprintf(", with %s stopped; to continue: %s --stop", phrase.Join(stopped, " "), next)
 }
 
 // follow moves the units that don't follow their volumes by themselves, and waits until they
@@ -294,12 +295,12 @@ func (m *volumeMove) copy(ctx context.Context, v api.Volume) error {
 	move.From = string(v.Machine)
 	err := m.client.MoveVolume(ctx, v.Name, move, func(now api.VolumeProgress) {
 		arrived = now.Bytes
-		text := fmt.Sprintf("%s: %s", v.Name, output.Size(uint64(now.Bytes)))
+		text := fmt.Sprintf("%s: %s", v.Name, phrase.Size(uint64(now.Bytes)))
 		if now.Of > 0 {
-			text += fmt.Sprintf(" of %s", output.Size(uint64(max(now.Of, now.Bytes))))
+			text += fmt.Sprintf(" of %s", phrase.Size(uint64(max(now.Of, now.Bytes))))
 		}
 		if spent := time.Since(began).Seconds(); spent > 1 {
-			text += fmt.Sprintf(", %s/s", output.Size(uint64(float64(now.Bytes)/spent)))
+			text += fmt.Sprintf(", %s/s", phrase.Size(uint64(float64(now.Bytes)/spent)))
 		}
 		line.Show(text)
 	})
@@ -311,6 +312,6 @@ func (m *volumeMove) copy(ctx context.Context, v api.Volume) error {
 	if move.Keep {
 		kept = "; the old copy stays on " + v.Called()
 	}
-	fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s, %s copied%s\n", v.Name, output.MachineName(m.to), output.Size(uint64(arrived)), kept)
+	fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s, %s copied%s\n", v.Name, output.MachineName(m.to), phrase.Size(uint64(arrived)), kept)
 	return nil
 }

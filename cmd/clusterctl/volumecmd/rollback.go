@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -70,7 +71,7 @@ func rollBackData(ctx context.Context, r setcmd.DataRollback) error {
 // unfinished is for a failure after which the data may not fit the units, so they are not started.
 func (m *dataRollback) unfinished(err error) error {
 	if len(m.stop) > 0 {
-		m.Note("clusterctl: warning: the rollback is unfinished, and has stopped %s; repeat it: clusterctl rollback --set %s %d --data; or start the units as they are", output.Join(m.stop, " "), m.Set, m.To)
+		m.Note("clusterctl: warning: the rollback is unfinished, and has stopped %s; repeat it: clusterctl rollback --set %s %d --data; or start the units as they are", phrase.Join(m.stop, " "), m.Set, m.To)
 	}
 	return err
 }

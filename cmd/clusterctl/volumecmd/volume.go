@@ -11,10 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/attention"
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -56,9 +57,9 @@ func volumeColumns(bool) []output.Column[api.Volume] {
 			if v.Bytes == 0 {
 				return "-"
 			}
-			return output.Size(v.Bytes)
+			return phrase.Size(v.Bytes)
 		}},
-		{Name: "units", Cell: func(v api.Volume) string { return output.Join(v.Units, ",") }},
+		{Name: "units", Cell: func(v api.Volume) string { return phrase.Join(v.Units, ",") }},
 		{Name: "used", Cell: func(v api.Volume) string { return output.LocalTime(v.Used, time.DateTime) }},
 		{Name: "standbys", Cell: describeStandbys},
 	}
@@ -205,10 +206,10 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 		if !*yes {
 			what := names + " on " + on
 			if v.Bytes > 0 {
-				what += ", " + output.Size(v.Bytes)
+				what += ", " + phrase.Size(v.Bytes)
 			}
 			if len(v.Units) > 0 {
-				what += ", of " + output.Join(v.Units, ",")
+				what += ", of " + phrase.Join(v.Units, ",")
 			}
 			if err := p.Confirm(ctx, "volume rm", "Remove "+what+", permanently?"); err != nil {
 				return err
@@ -246,10 +247,10 @@ A problem stays until it is solved or acknowledged.`,
 				p.Note("No problems with volumes or directories")
 			}
 			for _, problem := range list.Problems {
-				attention.PrintNext(p, attention.OfData(problem))
+				p.PrintProblem(attention.OfData(problem))
 			}
 			for _, problem := range list.Copies {
-				attention.PrintNext(p, attention.OfCopies(problem))
+				p.PrintProblem(attention.OfCopies(problem))
 			}
 			return nil
 		}),

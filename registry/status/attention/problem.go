@@ -1,0 +1,236 @@
+package attention
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Problem is what a person should look at, and the command to begin with.
+type Problem struct {
+	About string `json:"about"`
+	What  string `json:"what"`
+	Next  string `json:"next"`
+	Bad   bool   `json:"bad,omitempty"` // it doesn't work at all
+	// Unit or Machine is set if About is one.
+	Unit    unit.Name          `json:"unit,omitempty"`
+	Machine registry.MachineID `json:"machine,omitempty"`
+}
+
+// OfUnit says what is wrong with a unit; false when nothing is.
+func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
+	name := strings.TrimSuffix(string(u.Name), ".service")
+	t := Problem{About: name, Unit: u.Name, Next: "clusterctl journal " + name}
+	var failed, unwell, looping []string
+	restarts := uint32(0)
+	for _, s := range u.States {
+		host := cmp.Or(s.Hostname, s.Machine.Short())
+		restarts = max(restarts, s.Restarts)
+		switch {
+		case s.Active == "failed":
+			failed = append(failed, host)
+			t.What = endedWith(s)
+		case s.Reason != "":
+			failed = append(failed, host)
+			t.What = s.Reason
+		case s.Health == "unhealthy":
+			unwell = append(unwell, host)
+			t.What = s.HealthReason
+		case s.Sub == "auto-restart", s.Restarts >= restartsMany && now.Sub(s.Since) < restartsWithin:
+			looping = append(looping, host)
+			t.What = endedWith(s)
+		}
+	}
+	say := func(word string, on []string) {
+		t.What = strings.TrimSuffix(fmt.Sprintf("%s on %s: %s", word, strings.Join(on, ", "), t.What), ": ")
+	}
+	switch {
+	case u.Broken != "":
+		t.What, t.Next, t.Bad = "its record can't be read: "+u.Broken, "clusterctl cat "+name, true
+	case u.Pending != nil:
+		t.What, t.Next, t.Bad = "pending: "+u.Pending.Text, "clusterctl explain "+name, len(u.States) == 0
+	case len(failed) > 0:
+		say("failed", failed)
+		t.Bad = true
+	case u.Failure != "":
+		t.What, t.Bad = "its run failed: "+u.Failure, true
+	case len(unwell) > 0:
+		say("unhealthy", unwell)
+		t.Bad = true
+	case len(looping) > 0:
+		say("keeps restarting", looping)
+		t.What += fmt.Sprintf(" (%d times so far)", restarts)
+	case u.Rollout != nil && u.Rollout.Failed != "":
+		t.What, t.Next = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
+	default:
+		return Problem{}, false
+	}
+	return t, true
+}
+
+// OfOldSecrets says that a unit lacks the current revisions of secrets; false if it has them, or is
+// on no machine.
+func OfOldSecrets(u api.Unit) (Problem, bool) {
+	if len(u.OldSecrets) == 0 || len(u.States) == 0 {
+		return Problem{}, false
+	}
+	t := Problem{About: strings.TrimSuffix(string(u.Name), ".service"), Unit: u.Name, What: "has an old revision of the secret " + u.OldSecrets[0],
+		Next: "set the current value again: clusterctl secret set " + u.OldSecrets[0]}
+	if len(u.OldSecrets) > 1 {
+		t.What = "has old revisions of the secrets " + phrase.SomeOf(u.OldSecrets)
+	}
+	if u.Set != "" {
+		t.Next = "apply the directory of the set " + u.Set + " again: clusterctl apply DIRECTORY"
+	}
+	return t, true
+}
+
+// A unit that was restarted this often, and this recently, does not count as healthy
+// even if it is running.
+const (
+	restartsMany   = 3
+	restartsWithin = 10 * time.Minute
+)
+
+// endedWith says how a unit's program ended last, if that is known.
+func endedWith(s api.UnitState) string {
+	switch {
+	case s.OutOfMemory:
+		return "out of memory"
+	case s.Result == "exit-code" && s.ExitStatus != 0:
+		return fmt.Sprintf("exit status %d", s.ExitStatus)
+	case s.Result == "success":
+		return ""
+	}
+	return s.Result
+}
+
+// OfMachine says what is wrong with a machine; false when nothing is.
+func OfMachine(m api.Machine) (Problem, bool) {
+	name := cmp.Or(m.Hostname, m.ID.Short())
+	t := Problem{About: name, Machine: m.ID, What: m.State, Next: "clusterctl events " + name}
+	if m.Why != "" {
+		t.What += ": " + m.Why
+	}
+	switch {
+	case m.State == api.StateDead:
+		t.Next, t.Bad = "bring it back, or if it is permanently gone: clusterctl machine remove "+name, true
+	case m.State == api.StateAway:
+		t.Next = "start clusterd there, or move its units away: clusterctl machine drain " + name
+	case m.MemberFault != "":
+		t.What, t.Bad = FaultNote(m), true
+		t.Next = "see clusterctl help registry; if it doesn't recover, let another machine take over: clusterctl machine demote " + name
+	case m.Member && m.Choice == api.Unwilling:
+		t.What, t.Next = "it has Control=no, and is still a control machine", "add a machine that can take its place: clusterctl token create"
+	case m.DiskPercent != 0:
+		t.What, t.Next = FaultNote(m), "free disk space there; "+phrase.FreeImages
+	case m.State == api.StateAlive && m.Why == "" && !m.Damaged:
+		return Problem{}, false
+	}
+	return t, true
+}
+
+// List are those of a cluster, the worst first.
+func List(machines []api.Machine, units []api.Unit, now time.Time) []Problem {
+	var all []Problem
+	for _, m := range machines {
+		if t, ok := OfMachine(m); ok {
+			all = append(all, t)
+		}
+	}
+	for _, u := range units {
+		if t, ok := OfUnit(u, now); ok {
+			all = append(all, t)
+		}
+		if t, ok := OfOldSecrets(u); ok {
+			all = append(all, t)
+		}
+	}
+	var bad, others []Problem
+	for _, t := range all {
+		if t.Bad {
+			bad = append(bad, t)
+		} else {
+			others = append(others, t)
+		}
+	}
+	return append(bad, others...)
+}
+
+// FaultNote says what is wrong with a machine that runs; empty: nothing.
+func FaultNote(m api.Machine) string {
+	switch {
+	case m.MemberFault != "":
+		return "etcd: " + m.MemberFault
+	case m.DiskPercent != 0:
+		return fmt.Sprintf("disk %d%% full", m.DiskPercent)
+	}
+	return ""
+}
+
+// OfCopies puts a problem with a replicated volume in words.
+func OfCopies(p api.CopyProblem) Problem {
+	return Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad}
+}
+
+// OfData puts a problem with data in words.
+func OfData(p api.DataProblem) Problem {
+	var units, on []string
+	for _, name := range p.Units {
+		units = append(units, strings.TrimSuffix(string(name), ".service"))
+	}
+	for _, m := range p.On {
+		on = append(on, cmp.Or(m.Hostname, m.Machine.Short()))
+	}
+	from := ""
+	if p.From != nil {
+		from = cmp.Or(p.From.Hostname, p.From.Machine.Short())
+	}
+	acknowledge := "clusterctl volume acknowledge " + shellWord(p.Volume)
+	t := Problem{About: phrase.SomeOf(units), Bad: true}
+	switch {
+	case p.Kind == api.DataDuplicate:
+		return Problem{About: "volume " + p.Volume,
+			What: fmt.Sprintf("exists on %d machines (%s), each with its own data; it is named by %s", len(on), phrase.SomeOf(on), phrase.SomeOf(units)),
+			Next: "compare them in clusterctl volume list, and remove all but one with clusterctl volume rm; or keep all: " + acknowledge}
+	case p.Kind == api.DataLeftBehind:
+		t.What = fmt.Sprintf("started with an empty %s on %s: its data stayed on %s", p.Volume, on[0], from)
+		t.Next = "copy the data, or send the unit back with MachineID=" + from + "; then: " + acknowledge
+		return t
+	case len(on) == 0:
+		t.What = "will start empty"
+	case p.Empty:
+		t.What = "started empty on " + on[0]
+	default:
+		t.What = "started on " + on[0] + " without its newest data"
+	}
+	t.What += fmt.Sprintf(": %s was lost when %s was removed", dataText(p), from)
+	t.Next = "restore the data from a backup, or accept the loss; then: " + acknowledge
+	return t
+}
+
+// dataText names a volume or directory, with its size if that is known.
+func dataText(p api.DataProblem) string {
+	text := "volume " + p.Volume
+	if unit.IsDirectory(p.Volume) {
+		text = "directory " + p.Volume
+	}
+	if p.Bytes > 0 {
+		text += " (" + phrase.Size(p.Bytes) + ")"
+	}
+	return text
+}
+
+// shellWord quotes text for a command that the user may paste into a shell.
+func shellWord(text string) string {
+	if !strings.ContainsAny(text, " \t\n\"'\\`$&|;<>()*?[]{}#~!") {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -1,0 +1,56 @@
+package phrase
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+)
+
+// FreeImages is the advice for a full disk. Images of old releases have names, so it takes --all.
+const FreeImages = "nsrun prune --all removes the images that no container uses"
+
+// NamesMax is how many units one message names.
+const NamesMax = 3
+
+// Size writes bytes for people.
+func Size(bytes uint64) string {
+	n, name := float64(bytes), "B"
+	for _, next := range []string{"KiB", "MiB", "GiB", "TiB"} {
+		if n < 1024 {
+			break
+		}
+		n, name = n/1024, next
+	}
+	if n < 10 && name != "B" {
+		return fmt.Sprintf("%.1f %s", n, name)
+	}
+	return fmt.Sprintf("%.0f %s", n, name)
+}
+
+// FirstOf lists at most limit names, and counts the others.
+func FirstOf[T ~string](names []T, limit int) string {
+	if len(names) <= limit {
+		return Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", Join(names[:limit], ", "), len(names)-limit)
+}
+
+// SomeOf lists at most [NamesMax] names, and counts the others.
+func SomeOf[T ~string](names []T) string { return FirstOf(names, NamesMax) }
+
+// Join is [strings.Join] for names of any type.
+func Join[T ~string](names []T, sep string) string {
+	words := make([]string, len(names))
+	for i, name := range names {
+		words[i] = string(name)
+	}
+	return strings.Join(words, sep)
+}
+
+// Printable keeps control characters and tabs out of a table.
+func Printable(c rune) rune {
+	if unicode.IsControl(c) {
+		return ' '
+	}
+	return c
+}
