@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/volumecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/webcmd"
 	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -74,6 +75,7 @@ func commands() []command {
 		{"diff", "look", unitcmd.NewDiff, 0},
 		{"status", "look", inspect.NewStatus, 0},
 		{"top", "look", inspect.NewTop, 0},
+		{"web", "look", func(p *cli.Program) *cobra.Command { return webcmd.NewWeb(p, runWith) }, 0},
 		{"wait", "look", inspect.NewWait, 0},
 		{"show", "look", remote.NewShow, 0},
 		{"list-dependencies", "look", remote.NewListDependencies, 0},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -58,6 +59,21 @@ func execute(args []string, stdout, stderr io.Writer) error {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			fmt.Fprintf(messages, "%s: %s\n", who, line)
 		}
+	}
+	return err
+}
+
+// runWith executes a command line for the web page. An exit code alone is no error there: the
+// command has printed what it means.
+func runWith(ctx context.Context, client *api.Client, args []string, out io.Writer) error {
+	p := cli.NewWithClient(client, args, out)
+	root := newRoot(p)
+	root.SetArgs(args)
+	root.SetOut(out)
+	root.SetErr(out)
+	err := root.ExecuteContext(ctx)
+	if _, said := errors.AsType[cli.ExitStatus](err); said {
+		return nil
 	}
 	return err
 }

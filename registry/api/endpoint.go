@@ -64,6 +64,7 @@ func newEndpoint(name string, config *tls.Config) (endpoint, error) {
 		TLSHandshakeTimeout:   5 * time.Second,
 		ResponseHeaderTimeout: time.Minute,
 		IdleConnTimeout:       time.Minute,
+		MaxIdleConnsPerHost:   8, // over ssh, each new connection is a login
 	}
 	switch scheme, rest, _ := strings.Cut(name, "://"); {
 	case scheme == "unix" && strings.HasPrefix(rest, "/"):

@@ -24,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/names"
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/operators"
+	"github.com/clusterd/clusterd/registry/server/overviews"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/server/routes"
@@ -66,6 +67,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		names.Routes(e, c.directory, c.MachinesRead),
 		networks.Routes(seen, remote, c.networks, s.Probe),
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
+		overviews.Routes(seen),
 		releases.Routes(applier),
 		routes.Routes(e, seen, c.ingress, c.certificatesOf, ingresses.AddressProblems(e, remote, s.Ingress)),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),

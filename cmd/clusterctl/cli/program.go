@@ -27,6 +27,11 @@ type Program struct {
 	Quiet, Debug   bool
 }
 
+// NewWithClient returns a program that has no environment, and uses a client that it must not close.
+func NewWithClient(client *api.Client, args []string, out io.Writer) *Program {
+	return &Program{Args: args, Stdout: out, Stderr: out, Getenv: func(string) string { return "" }, client: client}
+}
+
 // Note tells the user something that is not a result.
 func (p *Program) Note(format string, args ...any) {
 	if p.Quiet {

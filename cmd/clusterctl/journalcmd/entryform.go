@@ -109,6 +109,13 @@ func (f *entryForm) text(e api.JournalEntry) []byte {
 	return []byte(f.print(f, fields))
 }
 
+// Fields returns a function for an entry's fields, as text.
+func Fields(e api.JournalEntry) func(field string) string {
+	var fields entryFields
+	_ = json.Unmarshal(e.JSON, &fields.of) // it was read before
+	return fields.text
+}
+
 // text is a field as text. Journald gives bytes that are not text as numbers, and a
 // repeated field as a list, of which this returns the first.
 func (e entryFields) text(field string) string {

@@ -70,8 +70,12 @@ func NewReloadOrRestart(p *cli.Program) *cobra.Command {
 	cmd := NewRestart(p)
 	cmd.Use, cmd.Short, cmd.Long = "reload-or-restart UNIT...", "Reload units that have an ExecReload=, and restart the others", ""
 	cmd.Example = "  clusterctl reload-or-restart web"
+	cmd.Flags().Lookup("dry-run").Hidden = true
 	restart := cmd.RunE
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		if cmd.Flags().Changed("dry-run") {
+			return cli.UsageError("reload-or-restart: it has no --dry-run; use restart --dry-run")
+		}
 		units, err := cli.ResolveUnits(cmd.Context(), client, cmd.Name(), args)
 		if err != nil {
 			return err
@@ -144,7 +148,7 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 	wait := await.AddFlags(cmd)
 	why := cli.AddMessageFlag(cmd)
 	dry := new(bool)
-	if verb := cmd.Name(); verb == "unload" || verb == "destroy" { // the others move nothing
+	if verb := cmd.Name(); verb != "try-restart" {
 		dry = addPlan(cmd)
 	}
 	asks, guard := func(context.Context, string, []string, []api.Unit) error { return nil }, cli.Guard{}

@@ -170,10 +170,10 @@ func explained(e api.Explanation, each bool) string {
 				fmt.Fprintf(tab, "  %s\t%s\t%s\n", output.HostOf(m.MachineName), r.Rule, r.Detail)
 			}
 		}
-	} else if groups := grouped(e.Machines); len(groups) > 0 {
+	} else if groups := GroupReasons(e.Machines); len(groups) > 0 {
 		fmt.Fprintln(tab, "  RULE\tMACHINES\tWHY")
 		for _, g := range groups {
-			fmt.Fprintf(tab, "  %s\t%s\t%s\n", g.Rule, named(g.machines), g.Detail)
+			fmt.Fprintf(tab, "  %s\t%s\t%s\n", g.Rule, named(g.Machines), g.Detail)
 		}
 	}
 	tab.Flush()
@@ -224,15 +224,15 @@ func verdict(e api.Explanation) string {
 	return fmt.Sprintf("%s would fit %d of %s: %s", e.Unit, fits, of, named(elsewhere))
 }
 
-// reasonGroup is one reason and the machines it holds for.
-type reasonGroup struct {
+// ReasonGroup is one reason and the machines it holds for.
+type ReasonGroup struct {
 	api.Reason
-	machines []string
+	Machines []string
 }
 
-// grouped lists reasons, the one that holds for most machines first.
-func grouped(machines []api.MachineReasons) []reasonGroup {
-	var groups []reasonGroup
+// GroupReasons lists reasons, the one that holds for most machines first.
+func GroupReasons(machines []api.MachineReasons) []ReasonGroup {
+	var groups []ReasonGroup
 	at := map[api.Reason]int{}
 	for _, m := range machines {
 		for _, r := range m.Reasons {
@@ -240,12 +240,12 @@ func grouped(machines []api.MachineReasons) []reasonGroup {
 			if !seen {
 				i = len(groups)
 				at[r] = i
-				groups = append(groups, reasonGroup{Reason: r})
+				groups = append(groups, ReasonGroup{Reason: r})
 			}
-			groups[i].machines = append(groups[i].machines, output.HostOf(m.MachineName))
+			groups[i].Machines = append(groups[i].Machines, output.HostOf(m.MachineName))
 		}
 	}
-	slices.SortStableFunc(groups, func(a, b reasonGroup) int { return -cmp.Compare(len(a.machines), len(b.machines)) })
+	slices.SortStableFunc(groups, func(a, b ReasonGroup) int { return -cmp.Compare(len(a.Machines), len(b.Machines)) })
 	return groups
 }
 

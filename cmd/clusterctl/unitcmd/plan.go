@@ -137,7 +137,11 @@ func planned(u api.Unit, c api.Change, differs string, restarts bool) string {
 		line = fmt.Sprintf("would have another text, and be %s; it is %s", to, is)
 	case c.NewImages:
 		line = fmt.Sprintf("would get the latest push of %s, and be %s", strings.Join(u.OldImages, " and "), to)
-	case is == to:
+	case c.Restart && deploy.Runs(u):
+		line = "would be stopped and started again"
+	case is == api.TargetLaunched && to == api.TargetLoaded:
+		line = "would be stopped, and stay loaded on its machine"
+	case is == to && !c.Restart:
 		line = "is " + to + " already"
 	default:
 		line = fmt.Sprintf("would be %s; it is %s", to, is)

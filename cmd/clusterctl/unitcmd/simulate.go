@@ -190,6 +190,11 @@ func simulate(ctx context.Context, p *cli.Program, w whatIf) error {
 		}
 	} else {
 		whatif.Print(p, prospect, list.Machines, "No unit would move")
+		if len(scenario.Lose) > 0 {
+			if err := whatif.PrintLoss(ctx, p, client, list.Machines, scenario.Lose, prospect); err != nil {
+				return fmt.Errorf("simulate: %w", err)
+			}
+		}
 	}
 	return whatif.Error(prospect)
 }

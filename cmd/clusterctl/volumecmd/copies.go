@@ -26,8 +26,8 @@ const (
 
 func isReplicated(v api.Volume) bool { return v.Replication != nil }
 
-// addLags asks the holders how far their standbys are behind.
-func addLags(ctx context.Context, client *api.Client, volumes []api.Volume) {
+// AddLags asks the holders how far their standbys are behind.
+func AddLags(ctx context.Context, client *api.Client, volumes []api.Volume) {
 	ctx, cancel := context.WithTimeout(ctx, lagWait)
 	defer cancel()
 	lags := map[string]api.VolumeLag{}

@@ -80,7 +80,7 @@ func newVolumeList(p *cli.Program) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("volume list: %w", err)
 		}
-		if addLags(cmd.Context(), client, list.Volumes); slices.ContainsFunc(list.Volumes, isReplicated) && !cmd.Flags().Changed("fields") {
+		if AddLags(cmd.Context(), client, list.Volumes); slices.ContainsFunc(list.Volumes, isReplicated) && !cmd.Flags().Changed("fields") {
 			_ = cmd.Flags().Set("fields", "name,machine,size,units,used,standbys") // they exist
 		}
 		if err := output.PrintList(p.Stdout, flags, volumeColumns, list.Volumes, list.Volumes); err != nil {

@@ -71,7 +71,7 @@ func OfNetworks(ctx context.Context, client *api.Client) (all []Problem) {
 		return []Problem{{About: "networks", What: "their problems are not known: " + err.Error(), Next: "clusterctl network list"}}
 	}
 	for _, p := range list.Problems {
-		next := cmp.Or(strings.Map(phrase.Printable, p.Fix), "clusterctl network list "+shellWord(string(p.Network)))
+		next := cmp.Or(strings.Map(phrase.Printable, p.Fix), "clusterctl network list "+phrase.ShellWord(string(p.Network)))
 		all = append(all, Problem{About: string(p.Network), What: p.Text, Next: next, Bad: p.Unusable})
 	}
 	return all

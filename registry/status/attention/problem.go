@@ -192,7 +192,7 @@ func OfData(p api.DataProblem) Problem {
 	if p.From != nil {
 		from = cmp.Or(p.From.Hostname, p.From.Machine.Short())
 	}
-	acknowledge := "clusterctl volume acknowledge " + shellWord(p.Volume)
+	acknowledge := "clusterctl volume acknowledge " + phrase.ShellWord(p.Volume)
 	t := Problem{About: phrase.SomeOf(units), Bad: true}
 	switch {
 	case p.Kind == api.DataDuplicate:
@@ -225,12 +225,4 @@ func dataText(p api.DataProblem) string {
 		text += " (" + phrase.Size(p.Bytes) + ")"
 	}
 	return text
-}
-
-// shellWord quotes text for a command that the user may paste into a shell.
-func shellWord(text string) string {
-	if !strings.ContainsAny(text, " \t\n\"'\\`$&|;<>()*?[]{}#~!") {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

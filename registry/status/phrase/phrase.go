@@ -54,3 +54,11 @@ func Printable(c rune) rune {
 	}
 	return c
 }
+
+// ShellWord quotes text for a command that the user may paste into a shell.
+func ShellWord(text string) string {
+	if !strings.ContainsAny(text, " \t\n\"'\\`$&|;<>()*?[]{}#~!") {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

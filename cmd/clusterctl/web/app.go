@@ -1,0 +1,134 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/volumecmd"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/overview"
+	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/unit"
+)
+
+type appPage struct {
+	Name     string
+	Problems []attention.Problem
+	Table    unitTable
+	Routes   []ingress.RouteState
+	Volumes  []api.Volume
+	Releases []releaseRow
+	Actions  []actionLink
+	// Reached and Touched count the units of a release that is under way.
+	Reached, Touched int
+}
+
+type releaseRow struct {
+	api.Release
+	Is  overview.State
+	URL string
+}
+
+func rowOfRelease(set string, r api.Release) releaseRow {
+	grade, known := map[string]overview.Grade{api.ReleaseGood: overview.Good, api.ReleaseFailed: overview.Bad, api.ReleaseRolledBack: overview.Warn,
+		api.ReleaseInProgress: overview.Busy, api.ReleaseRollingBack: overview.Busy}[r.State]
+	if !known {
+		grade = overview.Idle
+	}
+	return releaseRow{r, overview.State{Word: r.State, Grade: grade}, fmt.Sprintf("%s/releases/%d", appURL(set), r.Number)}
+}
+
+func openApp(v *visit) func() (page, error) {
+	name, volumes := v.PathValue("set"), watchVolumes(v)
+	return func() (page, error) {
+		ctx := v.Context()
+		set, err := api.SetCall.At(name).Do(ctx, v.client, api.None{})
+		if err != nil {
+			return page{}, err
+		}
+		list, err := v.client.UnitsOfSet(ctx, name)
+		if err != nil {
+			return page{}, err
+		} else if len(list.Units)+len(set.Releases) == 0 {
+			return page{}, api.NotFound("there is no application %s; the overview lists them", name)
+		}
+		routes, err := ingress.ListCall.Do(ctx, v.client, api.None{})
+		problems, members := attention.List(nil, list.Units, time.Now()), map[unit.Name]bool{}
+		p := appPage{Name: name, Problems: problems[:min(len(problems), overview.ProblemsMax)],
+			Routes: slices.DeleteFunc(routes.Routes, func(r ingress.RouteState) bool { return r.Set != name })}
+		for _, u := range list.Units {
+			members[u.Name] = true
+		}
+		p.Table = v.tableOf(slices.DeleteFunc(slices.Clone(list.Units), func(u api.Unit) bool { return !overview.IsShown(&u, time.Now()) }), "")
+		p.Volumes = volumes(func(volume api.Volume) bool {
+			return slices.ContainsFunc(volume.Units, func(u unit.Name) bool { return members[u] })
+		})
+		for _, r := range set.Releases {
+			p.Releases = append(p.Releases, rowOfRelease(name, r))
+		}
+		if latest := set.Latest(); latest.UnderWay() {
+			p.Reached, p.Touched = progress(latest, list.Units), latest.Added+latest.Changed
+		}
+		if len(set.Releases) > 1 {
+			p.Actions = v.links(name, "rollback-set")
+		}
+		return newPage(name, "app.html", p), err
+	}
+}
+
+// progress counts the units that have what a release gives them, and have settled.
+func progress(r api.Release, units []api.Unit) (n int) {
+	for _, u := range units {
+		if u.Release != nil && u.Release.ID == r.ID && u.Rollout == nil {
+			n++
+		}
+	}
+	return min(n, r.Added+r.Changed)
+}
+
+// watchVolumes returns a function for some volumes, with the lag of their copies.
+func watchVolumes(v *visit) func(chosen func(api.Volume) bool) []api.Volume {
+	return slowly(v, time.Second, func(ctx context.Context, chosen func(api.Volume) bool) []api.Volume {
+		list, _ := v.client.Volumes(ctx) // the view's own calls report that the cluster doesn't answer
+		some := slices.DeleteFunc(list.Volumes, func(volume api.Volume) bool { return !chosen(volume) })
+		some = some[:min(len(some), rowsMax)]
+		volumecmd.AddLags(ctx, v.client, some)
+		return some
+	})
+}
+
+type releasePage struct {
+	releaseRow
+	Set     string
+	Diff    outcome
+	Actions []actionLink
+}
+
+func openRelease(v *visit) func() (page, error) {
+	name := v.PathValue("set")
+	return func() (page, error) {
+		set, err := api.SetCall.At(name).Do(v.Context(), v.client, api.None{})
+		if err != nil {
+			return page{}, err
+		}
+		i := slices.IndexFunc(set.Releases, func(r api.Release) bool { return strconv.FormatUint(r.Number, 10) == v.PathValue("release") })
+		if i < 0 {
+			return page{}, api.NotFound("%s has no release %s; only its latest releases are kept", name, v.PathValue("release"))
+		}
+		p := releasePage{releaseRow: rowOfRelease(name, set.Releases[i]), Set: name}
+		// The release has changed what the last one had left, and one that was taken back left nothing.
+		if before := slices.IndexFunc(set.Releases[i+1:], func(r api.Release) bool { return r.State != api.ReleaseRolledBack }); before >= 0 {
+			p.Diff = v.command("diff", "--set="+name, fmt.Sprint(set.Releases[i+1+before].Number), fmt.Sprint(p.Number))
+		}
+		if i > 0 && p.State == api.ReleaseGood {
+			for _, link := range v.links(name, "rollback-set") {
+				p.Actions = append(p.Actions, actionLink{"Roll back to this", fmt.Sprintf("%s?to=%d", link.URL, p.Number)})
+			}
+		}
+		return newPage(fmt.Sprintf("Release %d of %s", p.Number, name), "release.html", p), p.Diff.noAnswer()
+	}
+}

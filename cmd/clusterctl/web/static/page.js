@@ -1,0 +1,197 @@
+// Shows the view of the present address, and keeps it up to date. The server draws all HTML.
+const byId = id => document.getElementById(id);
+const view = byId('view');
+const silenceMax = 15000; // the server sends something every few seconds
+const retryPause = 1000;
+let connection = new AbortController();
+
+const ask = (url, options = {}, token = localStorage.token) =>
+  fetch(url, {...options, headers: {Authorization: 'Bearer ' + (token ?? ''), ...options.headers}});
+
+const answerOf = response => response.json().catch(() => ({text: `the server answers ${response.status}`}));
+
+// update changes only what differs, so that focus, selection and scrolling stay.
+function update(old, fresh) {
+  const nodes = [...fresh.childNodes];
+  nodes.forEach((node, i) => {
+    const was = old.childNodes[i];
+    if (!was) return old.append(node);
+    if (was.nodeName !== node.nodeName || was.id !== node.id) return was.replaceWith(node);
+    if (was.nodeType !== Node.ELEMENT_NODE) {
+      if (was.data !== node.data) was.data = node.data;
+      return;
+    }
+    for (const {name} of [...was.attributes]) if (!node.hasAttribute(name)) was.removeAttribute(name);
+    for (const {name, value} of node.attributes) if (was.getAttribute(name) !== value) was.setAttribute(name, value);
+    if (!node.hasAttribute('data-own')) update(was, node);
+  });
+  while (old.childNodes.length > nodes.length) old.lastChild.remove();
+}
+
+function element(name, className, ...children) {
+  const e = Object.assign(document.createElement(name), {className});
+  e.append(...children);
+  return e;
+}
+
+const clock = new Intl.DateTimeFormat('en-GB', {month: 'short', day: '2-digit', hour: '2-digit', minute: '2-digit', second: '2-digit'});
+
+function showLines({fresh, lines, keep, note}) {
+  const journal = byId('journal');
+  if (!journal) return;
+  const atEnd = !journal.firstChild || journal.scrollHeight - journal.scrollTop - journal.clientHeight < 30;
+  if (fresh) journal.replaceChildren();
+  journal.append(...(lines ?? []).map(l =>
+    element('p', 'priority' + l.priority, element('span', 'muted', `${clock.format(l.time)} ${l.machine} `), l.text)));
+  if (note) journal.append(element('p', 'note', note));
+  while (journal.childElementCount > keep) journal.firstChild.remove();
+  if (atEnd) journal.scrollTop = journal.scrollHeight;
+}
+
+let shownPath;
+
+function showView({title, html, who}) {
+  const fresh = Object.assign(document.createElement('template'), {innerHTML: html}).content;
+  const arrives = shownPath !== location.pathname;
+  if (arrives) view.replaceChildren();
+  update(view, fresh);
+  if (arrives && shownPath) {
+    view.focus({preventScroll: true});
+    scrollTo(0, 0);
+  }
+  shownPath = location.pathname;
+  document.title = title + ' · clusterd';
+  byId('who').textContent = who;
+  byId('session').hidden = false;
+  byId('login').hidden = true;
+  for (const a of document.querySelectorAll('nav a')) a.ariaCurrent = a.pathname === location.pathname ? 'page' : null;
+  showLost();
+}
+
+function showLost(why) {
+  byId('lost').hidden = why === undefined;
+  byId('why').textContent = why ?? '';
+}
+
+function showLogin(why) {
+  connection.abort();
+  view.replaceChildren();
+  showLost();
+  document.title = 'Log in · clusterd';
+  byId('session').hidden = true;
+  byId('login').hidden = false;
+  byId('refusal').textContent = why;
+}
+
+let toastTimer;
+
+function toast(text, failed) {
+  Object.assign(byId('toast'), {textContent: text, hidden: false, className: failed ? 'failed' : ''});
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => byId('toast').hidden = true, failed ? 15000 : 5000);
+}
+
+// listen reads one connection's server-sent events. EventSource can't send the token.
+async function listen(signal) {
+  const silence = new AbortController();
+  let timer = setTimeout(() => silence.abort(), silenceMax);
+  try {
+    const response = await ask(location.href, {signal: AbortSignal.any([signal, silence.signal]), headers: {Accept: 'text/event-stream'}});
+    if (response.status === 403) return showLogin((await answerOf(response)).text);
+    if (!response.ok) return showLost((await answerOf(response)).text);
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+    const handlers = {view: showView, lines: showLines, lost: a => showLost(a.text)};
+    for (let rest = '', chunk; !(chunk = await reader.read()).done;) {
+      clearTimeout(timer);
+      timer = setTimeout(() => silence.abort(), silenceMax);
+      const events = (rest + chunk.value).split('\n\n');
+      rest = events.pop();
+      for (const event of events) {
+        const [, name, data] = event.match(/^event: (\w+)\ndata: (.*)$/s);
+        if (name === 'ended') return showLogin(JSON.parse(data).text);
+        handlers[name]?.(JSON.parse(data));
+      }
+    }
+  } catch {
+    if (!signal.aborted) showLost('The server of this page does not answer.');
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+// follow starts again for the present address. A hidden tab keeps no connection.
+async function follow() {
+  connection.abort();
+  const {signal} = connection = new AbortController();
+  while (!signal.aborted && !document.hidden) {
+    await listen(signal);
+    await new Promise(resolve => setTimeout(resolve, retryPause));
+  }
+}
+
+function go(url, how = 'pushState') {
+  history[how](null, '', url);
+  follow();
+}
+
+async function post(button) {
+  if (button.ariaBusy) return;
+  button.ariaBusy = 'true';
+  try {
+    const response = await ask(button.dataset.post, {method: 'POST'});
+    const {text, next} = await answerOf(response);
+    toast(text, !response.ok);
+    if (next) go(next, 'replaceState');
+  } catch {
+    toast('There was no answer, so it may or may not have been done.', true);
+  }
+  button.ariaBusy = null;
+}
+
+async function logOut() {
+  const response = await ask('/session', {method: 'DELETE'}).catch(() => {});
+  delete localStorage.token;
+  showLogin(response?.ok ? 'You have logged out.' : 'This browser has forgotten the session, but the cluster did not answer.');
+}
+
+async function logIn() {
+  const code = location.hash.slice(1);
+  if (!code || code === 'view') return;
+  history.replaceState(null, '', location.pathname + location.search);
+  const response = await ask('/session', {method: 'POST'}, code);
+  const {token, text} = await answerOf(response);
+  if (token) localStorage.token = token;
+  else toast(text, true);
+}
+
+addEventListener('click', event => {
+  const target = event.target.closest('a, button');
+  if (target?.id === 'logout') logOut();
+  else if (target?.dataset.post) post(target);
+  else if (target?.origin === location.origin && !target.hash && !(event.ctrlKey || event.metaKey || event.shiftKey || event.altKey)) {
+    event.preventDefault();
+    go(target.href);
+  }
+});
+
+const search = form => go('?' + new URLSearchParams(new FormData(form)), 'replaceState');
+let typing;
+addEventListener('submit', event => {
+  event.preventDefault();
+  search(event.target);
+});
+addEventListener('input', ({target}) => {
+  clearTimeout(typing);
+  if (!('enter' in target.dataset)) typing = setTimeout(() => target.isConnected && search(target.form), 300);
+});
+addEventListener('keydown', event => {
+  const field = view.querySelector('input[type=search]');
+  if (event.key === '/' && field && event.target !== field) {
+    event.preventDefault();
+    field.focus();
+  }
+});
+addEventListener('popstate', () => logIn().finally(follow));
+addEventListener('storage', follow); // another tab has logged in or out
+document.addEventListener('visibilitychange', follow);
+logIn().finally(follow);

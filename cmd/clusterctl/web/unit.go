@@ -1,0 +1,103 @@
+package web
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitcmd"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/overview"
+	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/usage"
+	"github.com/clusterd/clusterd/unit"
+)
+
+type unitPage struct {
+	api.Unit
+	Is       overview.State
+	Problems []attention.Problem
+	Table    unitTable
+	Actions  []actionLink
+	Versions []api.UnitVersion
+	Text     string
+	// Explained is nil unless the unit is pending.
+	Explained *api.Explanation
+	Reasons   []unitcmd.ReasonGroup
+
+	Search  string
+	Hour    bool // the charts show an hour, not a day
+	Charts  []chart
+	Missing []string
+}
+
+func openUnit(v *visit) func() (page, error) {
+	name, err := cli.ParseName(v.PathValue("unit"))
+	if err != nil {
+		return func() (page, error) { return page{}, api.NotFound("%v", err) }
+	}
+	search, period := v.URL.Query().Get("q"), 24*time.Hour
+	if v.URL.Query().Get("since") == "1h" {
+		period = time.Hour
+	}
+	v.drawn = func() { v.sendJournal(name, search) }
+	past := slowly(v, 10*time.Second, func(ctx context.Context, name unit.Name) usage.Past {
+		past, err := usage.PastCall.With("since", period.String()).With("name", cli.QuoteGlob(name)).Do(ctx, v.client, api.None{})
+		if err != nil {
+			past.Missing = []string{err.Error()}
+		}
+		return past
+	})
+	return func() (page, error) {
+		p, err := v.readUnit(name)
+		if err != nil {
+			return page{}, err
+		}
+		used := past(name)
+		p.Search, p.Hour, p.Charts, p.Missing = search, period == time.Hour, chartsOf(used.Series), used.Missing
+		return newPage(short(name), "unit.html", p), nil
+	}
+}
+
+func (v *visit) readUnit(name unit.Name) (p unitPage, err error) {
+	ctx := v.Context()
+	if p.Unit, err = v.client.Unit(ctx, name); err != nil {
+		return p, err
+	}
+	p.Table = v.tableOf([]api.Unit{p.Unit}, "")
+	p.Is = p.Table.Counts[0].State
+	p.Problems = append(attention.List(nil, []api.Unit{p.Unit}, time.Now()), new(attention.DataLookup).List(ctx, v.client, name)...)
+	if !p.Known {
+		return p, nil
+	}
+	history, err := v.client.History(ctx, name)
+	if err != nil {
+		return p, err
+	}
+	p.Versions = history.Versions
+	text, err := v.client.File(ctx, p.Hash)
+	if err != nil && api.ExitCode(err) != api.ExitUnknown { // Problems says that it is lost
+		return p, err
+	}
+	p.Text = strings.ToValidUTF8(string(text), "\uFFFD")
+	if p.Pending != nil {
+		explained, err := v.client.Explain(ctx, api.ExplainRequest{Unit: name})
+		if err != nil {
+			return p, err
+		}
+		p.Explained, p.Reasons = &explained, unitcmd.GroupReasons(explained.Machines)
+	}
+	actions := []string{"start"}
+	if p.Target == api.TargetLaunched && !p.Finished {
+		actions = []string{"restart", "stop"}
+	}
+	if !p.Template {
+		p.Actions = v.links(string(name), actions...)
+	}
+	if slices.ContainsFunc(p.Versions, func(old api.UnitVersion) bool { return !old.Present && !old.Lost }) {
+		p.Actions = append(p.Actions, v.links(string(name), "rollback")...)
+	}
+	return p, nil
+}

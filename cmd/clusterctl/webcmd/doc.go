@@ -1,0 +1,2 @@
+// Package webcmd is the command web, which serves the page of package web.
+package webcmd

@@ -1,0 +1,32 @@
+package overview
+
+import (
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+)
+
+// The calls.
+var (
+	Call = api.Call[api.None, Overview]{Method: "GET", Path: "/overview", Allow: api.ForViewers | api.ForDeployers,
+		Summary: "Problems, machines and sets, with their units counted by state"}
+	ChangesCall = api.Call[api.None, Change]{Method: "GET", Path: "/changes", Allow: api.ForViewers | api.ForDeployers, Media: api.MediaLines,
+		Summary: "A line now, and another whenever the registry has changed"}
+	CallerCall = api.Call[api.None, Caller]{Method: "GET", Path: "/caller", Allow: api.ForViewers | api.ForDeployers,
+		Summary: "The caller's name and role"}
+)
+
+// Change says that the registry has reached a revision.
+type Change struct {
+	Revision registry.Revision `json:"revision"`
+}
+
+// Caller is who has made a call.
+type Caller struct {
+	Name string   `json:"name"`
+	Role pki.Role `json:"role"`
+	Sets []string `json:"sets,omitempty"` // of a deployer
+}
+
+// May says whether the caller's role is among those that a call allows.
+func (c Caller) May(allow api.Roles) bool { return allow.Has(c.Role) }

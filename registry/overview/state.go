@@ -1,0 +1,108 @@
+package overview
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/attention"
+)
+
+// Grade says how well something is.
+type Grade string
+
+// The grades.
+const (
+	Bad  Grade = "bad"  // it doesn't work
+	Warn Grade = "warn" // it needs attention
+	Busy Grade = "busy" // it is changing
+	Good Grade = "good"
+	Idle Grade = "idle" // it is not meant to run
+)
+
+// Rank sorts the worst grade first.
+func (g Grade) Rank() int {
+	switch g {
+	case Bad:
+		return 0
+	case Warn:
+		return 1
+	case Busy:
+		return 2
+	case Good:
+		return 3
+	}
+	return 4
+}
+
+// State is the state of a unit or a machine, in one word.
+type State struct {
+	Word  string `json:"word"`
+	Grade Grade  `json:"grade"`
+}
+
+// StateOf returns the state of a unit on one machine. With a nil s, the unit is on none.
+func StateOf(u *api.Unit, s *api.UnitState, now time.Time) State {
+	if s == nil {
+		return stateNowhere(u)
+	}
+	problem, troubled := attention.OfUnit(api.Unit{States: []api.UnitState{*s}}, now)
+	switch {
+	case troubled && !problem.Bad:
+		return State{"restarting", Warn}
+	case troubled && s.Health == "unhealthy" && s.Active != "failed":
+		return State{"unhealthy", Bad}
+	case troubled:
+		return State{"failed", Bad}
+	case s.Active == api.Unknown:
+		return State{"unknown", Warn}
+	case s.Active == "deactivating", s.Assigned == api.TargetGone:
+		return State{"stopping", Busy}
+	case s.Active == "inactive" && u.Finished:
+		return State{"finished", Idle}
+	case s.Assigned == api.TargetLoaded && !s.Reported, s.Active == "inactive" && s.Done >= s.Generation:
+		return State{"stopped", Idle}
+	case !s.Reported, s.Active == "inactive", s.Active == "activating", s.Health == "starting":
+		return State{"starting", Busy}
+	case u.Rollout != nil && u.Rollout.Failed == "":
+		return State{"updating", Busy}
+	case s.Health == "healthy":
+		return State{"healthy", Good}
+	case s.Sub == "running":
+		return State{"running", Good}
+	}
+	return State{s.Active, Good}
+}
+
+func stateNowhere(u *api.Unit) State {
+	switch {
+	case u.Broken != "", u.Failure != "":
+		return State{"failed", Bad}
+	case u.Pending != nil:
+		return State{"pending", Bad}
+	case u.Template:
+		return State{"template", Idle}
+	case u.Finished:
+		return State{"finished", Idle}
+	case deploy.Wanted(*u) && !u.Overlay:
+		return State{"starting", Busy}
+	}
+	return State{"stopped", Idle}
+}
+
+// StateOfMachine returns the state of a machine.
+func StateOfMachine(m api.Machine) State {
+	switch problem, troubled := attention.OfMachine(m); {
+	case troubled && problem.Bad:
+		return State{m.State, Bad}
+	case troubled:
+		return State{m.State, Warn}
+	case m.Reboot != nil:
+		return State{"rebooting", Busy}
+	case m.Drain:
+		return State{"drained", Idle}
+	case m.Cordon:
+		return State{"cordoned", Idle}
+	}
+	return State{m.State, Good}
+}

@@ -1,0 +1,2 @@
+// Package overviews answers the calls of package overview.
+package overviews

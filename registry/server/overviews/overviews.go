@@ -1,0 +1,71 @@
+package overviews
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/overview"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/route"
+)
+
+// changesPause is the least time between two lines about changes.
+const changesPause = 50 * time.Millisecond
+
+// Routes are the calls of the web page. e is what the caller sees.
+func Routes(e *route.Env) []route.Route {
+	return []route.Route{
+		route.JSON(overview.CallerCall, func(r *route.Request, _ api.None) (*overview.Caller, error) {
+			who := &overview.Caller{Name: r.Caller.ID.Name, Role: r.Caller.ID.Role, Sets: r.Caller.Sets}
+			if r.Caller.IsMachine() { // it reads for its local users
+				who.Name, who.Role = e.Cached().Called(registry.MachineID(who.Name)), pki.Viewer
+			}
+			return who, nil
+		}),
+		route.JSON(overview.Call, func(r *route.Request, _ api.None) (*overview.Overview, error) {
+			p, err := e.Recent(r.Context())
+			if err != nil {
+				return nil, err
+			}
+			var machines []api.Machine
+			if !r.Caller.IsDeployer() {
+				machines = p.AllMachines(nil)
+			}
+			o := overview.Of(machines, p.Units(nil), p.Now)
+			if o.Stale = p.Stale; e.Notice != nil {
+				o.Notice = e.Notice()
+			}
+			return &o, nil
+		}),
+		route.Raw(overview.ChangesCall, func(r *route.Request) error {
+			return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return 0, sendChanges(ctx, e, out) })
+		}),
+	}
+}
+
+func sendChanges(ctx context.Context, e *route.Env, out io.Writer) error {
+	beat := time.NewTicker(e.Heartbeat)
+	defer beat.Stop()
+	for {
+		changed := e.Copy.Changed()
+		err := json.NewEncoder(out).Encode(overview.Change{Revision: e.Copy.Revision()})
+		registry.Sleep(ctx, changesPause)
+		for quiet := true; quiet && err == nil; {
+			select {
+			case <-ctx.Done():
+				return route.CutShort(ctx)
+			case <-changed:
+				quiet = false
+			case <-beat.C:
+				_, err = out.Write([]byte{'\n'})
+			}
+		}
+		if err != nil {
+			return nil // the caller has left
+		}
+	}
+}
