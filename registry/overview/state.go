@@ -66,8 +66,6 @@ func StateOf(u *api.Unit, s *api.UnitState, now time.Time) State {
 		return State{"starting", Busy}
 	case u.Rollout != nil && u.Rollout.Failed == "":
 		return State{"updating", Busy}
-	case s.Health == "healthy":
-		return State{"healthy", Good}
 	case s.Sub == "running":
 		return State{"running", Good}
 	}

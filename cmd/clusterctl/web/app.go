@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/volumecmd"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/status/attention"
@@ -63,7 +64,7 @@ func openApp(v *visit) func() (page, error) {
 		for _, u := range list.Units {
 			members[u.Name] = true
 		}
-		p.Table = v.tableOf(slices.DeleteFunc(slices.Clone(list.Units), func(u api.Unit) bool { return !overview.IsShown(&u, time.Now()) }), "")
+		p.Table = v.tableOf(shown(list.Units), "")
 		p.Volumes = volumes(func(volume api.Volume) bool {
 			return slices.ContainsFunc(volume.Units, func(u unit.Name) bool { return members[u] })
 		})
@@ -71,7 +72,7 @@ func openApp(v *visit) func() (page, error) {
 			p.Releases = append(p.Releases, rowOfRelease(name, r))
 		}
 		if latest := set.Latest(); latest.UnderWay() {
-			p.Reached, p.Touched = progress(latest, list.Units), latest.Added+latest.Changed
+			p.Reached, p.Touched = progress(latest, list.Units)
 		}
 		if len(set.Releases) > 1 {
 			p.Actions = v.links(name, "rollback-set")
@@ -80,14 +81,18 @@ func openApp(v *visit) func() (page, error) {
 	}
 }
 
-// progress counts the units that have what a release gives them, and have settled.
-func progress(r api.Release, units []api.Unit) (n int) {
+// progress counts the units that a release changes, and those of them that have settled.
+func progress(r api.Release, units []api.Unit) (reached, touched int) {
+	touched = r.Added + r.Changed
 	for _, u := range units {
-		if u.Release != nil && u.Release.ID == r.ID && u.Rollout == nil {
-			n++
+		switch taken := u.Release != nil && u.Release.ID == r.ID; {
+		case taken && u.Template:
+			touched--
+		case taken && u.Rollout == nil && (u.Finished || deploy.Runs(u) || u.Target != api.TargetLaunched):
+			reached++
 		}
 	}
-	return min(n, r.Added+r.Changed)
+	return min(reached, touched), touched
 }
 
 // watchVolumes returns a function for some volumes, with the lag of their copies.

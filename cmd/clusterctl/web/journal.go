@@ -68,7 +68,7 @@ func (v *visit) readJournal(ask api.JournalRequest) {
 	ctx, stop := context.WithCancel(v.Context())
 	var flushing sync.WaitGroup
 	flushing.Go(func() {
-		for pause := 5 * linesPause; !v.once && registry.Sleep(ctx, pause); pause = linesPause { // the first lines come together
+		for pause := 3 * linesPause; !v.once && registry.Sleep(ctx, pause); pause = linesPause { // the first lines come together
 			flush()
 		}
 	})

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -58,10 +57,17 @@ func (v *visit) tableOf(units []api.Unit, on registry.MachineID) unitTable {
 	return t
 }
 
+func shown(units []api.Unit) []api.Unit {
+	return slices.DeleteFunc(slices.Clone(units), func(u api.Unit) bool { return !overview.IsShown(&u, time.Now()) })
+}
+
 func openUnits(v *visit) func() (page, error) {
 	search := strings.TrimSpace(v.URL.Query().Get("q"))
 	return func() (page, error) {
 		list, err := v.client.Units(v.Context(), strings.ReplaceAll("*"+cli.QuoteGlob(unit.Name(search))+"*", "**", "*"))
+		if search == "" {
+			list.Units = shown(list.Units)
+		}
 		return newPage("Units", "units.html", struct {
 			Search string
 			Table  unitTable
@@ -85,9 +91,11 @@ func openMachine(v *visit) func() (page, error) {
 			return page{}, err
 		}
 		list, err := v.client.MachineUnits(v.Context(), m.ID)
-		p := machinePage{Problems: attention.List([]api.Machine{m}, nil, time.Now()), Metadata: machinecmd.MetadataText(m.Metadata), Table: v.tableOf(list.Units, m.ID)}
+		p := machinePage{Problems: attention.List([]api.Machine{m}, nil, time.Now()), Metadata: machinecmd.MetadataText(m.Metadata), Table: v.tableOf(shown(list.Units), m.ID)}
 		p.machineCard = machineCard{Machine: overview.Machine{Machine: m, Is: overview.StateOfMachine(m)}, Room: rooms([]registry.MachineID{m.ID})[m.ID]}
-		p.Actions = v.links(string(m.ID), cmp.Or(map[bool]string{true: "restore"}[m.Drain], "drain"))
+		if p.Actions = v.links(string(m.ID), "drain"); m.Drain {
+			p.Actions = v.links(string(m.ID), "restore")
+		}
 		return newPage(output.MachineName(m), "machine.html", p), err
 	}
 }

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/whatif"
@@ -83,4 +84,15 @@ func successor(v api.Volume) *api.Standby {
 		}
 	}
 	return nil
+}
+
+// loss says what a copy lacks that is so far behind; nil: that is not known.
+func loss(lag *time.Duration) string {
+	switch {
+	case lag == nil:
+		return "its last writes"
+	case *lag < whatif.NoLag:
+		return "nothing at present"
+	}
+	return "the writes of the last " + span(*lag)
 }

@@ -11,6 +11,9 @@ import (
 // lagWait is for all holders together; the answer is of use without their figures.
 const lagWait = 2 * time.Second
 
+// NoLag is the lag below which the holder has just found a volume unchanged.
+const NoLag = 50 * time.Millisecond
+
 // AddLags asks the holders of replicated volumes how much the copies that would take over lack.
 func AddLags(ctx context.Context, client *api.Client, prospect *api.Prospect) {
 	ctx, cancel := context.WithTimeout(ctx, lagWait)
@@ -34,7 +37,7 @@ func standby(m api.Move, lags map[string]time.Duration) (text string) {
 		switch lag, known := lags[volume]; {
 		case !known:
 			text += fmt.Sprintf("; volume %s would lose its last writes, and its lag is not known", volume)
-		case lag < 50*time.Millisecond: // the holder has just found it unchanged
+		case lag < NoLag:
 			text += fmt.Sprintf("; volume %s would lose nothing at present", volume)
 		default:
 			text += fmt.Sprintf("; volume %s would lose the writes of the last %.1f s", volume, lag.Seconds())

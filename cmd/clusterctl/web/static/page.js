@@ -21,9 +21,10 @@ function update(old, fresh) {
       if (was.data !== node.data) was.data = node.data;
       return;
     }
+    if (node.hasAttribute('data-own')) return;
     for (const {name} of [...was.attributes]) if (!node.hasAttribute(name)) was.removeAttribute(name);
     for (const {name, value} of node.attributes) if (was.getAttribute(name) !== value) was.setAttribute(name, value);
-    if (!node.hasAttribute('data-own')) update(was, node);
+    update(was, node);
   });
   while (old.childNodes.length > nodes.length) old.lastChild.remove();
 }
@@ -41,6 +42,7 @@ function showLines({fresh, lines, keep, note}) {
   if (!journal) return;
   const atEnd = !journal.firstChild || journal.scrollHeight - journal.scrollTop - journal.clientHeight < 30;
   if (fresh) journal.replaceChildren();
+  journal.dataset.own = 'read';
   journal.append(...(lines ?? []).map(l =>
     element('p', 'priority' + l.priority, element('span', 'muted', `${clock.format(l.time)} ${l.machine} `), l.text)));
   if (note) journal.append(element('p', 'note', note));

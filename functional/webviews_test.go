@@ -1,0 +1,121 @@
+package functional
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+var screenshots = flag.String("screenshots", "", "directory for pictures of the views that TestWebViews visits")
+
+const sceneFiles = `
+-- shop/compose.yaml --
+x-base: &base {image: busybox, restart: always, stop_signal: SIGKILL, x-cluster: {UpdateSettle: 3s}}
+services:
+  web:
+    <<: *base
+    command: sh -c 'httpd -p 80; for n in $$(seq 9999); do echo "GET /orders/$$n 200"; timeout 0.$$((n / 20 % 3))2 sha1sum /dev/zero; sleep 1; done 2>/dev/null'
+    environment: {VERSION: "1.4"}
+    labels: {caddy: shop.example.org, caddy.reverse_proxy: "{{upstreams 80}}"}
+    healthcheck: {test: "true", interval: 2s}
+    deploy: {replicas: 3}
+  cache: {<<: *base, command: httpd -f}
+  worker: {<<: *base, command: httpd -f, deploy: {replicas: 4}}
+  db: {<<: *base, command: httpd -f, volumes: ["orders:/data"], x-cluster: {Copies: 2, Prefer: hostname=m2}}
+volumes: {orders: {}}
+-- wiki/compose.yaml --
+x-base: &base {image: busybox, restart: always, stop_signal: SIGKILL, command: httpd -f}
+services:
+  app: {<<: *base, volumes: ["pages:/etc"], environment: [VIRTUAL_HOST=wiki.example.org, VIRTUAL_PORT=80], x-cluster: {Prefer: hostname=m2}}
+  search: *base
+volumes: {pages: {}}
+-- monitoring/compose.yaml --
+services:
+  agent: {image: busybox, restart: always, command: httpd -f, deploy: {mode: global}}
+  graphs: {image: busybox, restart: always, command: httpd -f}
+-- transcode.service --
+[Unit]
+Description=Converts uploaded videos
+[Service]
+ExecStart=/bin/sleep infinity
+[X-Cluster]
+MachineMetadata=gpu=yes
+`
+
+// TestWebViews visits each view, in light, dark and on a phone, and then watches a machine die.
+//
+//test:retry on a busy host, a release can end before the browser has seen it under way
+func TestWebViews(test *testing.T) {
+	takeTurn(test)
+	c := ownCluster(test, lab.Options{Name: "webviews", Machines: 3})
+	dir := c.unpack(sceneFiles)
+	typed := func(line string) {
+		if code, out := c.shell(dir, line); code != 0 {
+			c.Fatalf("%s: %s", line, out)
+		}
+	}
+	typed("clusterctl ingress enable --address " + ingressAddress + "/24 && for set in shop wiki monitoring; do clusterctl apply -y -m 'first version' $set; done")
+	typed(`sed -i 's/"1.4"/"1.5"/' shop/compose.yaml && clusterctl apply -y -m 'faster checkout' shop`)
+	link, _ := c.servePage()
+	t := c.browser(chromedp.Flag("hide-scrollbars", true)).logIn(link)
+	take := func(name, path string, texts ...string) {
+		t.open(path)
+		t.sees("body", texts...)
+		for _, look := range []struct {
+			name, scheme string
+			width        int64
+		}{{"light", "light", 1280}, {"dark", "dark", 1280}, {"phone", "light", 390}} {
+			t.do(chromedp.EmulateViewport(look.width, 500))
+			if !evaluate[bool](t, "document.documentElement.scrollWidth <= innerWidth") {
+				c.Errorf("%s is wider than %d px", path, look.width)
+			}
+			if *screenshots != "" {
+				t.photograph(look.scheme, fmt.Sprintf("%s-%s.png", name, look.name))
+			}
+		}
+	}
+	take("overview", "/", "All is well", "cores free")
+	typed("clusterctl start --no-block transcode.service")
+	take("units", "/units", "shop-db")
+	take("pending", "/units/transcode.service", "Why it is pending")
+	take("machine", "/machines/m2", "cores free")
+	take("release", "/apps/shop/releases/2", "VERSION=1.5")
+	take("what-if", "/what-if?lose=m2", "has a copy", "wiki.example.org", "its units would find no place")
+	take("plan", "/do/drain/m1", "would move")
+	typed(`sed -i 's/"1.5"/"1.6"/' shop/compose.yaml && clusterctl apply -y --no-block -m 'gift cards' shop`)
+	take("app", "/apps/shop", "of 3 units have settled", "behind")
+	take("unit", "/units/shop-web@1.service", "GET /orders/1 200", "peak")
+
+	t.open("/")
+	m2 := "#m-" + c.active("shop-db.service")["shop-db.service"].Machine
+	t.sees(m2, "m2", "shop-db")
+	if err := c.lab.Kill("m2"); err != nil {
+		c.Fatal(err)
+	}
+	t.sees(m2, "dead")
+	t.sees(".machine.good .chips .good", "shop-db") // without a reload
+	take("trouble", "/", "pending: its data")
+	t.click("Log out")
+	take("login", "/", "Log in")
+}
+
+func (t *tab) photograph(scheme, name string) {
+	_, err := chromedp.Call(t.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	picture, err := chromedp.Run(t.ctx, chromedp.FullScreenshot(100))
+	if err == nil {
+		err = os.WriteFile(filepath.Join(*screenshots, name), picture, 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
