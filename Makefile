@@ -18,7 +18,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults fuzz soak mutants bench bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults fuzz soak mutants screenshots bench bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -236,12 +236,19 @@ MACHINES ?= 3
 faults: deps build ## random faults on lab machines, ROUNDS= of them; SEED= says which (root)
 	$(GO) test -count=1 -v -run '^TestOneCopyAfterRandomFaults$$' -timeout 0 ./functional/ -args -seed $(SEED) -rounds $(ROUNDS) -machines $(MACHINES)
 
-bench: PACKAGES += debootstrap dnsmasq-base wireguard-tools wrk
+screenshots: PACKAGES += chromium-headless-shell fonts-inter
+screenshots: deps build ## photograph the web page's views into bin/screenshots, and renew the README's picture (root)
+	@mkdir -p bin/screenshots
+	$(GO) test -count=1 -run '^TestWebViews$$' ./functional/ -args -screenshots '$(CURDIR)/bin/screenshots'
+	@cp bin/screenshots/overview-light.png cmd/manual/pages/overview.png
+
+bench: PACKAGES += chromium-headless-shell debootstrap dnsmasq-base wireguard-tools wrk
 bench: deps build bin/rivals ## measure clusters of lab machines, 20 minutes (root)
 	$(GO) test -run '^$$' -bench Answer ./agent/names/
 	$(GO) test -run '^$$' -bench Change -benchtime 200x ./registry/server/networks/
 	$(GO) test -run '^$$' -bench Proxy -benchtime 1x ./cmd/clusterd-ingress/
 	$(GO) test -run '^$$' -bench Spread -benchtime 1x ./registry/images/
+	$(GO) test -run '^$$' -bench ScaleWeb -benchtime 1x ./engine/sim/hollow/
 	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 40m ./functional/
 
 bench-runtime: PACKAGES += runc podman bubblewrap

@@ -36,7 +36,7 @@ func bans() []ban {
 	etcd := []string{"go.etcd.io/etcd/..."}
 	dbus := []string{"github.com/godbus/dbus/...", "github.com/coreos/go-systemd/v22/dbus/..."}
 	var commands []string
-	for _, name := range strings.Fields("accesscmd backupcmd grantcmd imagecmd inspect journalcmd labcmd machinecmd remote secretcmd unitcmd volumecmd") {
+	for _, name := range strings.Fields("accesscmd backupcmd grantcmd imagecmd inspect journalcmd labcmd machinecmd remote secretcmd unitcmd volumecmd webcmd") {
 		commands = append(commands, "cmd/clusterctl/"+name)
 	}
 	return []ban{

@@ -25,6 +25,7 @@ var notTyped = map[string]string{
 	"environments": "TestEnvironments types it, and goes on with its sets",
 	"proxy":        "its commands need an ingress machine; TestIngressProxyLifeCycle runs them",
 	"floating":     "its addresses must be on the reader's network; TestFloatingAddress runs such units",
+	"browser":      "its command runs until it is interrupted; TestWeb runs it",
 	"upgrade":      "it needs packages of two releases; TestPackages types it",
 }
 
@@ -297,7 +298,7 @@ func TestExamplesOfNsrun(t *testing.T) {
 }
 
 // elsewhere are commands whose examples need more than a cluster, and have tests of their own.
-const elsewhere = " image-push image-untrust import freeze thaw machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke volume-acknowledge volume-promote "
+const elsewhere = " image-push image-untrust import freeze thaw machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke volume-acknowledge volume-promote web "
 
 // TestExamplesOfClusterctl runs at least one example from each command's help.
 //

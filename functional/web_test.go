@@ -108,7 +108,9 @@ func (t *tab) followsJournal() {
 	if t.sees("#journal", "a later line"); strings.Count(t.text("#journal"), "plain line") != 1 {
 		t.Errorf("a line is shown twice: %s", t.text("#journal"))
 	}
-	t.do(chromedp.KeyEvent("/"), chromedp.KeyEvent("LINE (1+"))
+	t.do(chromedp.KeyEvent("/"))
+	evaluate[bool](t, "!document.activeElement.select()") // unlike a keyboard, chromedp types a key that the page has taken
+	t.do(chromedp.KeyEvent("LINE (1+"))
 	t.eventually("the search leaves one line", soon, func() (string, bool) {
 		seen := t.text("#journal")
 		return seen, strings.Contains(seen, "a later line") && !strings.Contains(seen, "plain line")

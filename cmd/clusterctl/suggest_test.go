@@ -15,7 +15,7 @@ import (
 func TestOtherProgramsVerbs(t *testing.T) {
 	for _, row := range []struct{ typed, want string }{
 		{"enable --now web", `no command "enable"; a unit that was started runs again after every boot: clusterctl start web`},
-		{"--now enable web", `no command "enable"; a unit that was started runs again after every boot: clusterctl start web`},
+		{"--now enable db", `no command "enable"; a unit that was started runs again after every boot: clusterctl start db`},
 		{"daemon-reload", `no command "daemon-reload"; it is not needed: `},
 		{"mask a b", `clusterctl unload a b`},
 		{"node drain m1", `no command "node"; see clusterctl machine drain m1`},
@@ -28,7 +28,7 @@ func TestOtherProgramsVerbs(t *testing.T) {
 		{"stat web", `did you mean start or status?`}, // and not stop
 		{"shop web", `did you mean show?`},
 		{"relaod web", `did you mean reload?`},
-		{"--bogus start web", `unknown flag: --bogus; see clusterctl --help`},
+		{"--bogus start db", `unknown flag: --bogus; see clusterctl --help`},
 		{"-q", `unknown shorthand flag: 'q' in -q; see clusterctl --help`},
 		{"--endpoint unix:///none -x", `unknown shorthand flag: 'x' in -x; see clusterctl --help`},
 		{"machine -f paint m1", `machine: no command "paint"; see clusterctl machine --help`},

@@ -34,6 +34,17 @@ var limitSources = map[string][]string{
 	"secrets in one `secret set`":    {"registry/api.SecretValuesMax"},
 	"all values in one `secret set`": {"registry/api.SecretValuesSizeMax"},
 
+	"problems in the overview":              {"registry/overview.ProblemsMax"},
+	"machines in the overview":              {"registry/overview.MachinesMax"},
+	"applications in the overview":          {"registry/overview.SetsMax"},
+	"units on the map of machines":          {"registry/overview.UnitsMax"},
+	"rows of a table on the page":           {"cmd/clusterctl/web.rowsMax"},
+	"lines of a journal on the page":        {"cmd/clusterctl/web.linesMax"},
+	"characters shown of such a line":       {"cmd/clusterctl/web.lineMax"},
+	"a plan or a diff on the page":          {"cmd/clusterctl/web.outputMax"},
+	"curves in a chart":                     {"cmd/clusterctl/web.curvesMax"},
+	"visible tabs that get changes at once": {"cmd/clusterctl/web.localStreamsMax"},
+
 	"a compose file":        {"cmd/clusterctl-compose/model.fileMax"},
 	"a project's name":      {"unit/scope.NameMax"},
 	"replicas of a service": {"cmd/clusterctl-compose/convert.replicasMax"},

@@ -21,7 +21,7 @@ var topics = []string{
 	"first-cluster", "concepts", "moving", "compose", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "own-images", "signatures", "mounts", "bridges", "health", "isolation",
 	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "timers", "fencing",
-	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring",
+	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "browser", "monitoring",
 	"command-line", "access", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
@@ -41,6 +41,8 @@ func TopicFor(word string) string {
 		return "packages"
 	case "fleet", "docker", "nomad", "kubernetes":
 		return "moving"
+	case "ui", "dashboard":
+		return "browser"
 	case "podman":
 		return "quadlet"
 	case "nsrun":

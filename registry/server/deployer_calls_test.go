@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/unit"
@@ -186,7 +187,7 @@ func answerTo(t *testing.T, client *http.Client, call api.Spec, url string, body
 	must(t, err)
 	defer res.Body.Close()
 	var text json.RawMessage
-	if call.Path == api.WatchCall.Path {
+	if call.Path == api.WatchCall.Path || call.Path == overview.ChangesCall.Path {
 		err = json.NewDecoder(res.Body).Decode(&text)
 	} else {
 		text, err = io.ReadAll(res.Body)

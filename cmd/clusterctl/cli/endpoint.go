@@ -282,3 +282,6 @@ func Reconnecting(ctx context.Context, watch func() (heard bool, err error)) err
 		registry.Sleep(ctx, reconnectEach)
 	}
 }
+
+// IsSaved says whether a saved cluster answers instead of a live one.
+func (p *Program) IsSaved() bool { return p.Connection.snapshot != "" }

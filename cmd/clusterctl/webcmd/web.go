@@ -29,7 +29,7 @@ func NewWeb(p *cli.Program, run web.Run) *cobra.Command {
 		Long: `Print a link to the cluster's web page, and open it in a browser. The page has your
 rights, and is served on this computer until you press Ctrl-C. The link logs in only once.
 
-See clusterctl help web.`,
+See clusterctl help browser.`,
 		Example: "  clusterctl web\n  clusterctl web --port 8080 --no-open",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}

@@ -24,6 +24,10 @@ func PrintLoss(ctx context.Context, p *cli.Program, client *api.Client, machines
 	if LosesQuorum(machines, lost) {
 		p.Note("clusterctl: note: too few control machines would be left, so nothing would move until they are back, or until clusterd recover")
 	}
+	if p.IsSaved() {
+		p.Note("clusterctl: note: the effect on sites is shown only for a live cluster")
+		return nil
+	}
 	sites, err := AskSites(ctx, client, lost, prospect)
 	for _, s := range sites {
 		fmt.Fprintf(p.Stdout, "Site %s %s\n", s.Route, s.Text)
