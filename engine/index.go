@@ -103,6 +103,8 @@ func (x *index) apply(e registry.Event, now time.Time) {
 			x.applyCluster(e)
 		} else if e.Key == registry.IngressKey {
 			x.ingress.apply(e)
+		} else if id, ok := strings.CutPrefix(e.Key, registry.MembersPrefix); ok && x.machines.byID[registry.MachineID(id)] != nil {
+			x.machines.unsettled[registry.MachineID(id)] = true
 		}
 	case registry.UnitsPrefix:
 		x.queue.dirty[unit.Name(rest)] = true

@@ -93,6 +93,8 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 		to.Ingress = m.known.Ingress && x.ingress.rec != nil
 		to.Metadata, to.Memory, to.CPU, to.Tasks = m.known.Metadata, m.known.Memory, m.known.CPU, m.known.Tasks
 	}
+	_, control := x.records.Get(registry.MemberKey(m.id))
+	to.Metadata = registry.WithControl(to.Metadata, control)
 	if m.living && m.rec != nil && m.unreadable {
 		to.Help = "have the settings of " + m.name() + " written again: clusterctl machine restore " + m.name()
 	}

@@ -24,3 +24,11 @@ func TestSelectable(t *testing.T) {
 		t.Errorf("of nothing: %s", got)
 	}
 }
+
+func TestWithControl(t *testing.T) {
+	claimed := map[string]string{"rack": "7", MetadataControl: "yes"}
+	got := fmt.Sprint(WithControl(claimed, false), WithControl(nil, true), claimed)
+	if want := "map[rack:7] map[clusterd.control:yes] map[clusterd.control:yes rack:7]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

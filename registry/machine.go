@@ -94,6 +94,23 @@ func Selectable(m *Machine, s *Settings) map[string]string {
 	return all
 }
 
+// MetadataControl is "yes" in placement for control machines, and absent for others. It follows the
+// records of members, so a machine can't claim it.
+const MetadataControl = "clusterd.control"
+
+// WithControl returns metadata with or without [MetadataControl]. It does not change its argument.
+func WithControl(metadata map[string]string, control bool) map[string]string {
+	if _, has := metadata[MetadataControl]; !has && !control {
+		return metadata
+	}
+	all := map[string]string{}
+	maps.Copy(all, metadata)
+	if delete(all, MetadataControl); control {
+		all[MetadataControl] = "yes"
+	}
+	return all
+}
+
 // SystemdNumber is the number that a version such as "252.38-1~deb12u1" begins
 // with; 0 when there is none.
 func SystemdNumber(version string) int {

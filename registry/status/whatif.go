@@ -32,8 +32,9 @@ func (p *Snapshot) Foresee(scenario api.Scenario) (api.Foreseen, error) {
 		if err := proto.Unmarshal(op.Value, settings); err != nil {
 			return f, api.Conflict("simulate: %v", err)
 		}
+		_, control := p.View.Get(registry.MemberKey(m))
 		f.Machines = append(f.Machines, api.ForeseenMachine{
-			Machine: m, Cordon: settings.GetCordon(), Drain: settings.GetDrain(), Metadata: registry.Selectable(record, settings),
+			Machine: m, Cordon: settings.GetCordon(), Drain: settings.GetDrain(), Metadata: registry.WithControl(registry.Selectable(record, settings), control),
 		})
 	}
 	return f, p.planUnits(scenario, &f)

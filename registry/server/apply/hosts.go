@@ -35,9 +35,10 @@ func liveHosts(view registry.View) hosts {
 			continue
 		}
 		settings := registry.Lookup[registry.Settings](view, registry.SettingsKey(id)) // unreadable settings count as empty
+		_, control := view.Get(registry.MemberKey(id))
 		all = append(all, host{
 			id: id, machine: cmp.Or(m.GetHostname(), id.Short()), hostname: m.GetHostname(),
-			metadata: registry.Selectable(m, settings),
+			metadata: registry.WithControl(registry.Selectable(m, settings), control),
 			version:  m.GetFacts()[registry.FactSystemd], systemd: registry.SystemdNumber(m.GetFacts()[registry.FactSystemd]),
 		})
 	}
