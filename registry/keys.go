@@ -37,6 +37,8 @@ const (
 	ObservedPrefix     = "observed/"
 	PendingPrefix      = "pending/"
 	TokensPrefix       = "tokens/"
+	WebLinksPrefix     = "tokens/links/" // below tokens, which snapshots and restores leave out
+	WebSessionsPrefix  = "tokens/sessions/"
 	VolumesPrefix      = "volumes/"
 	SecretsPrefix      = "secrets/"
 	LossesPrefix       = "losses/"

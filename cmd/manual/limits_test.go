@@ -92,6 +92,10 @@ var limitSources = map[string][]string{
 	"the name of a deployer's set":         {"registry/pki.setNameMax"},
 	"certificates listed for one operator": {"registry/server/operators.certificatesMax"},
 
+	"the life of a link to the [published web page](web-team.md)": {"registry/session.LinkMinutes"},
+	"the life of a session of that page":                          {"registry/session.SessionHours"},
+	"unused links, and sessions, of one person":                   {"registry/server/sessions.loginsMax"},
+
 	"a configuration, certificate, key or passphrase file": {"registry/smallfile.SizeMax"},
 
 	"a container's name that is made from its unit's": {"unit/container.nameMax"},

@@ -22,7 +22,7 @@ var topics = []string{
 	"containers", "flags", "container-units", "images", "own-images", "signatures", "mounts", "bridges", "health", "isolation",
 	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "browser", "monitoring",
-	"command-line", "access", "deployers", "confinement", "grants", "certificates", "security", "registry",
+	"command-line", "access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
 

@@ -24,6 +24,7 @@ import (
 type Client struct {
 	endpoints []endpoint
 	last      atomic.Int32 // the endpoint that answered last, where the next call begins
+	token     string       // see WithToken
 	// SilenceMax is how long a watch may be silent before its connection counts as lost.
 	SilenceMax time.Duration
 	// StartWait is how long a call waits for a control machine that is only starting.
@@ -55,6 +56,12 @@ func Dial(endpoints string, config *tls.Config) (*Client, error) {
 		return nil, BadRequest("endpoint is empty; give unix:///run/clusterd/clusterd.sock or https://host:7421")
 	}
 	return c, nil
+}
+
+// WithToken returns a client that presents the token of a web session with each call. It shares
+// the connections of c.
+func (c *Client) WithToken(token string) *Client {
+	return &Client{endpoints: c.endpoints, token: token, SilenceMax: c.SilenceMax, StartWait: c.StartWait, Starting: c.Starting, Asked: c.Asked}
 }
 
 // Close ends idle connections.

@@ -138,7 +138,7 @@ func (c *Client) askEach(ctx context.Context, method, path, protocol string, bod
 	start, failed := int(c.last.Load()), []error(nil)
 	ask := func(n int, others bool) (*http.Response, error) {
 		begun := time.Now()
-		res, err := c.endpoints[n].send(ctx, request{method, path, protocol, body, others})
+		res, err := c.endpoints[n].send(ctx, request{method, path, protocol, body, others, c.token})
 		if c.Asked != nil {
 			c.Asked(method+" "+c.endpoints[n].name+" "+PathPrefix+path, time.Since(begun), err)
 		}
@@ -249,7 +249,8 @@ type request struct {
 	method, path string
 	protocol     string // that the connection may change to
 	body         []byte
-	others       bool // other endpoints can be asked, too
+	others       bool   // other endpoints can be asked, too
+	token        string // of a web session
 }
 
 func (e endpoint) send(ctx context.Context, r request) (*http.Response, error) {
@@ -273,6 +274,9 @@ func (e endpoint) send(ctx context.Context, r request) (*http.Response, error) {
 	}
 	if r.others {
 		req.Header.Set(HeaderElse, "yes")
+	}
+	if r.token != "" {
+		req.Header.Set("Authorization", "Bearer "+r.token)
 	}
 	setReason(ctx, req.Header)
 	res, err := e.http.Do(req)

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/sessions"
 )
 
 // strangerBodyMax is how many bytes the body of a call may have from a caller that
@@ -84,6 +85,11 @@ func (s *Server) admit(i int, r *route.Request) {
 	}
 	if err == nil {
 		r.Body = http.MaxBytesReader(w, r.Body, limit)
+	}
+	if err == nil && who.Web {
+		err = sessions.Permit(*call, r)
+	}
+	if err == nil {
 		if err = s.serveRoute(i, r); err != nil {
 			err = cmp.Or(route.LostRights(r.Context()), err)
 		}

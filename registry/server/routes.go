@@ -29,6 +29,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/server/routes"
 	"github.com/clusterd/clusterd/registry/server/secrets"
+	"github.com/clusterd/clusterd/registry/server/sessions"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
 	"github.com/clusterd/clusterd/registry/server/trust"
 	"github.com/clusterd/clusterd/registry/server/units"
@@ -71,6 +72,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		releases.Routes(applier),
 		routes.Routes(e, seen, c.ingress, c.certificatesOf, ingresses.AddressProblems(e, remote, s.Ingress)),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
+		sessions.Handlers{Env: e, Writer: w}.Routes(),
 		snapshots.Handlers{Env: seen, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
 		trust.Routes(e, w, remote, s.TryTrust),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),

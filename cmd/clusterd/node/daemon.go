@@ -45,6 +45,7 @@ import (
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
+	"github.com/clusterd/clusterd/registry/session"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -96,6 +97,10 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 	if err != nil {
 		return err
 	}
+	forPage, err := listenUnix(filepath.Join(c.RunDir, session.SocketName), 0, 0o666)
+	if err != nil {
+		return err
+	}
 	forPulls, err := listenUnix(filepath.Join(c.RunDir, neighbour.SocketName), 0, 0o600)
 	if err != nil {
 		return err
@@ -111,6 +116,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 	waitLocal := start(rest, stop, []task{
 		{"local API", func(ctx context.Context) error { return d.server.ServeUnix(ctx, local) }},
 		{"local API for names", func(ctx context.Context) error { return d.server.ServeNames(ctx, forNames) }},
+		{"local API for the web page", func(ctx context.Context) error { return d.server.ServeSessions(ctx, forPage) }},
 		{"help for pulls", func(ctx context.Context) error { return d.images.Serve(ctx, forPulls) }},
 		{"API", func(ctx context.Context) error { return d.server.ServeTLS(ctx, remote) }},
 		{"upkeep of the API", loop(d.server.Run)},

@@ -36,6 +36,7 @@ type Caller struct {
 	From  string            // the address; "local" when local
 	Cert  *x509.Certificate // nil when local
 	Sets  []string          // of a deployer
+	Web   bool              // a session of the published page; it has no Cert
 	Err   error             // why a certificate of ours gives no role; id is then empty
 }
 

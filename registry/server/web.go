@@ -1,0 +1,41 @@
+package server
+
+import (
+	"context"
+	"net"
+	"net/http"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/sessions"
+	"github.com/clusterd/clusterd/registry/session"
+)
+
+// ServeSessions answers the published web page on a unix socket that gives no rights: each call has
+// those of the session whose token it presents. It closes the listener.
+func (s *Server) ServeSessions(ctx context.Context, l *net.UnixListener) error {
+	return s.serve(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := s.answerSession(&route.Request{Request: r, Writer: w}); err != nil {
+			s.fail(w, r, err)
+		}
+	}), nil)
+}
+
+func (s *Server) answerSession(r *route.Request) error {
+	c := s.control.Load()
+	if c == nil {
+		return api.NoAnswer("machine %s is not a control machine, or is still starting; try again", s.Machine.Short())
+	}
+	h := sessions.Handlers{Env: c.env, Writer: c.writer}
+	is := func(call api.Spec) bool { return r.Method == call.Method && r.URL.Path == api.PathPrefix+call.Path }
+	switch {
+	case is(api.Spec(session.BeginCall)):
+		return h.Begin().Handle(r)
+	case is(api.Spec(session.EndCall)):
+		return h.End().Handle(r)
+	}
+	return h.AsCaller(r, func(ctx context.Context, who route.Caller) {
+		ctx = withConnection(func(net.Conn) route.Caller { return who })(ctx, nil)
+		s.handler.ServeHTTP(r.Writer, r.WithContext(ctx))
+	})
+}
