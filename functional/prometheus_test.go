@@ -51,7 +51,7 @@ func (c *cluster) startPrometheus(t *testing.T) *prometheus {
 	for _, name := range []string{"prometheus.crt", "prometheus.key", "prometheus-ca.crt"} {
 		write(name, c.must("m1", "cat", there+"/"+name))
 	}
-	config := c.example("prometheus.yml")
+	config := strings.Replace(c.example("prometheus.yml"), "#- {job_name", "- {job_name", 1)
 	for i := range 3 {
 		config = strings.Replace(config, fmt.Sprintf("10.0.0.%d:", i+1), fmt.Sprintf("10.77.0.1%d:", i+1), 1)
 	}
@@ -175,6 +175,9 @@ func TestPrometheusWatchesAsAViewer(t *testing.T) {
 			if strings.HasPrefix(s, "clusterd_volume_backup_") {
 				continue // nor backups; TestVolumeComesBackFromItsBackup checks the name
 			}
+			if strings.HasPrefix(s, "clusterd_unit_state") {
+				continue // it exists when a unit has failed, below
+			}
 			c.eventually(s+" exists", soon, func() (string, bool) {
 				var found struct{ Result []any }
 				err := p.ask("query", url.Values{"query": {s}}, &found)
@@ -192,7 +195,7 @@ func TestPrometheusWatchesAsAViewer(t *testing.T) {
 	c.try("start", c.file("watched.service", "[Service]\nExecStart=/bin/false\n"))
 	c.eventually("an alert fires", soon, func() (string, bool) {
 		seen := p.alerts()
-		return seen, strings.Contains(seen, "UnitsFailed: Units that have failed: ")
+		return seen, strings.Contains(seen, "UnitsFailed: Units that have failed: ") && strings.Contains(seen, "UnitFailed: watched.service has failed on m")
 	})
 	c.ctl("operator", "revoke", "prometheus")
 	c.eventually("Prometheus has lost its rights, and says so", soon, func() (string, bool) {

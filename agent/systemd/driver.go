@@ -64,6 +64,7 @@ type Driver struct {
 
 	starts map[unit.Name]<-chan string // of starts that nobody awaits any more
 
+	added    chan struct{} // a unit is tracked that was not before
 	reloaded chan struct{} // systemd has read all units again
 
 	reloading sync.Mutex
@@ -89,7 +90,7 @@ func New(c Config) *Driver {
 	d := &Driver{
 		unitDir: c.UnitDir, nsrun: c.Nsrun, log: c.Log, calls: make(chan struct{}, callsMax),
 		tracked: map[unit.Name]*tracked{}, paths: map[godbus.ObjectPath]unit.Name{}, unreported: map[unit.Name]bool{}, news: make(chan struct{}, 1),
-		unseen: map[unit.Name][]link{}, starts: map[unit.Name]<-chan string{}, reloaded: make(chan struct{}, 1),
+		unseen: map[unit.Name][]link{}, starts: map[unit.Name]<-chan string{}, reloaded: make(chan struct{}, 1), added: make(chan struct{}, 1),
 	}
 	d.tools = tools.New(tools.Config{UnitDir: c.UnitDir, Nsrun: c.Nsrun, Restarts: d.restarts, Log: c.Log,
 		HasOwn: func(u unit.Name) bool { return d.taken(u) != "" }})
@@ -98,6 +99,9 @@ func New(c Config) *Driver {
 
 // Tools returns what answers the API's calls about this Driver's units.
 func (d *Driver) Tools() *tools.Runner { return d.tools }
+
+// Added receives a value after the Driver has got a unit. It is for one receiver.
+func (d *Driver) Added() <-chan struct{} { return d.added }
 
 func (d *Driver) restarts() map[unit.Name]uint32 {
 	d.mu.Lock()

@@ -57,6 +57,10 @@ func (d *Driver) Observe(ctx context.Context, units []unit.Name) (map[unit.Name]
 // track begins to listen to a unit's signals. The lock is held.
 func (d *Driver) track(u unit.Name) {
 	d.tracked[u], d.paths[unitPath(u)] = &tracked{changed: make(chan struct{})}, u
+	select {
+	case d.added <- struct{}{}:
+	default:
+	}
 }
 
 func (d *Driver) untrack(u unit.Name) {

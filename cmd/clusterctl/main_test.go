@@ -27,6 +27,7 @@ import (
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
+	"github.com/clusterd/clusterd/registry/usage"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -133,7 +134,7 @@ func newCluster() (*cluster, error) {
 	c := &cluster{dir: dir, socket: filepath.Join(dir, "s"), store: mem.New(mem.Options{})}
 	log := slog.New(slog.DiscardHandler)
 	mirror := registry.NewCopy(c.store, server.CopyRanges(), log)
-	served, err := server.New(server.Config{Version: "test", Cluster: "test", Machine: m1, Log: log, Local: local{}, Journal: local{}, Executor: local{}, Newest: c.ask,
+	served, err := server.New(server.Config{Version: "test", Cluster: "test", Machine: m1, Log: log, Local: local{}, Journal: local{}, Executor: local{}, Past: local{}, Newest: c.ask,
 		Volumes: volume.New(c.volumes()), Peers: c, Probe: c.probe})
 	if err != nil {
 		return nil, err
@@ -236,6 +237,18 @@ func (local) Order(_ context.Context, name unit.Name, o api.Order, w io.Writer) 
 		return 1, nil
 	}
 	return 0, nil
+}
+
+func (local) MachineUsage() (api.Usage, error) { return api.Usage{CPUs: 2}, nil }
+
+func (local) Past(q usage.Query) (past usage.Past) {
+	for i, name := range []unit.Name{"db.service", "web.service"} {
+		if len(q.Globs) == 0 || slices.Contains(q.Globs, string(name)) {
+			past.Series = append(past.Series, usage.Series{Unit: name,
+				Samples: []usage.Sample{{Time: time.Now(), Span: q.Since, CPUs: float64(i) / 4, CPUsPeak: 1.5, Memory: 8 << 20, MemoryMean: 6 << 20}}})
+		}
+	}
+	return past
 }
 
 func (local) Usage(context.Context) (api.Usage, error) {

@@ -45,6 +45,11 @@ var limitSources = map[string][]string{
 	"curves in a chart":                     {"cmd/clusterctl/web.curvesMax"},
 	"visible tabs that get changes at once": {"cmd/clusterctl/web.localStreamsMax"},
 
+	"units with a past on one machine":         {"agent/past.unitsMax"},
+	"machines searched for the past of a unit": {"registry/server/usages.machinesSearchedMax"},
+	"machines asked for the past of units":     {"registry/server/usages.machinesAskedMax"},
+	"samples in one answer":                    {"registry/server/usages.samplesMax"},
+
 	"a compose file":        {"cmd/clusterctl-compose/model.fileMax"},
 	"a project's name":      {"unit/scope.NameMax"},
 	"replicas of a service": {"cmd/clusterctl-compose/convert.replicasMax"},

@@ -117,8 +117,9 @@ var (
 		Summary: "Cancel the reboots that haven't begun", Audit: "machines' reboots cancelled"}
 	DryRunRebootCall = Call[RebootRequest, None]{Method: "POST", Path: "/dry-run/reboots", Allow: ForViewers,
 		Summary: "Make all checks of POST /reboots, and change nothing"}
-	UsageCall      = Call[None, []Usage]{Method: "GET", Path: "/usage", Allow: ForViewers | ForDeployers, Summary: "CPU, memory and restarts, by machine and unit"}
-	LocalUsageCall = Call[None, Usage]{Method: "GET", Path: "/local/usage", Allow: ForControl, Scope: EachMachine,
+	UsageCall = Call[None, []Usage]{Method: "GET", Path: "/usage", Query: "units machine...", Allow: ForViewers | ForDeployers,
+		Summary: "CPU, memory and restarts, by machine and unit"}
+	LocalUsageCall = Call[None, Usage]{Method: "GET", Path: "/local/usage", Query: "units", Allow: ForControl, Scope: EachMachine,
 		Summary: "CPU, memory and restarts on this machine"}
 )
 

@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/usage"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -82,6 +83,7 @@ func twoSets(t *testing.T) *rig {
 	r := newRig(t)
 	machine := talkativeMachine{fakeLocal{"A"}, fakeExecutor{"A"}}
 	r.server.Local, r.server.Executor, r.server.Journal = machine, machine, machine
+	r.server.Past = fakePast{ownUnit, otherUnit}
 	r.control.Notice = func() string { return "etcd's zebra" }
 	r.control.Explain = func(_ context.Context, name unit.Name, _ []byte, _ int) (api.Explanation, error) {
 		return api.Explanation{Unit: name, With: []unit.Name{setlessUnit}, Change: "unload " + string(otherUnit),
@@ -282,7 +284,7 @@ func TestViewerSeesWhatDeployerDoesNot(t *testing.T) {
 	for _, call := range []api.Spec{api.Spec(api.UnitsCall), api.Spec(api.UnitCall), api.Spec(api.FileCall), api.Spec(api.WatchCall),
 		api.Spec(api.StatusCall), api.Spec(api.JournalCall), api.Spec(api.ReadJournalCall), api.Spec(api.ExplainCall), api.Spec(api.SimulateCall),
 		api.Spec(api.ImagesCall), api.Spec(api.UsageCall), api.Spec(api.VolumesCall), api.Spec(api.DataProblemsCall), api.Spec(api.DryRunApplyCall),
-		api.Spec(overlay.ListCall), api.Spec(overlay.ProblemsCall), api.Spec(ingress.ListCall), api.Spec(ingress.ProblemsCall)} {
+		api.Spec(usage.PastCall), api.Spec(overlay.ListCall), api.Spec(overlay.ProblemsCall), api.Spec(ingress.ListCall), api.Spec(ingress.ProblemsCall)} {
 		shown := false
 		i := slices.IndexFunc(r.server.table, func(r route.Route) bool { return r.Spec == call })
 		r.answersOf(t, viewer, r.server.table[i], func(request string, _ int, answer string) {

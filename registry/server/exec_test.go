@@ -28,6 +28,8 @@ func (f fakeExecutor) Order(ctx context.Context, name unit.Name, o api.Order, w 
 	return 3, nil
 }
 
+func (fakeExecutor) MachineUsage() (api.Usage, error) { return api.Usage{CPUs: 2}, nil }
+
 func (f fakeExecutor) Usage(context.Context) (api.Usage, error) {
 	return api.Usage{CPUs: 2, Units: []api.UnitUsage{{Unit: unit.Name("on" + f.machine + ".service"), Memory: 1}}}, nil
 }

@@ -33,7 +33,9 @@ import (
 	"github.com/clusterd/clusterd/registry/server/snapshots"
 	"github.com/clusterd/clusterd/registry/server/trust"
 	"github.com/clusterd/clusterd/registry/server/units"
+	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
+	"github.com/clusterd/clusterd/registry/usage"
 )
 
 // routes lists all that the API can do, with handlers that work on a control machine's registry.
@@ -76,6 +78,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		snapshots.Handlers{Env: seen, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
 		trust.Routes(e, w, remote, s.TryTrust),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
+		usages.Routes(seen, remote, s.Past),
 		volumes.Routes(seen, w, remote, s.Volumes, c.ForeseeMove),
 	)
 }
@@ -84,8 +87,11 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 func (s *Server) ownRoutes() []route.Route {
 	metrics := route.Raw(api.MetricsCall, s.serveMetrics)
 	metrics.Prefixes = append(metrics.Prefixes, "") // where Prometheus looks by default
+	ofUnits := route.Raw(usage.MetricsCall, func(r *route.Request) error { return serveUnitMetrics(s, r) })
+	ofUnits.Prefixes = metrics.Prefixes
 	return []route.Route{
 		metrics,
+		ofUnits,
 		route.JSON(api.VersionCall, func(*route.Request, api.None) (*api.Version, error) {
 			return &api.Version{Version: s.Version, Cluster: s.Cluster, Machine: s.Machine, Control: s.control.Load() != nil}, nil
 		}),

@@ -28,6 +28,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 )
 
@@ -44,6 +45,8 @@ type Config struct {
 	Journal journal.Reader
 	// Executor runs commands for this machine's units; nil: it has none.
 	Executor Executor
+	// Past has the past CPU and memory of this machine's units; nil: it has none.
+	Past usages.Recorder
 	// Volumes are this machine's; nil: it has none.
 	Volumes volumes.Store
 	// Images are this machine's; nil: it has none.

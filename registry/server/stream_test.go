@@ -36,6 +36,7 @@ func (r *rig) serveB(others ...string) (socket, dir string) {
 	r.t.Cleanup(func() { cancel(); running.Wait() })
 	_, socket, tcp := serve(r.t, ctx, &running, Config{
 		Version: "test", Cluster: testCluster, Machine: machineB, Credentials: r.credentials(pki.Machine, string(machineB)), Local: fakeLocal{"B"}, Executor: fakeExecutor{"B"},
+		Past: fakePast{"web.service"},
 		Forward: Forward{
 			Endpoints: func() []string { return append(append([]string{"127.0.0.1:1"}, others...), r.tcp) },
 			CA:        filepath.Join(dir, "ca.crt"), Certificate: filepath.Join(dir, "operator.crt"), Key: filepath.Join(dir, "operator.key"),

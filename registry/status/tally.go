@@ -17,6 +17,17 @@ func UnitStates() []string {
 	return []string{"active", "reloading", "inactive", "failed", "activating", "deactivating", api.Unknown}
 }
 
+// CountedState is the one of UnitStates that a unit has on a machine.
+func CountedState(s api.UnitState) string {
+	switch {
+	case s.Reason != "" && s.Active != "active":
+		return "failed"
+	case !s.Reported || !slices.Contains(UnitStates(), s.Active):
+		return api.Unknown
+	}
+	return s.Active
+}
+
 // MachineStates are the words by which a Tally counts machines.
 func MachineStates() []string {
 	return []string{api.StateAlive, api.StateSuspect, api.StateSilent, api.StateAway, api.StateDead}
@@ -117,16 +128,8 @@ func (t *Tally) Count(current func() *Snapshot) Counts {
 func (p *Snapshot) countOn(m registry.MachineID) onMachine {
 	info := p.Machine(m)
 	on := onMachine{state: info.State, incarnation: info.Incarnation, units: map[string]int{}}
-	known := UnitStates()
 	p.walk(string(m)+"/", filter{}, func(_ unit.Name, s api.UnitState) {
-		state := s.Active
-		switch {
-		case s.Reason != "" && state != "active":
-			state = "failed"
-		case !s.Reported || !slices.Contains(known, state):
-			state = api.Unknown
-		}
-		on.units[state]++
+		on.units[CountedState(s)]++
 		if s.Health == "unhealthy" {
 			on.unhealthy++
 		}

@@ -7,10 +7,34 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// PastCall asks the machines for the past of the units that match one of the names, or of all.
-// since is a duration, such as 1h.
-var PastCall = api.Call[api.None, Past]{Method: "GET", Path: "/usage/past", Query: "since name...", Allow: api.ForViewers | api.ForDeployers,
-	Summary: "CPU and memory of units over the last day"}
+// Kept is how long a machine keeps samples.
+const Kept = 24 * time.Hour
+
+var (
+	// PastCall asks the machines for the past of the units that match one of the names, or of all.
+	// since is a duration, such as 1h; the default is a day. samples is the most that a series may
+	// have: neighbours are merged, so samples=1 gives the mean and the peak.
+	PastCall = api.Call[api.None, Past]{Method: "GET", Path: "/usage/past", Query: "since samples name...", Allow: api.ForViewers | api.ForDeployers,
+		Summary: "CPU and memory of units over the last day"}
+	// LocalPastCall asks one machine. Its series don't name the machine.
+	LocalPastCall = api.Call[Query, Past]{Method: "POST", Path: "/local/usage/past", Allow: api.ForControl, Scope: api.EachMachine,
+		Summary: "CPU and memory of this machine's units over the last day"}
+	// MetricsCall is separate from [api.MetricsCall] because its answer grows with the cluster.
+	MetricsCall = api.Call[api.None, api.None]{Method: "GET", Path: "/metrics/units", Allow: api.ForViewers, Scope: api.EachMachine, Media: api.MediaText,
+		Summary: "Metrics of each unit for Prometheus"}
+)
+
+// Query selects samples of one machine. It has ages and no times, because clocks may differ.
+type Query struct {
+	Since time.Duration `json:"sinceNanoseconds"` // samples that ended earlier are left out
+	Globs []string      `json:"globs,omitempty"`  // none: all units
+	// Owned, unless it is empty, has the only units to answer for, each with its age. Samples that
+	// began earlier are those of another unit of that name.
+	Owned map[unit.Name]time.Duration `json:"ownedNanoseconds,omitempty"`
+	// SamplesEach and SamplesTotal are the most samples of one series, and of all. Both are at least 1.
+	SamplesEach  int `json:"samplesEach"`
+	SamplesTotal int `json:"samplesTotal"`
+}
 
 // Past is the answer of [PastCall].
 type Past struct {
@@ -25,10 +49,13 @@ type Series struct {
 	Samples []Sample `json:"samples"` // the oldest first; there are none for times when it did not run
 }
 
-// Sample covers the time from Time - Span to Time.
+// Sample covers the time from Time - Span to Time. If it was merged from samples with gaps between
+// them, it began earlier: Span counts only the time in which the unit ran.
 type Sample struct {
-	Time   time.Time     `json:"time"`
-	Span   time.Duration `json:"spanNanoseconds"`
-	CPUs   float64       `json:"cpus"`        // the mean; 1 is one core
-	Memory uint64        `json:"memoryBytes"` // the most that was seen
+	Time       time.Time     `json:"time"`
+	Span       time.Duration `json:"spanNanoseconds"`
+	CPUs       float64       `json:"cpus"`        // the mean; 1 is one core
+	CPUsPeak   float64       `json:"cpusPeak"`    // the most between two readings
+	Memory     uint64        `json:"memoryBytes"` // the most that was seen
+	MemoryMean uint64        `json:"memoryMeanBytes"`
 }

@@ -11,8 +11,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/past"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -21,19 +23,60 @@ import (
 // each below its controller's name.
 const CgroupRoot = "/sys/fs/cgroup"
 
-// Usage reads what this machine's units use from their cgroups: systemd would have to be
-// asked for each unit separately.
-func (t *Runner) Usage(ctx context.Context) (api.Usage, error) {
+// MachineUsage is Usage without the units.
+func (t *Runner) MachineUsage() (api.Usage, error) {
 	u, err := machineUsage("/proc")
 	if err != nil {
 		return u, fmt.Errorf("read the machine's resource usage: %w", err)
 	}
-	restarts := t.Restarts()
-	root := CgroupRoot
-	if _, err := os.Stat(root + "/unified"); err == nil {
-		root += "/unified"
+	return u, nil
+}
+
+// Usage reads what this machine's units use from their cgroups: systemd would have to be
+// asked for each unit separately.
+func (t *Runner) Usage(ctx context.Context) (api.Usage, error) {
+	u, err := t.MachineUsage()
+	if err != nil {
+		return u, err
 	}
-	err = filepath.WalkDir(root, func(dir string, entry fs.DirEntry, err error) error {
+	restarts, root := t.Restarts(), unifiedRoot()
+	err = walkUnits(ctx, root, restarts, func(name unit.Name, path string) {
+		used, _ := cgroupUsage(root, path)
+		used.Unit, used.Restarts = name, restarts[name]
+		u.Units = append(u.Units, used)
+	})
+	slices.SortFunc(u.Units, func(a, b api.UnitUsage) int { return strings.Compare(string(a.Unit), string(b.Unit)) })
+	return u, err
+}
+
+// Readings is [past.Config.Read].
+func (t *Runner) Readings(ctx context.Context) (running map[unit.Name]past.Reading, hasUnits bool, err error) {
+	units, root := t.Restarts(), unifiedRoot()
+	if len(units) == 0 {
+		return nil, false, nil
+	}
+	running = map[unit.Name]past.Reading{}
+	err = walkUnits(ctx, root, units, func(name unit.Name, path string) {
+		var before, after syscall.Stat_t // the counter must be that of this cgroup, also during a restart
+		err := syscall.Stat(root+path, &before)
+		used, counted := cgroupUsage(root, path)
+		if err == nil && counted && syscall.Stat(root+path, &after) == nil && before.Ino == after.Ino {
+			running[name] = past.Reading{Cgroup: after.Ino, CPU: used.CPU, Memory: used.Memory}
+		}
+	})
+	return running, true, err
+}
+
+func unifiedRoot() string {
+	if _, err := os.Stat(CgroupRoot + "/unified"); err == nil {
+		return CgroupRoot + "/unified"
+	}
+	return CgroupRoot
+}
+
+// walkUnits calls visit for each of the units that has a cgroup, with its path below root.
+func walkUnits(ctx context.Context, root string, units map[unit.Name]uint32, visit func(name unit.Name, path string)) error {
+	return filepath.WalkDir(root, func(dir string, entry fs.DirEntry, err error) error {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -44,25 +87,22 @@ func (t *Runner) Usage(ctx context.Context) (api.Usage, error) {
 		case !entry.IsDir():
 			return nil
 		}
-		count, ours := restarts[unit.Name(entry.Name())]
-		if !ours {
-			return nil
+		if _, ours := units[unit.Name(entry.Name())]; ours {
+			visit(unit.Name(entry.Name()), strings.TrimPrefix(dir, root))
+			return filepath.SkipDir
 		}
-		used := cgroupUsage(root, strings.TrimPrefix(dir, root))
-		used.Unit, used.Restarts = unit.Name(entry.Name()), count
-		u.Units = append(u.Units, used)
-		return filepath.SkipDir
+		if kind := filepath.Ext(dir); kind == ".service" || kind == ".scope" {
+			return filepath.SkipDir // another systemd in there may have units of the same names
+		}
+		return nil
 	})
-	slices.SortFunc(u.Units, func(a, b api.UnitUsage) int { return strings.Compare(string(a.Unit), string(b.Unit)) })
-	return u, err
 }
 
 // cgroupUsage reads what a cgroup uses; what isn't counted there is 0.
-func cgroupUsage(root, path string) (u api.UnitUsage) {
+func cgroupUsage(root, path string) (u api.UnitUsage, hasCPU bool) {
 	stat, _ := os.ReadFile(filepath.Join(root, path, "cpu.stat"))
-	if value, ok := Counter(string(stat), "usage_usec"); ok {
-		u.CPU = time.Duration(value) * time.Microsecond
-	}
+	micros, hasCPU := Counter(string(stat), "usage_usec")
+	u.CPU = time.Duration(micros) * time.Microsecond
 	number := func(files ...string) uint64 {
 		for _, file := range files {
 			text, err := os.ReadFile(file)
@@ -74,7 +114,7 @@ func cgroupUsage(root, path string) (u api.UnitUsage) {
 	}
 	u.Memory = number(filepath.Join(root, path, "memory.current"), filepath.Join(CgroupRoot, "memory", path, "memory.usage_in_bytes"))
 	u.Tasks = int(number(filepath.Join(root, path, "pids.current"), filepath.Join(CgroupRoot, "pids", path, "pids.current")))
-	return u
+	return u, hasCPU
 }
 
 // machineUsage reads what everything on the machine uses together.

@@ -68,11 +68,15 @@ func NewTop(p *cli.Program) *cobra.Command {
 		Long: `Show how much CPU and memory units and machines use. On a terminal the screen is updated
 every 2 seconds until you press Ctrl-C. Elsewhere, and with --once, it is a list of the
 units. 100% of CPU is one processor. RESTARTS is how often systemd restarted the unit since
-it was started.`,
-		Example: "  clusterctl top\n  clusterctl top --once --sort memory 'web@*'",
+it was started.
+
+With --since it lists the mean and the peak of each unit over that time, on each machine
+where it ran. Machines keep a day of samples, until their clusterd restarts.`,
+		Example: "  clusterctl top\n  clusterctl top --once --sort memory 'web@*'\n  clusterctl top --since 1h",
 	}
 	flags := output.AddTableFlags(cmd, usedColumns, "unit", "machine", "cpu", "memory", "tasks", "restarts")
 	once := cmd.Flags().Bool("once", false, "print one list and exit")
+	since := cmd.Flags().String("since", "", "list the mean and the peak over this time, such as 1h; at most 24h")
 	by := cmd.Flags().String("sort", "cpu", "sort by cpu, memory, tasks, restarts, unit or machine")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if _, ok := usedOrders[*by]; !ok {
@@ -81,6 +85,9 @@ it was started.`,
 		globs, err := cli.NameGlobs(args)
 		if err != nil {
 			return fmt.Errorf("top: %w", err)
+		}
+		if cmd.Flags().Changed("since") {
+			return printPast(cmd, p, flags, globs, *since, *by)
 		}
 		client, err := p.Client()
 		if err != nil {

@@ -30,6 +30,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/installer"
 	"github.com/clusterd/clusterd/agent/machine"
+	"github.com/clusterd/clusterd/agent/past"
 	"github.com/clusterd/clusterd/agent/pool"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
@@ -60,6 +61,7 @@ type daemon struct {
 	bootID       string
 	justBooted   bool // this is the first clusterd of this boot, and has not read the registry yet
 	driver       *systemd.Driver
+	past         *past.Recorder
 	volumes      volume.Outside
 	images       *exchange.Exchange
 	containers   *store.Dir
@@ -124,6 +126,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		{"address changes", loop(func(ctx context.Context) { d.watchAddress(ctx, stop) })},
 		{"own addresses", loop(d.watchOwnAddresses)},
 		{"reboots", loop(d.watchReboots)},
+		{"past usage", loop(d.past.Run)},
 		{"disk", loop(d.supervisor.WatchDisk)},
 	})
 	notifySystemd(log, sd.SdNotifyReady)
@@ -190,6 +193,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		return nil, err
 	}
 	d.driver = systemd.New(systemd.Config{Nsrun: d.NsrunPath, Log: log})
+	d.past = past.New(past.Config{Read: d.driver.Tools().Readings, Added: d.driver.Added(), Foreign: d.driver.Tools().HasOwn, Log: log})
 	if d.bootID, err = d.incarnation(ctx); err != nil {
 		return nil, err
 	}
@@ -229,6 +233,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 			CA:        d.id.PKI.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,
 		},
 		TryTrust: trust.NewTrier(d.NsrunPath, d.containers),
+		Past:     d.past,
 		Metrics:  own,
 		Gather:   prometheus.DefaultGatherer, // etcd's metrics, Go's and this process's
 		Keep:     d.id.PKI,

@@ -3,8 +3,6 @@ package machines
 import (
 	"context"
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -18,6 +16,8 @@ import (
 type Meter interface {
 	// Usage says what the machine and its units use.
 	Usage(ctx context.Context) (api.Usage, error)
+	// MachineUsage is Usage without the units.
+	MachineUsage() (api.Usage, error)
 }
 
 type handlers struct {
@@ -156,69 +156,4 @@ func ChangeSettings(w *route.Writer, r *route.Request, changes []fleetv1.Machine
 		}
 	}
 	return nil
-}
-
-const (
-	// usageTimeout is how long a machine may take to say what it uses.
-	usageTimeout = 2 * time.Second
-	// usageAtOnce is how many machines are asked at a time.
-	usageAtOnce = 64
-)
-
-func (h handlers) localUsage(r *route.Request, _ api.None) (*api.Usage, error) {
-	if h.meter == nil {
-		return nil, route.RunsNothing()
-	}
-	u, err := h.meter.Usage(r.Context())
-	return &u, err
-}
-
-// usage asks all machines that can be reached what they use.
-func (h handlers) usage(r *route.Request, _ api.None) (*[]api.Usage, error) {
-	p, err := h.Recent(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	all := []api.Usage{}
-	for _, m := range p.AllMachines(map[registry.MachineID]int{}) {
-		if m.State != api.StateDead {
-			all = append(all, api.Usage{Machine: m.ID, Hostname: m.Hostname})
-		}
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), usageTimeout)
-	defer cancel()
-	slots := make(chan struct{}, usageAtOnce)
-	var asking sync.WaitGroup
-	for i := range all {
-		u := &all[i]
-		asking.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			said, err := h.usageOf(ctx, p, u.Machine)
-			if err != nil {
-				u.Error = err.Error()
-				return
-			}
-			said.Machine, said.Hostname = u.Machine, u.Hostname
-			*u = said
-		})
-	}
-	asking.Wait()
-	if within := h.Scope(); within != nil {
-		for i := range all {
-			all[i] = within.Usage(all[i])
-		}
-	}
-	return &all, nil
-}
-
-func (h handlers) usageOf(ctx context.Context, p *status.Snapshot, m registry.MachineID) (api.Usage, error) {
-	if m == h.Machine && h.meter != nil {
-		return h.meter.Usage(ctx)
-	}
-	client, err := h.Peer(p, m)
-	if err != nil {
-		return api.Usage{}, err
-	}
-	return client.LocalUsage(ctx)
 }

@@ -11,6 +11,15 @@ groups:
           summary: "Units that have failed: {{ $value }}"
           next: clusterctl list-units --failed
 
+      # It needs the job clusterd-units of prometheus.yml.
+      - alert: UnitFailed
+        expr: max by (unit, machine) (clusterd_unit_state{state="failed"}) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.unit }} has failed on {{ $labels.machine }}"
+          next: clusterctl status {{ $labels.unit }}
+
       - alert: UnitsUnhealthy
         expr: max(clusterd_units_unhealthy) > 0
         for: 2m

@@ -1,0 +1,78 @@
+package server
+
+import (
+	"os"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// serveUnitMetrics answers with series for each unit: CPU and memory of this machine's units, and
+// on a control machine the states of all. Only the registry knows of a unit that could not be
+// started, or whose machine is dead.
+func serveUnitMetrics(s *Server, r *route.Request) error {
+	var here api.Usage
+	var err error
+	if s.Executor != nil {
+		if here, err = s.Executor.Usage(r.Context()); err != nil {
+			return err
+		}
+	}
+	if here.Hostname, err = os.Hostname(); err != nil {
+		return err
+	}
+	here.Machine = s.Machine
+	metrics := unitMetrics{here: here}
+	if c := s.control.Load(); c != nil && c.Copy.Revision() != 0 {
+		metrics.units = c.Cached().Units(nil)
+	}
+	all := prometheus.NewRegistry()
+	if err := all.Register(metrics); err != nil {
+		return err
+	}
+	promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(r.Writer, r.Request)
+	return nil
+}
+
+// unitMetrics are those of one scrape.
+type unitMetrics struct {
+	here  api.Usage
+	units []api.Unit
+}
+
+// Describe describes nothing: which metrics there are depends on the machine's role.
+func (unitMetrics) Describe(chan<- *prometheus.Desc) {}
+
+func (m unitMetrics) Collect(to chan<- prometheus.Metric) {
+	desc := func(name, help string, more ...string) *prometheus.Desc { // two machines may have one host name
+		return prometheus.NewDesc("clusterd_unit_"+name, help, append([]string{"unit", "machine", "machine_id"}, more...), nil)
+	}
+	cpu := desc("cpu_seconds_total", "CPU time of a unit on this machine since its start.")
+	memory := desc("memory_bytes", "Memory of a unit on this machine, with its page cache.")
+	for _, u := range m.here.Units {
+		labels := []string{string(u.Unit), m.here.Hostname, string(m.here.Machine)}
+		to <- prometheus.MustNewConstMetric(cpu, prometheus.CounterValue, u.CPU.Seconds(), labels...)
+		to <- prometheus.MustNewConstMetric(memory, prometheus.GaugeValue, float64(u.Memory), labels...)
+	}
+	const whole = " Each control machine reports the whole cluster."
+	state := desc("state", "1 for the state of a unit, as clusterd_units counts it, or pending."+whole, "state")
+	unhealthy := desc("unhealthy", "1 if the health check of a unit fails."+whole)
+	restarts := desc("automatic_restarts_total", "How often systemd restarted a unit since it was started."+whole)
+	for _, u := range m.units {
+		if u.Pending != nil {
+			to <- prometheus.MustNewConstMetric(state, prometheus.GaugeValue, 1, string(u.Name), "", "", "pending")
+		}
+		for _, s := range u.States {
+			labels := []string{string(u.Name), s.Hostname, string(s.Machine)}
+			to <- prometheus.MustNewConstMetric(state, prometheus.GaugeValue, 1, append(labels, status.CountedState(s))...)
+			to <- prometheus.MustNewConstMetric(restarts, prometheus.CounterValue, float64(s.Restarts), labels...)
+			if s.Health != "" {
+				to <- prometheus.MustNewConstMetric(unhealthy, prometheus.GaugeValue, map[bool]float64{true: 1}[s.Health == "unhealthy"], labels...)
+			}
+		}
+	}
+}
