@@ -26,7 +26,7 @@ func (c *cluster) awaitPast(what, unit string, ok func(on map[string]pastRow, mi
 			Units   []pastRow
 			Missing []string
 		}
-		c.read(&past, "top", "--since", "1h", unit)
+		c.read(&past, "top", "--since", "1h", "-o", "json", unit)
 		on = map[string]pastRow{}
 		for _, row := range past.Units {
 			on[row.Machine] = row
