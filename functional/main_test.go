@@ -54,7 +54,7 @@ func ready() error {
 	if err := lab.Check(); err != nil {
 		return err
 	}
-	for _, program := range []string{"clusterctl", "clusterctl-compose", "clusterd", "clusterd-ingress", "clusterd-tunnel", "nsrun", "nsrun-device", "nsrun-full", "nsrun-image", "nsrun-network", "nsrun-output"} {
+	for _, program := range []string{"clusterctl", "clusterctl-compose", "clusterd", "clusterd-ingress", "clusterd-notify", "clusterd-tunnel", "nsrun", "nsrun-device", "nsrun-full", "nsrun-image", "nsrun-network", "nsrun-output"} {
 		if _, err := os.Stat(filepath.Join(bin, program)); err != nil {
 			return fmt.Errorf("%w; build the programs first: make build", err)
 		}

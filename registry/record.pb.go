@@ -2909,12 +2909,13 @@ type Leader struct {
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Machine       string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
 	Incarnation   string                 `protobuf:"bytes,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	Rollouts      bool                   `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"` // it ends units' rollouts; an older one lets them be
-	Reboots       bool                   `protobuf:"varint,5,opt,name=reboots,proto3" json:"reboots,omitempty"`   // it carries out machines' reboots; an older one lets them be
-	Choices       bool                   `protobuf:"varint,6,opt,name=choices,proto3" json:"choices,omitempty"`   // it heeds which machines were promoted or demoted; an older one doesn't
-	Releases      bool                   `protobuf:"varint,7,opt,name=releases,proto3" json:"releases,omitempty"` // it carries out releases of sets; an older one ignores them
-	Overlays      bool                   `protobuf:"varint,8,opt,name=overlays,proto3" json:"overlays,omitempty"` // it gives addresses to overlay networks; an older one doesn't
-	Ingress       bool                   `protobuf:"varint,9,opt,name=ingress,proto3" json:"ingress,omitempty"`   // it knows the ingress, floating addresses and UpdateOrder=; an older one doesn't
+	Rollouts      bool                   `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"`  // it ends units' rollouts; an older one lets them be
+	Reboots       bool                   `protobuf:"varint,5,opt,name=reboots,proto3" json:"reboots,omitempty"`    // it carries out machines' reboots; an older one lets them be
+	Choices       bool                   `protobuf:"varint,6,opt,name=choices,proto3" json:"choices,omitempty"`    // it heeds which machines were promoted or demoted; an older one doesn't
+	Releases      bool                   `protobuf:"varint,7,opt,name=releases,proto3" json:"releases,omitempty"`  // it carries out releases of sets; an older one ignores them
+	Overlays      bool                   `protobuf:"varint,8,opt,name=overlays,proto3" json:"overlays,omitempty"`  // it gives addresses to overlay networks; an older one doesn't
+	Ingress       bool                   `protobuf:"varint,9,opt,name=ingress,proto3" json:"ingress,omitempty"`    // it knows the ingress, floating addresses and UpdateOrder=; an older one doesn't
+	Notifies      bool                   `protobuf:"varint,10,opt,name=notifies,proto3" json:"notifies,omitempty"` // it sends notifications; an older one doesn't
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3008,6 +3009,13 @@ func (x *Leader) GetOverlays() bool {
 func (x *Leader) GetIngress() bool {
 	if x != nil {
 		return x.Ingress
+	}
+	return false
+}
+
+func (x *Leader) GetNotifies() bool {
+	if x != nil {
+		return x.Notifies
 	}
 	return false
 }
@@ -3771,7 +3779,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
 	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
-	"\x06others\x18\x04 \x01(\rR\x06others\"\x80\x02\n" +
+	"\x06others\x18\x04 \x01(\rR\x06others\"\x9c\x02\n" +
 	"\x06Leader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12 \n" +
@@ -3781,7 +3789,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\achoices\x18\x06 \x01(\bR\achoices\x12\x1a\n" +
 	"\breleases\x18\a \x01(\bR\breleases\x12\x1a\n" +
 	"\boverlays\x18\b \x01(\bR\boverlays\x12\x18\n" +
-	"\aingress\x18\t \x01(\bR\aingress\"w\n" +
+	"\aingress\x18\t \x01(\bR\aingress\x12\x1a\n" +
+	"\bnotifies\x18\n" +
+	" \x01(\bR\bnotifies\"w\n" +
 	"\x05Token\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x10\n" +

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/labcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/networkcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/notifycmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/remote"
 	"github.com/clusterd/clusterd/cmd/clusterctl/secretcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/setcmd"
@@ -101,6 +102,7 @@ func commands() []command {
 		{"network", "cluster", networkcmd.NewNetwork, 0},
 		{"routes", "cluster", ingresscmd.NewRoutes, 0},
 		{"ingress", "cluster", ingresscmd.NewIngress, 0},
+		{"notify", "cluster", notifycmd.NewNotify, 0},
 		{"snapshot", "cluster", backupcmd.NewSnapshot, cli.PrintsData | cli.CleansUp},
 		{"backup", "cluster", backupcmd.NewBackup, cli.PrintsData | cli.CleansUp},
 		{"token", "cluster", accesscmd.NewToken, 0},

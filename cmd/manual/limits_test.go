@@ -50,6 +50,12 @@ var limitSources = map[string][]string{
 	"machines asked for the past of units":     {"registry/server/usages.machinesAskedMax"},
 	"samples in one answer":                    {"registry/server/usages.samplesMax"},
 
+	"receivers of notifications":         {"registry/receiver.CountMax"},
+	"a receiver's name":                  {"registry/receiver.NameMax"},
+	"a receiver's URL":                   {"registry/receiver.URLBytesMax"},
+	"the text of a notification":         {"engine/notify.textBytesMax"},
+	"problems remembered for a receiver": {"engine/notify.noticesMax"},
+
 	"a compose file":        {"cmd/clusterctl-compose/model.fileMax"},
 	"a project's name":      {"unit/scope.NameMax"},
 	"replicas of a service": {"cmd/clusterctl-compose/convert.replicasMax"},

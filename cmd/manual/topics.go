@@ -23,6 +23,9 @@ var topics = []string{
 	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "timers", "fencing",
 	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "browser", "monitoring",
 	"command-line", "access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
+
+	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring", "notifications",
+	"command-line", "access", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
 
@@ -73,6 +76,8 @@ func TopicFor(word string) string {
 		return "troubleshooting"
 	case "prometheus", "metrics":
 		return "monitoring"
+	case "notify", "alerts", "ntfy", "slack", "discord":
+		return "notifications"
 	case "openapi", "compatibility":
 		return "api"
 	case "certificate", "tls", "pki":

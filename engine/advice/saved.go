@@ -56,7 +56,7 @@ func unchanging(*http.Request) ([]any, error) {
 }
 
 func absent(*http.Request) ([]any, error) {
-	return nil, api.NoAnswer("this is a saved cluster, whose machines can't be asked; leave out --snapshot")
+	return nil, api.NoAnswer("%s", api.NotInSnapshot)
 }
 
 func (p *savedCluster) calls() http.Handler {

@@ -54,6 +54,7 @@ type VolumeLag struct {
 type CopyProblem struct {
 	Volume string      `json:"volume"`
 	Units  []unit.Name `json:"units"`
+	Kind   string      `json:"kind,omitempty"` // stays the same while the problem lasts, and differs from the volume's others
 	What   string      `json:"what"`
 	Next   string      `json:"next"`
 	Bad    bool        `json:"bad,omitempty"` // its units can't run

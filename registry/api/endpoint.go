@@ -36,6 +36,8 @@ const (
 	// NoSuchPath is the end of a server's error message for an unknown path. For our
 	// own clients it means that the server is older.
 	NoSuchPath = ": the API has no such path"
+	// NotInSnapshot is the error message for a call that a saved cluster can't answer.
+	NotInSnapshot = "this is a saved cluster, whose machines can't be asked; leave out --snapshot"
 	// HeaderElse says that the client can ask another control machine. A control machine
 	// that gets no answer from the registry then leaves the call to the other one, and says
 	// so with the same header.

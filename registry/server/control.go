@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/receiver/delivery"
 	"github.com/clusterd/clusterd/registry/server/certificates"
 	"github.com/clusterd/clusterd/registry/server/names"
 	"github.com/clusterd/clusterd/registry/server/networks"
@@ -25,7 +26,9 @@ import (
 // Control is what the API of a control machine works with. Its fields are set
 // before Server.SetControl and not changed afterwards.
 type Control struct {
-	Store registry.Store
+	// Deliver checks the URLs of receivers, and sends test messages.
+	Deliver delivery.Func
+	Store   registry.Store
 	// Copy mirrors everything, see CopyRanges. The code that creates it runs it, after SetControl.
 	Copy *registry.Copy
 	// Authority and PeerAuthority issue certificates; GossipKey goes to machines

@@ -79,7 +79,7 @@ func newRig(t testing.TB) *rig {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &rig{t: t, ctx: ctx, store: mem.New(mem.Options{}), authority: authority, clock: &clockAt{}, log: &safeText{}}
 	r.copy = registry.NewCopy(r.store, CopyRanges(), slog.New(slog.DiscardHandler))
-	r.control = &Control{Store: r.store, Copy: r.copy, Authority: authority, PeerAuthority: peers, GossipKey: make([]byte, 32), wait: 5 * freshAgain}
+	r.control = &Control{Store: r.store, Copy: r.copy, Authority: authority, PeerAuthority: peers, GossipKey: make([]byte, 32), wait: 5 * freshAgain, Deliver: echoURL}
 	var running sync.WaitGroup
 	t.Cleanup(func() { cancel(); running.Wait() })
 

@@ -35,7 +35,8 @@ func TestReadsWhatItWrote(t *testing.T) {
 	want := example()
 	secret := want
 	want.Records = slices.Insert(want.Records, 1, registry.Record{Key: registry.SecretKey("db"), Value: []byte("revision 1")})
-	secret.Records = slices.Insert(slices.Clone(want.Records), 2, registry.Record{Key: registry.SealedKey("db", 1), Value: []byte("secret")},
+	secret.Records = slices.Insert(slices.Clone(want.Records), 2, registry.Record{Key: registry.ReceiverKey("phone"), Value: []byte("secret")},
+		registry.Record{Key: registry.SealedKey("db", 1), Value: []byte("secret")},
 		registry.Record{Key: registry.TokensPrefix + "x", Value: []byte("secret")})
 	got, err := Read(bytes.NewReader(written(t, secret)))
 	if err != nil || fmt.Sprint(got) != fmt.Sprint(want) {

@@ -107,7 +107,7 @@ func (p *Snapshot) unknownCopies() (found []api.CopyProblem) {
 			continue
 		}
 		if d := registry.Lookup[registry.Dataset](p.View, registry.DatasetKey(name)); !d.InElection() && !slices.Contains(d.Machines(), string(m)) {
-			found = append(found, api.CopyProblem{Volume: name, Units: []unit.Name{},
+			found = append(found, api.CopyProblem{Volume: name, Units: []unit.Name{}, Kind: "unknown copy " + string(m),
 				What: "has a copy on " + p.Called(m) + " that the registry doesn't know, as after a restore",
 				Next: "start or adopt its unit with Copies=; if that runs with other data, this copy is in /var/lib/nsrun/pool/" + name + " there"})
 		}
@@ -116,35 +116,35 @@ func (p *Snapshot) unknownCopies() (found []api.CopyProblem) {
 }
 
 func (p *Snapshot) problemsOf(d Dataset) (found []api.CopyProblem) {
-	add := func(bad bool, what, next string) {
-		found = append(found, api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), What: what, Next: next, Bad: bad})
+	add := func(kind string, bad bool, what, next string) {
+		found = append(found, api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: kind, What: what, Next: next, Bad: bad})
 	}
 	const list = "clusterctl volume list"
 	r, holder := p.replication(d), p.Called(registry.MachineID(d.Holder))
 	switch {
 	case d.InElection():
-		add(true, "has no holder: "+r.Waits, list)
+		add("holder", true, "has no holder: "+r.Waits, list)
 	case d.Waits != "" && d.Removed:
-		add(false, "is not gone yet: "+d.Waits, "bring that machine back, or remove it: clusterctl machine remove")
+		add("removal", false, "is not gone yet: "+d.Waits, "bring that machine back, or remove it: clusterctl machine remove")
 	case d.Waits != "":
-		add(false, "lacks a standby: "+d.Waits, "add a machine that has btrfs-progs and fits its units, or lower Copies=")
+		add("standbys", false, "lacks a standby: "+d.Waits, "add a machine that has btrfs-progs and fits its units, or lower Copies=")
 	}
 	if problem := p.CopyReport(d, d.Holder).GetProblem(); problem != "" {
-		add(false, "on "+holder+": "+problem, "journalctl -u clusterd-copies on "+holder)
+		add("service", false, "on "+holder+": "+problem, "journalctl -u clusterd-copies on "+holder)
 	}
 	for _, s := range r.Standbys {
 		switch on := p.Called(s.Machine); {
 		case d.InElection() || d.Removed:
 		case s.Problem != "":
-			add(false, fmt.Sprintf("is not replicated to %s: %s", on, s.Problem), list)
+			add("standby "+string(s.Machine), false, fmt.Sprintf("is not replicated to %s: %s", on, s.Problem), list)
 		case !s.InSync:
-			add(false, "has no current copy on "+on+": it is catching up, or can't keep up with the writes", list)
+			add("standby "+string(s.Machine), false, "has no current copy on "+on+": it is catching up, or can't keep up with the writes", list)
 		}
 	}
 	for _, id := range d.Machines() {
 		for _, path := range p.CopyReport(d, id).GetKept() {
 			on := p.Called(registry.MachineID(id))
-			add(false, "has writes on "+on+" that its present holder never got, in "+path, "take what you need, and then on "+on+": btrfs subvolume delete "+path)
+			add("kept "+id+" "+path, false, "has writes on "+on+" that its present holder never got, in "+path, "take what you need, and then on "+on+": btrfs subvolume delete "+path)
 		}
 	}
 	return found

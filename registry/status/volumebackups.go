@@ -60,5 +60,5 @@ func (p *Snapshot) backupProblems(d Dataset) []api.CopyProblem {
 	if b.Problem == "" {
 		return nil
 	}
-	return []api.CopyProblem{{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), What: b.Problem, Next: "clusterctl volume backup " + d.Volumes[0]}}
+	return []api.CopyProblem{{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: "backup", What: b.Problem, Next: "clusterctl volume backup " + d.Volumes[0]}}
 }

@@ -130,7 +130,7 @@ problems on standard error, and exit with 1.`,
 		if err != nil {
 			return fmt.Errorf("%s: %w", cmd.Name(), err)
 		}
-		all := slices.Concat(attention.List(machines.Machines, units.Units, time.Now()), attention.OfNetworks(cmd.Context(), client), attention.OfImages(cmd.Context(), client), attention.OfRoutes(cmd.Context(), client))
+		all := attention.Complete(cmd.Context(), client, attention.List(machines.Machines, units.Units, time.Now()), 0)
 		word, exit := "running", 0
 		if len(all) > 0 {
 			word, exit = "degraded", api.ExitFailed

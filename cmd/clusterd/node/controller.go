@@ -142,7 +142,7 @@ func (c *controller) serveState(copied *registry.Copy) error {
 	}
 	return c.server.SetControl(&server.Control{
 		Store: c.store, Copy: copied, Authority: authority, PeerAuthority: peerAuthority, GossipKey: key,
-		KeyPrefix: c.id.KeyPrefix, MachinesRead: c.MachinesRead,
+		KeyPrefix: c.id.KeyPrefix, MachinesRead: c.MachinesRead, Deliver: deliverer(),
 		Explain: func(ctx context.Context, name unit.Name, src []byte, systemd int) (api.Explanation, error) {
 			return advice.Explain(ctx, c.engine.Load(), name, src, systemd)
 		},
@@ -248,9 +248,14 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 		},
 		Metrics: c.metrics, OverlayRange: c.OverlayRange,
 		WhileLeading: func(ctx context.Context, guard registry.Guard) {
-			var images sync.WaitGroup
-			defer images.Wait()
-			if images.Go(func() { keepers.Run(ctx, copied, store, guard, c.log) }); c.member == nil {
+			var side sync.WaitGroup
+			defer side.Wait()
+			side.Go(func() {
+				if err := c.notify(ctx, copied, guard); err != nil {
+					c.log.Error("notifications are not sent", "error", err)
+				}
+			})
+			if side.Go(func() { keepers.Run(ctx, copied, store, guard, c.log) }); c.member == nil {
 				return
 			}
 			m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log}

@@ -8,17 +8,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Complete adds the problems of routes, networks, images and data to those of [List]. A list that
+// Complete adds the problems of routes, networks, images, data, releases and receivers to those of [List]. A list that
 // is stale is a problem, too.
 func Complete(ctx context.Context, client *api.Client, all []Problem, stale time.Duration) []Problem {
-	for _, t := range slices.Concat(OfRoutes(ctx, client), OfNetworks(ctx, client), OfImages(ctx, client), new(DataLookup).List(ctx, client, "")) {
+	for _, t := range slices.Concat(OfRoutes(ctx, client), OfNetworks(ctx, client), OfImages(ctx, client), new(DataLookup).List(ctx, client, ""),
+		OfReleases(ctx, client, all), OfReceivers(ctx, client)) {
 		if t.Bad { // lost data comes first
 			all = slices.Insert(all, 0, t)
 		} else {
@@ -30,6 +33,39 @@ func Complete(ctx context.Context, client *api.Client, all []Problem, stale time
 			Next: "clusterctl doctor shows what is wrong with the control machines; if most are permanently lost: clusterd recover --help"})
 	}
 	return all
+}
+
+// Find returns all that clusterctl status finds. It is an error if the registry doesn't answer.
+func Find(ctx context.Context, client *api.Client) ([]Problem, error) {
+	machines, err := client.MachinesUncounted(ctx)
+	if err != nil {
+		return nil, err
+	}
+	units, err := client.Units(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if machines.Stale > 0 || units.Stale > 0 {
+		return nil, registry.ErrNoAnswer
+	}
+	return Complete(ctx, client, List(machines.Machines, units.Units, time.Now()), 0), nil
+}
+
+// hidesProblems reports whether a call has failed that could have listed problems. An older clusterd
+// and a saved cluster have none of the kinds that they lack a call for.
+func hidesProblems(err error) bool {
+	return err != nil && api.IDOf(err) != api.OlderClusterd && !strings.Contains(err.Error(), api.NotInSnapshot)
+}
+
+func unknown(about string, err error, next string) Problem {
+	return Problem{About: about, What: "their problems are not known: " + err.Error(), Next: next, Subject: "unknown " + about, Unknown: true}
+}
+
+// stem is a sentence without what may change while its problem lasts: the cause after a colon, and
+// words that begin with a digit.
+func stem(sentence string) string {
+	head, _, _ := strings.Cut(sentence, ": ")
+	return strings.Join(slices.DeleteFunc(strings.Fields(head), func(word string) bool { return '0' <= word[0] && word[0] <= '9' }), " ")
 }
 
 // DataLookup asks the cluster for its problems with data. It asks for those of one unit first,
@@ -48,8 +84,8 @@ func (d *DataLookup) List(ctx context.Context, client *api.Client, of unit.Name)
 	case 2:
 		d.list, err = client.DataProblems(ctx, "")
 	}
-	if err != nil && api.IDOf(err) != api.OlderClusterd { // which knows of none
-		all = append(all, Problem{About: "volumes", What: "their problems are not known: " + err.Error(), Next: "clusterctl volume problems"})
+	if hidesProblems(err) {
+		all = append(all, unknown("volumes", err, "clusterctl volume problems"))
 	}
 	for _, problem := range d.list.Problems {
 		if of == "" || slices.Contains(problem.Units, of) {
@@ -67,12 +103,12 @@ func (d *DataLookup) List(ctx context.Context, client *api.Client, of unit.Name)
 // OfNetworks asks the cluster for the problems of its overlay networks.
 func OfNetworks(ctx context.Context, client *api.Client) (all []Problem) {
 	list, err := overlay.ProblemsCall.Do(ctx, client, api.None{})
-	if err != nil && api.IDOf(err) != api.OlderClusterd { // which has none
-		return []Problem{{About: "networks", What: "their problems are not known: " + err.Error(), Next: "clusterctl network list"}}
+	if hidesProblems(err) {
+		return []Problem{unknown("networks", err, "clusterctl network list")}
 	}
 	for _, p := range list.Problems {
 		next := cmp.Or(strings.Map(phrase.Printable, p.Fix), "clusterctl network list "+phrase.ShellWord(string(p.Network)))
-		all = append(all, Problem{About: string(p.Network), What: p.Text, Next: next, Bad: p.Unusable})
+		all = append(all, Problem{About: string(p.Network), What: p.Text, Next: next, Bad: p.Unusable, Subject: "network " + string(p.Network) + " " + stem(p.Text)})
 	}
 	return all
 }
@@ -80,11 +116,11 @@ func OfNetworks(ctx context.Context, client *api.Client) (all []Problem) {
 // OfImages asks the cluster for the pushed images that lack copies.
 func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
 	list, err := api.ScarceImagesCall.Do(ctx, client, api.None{})
-	if err != nil && api.IDOf(err) != api.OlderClusterd { // which has none
-		return []Problem{{About: "images", What: "their problems are not known: " + err.Error(), Next: "clusterctl image list"}}
+	if hidesProblems(err) {
+		return []Problem{unknown("images", err, "clusterctl image list")}
 	}
 	for _, i := range list.Images {
-		t := Problem{About: "image " + i.Name, What: fmt.Sprintf("has %d of %d copies within reach", i.Reachable(), i.Copies), Next: "clusterctl image list"}
+		t := Problem{About: "image " + i.Name, What: fmt.Sprintf("has %d of %d copies within reach", i.Reachable(), i.Copies), Next: "clusterctl image list", Subject: "image " + i.Name}
 		if t.Bad = i.Reachable() == 0; t.Bad {
 			t.Next = "bring a keeper back, or push the image again"
 		}
@@ -96,11 +132,55 @@ func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
 // OfRoutes asks the cluster for the problems of its routes and their certificates.
 func OfRoutes(ctx context.Context, client *api.Client) (all []Problem) {
 	list, err := ingress.ProblemsCall.Do(ctx, client, api.None{})
-	if err != nil && api.IDOf(err) != api.OlderClusterd { // which has none
-		return []Problem{{About: "routes", What: "their problems are not known: " + err.Error(), Next: "clusterctl routes"}}
+	if hidesProblems(err) {
+		return []Problem{unknown("routes", err, "clusterctl routes")}
 	}
 	for _, p := range list.Problems {
-		all = append(all, Problem{About: p.About, What: p.Text, Next: cmp.Or(strings.Map(phrase.Printable, p.Fix), "clusterctl routes"), Bad: p.Unusable})
+		all = append(all, Problem{About: p.About, What: p.Text, Next: cmp.Or(strings.Map(phrase.Printable, p.Fix), "clusterctl routes"), Bad: p.Unusable,
+			Subject: "route " + p.About + " " + stem(p.Text)})
+	}
+	return all
+}
+
+// OfReleases asks the cluster for the sets whose latest release was rolled back. It leaves out
+// those whose failed unit has one of the known problems.
+func OfReleases(ctx context.Context, client *api.Client, known []Problem) (all []Problem) {
+	list, err := api.SetsCall.Do(ctx, client, api.None{})
+	if hidesProblems(err) {
+		return []Problem{unknown("sets", err, "clusterctl list-sets")}
+	}
+	for _, set := range list.Sets {
+		r := set.Latest()
+		if r.State != api.ReleaseRolledBack || r.Failure == nil || set.Units == 0 {
+			continue
+		}
+		cause := r.Failure.Cause
+		if failed := r.Failure.Unit; failed != "" {
+			if slices.ContainsFunc(known, func(p Problem) bool { return p.Unit == failed }) {
+				continue
+			}
+			cause = strings.TrimSuffix(string(failed), ".service") + ": " + cause
+		}
+		all = append(all, Problem{About: "set " + set.Name, What: fmt.Sprintf("release %d was rolled back: %s", r.Number, cause),
+			Next: "apply it again with a fix; see clusterctl history --set " + phrase.ShellWord(set.Name), Subject: "set " + set.Name, Kind: r.ID})
+	}
+	return all
+}
+
+// ReceiverSubject is the Subject of the problem that a receiver gets no notifications.
+func ReceiverSubject(name string) string { return "receiver " + name }
+
+// OfReceivers asks the cluster for the receivers that get no notifications.
+func OfReceivers(ctx context.Context, client *api.Client) (all []Problem) {
+	list, err := receiver.ListCall.Do(ctx, client, api.None{})
+	if hidesProblems(err) {
+		return []Problem{unknown("receivers", err, "clusterctl notify list")}
+	}
+	for _, r := range list.Receivers {
+		if cause, fix, _ := strings.Cut(r.Failure, "; "); cause != "" {
+			all = append(all, Problem{About: "receiver " + r.Name, What: "gets no notifications: " + cause,
+				Next: cmp.Or(fix, "clusterctl notify test "+r.Name), Subject: ReceiverSubject(r.Name)})
+		}
 	}
 	return all
 }

@@ -21,12 +21,18 @@ type Problem struct {
 	// Unit or Machine is set if About is one.
 	Unit    unit.Name          `json:"unit,omitempty"`
 	Machine registry.MachineID `json:"machine,omitempty"`
+	// Subject is the same from the problem's beginning to its end, whatever its text says, and no
+	// other problem has it. Kind tells apart the states that it can go through meanwhile.
+	Subject string `json:"-"`
+	Kind    string `json:"-"`
+	// Unknown says that it stands for problems that could not be listed.
+	Unknown bool `json:"-"`
 }
 
 // OfUnit says what is wrong with a unit; false when nothing is.
 func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	name := strings.TrimSuffix(string(u.Name), ".service")
-	t := Problem{About: name, Unit: u.Name, Next: "clusterctl journal " + name}
+	t := Problem{About: name, Unit: u.Name, Next: "clusterctl journal " + name, Subject: "unit " + string(u.Name)}
 	var failed, unwell, looping []string
 	restarts := uint32(0)
 	for _, s := range u.States {
@@ -53,8 +59,10 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	switch {
 	case u.Broken != "":
 		t.What, t.Next, t.Bad = "its record can't be read: "+u.Broken, "clusterctl cat "+name, true
+		t.Kind = "broken"
 	case u.Pending != nil:
 		t.What, t.Next, t.Bad = "pending: "+u.Pending.Text, "clusterctl explain "+name, len(u.States) == 0
+		t.Kind = "pending"
 	case len(failed) > 0:
 		say("failed", failed)
 		t.Bad = true
@@ -68,6 +76,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		t.What += fmt.Sprintf(" (%d times so far)", restarts)
 	case u.Rollout != nil && u.Rollout.Failed != "":
 		t.What, t.Next = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
+		t.Kind = fmt.Sprint("rolled back ", u.Rollout.Number)
 	default:
 		return Problem{}, false
 	}
@@ -81,7 +90,7 @@ func OfOldSecrets(u api.Unit) (Problem, bool) {
 		return Problem{}, false
 	}
 	t := Problem{About: strings.TrimSuffix(string(u.Name), ".service"), Unit: u.Name, What: "has an old revision of the secret " + u.OldSecrets[0],
-		Next: "set the current value again: clusterctl secret set " + u.OldSecrets[0]}
+		Next: "set the current value again: clusterctl secret set " + u.OldSecrets[0], Subject: "secrets of " + string(u.Name)}
 	if len(u.OldSecrets) > 1 {
 		t.What = "has old revisions of the secrets " + phrase.SomeOf(u.OldSecrets)
 	}
@@ -111,10 +120,13 @@ func endedWith(s api.UnitState) string {
 	return s.Result
 }
 
+// diskNearlyFull is the percentage from which a disk is worth a second notification.
+const diskNearlyFull = 95
+
 // OfMachine says what is wrong with a machine; false when nothing is.
 func OfMachine(m api.Machine) (Problem, bool) {
 	name := cmp.Or(m.Hostname, m.ID.Short())
-	t := Problem{About: name, Machine: m.ID, What: m.State, Next: "clusterctl events " + name}
+	t := Problem{About: name, Machine: m.ID, What: m.State, Next: "clusterctl events " + name, Subject: "machine " + string(m.ID), Kind: m.State}
 	if m.Why != "" {
 		t.What += ": " + m.Why
 	}
@@ -124,12 +136,16 @@ func OfMachine(m api.Machine) (Problem, bool) {
 	case m.State == api.StateAway:
 		t.Next = "start clusterd there, or move its units away: clusterctl machine drain " + name
 	case m.MemberFault != "":
-		t.What, t.Bad = FaultNote(m), true
+		t.What, t.Bad, t.Kind = FaultNote(m), true, "etcd"
 		t.Next = "see clusterctl help registry; if it doesn't recover, let another machine take over: clusterctl machine demote " + name
 	case m.Member && m.Choice == api.Unwilling:
 		t.What, t.Next = "it has Control=no, and is still a control machine", "add a machine that can take its place: clusterctl token create"
+		t.Kind = "unwilling"
 	case m.DiskPercent != 0:
 		t.What, t.Next = FaultNote(m), "free disk space there; "+phrase.FreeImages
+		if t.Kind = "disk"; m.DiskPercent >= diskNearlyFull {
+			t.Kind = "disk nearly full"
+		}
 	case m.State == api.StateAlive && m.Why == "" && !m.Damaged:
 		return Problem{}, false
 	}
@@ -176,7 +192,7 @@ func FaultNote(m api.Machine) string {
 
 // OfCopies puts a problem with a replicated volume in words.
 func OfCopies(p api.CopyProblem) Problem {
-	return Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad}
+	return Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad, Subject: "copies " + p.Volume + " " + p.Kind}
 }
 
 // OfData puts a problem with data in words.
@@ -193,10 +209,10 @@ func OfData(p api.DataProblem) Problem {
 		from = cmp.Or(p.From.Hostname, p.From.Machine.Short())
 	}
 	acknowledge := "clusterctl volume acknowledge " + phrase.ShellWord(p.Volume)
-	t := Problem{About: phrase.SomeOf(units), Bad: true}
+	t := Problem{About: phrase.SomeOf(units), Bad: true, Subject: fmt.Sprint("data ", p.Kind, " ", p.Volume, " ", from)}
 	switch {
 	case p.Kind == api.DataDuplicate:
-		return Problem{About: "volume " + p.Volume,
+		return Problem{About: "volume " + p.Volume, Subject: t.Subject,
 			What: fmt.Sprintf("exists on %d machines (%s), each with its own data; it is named by %s", len(on), phrase.SomeOf(on), phrase.SomeOf(units)),
 			Next: "compare them in clusterctl volume list, and remove all but one with clusterctl volume rm; or keep all: " + acknowledge}
 	case p.Kind == api.DataLeftBehind:

@@ -1,0 +1,2 @@
+// Package notifycmd has clusterctl notify, which manages the receivers of notifications.
+package notifycmd

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/release"
+	"github.com/clusterd/clusterd/registry/receiver/delivery"
+)
+
+const help = `Usage: clusterd-notify [version]
+
+clusterd-notify delivers one notification, which it reads from standard input.
+clusterd runs it; see clusterctl help notifications.
+`
+
+const nobody = 65534
+
+func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
+
+func run(args []string, stdout, stderr io.Writer) int {
+	switch {
+	case len(args) == 1 && args[0] == "version":
+		fmt.Fprintln(stdout, delivery.ProgramName, release.Version())
+		return 0
+	case len(args) == 1 && (args[0] == "-h" || args[0] == "--help"):
+		fmt.Fprint(stdout, help)
+		return 0
+	case len(args) != 0:
+		fmt.Fprint(stderr, help)
+		return 2
+	}
+	time.AfterFunc(2*delivery.TimeMax, func() { os.Exit(1) }) // in case clusterd has died, and can't end it
+	var request delivery.Request
+	var result delivery.Result
+	if err := dropRoot(); err != nil {
+		result.Failure = delivery.ProgramName + " can't give up root: " + err.Error()
+	} else if json.NewDecoder(os.Stdin).Decode(&request) != nil {
+		fmt.Fprint(stderr, help)
+		return 2
+	} else {
+		result = deliver(request, &http.Transport{Proxy: http.ProxyFromEnvironment})
+	}
+	if json.NewEncoder(stdout).Encode(result) != nil {
+		return 1
+	}
+	return 0
+}
+
+func dropRoot() error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	return errors.Join(syscall.Setgroups(nil), syscall.Setgid(nobody), syscall.Setuid(nobody))
+}

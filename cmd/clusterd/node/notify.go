@@ -1,0 +1,43 @@
+package node
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+
+	"github.com/clusterd/clusterd/engine/notify"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/receiver"
+	"github.com/clusterd/clusterd/registry/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/status/attention"
+)
+
+// deliverer runs the clusterd-notify that is beside this program.
+func deliverer() delivery.Func {
+	self, _ := os.Executable() // without it, each delivery says that the program is missing
+	return delivery.Program(filepath.Join("/", filepath.Dir(self), delivery.ProgramName))
+}
+
+// notify sends notifications while this machine leads. It asks its own API, as clusterctl status does.
+func (c *controller) notify(ctx context.Context, copied *registry.Copy, leader registry.Guard) error {
+	authority, err := c.id.PKI.Authority()
+	if err != nil {
+		return err
+	}
+	socket, err := filepath.Abs(c.Socket())
+	if err != nil {
+		return err
+	}
+	client, err := api.Dial("unix://"+socket, nil)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	notify.Run(ctx, notify.Config{
+		Cluster: c.id.Cluster, Copy: copied, Store: c.store, Leader: leader, Log: c.log,
+		Find: func(ctx context.Context) ([]attention.Problem, error) { return attention.Find(ctx, client) },
+		Send: receiver.Sender{Authority: authority, Deliver: deliverer()}.Send,
+	})
+	return nil
+}

@@ -1,0 +1,141 @@
+package functional
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// inbox is a server in the lab's network that stands for all receivers, one for each path.
+type inbox struct {
+	url string
+
+	mu   sync.Mutex
+	got  map[string][]string
+	down string // this receiver answers with an error
+}
+
+const inboxToken = "hunter2-token"
+
+func (c *cluster) newInbox() *inbox {
+	listener, err := c.lab.Listen()
+	if err != nil {
+		c.Fatal(err)
+	}
+	in := &inbox{url: "http://" + listener.Addr().String() + "/" + inboxToken + "/", got: map[string][]string{}}
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var m struct{ Title, Text string }
+		_ = json.NewDecoder(r.Body).Decode(&m) // a ping has no body
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		if name := filepath.Base(r.URL.Path); name == in.down {
+			http.Error(w, "no "+r.URL.Path, http.StatusServiceUnavailable)
+		} else {
+			in.got[name] = append(in.got[name], m.Title+"\n"+m.Text)
+		}
+	})}
+	go server.Serve(listener)
+	c.Cleanup(func() { server.Close() })
+	return in
+}
+
+func (in *inbox) setDown(name string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.down = name
+}
+
+// with waits for a message that has a text, and returns all of these.
+func (in *inbox) with(c *cluster, name, text string) (found []string) {
+	c.Helper()
+	c.eventually(name+" is told: "+text, 3*time.Minute, func() (string, bool) {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		for _, m := range in.got[name] {
+			if strings.Contains(m, text) {
+				found = append(found, m)
+			}
+		}
+		return strings.Join(in.got[name], "\n---\n"), len(found) > 0
+	})
+	return found
+}
+
+// TestNotifications has a release rolled back, and then kills the leader, which has 20 units, while
+// one of two receivers is down.
+func TestNotifications(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "notify"})
+	var leader string
+	c.eventually("three members and a leader", time.Minute, func() (string, bool) {
+		voters, leads, err := c.members("m1")
+		leader = leads
+		return fmt.Sprint(voters, leader, err), len(voters) == 3 && leader != ""
+	})
+	stays := map[bool]string{true: "m2", false: "m1"}[leader == "m1"]
+	c, in, dir := c.with("", stays), c.newInbox(), filepath.Join(t.TempDir(), "shop")
+	c.ctl("notify", "add", "phone", in.url+"phone")
+	c.ctl("notify", "add", "--heartbeat", "monitor", in.url+"monitor")
+	in.with(c, "monitor", "")
+	if code, out := c.shell(t.TempDir(), "echo "+in.url+"team | clusterctl notify add team - && clusterctl notify test"); code != 0 {
+		t.Fatalf("add and test a receiver: %s", out)
+	}
+	in.with(c, "team", "test message")
+
+	write := func(name, text string) {
+		if err := os.MkdirAll(dir, 0o755); err != nil || os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644) != nil {
+			t.Fatalf("write %s: %v", name, err)
+		}
+	}
+	write("web.service", brief("[X-Cluster]\nMachineID="+stays+"\n"))
+	c.ctl("apply", "--yes", dir)
+	write("new.service", "[Service]\nExecStart=/bin/false\n")
+	c.refused(9, nil, "apply", "--yes", dir)
+	c.ctl("start", c.file("pinned@.service", brief("[X-Cluster]\nMachineID="+leader+"\n")), "pinned@{1..20}")
+	in.with(c, "phone", "set shop release 2 was rolled back: new")
+	c.eventually("both messages are recorded", soon, func() (string, bool) {
+		out := c.ctl("notify", "list", "--output=json")
+		return out, strings.Count(out, `"sent"`) == 2
+	})
+
+	in.setDown("team")
+	c.cutPower(leader)
+	death := in.with(c, "phone", leader+" dead")
+	if !strings.Contains(death[0], leader+" and 20 more need attention") {
+		t.Errorf("the death and its 20 units are not one message:\n%s", death[0])
+	}
+	c.eventually("status shows the receiver's trouble", soon, func() (string, bool) {
+		out := c.try("is-system-running").stderr
+		return out, strings.Contains(out, "receiver team gets no notifications: HTTP status 503")
+	})
+	shown := c.ctl("notify", "list") + c.try("notify", "test", "team").String() + c.journal(stays, "clusterd")
+	if strings.Contains(shown, inboxToken) || !strings.Contains(shown, "failing since") {
+		t.Errorf("want the trouble, and no URL:\n%s", shown)
+	}
+	in.setDown("")
+	in.with(c, "team", leader+" dead")
+
+	if err := c.lab.Start(t.Context(), leader); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(filepath.Join(dir, "new.service")); err != nil {
+		t.Fatal(err)
+	}
+	t.Log(c.ctl("apply", "--yes", dir))
+	for _, name := range []string{"phone", "team"} {
+		t.Log(in.with(c, name, "Open problems in cluster")[1], in.with(c, name, ": 0"))
+		for _, once := range []string{"set shop needs attention", "clusterd: " + leader + " and", "Over: " + leader + " dead"} {
+			if got := in.with(c, name, once); len(got) != 1 {
+				t.Errorf("%s was told %d times: %q", name, len(got), got)
+			}
+		}
+	}
+}

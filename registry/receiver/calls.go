@@ -1,0 +1,65 @@
+package receiver
+
+import (
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// Limits of receivers.
+const (
+	CountMax    = 20
+	NameMax     = 63
+	URLBytesMax = 4 << 10
+)
+
+// The calls about receivers. No answer contains a URL.
+var (
+	ListCall = api.Call[api.None, List]{Method: "GET", Path: "/receivers", Allow: api.ForViewers | api.ForDeployers,
+		Summary: "The receivers of notifications, without their URLs; a deployer sees none"}
+	AddCall = api.Call[Addition, Added]{Method: "PUT", Path: "/receivers/{receiver}", Allow: api.ForAdmins, Audit: "receiver added",
+		Summary: "Add a receiver of notifications, or replace its URL"}
+	RemoveCall = api.Call[api.None, api.None]{Method: "DELETE", Path: "/receivers/{receiver}", Allow: api.ForAdmins, Audit: "receiver removed",
+		Summary: "Remove a receiver of notifications"}
+	TestCall = api.Call[api.None, api.None]{Method: "POST", Path: "/receivers/{receiver}/test", Allow: api.ForAdmins, Audit: "receiver tested",
+		Summary: "Send a test message to a receiver, or ping a heartbeat"}
+)
+
+// List is the answer of [ListCall].
+type List struct {
+	Receivers []Receiver    `json:"receivers"` // by name
+	Stale     time.Duration `json:"staleNanoseconds,omitempty"`
+}
+
+// Receiver is where notifications go.
+type Receiver struct {
+	Name         string    `json:"name"`
+	Kind         string    `json:"kind"` // ntfy, slack, discord, mail, webhook or heartbeat
+	Who          string    `json:"who,omitempty"`
+	Sent         time.Time `json:"sent,omitzero"`     // when it got its last message; zero for a heartbeat
+	Failure      string    `json:"failure,omitempty"` // why it gets nothing; a fix may follow a semicolon
+	FailingSince time.Time `json:"failingSince,omitzero"`
+}
+
+// Addition is the request of [AddCall].
+type Addition struct {
+	URL       string `json:"url"`
+	Heartbeat bool   `json:"heartbeat,omitempty"`
+}
+
+// Added is the answer of [AddCall].
+type Added struct {
+	Kind     string `json:"kind"`
+	Replaced bool   `json:"replaced,omitempty"`
+}
+
+// CheckName refuses what can't be the name of a receiver. Its error doesn't repeat the name, which
+// may be a URL in the wrong place.
+func CheckName(name string) error {
+	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+	if name == "" || len(name) > NameMax || strings.Trim(name, letters+"._-") != "" || !strings.Contains(letters, name[:1]) {
+		return api.BadRequest("that is not a receiver's name; use up to %d letters, digits and . _ -, beginning with a letter or digit", NameMax)
+	}
+	return nil
+}

@@ -1,0 +1,3 @@
+// Package receivers answers the calls about receivers of notifications. It sends only test
+// messages; package engine/notify sends the others.
+package receivers

@@ -1,0 +1,60 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/receiver"
+	"github.com/clusterd/clusterd/registry/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/status/attention"
+)
+
+// echoURL accepts every URL, and fails each delivery with the URL in capitals.
+func echoURL(_ context.Context, r delivery.Request) (delivery.Result, error) {
+	if r.CheckOnly {
+		return delivery.Result{Kind: "webhook"}, nil
+	}
+	return delivery.Result{Failure: strings.ToUpper(r.URL)}, nil
+}
+
+func TestReceivers(t *testing.T) {
+	r := newRig(t)
+	admin, addition := r.as(pki.Admin, "ann"), receiver.Addition{URL: "hunter2"}
+	if _, err := receiver.AddCall.At("phone").Do(r.ctx, r.as(pki.Operator, "otto"), addition); api.ExitCode(err) != api.ExitRefused {
+		t.Errorf("an operator adds a receiver: %v", err)
+	}
+	for i := range receiver.CountMax + 1 {
+		if _, err := receiver.AddCall.At(fmt.Sprint("r", i)).Do(r.ctx, admin, addition); (err == nil) != (i < receiver.CountMax) {
+			t.Fatalf("receiver %d: %v", i, err)
+		}
+	}
+	if err := receiver.TestCall.At("r1").Send(r.ctx, admin, api.None{}); !strings.Contains(fmt.Sprint(err), "HUNTER2") {
+		t.Errorf("the sender did not get the URL: %v", err)
+	}
+	if rec, _ := r.copy.Get(registry.ReceiverKey("r1")); strings.Contains(string(rec.Value), "hunter2") {
+		t.Errorf("the URL is not sealed: %q", rec.Value)
+	}
+	for _, name := range []string{"r1", "r2", "r3"} {
+		r.put(registry.NotifiedKey(name), &registry.Notified{Failure: "down; wait"})
+	}
+	must(t, receiver.RemoveCall.At("r2").Send(r.ctx, admin, api.None{}))
+	if added, err := receiver.AddCall.At("r3").Do(r.ctx, admin, addition); err != nil || !added.Replaced {
+		t.Errorf("replace: %v, %v", added, err)
+	}
+	found := attention.OfReceivers(r.ctx, r.as(pki.Viewer, "vera"))
+	if len(found) != 1 || found[0].About+" "+found[0].What+"; "+found[0].Next != "receiver r1 gets no notifications: down; wait" {
+		t.Errorf("a viewer finds %v", found)
+	}
+	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA)})
+	if found := attention.OfReceivers(r.ctx, admin); len(found) != receiver.CountMax-1 || !strings.Contains(found[0].What, "older clusterd") {
+		t.Errorf("under an older leader: %v", found)
+	}
+	if found := attention.OfReceivers(r.ctx, r.deployer("shop")); len(found) != 0 {
+		t.Errorf("a deployer finds %v", found)
+	}
+}
