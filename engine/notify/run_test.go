@@ -1,0 +1,197 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/status/attention"
+)
+
+// world is a cluster with the receivers a and b. a is always up.
+type world struct {
+	t      *testing.T
+	store  *mem.Store
+	resign func()
+
+	mu       sync.Mutex
+	problems []attention.Problem
+	b        string // down, hangs, or empty
+	attempts int    // at b
+	got      map[string][]delivery.Message
+}
+
+func (w *world) put(key string, m registry.Message) {
+	if _, err := w.store.Commit(w.t.Context(), nil, []registry.Op{{Key: key, Value: registry.Encode(m)}}); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) send(ctx context.Context, name string, _ *registry.Receiver, m delivery.Message) error {
+	w.mu.Lock()
+	state := w.b
+	if name != "b" || state == "" {
+		w.got[name], state = append(w.got[name], m), ""
+	} else {
+		w.attempts++
+	}
+	w.mu.Unlock()
+	if state == "hangs" {
+		registry.Sleep(ctx, time.Hour)
+	}
+	if state != "" {
+		return errors.New(state)
+	}
+	return nil
+}
+
+func (w *world) elect() {
+	w.resign()
+	ctx, cancel := context.WithCancel(w.t.Context())
+	log := slog.New(slog.DiscardHandler)
+	copied := registry.NewCopy(w.store, []registry.Range{registry.Everything()}, log)
+	var running sync.WaitGroup
+	running.Go(func() { _ = copied.Run(ctx) })
+	running.Go(func() {
+		Run(ctx, Config{Copy: copied, Store: w.store, Leader: registry.Guard{Key: registry.LeaderKey}, Send: w.send, Log: log,
+			Find: func(context.Context) ([]attention.Problem, error) {
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				return w.problems, nil
+			}})
+	})
+	w.resign = func() { cancel(); running.Wait() }
+}
+
+// problemsOf reads words such as m1=dead, m1=disk85, web=failed, web=looping, many=50 and unknown.
+func problemsOf(words []string, now time.Time) (all []attention.Problem) {
+	var machines []api.Machine
+	var units []api.Unit
+	for _, word := range words {
+		name, state, _ := strings.Cut(word, "=")
+		m, n := api.Machine{ID: registry.MachineID(name), Hostname: name, State: state}, 0
+		s := api.UnitState{Hostname: "m1", Active: state, Result: "exit-code", ExitStatus: int32(now.Unix()%100 + 1)}
+		switch {
+		case name == "unknown":
+			all = append(all, attention.Problem{About: "routes", Subject: "unknown", Unknown: true})
+		case name == "many":
+			fmt.Sscan(state, &n)
+			for i := range n {
+				all = append(all, attention.Problem{About: fmt.Sprint("u", i), What: strings.Repeat("é\n", 300), Unit: "u", Subject: fmt.Sprint(i), Bad: true})
+			}
+		case name[0] == 'm':
+			if _, err := fmt.Sscanf(state, "disk%d", &m.DiskPercent); err == nil {
+				m.State = api.StateAlive
+			}
+			machines = append(machines, m)
+		default:
+			if state == "looping" {
+				s.Sub = "auto-restart"
+			}
+			units = append(units, api.Unit{Name: "web.service", States: []api.UnitState{s}})
+		}
+	}
+	return append(all, attention.List(machines, units, now)...)
+}
+
+// play runs steps: a duration with the problems during it, "elect", or "b" with its state.
+func play(t *testing.T, steps string) *world {
+	w := &world{t: t, store: mem.New(mem.Options{}), resign: func() {}, got: map[string][]delivery.Message{}}
+	w.put(registry.ReceiverKey("a"), &registry.Receiver{})
+	w.put(registry.ReceiverKey("b"), &registry.Receiver{})
+	w.put(registry.ReceiverKey("pings"), &registry.Receiver{Heartbeat: true})
+	w.elect()
+	defer func() { w.resign() }()
+	for step := range strings.SplitSeq(steps, ";") {
+		words := strings.Fields(step)
+		if words[0] == "elect" {
+			w.elect()
+			continue
+		}
+		lasts, _ := time.ParseDuration(words[0])
+		w.mu.Lock()
+		if words[0] == "b" {
+			w.b = strings.Join(words[1:], "")
+		} else {
+			w.problems = problemsOf(words[1:], time.Now())
+		}
+		w.mu.Unlock()
+		w.put(registry.ClusterKey, &registry.Cluster{})
+		time.Sleep(lasts)
+		synctest.Wait()
+	}
+	return w
+}
+
+func (w *world) told(name string) string {
+	var all []string
+	for _, m := range w.got[name] {
+		all = append(all, fmt.Sprintf("+%d-%d", m.New, m.Over))
+		if len(m.Text) > textBytesMax || strings.Count(m.Text, "\n") > 3*listedMax+4 {
+			w.t.Errorf("a message is too long:\n%s", m.Text)
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+func TestRun(t *testing.T) {
+	for _, row := range []struct{ name, steps, a, b string }{
+		{name: "one message, and one when it is over", steps: "1h web=failed; 1h", a: "+1-0 +0-1"},
+		{name: "a short outage is none", steps: "8s m1=dead; 2m; 50s m1=away; 2m"},
+		{name: "another cause is no news", steps: "61s web=failed; 61s web=failed; 2m web=failed m1=disk80; 2m web=failed m1=disk85", a: "+1-0 +1-0"},
+		{name: "a disk gets worse", steps: "2m m1=disk80; 2m m1=disk95", a: "+1-0 +1-0"},
+		{name: "a death with 50 units is one message", steps: "30s m1=suspect; 5s m1=dead; 5s m1=dead many=20; 5m m1=dead many=50; 5s many=50; 5s many=9; 5m", a: "+51-0 +0-51"},
+		{name: "a unit flaps", steps: strings.Repeat("20s web=failed; 20s web=looping; 20s;", 20) + "1m", a: "+1-0 +0-1"},
+		{name: "one of two ends, and returns", steps: "1m m1=dead m2=dead; 1m m1=dead; 1m m1=dead m2=dead", a: "+2-0 +0-1 +1-0"},
+		{name: "a new leader repeats nothing", steps: "1m m1=dead; elect; 40s m1=suspect; 5m m1=dead", a: "+1-0"},
+		{name: "a new leader loses nothing", steps: "5s m1=dead; elect; 1m m1=dead; elect; 1m", a: "+1-0 +0-1"},
+		{name: "what is not known is not over", steps: "1m web=failed; 50s unknown; 1m web=failed", a: "+1-0"},
+		{name: "a receiver that hangs delays no other", steps: "b hangs; 1m m1=dead; 1m", a: "+1-0 +0-1", b: " "},
+		{name: "a receiver is back", steps: "b down; 1h m1=dead; b; 6m m1=dead; 1m", a: "+1-0 +0-1"},
+		{name: "it learns what it has missed", steps: "b down; 1m m1=dead; 1m; elect; b; 1m", a: "+1-0 +0-1", b: "+0-1"},
+		{name: "a full record has room for a death", steps: "2m many=5000; 1m many=5000 m1=dead; 1m", a: "+1001-0 +1-0 +0-1002"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := play(t, row.steps)
+				if row.b == "" {
+					row.b = row.a
+				}
+				if a, b := w.told("a"), w.told("b"); a != row.a || b != strings.TrimSpace(row.b) {
+					t.Errorf("a got %q, want %q; b got %q, want %q", a, row.a, b, row.b)
+				}
+				if w.attempts > 20 {
+					t.Errorf("%d attempts at a receiver that is down", w.attempts)
+				}
+			})
+		})
+	}
+}
+
+func TestHeartbeatWritesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := play(t, "10m")
+		records, err := w.store.Range(t.Context(), registry.Prefix(registry.NotifiedPrefix))
+		if pings := len(w.got["pings"]); err != nil || len(records.Records) != 0 || pings != 10 {
+			t.Errorf("%d pings in 10 minutes, and the records %v, %v", pings, records.Records, err)
+		}
+	})
+}
+
+func TestUsersTextStaysOneLine(t *testing.T) {
+	m := news{fresh: []finding{{Problem: attention.Problem{About: "é\r\nBcc: <x>", What: "a\x1b[0m\u202eb\xff", Next: "fix\nit"}}}}.message("0123456789")
+	const want = "clusterd: ___Bcc: _x_ needs attention|é  Bcc: <x> a [0m b\ufffd\n  fix it\n\nOpen problems in cluster 01234567: 0"
+	if got := m.Title + "|" + m.Text; got != want {
+		t.Errorf("got %q\nwant %q", got, want)
+	}
+}
