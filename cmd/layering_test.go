@@ -63,7 +63,7 @@ func bans() []ban {
 		{of: "cmd/clusterctl/...", banned: []string{"agent/service/catalog"}, reason: "only clusterd links the code of all services"},
 		{of: "cmd/clusterd-ingress", banned: slices.Concat(etcd, dbus, []string{"agent", "agent/runtime/...", "engine/...", "registry/server/...", "google.golang.org/grpc/..."}), reason: "the proxy faces the internet, and sees the cluster only through the relay"},
 		{of: "cmd/clusterd", banned: []string{"agent/ingress/proxy/..."}, reason: "the proxy is a program of its own, without root"},
-		{of: "cmd/...", except: []string{"cmd/clusterd-notify"}, banned: []string{"github.com/nicholas-fedor/..."}, reason: "only clusterd-notify talks to chat and mail servers, without root"},
+		{of: "cmd/...", except: []string{"cmd/clusterd-notify"}, banned: []string{"github.com/nicholas-fedor/..."}, reason: "only clusterd-notify talks to chat and mail servers; the library takes no context, and can hang"},
 		{of: "cmd/clusterd-tunnel", banned: []string{"agent/...", "registry/...", "unit/...", "net/http/..."}, reason: "the tunnel stays small, and outlives upgrades of all other programs"},
 		{of: "cmd/nsrun", banned: slices.Concat(etcd, dbus, []string{"google.golang.org/grpc/...", "net/http/..."}), reason: "nsrun must start in about a millisecond"},
 		{of: "cmd/nsrun", banned: []string{"tags.cncf.io/..."}, reason: "nsrun-device reads CDI files, so that other starts don't pay for the library"},

@@ -2,12 +2,10 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/release"
@@ -19,8 +17,6 @@ const help = `Usage: clusterd-notify [version]
 clusterd-notify delivers one notification, which it reads from standard input.
 clusterd runs it; see clusterctl help notifications.
 `
-
-const nobody = 65534
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
@@ -38,24 +34,12 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 	time.AfterFunc(2*delivery.TimeMax, func() { os.Exit(1) }) // in case clusterd has died, and can't end it
 	var request delivery.Request
-	var result delivery.Result
-	if err := dropRoot(); err != nil {
-		result.Failure = delivery.ProgramName + " can't give up root: " + err.Error()
-	} else if json.NewDecoder(os.Stdin).Decode(&request) != nil {
+	if json.NewDecoder(os.Stdin).Decode(&request) != nil {
 		fmt.Fprint(stderr, help)
 		return 2
-	} else {
-		result = deliver(request, &http.Transport{Proxy: http.ProxyFromEnvironment})
 	}
-	if json.NewEncoder(stdout).Encode(result) != nil {
+	if json.NewEncoder(stdout).Encode(deliver(request, &http.Transport{Proxy: http.ProxyFromEnvironment})) != nil {
 		return 1
 	}
 	return 0
-}
-
-func dropRoot() error {
-	if os.Geteuid() != 0 {
-		return nil
-	}
-	return errors.Join(syscall.Setgroups(nil), syscall.Setgid(nobody), syscall.Setuid(nobody))
 }
