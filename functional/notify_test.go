@@ -99,7 +99,8 @@ func TestNotifications(t *testing.T) {
 	c.ctl("apply", "--yes", dir)
 	write("new.service", "[Service]\nExecStart=/bin/false\n")
 	c.refused(9, nil, "apply", "--yes", dir)
-	c.ctl("start", c.file("pinned@.service", brief("[X-Cluster]\nMachineID="+leader+"\n")), "pinned@{1..20}")
+	c.ctl("submit", c.file("pinned@.service", brief("[X-Cluster]\nMachineID="+leader+"\n")))
+	c.ctl("scale", "pinned@", "20")
 	in.with(c, "phone", "set shop release 2 was rolled back: new")
 	c.eventually("both messages are recorded", soon, func() (string, bool) {
 		out := c.ctl("notify", "list", "--output=json")
@@ -126,12 +127,14 @@ func TestNotifications(t *testing.T) {
 	if err := c.lab.Start(t.Context(), leader); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(filepath.Join(dir, "new.service")); err != nil {
-		t.Fatal(err)
-	}
-	t.Log(c.ctl("apply", "--yes", dir))
+	write("new.service", brief("[X-Cluster]\nMachineID="+stays+"\n"))
+	c.ctl("apply", "--yes", dir)
+	c.eventually("all is well", time.Minute, func() (string, bool) {
+		r := c.try("is-system-running")
+		return r.String(), r.code == 0
+	})
 	for _, name := range []string{"phone", "team"} {
-		t.Log(in.with(c, name, "Open problems in cluster")[1], in.with(c, name, ": 0"))
+		in.with(c, name, "Over: "+leader+" dead")
 		for _, once := range []string{"set shop needs attention", "clusterd: " + leader + " and", "Over: " + leader + " dead"} {
 			if got := in.with(c, name, once); len(got) != 1 {
 				t.Errorf("%s was told %d times: %q", name, len(got), got)

@@ -142,6 +142,10 @@ func OfRoutes(ctx context.Context, client *api.Client) (all []Problem) {
 	return all
 }
 
+// rolledBackFor is how long a release that was rolled back is a problem. It needs an end, because
+// applying the previous files again makes no new release.
+const rolledBackFor = 24 * time.Hour
+
 // OfReleases asks the cluster for the sets whose latest release was rolled back. It leaves out
 // those whose failed unit has one of the known problems.
 func OfReleases(ctx context.Context, client *api.Client, known []Problem) (all []Problem) {
@@ -151,7 +155,7 @@ func OfReleases(ctx context.Context, client *api.Client, known []Problem) (all [
 	}
 	for _, set := range list.Sets {
 		r := set.Latest()
-		if r.State != api.ReleaseRolledBack || r.Failure == nil || set.Units == 0 {
+		if r.State != api.ReleaseRolledBack || r.Failure == nil || set.Units == 0 || time.Since(r.Ended) > rolledBackFor {
 			continue
 		}
 		cause := r.Failure.Cause
