@@ -21,11 +21,8 @@ var topics = []string{
 	"first-cluster", "concepts", "moving", "compose", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "own-images", "signatures", "mounts", "bridges", "health", "isolation",
 	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "timers", "fencing",
-	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "browser", "monitoring",
+	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "browser", "monitoring", "notifications",
 	"command-line", "access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
-
-	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "monitoring", "notifications",
-	"command-line", "access", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
 
