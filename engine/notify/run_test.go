@@ -180,10 +180,10 @@ func TestRun(t *testing.T) {
 
 func TestHeartbeatWritesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := play(t, "10m")
+		w := play(t, "9m45s")
 		records, err := w.store.Range(t.Context(), registry.Prefix(registry.NotifiedPrefix))
 		if pings := len(w.got["pings"]); err != nil || len(records.Records) != 0 || pings != 10 {
-			t.Errorf("%d pings in 10 minutes, and the records %v, %v", pings, records.Records, err)
+			t.Errorf("%d pings, want 10; and the records %v, %v", pings, records.Records, err)
 		}
 	})
 }
