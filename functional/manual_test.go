@@ -69,7 +69,9 @@ func pagesBut(t *testing.T, without []string) []string {
 	}
 	var pages []string
 	for _, f := range files {
-		pages = append(pages, strings.TrimSuffix(f.Name(), ".md"))
+		if page, is := strings.CutSuffix(f.Name(), ".md"); is {
+			pages = append(pages, page)
+		}
 	}
 	for page := range notTyped {
 		if !slices.Contains(pages, page) {

@@ -103,9 +103,10 @@ func (m teammate) logIn(flags ...string) teammate {
 	link := strings.TrimSpace(m.ctl(append([]string{"web", "--no-open"}, flags...)...))
 	m.token = strings.TrimPrefix(link, teamOrigin+"/#")
 	var begun struct{ Token string }
-	if err := json.Unmarshal([]byte(m.posts("/session", http.StatusOK)), &begun); err != nil {
-		m.Fatal(err)
-	}
+	m.eventually("a session", soon, func() (string, bool) { // a machine whose role changes says to try again
+		answer := m.ask("POST", "/session")
+		return answer.Status, answer.StatusCode == http.StatusOK && json.NewDecoder(answer.Body).Decode(&begun) == nil
+	})
 	m.posts("/session", http.StatusForbidden)
 	m.token = begun.Token
 	return m

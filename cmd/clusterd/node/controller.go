@@ -251,7 +251,7 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 			var side sync.WaitGroup
 			defer side.Wait()
 			side.Go(func() {
-				if err := c.notify(ctx, copied, guard); err != nil {
+				if err := c.notify(ctx, copied, store, guard); err != nil {
 					c.log.Error("notifications are not sent", "error", err)
 				}
 			})

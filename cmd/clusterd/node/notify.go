@@ -20,7 +20,7 @@ func deliverer() delivery.Func {
 }
 
 // notify sends notifications while this machine leads. It asks its own API, as clusterctl status does.
-func (c *controller) notify(ctx context.Context, copied *registry.Copy, leader registry.Guard) error {
+func (c *controller) notify(ctx context.Context, copied *registry.Copy, store registry.Store, leader registry.Guard) error {
 	authority, err := c.id.PKI.Authority()
 	if err != nil {
 		return err
@@ -35,7 +35,7 @@ func (c *controller) notify(ctx context.Context, copied *registry.Copy, leader r
 	}
 	defer client.Close()
 	notify.Run(ctx, notify.Config{
-		Cluster: c.id.Cluster, Copy: copied, Store: c.store, Leader: leader, Log: c.log,
+		Cluster: c.id.Cluster, Copy: copied, Store: store, Leader: leader, Log: c.log,
 		Find: func(ctx context.Context) ([]attention.Problem, error) { return attention.Find(ctx, client) },
 		Send: receiver.Sender{Authority: authority, Deliver: deliverer()}.Send,
 	})
