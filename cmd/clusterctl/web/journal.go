@@ -92,7 +92,11 @@ func (v *visit) readJournal(ask api.JournalRequest) {
 	}
 }
 
-var terminalCodes = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("\x1b\\[[0-9;?]*[A-Za-z]") })
+// terminalCodes matches the escape sequences of ECMA-48: those for colours and the cursor, those for
+// links and titles, and short ones such as that of tput sgr0.
+var terminalCodes = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\x1b(\[[0-?]*[ -/]*[@-~]|\][^\a\x1b]*(\a|\x1b\\)|[ -/]*[0-~])`)
+})
 
 func lineOf(e api.JournalEntry) line {
 	field := journalcmd.Fields(e)
