@@ -65,6 +65,7 @@ func TestWeb(test *testing.T) {
 		}},
 		{"users' text stays text", (*tab).showsText},
 		{"the journal", (*tab).followsJournal},
+		{"the search for units", (*tab).searchesUnits},
 		{"actions", (*tab).acts},
 		{"seven tabs", func(t *tab) {
 			for range 7 {
@@ -117,6 +118,17 @@ func (t *tab) followsJournal() {
 	})
 	if got := evaluate[string](t, "document.activeElement.value + location.search"); got != "LINE (1+?q=LINE+%281%2B" {
 		t.Errorf("the field and the address have %q", got)
+	}
+}
+
+func (t *tab) searchesUnits() {
+	t.open("/units")
+	t.sees("main", "talker")
+	t.do(chromedp.SendKeys("input", "Till["))
+	t.sees("main", "No units")
+	t.click("Units")
+	if t.sees("main", "talker"); evaluate[string](t, "document.querySelector('input').value") != "" {
+		t.Error("the field keeps a search that the list doesn't have")
 	}
 }
 

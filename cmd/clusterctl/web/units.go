@@ -1,18 +1,18 @@
 package web
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/status/attention"
-	"github.com/clusterd/clusterd/unit"
 )
 
 // rowsMax is how many rows a table has. Those with problems are chosen first.
@@ -61,10 +61,29 @@ func shown(units []api.Unit) []api.Unit {
 	return slices.DeleteFunc(slices.Clone(units), func(u api.Unit) bool { return !overview.IsShown(&u, time.Now()) })
 }
 
+// containing returns the pattern for names that contain a text, in upper or lower case. Only * is special in it.
+func containing(text string) string {
+	if text == "" {
+		return "*"
+	}
+	var glob strings.Builder
+	for _, c := range text {
+		switch lower, upper := unicode.ToLower(c), unicode.ToUpper(c); {
+		case lower != upper:
+			fmt.Fprintf(&glob, "[%c%c]", lower, upper)
+		case strings.ContainsRune(`\[?`, c):
+			fmt.Fprintf(&glob, `\%c`, c)
+		default:
+			glob.WriteRune(c)
+		}
+	}
+	return "*" + glob.String() + "*"
+}
+
 func openUnits(v *visit) func() (page, error) {
 	search := strings.TrimSpace(v.URL.Query().Get("q"))
 	return func() (page, error) {
-		list, err := v.client.Units(v.Context(), strings.ReplaceAll("*"+cli.QuoteGlob(unit.Name(search))+"*", "**", "*"))
+		list, err := v.client.Units(v.Context(), containing(search))
 		if search == "" {
 			list.Units = shown(list.Units)
 		}

@@ -131,6 +131,14 @@ async function follow() {
   }
 }
 
+let typing;
+
+// forgetTyping lets the search field show what the next view has in it.
+function forgetTyping() {
+  clearTimeout(typing);
+  view.querySelector('form')?.reset();
+}
+
 function go(url, how = 'pushState') {
   history[how](null, '', url);
   follow();
@@ -172,12 +180,12 @@ addEventListener('click', event => {
   else if (target?.dataset.post) post(target);
   else if (target?.origin === location.origin && !target.hash && !(event.ctrlKey || event.metaKey || event.shiftKey || event.altKey)) {
     event.preventDefault();
+    forgetTyping();
     go(target.href);
   }
 });
 
 const search = form => go('?' + new URLSearchParams(new FormData(form)), 'replaceState');
-let typing;
 addEventListener('submit', event => {
   event.preventDefault();
   search(event.target);
@@ -193,7 +201,10 @@ addEventListener('keydown', event => {
     field.focus();
   }
 });
-addEventListener('popstate', () => logIn().finally(follow));
+addEventListener('popstate', () => {
+  forgetTyping();
+  logIn().finally(follow);
+});
 addEventListener('storage', follow); // another tab has logged in or out
 document.addEventListener('visibilitychange', follow);
 logIn().finally(follow);
