@@ -67,6 +67,7 @@ func TestWeb(test *testing.T) {
 		{"the journal", (*tab).followsJournal},
 		{"the search for units", (*tab).searchesUnits},
 		{"actions", (*tab).acts},
+		{"further clicks do nothing", (*tab).actsOnce},
 		{"seven tabs", func(t *tab) {
 			for range 7 {
 				more := t.newTab()
@@ -171,6 +172,20 @@ func (t *tab) acts() {
 	t.eventually("the unit has left", soon, func() (string, bool) { return t.text("main"), !strings.Contains(t.text("main"), "till") })
 	t.confirms("Restore", "clusterctl machine restore "+before.Hostname)
 	t.sees(".head", "alive")
+}
+
+func (t *tab) actsOnce() {
+	t.open("/do/restart/talker.service")
+	t.sees(".plan", "started again")
+	if posts := evaluate[int](t, `(async () => {
+		const button = document.querySelector('.primary'), real = fetch;
+		let posts = 0;
+		fetch = (url, options) => (posts += options.method === 'POST', real(url, options));
+		for (; button.isConnected && posts < 2; await new Promise(resolve => setTimeout(resolve))) button.click();
+		return posts;
+	})()`); posts != 1 {
+		t.Errorf("the action was sent %d times", posts)
+	}
 }
 
 // posts makes a request for which the page offers no button, and returns its status.

@@ -144,18 +144,23 @@ function go(url, how = 'pushState') {
   follow();
 }
 
+// post carries a plan out. The plan is frozen meanwhile: after a rollback it would offer the way
+// forward again, under the same button.
 async function post(button) {
   if (button.ariaBusy) return;
+  if (!byId('lost').hidden) return toast('Nothing was done: without a connection, this plan may be out of date.', true);
   button.ariaBusy = 'true';
+  connection.abort();
   try {
     const response = await ask(button.dataset.post, {method: 'POST'});
     const {text, next} = await answerOf(response);
     toast(text, !response.ok);
-    if (next) go(next, 'replaceState');
+    if (next && button.isConnected) return go(next, 'replaceState');
   } catch {
     toast('There was no answer, so it may or may not have been done.', true);
   }
   button.ariaBusy = null;
+  follow();
 }
 
 async function logOut() {
