@@ -162,6 +162,7 @@ func (t *tab) acts() {
 	t.click("Roll back to this…")
 	t.sees(".plan", "+Environment=VERSION=1", "clusterctl rollback --set till 1")
 	t.click("Roll back")
+	t.sees("#toast", "the next clusterctl apply undoes this rollback")
 	t.sees("main", "Release 3 good", "back to release 1")
 	if got := t.ctl("exec", "till", "env"); !strings.Contains(got, "VERSION=1") {
 		t.Errorf("after the rollback, the unit has %s", got)

@@ -126,6 +126,16 @@ func commandLine(args []string) string {
 	return line
 }
 
+// notes returns the command's notes and warnings, each after a line break.
+func (o outcome) notes() (text string) {
+	for line := range strings.Lines(o.Text) {
+		if note, is := strings.CutPrefix(line, "clusterctl: "); is {
+			text += "\n" + strings.TrimSpace(note)
+		}
+	}
+	return text
+}
+
 func (o outcome) noAnswer() error {
 	if api.ExitCode(o.Err) == api.ExitNoAnswer {
 		return o.Err
@@ -168,5 +178,6 @@ func (s *site) act(w http.ResponseWriter, r *http.Request) {
 	if a.waits {
 		args = a.with("--no-block")
 	}
-	reply(w, answer{Text: "Done: " + commandLine(a.args), Next: a.Back}, v.command(args...).Err)
+	done := v.command(args...)
+	reply(w, answer{Text: "Done: " + commandLine(a.args) + done.notes(), Next: a.Back}, done.Err)
 }

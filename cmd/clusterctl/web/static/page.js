@@ -90,7 +90,7 @@ let toastTimer;
 function toast(text, failed) {
   Object.assign(byId('toast'), {textContent: text, hidden: false, className: failed ? 'failed' : ''});
   clearTimeout(toastTimer);
-  toastTimer = setTimeout(() => byId('toast').hidden = true, failed ? 15000 : 5000);
+  toastTimer = setTimeout(() => byId('toast').hidden = true, failed || text.includes('\n') ? 15000 : 5000);
 }
 
 // listen reads one connection's server-sent events. EventSource can't send the token.
