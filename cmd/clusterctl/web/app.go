@@ -1,13 +1,11 @@
 package web
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/volumecmd"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -58,6 +56,9 @@ func openApp(v *visit) func() (page, error) {
 			return page{}, api.NotFound("there is no application %s; the overview lists them", name)
 		}
 		routes, err := ingress.ListCall.Do(ctx, v.client, api.None{})
+		if err != nil {
+			return page{}, err
+		}
 		problems, members := attention.List(nil, list.Units, time.Now()), map[unit.Name]bool{}
 		p := appPage{Name: name, Problems: problems[:min(len(problems), overview.ProblemsMax)],
 			Routes: slices.DeleteFunc(routes.Routes, func(r ingress.RouteState) bool { return r.Set != name })}
@@ -65,9 +66,10 @@ func openApp(v *visit) func() (page, error) {
 			members[u.Name] = true
 		}
 		p.Table = v.tableOf(shown(list.Units), "")
-		p.Volumes = volumes(func(volume api.Volume) bool {
+		p.Volumes, err = volumes(func(volume api.Volume) bool {
 			return slices.ContainsFunc(volume.Units, func(u unit.Name) bool { return members[u] })
 		})
+		p.Volumes = p.Volumes[:min(len(p.Volumes), rowsMax)]
 		for _, r := range set.Releases {
 			p.Releases = append(p.Releases, rowOfRelease(name, r))
 		}
@@ -93,17 +95,6 @@ func progress(r api.Release, units []api.Unit) (reached, touched int) {
 		}
 	}
 	return min(reached, touched), touched
-}
-
-// watchVolumes returns a function for some volumes, with the lag of their copies.
-func watchVolumes(v *visit) func(chosen func(api.Volume) bool) []api.Volume {
-	return slowly(v, time.Second, func(ctx context.Context, chosen func(api.Volume) bool) []api.Volume {
-		list, _ := v.client.Volumes(ctx) // the view's own calls report that the cluster doesn't answer
-		some := slices.DeleteFunc(list.Volumes, func(volume api.Volume) bool { return !chosen(volume) })
-		some = some[:min(len(some), rowsMax)]
-		volumecmd.AddLags(ctx, v.client, some)
-		return some
-	})
 }
 
 type releasePage struct {

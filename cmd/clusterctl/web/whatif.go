@@ -21,7 +21,7 @@ type whatIfPage struct {
 	Stranded []api.WouldDefer
 	Sites    []whatif.Site
 	Volumes  []api.Volume
-	// Moving and Stuck count all units; the tables may have fewer.
+	// These count all; the tables may have fewer.
 	Moving, Stuck, Dark, Unprotected int
 }
 
@@ -48,7 +48,9 @@ func openWhatIf(v *visit) func() (page, error) {
 			return page{}, err
 		}
 		p.Lost, p.Quorum = &lost, whatif.LosesQuorum(all, ids)
-		p.Volumes = volumes(func(volume api.Volume) bool { return volume.Machine == lost.ID })
+		if p.Volumes, err = volumes(func(volume api.Volume) bool { return volume.Machine == lost.ID }); err != nil {
+			return page{}, err
+		}
 		p.Sites, err = whatif.AskSites(v.Context(), v.client, ids, prospect)
 		p.count(prospect, output.NamesByID(all))
 		return newPage("What if "+output.MachineName(lost)+" is lost", "whatif.html", p), err
@@ -74,6 +76,7 @@ func (p *whatIfPage) count(prospect api.Prospect, names map[registry.MachineID]s
 			p.Unprotected++
 		}
 	}
+	p.Volumes = p.Volumes[:min(len(p.Volumes), rowsMax)]
 }
 
 // successor returns a standby copy that would take over by itself; nil if there is none.
