@@ -32,6 +32,10 @@ UpdateSettle=1
 ExecStart=/bin/sh -c 'cat /var/lib/words; exec sleep infinity'
 [X-Cluster]
 MachineID=m1
+-- job.service --
+[Service]
+Type=oneshot
+ExecStart=/bin/echo has run
 -- choosy.service --
 [Service]
 ExecStart=/bin/true
@@ -50,7 +54,7 @@ func TestWeb(test *testing.T) {
 	c.in(dir, "apply", "--yes", "till")
 	c.shell(dir, "sed -i s/VERSION=1/VERSION=2/ till/till.container")
 	c.in(dir, "apply", "--yes", "-m", markup, "till")
-	c.in(dir, "start", "--no-block", "talker.service", "choosy.service")
+	c.in(dir, "start", "--no-block", "talker.service", "choosy.service", "job.service")
 	c.ctl("machine", "set", "m2", "note=<i>")
 	link, stop := c.servePage()
 	admin := c.browser().logIn(link)
@@ -156,6 +160,11 @@ func (t *tab) acts() {
 	t.sees(".head", "stopped")
 	t.confirms("Start", "clusterctl start till.service", "would be launched")
 	t.sees(".head", "running")
+
+	t.open("/units/job.service")
+	t.sees(".head", "finished")
+	t.confirms("Restart", "clusterctl restart job.service")
+	t.eventually("the job has run again", soon, func() (string, bool) { return t.text("#journal"), strings.Count(t.text("#journal"), "has run") == 2 })
 
 	t.open("/apps/till")
 	t.click("Release 1")

@@ -90,7 +90,11 @@ func (v *visit) readUnit(name unit.Name) (p unitPage, err error) {
 		p.Explained, p.Reasons = &explained, unitcmd.GroupReasons(explained.Machines)
 	}
 	actions := []string{"start"}
-	if p.Target == api.TargetLaunched && !p.Finished {
+	switch {
+	case p.Target != api.TargetLaunched:
+	case p.Finished: // start would say that it is launched already
+		actions = []string{"restart"}
+	default:
 		actions = []string{"restart", "stop"}
 	}
 	if !p.Template {
