@@ -79,11 +79,15 @@ func (m teammate) ask(method, path string, headers ...string) *http.Response {
 		r.Header.Set(headers[i], headers[i+1])
 	}
 	r.Host = r.Header.Get("Host")
-	answer, err := m.client.Do(r)
-	if err != nil {
-		m.Fatal(err)
-	}
-	m.Cleanup(func() { answer.Body.Close() })
+	var answer *http.Response
+	m.eventually("a control machine answers", failover, func() (string, bool) { // one may just have got or lost that role
+		if answer, err = m.client.Do(r); err != nil {
+			m.Fatal(err)
+		}
+		body := answer.Body
+		m.Cleanup(func() { body.Close() })
+		return answer.Status, answer.StatusCode != http.StatusServiceUnavailable
+	})
 	return answer
 }
 

@@ -2,7 +2,8 @@
 const byId = id => document.getElementById(id);
 const view = byId('view');
 const silenceMax = 15000; // the server sends something every few seconds
-const retryPause = 1000;
+const loginRetries = 10; // a machine that has just got or lost the control role can't answer
+const pause = () => new Promise(resolve => setTimeout(resolve, 1000));
 let connection = new AbortController();
 
 const ask = (url, options = {}, token = localStorage.token) =>
@@ -127,7 +128,7 @@ async function follow() {
   const {signal} = connection = new AbortController();
   while (!signal.aborted && !document.hidden) {
     await listen(signal);
-    await new Promise(resolve => setTimeout(resolve, retryPause));
+    await pause();
   }
 }
 
@@ -173,7 +174,8 @@ async function logIn() {
   const code = location.hash.slice(1);
   if (!code || code === 'view') return;
   history.replaceState(null, '', location.pathname + location.search);
-  const response = await ask('/session', {method: 'POST'}, code);
+  let response;
+  for (let tries = 0; (response = await ask('/session', {method: 'POST'}, code)).status > 500 && tries < loginRetries; tries++) await pause();
   const {token, text} = await answerOf(response);
   if (token) localStorage.token = token;
   else toast(text, true);
