@@ -102,6 +102,17 @@ func TestWebViews(test *testing.T) {
 	t.sees(m2, "dead")
 	t.sees(".machine.good .chips .good", "shop-db") // without a reload
 	take("trouble", "/", "pending: its data")
+	t.open("/units")
+	if err := c.lab.Kill("m3"); err != nil {
+		c.Fatal(err)
+	}
+	t.sees("#stale", "The registry does not answer")
+	t.click("Overview")
+	t.sees("main", "it doesn't answer, so this information may be out of date")
+	if err := c.lab.Start(c.Context(), "m3"); err != nil {
+		c.Fatal(err)
+	}
+	t.eventually("the banner goes", failover, func() (string, bool) { return t.text("#stale"), t.text("#stale") == "" })
 	t.click("Log out")
 	take("login", "/", "Log in")
 }

@@ -19,6 +19,8 @@ var (
 // Change says that the registry has reached a revision.
 type Change struct {
 	Revision registry.Revision `json:"revision"`
+	// Stale says that the registry doesn't answer. Such lines are repeated until it does.
+	Stale bool `json:"stale,omitempty"`
 }
 
 // Caller is who has made a call.

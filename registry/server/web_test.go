@@ -217,3 +217,23 @@ func readUnit(r pageRig, browser *api.Client, name unit.Name) error {
 	_, err := browser.Unit(r.ctx, name)
 	return err
 }
+
+func TestChangesSayWhileTheRegistryIsSilent(t *testing.T) {
+	t.Parallel() // it waits for heartbeats
+	r := newRig(t)
+	stale := make(chan bool, 1000)
+	go func() {
+		for change, err := range overview.ChangesCall.Lines(r.ctx, r.client, api.None{}, "follow") {
+			if err == nil {
+				stale <- change.Stale
+			}
+		}
+	}()
+	if within(t, "the first line", stale) {
+		t.Error("the first line is stale")
+	}
+	for r.store.Cut(); !within(t, "a stale line", stale); {
+	}
+	for r.store.Heal(); within(t, "a line that is not stale", stale); {
+	}
+}

@@ -20,6 +20,8 @@ const (
 	// drawPause is the least time between two drawings of a view. A view that is slow to draw waits
 	// drawShare times as long as it took, so that an open page takes little of a control machine.
 	drawPause, drawShare = 100 * time.Millisecond, 3
+	// drawPauseMax is well below the silence after which the browser reports a lost connection.
+	drawPauseMax = 5 * time.Second
 	// tick is for what changes without the registry, such as ages and gossip.
 	tick = 2 * time.Second
 	// localStreamsMax leaves two of a browser's six HTTP/1.1 connections free. Further tabs poll.
@@ -78,10 +80,15 @@ func (s *site) stream(w http.ResponseWriter, r *http.Request, open opener) {
 }
 
 func (v *visit) followChanges() error {
-	for _, err := range overview.ChangesCall.Lines(v.Context(), v.client, api.None{}, "follow the cluster") {
+	stale := false
+	for change, err := range overview.ChangesCall.Lines(v.Context(), v.client, api.None{}, "follow the cluster") {
 		if err != nil {
 			return err
 		}
+		if change.Stale || stale { // it also keeps the browser waiting: each call of a drawing now takes seconds
+			send(v, "stale", change.Stale)
+		}
+		stale = change.Stale
 		v.redraw()
 	}
 	return api.NoAnswer("the control machine has closed the connection")
@@ -126,7 +133,7 @@ func (v *visit) keepDrawing(draw func() (page, error), check func() error) error
 		if v.once {
 			return nil
 		}
-		registry.Sleep(v.Context(), max(drawPause, drawShare*time.Since(begun)))
+		registry.Sleep(v.Context(), min(max(drawPause, drawShare*time.Since(begun)), drawPauseMax))
 		select {
 		case <-v.Context().Done():
 			return nil

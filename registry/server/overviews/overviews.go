@@ -50,9 +50,9 @@ func Routes(e *route.Env) []route.Route {
 func sendChanges(ctx context.Context, e *route.Env, out io.Writer) error {
 	beat := time.NewTicker(e.Heartbeat)
 	defer beat.Stop()
-	for {
+	for stale := false; ; {
 		changed := e.Copy.Changed()
-		err := json.NewEncoder(out).Encode(overview.Change{Revision: e.Copy.Revision()})
+		err := json.NewEncoder(out).Encode(overview.Change{Revision: e.Copy.Revision(), Stale: stale})
 		registry.Sleep(ctx, changesPause)
 		for quiet := true; quiet && err == nil; {
 			select {
@@ -61,7 +61,10 @@ func sendChanges(ctx context.Context, e *route.Env, out io.Writer) error {
 			case <-changed:
 				quiet = false
 			case <-beat.C:
-				_, err = out.Write([]byte{'\n'})
+				_, silent := e.Fresh(ctx)
+				if quiet, stale = silent == nil && !stale || ctx.Err() != nil, silent != nil; quiet {
+					_, err = out.Write([]byte{'\n'})
+				}
 			}
 		}
 		if err != nil {

@@ -76,10 +76,13 @@ function showLost(why) {
   byId('why').textContent = why ?? '';
 }
 
+const showStale = stale => byId('stale').hidden = !stale;
+
 function showLogin(why) {
   connection.abort();
   view.replaceChildren();
   showLost();
+  showStale(false);
   document.title = 'Log in · clusterd';
   byId('session').hidden = true;
   byId('login').hidden = false;
@@ -102,8 +105,9 @@ async function listen(signal) {
     const response = await ask(location.href, {signal: AbortSignal.any([signal, silence.signal]), headers: {Accept: 'text/event-stream'}});
     if (response.status === 403) return showLogin((await answerOf(response)).text);
     if (!response.ok) return showLost((await answerOf(response)).text);
+    showStale(false);
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-    const handlers = {view: showView, lines: showLines, lost: a => showLost(a.text)};
+    const handlers = {view: showView, lines: showLines, lost: a => showLost(a.text), stale: showStale};
     for (let rest = '', chunk; !(chunk = await reader.read()).done;) {
       clearTimeout(timer);
       timer = setTimeout(() => silence.abort(), silenceMax);
