@@ -67,6 +67,7 @@ func TestWeb(test *testing.T) {
 			other.do(chromedp.Navigate(link))
 			other.sees("#toast, #login", "used already", "Log in")
 		}},
+		{"a login outlasts a machine that is starting", (*tab).retriesLogin},
 		{"users' text stays text", (*tab).showsText},
 		{"the journal", (*tab).followsJournal},
 		{"the search for units", (*tab).searchesUnits},
@@ -83,9 +84,12 @@ func TestWeb(test *testing.T) {
 		{"a deployer", (*tab).limitsDeployer},
 		{"over ssh", (*tab).worksOverSSH},
 		{"a lost connection", func(t *tab) {
-			t.open("/")
+			t.open("/do/stop/talker.service")
+			t.sees(".plan", "would be stopped")
 			t.must("m1", "systemctl", "stop", "clusterd")
 			t.sees("#lost", "No connection")
+			t.click("Stop")
+			t.sees("#toast", "Nothing was done")
 			t.must("m1", "systemctl", "start", "clusterd")
 			t.eventually("the notice goes", failover, func() (string, bool) { return t.text("#lost"), t.text("#lost") == "" })
 			stop()
@@ -94,6 +98,20 @@ func TestWeb(test *testing.T) {
 	} {
 		test.Run(step.name, func(t *testing.T) { step.do(&tab{newCluster(t, c.lab), admin.ctx, admin.origin}) })
 	}
+}
+
+func (t *tab) retriesLogin() {
+	link, _ := t.servePage()
+	origin, code, _ := strings.Cut(link, "/#")
+	other := t.newTab()
+	other.do(chromedp.Navigate(origin))
+	other.sees("#login", "Log in")
+	evaluate[bool](other, fmt.Sprintf(`(real => {
+		fetch = async () => (fetch = real, new Response('{}', {status: 503}));
+		location.hash = %q;
+		return true;
+	})(fetch)`, code))
+	other.sees("#session", "Log out")
 }
 
 func (t *tab) showsText() {
