@@ -66,7 +66,14 @@ func describe(err error) string {
 		return status.Error()
 	}
 	if reply, ok := errors.AsType[*textproto.Error](err); ok {
-		return fmt.Sprintf("the mail server refused it with code %d; check the user, the password and both addresses", reply.Code)
+		switch refusal := fmt.Sprint("the mail server refused it with code ", reply.Code); {
+		case reply.Code/100 == 4:
+			return refusal + ", which is temporary"
+		case reply.Code == 504:
+			return refusal + "; use a server that accepts AUTH PLAIN, or a relay that needs no password"
+		default:
+			return refusal + "; check the user, the password and both addresses"
+		}
 	}
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		return "its host name can't be resolved"

@@ -164,6 +164,10 @@ func openDiscord(u *url.URL) sendFunc {
 	}
 }
 
+// onlyQuitFailed begins shoutrrr's error if the server has taken the mail, and then ended badly. Each
+// retry would deliver the mail again. The error's type is in an internal package.
+const onlyQuitFailed = "failed to send to some recipients: error closing session"
+
 // openMail takes one recipient: if a server refused one of two, each retry would reach the other.
 func openMail(u *url.URL) sendFunc {
 	var s smtp.Service
@@ -174,6 +178,9 @@ func openMail(u *url.URL) sendFunc {
 	s.Config.FixEmailTags() // Send does it too late for the From header
 	return func(m delivery.Message) error {
 		s.Config.Subject = mime.QEncoding.Encode("utf-8", titled(s.Config.Subject, m))
-		return s.Send(m.Text+"\n", nil)
+		if err := s.Send(m.Text+"\n", nil); err != nil && !strings.HasPrefix(err.Error(), onlyQuitFailed) {
+			return err
+		}
+		return nil
 	}
 }

@@ -110,7 +110,9 @@ func mailTo(t *testing.T, auth, quit string) (delivery.Result, string) {
 				all += string(text)
 				c.PrintfLine("250 ok")
 			case "QUIT":
-				c.PrintfLine("%s", quit)
+				if quit != "" {
+					c.PrintfLine("%s", quit)
+				}
 				return
 			default:
 				c.PrintfLine("250 ok")
@@ -124,7 +126,7 @@ func mailTo(t *testing.T, auth, quit string) (delivery.Result, string) {
 }
 
 func TestMail(t *testing.T) {
-	for _, quit := range []string{"221 bye", "\x00\x1a"} { // some servers end badly, after they have taken the mail
+	for _, quit := range []string{"221 bye", "\x00\x1a", "421 closing", ""} { // some servers end badly, after they have taken the mail
 		result, heard := mailTo(t, "235 ok", quit)
 		for _, want := range []string{"AUTH PLAIN AG1lQHgudGVzdABhL2I=\n", "RCPT TO:<b+2@x.test>", "From: clusterd <a+1@x.test>\n", "Subject: web failed\n", "\n\n" + message().Text + "\nQUIT"} {
 			if result.Failure != "" || !strings.Contains(heard, want) {
@@ -132,7 +134,9 @@ func TestMail(t *testing.T) {
 			}
 		}
 	}
-	if result, _ := mailTo(t, "535 a/b is wrong", "221 bye"); !strings.Contains(result.Failure, "code 535") || strings.Contains(result.Failure, "a/b") {
-		t.Errorf("a wrong password gives %v", result)
+	for answer, want := range map[string]string{"535 a/b is wrong": "code 535; check the user", "504 a/b": "AUTH PLAIN", "454 a/b": "temporary"} {
+		if result, _ := mailTo(t, answer, ""); !strings.Contains(result.Failure, want) || strings.Contains(result.Failure, "a/b") {
+			t.Errorf("%s gives %v, want %q", answer, result, want)
+		}
 	}
 }
