@@ -42,7 +42,7 @@ func deliver(r delivery.Request, transport *http.Transport) delivery.Result {
 func open(r delivery.Request, transport *http.Transport) (kind string, send sendFunc, err error) {
 	u, err := url.Parse(r.URL)
 	if err != nil || u.Hostname() == "" || strings.Contains(r.URL, "#") || strings.ContainsFunc(r.URL, unicode.IsSpace) {
-		return "", nil, errors.New("that is not a URL with a host; in a password, write / # ? % and a space as %2F %23 %3F %25 and %20")
+		return "", nil, errors.New("that is not a URL with a host; in a password, percent-encode all but letters and digits, such as %2F for / and %5E for ^")
 	}
 	if _, err := url.ParseQuery(strings.ReplaceAll(u.RawQuery, ";", "%3B")); err != nil {
 		return "", nil, errors.New("the part of the URL after ? can't be read; write % as %25")

@@ -83,6 +83,18 @@ func TestRefusedURLsAreNotRepeated(t *testing.T) {
 	}
 }
 
+func TestRefusedPasswordHasAFixThatWorks(t *testing.T) {
+	check := func(password string) string {
+		result, _ := toMock(delivery.Request{URL: "ntfy://u:" + password + "@x.test/topic", CheckOnly: true}, http.StatusOK)
+		return result.Failure
+	}
+	for _, c := range "^|{[<\"\\ /#?%" {
+		if refusal, encoded := check("a"+string(c)), check(fmt.Sprintf("a%%%X", c)); !strings.Contains(refusal, "all but letters and digits") || encoded != "" {
+			t.Errorf("%q gives %q, and encoded %q", c, refusal, encoded)
+		}
+	}
+}
+
 // mailTo delivers to a local mail server that gives these answers to AUTH and QUIT.
 func mailTo(t *testing.T, auth, quit string) (delivery.Result, string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
