@@ -51,7 +51,7 @@ func decide(t tracker, name string, notices []*registry.Notice) (n news, due boo
 		due = due || known[f.subject].GetOwed()
 	}
 	for _, notice := range notices {
-		if t.sure() && !troubled[notice.Subject] {
+		if t.sure() && !troubled[notice.Subject] && !t.undecided[notice.Subject] {
 			n.over = append(n.over, notice)
 		}
 	}

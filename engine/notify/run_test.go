@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -97,11 +98,13 @@ func problemsOf(words []string, now time.Time) (all []attention.Problem) {
 		default:
 			if state == "looping" {
 				s.Sub = "auto-restart"
+			} else if state == "starting" {
+				s.Active, s.Health = "active", state
 			}
 			units = append(units, api.Unit{Name: "web.service", States: []api.UnitState{s}})
 		}
 	}
-	return append(all, attention.List(machines, units, now)...)
+	return slices.Concat(all, attention.List(machines, units, now), attention.Undecided(units))
 }
 
 // play runs steps: a duration with the problems during it, "elect", or "b" with its state.
@@ -152,6 +155,9 @@ func TestRun(t *testing.T) {
 		{name: "a disk gets worse", steps: "2m m1=disk80; 2m m1=disk95", a: "+1-0 +1-0"},
 		{name: "a death with 50 units is one message", steps: "30s m1=suspect; 5s m1=dead; 5s m1=dead many=20; 5m m1=dead many=50; 5s many=50; 5s many=9; 5m", a: "+51-0 +0-51"},
 		{name: "a unit flaps", steps: strings.Repeat("20s web=failed; 20s web=looping; 20s;", 20) + "1m", a: "+1-0 +0-1"},
+		{name: "a job fails in each run, and then succeeds", steps: strings.Repeat("5m web=activating; 5m web=failed;", 3) + "5m web=activating; 1m web=inactive", a: "+1-0 +0-1"},
+		{name: "a unit that starts again is not well yet", steps: "1m web=failed; 5m web=starting; elect; 5m web=starting", a: "+1-0"},
+		{name: "a unit that is not heard from is not well", steps: "1m web=failed; 5m web=unknown", a: "+1-0"},
 		{name: "one of two ends, and returns", steps: "1m m1=dead m2=dead; 1m m1=dead; 1m m1=dead m2=dead", a: "+2-0 +0-1 +1-0"},
 		{name: "a new leader repeats nothing", steps: "1m m1=dead; elect; 40s m1=suspect; 5m m1=dead", a: "+1-0"},
 		{name: "a new leader loses nothing", steps: "5s m1=dead; elect; 1m m1=dead; elect; 1m", a: "+1-0 +0-1"},

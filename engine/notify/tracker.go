@@ -56,13 +56,18 @@ type tracker struct {
 	now       time.Time // of the last look
 	sureSince time.Time // since when all looks were complete; zero: the last was not
 	findings  map[identity]finding
+	undecided map[uint64]bool // subjects whose problem, if they had one, may not be over
 }
 
 // after returns the tracker after a look at the cluster.
 func (t tracker) after(problems []attention.Problem, now time.Time) tracker {
-	next := tracker{now: now, sureSince: cmp.Or(t.sureSince, now), findings: map[identity]finding{}}
+	next := tracker{now: now, sureSince: cmp.Or(t.sureSince, now), findings: map[identity]finding{}, undecided: map[uint64]bool{}}
 	for _, p := range problems {
 		id := identityOf(p)
+		if p.Undecided {
+			next.undecided[id.subject] = true
+			continue
+		}
 		if _, twice := next.findings[id]; !twice {
 			next.findings[id] = finding{p, id, cmp.Or(t.findings[id].first, now), now}
 		}

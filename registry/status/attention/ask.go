@@ -35,7 +35,8 @@ func Complete(ctx context.Context, client *api.Client, all []Problem, stale time
 	return all
 }
 
-// Find returns all that clusterctl status finds. It is an error if the registry doesn't answer.
+// Find returns all that clusterctl status finds, and the [Undecided] units. It is an error if the
+// registry doesn't answer.
 func Find(ctx context.Context, client *api.Client) ([]Problem, error) {
 	machines, err := client.MachinesUncounted(ctx)
 	if err != nil {
@@ -48,7 +49,8 @@ func Find(ctx context.Context, client *api.Client) ([]Problem, error) {
 	if machines.Stale > 0 || units.Stale > 0 {
 		return nil, registry.ErrNoAnswer
 	}
-	return Complete(ctx, client, List(machines.Machines, units.Units, time.Now()), 0), nil
+	all := Complete(ctx, client, List(machines.Machines, units.Units, time.Now()), 0)
+	return append(all, Undecided(units.Units)...), nil
 }
 
 // hidesProblems reports whether a call has failed that could have listed problems. An older clusterd

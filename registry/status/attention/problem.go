@@ -3,6 +3,7 @@ package attention
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,12 +28,14 @@ type Problem struct {
 	Kind    string `json:"-"`
 	// Unknown says that it stands for problems that could not be listed.
 	Unknown bool `json:"-"`
+	// Undecided says that it is no problem, but that an earlier one with its Subject may not be over.
+	Undecided bool `json:"-"`
 }
 
 // OfUnit says what is wrong with a unit; false when nothing is.
 func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	name := strings.TrimSuffix(string(u.Name), ".service")
-	t := Problem{About: name, Unit: u.Name, Next: "clusterctl journal " + name, Subject: "unit " + string(u.Name)}
+	t := Problem{About: name, Unit: u.Name, Next: "clusterctl journal " + name, Subject: unitSubject(u.Name)}
 	var failed, unwell, looping []string
 	restarts := uint32(0)
 	for _, s := range u.States {
@@ -81,6 +84,21 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		return Problem{}, false
 	}
 	return t, true
+}
+
+func unitSubject(name unit.Name) string { return "unit " + string(name) }
+
+// Undecided returns the units of which it is not known yet whether they work: a job during its run,
+// a service that is starting, and a unit whose machine is not heard from.
+func Undecided(units []api.Unit) (all []Problem) {
+	for _, u := range units {
+		if slices.ContainsFunc(u.States, func(s api.UnitState) bool {
+			return s.Active == "activating" || s.Active == api.Unknown || s.Health == "starting"
+		}) {
+			all = append(all, Problem{Subject: unitSubject(u.Name), Undecided: true})
+		}
+	}
+	return all
 }
 
 // OfOldSecrets says that a unit lacks the current revisions of secrets; false if it has them, or is
