@@ -93,6 +93,8 @@ func problemsOf(words []string, now time.Time) (all []attention.Problem) {
 		case name[0] == 'm':
 			if _, err := fmt.Sscanf(state, "disk%d", &m.DiskPercent); err == nil {
 				m.State = api.StateAlive
+			} else if failed, ok := strings.CutPrefix(state, "reboot"); ok {
+				m.State, m.Reboot = api.StateDead, &api.Reboot{Phase: api.RebootDown, Failed: failed}
 			}
 			machines = append(machines, m)
 		default:
@@ -151,6 +153,8 @@ func TestRun(t *testing.T) {
 	for _, row := range []struct{ name, steps, a, b string }{
 		{name: "one message, and one when it is over", steps: "1h web=failed; 1h", a: "+1-0 +0-1"},
 		{name: "a short outage is none", steps: "8s m1=dead; 2m; 50s m1=away; 2m"},
+		{name: "an ordered reboot is none", steps: "10m m1=reboot; 1m"},
+		{name: "a reboot that fails is one", steps: "15m m1=reboot; 1m m1=rebootTooLong", a: "+1-0"},
 		{name: "another cause is no news", steps: "61s web=failed; 61s web=failed; 2m web=failed m1=disk80; 2m web=failed m1=disk85", a: "+1-0 +1-0"},
 		{name: "a disk gets worse", steps: "2m m1=disk80; 2m m1=disk95", a: "+1-0 +1-0"},
 		{name: "a death with 50 units is one message", steps: "30s m1=suspect; 5s m1=dead; 5s m1=dead many=20; 5m m1=dead many=50; 5s many=50; 5s many=9; 5m", a: "+51-0 +0-51"},

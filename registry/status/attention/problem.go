@@ -28,7 +28,8 @@ type Problem struct {
 	Kind    string `json:"-"`
 	// Unknown says that it stands for problems that could not be listed.
 	Unknown bool `json:"-"`
-	// Undecided says that it is no problem, but that an earlier one with its Subject may not be over.
+	// Undecided says that the outcome is not known yet. It is worth no message, and doesn't end an
+	// earlier problem with its Subject.
 	Undecided bool `json:"-"`
 }
 
@@ -149,6 +150,8 @@ func OfMachine(m api.Machine) (Problem, bool) {
 		t.What += ": " + m.Why
 	}
 	switch {
+	case m.State != api.StateAlive && m.Reboot != nil && m.Reboot.Phase == api.RebootDown && m.Reboot.Failed == "":
+		t.What, t.Next, t.Undecided = "is down for its reboot", "wait for it; see clusterctl events "+name, true
 	case m.State == api.StateDead:
 		t.Next, t.Bad = "bring it back, or if it is permanently gone: clusterctl machine remove "+name, true
 	case m.State == api.StateAway:
