@@ -63,6 +63,7 @@ prints it. Only admins may change receivers.
 A cluster without a leader sends nothing. With --heartbeat the leader requests the URL once a
 minute, so that an outside monitor can tell you when the requests stop.`,
 		Example: `  clusterctl notify add phone ntfy://ntfy.example.org/my-topic
+  clusterctl notify add mail 'smtp://mail.example.org/?from=cluster@example.org&to=me@example.org'
   clusterctl notify add team - < url.txt
   clusterctl notify add --heartbeat monitor https://monitor.example.org/ping/TOKEN`,
 		Args: counted(2, 2),
