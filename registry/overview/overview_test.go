@@ -36,6 +36,20 @@ func TestStateOf(t *testing.T) {
 	}
 }
 
+func TestStatesOfMachinesDifferInWords(t *testing.T) {
+	for want, m := range map[State]api.Machine{
+		{"alive", Good}:     {State: api.StateAlive},
+		{"degraded", Warn}:  {State: api.StateAlive, DiskPercent: 99},
+		{"faulty", Bad}:     {State: api.StateAlive, MemberFault: "its data is damaged"},
+		{"dead", Bad}:       {State: api.StateDead},
+		{"rebooting", Busy}: {State: api.StateDead, Reboot: &api.Reboot{Phase: api.RebootDown}},
+	} {
+		if got := StateOfMachine(m); got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
+
 func TestLargeClusterListsWhatIsWrong(t *testing.T) {
 	const machineCount, each = 2 * MachinesMax, 50
 	var machines []api.Machine

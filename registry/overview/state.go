@@ -62,7 +62,7 @@ func StateOf(u *api.Unit, s *api.UnitState, now time.Time) State {
 		return State{"finished", Idle}
 	case s.Assigned == api.TargetLoaded && !s.Reported, s.Active == "inactive" && s.Done >= s.Generation:
 		return State{"stopped", Idle}
-	case !s.Reported, s.Active == "inactive", s.Active == "activating", s.Health == "starting":
+	case !s.Reported, s.Active == "", s.Active == "inactive", s.Active == "activating", s.Health == "starting":
 		return State{"starting", Busy}
 	case u.Rollout != nil && u.Rollout.Failed == "":
 		return State{"updating", Busy}
@@ -91,6 +91,12 @@ func stateNowhere(u *api.Unit) State {
 // StateOfMachine returns the state of a machine.
 func StateOfMachine(m api.Machine) State {
 	switch problem, troubled := attention.OfMachine(m); {
+	case problem.Undecided:
+		return State{"rebooting", Busy}
+	case troubled && m.State == api.StateAlive && problem.Bad:
+		return State{"faulty", Bad}
+	case troubled && m.State == api.StateAlive:
+		return State{"degraded", Warn}
 	case troubled && problem.Bad:
 		return State{m.State, Bad}
 	case troubled:

@@ -77,7 +77,9 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		t.Bad = true
 	case len(looping) > 0:
 		say("keeps restarting", looping)
-		t.What += fmt.Sprintf(" (%d times so far)", restarts)
+		if restarts > 1 {
+			t.What += fmt.Sprintf(" (%d times so far)", restarts)
+		}
 	case u.Rollout != nil && u.Rollout.Failed != "":
 		t.What, t.Next = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
 		t.Kind = fmt.Sprint("rolled back ", u.Rollout.Number)
