@@ -18,7 +18,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults fuzz soak mutants screenshots bench bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults fuzz soak mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -249,7 +249,11 @@ bench: deps build bin/rivals ## measure clusters of lab machines, 20 minutes (ro
 	$(GO) test -run '^$$' -bench Proxy -benchtime 1x ./cmd/clusterd-ingress/
 	$(GO) test -run '^$$' -bench Spread -benchtime 1x ./registry/images/
 	$(GO) test -run '^$$' -bench ScaleWeb -benchtime 1x ./engine/sim/hollow/
-	$(GO) test -run '^$$' -bench . -skip '^BenchmarkRuntime' -benchtime 1x -timeout 40m ./functional/
+	$(GO) test -run '^$$' -bench . -skip '^Benchmark(Runtime|Compare)' -benchtime 1x -timeout 40m ./functional/
+
+AGAINST := $(lastword $(RELEASES))
+bench-compare: deps build bin/released/$(AGAINST) ## measure starts, memory and idle CPU in turns with the last release, or AGAINST= another; 5 minutes (root)
+	$(GO) test -run '^$$' -bench '^BenchmarkCompare$$' -benchtime 1x ./functional/ -args -against '$(CURDIR)/bin/released/$(AGAINST)'
 
 bench-runtime: PACKAGES += runc podman bubblewrap
 bench-runtime: deps build ## measure nsrun beside crun, runc, podman and bwrap (root)

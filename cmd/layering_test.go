@@ -71,6 +71,7 @@ func bans() []ban {
 		{of: "cmd/clusterctl/...", banned: slices.Concat(etcd, []string{"google.golang.org/grpc/..."}), reason: "clusterctl sees the cluster through the API"},
 		{of: "cmd/clusterctl/...", banned: []string{"engine", "engine/placement/...", "engine/sim/..."}, direct: true, reason: "clusterctl sees the cluster through the API; of a saved one engine/advice answers"},
 		{of: "cmd/...", except: []string{"cmd/clusterctl-compose/..."}, banned: []string{"github.com/compose-spec/..."}, reason: "compose-go would double the time that a program takes to start"},
+		{of: "cmd/clusterctl/...", banned: []string{"github.com/prometheus/..."}, reason: "its initialization would be a sixth of clusterctl's start"},
 		{of: "cmd/clusterctl/...", banned: []string{"registry/server/..."}, reason: "what a list says comes from registry/status, also of a saved cluster"},
 		{of: "cmd/clusterctl/cli", banned: commands, reason: "commands import what they share, and never the other way"},
 		{of: "cmd/clusterctl/output", banned: commands, reason: "commands import what they share, and never the other way"},

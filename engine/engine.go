@@ -33,6 +33,8 @@ func (l Liveness) String() string {
 // Gossip tells how machines see each other. It can delay a move, never cause one.
 type Gossip interface {
 	Liveness(m registry.MachineID) Liveness
+	// Unheard is since when a Dead machine has answered nobody; zero: that is not known.
+	Unheard(m registry.MachineID) time.Time
 }
 
 // Timing holds how patient and how careful the engine is. A zero field means its default.
@@ -42,9 +44,11 @@ type Timing struct {
 	// Grace is how long a machine whose lease ran out is waited for when gossip
 	// does not agree that it is dead; 30 s.
 	Grace time.Duration
-	// Settle is how long one is waited for at least, so that machines that
+	// Settle is how long one is waited for when gossip agrees, so that machines that
 	// vanish together are counted together; 2 s.
 	Settle time.Duration
+	// Silence can end Settle sooner; see [status.Timeouts].
+	Silence time.Duration
 	// AwayLimit is how long a machine whose clusterd was stopped keeps its
 	// units; 15 min.
 	AwayLimit time.Duration
@@ -89,7 +93,7 @@ type Config struct {
 	// carry, and returns when ctx ends; nil: there is none.
 	WhileLeading func(ctx context.Context, guard registry.Guard)
 	// Metrics is told what this engine does; nil: nobody wants to know.
-	Metrics *Metrics
+	Metrics Meter
 }
 
 // Engine is a candidate for the cluster's leadership, and leads when elected.
@@ -108,6 +112,7 @@ type Engine struct {
 type silent struct{}
 
 func (silent) Liveness(registry.MachineID) Liveness { return Unknown }
+func (silent) Unheard(registry.MachineID) time.Time { return time.Time{} }
 
 // New checks config and makes an engine.
 func New(config Config) (*Engine, error) {
@@ -118,7 +123,7 @@ func New(config Config) (*Engine, error) {
 		config.Gossip = silent{}
 	}
 	if config.Metrics == nil {
-		config.Metrics = NewMetrics()
+		config.Metrics = unmetered{}
 	}
 	e := &Engine{
 		config:      config,
@@ -180,9 +185,9 @@ func (e *Engine) stand(ctx context.Context, l *loop) error {
 		}
 		e.log.Info("engine leads", "machine", e.config.Machine, registry.EventKey, registry.EventLeader)
 		e.leading.Store(true)
-		e.config.Metrics.leader.Set(1)
+		e.config.Metrics.Leading(true)
 		e.lead(ctx, l, leadership)
-		e.config.Metrics.leader.Set(0)
+		e.config.Metrics.Leading(false)
 		e.leading.Store(false)
 		e.log.Info("engine no longer leads", "machine", e.config.Machine)
 	}

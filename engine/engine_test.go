@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/metrics"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
@@ -25,7 +26,7 @@ type running struct {
 func (w *world) run(store registry.Store, machine registry.MachineID, gossip Gossip) running {
 	w.t.Helper()
 	mirror := registry.NewCopy(store, []registry.Range{registry.Everything()}, w.log)
-	e, err := New(Config{Store: store, Copy: mirror, Machine: machine, Incarnation: "boot1", Log: w.log, Gossip: gossip})
+	e, err := New(Config{Store: store, Copy: mirror, Machine: machine, Incarnation: "boot1", Log: w.log, Gossip: gossip, Metrics: metrics.New()})
 	must(w.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup

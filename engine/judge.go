@@ -68,7 +68,7 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 		}
 		return
 	}
-	f := x.timing.judge(m, x.machines.gossip.Liveness(m.id), now)
+	f := x.timing.judge(m, x.machines.gossip, now)
 	braked := x.machines.braked && f.state == placement.Lost && m.away.GetConfirmedBy() == ""
 	if braked {
 		f.state = placement.Held

@@ -95,7 +95,7 @@ func (l *loop) endTerm() {
 	}
 	l.index.pause()
 	clear(l.states.failing)
-	l.engine.config.Metrics.waiting(0, 0)
+	l.engine.config.Metrics.Waiting(0, 0)
 	maps.Copy(l.index.queue.dirty, l.term.undone)
 	close(l.term.over)
 	l.term = nil
@@ -141,11 +141,11 @@ func (l *loop) pass(ctx context.Context) (next time.Time) {
 func (l *loop) act(now time.Time) (next time.Time, deposed bool) {
 	m := l.engine.config.Metrics
 	waiting := len(l.index.queue.dirty)
-	m.waiting(waiting+len(l.term.undone), len(l.index.rollouts.byFamily))
+	m.Waiting(waiting+len(l.term.undone), len(l.index.rollouts.byFamily))
 	next, deposed = l.term.act(l.term.ctx, l.index, now)
-	m.waiting(len(l.index.queue.dirty)+len(l.term.undone), len(l.index.rollouts.byFamily))
+	m.Waiting(len(l.index.queue.dirty)+len(l.term.undone), len(l.index.rollouts.byFamily))
 	if waiting > 0 {
-		m.decisions.Observe(time.Since(now).Seconds())
+		m.Decided(time.Since(now))
 	}
 	return next, deposed
 }
@@ -158,7 +158,7 @@ func (l *loop) receive(now time.Time) (failing bool) {
 		before, view := l.index.records.view, l.engine.config.Copy.View()
 		l.index.records.setView(view)
 		if l.term != nil && l.index.listed {
-			l.engine.config.Metrics.restarts.Add(float64(l.states.logChanges(before, arrived, now)))
+			l.engine.config.Metrics.Restarted(l.states.logChanges(before, arrived, now))
 		}
 		for _, c := range arrived {
 			l.apply(c, now)

@@ -90,16 +90,16 @@ type machineVerdict struct {
 }
 
 // judge says what becomes of a machine's units at a moment.
-func (t Timing) judge(m *machineEntry, gossip Liveness, now time.Time) machineVerdict {
+func (t Timing) judge(m *machineEntry, gossip Gossip, now time.Time) machineVerdict {
 	switch {
 	case m.living && m.rec == nil:
 		return machineVerdict{state: placement.Held, why: "has a record that can't be read"}
 	case m.living && m.unreadable:
 		return machineVerdict{state: placement.Held, why: "has settings that can't be read"}
 	}
-	v := status.Timeouts{Grace: t.Grace, Settle: t.Settle, AwayLimit: t.AwayLimit}.Judge(status.Presence{
+	v := status.Timeouts{Grace: t.Grace, Settle: t.Settle, AwayLimit: t.AwayLimit, Silence: t.Silence}.Judge(status.Presence{
 		Living: m.living, Away: m.away, AwayKnown: m.left, Missing: m.missing,
-		Drained: m.drained(), GivenUp: gossip == Dead,
+		Drained: m.drained(), GivenUp: gossip.Liveness(m.id) == Dead, Unheard: gossip.Unheard(m.id),
 	}, now)
 	f := machineVerdict{state: placement.Held, until: v.Until}
 	if v.Lost() {
@@ -207,7 +207,7 @@ func (ms *machines) nextJudgement(now time.Time) time.Time {
 	var next time.Time
 	for id := range ms.unsettled {
 		m := ms.byID[id]
-		if f := ms.timing.judge(m, ms.gossip.Liveness(id), now); !f.until.IsZero() {
+		if f := ms.timing.judge(m, ms.gossip, now); !f.until.IsZero() {
 			next = earlier(next, f.until)
 		}
 		if _, until := fencedUpTo(m, now); !until.IsZero() {

@@ -35,12 +35,12 @@ func TestAwayLimitDoesNotTrustTheMachinesClock(t *testing.T) {
 			x.apply(record(registry.MachineKey("m1"), &registry.Machine{Hostname: "m1"}), start)
 			x.apply(record(registry.AwayKey("m1"), &registry.Away{SinceUnixMs: start.Add(test.clock).UnixMilli()}), start)
 			x.apply(registry.Event{Record: registry.Record{Key: registry.AliveKey("m1")}, Deleted: true}, start.Add(5*time.Second))
-			got := x.timing.judge(x.machines.byID["m1"], Unknown, start.Add(6*time.Second))
+			got := x.timing.judge(x.machines.byID["m1"], silent{}, start.Add(6*time.Second))
 			if got.state != test.want {
 				t.Errorf("judged %v (%s), want %v", got.state, got.why, test.want)
 			}
 			if test.news {
-				if late := x.timing.judge(x.machines.byID["m1"], Unknown, start.Add(15*time.Minute)); late.state != placement.Lost {
+				if late := x.timing.judge(x.machines.byID["m1"], silent{}, start.Add(15*time.Minute)); late.state != placement.Lost {
 					t.Errorf("after the limit it is %v (%s)", late.state, late.why)
 				}
 			}

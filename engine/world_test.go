@@ -493,3 +493,4 @@ func short(key string) string {
 type says map[registry.MachineID]Liveness
 
 func (s says) Liveness(m registry.MachineID) Liveness { return s[m] }
+func (says) Unheard(registry.MachineID) time.Time     { return time.Time{} }

@@ -34,12 +34,7 @@ func BenchmarkIdle(b *testing.B) {
 	row("member, no units", most(empty[:3]), calm)
 	row("ordinary machine, no units", empty[3], calm)
 
-	c.ctl("submit", c.file("hello@.service", sleeper("")))
-	names := []string{"start"}
-	for i := range 1000 {
-		names = append(names, fmt.Sprintf("hello@%d.service", i+1))
-	}
-	c.ctl(names...)
+	c.ctl(append([]string{"start"}, c.submitInstances(1000)...)...)
 	pause(c, 5*time.Second)
 	full := c.idle(all, minute)
 	row("member, 1,000 units", most(full[:3]), minute)

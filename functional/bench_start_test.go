@@ -10,64 +10,61 @@ import (
 	"time"
 )
 
-// BenchmarkStartOne is the time from a unit file to the running unit, by
-// clusterctl against systemctl on one of the machines: new units, and units
-// that ran before. Rounds alternate; the ratio is the median of the rounds'.
-// It is that of the unit's start: the command itself returns 150 ms later on
-// purpose, since a program that ends at once has failed. The last rows are
-// the two programs that a new file waits for: clusterctl, and the
-// systemd-analyze that checks it.
+// BenchmarkStartOne is the time from a unit file to the running unit, by clusterctl against
+// systemctl on one of the machines. Rounds alternate; the ratio is the median of the rounds'. The
+// last rows are the two programs that a new file waits for.
 func BenchmarkStartOne(b *testing.B) {
 	c := benchCluster(b)
-	const rounds = 15
-	m := "m1"
-	var first, firstLocal, again, againLocal, active, submitted, program, check []time.Duration
-	for i := range rounds {
+	var floor, active, submitted, program, check []time.Duration
+	for i := range 31 {
 		name := fmt.Sprintf("one-%d.service", i)
-		path := c.file(name, sleeper(""))
-		begun := time.Now()
-		first = append(first, c.timed("start", path))
-		where := c.active(name)[name].Hostname
-		active = append(active, c.activeSince(where, name).Sub(begun))
-		c.ctl("stop", name)
-		pause(c, 200*time.Millisecond) // a machine that has just reported something delays its next report
-		again = append(again, c.timed("start", name))
-		c.ctl("destroy", name)
+		floor = append(floor, c.startLocal(name, sleeper("")))
+		_, until := c.startTimed(name, c.file(name, sleeper(fmt.Sprintf("# new %d\n", i))))
+		active = append(active, until)
 
 		name = fmt.Sprintf("known-%d.service", i)
 		c.ctl("submit", c.file(name, sleeper("")))
-		begun = time.Now()
-		c.ctl("start", name)
-		submitted = append(submitted, c.activeSince(c.active(name)[name].Hostname, name).Sub(begun))
-		c.ctl("destroy", name)
-		program = append(program, c.timed("start", "--help"))
+		_, until = c.startTimed(name, name)
+		submitted = append(submitted, until)
 
-		local := c.microseconds(c.script(m, stopwatch+fmt.Sprintf(`u=local-%d.service
-write() { printf '%%b' %q > /run/systemd/system/$u; systemctl start $u; }
-timed write; systemctl stop $u; timed systemctl start $u; systemctl stop $u
-check() { SYSTEMD_UNIT_PATH= systemd-analyze verify --man=no /tmp/$u 2>&1 || [ $? = 1 ]; } # alone, as clusterd has it: sysinit.target is missed
-mv /run/systemd/system/$u /tmp; timed check`, i, sleeper(""))))
-		firstLocal, againLocal, check = append(firstLocal, local[0]), append(againLocal, local[1]), append(check, local[2])
+		program = append(program, c.timed("start", "--help"))
+		check = append(check, c.microseconds(c.script("m1", stopwatch+fmt.Sprintf(`printf '%%b' %q > /tmp/checked.service
+check() { SYSTEMD_UNIT_PATH= systemd-analyze verify --man=no /tmp/checked.service 2>&1 || [ $? = 1 ]; } # alone, as clusterd has it: sysinit.target is missed
+timed check`, sleeper(""))))...)
 	}
-	t := newTable("start of one unit\tclusterctl\tsystemctl\tratio")
-	activeRatio := middle(ratios(active, firstLocal))
-	for _, row := range []struct {
-		name        string
-		ours, local []time.Duration
-	}{
-		{"new: until the command returns", first, firstLocal},
-		{"new: until active", active, firstLocal},
-		{"submitted before: until active", submitted, firstLocal},
-		{"ran before: until the command returns", again, againLocal},
-		{"clusterctl start --help", program, firstLocal},
-		{"systemd-analyze verify", check, firstLocal},
-	} {
-		t.row("%s\t%s\t%s\t%.1f", row.name, ms(middle(slices.Clone(row.ours))), ms(middle(slices.Clone(row.local))), middle(ratios(row.ours, row.local)))
+	t := newTable("start of one unit\ttime\tratio to systemctl start")
+	row := func(name string, took []time.Duration) {
+		t.row("%s\t%s\t%.2f", name, ms(middle(slices.Clone(took))), middle(ratios(took, floor)))
 	}
+	row("systemctl start", floor)
+	row("a new file, until active", active)
+	row("submitted before, until active", submitted)
+	row("clusterctl start --help", program)
+	row("systemd-analyze verify", check)
 	t.print(b)
-	report(b, middle(first), "ms/start")
+	b.ReportMetric(middle(ratios(active, floor)), "x-systemctl")
 	report(b, middle(active), "ms/active")
-	b.ReportMetric(activeRatio, "x-systemctl")
+}
+
+// startTimed starts a unit by its file or name, and destroys it again. It returns how long the
+// command took, and how long it took until the unit was active.
+func (c *cluster) startTimed(name, argument string) (returned, active time.Duration) {
+	c.Helper()
+	pause(c, 150*time.Millisecond) // a machine that has just reported something delays its next report
+	begun := time.Now()
+	returned = c.timed("start", argument)
+	active = c.activeSince(c.active(name)[name].Hostname, name).Sub(begun)
+	c.ctl("destroy", name)
+	return returned, active
+}
+
+// startLocal is how long systemctl takes to start a new file on a machine.
+func (c *cluster) startLocal(name, text string) time.Duration {
+	c.Helper()
+	pause(c, 150*time.Millisecond) // it finds the host as rested as clusterctl does
+	return c.microseconds(c.script("m1", stopwatch+fmt.Sprintf(`u=local-%s
+write() { printf '%%b' %q > /run/systemd/system/$u; systemctl start $u; }
+timed write; systemctl stop $u; rm /run/systemd/system/$u`, name, text)))[0]
 }
 
 // BenchmarkAnswers is how long people wait for a completion and for a list. Beyond 100 ms they notice.
@@ -109,11 +106,7 @@ func BenchmarkStart1000(b *testing.B) {
 	const units = 1000
 	machines := []string{"m1", "m2", "m3"}
 	c.writeLocal(machines, units)
-	c.ctl("submit", c.file("hello@.service", sleeper("")))
-	var names []string
-	for i := range units {
-		names = append(names, fmt.Sprintf("hello@%d.service", i+1))
-	}
+	names := c.submitInstances(units)
 	const rounds = 2
 	var start, destroy, floor, floorStop, list []time.Duration
 	for range rounds {
@@ -136,6 +129,16 @@ func BenchmarkStart1000(b *testing.B) {
 	report(b, middle(destroy), "s/1000-destroys")
 	report(b, middle(list), "ms/list")
 	b.ReportMetric(started, "x-systemctl")
+}
+
+// submitInstances submits a template, and returns the names of so many instances.
+func (c *cluster) submitInstances(count int) (names []string) {
+	c.Helper()
+	c.ctl("submit", c.file("hello@.service", sleeper("")))
+	for i := range count {
+		names = append(names, fmt.Sprintf("hello@%d.service", i+1))
+	}
+	return names
 }
 
 // writeLocal writes units on the machines themselves, a share on each, and

@@ -1,6 +1,9 @@
 package unit
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // IsJob says whether the unit does its work once and then ends: a service of
 // Type=oneshot that doesn't remain after its exit.
@@ -16,6 +19,18 @@ func (f *File) IsJob() bool {
 func (f *File) StartsHealthy() bool {
 	start, _ := f.Last("Service", "ExecStart")
 	return strings.Contains(start.Text, " --sdnotify=healthy ")
+}
+
+// ReportsReadiness says whether the unit's start ends only when its program says that it is ready,
+// or its container is healthy. Without --sdnotify, nsrun says so for a program that has merely begun.
+func (f *File) ReportsReadiness() bool {
+	kind, _ := f.Last("Service", "Type")
+	start, _ := f.Last("Service", "ExecStart")
+	if !slices.ContainsFunc([]string{"nsrun", "docker", "podman"}, func(p string) bool { return strings.Contains(start.Text, p) }) {
+		return kind.Text == "notify" || kind.Text == "notify-reload" || kind.Text == "dbus"
+	}
+	by := flagValues(start.Text, "sdnotify")
+	return kind.Text == "notify" && len(by) > 0 && (by[len(by)-1] == "container" || by[len(by)-1] == "healthy")
 }
 
 // IsPersistent says whether the unit is a timer that makes up for a run that it missed.

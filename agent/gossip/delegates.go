@@ -28,6 +28,9 @@ func (g *Gossip) heard(name string, alive bool) {
 		g.states[m] = h
 	}
 	changed := h.alive != alive || !h.suspected.IsZero()
+	if h.alive && !alive {
+		h.unheard = time.Now().Add(-g.silenceMin())
+	}
 	h.alive, h.suspected = alive, time.Time{}
 	g.mu.Unlock()
 	if changed {

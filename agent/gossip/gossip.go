@@ -7,6 +7,7 @@ import (
 	"log"
 	"log/slog"
 	"maps"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -75,6 +76,7 @@ type Gossip struct {
 type heard struct {
 	alive     bool
 	suspected time.Time // zero: not suspected
+	unheard   time.Time // of one that is not alive: it has been silent since then at least
 }
 
 // The interval and timeouts of probes. A dead machine is known everywhere in
@@ -84,6 +86,7 @@ const (
 	probeEvery   = 250 * time.Millisecond
 	probeTimeout = 100 * time.Millisecond
 	gossipEvery  = 50 * time.Millisecond
+	suspectedFor = 4 * probeEvery // at least, with up to ten machines; memberlist's SuspicionMult
 )
 
 // New listens and begins to gossip. It knows nobody until Peers is called.
@@ -246,6 +249,23 @@ func (g *Gossip) State(m registry.MachineID) State {
 	return Alive
 }
 
+// Unheard is since when a Dead machine has been silent at least; zero for any other.
+func (g *Gossip) Unheard(m registry.MachineID) time.Time {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if h := g.states[m]; h != nil && !h.alive {
+		return h.unheard
+	}
+	return time.Time{}
+}
+
+// silenceMin is the least time that memberlist needs to give a machine up: a probe, and a
+// suspicion that others confirm at once.
+func (g *Gossip) silenceMin() time.Duration {
+	scale := max(1, math.Log10(float64(len(g.addresses))))
+	return probeEvery + time.Duration(scale*float64(suspectedFor))
+}
+
 // At is the machine that has an address.
 func (g *Gossip) At(address string) (registry.MachineID, bool) {
 	g.mu.Lock()
@@ -265,7 +285,7 @@ func (g *Gossip) suspicionMax() time.Duration {
 	for n := len(g.states); n > 10; n /= 10 {
 		scale++
 	}
-	return 4 * 6 * probeEvery * time.Duration(scale)
+	return 6 * suspectedFor * time.Duration(scale)
 }
 
 func (g *Gossip) known() int {

@@ -16,6 +16,12 @@ func (g gossip) Liveness(id registry.MachineID) engine.Liveness {
 	return g.of.rumours[rumour{g.of.id, id}]
 }
 
+func (g gossip) Unheard(id registry.MachineID) time.Time {
+	g.of.mu.Lock()
+	defer g.of.mu.Unlock()
+	return g.of.unheard[rumour{g.of.id, id}]
+}
+
 type rumour struct{ by, of registry.MachineID }
 
 // gossipTakes is how long it takes until all agree that one can't be reached.
@@ -23,6 +29,7 @@ const gossipTakes = 4 * time.Second
 
 // spread lets machines hear each other's true state after a while.
 func (w *world) spread() {
+	changed := time.Now()
 	w.after(gossipTakes, func() {
 		w.mu.Lock()
 		for _, by := range w.machines {
@@ -31,8 +38,8 @@ func (w *world) spread() {
 				switch about := (rumour{by.id, of.id}); {
 				case heard && !w.lying:
 					w.rumours[about] = engine.Alive
-				case w.rumours[about] != engine.Unknown:
-					w.rumours[about] = engine.Dead
+				case w.rumours[about] == engine.Alive:
+					w.rumours[about], w.unheard[about] = engine.Dead, changed
 				}
 			}
 		}

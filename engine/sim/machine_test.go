@@ -156,7 +156,7 @@ func (m *machine) stand(ctx context.Context, c *clusterd) {
 	mirror := registry.NewCopy(l, []registry.Range{registry.Everything()}, log)
 	e, err := engine.New(engine.Config{
 		Store: l, Copy: mirror, Machine: m.id, Incarnation: m.incarnation(), Log: log, Gossip: gossip{m}, OverlayRange: netip.MustParsePrefix(overlayRange),
-		Timing: engine.Timing{KeepAlive: m.by(1500 * time.Millisecond), Grace: m.by(grace), Settle: m.by(settle), AwayLimit: m.by(awayLimit), Reboot: m.by(rebootLimit)},
+		Timing: engine.Timing{KeepAlive: m.by(1500 * time.Millisecond), Grace: m.by(grace), Settle: m.by(settle), Silence: m.by(silence), AwayLimit: m.by(awayLimit), Reboot: m.by(rebootLimit)},
 	})
 	if err != nil {
 		panic(err)

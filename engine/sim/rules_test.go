@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	grace  = 30 * time.Second // how long a machine whose lease ran out is waited for
-	settle = 2 * time.Second  // the same, when gossip agrees that it is dead
-	slack  = 3 * time.Second  // within which what was decided may be out of date
+	grace   = 30 * time.Second        // how long a machine whose lease ran out is waited for
+	settle  = 2 * time.Second         // the same, when gossip agrees that it is dead
+	silence = 5500 * time.Millisecond // or that long since gossip lost it
+	slack   = 3 * time.Second         // within which what was decided may be out of date
 )
 
 // book is what the rules need to know of the past.
@@ -96,7 +97,7 @@ func (w *world) checkAlive(id registry.MachineID, gone bool) {
 		return
 	}
 	w.book.counted = time.Now()
-	if since := w.book.silent[id]; !gone && time.Since(since) > settle*9/10 && w.machineOf(id).on {
+	if !gone && w.waitedFor(id) && w.machineOf(id).on {
 		for _, r := range w.machineOf(id).systemd.runs {
 			r.outlives = false // others may have been told to run it
 		}
@@ -241,6 +242,15 @@ func (w *world) checkPlaces(u unit.Name, before, now []*machine) {
 	}
 }
 
+// waitedFor says that a machine without a lease has been silent for long enough to be dead.
+func (w *world) waitedFor(id registry.MachineID) bool {
+	since := w.book.silent[id]
+	return time.Since(since) >= settle*9/10 || slices.ContainsFunc(w.machines, func(by *machine) bool {
+		unheard := w.unheard[rumour{by.id, id}]
+		return time.Since(unheard) >= silence*9/10 && since.Sub(unheard) < 2*silence*11/10
+	})
+}
+
 // staysOn says why a unit that is to run may not leave a machine; empty: it may.
 func (w *world) staysOn(u unit.Name, m *machine) string {
 	since, silent := w.book.silent[m.id]
@@ -261,7 +271,7 @@ func (w *world) staysOn(u unit.Name, m *machine) string {
 		return ""
 	case !silent:
 		return "which is well"
-	case time.Since(since) < settle*9/10 && !mark.GetShutdown():
+	case !w.waitedFor(m.id) && !mark.GetShutdown():
 		return fmt.Sprintf("which has been silent for %v only", time.Since(since).Round(time.Millisecond))
 	case left && !mark.GetShutdown() && time.Since(since) > slack:
 		return "whose clusterd was only stopped"

@@ -71,6 +71,7 @@ type world struct {
 	ended     []*machine // whose clusterd was to end, and has
 	fatal     []string   // programs that ended by themselves
 	rumours   map[rumour]engine.Liveness
+	unheard   map[rumour]time.Time // when the latest silence began
 }
 
 // event is something that will happen.

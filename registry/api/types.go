@@ -93,6 +93,8 @@ type UnitState struct {
 	// NextTrigger when it does next. The first may be a minute out of date.
 	LastTrigger time.Time `json:"lastTrigger,omitzero"`
 	NextTrigger time.Time `json:"nextTrigger,omitzero"`
+	// Ready says that the program itself has reported that it is ready, as with Type=notify.
+	Ready bool `json:"ready,omitempty"`
 	// Health is the health of its container, if that has a check: starting, healthy, unhealthy.
 	Health       string `json:"health,omitempty"`
 	HealthReason string `json:"healthReason,omitempty"` // what the check said that made it unhealthy

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/certificates"
 	"github.com/clusterd/clusterd/registry/server/names"
 	"github.com/clusterd/clusterd/registry/server/networks"
@@ -56,6 +57,10 @@ type Control struct {
 	DeadAfter time.Duration
 	// Settle is the same for one that gossip gives up, too; 0 means 2 s.
 	Settle time.Duration
+	// Silence is that of [status.Timeouts], and Unheard says since when a Lost machine has been
+	// silent; nil: that is not known.
+	Silence time.Duration
+	Unheard func(registry.MachineID) time.Time
 	// MachinesRead says that the cluster's machines may read what viewers may: root on
 	// them then sees the cluster without a personal certificate.
 	MachinesRead bool
@@ -82,6 +87,7 @@ type Control struct {
 	networks  *networks.Directory
 	ingress   *routes.Directory
 	tally     *status.Tally // for the metrics
+	passed    apply.Passed
 	mu        sync.Mutex
 	// absences are of machines that are missing or away.
 	absences map[registry.MachineID]absence
@@ -184,7 +190,7 @@ func (s *absence) noteAway(mark registry.Revision, now time.Time, first bool) {
 
 func (c *Control) health(now time.Time) status.Health {
 	return status.Health{
-		Timeouts:  status.Timeouts{Grace: c.DeadAfter, Settle: c.Settle, AwayLimit: c.AwayLimit},
+		Timeouts:  status.Timeouts{Grace: c.DeadAfter, Settle: c.Settle, AwayLimit: c.AwayLimit, Silence: c.Silence},
 		Suspected: c.Suspected,
 		Boot:      c.Boot,
 		Seen: func(m registry.MachineID, living bool, away registry.Revision) status.Presence {
@@ -195,7 +201,11 @@ func (c *Control) health(now time.Time) status.Health {
 				s.missing = now // this is new
 			}
 			c.absences[m] = s
-			return status.Presence{Living: living, Missing: s.missing, AwayKnown: s.awayKnown, GivenUp: c.Lost != nil && c.Lost(m)}
+			p := status.Presence{Living: living, Missing: s.missing, AwayKnown: s.awayKnown, GivenUp: c.Lost != nil && c.Lost(m)}
+			if p.GivenUp && c.Unheard != nil {
+				p.Unheard = c.Unheard(m)
+			}
+			return p
 		},
 	}
 }

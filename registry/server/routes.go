@@ -48,7 +48,7 @@ import (
 // what other sets have. They keep the caller to its sets themselves.
 func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route.Route {
 	remote := route.NewRemote(e, s.Peers)
-	applier := apply.Applier{Env: e, Writer: w, Remote: remote, Names: c.directory}
+	applier := apply.Applier{Env: e, Writer: w, Remote: remote, Names: c.directory, Passed: &c.passed}
 	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
 	certs := certificates.Handlers{Env: e, Writer: w, Watcher: c.Store, Authority: c.Authority, Table: c.ingress.Table}

@@ -32,6 +32,7 @@ type About struct {
 	Global       bool
 	Overlay      bool                      // it is an overlay network
 	StartsFirst  bool                      // if it is the only instance of its template
+	reportsReady bool                      // see unit.File.ReportsReadiness
 	fresh        bool                      // Data=fresh
 	data         map[string]datacheck.Need // its volumes and directories
 	fenced       bool                      // it must never run twice
@@ -101,7 +102,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			}
 		}
 		about.Images = slices.Compact(slices.Sorted(slices.Values(slices.Concat(about.pinnable, runs.Images(name)))))
-		about.StopsWith = runs.StopsWith(name)
+		about.StopsWith, about.reportsReady = runs.StopsWith(name), runs.ReportsReadiness()
 		about.BackupSecret = runs.OnlyForBackup(name)
 		about.activates, _ = f.Activated(name)
 		for _, required := range runs.Required(name) {

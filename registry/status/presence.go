@@ -14,6 +14,7 @@ type Presence struct {
 	Missing   time.Time      // since when its lease is known to be gone
 	Drained   bool           // its units are to leave
 	GivenUp   bool           // gossip agrees that it is dead
+	Unheard   time.Time      // then: since when it has answered nobody; zero: that is not known
 }
 
 // Timeouts say how long machines are waited for.
@@ -21,6 +22,10 @@ type Timeouts struct {
 	Grace     time.Duration // for one that is silent
 	Settle    time.Duration // the same, when gossip agrees that it is dead
 	AwayLimit time.Duration // for one whose clusterd was stopped
+	// Silence is the shortest silence after which Settle can be over: a lease, less the time
+	// between two keep-alives, plus Settle. A machine that is known to have been silent for that
+	// long is not waited for until the end of Settle. 0: it is.
+	Silence time.Duration
 }
 
 // Cause is why a machine's units are held, or lost.
@@ -59,7 +64,7 @@ func (p Timeouts) Judge(s Presence, now time.Time) Verdict {
 		return p.judgeAway(s, now)
 	}
 	until := s.Missing.Add(p.Grace)
-	if settled := s.Missing.Add(p.Settle); s.GivenUp && settled.Before(until) {
+	if settled := p.settled(s); s.GivenUp && settled.Before(until) {
 		until = settled
 	}
 	if now.Before(until) {
@@ -67,6 +72,21 @@ func (p Timeouts) Judge(s Presence, now time.Time) Verdict {
 	}
 	return Verdict{Cause: Dead}
 }
+
+// settled is when a machine that gossip has given up is dead. The end of a lease says only roughly
+// when the machine fell silent: it depends on the last keep-alive, and a new leader of etcd
+// extends all leases. Gossip knows better, unless it lost the machine long before the registry did.
+func (p Timeouts) settled(s Presence) time.Time {
+	left := s.Unheard.Add(p.Silence).Sub(s.Missing)
+	if p.Silence == 0 || left <= -p.Silence {
+		return s.Missing.Add(p.Settle)
+	}
+	return s.Missing.Add(min(max(left, together), p.Settle))
+}
+
+// together is how long etcd takes to revoke some hundred leases that ended at one moment. Their
+// machines are to be counted together.
+const together = 100 * time.Millisecond
 
 func (p Timeouts) judgeAway(s Presence, now time.Time) Verdict {
 	left := time.UnixMilli(s.Away.GetSinceUnixMs())

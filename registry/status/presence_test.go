@@ -8,7 +8,7 @@ import (
 )
 
 func TestJudge(t *testing.T) {
-	timeouts := Timeouts{Grace: 30 * time.Second, Settle: 2 * time.Second, AwayLimit: 15 * time.Minute}
+	timeouts := Timeouts{Grace: 30 * time.Second, Settle: 2 * time.Second, AwayLimit: 15 * time.Minute, Silence: 5500 * time.Millisecond}
 	start := time.Unix(1_700_000_000, 0)
 	left := &registry.Away{SinceUnixMs: start.UnixMilli()}
 	slow := &registry.Away{SinceUnixMs: start.Add(-time.Hour).UnixMilli()}
@@ -25,6 +25,11 @@ func TestJudge(t *testing.T) {
 		{"and is dead then", Presence{Missing: start}, 30 * time.Second, Dead, 0},
 		{"gossip that agrees makes it quicker", Presence{Missing: start, GivenUp: true}, time.Second, Silent, 2 * time.Second},
 		{"but not at once", Presence{Missing: start, GivenUp: true}, 2 * time.Second, Dead, 0},
+		{"its silence counts from when gossip lost it", Presence{Missing: start, GivenUp: true, Unheard: start.Add(-4500 * time.Millisecond)}, 0, Silent, time.Second},
+		{"so a lease that an election extended is nearly the whole wait", Presence{Missing: start, GivenUp: true, Unheard: start.Add(-8 * time.Second)}, 0, Silent, together},
+		{"gossip that is late delays nothing", Presence{Missing: start, GivenUp: true, Unheard: start}, 0, Silent, 2 * time.Second},
+		{"gossip that has long been blocked hastens nothing", Presence{Missing: start, GivenUp: true, Unheard: start.Add(-time.Minute)}, 0, Silent, 2 * time.Second},
+		{"nor does it move a machine with a lease", Presence{Living: true, GivenUp: true, Unheard: start.Add(-8 * time.Second)}, 0, Present, 0},
 		{"one whose clusterd was stopped is waited for much longer", Presence{Missing: start, Away: left}, 14 * time.Minute, Away, 15 * time.Minute},
 		{"not for ever", Presence{Missing: start, Away: left}, 15 * time.Minute, AwayTooLong, 0},
 		{"its own clock doesn't count where the mark was seen to come", Presence{Missing: start, Away: slow, AwayKnown: start}, time.Minute, Away, 15 * time.Minute},

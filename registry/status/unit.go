@@ -55,6 +55,7 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	u.Description, u.Global, u.Overlay, u.Broken = about.description, about.Global, about.Overlay, about.broken
 	for i := range states { // an assignment is marked as global for either reason
 		states[i].Follows = states[i].Follows && !u.Global
+		states[i].Ready = about.reportsReady && states[i].Active == "active" && states[i].Hash == u.Hash
 		if about.StartsFirst || u.Rollout != nil {
 			states[i].StandIn = p.standIn(name, states[i].Machine)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/output"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -66,8 +66,7 @@ func (w *Flags) Wait(ctx context.Context, p *cli.Program, client *api.Client, ve
 const (
 	NoticeAfter  = time.Second     // silence before the user is told what is waited for
 	unsureFor    = 3 * time.Second // how long an answer to an older change is doubted
-	diesAtOnce   = registry.DiesAtOnce
-	journalsMax  = 3 // failed units whose journal is shown
+	journalsMax  = 3               // failed units whose journal is shown
 	journalLines = 8
 	journalRead  = 50  // lines read to find those
 	journalOfRun = 200 // lines read to find one run among later ones
@@ -84,7 +83,7 @@ type waiter struct {
 	errs    []error                 // by goal
 	noticed string                  // the last notice
 	since   map[unit.Name]time.Time // of unsure outcomes
-	runs    map[unit.Name]time.Time // since when a started unit has been seen running
+	runs    map[unit.Name]time.Time // when a started unit will have run for long enough
 	refused map[unit.Name][]string  // machines that refused a unit, with the reasons
 	live    *output.Live
 	stood   map[unit.Name]time.Time // since when a unit has been waiting for the same thing
@@ -230,7 +229,7 @@ func (w *waiter) loop(ctx context.Context, updates <-chan Update) error {
 	for w.releasing() || w.sets == nil && len(w.open) > 0 {
 		var settled <-chan time.Time
 		if len(w.runs) > 0 {
-			settled = time.After(diesAtOnce / 3)
+			settled = time.After(time.Until(slices.MinFunc(slices.Collect(maps.Values(w.runs)), time.Time.Compare)))
 		}
 		select {
 		case now := <-settled:
@@ -303,14 +302,17 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 		return
 	}
 	delete(w.since, u.Name)
-	begun, seen := w.runs[u.Name]
-	switch {
-	case o.Done && o.Err == nil && (g.Verb == deploy.VerbStart || g.Verb == deploy.VerbRestart) && deploy.ActiveState(u) == "active" && (!seen || now.Sub(begun) < diesAtOnce):
-		if !seen {
-			w.runs[u.Name] = now
+	if o.Done && o.Err == nil && (g.Verb == deploy.VerbStart || g.Verb == deploy.VerbRestart) && deploy.ActiveState(u) == "active" {
+		sure := survivedAt(u, now)
+		if earlier, seen := w.runs[u.Name]; seen && earlier.Before(sure) {
+			sure = earlier
 		}
-		return
-	case o.Done:
+		if now.Before(sure) {
+			w.runs[u.Name] = sure
+			return
+		}
+	}
+	if o.Done {
 		w.finish(i, o)
 	}
 	delete(w.runs, u.Name)
@@ -319,7 +321,7 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 // confirmRunning counts programs as running once they have run for a moment.
 func (w *waiter) confirmRunning(now time.Time) {
 	for _, g := range w.goals { // in their order
-		if begun, runs := w.runs[g.Name]; runs && now.Sub(begun) >= diesAtOnce {
+		if sure, runs := w.runs[g.Name]; runs && !now.Before(sure) {
 			delete(w.runs, g.Name)
 			w.finish(w.open[g.Name], w.last[g.Name])
 		}

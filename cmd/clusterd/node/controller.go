@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/registry/gate"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -153,7 +154,7 @@ func (c *controller) serveState(copied *registry.Copy) error {
 			return s == gossip.Suspect || s == gossip.Dead
 		},
 		Boot:      c.boots(copied),
-		DeadAfter: c.Grace, AwayLimit: c.AwayLimit,
+		DeadAfter: c.Grace, AwayLimit: c.AwayLimit, Silence: c.silence(), Unheard: c.gossip.Unheard,
 		Foresee: func(ctx context.Context, f api.Foreseen) (api.Prospect, error) {
 			return advice.Foresee(ctx, c.engine.Load(), f)
 		},
@@ -243,7 +244,7 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 		Store: store, Copy: copied, Machine: c.id.Machine, Incarnation: c.bootID, Log: c.log,
 		Gossip: liveness{c.gossip},
 		Timing: engine.Timing{
-			Lease: c.EngineLease, KeepAlive: c.EngineLease * 3 / 10,
+			Lease: c.EngineLease, KeepAlive: keepAliveOf(c.EngineLease), Silence: c.silence(),
 			Grace: c.Grace, AwayLimit: c.AwayLimit, Brake: c.BrakeFraction, Reboot: c.RebootLimit,
 		},
 		Metrics: c.metrics, OverlayRange: c.OverlayRange,
@@ -266,11 +267,19 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 	})
 }
 
+// keepAliveOf is the time between two keep-alives of a lease.
+func keepAliveOf(lease time.Duration) time.Duration { return lease * 3 / 10 }
+
+// silence is [status.Timeouts.Silence] for machines that have the same lease as this one.
+func (c *controller) silence() time.Duration {
+	return c.MachineLease - keepAliveOf(c.MachineLease) + status.Settle
+}
+
 // liveness is gossip as the engine wants to hear it.
-type liveness struct{ gossip *gossip.Gossip }
+type liveness struct{ *gossip.Gossip }
 
 func (l liveness) Liveness(m registry.MachineID) engine.Liveness {
-	switch l.gossip.State(m) {
+	switch l.State(m) {
 	case gossip.Alive:
 		return engine.Alive
 	case gossip.Suspect:

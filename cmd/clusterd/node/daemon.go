@@ -41,6 +41,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/member"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/engine"
+	"github.com/clusterd/clusterd/engine/metrics"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/etcd"
@@ -72,7 +73,7 @@ type daemon struct {
 	probes       *probe.Source
 	log          *slog.Logger
 	engine       atomic.Pointer[engine.Engine] // while this is a control machine
-	metrics      *engine.Metrics               // of all engines that ran here
+	metrics      *metrics.Metrics              // of all engines that ran here
 	reloaded     atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
 	agent        atomic.Pointer[agent.Agent]   // of the machine's present role
 	addresses    atomic.Pointer[[]string]      // the machine's own, as last seen
@@ -222,7 +223,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	if d.images, err = d.newExchange(peers); err != nil {
 		return nil, err
 	}
-	d.metrics = engine.NewMetrics()
+	d.metrics = metrics.New()
 	own := prometheus.NewRegistry()
 	own.MustRegister(d.metrics)
 	d.server, err = server.New(server.Config{
@@ -298,7 +299,7 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
 		Checks: d.watchHealth, CheckOf: d.healthOf, Hooks: d.hooks, Fence: fenced, End: fence.KillNow,
-		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: d.MachineLease * 3 / 10, Log: d.log,
+		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: keepAliveOf(d.MachineLease), Log: d.log,
 	})
 	if err == nil {
 		d.agent.Store(a)

@@ -18,7 +18,8 @@ type Applier struct {
 	*route.Env
 	*route.Writer
 	*route.Remote
-	Names Names
+	Names  Names
+	Passed *Passed
 }
 
 // Names knows by which names units are found.

@@ -173,7 +173,7 @@ func (c *changeSet) verify(ctx context.Context, h Applier, p *status.Snapshot, h
 		var first error
 		for _, m := range hosts.like(e.to) {
 			var err error
-			if said, err = c.ask(ctx, h.Remote, p, m, e.request); err == nil {
+			if said, err = c.ask(ctx, h, p, m, e.request); err == nil {
 				first = nil
 				break
 			}
@@ -193,12 +193,17 @@ func (c *changeSet) verify(ctx context.Context, h Applier, p *status.Snapshot, h
 
 // ask asks one machine's systemd to check files. What is wrong with them is
 // returned, a line each; what is worth a warning is noted.
-func (c *changeSet) ask(ctx context.Context, remote *route.Remote, p *status.Snapshot, m host, r api.VerifyRequest) (bad []string, err error) {
+func (c *changeSet) ask(ctx context.Context, h Applier, p *status.Snapshot, m host, r api.VerifyRequest) (bad []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askWait)
 	defer cancel()
 	var out bytes.Buffer
-	if _, err := remote.Ask(p, m.id, func(at route.Local) (int, error) { return at.Verify(ctx, r, &out) }); err != nil {
-		return nil, err
+	if rest := h.Passed.without(m, r); len(rest.Files) > 0 {
+		if _, err := h.Ask(p, m.id, func(at route.Local) (int, error) { return at.Verify(ctx, rest, &out) }); err != nil {
+			return nil, err
+		}
+		if out.Len() == 0 {
+			h.Passed.add(m, rest)
+		}
 	}
 	for line := range strings.Lines(out.String()) {
 		line = strings.TrimSpace(line)

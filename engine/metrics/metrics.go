@@ -1,16 +1,14 @@
-package engine
+package metrics
 
 import (
-	"context"
-	"log/slog"
-	"slices"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/clusterd/clusterd/registry"
 )
 
-// Metrics are what an engine tells Prometheus. Only one that leads counts, so that the
+// Metrics implement engine.Meter. Only one that leads counts, so that the
 // figures of all control machines add up. They outlive engines.
 type Metrics struct {
 	leader, queue, rollouts prometheus.Gauge
@@ -19,8 +17,8 @@ type Metrics struct {
 	restarts                prometheus.Counter
 }
 
-// NewMetrics makes a collector, to be registered once.
-func NewMetrics() *Metrics {
+// New makes a collector, to be registered once.
+func New() *Metrics {
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 	}
@@ -65,39 +63,26 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-func (m *Metrics) waiting(units, rollouts int) {
+// Leading notes whether the engine leads.
+func (m *Metrics) Leading(leads bool) {
+	if leads {
+		m.leader.Set(1)
+	} else {
+		m.leader.Set(0)
+	}
+}
+
+// Waiting notes how much there is to do.
+func (m *Metrics) Waiting(units, rollouts int) {
 	m.queue.Set(float64(units))
 	m.rollouts.Set(float64(rollouts))
 }
 
-// counted counts the events among an engine's log entries, whether they are kept or not:
-// so the figures are those of clusterctl events.
-type counted struct {
-	slog.Handler
-	metrics *Metrics
-}
+// Decided notes how long a round of decisions took.
+func (m *Metrics) Decided(took time.Duration) { m.decisions.Observe(took.Seconds()) }
 
-func (c counted) Enabled(ctx context.Context, level slog.Level) bool {
-	return level >= slog.LevelInfo || c.Handler.Enabled(ctx, level)
-}
+// Restarted counts automatic restarts of units.
+func (m *Metrics) Restarted(times uint64) { m.restarts.Add(float64(times)) }
 
-func (c counted) Handle(ctx context.Context, r slog.Record) error {
-	r.Attrs(func(a slog.Attr) bool {
-		if a.Key == registry.EventKey && slices.Contains(registry.Events(), a.Value.String()) {
-			c.metrics.events.WithLabelValues(a.Value.String()).Inc()
-		}
-		return a.Key != registry.EventKey
-	})
-	if !c.Handler.Enabled(ctx, r.Level) {
-		return nil
-	}
-	return c.Handler.Handle(ctx, r)
-}
-
-func (c counted) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return counted{c.Handler.WithAttrs(attrs), c.metrics}
-}
-
-func (c counted) WithGroup(name string) slog.Handler {
-	return counted{c.Handler.WithGroup(name), c.metrics}
-}
+// Happened counts an event.
+func (m *Metrics) Happened(event string) { m.events.WithLabelValues(event).Inc() }

@@ -9,14 +9,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/clusterd/clusterd/engine/metrics"
 	"github.com/clusterd/clusterd/registry"
 )
 
 // figures are the metrics that aren't 0, in words.
-func figures(t *testing.T, m *Metrics) string {
+func figures(t *testing.T, m Meter) string {
 	t.Helper()
 	all := prometheus.NewRegistry()
-	all.MustRegister(m)
+	all.MustRegister(m.(*metrics.Metrics))
 	families, err := all.Gather()
 	must(t, err)
 	var out []string

@@ -1,0 +1,26 @@
+package await
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+const (
+	diesAtOnce = registry.DiesAtOnce
+	// headStartMax is how much of diesAtOnce may have passed before the start is seen here. The
+	// machine's clock may be behind, and it pauses 100 ms before it reports the program's end.
+	headStartMax = 25 * time.Millisecond
+)
+
+// survivedAt is when the start of an active unit counts as a success, unless it ends before.
+func survivedAt(u api.Unit, now time.Time) time.Time {
+	var left time.Duration
+	for _, s := range u.States {
+		if s.Assigned == api.TargetLaunched && !s.Ready && s.Health != "healthy" {
+			left = max(left, diesAtOnce-min(max(now.Sub(s.Since), 0), headStartMax))
+		}
+	}
+	return now.Add(left)
+}
