@@ -226,3 +226,28 @@ func TestCentralTypesHaveFewMethods(t *testing.T) {
 		}
 	}
 }
+
+func TestProgramsCompileNoPatternsAtTheirStart(t *testing.T) {
+	graph := imports(t)
+	for pkg := range graph {
+		dir, ours := strings.CutPrefix(pkg, module)
+		linked := func(program string) bool { return chain(graph, module+program, ban{banned: []string{pkg}}) != nil }
+		if !ours || !slices.Contains(graph[pkg], "regexp") || !linked("cmd/clusterctl") && !linked("cmd/clusterd") {
+			continue
+		}
+		files, _ := sources(t, dir)
+		for _, file := range files {
+			ast.Inspect(file, func(n ast.Node) bool {
+				switch n := n.(type) {
+				case *ast.FuncDecl, *ast.FuncLit:
+					return false
+				case *ast.CallExpr:
+					if types.ExprString(n.Fun) == "regexp.MustCompile" {
+						t.Errorf("%s compiles %s at every start of a program; use lazy.Regexp", dir, types.ExprString(n.Args[0]))
+					}
+				}
+				return true
+			})
+		}
+	}
+}

@@ -3,10 +3,11 @@ package registry
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // EffectiveMetadata is a machine's metadata in force: what it says of itself,
@@ -25,12 +26,12 @@ func EffectiveMetadata(m *Machine, s *Settings) map[string]string {
 
 // betweenPairs matches a comma that is followed by another key; other commas are
 // part of a value.
-var betweenPairs = regexp.MustCompile(`,([^\s,=]+=)`)
+var betweenPairs = lazy.Regexp(`,([^\s,=]+=)`)
 
 // MetadataPairs are the pairs of key and value in one word, in fleet's form:
 // region=eu,disk=ssd.
 func MetadataPairs(word string) []string {
-	return strings.Split(betweenPairs.ReplaceAllString(word, "\n$1"), "\n")
+	return strings.Split(betweenPairs().ReplaceAllString(word, "\n$1"), "\n")
 }
 
 // MemberDown says that etcd waits for a member on a machine that runs: that one is sick, is being

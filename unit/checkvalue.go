@@ -3,13 +3,13 @@ package unit
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/unit/envfile"
+	"github.com/clusterd/clusterd/unit/lazy"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
 
@@ -291,15 +291,15 @@ func (c *checker) words(a assignment) []word {
 
 // emptyWord is what a list has, outside of quotes, where blanks are not taken together.
 var (
-	emptyWord = regexp.MustCompile(`[ \t][ \t]`)
-	quoted    = regexp.MustCompile(`"[^"]*"|'[^']*'`)
+	emptyWord = lazy.Regexp(`[ \t][ \t]`)
+	quoted    = lazy.Regexp(`"[^"]*"|'[^']*'`)
 )
 
 // unprefixed are settings whose paths take no - or +.
 var unprefixed = []string{"RequiresMountsFor", "WantsMountsFor", "TemporaryFileSystem", "Symlinks"}
 
 func (c *checker) paths(a assignment) {
-	if strings.HasPrefix(a.key, "Bind") && emptyWord.MatchString(quoted.ReplaceAllString(a.Text, "x")) {
+	if strings.HasPrefix(a.key, "Bind") && emptyWord().MatchString(quoted().ReplaceAllString(a.Text, "x")) {
 		c.warn(a.Line, a.key+"=: systemd reads two spaces in a row as an empty path, and ignores it", "write one space; where the line is continued, begin the next one with its path")
 	}
 	for _, w := range c.words(a) {

@@ -95,7 +95,7 @@ func testsIn(t *testing.T, packages string) []string {
 // TestLinksLeadSomewhere follows each link to a file of the repository, and to a heading in it.
 func TestLinksLeadSomewhere(t *testing.T) {
 	for _, file := range documents() {
-		for _, l := range link.FindAllStringSubmatch(read(t, file), -1) {
+		for _, l := range link().FindAllStringSubmatch(read(t, file), -1) {
 			if strings.Contains(l[2], "://") {
 				continue
 			}

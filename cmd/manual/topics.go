@@ -4,11 +4,12 @@ import (
 	"embed"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/cpuguy83/go-md2man/v2/md2man"
+
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // Pages are the manual, a file for each topic, as it is read on the web, too.
@@ -142,23 +143,23 @@ func page(name string) string {
 	if err != nil {
 		return ""
 	}
-	return comments.ReplaceAllString(string(text), "")
+	return comments().ReplaceAllString(string(text), "")
 }
 
 var (
 	// comments are for the test that types a page's commands. A browser doesn't show them either.
-	comments = regexp.MustCompile(`(?m)(^<!--.*-->\n)+\n?`)
+	comments = lazy.Regexp(`(?m)(^<!--.*-->\n)+\n?`)
 
-	link  = regexp.MustCompile(`\[([^]]+)\]\(([^)]+)\)`)
-	table = regexp.MustCompile(`(?m)(^\|.*\n)+`)
-	own   = regexp.MustCompile(`^([a-z-]+)\.md(#.*)?$`)
+	link  = lazy.Regexp(`\[([^]]+)\]\(([^)]+)\)`)
+	table = lazy.Regexp(`(?m)(^\|.*\n)+`)
+	own   = lazy.Regexp(`^([a-z-]+)\.md(#.*)?$`)
 )
 
 // unlinked replaces each link to another page by the command that shows it.
 func unlinked(text string) string {
-	return link.ReplaceAllStringFunc(text, func(l string) string {
-		parts := link.FindStringSubmatch(l)
-		if to := own.FindStringSubmatch(parts[2]); to != nil {
+	return link().ReplaceAllStringFunc(text, func(l string) string {
+		parts := link().FindStringSubmatch(l)
+		if to := own().FindStringSubmatch(parts[2]); to != nil {
 			return fmt.Sprintf("%s (clusterctl help %s)", parts[1], to[1])
 		}
 		return parts[1]
@@ -169,7 +170,7 @@ func unlinked(text string) string {
 func manualPage(name string) []byte {
 	_, text, _ := strings.Cut(unlinked(page(name)), "\n")
 	head := fmt.Sprintf("%% clusterd-%s 7 \"\" clusterd clusterd\n\n# NAME\nclusterd-%[1]s - %s\n\n# DESCRIPTION\n", name, title(name))
-	return md2man.Render([]byte(head + table.ReplaceAllStringFunc(text, listed)))
+	return md2man.Render([]byte(head + table().ReplaceAllStringFunc(text, listed)))
 }
 
 // listed turns a table into a list with an entry for each row. man doesn't fit the columns

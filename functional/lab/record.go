@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"sort"
 	"strconv"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // places are where one lab is stored on the host. Everything is derived from
@@ -31,14 +31,14 @@ type places struct {
 	cgroup string // the cgroup's name in every hierarchy
 }
 
-var labName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,20}$`)
+var labName = lazy.Regexp(`^[a-z0-9][a-z0-9-]{0,20}$`)
 
 // DefaultName is the lab's name where none is given.
 const DefaultName = "lab"
 
 func placesOf(name string) (places, error) {
 	name = cmp.Or(name, DefaultName)
-	if !labName.MatchString(name) {
+	if !labName().MatchString(name) {
 		return places{}, fmt.Errorf("name lab %q: %w; use up to 21 lower-case letters, digits and dashes", name, ErrOption)
 	}
 	id := "clusterd-lab"

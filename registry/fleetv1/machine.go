@@ -1,11 +1,11 @@
 package fleetv1
 
 import (
-	"regexp"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // Machine is a machine that isn't dead.
@@ -40,14 +40,14 @@ type MachineChange struct {
 	Change  api.SettingsChange
 }
 
-var patchPath = regexp.MustCompile(`^/([^/]+)/metadata/([A-Za-z0-9_.-]+)$`)
+var patchPath = lazy.Regexp(`^/([^/]+)/metadata/([A-Za-z0-9_.-]+)$`)
 
 // Changes returns the result of patches, in the order in which they name machines. If
 // several patches have the same key, the last one counts.
 func Changes(patches []Patch) ([]MachineChange, error) {
 	var all []MachineChange
 	for _, p := range patches {
-		path := patchPath.FindStringSubmatch(p.Path)
+		path := patchPath().FindStringSubmatch(p.Path)
 		if path == nil {
 			return nil, api.BadRequest("path %q: write it as /MACHINE/metadata/KEY", p.Path)
 		}

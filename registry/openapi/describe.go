@@ -5,9 +5,10 @@ import (
 	"encoding/json"
 	"net/http"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // Call is one call of an API.
@@ -34,7 +35,7 @@ type API struct {
 	Calls                 []Call
 }
 
-var parameter = regexp.MustCompile(`\{([^}]+)\}`)
+var parameter = lazy.Regexp(`\{([^}]+)\}`)
 
 // Document is the description, as JSON.
 func (a API) Document() []byte {
@@ -80,7 +81,7 @@ func (c Call) operation(known schemas) object {
 		operation["requestBody"] = object{"required": true, "content": content("application/json", known.of(reflect.TypeOf(c.Takes)))}
 	}
 	var parameters []object
-	for _, name := range parameter.FindAllStringSubmatch(c.Path, -1) {
+	for _, name := range parameter().FindAllStringSubmatch(c.Path, -1) {
 		parameters = append(parameters, object{"name": name[1], "in": "path", "required": true, "schema": object{"type": "string"}})
 	}
 	for _, name := range c.Query {

@@ -1,26 +1,26 @@
 package scope
 
 import (
-	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // Masked stands for the name of a hidden unit in a text.
 const Masked = "another unit"
 
 // unitName matches what may be a unit's name.
-var unitName = regexp.MustCompile(`[\w:.@\\-]+\.[a-z]+`)
+var unitName = lazy.Regexp(`[\w:.@\\-]+\.[a-z]+`)
 
 // Mask replaces the names of hidden units and networks in a text.
 func (s *Scope) Mask(text string) string {
 	if !strings.Contains(text, ".") {
 		return text
 	}
-	return unitName.ReplaceAllStringFunc(text, func(word string) string {
+	return unitName().ReplaceAllStringFunc(text, func(word string) string {
 		if s.Hides(unit.Name(word)) {
 			return Masked
 		}

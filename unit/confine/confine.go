@@ -3,12 +3,12 @@ package confine
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lazy"
 	"github.com/clusterd/clusterd/unit/scope"
 )
 
@@ -115,17 +115,17 @@ func (c *checker) checkKind() {
 }
 
 // plainName has nothing that a specifier such as %I could turn into other characters.
-var plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]*(@[A-Za-z0-9_.-]*)?\.[a-z]+$`)
+var plainName = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9_.-]*(@[A-Za-z0-9_.-]*)?\.[a-z]+$`)
 
 // systemName matches the services of systemd and clusterd that control a machine. A key that
 // names a unit means the machine's own, if there is one.
-var systemName = regexp.MustCompile(`^((systemd|cluster|nsrun|initrd|dbus)-|(clusterd|ingress-address|nsrun|systemd|dbus|sshd?|rescue|emergency|debug-shell|halt|poweroff|reboot|kexec)(\.service$|\.timer$|@)|([a-z]+-)?getty[.@]|(user|user-runtime-dir|modprobe)@)`)
+var systemName = lazy.Regexp(`^((systemd|cluster|nsrun|initrd|dbus)-|(clusterd|ingress-address|nsrun|systemd|dbus|sshd?|rescue|emergency|debug-shell|halt|poweroff|reboot|kexec)(\.service$|\.timer$|@)|([a-z]+-)?getty[.@]|(user|user-runtime-dir|modprobe)@)`)
 
 func (c *checker) checkName() {
 	switch {
-	case !plainName.MatchString(string(c.name)):
+	case !plainName().MatchString(string(c.name)):
 		c.refuse(0, "the name of a deployer's unit may have only letters, digits, _ . - and one @", "rename it")
-	case systemName.MatchString(string(c.name)):
+	case systemName().MatchString(string(c.name)):
 		c.refuse(0, "that name is reserved for the machine's own units", "rename it")
 	}
 	c.Needs = append(c.Needs, Need{Claim: LabelOf(c.name)})

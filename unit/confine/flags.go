@@ -3,7 +3,6 @@ package confine
 import (
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/envfile"
+	"github.com/clusterd/clusterd/unit/lazy"
 	"github.com/clusterd/clusterd/unit/publish"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -30,7 +30,7 @@ var ownSysctls = strings.Fields(`net.core.somaxconn net.ipv4.ip_local_port_range
 	net.ipv4.tcp_keepalive_intvl net.ipv4.tcp_keepalive_probes net.ipv4.tcp_keepalive_time`)
 
 // timeZone has no dots, since it becomes part of a path on the machine.
-var timeZone = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_+/-]*$`)
+var timeZone = lazy.Regexp(`^[A-Za-z][A-Za-z0-9_+/-]*$`)
 
 // checkFlag checks a flag of nsrun run.
 func (c *checker) checkFlag(name string, w word) {
@@ -58,7 +58,7 @@ func (c *checker) checkFlag(name string, w word) {
 	case "env":
 		unless(assigns || key == unit.FenceToken, clip(key)+" has no value, so it would get the machine's", "write NAME=value")
 	case "tz":
-		unless(timeZone.MatchString(w.text), clip(w.text)+" is not a time zone", "write for example Europe/Berlin")
+		unless(timeZone().MatchString(w.text), clip(w.text)+" is not a time zone", "write for example Europe/Berlin")
 	case "cap-add":
 		unless(slices.Contains(defaultCapabilities, strings.TrimPrefix(strings.ToUpper(w.text), "CAP_")),
 			"a deployer may not add the capability "+clip(w.text), "add only those that a container has by default: "+strings.Join(defaultCapabilities, " "))

@@ -171,7 +171,7 @@ func (c *checker) logName(key string, v unit.Value) {
 	if v.Text == "%N" { // the default; see checkName
 		return
 	}
-	if text, err := c.name.Expand(v.Text); err != nil || systemName.MatchString(text+".service") {
+	if text, err := c.name.Expand(v.Text); err != nil || systemName().MatchString(text+".service") {
 		c.refuse(v.Line, key+"="+clip(v.Text)+" may be the name of one of the machine's own services", "choose another name")
 	}
 }
@@ -194,7 +194,7 @@ func (c *checker) namesUnits(key string, v unit.Value) {
 		text, err := c.name.Expand(word)
 		name := unit.Name(text)
 		switch {
-		case err != nil || !plainName.MatchString(text):
+		case err != nil || !plainName().MatchString(text):
 			c.refuse(v.Line, key+"="+clip(word)+" is not a unit of the set", "write the name of one, with no specifier that depends on the machine")
 		case isPassive(key, name):
 		case (key == "OnFailure" || key == "OnSuccess") && strings.Contains(text, "@"):

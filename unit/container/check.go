@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // Check is unit.File's Check for files that may be Quadlet files of podman: then what
@@ -92,7 +92,7 @@ func appendRendered(problems []unit.Problem, name unit.Name, r *Rendered, o unit
 		if p.Line > 0 && p.Line <= len(r.Lines) {
 			p.Line = r.Lines[p.Line-1]
 		}
-		p.What = otherLine.ReplaceAllStringFunc(p.What, func(s string) string {
+		p.What = otherLine().ReplaceAllStringFunc(p.What, func(s string) string {
 			n, err := strconv.Atoi(strings.TrimPrefix(s, "line "))
 			if err != nil || n < 1 || n > len(r.Lines) {
 				return s
@@ -125,7 +125,7 @@ func (r *renderer) unknownSpecifiers() (problems []unit.Problem) {
 }
 
 // otherLine is how a problem names a line other than its own.
-var otherLine = regexp.MustCompile(`\bline [0-9]+\b`)
+var otherLine = lazy.Regexp(`\bline [0-9]+\b`)
 
 // refusals are the problems that an error of Render or unit.Parse joins.
 func refusals(err error) []unit.Problem {

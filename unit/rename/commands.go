@@ -3,12 +3,12 @@ package rename
 import (
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lazy"
 	"github.com/clusterd/clusterd/unit/run"
 	"github.com/clusterd/clusterd/unit/scope"
 )
@@ -170,18 +170,18 @@ func (r *renamer) operands(k kind, args []string, most int) {
 
 var (
 	// runsRuntime finds a call of a container runtime in a script.
-	runsRuntime = regexp.MustCompile("(?:^|[\\s/;&|(`\"'])(nsrun|docker|podman|docker-compose)\\s+(?:-\\S+\\s+)*" +
+	runsRuntime = lazy.Regexp("(?:^|[\\s/;&|(`\"'])(nsrun|docker|podman|docker-compose)\\s+(?:-\\S+\\s+)*" +
 		`(?:run|create|start|stop|restart|kill|rm|exec|wait|logs|inspect|cp|container|volume|network|pod|compose|up)\b`)
-	controlsUnits = regexp.MustCompile(`\b(systemctl|clusterctl)\s.*`)
+	controlsUnits = lazy.Regexp(`\b(systemctl|clusterctl)\s.*`)
 )
 
 // checkOpaque refuses a command that acts on the directory's names in a way that can't be followed.
 func (r *renamer) checkOpaque(words []string) {
 	text := strings.Join(words, " ")
-	if found := runsRuntime.FindStringSubmatch(text); found != nil {
+	if found := runsRuntime().FindStringSubmatch(text); found != nil {
 		r.fail("another program runs "+found[1]+" here, so --as can't rename its containers and volumes", "begin the command with "+found[1]+", or use a Quadlet file")
 	}
-	if found := controlsUnits.FindStringSubmatch(text); found != nil {
+	if found := controlsUnits().FindStringSubmatch(text); found != nil {
 		for _, word := range strings.FieldsFunc(found[0], func(c rune) bool { return c > 127 || !inName(byte(c)) }) {
 			if r.owns(word) || r.owns(word+".service") {
 				r.fail(found[1]+" gets the name "+word+" here, which --as can't rename", "write ${"+scope.Variable+"}-"+word+" in a drop-in of an overlay directory")

@@ -2,13 +2,13 @@ package rename
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lazy"
 	"github.com/clusterd/clusterd/unit/scope"
 )
 
@@ -162,11 +162,11 @@ func (r *renamer) setting(s container.Setting) string {
 	return r.systemdSetting()
 }
 
-var field = regexp.MustCompile(`[^\s"']+`)
+var field = lazy.Regexp(`[^\s"']+`)
 
 // eachField changes the words of a list of names, in which quotes hold nothing together.
 func eachField(value string, change func(string) string) string {
-	return field.ReplaceAllStringFunc(value, change)
+	return field().ReplaceAllStringFunc(value, change)
 }
 
 // fixed replaces the specifiers that the prefix would change by what they meant before.

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // Derive returns the file of name.StandIn(), given the unit's file as the registry has it. The
@@ -56,7 +56,7 @@ func exclusive(name unit.Name, f *unit.File) error {
 			return fmt.Errorf("two copies would share its container's --%s", flag)
 		}
 	}
-	if slices.ContainsFunc(f.RunFlags("network"), sharedNetwork.MatchString) {
+	if slices.ContainsFunc(f.RunFlags("network"), sharedNetwork().MatchString) {
 		return errors.New("two copies would share its container's address")
 	}
 	return nil
@@ -64,9 +64,9 @@ func exclusive(name unit.Name, f *unit.File) error {
 
 var (
 	// sharedNetwork matches a value of --network that gives each copy the same address.
-	sharedNetwork = regexp.MustCompile(`^host$|^container:|^ns:|[:,](ip|ip6|mac)=`)
+	sharedNetwork = lazy.Regexp(`^host$|^container:|^ns:|[:,](ip|ip6|mac)=`)
 	// callsRuntime finds a container runtime in a script.
-	callsRuntime = regexp.MustCompile("(^|[\\s/;&|(`\"'])(nsrun|docker|podman|docker-compose)\\s")
+	callsRuntime = lazy.Regexp("(^|[\\s/;&|(`\"'])(nsrun|docker|podman|docker-compose)\\s")
 )
 
 // containerNames are the names of a unit's containers, expanded.
@@ -120,7 +120,7 @@ func (d *deriver) command(words []string) {
 	}
 	program := path.Base(strings.TrimLeft(words[0], "@-:+!|"))
 	runtime := program == "nsrun" || program == "docker" || program == "podman"
-	if !runtime && callsRuntime.MatchString(strings.Join(words, " ")) {
+	if !runtime && callsRuntime().MatchString(strings.Join(words, " ")) {
 		d.err = errors.New("it runs its container through another program")
 	}
 	runs := slices.Contains(words, "run") && !slices.Contains(words, "healthcheck") || slices.Contains(words, "create")

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 const statusHelp = `Show the state of units and machines: systemd's status, the last events and log lines,
@@ -237,7 +237,7 @@ func (s *statusPrinter) print(u api.Unit, text string) {
 }
 
 // sinceWhen is a moment as systemctl has it, with a day of the week and a zone.
-var sinceWhen = regexp.MustCompile(` since \w+ (\S+ \S+) \w+;`)
+var sinceWhen = lazy.Regexp(` since \w+ (\S+ \S+) \w+;`)
 
 // fitMoment shortens a line. It first drops the least needed parts of the time in it,
 // since the line also says how long ago that was.
@@ -245,7 +245,7 @@ func fitMoment(line string, width int) string {
 	short := line
 	for _, moment := range []string{" since $1;", ";"} {
 		if utf8.RuneCountInString(short) > width {
-			short = sinceWhen.ReplaceAllString(line, moment)
+			short = sinceWhen().ReplaceAllString(line, moment)
 		}
 	}
 	return output.CutTo(short, width)

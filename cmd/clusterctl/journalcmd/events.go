@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 const eventsHelp = `Print what happened to units and machines, by whom and why: changes that people made,
@@ -103,10 +103,10 @@ var eventFields = []string{"EVENT", "UNIT", "MACHINE", "HOSTNAME", "LEAVES", "RE
 const eventField = "CLUSTERD_" // begins the names of all fields of ours
 
 // changeDetails is what follows the message itself: key=value, the value quoted or not.
-var changeDetails = regexp.MustCompile(` ([a-z_]+)=("(?:[^"\\]|\\.)*"|\S*)`)
+var changeDetails = lazy.Regexp(` ([a-z_]+)=("(?:[^"\\]|\\.)*"|\S*)`)
 
 // machineIDs finds what may be the id of a machine.
-var machineIDs = regexp.MustCompile(`\b[0-9a-f]{32}\b`)
+var machineIDs = lazy.Regexp(`\b[0-9a-f]{32}\b`)
 
 // eventOf reads an entry.
 func eventOf(e api.JournalEntry) event {
@@ -118,7 +118,7 @@ func eventOf(e api.JournalEntry) event {
 		condition: cmp.Or(of("CONDITION"), api.ConditionOf(of("STATE")))}
 	message := fields.text("MESSAGE")
 	at := len(message)
-	if first := changeDetails.FindStringIndex(message); first != nil {
+	if first := changeDetails().FindStringIndex(message); first != nil {
 		at = first[0]
 	}
 	if out.What = message[:at]; out.Event != registry.EventChange {
@@ -128,7 +128,7 @@ func eventOf(e api.JournalEntry) event {
 		out.What = ""
 		return out
 	}
-	for _, d := range changeDetails.FindAllStringSubmatch(message[at:], -1) {
+	for _, d := range changeDetails().FindAllStringSubmatch(message[at:], -1) {
 		switch d[1] {
 		case "unit", "who", "role", "from", "uid", "for", "why", "event":
 		case "file":
@@ -315,7 +315,7 @@ func (a *eventQuery) sentence(e event) (subject, text string) {
 		for _, kind := range []string{"unit ", "machine "} {
 			text = strings.TrimPrefix(text, kind)
 		}
-		text = machineIDs.ReplaceAllStringFunc(text, func(id string) string { return cmp.Or(a.hosts[id], id) })
+		text = machineIDs().ReplaceAllStringFunc(text, func(id string) string { return cmp.Or(a.hosts[id], id) })
 		if e.Machine != "" {
 			text = strings.ReplaceAll(text, e.Machine, e.Hostname)
 		}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // Argument names a unit or its file.
@@ -148,13 +148,13 @@ func (d Source) Position(line int) string {
 // locate turns a problem in the unit's text into one in the file that the line comes from.
 func (d Source) locate(e unit.SyntaxError) unit.SyntaxError {
 	if e.File, e.Line = d.at(e.Line); d.made != nil {
-		e.What = lineReference.ReplaceAllStringFunc(withoutKey(e.What), func(reference string) string {
+		e.What = lineReference().ReplaceAllStringFunc(withoutKey(e.What), func(reference string) string {
 			n, _ := strconv.Atoi(strings.TrimPrefix(reference, "line "))
 			return d.made.At(n).Key
 		})
 		return e
 	}
-	e.What = lineReference.ReplaceAllStringFunc(e.What, func(reference string) string {
+	e.What = lineReference().ReplaceAllStringFunc(e.What, func(reference string) string {
 		n, _ := strconv.Atoi(strings.TrimPrefix(reference, "line "))
 		file, there := d.at(n)
 		switch {
@@ -169,7 +169,7 @@ func (d Source) locate(e unit.SyntaxError) unit.SyntaxError {
 }
 
 // lineReference is how a problem names a line other than its own.
-var lineReference = regexp.MustCompile(`\bline [0-9]+\b`)
+var lineReference = lazy.Regexp(`\bline [0-9]+\b`)
 
 // LocateMessage is locate for what the cluster says after a unit's name and a colon: the
 // line, if there is one, and the problem.

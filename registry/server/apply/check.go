@@ -2,7 +2,6 @@ package apply
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // usable returns nil if a file that was accepted earlier works for the unit.
@@ -167,8 +167,8 @@ type checkGroup struct {
 // perInstance finds what can make a text mean different things for different instances: a
 // specifier, or the name of a numbered instance. A description may be anything.
 var (
-	perInstance     = regexp.MustCompile(`%[a-zA-Z]|@[0-9]`)
-	descriptionLine = regexp.MustCompile(`(?m)^Description=.*$`)
+	perInstance     = lazy.Regexp(`%[a-zA-Z]|@[0-9]`)
+	descriptionLine = lazy.Regexp(`(?m)^Description=.*$`)
 )
 
 // groupOf returns the group of a change that brings a file.
@@ -180,7 +180,7 @@ func (c *changeSet) groupOf(change api.Change) checkGroup {
 	}
 	differs, known := c.perInstance[change.File]
 	if !known {
-		differs = perInstance.Match(descriptionLine.ReplaceAll(c.Files[change.File], nil))
+		differs = perInstance().Match(descriptionLine().ReplaceAll(c.Files[change.File], nil))
 		c.perInstance[change.File] = differs
 	}
 	if differs {

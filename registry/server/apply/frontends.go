@@ -187,7 +187,7 @@ func (x *frontendCheck) checkText(s *step) error {
 		errs[0].Line = loaded.Line(errs[0].Line)
 		return api.BadRequest("%v", &errs[0])
 	}
-	x.checked[key] = !perInstance.Match(descriptionLine.ReplaceAll(text, nil))
+	x.checked[key] = !perInstance().Match(descriptionLine().ReplaceAll(text, nil))
 	return nil
 }
 

@@ -31,7 +31,7 @@ func (c *changeSet) imagesIn(view registry.View, name unit.Name, file unit.Hash)
 		named = namedImages{pinnable: loaded.Images, newest: loaded.Refresh}
 		named.others = slices.DeleteFunc(loaded.File.Images(name), func(image string) bool { return slices.Contains(loaded.Images, image) })
 	}
-	if !perInstance.Match(descriptionLine.ReplaceAll(text, nil)) {
+	if !perInstance().Match(descriptionLine().ReplaceAll(text, nil)) {
 		c.images[file] = named
 	}
 	return named

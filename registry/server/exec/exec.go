@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -14,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // Executor runs things on the machine that the API runs on.
@@ -141,14 +141,14 @@ func (h handlers) execAt(r *route.Request, m registry.MachineID, name unit.Name,
 }
 
 // plainWord matches what a shell takes as it is.
-var plainWord = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
+var plainWord = lazy.Regexp(`^[\pL\pN_@%+=:,./-]+$`)
 
 // commandLine writes arguments as they would be typed into bash, in printable characters.
 func commandLine(argv []string) string {
 	words := make([]string, len(argv))
 	for i, arg := range argv {
 		switch {
-		case plainWord.MatchString(arg):
+		case plainWord().MatchString(arg):
 			words[i] = arg
 		case utf8.ValidString(arg) && !strings.ContainsFunc(arg, func(r rune) bool { return !strconv.IsPrint(r) }):
 			words[i] = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"

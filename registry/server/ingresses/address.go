@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // addressHeader begins the file of [unit.IngressAddress], and tells it from an operator's own unit.
@@ -41,7 +42,7 @@ UpdateSettle=1s
 }
 
 // inAddressFile begins a refusal of that file, which the operator has not written.
-var inAddressFile = regexp.MustCompile("^" + regexp.QuoteMeta(string(unit.IngressAddress)) + ":[0-9]+:")
+var inAddressFile = lazy.Regexp("^" + regexp.QuoteMeta(string(unit.IngressAddress)) + ":[0-9]+:")
 
 // setAddressUnit starts, changes or destroys the unit that has the floating addresses.
 func (h handlers) setAddressUnit(r *route.Request, p *status.Snapshot, next *registry.Ingress) error {
@@ -62,7 +63,7 @@ func (h handlers) setAddressUnit(r *route.Request, p *status.Snapshot, next *reg
 	}
 	_, err := h.apply(r, a)
 	if refusal, ok := errors.AsType[*api.Problem](err); ok {
-		refusal.Message = inAddressFile.ReplaceAllLiteralString(refusal.Message, "--address:")
+		refusal.Message = inAddressFile().ReplaceAllLiteralString(refusal.Message, "--address:")
 	}
 	return err
 }
