@@ -85,7 +85,7 @@ type heard struct {
 const (
 	probeEvery   = 250 * time.Millisecond
 	probeTimeout = 100 * time.Millisecond
-	gossipEvery  = 50 * time.Millisecond
+	gossipEvery  = probeEvery / 2 // each tick wakes clusterd, even with nothing to tell
 	suspectedFor = 4 * probeEvery // at least, with up to ten machines; memberlist's SuspicionMult
 )
 
