@@ -126,23 +126,6 @@ func (p parsed) demands(name unit.Name) (demands, error) {
 	return demands{options, needs, p.runs.Ports(name), p.runs.Required(name), data, p.runs.Devices(name), p.runs.Unbounded(name, needs)}, nil
 }
 
-// Prospective is a unit that isn't there, or isn't wanted, as placement would
-// know it if it were to run with the file src, which needs that version of systemd.
-// The error is the file's.
-func Prospective(name unit.Name, src []byte, systemd int) (placement.Unit, error) {
-	p := parse(name, src)
-	a, err := p.demands(name)
-	if err != nil {
-		return placement.Unit{}, err
-	}
-	if p.file.IsOverlay(name) {
-		return placement.Unit{Name: name, Overlay: true, Reached: true}, nil
-	}
-	would := placement.Unit{Name: name, Wanted: true, Launched: true, Systemd: systemd}
-	a.applyTo(&would)
-	return would, nil
-}
-
 // ending says how a unit with this file ends by itself.
 type ending uint8
 

@@ -88,6 +88,13 @@ func Parse(name string, src []byte) (*File, error) {
 	return p.result()
 }
 
+// Named returns the file with another name for its errors. Both share their memory.
+func (f *File) Named(name string) *File {
+	named := *f
+	named.name = name
+	return &named
+}
+
 // CheckDropIn returns the syntax errors of a drop-in. Unlike a unit file, it may be empty.
 func CheckDropIn(name string, src []byte) []Problem {
 	var problems []Problem

@@ -107,6 +107,18 @@ var limitSources = map[string][]string{
 	"the life of a session of that page":                          {"registry/session.SessionHours"},
 	"unused links, and sessions, of one person":                   {"registry/server/sessions.loginsMax"},
 
+	"entries of all lists and maps in a request":   {"registry/server/route.entriesMax"},
+	"lines of all unit files in a request":         {"registry/server/apply.linesMax"},
+	"units of a small request":                     {"registry/server/route.smallUnitsMax"},
+	"the body of a small request":                  {"registry/server/route.smallBytesMax"},
+	"bodies that wait in a queue":                  {"registry/server/route.waitingBytesMax"},
+	"lists of units that a queue runs at once":     {"registry/server/route.listsMax"},
+	"units of a list that are in memory at a time": {"registry/status.windowMin"},
+
+	"the time for a client to take the next 64 KiB of a list or a large answer":        {"registry/server/route.stallSeconds"},
+	"memory for the files, requirements and global copies of a simulation's new units": {"engine/advice.demandsBytesMax"},
+	"the wait before the memory of a large request is given back":                      {"registry/server.garbageSeconds"},
+
 	"a configuration, certificate, key or passphrase file": {"registry/smallfile.SizeMax"},
 
 	"a container's name that is made from its unit's": {"unit/container.nameMax"},

@@ -24,29 +24,30 @@ func Foresee(ctx context.Context, eng *engine.Engine, f api.Foreseen) (api.Prosp
 		moves, err := eng.Rebalance(ctx)
 		return api.Prospect{Moves: prospect(placement.Outcome{Moves: moves}).Moves, Rebalanced: true}, err
 	}
-	would := make([]placement.Unit, len(f.Add))
-	for i, add := range f.Add { // done first, because the engine decides nothing while it is looked at
-		var err error
-		if would[i], err = engine.Prospective(add.Name, add.File, add.Systemd); err != nil {
-			return api.Prospect{}, &api.Problem{Status: http.StatusBadRequest, Exit: api.ExitUsage, Message: "simulate: " + err.Error(), Err: err}
-		}
+	would, err := prospective(ctx, eng, f.Add) // first, because the engine decides nothing while it is looked at
+	if err != nil {
+		return api.Prospect{}, err
 	}
 	var o placement.Outcome
 	done := false
 	simulate := func(tooMuch func(int) bool) func(*placement.Cluster) {
 		return func(c *placement.Cluster) {
 			s := scenario(c, f)
+			if s.Add = would; len(would) <= heldUnits { // there may be a second try
+				s.Add = slices.Clone(would)
+			}
 			for i, add := range f.Add {
-				s.Add = append(s.Add, unitAs(c, add, would[i]))
+				s.Add[i] = unitAs(c, add, would[i])
 			}
 			o, done = c.SimulateUnless(s, tooMuch)
 		}
 	}
-	var begun time.Time
-	err := eng.Inspect(ctx, func(c *placement.Cluster) {
-		begun = time.Now()
-		simulate(func(units int) bool { return units > heldUnits || time.Since(begun) > heldTime })(c)
-	})
+	if len(f.Add)+len(f.Remove) <= heldUnits {
+		err = eng.Inspect(ctx, func(c *placement.Cluster) {
+			begun := time.Now()
+			simulate(func(units int) bool { return units > heldUnits || time.Since(begun) > heldTime })(c)
+		})
+	}
 	if err == nil && !done {
 		err = eng.InspectClone(ctx, simulate(func(int) bool {
 			runtime.Gosched() // yield to the engine's own work
@@ -57,6 +58,30 @@ func Foresee(ctx context.Context, eng *engine.Engine, f api.Foreseen) (api.Prosp
 		err = fmt.Errorf("simulate: %w", ctx.Err())
 	}
 	return prospect(o), err
+}
+
+// demandsBytesMax bounds the memory for what the units that a scenario adds ask of machines.
+const demandsBytesMax = 256 << 20
+
+// prospective returns the units that a scenario adds.
+func prospective(ctx context.Context, eng *engine.Engine, adds []api.ForeseenUnit) ([]placement.Unit, error) {
+	var files engine.Prospector
+	if err := eng.Inspect(ctx, func(c *placement.Cluster) { files.Machines = c.MachineCount() }); err != nil {
+		return nil, err
+	}
+	would := make([]placement.Unit, len(adds))
+	for i, add := range adds {
+		var err error
+		switch would[i], err = files.Unit(add.Name, add.File, add.Systemd); {
+		case err != nil:
+			return nil, &api.Problem{Status: http.StatusBadRequest, Exit: api.ExitUsage, Message: "simulate: " + err.Error(), Err: err}
+		case files.Bytes > demandsBytesMax:
+			return nil, api.BadRequest("simulate: the first %d of %d units already need %d MiB of memory; give fewer at once", i+1, len(adds), demandsBytesMax>>20)
+		case ctx.Err() != nil:
+			return nil, fmt.Errorf("simulate: %w", ctx.Err())
+		}
+	}
+	return would, nil
 }
 
 // While the engine's own index is used it decides nothing. What concerns more units than
@@ -119,7 +144,7 @@ func scenario(c *placement.Cluster, f api.Foreseen) placement.Scenario {
 }
 
 func prospect(o placement.Outcome) api.Prospect {
-	var p api.Prospect
+	p := api.Prospect{Moves: slices.Grow([]api.Move(nil), len(o.Moves))}
 	for _, m := range o.Moves {
 		move := api.Move{Unit: m.Unit, From: m.From, To: m.To, Reason: m.Reason, Standby: m.Standby}
 		for _, d := range m.DataLeft {

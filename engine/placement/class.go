@@ -86,6 +86,15 @@ func (w wants) key(to []byte) []byte {
 	return to
 }
 
+// Class is equal for units that ask for the same things. bytes is about how much memory a Cluster
+// needs for the first of them.
+func (u Unit) Class() (key string, bytes int) {
+	const perWord = 200 // each has an entry in an index
+	key, o := string(u.wants().key(nil)), &u.Options
+	words := len(u.Requires) + len(u.Volumes) + len(u.Devices) + len(u.Ports) + len(o.MachineOf) + len(o.After) + len(o.Conflicts) + len(o.Replaces)
+	return key, 2*len(key) + perWord*words
+}
+
 func flag(on bool) byte {
 	if on {
 		return 1

@@ -76,16 +76,23 @@ func (c *Cluster) Unit(name unit.Name) Unit {
 	if u == nil {
 		return Unit{Name: name}
 	}
-	k := u.class
+	return u.asUnit(c.IsOverlay(name))
+}
+
+func (u *member) asUnit(overlay bool) Unit {
+	k, name := u.class, u.name
 	to := Unit{Name: name, Options: k.options, Needs: k.needs, Ports: k.ports, Systemd: k.systemd, Source: k.source, Requires: k.needed(), Volumes: k.volumes, Wanted: u.wanted, Drawn: u.drawn, Reached: u.reached, Changed: u.changed, Launched: u.launched, Active: u.active}
 	to.Updating, to.Stopped, to.Destroyed = u.updating, u.stopped, u.known && !u.owns
 	to.Set, to.Unbounded, to.Settling, to.Restored, to.Handler = k.set, k.unbounded, u.settling, u.restored, u.handler
-	to.Overlay, to.Devices = c.IsOverlay(name), k.devices
+	to.Overlay, to.Devices = overlay, k.devices
 	if u.more != nil {
 		to.Unfit, to.Running, to.MoveTo = u.more.unfit, u.more.running, u.more.moveTo
 	}
 	return to
 }
+
+// MachineCount is how many machines are known.
+func (c *Cluster) MachineCount() int { return len(c.machines) }
 
 // Wanted says whether a unit is to be placed.
 func (c *Cluster) Wanted(name unit.Name) bool {

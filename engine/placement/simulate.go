@@ -63,7 +63,7 @@ func (c *Cluster) Simulate(s Scenario) Outcome {
 // so: then done is false, and all is as it was.
 func (c *Cluster) SimulateUnless(s Scenario, tooMuch func(units int) bool) (o Outcome, done bool) {
 	c.settle()
-	t := &trial{c: c, tooMuch: tooMuch, machines: map[registry.MachineID]Machine{}, units: map[unit.Name]original{}, left: map[unit.Name][]Directory{}}
+	t := &trial{c: c, tooMuch: tooMuch, machines: map[registry.MachineID]Machine{}, units: map[unit.Name]*original{}, left: map[unit.Name][]Directory{}}
 	c.trial, c.resting = t, true
 	o, done = t.run(s)
 	c.trial, c.resting = nil, false
@@ -126,7 +126,7 @@ type trial struct {
 	tooMuch  func(units int) bool // see SimulateUnless
 	over     bool                 // tooMuch has said yes
 	machines map[registry.MachineID]Machine
-	units    map[unit.Name]original
+	units    map[unit.Name]*original
 	left     map[unit.Name][]Directory // by the unit's last move
 }
 
@@ -137,13 +137,12 @@ func (t *trial) noteLeft(name unit.Name, left []Directory) {
 	}
 }
 
-// original is what a unit was.
+// original is what a unit was. A scenario may concern all units, so it is kept small.
 type original struct {
-	Unit
-	known, waits bool
-	declined     []string
-	charge       charge
-	places       map[registry.MachineID]Place
+	member  // a copy, with its own extras; its class may be released meanwhile, but doesn't change
+	overlay bool
+	charge  charge
+	places  map[registry.MachineID]Place // nil if it had none
 }
 
 // gaveUp asks whether a trial that concerns so many units is too much. Once true,
@@ -161,9 +160,12 @@ func (t *trial) touch(u *member) {
 	if _, ok := t.units[u.name]; ok {
 		return
 	}
-	was := original{Unit: t.c.Unit(u.name), known: u.known, waits: u.waits, places: t.c.Places(u.name), charge: t.c.charges[u.name]}
+	was := &original{member: *u, overlay: t.c.IsOverlay(u.name), charge: t.c.charges[u.name]}
 	if u.more != nil {
-		was.declined = u.more.declined
+		was.more = new(*u.more)
+	}
+	if u.place.m != nil || u.more != nil {
+		was.places = t.c.Places(u.name)
 	}
 	t.units[u.name] = was
 }
@@ -176,7 +178,7 @@ func (t *trial) undo() {
 	for name, was := range t.units {
 		t.c.restore(t.c.unit(name), was.places)
 		if was.known {
-			t.c.SetUnit(was.Unit)
+			t.c.SetUnit(was.asUnit(was.overlay))
 		} else {
 			t.c.DropUnit(name)
 		}
@@ -184,7 +186,7 @@ func (t *trial) undo() {
 		if u := t.c.units.get(name); u != nil {
 			t.c.park(u, was.waits)
 			if u.more != nil {
-				u.more.declined = was.declined
+				u.more.declined = was.extra().declined
 			}
 		}
 	}
@@ -298,10 +300,10 @@ func (c *Cluster) finish(todo map[unit.Name]bool, round int) {
 
 // compare says how the units' places differ from what they were.
 func (t *trial) compare(reasons map[unit.Name]string, refused map[unit.Name][]Refusal) Outcome {
-	var o Outcome
+	o := Outcome{Moves: slices.Grow([]Move(nil), len(reasons))}
 	for name, was := range t.units {
 		to := t.c.PlacedOn(name)
-		if from := was.placed(); !slices.Equal(from, to) {
+		if from := was.placedOn(); !slices.Equal(from, to) {
 			o.Moves = append(o.Moves, Move{Unit: name, From: from, To: to, Reason: reasons[name], DataLeft: t.left[name], Standby: t.c.takenOver(name)})
 		}
 		if said := refused[name]; len(said) > 0 || t.c.Unit(name).Wanted && len(to) == 0 {
@@ -314,7 +316,7 @@ func (t *trial) compare(reasons map[unit.Name]string, refused map[unit.Name][]Re
 }
 
 // placed are the machines that it was on and not leaving, sorted.
-func (was original) placed() []registry.MachineID {
+func (was *original) placedOn() []registry.MachineID {
 	var ids []registry.MachineID
 	for id, p := range was.places {
 		if !p.Leaving {

@@ -264,7 +264,7 @@ func TestSimulateForetells(t *testing.T) {
 func (c *Cluster) happens(s Scenario) {
 	c.resting = true
 	dirty := map[unit.Name]bool{}
-	t := &trial{c: c, machines: map[registry.MachineID]Machine{}, units: map[unit.Name]original{}}
+	t := &trial{c: c, machines: map[registry.MachineID]Machine{}, units: map[unit.Name]*original{}}
 	t.happen(s, dirty)
 	wake := func(id registry.MachineID) {
 		for _, name := range c.Wakes(id) {

@@ -2,6 +2,7 @@ package overview
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -83,9 +84,9 @@ func (c Counts) Total() (n int) {
 }
 
 // Of sums up machines and units, which are sorted by name. It counts a unit on each machine that has it.
-func Of(machines []api.Machine, units []api.Unit, now time.Time) Overview {
-	problems := attention.List(machines, units, now)
-	o := Overview{Problems: problems[:min(len(problems), ProblemsMax)], ProblemCount: len(problems)}
+func Of(machines []api.Machine, units iter.Seq[api.Unit], now time.Time) Overview {
+	var o Overview
+	o.addProblems(attention.List(machines, nil, now))
 	byID, sets := make(map[registry.MachineID]*Machine, len(machines)), map[string]*Set{}
 	for _, m := range machines {
 		byID[m.ID] = &Machine{Machine: m, Is: StateOfMachine(m)}
@@ -105,9 +106,10 @@ func Of(machines []api.Machine, units []api.Unit, now time.Time) Overview {
 			m.Listed = append(m.Listed, Copy{u.Name, state})
 		}
 	}
-	for i := range units {
-		u := &units[i]
-		if !IsShown(u, now) {
+	var one [1]api.Unit
+	for one[0] = range units {
+		u := &one[0]
+		if o.addProblems(attention.List(nil, one[:], now)); !IsShown(u, now) {
 			continue
 		}
 		if len(u.States) == 0 {
@@ -128,6 +130,18 @@ func Of(machines []api.Machine, units []api.Unit, now time.Time) Overview {
 	}
 	o.Sets, o.SetCount = worst(sets, SetsMax, func(s *Set) (string, int) { return s.Name, s.Counts.rank() }), len(sets)
 	return o
+}
+
+// addProblems keeps the first problems in the order of attention.List: the bad ones first.
+func (o *Overview) addProblems(more []attention.Problem) {
+	for _, p := range more {
+		at := slices.IndexFunc(o.Problems, func(kept attention.Problem) bool { return p.Bad && !kept.Bad })
+		if at < 0 {
+			at = len(o.Problems)
+		}
+		o.ProblemCount++
+		o.Problems = slices.Insert(o.Problems, at, p)[:min(o.ProblemCount, ProblemsMax)]
+	}
 }
 
 // IsShown is false for templates and overlay networks that are well: they run no program.

@@ -64,7 +64,7 @@ func TestLargeClusterListsWhatIsWrong(t *testing.T) {
 	}
 	last := &units[len(units)-1]
 	last.States[0].Active = "failed"
-	o := Of(machines, append(units, api.Unit{Name: "v@.service", Template: true}), time.Now())
+	o := Of(machines, slices.Values(append(units, api.Unit{Name: "v@.service", Template: true})), time.Now())
 	if want := (Counts{{State{"failed", Bad}, 1}, {State{"running", Good}, len(units) - 1}}); !slices.Equal(o.Units, want) {
 		t.Errorf("units: got %v, want %v", o.Units, want)
 	}

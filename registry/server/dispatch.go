@@ -71,7 +71,11 @@ func (s *Server) admit(i int, r *route.Request) {
 		return
 	}
 	defer done()
-	r.Request = tracked
+	defer s.garbage.note(allocatedBytes())
+	defer r.EndTurn()
+	if r.Request, r.Queue = tracked, s.others; who.Operates() {
+		r.Queue = s.operators
+	}
 	// After trackCall, so that a removal in between still ends the call.
 	if err = s.refuseRemoved(r.Context(), who); err == nil && !asViewer {
 		err = authorise(call, who)

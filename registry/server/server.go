@@ -103,6 +103,9 @@ type Server struct {
 	ordinary atomic.Bool
 	rights   rights
 	wake     chan struct{} // tells Run of SetControl
+	// Operators have a queue of their own, so that nobody else can hold up their dry runs.
+	operators, others *route.Queue
+	garbage           garbage
 }
 
 // New makes a server that forwards until SetControl.
@@ -119,7 +122,7 @@ func New(c Config) (*Server, error) {
 	if c.Metrics == nil {
 		c.Metrics = prometheus.NewRegistry()
 	}
-	s := &Server{Config: c, wake: make(chan struct{}, 1)}
+	s := &Server{Config: c, wake: make(chan struct{}, 1), operators: route.NewQueue(), others: route.NewQueue(), garbage: make(garbage, 1)}
 	err := s.loadRevoked()
 	if err != nil {
 		return nil, fmt.Errorf("make API server: %w", err)
@@ -155,10 +158,11 @@ func (s *Server) SetControl(c *Control) error {
 }
 
 // Run tracks the times that the API itself needs, until ctx ends. Without it, a
-// machine's death is noticed only when somebody asks.
+// machine's death is noticed only when somebody asks, and memory is given back late.
 func (s *Server) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
+	running.Go(func() { s.garbage.run(ctx) })
 	for {
 		inner, cancel := context.WithCancel(ctx)
 		if c := s.control.Load(); c != nil {
@@ -211,7 +215,7 @@ func (s *Server) ServeNames(ctx context.Context, l *net.UnixListener) error {
 	i := slices.IndexFunc(s.table, func(r route.Route) bool { return r.Spec == api.Spec(api.NamesCall) })
 	lookUp := func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, api.BodyMax)
-		request := &route.Request{Request: r, Writer: w, Media: api.NamesCall.Media}
+		request := &route.Request{Request: r, Writer: w, Media: api.NamesCall.Media, Queue: s.others}
 		var err error
 		if c := s.control.Load(); c != nil {
 			err = c.routes[i].Handle(request)

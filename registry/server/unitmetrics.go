@@ -1,7 +1,9 @@
 package server
 
 import (
+	"iter"
 	"os"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -26,8 +28,11 @@ func serveUnitMetrics(s *Server, r *route.Request) error {
 		return err
 	}
 	here.Machine = s.Machine
-	metrics := unitMetrics{here: here}
+	metrics := unitMetrics{here: here, units: slices.Values([]api.Unit{})}
 	if c := s.control.Load(); c != nil && c.Copy.Revision() != 0 {
+		if err := r.AwaitListTurn(); err != nil {
+			return err
+		}
 		metrics.units = c.Cached().Units(nil)
 	}
 	all := prometheus.NewRegistry()
@@ -41,7 +46,7 @@ func serveUnitMetrics(s *Server, r *route.Request) error {
 // unitMetrics are those of one scrape.
 type unitMetrics struct {
 	here  api.Usage
-	units []api.Unit
+	units iter.Seq[api.Unit]
 }
 
 // Describe describes nothing: which metrics there are depends on the machine's role.
@@ -62,7 +67,7 @@ func (m unitMetrics) Collect(to chan<- prometheus.Metric) {
 	state := desc("state", "1 for the state of a unit, as clusterd_units counts it, or pending."+whole, "state")
 	unhealthy := desc("unhealthy", "1 if the health check of a unit fails."+whole)
 	restarts := desc("automatic_restarts_total", "How often systemd restarted a unit since it was started."+whole)
-	for _, u := range m.units {
+	for u := range m.units {
 		if u.Pending != nil {
 			to <- prometheus.MustNewConstMetric(state, prometheus.GaugeValue, 1, string(u.Name), "", "", "pending")
 		}

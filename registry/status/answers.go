@@ -1,6 +1,7 @@
 package status
 
 import (
+	"iter"
 	"net/http"
 	"path"
 	"slices"
@@ -19,12 +20,12 @@ func Answers() map[string]func(p *Snapshot, r *http.Request) (any, error) {
 	return map[string]func(*Snapshot, *http.Request) (any, error){
 		api.DataProblemsCall.Path: untyped(AnswerDataProblems),
 		api.MachinesCall.Path:     untyped(AnswerMachines),
-		api.MachineUnitsCall.Path: untyped(AnswerMachineUnits),
+		api.MachineUnitsCall.Path: collected(AnswerMachineUnits),
 		overlay.ProblemsCall.Path: untyped(answerNetworkProblems),
 		ingress.ProblemsCall.Path: untyped(answerRouteProblems),
 		api.OperatorsCall.Path:    untyped(AnswerOperators),
 		api.SecretsCall.Path:      untyped(AnswerSecrets),
-		api.UnitsCall.Path:        untyped(AnswerUnits),
+		api.UnitsCall.Path:        collected(AnswerUnits),
 		api.UnitCall.Path:         untyped(AnswerUnit),
 		api.HistoryCall.Path:      untyped(AnswerHistory),
 		api.VolumesCall.Path:      untyped(AnswerVolumes),
@@ -35,13 +36,23 @@ func untyped[Out any](answer func(*Snapshot, *http.Request) (*Out, error)) func(
 	return func(p *Snapshot, r *http.Request) (any, error) { return answer(p, r) }
 }
 
+func collected(answer func(*Snapshot, *http.Request) (*UnitList, error)) func(*Snapshot, *http.Request) (any, error) {
+	return func(p *Snapshot, r *http.Request) (any, error) {
+		list, err := answer(p, r)
+		if err != nil {
+			return nil, err
+		}
+		return list.Collect(), nil
+	}
+}
+
 // UnknownUnit is the error for a unit that was never submitted.
 func UnknownUnit(name unit.Name) error {
 	return api.NoSuchUnit.Errorf("%s: not in the registry; submit it first: clusterctl submit %s", name, name)
 }
 
 // AnswerUnits answers api.UnitsCall.
-func AnswerUnits(p *Snapshot, r *http.Request) (*api.Units, error) {
+func AnswerUnits(p *Snapshot, r *http.Request) (*UnitList, error) {
 	globs := r.URL.Query()["name"]
 	for _, g := range globs {
 		if _, err := path.Match(g, ""); err != nil {
@@ -49,9 +60,9 @@ func AnswerUnits(p *Snapshot, r *http.Request) (*api.Units, error) {
 		}
 	}
 	if set := r.URL.Query().Get("set"); set != "" {
-		return &api.Units{Units: p.UnitsNamed(p.OfSet(set)), Stale: p.Stale, Notice: p.Notice}, nil
+		return &UnitList{Units: p.eachNamed(p.OfSet(set)), Stale: p.Stale, Notice: p.Notice}, nil
 	}
-	return &api.Units{Units: p.Units(globs), Stale: p.Stale, Notice: p.Notice}, nil
+	return &UnitList{Units: p.Units(globs), Stale: p.Stale, Notice: p.Notice}, nil
 }
 
 // AnswerUnit answers api.UnitCall.
@@ -93,16 +104,16 @@ func AnswerMachines(p *Snapshot, r *http.Request) (*api.Machines, error) {
 }
 
 // AnswerMachineUnits answers api.MachineUnitsCall.
-func AnswerMachineUnits(p *Snapshot, r *http.Request) (*api.Units, error) {
+func AnswerMachineUnits(p *Snapshot, r *http.Request) (*UnitList, error) {
 	m, err := p.Find(r.PathValue("machine"))
 	if err != nil {
 		return nil, err
 	}
-	return &api.Units{Units: p.unitsOn(m), Stale: p.Stale}, nil
+	return &UnitList{Units: p.unitsOn(m), Stale: p.Stale}, nil
 }
 
 // unitsOn are the units assigned to a machine, or running there, by name.
-func (p *Snapshot) unitsOn(m registry.MachineID) []api.Unit {
+func (p *Snapshot) unitsOn(m registry.MachineID) iter.Seq[api.Unit] {
 	names := p.On(m)
 	assigned := names // sorted
 	for name := range registry.Under[unit.Name](p.View, registry.ObservedOf(m)) {
@@ -110,13 +121,13 @@ func (p *Snapshot) unitsOn(m registry.MachineID) []api.Unit {
 			names = append(names, name)
 		}
 	}
-	units := []api.Unit{}
-	for _, u := range p.UnitsNamed(names) {
-		if u.On(m) != nil && !p.isStandIn(u.Name) {
-			units = append(units, u)
+	return func(yield func(api.Unit) bool) {
+		for u := range p.eachNamed(names) {
+			if u.On(m) != nil && !p.isStandIn(u.Name) && !yield(u) {
+				return
+			}
 		}
 	}
-	return units
 }
 
 // AnswerVolumes answers api.VolumesCall.

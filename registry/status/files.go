@@ -18,6 +18,10 @@ type Files struct {
 	mu    sync.Mutex
 	known map[fileOf]About
 	same  bundle.Alike // the last question to alike
+	// last is the file that was parsed last. An About keeps its file's text in memory, so the
+	// instances of a template share one.
+	last     *unit.File
+	lastHash unit.Hash
 }
 
 type fileOf struct {
@@ -74,6 +78,19 @@ func (c *Files) alike(view registry.View, a, b unit.Hash) bool {
 	return c.same.Same(a, b, view.File)
 }
 
+func (c *Files) parse(hash unit.Hash, name unit.Name, src []byte) (*unit.File, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.lastHash == hash {
+		return c.last.Named(string(name)), nil
+	}
+	f, err := unit.Parse(string(name), src)
+	if err == nil {
+		c.last, c.lastHash = f, hash
+	}
+	return f, err
+}
+
 // About is what the file says of the unit.
 func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About {
 	key := fileOf{hash, name}
@@ -87,7 +104,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 	if !ok {
 		return About{broken: fmt.Sprintf("%s: its file %s is not in the registry; submit it again", name, hash.Short())}
 	}
-	f, err := unit.Parse(string(name), rec.Value)
+	f, err := c.parse(hash, name, rec.Value)
 	if err != nil {
 		about.broken = err.Error()
 	} else {

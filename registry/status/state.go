@@ -101,27 +101,31 @@ func fromMicros(us int64) time.Time {
 	return time.UnixMicro(us)
 }
 
-// statesByUnit returns the states of units on the machines that have them.
-func (p *Snapshot) statesByUnit(names filter) map[unit.Name][]api.UnitState {
+// statesByUnit returns the states of a window's units on the machines that have them. begin are
+// the filter's prefixes.
+func (p *Snapshot) statesByUnit(w window, names filter, begin []string) map[unit.Name][]api.UnitState {
 	states := map[unit.Name][]api.UnitState{}
-	begin := names.prefixes()
 	add := func(name unit.Name, s api.UnitState) { states[name] = append(states[name], s) }
-	if len(begin) > prefixesMax || begin[0] == "" {
-		p.walk("", names, add)
-		return states
+	if len(begin) > prefixesMax {
+		begin = []string{""}
 	}
 	for _, m := range p.MachinesWithUnits() {
 		for _, some := range begin {
-			p.walk(string(m)+"/"+some, names, add)
+			if keys, ok := w.keys(string(m)+"/", some); ok {
+				p.walk(keys, names, add)
+			}
 		}
 	}
 	return states
 }
 
-// walk reports the states of the units whose keys (machine and name) start with begin.
+// walk reports the states of the units whose keys (machine and name) are in a range.
 // It reads assignments and observations in step, since both are sorted by these keys:
 // looking each one up would take longer.
-func (p *Snapshot) walk(begin string, names filter, yield func(unit.Name, api.UnitState)) {
+func (p *Snapshot) walk(keys registry.Range, names filter, yield func(unit.Name, api.UnitState)) {
+	under := func(prefix string) iter.Seq[registry.Record] {
+		return p.View.Range(registry.Range{From: prefix + keys.From, To: prefix + keys.To})
+	}
 	add := func(at string, assigned, observed registry.Record) {
 		m, name, ok := registry.CutMachineUnit(at)
 		if !ok || !names.matches(name) || p.isStandIn(name) {
@@ -131,11 +135,11 @@ func (p *Snapshot) walk(begin string, names filter, yield func(unit.Name, api.Un
 			yield(name, s)
 		}
 	}
-	next, stop := iter.Pull(p.View.Range(registry.Prefix(registry.ObservedPrefix + begin)))
+	next, stop := iter.Pull(under(registry.ObservedPrefix))
 	defer stop()
 	observed, more := next()
 	seen := func() string { return strings.TrimPrefix(observed.Key, registry.ObservedPrefix) }
-	for assigned := range p.View.Range(registry.Prefix(registry.AssignmentsPrefix + begin)) {
+	for assigned := range under(registry.AssignmentsPrefix) {
 		at := strings.TrimPrefix(assigned.Key, registry.AssignmentsPrefix)
 		for ; more && seen() < at; observed, more = next() {
 			add(seen(), registry.Record{}, observed)

@@ -44,7 +44,7 @@ type Snapshot struct {
 	Releases   bool                          // releases of sets are carried out
 	Choices    bool                          // machines are promoted and demoted on request
 	loaded     []registry.MachineID          // machinesWithUnits, once it was asked for
-	pended     map[unit.Name]registry.Record // all pending records; nil: look each one up
+	pended     map[unit.Name]registry.Record // the pending records of a window; nil: look each one up
 	mostSilent *bool                         // outOfTouch, once it was asked for
 	// templates caches the records of the templates that were asked for.
 	templates map[unit.Name]*registry.Unit
@@ -70,38 +70,6 @@ func New(view registry.View, files *Files, h Health, now time.Time) *Snapshot {
 		p.Leader, p.Settles, p.Reboots, p.Choices, p.Releases = registry.MachineID(l.Machine), l.Rollouts, l.Reboots, l.Choices, l.Releases
 	}
 	return p
-}
-
-// Units are the units whose names match one of the globs, or all, by name.
-func (p *Snapshot) Units(globs []string) []api.Unit {
-	wanted := newFilter(globs)
-	states := p.statesByUnit(wanted)
-	begin := wanted.prefixes()
-	if len(begin) == 1 && begin[0] == "" {
-		p.pended = map[unit.Name]registry.Record{}
-		for rec := range p.View.Range(registry.Prefix(registry.PendingPrefix)) {
-			p.pended[unit.Name(strings.TrimPrefix(rec.Key, registry.PendingPrefix))] = rec
-		}
-	}
-	out := make([]api.Unit, 0, len(states))
-	add := func(name unit.Name, rec registry.Record) {
-		if u := p.describe(name, rec, states[name]); u.Known || len(u.States) > 0 {
-			out = append(out, u)
-		}
-		delete(states, name)
-	}
-	for _, some := range begin {
-		for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix + some)) {
-			if name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)); wanted.matches(name) {
-				add(name, rec)
-			}
-		}
-	}
-	for name := range states {
-		add(name, registry.Record{})
-	}
-	slices.SortFunc(out, func(a, b api.Unit) int { return strings.Compare(string(a.Name), string(b.Name)) })
-	return out
 }
 
 // OfSet are the names of the units that belong to a set, sorted.
@@ -150,7 +118,7 @@ func (p *Snapshot) UnitsNamed(names []unit.Name) []api.Unit {
 		for _, name := range names {
 			f.names[name] = true
 		}
-		states = p.statesByUnit(f)
+		states = p.statesByUnit(window{string(slices.Min(names)), string(slices.Max(names)) + "\x00"}, f, f.prefixes())
 	}
 	out := make([]api.Unit, len(names))
 	for i, name := range names {

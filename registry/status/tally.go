@@ -128,7 +128,7 @@ func (t *Tally) Count(current func() *Snapshot) Counts {
 func (p *Snapshot) countOn(m registry.MachineID) onMachine {
 	info := p.Machine(m)
 	on := onMachine{state: info.State, incarnation: info.Incarnation, units: map[string]int{}}
-	p.walk(string(m)+"/", filter{}, func(_ unit.Name, s api.UnitState) {
+	p.walk(registry.Prefix(string(m)+"/"), filter{}, func(_ unit.Name, s api.UnitState) {
 		on.units[CountedState(s)]++
 		if s.Health == "unhealthy" {
 			on.unhealthy++

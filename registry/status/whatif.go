@@ -1,6 +1,8 @@
 package status
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
@@ -51,12 +53,13 @@ func (p *Snapshot) planUnits(scenario api.Scenario, f *api.Foreseen) error {
 			return api.NoSuchUnit.Errorf("simulate: %s is not in the registry, so it can't be removed", name)
 		}
 	}
-	f.Remove = scenario.Remove
+	f.Remove, f.Add = scenario.Remove, slices.Grow(f.Add, len(scenario.Add))
+	files := newScenarioFiles(scenario.Files)
 	for _, add := range scenario.Add {
 		if full, err := unit.ParseName(string(add.Unit)); err != nil || full != add.Unit || add.Unit.IsTemplate() {
 			return api.BadRequest("simulate: %q is not a unit that could run; give a full name, such as web.service or web@1.service", add.Unit)
 		}
-		to, err := p.planUnit(add, scenario.Files)
+		to, err := p.planUnit(add, files)
 		if err != nil {
 			return err
 		}
@@ -65,7 +68,17 @@ func (p *Snapshot) planUnits(scenario api.Scenario, f *api.Foreseen) error {
 	return nil
 }
 
-func (p *Snapshot) planUnit(add api.Addition, files map[unit.Hash][]byte) (api.ForeseenUnit, error) {
+// scenarioFiles reads and checks each file once, however many units have it.
+type scenarioFiles struct {
+	sent, stored map[unit.Hash][]byte
+	systemd      map[unit.Hash]int // the oldest that supports a sent file
+}
+
+func newScenarioFiles(sent map[unit.Hash][]byte) scenarioFiles {
+	return scenarioFiles{sent, map[unit.Hash][]byte{}, map[unit.Hash]int{}}
+}
+
+func (p *Snapshot) planUnit(add api.Addition, files scenarioFiles) (api.ForeseenUnit, error) {
 	to := api.ForeseenUnit{Name: add.Unit}
 	names := []unit.Name{add.Unit}
 	if template, ok := add.Unit.Template(); ok {
@@ -91,22 +104,27 @@ func (p *Snapshot) planUnit(add api.Addition, files map[unit.Hash][]byte) (api.F
 	case add.File == "" && has == nil:
 		return to, UnknownUnit(add.Unit)
 	case add.File == "" || has != nil && unit.Hash(has.File) == add.File:
-		rec, ok := p.View.Get(registry.FileKey(unit.Hash(has.File)))
-		if !ok {
-			return to, api.Conflict("simulate: the file %s of %s is not in the registry; submit it again", unit.Hash(has.File).Short(), add.Unit)
+		hash := unit.Hash(has.File)
+		if files.stored[hash] == nil {
+			files.stored[hash] = p.View.File(hash)
 		}
-		to.File, to.Systemd = rec.Value, int(has.NeedsSystemd)
+		if to.File, to.Systemd = files.stored[hash], int(has.NeedsSystemd); to.File == nil {
+			return to, api.Conflict("simulate: the file %s of %s is not in the registry; submit it again", hash.Short(), add.Unit)
+		}
 		return to, nil
 	}
-	src, ok := files[add.File]
-	if !ok || unit.HashOf(src) != add.File {
-		return to, api.BadRequest("simulate: the content of %s's file %s is missing from the request; send it again", add.Unit, add.File.Short())
+	src, sent := files.sent[add.File]
+	if _, checked := files.systemd[add.File]; !checked {
+		if !sent || unit.HashOf(src) != add.File {
+			return to, api.BadRequest("simulate: the content of %s's file %s is missing from the request; send it again", add.Unit, add.File.Short())
+		}
+		parsed, err := unit.Parse(string(add.Unit), src)
+		if err != nil {
+			return to, api.BadRequest("%v", err)
+		}
+		files.systemd[add.File] = container.Needs(add.Unit, parsed) // for all its units, as in a real change
 	}
-	parsed, err := unit.Parse(string(add.Unit), src)
-	if err != nil {
-		return to, api.BadRequest("%v", err)
-	}
-	to.File, to.Systemd = src, container.Needs(add.Unit, parsed)
+	to.File, to.Systemd = src, files.systemd[add.File]
 	return to, nil
 }
 
@@ -144,7 +162,7 @@ func (p *Snapshot) Explain(in api.ExplainRequest, ask func(file []byte, systemd 
 // it. A file with a setting that no known systemd has is explained as with --allow-unknown.
 func (p *Snapshot) systemdFor(name unit.Name, src []byte) int {
 	hash := unit.HashOf(src)
-	would, err := p.planUnit(api.Addition{Unit: name, File: hash}, map[unit.Hash][]byte{hash: src})
+	would, err := p.planUnit(api.Addition{Unit: name, File: hash}, newScenarioFiles(map[unit.Hash][]byte{hash: src}))
 	if err != nil || would.Systemd > unit.Newest { // the engine says what is wrong with a file
 		return 0
 	}

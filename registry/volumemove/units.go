@@ -103,7 +103,7 @@ func (u *Units) checkIdle(v api.Volume) error {
 func candidates(p *status.Snapshot, volumes []api.Volume) map[unit.Name]*candidate {
 	all, files := map[unit.Name]*candidate{}, fileCache{}
 	requires := map[*candidate][]unit.Name{}
-	for _, u := range p.Units(nil) {
+	for u := range p.Units(nil) {
 		c := &candidate{Unit: u}
 		for _, v := range volumes {
 			c.state = cmp.Or(c.state, u.On(v.Machine))

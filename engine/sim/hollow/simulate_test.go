@@ -19,12 +19,7 @@ import (
 func BenchmarkScaleSimulate(b *testing.B) {
 	machines, units := machinesMax(), unitsMax()
 	c := newControl(b, units)
-	ops := make([]registry.Op, 0, 2*machines)
-	for i := range machines {
-		ops = append(ops, registry.Op{Key: registry.MachineKey(machineID(i)), Value: registry.Encode(record(i))},
-			registry.Op{Key: registry.AliveKey(machineID(i)), Value: registry.Encode(&registry.Alive{Incarnation: "boot"})})
-	}
-	c.write(ops...)
+	c.register(machines)
 	leader, resign := c.engine("c", c.store, engine.Timing{})
 	defer resign()
 	c.write(c.wanted(0, units)...)

@@ -28,7 +28,8 @@ type changeSet struct {
 
 	controlChecked bool // all control machines have overlay networks
 
-	groups       map[checkGroup]*unit.File // parsed once for each group
+	files        map[unit.Hash]*unit.File  // each is parsed once
+	lines        lineCount                 // of these
 	perInstance  map[unit.Hash]bool        // see groupOf
 	images       map[unit.Hash]namedImages // see imagesIn
 	renewed      map[unit.Name]bool        // the templates that take the latest pushes
@@ -53,7 +54,7 @@ func checkApply(a api.Apply, changesMax int) (*changeSet, error) {
 	}
 	a.Why = api.ClipReason(a.Why)
 	c := &changeSet{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{},
-		groups: map[checkGroup]*unit.File{}, perInstance: map[unit.Hash]bool{}, secretSizes: secrets.Sizes{},
+		files: map[unit.Hash]*unit.File{}, perInstance: map[unit.Hash]bool{}, secretSizes: secrets.Sizes{},
 		images: map[unit.Hash]namedImages{}, renewed: map[unit.Name]bool{}, unpinnable: map[string]bool{}}
 	seen := map[unit.Name]bool{}
 	for _, change := range a.Changes {
@@ -95,14 +96,14 @@ func (c *changeSet) checkChange(change api.Change) error {
 	if change.File == "" || !ok {
 		return nil
 	}
-	group := c.groupOf(change)
-	if c.parsed[change.Name] = c.groups[group]; c.groups[group] != nil {
+	if f := c.files[change.File]; f != nil {
+		c.parsed[change.Name] = f.Named(string(change.Name))
 		return nil
 	}
-	if c.parsed[change.Name], err = unit.Parse(string(change.Name), src); err != nil {
-		return api.BadRequest("%v", err)
+	if c.parsed[change.Name], err = c.lines.parse(change.Name, src); err != nil {
+		return err
 	}
-	c.groups[group] = c.parsed[change.Name]
+	c.files[change.File] = c.parsed[change.Name]
 	return c.checkBundleSize(change.Name, src)
 }
 

@@ -18,12 +18,30 @@ import (
 	"github.com/clusterd/clusterd/unit/container"
 )
 
+// linesMax bounds the memory of a request's parsed files: a line takes 56 bytes, however short it is.
+const linesMax = 4_000_000
+
+// lineCount is how many lines of a request's unit files were parsed.
+type lineCount int
+
+func (n *lineCount) parse(name unit.Name, src []byte) (*unit.File, error) {
+	f, err := unit.Parse(string(name), src)
+	if err != nil {
+		return nil, api.BadRequest("%v", err)
+	}
+	if *n += lineCount(max(bytes.Count(src, []byte("\n")), bytes.Count(src, []byte("\r")))); *n > linesMax {
+		return nil, api.BadRequest("%s: with this file, the request's unit files have more than %d lines; send fewer at once", name, linesMax)
+	}
+	return f, nil
+}
+
 // parseFiles parses the files of a request, and completes their names in it.
 func parseFiles(in api.VerifyRequest) ([]*unit.File, error) {
 	if len(in.Files) == 0 {
 		return nil, api.BadRequest("verify: no files are given")
 	}
 	var parsed []*unit.File
+	var lines lineCount
 	seen := map[unit.Name]bool{}
 	for i := range in.Files {
 		file := &in.Files[i]
@@ -35,9 +53,9 @@ func parseFiles(in api.VerifyRequest) ([]*unit.File, error) {
 			return nil, api.BadRequest("verify: %s is named twice", full)
 		}
 		seen[full], file.Name = true, full
-		f, err := unit.Parse(string(full), file.File)
+		f, err := lines.parse(full, file.File)
 		if err != nil {
-			return nil, api.BadRequest("%v", err)
+			return nil, err
 		}
 		parsed = append(parsed, f)
 	}

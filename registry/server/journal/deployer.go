@@ -34,9 +34,9 @@ func checkForDeployer(r api.JournalRequest) error {
 func (q *journalQuery) noteUnloaded(p *status.Snapshot) {
 	known, _, _ := q.units(p) // its error was reported before
 	for _, u := range known {
-		loaded := func(s api.UnitState) bool { return scope.Loaded(p.View, s.Machine, u.Name) != "" }
-		if !u.Template && !slices.ContainsFunc(u.States, loaded) {
-			q.note("%s is loaded on no machine, and a deployer reads a unit's journal only where it is loaded", u.Name)
+		loaded := func(m registry.MachineID) bool { return scope.Loaded(p.View, m, u.name) != "" }
+		if !u.name.IsTemplate() && !slices.ContainsFunc(u.on, loaded) {
+			q.note("%s is loaded on no machine, and a deployer reads a unit's journal only where it is loaded", u.name)
 		}
 	}
 }

@@ -154,10 +154,10 @@ func (f *journalFollower) startReaders(ctx context.Context, p *status.Snapshot, 
 	}
 	there = slices.ContainsFunc(f.Units, isPattern)
 	for _, u := range known {
-		there, f.known[string(u.Name)] = true, true
-		for _, s := range u.States {
-			if slices.Contains(among, s.Machine) {
-				add(s.Machine, string(u.Name))
+		there, f.known[string(u.name)] = true, true
+		for _, m := range u.on {
+			if slices.Contains(among, m) {
+				add(m, string(u.name))
 			}
 		}
 	}

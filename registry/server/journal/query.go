@@ -72,11 +72,14 @@ func (h handlers) readJournals(r *route.Request, request api.JournalRequest) err
 	q := &journalQuery{handlers: h, JournalRequest: request, now: h.Now(), last: map[registry.MachineID]string{}, reported: map[registry.MachineID]bool{}}
 	maps.Copy(q.last, request.After)
 	p, err := h.Recent(r.Context())
+	if err == nil && slices.ContainsFunc(q.Units, isPattern) {
+		err = r.AwaitListTurn()
+	}
 	if err != nil {
 		return err
 	}
 	places, unknown, err := q.places(p)
-	if err != nil {
+	if r.EndTurn(); err != nil {
 		return err
 	}
 	ctx, cancel := r.StreamContext()
@@ -105,16 +108,36 @@ func (h handlers) readJournals(r *route.Request, request api.JournalRequest) err
 	return nil
 }
 
-// units are the names that were asked for, and the first of them that the registry
+// knownUnit is a unit of the registry, and the machines that have it.
+type knownUnit struct {
+	name unit.Name
+	on   []registry.MachineID
+}
+
+// units are the units that were asked for, each once, and the names that the registry
 // doesn't know. Patterns only match units that it knows.
-func (q *journalQuery) units(p *status.Snapshot) (known []api.Unit, unknown []string, err error) {
+func (q *journalQuery) units(p *status.Snapshot) (known []knownUnit, unknown []string, err error) {
+	seen := map[unit.Name]bool{}
+	add := func(u api.Unit) {
+		if seen[u.Name] {
+			return
+		}
+		k := knownUnit{name: u.Name}
+		for _, s := range u.States {
+			k.on = append(k.on, s.Machine)
+		}
+		known, seen[u.Name] = append(known, k), true
+	}
 	for _, text := range q.Units {
 		if isPattern(text) {
-			matching := p.Units([]string{text, text + ".service"})
-			if len(matching) == 0 && !q.Follow {
+			matches := false
+			for u := range p.Units([]string{text, text + ".service"}) {
+				add(u)
+				matches = true
+			}
+			if !matches && !q.Follow {
 				return nil, nil, api.NotFound("journal: no unit matches %s; see clusterctl list-unit-files", text)
 			}
-			known = append(known, matching...)
 			continue
 		}
 		name, err := unit.ParseName(text)
@@ -122,7 +145,7 @@ func (q *journalQuery) units(p *status.Snapshot) (known []api.Unit, unknown []st
 			return nil, nil, api.BadRequest("journal: %v", err)
 		}
 		if u, ok := p.Unit(name); ok {
-			known = append(known, u)
+			add(u)
 		} else {
 			unknown = append(unknown, string(name))
 		}
@@ -176,7 +199,7 @@ func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID
 	places = map[registry.MachineID][]string{}
 	names := slices.Clone(others)
 	for _, u := range known {
-		names = append(names, string(u.Name))
+		names = append(names, string(u.name))
 	}
 	unknown = cmp.Or(others...)
 	if unknown != "" && !chosen && len(among) > machinesSearchedMax {
@@ -189,8 +212,8 @@ func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID
 		return places, unknown, nil
 	}
 	for _, u := range known {
-		for _, s := range u.States {
-			places[s.Machine] = append(places[s.Machine], string(u.Name))
+		for _, m := range u.on {
+			places[m] = append(places[m], string(u.name))
 		}
 	}
 	return places, unknown, nil

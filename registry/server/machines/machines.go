@@ -31,7 +31,7 @@ func Routes(remover Remover, remote *route.Remote, meter Meter) []route.Route {
 	h := handlers{remover, remote, meter}
 	return []route.Route{
 		route.Status(h.Env, api.MachinesCall, status.AnswerMachines),
-		route.Status(h.Env, api.MachineUnitsCall, status.AnswerMachineUnits),
+		route.UnitList(h.Env, api.MachineUnitsCall, status.AnswerMachineUnits),
 		route.JSON(api.RemoveMachineCall, h.removeMachine),
 		route.Action(api.SetMachineCall, h.setMachine),
 		route.Action(api.ConfirmDeadCall, h.confirmDead),

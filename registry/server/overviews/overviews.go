@@ -28,6 +28,9 @@ func Routes(e *route.Env) []route.Route {
 		}),
 		route.JSON(overview.Call, func(r *route.Request, _ api.None) (*overview.Overview, error) {
 			p, err := e.Recent(r.Context())
+			if err == nil {
+				err = r.AwaitListTurn()
+			}
 			if err != nil {
 				return nil, err
 			}

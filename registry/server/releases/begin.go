@@ -156,6 +156,11 @@ func (h handlers) plan(r *route.Request, set, id string, in api.ReleaseRequest, 
 		}
 	}
 	request := applyOf(snapshot, set, in)
+	if dry { // a short request may remove or bring back many units
+		if err := r.AwaitTurn(len(request.Changes), 0); err != nil {
+			return p, err
+		}
+	}
 	if in.BackTo == 0 && r.Caller.Operates() {
 		addStored(snapshot, &request)
 	}

@@ -32,6 +32,9 @@ func (h handlers) dryRunDestroy(r *route.Request, set string, _ api.None) (*api.
 	if _, released := p.View.Get(registry.SetKey(set)); !released && len(names) == 0 {
 		return nil, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
 	}
+	if err := r.AwaitTurn(len(names), 0); err != nil {
+		return nil, err
+	}
 	whole, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err
@@ -61,6 +64,7 @@ func (h handlers) destroy(r *route.Request, set string, _ api.None) (*api.Destro
 	if _, err := h.dryRunDestroy(r, set, api.None{}); err != nil {
 		return nil, err
 	}
+	r.EndTurn()
 	if _, err := h.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.SetKey(set))}}); err != nil {
 		return nil, fmt.Errorf("destroy set %s: %w", set, err)
 	}

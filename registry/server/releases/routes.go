@@ -135,6 +135,9 @@ func (h handlers) releaseUnits(r *route.Request, set string, _ api.None) (*api.R
 		return nil, api.BadRequest("set %s: %s is not the number of a release", set, r.PathValue("release"))
 	}
 	p, err := h.Recent(r.Context())
+	if err == nil {
+		err = r.AwaitListTurn()
+	}
 	if err != nil {
 		return nil, err
 	}

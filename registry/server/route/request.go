@@ -1,7 +1,6 @@
 package route
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
@@ -9,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -26,6 +24,9 @@ type Request struct {
 	Media  string // as the call declares it
 	Caller Caller
 	Audit  Audit
+	Queue  *Queue // nil: it never waits for a turn
+
+	turn *turn
 }
 
 // Caller is the client that makes a call.
@@ -89,43 +90,6 @@ func (a *Audit) AddNow(about ...any) {
 func (a *Audit) Because(why string) {
 	if why != "" {
 		a.Why = api.ClipReason(why)
-	}
-}
-
-// Decode reads the body into in, which is a pointer.
-func (r *Request) Decode(in any) error {
-	body, err := wholeBody(r.Request)
-	if err == nil {
-		err = json.NewDecoder(body).Decode(in)
-	}
-	var large *http.MaxBytesError
-	switch {
-	case errors.As(err, &large):
-		return api.TooLarge(r.URL.Path, large.Limit)
-	case errors.Is(err, io.EOF):
-		return api.BadRequest("%s: the request has no body", r.URL.Path)
-	case err != nil:
-		return api.BadRequest("%s: the request's body is not understood: %v", r.URL.Path, err)
-	}
-	return nil
-}
-
-// wholeBody returns a request's body once it is known to be within its limit. A body of unknown
-// length is collected in pieces first: a decoder would hold several copies of it until the
-// limit is reached.
-func wholeBody(r *http.Request) (io.Reader, error) {
-	if r.ContentLength >= 0 {
-		return r.Body, nil
-	}
-	var pieces net.Buffers
-	for {
-		piece := bytes.NewBuffer(make([]byte, 0, 64<<10))
-		_, err := io.CopyN(piece, r.Body, int64(piece.Cap()-bytes.MinRead))
-		if pieces = append(pieces, piece.Bytes()); errors.Is(err, io.EOF) {
-			return &pieces, nil
-		} else if err != nil {
-			return nil, err
-		}
 	}
 }
 

@@ -22,3 +22,31 @@ func TestBodyOfUnknownLength(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstValue(t *testing.T) {
+	for _, tt := range []struct {
+		text, value string
+		entries     int
+	}{
+		{` {"a":1,"b":2} {"c":[1,2]}`, `{"a":1,"b":2}`, 0},
+		{`{"a":[1,[2,3],{"b":4,"c":5}]}`, `{"a":[1,[2,3],{"b":4,"c":5}]}`, 3},
+		{`["],\",", "\\", 1]x`, `["],\",", "\\", 1]`, 2},
+		{`{` + strings.Repeat(`"":0,`, fieldsMax+5), `{` + strings.Repeat(`"":0,`, fieldsMax+5), 5},
+		{`["\`, `["\`, 0},
+		{`]`, `]`, 0},
+		{" \n", "", 0},
+	} {
+		if value, entries := firstValue([]byte(tt.text)); string(value) != tt.value || entries != tt.entries {
+			t.Errorf("%s: got %s with %d entries, want %s with %d", tt.text, value, entries, tt.value, tt.entries)
+		}
+	}
+}
+
+func TestTooManyEntriesAreNotDecoded(t *testing.T) {
+	body := `{"changes":[` + strings.Repeat("{},", entriesMax+1) + `{}]}`
+	var a api.Apply
+	err := (&Request{Request: httptest.NewRequest(http.MethodPost, "/apply", strings.NewReader(body))}).Decode(&a)
+	if api.ExitCode(err) != api.ExitUsage || !strings.Contains(err.Error(), "at most 500000") || a.Changes != nil {
+		t.Errorf("decoded %d changes, %v", len(a.Changes), err)
+	}
+}

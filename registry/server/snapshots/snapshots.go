@@ -52,8 +52,8 @@ func (h Handlers) snapshot(r *route.Request) error {
 // foreseeWait is how long the simulation of a scenario may take.
 const foreseeWait = 30 * time.Second
 
-// viewerUnitsMax is how many units a viewer may add or remove in one simulation. Each takes about
-// 6 KiB of the control machine's memory. Operators may simulate as many as they may change.
+// viewerUnitsMax is how many units a viewer may add or remove in one simulation. Operators
+// may simulate as many as they may change.
 const viewerUnitsMax = 10_000
 
 func (h Handlers) simulate(r *route.Request, scenario api.Scenario) (*api.Prospect, error) {
@@ -63,9 +63,7 @@ func (h Handlers) simulate(r *route.Request, scenario api.Scenario) (*api.Prospe
 	if h.Foresee == nil {
 		return nil, api.NoAnswer("simulate: this machine runs no engine")
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), foreseeWait)
-	defer cancel()
-	p, err := h.Fresh(ctx)
+	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -84,6 +82,15 @@ func (h Handlers) simulate(r *route.Request, scenario api.Scenario) (*api.Prospe
 	if err != nil {
 		return nil, err
 	}
+	text := 0 // a short request can name a long file for each unit
+	for _, add := range f.Add {
+		text += len(add.File)
+	}
+	if err := r.AwaitTurn(len(f.Add), text); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), foreseeWait)
+	defer cancel()
 	prospect, err := h.Foresee(ctx, f)
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ type handlers struct {
 func Routes(e *route.Env, w *route.Writer, remote *route.Remote, engine Explainer, newest api.ImageAsker, tail journal.Tail) []route.Route {
 	h := handlers{e, w, remote, engine, newest, tail}
 	return []route.Route{
-		route.Status(e, api.UnitsCall, status.AnswerUnits),
+		route.UnitList(e, api.UnitsCall, status.AnswerUnits),
 		route.Status(e, api.UnitCall, status.AnswerUnit),
 		route.Status(e, api.HistoryCall, status.AnswerHistory),
 		route.Raw(api.FileCall, h.getFile),

@@ -43,7 +43,11 @@ func (h handlers) updates(r *route.Request, _ api.None) (*api.Updates, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.AwaitListTurn(); err != nil {
+		return nil, err
+	}
 	all, questions := h.imageQueries(p, r.URL.Query()["name"])
+	r.EndTurn()
 	ctx, cancel := context.WithTimeout(r.Context(), askAllMax)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -83,7 +87,7 @@ func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update
 	all := []api.Update{}
 	var questions []*imageQuery
 	open := map[string]*imageQuery{}
-	for _, u := range p.Units(globs) {
+	for u := range p.Units(globs) {
 		src := p.View.File(u.Hash)
 		f, err := unit.Parse(string(u.Name), src)
 		placed := slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Assigned == api.TargetLaunched })

@@ -3,6 +3,8 @@ package units
 import (
 	"bytes"
 	"encoding/json"
+	"hash/maphash"
+	"io"
 	"slices"
 	"time"
 
@@ -36,10 +38,8 @@ func (h handlers) watch(r *route.Request, request api.WatchRequest) error {
 	for {
 		changed := h.Copy.Changed()
 		begun := time.Now()
-		if text := sent.changedLines(h.Cached()); len(text) > 0 {
-			if _, err := out.Write(text); err != nil {
-				return nil // the watcher left
-			}
+		if sent.sendChanged(h.Cached(), out) != nil {
+			return nil // the watcher left
 		}
 		registry.Sleep(ctx, min(10*time.Since(begun), watchPauseMax))
 		for quiet := true; quiet; {
@@ -62,15 +62,19 @@ func (h handlers) watch(r *route.Request, request api.WatchRequest) error {
 type watched struct {
 	names []unit.Name
 	marks []uint64
-	sent  [][]byte
+	sent  []uint64 // hashes of the lines; 0: none yet
+	seed  maphash.Seed
 }
 
 func newWatched(names []unit.Name) *watched {
-	return &watched{names: names, marks: make([]uint64, len(names)), sent: make([][]byte, len(names))}
+	return &watched{names: names, marks: make([]uint64, len(names)), sent: make([]uint64, len(names)), seed: maphash.MakeSeed()}
 }
 
-// changedLines is a line for each unit that has changed since it was last sent.
-func (w *watched) changedLines(p *status.Snapshot) []byte {
+// linesBytes is how much is collected for one write.
+const linesBytes = 256 << 10
+
+// sendChanged writes a line for each unit that has changed since it was last sent.
+func (w *watched) sendChanged(p *status.Snapshot, to io.Writer) error {
 	var out bytes.Buffer
 	machines := p.MachinesWithUnits()
 	base := newMark()
@@ -82,20 +86,26 @@ func (w *watched) changedLines(p *status.Snapshot) []byte {
 	}
 	for i, name := range w.names {
 		mark := uint64(markUnit(p, base, machines, name))
-		if w.sent[i] != nil && w.marks[i] == mark {
+		if w.sent[i] != 0 && w.marks[i] == mark {
 			continue
 		}
 		w.marks[i] = mark
 		u, _ := p.Unit(name)
 		line, err := json.Marshal(u)
-		if err != nil || bytes.Equal(line, w.sent[i]) {
+		hash := maphash.Bytes(w.seed, line)
+		if err != nil || hash == w.sent[i] {
 			continue // a Unit always has a JSON form
 		}
-		w.sent[i] = line
+		w.sent[i] = hash
 		out.Write(line)
-		out.WriteByte('\n')
+		if out.WriteByte('\n'); out.Len() >= linesBytes {
+			if _, err := out.WriteTo(to); err != nil {
+				return err
+			}
+		}
 	}
-	return out.Bytes()
+	_, err := out.WriteTo(to)
+	return err
 }
 
 // mark is a number that differs when a unit's records do: looking at their

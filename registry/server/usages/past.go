@@ -100,7 +100,11 @@ func (h handlers) past(r *route.Request, _ api.None) (*usage.Past, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.AwaitListTurn(); err != nil {
+		return nil, err
+	}
 	questions, notes := plan(p, q, r.Caller.IsDeployer())
+	r.EndTurn()
 	ctx, cancel := context.WithTimeout(r.Context(), totalTimeout)
 	defer cancel()
 	slots := make(chan struct{}, askedAtOnce)
@@ -126,7 +130,7 @@ func plan(p *status.Snapshot, q usage.Query, deployer bool) (questions []*questi
 	// A deployer gets only its units, and only from their submission: a name may have been another set's.
 	all, on := map[unit.Name]time.Duration{}, map[registry.MachineID]map[unit.Name]time.Duration{}
 	if large || deployer {
-		for _, u := range p.Units(q.Globs) {
+		for u := range p.Units(q.Globs) {
 			submitted := registry.FirstSubmitted(registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name)))
 			if deployer && submitted.IsZero() {
 				continue

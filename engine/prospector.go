@@ -1,0 +1,60 @@
+package engine
+
+import (
+	"bytes"
+
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Prospective is a unit that isn't there, or isn't wanted, as placement would
+// know it if it were to run with the file src, which needs that version of systemd.
+// The error is the file's.
+func Prospective(name unit.Name, src []byte, systemd int) (placement.Unit, error) {
+	return new(Prospector).Unit(name, src, systemd)
+}
+
+// Prospector is Prospective for many units. Instances of a template that follow each other
+// share their parsed file, and their demands if these are equal.
+type Prospector struct {
+	Machines int // how many the cluster has
+	// Bytes is about how much memory the files, demands and global copies of the units so far take.
+	Bytes int
+
+	src      []byte
+	template unit.Name // empty if the last unit was no instance
+	parsed   parsed
+	last     placement.Unit
+	class    string // of last
+}
+
+// copyBytes is what a global unit's place on a machine takes, until it is in an answer.
+const copyBytes = 250
+
+// Unit returns what Prospective does.
+func (p *Prospector) Unit(name unit.Name, src []byte, systemd int) (placement.Unit, error) {
+	if template, instance := name.Template(); !instance || template != p.template || !bytes.Equal(src, p.src) {
+		p.src, p.template, p.parsed, p.class = src, template, parse(name, src), ""
+		p.Bytes += len(src)
+	} else if p.parsed.err == nil {
+		p.parsed.file = p.parsed.file.Named(string(name))
+	}
+	a, err := p.parsed.demands(name)
+	if err != nil {
+		return placement.Unit{}, err
+	}
+	if p.parsed.file.IsOverlay(name) {
+		return placement.Unit{Name: name, Overlay: true, Reached: true}, nil
+	}
+	if a.options.Global {
+		p.Bytes += copyBytes * p.Machines
+	}
+	would := placement.Unit{Name: name, Wanted: true, Launched: true, Systemd: systemd}
+	a.applyTo(&would)
+	if class, size := would.Class(); class != p.class {
+		p.last, p.class = would, class
+		p.Bytes += size
+	}
+	p.last.Name = name
+	return p.last, nil
+}
