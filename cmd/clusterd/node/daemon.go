@@ -128,6 +128,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		{"own addresses", loop(d.watchOwnAddresses)},
 		{"reboots", loop(d.watchReboots)},
 		{"past usage", loop(d.past.Run)},
+		{"release of memory", loop(releaseGarbage)},
 		{"disk", loop(d.supervisor.WatchDisk)},
 	})
 	notifySystemd(log, sd.SdNotifyReady)
