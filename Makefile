@@ -249,7 +249,7 @@ bench: deps build bin/rivals ## measure clusters of lab machines, 20 minutes (ro
 	$(GO) test -run '^$$' -bench Proxy -benchtime 1x ./cmd/clusterd-ingress/
 	$(GO) test -run '^$$' -bench Spread -benchtime 1x ./registry/images/
 	$(GO) test -run '^$$' -bench ScaleWeb -benchtime 1x ./engine/sim/hollow/
-	$(GO) test -run '^$$' -bench . -skip '^Benchmark(Runtime|Compare)' -benchtime 1x -timeout 40m ./functional/
+	$(GO) test -run '^$$' -bench . -skip '^Benchmark(Runtime|Compare|Calm)' -benchtime 1x -timeout 40m ./functional/
 
 AGAINST := $(lastword $(RELEASES))
 bench-compare: deps build bin/released/$(AGAINST) ## measure starts, memory and idle CPU in turns with the last release, or AGAINST= another; 5 minutes (root)

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-var against = flag.String("against", secondRelease, "directory with the release that BenchmarkCompare measures, too")
+var against = flag.String("against", secondRelease, "directory with the release that comparing benchmarks measure, too")
 
 // BenchmarkCompare measures what users feel, in turns on a cluster of a release and on one of this
 // build. Both are up all the time, so that each disturbs the other alike.

@@ -1,10 +1,14 @@
 package functional
 
 import (
+	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
 )
 
 // BenchmarkFailover is the time from a machine's power cut until its unit is
@@ -16,7 +20,7 @@ func BenchmarkFailover(b *testing.B) {
 		b.Run(victim, func(b *testing.B) {
 			c := benchCluster(b)
 			c.ctl("submit", c.file("fo@.service", sleeper("")))
-			const rounds = 4
+			const rounds = 7
 			var took []time.Duration
 			var notes []string
 			for round := range rounds {
@@ -108,4 +112,43 @@ func (c *cluster) engineLeader() string {
 		}
 	}
 	return ""
+}
+
+// BenchmarkCalm counts the units that move although their machine is only paused for a few
+// seconds, or slow to reach. -against names a release to compare with.
+func BenchmarkCalm(b *testing.B) {
+	t := newTable("moves in 6 faults\tpaused 3 s\tpaused 5 s\t400 ms more each way, 10 s")
+	for _, build := range []string{*against, bin} {
+		b.Run(filepath.Base(build), func(b *testing.B) {
+			c := ownCluster(b, lab.Options{Name: benchName(), Bin: build}).with(build, "")
+			names := c.submitInstances(3)
+			pauseFor := func(d time.Duration) func(string) error {
+				return func(m string) error { defer pause(c, d); return c.lab.Pause(m) }
+			}
+			slow := func(m string) error { defer pause(c, 10*time.Second); return c.lab.Slow(m, 400*time.Millisecond) }
+			t.row("%s\t%d\t%d\t%d", filepath.Base(build), c.moves(names, pauseFor(3*time.Second)), c.moves(names, pauseFor(5*time.Second)), c.moves(names, slow))
+		})
+	}
+	t.print(b)
+}
+
+// moves has a fault hit each machine twice, and returns how often that moved one of the units.
+func (c *cluster) moves(names []string, fault func(machine string) error) (moved int) {
+	c.Helper()
+	for round := range 6 {
+		c.ctl(append([]string{"start"}, names...)...)
+		before := c.active(names...)
+		if err := errors.Join(fault(comparedMachines[round%3]), c.lab.Heal()); err != nil {
+			c.Fatal(err)
+		}
+		pause(c, 3*time.Second) // a move that is decided meanwhile
+		c.eventually("all machines alive", time.Minute, c.allAlive)
+		for name, after := range c.becomeActive(names...) {
+			if after.Hostname != before[name].Hostname {
+				moved++
+			}
+		}
+		c.ctl(append([]string{"destroy"}, names...)...)
+	}
+	return moved
 }
