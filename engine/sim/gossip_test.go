@@ -27,19 +27,32 @@ type rumour struct{ by, of registry.MachineID }
 // gossipTakes is how long it takes until all agree that one can't be reached.
 const gossipTakes = 4 * time.Second
 
+func (w *world) hears(by, of *machine) bool {
+	return !w.lying && (by == of || by.on && of.on && !by.cut && !of.cut)
+}
+
 // spread lets machines hear each other's true state after a while.
 func (w *world) spread() {
-	changed := time.Now()
+	w.mu.Lock()
+	for _, by := range w.machines {
+		for _, of := range w.machines {
+			if about := (rumour{by.id, of.id}); w.hears(by, of) {
+				delete(w.parted, about)
+			} else if w.parted[about].IsZero() {
+				w.parted[about] = time.Now()
+			}
+		}
+	}
+	w.mu.Unlock()
 	w.after(gossipTakes, func() {
 		w.mu.Lock()
 		for _, by := range w.machines {
 			for _, of := range w.machines {
-				heard := by == of || by.on && of.on && !by.cut && !of.cut
 				switch about := (rumour{by.id, of.id}); {
-				case heard && !w.lying:
+				case w.hears(by, of):
 					w.rumours[about] = engine.Alive
 				case w.rumours[about] == engine.Alive:
-					w.rumours[about], w.unheard[about] = engine.Dead, changed
+					w.rumours[about], w.unheard[about] = engine.Dead, w.parted[about]
 				}
 			}
 		}

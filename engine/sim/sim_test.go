@@ -105,7 +105,7 @@ func (tale tale) tell(t *testing.T, seed uint64, loud bool) (story string, wrong
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
 			seed: seed, loud: loud, began: time.Now(), news: make(chan struct{}, 1), root: root,
-			latest: map[string]registry.Record{}, rumours: map[rumour]engine.Liveness{}, unheard: map[rumour]time.Time{}, book: newBook(),
+			latest: map[string]registry.Record{}, rumours: map[rumour]engine.Liveness{}, unheard: map[rumour]time.Time{}, parted: map[rumour]time.Time{}, book: newBook(),
 		}
 		w.begin(mem.New(mem.Options{}), 0)
 		tale.live(w)

@@ -71,7 +71,8 @@ type world struct {
 	ended     []*machine // whose clusterd was to end, and has
 	fatal     []string   // programs that ended by themselves
 	rumours   map[rumour]engine.Liveness
-	unheard   map[rumour]time.Time // when the latest silence began
+	unheard   map[rumour]time.Time // when the latest silence that gossip noticed began
+	parted    map[rumour]time.Time // since when the two really don't hear each other
 }
 
 // event is something that will happen.
