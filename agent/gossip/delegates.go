@@ -12,12 +12,12 @@ import (
 // events is told which machines came and went. memberlist holds its own lock meanwhile.
 type events struct{ *Gossip }
 
-func (e *events) NotifyJoin(n *memberlist.Node)   { e.learn(n, true); e.heard(n.Name, true) }
-func (e *events) NotifyUpdate(n *memberlist.Node) { e.learn(n, true); e.heard(n.Name, true) }
-func (e *events) NotifyLeave(n *memberlist.Node)  { e.learn(n, false); e.heard(n.Name, false) }
+func (e *events) NotifyJoin(n *memberlist.Node)   { e.learn(n, true); e.heard(n, true) }
+func (e *events) NotifyUpdate(n *memberlist.Node) { e.learn(n, true); e.heard(n, true) }
+func (e *events) NotifyLeave(n *memberlist.Node)  { e.learn(n, false); e.heard(n, false) }
 
-func (g *Gossip) heard(name string, alive bool) {
-	m := registry.MachineID(name)
+func (g *Gossip) heard(n *memberlist.Node, alive bool) {
+	m := registry.MachineID(n.Name)
 	if m == g.config.Name {
 		return
 	}
@@ -29,7 +29,7 @@ func (g *Gossip) heard(name string, alive bool) {
 	}
 	changed := h.alive != alive || !h.suspected.IsZero()
 	if h.alive && !alive {
-		h.unheard = time.Now().Add(-g.silenceMin())
+		g.noteSilence(n, h)
 	}
 	h.alive, h.suspected = alive, time.Time{}
 	g.mu.Unlock()

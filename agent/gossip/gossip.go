@@ -7,7 +7,6 @@ import (
 	"log"
 	"log/slog"
 	"maps"
-	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -76,7 +75,7 @@ type Gossip struct {
 type heard struct {
 	alive     bool
 	suspected time.Time // zero: not suspected
-	unheard   time.Time // of one that is not alive: it has been silent since then at least
+	unheard   time.Time // see Unheard
 }
 
 // The interval and timeouts of probes. A dead machine is known everywhere in
@@ -247,23 +246,6 @@ func (g *Gossip) State(m registry.MachineID) State {
 		return Suspect
 	}
 	return Alive
-}
-
-// Unheard is since when a Dead machine has been silent at least; zero for any other.
-func (g *Gossip) Unheard(m registry.MachineID) time.Time {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if h := g.states[m]; h != nil && !h.alive {
-		return h.unheard
-	}
-	return time.Time{}
-}
-
-// silenceMin is the least time that memberlist needs to give a machine up: a probe, and a
-// suspicion that others confirm at once.
-func (g *Gossip) silenceMin() time.Duration {
-	scale := max(1, math.Log10(float64(len(g.addresses))))
-	return probeEvery + time.Duration(scale*float64(suspectedFor))
 }
 
 // At is the machine that has an address.

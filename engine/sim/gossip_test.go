@@ -19,7 +19,11 @@ func (g gossip) Liveness(id registry.MachineID) engine.Liveness {
 func (g gossip) Unheard(id registry.MachineID) time.Time {
 	g.of.mu.Lock()
 	defer g.of.mu.Unlock()
-	return g.of.unheard[rumour{g.of.id, id}]
+	about := rumour{g.of.id, id}
+	if !g.of.parted[about].Equal(g.of.unheard[about]) {
+		return time.Time{} // it has answered a ping since
+	}
+	return g.of.unheard[about]
 }
 
 type rumour struct{ by, of registry.MachineID }
