@@ -11,7 +11,11 @@ import (
 // know it if it were to run with the file src, which needs that version of systemd.
 // The error is the file's.
 func Prospective(name unit.Name, src []byte, systemd int) (placement.Unit, error) {
-	return new(Prospector).Unit(name, src, systemd)
+	would, err := new(Prospector).Unit(name, src, systemd)
+	if err != nil {
+		return placement.Unit{}, err
+	}
+	return *would, nil
 }
 
 // Prospector is Prospective for many units. Instances of a template that follow each other
@@ -24,15 +28,16 @@ type Prospector struct {
 	src      []byte
 	template unit.Name // empty if the last unit was no instance
 	parsed   parsed
-	last     placement.Unit
+	last     *placement.Unit
 	class    string // of last
 }
 
 // copyBytes is what a global unit's place on a machine takes, until it is in an answer.
 const copyBytes = 250
 
-// Unit returns what Prospective does.
-func (p *Prospector) Unit(name unit.Name, src []byte, systemd int) (placement.Unit, error) {
+// Unit returns what Prospective does. Units with equal demands share the result, which has the
+// name of the first.
+func (p *Prospector) Unit(name unit.Name, src []byte, systemd int) (*placement.Unit, error) {
 	if template, instance := name.Template(); !instance || template != p.template || !bytes.Equal(src, p.src) {
 		p.src, p.template, p.parsed, p.class = src, template, parse(name, src), ""
 		p.Bytes += len(src)
@@ -41,10 +46,10 @@ func (p *Prospector) Unit(name unit.Name, src []byte, systemd int) (placement.Un
 	}
 	a, err := p.parsed.demands(name)
 	if err != nil {
-		return placement.Unit{}, err
+		return nil, err
 	}
 	if p.parsed.file.IsOverlay(name) {
-		return placement.Unit{Name: name, Overlay: true, Reached: true}, nil
+		return &placement.Unit{Name: name, Overlay: true, Reached: true}, nil
 	}
 	if a.options.Global {
 		p.Bytes += copyBytes * p.Machines
@@ -52,9 +57,8 @@ func (p *Prospector) Unit(name unit.Name, src []byte, systemd int) (placement.Un
 	would := placement.Unit{Name: name, Wanted: true, Launched: true, Systemd: systemd}
 	a.applyTo(&would)
 	if class, size := would.Class(); class != p.class {
-		p.last, p.class = would, class
+		p.last, p.class = new(would), class
 		p.Bytes += size
 	}
-	p.last.Name = name
 	return p.last, nil
 }

@@ -33,11 +33,12 @@ func Foresee(ctx context.Context, eng *engine.Engine, f api.Foreseen) (api.Prosp
 	simulate := func(tooMuch func(int) bool) func(*placement.Cluster) {
 		return func(c *placement.Cluster) {
 			s := scenario(c, f)
-			if s.Add = would; len(would) <= heldUnits { // there may be a second try
-				s.Add = slices.Clone(would)
-			}
-			for i, add := range f.Add {
-				s.Add[i] = unitAs(c, add, would[i])
+			s.More = func(yield func(placement.Unit) bool) {
+				for i, add := range f.Add {
+					if !yield(unitAs(c, add, *would[i])) {
+						return
+					}
+				}
 			}
 			o, done = c.SimulateUnless(s, tooMuch)
 		}
@@ -63,13 +64,13 @@ func Foresee(ctx context.Context, eng *engine.Engine, f api.Foreseen) (api.Prosp
 // demandsBytesMax bounds the memory for what the units that a scenario adds ask of machines.
 const demandsBytesMax = 256 << 20
 
-// prospective returns the units that a scenario adds.
-func prospective(ctx context.Context, eng *engine.Engine, adds []api.ForeseenUnit) ([]placement.Unit, error) {
+// prospective returns the units that a scenario adds, without their names.
+func prospective(ctx context.Context, eng *engine.Engine, adds []api.ForeseenUnit) ([]*placement.Unit, error) {
 	var files engine.Prospector
 	if err := eng.Inspect(ctx, func(c *placement.Cluster) { files.Machines = c.MachineCount() }); err != nil {
 		return nil, err
 	}
-	would := make([]placement.Unit, len(adds))
+	would := make([]*placement.Unit, len(adds))
 	for i, add := range adds {
 		var err error
 		switch would[i], err = files.Unit(add.Name, add.File, add.Systemd); {
@@ -103,6 +104,7 @@ func unitAs(c *placement.Cluster, add api.ForeseenUnit, would placement.Unit) pl
 		}
 		return is
 	}
+	would.Name = add.Name
 	return would
 }
 

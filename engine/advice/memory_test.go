@@ -37,7 +37,7 @@ func instances(n int, text string) (f api.Foreseen) {
 }
 
 func TestAllocationsOfManyInstances(t *testing.T) {
-	const units, bytesMax = 10_000, 4000
+	const units, bytesMax = 10_000, 3500
 	eng, f := engineWithMachines(t, 3), instances(units, "#"+strings.Repeat("x", 20<<10)+"\n")
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

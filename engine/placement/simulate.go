@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 
@@ -18,6 +19,8 @@ type Scenario struct {
 	Change []Change             // of machines only: SetMetadata, RemoveMetadata, Uncordon, EndDrain and their like
 	Remove []unit.Name          // no longer wanted
 	Add    []Unit               // wanted, whether or not they are known yet
+	// More yields further units like those of Add, which would take 800 bytes for each; nil: none.
+	More iter.Seq[Unit]
 }
 
 // Outcome is the result of a Scenario.
@@ -277,6 +280,11 @@ func (t *trial) happen(s Scenario, todo map[unit.Name]bool) {
 	}
 	for _, u := range s.Add {
 		set(u, true)
+	}
+	if s.More != nil {
+		for u := range s.More {
+			set(u, true)
+		}
 	}
 }
 

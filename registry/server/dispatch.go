@@ -71,7 +71,9 @@ func (s *Server) admit(i int, r *route.Request) {
 		return
 	}
 	defer done()
-	defer s.garbage.note(allocatedBytes())
+	if !who.IsMachine() || call.Media != api.MediaLines { // thousands of machines follow for hours
+		defer s.garbage.note(allocatedBytes())
+	}
 	defer r.EndTurn()
 	if r.Request, r.Queue = tracked, s.others; who.Operates() {
 		r.Queue = s.operators

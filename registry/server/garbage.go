@@ -15,8 +15,8 @@ const (
 	garbageBytes = 32 << 20
 	// garbageSeconds is the wait for the next such call, which would use the memory again.
 	garbageSeconds = 2
-	// garbagePause keeps these collections to a fiftieth of the time.
-	garbagePause = 50
+	// garbagePause keeps these collections to about a tenth of the time.
+	garbagePause = 10
 )
 
 // garbage gives the memory of large calls back to the kernel. In a quiet process, Go would only

@@ -30,10 +30,11 @@ func serveUnitMetrics(s *Server, r *route.Request) error {
 	here.Machine = s.Machine
 	metrics := unitMetrics{here: here, units: slices.Values([]api.Unit{})}
 	if c := s.control.Load(); c != nil && c.Copy.Revision() != 0 {
-		if err := r.AwaitListTurn(); err != nil {
+		p := c.Cached()
+		if err := r.AwaitTurn(len(p.Known()), 0); err != nil { // Prometheus's library holds all series at once
 			return err
 		}
-		metrics.units = c.Cached().Units(nil)
+		metrics.units = p.Units(nil)
 	}
 	all := prometheus.NewRegistry()
 	if err := all.Register(metrics); err != nil {
