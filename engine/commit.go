@@ -74,7 +74,7 @@ func batches(changes []change, opsMax int) [][]change {
 	opsMax = min(opsMax, max(registry.OpsMin, len(changes)/largeMin))
 	sorted := byMachine(changes)
 	var out [][]change
-	var now []change
+	first := 0 // of the batch that is being filled
 	guards, ops, size, machines := 1, 0, 0, 0 // the leader's guard is in each
 	spread := max(spreadMin, len(changes)/partsMin)
 	for i, c := range sorted {
@@ -85,30 +85,31 @@ func batches(changes []change, opsMax int) [][]change {
 		for _, g := range c.guards {
 			bytes += len(g.Key)
 		}
-		if len(now) > 0 && (guards+len(c.guards) > opsMax || ops+len(c.ops) > opsMax || size+bytes > registry.BatchBytes || machines > spread) {
-			out = append(out, now)
-			now, guards, ops, size, machines = nil, 1, 0, 0, 1
+		if i > first && (guards+len(c.guards) > opsMax || ops+len(c.ops) > opsMax || size+bytes > registry.BatchBytes || machines > spread) {
+			out = append(out, sorted[first:i:i])
+			first, guards, ops, size, machines = i, 1, 0, 0, 1
 		}
-		now = append(now, c)
 		guards += len(c.guards)
 		ops += len(c.ops)
 		size += bytes
 	}
-	if len(now) > 0 {
-		out = append(out, now)
+	if first < len(sorted) {
+		out = append(out, sorted[first:])
 	}
 	return out
 }
 
 // byMachine returns changes sorted by machine. Those for one stay in their order.
 func byMachine(changes []change) []change {
-	of := map[registry.MachineID][]change{}
-	for _, c := range changes {
-		of[c.machine] = append(of[c.machine], c)
+	of := map[registry.MachineID][]int32{}
+	for i := range changes {
+		of[changes[i].machine] = append(of[changes[i].machine], int32(i))
 	}
 	sorted := make([]change, 0, len(changes))
 	for _, id := range sortedKeys(of) {
-		sorted = append(sorted, of[id]...)
+		for _, i := range of[id] {
+			sorted = append(sorted, changes[i])
+		}
 	}
 	return sorted
 }
@@ -181,7 +182,7 @@ func (k *committer) logChange(c change) {
 	if c.unit == "" {
 		level = slog.LevelDebug
 	}
-	attrs := []slog.Attr{slog.String("unit", string(c.unit)), slog.String("machine", string(c.machine))}
+	attrs := append(make([]slog.Attr, 0, 5), slog.String("unit", string(c.unit)), slog.String("machine", string(c.machine)))
 	if c.leaves != "" {
 		attrs = append(attrs, slog.String("leaves", string(c.leaves)))
 	}

@@ -87,6 +87,9 @@ func (x *index) decide(now time.Time) iter.Seq[[]change] {
 		}
 		for rest := todo; len(rest) > 0; size = min(2*size, most) {
 			part := rest[:min(len(rest), size)]
+			if len(rest) < len(todo) { // the sync has left only the first part in the cache
+				x.records.cacheOnly(part)
+			}
 			rest = rest[len(part):]
 			changes := x.decidePart(part, written)
 			if len(changes) > 0 && !yield(changes) {
@@ -131,7 +134,7 @@ func (x *index) decidePart(names []unit.Name, written map[unit.Name]bool) []chan
 			others[name] = true
 		}
 	}
-	var changes []change
+	changes := make([]change, 0, len(decidable))
 	made := map[unit.Name]bool{}
 	decisions := x.handlers.addTo(x.cluster.Plan(decidable))
 	x.restore.unplaceWaitingMembers(decisions, x.records)

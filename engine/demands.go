@@ -45,8 +45,7 @@ func (fs *files) demandsOf(u *unitEntry, h unit.Hash, before placement.Unit) (de
 	if f == nil || f.modified == 0 {
 		return demands{}, fs.missing(h, u.name)
 	}
-	template, instance := u.name.Template()
-	if instance && f.same != nil && f.sameOf == template {
+	if f.same != nil && u.name.HasTemplate(f.sameOf) {
 		return *f.same, nil
 	}
 	if fs.parsed.hash != h {
@@ -60,8 +59,8 @@ func (fs *files) demandsOf(u *unitEntry, h unit.Hash, before placement.Unit) (de
 	a, err := fs.parsed.demands(u.name)
 	if err != nil {
 		setInner(fs.lacking, h, u.name, true) // a damaged file may be repaired
-	} else if instance && !fs.parsed.specific {
-		f.same, f.sameOf = &a, template
+	} else if template, instance := u.name.Template(); instance && !fs.parsed.specific {
+		f.same, f.sameOf = new(a), template
 	}
 	return a, err
 }

@@ -38,8 +38,9 @@ const copyBytes = 250
 // Unit returns what Prospective does. Units with equal demands share the result, which has the
 // name of the first.
 func (p *Prospector) Unit(name unit.Name, src []byte, systemd int) (*placement.Unit, error) {
-	if template, instance := name.Template(); !instance || template != p.template || !bytes.Equal(src, p.src) {
-		p.src, p.template, p.parsed, p.class = src, template, parse(name, src), ""
+	if !name.HasTemplate(p.template) || !bytes.Equal(src, p.src) {
+		p.template, _ = name.Template()
+		p.src, p.parsed, p.class = src, parse(name, src), ""
 		p.Bytes += len(src)
 	} else if p.parsed.err == nil {
 		p.parsed.file = p.parsed.file.Named(string(name))

@@ -74,6 +74,13 @@ func (rd *records) unit(name unit.Name) *unitEntry {
 	return rd.complete(readUnit(rd.view, name, &rd.units))
 }
 
+// cacheOnly makes unit fast for these units, however many they are. It is best called before they
+// get new places, where their records would be looked for in vain.
+func (rd *records) cacheOnly(names []unit.Name) {
+	rd.cache = make(map[unit.Name]*unitEntry, len(names))
+	rd.eachUnit(names, func(u *unitEntry) { rd.cache[u.name] = u })
+}
+
 // eachUnit calls f with what unit returns for each of some units, in their order.
 // While f is busy with one, another processor reads the next: a million take seconds.
 func (rd *records) eachUnit(names []unit.Name, f func(*unitEntry)) {
@@ -83,11 +90,7 @@ func (rd *records) eachUnit(names []unit.Name, f func(*unitEntry)) {
 		defer close(ahead)
 		var units unitDecoder
 		for part := range slices.Chunk(names, some) {
-			read := make([]unitRecord, len(part))
-			for i, name := range part {
-				read[i] = readUnit(of, name, &units)
-			}
-			ahead <- read
+			ahead <- readUnits(of, part, &units)
 		}
 	}(rd.view)
 	for part := range ahead {
@@ -105,13 +108,43 @@ type unitRecord struct {
 	err  error           // why it isn't readable
 }
 
+func (o *unitRecord) take(rec registry.Record, units *unitDecoder) {
+	o.rec = rec
+	o.unit, o.err = units.decode(rec)
+}
+
 func readUnit(of view, name unit.Name, units *unitDecoder) unitRecord {
 	o := unitRecord{name: name}
 	if rec, ok := of.Get(registry.UnitKey(name)); ok {
-		o.rec = rec
-		o.unit, o.err = units.decode(rec)
+		o.take(rec, units)
 	}
 	return o
+}
+
+// readUnits is readUnit for many. Sorted names are often neighbours in the registry, and
+// reading on takes a tenth of the time of a lookup.
+func readUnits(of view, names []unit.Name, units *unitDecoder) []unitRecord {
+	const skippedMax = 3
+	read, end := make([]unitRecord, len(names)), registry.Prefix(registry.UnitsPrefix).To
+	for i, name := range names {
+		read[i].name = name
+	}
+	for i := 0; i < len(names); {
+		first, skipped := i, 0
+		for rec := range of.Range(registry.Range{From: registry.UnitKey(names[i]), To: end}) {
+			if unit.Name(rec.Key[len(registry.UnitsPrefix):]) == names[i] {
+				read[i].take(rec, units)
+				i, skipped = i+1, 0
+			} else {
+				skipped++
+			}
+			if i == first || i == len(names) || skipped > skippedMax {
+				break
+			}
+		}
+		i = max(i, first+1) // otherwise it has no record
+	}
+	return read
 }
 
 // complete adds to a unit's own record what else the registry has about it.

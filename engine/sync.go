@@ -143,9 +143,12 @@ func (x *index) toPlacement(u *unitEntry, before placement.Unit) placement.Unit 
 	if !slices.Contains(files, asked) {
 		asked = "" // its demands were read from a file that it no longer needs
 	}
-	to := placement.Unit{Name: u.name, Source: string(newSources(asked, files))}
-	demandsIn(before).applyTo(&to)
-	to.Destroyed = u.modified == 0 || u.rec.GetTarget() == registry.Target_GONE
+	to := placement.Unit{Name: u.name, Destroyed: u.modified == 0 || u.rec.GetTarget() == registry.Target_GONE}
+	asBefore := func() placement.Unit {
+		to.Source = string(newSources(asked, files))
+		demandsIn(before).applyTo(&to)
+		return to
+	}
 	delete(x.records.trouble, u.name)
 	switch {
 	case u.rec == nil && u.modified != 0:
@@ -154,13 +157,13 @@ func (x *index) toPlacement(u *unitEntry, before placement.Unit) placement.Unit 
 	case x.overlays.isNetwork(u, before.Overlay):
 		return x.overlays.toPlacement(u, before, files)
 	case before.Overlay: // whether others require it counts again
-		x.cluster.SetUnit(to)
+		x.cluster.SetUnit(asBefore())
 		return x.toPlacement(u, to)
 	case u.rec == nil || !u.wanted(x.cluster):
-		return to
+		return asBefore()
 	case u.name.IsTemplate():
 		x.records.trouble[u.name] = "it is a template; start an instance of it"
-		return to
+		return asBefore()
 	}
 	to.Launched, to.Active, to.Reached = u.rec.Target == registry.Target_LAUNCHED, x.machines.active(u), x.machines.reached(u)
 	if wish := u.rec.Wish; wish != nil && len(wish.Declined) == 0 {
@@ -175,7 +178,7 @@ func (x *index) toPlacement(u *unitEntry, before placement.Unit) placement.Unit 
 	if err != nil {
 		x.records.trouble[u.name] = err.Error()
 		to.Wanted = before.Wanted
-		return to
+		return asBefore()
 	}
 	asks.applyTo(&to)
 	to.Wanted, to.Drawn = true, drawn

@@ -54,15 +54,16 @@ func (c *Copy) notify(news Changes) {
 
 // Run keeps the copy up to date until ctx ends, and returns ctx's error, or ErrRestored.
 func (c *Copy) Run(ctx context.Context) error {
+	var listed []packedmap.Change // memory for the parts of the first list
 	return Follow(ctx, c.store, c.ranges, Following{
 		Snapshot: func(r Range, p Part) {
-			changes := make([]packedmap.Change, len(p.Records))
-			for i, rec := range p.Records {
-				changes[i].Entry = entry(rec)
+			changes := listed[:0]
+			for _, rec := range p.Records {
+				changes = append(changes, packedmap.Change{Entry: entry(rec)})
 			}
 			told := Revision(0)
-			if p.Last {
-				told = p.Revision
+			if listed = changes; p.Last {
+				told, listed = p.Revision, nil
 			}
 			c.apply(r, changes, told)
 			if len(c.subscribers) > 0 {

@@ -142,6 +142,13 @@ func (n Name) Template() (Name, bool) {
 	return n[:at+1] + n[len(stem):], true
 }
 
+// HasTemplate reports whether Template would return template. It allocates nothing.
+func (n Name) HasTemplate(template Name) bool {
+	stem := n.stem()
+	at := strings.IndexByte(stem, '@') + 1
+	return at > 0 && at < len(stem) && len(template) >= at && template[:at] == n[:at] && template[at:] == n[len(stem):]
+}
+
 // InstanceOf returns the name of this template's instance i, unchecked.
 func (n Name) InstanceOf(i string) Name {
 	return Name(n.Prefix() + "@" + i + "." + n.Type())

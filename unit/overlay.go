@@ -27,10 +27,13 @@ func (n Network) Service() Name {
 // Network undoes [Network.Service]; false: no .network file makes a unit of this name.
 func (n Name) Network() (Network, bool) {
 	stem, ok := strings.CutSuffix(n.Prefix(), networkQuadlet.Ending)
+	if !ok || n.Type() != "service" || n.IsTemplate() {
+		return "", false
+	}
 	if instance, _ := n.Instance(); instance != "" {
 		stem += "@" + instance
 	}
-	if !ok || n.Type() != "service" || n.IsTemplate() || stem == "" {
+	if stem == "" {
 		return "", false
 	}
 	return Network(stem + networkQuadlet.Suffix()), true
