@@ -74,7 +74,7 @@ func batches(changes []change, opsMax int) [][]change {
 	opsMax = min(opsMax, max(registry.OpsMin, len(changes)/largeMin))
 	sorted := byMachine(changes)
 	var out [][]change
-	first := 0 // of the batch that is being filled
+	first := 0                                // of the batch that is being filled
 	guards, ops, size, machines := 1, 0, 0, 0 // the leader's guard is in each
 	spread := max(spreadMin, len(changes)/partsMin)
 	for i, c := range sorted {

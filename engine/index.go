@@ -46,6 +46,7 @@ type index struct {
 	identity registry.Identity
 	frozen   string // why nothing may be decided; empty when all is well
 	listed   bool   // the whole registry was applied; what comes now is news
+	loaded   loadedUnit
 
 	unplaced map[unit.Name]bool // wanted, and refused by machines
 	globals  map[unit.Name]bool // wanted on each machine

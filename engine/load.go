@@ -33,6 +33,28 @@ func (x *index) load(rec registry.Record, now time.Time) {
 	}
 }
 
+// expectedMax is how many records are announced at once: what is fetched for them must stay in
+// the processor's cache.
+const expectedMax = 256
+
+// expect announces the records that load gets next.
+func (x *index) expect(events []registry.Event) {
+	var names [expectedMax]unit.Name
+	for i := range events {
+		key := events[i].Key
+		names[i] = unit.Name(key[strings.LastIndexByte(key, '/')+1:])
+	}
+	x.cluster.Expect(names[:len(events)])
+}
+
+// loadedUnit is a unit that was loaded, and stands for the next ones: instances that were started
+// together follow each other, and differ only by their names unless their file has specifiers.
+type loadedUnit struct {
+	placement.Unit
+	rec      *registry.Unit // as the decoder shares it; nil: the unit stands for no other
+	template unit.Name
+}
+
 func (x *index) loadUnit(name unit.Name, rec registry.Record) {
 	said, err := x.records.units.decode(rec)
 	x.records.logUnreadable(rec, err)
@@ -42,16 +64,31 @@ func (x *index) loadUnit(name unit.Name, rec registry.Record) {
 		x.queue.dirty[name] = true
 		return
 	}
-	is := x.toPlacement(u, placement.Unit{Name: name})
-	if x.records.trouble[name] != "" || is.OnSeveral() || is.MoveTo != "" || len(is.Options.Addresses()) > 0 || is.Options.Replication().Copies > 0 || is.Options.MinAvailable.IsSet() || u.rec.GetRollout() != nil || x.limits.setOf(u) != "" {
+	is := &x.loaded
+	if is.rec == said && name.HasTemplate(is.template) {
+		x.cluster.SetLike(name, &is.Unit)
+	} else if !x.loadFirst(u) {
 		x.queue.dirty[name] = true
 		return
 	}
 	x.files.refer(sources(is.Source), 1)
-	x.cluster.SetUnit(is)
 	x.handlers.note(u)
-	x.ingress.note(u, is)
+	x.ingress.note(u, is.Unit)
 	x.networks.members.note(u)
+}
+
+// loadFirst gives placement a unit that differs from the one before; false if it needs a full sync.
+func (x *index) loadFirst(u *unitEntry) bool {
+	x.loaded = loadedUnit{Unit: x.toPlacement(u, placement.Unit{Name: u.name})}
+	is := &x.loaded
+	if x.records.trouble[u.name] != "" || is.OnSeveral() || is.MoveTo != "" || len(is.Options.Addresses()) > 0 || is.Options.Replication().Copies > 0 || is.Options.MinAvailable.IsSet() || u.rec.GetRollout() != nil || x.limits.setOf(u) != "" {
+		return false
+	}
+	x.cluster.SetUnit(is.Unit)
+	if f := x.files.byHash[unit.Hash(u.rec.File)]; u.wantedItself() && len(is.Unfit) == 0 && f.same != nil && u.name.HasTemplate(f.sameOf) {
+		is.rec, is.template = u.rec, f.sameOf
+	}
+	return true
 }
 
 // finishLoad is called once the whole first list has been loaded.

@@ -177,7 +177,10 @@ func (l *loop) receive(now time.Time) (failing bool) {
 // apply applies changes to the index. Only the last part of the first list has a
 // revision.
 func (l *loop) apply(c registry.Changes, now time.Time) {
-	for _, e := range c.Events {
+	for i, e := range c.Events {
+		if !l.index.listed && i%expectedMax == 0 {
+			l.index.expect(c.Events[i:min(i+expectedMax, len(c.Events))])
+		}
 		switch {
 		case !l.index.listed && !e.Deleted:
 			l.index.load(e.Record, now)

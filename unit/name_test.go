@@ -114,3 +114,14 @@ func FuzzParseName(f *testing.F) {
 		}
 	})
 }
+
+func TestHasTemplateAgreesWithTemplate(t *testing.T) {
+	names := []unit.Name{"", "a", "a@", "a.service", "a@.service", "a@1.service", "a@1.2.service", "a@b@1.service", "a@.socket", "ab@.service", "@1.service", "@.service", "a@1"}
+	for _, n := range names {
+		for _, template := range names {
+			if of, ok := n.Template(); n.HasTemplate(template) != (ok && of == template) {
+				t.Errorf("%q has the template %q: got %v", n, template, n.HasTemplate(template))
+			}
+		}
+	}
+}

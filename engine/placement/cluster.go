@@ -294,10 +294,19 @@ func (c *Cluster) leave(u *member) {
 }
 
 // SetUnit makes a unit known or changes what is known of it.
-func (c *Cluster) SetUnit(to Unit) {
-	u := c.unit(to.Name)
+func (c *Cluster) SetUnit(to Unit) { c.setUnit(c.unit(to.Name), &to, c.classOf(to.wants())) }
+
+// SetLike is a faster SetUnit for a unit that differs only by its name from to, which must be
+// known as it is.
+func (c *Cluster) SetLike(name unit.Name, to *Unit) {
+	k := c.units.get(to.Name).class
+	k.refs++
+	c.setUnit(c.unit(name), to, k)
+}
+
+// setUnit takes over a reference to the unit's class k.
+func (c *Cluster) setUnit(u *member, to *Unit, k *class) {
 	c.adrift -= u.countsAsUnplaced()
-	k := c.classOf(to.wants())
 	if k == u.class {
 		c.release(k)
 	} else {

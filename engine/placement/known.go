@@ -94,6 +94,9 @@ func (u *member) asUnit(overlay bool) Unit {
 // MachineCount is how many machines are known.
 func (c *Cluster) MachineCount() int { return len(c.machines) }
 
+// Expect makes the next calls about these units faster, in a cluster of very many.
+func (c *Cluster) Expect(names []unit.Name) { c.units.warm(names) }
+
 // Wanted says whether a unit is to be placed.
 func (c *Cluster) Wanted(name unit.Name) bool {
 	u := c.units.get(name)

@@ -3,6 +3,8 @@ package placement
 import (
 	"hash/maphash"
 	"iter"
+	"runtime"
+	"slices"
 
 	"github.com/clusterd/clusterd/unit"
 )
@@ -43,6 +45,37 @@ func (t *names) get(name unit.Name) *member {
 		return t.slots[i]
 	}
 	return nil
+}
+
+// warm brings what get reads for some names into the processor's cache. get waits for memory four
+// times in a row; here these waits overlap for all names.
+func (t *names) warm(some []unit.Name) {
+	const atOnce = 64
+	var hashes [atOnce]uint32
+	var found [atOnce]*member
+	mask, read := len(t.slots)-1, 0
+	for part := range slices.Chunk(some, atOnce) {
+		for i, name := range part {
+			hashes[i] = t.hash(name)
+		}
+		for i, h := range hashes[:len(part)] {
+			found[i] = t.slots[int(h)&mask]
+			read += int(t.hashes[int(h)&mask])
+		}
+		for i, h := range hashes[:len(part)] {
+			at := int(h) & mask
+			for t.hashes[at] != 0 && t.hashes[at] != h {
+				at = (at + 1) & mask
+			}
+			found[i] = t.slots[at]
+		}
+		for _, u := range found[:len(part)] {
+			if u != nil && u.name != "" && u.more == nil {
+				read += int(u.name[0])
+			}
+		}
+	}
+	runtime.KeepAlive(read)
 }
 
 // add adds a unit whose name is not in the table.
