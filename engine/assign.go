@@ -102,7 +102,7 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 	want := &registry.Assignment{
 		Version: registry.RecordVersion, File: x.textFor(u, id), Target: x.jobs.targetOn(u, id),
 		Generation: u.rec.Generation, RestartGeneration: u.rec.RestartGeneration,
-		Global:       x.cluster.Unit(u.name).Options.Global || x.follows(u),
+		Global:       x.cluster.IsGlobal(u.name) || x.follows(u),
 		AllowUnknown: u.rec.AllowUnknown, VerifiedBy: u.rec.VerifiedBy,
 		Secrets: u.rec.Secrets, Images: registry.Pinned(u.rec),
 	}
@@ -249,7 +249,7 @@ func (x *index) unneeded(u *unitEntry, id registry.MachineID, d placement.Decisi
 		return x.machines.byID[id].known.State == placement.Ready && !x.overlays.neededOn(id, u.name) && !x.ingress.awaitsSlice(id, u.name)
 	case !u.wanted(x.cluster):
 		return ordered
-	case x.cluster.Unit(u.name).Options.Global:
+	case x.cluster.IsGlobal(u.name):
 		return ordered && x.machines.byID[id].known.State == placement.Ready
 	case len(d.On) != 1 || d.On[0] == id:
 		return false

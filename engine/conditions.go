@@ -102,7 +102,7 @@ func (cs conditions) isDead(id registry.MachineID) bool {
 // deadMachinesOf returns the dead machines that still have a copy of a unit.
 func (cs conditions) deadMachinesOf(u *unitEntry) (dead []*machineEntry) {
 	for _, id := range u.machines() {
-		if _, assigned := u.assigned.get(id); cs.isDead(id) && (assigned || cs.cluster.Unit(u.name).Options.Global) {
+		if _, assigned := u.assigned.get(id); cs.isDead(id) && (assigned || cs.cluster.IsGlobal(u.name)) {
 			dead = append(dead, cs.machines.byID[id])
 		}
 	}

@@ -26,7 +26,7 @@ type jobs struct {
 
 // targetOn is what a unit is to be on a machine that it is placed on.
 func (js *jobs) targetOn(u *unitEntry, id registry.MachineID) registry.Target {
-	if u.finished() || js.cluster.Unit(u.name).Options.Global && js.ranOn(u, id) {
+	if u.finished() || js.cluster.IsGlobal(u.name) && js.ranOn(u, id) {
 		return registry.Target_LOADED
 	}
 	return max(u.rec.Target, registry.Target_LOADED)
@@ -51,7 +51,7 @@ func (js *jobs) ranOn(u *unitEntry, id registry.MachineID) bool {
 // with it.
 func (js *jobs) finish(u *unitEntry) change {
 	c := change{unit: u.name, note: "job finished"}
-	if u.rec.GetTarget() != registry.Target_LAUNCHED || u.finished() || js.cluster.Unit(u.name).Options.Global {
+	if u.rec.GetTarget() != registry.Target_LAUNCHED || u.finished() || js.cluster.IsGlobal(u.name) {
 		return c
 	}
 	for id, o := range u.observed.all() {

@@ -103,6 +103,12 @@ func (c *Cluster) Wanted(name unit.Name) bool {
 	return u != nil && u.wanted
 }
 
+// IsGlobal says whether a unit is to be on each machine that fits.
+func (c *Cluster) IsGlobal(name unit.Name) bool {
+	u := c.units.get(name)
+	return u != nil && u.class.options.Global
+}
+
 // Standing says on how many machines a unit is, -1 if it is leaving one, and
 // whether SetUnit was called for it.
 func (c *Cluster) Standing(name unit.Name) (places int, known bool) {
