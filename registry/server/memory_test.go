@@ -107,3 +107,18 @@ func TestMemoryOfALargeCallIsGivenBack(t *testing.T) {
 		}
 	}
 }
+
+func TestDryRunOfInstancesThatNameTooMuch(t *testing.T) {
+	r := newRig(t)
+	text := "[Service]\nExecStart=/bin/true\n"
+	for i := range 500 {
+		text += fmt.Sprintf("LoadCredential=s%d\n", i)
+	}
+	a := api.Apply{Files: map[unit.Hash][]byte{unit.HashOf([]byte(text)): []byte(text)}}
+	for i := range 5000 {
+		a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("a@%d.service", i)), File: unit.HashOf([]byte(text))})
+	}
+	if _, err := r.as(pki.Viewer, "vera").DryRunApply(r.ctx, a); err == nil || !strings.HasPrefix(err.Error(), "a@4000.service: with this unit") {
+		t.Errorf("want the instance refused that passes the limit, got %v", err)
+	}
+}

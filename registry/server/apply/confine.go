@@ -114,6 +114,9 @@ func (c *changeSet) confine(view registry.View, steps []step, caller route.Calle
 			guard, op := ledger.Serialize(m.Set)
 			guards, ops = append(guards, guard), append(ops, op)
 		}
+		if err := c.refer(s.name, len(guards)); err != nil {
+			return err
+		}
 		s.guards = append(s.guards, guards...)
 		for _, op := range ops {
 			s.touch = append(s.touch, registry.Record{Key: op.Key, Value: op.Value})
@@ -195,10 +198,18 @@ func (c *changeSet) member(view registry.View, s step) ownership.Member {
 }
 
 func (c *changeSet) members(view registry.View, steps []step) (all []ownership.Member) {
+	texts := map[string][]byte{} // each read of the view makes a copy
 	for _, s := range steps {
-		if s.record != nil {
-			all = append(all, c.member(view, s))
+		if s.record == nil {
+			continue
 		}
+		m := c.member(view, s)
+		if shared := texts[s.record.File]; shared != nil && m.Text != nil {
+			m.Text = shared
+		} else if m.Text != nil {
+			texts[s.record.File] = m.Text
+		}
+		all = append(all, m)
 	}
 	return all
 }

@@ -93,6 +93,9 @@ func (x *frontendCheck) check(fresh []*step) error {
 				continue
 			}
 		}
+		if err := x.refer(s.name, len(h.Hosts)); err != nil {
+			return err
+		}
 		claims.Add(h, func(host hostname.Host) bool {
 			return before.Set == h.Set && before.HasHost(host) || x.mayShadow(h.Set, host)
 		})

@@ -26,6 +26,8 @@ type changeSet struct {
 	restarts   map[unit.Name]int // how many instances of a template are to be restarted; see restartsSeveral
 	same       bundle.Alike      // the last question to sameOnMachine
 
+	references int // see refer
+
 	controlChecked bool // all control machines have overlay networks
 
 	files        map[unit.Hash]*unit.File  // each is parsed once
@@ -135,12 +137,26 @@ func (c *changeSet) plan(view registry.View, who string, now time.Time) ([]step,
 	snapshot := status.New(view, nil, status.Health{}, now)
 	for _, change := range c.Changes {
 		s, err := c.planChange(snapshot, change, known[change.Name], who, now)
+		if err == nil {
+			err = c.refer(s.name, len(s.guards)-1)
+		}
 		if err != nil {
 			return nil, err
 		}
 		steps = append(steps, s)
 	}
 	return steps, nil
+}
+
+// referencesMax bounds a plan's memory: each instance has its own guards for all that its file names.
+const referencesMax = 2_000_000
+
+// refer counts the records and hosts that a unit names.
+func (c *changeSet) refer(name unit.Name, n int) error {
+	if c.references += n; c.references > referencesMax {
+		return api.BadRequest("%s: with this unit, the request names more than %d secrets, volumes and hosts; change fewer units at once", name, referencesMax)
+	}
+	return nil
 }
 
 func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trace, who string, now time.Time) (step, error) {
