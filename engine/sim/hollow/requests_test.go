@@ -106,7 +106,8 @@ func (c *control) serveAPI() *http.Client {
 	running.Go(func() error { return s.ServeUnix(ctx, l) })
 	c.Cleanup(func() { cancel(); check(c, running.Wait()) })
 	c.until("the engine leads", e.Leading)
-	return &http.Client{Transport: &http.Transport{Dial: func(_, _ string) (net.Conn, error) { return net.DialUnix("unix", nil, socket) }}}
+	dial := func(context.Context, string, string) (net.Conn, error) { return net.DialUnix("unix", nil, socket) }
+	return &http.Client{Transport: &http.Transport{DialContext: dial}}
 }
 
 func discardAnswer(b *testing.B, client *http.Client, method, path string, body []byte) error {

@@ -24,27 +24,33 @@ func (h handlers) seenBy(r *route.Request) *route.Env {
 }
 
 func (h handlers) dryRunDestroy(r *route.Request, set string, _ api.None) (*api.DestroyedSet, error) {
-	p, err := h.seenBy(r).Fresh(r.Context())
+	p, names, err := h.checkDestroy(r, set)
+	if err == nil {
+		err = r.AwaitTurn(len(names), 0)
+	}
 	if err != nil {
-		return nil, err
-	}
-	names := withInstances(p, set)
-	if _, released := p.View.Get(registry.SetKey(set)); !released && len(names) == 0 {
-		return nil, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
-	}
-	if err := r.AwaitTurn(len(names), 0); err != nil {
-		return nil, err
-	}
-	whole, err := h.Recent(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(checkDetached(whole, r.Caller, set), checkNetworks(whole, r.Caller, set, destruction(names))); err != nil {
 		return nil, err
 	}
 	out := leftBehind(p, set, names)
 	out.Units = p.UnitsNamed(names)
 	return out, nil
+}
+
+// checkDestroy returns the units that would be destroyed, and the snapshot that has them.
+func (h handlers) checkDestroy(r *route.Request, set string) (*status.Snapshot, []unit.Name, error) {
+	p, err := h.seenBy(r).Fresh(r.Context())
+	if err != nil {
+		return nil, nil, err
+	}
+	names := withInstances(p, set)
+	if _, released := p.View.Get(registry.SetKey(set)); !released && len(names) == 0 {
+		return nil, nil, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
+	}
+	whole, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, nil, err
+	}
+	return p, names, cmp.Or(checkDetached(whole, r.Caller, set), checkNetworks(whole, r.Caller, set, destruction(names)))
 }
 
 // checkDetached refuses a deployer's destruction of a set if it would leave instances running.
@@ -61,10 +67,9 @@ func checkDetached(whole *status.Snapshot, caller route.Caller, set string) erro
 
 // destroy deletes the set's record first: that ends a release under way, which might add units.
 func (h handlers) destroy(r *route.Request, set string, _ api.None) (*api.DestroyedSet, error) {
-	if _, err := h.dryRunDestroy(r, set, api.None{}); err != nil {
+	if _, _, err := h.checkDestroy(r, set); err != nil {
 		return nil, err
 	}
-	r.EndTurn()
 	if _, err := h.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.SetKey(set))}}); err != nil {
 		return nil, fmt.Errorf("destroy set %s: %w", set, err)
 	}
