@@ -32,7 +32,7 @@ func BenchmarkScaleRequests(b *testing.B) {
 	c := newControl(b, units)
 	c.register(machines)
 	client := c.serveAPI()
-	t := newTable("request\tat once\ttook\tallocated\tresident before\tpeak\t5 s later")
+	t := newTable("request\tat once\ttook\tallocated\tresident before\tpeak\tafterwards\tafter")
 	measure := func(what, path string, in any) {
 		method, body := http.MethodGet, []byte(nil)
 		if in != nil {
@@ -49,7 +49,7 @@ func BenchmarkScaleRequests(b *testing.B) {
 				}
 				check(b, all.Wait())
 			})
-			t.row("%s\t%d\t%.1fs\t%d MiB\t%d MiB\t%d MiB\t%d MiB", what, n, m.took.Seconds(), m.allocated>>20, m.before>>20, m.peak>>20, m.later>>20)
+			t.row("%s\t%d\t%.1fs\t%d MiB\t%d MiB\t%d MiB\t%d MiB\t%.0fs", what, n, m.took.Seconds(), m.allocated>>20, m.before>>20, m.peak>>20, m.later>>20, m.waited.Seconds())
 		}
 	}
 	hash := unit.HashOf([]byte(file))
@@ -130,7 +130,7 @@ func discardAnswer(b *testing.B, client *http.Client, method, path string, body 
 
 // memory is what some work took, in bytes.
 type memory struct {
-	took                time.Duration
+	took, waited        time.Duration
 	allocated           uint64
 	before, peak, later int64 // resident
 }
@@ -154,7 +154,10 @@ func memoryOf(work func()) (m memory) {
 	done()
 	sampling.Wait()
 	runtime.ReadMemStats(&after)
-	time.Sleep(5 * time.Second)
-	m.allocated, m.later = after.TotalAlloc-before.TotalAlloc, ownUsage().RSS
+	begun = time.Now()
+	for ownUsage().RSS > m.before*5/4 && time.Since(begun) < 30*time.Second {
+		time.Sleep(time.Second)
+	}
+	m.allocated, m.later, m.waited = after.TotalAlloc-before.TotalAlloc, ownUsage().RSS, time.Since(begun)
 	return m
 }
