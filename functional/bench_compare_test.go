@@ -64,7 +64,6 @@ func (c *comparison) version() {
 }
 
 func (c *comparison) startOne() {
-	const reporter = "[Service]\nType=notify\nNotifyAccess=all\nExecStart=/bin/sh -c 'systemd-notify --ready; exec sleep infinity'\n"
 	for _, kind := range []struct{ name, what, text string }{
 		{"plain", "a new file", sleeper("")},
 		{"ready", "a new file whose program reports readiness", reporter},

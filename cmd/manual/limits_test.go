@@ -118,7 +118,7 @@ var limitSources = map[string][]string{
 
 	"the time for a client to take the next 64 KiB of a list or a large answer":        {"registry/server/route.stallSeconds"},
 	"memory for the files, requirements and global copies of a simulation's new units": {"engine/advice.demandsBytesMax"},
-	"the wait before the memory of a large request is given back":                      {"registry/server.garbageSeconds"},
+	"the time at rest before unused memory is given back":                              {"registry/server.garbageSeconds"},
 
 	"a configuration, certificate, key or passphrase file": {"registry/smallfile.SizeMax"},
 

@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"github.com/clusterd/clusterd/registry"
 	"net/http"
 	"strconv"
 	"strings"
+
+	"github.com/clusterd/clusterd/registry"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -71,9 +72,6 @@ func (s *Server) admit(i int, r *route.Request) {
 		return
 	}
 	defer done()
-	if !who.IsMachine() || call.Media != api.MediaLines { // thousands of machines follow for hours
-		defer s.garbage.note(allocatedBytes())
-	}
 	defer r.EndTurn()
 	if r.Request, r.Queue = tracked, s.others; who.Operates() {
 		r.Queue = s.operators

@@ -11,47 +11,32 @@ import (
 )
 
 const (
-	// garbageBytes is how much must be allocated during a call for its memory to be given back.
-	garbageBytes = 32 << 20
-	// garbageSeconds is the wait for the next such call, which would use the memory again.
-	garbageSeconds = 2
-	// garbagePause keeps these collections to about a tenth of the time.
-	garbagePause = 10
+	garbageSeconds = 3        // between two looks at the heap
+	garbageBytes   = 3 << 20  // the least that is worth a collection
+	restingBytes   = 8 << 20  // allocated between two looks at most, by a small clusterd at rest
+	burstBytes     = 32 << 20 // after that much, pools may hold large buffers
+	garbagePause   = 50       // keeps these collections to a fiftieth of the time
 )
 
-// garbage gives the memory of large calls back to the kernel. In a quiet process, Go would only
-// begin to do so after two minutes.
-type garbage chan struct{}
-
-func allocatedBytes() uint64 {
-	sample := []runtimemetrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
-	runtimemetrics.Read(sample)
-	return sample[0].Value.Uint64()
-}
-
-// note is called at the end of a call, with the allocatedBytes of its beginning.
-func (g garbage) note(before uint64) {
-	if allocatedBytes()-before > garbageBytes {
-		select {
-		case g <- struct{}{}:
-		default:
+// releaseGarbage gives unused memory back to the kernel whenever the process is at rest. Go would
+// keep three times what is in use, and after a large request all that it had, for minutes.
+func releaseGarbage(ctx context.Context) {
+	heap := []runtimemetrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
+	var before, released, used uint64
+	for registry.Sleep(ctx, garbageSeconds*time.Second) {
+		runtimemetrics.Read(heap)
+		allocated := heap[0].Value.Uint64()
+		resting := allocated-before < max(restingBytes, used/8)
+		if before = allocated; !resting || allocated-released < max(garbageBytes, used/2) {
+			continue
 		}
-	}
-}
-
-func (g garbage) run(ctx context.Context) {
-	var quiet <-chan time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-g:
-			quiet = time.After(garbageSeconds * time.Second)
-		case <-quiet:
-			begun := time.Now()
-			runtime.GC() // a pool, such as that of JSON buffers, is emptied by two collections
-			debug.FreeOSMemory()
-			registry.Sleep(ctx, garbagePause*time.Since(begun))
+		begun := time.Now()
+		if allocated-released > burstBytes {
+			runtime.GC() // a pool is emptied by two collections
 		}
+		debug.FreeOSMemory()
+		runtimemetrics.Read(heap)
+		released, used = allocated, heap[1].Value.Uint64()
+		registry.Sleep(ctx, garbagePause*time.Since(begun))
 	}
 }

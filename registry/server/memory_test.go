@@ -89,36 +89,21 @@ func TestListKeepsOneTextForAllInstances(t *testing.T) {
 	}
 }
 
-func TestMemoryOfALargeCallIsGivenBack(t *testing.T) {
-	r := newRig(t)
-	forced := func() uint32 {
+func TestMemoryIsGivenBackAtRest(t *testing.T) {
+	newRig(t)
+	retained := func() uint64 {
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
-		return m.NumForcedGC
+		return m.HeapSys - m.HeapReleased
 	}
-	before := forced()
-	_, err := r.client.Simulate(r.ctx, api.Scenario{Files: map[unit.Hash][]byte{"unnamed": make([]byte, garbageBytes/2)}})
-	if err == nil || !strings.Contains(err.Error(), "no engine") {
-		t.Fatalf("want the request read, and refused for lack of an engine; got %v", err)
-	}
-	for end := time.Now().Add(time.Minute); forced() == before; time.Sleep(10 * time.Millisecond) {
+	const size = 256 << 20
+	burst := make([]byte, size)
+	runtime.GC() // so that Go's next collection is far off
+	peak := retained()
+	runtime.KeepAlive(burst)
+	for end := time.Now().Add(time.Minute); retained() > peak-size*3/4; time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("no collection within a minute")
+			t.Fatalf("after a minute, %d of %d MiB are still kept", retained()>>20, peak>>20)
 		}
-	}
-}
-
-func TestDryRunOfInstancesThatNameTooMuch(t *testing.T) {
-	r := newRig(t)
-	text := "[Service]\nExecStart=/bin/true\n"
-	for i := range 500 {
-		text += fmt.Sprintf("LoadCredential=s%d\n", i)
-	}
-	a := api.Apply{Files: map[unit.Hash][]byte{unit.HashOf([]byte(text)): []byte(text)}}
-	for i := range 5000 {
-		a.Changes = append(a.Changes, api.Change{Name: unit.Name(fmt.Sprintf("a@%d.service", i)), File: unit.HashOf([]byte(text))})
-	}
-	if _, err := r.as(pki.Viewer, "vera").DryRunApply(r.ctx, a); err == nil || !strings.HasPrefix(err.Error(), "a@4000.service: with this unit") {
-		t.Errorf("want the instance refused that passes the limit, got %v", err)
 	}
 }

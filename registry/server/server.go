@@ -105,7 +105,6 @@ type Server struct {
 	wake     chan struct{} // tells Run of SetControl
 	// Operators have a queue of their own, so that nobody else can hold up their dry runs.
 	operators, others *route.Queue
-	garbage           garbage
 }
 
 // New makes a server that forwards until SetControl.
@@ -122,7 +121,7 @@ func New(c Config) (*Server, error) {
 	if c.Metrics == nil {
 		c.Metrics = prometheus.NewRegistry()
 	}
-	s := &Server{Config: c, wake: make(chan struct{}, 1), operators: route.NewQueue(), others: route.NewQueue(), garbage: make(garbage, 1)}
+	s := &Server{Config: c, wake: make(chan struct{}, 1), operators: route.NewQueue(), others: route.NewQueue()}
 	err := s.loadRevoked()
 	if err != nil {
 		return nil, fmt.Errorf("make API server: %w", err)
@@ -162,7 +161,7 @@ func (s *Server) SetControl(c *Control) error {
 func (s *Server) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { s.garbage.run(ctx) })
+	running.Go(func() { releaseGarbage(ctx) })
 	for {
 		inner, cancel := context.WithCancel(ctx)
 		if c := s.control.Load(); c != nil {

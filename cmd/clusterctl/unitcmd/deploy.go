@@ -57,7 +57,8 @@ func NewStart(p *cli.Program) *cobra.Command {
 	return newDeploy(p, &cobra.Command{
 		Use:   "start UNIT|FILE|DIRECTORY|-...",
 		Short: "Start units; submits files and places units first",
-		Long: `Start units, and wait until they run or have failed.
+		Long: `Start units, and wait until they run or have failed. A program that doesn't report
+its readiness is watched for its first 150 ms.
 
 The command looks for a name in the cluster, then for a local file, then for a template
 in the cluster, then for a local template.

@@ -73,7 +73,7 @@ type daemon struct {
 	probes       *probe.Source
 	log          *slog.Logger
 	engine       atomic.Pointer[engine.Engine] // while this is a control machine
-	metrics      *metrics.Metrics              // of all engines that ran here
+	metrics      engine.Meter                  // of all engines that ran here
 	reloaded     atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
 	agent        atomic.Pointer[agent.Agent]   // of the machine's present role
 	addresses    atomic.Pointer[[]string]      // the machine's own, as last seen
@@ -128,7 +128,6 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		{"own addresses", loop(d.watchOwnAddresses)},
 		{"reboots", loop(d.watchReboots)},
 		{"past usage", loop(d.past.Run)},
-		{"release of memory", loop(releaseGarbage)},
 		{"disk", loop(d.supervisor.WatchDisk)},
 	})
 	notifySystemd(log, sd.SdNotifyReady)
@@ -224,9 +223,10 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	if d.images, err = d.newExchange(peers); err != nil {
 		return nil, err
 	}
-	d.metrics = metrics.New()
+	meter := metrics.New()
+	d.metrics = meter
 	own := prometheus.NewRegistry()
-	own.MustRegister(d.metrics)
+	own.MustRegister(meter)
 	d.server, err = server.New(server.Config{
 		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine,
 		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
