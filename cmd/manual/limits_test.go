@@ -108,6 +108,7 @@ var limitSources = map[string][]string{
 	"unused links, and sessions, of one person":                   {"registry/server/sessions.loginsMax"},
 
 	"entries of all lists and maps in a request":                  {"registry/server/route.entriesMax"},
+	"units that one command waits for":                            {"registry/server/route.watchedMax"},
 	"lines of all unit files in a request":                        {"registry/server/apply.linesMax"},
 	"secrets, volumes and hosts that the units of a request name": {"registry/server/apply.referencesMax"},
 	"units of a small request":                                    {"registry/server/route.smallUnitsMax"},

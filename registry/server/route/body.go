@@ -14,6 +14,9 @@ import (
 const (
 	// entriesMax bounds what a body decodes to: two bytes of JSON can make an element of a hundred.
 	entriesMax = 500_000
+	// watchedMax replaces it for a watch. clusterctl sends a large change in parts, but waits for
+	// all its units in one call; and a name takes little memory.
+	watchedMax = 4_000_000
 	// fieldsMax is more than any struct of a request has. An object with more keys is a map.
 	fieldsMax = 32
 	// waitingBytesMax is the size of all bodies that wait in one Queue.
@@ -45,11 +48,15 @@ func (r *Request) decode(in any, call api.Spec) error {
 		return err
 	}
 	body, entries := firstValue(body)
+	limit := entriesMax
+	if call == api.Spec(api.WatchCall) {
+		limit = watchedMax
+	}
 	switch {
 	case len(body) == 0:
 		return api.BadRequest("%s: the request has no body", r.URL.Path)
-	case entries > entriesMax:
-		return api.BadRequest("%s: the request's lists and maps have %d entries; send at most %d at once", r.URL.Path, entries, entriesMax)
+	case entries > limit:
+		return api.BadRequest("%s: the request's lists and maps have %d entries; send at most %d at once", r.URL.Path, entries, limit)
 	case queued && call.Media != api.MediaLines: // a stream would keep its turn for hours
 		if err := r.AwaitTurn(entries, len(body)); err != nil {
 			return err

@@ -50,3 +50,12 @@ func TestTooManyEntriesAreNotDecoded(t *testing.T) {
 		t.Errorf("decoded %d changes, %v", len(a.Changes), err)
 	}
 }
+
+func TestWatchTakesAllUnitsOfALargeCluster(t *testing.T) {
+	const units = 1_000_000
+	body := `{"names":[` + strings.Repeat(`"a.service",`, units-1) + `"a.service"]}`
+	var watch api.WatchRequest
+	if err := queued(t.Context(), NewQueue(), body).decode(&watch, api.Spec(api.WatchCall)); err != nil || len(watch.Names) != units {
+		t.Errorf("decoded %d names, %v", len(watch.Names), err)
+	}
+}
