@@ -12,6 +12,9 @@ const (
 	// headStartMax is how much of diesAtOnce may have passed before the start is seen here. The
 	// machine's clock may be behind, and it pauses 100 ms before it reports the program's end.
 	headStartMax = 25 * time.Millisecond
+	// confirmEvery is the least time between two looks for units that have survived. Each look goes
+	// through all units of the command.
+	confirmEvery = 20 * time.Millisecond
 )
 
 // survivedAt is when the start of an active unit counts as a success, unless it ends before.

@@ -1,10 +1,16 @@
 package await
 
 import (
+	"fmt"
+	"io"
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/apitest"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
 )
 
 func TestSurvivedAt(t *testing.T) {
@@ -29,4 +35,23 @@ func TestSurvivedAt(t *testing.T) {
 			t.Errorf("%s: waits %v, want %v", c.name, got, c.want)
 		}
 	}
+}
+
+// BenchmarkWait100000 is clusterctl's own time for a start whose units become active one by one.
+func BenchmarkWait100000(b *testing.B) {
+	goals := make([]deploy.Goal, 100_000)
+	for i := range goals {
+		goals[i] = deploy.Goal{Verb: deploy.VerbStart, Name: unit.Name(fmt.Sprintf("web@%d.service", i)), Generation: 3}
+	}
+	active := []api.UnitState{apitest.State(apitest.M1, "launched", "active", "running", 3)}
+	for b.Loop() {
+		updates := make(chan Update, len(goals))
+		for _, g := range goals {
+			updates <- Update{Unit: api.Unit{Name: g.Name, Known: true, Generation: 3, Target: "launched", States: active}}
+		}
+		if err := newWaiter(cli.NewWithClient(nil, nil, io.Discard), "start", goals, 0).loop(b.Context(), updates); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(len(goals)*b.N)/b.Elapsed().Seconds(), "units/s")
 }

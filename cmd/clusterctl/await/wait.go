@@ -226,13 +226,15 @@ func sendUpdates(ctx context.Context, client *api.Client, names []unit.Name, upd
 func (w *waiter) loop(ctx context.Context, updates <-chan Update) error {
 	tick := time.NewTicker(NoticeAfter)
 	defer tick.Stop()
+	var settled <-chan time.Time
 	for w.releasing() || w.sets == nil && len(w.open) > 0 {
-		var settled <-chan time.Time
-		if len(w.runs) > 0 {
-			settled = time.After(time.Until(slices.MinFunc(slices.Collect(maps.Values(w.runs)), time.Time.Compare)))
+		if settled == nil && len(w.runs) > 0 {
+			first := slices.MinFunc(slices.Collect(maps.Values(w.runs)), time.Time.Compare)
+			settled = time.After(max(time.Until(first), confirmEvery))
 		}
 		select {
 		case now := <-settled:
+			settled = nil
 			w.confirmRunning(now)
 		case u, ok := <-updates:
 			switch {
