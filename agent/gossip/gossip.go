@@ -45,6 +45,8 @@ type Config struct {
 	Boot string
 	// Moved says that the others may know this machine by another address.
 	Moved bool
+	// Lease is how long a machine's lease lasts; 0 is 5 s. See [Gossip.Unheard].
+	Lease time.Duration
 	// Changed is called when the State of a machine may have changed; nil
 	// leaves it out. It must return soon.
 	Changed func(registry.MachineID)

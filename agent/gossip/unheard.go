@@ -10,8 +10,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// listenFor is how long a machine that was given up is still pinged. Its lease has ended by then.
-const listenFor = 15 * time.Second
+// listenFor is how long a machine that was given up is still pinged: for as long as its silence
+// can hasten the verdict on it, which is less than three leases unless they are very short.
+func (g *Gossip) listenFor() time.Duration { return max(15*time.Second, 3*g.config.Lease) }
 
 // Unheard is since when a Dead machine has been silent at least. It is zero for any other, for
 // one that has answered since, and on a machine that announces no [Control].
@@ -38,7 +39,7 @@ func (g *Gossip) noteSilence(n *memberlist.Node, h *heard) {
 // listen ends a machine's silence at its first answer. memberlist doesn't probe the dead, and
 // would take seconds to learn that a partition is over.
 func (g *Gossip) listen(m registry.MachineID, at net.Addr, since time.Time) {
-	for time.Since(since) < listenFor {
+	for time.Since(since) < g.listenFor() {
 		select {
 		case <-g.dials.ended:
 			return

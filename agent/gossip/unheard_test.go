@@ -3,6 +3,7 @@ package gossip
 import (
 	"bytes"
 	"log/slog"
+	"net"
 	"net/netip"
 	"testing"
 	"time"
@@ -28,4 +29,17 @@ func TestSilenceEndsAtTheFirstAnswer(t *testing.T) {
 	must(t, err)
 	defer back.Stop()
 	eventually(t, "its silence is over", func() bool { return control.Unheard("m1").IsZero() })
+}
+
+func TestLongLeaseIsListenedThrough(t *testing.T) {
+	control, err := New(Config{Name: "m0", Cluster: "c1", BindAddr: "127.0.0.1", Key: bytes.Repeat([]byte{7}, 32), Lease: time.Minute, Log: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	defer control.Stop()
+	back, _ := start(t, "m1")
+	since := time.Now().Add(-time.Minute)
+	control.states["m1"] = &heard{unheard: since}
+	control.listen("m1", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(back.Addr())), since)
+	if since := control.Unheard("m1"); !since.IsZero() {
+		t.Errorf("it answers after one lease, but is unheard since %v", since)
+	}
 }
