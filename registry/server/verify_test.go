@@ -2,9 +2,11 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/golden"
@@ -97,6 +99,34 @@ func TestInstancesAreLookedAtOnce(t *testing.T) {
 	for _, name := range []unit.Name{"a@1.service", "a@3.service"} {
 		if got := r.unit(name).VerifiedBy; got != "252.38-1~deb12u1" {
 			t.Errorf("%s is verified by %q", name, got)
+		}
+	}
+}
+
+// countingLocal counts the files that its systemd is asked to verify.
+type countingLocal struct {
+	fakeLocal
+	files *atomic.Int64
+}
+
+func (c countingLocal) Verify(ctx context.Context, r api.VerifyRequest, w io.Writer) (int, error) {
+	c.files.Add(int64(len(r.Files)))
+	return c.fakeLocal.Verify(ctx, r, w)
+}
+
+func TestOnlyFilesWithoutFindingsAreVerifiedOnce(t *testing.T) {
+	var files atomic.Int64
+	r := newRig(t)
+	r.server.Local = countingLocal{fakeLocal{"A"}, &files}
+	r.reconfigure()
+	r.runs(machineA, "alpha", "252.38-1~deb12u1")
+	for comment, want := range map[string]int64{"Plain": 1, "Doubtful": 2, "Objectionable": 2} {
+		src := []byte(sh + "# " + comment + "\n")
+		a := api.Apply{Files: map[unit.Hash][]byte{unit.HashOf(src): src}, Changes: []api.Change{{Name: "a.service", File: unit.HashOf(src)}}}
+		files.Store(0)
+		first := fmt.Sprint(api.DryRunApplyCall.Do(r.ctx, r.client, a))
+		if again := fmt.Sprint(api.DryRunApplyCall.Do(r.ctx, r.client, a)); again != first || files.Load() != want {
+			t.Errorf("%s: verified %d times, want %d; the answers are %s and %s", comment, files.Load(), want, first, again)
 		}
 	}
 }
