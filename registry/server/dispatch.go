@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/route"

@@ -215,6 +215,7 @@ func (s *Server) ServeNames(ctx context.Context, l *net.UnixListener) error {
 	lookUp := func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, api.BodyMax)
 		request := &route.Request{Request: r, Writer: w, Media: api.NamesCall.Media, Queue: s.others}
+		defer request.EndTurn()
 		var err error
 		if c := s.control.Load(); c != nil {
 			err = c.routes[i].Handle(request)
