@@ -15,7 +15,7 @@ import (
 func (g *Gossip) listenFor() time.Duration { return max(15*time.Second, 3*g.config.Lease) }
 
 // Unheard is since when a Dead machine has been silent at least. It is zero for any other, for
-// one that has answered since, and on a machine that announces no [Control].
+// one that left or has answered since, and on a machine that announces no [Control].
 func (g *Gossip) Unheard(m registry.MachineID) time.Time {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -28,7 +28,7 @@ func (g *Gossip) Unheard(m registry.MachineID) time.Time {
 // noteSilence is called, with the lock, when a machine is given up. memberlist needs a probe for
 // that, and a suspicion that others confirm; so the silence is at least that old.
 func (g *Gossip) noteSilence(n *memberlist.Node, h *heard) {
-	if h.unheard = (time.Time{}); g.own == nil {
+	if h.unheard = (time.Time{}); g.own == nil || h.suspected.IsZero() { // it may have said good-bye just now
 		return
 	}
 	scale := max(1, math.Log10(float64(len(g.addresses))))

@@ -18,10 +18,11 @@ const (
 )
 
 // survivedAt is when the start of an active unit counts as a success, unless it ends before.
-func survivedAt(u api.Unit, now time.Time) time.Time {
+// Health counts only if the unit was seen active before: a run's first report may have that of the last.
+func survivedAt(u api.Unit, now time.Time, seenBefore bool) time.Time {
 	var left time.Duration
 	for _, s := range u.States {
-		if s.Assigned == api.TargetLaunched && !s.Ready && s.Health != "healthy" {
+		if s.Assigned == api.TargetLaunched && !s.Ready && !(seenBefore && s.Health == "healthy") {
 			left = max(left, diesAtOnce-min(max(now.Sub(s.Since), 0), headStartMax))
 		}
 	}

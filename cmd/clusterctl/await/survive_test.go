@@ -31,9 +31,13 @@ func TestSurvivedAt(t *testing.T) {
 		for i := range c.states {
 			c.states[i].Assigned = api.TargetLaunched
 		}
-		if got := survivedAt(api.Unit{States: c.states}, now).Sub(now); got != c.want {
+		if got := survivedAt(api.Unit{States: c.states}, now, true).Sub(now); got != c.want {
 			t.Errorf("%s: waits %v, want %v", c.name, got, c.want)
 		}
+	}
+	first := api.Unit{States: []api.UnitState{{Assigned: api.TargetLaunched, Since: now, Health: "healthy"}}}
+	if got := survivedAt(first, now, false).Sub(now); got != diesAtOnce {
+		t.Errorf("health in a run's first report: waits %v, want %v", got, diesAtOnce)
 	}
 }
 

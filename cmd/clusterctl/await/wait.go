@@ -305,8 +305,9 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 	}
 	delete(w.since, u.Name)
 	if o.Done && o.Err == nil && (g.Verb == deploy.VerbStart || g.Verb == deploy.VerbRestart) && deploy.ActiveState(u) == "active" {
-		sure := survivedAt(u, now)
-		if earlier, seen := w.runs[u.Name]; seen && earlier.Before(sure) {
+		earlier, seen := w.runs[u.Name]
+		sure := survivedAt(u, now, seen)
+		if seen && earlier.Before(sure) {
 			sure = earlier
 		}
 		if now.Before(sure) {
