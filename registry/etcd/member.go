@@ -70,9 +70,6 @@ const (
 	// catchUp is how many transactions a member has in memory for those that were
 	// away; a member that missed more gets the whole database.
 	catchUp = 1000
-	// batchEvery is how often etcd moves writes, which its log already has, into its database.
-	// It wakes up for that even when there are none.
-	batchEvery = time.Second
 )
 
 // DefaultQuotaBytes is room for several million units.
@@ -186,7 +183,6 @@ func (c MemberConfig) embedded() (*embed.Config, error) {
 	config.AutoCompactionRetention = historyKept
 	config.QuotaBackendBytes = cmp.Or(c.QuotaBytes, DefaultQuotaBytes)
 	config.MaxRequestBytes = requestBytes
-	config.BackendBatchInterval = batchEvery
 	config.MaxTxnOps = opsMax
 	config.SnapshotCatchUpEntries = catchUp
 	config.EnableGRPCGateway = false
