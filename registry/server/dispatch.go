@@ -93,12 +93,10 @@ func (s *Server) admit(i int, r *route.Request) {
 		err = sessions.Permit(*call, r)
 	}
 	if err == nil {
-		if err = s.serveRoute(i, r); err != nil {
-			err = cmp.Or(route.LostRights(r.Context()), err)
-		}
+		err = s.serveRoute(i, r)
 	}
 	if err != nil {
-		s.fail(w, r.Request, err)
+		s.fail(w, r.Request, cmp.Or(route.LostRights(r.Context()), err))
 	}
 }
 
