@@ -395,7 +395,7 @@ func TestTokenOfOneJoinsOneMachine(t *testing.T) {
 
 func TestTokenNeedsTheRegistry(t *testing.T) {
 	t.Parallel() // it waits for a while
-	r := newRig(t)
+	r := impatientRig(t)
 	if _, err := r.client.CreateToken(r.ctx, api.TokenRequest{TTL: 2 * time.Hour}); api.ExitCode(err) != api.ExitUsage {
 		t.Errorf("two hours: %v", err)
 	}

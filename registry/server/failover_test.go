@@ -16,7 +16,7 @@ import (
 // changes too. Its old view is better than nothing when nobody else answers.
 func TestClientLeavesAMachineThatIsCutOff(t *testing.T) {
 	t.Parallel() // it waits for a while
-	cut, well := newRig(t), newRig(t)
+	cut, well := impatientRig(t), newRig(t)
 	cut.mustSubmit(web, "", "old.service")
 	well.mustSubmit(web, "", "new.service")
 	client := well.dial(cut.socket+","+well.socket, nil)

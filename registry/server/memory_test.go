@@ -35,7 +35,6 @@ func (r *rig) manyUnits(n int, text string) (names []unit.Name) {
 		r.assign(on, name, registry.Target_LAUNCHED)
 		r.observe(on, name, "active", "running")
 	}
-	must(r.t, r.copy.Fresh(r.ctx)) // on a busy host, that takes longer than a reader waits
 	slices.Sort(names)
 	return names
 }

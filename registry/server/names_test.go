@@ -107,7 +107,7 @@ func TestUnitsThatMoved(t *testing.T) {
 // A control machine that has lost the others tells what it knew, and that it is old.
 func TestOldNamesSaySo(t *testing.T) {
 	t.Parallel() // it waits for a while
-	r := newRig(t)
+	r := impatientRig(t)
 	r.mustSubmit(apiUnit, api.TargetLaunched, "api.service")
 	r.store.Cut()
 	var lines []string

@@ -70,7 +70,13 @@ func (c *clockAt) move(d time.Duration) {
 	c.offset += d
 }
 
-func newRig(t testing.TB) *rig {
+// newRig returns a rig whose readers wait for the copy, however busy the host is.
+func newRig(t testing.TB) *rig { return rigThatWaits(t, 20*time.Second) }
+
+// impatientRig is for tests that cut the registry off: its readers soon take the copy as it is.
+func impatientRig(t testing.TB) *rig { return rigThatWaits(t, 5*freshAgain) }
+
+func rigThatWaits(t testing.TB, wait time.Duration) *rig {
 	t.Helper()
 	authority, err := pki.NewAuthority(testCluster, "cluster", time.Now())
 	must(t, err)
@@ -79,7 +85,7 @@ func newRig(t testing.TB) *rig {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &rig{t: t, ctx: ctx, store: mem.New(mem.Options{}), authority: authority, clock: &clockAt{}, log: &safeText{}}
 	r.copy = registry.NewCopy(r.store, CopyRanges(), slog.New(slog.DiscardHandler))
-	r.control = &Control{Store: r.store, Copy: r.copy, Authority: authority, PeerAuthority: peers, GossipKey: make([]byte, 32), wait: 5 * freshAgain, Deliver: echoURL}
+	r.control = &Control{Store: r.store, Copy: r.copy, Authority: authority, PeerAuthority: peers, GossipKey: make([]byte, 32), wait: wait, Deliver: echoURL}
 	var running sync.WaitGroup
 	t.Cleanup(func() { cancel(); running.Wait() })
 

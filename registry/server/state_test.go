@@ -214,7 +214,7 @@ func TestMachineWithoutALeaseIsDeadWhenGossipAgrees(t *testing.T) {
 func TestMachineIsAwayByTheClockHere(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1")
-	r.machines() // so that it was looked at before
+	r.control.noteMissing(r.copy.View(), r.clock.now()) // so that it was looked at before
 	r.put(registry.AwayKey(machineB), &registry.Away{SinceUnixMs: r.clock.now().Add(-20 * time.Minute).UnixMilli()})
 	if got := r.machines(); got != "alpha alive, beta away" {
 		t.Errorf("a machine whose clock is 20 minutes slow: %s", got)
@@ -396,7 +396,7 @@ func TestListWaitsForARegistryThatComesBack(t *testing.T) {
 
 func TestStaleListWhenTheRegistryIsSilent(t *testing.T) {
 	t.Parallel() // it waits for a while
-	r := newRig(t)
+	r := impatientRig(t)
 	r.mustSubmit(web, "", "web.service")
 	r.store.Cut()
 	units, err := r.client.Units(r.ctx)

@@ -220,7 +220,7 @@ func readUnit(r pageRig, browser *api.Client, name unit.Name) error {
 
 func TestChangesSayWhileTheRegistryIsSilent(t *testing.T) {
 	t.Parallel() // it waits for heartbeats
-	r := newRig(t)
+	r := impatientRig(t)
 	stale := make(chan bool, 1000)
 	go func() {
 		for change, err := range overview.ChangesCall.Lines(r.ctx, r.client, api.None{}, "follow") {
