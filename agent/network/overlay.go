@@ -50,11 +50,11 @@ func (d *Dir) Overlays() Definitions {
 	return Definitions(filepath.Join(filepath.Dir(d.root), filepath.Base(string(Overlays))))
 }
 
-// Await returns an overlay network as soon as it works.
-func (d Definitions) Await(name string, limit time.Duration) (Named, error) {
+// Await waits until settled accepts whether an overlay network works here.
+func (d Definitions) Await(name string, limit time.Duration, settled func(works bool) bool) (Named, error) {
 	const pause = 10 * time.Millisecond // it happens once for each network and machine
 	for end := time.Now().Add(limit); ; time.Sleep(pause) {
-		if n, ok := d.Get(name); ok && !n.Pending {
+		if n, ok := d.Get(name); settled(ok && !n.Pending) {
 			return n, nil
 		}
 		if time.Now().After(end) {

@@ -13,12 +13,13 @@ var shopSlice = Overlay("shop.network", Prefix{10<<24 | 48<<16, 28}, []Prefix{{1
 
 func TestAwait(t *testing.T) {
 	d := Definitions(t.TempDir())
+	works := func(it bool) bool { return it }
 	synctest.Test(t, func(t *testing.T) {
-		if _, err := d.Await(shopSlice.Name, time.Second); !strings.Contains(fmt.Sprint(err), "clusterd-overlay.service") {
+		if _, err := d.Await(shopSlice.Name, time.Second, works); !strings.Contains(fmt.Sprint(err), "clusterd-overlay.service") {
 			t.Errorf("without a definition: %v", err)
 		}
 		time.AfterFunc(time.Second, func() { must(t, d.Put(shopSlice)) })
-		if n, err := d.Await(shopSlice.Name, time.Minute); err != nil || n.ID != shopSlice.ID || !n.SameOverlay(shopSlice) {
+		if n, err := d.Await(shopSlice.Name, time.Minute, works); err != nil || n.ID != shopSlice.ID || !n.SameOverlay(shopSlice) {
 			t.Errorf("got %+v, %v", n, err)
 		}
 	})

@@ -166,7 +166,7 @@ func (a *app) findNetworks(o *runOptions) error {
 		if slices.Contains(rootless, j.Network) {
 			return usageError{fmt.Errorf("--network=%s: there are bridge, none, host, container:NAME and ns:PATH, and networks of nsrun network create; %s is podman's rootless networking", j.Network, j.Network)}
 		}
-		n, err := a.findNetwork(j.Network)
+		n, err := a.networkToJoin(j.Network)
 		if err == nil && n.IsOverlay() {
 			err = o.checkOverlay(n, j)
 		}

@@ -44,12 +44,27 @@ func (a *app) awaitOverlay(name string) error {
 	if _, err := os.Stat(clusterRunDir); err != nil {
 		return errors.New("--driver=overlay: clusterd doesn't run on this machine, and only a cluster makes overlay networks; start clusterd, or use Driver=bridge")
 	}
-	n, err := network.Overlays.Await(name, overlayWait)
+	n, err := network.Overlays.Await(name, overlayWait, func(works bool) bool { return works && isHeld(name) })
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(a.stdout, n.ID)
 	return a.dropAlias(name)
+}
+
+// isHeld says whether clusterd keeps this machine on an overlay network. The network's definition
+// follows a moment later: when the last member is replaced, the old one may be about to go.
+func isHeld(name string) bool {
+	_, err := os.Stat(clusterRunDir + "/networks/" + name)
+	return err == nil && strings.HasSuffix(name, ".network")
+}
+
+// networkToJoin is findNetwork for a container that starts. It waits for a definition that is on its way.
+func (a *app) networkToJoin(name string) (network.Named, error) {
+	if _, err := network.Overlays.Await(name, overlayWait, func(works bool) bool { return works || !isHeld(name) }); err != nil {
+		return network.Named{}, err
+	}
+	return a.findNetwork(name)
 }
 
 // dropAlias takes a file's name from the bridge network that the file described before. Otherwise

@@ -65,7 +65,7 @@ func TestNoSliceHasRoutesWithoutRules(t *testing.T) {
 	staysClosed := func(name, slice string) {
 		t.Helper()
 		m1.await("status", "$0", "update containers' networks")
-		if _, err := network.Definitions(m1.path(string(network.Overlays))).Await(name, 0); err == nil {
+		if n, ok := network.Definitions(m1.path(string(network.Overlays))).Get(name); ok && !n.Pending {
 			t.Errorf("containers may start on %s", name)
 		}
 		if route := m1.sh("ip route show " + slice); route != "" {
