@@ -117,15 +117,24 @@ func (c *cluster) engineLeader() string {
 // BenchmarkCalm counts the units that move although their machine is only paused or cut off for
 // a few seconds, or slow to reach. -against names a release to compare with.
 func BenchmarkCalm(b *testing.B) {
-	t := newTable("moves in 6 faults\tpaused 5 s\tcut off 4 s\t400 ms more each way, 10 s")
+	t := newTable("moves in 6 faults\tpaused 5 s\tcut off 4 s\tthree times 4.4 s, 1 s apart\t400 ms more each way, 10 s")
 	for _, build := range []string{*against, bin} {
 		b.Run(filepath.Base(build), func(b *testing.B) {
 			c := ownCluster(b, lab.Options{Name: benchName(), Bin: build}).with(build, "")
 			names := c.submitInstances(3)
 			paused := func(m string) error { defer pause(c, 5*time.Second); return c.lab.Pause(m) }
 			cutOff := func(m string) error { defer pause(c, 4*time.Second); return c.lab.Partition(m) }
+			flaps := func(m string) (err error) {
+				for range 3 {
+					err = errors.Join(err, c.lab.Partition(m))
+					pause(c, 4400*time.Millisecond)
+					err = errors.Join(err, c.lab.Heal())
+					pause(c, time.Second)
+				}
+				return err
+			}
 			slow := func(m string) error { defer pause(c, 10*time.Second); return c.lab.Slow(m, 400*time.Millisecond) }
-			t.row("%s\t%d\t%d\t%d", filepath.Base(build), c.moves(names, paused), c.moves(names, cutOff), c.moves(names, slow))
+			t.row("%s\t%d\t%d\t%d\t%d", filepath.Base(build), c.moves(names, paused), c.moves(names, cutOff), c.moves(names, flaps), c.moves(names, slow))
 		})
 	}
 	t.print(b)

@@ -30,6 +30,8 @@ func (g *Gossip) heard(n *memberlist.Node, alive bool) {
 	changed := h.alive != alive || !h.suspected.IsZero()
 	if h.alive && !alive {
 		g.noteSilence(n, h)
+	} else if alive && !h.alive && !h.unheard.IsZero() {
+		h.answered = time.Now()
 	}
 	h.alive, h.suspected = alive, time.Time{}
 	g.mu.Unlock()

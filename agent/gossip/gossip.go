@@ -45,8 +45,9 @@ type Config struct {
 	Boot string
 	// Moved says that the others may know this machine by another address.
 	Moved bool
-	// Lease is how long a machine's lease lasts; 0 is 5 s. See [Gossip.Unheard].
-	Lease time.Duration
+	// Silence is how long after its last answer a machine that comes and goes is only Suspect, on
+	// a machine that announces a [Control]. Short outages then don't add up to a death.
+	Silence time.Duration
 	// Changed is called when the State of a machine may have changed; nil
 	// leaves it out. It must return soon.
 	Changed func(registry.MachineID)
@@ -78,6 +79,7 @@ type heard struct {
 	alive     bool
 	suspected time.Time // zero: not suspected
 	unheard   time.Time // see Unheard
+	answered  time.Time // its last sign of life after it was given up
 }
 
 // The interval and timeouts of probes. A dead machine is known everywhere in
@@ -242,6 +244,8 @@ func (g *Gossip) State(m registry.MachineID) State {
 	switch {
 	case h == nil:
 		return Unknown
+	case !h.alive && time.Since(h.answered) < g.config.Silence:
+		return Suspect
 	case !h.alive:
 		return Dead
 	case !h.suspected.IsZero() && time.Since(h.suspected) < g.suspicionMax():

@@ -3,15 +3,19 @@ package gossip
 import (
 	"bytes"
 	"log/slog"
-	"net"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 )
 
-func TestSilenceEndsAtTheFirstAnswer(t *testing.T) {
-	control, _ := start(t, "m0")
+// A machine that answers between two outages is dead only after a whole silence.
+func TestAnAnswerPutsOffTheVerdict(t *testing.T) {
+	control, told := start(t, "m0")
 	other, _ := start(t, "m1")
+	control.mu.Lock()
+	control.config.Silence = time.Hour
+	control.mu.Unlock()
 	control.Announce(&Control{Gate: "127.0.0.1:7422"})
 	control.Peers([]string{other.Addr()})
 	eventually(t, "they have met", func() bool { return control.State("m1") == Alive })
@@ -25,21 +29,24 @@ func TestSilenceEndsAtTheFirstAnswer(t *testing.T) {
 	if since := control.Unheard("m1"); since.IsZero() || time.Since(since) < suspectedFor {
 		t.Errorf("it is unheard since %v, want before its suspicion began", since)
 	}
+
 	back, err := New(Config{Name: "m1", Cluster: "c1", BindAddr: "127.0.0.1", Port: port, Key: bytes.Repeat([]byte{7}, 32), Log: slog.New(slog.DiscardHandler)})
 	must(t, err)
-	defer back.Stop()
 	eventually(t, "its silence is over", func() bool { return control.Unheard("m1").IsZero() })
-}
-
-func TestLongLeaseIsListenedThrough(t *testing.T) {
-	control, err := New(Config{Name: "m0", Cluster: "c1", BindAddr: "127.0.0.1", Key: bytes.Repeat([]byte{7}, 32), Lease: time.Minute, Log: slog.New(slog.DiscardHandler)})
-	must(t, err)
-	defer control.Stop()
-	back, _ := start(t, "m1")
-	since := time.Now().Add(-time.Minute)
-	control.states["m1"] = &heard{unheard: since}
-	control.listen("m1", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(back.Addr())), since)
-	if since := control.Unheard("m1"); !since.IsZero() {
-		t.Errorf("it answers after one lease, but is unheard since %v", since)
+	must(t, back.Stop())
+	entry := func(look func(*heard) bool) bool {
+		control.mu.Lock()
+		defer control.mu.Unlock()
+		return look(control.states["m1"])
 	}
+	eventually(t, "memberlist has given it up", func() bool { return entry(func(h *heard) bool { return !h.alive }) })
+	if state := control.State("m1"); state != Suspect {
+		t.Errorf("soon after an answer it is %v", state)
+	}
+	eventually(t, "its death is reported, an hour after its last answer", func() bool {
+		entry(func(h *heard) bool { h.answered = time.Now().Add(-time.Hour); return true })
+		told.mu.Lock()
+		defer told.mu.Unlock()
+		return strings.HasSuffix(strings.Join(told.states["m1"], " "), "suspect dead")
+	})
 }

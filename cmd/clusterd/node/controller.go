@@ -271,8 +271,8 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 func keepAliveOf(lease time.Duration) time.Duration { return lease * 3 / 10 }
 
 // silence is [status.Timeouts.Silence] for machines that have the same lease as this one.
-func (c *controller) silence() time.Duration {
-	return c.MachineLease - keepAliveOf(c.MachineLease) + status.Settle
+func (d *daemon) silence() time.Duration {
+	return d.MachineLease - keepAliveOf(d.MachineLease) + status.Settle
 }
 
 // liveness is gossip as the engine wants to hear it.

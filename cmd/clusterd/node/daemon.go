@@ -269,7 +269,7 @@ func (d *daemon) newGossip() (*gossip.Gossip, error) {
 	}
 	g, err := gossip.New(gossip.Config{
 		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.Address, Port: d.GossipPort, Key: key, Boot: d.bootID, Moved: d.id.Moved,
-		Lease: d.MachineLease,
+		Silence: d.silence(),
 		Changed: func(registry.MachineID) {
 			if e := d.engine.Load(); e != nil {
 				e.Wake()
