@@ -179,39 +179,44 @@ func (k Call[In, Out]) Copy(ctx context.Context, c *Client, in In, w io.Writer) 
 // c.SilenceMax: a machine that is gone may not close it.
 func (k Call[In, Out]) Lines(ctx context.Context, c *Client, in In, verb string) iter.Seq2[Out, error] {
 	return func(yield func(Out, error) bool) {
-		var none Out
-		listening, hangUp := context.WithCancel(ctx)
-		defer hangUp()
-		res, err := k.Open(listening, c, in)
+		var out, none Out
+		err := c.lines(ctx, Spec(k), in, verb, &out, func() bool {
+			line := out
+			out = none
+			return yield(line, nil)
+		})
 		if err != nil {
 			yield(none, err)
-			return
 		}
-		defer res.Body.Close()
-		silence := time.AfterFunc(c.SilenceMax, hangUp)
-		defer silence.Stop()
-		lines := json.NewDecoder(notifyingReader{res.Body, func() { silence.Reset(c.SilenceMax) }})
-		for {
-			var out Out
-			switch err := lines.Decode(&out); {
-			case errors.Is(err, io.EOF):
-				if err = trailerError(res); err != nil {
-					yield(none, err)
-				}
-				return
-			case ctx.Err() != nil:
-				yield(none, ctx.Err())
-				return
-			case listening.Err() != nil:
-				c.forgetAnswers()
-				yield(none, NoAnswer("%s: nothing was received for %v; try again", verb, c.SilenceMax))
-				return
-			case err != nil:
-				yield(none, NoAnswer("%s: %v; try again", verb, err))
-				return
-			case !yield(out, nil):
-				return
-			}
+	}
+}
+
+// lines reads each line into out, and calls more until that returns false. It has no type
+// parameters, because a program has a copy of generic code for each call that is declared.
+func (c *Client) lines(ctx context.Context, s Spec, in any, verb string, out any, more func() bool) error {
+	listening, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	res, err := c.ask(listening, s.Method, s.Path, s.Upgrade, in)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	silence := time.AfterFunc(c.SilenceMax, hangUp)
+	defer silence.Stop()
+	lines := json.NewDecoder(notifyingReader{res.Body, func() { silence.Reset(c.SilenceMax) }})
+	for {
+		switch err := lines.Decode(out); {
+		case errors.Is(err, io.EOF):
+			return trailerError(res)
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case listening.Err() != nil:
+			c.forgetAnswers()
+			return NoAnswer("%s: nothing was received for %v; try again", verb, c.SilenceMax)
+		case err != nil:
+			return NoAnswer("%s: %v; try again", verb, err)
+		case !more():
+			return nil
 		}
 	}
 }
