@@ -107,8 +107,9 @@ func (c *comparison) startMany() {
 // atRest has the most that any of the control machines takes.
 func (c *comparison) atRest(with string) {
 	pause(c.sides[0], 10*time.Second) // until what was begun has ended
-	var used [2]use
-	c.inTurns(1, func(_, side int, on *cluster) { used[side] = most(on.idle(comparedMachines, 10*time.Second)) })
+	released, own := c.sides[0].beginIdle(comparedMachines), c.sides[1].beginIdle(comparedMachines)
+	pause(c.sides[0], 30*time.Second)
+	used := [2]use{most(released()), most(own())}
 	c.table.row("RSS of a control machine, %s\t%.1f MiB\t%.1f MiB\t%.2f\t\t", with, used[0].rss, used[1].rss, used[1].rss/used[0].rss)
 	c.table.row("  its CPU at rest\t%.2f %%\t%.2f %%\t%.2f\t\t", used[0].cpu, used[1].cpu, used[1].cpu/used[0].cpu)
 }

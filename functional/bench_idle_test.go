@@ -81,30 +81,57 @@ func most(all []use) use {
 // idle watches machines for a while during which nobody asks for anything.
 func (c *cluster) idle(machines []string, during time.Duration) []use {
 	c.Helper()
+	end := c.beginIdle(machines)
+	pause(c, during)
+	return end()
+}
+
+// beginIdle is idle for a caller that waits by itself. The CPU time of its own requests doesn't count.
+func (c *cluster) beginIdle(machines []string) (end func() []use) {
+	c.Helper()
 	before := make([]map[string]float64, len(machines))
+	cpu, began := make([]time.Duration, len(machines)), make([]time.Time, len(machines))
 	for i, m := range machines {
 		before[i] = c.metrics(m)
 	}
-	pause(c, during)
-	all := make([]use, len(machines))
 	for i, m := range machines {
-		after := c.metrics(m)
-		grown := func(name string) float64 { return after[name] - before[i][name] }
-		all[i] = use{
-			cpu:     100 * grown("process_cpu_seconds_total") / during.Seconds(),
-			member:  after["etcd_server_has_leader"] == 1,
-			writes:  int(grown("etcd_debugging_mvcc_current_revision")),
-			entries: int(grown("etcd_server_proposals_applied_total")),
-		}
-		all[i].rss, all[i].pss = c.memory(m)
+		cpu[i], began[i] = c.cpuTime(m), time.Now()
 	}
-	return all
+	return func() []use {
+		all := make([]use, len(machines))
+		for i, m := range machines {
+			all[i].cpu = 100 * (c.cpuTime(m) - cpu[i]).Seconds() / time.Since(began[i]).Seconds()
+			all[i].rss, all[i].pss = c.memory(m)
+		}
+		for i, m := range machines {
+			after := c.metrics(m)
+			grown := func(name string) int { return int(after[name] - before[i][name]) }
+			all[i].member = after["etcd_server_has_leader"] == 1
+			all[i].writes, all[i].entries = grown("etcd_debugging_mvcc_current_revision"), grown("etcd_server_proposals_applied_total")
+		}
+		return all
+	}
+}
+
+const clusterdProc = "/proc/$(systemctl show -p MainPID --value clusterd)"
+
+// cpuTime is what clusterd's threads have used on a machine. /proc/PID/stat only counts in steps of 10 ms.
+func (c *cluster) cpuTime(machine string) (sum time.Duration) {
+	c.Helper()
+	for _, field := range strings.Fields(c.script(machine, "cut -d' ' -f1 "+clusterdProc+"/task/*/schedstat")) {
+		used, err := time.ParseDuration(field + "ns")
+		if err != nil {
+			c.Fatalf("CPU time of clusterd on %s: %v", machine, err)
+		}
+		sum += used
+	}
+	return sum
 }
 
 // memory is clusterd's resident and proportional set on a machine, in MiB.
 func (c *cluster) memory(machine string) (rss, pss float64) {
 	c.Helper()
-	text := c.script(machine, "cat /proc/$(systemctl show -p MainPID --value clusterd)/smaps_rollup")
+	text := c.script(machine, "cat "+clusterdProc+"/smaps_rollup")
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
 		if len(f) != 3 || f[2] != "kB" {
