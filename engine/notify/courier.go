@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,19 +50,28 @@ func (c *courier) start(ctx context.Context, running *sync.WaitGroup, seen track
 }
 
 func (c *courier) serve(ctx context.Context, seen tracker) error {
-	if err := c.sync(ctx); err != nil || seen.now.Before(c.notBefore) {
+	if err := c.sync(ctx); err != nil {
 		return err
 	}
-	next := proto.CloneOf(c.state)
 	var n news
 	var m delivery.Message
 	if !c.receiver.Heartbeat {
 		due := false
-		if n, due = decide(seen, c.name, c.state.Notices); !due {
-			return nil
+		n, due = decide(seen, c.name, c.state.Notices)
+		c.state = proto.CloneOf(c.state)
+		if due { // recorded first, so that it outlasts a pause and a change of leader
+			c.state.Notices, m = n.ifFailed, n.message(c.Cluster)
+		} else if len(n.over) == 0 && !slices.ContainsFunc(c.state.Notices, (*registry.Notice).GetOwed) {
+			c.state.Failure, c.state.FailingSinceUnixMs = "", 0 // the problem whose end it missed is back
 		}
-		m = n.message(c.Cluster)
+		if err := c.sync(ctx); err != nil || !due {
+			return err
+		}
 	}
+	if seen.now.Before(c.notBefore) {
+		return nil
+	}
+	next := proto.CloneOf(c.state)
 	err := c.Send(ctx, c.name, c.receiver, m)
 	switch now := time.Now(); {
 	case ctx.Err() != nil:
@@ -70,7 +80,7 @@ func (c *courier) serve(ctx context.Context, seen tracker) error {
 		if next.Failure != err.Error() {
 			c.Log.Warn("notification not delivered; it is tried again", "receiver", c.name, "error", err)
 		}
-		next.Notices, next.Failure, next.FailingSinceUnixMs = n.ifFailed, err.Error(), cmp.Or(next.FailingSinceUnixMs, now.UnixMilli())
+		next.Failure, next.FailingSinceUnixMs = err.Error(), cmp.Or(next.FailingSinceUnixMs, now.UnixMilli())
 		if c.pause = min(max(2*c.pause, retryMin), retryMax); c.receiver.Heartbeat {
 			c.pause = min(c.pause, pingEvery)
 		}

@@ -169,6 +169,7 @@ func TestRun(t *testing.T) {
 		{name: "a receiver that hangs delays no other", steps: "b hangs; 1m m1=dead; 1m", a: "+1-0 +0-1", b: " "},
 		{name: "a receiver is back", steps: "b down; 1h m1=dead; b; 6m m1=dead; 1m", a: "+1-0 +0-1"},
 		{name: "it learns what it has missed", steps: "b down; 1m m1=dead; 1m; elect; b; 1m", a: "+1-0 +0-1", b: "+0-1"},
+		{name: "also what came and went between two attempts", steps: "b down; 11m m1=dead; 1m m1=dead m2=dead; 1m m1=dead; b; 6m m1=dead", a: "+1-0 +1-0 +0-1", b: "+1-1"},
 		{name: "a full record has room for a death", steps: "2m many=5000; 1m many=5000 m1=dead; 1m", a: "+1001-0 +1-0 +0-1002"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -184,6 +185,20 @@ func TestRun(t *testing.T) {
 					t.Errorf("%d attempts at a receiver that is down", w.attempts)
 				}
 			})
+		})
+	}
+}
+
+func TestReceiverThatIsOwedNothingIsNotFailing(t *testing.T) {
+	for steps, want := range map[string]string{"1m m1=dead; b down; 1m": "down", "1m m1=dead; b down; 1m; 1m m1=dead": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			found, err := play(t, steps).store.Range(t.Context(), registry.Single(registry.NotifiedKey("b")))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if state, err := registry.Decode[registry.Notified](found.Records[0]); err != nil || state.Failure != want {
+				t.Errorf("%s: %v, %v", steps, state, err)
+			}
 		})
 	}
 }
