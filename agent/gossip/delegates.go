@@ -113,6 +113,9 @@ func (p *pings) NotifyPingComplete(other *memberlist.Node, _ time.Duration, _ []
 	if cleared {
 		h.suspected = time.Time{}
 	}
+	if h != nil && !h.unheard.IsZero() {
+		h.answered = time.Now()
+	}
 	p.mu.Unlock()
 	if cleared {
 		p.config.Changed(m)
