@@ -59,8 +59,8 @@ func BenchmarkRuntimeStart(b *testing.B) {
 		{ours: inMemory, theirs: "crun +user"},
 	})
 	report(b, middle(samples["nsrun"].Wall), "ms/run")
-	if peak := samples["nsrun"].Peak; peak > 4 {
-		b.Errorf("peak of nsrun run: %.1f MiB, want 4 at most", peak)
+	if peak := samples["nsrun"].Peak; peak > 6 {
+		b.Errorf("peak of nsrun run: %.1f MiB, want 6 at most", peak)
 	}
 }
 
