@@ -236,6 +236,9 @@ func TestAgentLifeOfAUnit(t *testing.T) {
 		w.commit(registry.Op{Delete: registry.Prefix(registry.AssignmentsOf(me))}, registry.Op{Delete: registry.Prefix(registry.ObservedOf(me))})
 		w.settle()
 		w.want("forgotten", w.observed(web), "nothing")
+		if len(w.manager.watched) > 0 {
+			t.Errorf("the manager still watches %v", w.manager.watched)
+		}
 		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
 		w.settle()
 		w.want("made again", w.observed(web), "loaded/active/running generation 1")

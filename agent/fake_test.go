@@ -25,6 +25,7 @@ type fakeManager struct {
 	pid     uint32
 	changed map[unit.Name]bool
 	wake    chan struct{}
+	watched map[unit.Name]bool
 	gone    bool // does not answer
 }
 
@@ -34,7 +35,7 @@ type fakeUnit struct {
 }
 
 func newFakeManager() *fakeManager {
-	return &fakeManager{units: map[unit.Name]*fakeUnit{}, taken: map[unit.Name]string{}, changed: map[unit.Name]bool{}, wake: make(chan struct{}, 1), pid: 100}
+	return &fakeManager{units: map[unit.Name]*fakeUnit{}, taken: map[unit.Name]string{}, changed: map[unit.Name]bool{}, wake: make(chan struct{}, 1), watched: map[unit.Name]bool{}, pid: 100}
 }
 
 func (f *fakeManager) setGone(gone bool) {
@@ -72,9 +73,15 @@ func (f *fakeManager) Observe(ctx context.Context, names []unit.Name) (map[unit.
 			s = x.State
 		}
 		s.Taken = f.taken[u]
-		states[u] = s
+		states[u], f.watched[u] = s, true
 	}
 	return states, ctx.Err()
+}
+
+func (f *fakeManager) Forget(u unit.Name) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.watched, u)
 }
 
 // take lets the machine have a name for itself; an empty path gives it back.

@@ -14,6 +14,8 @@ type Manager interface {
 	// Observe returns the state of the named units, and from then on Watch reports on
 	// them. The result has an entry for each.
 	Observe(ctx context.Context, units []unit.Name) (map[unit.Name]State, error)
+	// Forget undoes Observe, and returns at once.
+	Forget(unit.Name)
 	// Do carries out one step and returns once it is done. Several may be under
 	// way at once, one for each unit. A *Failure in the error's chain is the
 	// unit's own: trying again would not help. An *Unfit comes from

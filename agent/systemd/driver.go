@@ -149,7 +149,7 @@ func (d *Driver) connected(ctx context.Context) (*bus, error) {
 func (d *Driver) Do(ctx context.Context, s agent.Request) error {
 	switch s.Verb {
 	case agent.Gone:
-		d.untrack(s.Unit)
+		d.Forget(s.Unit)
 		d.forgetLinks(s.Unit)
 		return nil
 	case agent.Done:

@@ -37,7 +37,7 @@ func (d *Driver) Observe(ctx context.Context, units []unit.Name) (map[unit.Name]
 	d.mu.Unlock()
 	if err := d.refresh(ctx, b, fresh, false); err != nil {
 		for _, u := range fresh {
-			d.untrack(u)
+			d.Forget(u)
 		}
 		return nil, err
 	}
@@ -63,7 +63,8 @@ func (d *Driver) track(u unit.Name) {
 	}
 }
 
-func (d *Driver) untrack(u unit.Name) {
+// Forget implements agent.Manager.
+func (d *Driver) Forget(u unit.Name) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.tracked, u)

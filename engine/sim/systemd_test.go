@@ -330,3 +330,5 @@ func (s *systemd) kill() {
 }
 
 var _ agent.Manager = (*systemd)(nil)
+
+func (*systemd) Forget(unit.Name) {}

@@ -226,3 +226,5 @@ func (m *instant) Watch(ctx context.Context, _ func(unit.Name, agent.Status)) er
 	<-ctx.Done() // nothing changes by itself here
 	return ctx.Err()
 }
+
+func (*instant) Forget(unit.Name) {}

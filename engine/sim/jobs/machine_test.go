@@ -272,3 +272,5 @@ func (s *manager) begin(u unit.Name) *run {
 }
 
 var _ agent.Manager = (*manager)(nil)
+
+func (*manager) Forget(unit.Name) {}
