@@ -259,7 +259,7 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 			if side.Go(func() { keepers.Run(ctx, copied, store, guard, c.log) }); c.member == nil {
 				return
 			}
-			m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log}
+			m := etcd.Membership{Store: store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log}
 			if err := m.Run(ctx); err != nil && ctx.Err() == nil {
 				c.log.Error("membership of etcd is not maintained", "error", err)
 			}
