@@ -3,6 +3,7 @@ package functional
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -68,7 +69,8 @@ func (c *cluster) awaitAlive() {
 	want := len(c.running())
 	c.eventually("all machines are alive again", time.Minute, func() (string, bool) {
 		r := c.try("list-machines", "--no-legend", "--fields", "hostname,state")
-		return r.String(), r.code == 0 && strings.Count(strings.ReplaceAll(r.stdout, " (cordoned)", ""), " alive\n") >= want
+		alive := regexp.MustCompile(` alive( \((cordoned|disk \d+% full|, )+\))?\n`) // the host's disk is the machines', too
+		return r.String(), r.code == 0 && len(alive.FindAllString(r.stdout, -1)) >= want
 	})
 }
 
