@@ -179,14 +179,18 @@ func (c *cluster) journalFollowsAMove() {
 	to := map[string]string{"m1": "m2", "m2": "m3", "m3": "m1"}[from]
 	read := make(chan result, 1)
 	go func() { read <- c.try("journal", "--follow", "ops-talks") }()
-	c.eventually("it reads", soon, func() (string, bool) {
-		seen := c.must(from, "ps", "-e", "-o", "args")
-		return seen, strings.Contains(seen, "journalctl") && strings.Contains(seen, "ops-talks")
-	})
+	readsOn := func(m string) {
+		c.eventually("it reads on "+m, soon, func() (string, bool) {
+			seen := c.must(m, "ps", "-e", "-o", "args")
+			return seen, strings.Contains(seen, "journalctl") && strings.Contains(seen, "ops-talks")
+		})
+	}
+	readsOn(from)
 	c.ctl("move", "ops-talks", to)
+	readsOn(to)
 	c.eventually("it talks there", soon, func() (string, bool) {
 		seen := c.ctl("journal", "ops-talks")
-		return seen, strings.Count(seen, "talks") > 5
+		return seen, strings.Count(seen, " "+to+" ") > 5
 	})
 	c.ctl("destroy", "ops-talks")
 	r := <-read
