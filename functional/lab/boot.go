@@ -114,6 +114,12 @@ func (p places) prepare(r record) error {
 	if err := p.mountDisk(r); err != nil {
 		return fmt.Errorf("give it a disk: %w", err)
 	}
+	if err := errors.Join(p.syncDisk(r), p.hideSettings(r)); err != nil {
+		return err
+	}
+	if r.Neighbours != "" && !exists(r.Neighbours) {
+		return fmt.Errorf("the programs of its profile are gone from %s; take the lab down and up again", r.Neighbours)
+	}
 	if r.Root != "" {
 		if err := hideUnits(p.hidden(r.Name), r.Root); err != nil {
 			return fmt.Errorf("hide the units of %s: %w", r.Root, err)
@@ -207,11 +213,15 @@ func (p places) spawn(r record) (first *exec.Cmd, err error) {
 
 func (p places) specOf(r record, hs []hierarchy) spec {
 	dir := p.machineDir(r.Name)
+	layers := []string{p.layer(), p.hidden(r.Name)}
+	if r.Neighbours != "" { // on top, so that the real docker hides its stand-in
+		layers = append([]string{r.Neighbours}, layers...)
+	}
 	return spec{
 		Record:      r,
 		Root:        filepath.Join(dir, "root"),
 		State:       dir,
-		Layers:      []string{p.layer(), p.hidden(r.Name)},
+		Layers:      layers,
 		Run:         p.machineRun(r.Name),
 		Hosts:       p.hosts(),
 		LabDir:      p.dir,

@@ -16,6 +16,46 @@ import (
 // diskMin is the least that ext4 and a cluster's files fit into.
 const diskMin = 256 << 20
 
+// Sizes of a disk with XFS: the least that mkfs.xfs accepts, and that of a machine without a size.
+const (
+	xfsMin     = 300 << 20
+	xfsDefault = 8 << 30
+)
+
+func (k Kind) hasXFS() bool { return k.Profile == Firewalld }
+
+// format makes the machine's file system in the file disk.
+func (k Kind) format(disk string) error {
+	if !k.hasXFS() {
+		// A new file reads as zeros, so nothing needs to be cleared.
+		return command("mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_journal_init=1", disk)
+	}
+	tools, err := packageLayer("/", []string{"xfsprogs"})
+	if err != nil {
+		return err
+	}
+	libraries, err := filepath.Glob(filepath.Join(tools, "usr/lib/*-linux-*"))
+	if err != nil {
+		return err
+	}
+	return command("env", "LD_LIBRARY_PATH="+strings.Join(libraries, ":"), filepath.Join(tools, "usr/sbin/mkfs.xfs"), "-q", disk)
+}
+
+func (k Kind) mount(disk, at string) error {
+	if k.hasXFS() { // the file system from before a power cut may still have its UUID
+		return command("mount", "-o", "loop,noatime,nouuid", disk, at)
+	}
+	return command("mount", "-o", "loop,noatime,noinit_itable", disk, at)
+}
+
+// syncDisk makes durable what the lab put on a machine's disk, or a clean shutdown left there.
+func (p places) syncDisk(r record) error {
+	if r.DiskBytes == 0 {
+		return nil
+	}
+	return command("sync", "--file-system", filepath.Join(p.machineDir(r.Name), "var"))
+}
+
 // fillName is the file that takes up all the room on a machine's disk, in its
 // /var/lib. It is there exactly while the disk is filled.
 const fillName = "clusterd-lab-fill"
@@ -41,23 +81,23 @@ func (p places) mountDisk(r record) error {
 		return nil
 	}
 	if exists(disk) {
-		return command("mount", "-o", "loop,noatime", disk, at)
+		return r.mount(disk, at)
 	}
-	if err := p.makeDisk(disk, at, r.DiskBytes); err != nil {
+	if err := r.makeDisk(disk, at); err != nil {
 		return errors.Join(err, os.Remove(disk))
 	}
 	return nil
 }
 
-func (p places) makeDisk(disk, at string, size int64) error {
+func (k Kind) makeDisk(disk, at string) error {
 	f, err := os.OpenFile(disk, os.O_CREATE|os.O_RDWR|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.Truncate(size), f.Close()); err != nil {
+	if err := errors.Join(f.Truncate(k.DiskBytes), f.Close()); err != nil {
 		return err
 	}
-	if err := command("mkfs.ext4", "-q", "-F", "-m", "0", disk); err != nil {
+	if err := k.format(disk); err != nil {
 		return err
 	}
 	shared := at + ".shared"
@@ -67,7 +107,7 @@ func (p places) makeDisk(disk, at string, size int64) error {
 	if err := os.Mkdir(at, 0o755); err != nil {
 		return err
 	}
-	if err := command("mount", "-o", "loop,noatime", disk, at); err != nil {
+	if err := k.mount(disk, at); err != nil {
 		return errors.Join(err, os.Remove(at), os.Rename(shared, at))
 	}
 	if err := command("cp", "-a", shared+"/.", at); err != nil {

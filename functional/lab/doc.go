@@ -8,6 +8,9 @@
 // namespace of the lab's; there is no way out of it, and the host's own network,
 // services and files stay as they are. An OCI registry runs beside the machines.
 //
+// A [Profile] makes a machine an ordinary server, with a firewall, a resolver, a network
+// manager or docker. Their packages are unpacked into a layer of the machine's root.
+//
 // [Up] boots a lab and [Open] finds one again: nothing of it depends on the
 // process that started it. [Lab.Kill] cuts a machine's power, [Lab.Start] boots
 // it again from the same directories. [Lab.Partition], [Lab.Slow], [Lab.Fill] and

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -15,13 +16,24 @@ type Kind struct {
 	Root string `json:"root,omitempty"`
 	// CgroupV2 shows the machine nothing but cgroup v2, though the host has v1, too.
 	CgroupV2 bool `json:"cgroupV2,omitempty"`
-	// DiskBytes is the size of a disk for its /var, so that it can be filled; 0: it shares
-	// the host's.
+	// DiskBytes is the size of a disk for its /var, which can be filled, and loses cached writes
+	// with the power; 0: it shares the host's.
 	DiskBytes int64 `json:"diskBytes,omitempty"`
+	// Profile names the programs that run beside ours.
+	Profile Profile `json:"profile,omitempty"`
 }
 
 // check says whether this host can boot such a machine.
 func (k *Kind) check() error {
+	if err := k.Profile.check(); err != nil {
+		return err
+	}
+	if k.hasXFS() {
+		k.DiskBytes = cmp.Or(k.DiskBytes, xfsDefault)
+		if k.DiskBytes < xfsMin {
+			return fmt.Errorf("a disk of %d MiB: %w; XFS, of the profile %s, needs %d MiB", k.DiskBytes>>20, ErrOption, k.Profile, xfsMin>>20)
+		}
+	}
 	if k.DiskBytes != 0 {
 		if err := checkDisk(k.DiskBytes); err != nil {
 			return err

@@ -58,6 +58,8 @@ type Options struct {
 	Config string
 	// Machine is what all of them are like.
 	Machine Kind
+	// Profiles are given to the machines in turn; none: that of Machine.
+	Profiles []Profile
 	// Progress receives lines that say what is being done; it may be nil.
 	Progress io.Writer
 }
@@ -80,6 +82,8 @@ type Machine struct {
 	// Socket is its clusterd's, on the host.
 	Socket    string `json:"socket"`
 	MachineID string `json:"machineID"`
+	// Profile names its neighbours, if it has any.
+	Profile Profile `json:"profile,omitempty"`
 	// Faults are in words what the lab does to it, apart from its State.
 	Faults []string `json:"faults,omitempty"`
 }
@@ -97,9 +101,6 @@ func Up(ctx context.Context, o Options) (_ *Lab, err error) {
 	if err := Check(); err != nil {
 		return nil, err
 	}
-	if err := o.Machine.check(); err != nil {
-		return nil, err
-	}
 	p, err := placesOf(o.Name)
 	if err != nil {
 		return nil, err
@@ -107,6 +108,10 @@ func Up(ctx context.Context, o Options) (_ *Lab, err error) {
 	o.Machines = cmp.Or(o.Machines, 3)
 	if o.Machines < 1 || o.Machines > machinesMax {
 		return nil, fmt.Errorf("boot %d machines: %w; between 1 and %d are", o.Machines, ErrOption, machinesMax)
+	}
+	kinds, err := o.kinds()
+	if err != nil {
+		return nil, err
 	}
 	l := &Lab{places: p, progress: o.Progress}
 	if err := os.Mkdir(p.dir, 0o755); errors.Is(err, fs.ErrExist) {
@@ -128,7 +133,7 @@ func Up(ctx context.Context, o Options) (_ *Lab, err error) {
 	if err := l.lay(ctx, o); err != nil {
 		return nil, fmt.Errorf("prepare lab: %w", err)
 	}
-	records, err := l.boot(ctx, o.Machines, o.Machine)
+	records, err := l.boot(ctx, kinds...)
 	if err != nil {
 		return nil, err
 	}
@@ -199,15 +204,18 @@ func nextRecord(records []record, kind Kind) (record, error) {
 }
 
 // boot makes and boots more machines, in parallel.
-func (l *Lab) boot(ctx context.Context, count int, kind Kind) ([]record, error) {
+func (l *Lab) boot(ctx context.Context, kinds ...Kind) ([]record, error) {
 	records, err := l.readRecords()
 	if err != nil {
 		return nil, err
 	}
 	known := len(records)
-	for range count {
+	for _, kind := range kinds {
 		r, err := nextRecord(records, kind)
 		if err != nil {
+			return nil, err
+		}
+		if r.Neighbours, err = kind.neighbourLayer(); err != nil {
 			return nil, err
 		}
 		if err := os.MkdirAll(l.machineDir(r.Name), 0o755); err != nil {
@@ -224,6 +232,9 @@ func (l *Lab) boot(ctx context.Context, count int, kind Kind) ([]record, error) 
 	fresh := records[known:]
 	err = each(fresh, func(i int) error {
 		r, err := l.places.boot(ctx, fresh[i])
+		if err == nil {
+			err = l.setUpNeighbours(ctx, r)
+		}
 		if err == nil {
 			fresh[i] = r
 			l.report("machine %s is up at %s", r.Name, r.Address)
@@ -312,23 +323,6 @@ func (l *Lab) Start(ctx context.Context, machine string) error {
 // killLimit bounds how long the kernel may take to end a machine.
 const killLimit = 10 * time.Second
 
-// Kill cuts a machine's power: from one moment to the next it is silent, and
-// nothing in it can say or write anything more.
-func (l *Lab) Kill(machine string) error {
-	return l.withMachine(machine, func(r record) error {
-		if !r.running() {
-			return fmt.Errorf("kill machine %s: %w: it is off", machine, ErrState)
-		}
-		if err := l.onLink(machine, netlink.LinkSetDown); err != nil {
-			return fmt.Errorf("kill machine %s: %w", machine, err)
-		}
-		if err := l.killAndWait(r); err != nil {
-			return fmt.Errorf("kill machine %s: %w", machine, err)
-		}
-		return l.sweep(r)
-	})
-}
-
 // killAndWait kills a machine's process 1, with which the kernel kills all
 // others in it, and waits until the last is gone.
 func (l *Lab) killAndWait(r record) error {
@@ -406,7 +400,7 @@ func (l *Lab) Status() ([]Machine, error) {
 	var all []Machine
 	for _, r := range records {
 		m := Machine{Name: r.Name, Address: r.Address, State: "off", Boots: r.Boots,
-			Socket: l.Socket(r.Name), MachineID: r.MachineID, Faults: l.faults(r)}
+			Socket: l.Socket(r.Name), MachineID: r.MachineID, Profile: r.Profile, Faults: l.faults(r)}
 		if r.running() {
 			m.State, m.PID = "running", r.PID
 			switch {
@@ -492,7 +486,7 @@ func (l *Lab) Add(ctx context.Context, kind Kind) (string, error) {
 	if len(records) > 0 {
 		kind.DiskBytes = cmp.Or(kind.DiskBytes, records[0].DiskBytes)
 	}
-	fresh, err := l.boot(ctx, 1, kind)
+	fresh, err := l.boot(ctx, kind)
 	if err != nil {
 		return "", err
 	}

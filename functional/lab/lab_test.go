@@ -35,7 +35,14 @@ func needRoot(t *testing.T) {
 // boot boots bare machines, which the test's end removes.
 func boot(t *testing.T, name string, machines int) *Lab {
 	t.Helper()
+	return bootWith(t, Options{Name: name, Machines: machines})
+}
+
+func bootWith(t *testing.T, o Options) *Lab {
+	t.Helper()
 	needRoot(t)
+	name := o.Name
+	o.Bin, o.Bare = bin, true
 	if _, err := Down(name); err != nil {
 		t.Fatalf("remove what an earlier run left: %v", err)
 	}
@@ -45,7 +52,7 @@ func boot(t *testing.T, name string, machines int) *Lab {
 		}
 		checkNothingLeft(t, name)
 	})
-	l, err := Up(t.Context(), Options{Name: name, Machines: machines, Bin: bin, Bare: true})
+	l, err := Up(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}

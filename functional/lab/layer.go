@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/firewall"
 	"github.com/clusterd/clusterd/cmd/nsrun/systemd"
 )
 
@@ -80,6 +81,9 @@ func (p places) buildLayer(bin string, link bool) error {
 		if err := putFile(filepath.Join(l, name), text, 0o644); err != nil {
 			return err
 		}
+	}
+	if err := firewall.Install(l); err != nil {
+		return err
 	}
 	if err := standIn(l); err != nil {
 		return fmt.Errorf("stand in for docker: %w", err)

@@ -55,6 +55,7 @@ func (s spec) become() error {
 		{"make devices", s.makeDevices},
 		{"mount cgroups", s.mountCgroups},
 		{"write identity", s.writeIdentity},
+		{"configure eth0", func() error { return s.Record.configureLink(s.Root) }},
 		{"change root", s.pivot},
 	} {
 		if err := step.do(); err != nil {

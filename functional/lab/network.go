@@ -215,7 +215,7 @@ func (l *Lab) SetAddress(machine, address string) error {
 			}
 		}
 		if r.running() {
-			if err := inNetns(fmt.Sprintf("/proc/%d/ns/net", r.PID), func() error { return replaceAddress(was, address) }); err != nil {
+			if err := l.changeAddress(r, was); err != nil {
 				return fmt.Errorf("give machine %s the address %s: %w", machine, address, err)
 			}
 		}

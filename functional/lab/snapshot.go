@@ -17,7 +17,7 @@ func (p places) snapshot(machine string) string {
 }
 
 // Snapshot keeps a copy of a machine's disk, in place of an earlier one. A machine that runs
-// stands still meanwhile, so the copy is what a power cut would leave.
+// stands still meanwhile, so the copy is of one instant.
 func (l *Lab) Snapshot(machine string) error {
 	fresh := l.snapshot(machine) + ".new"
 	err := l.whileStill(machine, func(record) error {
@@ -64,7 +64,7 @@ func (l *Lab) Clone(ctx context.Context, machine string) (string, error) {
 		if clone, err = nextRecord(records, r.Kind); err != nil {
 			return err
 		}
-		clone.MachineID = r.MachineID
+		clone.MachineID, clone.Neighbours = r.MachineID, r.Neighbours
 		if err := copyDisk(l.machineDir(machine), l.machineDir(clone.Name)); err != nil {
 			return err
 		}

@@ -96,8 +96,10 @@ original's machine id and keys, and a name and an address of its own.`,
 func (l *labProgram) machineCommands() []*cobra.Command {
 	return []*cobra.Command{
 		l.eachMachine((*lab.Lab).Kill, &cobra.Command{
-			Use:     "kill MACHINE...",
-			Short:   "Cut the power of machines",
+			Use:   "kill MACHINE...",
+			Short: "Cut the power of machines",
+			Long: `Cut the power of machines. One with a disk of its own (--disk) loses all writes to /var
+that were not synced. Other directories, and machines without a disk, lose nothing.`,
 			Example: "  clusterctl lab kill m2",
 		}),
 		l.eachMachine((*lab.Lab).Pause, &cobra.Command{

@@ -77,10 +77,21 @@ func labError(err error) error {
 func (l *labProgram) up() *cobra.Command {
 	var o lab.Options
 	var disk string
+	var profiles []string
 	cmd := &cobra.Command{
-		Use:     "up",
-		Short:   "Boot a lab",
-		Example: "  clusterctl lab up --machines 3",
+		Use:   "up",
+		Short: "Boot a lab",
+		Long: `Boot a lab. With --profile, its machines are ordinary servers:
+
+  ufw        ufw that denies by default, systemd-resolved and systemd-networkd
+  nftables   nftables.service with input and forward chains that drop by default
+  firewalld  firewalld, NetworkManager, and a disk with XFS (8G without --disk)
+  docker     dockerd, with a container that publishes port ` + lab.DockerPort + `
+
+The firewalls open the ports of "clusterctl help firewalls", and no others. The programs are
+downloaded with apt and unpacked in /var/cache/clusterd-lab, which you can delete while no lab
+is up. They are not installed on this host.`,
+		Example: "  clusterctl lab up --machines 3\n  clusterctl lab up --machines 4 --disk 8G --profile ufw,nftables,firewalld,docker",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.Name, o.Progress = l.labName(), l.Stderr
@@ -98,6 +109,9 @@ func (l *labProgram) up() *cobra.Command {
 			if o.Machine.DiskBytes, err = diskSize(disk); err != nil {
 				return err
 			}
+			for _, name := range profiles {
+				o.Profiles = append(o.Profiles, lab.Profile(name))
+			}
 			_, err = lab.Up(cmd.Context(), o)
 			if errors.Is(err, lab.ErrExists) {
 				l.Note("%v", err)
@@ -111,7 +125,8 @@ func (l *labProgram) up() *cobra.Command {
 	}
 	cmd.Flags().IntVar(&o.Machines, "machines", 3, "how many machines to boot")
 	cmd.Flags().StringVar(&o.Bin, "bin", "", "directory with the programs (default: that of this program)")
-	cmd.Flags().StringVar(&disk, "disk", "", "give each machine a disk of its own for /var, of that size, such as 4G; lab fill needs it (default: the host's disk)")
+	cmd.Flags().StringVar(&disk, "disk", "", "give each machine a disk of its own for /var, of that size, such as 4G; lab fill needs it, and lab kill drops its cached writes (default: the host's disk)")
+	cmd.Flags().StringSliceVar(&profiles, "profile", nil, "give the machines these neighbours, in turn: ufw, nftables, firewalld, docker (default: none)")
 	addKind(cmd, &o.Machine)
 	cmd.Flags().BoolVar(&o.Keep, "keep", false, "keep a lab that failed to start, for debugging")
 	cmd.Flags().BoolVar(&o.Bare, "bare", false, "only boot the machines; don't form a cluster")
@@ -165,6 +180,7 @@ func (l *labProgram) add() *cobra.Command {
 			return err
 		}),
 	}
+	cmd.Flags().StringVar((*string)(&kind.Profile), "profile", "", "give it neighbours: ufw, nftables, firewalld or docker; see lab up --help (default: none)")
 	addKind(cmd, &kind)
 	return cmd
 }
