@@ -157,3 +157,12 @@ func ownCluster(t testing.TB, o lab.Options) *cluster {
 	}
 	return newCluster(t, l)
 }
+
+// servers makes the machines of a lab ordinary servers: they have a dropping firewall and
+// systemd-resolved, and lose cached writes with their power. Tests of networks, the ingress,
+// data and compose use it.
+func servers(o lab.Options) lab.Options {
+	o.Machine.Profile = lab.UFW
+	o.Machine.DiskBytes = cmp.Or(o.Machine.DiskBytes, 16<<30)
+	return o
+}

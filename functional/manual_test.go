@@ -20,6 +20,7 @@ import (
 // notTyped are the pages whose commands TestManual doesn't type, and where they are tested.
 var notTyped = map[string]string{
 	"packages":     "it installs and removes packages; TestPackages does that",
+	"firewalls":    "each command needs another firewall; the lab's profiles run them, and TestShopOnEveryProfile relies on them",
 	"figures":      "its commands are benchmarks; TestPagesNameWhatExists in cmd/manual looks for them",
 	"code":         "its commands are make targets; TestPagesNameWhatExists in cmd/manual looks for them",
 	"environments": "TestEnvironments types it, and goes on with its sets",

@@ -15,9 +15,10 @@ func UFWCommand(services ...Service) string {
 	return strings.Join(commands, " && ")
 }
 
-// FirewalldCommand opens the services in firewalld's default zone, also for later boots.
+// FirewalldCommand opens the services in firewalld's default zone, also for later boots. The
+// first reload makes a running firewalld read their files.
 func FirewalldCommand(services ...Service) string {
-	command := "firewall-cmd --permanent"
+	command := "firewall-cmd --reload && firewall-cmd --permanent"
 	for _, s := range services {
 		command += " --add-service=" + s.Name
 	}

@@ -58,7 +58,7 @@ func (z Zone) Prepare(file string) error {
 
 // resolvedLink is a link that leads nowhere: systemd-resolved chooses a domain's server
 // by link, and doesn't accept the loopback for that.
-const resolvedLink = "clusterd0"
+const resolvedLink = network.ResolvedLink
 
 // homeLink is the link that has the address Far.
 func homeLink() (netlink.Link, error) {

@@ -10,6 +10,10 @@ import (
 // Tunnel is the link by which the packets of overlay networks leave and enter the machine.
 const Tunnel = "clusterd-wg"
 
+// UnreachableMetric marks our routes that keep the addresses of overlay networks from leaving
+// the machine outside the tunnel.
+const UnreachableMetric = 2_000_007_425
+
 // Overlays has this machine's slices of overlay networks. clusterd-overlay.service puts one there
 // as [Named.Pending] until it has rules, and then routes. It runs nsrun-network overlays after it
 // has added, changed or removed one, and after it has made the tunnel's link anew.

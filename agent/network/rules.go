@@ -34,6 +34,9 @@ const NamesFile = "/run/clusterd/resolv.conf"
 // ResolvedFile is where systemd-resolved, on machines that have it, says which servers it asks itself.
 const ResolvedFile = "/run/systemd/resolve/resolv.conf"
 
+// ResolvedLink is the link by which systemd-resolved finds the cluster's name server.
+const ResolvedLink = "clusterd0"
+
 // CablePrefix begins the name of the machine's end of each container's cable.
 const CablePrefix = "nr-"
 

@@ -22,7 +22,7 @@ var topics = []string{
 	"first-cluster", "concepts", "moving", "compose", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "own-images", "signatures", "mounts", "bridges", "health", "isolation",
 	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "timers", "fencing",
-	"machines", "systems", "packages", "upgrade", "failures", "troubleshooting", "browser", "monitoring", "notifications",
+	"machines", "systems", "firewalls", "packages", "upgrade", "failures", "troubleshooting", "browser", "monitoring", "notifications",
 	"command-line", "access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
@@ -52,8 +52,10 @@ func TopicFor(word string) string {
 		return "networks"
 	case "route", "proxy", "website":
 		return "routing"
-	case "bridge", "ports", "pods", "firewall", "firewalls":
+	case "bridge", "ports", "pods":
 		return "bridges"
+	case "firewall", "ufw", "nftables", "firewalld":
+		return "firewalls"
 	case "apply", "files", "secret", "secrets":
 		return "directories"
 	case "staging", "git", "gitops":

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/bridge"
 	"github.com/clusterd/clusterd/agent/network/proxy"
+	"github.com/clusterd/clusterd/agent/network/purge"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/service"
@@ -37,6 +38,9 @@ const help = `nsrun-network connects containers to a bridge of this machine. nsr
   nsrun-network reconcile --run DIR
           clean up after containers that have ended; when none is running,
           the bridge and its rules, too
+  nsrun-network purge --run DIR
+          remove all links, routes and rules of nsrun and clusterd; the purge of
+          the package runs it, after it has stopped their services
   nsrun-network overlays --run DIR [--networks DIR]
           bring bridges, rules and running containers up to date with the overlay
           networks of this machine; clusterd-overlay.service runs it
@@ -237,6 +241,8 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 		return o.up(d, stdout, stderr)
 	case "reconcile":
 		return bridge.Reconcile(d, runtime.Alive)
+	case "purge":
+		return purge.Network(d, runtime.Alive)
 	case "overlays":
 		return o.overlays(d, stderr)
 	case "repair":

@@ -24,6 +24,9 @@ contents:
     type: config|noreplace
     expand: true
     file_info: {mode: 0644}
+  - src: cmd/package/cleanup.sh
+    dst: /usr/lib/clusterd/cleanup
+    file_info: {mode: 0755}
   - src: LICENSE
     dst: /usr/share/doc/clusterd/copyright
 scripts:

@@ -7,6 +7,7 @@ may_restart() {
 	[ -x /usr/sbin/policy-rc.d ] || return 0
 	/usr/sbin/policy-rc.d "$1" restart || [ $? != 101 ]
 }
+rm -rf /var/lib/clusterd-removed # of an earlier removal
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 	# A clusterd that can't list its services is at least restarted itself.

@@ -7,19 +7,10 @@ set -e
 case "$1" in remove | purge) [ ! -e /usr/share/debconf/confmodule ] || . /usr/share/debconf/confmodule ;; esac
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 [ "$1" = purge ] || exit 0
-data="/var/lib/clusterd /var/lib/clusterd-files /var/lib/nsrun"
-# Containers outlive the package, and need their files. The second word of a record is the process.
-running=
-for record in /run/nsrun/live/*; do
-	[ -f "$record" ] && read -r _ pid _ <"$record" && [ -n "$pid" ] && [ -d "/proc/$pid" ] && running="$running ${record##*/}"
-done
-if [ -n "$running" ]; then
-	data=/var/lib/clusterd
-	echo "clusterd: containers still run:$running. Their files stay; stop them, then delete /var/lib/nsrun and /var/lib/clusterd-files" >&2
-fi
-data="$data /var/lib/clusterd-ingress /var/lib/private/clusterd-ingress" # a link, and certificates with their keys
+own="/var/lib/clusterd /var/lib/clusterd-ingress /var/lib/private/clusterd-ingress" # the last has certificates with their keys
+of_units="/var/lib/clusterd-files /var/lib/nsrun"
 found=
-for dir in $data; do [ ! -e "$dir" ] || found="$found $dir"; done
+for dir in $own $of_units; do [ ! -e "$dir" ] || found="$found $dir"; done
 answer=false
 if [ -e /usr/share/debconf/confmodule ]; then
 	[ -z "$found" ] || db_input high clusterd/purge || true
@@ -27,8 +18,16 @@ if [ -e /usr/share/debconf/confmodule ]; then
 	db_get clusterd/purge && answer=$RET
 	db_purge
 fi
+option=
 if [ "$answer" = true ]; then
-	rm -rf --one-file-system $found /etc/clusterd
+	option=--data
+	rm -rf --one-file-system $own /etc/clusterd || echo "clusterd: delete the rest by hand" >&2
 elif [ -n "$found" ]; then
 	echo "clusterd: kept:$found" >&2
+fi
+# Units outlive the package. The script then says what stays, and how to finish.
+if [ -e /var/lib/clusterd-removed/cleanup ]; then
+	sh /var/lib/clusterd-removed/cleanup $option </dev/null >&2 || true
+else
+	echo "clusterd: its mounts, links and firewall rules stay until a reboot${option:+; then delete $of_units}" >&2
 fi

@@ -2,6 +2,22 @@
 # Before clusterd is removed, not before an upgrade. Units are systemd's, and run on.
 set -e
 case "$1" in remove | 0) ;; *) exit 0 ;; esac
+# The purge comes when the package's files are gone. A full disk must not prevent the removal.
+removed=/var/lib/clusterd-removed
+if ! install -D -t $removed /usr/lib/clusterd/cleanup /usr/bin/nsrun-network; then
+	rm -rf $removed
+elif [ "$1" = 0 ]; then # rpm has no purge
+	echo "clusterd: to remove its mounts, links and firewall rules, too: $removed/cleanup"
+fi
+# firewalld refuses its whole configuration if that names a service or a zone that is missing.
+for file in /usr/lib/firewalld/services/clusterd*.xml /usr/lib/firewalld/zones/clusterd.xml; do
+	kept=/etc/firewalld/${file#/usr/lib/firewalld/}
+	kind=$(basename "${file%s/*}")
+	if [ ! -e "$kept" ] && grep -rqsE --include='*.xml' "$kind( name)?=.$(basename "$file" .xml)[\"']" /etc/firewalld; then
+		install -D -m 644 "$file" "$kept"
+		echo "clusterd: firewalld's configuration needs $kept, so that stays"
+	fi
+done
 [ -d /run/systemd/system ] || exit 0
 # A clusterd that can't list its services is at least stopped itself.
 services=$(/usr/bin/clusterd service list 2>/dev/null) || services="clusterd.service clusterd.service disable"

@@ -11,7 +11,7 @@ fail() { echo "make: $*" >&2; exit 1; }
 
 make_guest() {
   local release=$1 dir=$2
-  local packages=systemd-sysv,dbus,libpam-systemd,iproute2,nftables,procps,ca-certificates,busybox-static,udev,kmod,initramfs-tools,linux-image-amd64
+  local packages=systemd-sysv,dbus,libpam-systemd,iproute2,nftables,procps,ca-certificates,busybox-static,udev,kmod,ufw,systemd-resolved,btrfs-progs,curl,initramfs-tools,linux-image-amd64
   echo "making the guest $release; see $dir.log"
   work=$dir.new
   rm -rf --one-file-system "$work"

@@ -7,10 +7,12 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/network"
 )
 
 // unreachableMetric puts our unreachable routes behind all others, and identifies them.
-const unreachableMetric = 2_000_007_425
+const unreachableMetric = network.UnreachableMetric
 
 // route is what we compare of a route.
 type route struct {

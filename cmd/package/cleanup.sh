@@ -1,0 +1,86 @@
+#!/bin/sh
+# Takes back what clusterd and nsrun have changed on this machine, after their removal: services,
+# unit files, mounts, links, routes and firewall rules. It does nothing while units still run.
+#
+#   cleanup [--data]    --data also deletes images, volumes and the files of units
+#
+# The removal of the package copies it here, with nsrun-network. At its end it deletes both.
+set -e
+here=/var/lib/clusterd-removed
+units=/run/systemd/system
+pool=/var/lib/nsrun/pool
+
+fail() { echo "clusterd: $*; then run: $here/cleanup $option" >&2; exit 1; }
+
+# The last line of a unit in the agent's ledger counts. JSON doubles the backslashes of a name.
+cluster_units() {
+	[ -f /run/clusterd/units/ledger ] || return 0
+	awk -F'"' '$2 == "unit" && /}$/ { gone[$4] = /"gone":true/ } END { for (u in gone) if (!gone[u]) print u }' /run/clusterd/units/ledger | sed 's/\\\\/\\/g'
+}
+
+running() {
+	for record in /run/nsrun/live/*; do # its second word is the process
+		if [ -f "$record" ] && read -r _ pid _ <"$record" && [ -d "/proc/${pid:-none}" ]; then echo "${record##*/}"; fi
+	done
+	for unit in $(cluster_units); do
+		case $(systemctl show --value --property=MainPID -- "$unit") in "" | 0) ;; *) printf '%s\n' "$unit" ;; esac
+	done
+}
+
+remove_units() {
+	set -- $(cluster_units)
+	for file in $units/nsrun-* $units/clusterd-* $units/cluster-lease* $units/cluster-timers.*; do
+		[ ! -e "$file" ] || set -- "$@" "${file##*/}"
+	done
+	for unit; do # one that has no file any more, or is no unit, can't be stopped
+		case $unit in *@.*) unit="${unit%@.*}@*" ;; esac
+		systemctl --quiet stop -- "$unit" 2>/dev/null || true
+	done
+	# A socket may have started its service again. Those without a file are covered here, too.
+	systemctl --quiet stop 'nsrun-*' 'clusterd-*'
+	for unit; do
+		rm -rf "${units:?}/$unit" "$units/$unit.d" $units/*.wants/"$unit" $units/*.requires/"$unit" "/var/lib/systemd/timers/stamp-$unit"
+		systemctl reset-failed -- "$unit" 2>/dev/null || true # most have not failed
+	done
+	systemctl reset-failed 'nsrun-*' 'clusterd*'
+	systemctl daemon-reload
+}
+
+# The innermost first. findmnt writes a blank as \x20, which only the program printf reads.
+unmount() {
+	findmnt --raw --noheadings --output TARGET | grep -E "^(/run/nsrun|/run/clusterd|$(readlink -m /var/lib/nsrun))/" | sort -r | while read -r point; do
+		point=$(env printf %b "$point")
+		! mountpoint -q "$point" || umount "$point" || fail "$point is in use; end the programs that use it"
+	done
+}
+
+# delete empties a directory that is a mount point, and removes any other.
+delete() {
+	for path; do
+		if mountpoint -q "$path"; then find "$path/" -xdev -mindepth 1 -delete; else rm -rf --one-file-system "$path"; fi
+	done
+}
+
+option=$*
+case $option in "" | --data) ;; *) echo "usage: $0 [--data]" >&2; exit 2 ;; esac
+if [ -d $units ] && systemctl --quiet is-active clusterd.service; then fail "clusterd.service still runs; stop it"; fi
+still=$(running | paste -sd' ')
+[ -z "$still" ] || fail "these still run, so their files and networks stay: $still. Stop them or reboot"
+
+if [ -d $units ]; then # in a chroot, the network is somebody else's
+	remove_units
+	$here/nsrun-network purge --run /run/nsrun || fail "the network is not as it was; reboot"
+fi
+if mountpoint -q $pool && [ ! -e $pool.img ]; then
+	echo "clusterd: kept: the replicated volumes on $(findmnt --noheadings --output SOURCE $pool)" >&2
+fi
+unmount
+delete /run/nsrun /run/nsrun-bundles /run/clusterd /run/clusterd-ingress* /run/private/clusterd-* /run/clusterd-names /run/clusterd-relay /run/wireguard/clusterd-wg.sock
+rmdir /run/wireguard 2>/dev/null || true # other tunnels may use it
+if [ "$option" = --data ]; then
+	if [ -d $pool ] && [ "$(stat -f -c %T $pool)" = btrfs ]; then # rm can't delete read-only snapshots
+		find $pool -depth -type d -inum 256 -exec btrfs --quiet subvolume delete {} +
+	fi
+	delete /var/lib/nsrun /var/lib/clusterd-files
+fi
+delete $here
