@@ -16,7 +16,7 @@ const xmlHeader = `<?xml version="1.0" encoding="utf-8"?>` + "\n"
 const firewalldZone = xmlHeader + `<zone target="ACCEPT">
   <short>clusterd</short>
   <description>The networks of containers. clusterd's own tables keep them apart.</description>
-  <interface name="nsrun+"/>
+  <interface name="nsr+"/>
   <interface name="nso-+"/>
   <interface name="clusterd-wg"/>
 </zone>

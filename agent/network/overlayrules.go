@@ -22,9 +22,6 @@ const (
 // balancer's table, which knows the user and the ports, sets it at [ProxyPriority].
 const ProxyMark = 0x57000000
 
-// OverlayInput is a chain that the table has only with overlay networks.
-const OverlayInput = "overlay-input"
-
 // GuardPriority is that of the output chain in which clusterd-overlay.service drops the machine's
 // own packets for members, unless they have a mark. It comes after other firewalls' chains.
 const GuardPriority = 10001
@@ -158,7 +155,7 @@ func (r Ruleset) tunnelChains() []Chain {
 		unmarking = append(unmarking, rule(ClearMark, OfProxy))
 	}
 	return []Chain{
-		{OverlayInput, "filter", "input", 0, append(in, rule(Drop, From(Tunnel)))},
+		{"overlay-input", "filter", "input", 0, append(in, rule(Drop, From(Tunnel)))},
 		{"overlay-output", "filter", "output", GuardPriority - 1, append(out, rule(Drop, To(Tunnel)))},
 		{"overlay-unmarking", "filter", "output", GuardPriority + 1, unmarking},
 		{"overlay-leaving", "filter", "postrouting", 0, last},

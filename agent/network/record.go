@@ -111,6 +111,9 @@ func (s State) Routed() Others {
 // Dir holds the records. Any number of processes may use it at once; a process
 // that changes something must hold the lock.
 type Dir struct {
+	// OnWarning is told of the failures that an operation goes on after; nil: nobody is.
+	OnWarning func(error)
+
 	root  string // lock, NETNS/{bridge,live/ID,nets/ID}
 	own   string // of the network namespace we are in
 	names string // the directory of the cluster's name server
@@ -413,4 +416,11 @@ func Taken(live []Record, f Forward) string {
 		}
 	}
 	return ""
+}
+
+// Warn passes err to OnWarning, unless it is nil.
+func (d *Dir) Warn(err error) {
+	if err != nil && d.OnWarning != nil {
+		d.OnWarning(err)
+	}
 }

@@ -236,6 +236,7 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+	d.OnWarning = func(err error) { fmt.Fprintf(stderr, "nsrun-network: %s: warning: %v\n", verb, err) }
 	switch verb {
 	case "up":
 		return o.up(d, stdout, stderr)

@@ -1,7 +1,10 @@
 package bridge
 
 import (
-	"maps"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,152 +17,219 @@ import (
 
 // Comments by which we recognize our rules in a chain that belongs to others.
 const (
-	ourRule  = "nsrun"
-	ourChain = "nsrun made this chain" // it was not there
-	ourOther = "nsrun's "              // and the name of a further bridge
+	ourRule   = "nsrun"
+	ourOther  = "nsrun's " // and the name of a further bridge
+	ourNames  = "nsrun: names of the cluster"
+	ourTunnel = "nsrun: probes of overlay networks"
+	// These replace ourRule and ourNames in a chain that was not there.
+	ourChain      = "nsrun made this chain"
+	ourNamesChain = ourNames + "; " + ourChain
 )
 
-// shared is the chain in which iptables(8) keeps the rules for packets that are
-// forwarded. docker and ufw set its policy to drop, and a packet that is dropped
-// there is lost, whatever our own table says. So we accept the bridge's packets
-// there, too, after all other rules: what somebody denies stays denied. Only a
-// rule that denies all the rest, a policy by another name, comes after ours.
-func shared(family nftables.TableFamily) *nftables.Chain {
-	return &nftables.Chain{
-		Name: "FORWARD", Table: &nftables.Table{Name: "filter", Family: family},
-		Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookForward, Priority: nftables.ChainPriorityFilter,
-	}
+func isOurRule(r *nftables.Rule) bool {
+	comment := commentOf(r)
+	return strings.HasPrefix(comment, ourOther) || slices.Contains([]string{ourRule, ourNames, ourTunnel, ourChain, ourNamesChain}, comment)
 }
 
-// admitBridges puts our rules into the shared chain, unless they are there: those for
-// the machine's own bridge, and for others that are there now. It makes the chain
-// where it is missing, because programs that come later set its policy; but not the one
-// for IPv6, which the machine's own bridge doesn't have.
-func admitBridges(c *nftables.Conn, family nftables.TableFamily, others []network.Named) error {
-	chain, comment, six := shared(family), ourRule, family == nftables.TableFamilyIPv6
-	var own, all []*nftables.Rule
-	found, _, err := find(c, chain)
-	if err == nil && found != nil {
-		if all, err = c.GetRules(chain.Table, chain); err == nil {
-			own = ourRules(all)
+// admission is the traffic that the machine's own firewall must accept: a packet that one
+// chain drops is lost, whatever our table says. The zero value takes all our rules back.
+type admission struct {
+	bridges []network.Named
+	names   bool // queries for the cluster's name server; nothing else is at its address
+	tunnel  bool // packets from the tunnel; our table decides which of them reach the machine
+}
+
+func admissionOf(s network.State, live []network.Record) admission {
+	r := network.Rules(s, network.LeaveOthers, live)
+	overlays := len(r.Overlays()) > 0
+	// The directory stays while the name server is stopped, whose return we wouldn't notice.
+	_, err := os.Stat(filepath.Dir(network.NamesFile))
+	return admission{bridges: r.Bridges(), names: overlays || err == nil, tunnel: overlays}
+}
+
+// permit is a group of accepting rules with one comment.
+type permit struct {
+	comment string
+	matches [][]expr.Any // one for each rule
+}
+
+// inputPermits returns those for an input chain; made says that we made the chain.
+func (a admission) inputPermits(family nftables.TableFamily, made bool) (all []permit) {
+	if family == nftables.TableFamilyIPv6 {
+		return nil
+	}
+	if a.names {
+		comment, match := ourNames, is(destination, network.NamesFar)
+		if made {
+			comment = ourNamesChain
 		}
-	}
-	if err != nil || found == nil && six {
-		return err
-	}
-	if found == nil {
-		c.AddTable(chain.Table)
-		c.AddChain(chain)
-		comment = ourChain
-	}
-	wanted := map[string]string{} // the comment of each bridge's rules
-	for _, n := range others {
-		if !six || n.Subnet6 != "" {
-			wanted[ourOther+n.Link] = n.Link
+		if family == nftables.TableFamilyINet { // its packets are of two kinds
+			match = append([]expr.Any{
+				&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: reg},
+				&expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: []byte{byte(nftables.TableFamilyIPv4)}},
+			}, match...)
 		}
+		all = append(all, permit{comment, [][]expr.Any{match}})
 	}
-	if len(own) == 0 && !six {
-		wanted[comment] = network.Bridge
+	if a.tunnel {
+		all = append(all, permit{ourTunnel, [][]expr.Any{link(expr.MetaKeyIIFNAME, expr.CmpOpEq, network.Tunnel)}})
 	}
-	for _, r := range own {
-		said, _ := userdata.GetString(r.UserData, userdata.TypeComment)
-		if _, other := strings.CutPrefix(said, ourOther); other && wanted[said] == "" {
-			if err := c.DelRule(r); err != nil {
-				return err
+	return all
+}
+
+func bridgePermit(name string, made bool) permit {
+	p := permit{comment: ourOther + name}
+	switch {
+	case name == network.Bridge && made:
+		p.comment = ourChain
+	case name == network.Bridge:
+		p.comment = ourRule
+	}
+	for _, key := range []expr.MetaKey{expr.MetaKeyIIFNAME, expr.MetaKeyOIFNAME} {
+		p.matches = append(p.matches, append(link(key, expr.CmpOpEq, name), &expr.Counter{}))
+	}
+	return p
+}
+
+// chainChange is what a foreign chain lacks of our rules, and has too many.
+type chainChange struct {
+	add    []permit
+	before uint64 // handle of the rule before which they go; zero: at the end
+	remove []*nftables.Rule
+	closed bool // the chain denies what it has no rule for
+	unused bool // we made the chain, and nobody needs it any more
+}
+
+// plan reads a chain. In an input chain our rules come first. In a forward chain they come
+// last, before its ending: what somebody denies by a rule stays denied.
+func (a admission) plan(c *nftables.Conn, f foreignChain) (change chainChange, err error) {
+	all, err := f.rules(c)
+	if err != nil {
+		return change, err
+	}
+	theirs := slices.DeleteFunc(slices.Clone(all), isOurRule)
+	ours := slices.DeleteFunc(all, func(r *nftables.Rule) bool { return !isOurRule(r) })
+	made := f.missing || slices.ContainsFunc(ours, func(r *nftables.Rule) bool { return strings.HasSuffix(commentOf(r), ourChain) })
+	at, denies, err := ending(c, theirs)
+	if err != nil {
+		return change, err
+	}
+	change.closed = denies || f.dropsByPolicy()
+	var wanted []permit
+	switch {
+	case !f.forwards():
+		wanted, at = a.inputPermits(f.Table.Family, made), 0
+	case change.closed || f.ofIptables():
+		for _, n := range a.bridges {
+			otherFamily := f.Table.Family == nftables.TableFamilyIPv6 && n.Subnet6 == ""
+			if !otherFamily && (f.ofIptables() || !decidesOn(c, theirs, n.Link)) {
+				wanted = append(wanted, bridgePermit(n.Link, made))
 			}
 		}
 	}
-	for _, r := range own {
-		said, _ := userdata.GetString(r.UserData, userdata.TypeComment)
-		delete(wanted, said)
+	if at < len(theirs) {
+		change.before = theirs[at].Handle
 	}
-	put, before := c.AddRule, uint64(0)
-	if i := slices.IndexFunc(all, deniesAll); i >= 0 {
-		put, before = c.InsertRule, all[i].Handle
-	}
-	for _, comment := range slices.Sorted(maps.Keys(wanted)) {
-		for _, key := range []expr.MetaKey{expr.MetaKeyIIFNAME, expr.MetaKeyOIFNAME} {
-			put(&nftables.Rule{
-				Table: chain.Table, Chain: chain, Position: before, UserData: userdata.AppendString(nil, userdata.TypeComment, comment),
-				Exprs: append(link(key, expr.CmpOpEq, wanted[comment]), &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictAccept}),
-			})
-		}
-	}
-	return c.Flush()
+	change.add, change.remove = difference(wanted, ours)
+	empty := len(wanted)+len(theirs) == 0 && !change.closed
+	change.unused = made && empty && !f.missing
+	return change, nil
 }
 
-// deniesAll says whether a rule lets no packet pass that comes to it. That of ufw
-// leads to a chain which does so when its policy is to reject, and is empty otherwise.
-func deniesAll(r *nftables.Rule) bool {
-	denies := false
-	for _, e := range r.Exprs {
-		switch e := e.(type) {
-		case *expr.Counter, *expr.Log:
-		case *expr.Reject:
-			denies = true
-		case *expr.Target:
-			denies = e.Name == "REJECT"
-		case *expr.Verdict:
-			denies = e.Kind == expr.VerdictDrop || e.Kind == expr.VerdictJump && e.Chain == "ufw-reject-forward"
-		default:
-			return false
-		}
-	}
-	return denies
+// decidesOn says whether the administrator allows a link's packets by name. Such a rule may allow
+// only some of them on purpose, and ours would let the others in.
+func decidesOn(c *nftables.Conn, theirs []*nftables.Rule, link string) bool {
+	return slices.ContainsFunc(theirs, func(r *nftables.Rule) bool {
+		return !slices.ContainsFunc(r.Exprs, isDenial) && mentionsLink(c, r, link)
+	})
 }
 
-// ourRules returns those of ours.
-func ourRules(all []*nftables.Rule) (own []*nftables.Rule) {
-	for _, r := range all {
-		if comment, ok := userdata.GetString(r.UserData, userdata.TypeComment); ok && (comment == ourRule || comment == ourChain || strings.HasPrefix(comment, ourOther)) {
-			own = append(own, r)
+// difference compares by comments and numbers: a saved ruleset may have brought a rule a second time.
+func difference(wanted []permit, ours []*nftables.Rule) (add []permit, remove []*nftables.Rule) {
+	count, complete := map[string]int{}, map[string]bool{}
+	for _, r := range ours {
+		count[commentOf(r)]++
+	}
+	for _, p := range wanted {
+		complete[p.comment] = count[p.comment] == len(p.matches)
+		if !complete[p.comment] {
+			add = append(add, p)
 		}
 	}
-	return own
+	return add, slices.DeleteFunc(ours, func(r *nftables.Rule) bool { return complete[commentOf(r)] })
 }
 
-// withdrawBridges takes admitBridges back. A chain that we made goes, too, unless
-// somebody uses it by now.
-func withdrawBridges(c *nftables.Conn, family nftables.TableFamily) error {
-	chain := shared(family)
-	found, chains, err := find(c, chain)
-	if err != nil || found == nil {
+// install brings our rules in all foreign chains up to date, and returns the refusals.
+func (a admission) install() error { return eachForeignChain(a.installIn) }
+
+// eachForeignChain calls do for all chains, whichever of them fail.
+func eachForeignChain(do func(*nftables.Conn, foreignChain) error) error {
+	c, err := dialForTable()
+	if err != nil {
+		return fmt.Errorf("read the firewall: %w", err)
+	}
+	defer c.CloseLasting()
+	chains, failures := foreignChains(c)
+	for _, f := range chains {
+		if err := do(c, f); err != nil {
+			// After an error the library leaves replies unread, which it would take for the next
+			// request's. Once closed, c has a new socket for each request.
+			failures = errors.Join(failures, fmt.Errorf("allow containers in the firewall's chain %s: %w", f, err), c.CloseLasting())
+		}
+	}
+	return failures
+}
+
+// installIn changes one chain, in one transaction.
+func (a admission) installIn(c *nftables.Conn, f foreignChain) error {
+	if f.owned {
+		return nil // Warning names it if it is in the way
+	}
+	change, err := a.plan(c, f)
+	if err != nil {
 		return err
 	}
-	all, err := c.GetRules(chain.Table, chain)
-	own := ourRules(all)
-	if err != nil || len(own) == 0 {
-		return err
-	}
-	for _, r := range own {
+	for _, r := range change.remove {
 		if err := c.DelRule(r); err != nil {
 			return err
 		}
 	}
-	made := slices.ContainsFunc(own, func(r *nftables.Rule) bool {
-		comment, _ := userdata.GetString(r.UserData, userdata.TypeComment)
-		return comment == ourChain
-	})
-	if made && len(all) == len(own) && chains == 1 && (found.Policy == nil || *found.Policy == nftables.ChainPolicyAccept) {
-		c.DelTable(chain.Table)
+	if f.missing && len(change.add) > 0 {
+		// Adding a table that is there would wake a dormant one.
+		if _, err := c.ListTableOfFamily(f.Table.Name, f.Table.Family); errors.Is(err, os.ErrNotExist) {
+			c.AddTable(f.Table)
+		} else if err != nil {
+			return err
+		}
+		c.AddChain(f.Chain)
+	}
+	put := c.AddRule
+	if change.before != 0 {
+		put = c.InsertRule
+	}
+	for _, p := range change.add {
+		for _, match := range p.matches {
+			put(&nftables.Rule{
+				Table: f.Table, Chain: f.Chain, Position: change.before, UserData: userdata.AppendString(nil, userdata.TypeComment, p.comment),
+				Exprs: append(match, &expr.Verdict{Kind: expr.VerdictAccept}),
+			})
+		}
+	}
+	if change.unused {
+		return errors.Join(dropChain(c, f), c.Flush())
 	}
 	return c.Flush()
 }
 
-// find looks a chain up, nil where there is none, and counts those of its table.
-func find(c *nftables.Conn, chain *nftables.Chain) (found *nftables.Chain, chains int, err error) {
-	all, err := c.ListChainsOfTableFamily(chain.Table.Family)
+// dropChain removes a chain, and its table if nothing else is in there.
+func dropChain(c *nftables.Conn, f foreignChain) error {
+	t, err := c.ListTableOfFamily(f.Table.Name, f.Table.Family)
 	if err != nil {
-		return nil, 0, err
+		return err
 	}
-	for _, other := range all {
-		if other.Table.Name != chain.Table.Name {
-			continue
-		}
-		chains++
-		if other.Name == chain.Name {
-			found = other
-		}
+	c.DelChain(f.Chain)
+	if fromNetworkOrder(t.Use) == 1 {
+		c.DelTable(t)
 	}
-	return found, chains, nil
+	return nil
 }

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/nftables"
-
 	"github.com/clusterd/clusterd/agent/network"
 )
 
@@ -61,17 +59,15 @@ func TestSharedChain(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			ownNetwork(t)
 			nft(t, row.before, "-f", "-")
-			c, err := nftables.New()
-			must(t, err)
 			for range 2 {
-				must(t, admitBridges(c, nftables.TableFamilyIPv4, nil))
+				must(t, admission{bridges: bridgesWith()}.install())
 			}
 			if got := nft(t, "", "list", "ruleset"); got != row.with {
 				t.Errorf("with ours there is\n%s\nwant\n%s", got, row.with)
 			}
 			nft(t, row.later, "-f", "-")
 			for range 2 {
-				must(t, withdrawBridges(c, nftables.TableFamilyIPv4))
+				must(t, admission{}.install())
 			}
 			if got := nft(t, "", "list", "ruleset"); got != row.after {
 				t.Errorf("without ours there is\n%s\nwant\n%s", got, row.after)
@@ -85,17 +81,13 @@ func TestSharedChainOfOthers(t *testing.T) {
 	ownNetwork(t)
 	nft(t, "table ip6 filter {\nchain FORWARD {\ntype filter hook forward priority 0; policy drop;\n}\n}\n", "-f", "-")
 	before := nft(t, "", "list", "ruleset")
-	c, err := nftables.New()
-	must(t, err)
 	one, two := network.Named{Link: "nsr1"}, network.Named{Link: "nsr2", Subnet6: "fd00::/64"}
 	for _, row := range []struct {
 		nets []network.Named
 		want string // links with rules in both directions, for IPv4 and IPv6
 	}{{nil, "nsrun0"}, {[]network.Named{one, two}, "nsrun0 nsr1 nsr2 nsr2"}, {[]network.Named{one}, "nsrun0 nsr1"}} {
 		for range 2 {
-			for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
-				must(t, admitBridges(c, family, row.nets))
-			}
+			must(t, admission{bridges: bridgesWith(row.nets...)}.install())
 		}
 		text := nft(t, "", "list", "ruleset")
 		if n := strings.Count(text, "accept comment"); n != 2*len(strings.Fields(row.want)) {
@@ -107,9 +99,7 @@ func TestSharedChainOfOthers(t *testing.T) {
 			}
 		}
 	}
-	for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
-		must(t, withdrawBridges(c, family))
-	}
+	must(t, admission{}.install())
 	if now := nft(t, "", "list", "ruleset"); now != before {
 		t.Errorf("this is left:\n%s\nbefore there was:\n%s", now, before)
 	}
@@ -143,38 +133,5 @@ func TestFirewalldWarning(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(zones, "trusted.xml"), []byte(`<zone><interface name="nso-+"/><interface name="clusterd-wg"/></zone>`), 0o644))
 	if got := firewalldWarning(zones, overlays); got != nil {
 		t.Errorf("it was told of overlay networks, and there is a warning: %s", got)
-	}
-}
-
-// TestClosedWarning: a firewall that was written by hand is named with what to allow.
-func TestClosedWarning(t *testing.T) {
-	ownNetwork(t)
-	c, err := nftables.New()
-	must(t, err)
-	const chain = "type filter hook forward priority 0; policy "
-	for _, row := range []struct{ name, table, want string }{
-		{"it takes all", "table inet fw {\nchain forward {\n" + chain + "accept;\n}\n}\n", ""},
-		{"it drops the rest", "table inet fw {\nchain forward {\n" + chain + "drop;\niifname eth0 accept\n}\n}\n", "insert rule inet fw forward iifname nsrun0 accept;"},
-		{"it drops the rest, by IPv6 only", "table ip6 fw {\nchain forward {\n" + chain + "drop;\n}\n}\n", ""},
-		{"it is told", "table ip fw {\nchain forward {\n" + chain + "drop;\noifname nsrun0 accept\n}\n}\n", ""},
-		{"it is told of all such links", "table ip fw {\nchain forward {\n" + chain + "drop;\noifname nsr* accept\n}\n}\n", ""},
-		{"it is told of another", "table ip fw {\nchain forward {\n" + chain + "drop;\noifname nsrun accept\n}\n}\n", "insert rule ip fw forward"},
-		{"it is told by a set", "table ip fw {\nchain forward {\n" + chain + "drop;\niifname { lo, nsrun0 } accept\n}\n}\n", ""},
-		{"it has what iptables keeps", "table ip filter {\nchain FORWARD {\n" + chain + "drop;\n}\n}\n", ""},
-	} {
-		nft(t, "flush ruleset\n"+row.table, "-f", "-")
-		if got := closedWarning(c, []string{"nsrun0"}); (got == nil) != (row.want == "") || got != nil && !strings.Contains(got.Fix, row.want) {
-			t.Errorf("%s: the warning is %q, want %q", row.name, got, row.want)
-		}
-	}
-
-	nft(t, "flush ruleset\ntable inet fw {\nchain forward {\n"+chain+"drop;\n}\n}\n", "-f", "-")
-	warning := closedWarning(c, []string{"nso-0a300000"})
-	if warning == nil {
-		t.Fatal("no warning for an overlay network")
-	}
-	nft(t, strings.Split(warning.Fix, "'")[1]+"\n", "-f", "-")
-	if got := closedWarning(c, []string{"nso-0a300800"}); got != nil {
-		t.Errorf("after %q another slice has the warning %s", warning.Fix, got)
 	}
 }

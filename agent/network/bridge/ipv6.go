@@ -84,7 +84,6 @@ func (k *kernel) removeIPv6() error {
 	if err != nil {
 		return err
 	}
-	_ = withdrawBridges(c, nftables.TableFamilyIPv6)
 	c.DelTable(table6())
 	if err := c.Flush(); err != nil && !errors.Is(err, unix.ENOENT) {
 		return fmt.Errorf("remove the table %s for IPv6: %w", network.Table, err)
@@ -133,11 +132,7 @@ func apply6(r network.Ruleset, again bool) error {
 	c.AddTable(t)
 	addChains(c, t, r.Chains6(), objects{})
 	c.AddChain(&nftables.Chain{Name: name, Table: t})
-	if err := c.Flush(); err != nil {
-		return err
-	}
-	_ = admitBridges(c, t.Family, r.Nets) // as for IPv4: if possible
-	return nil
+	return c.Flush()
 }
 
 // address6 gives e its IPv6 address, the one that was asked for or the one that goes

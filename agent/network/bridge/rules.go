@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 
@@ -61,13 +60,9 @@ func apply(r network.Ruleset, ask int, again bool) error {
 	defer c.CloseLasting()
 	t := table()
 	name := seal(r.String())
-	if _, err := os.Stat(network.NamesFile); err == nil {
-		_ = admitNames(c) // what others keep there must not make a start fail
-	}
 	if found, err := c.ListChain(t, name); err == nil && found != nil && !again {
 		return nil
 	}
-	hadOverlays := hasOverlayRules(c)
 	c.AddTable(t) // so that there is one to delete
 	c.DelTable(t)
 	c.AddTable(t)
@@ -93,21 +88,7 @@ func apply(r network.Ruleset, ask int, again bool) error {
 	}
 	addChains(c, t, r.Chains(), o)
 	c.AddChain(&nftables.Chain{Name: name, Table: t})
-	if err := c.Flush(); err != nil {
-		return err
-	}
-	// What others keep there must not make a start fail.
-	_ = admitBridges(c, nftables.TableFamilyIPv4, r.Nets)
-	if wanted := len(r.Overlays()) > 0; wanted || hadOverlays {
-		_ = admitTunnel(c, wanted)
-	}
-	return nil
-}
-
-// hasOverlayRules says whether the table in the kernel is for overlay networks, too.
-func hasOverlayRules(c *nftables.Conn) bool {
-	found, err := c.ListChain(table(), network.OverlayInput)
-	return err == nil && found != nil
+	return c.Flush()
 }
 
 func addChains(c *nftables.Conn, t *nftables.Table, chains []network.Chain, o objects) {
@@ -133,11 +114,6 @@ func remove() error {
 		return err
 	}
 	defer c.CloseLasting()
-	if hasOverlayRules(c) {
-		_ = admitTunnel(c, false) // best effort, as when they were added
-	}
-	_ = withdrawNames(c)
-	_ = withdrawBridges(c, nftables.TableFamilyIPv4)
 	c.DelTable(table())
 	if err := c.Flush(); err != nil && !errors.Is(err, unix.ENOENT) {
 		return err

@@ -251,6 +251,7 @@ func (k *kernel) reconcile(d *network.Dir, live, dead []network.Record, fresh ne
 	}
 	if len(live) == 0 && !s.HasOverlays() {
 		if there {
+			d.Warn(admission{}.install())
 			if err := k.dismantle(s, dead); err != nil {
 				return err
 			}
@@ -266,7 +267,9 @@ func (k *kernel) reconcile(d *network.Dir, live, dead []network.Record, fresh ne
 	if err := errors.Join(k.reconcileIPv6(d, s, live, false), k.dropBridges(d, s, live)); err != nil {
 		return err
 	}
-	_ = d.PutAttached(s, live) // like /etc/hosts, it must not fail a start
+	// None of these may fail a start.
+	d.Warn(admissionOf(s, live).install())
+	d.Warn(d.PutAttached(s, live))
 	updateHosts(live)
 	if err := d.PutProxied(live); err != nil {
 		return err

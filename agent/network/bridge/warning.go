@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,8 +20,7 @@ const firewalldZones = "/etc/firewalld/zones"
 
 // Warning says what an operator has to allow so that packets of these bridges pass,
 // where we can't. Firewalld drops what it wasn't told about, in a table of its own
-// that it makes again at each change; and so may tables that somebody wrote, such as
-// in /etc/nftables.conf. Nil: nothing.
+// that it makes again at each change; and other programs may own their tables. Nil: nothing.
 func Warning(links ...string) *suggest.Error {
 	trusted := slices.Clone(links)
 	if slices.ContainsFunc(links, func(link string) bool { return strings.HasPrefix(link, network.OverlayLinkPrefix) }) {
@@ -29,43 +29,35 @@ func Warning(links ...string) *suggest.Error {
 	if warning := firewalldWarning(firewalldZones, trusted); warning != nil {
 		return warning
 	}
-	c, err := nftables.New()
-	if err != nil {
-		return nil
-	}
-	return closedWarning(c, links)
+	return closedWarning(links)
 }
 
-// closedWarning names the first chain whose policy drops packets that are forwarded,
-// and that has no rule for one of the links.
-func closedWarning(c *nftables.Conn, links []string) *suggest.Error {
-	chains, err := c.ListChains()
-	if err != nil {
-		return nil
-	}
-	for _, chain := range chains {
-		family := map[nftables.TableFamily]string{nftables.TableFamilyIPv4: "ip", nftables.TableFamilyINet: "inet"}[chain.Table.Family]
-		if family == "" || chain.Hooknum == nil || *chain.Hooknum != *nftables.ChainHookForward || chain.Policy == nil || *chain.Policy != nftables.ChainPolicyDrop {
-			continue
-		}
-		if ours := shared(chain.Table.Family); family == "ip" && chain.Table.Name == ours.Table.Name && chain.Name == ours.Name {
-			continue // see admitBridges
-		}
-		rules, err := c.GetRules(chain.Table, chain)
-		if err != nil {
+// closedWarning names a chain that denies by default, has no rule for one of the
+// links, and takes none from us.
+func closedWarning(links []string) (warning *suggest.Error) {
+	err := eachForeignChain(func(c *nftables.Conn, f foreignChain) error {
+		if !f.owned || !f.forwards() {
 			return nil
 		}
 		for _, link := range links {
-			if !slices.ContainsFunc(rules, func(r *nftables.Rule) bool { return mentionsLink(c, r, link) }) {
-				name := family + " " + chain.Table.Name + " " + chain.Name
-				return &suggest.Error{
-					What: fmt.Sprintf("the firewall's chain %s drops packets by default, and has no rule for the bridge %s, so published ports may not answer, and containers may not reach other hosts", name, link),
-					Fix:  fmt.Sprintf("allow it, in /etc/nftables.conf too: nft 'insert rule %[1]s iifname %[2]s accept; insert rule %[1]s oifname %[2]s accept'", name, lastingName(link, `"`+network.OverlayLinkPrefix+`*"`)),
+			change, err := admission{bridges: []network.Named{{Link: link}}}.plan(c, f)
+			if err != nil {
+				return err
+			}
+			if warning == nil && change.closed && len(change.add) > 0 {
+				warning = &suggest.Error{
+					What: fmt.Sprintf("the firewall's chain %s drops packets by default, and has no rule for the bridge %s, so published ports may not answer, and containers may not reach other hosts", f, link),
+					Fix:  fmt.Sprintf("only the program that owns the table can change it; add these rules there: iifname %[1]s accept; oifname %[1]s accept", lastingName(link, `"`+network.OverlayLinkPrefix+`*"`)),
 				}
 			}
 		}
+		return nil
+	})
+	// A machine without nftables has no such chain, and an ordinary user may not look.
+	if warning == nil && err != nil && !errors.Is(unavailable(err), ErrUnavailable) {
+		return &suggest.Error{What: err.Error(), Fix: "see nft list ruleset"}
 	}
-	return nil
+	return warning
 }
 
 // lastingName is link, or pattern for the bridge of an overlay network. That bridge is named

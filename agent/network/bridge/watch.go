@@ -10,7 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/google/nftables"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
@@ -165,34 +164,16 @@ func Repair(d *network.Dir, alive Alive) (problem string, err error) {
 		if err := errors.Join(k.installRules(s, live, damaged), k.reconcileIPv6(d, s, live, damaged)); err != nil {
 			return err
 		}
-		readmit(network.Rules(s, network.LeaveOthers, live))
+		refused := admissionOf(s, live).install() // a reload of iptables(8) leaves our own tables alone
 		if !damaged {
-			return nil
+			return refused
 		}
 		// A UDP flow that began meanwhile is tracked as one for the machine itself, and would stay so.
 		var all network.Record
 		for _, r := range live {
 			all.Ports = append(all.Ports, r.Ports...)
 		}
-		return k.forget(nil, all)
+		return errors.Join(refused, k.forget(nil, all))
 	})
 	return problem, err
-}
-
-// readmit puts our rules back into the chains of iptables(8), whose reloads leave our own
-// tables alone. As at a start, what others keep there must not make this fail.
-func readmit(r network.Ruleset) {
-	c, err := dialForTable()
-	if err != nil {
-		return
-	}
-	defer c.CloseLasting()
-	_ = admitBridges(c, nftables.TableFamilyIPv4, r.Nets)
-	if len(r.Overlays()) > 0 {
-		_ = admitNames(c)
-		_ = admitTunnel(c, true)
-	}
-	if r.Chains6() != nil {
-		_ = admitBridges(c, nftables.TableFamilyIPv6, r.Nets)
-	}
 }
