@@ -36,14 +36,13 @@ remove_units() {
 		case $unit in *@.*) unit="${unit%@.*}@*" ;; esac
 		systemctl --quiet stop -- "$unit" 2>/dev/null || true
 	done
-	# A socket may have started its service again. Those without a file are covered here, too.
-	systemctl --quiet stop 'nsrun-*' 'clusterd-*'
 	for unit; do
 		rm -rf "${units:?}/$unit" "$units/$unit.d" $units/*.wants/"$unit" $units/*.requires/"$unit" "/var/lib/systemd/timers/stamp-$unit"
 		systemctl reset-failed -- "$unit" 2>/dev/null || true # most have not failed
 	done
-	systemctl reset-failed 'nsrun-*' 'clusterd*'
 	systemctl daemon-reload
+	systemctl --quiet stop 'nsrun-*' 'clusterd-*' # with their files, some refuse a stop
+	systemctl reset-failed 'nsrun-*' 'clusterd*'
 }
 
 # The innermost first. findmnt writes a blank as \x20, which only the program printf reads.

@@ -1,0 +1,79 @@
+package functional
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/agent/firewall"
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// everyFeature makes a machine start all its services, and set up a pool and an overlay network.
+const everyFeature = `services:
+  web:
+    image: busybox
+    init: true
+    restart: always
+    command: sh -c "echo hello >/data/index.html; exec httpd -f -p 8080 -h /data"
+    healthcheck: {test: "true", interval: 1s}
+    ports: ["8081:8080"]
+    volumes: ["data:/data"]
+    x-cluster: {Route: site.example.test, RoutePort: 8080}
+volumes:
+  data:
+    x-cluster: {Copies: 1}
+`
+
+// footprint lists what a purge must leave as it was. /run/clusterd and the tmpfs in it are the
+// lab's own, and systemd keeps the directories named private.
+const footprint = `{
+	ip -o link | cut -d: -f2; ip -o -4 address | awk '{ print $2, $4 }'; ip -4 route show table all; ip rule; ip -6 rule
+	nft --stateless list ruleset 2>/dev/null
+	grep . /proc/sys/net/ipv[46]/conf/*/forwarding
+	findmnt -rn -o TARGET
+	find /run/systemd/system /run/clusterd /run/wireguard 2>/dev/null
+	find /run /etc /var/lib /var/cache /usr/bin /usr/lib/clusterd /usr/lib/firewalld '(' -name '*clusterd*' -o -name '*nsrun*' ')' 2>/dev/null
+	systemctl list-units --plain --no-legend 'cluster*' 'nsrun*' 'site*' 'ingress*'
+	cat /proc/[0-9]*/comm 2>/dev/null | grep -e clusterd -e nsrun
+} | grep -v '^/run/clusterd/units$'`
+
+const purgeWithYes = "echo yes | DEBIAN_FRONTEND=teletype script -qec 'dpkg --purge clusterd' /dev/null"
+
+func TestPurgeLeavesTheMachineAsItWas(t *testing.T) {
+	takeTurn(t)
+	deb := pack(t, bin, "0.2.0")
+	all := ownCluster(t, servers(lab.Options{Name: "purge", Bare: true, Profiles: []lab.Profile{lab.UFW, lab.Nftables, lab.Firewalld}}))
+	for _, row := range []struct{ name, machine, removal string }{
+		{"removed, stopped and purged, beside ufw", "m1", "dpkg --remove clusterd; systemctl stop site-web; " + purgeWithYes},
+		{"purged while a container runs, beside nftables", "m2", purgeWithYes + ` | grep 'site-web.*cleanup --data'
+			curl -sf http://10.77.0.12:8081/; systemctl stop site-web; /var/lib/clusterd-removed/cleanup --data`},
+		{"beside firewalld, whose zone names our services", "m3", "clusterctl stop site-web; " + purgeWithYes + `
+			firewall-cmd --reload; rm /etc/firewalld/services/clusterd*.xml`},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			c, m := newCluster(t, all.lab), row.machine
+			c.clean(m)
+			c.must(m, "sh", "-c", "rm -r /etc/clusterd /usr/bin/clusterd-* /usr/lib/firewalld/zones/clusterd.xml; ! test -e /run/firewalld || firewall-cmd --reload")
+			for name := range firewall.Files() {
+				c.must(m, "rm", "-f", "/"+name)
+			}
+			c.bring(m, "deb", deb)
+			before := strings.Split(c.must(m, "sh", "-c", footprint), "\n")
+			c.pipe(m, []byte(everyFeature), `set -e; mkdir /root/site; cat >/root/site/compose.yaml
+				dpkg --install /root/deb; ! test -e /run/firewalld || firewall-cmd --reload
+				clusterd init; systemctl enable --now clusterd; clusterctl token create >/dev/null
+				clusterctl ingress enable --address 10.77.0.100/24; clusterctl apply --yes /root/site
+				mountpoint /var/lib/nsrun/pool; ip link show clusterd-wg`)
+			said := c.must(m, "sh", "-ec", row.removal)
+			after := strings.Split(c.must(m, "sh", "-c", footprint), "\n")
+			if left, lost := linesNotIn(after, before), linesNotIn(before, after); left != "" || lost != "" {
+				t.Errorf("left behind:\n%s\nlost:\n%s\nthe removal said:\n%s", left, lost, said)
+			}
+		})
+	}
+}
+
+func linesNotIn(lines, others []string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(lines), func(l string) bool { return slices.Contains(others, l) }), "\n")
+}
