@@ -3,7 +3,7 @@ SHELL := /bin/bash
 GO ?= go
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X github.com/clusterd/clusterd/cmd/release.linked=$(VERSION)
-PACKAGES := systemd dbus libpam-systemd curl busybox-static git crun nftables iproute2 btrfs-progs restic buildah ca-certificates gcc libc6-dev
+PACKAGES := systemd dbus libpam-systemd curl busybox-static git crun nftables iproute2 btrfs-progs e2fsprogs restic buildah ca-certificates gcc libc6-dev
 BINARIES := clusterd clusterd-ingress clusterd-notify clusterd-tunnel clusterctl clusterctl-compose nsrun nsrun-device nsrun-image nsrun-network nsrun-output
 
 # The same for programs, checks and tests, so that one compiles what the next needs, too.
@@ -223,13 +223,14 @@ test-systems: deps lab-programs ## run functional tests on machines with other s
 	  functional/tests.sh system $$root || failed="$$failed $$s"; done; \
 	[ -z "$$failed" ] || { echo "make: failed on$$failed" >&2; exit 1; }
 
-# Debian 12 with its own kernel, as a virtual machine. It is made once, and kept.
-bin/guests/%: | deps
+# A Debian release with its own kernel, as a virtual machine. It is made once, and kept.
+GUEST := bookworm
+bin/guests/%: functional/kernel/packages | deps
 	@MIRROR='$(MIRROR)' functional/kernel/guest.sh make $* $@
 
-test-kernel: PACKAGES += debootstrap e2fsprogs qemu-system-x86
-test-kernel: deps build bin/guests/bookworm ## run a few tests on Debian's own kernel, under qemu (root; TESTS=, MINUTES=)
-	@functional/kernel/guest.sh test bin/guests/bookworm
+test-kernel: PACKAGES += debootstrap qemu-system-x86
+test-kernel: deps build bin/nfpm bin/guests/$(GUEST) ## run a few tests on Debian's own kernel, under qemu (root; GUEST=, TESTS=, MINUTES=)
+	@functional/kernel/guest.sh test bin/guests/$(GUEST)
 
 SEED ?= 1
 ROUNDS ?= 50

@@ -3,21 +3,24 @@
 #
 #   make RELEASE DIR   make the kernel, initrd and disk of a Debian release in DIR
 #   test DIR           boot them with the programs of bin/, and run the tests that match $TESTS
+#
+# The guest boots twice. TestServer… use it as an ordinary server, and the first boot ends with
+# kill -9. All other tests run in the second boot, on lab machines inside it.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 minutes=${MINUTES:-45}
+cut="ready for the power cut"
 
 fail() { echo "make: $*" >&2; exit 1; }
 
 make_guest() {
   local release=$1 dir=$2
-  local packages=systemd-sysv,dbus,libpam-systemd,iproute2,nftables,procps,ca-certificates,busybox-static,udev,kmod,ufw,systemd-resolved,btrfs-progs,curl,initramfs-tools,linux-image-amd64
   echo "making the guest $release; see $dir.log"
   work=$dir.new
   rm -rf --one-file-system "$work"
   mkdir -p "$work"
   touch "$work/go.mod" # keeps ./... out of the system and its /proc
-  debootstrap --variant=minbase --include=$packages "$release" "$work/root" ${MIRROR:+"$MIRROR"} >"$dir.log" 2>&1 || {
+  debootstrap --variant=minbase --include="$(paste -sd, functional/kernel/packages)" "$release" "$work/root" ${MIRROR:+"$MIRROR"} >"$dir.log" 2>&1 || {
     tail -n 5 "$dir.log" >&2
     fail "debootstrap did not make $release; if the mirror can't be reached, try again later, or name another: MIRROR=URL"
   }
@@ -26,14 +29,16 @@ make_guest() {
   rm -f "$work"/root/var/cache/apt/archives/*.deb
   mkfs.ext4 -q -d "$work/root" "$work/disk" 4G >>"$dir.log"
   rm -rf --one-file-system "$work/root"
+  rm -rf --one-file-system "$dir"
   mv "$work" "$dir"
 }
 
 # pack writes what the guest gets anew in each run, as an archive that is its second disk.
 pack() {
   local stage=$work/stage
-  make -s install DESTDIR="$stage" PREFIX=/usr >/dev/null
-  mkdir -p "$stage/usr/local/bin"
+  mkdir -p "$stage/usr/local/bin" "$stage/usr/local/share"
+  make -s install-clusterd DESTDIR="$work/package"
+  make -s pack PACKAGE=clusterd ARCH=amd64 FORMATS=deb COMPRESSION=none STAGE="$work/package" TO="$stage/usr/local/share"
   "${GO:-go}" test -c -vet=off -o "$stage/usr/local/bin/kernel.test" ./functional/kernel
   "${GO:-go}" build -o "$stage/usr/local/bin/" ./functional/kernel/peer
   install /dev/stdin "$stage/usr/local/bin/run-tests" <<EOF
@@ -41,9 +46,13 @@ pack() {
 exec >/dev/ttyS1 2>&1
 stty -F /dev/ttyS1 -opost
 uname -sr
-kernel.test -guest -test.v -test.run $(printf %q "${TESTS:-.}")
+if ! [ -e /usr/bin/clusterd ]; then
+  kernel.test -guest -test.v -test.run '^TestServerIsInstalled$' && echo "$cut" && sleep infinity
+else
+  kernel.test -guest -test.v -test.run '^TestServerAfterPowerCut$' &&
+    kernel.test -guest -test.v -test.skip '^TestServer' -test.run $(printf %q "${TESTS:-.}")
+fi
 echo "exit code \$?"
-sync
 stty -F /dev/ttyS1 -opost # waits until all output is sent
 EOF
   tar -c -f "$work/programs" -C "$stage" usr
@@ -52,17 +61,25 @@ EOF
 # boot shows what the guest writes to its second serial port. The first is its console.
 boot() {
   local dir=$1
-  local options=(root=/dev/vda rw console=ttyS0 panic=-1 quiet
+  local options=(root=/dev/vda rw console=ttyS0 panic=-1 quiet systemd.wants=multi-user.target
     mitigations=off cryptomgr.notests systemd.mask=systemd-udev-trigger.service # these save minutes
     'systemd.run="tar -x --no-overwrite-dir -f /dev/vdb -C /"' systemd.run=/usr/local/bin/run-tests
     systemd.run_success_action=poweroff-immediate systemd.run_failure_action=poweroff-immediate)
   # With -icount, the guest's clock counts instructions while it works. So no lease or timeout
   # expires there because this host is busy.
   timeout --foreground -k 10 "${minutes}m" nice -n 10 qemu-system-x86_64 -accel tcg -icount shift=0 -cpu qemu64 -m 3072 \
-    -nodefaults -nic none -display none -no-reboot -serial "file:$dir.console" -serial stdio \
+    -nodefaults -nic none -display none -no-reboot -pidfile "$work/pid" -serial "file:$dir.console" -serial stdio \
     -kernel "$dir/vmlinuz" -initrd "$dir/initrd" -append "${options[*]}" \
-    -drive "file=$dir/disk,format=raw,if=virtio,snapshot=on" \
+    -drive "file=$work/disk,format=raw,if=virtio,cache=unsafe" \
     -drive "file=$work/programs,format=raw,if=virtio,readonly=on" </dev/null
+}
+
+# cut_power shows the guest's output, and kills it when it is ready for that.
+cut_power() {
+  while IFS= read -r line; do
+    echo "$line"
+    [ "$line" != "$cut" ] || kill -9 "$(cat "$work/pid")"
+  done
 }
 
 test_guest() {
@@ -70,7 +87,12 @@ test_guest() {
   work=$(mktemp -d bin/new.XXXXXX)
   pack
   echo "booting $dir; its console is in $dir.console"
-  boot "$dir" | tee "$work/output" || code=$?
+  cp --sparse=always "$dir/disk" "$work/disk"
+  boot "$dir" | cut_power | tee "$work/output" || code=$?
+  if grep -qx "$cut" "$work/output"; then
+    code=0
+    boot "$dir" | tee "$work/output" || code=$?
+  fi
   case $code in
   0) ;;
   124 | 137) fail "the guest still ran after $minutes minutes; see $dir.console, or allow more time: MINUTES=$((minutes * 2))" ;;
@@ -79,7 +101,7 @@ test_guest() {
   grep -q '^exit code ' "$work/output" || fail "the guest stopped before the tests ended; see $dir.console"
   [ "$(tail -n 1 "$work/output")" = "exit code 0" ] || fail "tests failed in the guest"
   ! grep -q '^ *--- SKIP' "$work/output" || fail "tests were skipped in the guest"
-  grep -q '^--- PASS' "$work/output" || fail "no test ran in the guest; check TESTS="
+  [[ ${TESTS:-} == *Server* ]] || ! grep -q 'no tests to run' "$work/output" || fail "no test ran in the guest; check TESTS="
 }
 
 work=

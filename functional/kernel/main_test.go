@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -31,12 +32,14 @@ func TestMain(m *testing.M) {
 		fmt.Println("these tests change the kernel, so they run only in a virtual machine: make test-kernel")
 		return
 	}
-	if err := boot(context.Background()); err != nil {
-		fmt.Fprintf(os.Stderr, "kernel tests: %v\n", err)
-		os.Exit(1)
-	}
 	m.Run() // the lab ends with the guest
 }
+
+// labIsUp boots the lab for the first test that uses it.
+var labIsUp = sync.OnceValue(func() error { return boot(context.Background()) })
+
+// server names the guest itself, where a machine is asked for.
+const server = "the guest"
 
 // boot starts one machine after the other: the guest has one processor.
 func boot(ctx context.Context) (err error) {
@@ -50,6 +53,14 @@ func boot(ctx context.Context) (err error) {
 // try runs a shell script on a machine, and returns its output and exit code.
 func try(t *testing.T, machine, script string) (string, int) {
 	t.Helper()
+	if machine == server {
+		cmd := exec.Command("timeout", fmt.Sprint(2*soon.Seconds()), "sh", "-ec", script)
+		out, _ := cmd.CombinedOutput() // the exit code says it
+		return strings.TrimSpace(string(out)), cmd.ProcessState.ExitCode()
+	}
+	if err := labIsUp(); err != nil {
+		t.Fatal(err)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), soon) // cleanups call it, too
 	defer cancel()
 	var out bytes.Buffer
