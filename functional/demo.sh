@@ -27,8 +27,8 @@ fi
 
 units=functional/testdata
 
-say "Three machines, each with systemd as process 1, become a cluster."
-run "$ctl" lab up --machines 3
+say "Three machines, each with systemd as process 1 and a disk that loses cached writes, become a cluster."
+run "$ctl" lab up --machines 3 --disk 16G
 run "$ctl" list-machines --fields machine,hostname,ip,state,member
 
 say "A unit for systemd that runs a container."

@@ -30,16 +30,22 @@ func BenchmarkDemoShop(b *testing.B) {
 	}
 }
 
-// shopLosesEachMachine puts the database on each machine in turn, releases a version, and cuts that
-// machine's power. The first of them leads the cluster, and the second has the floating address.
-func (c *cluster) shopLosesEachMachine() map[string]demoshop.PowerCut {
-	left := c.running()
+// openShop starts the demo's shop, with images for so many versions.
+func (c *cluster) openShop(versions int) *demoshop.Shop {
 	shop, err := demoshop.Open(c.Context(), demoshop.Config{
-		Lab: c.lab, Clusterctl: filepath.Join(bin, "clusterctl"), File: "testdata/demoshop/compose.yaml", Versions: 1 + len(left), Terminal: c.Output(),
+		Lab: c.lab, Clusterctl: filepath.Join(bin, "clusterctl"), File: "testdata/demoshop/compose.yaml", Versions: versions, Terminal: c.Output(),
 	})
 	if err != nil {
 		c.Fatal(err)
 	}
+	return shop
+}
+
+// shopLosesEachMachine puts the database on each machine in turn, releases a version, and cuts that
+// machine's power. The first of them leads the cluster, and the second has the floating address.
+func (c *cluster) shopLosesEachMachine() map[string]demoshop.PowerCut {
+	left := c.running()
+	shop := c.openShop(1 + len(left))
 	cuts := map[string]demoshop.PowerCut{}
 	for round := 0; len(left) > 0; round++ {
 		// The machine that took the database over needs no move.
