@@ -103,7 +103,7 @@ func checkSite(t *testing.T) {
 	if got := await(t, server, "clusterctl ingress ca >/run/ca.crt 2>/dev/null; "+visit, page); got != page {
 		t.Errorf("a visitor gets %q, want %q", got, page)
 	}
-	await(t, server, "clusterctl exec site-client wget -T 10 -qO- http://web:8080/", page)
+	await(t, server, "clusterctl exec site-client timeout 10 wget -qO- http://web:8080/", page)
 	await(t, server, "resolvectl query site-web.cluster.internal", "link: clusterd0")
 	await(t, server, "clusterctl exec site-web stat -f -c %t /data", "9123683e") // btrfs
 	await(t, server, "clusterctl status", "all is well")
