@@ -26,6 +26,7 @@ type presence struct {
 	reboot    atomic.Pointer[RebootWish]
 	condition atomic.Pointer[Condition]
 	addresses atomic.Pointer[[]string]
+	paths     atomic.Pointer[[]*registry.PathFault]
 
 	registered func()           // called when the registry did not know the machine, and does now
 	epoch      func() uint64    // the cluster's; see hook.Env
@@ -201,6 +202,12 @@ func (a *Agent) SetAddresses(addresses []string) {
 	a.presence.recheck()
 }
 
+// SetPathFaults changes the closed network paths in the machine's record.
+func (a *Agent) SetPathFaults(faults []*registry.PathFault) {
+	a.presence.paths.Store(&faults)
+	a.presence.recheck()
+}
+
 // RebootWish is why this machine's system wants a reboot, empty if it doesn't, and whether
 // the cluster may do that now, by itself.
 type RebootWish struct {
@@ -238,6 +245,9 @@ func (p *presence) register(ctx context.Context) error {
 	}
 	if changed := p.addresses.Load(); changed != nil {
 		p.Machine.Addresses = *changed
+	}
+	if faults := p.paths.Load(); faults != nil {
+		p.Machine.PathFaults, p.Machine.PathSoftware = *faults, p.Machine.Software
 	}
 	if wish := p.reboot.Load(); wish != nil {
 		p.Machine.RebootNeeded, p.Machine.RebootsNow = wish.Why, wish.Now

@@ -169,7 +169,7 @@ func TestOtherDistributions(t *testing.T) {
 	firstID()
 
 	c.pipe("m1", []byte(firewalld), "nft -f -")
-	doctor("doubt firewall firewalld is active and doesn't allow port", "--add-port=7421-7424/tcp --add-port=7424/udp")
+	doctor("doubt firewall other machines can't reach 7421/tcp", "--add-port=7424/udp")
 	do("nft add rule inet firewalld filter_IN_public_allow tcp dport 7421-7424 accept; nft add rule inet firewalld filter_IN_public_allow udp dport 7424 accept")
-	doctor("good firewall")
+	doctor("good firewall this machine's own firewall admits 7421/tcp")
 }

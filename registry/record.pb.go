@@ -1234,6 +1234,8 @@ type Machine struct {
 	IngressSoftware   string                 `protobuf:"bytes,25,opt,name=ingress_software,json=ingressSoftware,proto3" json:"ingress_software,omitempty"` // the same for the ingress, floating addresses and stand-ins
 	Addresses         []string               `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty"`                                    // its own, each with the prefix length of its network; without floating ones and those of containers
 	ProbeSoftware     string                 `protobuf:"bytes,27,opt,name=probe_software,json=probeSoftware,proto3" json:"probe_software,omitempty"`       // as overlay_software, for answers to probes
+	PathFaults        []*PathFault           `protobuf:"bytes,28,rep,name=path_faults,json=pathFaults,proto3" json:"path_faults,omitempty"`
+	PathSoftware      string                 `protobuf:"bytes,29,opt,name=path_software,json=pathSoftware,proto3" json:"path_software,omitempty"` // as overlay_software, for path_faults
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1457,6 +1459,81 @@ func (x *Machine) GetProbeSoftware() string {
 	return ""
 }
 
+func (x *Machine) GetPathFaults() []*PathFault {
+	if x != nil {
+		return x.PathFaults
+	}
+	return nil
+}
+
+func (x *Machine) GetPathSoftware() string {
+	if x != nil {
+		return x.PathSoftware
+	}
+	return ""
+}
+
+// PathFault is a network path of a machine on which packets were lost.
+type PathFault struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	What          string                 `protobuf:"bytes,2,opt,name=what,proto3" json:"what,omitempty"`
+	Fix           string                 `protobuf:"bytes,3,opt,name=fix,proto3" json:"fix,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathFault) Reset() {
+	*x = PathFault{}
+	mi := &file_registry_record_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathFault) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathFault) ProtoMessage() {}
+
+func (x *PathFault) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathFault.ProtoReflect.Descriptor instead.
+func (*PathFault) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *PathFault) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *PathFault) GetWhat() string {
+	if x != nil {
+		return x.What
+	}
+	return ""
+}
+
+func (x *PathFault) GetFix() string {
+	if x != nil {
+		return x.Fix
+	}
+	return ""
+}
+
 // Alive is kept under alive/<machine>, on the machine's lease.
 type Alive struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1468,7 +1545,7 @@ type Alive struct {
 
 func (x *Alive) Reset() {
 	*x = Alive{}
-	mi := &file_registry_record_proto_msgTypes[10]
+	mi := &file_registry_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1480,7 +1557,7 @@ func (x *Alive) String() string {
 func (*Alive) ProtoMessage() {}
 
 func (x *Alive) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[10]
+	mi := &file_registry_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1493,7 +1570,7 @@ func (x *Alive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alive.ProtoReflect.Descriptor instead.
 func (*Alive) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{10}
+	return file_registry_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Alive) GetVersion() uint32 {
@@ -1526,7 +1603,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_registry_record_proto_msgTypes[11]
+	mi := &file_registry_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1615,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[11]
+	mi := &file_registry_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1628,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{11}
+	return file_registry_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Settings) GetVersion() uint32 {
@@ -1619,7 +1696,7 @@ type Away struct {
 
 func (x *Away) Reset() {
 	*x = Away{}
-	mi := &file_registry_record_proto_msgTypes[12]
+	mi := &file_registry_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1631,7 +1708,7 @@ func (x *Away) String() string {
 func (*Away) ProtoMessage() {}
 
 func (x *Away) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[12]
+	mi := &file_registry_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1644,7 +1721,7 @@ func (x *Away) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Away.ProtoReflect.Descriptor instead.
 func (*Away) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{12}
+	return file_registry_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Away) GetVersion() uint32 {
@@ -1704,7 +1781,7 @@ type Reboot struct {
 
 func (x *Reboot) Reset() {
 	*x = Reboot{}
-	mi := &file_registry_record_proto_msgTypes[13]
+	mi := &file_registry_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1793,7 @@ func (x *Reboot) String() string {
 func (*Reboot) ProtoMessage() {}
 
 func (x *Reboot) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[13]
+	mi := &file_registry_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1806,7 @@ func (x *Reboot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reboot.ProtoReflect.Descriptor instead.
 func (*Reboot) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{13}
+	return file_registry_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Reboot) GetVersion() uint32 {
@@ -1816,7 +1893,7 @@ type Removed struct {
 
 func (x *Removed) Reset() {
 	*x = Removed{}
-	mi := &file_registry_record_proto_msgTypes[14]
+	mi := &file_registry_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +1905,7 @@ func (x *Removed) String() string {
 func (*Removed) ProtoMessage() {}
 
 func (x *Removed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[14]
+	mi := &file_registry_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +1918,7 @@ func (x *Removed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removed.ProtoReflect.Descriptor instead.
 func (*Removed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{14}
+	return file_registry_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Removed) GetVersion() uint32 {
@@ -1890,7 +1967,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +1979,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +1992,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{15}
+	return file_registry_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Assignment) GetVersion() uint32 {
@@ -2068,7 +2145,7 @@ type Observed struct {
 
 func (x *Observed) Reset() {
 	*x = Observed{}
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2080,7 +2157,7 @@ func (x *Observed) String() string {
 func (*Observed) ProtoMessage() {}
 
 func (x *Observed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2093,7 +2170,7 @@ func (x *Observed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Observed.ProtoReflect.Descriptor instead.
 func (*Observed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{16}
+	return file_registry_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Observed) GetVersion() uint32 {
@@ -2305,7 +2382,7 @@ type Backend struct {
 
 func (x *Backend) Reset() {
 	*x = Backend{}
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2317,7 +2394,7 @@ func (x *Backend) String() string {
 func (*Backend) ProtoMessage() {}
 
 func (x *Backend) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2330,7 +2407,7 @@ func (x *Backend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backend.ProtoReflect.Descriptor instead.
 func (*Backend) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{17}
+	return file_registry_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Backend) GetPort() uint32 {
@@ -2376,7 +2453,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2465,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2478,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{18}
+	return file_registry_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Volume) GetVersion() uint32 {
@@ -2451,7 +2528,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2463,7 +2540,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2476,7 +2553,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{19}
+	return file_registry_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Loss) GetVersion() uint32 {
@@ -2508,7 +2585,7 @@ type LostVolume struct {
 
 func (x *LostVolume) Reset() {
 	*x = LostVolume{}
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2520,7 +2597,7 @@ func (x *LostVolume) String() string {
 func (*LostVolume) ProtoMessage() {}
 
 func (x *LostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2533,7 +2610,7 @@ func (x *LostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostVolume.ProtoReflect.Descriptor instead.
 func (*LostVolume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{20}
+	return file_registry_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LostVolume) GetName() string {
@@ -2598,7 +2675,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2610,7 +2687,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2623,7 +2700,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{21}
+	return file_registry_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Secret) GetVersion() uint32 {
@@ -2707,7 +2784,7 @@ type Sealed struct {
 
 func (x *Sealed) Reset() {
 	*x = Sealed{}
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +2796,7 @@ func (x *Sealed) String() string {
 func (*Sealed) ProtoMessage() {}
 
 func (x *Sealed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +2809,7 @@ func (x *Sealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealed.ProtoReflect.Descriptor instead.
 func (*Sealed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{22}
+	return file_registry_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Sealed) GetVersion() uint32 {
@@ -2764,7 +2841,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2776,7 +2853,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2789,7 +2866,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{23}
+	return file_registry_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Pending) GetVersion() uint32 {
@@ -2847,7 +2924,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2859,7 +2936,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2872,7 +2949,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{24}
+	return file_registry_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Refusal) GetRule() string {
@@ -2922,7 +2999,7 @@ type Leader struct {
 
 func (x *Leader) Reset() {
 	*x = Leader{}
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3011,7 @@ func (x *Leader) String() string {
 func (*Leader) ProtoMessage() {}
 
 func (x *Leader) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3024,7 @@ func (x *Leader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leader.ProtoReflect.Descriptor instead.
 func (*Leader) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{25}
+	return file_registry_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Leader) GetVersion() uint32 {
@@ -3034,7 +3111,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_registry_record_proto_msgTypes[26]
+	mi := &file_registry_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3046,7 +3123,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[26]
+	mi := &file_registry_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3059,7 +3136,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{26}
+	return file_registry_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Token) GetVersion() uint32 {
@@ -3106,7 +3183,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_registry_record_proto_msgTypes[27]
+	mi := &file_registry_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3118,7 +3195,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[27]
+	mi := &file_registry_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3131,7 +3208,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{27}
+	return file_registry_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Operator) GetVersion() uint32 {
@@ -3183,7 +3260,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_registry_record_proto_msgTypes[28]
+	mi := &file_registry_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3195,7 +3272,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[28]
+	mi := &file_registry_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3208,7 +3285,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{28}
+	return file_registry_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -3268,7 +3345,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_registry_record_proto_msgTypes[29]
+	mi := &file_registry_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3280,7 +3357,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[29]
+	mi := &file_registry_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3293,7 +3370,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{29}
+	return file_registry_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Grant) GetVersion() uint32 {
@@ -3350,7 +3427,7 @@ type PortRange struct {
 
 func (x *PortRange) Reset() {
 	*x = PortRange{}
-	mi := &file_registry_record_proto_msgTypes[30]
+	mi := &file_registry_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3362,7 +3439,7 @@ func (x *PortRange) String() string {
 func (*PortRange) ProtoMessage() {}
 
 func (x *PortRange) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[30]
+	mi := &file_registry_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3375,7 +3452,7 @@ func (x *PortRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortRange.ProtoReflect.Descriptor instead.
 func (*PortRange) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{30}
+	return file_registry_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PortRange) GetFirst() uint32 {
@@ -3410,7 +3487,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_registry_record_proto_msgTypes[31]
+	mi := &file_registry_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3422,7 +3499,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[31]
+	mi := &file_registry_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3435,7 +3512,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{31}
+	return file_registry_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Owner) GetVersion() uint32 {
@@ -3574,7 +3651,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x9b\b\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xff\b\n" +
 	"\aMachine\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
@@ -3608,14 +3685,21 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x10overlay_software\x18\x18 \x01(\tR\x0foverlaySoftware\x12)\n" +
 	"\x10ingress_software\x18\x19 \x01(\tR\x0fingressSoftware\x12\x1c\n" +
 	"\taddresses\x18\x1a \x03(\tR\taddresses\x12%\n" +
-	"\x0eprobe_software\x18\x1b \x01(\tR\rprobeSoftware\x1a;\n" +
+	"\x0eprobe_software\x18\x1b \x01(\tR\rprobeSoftware\x12=\n" +
+	"\vpath_faults\x18\x1c \x03(\v2\x1c.clusterd.registry.PathFaultR\n" +
+	"pathFaults\x12#\n" +
+	"\rpath_software\x18\x1d \x01(\tR\fpathSoftware\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"C\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +
+	"\tPathFault\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04what\x18\x02 \x01(\tR\x04what\x12\x10\n" +
+	"\x03fix\x18\x03 \x01(\tR\x03fix\"C\n" +
 	"\x05Alive\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\"\xca\x03\n" +
@@ -3861,7 +3945,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(ReleaseStage)(0),           // 1: clusterd.registry.ReleaseStage
@@ -3877,81 +3961,83 @@ var file_registry_record_proto_goTypes = []any{
 	(*Wish)(nil),                // 11: clusterd.registry.Wish
 	(*UnitVersion)(nil),         // 12: clusterd.registry.UnitVersion
 	(*Machine)(nil),             // 13: clusterd.registry.Machine
-	(*Alive)(nil),               // 14: clusterd.registry.Alive
-	(*Settings)(nil),            // 15: clusterd.registry.Settings
-	(*Away)(nil),                // 16: clusterd.registry.Away
-	(*Reboot)(nil),              // 17: clusterd.registry.Reboot
-	(*Removed)(nil),             // 18: clusterd.registry.Removed
-	(*Assignment)(nil),          // 19: clusterd.registry.Assignment
-	(*Observed)(nil),            // 20: clusterd.registry.Observed
-	(*Backend)(nil),             // 21: clusterd.registry.Backend
-	(*Volume)(nil),              // 22: clusterd.registry.Volume
-	(*Loss)(nil),                // 23: clusterd.registry.Loss
-	(*LostVolume)(nil),          // 24: clusterd.registry.LostVolume
-	(*Secret)(nil),              // 25: clusterd.registry.Secret
-	(*Sealed)(nil),              // 26: clusterd.registry.Sealed
-	(*Pending)(nil),             // 27: clusterd.registry.Pending
-	(*Refusal)(nil),             // 28: clusterd.registry.Refusal
-	(*Leader)(nil),              // 29: clusterd.registry.Leader
-	(*Token)(nil),               // 30: clusterd.registry.Token
-	(*Operator)(nil),            // 31: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 32: clusterd.registry.OperatorCertificate
-	(*Grant)(nil),               // 33: clusterd.registry.Grant
-	(*PortRange)(nil),           // 34: clusterd.registry.PortRange
-	(*Owner)(nil),               // 35: clusterd.registry.Owner
-	nil,                         // 36: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 37: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 38: clusterd.registry.Rollout.OnTrialEntry
-	nil,                         // 39: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 40: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 41: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 42: clusterd.registry.Machine.FactsEntry
-	nil,                         // 43: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 44: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 45: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 46: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 47: clusterd.registry.Observed.ImagesEntry
-	nil,                         // 48: clusterd.registry.Observed.AddressesEntry
+	(*PathFault)(nil),           // 14: clusterd.registry.PathFault
+	(*Alive)(nil),               // 15: clusterd.registry.Alive
+	(*Settings)(nil),            // 16: clusterd.registry.Settings
+	(*Away)(nil),                // 17: clusterd.registry.Away
+	(*Reboot)(nil),              // 18: clusterd.registry.Reboot
+	(*Removed)(nil),             // 19: clusterd.registry.Removed
+	(*Assignment)(nil),          // 20: clusterd.registry.Assignment
+	(*Observed)(nil),            // 21: clusterd.registry.Observed
+	(*Backend)(nil),             // 22: clusterd.registry.Backend
+	(*Volume)(nil),              // 23: clusterd.registry.Volume
+	(*Loss)(nil),                // 24: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 25: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 26: clusterd.registry.Secret
+	(*Sealed)(nil),              // 27: clusterd.registry.Sealed
+	(*Pending)(nil),             // 28: clusterd.registry.Pending
+	(*Refusal)(nil),             // 29: clusterd.registry.Refusal
+	(*Leader)(nil),              // 30: clusterd.registry.Leader
+	(*Token)(nil),               // 31: clusterd.registry.Token
+	(*Operator)(nil),            // 32: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 33: clusterd.registry.OperatorCertificate
+	(*Grant)(nil),               // 34: clusterd.registry.Grant
+	(*PortRange)(nil),           // 35: clusterd.registry.PortRange
+	(*Owner)(nil),               // 36: clusterd.registry.Owner
+	nil,                         // 37: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 38: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 39: clusterd.registry.Rollout.OnTrialEntry
+	nil,                         // 40: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 41: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 42: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 43: clusterd.registry.Machine.FactsEntry
+	nil,                         // 44: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 45: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 46: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 47: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 48: clusterd.registry.Observed.ImagesEntry
+	nil,                         // 49: clusterd.registry.Observed.AddressesEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
 	12, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
 	11, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	36, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	37, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	37, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	38, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
 	9,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
 	8,  // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
 	7,  // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
 	1,  // 8: clusterd.registry.ReleaseMark.stage:type_name -> clusterd.registry.ReleaseStage
 	12, // 9: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
 	10, // 10: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	38, // 11: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
-	39, // 12: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	40, // 13: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	41, // 14: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	42, // 15: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	43, // 16: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
-	2,  // 17: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	44, // 18: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
-	3,  // 19: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
-	0,  // 20: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	45, // 21: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	46, // 22: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
-	8,  // 23: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
-	47, // 24: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	8,  // 25: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	48, // 26: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
-	21, // 27: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
-	24, // 28: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	10, // 29: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
-	28, // 30: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	32, // 31: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	34, // 32: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	39, // 11: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
+	40, // 12: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	41, // 13: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	42, // 14: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	43, // 15: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	14, // 16: clusterd.registry.Machine.path_faults:type_name -> clusterd.registry.PathFault
+	44, // 17: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	2,  // 18: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
+	45, // 19: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	3,  // 20: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
+	0,  // 21: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
+	46, // 22: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	47, // 23: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	8,  // 24: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
+	48, // 25: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	8,  // 26: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
+	49, // 27: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
+	22, // 28: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
+	25, // 29: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	10, // 30: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
+	29, // 31: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	33, // 32: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	35, // 33: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -3965,7 +4051,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   45,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -129,7 +129,7 @@ func ports(ctx context.Context, reach []string) []Finding {
 	for i, err := range errs {
 		if err != nil {
 			found = append(found, Finding{About: "network", Grade: Bad, Is: unreached(reach[i], err),
-				Fix: "let machines reach each other at TCP 7421 to 7424 and UDP 7424, in firewalls too; or start clusterd there, if it is off"})
+				Fix: "open that port to this machine, see clusterctl help firewalls; or start clusterd there, if it is off"})
 		}
 	}
 	if len(found) == 0 {

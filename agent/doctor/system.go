@@ -91,7 +91,7 @@ func missingFeatures(all []feature, root bool) []Finding {
 	return found
 }
 
-// firewall says whether the machine's firewall lets containers through, and other machines in.
+// firewall reads in the machine's firewall what would stop a container.
 // Only root may look.
 func firewall(ctx context.Context) []Finding {
 	out, err := exec.CommandContext(ctx, "nsrun-network", "firewall", "--json").Output()
@@ -108,7 +108,7 @@ func firewallFindings(out []byte) (found []Finding) {
 		warnings = warningsOfLines(string(out))
 	}
 	if len(warnings) == 0 {
-		return []Finding{{About: "firewall", Grade: Good, Is: "allows containers' traffic"}}
+		return []Finding{{About: "firewall", Grade: Good, Is: "no known obstacle for containers; their paths are measured once one runs"}}
 	}
 	for _, w := range warnings {
 		found = append(found, Finding{About: "firewall", Grade: Doubt, Is: w.What, Fix: w.Fix})

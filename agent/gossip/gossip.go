@@ -254,6 +254,13 @@ func (g *Gossip) State(m registry.MachineID) State {
 	return Alive
 }
 
+// Members returns host:port of the machines that are not known to be dead, this one among them.
+func (g *Gossip) Members() []string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.Collect(maps.Values(g.addresses))
+}
+
 // At is the machine that has an address.
 func (g *Gossip) At(address string) (registry.MachineID, bool) {
 	g.mu.Lock()

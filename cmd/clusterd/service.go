@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/agent/reach/trial"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/agent/service/catalog"
 )
@@ -30,6 +31,16 @@ func serviceCommand(stdout, stderr io.Writer) *cobra.Command {
 				return nil
 			}
 			return usageError{fmt.Errorf("service %s: no such command or service; see clusterd service list", strings.Join(args, " "))}
+		},
+	}
+}
+
+// pathsCommand is what the daemon runs in a service, with the privileges that it lacks.
+func pathsCommand(stdout io.Writer) *cobra.Command {
+	return &cobra.Command{
+		Use: "paths VERB", Short: "measure network paths for the daemon", Hidden: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return trial.Serve(cmd.Context(), strings.Join(args, " "), os.Stdin, stdout)
 		},
 	}
 }

@@ -119,7 +119,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "nsrun-network: check: %v\n", err)
 		return exitUnavailable
 	case "firewall":
-		warnings := slices.DeleteFunc([]*suggest.Error{bridge.Warning(lastingBridges()...), bridge.ClusterWarning()}, func(w *suggest.Error) bool { return w == nil })
+		warnings := slices.DeleteFunc([]*suggest.Error{bridge.Warning(lastingBridges()...)}, func(w *suggest.Error) bool { return w == nil })
 		if slices.Contains(args, "--json") {
 			_ = json.NewEncoder(stdout).Encode(warnings) // it fails only if the reader has left
 			return 0

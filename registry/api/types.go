@@ -166,11 +166,20 @@ type Machine struct {
 	MemberFault string `json:"memberFault,omitempty"`
 	DiskPercent uint32 `json:"diskPercent,omitempty"`
 	Choice      string `json:"choice,omitempty"` // Promoted, Demoted or Unwilling; empty: the cluster chooses its role
+	// PathFaults are the network paths that the machine has found closed.
+	PathFaults []PathFault `json:"pathFaults,omitempty"`
 	// Where the Metadata comes from: what the machine says of itself, and what
 	// operators set to override that.
 	Own   map[string]string `json:"own,omitempty"`
 	Set   map[string]string `json:"set,omitempty"`
 	Unset []string          `json:"unset,omitempty"`
+}
+
+// PathFault is a network path of a machine on which packets were lost.
+type PathFault struct {
+	Kind string `json:"kind"` // such as cluster, ingress, names or forward; a machine has at most one of each
+	What string `json:"what"`
+	Fix  string `json:"fix"` // a command for that machine, if the cause is there
 }
 
 // What an operator can choose for a machine: to be a control machine, or not to be one.

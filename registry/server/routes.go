@@ -26,6 +26,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/server/overviews"
+	"github.com/clusterd/clusterd/registry/server/reaches"
 	"github.com/clusterd/clusterd/registry/server/receivers"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/route"
@@ -73,6 +74,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		networks.Routes(seen, remote, c.networks, s.Probe),
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
 		overviews.Routes(seen),
+		reaches.Routes(s.Paths, s.MachineAt),
 		receivers.Routes(seen, w, receiver.Sender{Authority: c.Authority, Deliver: c.Deliver}),
 		releases.Routes(applier),
 		routes.Routes(e, seen, c.ingress, c.certificatesOf, ingresses.AddressProblems(e, remote, s.Ingress)),

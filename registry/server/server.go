@@ -27,6 +27,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/networks"
+	"github.com/clusterd/clusterd/registry/server/reaches"
 	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
@@ -59,6 +60,8 @@ type Config struct {
 	Keeper *api.Client
 	// Probe checks the tunnels of this machine's overlay networks; nil: it has none.
 	Probe networks.Prober
+	// Paths measures network paths.
+	Paths reaches.Local
 	// Ingress reaches this machine's proxy.
 	Ingress ingress.Local
 	// MachineAt says which machine has an address, as far as this one knows; nil: none has.

@@ -203,6 +203,16 @@ func (p *Snapshot) AllMachines(counts map[registry.MachineID]int) []api.Machine 
 	return out
 }
 
+func pathFaults(r *registry.Machine) (all []api.PathFault) {
+	if r.GetPathSoftware() != r.GetSoftware() { // they are from before a downgrade
+		return nil
+	}
+	for _, f := range r.GetPathFaults() {
+		all = append(all, api.PathFault{Kind: f.Kind, What: f.What, Fix: f.Fix})
+	}
+	return all
+}
+
 func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine {
 	info := p.Machine(id)
 	r := info.Record
@@ -224,6 +234,7 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 	}
 	if info.Reachable() {
 		m.DiskPercent = r.GetDiskPercent()
+		m.PathFaults = pathFaults(r)
 	}
 	var settings *registry.Settings
 	if rec, ok := p.View.Get(registry.SettingsKey(id)); ok {

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // IPv4 callers are led to a container before a firewall looks at what is for the
@@ -105,50 +104,6 @@ func ofOtherProtocol(r *nftables.Rule, protocol string) bool {
 		is, ok := e.(*expr.Cmp)
 		return ok && is.Op == expr.CmpOpEq && len(is.Data) == 1 && is.Data[0] == other && other != 0
 	})
-}
-
-// ClusterWarning says what an operator has to allow so that firewalld lets other machines
-// reach clusterd at its usual ports. Nil: nothing.
-func ClusterWarning() *suggest.Error {
-	c, err := nftables.New()
-	if err != nil {
-		return nil
-	}
-	ports := []network.Forward{{Port: 7424, Protocol: "udp"}}
-	for port := uint16(7421); port <= 7424; port++ {
-		ports = append(ports, network.Forward{Port: port, Protocol: "tcp"})
-	}
-	firewalld := guards[0]
-	closed := firewalld.firstBlocked(c, ports)
-	if closed == nil || trustsOthers(c) {
-		return nil
-	}
-	return &suggest.Error{
-		What: fmt.Sprintf("firewalld is active and doesn't allow port %d/%s, so other machines may not reach clusterd", closed.Port, closed.Protocol),
-		Fix:  "allow it: firewall-cmd --permanent --add-port=7421-7424/tcp --add-port=7424/udp && firewall-cmd --reload",
-	}
-}
-
-// trustsOthers says whether firewalld's zone "trusted" has more than our
-// bridge: perhaps the other machines.
-func trustsOthers(c *nftables.Conn) bool {
-	chains, _ := c.ListChainsOfTableFamily(nftables.TableFamilyINet)
-	toTrusted := func(e expr.Any) bool {
-		to, ok := e.(*expr.Verdict)
-		return ok && to.Chain == "filter_IN_trusted"
-	}
-	for _, chain := range chains {
-		if chain.Table.Name != "firewalld" || !strings.HasPrefix(chain.Name, "filter_INPUT") {
-			continue
-		}
-		rules, _ := c.GetRules(chain.Table, chain)
-		if slices.ContainsFunc(rules, func(r *nftables.Rule) bool {
-			return slices.ContainsFunc(r.Exprs, toTrusted) && !mentionsLink(c, r, network.Bridge)
-		}) {
-			return true
-		}
-	}
-	return false
 }
 
 // names says whether a rule is about a port, by itself or in a range.

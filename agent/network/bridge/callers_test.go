@@ -69,29 +69,6 @@ func TestCallersKeptOut(t *testing.T) {
 	}
 }
 
-func TestClusterKeptOut(t *testing.T) {
-	const allow, trust = "add rule inet firewalld filter_IN_public_allow ", "add chain inet firewalld filter_IN_trusted; insert rule inet firewalld filter_INPUT "
-	for _, row := range []struct{ name, told, want string }{
-		{"as it comes", "", "port 7424/udp"},
-		{"TCP alone", allow + "tcp dport 7421-7424 accept", "port 7424/udp"},
-		{"one port is missing", allow + "tcp dport 7422-7424 accept; " + allow + "udp dport 7424 accept", "port 7421/tcp"},
-		{"all", allow + "tcp dport 7421-7424 accept; " + allow + "udp dport 7424 accept", ""},
-		{"a trusted network", trust + "ip saddr 10.0.0.0/24 jump filter_IN_trusted", ""},
-		{"our bridge alone is trusted", trust + "iifname nsrun0 jump filter_IN_trusted", "port 7424/udp"},
-	} {
-		t.Run(row.name, func(t *testing.T) {
-			ownNetwork(t)
-			if got := ClusterWarning(); got != nil {
-				t.Errorf("without a firewall: %s", got)
-			}
-			nft(t, firewalldRules+row.told+"\n", "-f", "-")
-			if got := ClusterWarning(); (got == nil) != (row.want == "") || got != nil && !strings.Contains(got.What, row.want) {
-				t.Errorf("the warning is %q, want %q", got, row.want)
-			}
-		})
-	}
-}
-
 // TestPortsOfMultiport reads what iptables has for ufw allow 9000:9010,8080/tcp.
 func TestPortsOfMultiport(t *testing.T) {
 	info := make([]byte, 48)

@@ -28,7 +28,7 @@ const (
 type message struct {
 	kind    kind
 	answer  bool
-	yes     bool // in an answer to inService
+	yes     bool // in an answer to inService; in one to echo, that members get answers, too
 	id      uint64
 	address [4]byte // what inService asks about
 }

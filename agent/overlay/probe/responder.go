@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -31,15 +32,21 @@ type socket struct {
 
 // callers are those who get an answer in one network.
 type callers struct {
-	own   netip.Addr
-	peers map[netip.Addr]bool
-	link  int
+	own    netip.Addr
+	peers  map[netip.Addr]bool
+	link   int
+	slices []netip.Prefix // of the peers
 }
 
 // allow relies on the kernel, which drops packets from outside that have one of its own
 // addresses as their source, and on the tunnel, which checks the sources of its packets.
 func (c *callers) allow(from netip.Addr, link int) bool {
 	return from == c.own || c.peers[from] && link == c.link
+}
+
+// allowMember lets members on other machines ask for an echo, which tells them no more than a ping.
+func (c *callers) allowMember(k kind, from netip.Addr, link int) bool {
+	return k == echo && link == c.link && slices.ContainsFunc(c.slices, func(p netip.Prefix) bool { return p.Contains(from) })
 }
 
 // Apply answers in exactly these networks from now on. link is the index of the tunnel.
@@ -50,6 +57,7 @@ func (r *Responder) Apply(states []overlay.State, link int) (err error) {
 		c := &callers{own: s.Own.Gateway(), peers: map[netip.Addr]bool{}, link: link}
 		for _, p := range s.Peers {
 			c.peers[p.Gateway()] = true
+			c.slices = append(c.slices, p.Slice)
 		}
 		if known := before[c.own]; known != nil {
 			known.callers.Store(c)
@@ -91,8 +99,12 @@ func (s *socket) serve(isInService func(netip.Addr) bool) {
 			continue
 		}
 		link := int(binary.NativeEndian.Uint32(control[unix.CmsgLen(0):]))
-		if m, ok := decode(data[:n]); ok && !m.answer && s.callers.Load().allow(from.Addr(), link) {
-			m.answer, m.yes = true, m.kind == inService && isInService(netip.AddrFrom4(m.address))
+		m, ok := decode(data[:n])
+		if !ok || m.answer {
+			continue
+		}
+		if c := s.callers.Load(); c.allow(from.Addr(), link) || c.allowMember(m.kind, from.Addr(), link) {
+			m.answer, m.yes = true, m.kind == echo || isInService(netip.AddrFrom4(m.address))
 			s.conn.WriteToUDPAddrPort(m.encode(), from) // the caller asks again
 		}
 	}

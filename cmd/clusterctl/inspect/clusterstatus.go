@@ -156,7 +156,7 @@ func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
 	if t, ok := attention.OfMachine(m); ok {
 		s.PrintProblem(t)
 	}
-	for _, t := range attention.List(nil, units.Units, time.Now()) {
+	for _, t := range append(attention.OfPaths(m), attention.List(nil, units.Units, time.Now())...) {
 		s.PrintProblem(t)
 	}
 	journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(m.ID))

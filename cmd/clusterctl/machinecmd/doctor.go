@@ -227,7 +227,7 @@ func checkOne(ctx context.Context, client *api.Client, m api.Machine, reach []st
 	for _, address := range reach {
 		argv = append(argv, "--reach="+address)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, doctor.MeasureMax+10*time.Second)
 	defer cancel()
 	before := time.Now()
 	var (

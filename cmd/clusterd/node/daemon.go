@@ -32,6 +32,8 @@ import (
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/past"
 	"github.com/clusterd/clusterd/agent/pool"
+	"github.com/clusterd/clusterd/agent/reach"
+	"github.com/clusterd/clusterd/agent/reach/trial"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/systemd"
@@ -47,6 +49,7 @@ import (
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
+	"github.com/clusterd/clusterd/registry/server/reaches"
 	"github.com/clusterd/clusterd/registry/session"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -77,6 +80,8 @@ type daemon struct {
 	reloaded     atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
 	agent        atomic.Pointer[agent.Agent]   // of the machine's present role
 	addresses    atomic.Pointer[[]string]      // the machine's own, as last seen
+	monitor      atomic.Pointer[reach.Monitor]
+	pathFaults   atomic.Pointer[[]*registry.PathFault]
 }
 
 // leaveMax is the longest time that a stopping machine spends getting into the
@@ -137,6 +142,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		waitCluster = start(rest, stop, []task{
 			{"gossip", loop(d.gossip.Run)},
 			{"ingress", loop(d.proxy.Run)},
+			{"network paths", loop(d.watchPaths)},
 			{"own address", loop(func(context.Context) { d.publishAddress(ctx) })},
 			{"certificates", loop(func(ctx context.Context) { d.certificates.Run(ctx, func() { stop(nil) }) })},
 		})
@@ -204,6 +210,11 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		return nil, err
 	}
 	d.connectMember()
+	monitor, err := d.newMonitor()
+	if err != nil {
+		return nil, err
+	}
+	d.monitor.Store(monitor)
 	d.proxy = d.newInstaller()
 	d.probes = probe.NewSource()
 	d.trust = trust.New(id.Cluster, d.NsrunPath, log)
@@ -236,6 +247,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		},
 		TryTrust: trust.NewTrier(d.NsrunPath, d.containers),
 		Past:     d.past,
+		Paths:    reaches.Local{Measure: monitor.Measure, CallBack: trial.CallBack},
 		Metrics:  own,
 		Gather:   prometheus.DefaultGatherer, // etcd's metrics, Go's and this process's
 		Keep:     d.id.PKI,
@@ -271,6 +283,7 @@ func (d *daemon) newGossip() (*gossip.Gossip, error) {
 		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.Address, Port: d.GossipPort, Key: key, Boot: d.bootID, Moved: d.id.Moved,
 		Silence: d.silence(),
 		Changed: func(registry.MachineID) {
+			d.hintPaths()
 			if e := d.engine.Load(); e != nil {
 				e.Wake()
 			}
@@ -307,6 +320,8 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		d.agent.Store(a)
 		d.updateMetadata() // it may have changed meanwhile
 		d.supervisor.ReportCondition()
+		d.reportPathFaults()
+		d.hintPaths() // each role has its own ports
 		if now := d.addresses.Load(); now != nil && !slices.Equal(*now, addresses) {
 			a.SetAddresses(*now)
 		}

@@ -175,6 +175,16 @@ func OfMachine(m api.Machine) (Problem, bool) {
 	return t, true
 }
 
+// OfPaths returns the network paths that a machine has found closed.
+func OfPaths(m api.Machine) (all []Problem) {
+	name := cmp.Or(m.Hostname, m.ID.Short())
+	for _, f := range m.PathFaults {
+		all = append(all, Problem{About: name, Machine: m.ID, What: strings.Map(phrase.Printable, f.What),
+			Next: "on " + name + ": " + strings.Map(phrase.Printable, f.Fix), Subject: "path " + string(m.ID) + " " + f.Kind})
+	}
+	return all
+}
+
 // List are those of a cluster, the worst first.
 func List(machines []api.Machine, units []api.Unit, now time.Time) []Problem {
 	var all []Problem
@@ -182,6 +192,7 @@ func List(machines []api.Machine, units []api.Unit, now time.Time) []Problem {
 		if t, ok := OfMachine(m); ok {
 			all = append(all, t)
 		}
+		all = append(all, OfPaths(m)...)
 	}
 	for _, u := range units {
 		if t, ok := OfUnit(u, now); ok {

@@ -1,0 +1,44 @@
+package reach
+
+import (
+	"net/netip"
+
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// Report is the result of one measurement.
+type Report struct {
+	Passed []string        `json:"passed,omitempty"` // the paths that work, in words
+	Faults []api.PathFault `json:"faults,omitempty"`
+	// Warnings are for doctor alone: nothing is broken yet.
+	Warnings []api.PathFault `json:"warnings,omitempty"`
+	// Untried says which paths could not be judged, and why.
+	Untried []string `json:"untried,omitempty"`
+	// Containers says whether the machine has a container from which to send packets.
+	Containers bool `json:"containers,omitempty"`
+}
+
+// PortsMax is the most ports in one [Callback].
+const PortsMax = 16
+
+// Callback asks a machine to call the machine that asks.
+type Callback struct {
+	Address netip.Addr `json:"address"`
+	TCP     []uint16   `json:"tcp,omitempty"`
+	// UDP ports get datagrams with Token. Only the caller can tell whether these arrive.
+	UDP   []uint16 `json:"udp,omitempty"`
+	Token uint32   `json:"token,omitempty"`
+}
+
+// Called is the answer to a [Callback].
+type Called struct {
+	Closed []uint16 `json:"closed,omitempty"` // the TCP ports that took no connection
+}
+
+// The calls.
+var (
+	MeasureCall = api.Call[api.None, Report]{Method: "GET", Path: "/local/paths", Allow: api.ForOperators, Scope: api.EachMachine,
+		Summary: "Send packets along this machine's network paths"}
+	CallbackCall = api.Call[Callback, Called]{Method: "POST", Path: "/local/paths/callback", Allow: api.ForMachines, Scope: api.EachMachine,
+		Summary: "Try ports of the machine that asks"}
+)

@@ -1,0 +1,2 @@
+// Package reaches serves the calls of package reach.
+package reaches
