@@ -66,14 +66,14 @@ func TestClosedPathsOfEachFirewall(t *testing.T) {
 	c.followsStatus(
 		closedPath{"m1", "ingress can't reach 80/tcp, 443/tcp", "ufw allow"},
 		closedPath{"m2", "ingress can't reach 443/tcp", "nft insert rule inet filter input"},
-		closedPath{"m3", "ingress can't reach 80/tcp, 443/tcp", "firewall-cmd"},
+		closedPath{"m3", "ingress can't reach 80/tcp, 443/tcp", "--zone=public"},
 	)
 
 	files := map[string]string{"shop.network": overlayNetwork}
 	for _, m := range c.running() {
 		files["on-"+m+".container"] = idleContainer + "Network=shop.network\n" + pinned(m)
 	}
-	c.ctl("apply", c.dir(files))
+	c.ctl("apply", "--yes", c.dir(files))
 	c.doctorFinds("containers reach the name server", "containers reach other machines", "7424/udp, 7425/udp", "reaches 80/tcp, 443/tcp")
 
 	// The tunnel's flows are tracked, and go on until a reboot.

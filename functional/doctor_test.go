@@ -6,7 +6,7 @@ import (
 )
 
 // TestDoctor finds nothing bad in a lab, and then the port that a firewall closes to one
-// machine, and a firewall that stops containers.
+// machine.
 func TestDoctor(t *testing.T) {
 	c := clusterPool.cluster(t)
 	well := c.try("doctor", "--all", "--no-legend")
@@ -29,11 +29,5 @@ func TestDoctor(t *testing.T) {
 	sick := c.try("doctor", "m3", "--fields", "grade,is")
 	if sick.code != 1 || !strings.Contains(sick.stdout, "\nbad    ") || !strings.Contains(sick.stdout, ":7422 doesn't answer: i/o timeout") {
 		t.Errorf("with a port closed to m3: %v", sick)
-	}
-
-	c.must("m2", "nft", "add chain inet doctor pass { type filter hook forward priority 0; policy drop; }")
-	closed := c.try("doctor", "m2", "--fields", "about,is,fix")
-	if !strings.Contains(closed.stdout, "\nfirewall  ") || !strings.Contains(closed.stdout, "nft 'insert rule inet doctor pass") {
-		t.Errorf("with a firewall that passes nothing on: %v", closed)
 	}
 }

@@ -24,6 +24,7 @@ const (
 type Filter struct {
 	Program Program
 	Chain   string // of Nftables, with its family and table: "inet filter input"
+	Zone    string // of Firewalld, for ports; empty: the default zone
 }
 
 // Filters are all that a packet has to pass. Each method returns one shell command that lets some
@@ -37,6 +38,9 @@ func (all Filters) OpenPorts(ports []Port) string {
 		case UFW:
 			return "ufw allow " + p.String()
 		case Firewalld:
+			if f.Zone != "" {
+				return fmt.Sprintf("firewall-cmd --permanent --zone=%s --add-port=%s", f.Zone, p)
+			}
 			return "firewall-cmd --permanent --add-port=" + p.String()
 		case Nftables:
 			return fmt.Sprintf("nft insert rule %s %s dport %d accept", f.Chain, p.Protocol, p.Number)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/google/nftables/expr"
 
 	"github.com/clusterd/clusterd/agent/firewall"
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // Hook is a point on a packet's way, named as in iptables.
@@ -69,7 +69,7 @@ func classify(f firewall.Filter, base string, read func(name string) chain) fire
 }
 
 // plainNames matches the names that can stand in a shell command as they are.
-var plainNames = regexp.MustCompile(`^[\w ./-]+$`)
+var plainNames = lazy.Regexp(`^[\w ./-]+$`)
 
 func inNftables(hook Hook, ipv6 bool) (found firewall.Filters, err error) {
 	conn, err := nftables.New()
@@ -94,7 +94,7 @@ func inNftables(hook Hook, ipv6 bool) (found firewall.Filters, err error) {
 			f = firewall.Filter{Program: firewall.Firewalld}
 		case family != "inet" && base.Table.Name == "filter" && base.Name == string(hook):
 			f = firewall.Filter{Program: iptables}
-		case !plainNames.MatchString(f.Chain):
+		case !plainNames().MatchString(f.Chain):
 			f.Chain = family + " TABLE CHAIN"
 		}
 		dropsRest := base.Policy != nil && *base.Policy == nftables.ChainPolicyDrop
@@ -149,11 +149,11 @@ func inLegacy(ctx context.Context, hook Hook, ipv6 bool) (firewall.Filters, erro
 }
 
 // savedTarget matches a chain's policy or a rule's target in the output of iptables-save.
-var savedTarget = regexp.MustCompile(`(?m)^(?::(\S+)|-A (\S+)(?: .*)? -[jg]) (\S+)`)
+var savedTarget = lazy.Regexp(`(?m)^(?::(\S+)|-A (\S+)(?: .*)? -[jg]) (\S+)`)
 
 func parseSaved(text string) map[string]chain {
 	chains := map[string]chain{}
-	for _, m := range savedTarget.FindAllStringSubmatch(text, -1) {
+	for _, m := range savedTarget().FindAllStringSubmatch(text, -1) {
 		name, target := m[1]+m[2], m[3]
 		c := chains[name]
 		chains[name] = chain{c.drops || target == "DROP" || target == "REJECT", append(c.jumps, target)}

@@ -44,6 +44,9 @@ func measure(ctx context.Context, o Order, witness Witness) results {
 		r.portsTried = err == nil
 		r.skip("this machine's ports", err)
 	}
+	if len(r.closed) > 0 && !r.alone { // the visitor is in the default zone
+		active.SetZone(ctx, r.portFilters, o.Address)
+	}
 	trying.Wait()
 	return r
 }
