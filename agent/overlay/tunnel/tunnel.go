@@ -192,17 +192,29 @@ func (t *Tunnel) configure(p Plan) error {
 // RetryHandshakes starts again with those of the peers that have never completed a handshake.
 // If two machines begin one at the same moment, both fail, and WireGuard waits five seconds.
 func (t *Tunnel) RetryHandshakes(keys map[wgtypes.Key]bool) error {
-	return change(func(d *wgtypes.Device) (c wgtypes.Config) {
-		again := map[wgtypes.Key]Peer{}
+	return t.retryHandshakes(keys, change)
+}
+
+// retryHandshakes removes and adds in separate calls. wgctrl splits a large change for the kernel,
+// and then sends a key's endpoint and keepalive only with its first entry.
+func (t *Tunnel) retryHandshakes(keys map[wgtypes.Key]bool, change func(func(*wgtypes.Device) wgtypes.Config) error) error {
+	again := map[wgtypes.Key]Peer{}
+	err := change(func(d *wgtypes.Device) (c wgtypes.Config) {
 		for _, p := range d.Peers {
 			if peer, ok := t.applied[p.PublicKey]; ok && keys[p.PublicKey] && p.LastHandshakeTime.IsZero() {
 				again[p.PublicKey] = peer
 				c.Peers = append(c.Peers, wgtypes.PeerConfig{PublicKey: p.PublicKey, Remove: true})
 			}
 		}
-		c.Peers = append(c.Peers, peerChanges(nil, again, nil, time.Time{})...)
 		return c
 	})
+	if len(again) == 0 {
+		return err
+	}
+	// Also after an error, which may have come when some were removed already.
+	return errors.Join(err, change(func(*wgtypes.Device) wgtypes.Config {
+		return wgtypes.Config{Peers: peerChanges(nil, again, nil, time.Time{})}
+	}))
 }
 
 // Handshakes returns the time of each peer's latest handshake, by its key in base64.
