@@ -32,6 +32,8 @@ type Balancer struct {
 	// ended. That tells a lost instance from one that isn't reported yet. The table has a copy
 	// for the next process. It is nil before the first Apply.
 	known addresses
+	// returned has the slices of the machines that have come back since the last sweep.
+	returned []netip.Prefix
 }
 
 // signal wakes a loop; several signals count as one.
@@ -158,6 +160,7 @@ func (b *Balancer) reconcile() error {
 	if b.intact = err == nil; err != nil {
 		return fmt.Errorf("write the nftables table ip %s: %w", Table, err)
 	}
+	b.returned = append(b.returned, returned(b.applied, b.wanted)...)
 	b.applied = b.wanted
 	if c.sweep {
 		b.sweeps.raise()
@@ -207,7 +210,7 @@ func (b *Balancer) transact(build func(*kernel)) error {
 
 func (b *Balancer) disconnect() {
 	if b.kernel != nil {
-		b.kernel.conn.CloseLasting()
+		b.kernel.conn.CloseLasting() // nothing is left to send
 		b.kernel = nil
 	}
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/overlay"
+	"github.com/clusterd/clusterd/registry"
 	views "github.com/clusterd/clusterd/registry/overlay"
 )
 
@@ -353,4 +354,64 @@ func TestManyNames(t *testing.T) {
 	timed("repair", func() { eventually(t, "the table is back", func() bool { return readKnown()[one] }) })
 	m.otherRules()
 	expect(t, "after the repair", m.call("tcp", client, last.Address), one)
+}
+
+// leased is a network whose machines have had their leases since these revisions.
+func leased(s overlay.State, own, other registry.Revision) overlay.State {
+	s.Peers[0].AliveSince, s.Peers[1].AliveSince = own, other
+	return s
+}
+
+// vanish ends a connection without a word to the other end.
+func (m *machine) vanish(conn net.Conn) {
+	raw, err := conn.(*net.TCPConn).SyscallConn()
+	must(m.t, err)
+	must(m.t, raw.Control(func(fd uintptr) {
+		must(m.t, unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_REPAIR, unix.TCP_REPAIR_ON))
+	}))
+	must(m.t, conn.Close())
+}
+
+func TestAReturnEndsOnlyHalfOpenConnections(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := newMachine(t)
+	m.apply(leased(shop(list{one}, everybody), 1, 1))
+	m.awaitIntact()
+	for _, leases := range [][2]registry.Revision{{2, 1}, {2, 3}} { // this machine returns, and then the other
+		intact := m.connect("tcp", client, web)
+		byName, first := m.accept(client, web, one)
+		direct, second := m.accept(client, two, two)
+		third, called := m.accept(one, client, client)
+		for _, far := range []net.Conn{first, second, third} {
+			m.vanish(far)
+		}
+		m.apply(leased(shop(list{one}, everybody), leases[0], leases[1]))
+		for _, conn := range []net.Conn{byName, direct, called} {
+			expect(t, "the connection with "+conn.RemoteAddr().String(), read(conn, patience), wasReset)
+		}
+		expect(t, "a connection that both ends have", ask(intact), one)
+	}
+}
+
+func TestDataOfAnEndedInstanceArrives(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := newMachine(t)
+	for _, instance := range (list{one, neighbour}) {
+		m.apply(leased(shop(list{instance}, everybody), 1, 1))
+		udp := m.connect("udp", client, web)
+		caller, callee := m.accept(client, web, instance)
+		must(t, callee.SetWriteDeadline(time.Now().Add(time.Second)))
+		written, _ := callee.Write(make([]byte, 64<<20)) // until all buffers are full
+		must(t, callee.Close())
+		m.apply(leased(shop(nil, list{client}), 1, 1))
+		eventually(t, "the flows are swept", func() bool { return askWithin(udp, time.Second) == refused })
+		must(t, caller.SetReadDeadline(time.Now().Add(patience)))
+		if got, err := io.Copy(io.Discard, caller); err != nil || got != int64(written) {
+			t.Errorf("from %s: got %d of %d bytes: %v", instance, got, written, err)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/overlay"
+	"github.com/clusterd/clusterd/registry"
 )
 
 // description is all that the table depends on. The zero value is no table.
@@ -15,7 +16,8 @@ type description struct {
 	bridges []bridge
 	names   []name // those with ready instances
 	running []netip.Addr
-	alive   []netip.Prefix // the slices of the machines that aren't lost
+	alive   []netip.Prefix                     // the slices of the machines that aren't lost
+	leases  map[netip.Prefix]registry.Revision // the AliveSince of these machines
 	ingress ingress
 }
 
@@ -65,7 +67,7 @@ func linkOf(slice netip.Prefix) string {
 
 // describe leaves out whatever isn't IPv4: one such entry would fail the transaction of all networks.
 func describe(states []overlay.State) description {
-	var d description
+	d := description{leases: map[netip.Prefix]registry.Revision{}}
 	for _, s := range states {
 		if !s.Own.Slice.Addr().Is4() {
 			continue
@@ -82,6 +84,7 @@ func describe(states []overlay.State) description {
 		for _, p := range s.Peers {
 			if !p.Lost || p.Slice == s.Own.Slice {
 				d.alive = append(d.alive, p.Slice)
+				d.leases[p.Slice] = p.AliveSince
 			}
 		}
 	}
@@ -133,6 +136,7 @@ func diff(old, next description) change {
 	lived, lives := trimEqual(old.alive, next.alive, func(a, b netip.Prefix) bool { return a == b })
 	c.sweep = c.sweep || c.bridges || len(setOf(ran).without(setOf(runs))) > 0 ||
 		slices.ContainsFunc(lived, func(p netip.Prefix) bool { return !slices.Contains(lives, p) })
+	c.sweep = c.sweep || !maps.Equal(old.leases, next.leases)
 	return c
 }
 

@@ -5,7 +5,8 @@
 // process is in the path. [Balancer.Apply] compares a description of that table with the one
 // applied before, and sends the difference in one transaction. [Balancer.Run] loads the table
 // again when somebody else has changed it, and compares the kernel's tracked flows with the
-// networks whenever an instance has left.
+// networks whenever an instance has left. When a machine returns, it makes both ends of each connection
+// with that machine find out whether the other still has it.
 //
 // The table also has the ports that the ingress may call, since they change with the instances.
 //

@@ -2,9 +2,12 @@ package balancer
 
 import (
 	"net/netip"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/overlay"
@@ -68,5 +71,65 @@ func TestJudge(t *testing.T) {
 	v = judge(d, []flow{old, young}, addresses{one: true}, v.suspects, now.Add(returnWithin))
 	if !v.forget[old] || v.forget[young] || !v.settled[one] {
 		t.Errorf("an address that has left, and then made a connection: %+v", v)
+	}
+}
+
+func download() flow {
+	from := netip.AddrPortFrom(client, 4000)
+	return flow{unix.IPPROTO_TCP, tuple{from, netip.AddrPortFrom(web, 80)}, tuple{netip.AddrPortFrom(one, 80), from}}
+}
+
+func TestLingeringIsBounded(t *testing.T) {
+	const established, closed = nl.TCP_CONNTRACK_ESTABLISHED, nl.TCP_CONNTRACK_CLOSE_WAIT
+	ended, silent := leased(shop(nil, list{client}), 1, 1), leased(shop(nil, list{client}), 1, 0)
+	for _, test := range []struct {
+		name        string
+		state       tcpState
+		first, then overlay.State
+		after       time.Duration
+		want        string
+	}{
+		{"data may be left", established, ended, ended, lingerMax - 1, "keep keep"},
+		{"its time is over", established, ended, ended, lingerMax, "keep reset"},
+		{"the FIN has passed", closed, ended, ended, 0, "reset reset"},
+		{"the machine has no lease", established, silent, silent, 0, "reset reset"},
+		{"the machine loses its lease", established, ended, silent, 0, "keep reset"},
+		{"the address runs again", established, ended, leased(shop(nil, everybody), 1, 1), 0, "keep check"},
+	} {
+		var l lingering
+		var got []string
+		f, now := download(), time.Now()
+		for _, s := range []overlay.State{test.first, test.then} {
+			d := describe([]overlay.State{s})
+			v := judge(d, []flow{f}, nil, nil, now)
+			next, check := l.spare(d, &v, map[flow]tcpState{f: test.state}, now)
+			switch {
+			case len(v.reset) == 1 && v.forget[f]:
+				got = append(got, "reset")
+			case len(check) == 1:
+				got = append(got, "check")
+			case len(v.reset)+len(v.forget) == 0:
+				got = append(got, "keep")
+			}
+			l, now = next, now.Add(test.after)
+		}
+		if strings.Join(got, " ") != test.want {
+			t.Errorf("%s: %s, want %s", test.name, got, test.want)
+		}
+	}
+}
+
+func TestRechecksAreRepeatedAndEnd(t *testing.T) {
+	d := describe([]overlay.State{leased(shop(list{one}, everybody), 1, 1)})
+	states, began := map[flow]tcpState{download(): nl.TCP_CONNTRACK_ESTABLISHED}, time.Now()
+	var r recheck
+	var seconds []int
+	for old, second := (description{}), 0; second < 600; old, second = d, second+1 {
+		if len(r.next(d, returned(old, d), states, began.Add(time.Duration(second)*time.Second))) > 0 {
+			seconds = append(seconds, second)
+		}
+	}
+	if want := []int{0, 1, 3, 7, 15, 31, 63}; !slices.Equal(seconds, want) {
+		t.Errorf("checked at the seconds %v, want %v", seconds, want)
 	}
 }

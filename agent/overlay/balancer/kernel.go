@@ -177,6 +177,8 @@ func (k *kernel) addResets(ends []tuple) {
 }
 
 // readKnown returns what an earlier process has left in knownSet, if anything.
+//
+// The usual error is that there is no table. Any other also fails the transaction that follows, which is reported.
 func readKnown() addresses {
 	known := addresses{}
 	c := &nftables.Conn{} // with a socket of its own, which an error leaves behind

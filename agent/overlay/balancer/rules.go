@@ -42,7 +42,7 @@ const (
 const (
 	source, destination         = 12, 16
 	sourcePort, destinationPort = 0, 2
-	tcpFlags                    = 13
+	tcpSequence, tcpFlags       = 4, 13
 	icmpType, icmpChecksum      = 0, 2
 	icmpMTU                     = 6
 )
@@ -56,11 +56,15 @@ const (
 
 // frame returns the chains that don't depend on the names.
 func frame(bridges []bridge) []chain {
-	var calls, refusals, ownRefusals []rule
+	var calls, refusals, ownRefusals, challenges []rule
 	for _, b := range bridges {
 		link := linkOf(b.slice)
 		calls = append(calls, slices.Concat(onLink(expr.MetaKeyIIFNAME, link), within(source, b.slice), rule{
 			ipField(reg, destination), &expr.Lookup{SourceRegister: reg, SetName: link, IsDestRegSet: true},
+		}))
+		// A segment of challenge has zero for its sequence number and its acknowledgement.
+		challenges = append(challenges, slices.Concat(onLink(expr.MetaKeyOIFNAME, link), hasFlags(flagSYN|flagACK, flagSYN|flagACK), rule{
+			transportField(reg, tcpSequence, 4), equals(0, 0, 0, 0), transportField(reg, tcpSequence+4, 4), equals(0, 0, 0, 0), &expr.Notrack{},
 		}))
 		for _, pool := range b.pools {
 			refuse := append(within(destination, pool), &expr.Verdict{Kind: expr.VerdictGoto, Chain: refuseChain})
@@ -83,7 +87,7 @@ func frame(bridges []bridge) []chain {
 		{"strays", filter, prerouting, -80, slices.Insert(strays(bridges), 0, skipKnown)},
 		{"clamping", filter, nftables.ChainHookForward, -150, []rule{clamp(expr.MetaKeyOIFNAME), clamp(expr.MetaKeyIIFNAME)}},
 		// If the segment that provoke sends were tracked, its answer would count as established.
-		{"sending", filter, output, -300, append(correct, slices.Concat(
+		{"sending", filter, output, -300, append(slices.Concat(correct, challenges), slices.Concat(
 			isProtocol(unix.IPPROTO_TCP), toReset(destination, source, destinationPort, sourcePort), rule{&expr.Notrack{}},
 		))},
 		{"untranslated-output", filter, output, -90, slices.Insert(ownRefusals, 0, skipKnown)},

@@ -24,12 +24,17 @@ import (
 // reveal. So the connection is put into resetSet and forgotten, and the local end is sent a
 // segment outside its window. It answers with an acknowledgement, and a rule resets that.
 type sweeper struct {
-	balancer *Balancer
-	suspects map[netip.Addr]suspect
+	balancer  *Balancer
+	suspects  map[netip.Addr]suspect
+	lingering lingering
+	recheck   recheck
+	returned  []netip.Prefix // taken from the balancer, and not yet given to recheck
+	timer     *time.Timer    // for the next sweep; nil: none was needed yet
 }
 
 func (s *sweeper) sweep(ctx context.Context) error {
 	b, began := s.balancer, time.Now()
+	s.returned = append(s.returned, b.takeReturned()...)
 	before, left := b.snapshot()
 	if len(before.bridges) == 0 {
 		return nil
@@ -39,7 +44,7 @@ func (s *sweeper) sweep(ctx context.Context) error {
 		return fmt.Errorf("list tracked flows: %w", err)
 	}
 	defer conntrack.Close()
-	flows, open, err := listFlows(conntrack)
+	flows, states, err := listFlows(conntrack)
 	if err != nil {
 		return fmt.Errorf("list tracked flows: %w", err)
 	}
@@ -47,29 +52,58 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	// lost before the listing, which otherwise lacks some of its flows; the next sweep has the others.
 	d, _ := b.snapshot()
 	d.alive = slices.Concat(d.alive, before.alive)
-	v := judge(d, flows, left, s.suspects, time.Now())
+	now := time.Now()
+	v := judge(d, flows, left, s.suspects, now)
+	lingering, restarted := s.lingering.spare(d, &v, states, now)
 	var ends []tuple
 	for _, f := range v.reset {
-		if open[f] {
+		if states[f].isOpen() {
 			ends = append(ends, d.localEnds(f)...)
 		}
 	}
 	if err := b.end(conntrack, v.forget, ends); err != nil {
 		return err
 	}
-	for a, suspect := range v.suspects {
-		if _, old := s.suspects[a]; !old {
-			time.AfterFunc(time.Until(suspect.due), b.sweeps.raise)
-		}
+	var doubted []tuple
+	for _, f := range append(restarted, s.recheck.next(d, s.returned, states, now)...) {
+		doubted = append(doubted, d.localEnds(f)...)
 	}
-	s.suspects = v.suspects
-	err = b.settle(v.settled)
+	s.suspects, s.lingering, s.returned = v.suspects, lingering, nil
+	s.schedule()
+	err = errors.Join(challenge(doubted), b.settle(v.settled))
 	// A listing takes long on a busy machine, and must not occupy a whole processor.
 	select {
 	case <-ctx.Done():
 	case <-time.After(time.Since(began)):
 	}
 	return err
+}
+
+// schedule asks for a sweep at the first moment at which something is due.
+func (s *sweeper) schedule() {
+	var due []time.Time
+	for _, suspect := range s.suspects {
+		due = append(due, suspect.due)
+	}
+	for _, r := range s.lingering {
+		due = append(due, r.due)
+	}
+	if len(s.recheck.flows) > 0 {
+		due = append(due, s.recheck.due)
+	}
+	if s.timer != nil {
+		s.timer.Stop()
+	}
+	if len(due) > 0 {
+		s.timer = time.AfterFunc(time.Until(slices.MinFunc(due, time.Time.Compare)), s.balancer.sweeps.raise)
+	}
+}
+
+func (b *Balancer) takeReturned() (all []netip.Prefix) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	all, b.returned = b.returned, nil
+	return all
 }
 
 // snapshot returns what is applied, and the addresses that have left it.
@@ -121,20 +155,30 @@ func (b *Balancer) end(conntrack *netlink.Handle, forget map[flow]bool, ends []t
 	return errors.Join(err, provoke(ends))
 }
 
-// listFlows returns the tracked flows, and which of them are TCP connections that an end may wait on.
-func listFlows(conntrack *netlink.Handle) (flows []flow, open map[flow]bool, err error) {
+// tcpState is the state of a tracked TCP connection; zero for other flows.
+type tcpState uint8
+
+// isOpen says whether an end may wait on the connection.
+func (s tcpState) isOpen() bool {
+	return s >= nl.TCP_CONNTRACK_SYN_RECV && s <= nl.TCP_CONNTRACK_LAST_ACK
+}
+
+func (s tcpState) isEstablished() bool { return s == nl.TCP_CONNTRACK_ESTABLISHED }
+
+// listFlows returns the tracked flows, and the states of those that are TCP connections.
+func listFlows(conntrack *netlink.Handle) (flows []flow, states map[flow]tcpState, err error) {
 	entries, err := dump.Consistent(func() ([]*netlink.ConntrackFlow, error) {
 		return conntrack.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
 	})
-	open = map[flow]bool{}
+	states = map[flow]tcpState{}
 	for _, e := range entries {
 		f := flowOf(e)
 		flows = append(flows, f)
-		if tcp, ok := e.ProtoInfo.(*netlink.ProtoInfoTCP); ok && tcp.State >= nl.TCP_CONNTRACK_SYN_RECV && tcp.State <= nl.TCP_CONNTRACK_LAST_ACK {
-			open[f] = true
+		if tcp, ok := e.ProtoInfo.(*netlink.ProtoInfoTCP); ok {
+			states[f] = tcpState(tcp.State)
 		}
 	}
-	return flows, open, err
+	return flows, states, err
 }
 
 func flowOf(e *netlink.ConntrackFlow) flow {
@@ -155,6 +199,18 @@ func (all among) MatchConntrackFlow(e *netlink.ConntrackFlow) bool { return all[
 // one is outside the window. They carry data, because Linux limits the rate of its answers to
 // empty segments and to SYNs.
 func provoke(ends []tuple) error {
+	return send(ends, func(t tuple) [][]byte { return [][]byte{segment(t.to, t.from, 0), segment(t.to, t.from, 1<<31)} })
+}
+
+// challenge is provoke for connections that may be in use, into which no byte must get. An open
+// connection takes nothing from a SYN, and answers it with an acknowledgement: RFC 5961, section 4.
+// The flag ACK keeps a listening socket from taking it for a call.
+func challenge(ends []tuple) error {
+	return send(ends, func(t tuple) [][]byte { return [][]byte{packet(t.to, t.from, 0, flagSYN|flagACK, 0)} })
+}
+
+// send gives each local end its packets.
+func send(ends []tuple, packets func(tuple) [][]byte) error {
 	byAddress := map[netip.Addr][]tuple{}
 	for _, t := range ends {
 		byAddress[t.from.Addr()] = append(byAddress[t.from.Addr()], t)
@@ -166,9 +222,9 @@ func provoke(ends []tuple) error {
 			return fmt.Errorf("reset idle connections: open a raw socket: %w; the service needs CAP_NET_RAW and AF_INET", err)
 		}
 		for _, t := range ends {
-			for _, sequence := range []uint32{0, 1 << 31} {
+			for _, p := range packets(t) {
 				// It fails if the container or its bridge is gone, and the connection with it.
-				_ = unix.Sendto(fd, segment(t.to, t.from, sequence), 0, &unix.SockaddrInet4{Addr: a.As4()})
+				_ = unix.Sendto(fd, p, 0, &unix.SockaddrInet4{Addr: a.As4()})
 			}
 		}
 		unix.Close(fd)
@@ -176,17 +232,22 @@ func provoke(ends []tuple) error {
 	return nil
 }
 
-// segment is an IPv4 packet with one byte of TCP data. The kernel fills in its length and the checksum of IP.
+// segment is a packet with one byte of data.
 func segment(from, to netip.AddrPort, sequence uint32) []byte {
+	return packet(from, to, sequence, flagACK, 1)
+}
+
+// packet is an IPv4 packet with a TCP segment. The kernel fills in its length and the checksum of IP.
+func packet(from, to netip.AddrPort, sequence uint32, flags byte, dataBytes int) []byte {
 	const headerWords, ttl, checksum = 5, 64, 16
-	tcp := make([]byte, 4*headerWords+1)
+	tcp := make([]byte, 4*headerWords+dataBytes)
 	binary.BigEndian.PutUint16(tcp[sourcePort:], from.Port())
 	binary.BigEndian.PutUint16(tcp[destinationPort:], to.Port())
-	binary.BigEndian.PutUint32(tcp[4:], sequence)
-	tcp[12], tcp[tcpFlags] = headerWords<<4, flagACK
+	binary.BigEndian.PutUint32(tcp[tcpSequence:], sequence)
+	tcp[12], tcp[tcpFlags] = headerWords<<4, flags
 	both := append(from.Addr().AsSlice(), to.Addr().AsSlice()...)
 	sum := uint32(unix.IPPROTO_TCP + len(tcp))
-	for pair := range slices.Chunk(slices.Concat(both, tcp, []byte{0}), 2) {
+	for pair := range slices.Chunk(slices.Concat(both, tcp, make([]byte, dataBytes%2)), 2) {
 		sum += uint32(binary.BigEndian.Uint16(pair))
 	}
 	sum = sum>>16 + sum&0xffff

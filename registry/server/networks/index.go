@@ -164,7 +164,7 @@ func (x machineAddresses) update(m registry.MachineID, e registry.Event) bool {
 	before := x[m]
 	delete(x, m)
 	if r, err := registry.Decode[registry.Machine](e.Record); err == nil && !e.Deleted {
-		if a, _ := netip.ParseAddr(r.GetAddress()); a.Unmap().Is4() {
+		if a, _ := netip.ParseAddr(r.GetAddress()); a.Unmap().Is4() { // peerOf reports an invalid one
 			x[m] = a.Unmap()
 		}
 	}

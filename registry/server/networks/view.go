@@ -31,8 +31,11 @@ func peerOf(p *status.Snapshot, s site, owner registry.MachineID) (peer overlay.
 	info := p.Machine(s.machine)
 	peer = overlay.Peer{Machine: s.machine, Hostname: info.Record.GetHostname(), Slice: slice, Lost: info.State == api.StateDead}
 	peer.Ingress, peer.Guest = ingressRole(p, s)
+	if alive, ok := p.View.Get(registry.AliveKey(s.machine)); ok {
+		peer.AliveSince = alive.Modified
+	}
 	tunnel := registry.Lookup[registry.Tunnel](p.View, registry.TunnelKey(s.machine))
-	address, _ := netip.ParseAddr(info.Record.GetAddress())
+	address, _ := netip.ParseAddr(info.Record.GetAddress()) // an invalid one is reported below
 	switch {
 	case tunnel.GetPublicKey() == "":
 		return peer, "", true
