@@ -37,6 +37,12 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 	if routed {
 		route, routed = a.hooks.Route(u, hook.Run{Started: m.state.MainStart, Starting: o.Active == "activating"})
 	}
+	// A stop goes on after the program's exit, until its closed sockets have sent their data. Without
+	// the addresses in the report, callers' machines would reset these connections.
+	isFlushing := o.Active == "deactivating" && len(route.Addresses) == 0 && len(was.GetAddresses()) > 0
+	if isFlushing {
+		route.Addresses, routed = was.Addresses, true
+	}
 	if !routed {
 		if was != nil {
 			hook.Each(a.hooks, func(e hook.Exposer) { e.Ended(u) })

@@ -84,7 +84,7 @@ func (a *app) stop(args []string) error {
 	}
 	defer a.keepNetworks(names)()
 	defer a.tidyNetwork()
-	stop := func(name string) error { return a.dir.Stop(name, signal, limit) }
+	stop := func(name string) error { return a.stopAndFlush(name, signal, limit) }
 	if deaf {
 		stop = a.dir.StopDeaf
 	}

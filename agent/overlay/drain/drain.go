@@ -21,7 +21,7 @@ const established, synReceived, listening = "01", "03", "0A"
 // program, or when ctx ends. A process that has ended has none.
 func Await(ctx context.Context, pid int) {
 	for begun := time.Now(); ; {
-		ipv4, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp", pid))
+		ipv4, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp", pid))  // it fails once the process has ended
 		ipv6, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp6", pid)) // a socket for both families is here
 		if open, unread := calls(string(ipv4) + string(ipv6)); !unread && (!open || time.Since(begun) >= grace) {
 			return
