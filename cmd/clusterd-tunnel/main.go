@@ -97,7 +97,7 @@ func listen(path string) (net.Listener, error) {
 	if err := os.MkdirAll(socketDir, 0o755); err != nil {
 		return nil, err
 	}
-	os.Remove(path)
+	os.Remove(path) // what can't be removed makes Listen fail
 	unix.Umask(0o077)
 	return net.Listen("unix", path)
 }

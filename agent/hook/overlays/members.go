@@ -60,7 +60,7 @@ func (h *Hook) findContainers() bool {
 	if len(h.held) > 0 {
 		var err error
 		if found, err = h.Containers(); err != nil {
-			h.env.Log.Debug("containers on overlay networks not listed", "error", err)
+			h.warnOnce("containers on overlay networks not listed; new ones get no calls", err)
 			return false
 		}
 	}
@@ -74,6 +74,14 @@ func (h *Hook) findContainers() bool {
 		}
 	}
 	return true
+}
+
+// warnOnce logs a failure that is retried several times a second. h.mu is held.
+func (h *Hook) warnOnce(message string, err error) {
+	if !h.warned[message] {
+		h.warned[message] = true
+		h.env.Log.Warn(message, "error", err)
+	}
 }
 
 // Route returns a unit's addresses. If a member has none, or those of an ended run, it looks at
@@ -122,6 +130,9 @@ func (h *Hook) keepMembers(ctx context.Context) {
 	for restarted := map[unit.Name]time.Time{}; ; {
 		h.mu.Lock()
 		settled := h.findContainers() && h.leaveUnused()
+		if settled {
+			clear(h.warned)
+		}
 		holds, rerouted, strays := len(h.held) > 0, h.rerouted, h.strays()
 		h.rerouted = map[unit.Name]bool{}
 		h.mu.Unlock()
@@ -180,7 +191,7 @@ func (h *Hook) leaveUnused() (settled bool) {
 			continue
 		}
 		if err := h.dir.Drop(n); err != nil {
-			h.env.Log.Debug("overlay network not left", "network", n, "error", err)
+			h.warnOnce("overlay network not left", err)
 			settled = false
 			continue
 		}

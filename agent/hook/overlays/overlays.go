@@ -59,6 +59,7 @@ type Hook struct {
 	found    []Container                    // by the last scan
 	routes   map[unit.Name]route            // made of found and held
 	rerouted map[unit.Name]bool             // changes of routes that the agent was not told of
+	warned   map[string]bool                // the messages of warnOnce since the last pass without a failure
 	key      views.Key                      // zero: not needed yet
 	reread   bool                           // the registry may not have what was written
 	restream bool                           // views are to be asked for again
@@ -76,7 +77,7 @@ var (
 // New returns the hook.
 func New(env hook.Env, c Config) *Hook {
 	return &Hook{
-		Config: c, env: env, reread: true,
+		Config: c, env: env, reread: true, warned: map[string]bool{},
 		dir:     overlay.Dir(filepath.Join(env.RunDir, filepath.Base(string(overlay.Networks)))),
 		keyFile: filepath.Join(env.RunDir, filepath.Base(overlay.KeyFile)),
 		record:  make(chan struct{}, 1), follow: make(chan struct{}, 1), scan: make(chan struct{}, 1),

@@ -101,7 +101,7 @@ func (f *files) read(names []unit.Network) (found bool) {
 
 // await returns when a network has changed, or at the deadline unless that is zero.
 func (f *files) await(deadline time.Time) error {
-	f.inotify.SetReadDeadline(deadline)
+	f.inotify.SetReadDeadline(deadline) // it fails only after close, as the read does
 	for {
 		n, err := f.inotify.Read(f.buffer)
 		if errors.Is(err, os.ErrDeadlineExceeded) {

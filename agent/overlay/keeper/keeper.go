@@ -135,15 +135,16 @@ func (k *keeper) follow(files *files) error {
 		k.problems.note("files", err)
 		changed := !slices.EqualFunc(states, planned, sameTunnel)
 		if changed {
-			plan, err = tunnel.NewPlan(states, outside()...)
-			k.problems.note("plan", err)
+			spared, unread := outside()
+			plan, err = tunnel.NewPlan(states, spared...)
+			k.problems.note("plan", errors.Join(err, unread))
 			tunnel.AddUnreachable(plan) // the next stage retries it, and reports the error
 			planned = slices.Clone(states)
 		}
 		states = slices.DeleteFunc(states, func(s overlay.State) bool { return !plan.Carries(s.Name) })
 		var retry time.Time
 		proxied := slices.ContainsFunc(states, func(s overlay.State) bool { return s.Own.Ingress })
-		k.problems.note("ingress", k.proxy.follow(proxied, k.balancer.SetProxy))
+		k.problems.note("ingress", k.proxy.follow(proxied, k.balancer.SetProxy, func(err error) { k.problems.note("proxy", err) }))
 		if k.problems.note("balancer", k.balancer.Apply(states)) {
 			k.balanced.Store(true)
 			pause = 0

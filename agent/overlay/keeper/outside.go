@@ -1,6 +1,9 @@
 package keeper
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"net/netip"
 	"os"
 	"strings"
@@ -12,21 +15,27 @@ import (
 )
 
 // outside returns the machine's name servers, and its addresses other than those of overlay
-// networks. What can't be read is left out.
-func outside() []netip.Addr {
-	all := nameServers("/etc/resolv.conf", network.ResolvedFile)
-	own, _ := dump.Consistent(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_V4) })
+// networks. What can't be read is left out, and named in the error.
+func outside() ([]netip.Addr, error) {
+	all, unread := nameServers("/etc/resolv.conf", network.ResolvedFile)
+	own, err := dump.Consistent(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_V4) })
+	if err != nil {
+		unread = errors.Join(unread, fmt.Errorf("list the machine's addresses, to keep routes away from them: %w", err))
+	}
 	for _, a := range own {
 		if ip, ok := netip.AddrFromSlice(a.IP); ok && a.Label != network.Tunnel && !strings.HasPrefix(a.Label, network.OverlayLinkPrefix) {
 			all = append(all, ip.Unmap())
 		}
 	}
-	return all
+	return all, unread
 }
 
-func nameServers(files ...string) (all []netip.Addr) {
+func nameServers(files ...string) (all []netip.Addr, unread error) {
 	for _, file := range files {
-		text, _ := os.ReadFile(file)
+		text, err := os.ReadFile(file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			unread = errors.Join(unread, fmt.Errorf("find the machine's name servers, to keep routes away from them: %w", err))
+		}
 		for line := range strings.Lines(string(text)) {
 			if words := strings.Fields(line); len(words) > 1 && words[0] == "nameserver" {
 				if a, err := netip.ParseAddr(words[1]); err == nil {
@@ -35,5 +44,5 @@ func nameServers(files ...string) (all []netip.Addr) {
 			}
 		}
 	}
-	return all
+	return all, unread
 }

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,14 +20,15 @@ type proxyUser struct {
 }
 
 // follow starts or stops following. tell gets the present user before it returns, and then each
-// new one; 0: there is none.
-func (p *proxyUser) follow(wanted bool, tell func(uint32)) error {
+// new one; 0: there is none. report gets why changes may be missed, or nil.
+func (p *proxyUser) follow(wanted bool, tell func(uint32), report func(error)) error {
 	if wanted == (p.inotify != nil) {
 		return nil
 	}
 	if !wanted {
 		p.close()
 		tell(0)
+		report(nil)
 		return nil
 	}
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
@@ -41,8 +43,13 @@ func (p *proxyUser) follow(wanted bool, tell func(uint32)) error {
 	raw, _ := p.inotify.SyscallConn() // the file is open
 	look := func() {
 		// It is made first and given away then, and may be a link to a directory elsewhere.
-		_ = raw.Control(func(fd uintptr) {
-			_, _ = unix.InotifyAddWatch(int(fd), ingress.RunDir, unix.IN_ATTRIB|unix.IN_DELETE_SELF)
+		_ = raw.Control(func(fd uintptr) { // it fails only after close
+			_, err := unix.InotifyAddWatch(int(fd), ingress.RunDir, unix.IN_ATTRIB|unix.IN_DELETE_SELF)
+			if err == nil || errors.Is(err, unix.ENOENT) {
+				report(nil)
+				return
+			}
+			report(fmt.Errorf("watch %s: %w; raise fs.inotify.max_user_watches", ingress.RunDir, err))
 		})
 		tell(ownerOf(ingress.RunDir))
 	}

@@ -61,7 +61,7 @@ func (p *problems) list() (all []string) {
 
 // serve writes the status to each caller until ctx ends.
 func (p *problems) serve(ctx context.Context) error {
-	os.Remove(probe.StatusSocket)
+	os.Remove(probe.StatusSocket)                         // what can't be removed makes Listen fail
 	socket, err := net.Listen("unix", probe.StatusSocket) // the umask leaves it to root
 	if err != nil {
 		return fmt.Errorf("serve the status: %w", err)
@@ -76,6 +76,7 @@ func (p *problems) serve(ctx context.Context) error {
 			return fmt.Errorf("serve the status: %w", err)
 		}
 		handshakes, _ := tunnel.Handshakes() // the tunnel's stage reports that it is down
+		// The caller reports an answer that doesn't arrive.
 		conn.SetDeadline(time.Now().Add(time.Second))
 		json.NewEncoder(conn).Encode(probe.Status{Problems: p.list(), Handshakes: handshakes})
 		conn.Close()

@@ -102,7 +102,7 @@ func (u *userspace) connected() bool {
 	gone := make(chan struct{})
 	u.conn, u.gone = conn, gone
 	go func() {
-		io.Copy(io.Discard, conn)
+		io.Copy(io.Discard, conn) // only its end counts, whatever the cause
 		close(gone)
 		u.ended()
 	}()
@@ -127,6 +127,6 @@ func (u *userspace) Stop() error {
 		return err
 	}
 	service.Systemctl("reset-failed", name) // which fails unless the service has
-	os.Remove(tunnelSocket)
+	os.Remove(tunnelSocket)                 // the next process replaces one that stays
 	return nil
 }
